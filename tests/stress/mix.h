@@ -71,6 +71,8 @@ int mix_perform(struct scene *s);
 void mix_start_answerers(struct world *w);
 /* Answers what is left. */
 void mix_stop_answerers(struct world *w);
+/* After the node has stopped: until then its processes may look for somebody to answer. */
+void mix_free_answerers(struct world *w);
 
 /* Starts the watcher of a world. */
 void mix_start_watcher(struct world *w);

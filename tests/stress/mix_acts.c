@@ -74,11 +74,11 @@ static int ask(struct scene *s, const struct errand *e)
 
 /* ---- Answers from other threads ---- */
 
-/* False: there is no room. */
+/* False: there is no room, or nobody answers any more. */
 static bool owe(struct owed *o, mesh_from from)
 {
     pthread_mutex_lock(&o->lock);
-    bool room = o->count < OWED_MAX;
+    bool room = !o->closed && o->count < OWED_MAX;
     if (room)
         o->from[o->count++] = from;
     pthread_cond_signal(&o->changed);
@@ -130,6 +130,10 @@ void mix_stop_answerers(struct world *w)
     pthread_mutex_unlock(&w->owed.lock);
     for (int i = 0; i < ANSWERERS; i++)
         assert_int_equal(pthread_join(w->answerer[i], NULL), 0);
+}
+
+void mix_free_answerers(struct world *w)
+{
     pthread_mutex_destroy(&w->owed.lock);
     pthread_cond_destroy(&w->owed.changed);
 }

@@ -215,6 +215,7 @@ static void finish(struct world *w)
     assert_int_equal(mesh_unregister_capabilities(w->node, name, 1), MESH_OK);
     mix_await_ends(w);
     assert_int_equal(mesh_node_stop(w->node), MESH_OK);
+    mix_free_answerers(w);
     mix_free_watcher(w);
 }
 
