@@ -31,7 +31,7 @@ static int stop(void **state)
 
 static int ask(const char *module, const char *function, mesh_term args, uint32_t timeout_ms, mesh_buf *value)
 {
-    mesh_buf_clear(value);
+    mesh_buf_fini(value); /* mesh_rpc begins it anew */
     return mesh_rpc(b, "a@127.0.0.1", module, function, args, timeout_ms, value);
 }
 
