@@ -15,7 +15,7 @@ void nodes_use_epmd(uint16_t port);
 uint16_t nodes_epmd_port(void);
 
 /* The max_message of nodes that are started from here on; 64 MiB else. */
-void nodes_limit(uint32_t max_message);
+void nodes_limit(uint32_t limit);
 
 /* Starts a quiet node and joins. options: NULL, or with what differs; cookie, epmd_port and listen are filled in.
  * What mesh_cluster_join says is in *rc if that is not NULL; else it must succeed. */
