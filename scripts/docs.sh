@@ -8,15 +8,16 @@ cd "$(dirname "$0")/.."
 
 # The pages lie as in the repository, so that their links hold.
 pages() {
-    mkdir -p "$1/bench" "$1/deploy"
+    mkdir -p "$1/bench"
     cp README.md "$1/index.md"
     cp CONTRIBUTING.md CHANGELOG.md docs/site/site.css "$1"
     cp bench/README.md "$1/bench"
     cp -r docs "$1/docs"
     rm -r "$1/docs/site" "$1/docs/man"
-    cp -r deploy/kubernetes deploy/nginx deploy/systemd "$1/deploy"
+    grep -lZ '^Moved to ' "$1"/docs/*.md | xargs -0 rm # docs/site/hooks.py writes redirects for these
+    cp -r deploy "$1"
     # "c file" is a note for the tests (CONTRIBUTING.md, "Code in the documents").
-    sed -i -E 's/^(```c(pp)?) file$/\1/' "$1"/*.md "$1"/docs/*.md
+    sed -i -E 's/^(```c(pp)?) file$/\1/; s/^```text$/```{.text .terminal}/' "$1"/*.md "$1"/docs/*.md
     python3 docs/site/reference.py include "$1/reference" "$1/index.md" "$1"/docs/*.md
 }
 
@@ -24,11 +25,13 @@ pages() {
 navigation() {
     echo "nav:"
     echo "  - Overview: index.md"
-    sed -nE -e 's/^\| (guides|reference|inside) \|.*/  - \u\1:/p' \
+    sed -nE -e 's/^\| (\w+) \| \|$/  - \1:/p' \
         -e 's/^\| \[([^]]*)\]\(([^)]*)\).*/      - "\1": \2/p' README.md
-    echo "  - Library:"
-    echo "      - All names: reference/index.md"
-    sed -nE 's/^## \[([^]]*)\]\(([^)]*)\)/      - \1: reference\/\2/p' "$1/reference/index.md"
+    echo "      - Headers:"
+    echo "          - All names: reference/index.md"
+    sed -nE 's/^## \[([^]]*)\]\(([^)]*)\)/          - \1: reference\/\2/p' "$1/reference/index.md"
+    echo "  - Contributing: CONTRIBUTING.md"
+    echo "  - Changelog: CHANGELOG.md"
 }
 
 if [ "${1:-}" = pages ]; then
@@ -45,6 +48,6 @@ pages "$work"
     echo "site_dir: $PWD/build/docs"
     navigation "$work"
 } >build/mkdocs.yml
-mkdocs build --quiet --strict --config-file build/mkdocs.yml
+PYTHONDONTWRITEBYTECODE=1 mkdocs build --quiet --strict --config-file build/mkdocs.yml
 python3 docs/site/check.py build/docs
 echo "build/docs/index.html"

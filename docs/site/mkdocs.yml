@@ -1,13 +1,14 @@
 # The site that `make docs` builds. scripts/docs.sh adds where the pages are, and the navigation.
 site_name: Mesh
-site_description: Process management by capability, native, in C
+site_description: Virtual actors for C and C++
 use_directory_urls: false
 theme:
   name: material
   font: false
   icon:
     logo: material/hexagon-multiple-outline
-  features: [navigation.top, navigation.sections, search.highlight]
+  features: [navigation.sections, toc.integrate]
+  custom_dir: ../docs/site/theme # paths are relative to build/
   palette:
     - media: "(prefers-color-scheme: light)"
       scheme: default
@@ -22,7 +23,10 @@ theme:
 extra_css: [site.css]
 extra:
   generator: false
-plugins: [search]
+hooks: [../docs/site/hooks.py]
+plugins:
+  - search:
+      separator: '[\s\-.,:;()/]+'
 markdown_extensions:
   - attr_list
   - tables

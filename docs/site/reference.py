@@ -4,7 +4,7 @@
 
 A header becomes a page: its first comment, its sections (/* ---- Title ---- */), and each declaration with the comment
 above it. Comments are prose. What is known of them: lines that begin with a parameter's name and a colon, "Errors:" and
-"Source:" are points of a list; what is indented is code; names of this library become links, as in the other pages that
+"In Elixir:" are points of a list; what is indented is code; names of this library become links, as in other pages that
 are given. What a comment calls internal is left out, with all that follows it without a comment of its own."""
 import os
 import re
@@ -14,6 +14,15 @@ KEYWORDS = {"class", "struct", "enum", "return", "sizeof", "void"}
 LEFT_OUT = re.compile(r"#define \w+_\(|enum mesh_error ")
 SPECIAL = re.compile(r"template <.*?>\s(struct|class) \w+<")  # an instance for one type says nothing new
 COMMENT = re.compile(r"/\*(.*?)\*/", re.S)
+
+
+def link_to_page(name: str) -> str:
+    """A link to a page of the manual, under its title; for a page that has moved, to its new place."""
+    with open(os.path.join(os.path.dirname(__file__), "..", f"{name}.md"), encoding="utf-8") as file:
+        first = file.readline().strip()
+    if first.startswith("Moved to "):
+        return first.removeprefix("Moved to ").rstrip(".").replace("](", "](../docs/")
+    return f"[{first.removeprefix('# ')}](../docs/{name}.md)"
 
 
 def prose(comment):
@@ -109,7 +118,7 @@ class Writer:
             word, at = found.group(), found.end()
             target = self.place.get(word)
             if found.group(1):
-                out.append(f"[{found.group(1)}](../docs/{found.group(1)}.md)")
+                out.append(link_to_page(found.group(1)))
             elif found.group(2):
                 out.append(f"[`{word}`]({found.group(2).replace('.', '-')}.md)")
             elif target:
@@ -145,7 +154,7 @@ class Writer:
                 out += ["" if not point else None, "- " + self.inline(line[2:])]
                 point = True
             else:
-                starts = re.match(r"(Errors\b[^:]*:|Source:) ?(.*)", line)
+                starts = re.match(r"(Errors\b[^:]*:|Source:|In Elixir:) ?(.*)", line)
                 if starts or not line:
                     out.append("")
                     point = False
@@ -155,7 +164,7 @@ class Writer:
                 out.append(("  " if point else "") + self.inline(line.strip()))
         text = "\n".join(line for line in out + (["```"] if code else []) if line is not None)
         text = re.sub(r"^```(\n(?:(?!```).*\n)*.*[;{]( //.*)?\n(?:(?!```).*\n)*```$)", r"```c\1", text, flags=re.M)
-        return re.sub(r"(?<=[.)]) ((?:Errors\b[^:.]*|Source):)", r"\n\n\1", text)
+        return re.sub(r"(?<=[.)]) ((?:Errors\b[^:.]*|Source|In Elixir):)", r"\n\n\1", text)
 
     def members(self, code):
         """The fields of a struct or the values of an enum as a list, if each is on a line of its own."""

@@ -21,7 +21,7 @@ mesh_check(folder ${CMAKE_CURRENT_SOURCE_DIR}/folder_test.sh)
 mesh_check(deps ${CMAKE_CURRENT_SOURCE_DIR}/deps_test.sh)
 
 # One test for each document that may hold code. Guides are played in a folder of their own, as their readers would.
-set(guides docs/elixir.md docs/languages.md docs/operating.md docs/snapshots.md docs/start.md)
+set(guides README.md docs/elixir.md docs/http.md docs/operating.md docs/snapshots.md docs/start.md docs/tutorial.md)
 foreach(library UV SSL CARES)
     get_target_property(of_library PkgConfig::${library} INTERFACE_LINK_LIBRARIES)
     list(APPEND needed_libraries ${of_library})
@@ -30,6 +30,10 @@ set(flags -I${PROJECT_SOURCE_DIR}/include $<TARGET_FILE:mesh_static> ${needed_li
 file(GLOB documents RELATIVE ${PROJECT_SOURCE_DIR} CONFIGURE_DEPENDS
     ${PROJECT_SOURCE_DIR}/README.md ${PROJECT_SOURCE_DIR}/docs/*.md)
 foreach(document ${documents})
+    file(STRINGS ${PROJECT_SOURCE_DIR}/${document} moved REGEX "^Moved to ")
+    if(moved)
+        continue()
+    endif()
     string(REGEX REPLACE "[/.]" "_" name ${document})
     string(REGEX REPLACE "_md$" "" name ${name})
     if(document IN_LIST guides)

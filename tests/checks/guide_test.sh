@@ -3,9 +3,9 @@
 # is compared here.
 #   guide_test.sh DOCUMENT FOLDER TREE BUILD [FLAG…]
 # The flags are the compiler's, for code that is no file of the reader's. Some things are not as readers have them: mesh is
-# found where it was built, by PATH, MESH and pkg-config; epmd is one of this test's; and for the package Mesh 0.1 a
-# stand-in plays (elixir/mix says how).
-# 77: the guide has sessions of Elixir, there is none here, and nothing was tried.
+# found where it was built, by PATH, MESH and pkg-config; epmd is one of this test's; and so is PostgreSQL, for a guide
+# that creates a database. A stand-in replaces Elixir Mesh (elixir/mix says how).
+# 77: the guide needs Elixir or PostgreSQL, there is none here, and nothing was tried.
 set -eu
 document="$1" folder="$2" tree="$3" build="$4"
 shift 4
@@ -13,6 +13,32 @@ shift 4
     echo "skipped: there is no iex"
     exit 77
 }
+database=$(sed -n 's/^sudo -u postgres createdb .* //p' "$document")
+server=""
+for bin in /usr/lib/postgresql/*/bin; do
+    [ ! -x "$bin/initdb" ] || server="$bin"
+done
+[ -z "$database" ] || [ -n "$server" ] || {
+    echo "skipped: there is no PostgreSQL"
+    exit 77
+}
+
+# postgres PROGRAM ARGUMENT…: the server's programs refuse to run as root.
+postgres() (
+    cd "$PGHOST"
+    set -- env PATH="$server:$PATH" "$@"
+    if [ "$(id -u)" = 0 ]; then runuser -u postgres -- "$@"; else "$@"; fi
+)
+
+finish() {
+    if [ -n "$database" ]; then
+        postgres pg_ctl -D data -m immediate -s stop || true
+        rm -rf "$PGHOST"
+    fi
+    kill "$epmd"
+    wait "$epmd"
+}
+
 rm -rf "$folder"
 mkdir -p "$folder/work"
 cd "$folder/work"
@@ -30,6 +56,14 @@ no_proxy=127.0.0.1
 export no_proxy PATH PKG_CONFIG_PATH LD_LIBRARY_PATH MESH MESH_BUILD HOME ERL_EPMD_PORT ERL_EPMD_ADDRESS
 mesh epmd >../epmd.log 2>&1 &
 epmd=$!
-trap 'kill $epmd; wait $epmd' EXIT
+[ -z "$database" ] || PGHOST=$(mktemp -d)
+trap finish EXIT
 trap 'exit 1' INT TERM
+if [ -n "$database" ]; then
+    export PGHOST PGUSER=mesh
+    [ "$(id -u)" != 0 ] || chown postgres "$PGHOST"
+    postgres initdb -D data -A trust -U mesh --no-sync >/dev/null
+    postgres pg_ctl -D data -l log -s -w -o "-k $PGHOST -c listen_addresses=''" start
+    postgres createdb "$database"
+fi
 "$tree/scripts/snippets.sh" "$document" "$folder/blocks" "$@"

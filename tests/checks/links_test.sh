@@ -5,12 +5,19 @@ export LC_ALL=C # links.awk goes through bytes
 cd "$(dirname "$0")/../.."
 links="scripts/links.awk"
 awk -f "$links" README.md CONTRIBUTING.md CHANGELOG.md bench/README.md docs/*.md
+pages=1
 for page in docs/*.md; do
+    ! grep -q '^Moved to ' "$page" || continue
+    pages=$((pages + 1))
     grep -q "($page)" README.md || {
         echo "README.md does not name $page"
         exit 1
     }
 done
+[ "$pages" -le 20 ] || {
+    echo "the manual has $pages pages, and may have 20"
+    exit 1
+}
 
 dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT

@@ -1,5 +1,5 @@
 #!/bin/sh
-# docs/log.md has every text that a node may log, and none that it does not.
+# docs/errors.md has every text that a node may log, and none that it does not.
 set -eu
 cd "$(dirname "$0")/../.."
 dir=$(mktemp -d)
@@ -9,9 +9,10 @@ find src -name '*.[ch]' ! -path 'src/cli/*' -exec awk -f tests/checks/log_messag
 sort -u "$dir/all" >"$dir/logged"
 [ "$(wc -l <"$dir/logged")" -gt 80 ]
 # The first column of the tables.
-sed -nE 's/^\| (`.*`) \|.*/\1/p' docs/log.md | sed -E 's/ \|.*//' | grep -oE '`[^`]+`' | tr -d '`' | sort -u >"$dir/told"
+sed -nE '/^## Log messages/,$s/^\| (`.*`) \|.*/\1/p' docs/errors.md | sed -E 's/ \|.*//' |
+    grep -oE '`[^`]+`' | tr -d '`' | sort -u >"$dir/told"
 echo 'messages were dropped, too many in a second' | sort -um - "$dir/told" >"$dir/documented"
 diff "$dir/logged" "$dir/documented" || {
-    echo "< is logged and not in docs/log.md; > the other way round"
+    echo "< is logged and not in docs/errors.md; > the other way round"
     exit 1
 }
