@@ -108,7 +108,8 @@ MESH_API int mesh_wait_for(mesh_node *node, uint32_t count, uint32_t timeout_ms)
 MESH_API int mesh_drain(mesh_node *node, uint32_t timeout_ms);
 
 /* Calls a function of another node, as rpc:call/5 does, and waits for its value. args: a list. A node may call itself,
- * and has what others can call of it.
+ * and has what others can call of it. One that is in no cluster has only those functions of mesh_admin that need none,
+ * and timeout_ms does not apply.
  * value: set after MESH_OK, and after MESH_ECRASHED to the reason of {badrpc, Reason}; the caller frees it with
  * mesh_buf_fini, in every case but MESH_EINVAL.
  * Errors: MESH_EINVAL, MESH_EBADNAME, MESH_EBADTERM (args), MESH_ELOST (no connection, or it broke), MESH_ETIMEOUT,

@@ -68,7 +68,7 @@ static inline uint64_t mesh_times_bound_ns(unsigned i)
 }
 
 /* Reads how long handlers and calls took since the node started; what they are is said above. Arguments, threads and
- * errors as of mesh_stats_read. */
+ * errors as of mesh_stats_read; without a module the capability may also be one that this node has only called. */
 MESH_API int mesh_times_read(mesh_node *node, const char *capability, const char *module, mesh_times *handlers,
                              mesh_times *calls);
 

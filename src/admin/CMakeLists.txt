@@ -2,9 +2,13 @@
 mesh_sources(
     arguments.c
     functions.c
+    items.c
     jobs.c
     living.c
+    recent.c
+    search.c
     shares.c
+    steer.c
     stored.c
     tools.c
     tools_code.c
@@ -16,4 +20,5 @@ mesh_sources(
     tools_numbers.c
     tools_observer.c
     tools_processes.c
-    tools_states.c)
+    tools_states.c
+    view.c)

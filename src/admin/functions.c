@@ -2,17 +2,21 @@
 #include "admin/functions.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "admin/arguments.h"
 #include "admin/jobs.h"
+#include "admin/view.h"
 #include "base/alloc.h"
 #include "base/clock.h"
 #include "node/capabilities.h"
 #include "node/membership.h"
 #include "node/membership_view.h"
+#include "node/past.h"
 #include "placement/strategy.h"
 #include "runtime/route.h"
 #include "runtime/stats.h"
+#include "store/store.h"
 
 /* ---- info -------------------------------------------------------------------------------------------------------- */
 
@@ -37,9 +41,9 @@ static int functions_put_own(mesh_buf *out, struct mesh_node *node)
 
 static int functions_put_links(mesh_buf *out, struct mesh_node *node)
 {
-    size_t count;
+    size_t count = 0;
     mesh_buf item;
-    struct membership_link *links = membership_links(node->membership, &count);
+    struct membership_link *links = node->membership != NULL ? membership_links(node->membership, &count) : NULL;
     mesh_buf_init(&item);
     int rc = mesh_put_list(out, (uint32_t)count);
     for (size_t i = 0; i < count && rc == MESH_OK; i++) {
@@ -61,7 +65,7 @@ static enum spawn_outcome functions_info(void *context, const struct spawn_call 
     (void)call;
     mesh_buf_init(&own);
     mesh_buf_init(&links);
-    membership_read_stats(f->node->membership, &stats);
+    view_stats(f->node, &stats);
     int rc = functions_put_own(&own, f->node);
     rc = rc ? rc : functions_put_links(&links, f->node);
     rc = rc ? rc
@@ -85,7 +89,7 @@ static int functions_put_capability(mesh_buf *item, const char *name, const stru
 }
 
 /* Those that are still somebody's, counted while they are written: the list is put behind its count. */
-static int functions_put_capabilities(mesh_buf *result, const mesh_names *names, struct membership *m)
+static int functions_put_capabilities(mesh_buf *result, const mesh_names *names, struct mesh_node *node)
 {
     mesh_buf items, item;
     uint32_t count = 0;
@@ -94,7 +98,7 @@ static int functions_put_capabilities(mesh_buf *result, const mesh_names *names,
     mesh_buf_init(&item);
     for (size_t i = 0; i < names->count && rc == MESH_OK; i++) {
         struct cluster_sight sight;
-        if (!membership_sight(m, names->name[i], &sight, NULL))
+        if (!view_sight(node, names->name[i], &sight, NULL))
             continue;
         rc = functions_put_capability(&item, names->name[i], &sight);
         rc = rc ? rc : mesh_buf_append(&items, item.data, item.len);
@@ -113,9 +117,9 @@ static enum spawn_outcome functions_capabilities(void *context, const struct spa
     const struct functions *f = context;
     mesh_names *names;
     (void)call;
-    int rc = membership_names(f->node->membership, &names);
+    int rc = view_names(f->node, &names);
     if (rc == MESH_OK) {
-        rc = functions_put_capabilities(result, names, f->node->membership);
+        rc = functions_put_capabilities(result, names, f->node);
         free(names);
     }
     return outcome_of(rc, result);
@@ -150,8 +154,8 @@ static int functions_put_move(mesh_buf *out, const struct membership_move *move)
 static enum spawn_outcome functions_moves(void *context, const struct spawn_call *call, mesh_buf *result)
 {
     const struct functions *f = context;
-    size_t count;
-    struct membership_move *all = membership_moves(f->node->membership, &count);
+    size_t count = 0;
+    struct membership_move *all = f->node->membership != NULL ? membership_moves(f->node->membership, &count) : NULL;
     (void)call;
     int rc = mesh_put_list(result, (uint32_t)count);
     for (size_t i = 0; i < count && rc == MESH_OK; i++)
@@ -206,11 +210,11 @@ static const struct {
 
 enum { FUNCTIONS_FIELDS = sizeof functions_fields / sizeof functions_fields[0] };
 
-static int functions_put_cluster(mesh_buf *out, struct membership *m)
+static int functions_put_cluster(mesh_buf *out, struct mesh_node *node)
 {
     struct membership_stats s;
     mesh_buf key, value;
-    membership_read_stats(m, &s);
+    view_stats(node, &s);
     mesh_buf_init(&key);
     mesh_buf_init(&value);
     int rc = mesh_put_atom(&key, mesh_str("cluster"));
@@ -227,40 +231,75 @@ static int functions_put_cluster(mesh_buf *out, struct membership *m)
     return rc;
 }
 
-/* How many calls took how long: the middle of each bucket that is not empty. */
-static int functions_put_calls(mesh_buf *out, struct runtime *rt)
+/* How many took how long: the middle of each bucket that is not empty. */
+static int functions_put_times(mesh_buf *out, const char *key, const struct histogram_snapshot *times)
 {
-    struct histogram_snapshot *calls = must_calloc(1, sizeof *calls);
     uint32_t count = 0;
-    stats_add_calls(rt, calls);
     for (size_t i = 0; i < HISTOGRAM_BUCKETS; i++)
-        count += calls->counts[i] > 0;
-    int rc = mesh_put_atom(out, mesh_str("call_times"));
+        count += times->counts[i] > 0;
+    int rc = mesh_put_atom(out, mesh_str(key));
     rc = rc ? rc : mesh_put_list(out, count);
     for (size_t i = 0; i < HISTOGRAM_BUCKETS && rc == MESH_OK; i++) {
-        if (calls->counts[i] == 0)
+        if (times->counts[i] == 0)
             continue;
         rc = mesh_put_tuple(out, 2);
         rc = rc ? rc : mesh_put_uint(out, (histogram_floor_ns(i) + histogram_floor_ns(i + 1)) / 2);
-        rc = rc ? rc : mesh_put_uint(out, calls->counts[i]);
+        rc = rc ? rc : mesh_put_uint(out, times->counts[i]);
     }
-    free(calls);
     return rc ? rc : mesh_put_empty(out);
+}
+
+/* nil without a store. */
+static int functions_build_store(mesh_buf *out, struct store *store)
+{
+    struct store_health health;
+    if (store == NULL)
+        return mesh_put_nil(out);
+    store_read_health(store, &health);
+    return mesh_build(out, "%{waiting: ~u, saved: ~u, failing_since_ms: ~u, why: ~s}", health.waiting, health.saved,
+                      health.failing_since_ms, (const char *)health.why.text);
+}
+
+static int functions_put_health(mesh_buf *out, struct mesh_node *node)
+{
+    struct membership_stats s;
+    mesh_buf store, health;
+    view_stats(node, &s);
+    mesh_buf_init(&store);
+    mesh_buf_init(&health);
+    int rc = functions_build_store(&store, node->runtime.durable);
+    rc = rc ? rc
+            : mesh_build(&health, "%{uptime_ms: ~u, memory_bytes: ~u, draining: ~o, drained: ~o, store: ~t}",
+                         (clock_now_ns() - node->runtime.started_ns) / 1000000, past_read_memory(), s.draining,
+                         s.drained, mesh_buf_term(&store));
+    rc = rc ? rc : mesh_put_atom(out, mesh_str("health"));
+    rc = rc ? rc : mesh_put_term(out, mesh_buf_term(&health));
+    mesh_buf_fini(&health);
+    mesh_buf_fini(&store);
+    return rc;
+}
+
+enum { FUNCTIONS_NODE_FIELDS = 4 };
+
+static int functions_put_node_fields(mesh_buf *out, struct mesh_node *node)
+{
+    struct stats_histograms *times = stats_read_histograms(&node->runtime);
+    int rc = functions_put_cluster(out, node);
+    rc = rc ? rc : functions_put_times(out, "call_times", &times->calls);
+    rc = rc ? rc : functions_put_times(out, "handler_times", &times->handlers);
+    free(times);
+    return rc ? rc : functions_put_health(out, node);
 }
 
 /* node: NULL without what is of a whole node. */
 static int functions_put_stats(mesh_buf *result, const mesh_stats *stats, struct mesh_node *node)
 {
-    int rc = mesh_put_map(result, FUNCTIONS_FIELDS + (node != NULL ? 2 : 0));
+    int rc = mesh_put_map(result, FUNCTIONS_FIELDS + (node != NULL ? FUNCTIONS_NODE_FIELDS : 0));
     for (size_t i = 0; i < FUNCTIONS_FIELDS && rc == MESH_OK; i++) {
         rc = mesh_put_atom(result, mesh_str(functions_fields[i].key));
         rc = rc ? rc : mesh_put_uint(result, *(const uint64_t *)((const char *)stats + functions_fields[i].at));
     }
-    if (node != NULL)
-        rc = rc ? rc : functions_put_cluster(result, node->membership);
-    if (node != NULL)
-        rc = rc ? rc : functions_put_calls(result, &node->runtime);
-    return rc;
+    return rc == MESH_OK && node != NULL ? functions_put_node_fields(result, node) : rc;
 }
 
 static enum spawn_outcome functions_stats_all(void *context, const struct spawn_call *call, mesh_buf *result)
@@ -290,7 +329,7 @@ static enum spawn_outcome functions_progress(void *context, const struct spawn_c
     const struct functions *f = context;
     struct membership_stats s;
     (void)call;
-    membership_read_stats(f->node->membership, &s);
+    view_stats(f->node, &s);
     return outcome_of(mesh_build(result, "%{held: ~u, claiming: ~u, leaving: ~u, draining: ~o, drained: ~o}",
                                  s.cluster.held, s.cluster.claiming, s.cluster.releasing, s.draining, s.drained),
                       result);
@@ -327,6 +366,14 @@ static const struct spawn_function functions_all[] = {
     {.function = "show", .arity = 3, .run = job_show},
     {.function = "forget", .arity = 4, .run = job_forget},
     {.function = "ids", .arity = 3, .run = job_ids},
+    {.function = "history", .arity = 1, .run = job_history},
+    {.function = "log", .arity = 1, .run = job_log},
+    {.function = "crashing", .arity = 0, .run = job_crashing},
+    {.function = "find", .arity = 1, .run = job_search},
+    {.function = "largest", .arity = 1, .run = job_largest},
+    {.function = "look", .arity = 3, .run = job_look},
+    {.function = "stop", .arity = 3, .run = job_stop},
+    {.function = "sleep", .arity = 3, .run = job_sleep},
 };
 
 _Static_assert(sizeof functions_all / sizeof functions_all[0] == FUNCTIONS_COUNT, "the table of struct functions");
@@ -373,4 +420,26 @@ const struct spawn_function *functions_table(const struct functions *f, size_t *
 void functions_destroy(struct functions *f)
 {
     free(f);
+}
+
+/* ---- without a cluster ------------------------------------------------------------------------------------------- */
+
+static bool functions_needs_cluster(const struct spawn_function *f)
+{
+    return f->run == job_call || f->run == job_cast || f->run == job_drain || f->run == functions_undrain;
+}
+
+int functions_call_alone(struct mesh_node *node, const char *function, mesh_term args, mesh_buf *result)
+{
+    struct functions f = {.node = node};
+    struct spawn_call call = {.args = args};
+    mesh_reader r = mesh_reader_of(args);
+    if (mesh_read_list(&r, &call.arity) != MESH_OK)
+        return MESH_EBADTERM;
+    for (size_t i = 0; i < FUNCTIONS_COUNT; i++) {
+        const struct spawn_function *row = &functions_all[i];
+        if (row->arity == call.arity && strcmp(row->function, function) == 0 && !functions_needs_cluster(row))
+            return row->run(&f, &call, result) == SPAWN_RETURN ? MESH_OK : MESH_ECRASHED;
+    }
+    return MESH_EINVAL;
 }

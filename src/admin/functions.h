@@ -10,8 +10,11 @@
  *   call(Capability, Module, Id, Payload, InitArg, TimeoutMs)    {:ok, %{node, value}}
  *   cast(Capability, Module, Id, Payload, InitArg)               :ok
  *   stats(), stats(Capability) %{...}: the fields of mesh_stats, and without a capability cluster: %{...} and
- *                                call_times: [{Ns, Count}], how many calls took about so long, since the start
- *   waits()                    %{count, waits: [%{module, id, on, on_module, on_id, since_ms}]}, the longest first
+ *                                call_times, handler_times: [{Ns, Count}], how many took about so long, and
+ *                                health: %{uptime_ms, memory_bytes, draining, drained,
+ *                                          store: nil | %{waiting, saved, failing_since_ms, why}}
+ *   waits()                    %{count, waits: [%{capability, module, id, on, on_capability, on_module, on_id,
+ *                                since_ms}]}, the longest first
  *   busy()                     [%{capability, module, id, core_permille, mailbox, max_mailbox, handler_ms, stuck}]: as
  *                                mesh_busiest has them, which see; without capability and module (nil) tasks
  *   moves()                    [%{capability, from, to, shards}]: shards under way to and from this node; nil for a
@@ -21,20 +24,31 @@
  *   undrain()                  :ok; the node takes shards again
  *   progress()                 %{held, claiming, leaving, draining, drained}
  *   backup(Path)               :ok, once the store is copied to a new file
- *   show(Capability, Module, Id)     {:ok, %{node, alive, busy, since_ms, saved_ms, states: [State], reminders:
- * [%{name, at_ms, every_ms, message}]}} of a process that this node serves; else {:ok, %{node}}, and that serves it. It
- * is not started. Of one that lives the state is that of now, unless it is busy: as of the others, what is kept. [] if
- * nothing is; 0 for a time that is not known forget(Capability, Module, Id, TimeoutMs)    {:ok, %{node}}: this node,
- * which serves the process, has ended it, and what was kept of it; or another one, which is to be asked ids(Capability,
- * Prefix, After)   {:ok, %{node, ids: [{Module, Id}]}}: the next FUNCTIONS_IDS_MAX processes that have a state in the
- * store of this node, by module and id; After is the last one of the call before, or nil. {:ok,
- * %{node}} of another node that has the capability and its store
+ *   history(Seconds)           the numbers of the last hour: node/past.h
+ *   log(Seconds)               [%{number, at_ms, level, message, fields}]: base/log_tail.h. 0: all that are kept
+ *   crashing()                 [%{capability, module, id, crashes, ago_ms, backs_off}]: the last ids that crashed
+ *   find(Prefix)               %{processes: [%{capability, module, id, alive}], more, has_store}: those that live
+ *                                here, or have a snapshot in this node's memory. For a store there is ids
+ *   largest(Part)              %{processes: [%{capability, module, id, bytes}], seen, weighed, parts}: the largest of
+ *                                one part of the processes, from 0 to parts - 1. bytes: the process, its messages
+ *                                and, if it was weighed, the snapshot that it made for this
  *
- *   history(Seconds)           the numbers of the last hour: join/past.h
+ * The next are answered by the node that serves the process, with {:ok, %{node, ...}}. Any other answers
+ * {:ok, %{node}}, and that is the node to ask. None but forget starts the process.
+ *
+ *   show(Capability, Module, Id)    alive, busy, since_ms, saved_ms, states: [State],
+ *                                     reminders: [%{name, at_ms, every_ms, message}]. The state is that of now if the
+ *                                     process lives and is not busy, else what is kept, if any. 0: a time is not known
+ *   look(Capability, Module, Id)    doing: nil | :idle | :running | :waiting; unless nil also mailbox, max_mailbox
+ *   stop(Capability, Module, Id)    it has ended by the exit signal :kill; what was saved of it stays
+ *   sleep(Capability, Module, Id)   it is passivated
+ *   forget(Capability, Module, Id, TimeoutMs)    it has ended, and nothing is kept of it
+ *   ids(Capability, Prefix, After)  ids: [{Module, Id}]: the next processes with a state in the store, by module and
+ *                                     id. After is the last one of the call before, or nil
  *
  * Names and ids are binaries in replies, and binaries or atoms in arguments. What could not be done is
  * {:error, %{error: :MESH_E..., text, reason}}; arguments of another form are badarg. No atom of a reply comes from a
- * peer, but those inside of values. Lists are bounded: FUNCTIONS_WAITS_MAX, MESH_BUSIEST_MAX, FUNCTIONS_IDS_MAX,
+ * peer, but those inside of values. Lists are bounded: by the limits below, MESH_BUSIEST_MAX,
  * MEMBERSHIP_MOVES_MAX, and what the cluster bounds.
  *
  * They run under the lock of the services (otp/spawn.h). What takes longer runs elsewhere, FUNCTIONS_JOBS_MAX
@@ -47,7 +61,14 @@
 struct mesh_node;
 struct functions;
 
-enum { FUNCTIONS_JOBS_MAX = 256, FUNCTIONS_WAITS_MAX = 1000, FUNCTIONS_IDS_MAX = 1000 };
+enum {
+    FUNCTIONS_JOBS_MAX = 256,
+    FUNCTIONS_WAITS_MAX = 1000,
+    FUNCTIONS_IDS_MAX = 1000,
+    FUNCTIONS_FOUND_MAX = 100,
+    FUNCTIONS_LARGEST_MAX = 20,
+    FUNCTIONS_PART_SLOTS = 16384, /* processes in one part of largest, at most */
+};
 
 /* The functions of a node that is, or will be before the first call, a member of a cluster (a hidden node has none).
  * answer brings the outcome of a
@@ -62,5 +83,10 @@ const struct spawn_function *functions_table(const struct functions *f, size_t *
 
 /* When the runtime has stopped, or nothing was ever called. NULL is allowed. */
 void functions_destroy(struct functions *f);
+
+/* Runs a function of a node that is in no cluster, on the calling thread, which it may block. result: empty; gets the
+ * reply, or after MESH_ECRASHED the reason. MESH_EINVAL: there is no such function, or it needs a cluster.
+ * MESH_EBADTERM: args is no list. */
+int functions_call_alone(struct mesh_node *node, const char *function, mesh_term args, mesh_buf *result);
 
 #endif

@@ -7,6 +7,7 @@
 
 #include "admin/arguments.h"
 #include "admin/shares.h"
+#include "admin/view.h"
 #include "base/alloc.h"
 #include "base/half.h"
 #include "node/membership.h"
@@ -157,6 +158,8 @@ static enum spawn_outcome jobs_begin(struct functions *f, struct jobs_job *job, 
 static enum spawn_outcome jobs_start(struct functions *f, const struct spawn_call *call, bool blocks, bool stored,
                                      job_work_fn work_fn, mesh_buf *result)
 {
+    if (f->answer == NULL)
+        return work_fn(f, call->args, result);
     /* Relaxed: a count and nothing else. */
     uint32_t jobs = atomic_fetch_add_explicit(&f->jobs, 1, memory_order_relaxed);
     struct jobs_job *job = jobs < FUNCTIONS_JOBS_MAX ? jobs_make(f, call, work_fn) : NULL;
@@ -373,7 +376,7 @@ static struct ring *jobs_ring_of(struct functions *f, const char *capability, st
                                  mesh_buf *result)
 {
     struct ring *ring = NULL;
-    if (!membership_sight(f->node->membership, capability, sight, &ring))
+    if (!view_sight(f->node, capability, sight, &ring))
         jobs_failed(MESH_ENOCAPABILITY, result);
     else if (ring == NULL)
         outcome_failed(MESH_ENOCAPABILITY,
@@ -437,16 +440,23 @@ static int jobs_put_name(mesh_buf *out, const char *name)
 
 static int jobs_put_wait(mesh_buf *out, mesh_buf *item, const mesh_wait *w)
 {
-    mesh_buf module, on_module;
-    mesh_buf_init(&module);
-    mesh_buf_init(&on_module);
-    int rc = jobs_put_name(&module, w->module);
-    rc = rc ? rc : jobs_put_name(&on_module, w->on_module);
+    enum { NAMES = 4 };
+    const char *const texts[NAMES] = {waiting_capability_of(w->module), w->module, waiting_capability_of(w->on_module),
+                                      w->on_module};
+    mesh_buf names[NAMES];
+    int rc = MESH_OK;
+    for (size_t i = 0; i < NAMES; i++) {
+        mesh_buf_init(&names[i]);
+        rc = rc ? rc : jobs_put_name(&names[i], texts[i]);
+    }
     rc = rc ? rc
-            : JOBS_APPEND(out, item, "%{module: ~t, id: ~b, on: ~a, on_module: ~t, on_id: ~b, since_ms: ~u}",
-                          mesh_buf_term(&module), w->id, w->on, mesh_buf_term(&on_module), w->on_id, w->since_ms);
-    mesh_buf_fini(&on_module);
-    mesh_buf_fini(&module);
+            : JOBS_APPEND(out, item,
+                          "%{capability: ~t, module: ~t, id: ~b, on: ~a, on_capability: ~t, on_module: ~t, on_id: ~b, "
+                          "since_ms: ~u}",
+                          mesh_buf_term(&names[0]), mesh_buf_term(&names[1]), w->id, w->on, mesh_buf_term(&names[2]),
+                          mesh_buf_term(&names[3]), w->on_id, w->since_ms);
+    for (size_t i = 0; i < NAMES; i++)
+        mesh_buf_fini(&names[i]);
     return rc;
 }
 

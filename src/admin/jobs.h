@@ -7,11 +7,12 @@
 #include "admin/functions.h"
 #include "node/node.h"
 
-enum { FUNCTIONS_COUNT = 20 };
+enum { FUNCTIONS_COUNT = 28 };
 
 struct functions {
     struct spawn_asker asker; /* of free functions that are deferred; first */
     struct mesh_node *node;
+    /* NULL: the caller may block, and jobs are done on its thread. */
     void (*answer)(void *context, uint64_t token, enum spawn_outcome outcome, mesh_term result);
     void *context;
     _Atomic uint32_t jobs;   /* under way; of whoever starts and ends one */
@@ -38,10 +39,18 @@ enum spawn_outcome job_leave(void *context, const struct spawn_call *call, mesh_
 enum spawn_outcome job_waits(void *context, const struct spawn_call *call, mesh_buf *result);
 enum spawn_outcome job_busy(void *context, const struct spawn_call *call, mesh_buf *result);
 enum spawn_outcome job_drain(void *context, const struct spawn_call *call, mesh_buf *result);
-enum spawn_outcome job_backup(void *context, const struct spawn_call *call, mesh_buf *result); /* stored.c */
-enum spawn_outcome job_show(void *context, const struct spawn_call *call, mesh_buf *result);   /* stored.c */
-enum spawn_outcome job_forget(void *context, const struct spawn_call *call, mesh_buf *result); /* stored.c */
-enum spawn_outcome job_ids(void *context, const struct spawn_call *call, mesh_buf *result);    /* stored.c */
+enum spawn_outcome job_backup(void *context, const struct spawn_call *call, mesh_buf *result);   /* stored.c */
+enum spawn_outcome job_show(void *context, const struct spawn_call *call, mesh_buf *result);     /* stored.c */
+enum spawn_outcome job_forget(void *context, const struct spawn_call *call, mesh_buf *result);   /* stored.c */
+enum spawn_outcome job_ids(void *context, const struct spawn_call *call, mesh_buf *result);      /* stored.c */
+enum spawn_outcome job_history(void *context, const struct spawn_call *call, mesh_buf *result);  /* recent.c */
+enum spawn_outcome job_log(void *context, const struct spawn_call *call, mesh_buf *result);      /* recent.c */
+enum spawn_outcome job_crashing(void *context, const struct spawn_call *call, mesh_buf *result); /* recent.c */
+enum spawn_outcome job_search(void *context, const struct spawn_call *call, mesh_buf *result);   /* search.c */
+enum spawn_outcome job_largest(void *context, const struct spawn_call *call, mesh_buf *result);  /* search.c */
+enum spawn_outcome job_look(void *context, const struct spawn_call *call, mesh_buf *result);     /* steer.c */
+enum spawn_outcome job_stop(void *context, const struct spawn_call *call, mesh_buf *result);     /* steer.c */
+enum spawn_outcome job_sleep(void *context, const struct spawn_call *call, mesh_buf *result);    /* steer.c */
 
 /* Has a free function run in a task: `defer` of struct spawn. */
 enum spawn_outcome job_defer(struct functions *f, const struct spawn_function *function, const struct spawn_call *call,

@@ -18,6 +18,12 @@
 
 enum { LIVING_MS = 500 };
 
+/* The answer of one of several processes that are weighed together. */
+struct living_weight {
+    struct living_question *question;
+    uint64_t bytes;
+};
+
 struct living_question {
     pthread_mutex_t lock; /* everything below; a leaf */
     pthread_cond_t answered;
@@ -25,11 +31,12 @@ struct living_question {
     bool has_answer;
     int error;
     mesh_buf answer;
+    struct living_weight weights[]; /* instead of one answer; each has a share */
 };
 
-static struct living_question *living_question_create(void)
+static struct living_question *living_question_create(size_t weights)
 {
-    struct living_question *q = must_calloc(1, sizeof *q);
+    struct living_question *q = must_calloc(1, sizeof *q + weights * sizeof q->weights[0]);
     pthread_condattr_t monotonic;
     pthread_condattr_init(&monotonic);
     pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
@@ -67,7 +74,7 @@ static void living_on_answer(void *context, int error, const mesh_result *result
 
 int living_ask_number(struct runtime *rt, uint64_t number, mesh_term request, uint32_t timeout_ms, mesh_buf *answer)
 {
-    struct living_question *q = living_question_create();
+    struct living_question *q = living_question_create(0);
     const struct signal signal = {.kind = MESSAGE_SYSTEM, .context = q, .term = request};
     const uint64_t until = clock_now_ns() + (uint64_t)timeout_ms * 1000000;
     const int rc = served_send_to_pid(rt, NULL, number, &signal, living_on_answer);
@@ -104,14 +111,60 @@ static void living_ask(struct runtime *rt, uint64_t number, struct living *livin
     mesh_buf_fini(&answer);
 }
 
-void living_look(struct runtime *rt, const struct process_argument *process, struct living *living)
+uint64_t living_number(struct runtime *rt, const mesh_store_key *key)
 {
     struct class *class;
+    return runtime_class_here(rt, key->module, key->capability, &class) == MESH_OK ? route_number(rt, class, key->id)
+                                                                                   : 0;
+}
+
+void living_look(struct runtime *rt, const struct process_argument *process, struct living *living)
+{
+    const uint64_t number =
+        living_number(rt, &(mesh_store_key){process->capability.text, process->module.text, process->id});
     *living = (struct living){.alive = false};
     mesh_buf_init(&living->state);
-    uint64_t number = 0;
-    if (runtime_class_here(rt, process->module.text, process->capability.text, &class) == MESH_OK)
-        number = route_number(rt, class, process->id);
     if (number != 0)
         living_ask(rt, number, living);
+}
+
+static void living_on_weight(void *context, int error, const mesh_result *result)
+{
+    struct living_weight *weight = context;
+    struct living_question *q = weight->question;
+    pthread_mutex_lock(&q->lock);
+    weight->bytes = error == MESH_OK ? result->value.len : 0;
+    if (q->shares == 2)
+        pthread_cond_signal(&q->answered);
+    living_question_leave(q, 1);
+}
+
+void living_weigh(struct runtime *rt, const uint64_t *numbers, size_t count, uint64_t *bytes)
+{
+    static const uint8_t get_state[] = {119, 9, 'g', 'e', 't', '_', 's', 't', 'a', 't', 'e'};
+    struct signal signal = {.kind = MESSAGE_SYSTEM, .term = {get_state, sizeof get_state, MESH_TERM_SOUND}};
+    struct living_question *q = living_question_create(count);
+    unsigned unasked = 0;
+    q->shares = 1 + (unsigned)count;
+    for (size_t i = 0; i < count; i++) {
+        q->weights[i].question = q;
+        signal.context = &q->weights[i];
+        unasked += served_send_to_pid(rt, NULL, numbers[i], &signal, living_on_weight) != MESH_OK;
+    }
+    const uint64_t until = clock_now_ns() + (uint64_t)LIVING_MS * 1000000;
+    pthread_mutex_lock(&q->lock);
+    q->shares -= unasked;
+    while (q->shares > 1 && clock_now_ns() < until)
+        wait_for_change(&q->answered, &q->lock, until);
+    for (size_t i = 0; i < count; i++)
+        bytes[i] = q->weights[i].bytes;
+    living_question_leave(q, 1);
+}
+
+void living_log_end(struct runtime *rt, const struct process_argument *process, const char *how)
+{
+    log_write(&rt->log, MESH_LOG_INFO, "an operator has ended a process",
+              log_name("module", mesh_str(process->module.text)),
+              log_name("capability", mesh_str(process->capability.text)), log_bytes("id", process->id),
+              log_name("how", mesh_str(how)));
 }

@@ -2,6 +2,7 @@
 #ifndef ADMIN_LIVING_H
 #define ADMIN_LIVING_H
 
+#include <mesh/module.h>
 #include <mesh/term.h>
 
 #include "admin/arguments.h"
@@ -21,5 +22,17 @@ int living_ask_number(struct runtime *rt, uint64_t number, mesh_term request, ui
 
 /* Asks a process, and waits for a moment. Blocks: for threads that may. */
 void living_look(struct runtime *rt, const struct process_argument *process, struct living *living);
+
+/* The number of a process, if it lives here; else 0. */
+uint64_t living_number(struct runtime *rt, const mesh_store_key *key);
+
+enum { LIVING_WEIGHED_MAX = 128 };
+
+/* Asks at most so many processes at once for their snapshots, and gives the size of each; 0 for those that do not
+ * answer within a moment. Blocks. */
+void living_weigh(struct runtime *rt, const uint64_t *numbers, size_t count, uint64_t *bytes);
+
+/* Logs that a process was ended from outside, and how. */
+void living_log_end(struct runtime *rt, const struct process_argument *process, const char *how);
 
 #endif

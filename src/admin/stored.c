@@ -2,11 +2,12 @@
 #include <string.h>
 
 #include "admin/arguments.h"
+#include "admin/items.h"
 #include "admin/jobs.h"
 #include "admin/living.h"
+#include "admin/view.h"
 #include "base/clock.h"
 #include "base/wait.h"
-#include "node/membership_view.h"
 #include "runtime/call.h"
 #include "store/store.h"
 
@@ -141,16 +142,6 @@ static enum spawn_outcome stored_show(struct runtime *rt, const struct process_a
     return outcome;
 }
 
-/* Which node serves an id; without an id, one of those that serve the capability. */
-static int stored_owner(struct functions *f, const char *capability, mesh_bytes id, char owner[MESH_NAME_SIZE])
-{
-    struct membership *m = f->node->membership;
-    uint32_t shards;
-    const int rc = membership_shards(m, capability, &shards);
-    const uint32_t shard = rc == MESH_OK && id.len > 0 ? mesh_phash2(id, shards) : 0;
-    return rc == MESH_OK ? membership_owner(m, capability, shard, owner, MESH_NAME_SIZE) : rc;
-}
-
 /* The node that serves the process answers; the others name that node. */
 static enum spawn_outcome stored_do_show(struct functions *f, mesh_term args, mesh_buf *result)
 {
@@ -158,7 +149,7 @@ static enum spawn_outcome stored_do_show(struct functions *f, mesh_term args, me
     char owner[MESH_NAME_SIZE];
     if (!arguments_process(args, &p))
         return outcome_badarg(result);
-    const int rc = stored_owner(f, p.capability.text, p.id, owner);
+    const int rc = view_owner(f->node, p.capability.text, p.id, owner);
     if (rc != MESH_OK)
         return stored_refuse(rc, NULL, result);
     if (strcmp(owner, f->node->runtime.name) != 0)
@@ -182,7 +173,7 @@ static int stored_forget(struct functions *f, const struct process_argument *p, 
     struct runtime *rt = &f->node->runtime;
     const uint64_t until = clock_now_ns() + (uint64_t)timeout_ms * 1000000;
     for (;;) {
-        int rc = stored_owner(f, p->capability.text, p->id, owner);
+        int rc = view_owner(f->node, p->capability.text, p->id, owner);
         if (rc != MESH_OK || strcmp(owner, rt->name) != 0)
             return rc;
         const uint64_t now = clock_now_ns();
@@ -191,6 +182,8 @@ static int stored_forget(struct functions *f, const struct process_argument *p, 
                                       .id = p->id,
                                       .timeout_ms = (uint32_t)((until - now) / 1000000) + 1};
         rc = call_forget(rt, &request);
+        if (rc == MESH_OK)
+            living_log_end(rt, p, "forget");
         if ((rc != MESH_EMOVED && rc != MESH_ENOTSAVED) || now + 2 * STORED_AGAIN_NS > until)
             return rc;
         wait_ns(STORED_AGAIN_NS);
@@ -218,46 +211,27 @@ enum spawn_outcome job_forget(void *context, const struct spawn_call *call, mesh
 
 /* ---- ids ---- */
 
-struct stored_ids {
-    mesh_buf items, item; /* the elements of the list; one */
-    uint32_t count;
-    int rc;
-};
-
 static void stored_take_id(void *context, const struct store_id *of)
 {
-    struct stored_ids *ids = context;
-    if (ids->rc == MESH_OK)
-        ids->rc = mesh_build(&ids->item, "{~b, ~b}", of->module, of->id);
-    if (ids->rc == MESH_OK)
-        ids->rc = mesh_buf_append(&ids->items, ids->item.data, ids->item.len);
-    ids->count++;
-}
-
-static int stored_put_ids(const char *node, const struct stored_ids *ids, mesh_buf *result)
-{
-    mesh_buf list;
-    mesh_buf_init(&list);
-    int rc = stored_put_items(&list, ids->count, &ids->items);
-    rc = rc ? rc : mesh_build(result, "{:ok, %{node: ~s, ids: ~t}}", node, mesh_buf_term(&list));
-    mesh_buf_fini(&list);
-    return rc;
+    struct item_list *ids = context;
+    ITEMS_ADD(ids, "{~b, ~b}", of->module, of->id);
 }
 
 static enum spawn_outcome stored_list(struct runtime *rt, const struct ids_argument *a, mesh_buf *result)
 {
     const struct store_id like = {.capability = mesh_str(a->capability.text), .id = a->prefix};
     const struct store_id after = {like.capability, mesh_str(a->module.text), a->id};
-    struct stored_ids ids = {.rc = MESH_OK};
-    mesh_buf_init(&ids.items);
-    mesh_buf_init(&ids.item);
+    struct item_list ids;
+    mesh_term list;
+    items_init(&ids);
     int rc = store_list_ids(rt->durable, &like, after.module.len > 0 ? &after : NULL, FUNCTIONS_IDS_MAX, stored_take_id,
                             &ids);
-    rc = rc ? rc : ids.rc;
+    rc = rc ? rc : items_list(&ids, &list);
     const enum spawn_outcome outcome =
-        rc == MESH_OK ? outcome_of(stored_put_ids(rt->name, &ids, result), result) : stored_refuse(rc, NULL, result);
-    mesh_buf_fini(&ids.item);
-    mesh_buf_fini(&ids.items);
+        rc == MESH_OK
+            ? outcome_of(mesh_build(result, "{:ok, %{node: ~s, ids: ~t}}", (const char *)rt->name, list), result)
+            : stored_refuse(rc, NULL, result);
+    items_fini(&ids);
     return outcome;
 }
 
@@ -268,7 +242,7 @@ static enum spawn_outcome stored_do_ids(struct functions *f, mesh_term args, mes
     char owner[MESH_NAME_SIZE];
     if (!arguments_ids(args, &a))
         return outcome_badarg(result);
-    const int rc = stored_owner(f, a.capability.text, (mesh_bytes){NULL, 0}, owner);
+    const int rc = view_owner(f->node, a.capability.text, (mesh_bytes){NULL, 0}, owner);
     if (rc != MESH_OK)
         return stored_refuse(rc, NULL, result);
     if (strcmp(owner, rt->name) != 0)

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "admin/functions.h"
 #include "api/check.h"
 #include "api/epmd_beside.h"
 #include "join/join.h"
@@ -173,7 +174,18 @@ int mesh_drain(mesh_node *node, uint32_t timeout_ms)
 static void api_cluster_run_rpc(void *arg)
 {
     struct api_wait_for *w = arg;
-    w->rc = join_rpc(join_of(w->node), w->name, w->module, w->function, w->args, w->timeout_ms, w->value);
+    if (join_of(w->node) == NULL)
+        w->rc = functions_call_alone(w->node, w->function, w->args, w->value);
+    else
+        w->rc = join_rpc(join_of(w->node), w->name, w->module, w->function, w->args, w->timeout_ms, w->value);
+}
+
+/* Without a cluster a node has only its own mesh_admin to call. */
+static int api_cluster_check_callee(const mesh_node *node, const char *target, const char *module)
+{
+    const int rc = api_cluster_check_peer(node, target);
+    const bool alone = rc == MESH_EINVAL && node != NULL && target != NULL;
+    return alone && strcmp(target, node->runtime.name) == 0 && strcmp(module, "mesh_admin") == 0 ? MESH_OK : rc;
 }
 
 int mesh_rpc(mesh_node *node, const char *target, const char *module, const char *function, mesh_term args,
@@ -189,7 +201,7 @@ int mesh_rpc(mesh_node *node, const char *target, const char *module, const char
     if (value == NULL)
         return MESH_EINVAL;
     mesh_buf_init(value);
-    int rc = module == NULL || function == NULL ? MESH_EINVAL : api_cluster_check_peer(node, target);
+    int rc = module == NULL || function == NULL ? MESH_EINVAL : api_cluster_check_callee(node, target, module);
     if (rc == MESH_OK)
         rc = check_given(&node->runtime, "mesh_rpc", "args", args);
     return rc == MESH_OK ? api_cluster_blocking(&w, api_cluster_run_rpc) : rc;

@@ -12,6 +12,7 @@ mesh_sources(
     histogram.c
     log.c
     log_line.c
+    log_tail.c
     random.c
     simulation.c
     siphash.c)

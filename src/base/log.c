@@ -8,6 +8,7 @@
 
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/log_tail.h"
 
 static void log_write_line(void *context, const mesh_log_event *event)
 {
@@ -38,6 +39,7 @@ void log_init_fd(struct logger *logger, mesh_log_level level, int fd)
     logger->sink = log_write_line;
     logger->context = logger;
     logger->fd = fd;
+    logger->tail = NULL;
     logger->colour = isatty(fd) == 1;
     errno = saved;
 }
@@ -51,6 +53,8 @@ void log_emit(struct logger *logger, mesh_log_level level, const char *message, 
               size_t count)
 {
     const mesh_log_event event = {level, clock_wall_ms(), message, fields, count};
+    if (logger->tail != NULL)
+        log_tail_add(logger->tail, &event);
     logger->sink(logger->context, &event);
 }
 

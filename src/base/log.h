@@ -3,7 +3,7 @@
  *   log_write(logger, MESH_LOG_WARN, "the process crashed", log_name("module", module), log_bytes("id", id));
  *
  * A logger hangs from its node; there is none for the whole program. All functions may be called by any thread once
- * log_init has returned. Writing allocates nothing and takes no lock. */
+ * log_init has returned. Writing allocates nothing, and takes no lock but that of the tail. */
 #ifndef BASE_LOG_H
 #define BASE_LOG_H
 
@@ -17,12 +17,15 @@
 /* What the default sink writes is at most so long, its newline included; longer lines end in "...". */
 #define LOG_LINE_MAX_BYTES 1024
 
+struct log_tail;
+
 struct logger {
     atomic_int level; /* a mesh_log_level. Any thread reads and writes: relaxed, nothing else depends on it. */
     mesh_log_fn sink; /* this and the rest: set by log_init, then only read */
     void *context;
     int fd; /* of the default sink */
     bool colour;
+    struct log_tail *tail; /* gets every message too; NULL unless the owner sets it, before the first message */
 };
 
 /* Sets a logger up: messages up to level go to sink, with context; sink NULL is the default sink, one line each to

@@ -8,7 +8,6 @@ mesh_sources(
     links.c
     names.c
     owner.c
-    past.c
     processes.c
     rpc.c
     services.c

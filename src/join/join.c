@@ -13,9 +13,9 @@
 #include "base/clock.h"
 #include "distribution/socket_io.h"
 #include "elixir/peers.h"
-#include "join/past.h"
 #include "node/membership.h"
 #include "node/membership_view.h"
+#include "node/past.h"
 #include "node/rights.h"
 
 enum {
@@ -66,7 +66,7 @@ static void join_on_tick(uv_timer_t *timer)
     services_tick(timer->data);
     finding_tick(timer->data);
     asks_expire(timer->data, now_ns);
-    past_tick(j->node, now_ns);
+    past_tick(j->node->past, now_ns);
 }
 
 void join_part_closed(void *context)
@@ -192,8 +192,6 @@ int join_created(void *context, struct net *net, uint32_t creation)
         abort(); /* as must_calloc */
     services_begin(j, creation);
     processes_begin(j);
-    if (!j->hidden)
-        past_begin(j->node);
     join_become_member(j, b->options);
     return MESH_OK;
 }
@@ -307,7 +305,6 @@ void join_stop(void *context)
     services_shutdown(j);
     join_close_parts(j);
     (void)net_stop(j->net); /* a plain thread: mesh_node_stop has looked */
-    past_end(j->node);
 }
 
 void join_destroy(void *context)

@@ -21,6 +21,7 @@ mesh_sources(
     membership_view.c
     name_list.c
     node.c
+    past.c
     relay.c
     request_routing.c
     requests.c

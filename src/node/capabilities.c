@@ -235,12 +235,21 @@ int capabilities_shards(struct capabilities *caps, const char *name, uint32_t *s
     return e != NULL ? MESH_OK : MESH_ENOCAPABILITY;
 }
 
-int capabilities_owner(struct capabilities *caps, const char *name, uint32_t shard, char *owner, size_t size)
+struct ring *capabilities_ring(struct capabilities *caps, const char *name, enum mesh_strategy *strategy)
 {
     pthread_mutex_lock(&caps->lock);
     struct capability_entry *e = capabilities_find_live(caps, name);
     struct ring *ring = e != NULL ? ring_hold(e->ring) : NULL;
+    if (e != NULL)
+        *strategy = e->options.strategy;
     pthread_mutex_unlock(&caps->lock);
+    return ring;
+}
+
+int capabilities_owner(struct capabilities *caps, const char *name, uint32_t shard, char *owner, size_t size)
+{
+    enum mesh_strategy strategy;
+    struct ring *ring = capabilities_ring(caps, name, &strategy);
     if (ring == NULL)
         return MESH_ENOCAPABILITY;
     int rc = MESH_EINVAL;

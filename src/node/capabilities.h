@@ -48,6 +48,9 @@ int capabilities_names(struct capabilities *caps, mesh_names **out);
 /* The shard count of one. MESH_ENOCAPABILITY. */
 int capabilities_shards(struct capabilities *caps, const char *name, uint32_t *shards);
 
+/* The ring of one, to be released, and its strategy. NULL: the node does not have it. */
+struct ring *capabilities_ring(struct capabilities *caps, const char *name, enum mesh_strategy *strategy);
+
 /* The name of a shard's owner. MESH_ENOCAPABILITY, MESH_EINVAL (no such shard), MESH_ETOOBIG. */
 int capabilities_owner(struct capabilities *caps, const char *name, uint32_t shard, char *owner, size_t size);
 

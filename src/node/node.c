@@ -10,6 +10,7 @@
 #include "node/exports.h"
 #include "node/live.h"
 #include "node/membership.h"
+#include "node/past.h"
 #include "node/rights.h"
 #include "runtime/seat.h"
 #include "runtime/worker.h"
@@ -22,6 +23,7 @@ static void node_free(struct mesh_node *node)
     rights_destroy(node->rights);
     exports_destroy(node->exports);
     runtime_fini(&node->runtime);
+    past_destroy(node->past);
     capabilities_fini(&node->capabilities);
     if (node->membership != NULL)
         membership_destroy(node->membership);
@@ -47,6 +49,7 @@ int node_create(const mesh_node_options *options, struct mesh_node **node)
     n->runtime.owner = n;
     n->exports = exports_create(&n->runtime);
     n->groups = groups_create(&n->runtime);
+    n->past = past_create(&n->runtime);
     capabilities_init(&n->capabilities, &n->runtime);
     if (rc == MESH_OK)
         rc = runtime_start(&n->runtime);

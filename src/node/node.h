@@ -15,6 +15,7 @@ struct abroad;
 struct groups;
 struct membership;
 struct membership_options;
+struct past;
 
 struct mesh_node {
     struct runtime runtime;
@@ -26,6 +27,7 @@ struct mesh_node {
     struct groups *groups;         /* processes that others reach together */
     struct exports *exports;       /* functions that other nodes may call */
     struct rights *rights;         /* NULL: every node may do everything. Constant from the first link on */
+    struct past *past;             /* its numbers of the last hour */
     bool left;                     /* node_destroy has drained and closed the membership */
 };
 

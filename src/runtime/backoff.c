@@ -2,6 +2,7 @@
 #include "runtime/backoff.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/alloc.h"
 
@@ -9,10 +10,12 @@ void backoff_init(struct backoff *b, struct siphash_key key)
 {
     *b = (struct backoff){.key = key};
     b->entries = must_calloc(BACKOFF_ENTRIES, sizeof *b->entries);
+    b->culprit_ids = must_calloc(BACKOFF_CULPRITS, sizeof *b->culprit_ids);
 }
 
 void backoff_fini(struct backoff *b)
 {
+    free(b->culprit_ids);
     free(b->entries);
 }
 
@@ -26,6 +29,34 @@ static uint64_t backoff_hash_of(const struct backoff *b, uint32_t class_index, m
 static struct backoff_entry *backoff_set_of(struct backoff *b, uint64_t hash)
 {
     return &b->entries[(hash >> 1) % (BACKOFF_ENTRIES / BACKOFF_WAYS) * BACKOFF_WAYS];
+}
+
+/* With the lock. A new one takes the first unused place, or that of the oldest. */
+static void backoff_note_culprit(struct backoff *b, uint64_t hash, uint32_t class_index, mesh_bytes id, uint64_t now_ns)
+{
+    struct backoff_culprit *all = b->culprits;
+    size_t at = 0;
+    for (size_t i = 1; i < BACKOFF_CULPRITS && all[at].hash != hash; i++)
+        if (all[i].hash == hash || all[i].last_ns < all[at].last_ns)
+            at = i;
+    if (all[at].hash != hash) {
+        all[at] = (struct backoff_culprit){.hash = hash, .class_index = class_index, .id_len = id.len};
+        memcpy(b->culprit_ids[at], id.data, id.len);
+    }
+    all[at].crashes++;
+    all[at].last_ns = now_ns;
+}
+
+bool backoff_culprit_at(struct backoff *b, size_t index, struct backoff_culprit *culprit, char id[MESH_ID_MAX])
+{
+    spin_lock(&b->lock);
+    const bool used = index < BACKOFF_CULPRITS && b->culprits[index].crashes > 0;
+    if (used) {
+        *culprit = b->culprits[index];
+        memcpy(id, b->culprit_ids[index], culprit->id_len);
+    }
+    spin_unlock(&b->lock);
+    return used;
 }
 
 void backoff_note(struct backoff *b, uint32_t class_index, mesh_bytes id, uint64_t now_ns)
@@ -50,6 +81,7 @@ void backoff_note(struct backoff *b, uint32_t class_index, mesh_bytes id, uint64
         now_ns = e->last_ns;
     e->crashes = now_ns - e->last_ns > window ? 1 : e->crashes + 1;
     e->last_ns = now_ns;
+    backoff_note_culprit(b, hash, class_index, id, now_ns);
     spin_unlock(&b->lock);
     atomic_fetch_add_explicit(&b->noted, 1, memory_order_relaxed);
 }

@@ -2,16 +2,25 @@
  * under the lock of its stripe, as that of any pid is; so a process that has ended meanwhile is not found. */
 #include "runtime/census.h"
 
+#include <string.h>
+
 #include "runtime/actor.h"
 #include "runtime/pids.h"
 #include "runtime/runtime.h"
+#include "runtime/snapshot_entry.h"
+
+uint32_t census_slots(struct runtime *rt)
+{
+    spin_lock(&rt->pids.lock);
+    const uint32_t used = rt->pids.used;
+    spin_unlock(&rt->pids.lock);
+    return used;
+}
 
 static void census_read_numbers(struct census *c)
 {
     struct pids *pids = &c->runtime->pids;
-    spin_lock(&pids->lock);
-    const uint32_t used = pids->used;
-    spin_unlock(&pids->lock);
+    const uint32_t slots = census_slots(c->runtime), used = c->end != 0 && c->end < slots ? c->end : slots;
     c->at = c->count = 0;
     if (c->slot < PIDS_RESERVED)
         c->slot = PIDS_RESERVED;
@@ -47,4 +56,26 @@ uint64_t census_bytes(const struct census_process *process)
 {
     return actor_bytes(process->look.class, process->look.id_len) +
            process->look.messages * (uint64_t)sizeof(struct message);
+}
+
+void census_list_snapshots(struct runtime *rt, mesh_bytes prefix, size_t most, mesh_buf *keys)
+{
+    const size_t head = offsetof(struct snapshot_kept, bytes),
+                 longest = head + (size_t)2 * MESH_NAME_SIZE + MESH_ID_MAX;
+    if (snapshots_empty(&rt->snapshots) || mesh_buf_reserve(keys, most * longest) != MESH_OK)
+        return;
+    for (size_t i = 0; i < SNAPSHOT_STRIPES && most > 0; i++) {
+        struct table_stripe *stripe = &rt->snapshots.table.stripes[i];
+        uint32_t cursor = 0;
+        table_lock(stripe);
+        for (const struct table_entry *e; most > 0 && (e = table_next(stripe, &cursor)) != NULL;) {
+            const struct snapshot_kept *k = (const struct snapshot_kept *)e;
+            const char *id = k->bytes + snapshots_key_bytes(k) - k->id_len;
+            if (k->id_len < prefix.len || memcmp(id, prefix.data, prefix.len) != 0)
+                continue;
+            (void)mesh_buf_append(keys, k, head + snapshots_key_bytes(k)); /* there is room */
+            most--;
+        }
+        table_unlock(stripe);
+    }
 }

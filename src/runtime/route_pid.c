@@ -49,7 +49,8 @@ bool route_look(struct runtime *rt, uint64_t number, struct look *look, char *id
     struct actor *a = route_lock_actor(rt, number, &stripe);
     if (a == NULL)
         return false;
-    *look = (struct look){a->class, atomic_load_explicit(&a->queued, memory_order_relaxed), a->id_len, LOOK_IDLE};
+    *look = (struct look){a->class, atomic_load_explicit(&a->queued, memory_order_relaxed), a->id_len, LOOK_IDLE,
+                          atomic_load_explicit(&a->last_use, memory_order_relaxed)};
     if (atomic_load_explicit(&a->waiting, memory_order_relaxed) != 0)
         look->doing = LOOK_WAITS;
     else if (atomic_load_explicit(&a->inbox, memory_order_relaxed) != INBOX_IDLE)

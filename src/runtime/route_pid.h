@@ -30,6 +30,7 @@ struct look {
     uint32_t messages; /* that wait for it */
     uint16_t id_len;
     enum look_doing doing;
+    uint32_t last_use; /* in ticks, as a MESSAGE_PASSIVATE names it */
 };
 
 /* Looks at the process of a number. id: gets its id, of id_len bytes, or NULL. False: it has ended. Any thread. */

@@ -10,6 +10,7 @@
 #include "base/alloc.h"
 #include "base/clock.h"
 #include "base/cpus.h"
+#include "base/log_tail.h"
 #include "base/random.h"
 #include "base/simulation.h"
 #include "base/wait.h"
@@ -169,6 +170,7 @@ int runtime_init(struct runtime *rt, const mesh_node_options *options)
     rt->wall_ns = clock_wall_ms() * 1000000 - rt->started_ns;
     atomic_init(&rt->round_ns, 1000000000);
     log_init(&rt->log, rt->options.log_level, rt->options.log, rt->options.log_context);
+    rt->log.tail = log_tail_create();
     rt->log_unanswered = (struct log_limit)LOG_LIMIT(10);
     rt->log_rings = (struct log_limit)LOG_LIMIT(10);
     pthread_mutex_init(&rt->lock, NULL);
@@ -381,6 +383,8 @@ void runtime_fini(struct runtime *rt)
     slab_fini(&rt->cells);
     slab_fini(&rt->arrays);
     free(rt->class_by_index);
+    log_tail_destroy(rt->log.tail);
+    rt->log.tail = NULL;
     pthread_mutex_destroy(&rt->lock);
     if (rt->options.crash_reports)
         crash_uninstall();

@@ -161,20 +161,6 @@ static void stats_read_now(struct runtime *rt, struct capability *only, const st
         out->suspended += atomic_load_explicit(&rt->workers[i].suspended, memory_order_relaxed);
 }
 
-void stats_add_calls(struct runtime *rt, struct histogram_snapshot *calls)
-{
-    uint32_t classes = atomic_load_explicit(&rt->class_count, memory_order_acquire);
-    for (uint32_t i = 0; i < classes; i++) {
-        struct class_stats *s = atomic_load_explicit(&rt->shared_stats[i], memory_order_acquire);
-        for (uint32_t w = 0; w <= rt->worker_count; w++) {
-            if (s != NULL)
-                histogram_merge(calls, &s->call_ns);
-            if (w < rt->worker_count)
-                s = atomic_load_explicit(&rt->workers[w].stats[i], memory_order_acquire);
-        }
-    }
-}
-
 /* Which classes are asked for. */
 struct stats_question {
     struct capability *cap;
@@ -203,6 +189,31 @@ static struct stats_sums *stats_sum(struct runtime *rt, const struct stats_quest
     return sums;
 }
 
+struct stats_histograms *stats_read_histograms(struct runtime *rt)
+{
+    struct stats_sums *sums = stats_sum(rt, &(struct stats_question){.cap = NULL});
+    struct stats_histograms *h = must_calloc(1, sizeof *h);
+    h->handlers = sums->handler_ns;
+    h->calls = sums->call_ns;
+    free(sums);
+    return h;
+}
+
+/* The same as stats_sum for a capability of other nodes; NULL: it was never called from here. */
+static struct stats_sums *stats_sum_absent(struct runtime *rt, const char *capability)
+{
+    struct stats_sums *sums = NULL;
+    const uint32_t classes = atomic_load_explicit(&rt->class_count, memory_order_acquire);
+    for (uint32_t i = 0; i < classes; i++) {
+        if (strcmp(rt->class_by_index[i]->capability->name, capability) != 0)
+            continue;
+        if (sums == NULL)
+            sums = must_calloc(1, sizeof *sums);
+        stats_add_class(rt, sums, i);
+    }
+    return sums;
+}
+
 /* The bounds are floors of buckets, so that this is exact. */
 static void stats_write_times(const struct histogram_snapshot *s, mesh_times *out)
 {
@@ -217,9 +228,11 @@ int stats_read_times(struct runtime *rt, const char *capability, const char *mod
 {
     struct stats_question q;
     const int rc = stats_ask(rt, capability, module, &q);
-    if (rc != MESH_OK)
+    struct stats_sums *sums = rc == MESH_OK ? stats_sum(rt, &q) : NULL;
+    if (rc == MESH_ENOCAPABILITY && module == NULL)
+        sums = stats_sum_absent(rt, capability);
+    if (sums == NULL)
         return rc;
-    struct stats_sums *sums = stats_sum(rt, &q);
     stats_write_times(&sums->handler_ns, handlers);
     stats_write_times(&sums->call_ns, calls);
     free(sums);

@@ -82,12 +82,16 @@ static inline void stats_count_call(struct worker *w, const struct message *m)
  * rows and 100,000 processes: 18 µs, and 0.3 ms). Any thread that holds no lock. MESH_ENOCAPABILITY, MESH_ENOMODULE. */
 int stats_read(struct runtime *rt, const char *capability, const char *module, mesh_stats *stats);
 
-/* Likewise, how long handlers and calls took. */
+/* Likewise, how long handlers and calls took; also for a capability that this node only calls. */
 int stats_read_times(struct runtime *rt, const char *capability, const char *module, mesh_times *handlers,
                      mesh_times *calls);
 
-/* Adds the times of all calls since the start, as callers on this node saw them. Any thread. */
-void stats_add_calls(struct runtime *rt, struct histogram_snapshot *calls);
+struct stats_histograms {
+    struct histogram_snapshot handlers, calls;
+};
+
+/* The times of all handlers and calls since the start, with every bucket; to be freed. Any thread. */
+struct stats_histograms *stats_read_histograms(struct runtime *rt);
 
 /* Frees the node's own set. */
 void stats_fini(struct runtime *rt);

@@ -180,10 +180,19 @@ static const char *waiting_append(char **end, const void *data, size_t len)
     return at;
 }
 
+/* The name of the module, and behind it that of the capability, for which mesh_wait has no field. */
 static const char *waiting_append_name(char **end, const struct class *class)
 {
-    const char *name = class != NULL ? class->module->ops.name : NULL;
-    return name != NULL ? waiting_append(end, name, strlen(name)) : NULL;
+    if (class == NULL)
+        return NULL;
+    const char *module = waiting_append(end, class->module->ops.name, strlen(class->module->ops.name));
+    waiting_append(end, class->capability->name, strlen(class->capability->name));
+    return module;
+}
+
+const char *waiting_capability_of(const char *module)
+{
+    return module != NULL ? module + strlen(module) + 1 : NULL;
 }
 
 static void waiting_write_wait(struct runtime *rt, mesh_wait *wait, const struct waiting_note *n, const char *bytes,
@@ -200,7 +209,7 @@ static void waiting_write_wait(struct runtime *rt, mesh_wait *wait, const struct
 
 static size_t waiting_name_size(const struct class *class)
 {
-    return class != NULL ? strlen(class->module->ops.name) + 1 : 0;
+    return class != NULL ? strlen(class->module->ops.name) + 1 + strlen(class->capability->name) + 1 : 0;
 }
 
 /* The size of the result, and how many waits are in it. */

@@ -14,6 +14,9 @@ enum { WAITING_TIMEOUT_MS = 5000 };
  * a worker's: a handler asks through task_blocking. MESH_ENOMEM, MESH_ETIMEOUT. */
 int waiting_list(struct runtime *rt, mesh_waits **waits);
 
+/* The capability that goes with the `module` or `on_module` of a wait in such a list; NULL for NULL. */
+const char *waiting_capability_of(const char *module);
+
 /* Calls tell for each suspended process that messages wait for, with their number. Otherwise the same. */
 int waiting_mailboxes(struct runtime *rt, void (*tell)(void *context, uint64_t number, uint32_t messages),
                       void *context);

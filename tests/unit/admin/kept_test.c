@@ -1,7 +1,9 @@
-/* What tools see of processes and of what is saved of them: mesh_admin:show, ids and forget. */
+/* What tools see of processes and of what is saved of them: mesh_admin:show, find, stop, forget and the like. */
 #include "unit/admin/asked.h"
 #include "unit/node/memnet.h"
 #include "unit/store/fake.h"
+
+#include "base/log_tail.h"
 
 enum { SHARDS = 64 };
 
@@ -322,6 +324,160 @@ static void tools_that_wait_for_a_disk_leave_room_for_others(void **state)
     kept_close(&k);
 }
 
+/* ---- finding and steering ---- */
+
+static void matches(struct kept *k, const char *function, const char *args, const char *pattern)
+{
+    assert_int_equal(mesh_match(ask(&k->asked, function, args), pattern), MESH_OK);
+}
+
+static uint32_t length_of(mesh_term list)
+{
+    uint32_t count;
+    mesh_reader r = mesh_reader_of(list);
+    assert_int_equal(mesh_read_list(&r, &count), MESH_OK);
+    return count;
+}
+
+static void processes_are_found_awake_and_asleep(void **state)
+{
+    static const char ada[] = "[\"test\", \"Agent\", \"ada\"]";
+    struct kept k;
+    (void)state;
+    kept_open(&k, false);
+    assert_int_equal(add(&k, "Agent", "ada"), 1);
+    assert_int_equal(add(&k, "Agent", "bob"), 1);
+    matches(&k, "find", "[\"a\"]", "%{processes: [%{capability: \"test\", id: \"ada\", alive: true}], more: false}");
+    matches(&k, "sleep", ada, "{:ok, _}");
+    script_await(&script.terminates, 1);
+    matches(&k, "look", ada, "{:ok, %{doing: nil}}");
+    matches(&k, "find", "[\"a\"]", "%{processes: [%{id: \"ada\", alive: false}]}");
+    matches(&k, "find", "[\"ada\"]", "%{processes: [%{id: \"ada\", alive: false}]}");
+    ask_refused(&k.asked, "sleep", ada, "MESH_ENOPROCESS");
+    assert_int_equal(add(&k, "Agent", "ada"), 2);
+    matches(&k, "find", "[\"a\"]", "%{processes: [%{id: \"ada\", alive: true}]}");
+    matches(&k, "find", "[\"adam\"]", "%{processes: []}");
+    ask_refused(&k.asked, "find", "[1]", "badarg");
+    kept_close(&k);
+}
+
+static void an_id_is_found_among_many_that_begin_with_it(void **state)
+{
+    struct kept k;
+    mesh_term others;
+    char id[16];
+    (void)state;
+    kept_open(&k, false);
+    for (int i = 0; i <= FUNCTIONS_FOUND_MAX; i++) {
+        snprintf(id, sizeof id, "u%d", i);
+        add(&k, "Agent", id);
+    }
+    add(&k, "Agent", "u");
+    matches(&k, "find", "[\"u\"]", "%{processes: [%{id: \"u\"} | _], more: true}");
+    assert_int_equal(mesh_match(ask(&k.asked, "find", "[\"\"]"), "%{processes: ~t}", &others), MESH_OK);
+    assert_int_equal(length_of(others), FUNCTIONS_FOUND_MAX);
+    kept_close(&k);
+}
+
+static void a_process_that_waits_is_stopped(void **state)
+{
+    static const char x[] = "[\"test\", \"Keeper\", \"x\"]";
+    struct kept k;
+    struct parked parked = PARKED_INIT;
+    mesh_buf message;
+    (void)state;
+    kept_open(&k, true);
+    assert_int_equal(add(&k, "Keeper", "x"), 1);
+    act_message(&message, change_and_wait, &parked);
+    mesh_request r = act_request("x", &message);
+    r.module = "Keeper";
+    assert_int_equal(mesh_cast(k.node, &r), MESH_OK);
+    mesh_buf_fini(&message);
+    gate_await(&parked.gate, 1);
+    matches(&k, "stop", x, "{:ok, _}");
+    (void)reply_number(parked.from[0], 0); /* nobody waits any more */
+    script_await(&script.terminates, 1);
+    kept_close(&k);
+}
+
+static int give_up(struct scene *s)
+{
+    (void)s;
+    return MESH_EINVAL;
+}
+
+static void crash(struct kept *k, const char *id)
+{
+    mesh_buf message;
+    mesh_result result;
+    act_message(&message, give_up, NULL);
+    const mesh_request r = act_request(id, &message);
+    assert_int_equal(mesh_call(k->node, &r, &result), MESH_ECRASHED);
+    mesh_result_release(&result);
+    mesh_buf_fini(&message);
+}
+
+static void crashes_are_listed_and_logged(void **state)
+{
+    struct kept k;
+    char id[16];
+    (void)state;
+    kept_open(&k, false);
+    crash(&k, "x");
+    crash(&k, "x");
+    matches(&k, "crashing", "[]", "[%{capability: \"test\", module: \"Agent\", id: \"x\", crashes: 2}]");
+    for (int i = 0; i <= BACKOFF_CULPRITS; i++) {
+        snprintf(id, sizeof id, "c%d", i);
+        crash(&k, id);
+    }
+    assert_int_equal(length_of(ask(&k.asked, "crashing", "[]")), BACKOFF_CULPRITS);
+
+    /* A flood of one level pushes out the oldest of that level alone. */
+    struct log_tail *tail = k.node->runtime.log.tail;
+    log_tail_add(tail, &(mesh_log_event){MESH_LOG_ERROR, 1, "the cause", NULL, 0});
+    for (int i = 0; i <= LOG_TAIL_LINES; i++)
+        log_tail_add(tail,
+                     &(mesh_log_event){MESH_LOG_WARN, clock_wall_ms(), "an effect", LOG_FIELDS(log_number("n", i)), 1});
+    matches(&k, "log", "[0]",
+            "[%{level: :error, message: \"the cause\", fields: \"\"}, %{message: \"an effect\", fields: \"n=1\"} | _]");
+    matches(&k, "log", "[3600]", "[%{level: :warn} | _]");
+    kept_close(&k);
+}
+
+static int grow(struct scene *s)
+{
+    s->agent->n = INT64_MAX / 2;
+    return act_add(s);
+}
+
+static void the_largest_state_comes_first(void **state)
+{
+    struct kept k;
+    mesh_buf message;
+    char id[16];
+    (void)state;
+    kept_open(&k, false);
+    for (int i = 100; i < 300; i++) {
+        snprintf(id, sizeof id, "%d", i);
+        add(&k, "Agent", id);
+    }
+    mesh_result result;
+    act_message(&message, grow, NULL);
+    const mesh_request r = act_request("250", &message);
+    assert_int_equal(mesh_call(k.node, &r, &result), MESH_OK);
+    mesh_result_release(&result);
+    mesh_buf_fini(&message);
+    const uint64_t late_ms = now_ms() + PATIENCE_MS;
+    mesh_term largest;
+    do /* on a busy machine some may answer too late */
+        largest = ask(&k.asked, "largest", "[0]");
+    while (mesh_match(largest, "%{weighed: 200}") != MESH_OK && now_ms() < late_ms);
+    assert_int_equal(mesh_match(largest, "%{processes: [%{id: \"250\"} | _], seen: 200, parts: 1}"), MESH_OK);
+    matches(&k, "largest", "[1]", "%{processes: [], seen: 0}");
+    ask_refused(&k.asked, "largest", "[4294967295]", "badarg");
+    kept_close(&k);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -334,6 +490,11 @@ int main(void)
         cmocka_unit_test(a_state_that_nobody_can_read_is_forgotten),
         cmocka_unit_test(what_comes_meanwhile_begins_anew),
         cmocka_unit_test(tools_that_wait_for_a_disk_leave_room_for_others),
+        cmocka_unit_test(processes_are_found_awake_and_asleep),
+        cmocka_unit_test(an_id_is_found_among_many_that_begin_with_it),
+        cmocka_unit_test(a_process_that_waits_is_stopped),
+        cmocka_unit_test(crashes_are_listed_and_logged),
+        cmocka_unit_test(the_largest_state_comes_first),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -4,7 +4,8 @@
 #include <mesh.h>
 
 #include "base/clock.h"
-#include "join/past.h"
+#include "node/node.h"
+#include "node/past.h"
 #include "unit/join/nodes.h"
 
 #define EVERY_NS ((uint64_t)PAST_EVERY_MS * 1000000)
@@ -41,8 +42,8 @@ static void an_hour_is_kept(void **state)
     mesh_buf value;
     nodes_connect(nodes[0], nodes[1]);
     for (int i = 0; i < PAST_SAMPLES + 10; i++) {
-        past_tick(nodes[0], now_ns += EVERY_NS);
-        past_tick(nodes[0], now_ns + EVERY_NS / 2); /* too early */
+        past_tick(nodes[0]->past, now_ns += EVERY_NS);
+        past_tick(nodes[0]->past, now_ns + EVERY_NS / 2); /* too early */
     }
     assert_int_equal(ask_history(nodes[1], "a@127.0.0.1", "[3600]", &value), MESH_OK);
     const mesh_term history = mesh_buf_term(&value);

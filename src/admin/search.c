@@ -1,0 +1,187 @@
+/* Walks through the processes of a node, on a helper thread: for ids with a prefix, and for the largest states. No
+ * index is kept for either, so that only who asks pays. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "admin/items.h"
+#include "admin/jobs.h"
+#include "admin/living.h"
+#include "base/clock.h"
+#include "runtime/actor.h"
+#include "runtime/census.h"
+#include "runtime/route.h"
+#include "runtime/snapshots_shard.h"
+
+/* ---- find ---- */
+
+static void search_add(struct item_list *found, const mesh_store_key *key, bool alive)
+{
+    ITEMS_ADD(found, "%{capability: ~s, module: ~s, id: ~b, alive: ~o}", key->capability, key->module, key->id, alive);
+}
+
+static mesh_store_key search_key(const struct class *class, mesh_bytes id)
+{
+    return (mesh_store_key){class->capability->name, class->module->ops.name, id};
+}
+
+/* These come first: "user1" is found however many ids begin with it. */
+static void search_exact(struct runtime *rt, mesh_bytes id, struct item_list *found)
+{
+    /* Acquire: a class is in its place before it is counted. */
+    const uint32_t classes = atomic_load_explicit(&rt->class_count, memory_order_acquire);
+    mesh_buf snapshot;
+    mesh_buf_init(&snapshot);
+    for (uint32_t i = 0; i < classes && id.len > 0 && found->count < FUNCTIONS_FOUND_MAX; i++) {
+        const struct class *class = rt->class_by_index[i];
+        if (class->absent || class->capability->supervised)
+            continue;
+        const mesh_store_key key = search_key(class, id);
+        const bool alive = route_number(rt, class, id) != 0;
+        mesh_buf_clear(&snapshot);
+        if (alive || snapshots_load(&rt->snapshots, &key, &snapshot) == MESH_OK)
+            search_add(found, &key, alive);
+    }
+    mesh_buf_fini(&snapshot);
+}
+
+static void search_living(struct runtime *rt, mesh_bytes prefix, struct item_list *found)
+{
+    struct census census = {.runtime = rt};
+    struct census_process p;
+    while (found->count < FUNCTIONS_FOUND_MAX && census_next(&census, &p)) {
+        if (p.look.id_len <= prefix.len || memcmp(p.id, prefix.data, prefix.len) != 0 ||
+            p.look.class->capability->supervised)
+            continue;
+        const mesh_store_key key = search_key(p.look.class, (mesh_bytes){p.id, p.look.id_len});
+        search_add(found, &key, true);
+    }
+}
+
+static void search_sleeping(struct runtime *rt, mesh_bytes prefix, struct item_list *found)
+{
+    mesh_buf keys;
+    mesh_store_key key;
+    mesh_buf_init(&keys);
+    census_list_snapshots(rt, prefix, FUNCTIONS_FOUND_MAX, &keys);
+    for (size_t at = 0; found->count < FUNCTIONS_FOUND_MAX && snapshots_next_key(&keys, &at, &key);)
+        if (key.id.len > prefix.len && living_number(rt, &key) == 0)
+            search_add(found, &key, false);
+    mesh_buf_fini(&keys);
+}
+
+static enum spawn_outcome search_do_find(struct functions *f, mesh_term args, mesh_buf *result)
+{
+    struct runtime *rt = &f->node->runtime;
+    struct item_list found;
+    mesh_bytes prefix;
+    mesh_term list;
+    if (mesh_match(args, "[~b]", &prefix) != MESH_OK || prefix.len > MESH_ID_MAX)
+        return outcome_badarg(result);
+    items_init(&found);
+    search_exact(rt, prefix, &found);
+    search_living(rt, prefix, &found);
+    if (found.count < FUNCTIONS_FOUND_MAX)
+        search_sleeping(rt, prefix, &found);
+    int rc = items_list(&found, &list);
+    rc = rc ? rc
+            : mesh_build(result, "%{processes: ~t, more: ~o, has_store: ~o}", list,
+                         (bool)(found.count == FUNCTIONS_FOUND_MAX), (bool)(rt->durable != NULL));
+    items_fini(&found);
+    return outcome_of(rc, result);
+}
+
+enum spawn_outcome job_search(void *context, const struct spawn_call *call, mesh_buf *result)
+{
+    return job_start(context, call, true, search_do_find, result);
+}
+
+/* ---- largest ---- */
+
+#define SEARCH_WEIGHING_NS UINT64_C(2000000000) /* after that, the rest of a part is not asked */
+
+struct search_size {
+    uint64_t number, bytes;
+};
+
+struct search_ranking {
+    struct search_size sizes[FUNCTIONS_LARGEST_MAX]; /* the largest first */
+    uint32_t count;
+    uint32_t seen, weighed;
+};
+
+static void search_rank(struct search_ranking *r, struct search_size size)
+{
+    if (r->count < FUNCTIONS_LARGEST_MAX)
+        r->count++;
+    else if (size.bytes <= r->sizes[r->count - 1].bytes)
+        return;
+    uint32_t at = r->count - 1;
+    for (; at > 0 && r->sizes[at - 1].bytes < size.bytes; at--)
+        r->sizes[at] = r->sizes[at - 1];
+    r->sizes[at] = size;
+}
+
+/* What a module has allocated shows only in its snapshot, which only the process can make. False: the walk is over. */
+static bool search_weigh_some(struct census *census, bool ask, struct search_ranking *r)
+{
+    uint64_t numbers[LIVING_WEIGHED_MAX], own[LIVING_WEIGHED_MAX], snapshots[LIVING_WEIGHED_MAX];
+    struct census_process p;
+    size_t count = 0;
+    while (count < LIVING_WEIGHED_MAX && census_next(census, &p)) {
+        r->seen++;
+        if (ask && p.look.doing != LOOK_WAITS && p.look.class->module->ops.snapshot != NULL) {
+            numbers[count] = p.number;
+            own[count++] = census_bytes(&p);
+        } else {
+            search_rank(r, (struct search_size){p.number, census_bytes(&p)});
+        }
+    }
+    living_weigh(census->runtime, numbers, count, snapshots);
+    for (size_t i = 0; i < count; i++) {
+        r->weighed += snapshots[i] > 0;
+        search_rank(r, (struct search_size){numbers[i], own[i] + snapshots[i]});
+    }
+    return count == LIVING_WEIGHED_MAX;
+}
+
+static int search_put_ranking(struct runtime *rt, const struct search_ranking *r, mesh_buf *result)
+{
+    const uint32_t parts = census_slots(rt) / FUNCTIONS_PART_SLOTS + 1;
+    struct census_process p;
+    struct item_list largest;
+    mesh_term list;
+    items_init(&largest);
+    for (uint32_t i = 0; i < r->count; i++) {
+        if (!census_look(rt, r->sizes[i].number, &p))
+            continue;
+        const mesh_store_key key = search_key(p.look.class, (mesh_bytes){p.id, p.look.id_len});
+        ITEMS_ADD(&largest, "%{capability: ~s, module: ~s, id: ~b, bytes: ~u}", key.capability, key.module, key.id,
+                  r->sizes[i].bytes);
+    }
+    int rc = items_list(&largest, &list);
+    rc =
+        rc ? rc
+           : mesh_build(result, "%{processes: ~t, seen: ~u, weighed: ~u, parts: ~u}", list, r->seen, r->weighed, parts);
+    items_fini(&largest);
+    return rc;
+}
+
+static enum spawn_outcome search_do_largest(struct functions *f, mesh_term args, mesh_buf *result)
+{
+    struct runtime *rt = &f->node->runtime;
+    struct search_ranking ranking = {.count = 0};
+    uint32_t part;
+    if (mesh_match(args, "[~u]", &part) != MESH_OK || part >= UINT32_MAX / FUNCTIONS_PART_SLOTS)
+        return outcome_badarg(result);
+    struct census census = {
+        .runtime = rt, .slot = part * FUNCTIONS_PART_SLOTS, .end = (part + 1) * FUNCTIONS_PART_SLOTS};
+    const uint64_t until_ns = clock_now_ns() + SEARCH_WEIGHING_NS;
+    while (search_weigh_some(&census, clock_now_ns() < until_ns, &ranking))
+        continue;
+    return outcome_of(search_put_ranking(rt, &ranking, result), result);
+}
+
+enum spawn_outcome job_largest(void *context, const struct spawn_call *call, mesh_buf *result)
+{
+    return job_start(context, call, true, search_do_largest, result);
+}

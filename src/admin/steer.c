@@ -1,0 +1,144 @@
+/* What an operator does with one live process: looks at it from outside, stops it, or puts it to sleep. The node that
+ * serves the id answers, on a helper thread; the others name that node. */
+#include <string.h>
+
+#include "admin/jobs.h"
+#include "admin/living.h"
+#include "admin/view.h"
+#include "base/clock.h"
+#include "base/wait.h"
+#include "runtime/actor.h"
+#include "runtime/census.h"
+#include "runtime/signals.h"
+
+#define STEER_END_NS UINT64_C(3000000000) /* a process has so long to end */
+#define STEER_AGAIN_NS UINT64_C(10000000)
+
+/* seen: NULL if the process does not live. */
+typedef enum spawn_outcome (*steer_fn)(struct runtime *rt, const struct process_argument *p,
+                                       const struct census_process *seen, mesh_buf *result);
+
+static enum spawn_outcome steer_refuse(int error, const char *text, mesh_buf *result)
+{
+    return outcome_failed(error, text, (mesh_term){NULL, 0, NULL}, result);
+}
+
+static enum spawn_outcome steer_name(const char *node, mesh_buf *result)
+{
+    return outcome_of(mesh_build(result, "{:ok, %{node: ~s}}", node), result);
+}
+
+static enum spawn_outcome steer_where_served(struct functions *f, mesh_term args, steer_fn act, mesh_buf *result)
+{
+    struct runtime *rt = &f->node->runtime;
+    struct process_argument p;
+    struct census_process seen;
+    char owner[MESH_NAME_SIZE];
+    if (!arguments_process(args, &p))
+        return outcome_badarg(result);
+    const int rc = view_owner(f->node, p.capability.text, p.id, owner);
+    if (rc != MESH_OK)
+        return steer_refuse(rc, NULL, result);
+    if (strcmp(owner, rt->name) != 0)
+        return steer_name(owner, result);
+    const uint64_t number = living_number(rt, &(mesh_store_key){p.capability.text, p.module.text, p.id});
+    return act(rt, &p, number != 0 && census_look(rt, number, &seen) ? &seen : NULL, result);
+}
+
+/* ---- look ---- */
+
+static enum spawn_outcome steer_look(struct runtime *rt, const struct process_argument *p,
+                                     const struct census_process *seen, mesh_buf *result)
+{
+    static const char *const doings[] = {[LOOK_IDLE] = "idle", [LOOK_RUNS] = "running", [LOOK_WAITS] = "waiting"};
+    const char *node = rt->name;
+    (void)p;
+    if (seen == NULL)
+        return outcome_of(mesh_build(result, "{:ok, %{node: ~s, doing: nil}}", node), result);
+    return outcome_of(mesh_build(result, "{:ok, %{node: ~s, doing: ~a, mailbox: ~u, max_mailbox: ~u}}", node,
+                                 doings[seen->look.doing], seen->look.messages, seen->look.class->max_mailbox),
+                      result);
+}
+
+static enum spawn_outcome steer_do_look(struct functions *f, mesh_term args, mesh_buf *result)
+{
+    return steer_where_served(f, args, steer_look, result);
+}
+
+enum spawn_outcome job_look(void *context, const struct spawn_call *call, mesh_buf *result)
+{
+    return job_start(context, call, true, steer_do_look, result);
+}
+
+/* ---- stop ---- */
+
+static enum spawn_outcome steer_stop(struct runtime *rt, const struct process_argument *p,
+                                     const struct census_process *seen, mesh_buf *result)
+{
+    static const uint8_t kill[] = {119, 4, 'k', 'i', 'l', 'l'};
+    const uint64_t until_ns = clock_now_ns() + STEER_END_NS;
+    mesh_pid pid;
+    if (seen == NULL)
+        return steer_refuse(MESH_ENOPROCESS, "it is not running", result);
+    runtime_pid(rt, seen->number, &pid);
+    const int rc = signal_exit(rt, &pid, (mesh_term){.data = kill, .len = sizeof kill});
+    if (rc != MESH_OK)
+        return steer_refuse(rc, NULL, result);
+    living_log_end(rt, p, "stop");
+    while (route_lives(rt, seen->number) && clock_now_ns() < until_ns)
+        wait_ns(STEER_AGAIN_NS);
+    return route_lives(rt, seen->number)
+               ? steer_refuse(MESH_ESTUCK, "it has the signal, and stops when its handler returns", result)
+               : steer_name(rt->name, result);
+}
+
+static enum spawn_outcome steer_do_stop(struct functions *f, mesh_term args, mesh_buf *result)
+{
+    return steer_where_served(f, args, steer_stop, result);
+}
+
+enum spawn_outcome job_stop(void *context, const struct spawn_call *call, mesh_buf *result)
+{
+    return job_start(context, call, true, steer_do_stop, result);
+}
+
+/* ---- sleep ---- */
+
+/* As by an idle time-out. A process that has been used since the look declines, and is asked again; one that is not
+ * idle is not asked, so that no requests pile up in its mailbox. */
+static bool steer_passivate(struct runtime *rt, uint64_t number)
+{
+    const uint64_t until_ns = clock_now_ns() + STEER_END_NS;
+    struct look look;
+    while (route_look(rt, number, &look, NULL)) {
+        if (clock_now_ns() >= until_ns)
+            return false;
+        if (look.doing == LOOK_IDLE)
+            (void)signal_send(rt, number, &(struct signal){.kind = MESSAGE_PASSIVATE, .ref = look.last_use});
+        wait_ns(STEER_AGAIN_NS);
+    }
+    return true;
+}
+
+static enum spawn_outcome steer_sleep(struct runtime *rt, const struct process_argument *p,
+                                      const struct census_process *seen, mesh_buf *result)
+{
+    if (seen == NULL)
+        return steer_refuse(MESH_ENOPROCESS, "it is not running", result);
+    if (seen->look.class->module->ops.snapshot == NULL)
+        return steer_refuse(MESH_EINVAL, "its module has no snapshot function, so its state would be lost", result);
+    if (!steer_passivate(rt, seen->number))
+        return steer_refuse(MESH_EBUSY, "it stays awake: it is at work, owes an answer, or is in a group", result);
+    living_log_end(rt, p, "sleep");
+    return steer_name(rt->name, result);
+}
+
+static enum spawn_outcome steer_do_sleep(struct functions *f, mesh_term args, mesh_buf *result)
+{
+    return steer_where_served(f, args, steer_sleep, result);
+}
+
+enum spawn_outcome job_sleep(void *context, const struct spawn_call *call, mesh_buf *result)
+{
+    return job_start(context, call, true, steer_do_sleep, result);
+}

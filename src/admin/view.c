@@ -1,0 +1,45 @@
+/* Asks the membership where there is one, and the node's own capabilities otherwise. */
+#include "admin/view.h"
+
+#include "node/membership.h"
+
+int view_names(struct mesh_node *node, mesh_names **names)
+{
+    return node->membership != NULL ? membership_names(node->membership, names)
+                                    : capabilities_names(&node->capabilities, names);
+}
+
+bool view_sight(struct mesh_node *node, const char *capability, struct cluster_sight *sight, struct ring **ring)
+{
+    if (node->membership != NULL)
+        return membership_sight(node->membership, capability, sight, ring);
+    enum mesh_strategy strategy;
+    struct ring *own = capabilities_ring(&node->capabilities, capability, &strategy);
+    if (own == NULL)
+        return false;
+    *sight =
+        (struct cluster_sight){.strategy = strategy, .shards = ring_shards(own), .nodes = 1, .held = ring_shards(own)};
+    if (ring != NULL)
+        *ring = own;
+    else
+        ring_release(own);
+    return true;
+}
+
+int view_owner(struct mesh_node *node, const char *capability, mesh_bytes id, char owner[MESH_NAME_SIZE])
+{
+    struct membership *m = node->membership;
+    if (m == NULL)
+        return capabilities_owner(&node->capabilities, capability, 0, owner, MESH_NAME_SIZE);
+    uint32_t shards;
+    const int rc = membership_shards(m, capability, &shards);
+    const uint32_t shard = rc == MESH_OK && id.len > 0 ? mesh_phash2(id, shards) : 0;
+    return rc == MESH_OK ? membership_owner(m, capability, shard, owner, MESH_NAME_SIZE) : rc;
+}
+
+void view_stats(struct mesh_node *node, struct membership_stats *stats)
+{
+    *stats = (struct membership_stats){.links = 0};
+    if (node->membership != NULL)
+        membership_read_stats(node->membership, stats);
+}
