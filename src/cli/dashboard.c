@@ -9,9 +9,9 @@
 
 #include "cli/ask.h"
 #include "cli/ending.h"
-#include "http/desk.h"
+#include "http/server.h"
 
-enum { CLI_DASHBOARD_WAIT_MS = 60000, CLI_DASHBOARD_TOKEN_BYTES = 16 };
+enum { CLI_DASHBOARD_SWEEP_MS = 1000, CLI_DASHBOARD_ANSWERS_MS = 2000, CLI_DASHBOARD_TOKEN_BYTES = 16 };
 
 static void cli_dashboard_help(FILE *to)
 {
@@ -32,11 +32,11 @@ static bool cli_dashboard_make_token(char token[2 * CLI_DASHBOARD_TOKEN_BYTES + 
     return true;
 }
 
-static void cli_dashboard_say(const struct ask *a, const struct desk *desk, const char *token)
+static void cli_dashboard_say(const struct ask *a, const struct http_server *server, const char *token)
 {
     static const char *const headings[] = {"node", "address"};
     char where[64], address[256];
-    snprintf(where, sizeof where, "127.0.0.1:%u", (unsigned)desk_port(desk));
+    snprintf(where, sizeof where, "127.0.0.1:%u", (unsigned)http_port(server));
     snprintf(address, sizeof address, "http://%s/#token=%s", a->value != NULL ? a->value : where, token);
     if (a->json) {
         struct columns *table = columns_create(headings, 2);
@@ -52,23 +52,23 @@ static void cli_dashboard_say(const struct ask *a, const struct desk *desk, cons
 static int cli_dashboard_serve(struct ask *a, const struct endpoint *at)
 {
     char token[2 * CLI_DASHBOARD_TOKEN_BYTES + 1];
-    const struct desk_options options = {.endpoint = *at, .token = token, .target = a->target};
-    struct desk *desk;
+    const struct http_options options = {.endpoint = *at, .token = token, .dashboard_of = a->target};
+    struct http_server *server;
     mesh_reason reason;
     if (!cli_dashboard_make_token(token))
         return ask_fail(a, "the system has no random bytes");
-    if (desk_open(&options, a->node, &desk, &reason) != MESH_OK)
+    if (http_start(&options, a->node, &server, &reason) != MESH_OK)
         return ask_fail(a, reason.text);
-    cli_dashboard_say(a, desk, token);
-    while (!ending_await(CLI_DASHBOARD_WAIT_MS))
-        continue;
+    http_ready(server);
+    cli_dashboard_say(a, server, token);
+    while (!ending_await(CLI_DASHBOARD_SWEEP_MS))
+        http_sweep(server);
     ending_release();
-    desk_close(desk);
+    http_close(server);
     if (mesh_node_stop(a->node) != MESH_OK)
         return ask_fail(a, "a question does not end");
     a->node = NULL;
-    desk_free(desk);
-    return EXIT_DONE;
+    return http_stop(server, CLI_DASHBOARD_ANSWERS_MS) ? EXIT_DONE : ask_fail(a, "a question does not end");
 }
 
 static int cli_dashboard_run(struct args *args)

@@ -147,8 +147,8 @@ const struct setting_row setting_rows[SETTING_COUNT] = {
         SETTING_TEXT("http", FORM_ENDPOINT, "ADDRESS:PORT", "to answer calls, /metrics and /health by HTTP", 0, false),
     [SETTING_HTTP_TOKEN_FILE] = SETTING_TEXT("http-token-file", FORM_PATH, "FILE",
                                              "holds a token that clients show; needed off loopback", 0, false),
-    [SETTING_HTTP_READ_TOKEN_FILE] =
-        SETTING_TEXT("http-read-token-file", FORM_PATH, "FILE", "likewise, for /metrics and /stats alone", 0, false),
+    [SETTING_HTTP_READ_TOKEN_FILE] = SETTING_TEXT("http-read-token-file", FORM_PATH, "FILE",
+                                                  "likewise, to read numbers and the dashboard", 0, false),
     [SETTING_HTTP_HOSTS] = SETTING_LIST(NULL, "http-hosts", "http-host", SETTING_KIND_LIST, FORM_DOMAIN, "NAME",
                                         "by which clients ask a proxy before the node"),
     [SETTING_HTTP_IDLE] =

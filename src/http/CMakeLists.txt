@@ -22,10 +22,8 @@ mesh_embed(${CMAKE_CURRENT_BINARY_DIR}/page_files.c http/page.h
     page_waiting=${page}/waiting.js)
 
 add_library(mesh_http STATIC
-    alone.c
     convert_read.c
     convert_write.c
-    desk.c
     endpoint.c
     exchange.c
     head.c
@@ -38,6 +36,7 @@ add_library(mesh_http STATIC
     shown.c
     survey.c
     survey_work.c
+    visit.c
     ${CMAKE_CURRENT_BINARY_DIR}/page_files.c)
 mesh_unit(mesh_http)
 target_include_directories(mesh_http PUBLIC ${PROJECT_SOURCE_DIR}/include PRIVATE ${PROJECT_SOURCE_DIR}/src)

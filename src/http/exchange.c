@@ -19,29 +19,12 @@
 /* A body that is too large is dropped up to here; then the connection is. */
 enum { DROP_BYTES = 8 * CONVERT_MAX_BYTES };
 
-struct exchange {
-    struct http_server *server;
-    struct MHD_Connection *connection;
-    bool called;
-    uint32_t timeout_ms;
-    size_t received;
-    struct http_refusal refusal; /* status 0: none so far */
-    mesh_buf body;
-    struct target target;
-    mesh_bytes key; /* Idempotency-Key, a view of the head; len 0: none */
-
-    /* Written by the completion. */
-    int error;
-    mesh_term value; /* owned */
-    mesh_pid pid;
-};
-
-static const char *exchange_header(const struct exchange *x, const char *name)
+const char *exchange_header(const struct exchange *x, const char *name)
 {
     return MHD_lookup_connection_value(x->connection, MHD_HEADER_KIND, name);
 }
 
-static void exchange_refuse(struct exchange *x, unsigned status, const char *name, const char *message)
+void exchange_refuse(struct exchange *x, unsigned status, const char *name, const char *message)
 {
     x->refusal.status = status;
     x->refusal.name = name;
@@ -67,6 +50,25 @@ static void exchange_turn(struct exchange *x, bool waits, bool idle)
     pthread_mutex_unlock(&x->server->lock);
 }
 
+void exchange_suspend(struct exchange *x)
+{
+    exchange_turn(x, true, false);
+    atomic_fetch_add_explicit(&x->server->waiting, 1, memory_order_relaxed); /* http_stop comes after http_close */
+    MHD_suspend_connection(x->connection);
+}
+
+void exchange_resume(struct exchange *x)
+{
+    struct http_server *server = x->server;
+    MHD_resume_connection(x->connection); /* x may be gone from here on */
+    atomic_fetch_sub_explicit(&server->waiting, 1, memory_order_release);
+}
+
+static bool exchange_changes(const struct exchange *x)
+{
+    return x->question != NULL ? x->question->changes : x->target.kind == TARGET_CALL || x->target.kind == TARGET_CAST;
+}
+
 /* Says how long the connection is kept, a little less than it is, so that no proxy sends into one that closes. */
 static void exchange_announce(const struct exchange *x, struct MHD_Response *response)
 {
@@ -82,8 +84,7 @@ static void exchange_announce(const struct exchange *x, struct MHD_Response *res
 
 /* ---- Answers ---- */
 
-static enum MHD_Result exchange_queue(struct exchange *x, unsigned status, struct MHD_Response *response,
-                                      const char *type)
+enum MHD_Result exchange_queue(struct exchange *x, unsigned status, struct MHD_Response *response, const char *type)
 {
     char seconds[8];
     if (response == NULL)
@@ -93,8 +94,7 @@ static enum MHD_Result exchange_queue(struct exchange *x, unsigned status, struc
     if (status == 401)
         MHD_add_response_header(response, MHD_HTTP_HEADER_WWW_AUTHENTICATE, "Bearer");
     if (status == 405)
-        MHD_add_response_header(response, MHD_HTTP_HEADER_ALLOW,
-                                x->target.kind == TARGET_CALL || x->target.kind == TARGET_CAST ? "POST" : "GET, HEAD");
+        MHD_add_response_header(response, MHD_HTTP_HEADER_ALLOW, exchange_changes(x) ? "POST" : "GET, HEAD");
     if (status == 429 || status == 503) {
         snprintf(seconds, sizeof seconds, "%d", 1);
         MHD_add_response_header(response, MHD_HTTP_HEADER_RETRY_AFTER, seconds);
@@ -115,7 +115,7 @@ static enum MHD_Result exchange_answer_json(struct exchange *x, unsigned status,
                           "application/json");
 }
 
-static enum MHD_Result exchange_answer_refusal(struct exchange *x)
+enum MHD_Result exchange_answer_refusal(struct exchange *x)
 {
     const bool tells = x->error == MESH_ECRASHED || x->error == MESH_EINIT;
     const mesh_term none = {NULL, 0, NULL};
@@ -213,6 +213,8 @@ static enum MHD_Result exchange_answer_numbers(struct exchange *x)
     pthread_mutex_lock(&server->lock);
     if (numbers != NULL && to != NULL)
         rc = server->state == HTTP_CLOSED ? MESH_ESTOPPING : numbers_read(server->node, numbers);
+    if (rc == MESH_OK && server->state != HTTP_READY)
+        numbers->state = server->state == HTTP_STARTING ? NUMBERS_STARTING : NUMBERS_DRAINING;
     if (rc == MESH_OK && x->target.kind == TARGET_METRICS)
         numbers_write_metrics(numbers, server->answered, http_turned_away(server), to);
     else if (rc == MESH_OK)
@@ -238,13 +240,11 @@ static enum MHD_Result exchange_answer_numbers(struct exchange *x)
 static void exchange_done(void *context, int error, const mesh_result *result)
 {
     struct exchange *x = context;
-    struct http_server *server = x->server;
     x->error = error;
     x->pid = result->pid;
     if (result->value.len > 0 && mesh_term_keep(result->value, &x->value) != MESH_OK && error == MESH_OK)
         x->error = MESH_ENOMEM;
-    MHD_resume_connection(x->connection); /* x may be gone from here on */
-    atomic_fetch_sub_explicit(&server->waiting, 1, memory_order_release);
+    exchange_resume(x);
 }
 
 static int exchange_send_request(struct exchange *x, mesh_term payload)
@@ -267,12 +267,9 @@ static int exchange_send_request(struct exchange *x, mesh_term payload)
 
 static enum MHD_Result exchange_call(struct exchange *x, mesh_term payload)
 {
-    struct http_server *server = x->server;
     const mesh_result nothing = {.value = {NULL, 0, NULL}};
     x->called = true;
-    exchange_turn(x, true, false);
-    atomic_fetch_add_explicit(&server->waiting, 1, memory_order_relaxed); /* http_stop comes after http_close */
-    MHD_suspend_connection(x->connection);
+    exchange_suspend(x);
     int rc = exchange_send_request(x, payload);
     if (rc != MESH_OK)
         exchange_done(x, rc, &nothing);
@@ -330,10 +327,16 @@ static void exchange_check_method(struct exchange *x, const char *method)
     const bool is_get = strcmp(method, MHD_HTTP_METHOD_GET) == 0 || strcmp(method, MHD_HTTP_METHOD_HEAD) == 0;
     const bool is_post = strcmp(method, MHD_HTTP_METHOD_POST) == 0;
     switch (x->target.kind) {
+    case TARGET_DASHBOARD:
+        visit_check(x, is_get, is_post);
+        break;
     case TARGET_NONE:
-        exchange_refuse(x, 404, "HTTP_PATH",
-                        "expected /call/CAPABILITY/MODULE/ID, /cast/CAPABILITY/MODULE/ID, /metrics, /stats, /health "
-                        "or /live");
+        exchange_refuse(
+            x, 404, "HTTP_PATH",
+            x->server->dashboard_only
+                ? "expected / or what the dashboard asks"
+                : "expected /, /call/CAPABILITY/MODULE/ID, /cast/CAPABILITY/MODULE/ID, /metrics, /stats, /health "
+                  "or /live");
         break;
     case TARGET_CALL:
     case TARGET_CAST:
@@ -361,7 +364,8 @@ static bool exchange_may_ask(const struct exchange *x)
 {
     const struct http_server *server = x->server;
     const char *shown = exchange_header(x, MHD_HTTP_HEADER_AUTHORIZATION);
-    const bool reads = x->target.kind == TARGET_METRICS || x->target.kind == TARGET_STATS;
+    const bool reads = x->target.kind == TARGET_METRICS || x->target.kind == TARGET_STATS ||
+                       (x->question != NULL && !x->question->changes);
     return server->token == NULL || head_has_token(shown, server->token) ||
            (reads && server->read_token != NULL && head_has_token(shown, server->read_token));
 }
@@ -372,16 +376,28 @@ static bool exchange_is_expected_host(const struct exchange *x)
     return host == NULL || head_is_local(host) || head_is_named(host, x->server->hosts, x->server->host_count);
 }
 
+static int exchange_read_path(struct exchange *x, const char *path)
+{
+    const int rc = x->server->dashboard_only ? MESH_OK : target_parse(path, &x->target);
+    if (x->target.kind != TARGET_NONE)
+        return rc;
+    x->file = page_find(path);
+    x->question = question_find(path);
+    if (x->file != NULL || x->question != NULL)
+        x->target.kind = TARGET_DASHBOARD;
+    return rc;
+}
+
 static void exchange_check_head(struct exchange *x, const char *path, const char *method)
 {
     const struct guest *guest = exchange_guest(x);
     const struct http_server *server = x->server;
-    int rc = target_parse(path, &x->target);
+    int rc = exchange_read_path(x, path);
     const bool is_probe = x->target.kind == TARGET_HEALTH || x->target.kind == TARGET_LIVE;
     if (guest != NULL && guest->too_many && !is_probe) {
         atomic_fetch_add_explicit(&x->server->turned_away, 1, memory_order_relaxed);
         exchange_refuse(x, 503, "HTTP_CONNECTIONS", "too many connections are open");
-    } else if (!is_probe && !exchange_may_ask(x))
+    } else if (!is_probe && x->file == NULL && !exchange_may_ask(x))
         exchange_refuse(x, 401, "HTTP_TOKEN", "expected Authorization: Bearer, and the token");
     else if (server->local_hosts && !exchange_is_expected_host(x))
         exchange_refuse(x, 421, "HTTP_HOST",
@@ -452,6 +468,8 @@ enum MHD_Result exchange_run(void *server, struct MHD_Connection *connection, co
     if (x->refusal.status != 0)
         return exchange_answer_refusal(x);
     switch (x->target.kind) {
+    case TARGET_DASHBOARD:
+        return visit_run(x, path);
     case TARGET_HEALTH:
         return exchange_answer_health(x);
     case TARGET_LIVE: /* whatever the node does: this thread answers */
@@ -473,6 +491,8 @@ void exchange_end(void *server, struct MHD_Connection *connection, void **exchan
     if (x == NULL)
         return;
     exchange_turn(x, false, true);
+    if (x->asker.finding != NULL)
+        finding_release(x->asker.finding);
     mesh_term_release(&x->value);
     exchange_drop_body(x);
     free(x);

@@ -8,7 +8,16 @@
 
 #include <mesh/node.h>
 
-enum target_kind { TARGET_NONE, TARGET_CALL, TARGET_CAST, TARGET_METRICS, TARGET_STATS, TARGET_HEALTH, TARGET_LIVE };
+enum target_kind {
+    TARGET_NONE,
+    TARGET_CALL,
+    TARGET_CAST,
+    TARGET_METRICS,
+    TARGET_STATS,
+    TARGET_HEALTH,
+    TARGET_LIVE,
+    TARGET_DASHBOARD, /* never from target_parse: page.h and question.h know its paths */
+};
 
 enum { HEAD_NAME_SIZE = 4 * 255 + 1, HEAD_MAX_TIMEOUT_MS = 3600000 };
 

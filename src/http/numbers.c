@@ -119,6 +119,9 @@ int numbers_read(mesh_node *node, struct numbers *out)
     *out = (struct numbers){.node = mesh_node_name(node), .all.size = sizeof(mesh_stats)};
     out->cluster.size = sizeof out->cluster;
     out->in_cluster = mesh_cluster_stats_read(node, &out->cluster) == MESH_OK;
+    out->state = out->cluster.drained == 0   ? NUMBERS_SERVING
+                 : out->cluster.drained == 1 ? NUMBERS_DRAINING
+                                             : NUMBERS_DRAINED;
     out->store.size = sizeof out->store;
     out->has_store = mesh_store_stats_read(node, &out->store) == MESH_OK;
     int rc = mesh_stats_read(node, NULL, NULL, &out->all);
@@ -127,6 +130,8 @@ int numbers_read(mesh_node *node, struct numbers *out)
     if (rc == MESH_OK)
         rc = mesh_all_capabilities(node, &out->names);
     for (size_t i = 0; rc == MESH_OK && i < out->names->count && i < NUMBERS_MAX_CAPABILITIES; i++) {
+        struct numbers_times *t = &out->times[i];
+        t->known = mesh_times_read(node, out->names->name[i], NULL, &t->handlers, &t->calls) == MESH_OK;
         out->capabilities[i].size = sizeof(mesh_stats);
         out->known[i] = mesh_stats_read(node, out->names->name[i], NULL, &out->capabilities[i]) == MESH_OK;
     }
@@ -212,17 +217,64 @@ static void numbers_put_summary(FILE *to, const char *what, const char *help, co
     fprintf(to, "mesh_%s %.9g\n", name, numbers_seconds(ns[4]));
 }
 
-/* The same as a histogram, of which monitoring makes quantiles over any time and any number of nodes. */
-static void numbers_put_histogram(FILE *to, const char *what, const char *help, const mesh_times *t)
+/* The name of one series of a histogram, with the labels that are not NULL. */
+static void numbers_put_series(FILE *to, const char *name, const char *part, const char *capability, const char *le)
 {
-    char name[64];
-    snprintf(name, sizeof name, "%s_seconds", what);
+    fprintf(to, "mesh_%s_%s", name, part);
+    if (capability != NULL) {
+        fputs("{capability=\"", to);
+        numbers_put_label(to, capability);
+        fputs(le != NULL ? "\"," : "\"}", to);
+    }
+    if (le != NULL)
+        fprintf(to, "%sle=\"%s\"}", capability != NULL ? "" : "{", le);
+}
+
+static void numbers_put_buckets(FILE *to, const char *name, const char *capability, const mesh_times *t)
+{
+    for (unsigned i = 0; i < MESH_TIMES_BOUNDS; i++) {
+        char le[32];
+        snprintf(le, sizeof le, "%.9g", numbers_seconds(mesh_times_bound_ns(i)));
+        numbers_put_series(to, name, "bucket", capability, le);
+        fprintf(to, " %" PRIu64 "\n", t->under[i]);
+    }
+    numbers_put_series(to, name, "bucket", capability, "+Inf");
+    fprintf(to, " %" PRIu64 "\n", t->count);
+    numbers_put_series(to, name, "sum", capability, NULL);
+    fprintf(to, " %.9g\n", numbers_seconds(t->sum_ns));
+    numbers_put_series(to, name, "count", capability, NULL);
+    fprintf(to, " %" PRIu64 "\n", t->count);
+}
+
+/* From a histogram, monitoring makes quantiles over any time and any number of nodes. */
+static void numbers_put_histogram(FILE *to, const char *name, const char *help, const mesh_times *t)
+{
     numbers_put_head(to, name, help, "histogram");
-    for (unsigned i = 0; i < MESH_TIMES_BOUNDS; i++)
-        fprintf(to, "mesh_%s_bucket{le=\"%.9g\"} %" PRIu64 "\n", name, numbers_seconds(mesh_times_bound_ns(i)),
-                t->under[i]);
-    fprintf(to, "mesh_%s_bucket{le=\"+Inf\"} %" PRIu64 "\n", name, t->count);
-    fprintf(to, "mesh_%s_sum %.9g\nmesh_%s_count %" PRIu64 "\n", name, numbers_seconds(t->sum_ns), name, t->count);
+    numbers_put_buckets(to, name, NULL, t);
+}
+
+static void numbers_put_capability_times(FILE *to, const struct numbers *n)
+{
+    static const char handlers[] = "capability_handler_seconds", calls[] = "capability_call_seconds";
+    numbers_put_head(to, handlers, "Time of a handler of a capability, suspensions included.", "histogram");
+    for (size_t c = 0; c < numbers_shown(n); c++)
+        if (n->known[c])
+            numbers_put_buckets(to, handlers, n->names->name[c], &n->times[c].handlers);
+    numbers_put_head(to, calls, "Time of a call to a capability as callers on this node saw it.", "histogram");
+    for (size_t c = 0; c < numbers_shown(n); c++)
+        if (n->times[c].known)
+            numbers_put_buckets(to, calls, n->names->name[c], &n->times[c].calls);
+}
+
+static void numbers_put_state(FILE *to, enum numbers_state state)
+{
+    static const char *const names[] = {[NUMBERS_STARTING] = "starting",
+                                        [NUMBERS_SERVING] = "serving",
+                                        [NUMBERS_DRAINING] = "draining",
+                                        [NUMBERS_DRAINED] = "drained"};
+    numbers_put_head(to, "node_state", "1 for the state that the node is in, 0 for the others.", "gauge");
+    for (size_t i = 0; i < NUMBERS_COUNT(names); i++)
+        fprintf(to, "mesh_node_state{state=\"%s\"} %d\n", names[i], i == state);
 }
 
 static void numbers_put_store(FILE *to, const mesh_store_stats *s)
@@ -244,15 +296,18 @@ void numbers_write_metrics(const struct numbers *n, const uint64_t requests[NUMB
     fputs("mesh_node_info{node=\"", to);
     numbers_put_label(to, n->node);
     fputs("\"} 1\n", to);
+    numbers_put_state(to, n->state);
     numbers_put_all(to, numbers_of_stats, NUMBERS_COUNT(numbers_of_stats), s);
     numbers_put_summary(to, "handler",
                         "Time of a handler from start to end, suspensions included, since the node started.", handler);
     numbers_put_summary(to, "call",
                         "Time of a call from request to reply as callers on this node saw it, since it started.", call);
-    numbers_put_histogram(to, "handler", "Time of a handler from start to end, suspensions included.", &n->handlers);
-    numbers_put_histogram(to, "call", "Time of a call from request to reply as callers on this node saw it.",
+    numbers_put_histogram(to, "handler_seconds", "Time of a handler from start to end, suspensions included.",
+                          &n->handlers);
+    numbers_put_histogram(to, "call_seconds", "Time of a call from request to reply as callers on this node saw it.",
                           &n->calls);
     numbers_put_capabilities(to, n);
+    numbers_put_capability_times(to, n);
     if (n->in_cluster)
         numbers_put_all(to, numbers_of_cluster, NUMBERS_COUNT(numbers_of_cluster), &n->cluster);
     if (n->has_store)

@@ -13,7 +13,15 @@
 
 enum { NUMBERS_MAX_CAPABILITIES = 64, NUMBERS_STATUSES = 600 };
 
+enum numbers_state { NUMBERS_STARTING, NUMBERS_SERVING, NUMBERS_DRAINING, NUMBERS_DRAINED };
+
+struct numbers_times {
+    bool known; /* this node has the capability, or has called it */
+    mesh_times handlers, calls;
+};
+
 struct numbers {
+    enum numbers_state state; /* as far as the node knows it: that it starts or stops, its server does */
     const char *node;
     mesh_stats all;
     mesh_times handlers, calls;
@@ -24,6 +32,7 @@ struct numbers {
     mesh_names *names;                                 /* of capabilities known in the cluster */
     mesh_stats capabilities[NUMBERS_MAX_CAPABILITIES]; /* in the order of names */
     bool known[NUMBERS_MAX_CAPABILITIES];              /* ... this node has it, or had */
+    struct numbers_times times[NUMBERS_MAX_CAPABILITIES];
 };
 
 /* Asks a node. numbers_fini frees what it holds, in any case. Errors: those of mesh_stats_read. */

@@ -19,12 +19,19 @@ static const struct question question_all[] = {
     {"waits", "/admin/waits", "", 0, QUESTION_ALL, false},
     {"moves", "/admin/moves", "", 0, QUESTION_ALL, false},
     {"history", "/admin/history/SECONDS, 1 to 3600", "s", 1, QUESTION_ALL, false},
+    {"log", "/admin/log/SECONDS, or 0 for all", "u", 1, QUESTION_ALL, false},
+    {"crashing", "/admin/crashing", "", 0, QUESTION_ALL, false},
+    {"find", "/admin/find/BEGINNING", "p", 1, QUESTION_WALK, false},
+    {"largest", "/admin/largest/PART, from 0", "u", 1, QUESTION_WALK, false},
     {"capabilities", "/admin/capabilities", "", 0, QUESTION_ONE, false},
     {"ring", "/admin/ring/CAPABILITY", "c", 1, QUESTION_ONE, false},
     {"leave", "/admin/leave/CAPABILITY/NODE", "cn", 2, QUESTION_ONE, false},
     {"ids", "/admin/ids/CAPABILITY/BEGINNING, and /MODULE/ID of the last one behind it for more", "cpmi", 2,
      QUESTION_SERVING, false},
     {"show", "/admin/show/CAPABILITY/MODULE/ID", "cmi", 3, QUESTION_SERVING, false},
+    {"look", "/admin/look/CAPABILITY/MODULE/ID", "cmi", 3, QUESTION_SERVING, false},
+    {"stop", "/admin/stop/CAPABILITY/MODULE/ID", "cmi", 3, QUESTION_SERVING, true},
+    {"sleep", "/admin/sleep/CAPABILITY/MODULE/ID", "cmi", 3, QUESTION_SERVING, true},
     {"forget", "/admin/forget/CAPABILITY/MODULE/ID", "cmi", 3, QUESTION_SERVING, true},
 };
 
@@ -48,23 +55,32 @@ const struct question *question_find(const char *path)
 
 /* ---- arguments --------------------------------------------------------------------------------------------------- */
 
-/* Digits: 1 to 3600; else 0. */
-static uint32_t question_seconds(mesh_bytes text)
+/* One to five digits; else UINT32_MAX. */
+static uint32_t question_number(mesh_bytes text)
 {
     const char *digits = text.data;
     uint32_t number = 0;
     for (size_t i = 0; i < text.len; i++) {
-        if (digits[i] < '0' || digits[i] > '9' || i == 4)
-            return 0;
+        if (digits[i] < '0' || digits[i] > '9' || i == 5)
+            return UINT32_MAX;
         number = 10 * number + (uint32_t)(digits[i] - '0');
     }
-    return number <= QUESTION_SECONDS_MAX ? number : 0;
+    return text.len > 0 ? number : UINT32_MAX;
+}
+
+static bool question_is_dots(const char *segment)
+{
+    const size_t len = strcspn(segment, "/");
+    return len >= 2 && len <= 3 && memcmp(segment, "=..", len) == 0;
 }
 
 static int question_check(char kind, mesh_bytes segment)
 {
+    const uint32_t number = question_number(segment);
     if (kind == 's')
-        return question_seconds(segment) > 0 ? MESH_OK : MESH_ENOMATCH;
+        return number > 0 && number <= QUESTION_SECONDS_MAX ? MESH_OK : MESH_ENOMATCH;
+    if (kind == 'u')
+        return number != UINT32_MAX ? MESH_OK : MESH_ENOMATCH;
     if (kind == 'i' || kind == 'p')
         return segment.len <= MESH_ID_MAX && (kind == 'p' || segment.len > 0) ? MESH_OK : MESH_EBADID;
     const bool good = segment.len > 0 && segment.len < MESH_NAME_SIZE && memchr(segment.data, 0, segment.len) == NULL;
@@ -77,7 +93,8 @@ static int question_split(const struct question *q, const char *rest, uint8_t *b
 {
     const uint32_t most = (uint32_t)strlen(q->segments);
     for (*count = 0; *rest == '/'; ++*count) {
-        const size_t len = strcspn(++rest, "/");
+        rest += question_is_dots(rest + 1) ? 2 : 1;
+        const size_t len = strcspn(rest, "/");
         size_t decoded;
         if (*count == most)
             return MESH_ENOMATCH;
@@ -108,8 +125,8 @@ static int question_put(const struct question *q, const mesh_bytes *s, uint32_t 
                                  : mesh_build(args, "[~b, ~b, {~b, ~b}]", s[0], s[1], s[2], s[3]);
     if (strcmp(q->function, "forget") == 0)
         return mesh_build(args, "[~b, ~b, ~b, ~u]", s[0], s[1], s[2], (uint32_t)QUESTION_FORGET_MS);
-    if (strcmp(q->function, "history") == 0)
-        return mesh_build(args, "[~u]", question_seconds(s[0]));
+    if (q->segments[0] == 's' || q->segments[0] == 'u')
+        return mesh_build(args, "[~u]", question_number(s[0]));
     return question_put_texts(s, count, args);
 }
 

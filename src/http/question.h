@@ -11,6 +11,7 @@
 /* Who answers. */
 enum question_whom {
     QUESTION_ALL,     /* each node for itself */
+    QUESTION_WALK,    /* likewise, by a walk through its processes, which takes longer */
     QUESTION_ONE,     /* any node for the whole cluster */
     QUESTION_SERVING, /* the node that serves the process; another one says which */
 };
@@ -18,7 +19,8 @@ enum question_whom {
 struct question {
     const char *function;
     const char *path; /* in words, for who has asked otherwise */
-    /* One letter each: c a capability, m a module, n a node, i an id, p the beginning of ids, s seconds. */
+    /* One letter each: c a capability, m a module, n a node, i an id, p the beginning of ids, s 1 to 3600 seconds, u a
+     * number. */
     const char *segments;
     uint32_t least; /* so many of them have to be there */
     enum question_whom whom;
@@ -29,8 +31,9 @@ struct question {
 const struct question *question_find(const char *path);
 
 /* Puts the arguments into the empty buffer, a list: the segments of the path behind the function, percent-decoded, each
- * on its own. Errors: MESH_EINVAL ('%' without two hexadecimal digits), MESH_EBADNAME, MESH_EBADID, MESH_ENOMATCH (not
- * as many segments as `path` says), MESH_ENOMEM. */
+ * on its own. "=." and "=.." stand for "." and "..", which browsers take out of a path however they are encoded.
+ * Errors: MESH_EINVAL ('%' without two hexadecimal digits), MESH_EBADNAME, MESH_EBADID, MESH_ENOMATCH (not as many
+ * segments as `path` says), MESH_ENOMEM. */
 int question_read(const struct question *question, const char *path, mesh_buf *args);
 
 #endif

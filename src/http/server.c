@@ -85,7 +85,10 @@ void http_sweep(struct http_server *server)
     for (struct guest *guest = server->guests; guest != NULL; guest = guest->next)
         if (!guest->waits && now > guest->since_ms + server->slow_ms + (guest->idle ? idle_ms : 0))
             shutdown(guest->fd, SHUT_RDWR);
+    const bool ready = server->state == HTTP_READY;
     pthread_mutex_unlock(&server->lock);
+    if (ready)
+        survey_sweep(server->survey);
 }
 
 uint64_t http_turned_away(const struct http_server *server)
@@ -142,6 +145,7 @@ static void http_forget(char *secret)
 
 static void http_destroy(struct http_server *server)
 {
+    survey_destroy(server->survey);
     pthread_mutex_destroy(&server->lock);
     http_forget(server->token);
     http_forget(server->read_token);
@@ -154,6 +158,8 @@ int http_start(const struct http_options *options, mesh_node *node, struct http_
     if (s == NULL)
         abort();
     s->node = node;
+    s->survey = survey_create(node, options->dashboard_of);
+    s->dashboard_only = options->dashboard_of != NULL;
     s->state = HTTP_STARTING;
     s->local_hosts = options->token == NULL;
     s->slow_ms = options->slow_ms != 0 ? options->slow_ms : HTTP_SLOW_MS;

@@ -1,5 +1,5 @@
 /* Calls by HTTP: a node answers POST /call/CAPABILITY/MODULE/ID and POST /cast/... with JSON (convert.h), and GET
- * /metrics, /stats, /health and /live. docs/http.md has what clients see.
+ * /metrics, /stats, /health, /live and the dashboard (visit.c). docs/http.md has what clients see.
  *
  * One thread, libmicrohttpd's, reads and answers; a call that waits holds its connection and no thread. Who may hold
  * what is bounded: connections, bytes of head and body, and the time to send a request or read an answer. A connection
@@ -28,10 +28,11 @@ struct http_server;
 
 struct http_options {
     struct endpoint endpoint;
-    const char *token;        /* asked for but by /health and /live; NULL: nobody is asked. Copied */
-    const char *read_token;   /* shown by those who may read numbers, and nothing else; NULL: there is none. Copied */
+    const char *token;        /* asked for but by /health, /live and the page; NULL: nobody is asked. Copied */
+    const char *read_token;   /* shown by those who may read, and change nothing; NULL: there is none. Copied */
     const char *const *hosts; /* names by which clients ask for this server, beside localhost; not copied */
     size_t host_count;
+    const char *dashboard_of; /* NULL, or a node: only the dashboard is served, for the cluster of that one. Copied */
     uint32_t max_connections; /* 0: HTTP_MAX_CONNECTIONS */
     uint32_t idle_s;          /* 0: HTTP_IDLE_S */
     uint32_t slow_ms;         /* 0: HTTP_SLOW_MS */
@@ -49,7 +50,8 @@ void http_ready(struct http_server *server);
 void http_drain(struct http_server *server);
 void http_close(struct http_server *server);
 
-/* Ends connections that are too slow; to be called every second or so. */
+/* Ends connections that are too slow, and keeps house for the dashboard; to be called every second or so, until
+ * http_close. */
 void http_sweep(struct http_server *server);
 
 /* How many connections were one too many, since the start. */

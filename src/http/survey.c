@@ -11,10 +11,14 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include <mesh/cluster.h>
+#include <mesh/pattern.h>
 #include <mesh/process.h>
 
 #include "http/exchange.h"
 #include "http/survey_work.h"
+
+static const char survey_too_many[] = "too many different questions are asked at once";
 
 struct finding {
     struct survey *survey;
@@ -35,6 +39,7 @@ struct survey {
     char target[MESH_NAME_SIZE]; /* whom to ask first */
     struct finding *findings;
     size_t count;
+    size_t under_way; /* findings that are not done, those of changes too */
 };
 
 struct survey *survey_create(mesh_node *node, const char *target)
@@ -111,6 +116,7 @@ static void survey_end(struct finding *f)
     struct survey_guest *guest = f->guests;
     f->guests = NULL;
     f->done = true;
+    s->under_way--;
     f->done_ms = http_now_ms();
     pthread_mutex_unlock(&s->lock);
     while (guest != NULL) {
@@ -125,7 +131,8 @@ static void survey_refuse(struct finding *f, int error, const char *message)
 {
     struct http_refusal refusal;
     refusal_set(&refusal, error, message);
-    f->status = refusal.status;
+    /* Neither is a fault of the node: the process is not in a state for what was asked. */
+    f->status = error == MESH_ENOPROCESS || error == MESH_ESTUCK ? 409 : refusal.status;
     mesh_buf_clear(&f->json);
     (void)refusal_write(&refusal, (mesh_term){NULL, 0, NULL}, &f->json);
 }
@@ -173,8 +180,23 @@ static void survey_release_all(struct finding *f)
     }
 }
 
+/* A node without a cluster has no tick of its own: it takes its samples when it is asked for them. */
+static void survey_keep_history(mesh_node *node)
+{
+    mesh_cluster_stats cluster = {.size = sizeof cluster};
+    mesh_buf args, value;
+    mesh_buf_init(&args);
+    mesh_buf_init(&value);
+    if (mesh_cluster_stats_read(node, &cluster) == MESH_EINVAL && mesh_build(&args, "[1]") == MESH_OK)
+        (void)mesh_rpc(node, mesh_node_name(node), "mesh_admin", "history", mesh_buf_term(&args), SURVEY_ALL_MS,
+                       &value);
+    mesh_buf_fini(&value);
+    mesh_buf_fini(&args);
+}
+
 void survey_sweep(struct survey *s)
 {
+    survey_keep_history(s->node);
     pthread_mutex_lock(&s->lock);
     struct finding *old = survey_take_old(s);
     pthread_mutex_unlock(&s->lock);
@@ -215,10 +237,13 @@ static int survey_run(mesh_node *node, void *arg)
 /* Has a finding made; the caller's share of it is the task's from here on. */
 static void survey_start(struct survey *s, struct finding *f)
 {
-    const int rc = mesh_spawn(s->node, survey_run, f, NULL);
+    pthread_mutex_lock(&s->lock);
+    const bool room = ++s->under_way <= SURVEY_AT_ONCE;
+    pthread_mutex_unlock(&s->lock);
+    const int rc = room ? mesh_spawn(s->node, survey_run, f, NULL) : MESH_EBUSY;
     if (rc == MESH_OK)
         return;
-    survey_refuse(f, rc, NULL);
+    survey_refuse(f, rc, room ? NULL : survey_too_many);
     survey_end(f);
     finding_release(f);
 }
@@ -279,7 +304,7 @@ void survey_ask(struct survey *s, const struct question *question, mesh_buf *arg
     survey_release_all(old);
     if (full) {
         known = survey_make(s, question, args);
-        survey_refuse(known, MESH_EBUSY, "too many different questions are asked at once");
+        survey_refuse(known, MESH_EBUSY, survey_too_many);
     }
     mesh_buf_fini(args);
     if (known != NULL)

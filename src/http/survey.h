@@ -19,9 +19,10 @@
 
 enum {
     SURVEY_KEPT_MS = 1000, /* an answer is that of everybody who asks the same for so long */
-    SURVEY_MAX = 64,       /* different answers, under way or kept: one more is MESH_EBUSY */
-    SURVEY_ALL_MS = 1000,  /* a node has so long to answer, when all are asked … */
-    SURVEY_ONE_MS = 6000,  /* … and when one is */
+    SURVEY_MAX = 256,      /* different answers, under way or kept: one more is MESH_EBUSY */
+    SURVEY_AT_ONCE = 16,   /* of these under way, likewise: each takes threads that handlers may need */
+    SURVEY_ALL_MS = 2000,  /* a node has so long to answer, when all are asked … */
+    SURVEY_ONE_MS = 6000,  /* … and when one is, or the question takes a walk through all processes */
 };
 
 struct survey;
@@ -44,7 +45,8 @@ void survey_destroy(struct survey *s);
 /* args: of question_read; taken. */
 void survey_ask(struct survey *s, const struct question *question, mesh_buf *args, struct survey_guest *guest);
 
-/* Lets go of answers that nobody will get any more. */
+/* Lets go of answers that nobody will get any more, and has a node without a cluster keep its history. Uses the node.
+ */
 void survey_sweep(struct survey *s);
 
 /* What came out: an HTTP status, and JSON that lives until finding_release. */

@@ -1,4 +1,4 @@
-/* Asking: see survey_work.h. All nodes are asked at once, by tasks that take one after the other. */
+/* Asking: see survey_work.h. A few tasks ask all nodes, each one after the other: a task that waits holds a thread. */
 #include "http/survey_work.h"
 
 #include <inttypes.h>
@@ -11,13 +11,12 @@
 #include <mesh/pattern.h>
 #include <mesh/process.h>
 
-#include "http/alone.h"
 #include "http/convert.h"
 #include "http/exchange.h"
 #include "http/shown.h"
 #include "http/survey.h"
 
-enum { WORK_AT_A_TIME = 64, WORK_HOPS_MAX = 5 };
+enum { WORK_AT_A_TIME = 7, WORK_HOPS_MAX = 5 };
 
 /* ---- one node ---------------------------------------------------------------------------------------------------- */
 
@@ -60,18 +59,18 @@ static int work_ask(const struct survey_work *w, const char *name, const char *f
 {
     mesh_buf_init(value);
     int rc = mesh_rpc(w->node, name, "mesh_admin", function, args, timeout_ms, value);
-    if (rc == MESH_EINVAL) /* it is in no cluster */
-        rc = alone_answer(w->node, function, value);
     return work_explain(rc, mesh_buf_term(value), refusal);
 }
 
-/* The same of the target. When it is gone, one of those answers that our node is connected to, and is the target. */
+/* The same of the target. When it is gone, one of those answers that our node is connected to, and is the target.
+ * A change is not asked for twice: it may have been made. */
 static int work_ask_target(struct survey_work *w, const char *function, mesh_term args, uint32_t timeout_ms,
                            mesh_buf *value, struct http_refusal *refusal)
 {
     mesh_names *names = NULL;
     int rc = work_ask(w, w->target, function, args, timeout_ms, value, refusal);
-    if ((rc != MESH_ELOST && rc != MESH_ETIMEOUT) || mesh_nodes(w->node, false, &names) != MESH_OK)
+    if (w->question->changes || (rc != MESH_ELOST && rc != MESH_ETIMEOUT) ||
+        mesh_nodes(w->node, false, &names) != MESH_OK)
         return rc;
     for (size_t i = 0; i < names->count && (rc == MESH_ELOST || rc == MESH_ETIMEOUT); i++) {
         if (strcmp(names->name[i], w->target) == 0)
@@ -137,14 +136,15 @@ static int work_read_nodes(struct work_round *r, mesh_term info)
 static int work_take_nodes(mesh_node *node, void *arg)
 {
     struct work_round *r = arg;
+    const uint32_t timeout_ms = r->work->question->whom == QUESTION_WALK ? SURVEY_ONE_MS : SURVEY_ALL_MS;
     size_t i;
     (void)node;
     while ((i = atomic_fetch_add_explicit(&r->next, 1, memory_order_relaxed)) < r->count) {
         struct work_node *n = &r->nodes[i];
         if (n->beam)
             continue;
-        n->error = work_ask(r->work, n->name, r->work->question->function, r->work->args, SURVEY_ALL_MS, &n->value,
-                            &n->refusal);
+        n->error =
+            work_ask(r->work, n->name, r->work->question->function, r->work->args, timeout_ms, &n->value, &n->refusal);
         n->at_ms = http_now_ms();
     }
     return MESH_OK;
@@ -292,6 +292,7 @@ int survey_do(struct survey_work *work, mesh_buf *out, struct http_refusal *refu
 {
     switch (work->question->whom) {
     case QUESTION_ALL:
+    case QUESTION_WALK:
         return work_do_all(work, out, refusal);
     case QUESTION_ONE:
         return work_do_one(work, out, refusal);

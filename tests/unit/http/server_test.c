@@ -239,7 +239,7 @@ static void what_is_no_call_has_statuses_too(void **state)
 {
     (void)state;
     struct world *w = begin(NULL, 0);
-    answers(w, "GET /", "", 404, "HTTP_PATH");
+    answers(w, "GET /page/", "", 404, "HTTP_PATH");
     answers(w, "GET /../health", "", 404, "HTTP_PATH");
     answers(w, "GET /call/lab/Probe/1", "", 405, "HTTP_METHOD");
     assert_non_null(strstr(w->answer, "Allow: POST\r\n"));
@@ -378,6 +378,57 @@ static void names_and_readers_are_let_in(void **state)
     assert_int_equal(ask(w, "GET /metrics", LOCAL "Authorization: Bearer looks\r\n", ""), 200);
     assert_non_null(strstr(w->body, "\nprocess_open_fds "));
     assert_int_equal(ask(w, "POST /call/lab/Probe/1", JSON "Authorization: Bearer looks\r\n", "1"), 401);
+    end(w);
+}
+
+static void a_node_without_a_cluster_has_a_dashboard(void **state)
+{
+    static const char *const questions[] = {"info",  "stats",    "busy",      "waits",        "moves",   "history/60",
+                                            "log/0", "crashing", "largest/0", "capabilities", "ring/lab"};
+    struct world *w = begin(NULL, 0);
+    char line[64];
+    (void)state;
+    answers(w, "GET /", "", 200, "<title>Mesh</title>");
+    assert_non_null(strstr(w->answer, "Content-Security-Policy: default-src 'none';"));
+    for (size_t i = 0; i < sizeof questions / sizeof questions[0]; i++) {
+        snprintf(line, sizeof line, "GET /admin/%s", questions[i]);
+        answers(w, line, "", 200, "\"value\":");
+    }
+    answers(w, "POST /call/lab/Probe/%2E%2E", "{\"echo\":1}", 200, "1");
+    answers(w, "GET /admin/find/=.", "", 200, "\"id\":\"..\"");
+    answers(w, "GET /admin/show/lab/Probe/=..", "", 200, "\"alive\":true");
+    answers(w, "POST /admin/sleep/lab/Probe/=..", "", 400, "its state would be lost");
+    answers(w, "POST /admin/stop/lab/Probe/=..", "", 200, "nonode@nohost");
+    answers(w, "POST /admin/stop/lab/Probe/=..", "", 409, "MESH_ENOPROCESS");
+    answers(w, "GET /admin/log/x", "", 404, "expected /admin/log/SECONDS");
+    answers(w, "GET /admin/find/%", "", 400, "two hexadecimal digits");
+    answers(w, "POST /admin/drain/1", "", 404, "HTTP_PATH");
+    http_close(w->http);
+    answers(w, "GET /admin/info", "", 503, "MESH_ESTOPPING");
+    end(w);
+}
+
+static void the_dashboard_is_guarded(void **state)
+{
+    static const char stop[] = "POST /admin/stop/lab/Probe/1";
+    struct world *w = begin(NULL, 0);
+    (void)state;
+    assert_int_equal(ask(w, "GET /admin/stop/lab/Probe/1", JSON, ""), 405);
+    assert_non_null(strstr(w->answer, "Allow: POST\r\n"));
+    assert_int_equal(ask(w, stop, LOCAL "Content-Type: text/plain\r\n", ""), 415);
+    assert_int_equal(ask(w, stop, JSON "Sec-Fetch-Site: same-site\r\n", ""), 403);
+    assert_int_equal(ask(w, "GET /admin/info", LOCAL "Sec-Fetch-Site: cross-site\r\n", ""), 403);
+    assert_int_equal(ask(w, "GET /", LOCAL "Sec-Fetch-Site: cross-site\r\n", ""), 200);
+    assert_int_equal(ask(w, "GET /admin/info", "Host: rebound.example\r\n", ""), 421);
+    end(w);
+    w = begin_with(0, (struct http_options){.token = "secret", .read_token = "looks"});
+    assert_int_equal(ask(w, "GET /", LOCAL, ""), 200);
+    assert_int_equal(ask(w, "GET /admin/info", LOCAL, ""), 401);
+    assert_int_equal(ask(w, "GET /admin/info", LOCAL "Authorization: Bearer looks\r\n", ""), 200);
+    assert_int_equal(ask(w, stop, JSON "Authorization: Bearer looks\r\n", ""), 401);
+    assert_int_equal(ask(w, "POST /admin/sleep/lab/Probe/1", JSON "Authorization: Bearer looks\r\n", ""), 401);
+    assert_int_equal(ask(w, "POST /admin/forget/lab/Probe/1", JSON "Authorization: Bearer looks\r\n", ""), 401);
+    assert_int_equal(ask(w, stop, JSON "Authorization: Bearer secret\r\n", ""), 409);
     end(w);
 }
 
@@ -629,7 +680,7 @@ static void check_line(const char *line, char family[128])
     if (sscanf(line, "# TYPE %127[a-z_] %15s", name, type) == 2) {
         assert_string_equal(name, family);
         bool counts = strlen(name) > 6 && strcmp(name + strlen(name) - 6, "_total") == 0;
-        const bool spreads = strcmp(name, "mesh_call_seconds") == 0 || strcmp(name, "mesh_handler_seconds") == 0;
+        const bool spreads = strstr(name, "_call_seconds") != NULL || strstr(name, "_handler_seconds") != NULL;
         assert_string_equal(type, counts                                      ? "counter"
                                   : spreads                                   ? "histogram"
                                   : strstr(name, "_duration_seconds") != NULL ? "summary"
@@ -645,7 +696,7 @@ static void check_line(const char *line, char family[128])
     if (line[used] == '{') {
         assert_int_equal(sscanf(line + used, "{%31[a-z]=\"", label), 1);
         assert_true(strcmp(label, "capability") == 0 || strcmp(label, "quantile") == 0 || strcmp(label, "code") == 0 ||
-                    strcmp(label, "node") == 0 || strcmp(label, "le") == 0);
+                    strcmp(label, "node") == 0 || strcmp(label, "le") == 0 || strcmp(label, "state") == 0);
         used = (int)(strrchr(line, '}') + 1 - line);
     }
     assert_int_equal(sscanf(line + used, " %lf", &value), 1);
@@ -689,6 +740,8 @@ int main(void)
         cmocka_unit_test(a_key_has_the_same_answer),
         cmocka_unit_test(tokens_are_asked_for),
         cmocka_unit_test(names_and_readers_are_let_in),
+        cmocka_unit_test(a_node_without_a_cluster_has_a_dashboard),
+        cmocka_unit_test(the_dashboard_is_guarded),
         cmocka_unit_test(too_many_connections_are_told),
         cmocka_unit_test(busy_processes_are_429),
         cmocka_unit_test(waiting_calls_hold_no_thread),

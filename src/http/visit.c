@@ -1,0 +1,90 @@
+/* The requests of the dashboard: a file of its page (page.h), or a question (question.h), whose connection is suspended
+ * like that of a call until the survey has the answer. In the daemon's thread, but for visit_found. */
+#include <stddef.h>
+#include <string.h>
+
+#include "http/exchange.h"
+
+/* Without a token, a browser must not be made to ask by the page of another site. Browsers of today say where a
+ * request comes from; older ones at least send no JSON to another site without its consent, which is never given. */
+void visit_check(struct exchange *x, bool is_get, bool is_post)
+{
+    const char *site = exchange_header(x, "Sec-Fetch-Site");
+    const bool changes = x->question != NULL && x->question->changes;
+    if (changes ? !is_post : !is_get)
+        exchange_refuse(x, 405, "HTTP_METHOD", changes ? "expected POST" : "expected GET");
+    else if (x->question == NULL)
+        return;
+    else if (site != NULL && strcmp(site, "same-origin") != 0 && strcmp(site, "none") != 0)
+        exchange_refuse(x, 403, "HTTP_ORIGIN", "expected a request of the dashboard, not of another site");
+    else if (changes && x->server->token == NULL && !head_is_json(exchange_header(x, MHD_HTTP_HEADER_CONTENT_TYPE)))
+        exchange_refuse(x, 415, "HTTP_TYPE", "expected Content-Type: application/json");
+}
+
+static enum MHD_Result visit_answer(struct exchange *x, unsigned status, mesh_bytes content, const char *type)
+{
+    /* Not copied: a file is constant, and the exchange holds its finding until the answer is sent. */
+    struct MHD_Response *response =
+        MHD_create_response_from_buffer(content.len, (void *)(uintptr_t)content.data, MHD_RESPMEM_PERSISTENT);
+    if (response == NULL)
+        return MHD_NO;
+    MHD_add_response_header(response, "Content-Security-Policy", PAGE_POLICY);
+    MHD_add_response_header(response, "X-Content-Type-Options", "nosniff");
+    MHD_add_response_header(response, "Referrer-Policy", "no-referrer");
+    return exchange_queue(x, status, response, type);
+}
+
+/* On any thread. */
+static void visit_found(struct survey_guest *guest)
+{
+    exchange_resume((struct exchange *)((char *)guest - offsetof(struct exchange, asker)));
+}
+
+/* False: the node cannot be asked, and the refusal is set. */
+static bool visit_ask(struct exchange *x, mesh_buf *args)
+{
+    struct http_server *server = x->server;
+    x->asker.done = visit_found;
+    pthread_mutex_lock(&server->lock);
+    const enum http_state state = server->state;
+    const bool serves = state == HTTP_READY || state == HTTP_DRAINING;
+    if (serves)
+        survey_ask(server->survey, x->question, args, &x->asker);
+    pthread_mutex_unlock(&server->lock);
+    if (state == HTTP_STARTING)
+        exchange_refuse(x, 503, "HTTP_STARTING", "the node is starting");
+    else if (!serves)
+        refusal_set(&x->refusal, MESH_ESTOPPING, NULL);
+    return serves;
+}
+
+static enum MHD_Result visit_refuse_path(struct exchange *x, int error)
+{
+    char expected[160];
+    snprintf(expected, sizeof expected, "expected %s", x->question->path);
+    if (error == MESH_ENOMATCH)
+        exchange_refuse(x, 404, "HTTP_PATH", expected);
+    else
+        refusal_set(&x->refusal, error,
+                    error == MESH_EINVAL ? "the path has a % without two hexadecimal digits" : NULL);
+    return exchange_answer_refusal(x);
+}
+
+enum MHD_Result visit_run(struct exchange *x, const char *path)
+{
+    const struct finding *finding = x->asker.finding;
+    mesh_buf args;
+    if (x->file != NULL)
+        return visit_answer(x, 200, (mesh_bytes){x->file->content->bytes, x->file->content->len}, x->file->type);
+    if (finding != NULL)
+        return visit_answer(x, finding_status(finding), finding_json(finding), "application/json");
+    mesh_buf_init(&args);
+    const int rc = question_read(x->question, path, &args);
+    if (rc == MESH_OK) {
+        exchange_suspend(x);
+        if (!visit_ask(x, &args))
+            exchange_resume(x);
+    }
+    mesh_buf_fini(&args);
+    return rc == MESH_OK ? MHD_YES : visit_refuse_path(x, rc);
+}
