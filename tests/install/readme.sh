@@ -5,7 +5,7 @@ set -eu
 awk -v OUT="$1" '
     /^```c$/ && !name { name = OUT "/readme.c"; next }
     /^```text$/ && name && !printed { name = OUT "/readme.txt"; printed = reading = 1; next }
-    /^```$/ { if (printed) exit; reading = 0; ended = 1; next }
+    /^```$/ && name { if (printed) exit; reading = 0; ended = 1; next }
     name && (reading || !ended) { print >name }
 ' "$(dirname "$0")/../../README.md"
 grep -q 'int main(void)' "$1/readme.c" && [ -s "$1/readme.txt" ]
