@@ -20,5 +20,6 @@
 #include <mesh/store.h>
 #include <mesh/supervisor.h>
 #include <mesh/term.h>
+#include <mesh/trace.h>
 
 #endif

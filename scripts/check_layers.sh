@@ -11,8 +11,8 @@ cd "${1:-$(dirname "$0")/..}"
 
 find src include -type f \( -name '*.[ch]' -o -name '*.cc' -o -name '*.cpp' -o -name '*.hpp' \) | LC_ALL=C sort | xargs awk '
     BEGIN {
-        n = split("base term placement store runtime distribution otp discovery cluster elixir abroad groups node admin join kit api " \
-            "http shell cli", order, " ")
+        n = split("base term placement store trace runtime distribution otp discovery cluster elixir abroad groups node " \
+            "admin join kit api http shell cli", order, " ")
         for (i = 1; i <= n; i++)
             level[order[i]] = i
         split("term placement otp cluster elixir", pure, " ")

@@ -18,4 +18,5 @@ mesh_sources(
     stats.c
     store.c
     supervisor.c
-    test.c)
+    test.c
+    trace.c)

@@ -7,6 +7,7 @@
 #include "distribution/names.h"
 #include "join/join.h"
 #include "runtime/call.h"
+#include "runtime/tracing.h"
 #include "term/nil.h"
 
 /* What a call that is not made has for a result. */
@@ -80,7 +81,7 @@ int mesh_gen_call(mesh_node *node, const mesh_server *to, mesh_term request, uin
 
 int mesh_gen_cast(mesh_node *node, const mesh_server *to, mesh_term message)
 {
-    struct call_server server = {.message = message};
+    struct call_server server = {.message = message, .trace = tracing_here()};
     mesh_pid pid;
     int rc = api_server_resolve(node, "mesh_gen_cast", to, &pid, &server);
     if (rc == MESH_OK)

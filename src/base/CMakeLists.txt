@@ -13,6 +13,7 @@ mesh_sources(
     log.c
     log_line.c
     log_tail.c
+    quote.c
     random.c
     simulation.c
     siphash.c)

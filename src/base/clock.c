@@ -27,12 +27,17 @@ uint64_t clock_boot_ms(void)
     return (uint64_t)t.tv_sec * 1000U + (uint64_t)t.tv_nsec / 1000000U;
 }
 
-uint64_t clock_wall_ms(void)
+uint64_t clock_wall_ns(void)
 {
     const struct simulation *s = simulation_here();
     if (__builtin_expect(s != NULL, 0))
-        return SIMULATED_WALL_MS + s->now_ns / 1000000U;
+        return SIMULATED_WALL_MS * 1000000U + s->now_ns;
     struct timespec t = {0};
     clock_gettime(CLOCK_REALTIME, &t);
-    return t.tv_sec < 0 ? 0 : (uint64_t)t.tv_sec * 1000U + (uint64_t)t.tv_nsec / 1000000U;
+    return t.tv_sec < 0 ? 0 : (uint64_t)t.tv_sec * 1000000000U + (uint64_t)t.tv_nsec;
+}
+
+uint64_t clock_wall_ms(void)
+{
+    return clock_wall_ns() / 1000000U;
 }

@@ -18,4 +18,7 @@ uint64_t clock_boot_ms(void);
  * not for durations. 0 if the machine's clock is set before 1970. */
 uint64_t clock_wall_ms(void);
 
+/* The same in nanoseconds. */
+uint64_t clock_wall_ns(void);
+
 #endif

@@ -16,6 +16,7 @@
 #include "base/load.h"
 #include "node/envelope_layout.h"
 #include "term/quick.h"
+#include "trace/traceparent.h"
 
 static const uint8_t envelope_head[] = {
     TAG_SMALL_TUPLE, 4, TAG_SMALL_ATOM_UTF8, 4, 'm', 'e', 's', 'h', TAG_SMALL_INTEGER, ENVELOPE_VERSION};
@@ -104,6 +105,10 @@ static uint8_t *envelope_put_request(uint8_t *p, const struct envelope *e, uint3
         p = envelope_put_term(p, KEY_INIT, e->init_arg);
     if (e->chain_count != 0)
         p = envelope_put_chain(p, e);
+    if (__builtin_expect(e->traceparent != NULL, 0)) {
+        p = envelope_put_bytes(p, KEY_TRACEPARENT, traceparent_bytes(e->traceparent));
+        ++*pairs;
+    }
     *pairs +=
         4u + (e->left_ms != 0) + e->followed + (e->payload.len != 0) + (e->init_arg.len != 0) + (e->chain_count != 0);
     return p;
@@ -284,6 +289,14 @@ static bool envelope_take_chain(struct envelope_cursor *c, struct envelope *e)
     return envelope_left(c) > 0 && *c->at++ == TAG_NIL;
 }
 
+static bool envelope_take_traceparent(struct envelope_cursor *c, struct envelope *e)
+{
+    mesh_bytes bytes;
+    if (envelope_take_bytes(c, sizeof *e->traceparent, &bytes))
+        e->traceparent = traceparent_view(bytes);
+    return e->traceparent != NULL;
+}
+
 static bool envelope_take_pid(struct envelope_cursor *c, mesh_pid *pid)
 {
     const uint8_t *p = c->at;
@@ -325,7 +338,8 @@ static bool envelope_take_request(struct envelope_cursor *c, struct envelope *e,
            envelope_take_key(c, KEY_ID, have) && envelope_take_bytes(c, MESH_ID_MAX, &e->id) &&
            (!envelope_take_key(c, KEY_PAYLOAD, have) || envelope_take_term(c, &e->payload)) &&
            (!envelope_take_key(c, KEY_INIT, have) || envelope_take_term(c, &e->init_arg)) &&
-           (!envelope_take_key(c, KEY_CHAIN, have) || envelope_take_chain(c, e));
+           (!envelope_take_key(c, KEY_CHAIN, have) || envelope_take_chain(c, e)) &&
+           (!envelope_take_key(c, KEY_TRACEPARENT, have) || envelope_take_traceparent(c, e));
 }
 
 static bool envelope_take_reply(struct envelope_cursor *c, struct envelope *e, uint32_t *have)

@@ -46,7 +46,8 @@ struct envelope {
     bool followed;
     uint8_t once; /* of a call: enum message_once */
     mesh_bytes capability, module, id;
-    mesh_term payload, init_arg; /* data NULL: nil */
+    mesh_term payload, init_arg;   /* data NULL: nil */
+    const mesh_trace *traceparent; /* NULL: none */
     uint32_t chain_count;
     struct link_of_chain chain[MESSAGE_CHAIN_MAX]; /* `call` of each: exclusive-or the hash of its node */
 
@@ -67,6 +68,7 @@ static inline void envelope_clear(struct envelope *e, enum envelope_op op)
     e->number = e->clock = e->trace = e->left_ms = 0;
     e->hops = e->chain_count = 0;
     e->followed = false;
+    e->traceparent = NULL;
     e->once = MESSAGE_ONCE_NOT;
     e->capability = e->module = e->id = e->node = (mesh_bytes){NULL, 0};
     e->payload = e->init_arg = e->value = (mesh_term){0};

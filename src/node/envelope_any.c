@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "node/envelope_layout.h"
+#include "trace/traceparent.h"
 
 static int envelope_any_read_number(mesh_reader *r, uint64_t most, uint64_t *out)
 {
@@ -54,6 +55,16 @@ static int envelope_any_read_chain(mesh_reader *r, struct envelope *e)
     return mesh_read_empty(r) == MESH_OK ? MESH_OK : MESH_EBADTERM;
 }
 
+/* A binary of another form is no trace: a request does not fail for that. */
+static int envelope_any_read_traceparent(mesh_reader *r, struct envelope *e)
+{
+    mesh_bytes bytes;
+    if (mesh_read_binary(r, &bytes) != MESH_OK)
+        return MESH_EBADTERM;
+    e->traceparent = traceparent_view(bytes);
+    return MESH_OK;
+}
+
 static int envelope_any_read_value(mesh_reader *r, enum envelope_key key, struct envelope *e)
 {
     uint64_t number = 0;
@@ -87,6 +98,8 @@ static int envelope_any_read_value(mesh_reader *r, enum envelope_key key, struct
         return envelope_any_read_term(r, &e->init_arg);
     case KEY_CHAIN:
         return envelope_any_read_chain(r, e);
+    case KEY_TRACEPARENT:
+        return envelope_any_read_traceparent(r, e);
     case KEY_ERROR:
         rc = envelope_any_read_number(r, INT32_MAX, &number);
         e->error = (int)number;

@@ -51,6 +51,7 @@ enum envelope_key {
     KEY_PAYLOAD,
     KEY_INIT,
     KEY_CHAIN,
+    KEY_TRACEPARENT,
     KEY_ERROR,
     KEY_VALUE,
     KEY_PID,
@@ -59,10 +60,11 @@ enum envelope_key {
 };
 
 static const struct envelope_name envelope_keys[KEY_COUNT] = {
-    ENVELOPE_NAME("number"), ENVELOPE_NAME("clock"),    ENVELOPE_NAME("trace"),      ENVELOPE_NAME("left"),
-    ENVELOPE_NAME("hops"),   ENVELOPE_NAME("followed"), ENVELOPE_NAME("capability"), ENVELOPE_NAME("module"),
-    ENVELOPE_NAME("id"),     ENVELOPE_NAME("payload"),  ENVELOPE_NAME("init"),       ENVELOPE_NAME("chain"),
-    ENVELOPE_NAME("error"),  ENVELOPE_NAME("value"),    ENVELOPE_NAME("pid"),        ENVELOPE_NAME("node"),
+    ENVELOPE_NAME("number"),      ENVELOPE_NAME("clock"),    ENVELOPE_NAME("trace"),      ENVELOPE_NAME("left"),
+    ENVELOPE_NAME("hops"),        ENVELOPE_NAME("followed"), ENVELOPE_NAME("capability"), ENVELOPE_NAME("module"),
+    ENVELOPE_NAME("id"),          ENVELOPE_NAME("payload"),  ENVELOPE_NAME("init"),       ENVELOPE_NAME("chain"),
+    ENVELOPE_NAME("traceparent"), ENVELOPE_NAME("error"),    ENVELOPE_NAME("value"),      ENVELOPE_NAME("pid"),
+    ENVELOPE_NAME("node"),
 };
 
 /* Whether a message has all keys that its operation needs. have: a bit for each key that was read. */

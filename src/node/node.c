@@ -15,6 +15,7 @@
 #include "runtime/seat.h"
 #include "runtime/worker.h"
 #include "term/pattern.h"
+#include "trace/exporter.h"
 
 static void node_free(struct mesh_node *node)
 {
@@ -22,6 +23,8 @@ static void node_free(struct mesh_node *node)
     groups_destroy(node->groups);
     rights_destroy(node->rights);
     exports_destroy(node->exports);
+    runtime_end_threads(&node->runtime); /* the span of a process that has ended comes after that end */
+    exporter_stop(node_exporter(node));
     runtime_fini(&node->runtime);
     past_destroy(node->past);
     capabilities_fini(&node->capabilities);
@@ -83,6 +86,21 @@ int node_join_cluster(struct mesh_node *node, const struct membership_options *o
         return MESH_EINVAL;
     node_use(node, transport);
     node->capabilities.membership = membership_create(node, options, transport);
+    return MESH_OK;
+}
+
+int node_export(struct mesh_node *node, const mesh_trace_options *options, mesh_reason *why)
+{
+    struct exporter *exporter, *none = NULL;
+    const int rc = exporter_start(options, node->runtime.name, &node->runtime.log, &exporter, why);
+    if (rc != MESH_OK)
+        return rc;
+    if (!atomic_compare_exchange_strong_explicit(&node->exporter, &none, exporter, memory_order_release,
+                                                 memory_order_relaxed)) {
+        exporter_stop(exporter);
+        return MESH_EEXISTS;
+    }
+    atomic_store_explicit(&node->runtime.spans, exporter_spans(exporter), memory_order_release);
     return MESH_OK;
 }
 

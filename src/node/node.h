@@ -10,6 +10,7 @@
 #include "node/transport.h"
 #include "runtime/runtime.h"
 
+struct exporter;
 struct exports;
 struct abroad;
 struct groups;
@@ -28,7 +29,8 @@ struct mesh_node {
     struct exports *exports;       /* functions that other nodes may call */
     struct rights *rights;         /* NULL: every node may do everything. Constant from the first link on */
     struct past *past;             /* its numbers of the last hour */
-    bool left;                     /* node_destroy has drained and closed the membership */
+    _Atomic(struct exporter *) exporter; /* of spans; NULL: there is none. Set once */
+    bool left;                           /* node_destroy has drained and closed the membership */
 };
 
 /* Makes and starts a node. options: have been checked; where one is 0, the default stands. */
@@ -44,6 +46,15 @@ bool node_is_alone(struct mesh_node *node);
  * first call. MESH_EINVAL: it is not alone. */
 int node_join_cluster(struct mesh_node *node, const struct membership_options *options,
                       const struct transport *transport);
+
+/* mesh_trace_export. Errors of exporter_start, and MESH_EEXISTS. */
+int node_export(struct mesh_node *node, const mesh_trace_options *options, mesh_reason *why);
+
+/* Any thread. Acquire: pairs with the release in node_export. */
+static inline struct exporter *node_exporter(struct mesh_node *node)
+{
+    return atomic_load_explicit(&node->exporter, memory_order_acquire);
+}
 
 /* Stops a node and frees it. MESH_ESTUCK: a handler does not end; nothing is freed, and this may be called again. */
 int node_destroy(struct mesh_node *node);

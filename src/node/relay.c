@@ -18,6 +18,7 @@
 #include "runtime/served.h"
 #include "runtime/stats.h"
 #include "runtime/ticket.h"
+#include "runtime/tracing.h"
 
 /* ---- sending requests ---- */
 
@@ -103,6 +104,7 @@ static int relay_write_message(struct membership *m, struct worker *w, const str
     e.clock = membership_clock(m);
     e.trace = m->self_hash + pass->number;
     e.once = message->once;
+    e.traceparent = tracing_of_message(message);
     e.left_ms = pass->call ? relay_left_ms(message->deadline_ns, now_ns) : CAST_WAIT_MS;
     e.hops = 1;
     e.capability = mesh_str(r->class->capability->name);
@@ -187,6 +189,7 @@ static int relay_write_request(struct membership *m, const struct request *q, co
     e.clock = membership_clock(m);
     e.trace = q->trace;
     e.once = q->once;
+    e.traceparent = q->traceparent;
     e.left_ms = relay_left_ms(q->deadline_ns, clock_now_ns());
     e.hops = q->hops + 1U;
     e.followed = follow;
@@ -379,6 +382,7 @@ int relay_serve(struct membership *m, struct worker *w, struct request *q, uint6
                        .deadline_ns = q->cast ? 0 : q->deadline_ns,
                        .permit = permit,
                        .once = q->once,
+                       .trace = q->traceparent,
                        .chain_count = q->chain_count};
     const struct relay_sender sender = {q->from, q->from_number, q->trace};
     int rc = relay_find_class(m, q->module, q->capability, &s.class);
@@ -414,6 +418,7 @@ int relay_serve_read(struct node_link *from, struct worker *w, const struct enve
                        .deadline_ns = deadline_ns,
                        .permit = 1,
                        .once = e->once,
+                       .trace = e->traceparent,
                        .chain_count = e->chain_count};
     const struct relay_sender sender = {from, e->op == ENVELOPE_CALL ? e->number : 0, e->trace};
     /* If this node lacks the class, the cluster decides what becomes of the request. */

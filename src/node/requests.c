@@ -16,6 +16,8 @@
 #include "runtime/runtime.h"
 #include "runtime/stats.h"
 #include "runtime/ticket.h"
+#include "runtime/tracing.h"
+#include "trace/traceparent.h"
 
 /* So often in a row a request may be routed again since what was decided did not hold; then it is parked. */
 enum { REQUEST_TRIES_MAX = 4 };
@@ -75,6 +77,7 @@ struct request *request_from_message(const struct route *r, uint32_t hash, struc
     q->payload = payload_term(&message->body);
     if (message->init_arg.data != NULL)
         q->init_arg = payload_term(&message->init_arg);
+    q->traceparent = tracing_of_message(message);
     q->hash = hash;
     q->chain_count = message->chain_count;
     q->chain = message->chain;
@@ -126,6 +129,7 @@ struct request *request_from_peer(struct node_link *from, mesh_bytes bytes, cons
     q->id = request_in_copy(e->id, bytes, copy);
     q->payload = request_term_in_copy(e->payload, bytes, copy);
     q->init_arg = request_term_in_copy(e->init_arg, bytes, copy);
+    q->traceparent = request_in_copy(traceparent_bytes(e->traceparent), bytes, copy).data;
     q->hash = phash2_binary(q->id);
     q->chain_count = e->chain_count;
     memcpy(q->space, e->chain, e->chain_count * sizeof *e->chain);

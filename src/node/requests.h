@@ -53,10 +53,11 @@ struct request {
 
     mesh_bytes capability, module, id;
     mesh_term payload, init_arg;
-    uint64_t deadline_ns; /* 0: none */
-    uint64_t trace;       /* the same at all nodes that it comes by */
-    uint64_t number;      /* in its lane */
-    uint32_t hash;        /* phash2 of the id */
+    const mesh_trace *traceparent; /* NULL: none */
+    uint64_t deadline_ns;          /* 0: none */
+    uint64_t trace;                /* the same at all nodes that it comes by */
+    uint64_t number;               /* in its lane */
+    uint32_t hash;                 /* phash2 of the id */
     uint32_t shard;
     uint16_t hint; /* the peer to be asked, as another node has said; 0: none has */
     uint8_t hops;  /* how often it has been sent from node to node */

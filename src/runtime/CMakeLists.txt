@@ -67,6 +67,7 @@ mesh_sources(
     task.c
     ticket.c
     timers.c
+    tracing.c
     waiting.c
     watchdog.c
     wheel.c

@@ -35,6 +35,7 @@
 #include "runtime/stats.h"
 #include "runtime/task.h"
 #include "runtime/ticket.h"
+#include "runtime/tracing.h"
 #include "runtime/worker.h"
 
 /* ---- What others see of a caller that waits ---- */
@@ -215,6 +216,7 @@ static ON_PATH int call_in_coroutine(struct runtime *rt, struct worker *w, struc
         message_put(&rt->messages, worker_messages(w), m);
         return stats_note_refused(rt, w, r.class, MESH_ESUSPENDED);
     }
+    tracing_attach(m, tracing_of(c));
     m->waiter = WAITER_COROUTINE;
     m->home = w;
     m->coroutine = c;
@@ -320,7 +322,7 @@ int call_server_run(struct runtime *rt, const struct call_server *to, uint32_t t
 
 /* ---- Casts ---- */
 
-int call_cast_on(struct runtime *rt, struct worker *w, const mesh_request *request)
+int call_cast_traced(struct runtime *rt, struct worker *w, const mesh_request *request, const mesh_trace *trace)
 {
     struct route r;
     if (atomic_load_explicit(&rt->stopping, memory_order_relaxed))
@@ -328,6 +330,7 @@ int call_cast_on(struct runtime *rt, struct worker *w, const mesh_request *reque
     int rc = dispatch_make_request(rt, w, request, MESSAGE_CAST, false, &r);
     if (rc != MESH_OK)
         return rc;
+    tracing_attach(r.message, trace);
     rc = route_to_id(rt, w, &r);
     if (rc != MESH_OK) {
         stats_note_refused(rt, w, r.class, rc);
@@ -336,13 +339,19 @@ int call_cast_on(struct runtime *rt, struct worker *w, const mesh_request *reque
     return rc;
 }
 
+int call_cast_on(struct runtime *rt, struct worker *w, const mesh_request *request)
+{
+    return call_cast_traced(rt, w, request, NULL);
+}
+
 int call_cast(struct runtime *rt, const mesh_request *request)
 {
     struct worker *w = worker_enter();
     struct coroutine *c = w != NULL && w->runtime == rt ? worker_running(w) : NULL;
     int rc = __builtin_expect(c != NULL && c->gate != NULL, 0)
                  ? held_cast(rt, w, c, request)
-                 : call_cast_on(rt, w != NULL && w->runtime == rt ? w : NULL, request);
+                 : call_cast_traced(rt, w != NULL && w->runtime == rt ? w : NULL, request,
+                                    c != NULL ? tracing_of(c) : tracing_here());
     if (w != NULL)
         worker_leave(w);
     return rc;
@@ -360,7 +369,7 @@ static int call_cast_abroad(struct runtime *rt, struct worker *w, const struct c
 
 int call_server_cast(struct runtime *rt, const struct call_server *to)
 {
-    const struct signal signal = {.kind = MESSAGE_CAST, .term = to->message};
+    const struct signal signal = {.kind = MESSAGE_CAST, .term = to->message, .trace = to->trace};
     if (atomic_load_explicit(&rt->stopping, memory_order_relaxed))
         return MESH_ESTOPPING;
     struct worker *w = worker_enter();

@@ -5,6 +5,7 @@
 #include <stdint.h>
 
 #include <mesh/call.h>
+#include <mesh/trace.h>
 
 struct coroutine;
 struct runtime;
@@ -16,6 +17,7 @@ struct call_server {
     const mesh_pid *pid; /* NULL: by name */
     mesh_bytes name, node;
     mesh_term message;
+    const mesh_trace *trace; /* of a cast; NULL: none */
 };
 
 /* mesh_call, with checked arguments: in user code of any place. In a handler or a task it suspends, in any other thread
@@ -41,6 +43,9 @@ int call_server_cast(struct runtime *rt, const struct call_server *to);
 
 /* A cast from inside the runtime: w is the running worker, entered, or NULL. */
 int call_cast_on(struct runtime *rt, struct worker *w, const mesh_request *request);
+
+/* The same in a trace, which may be NULL. */
+int call_cast_traced(struct runtime *rt, struct worker *w, const mesh_request *request, const mesh_trace *trace);
 
 /* Sends the call that has waited longest on w (w->sending) on its way, and runs its process if that is idle. self: the
  * running coroutine. */

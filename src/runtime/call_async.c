@@ -21,6 +21,7 @@
 #include "runtime/runtime.h"
 #include "runtime/stats.h"
 #include "runtime/ticket.h"
+#include "runtime/tracing.h"
 #include "runtime/wheel.h"
 #include "runtime/worker.h"
 
@@ -50,6 +51,7 @@ static void call_async_expired(struct worker *w, struct deadline *d)
 {
     struct message *m = (struct message *)((char *)d - offsetof(struct message, deadline));
     m->expired = true;
+    m->finished = false;
     call_async_queue(w, m);
 }
 
@@ -91,6 +93,7 @@ int call_async_on(struct runtime *rt, struct worker *w, const mesh_request *requ
         return rc;
     struct message *m = r.message;
     call_async_prepare(rt, w, m, request->timeout_ms);
+    tracing_attach(m, tracing_here());
     m->done = done;
     m->done_context = context;
     atomic_fetch_add_explicit(&rt->async, 1, memory_order_relaxed);
@@ -158,10 +161,12 @@ void call_async_complete(struct worker *w, struct coroutine *c)
     int error = call_async_outcome(w, m, &result);
     w->turns++;
     c->callback = true;
+    tracing_set(c, tracing_of_message(m));
     user_begin(w);
     m->done(m->done_context, error, &result);
     w = user_end(c);
     c->callback = false;
+    tracing_set(c, NULL);
     if (m->expired && !m->answered)
         m->finished = true; /* the delivery of the answer ends the caller's share */
     else

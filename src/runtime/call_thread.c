@@ -20,6 +20,7 @@
 #include "runtime/runtime.h"
 #include "runtime/stats.h"
 #include "runtime/ticket.h"
+#include "runtime/tracing.h"
 
 /* message->thread. It is 0 in a new message. */
 enum { CALL_THREAD_LOOKS, CALL_THREAD_SLEEPS, CALL_THREAD_ANSWERED, CALL_THREAD_LEFT };
@@ -103,6 +104,7 @@ static int call_thread_run(struct runtime *rt, const struct dispatch *d, uint64_
     if (rc != MESH_OK)
         return rc;
     struct message *m = r.message;
+    tracing_attach(m, tracing_here());
     m->waiter = WAITER_THREAD;
     m->since_ns = clock_now_ns();
     m->deadline_ns = dispatch_deadline_ns(m->since_ns, d->timeout_ms, latest_ns);

@@ -20,6 +20,7 @@ struct class;
 struct gate;
 struct route;
 struct runtime;
+struct span;
 struct stack;
 
 /* What a handler gets as its process: mesh_process in the API. One in each coroutine. */
@@ -73,6 +74,7 @@ struct coroutine {
     uint8_t looks;                /* how often it has asked about a ring of calls: deadlock.h */
     bool callback;                /* it runs something that may not suspend */
     bool told;                    /* mesh_await has returned MESH_ESTOPPING to this handler */
+    bool traced;                  /* what runs has a current `trace`; false while nothing runs */
 
     int refused; /* what init or restore has returned instead of MESH_OK, when it ran last */
     struct mesh_process self;
@@ -81,6 +83,10 @@ struct coroutine {
     struct deadline deadline;
     struct post back;             /* carries a late coroutine back to its worker */
     _Atomic uint64_t call_number; /* of the call or task it waits for; 0: none. Any thread reads it, to find cycles */
+
+    /* See tracing.h. */
+    struct span *span; /* that is recorded of the message, on the coroutine's own stack; NULL: none is */
+    mesh_trace trace;
 };
 
 /* All of these are called by the thread of the worker, unless they say something else. "Base stack": on the thread's

@@ -11,6 +11,7 @@
 #include "runtime/gate.h"
 #include "runtime/runtime.h"
 #include "runtime/signals.h"
+#include "runtime/tracing.h"
 
 /* Copies bytes to *at, which moves behind them. */
 static const void *held_put(char **at, const void *data, size_t len)
@@ -32,14 +33,15 @@ static mesh_term held_put_term(char **at, mesh_term term)
 struct held_cast_copy {
     struct held held; /* first */
     mesh_request request;
+    struct tracing_copy trace;
     char bytes[];
 };
 
 static void held_cast_leaves(struct worker *w, struct held *h, int outcome)
 {
     struct held_cast_copy *cast = (struct held_cast_copy *)h;
-    if (outcome == MESH_OK)
-        (void)call_cast_on(w->runtime, w, &cast->request); /* an error is counted there */
+    if (outcome == MESH_OK) /* an error is counted there */
+        (void)call_cast_traced(w->runtime, w, &cast->request, tracing_kept(&cast->trace));
     free(cast);
 }
 
@@ -57,6 +59,7 @@ int held_cast(struct runtime *rt, struct worker *w, struct coroutine *c, const m
         return MESH_ENOMEM;
     char *at = cast->bytes;
     cast->held.leave = held_cast_leaves;
+    cast->trace = tracing_keep(tracing_of(c));
     cast->request = *request;
     cast->request.module = held_put(&at, request->module, module);
     cast->request.capability = held_put(&at, request->capability, capability);
@@ -74,6 +77,7 @@ struct held_server_copy {
     struct call_server to;
     mesh_pid pid;
     uint64_t from;
+    struct tracing_copy trace;
     char bytes[];
 };
 
@@ -81,9 +85,10 @@ static void held_server_leaves(struct worker *w, struct held *h, int outcome)
 {
     struct held_server_copy *s = (struct held_server_copy *)h;
     struct runtime *rt = w->runtime;
+    const struct signal cast = {.kind = MESSAGE_CAST, .term = s->to.message, .trace = s->to.trace};
     uint64_t number;
     if (outcome == MESH_OK && s->to.number != 0)
-        (void)signal_push(rt, w, s->to.number, &(struct signal){.kind = MESSAGE_CAST, .term = s->to.message});
+        (void)signal_push(rt, w, s->to.number, &cast);
     else if (outcome == MESH_OK && rt->abroad.ask != NULL)
         (void)rt->abroad.ask(rt->abroad.context, w, &s->to, s->from, NULL, &number);
     free(s);
@@ -99,6 +104,8 @@ int held_server_cast(struct coroutine *c, const struct call_server *to)
     s->held.leave = held_server_leaves;
     s->from = actor_number(c->self.actor);
     s->to = *to;
+    s->trace = tracing_keep(to->trace);
+    s->to.trace = tracing_kept(&s->trace);
     if (to->pid != NULL) {
         s->pid = *to->pid;
         s->to.pid = &s->pid;

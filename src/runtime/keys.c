@@ -16,6 +16,7 @@
 #include "runtime/runtime.h"
 #include "runtime/signals.h"
 #include "runtime/ticket.h"
+#include "runtime/tracing.h"
 #include "term/nil.h"
 
 enum {
@@ -227,10 +228,12 @@ static bool keys_begin(struct worker *w, struct coroutine *c, struct actor *a, s
     }
     const struct store_row *row = rows_find(g->rows, STORE_KEY, asked.key);
     if (row != NULL && row->value.len >= KEYS_HASH_BYTES && row->due_ms > clock_wall_ms()) {
+        tracing_note_repeat(c);
         keys_repeat(g, w, m, &asked, row);
         return false;
     }
     if (!keys_have_room(g)) {
+        tracing_fail(c, MESH_EBUSY, (mesh_term){0});
         ticket_fail(g->runtime, w, m, MESH_EBUSY, (mesh_term){0});
         return false;
     }

@@ -21,6 +21,7 @@ enum { MESSAGE_BATCH = 64, CACHE_MAX = 4 * MESSAGE_BATCH, SHARED_LEAST_BYTES = 1
 _Static_assert(offsetof(struct message, body) == 64 && offsetof(struct message, inline_body) == 128 &&
                    offsetof(struct message, init_arg) == 256,
                "what a call touches fills four cache lines");
+_Static_assert(sizeof(struct message) == 512, "what a waiting message takes");
 
 struct message_slab {
     struct message_slab *next;
@@ -106,7 +107,7 @@ static void message_push(struct message_pool *pool, struct message_cache *cache,
 static ON_PATH void message_reset(struct message *m)
 {
     m->by_link = m->by_pid = m->local = m->handed = false;
-    m->completing = m->expired = m->answered = m->finished = false;
+    m->completing = m->expired = m->answered = m->traced = false;
     m->body.data = m->init_arg.data = m->reply.data = NULL;
     m->deadline_ns = m->from = m->ref = 0;
     m->error = 0;

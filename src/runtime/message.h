@@ -15,6 +15,7 @@
 #include <stdint.h>
 
 #include <mesh/call.h>
+#include <mesh/trace.h>
 
 #include "base/copy.h"
 #include "base/lock.h"
@@ -141,8 +142,8 @@ struct message {
     bool handed;     /* WAITER_COROUTINE: the process runs next, without a queue; home worker only */
     bool completing; /* WAITER_DONE: complete, so that its function is called next or has been; see call_async.c */
     bool expired;    /* … because the deadline has passed */
-    bool answered;   /* … and the answer came before the function was called, … */
-    bool finished;   /* … or is still to come after that */
+    bool answered;   /* … and the answer came before the function was called */
+    bool traced;     /* it has a `trace` */
 
     _Atomic uint64_t ticket; /* odd while the call is open; a mesh_from carries the odd value */
     _Atomic uint32_t refs;
@@ -192,6 +193,12 @@ struct message {
     /* A debt: the handler has returned without an answer. Under runtime->debts[debt_lock]. */
     struct actor *debtor; /* NULL: no process owes it, or none does any more */
     struct message *debt_prev, *debt_next;
+
+    bool finished; /* of expired: the function has been called, and the answer is still to come */
+
+    /* Of traced: see tracing.h. */
+    mesh_trace trace;
+    uint64_t traced_ns; /* since when it waits on this node */
 };
 
 /* Free messages of one thread at a time: a worker's, or the pool's own under its lock. */

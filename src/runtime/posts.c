@@ -1,8 +1,9 @@
 /* Sending posts: see posts.h. What a receiver does with them is in posts_receive.c.
  *
- * A post is a row: {Capability, Module, Id, Crashes, Payload, InitArg}, under its number. In memory there is an item
- * for each, in the lane of its receiver, the lowest number first; only the first of a lane is under way. A lane that
- * cannot go on pauses, longer each time. */
+ * A post is a row: {Capability, Module, Id, Crashes, Payload, InitArg}, under its number; one that is part of a trace
+ * has the bytes of its mesh_trace as a seventh element. In memory there is an item for each, in the lane of its
+ * receiver, the lowest number first; only the first of a lane is under way. A lane that cannot go on pauses, longer
+ * each time. */
 #include "runtime/posts.h"
 
 #include <stdlib.h>
@@ -23,7 +24,9 @@
 #include "runtime/served.h"
 #include "runtime/signals.h"
 #include "runtime/timers.h"
+#include "runtime/tracing.h"
 #include "runtime/worker.h"
+#include "trace/traceparent.h"
 
 enum {
     POSTS_SENT_MAX = 256, /* of one process, to as many receivers */
@@ -47,13 +50,29 @@ struct posts_view {
     mesh_bytes capability, module, id;
     uint32_t crashes;
     mesh_term payload, init_arg; /* init_arg: nil if there is none */
+    const mesh_trace *trace;     /* NULL: none */
 };
 
 static int posts_read(const struct store_row *row, struct posts_view *v)
 {
     const mesh_term term = {.data = row->value.data, .len = row->value.len};
-    return mesh_match(term, "{~b, ~b, ~b, ~u, ~t, ~t}", &v->capability, &v->module, &v->id, &v->crashes, &v->payload,
-                      &v->init_arg);
+    mesh_bytes trace = {NULL, 0};
+    int rc = mesh_match(term, "{~b, ~b, ~b, ~u, ~t, ~t}", &v->capability, &v->module, &v->id, &v->crashes, &v->payload,
+                        &v->init_arg);
+    if (rc != MESH_OK)
+        rc = mesh_match(term, "{~b, ~b, ~b, ~u, ~t, ~t, ~b}", &v->capability, &v->module, &v->id, &v->crashes,
+                        &v->payload, &v->init_arg, &trace);
+    v->trace = traceparent_view(trace);
+    return rc;
+}
+
+static int posts_build(const struct posts_view *v, mesh_buf *value)
+{
+    if (v->trace == NULL)
+        return mesh_build(value, "{~b, ~b, ~b, ~u, ~t, ~t}", v->capability, v->module, v->id, v->crashes, v->payload,
+                          v->init_arg);
+    return mesh_build(value, "{~b, ~b, ~b, ~u, ~t, ~t, ~b}", v->capability, v->module, v->id, v->crashes, v->payload,
+                      v->init_arg, traceparent_bytes(v->trace));
 }
 
 static int posts_write(struct rows *rows, uint64_t number, const struct posts_view *v)
@@ -61,8 +80,7 @@ static int posts_write(struct rows *rows, uint64_t number, const struct posts_vi
     uint8_t name[POSTS_NUMBER_BYTES];
     mesh_buf value;
     mesh_buf_init(&value);
-    int rc = mesh_build(&value, "{~b, ~b, ~b, ~u, ~t, ~t}", v->capability, v->module, v->id, v->crashes, v->payload,
-                        v->init_arg);
+    int rc = posts_build(v, &value);
     const struct store_row row = {.part = STORE_POST,
                                   .name = posts_number_name(number, name),
                                   .value = mesh_buf_bytes(&value),
@@ -123,6 +141,7 @@ static int posts_send_view(struct worker *w, struct actor *a, uint64_t number, c
     struct runtime *rt = w->runtime;
     struct served s = {.id = v->id,
                        .once = MESSAGE_ONCE_POST,
+                       .trace = v->trace,
                        .done = posts_answered,
                        .context = rt,
                        .deadline_ns = worker_clock(w) + POSTS_ANSWER_NS,
@@ -268,6 +287,7 @@ int posts_add(struct coroutine *c, const mesh_request *request)
     const struct posts_view v = {.capability = mesh_str(request->capability),
                                  .module = mesh_str(request->module),
                                  .id = request->id,
+                                 .trace = tracing_of(c),
                                  .payload = request->payload.data != NULL ? request->payload : term_nil(),
                                  .init_arg = request->init_arg.data != NULL ? request->init_arg : term_nil()};
     if (p->count >= POSTS_MAX)

@@ -16,6 +16,7 @@
 #include "runtime/rows.h"
 #include "runtime/runtime.h"
 #include "runtime/ticket.h"
+#include "runtime/tracing.h"
 #include "runtime/worker.h"
 
 uint32_t posts_marks_kept = 4096;
@@ -89,9 +90,12 @@ bool posts_receive(struct runtime *rt, struct coroutine *c, struct actor *a, str
     if (rc == MESH_OK)
         rc = posts_find_mark(c, post.sender, &mark);
     if (rc != MESH_OK) { /* nothing has been done with it: it comes again */
+        tracing_fail(c, rc, (mesh_term){0});
         ticket_fail(rt, c->worker, m, rc, (mesh_term){0});
         return process_after_handler(rt, c, a, m, MESH_OK);
     }
+    if (post.number <= mark.number || post.back)
+        tracing_note_repeat(c);
     if (post.number > mark.number) {
         rc = posts_take(c, a, m, &post);
         mark = (struct posts_mark){post.number, post.back};

@@ -19,6 +19,7 @@
 #include "runtime/runtime.h"
 #include "runtime/stats.h"
 #include "runtime/ticket.h"
+#include "runtime/tracing.h"
 #include "runtime/worker.h"
 
 ON_PATH int process_run_handler(struct worker *w, struct coroutine *c, struct actor *a, struct message *m,
@@ -108,6 +109,7 @@ __attribute__((noinline)) static bool process_too_late_for_life(struct runtime *
                                                                 struct message *m)
 {
     uint8_t space[MESSAGE_INLINE];
+    tracing_fail(worker_running(w), MESH_ENOPROCESS, (mesh_term){0});
     process_refuse(rt, w, a->class, m, MESH_ENOPROCESS, process_atom_term("noproc", space));
     return process_stays(rt, w, a);
 }
@@ -116,6 +118,7 @@ __attribute__((noinline)) static bool process_too_late_for_life(struct runtime *
 __attribute__((noinline)) static bool process_too_late_for_caller(struct runtime *rt, struct worker *w, struct actor *a,
                                                                   struct message *m)
 {
+    tracing_fail(worker_running(w), MESH_ETIMEOUT, (mesh_term){0});
     ticket_fail(rt, w, m, MESH_ETIMEOUT, (mesh_term){0});
     message_unref(rt, w, m);
     return process_stays(rt, w, a);
@@ -131,6 +134,7 @@ __attribute__((noinline, cold)) static bool process_holds_back(struct runtime *r
     if ((m->kind != MESSAGE_CALL && m->kind != MESSAGE_CAST) || m->by_pid || m->conflict || m->allowed ||
         rt->elsewhere.take == NULL)
         return false;
+    tracing_put_off(worker_running(w));
     int error = rt->elsewhere.take(rt->elsewhere.context, w, &r);
     if (error != MESH_OK)
         process_refuse(rt, w, a->class, m, error, term_nil());
@@ -140,8 +144,9 @@ __attribute__((noinline, cold)) static bool process_holds_back(struct runtime *r
 static bool process_handle(struct worker *w, struct coroutine *c, struct actor *a, struct message *m);
 
 /* It is the next to be handled. Run right. */
-static void process_put_back(struct actor *a, struct message *m)
+static void process_put_back(struct coroutine *c, struct actor *a, struct message *m)
 {
+    tracing_put_off(c);
     m->post.next = (struct post *)a->pending;
     a->pending = m;
     atomic_fetch_add_explicit(&a->queued, 1, memory_order_relaxed);
@@ -154,7 +159,7 @@ static bool process_begin_anew(struct runtime *rt, struct worker *w, struct coro
     uint8_t space[MESSAGE_INLINE];
     struct process_ending e = {.counter = COUNT_STOPS, .started = true};
     e.reason = process_atom_term("shutdown", space);
-    process_put_back(a, m);
+    process_put_back(c, a, m);
     return !process_end(rt, w, c, a, &e);
 }
 
@@ -162,6 +167,7 @@ static bool process_begin_anew(struct runtime *rt, struct worker *w, struct coro
 __attribute__((noinline, cold)) static bool process_refuse_unsaved(struct runtime *rt, struct worker *w,
                                                                    struct actor *a, struct message *m)
 {
+    tracing_fail(worker_running(w), MESH_EBUSY, (mesh_term){0});
     process_refuse(rt, w, a->class, m, MESH_EBUSY, (mesh_term){0});
     return process_stays(rt, w, a);
 }
@@ -194,7 +200,7 @@ static bool process_handle_compared(struct worker *w, struct coroutine *c, struc
     struct message *other;
     int rc = process_compare(rt, c, a, &other);
     if (rc == MESH_OK) {
-        process_put_back(a, m);
+        process_put_back(c, a, m);
         return process_meet(rt, c, a, other);
     }
     if (rc == MESH_ENOPROCESS || m->kind > MESSAGE_INFO || m->conflict) {
@@ -202,7 +208,9 @@ static bool process_handle_compared(struct worker *w, struct coroutine *c, struc
         return process_handle(c->worker, c, a, m);
     }
     uint8_t space[MESSAGE_INLINE];
-    process_refuse(rt, c->worker, a->class, m, MESH_EINIT, process_atom_term(mesh_error_name(rc), space));
+    const mesh_term reason = process_atom_term(mesh_error_name(rc), space);
+    tracing_fail(c, MESH_EINIT, reason);
+    process_refuse(rt, c->worker, a->class, m, MESH_EINIT, reason);
     return true;
 }
 
@@ -249,6 +257,25 @@ static bool process_handle(struct worker *w, struct coroutine *c, struct actor *
     return process_after_handler(rt, c, a, m, process_run_handler(w, c, a, m, payload_term(&m->body)));
 }
 
+/* Out of line: the span would make the frame of every call larger. */
+__attribute__((noinline)) static bool process_handle_traced(struct worker *w, struct coroutine *c, struct actor *a,
+                                                            struct message *m)
+{
+    struct span span;
+    tracing_begin(c, m, &span);
+    const bool alive = process_handle(w, c, a, m);
+    tracing_end(c);
+    return alive;
+}
+
+/* Handles a message in its trace. That ends here, and so does one that the handler has set. */
+static ON_PATH bool process_take(struct worker *w, struct coroutine *c, struct actor *a, struct message *m)
+{
+    const bool alive = __builtin_expect(m->traced, 0) ? process_handle_traced(w, c, a, m) : process_handle(w, c, a, m);
+    tracing_set(c, NULL);
+    return alive;
+}
+
 /* Where a process that many wait for goes on: at the worker of those who called last. Their calls are made and their
  * answers read there, so that in between they need not leave that core's cache; and while it works through the calls of
  * one worker, the callers of the others make their next. pending is empty. Run right: it keeps the message. */
@@ -268,7 +295,7 @@ void process_run(struct worker *w, struct coroutine *c, struct actor *a, struct 
     uint64_t began = w->now_ns;
     c->self.actor = a;
     if (first != NULL)
-        alive = process_handle(w, c, a, first);
+        alive = process_take(w, c, a, first);
     for (uint32_t n = first != NULL; alive; n++) {
         w = c->worker;
         if (n >= w->batch && w->now_ns - began >= w->batch_ns && process_is_waiting(a)) {
@@ -283,7 +310,7 @@ void process_run(struct worker *w, struct coroutine *c, struct actor *a, struct 
         }
         struct message *m = actor_next(a);
         if (m != NULL)
-            alive = process_handle(w, c, a, m);
+            alive = process_take(w, c, a, m);
         else if (actor_rest(a))
             break;
     }

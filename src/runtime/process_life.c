@@ -26,6 +26,7 @@
 #include "runtime/signals.h"
 #include "runtime/stats.h"
 #include "runtime/ticket.h"
+#include "runtime/tracing.h"
 #include "runtime/worker.h"
 
 mesh_term process_atom_term(const char *text, uint8_t space[MESSAGE_INLINE])
@@ -344,6 +345,7 @@ __attribute__((noinline, cold)) bool process_crash(struct runtime *rt, struct wo
     else if (m != NULL)
         message_unref(rt, w, m);
     e.reason = process_reason_of(c, rc, space);
+    tracing_fail(c, MESH_ECRASHED, e.reason);
     struct gate *undone = durable_undo(c, MESH_ECRASHED, e.reason);
     backoff_note(&rt->backoff, a->class->index, (mesh_bytes){actor_id(a), a->id_len}, w->now_ns);
     process_log(rt, MESH_LOG_WARN, "a process crashed", a, e.reason);
@@ -363,6 +365,10 @@ __attribute__((noinline, cold)) bool process_fail_start(struct runtime *rt, stru
         backoff_note(&rt->backoff, a->class->index, (mesh_bytes){actor_id(a), a->id_len}, w->now_ns);
         process_log(rt, MESH_LOG_WARN, "a process did not start", a, e.reason);
     }
+    if (rc == MESH_EMOVED)
+        tracing_put_off(c);
+    else
+        tracing_fail(c, rc, rc == MESH_EINIT ? e.reason : (mesh_term){0});
     e.failed = m;
     struct gate *undone = durable_undo(c, rc, e.reason);
     const bool gone = process_end(rt, w, c, a, &e);

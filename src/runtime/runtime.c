@@ -344,7 +344,7 @@ static void runtime_free_coroutines(struct runtime *rt)
     free(rt->coroutines);
 }
 
-void runtime_fini(struct runtime *rt)
+void runtime_end_threads(struct runtime *rt)
 {
     if (rt->simulation != NULL)
         rt->simulation->end(rt->simulation, rt);
@@ -355,6 +355,12 @@ void runtime_fini(struct runtime *rt)
     if (rt->threads.max != 0)
         threads_fini(&rt->threads);
     watchdog_fini(&rt->watchdog); /* a worker may have noticed it in its last turn */
+}
+
+void runtime_fini(struct runtime *rt)
+{
+    if (!atomic_load_explicit(&rt->ending, memory_order_relaxed))
+        runtime_end_threads(rt);
     if (store_of(&rt->store) != NULL)
         store_leave(store_of(&rt->store), &rt->log);
     for (uint32_t i = 0; rt->workers != NULL && i < rt->worker_count; i++) {

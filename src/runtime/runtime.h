@@ -10,7 +10,8 @@
  *   5 all others, of which no thread holds two: pids->lock, those of the slab pools and of the message pool,
  *     runtime->debts, coroutines_lock, seats_lock, a run queue, timers_lock, back-off, snapshots, samples, the stack
  *     pool, the thread pool, the watchdog, a drain (shard.h), a task (task.c), a queue of completions (queue.c), a gate
- *     (gate.h), the agenda (agenda.c), a list of waits (waiting.c), the crash handlers (crash.c)
+ *     (gate.h), the agenda (agenda.c), a list of waits (waiting.c), the crash handlers (crash.c), the spans
+ *     (trace/spans.h)
  * docs/threads.md has those of the layers above as well. No code of the program runs with a lock of the runtime held.
  */
 #ifndef RUNTIME_RUNTIME_H
@@ -53,6 +54,7 @@ struct route;
 struct seat;
 struct signal;
 struct simulation;
+struct spans;
 struct store;
 struct worker;
 
@@ -186,6 +188,7 @@ struct runtime {
     _Atomic bool passivates;                     /* some class has an idle time-out */
     _Atomic uint64_t round_ns;                   /* how often the passivation hand goes round */
     _Atomic(struct class_stats *) *shared_stats; /* CLASSES_MAX; see stats.h */
+    _Atomic(struct spans *) spans;               /* of handlers: tracing.h. Set once; NULL: none are recorded */
 
     struct spin coroutines_lock;
     struct coroutine **coroutines; /* by index: coroutine_max places, of which coroutine_count are filled */
@@ -229,7 +232,10 @@ int runtime_stop(struct runtime *rt);
 /* The same without the handler that runs on c, which never returns, and for timeout_ms. */
 void runtime_drain_but(struct runtime *rt, const struct coroutine *c, uint32_t timeout_ms);
 
-/* Ends the threads of a runtime that has stopped, and frees its memory. */
+/* Ends the threads of a runtime that has stopped. Once. */
+void runtime_end_threads(struct runtime *rt);
+
+/* Ends them if they still run, and frees its memory. */
 void runtime_fini(struct runtime *rt);
 
 /* How many processes live: a number from about now, and not 0 while any does. Any thread. */

@@ -19,6 +19,7 @@
 #include "runtime/snapshots.h"
 #include "runtime/stats.h"
 #include "runtime/ticket.h"
+#include "runtime/tracing.h"
 #include "runtime/worker.h"
 
 /* ---- Answers ---- */
@@ -76,6 +77,7 @@ static int served_fill(struct message *m, const struct served *s)
     m->conflict = s->conflict != NULL;
     m->allowed = s->permit != 0;
     m->once = s->once;
+    tracing_attach(m, s->trace);
     if (s->conflict != NULL) {
         m->from = s->conflict->epoch;
         m->ref = s->conflict->changed;
@@ -143,6 +145,7 @@ int served_send_to_pid(struct runtime *rt, struct worker *w, uint64_t number, co
     m->kind = (uint8_t)call->kind;
     m->from = call->from;
     m->ref = call->ref;
+    tracing_attach(m, call->trace);
     m->waiter = WAITER_NOW;
     m->done = done;
     m->done_context = call->context;

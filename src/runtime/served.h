@@ -26,6 +26,7 @@ struct served {
     mesh_term payload, init_arg; /* checked; data NULL: nil */
     uint64_t deadline_ns;        /* 0: none */
     uint64_t permit;             /* as in struct route */
+    const mesh_trace *trace;     /* NULL: none */
     const struct link_of_chain *chain;
     uint32_t chain_count;           /* at most MESSAGE_CHAIN_MAX */
     peer_done_fn done;              /* NULL: a cast */

@@ -16,6 +16,7 @@
 #include "runtime/route_pid.h"
 #include "runtime/runtime.h"
 #include "runtime/seat.h"
+#include "runtime/tracing.h"
 #include "runtime/worker.h"
 
 static const uint8_t signal_noproc[] = {119, 6, 'n', 'o', 'p', 'r', 'o', 'c'};
@@ -40,6 +41,7 @@ int signal_push(struct runtime *rt, struct worker *w, uint64_t to, const struct 
     m->ref = signal->ref;
     m->by_link = signal->by_link;
     m->done_context = signal->context;
+    tracing_attach(m, signal->trace);
     if (signal->who != NULL)
         m->init_arg =
             (struct payload){.data = signal->who->bytes, .len = signal->who->len, .block = block_hold(signal->who)};

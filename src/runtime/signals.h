@@ -21,6 +21,7 @@ struct signal {
     struct block *who; /* of DOWN and EXIT: the pid that it is about, if from does not tell; or NULL. The caller's */
     void *context;     /* a struct drain, of the kinds that ask a process to end; of a call: given to done */
     mesh_term term;
+    const mesh_trace *trace; /* of a call or a cast; or NULL */
 };
 
 /* Sends a signal from inside the runtime (w: the running worker or NULL), or from user code. Everything is copied.

@@ -18,6 +18,7 @@
 #include "runtime/message.h"
 #include "runtime/result.h"
 #include "runtime/runtime.h"
+#include "runtime/tracing.h"
 #include "runtime/worker.h"
 
 enum { TASK_RUNS, TASK_HAS_SLEEPER, TASK_DONE };
@@ -31,9 +32,10 @@ struct mesh_task {
     int value;
     _Atomic uint32_t state; /* the futex word of a thread that awaits */
     _Atomic uint32_t refs;
-    struct spin lock;         /* waiter, and setting state to TASK_DONE */
-    struct coroutine *waiter; /* a handler or task that awaits */
-    struct post post;         /* tells waiter's worker; sent only if waiter is set when the task ends */
+    struct spin lock;          /* waiter, and setting state to TASK_DONE */
+    struct coroutine *waiter;  /* a handler or task that awaits */
+    struct post post;          /* tells waiter's worker; sent only if waiter is set when the task ends */
+    struct tracing_copy trace; /* of whoever has spawned it */
 };
 
 static void task_unref(struct mesh_task *task)
@@ -54,6 +56,7 @@ int task_spawn(struct runtime *rt, mesh_task_fn fn, void *arg, struct mesh_task 
     t->fn = fn;
     t->arg = arg;
     t->runtime = rt;
+    t->trace = tracing_keep(tracing_here());
     atomic_init(&t->refs, task != NULL ? 2 : 1);
     if (task != NULL)
         *task = t;
@@ -97,11 +100,13 @@ void task_run(struct worker *w, struct coroutine *c, struct mesh_task *task)
     c->deadline_ns = 0;
     c->task = task->of_handler ? task : NULL;
     atomic_store_explicit(&task->where, waiting_at(w, c), memory_order_release);
+    tracing_set(c, tracing_kept(&task->trace));
     user_begin(w);
     task->value = task->fn(rt->owner, task->arg);
     w = user_end(c);
     result_release_held(w, c);
     c->task = NULL;
+    tracing_set(c, NULL);
     w->turns++;
     worker_clock(w);
     spin_lock(&task->lock);
@@ -269,7 +274,10 @@ void task_end(struct task_job *job)
 static void task_job_run(void *arg)
 {
     struct task_job *job = arg;
+    const struct tracing_copy before = tracing_keep(tracing_here()); /* the thread of a test may have one */
+    tracing_set_here(tracing_of(job->coroutine));
     job->fn(job->arg);
+    tracing_set_here(tracing_kept(&before));
     task_end(job);
 }
 

@@ -23,6 +23,11 @@ static bool same_term(mesh_term a, mesh_term b)
     return same((mesh_bytes){a.data, a.len}, (mesh_bytes){b.data, b.len});
 }
 
+static bool same_trace(const mesh_trace *a, const mesh_trace *b)
+{
+    return a == NULL || b == NULL ? a == b : memcmp(a, b, sizeof *a) == 0;
+}
+
 static void must_be_same(const struct envelope *e, const struct envelope *again)
 {
     must(e->op == again->op);
@@ -34,6 +39,7 @@ static void must_be_same(const struct envelope *e, const struct envelope *again)
         must(same(e->capability, again->capability) && same(e->module, again->module) && same(e->id, again->id));
         must(same_term(e->payload, again->payload) && same_term(e->init_arg, again->init_arg));
         must(e->chain_count == again->chain_count);
+        must(same_trace(e->traceparent, again->traceparent));
     } else if (e->op == ENVELOPE_REPLY) {
         must(e->error == again->error && same_term(e->value, again->value) && e->pid.number == again->pid.number);
     } else {

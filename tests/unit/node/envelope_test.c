@@ -27,6 +27,8 @@ static int read_text(const char *text, struct envelope *e)
     return rc;
 }
 
+static const mesh_trace a_trace = {{1, 2}, {3}, MESH_TRACE_SAMPLED};
+
 static struct envelope a_call(mesh_term payload, mesh_term init_arg)
 {
     struct envelope e = {.op = ENVELOPE_CALL,
@@ -41,6 +43,7 @@ static struct envelope a_call(mesh_term payload, mesh_term init_arg)
                          .id = mesh_str("r1"),
                          .payload = payload,
                          .init_arg = init_arg,
+                         .traceparent = &a_trace,
                          .chain_count = MESSAGE_CHAIN_MAX};
     for (uint64_t i = 0; i < MESSAGE_CHAIN_MAX; i++)
         e.chain[i] = (struct link_of_chain){i << 32, UINT64_MAX - i};
@@ -65,6 +68,7 @@ static void test_a_call(void **state)
     assert_int_equal(out.op, ENVELOPE_CALL);
     assert_true(out.number == UINT64_MAX && out.clock == 1 && out.trace == 7 && out.left_ms == 4999);
     assert_true(out.hops == 2 && out.followed && out.chain_count == MESSAGE_CHAIN_MAX);
+    assert_memory_equal(out.traceparent, &a_trace, sizeof a_trace);
     assert_memory_equal(out.chain, e.chain, sizeof e.chain);
     assert_true(out.id.len == 2 && memcmp(out.id.data, "r1", 2) == 0);
     assert_true(mesh_term_equal(out.payload, e.payload) && mesh_term_equal(out.init_arg, e.init_arg));

@@ -1,0 +1,89 @@
+/* See tracing.h. */
+#include "runtime/tracing.h"
+
+#include <string.h>
+
+#include "base/clock.h"
+#include "runtime/actor.h"
+#include "runtime/runtime.h"
+#include "runtime/seat.h"
+
+/* Only threads without a seat use it, and these never go on as another thread. */
+static _Thread_local struct tracing_copy tracing_of_thread;
+
+const mesh_trace *tracing_here(void)
+{
+    const struct seat *seat = seat_current();
+    if (seat == NULL)
+        return tracing_kept(&tracing_of_thread);
+    return seat->running != NULL ? tracing_of(seat->running) : NULL;
+}
+
+void tracing_set_here(const mesh_trace *trace)
+{
+    const struct seat *seat = seat_current();
+    if (seat == NULL)
+        tracing_of_thread = tracing_keep(trace);
+    else if (seat->running != NULL)
+        tracing_set(seat->running, trace);
+}
+
+__attribute__((noinline)) void tracing_attach_slow(struct message *m, const mesh_trace *trace)
+{
+    m->traced = m->kind == MESSAGE_CALL || m->kind == MESSAGE_CAST;
+    m->trace = *trace;
+    m->traced_ns = clock_now_ns();
+}
+
+/* Acquire: pairs with the release in node_export. */
+static struct spans *tracing_spans(const struct coroutine *c)
+{
+    return atomic_load_explicit(&c->self.runtime->spans, memory_order_acquire);
+}
+
+static enum span_kind tracing_kind_of(const struct message *m)
+{
+    return m->once == MESSAGE_ONCE_POST ? SPAN_POST : m->kind == MESSAGE_CALL ? SPAN_CALL : SPAN_CAST;
+}
+
+void tracing_begin(struct coroutine *c, const struct message *m, struct span *span)
+{
+    struct actor *a = c->self.actor;
+    struct spans *spans = tracing_spans(c);
+    tracing_set(c, &m->trace);
+    if (spans == NULL || (m->trace.flags & MESH_TRACE_SAMPLED) == 0)
+        return;
+    const uint64_t id = spans_random(spans);
+    *span = (struct span){.capability = a->class->capability->name,
+                          .module = a->class->module->ops.name,
+                          .start_ns = clock_wall_ns(),
+                          .wait_ns = clock_now_ns() - m->traced_ns,
+                          .kind = tracing_kind_of(m),
+                          .parent = m->trace,
+                          .started = (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_FRESH) != 0,
+                          .id_len = (uint8_t)(a->id_len < SPAN_ID_BYTES ? a->id_len : SPAN_ID_BYTES)};
+    memcpy(span->id, actor_id(a), span->id_len);
+    memcpy(span->span_id, &id, sizeof id);
+    memcpy(c->trace.span_id, &id, sizeof id);
+    c->span = span;
+}
+
+void tracing_end(struct coroutine *c)
+{
+    struct span *span = c->span;
+    if (span == NULL)
+        return;
+    const uint64_t now_ns = clock_wall_ns();
+    span->end_ns = now_ns > span->start_ns ? now_ns : span->start_ns; /* that clock may step back */
+    c->span = NULL;
+    spans_add(tracing_spans(c), span);
+}
+
+void tracing_fail(struct coroutine *c, int error, mesh_term reason)
+{
+    if (c->span == NULL)
+        return;
+    c->span->error = error;
+    if (reason.data != NULL)
+        mesh_inspect_text(reason, c->span->reason, sizeof c->span->reason);
+}

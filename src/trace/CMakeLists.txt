@@ -1,0 +1,8 @@
+# One file a line.
+mesh_sources(
+    collector.c
+    exporter.c
+    libcurl.c
+    otlp.c
+    spans.c
+    traceparent.c)

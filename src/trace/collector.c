@@ -1,0 +1,168 @@
+/* See collector.h. libcurl keeps the connection between two posts, checks certificates against those of the system, and
+ * goes by the variables for proxies. It follows no redirection: the headers may hold a secret. */
+#include "trace/collector.h"
+
+#include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+#include "base/alloc.h"
+#include "base/clock.h"
+#include "trace/libcurl.h"
+
+enum { COLLECTOR_HEADERS_MAX = 16 };
+
+struct collector {
+    void *easy;
+    struct curl_slist *headers;
+    _Atomic uint64_t end_ns; /* relaxed: it says nothing of other words */
+};
+
+static int collector_refuse(mesh_reason *why, int error, const char *text)
+{
+    snprintf(why->text, sizeof why->text, "%s", text);
+    return error;
+}
+
+/* ---- Called by libcurl ---- */
+
+static size_t collector_skip_answer(const char *data, size_t size, size_t count, void *context)
+{
+    (void)data;
+    (void)context;
+    return size * count;
+}
+
+static int collector_is_over(void *context, int64_t to_get, int64_t got, int64_t to_send, int64_t sent)
+{
+    (void)to_get;
+    (void)got;
+    (void)to_send;
+    (void)sent;
+    return collector_has_ended(context);
+}
+
+/* ---- Setting up ---- */
+
+static bool collector_is_http(const char *text)
+{
+    return text != NULL && (strncasecmp(text, "http://", 7) == 0 || strncasecmp(text, "https://", 8) == 0);
+}
+
+static int collector_set_url(struct collector *c, const char *text, mesh_reason *why)
+{
+    char *path = NULL, *whole = NULL;
+    void *url = libcurl.url();
+    if (url == NULL)
+        return MESH_ENOMEM;
+    bool good = collector_is_http(text) && libcurl.url_set(url, CURLUPART_URL, text, 0) == 0 &&
+                libcurl.url_get(url, CURLUPART_PATH, &path, 0) == 0;
+    if (good && strcmp(path, "/") == 0)
+        good = libcurl.url_set(url, CURLUPART_PATH, "/v1/traces", 0) == 0;
+    good = good && libcurl.url_get(url, CURLUPART_URL, &whole, 0) == 0 &&
+           libcurl.easy_setopt(c->easy, CURLOPT_URL, whole) == 0;
+    libcurl.free(whole);
+    libcurl.free(path);
+    libcurl.url_cleanup(url);
+    return good ? MESH_OK : collector_refuse(why, MESH_EINVAL, "expected a URL such as http://127.0.0.1:4318");
+}
+
+/* A name, a colon and one line: libcurl would send anything. */
+static bool collector_is_header(const char *text)
+{
+    const size_t name = strspn(text, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_");
+    return name > 0 && text[name] == ':' && strpbrk(text, "\r\n") == NULL;
+}
+
+static bool collector_add_header(struct collector *c, const char *text)
+{
+    struct curl_slist *longer = libcurl.slist_append(c->headers, text);
+    if (longer != NULL)
+        c->headers = longer;
+    return longer != NULL;
+}
+
+static int collector_set_headers(struct collector *c, const char *const *headers, size_t count, mesh_reason *why)
+{
+    if (count > COLLECTOR_HEADERS_MAX)
+        return collector_refuse(why, MESH_EINVAL, "expected at most 16 headers");
+    /* The second keeps libcurl from asking for leave before a large body. */
+    bool added = collector_add_header(c, "Content-Type: application/json") && collector_add_header(c, "Expect:");
+    for (size_t i = 0; added && i < count; i++) {
+        if (headers == NULL || headers[i] == NULL || !collector_is_header(headers[i]))
+            return collector_refuse(why, MESH_EINVAL, "expected each header as NAME: VALUE, on one line");
+        added = collector_add_header(c, headers[i]);
+    }
+    return added && libcurl.easy_setopt(c->easy, CURLOPT_HTTPHEADER, c->headers) == 0 ? MESH_OK : MESH_ENOMEM;
+}
+
+static bool collector_set_manners(struct collector *c, uint32_t timeout_ms)
+{
+    return libcurl.easy_setopt(c->easy, CURLOPT_USERAGENT, "mesh/" MESH_VERSION) == 0 &&
+           libcurl.easy_setopt(c->easy, CURLOPT_NOSIGNAL, 1L) == 0 &&
+           libcurl.easy_setopt(c->easy, CURLOPT_TIMEOUT_MS, (long)timeout_ms) == 0 &&
+           libcurl.easy_setopt(c->easy, CURLOPT_WRITEFUNCTION, collector_skip_answer) == 0 &&
+           libcurl.easy_setopt(c->easy, CURLOPT_XFERINFOFUNCTION, collector_is_over) == 0 &&
+           libcurl.easy_setopt(c->easy, CURLOPT_XFERINFODATA, c) == 0 &&
+           libcurl.easy_setopt(c->easy, CURLOPT_NOPROGRESS, 0L) == 0;
+}
+
+int collector_create(const mesh_trace_options *options, struct collector **collector, mesh_reason *why)
+{
+    if (!libcurl_load())
+        return collector_refuse(why, MESH_ESYSTEM,
+                                "traces need libcurl.so.4: install Debian's libcurl4, or what it is called elsewhere");
+    struct collector *c = must_calloc(1, sizeof *c);
+    atomic_init(&c->end_ns, UINT64_MAX);
+    c->easy = libcurl.easy_init();
+    int rc = c->easy != NULL && collector_set_manners(c, options->timeout_ms) ? MESH_OK : MESH_ENOMEM;
+    if (rc == MESH_OK)
+        rc = collector_set_url(c, options->url, why);
+    if (rc == MESH_OK)
+        rc = collector_set_headers(c, options->headers, options->header_count, why);
+    if (rc == MESH_OK)
+        *collector = c;
+    else
+        collector_destroy(c);
+    return rc;
+}
+
+void collector_destroy(struct collector *collector)
+{
+    libcurl.easy_cleanup(collector->easy);
+    libcurl.slist_free_all(collector->headers);
+    free(collector);
+}
+
+/* ---- Posting ---- */
+
+bool collector_post(struct collector *collector, mesh_bytes body, mesh_reason *why)
+{
+    long status = 0;
+    int code = libcurl.easy_setopt(collector->easy, CURLOPT_POSTFIELDSIZE, (long)body.len);
+    if (code == 0)
+        code = libcurl.easy_setopt(collector->easy, CURLOPT_POSTFIELDS, body.data);
+    if (code == 0)
+        code = libcurl.easy_perform(collector->easy);
+    if (code == 0)
+        code = libcurl.easy_getinfo(collector->easy, CURLINFO_RESPONSE_CODE, &status);
+    if (code == CURLE_ABORTED_BY_CALLBACK)
+        snprintf(why->text, sizeof why->text, "no answer before the node stopped");
+    else if (code != 0)
+        snprintf(why->text, sizeof why->text, "%s", libcurl.easy_strerror(code));
+    else if (status / 100 != 2)
+        snprintf(why->text, sizeof why->text, "status %ld", status);
+    return status / 100 == 2;
+}
+
+void collector_end_at(struct collector *collector, uint64_t end_ns)
+{
+    atomic_store_explicit(&collector->end_ns, end_ns, memory_order_relaxed);
+}
+
+bool collector_has_ended(struct collector *collector)
+{
+    return clock_now_ns() >= atomic_load_explicit(&collector->end_ns, memory_order_relaxed);
+}

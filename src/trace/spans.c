@@ -1,0 +1,132 @@
+/* See spans.h. The thread that sends is woken twice for a batch: by its first span, and by the one that fills it. */
+#include "trace/spans.h"
+
+#include <pthread.h>
+#include <stdatomic.h>
+#include <stdlib.h>
+
+#include "base/clock.h"
+#include "base/random.h"
+#include "base/siphash.h"
+#include "base/wait.h"
+
+struct spans {
+    /* Constant. */
+    uint32_t room;
+    uint32_t batch; /* half of the room at most, so that the next one gathers while one is sent */
+    struct siphash_key key;
+
+    _Atomic uint64_t drawn; /* random numbers; relaxed: each thread needs only a count of its own */
+
+    pthread_mutex_t lock; /* everything below; a leaf */
+    pthread_cond_t changed;
+    bool closed;
+    uint32_t first, count;
+    uint64_t sent, dropped;
+    struct span ring[];
+};
+
+int spans_create(uint32_t room, struct spans **spans)
+{
+    unsigned char key[SIPHASH_KEY_BYTES];
+    pthread_condattr_t monotonic;
+    if (random_bytes(key, sizeof key) != MESH_OK)
+        return MESH_ESYSTEM;
+    struct spans *s = calloc(1, sizeof *s + room * sizeof *s->ring);
+    if (s == NULL)
+        return MESH_ENOMEM;
+    s->room = room;
+    s->batch = room < 2 * SPANS_BATCH ? (room + 1) / 2 : SPANS_BATCH;
+    s->key = siphash_key_of(key);
+    pthread_mutex_init(&s->lock, NULL);
+    pthread_condattr_init(&monotonic);
+    pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
+    pthread_cond_init(&s->changed, &monotonic);
+    pthread_condattr_destroy(&monotonic);
+    *spans = s;
+    return MESH_OK;
+}
+
+void spans_destroy(struct spans *spans)
+{
+    pthread_cond_destroy(&spans->changed);
+    pthread_mutex_destroy(&spans->lock);
+    free(spans);
+}
+
+uint64_t spans_random(struct spans *spans)
+{
+    const uint64_t drawn = atomic_fetch_add_explicit(&spans->drawn, 1, memory_order_relaxed);
+    const uint64_t number = siphash24(spans->key, &drawn, sizeof drawn);
+    return number != 0 ? number : 1;
+}
+
+void spans_add(struct spans *spans, const struct span *span)
+{
+    pthread_mutex_lock(&spans->lock);
+    const bool fits = spans->count < spans->room;
+    if (fits)
+        spans->ring[(spans->first + spans->count++) % spans->room] = *span;
+    else
+        spans->dropped++;
+    const bool wakes = fits && (spans->count == 1 || spans->count == spans->batch);
+    pthread_mutex_unlock(&spans->lock);
+    if (wakes)
+        pthread_cond_signal(&spans->changed);
+}
+
+/* Waits until so many spans are there, until a time, or until it is closed. Lock held. */
+static void spans_wait_for(struct spans *s, uint32_t count, uint64_t until_ns)
+{
+    while (!s->closed && s->count < count && clock_now_ns() < until_ns)
+        (void)wait_for_change(&s->changed, &s->lock, until_ns);
+}
+
+uint32_t spans_await(struct spans *spans, uint32_t delay_ms, const struct span **batch)
+{
+    pthread_mutex_lock(&spans->lock);
+    spans_wait_for(spans, 1, UINT64_MAX);
+    spans_wait_for(spans, spans->batch, clock_now_ns() + (uint64_t)delay_ms * 1000000);
+    const uint32_t count = spans->count < spans->batch ? spans->count : spans->batch;
+    const uint32_t in_a_row = spans->room - spans->first;
+    *batch = &spans->ring[spans->first];
+    pthread_mutex_unlock(&spans->lock);
+    return count < in_a_row ? count : in_a_row;
+}
+
+void spans_done(struct spans *spans, uint32_t count, bool sent)
+{
+    pthread_mutex_lock(&spans->lock);
+    spans->count -= count;
+    /* An empty ring begins anew: a node with few spans never touches most of its pages. */
+    spans->first = spans->count > 0 ? (spans->first + count) % spans->room : 0;
+    if (sent)
+        spans->sent += count;
+    else
+        spans->dropped += count;
+    pthread_mutex_unlock(&spans->lock);
+}
+
+void spans_pause(struct spans *spans, uint32_t ms)
+{
+    pthread_mutex_lock(&spans->lock);
+    spans_wait_for(spans, UINT32_MAX, clock_now_ns() + (uint64_t)ms * 1000000);
+    pthread_mutex_unlock(&spans->lock);
+}
+
+void spans_close(struct spans *spans)
+{
+    pthread_mutex_lock(&spans->lock);
+    spans->closed = true;
+    pthread_mutex_unlock(&spans->lock);
+    pthread_cond_signal(&spans->changed);
+}
+
+mesh_trace_stats spans_stats(struct spans *spans)
+{
+    pthread_mutex_lock(&spans->lock);
+    const mesh_trace_stats stats = {
+        .size = sizeof stats, .waiting = spans->count, .sent = spans->sent, .dropped = spans->dropped};
+    pthread_mutex_unlock(&spans->lock);
+    return stats;
+}

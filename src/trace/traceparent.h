@@ -1,0 +1,26 @@
+/* A place in a trace as bytes and as text. Pure. mesh_trace_parse and mesh_trace_format are here, too. */
+#ifndef TRACE_TRACEPARENT_H
+#define TRACE_TRACEPARENT_H
+
+#include <mesh/trace.h>
+
+_Static_assert(sizeof(mesh_trace) == 25 && _Alignof(mesh_trace) == 1,
+               "its bytes are sent to other nodes and stored with posts, and read where they are");
+
+/* Whether an id has a byte that is not zero. */
+bool traceparent_is_id(const uint8_t *id, size_t len);
+
+/* The bytes of a trace. */
+static inline mesh_bytes traceparent_bytes(const mesh_trace *trace)
+{
+    return (mesh_bytes){trace, sizeof *trace};
+}
+
+/* A view of such bytes; NULL: they are none. */
+static inline const mesh_trace *traceparent_view(mesh_bytes bytes)
+{
+    const mesh_trace *trace = bytes.data;
+    return bytes.len == sizeof *trace && traceparent_is_id(trace->trace_id, sizeof trace->trace_id) ? trace : NULL;
+}
+
+#endif

@@ -1,0 +1,163 @@
+/* mesh_trace_export: what it refuses, how often it samples, and collectors that are not there or say nothing. What a
+ * collector gets is checked by tests/system/cli_traces_test.py. */
+#include "unit/port.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "base/wait.h"
+#include "trace/spans.h"
+#include "unit/trace/courier.h"
+
+static mesh_node *node;
+static uint16_t port; /* nobody listens there */
+static char url[32];
+
+static int set_up(void **state)
+{
+    const mesh_node_options options = {.size = sizeof options, .workers = 2, .log_level = MESH_LOG_ERROR};
+    (void)state;
+    port = free_port();
+    snprintf(url, sizeof url, "http://127.0.0.1:%u", port);
+    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    assert_int_equal(mesh_register_module(node, &courier_module), MESH_OK);
+    return mesh_register_capability(node, "near", NULL);
+}
+
+static int tear_down(void **state)
+{
+    (void)state;
+    return mesh_node_stop(node);
+}
+
+static int begin_export(mesh_trace_options options, mesh_reason *why)
+{
+    options.size = sizeof options;
+    return mesh_trace_export(node, &options, why);
+}
+
+static void make_spans(int count)
+{
+    const mesh_request to = {.capability = "near", .module = "Courier", .id = mesh_str("x")};
+    mesh_trace_set(&(mesh_trace){{1}, {2}, MESH_TRACE_SAMPLED});
+    for (int i = 0; i < count; i++)
+        assert_int_equal(mesh_cast(node, &to), MESH_OK);
+    mesh_trace_set(NULL);
+}
+
+static mesh_trace_stats await_dropped(uint64_t count)
+{
+    mesh_trace_stats stats = {.size = sizeof stats};
+    const uint64_t late_ns = clock_now_ns() + UINT64_C(100000000000);
+    while (mesh_trace_stats_read(node, &stats) == MESH_OK && stats.dropped < count && clock_now_ns() < late_ns)
+        wait_ns(1000000);
+    assert_int_equal(stats.dropped, count);
+    assert_int_equal(stats.sent, 0);
+    return stats;
+}
+
+static void bad_options_are_refused_with_a_reason(void **state)
+{
+    const char *const two_lines = "Key: a\r\nOther: b", *const no_name = "secret";
+    const mesh_trace_options bad[] = {
+        {.url = NULL},
+        {.url = "127.0.0.1:4318"},
+        {.url = "ftp://127.0.0.1"},
+        {.url = "http://127.0.0.1:99999"},
+        {.url = url, .service = ""},
+        {.url = url, .max_waiting = UINT32_MAX},
+        {.url = url, .header_count = 1},
+        {.url = url, .headers = &two_lines, .header_count = 1},
+        {.url = url, .headers = &no_name, .header_count = 1},
+    };
+    mesh_reason why;
+    (void)state;
+    for (size_t i = 0; i < sizeof bad / sizeof *bad; i++) {
+        assert_int_equal(begin_export(bad[i], &why), MESH_EINVAL);
+        assert_memory_equal(why.text, "expected ", 9);
+    }
+    assert_int_equal(mesh_trace_export(node, &(mesh_trace_options){.url = url}, NULL), MESH_EINVAL);
+    assert_int_equal(begin_export((mesh_trace_options){.url = url}, NULL), MESH_OK);
+    assert_int_equal(begin_export((mesh_trace_options){.url = url}, NULL), MESH_EEXISTS);
+}
+
+static void one_in_so_many_is_sampled(void **state)
+{
+    mesh_trace trace, last = {.flags = 0};
+    int count = 0;
+    (void)state;
+    assert_false(mesh_trace_sample(node, &trace));
+    assert_int_equal(begin_export((mesh_trace_options){.url = url, .one_in = 10}, NULL), MESH_OK);
+    for (int i = 0; i < 10000; i++) {
+        if (!mesh_trace_sample(node, &trace))
+            continue;
+        assert_memory_not_equal(trace.trace_id, last.trace_id, sizeof trace.trace_id);
+        last = trace;
+        count++;
+    }
+    assert_in_range(count, 700, 1300); /* ten standard deviations */
+}
+
+static void without_a_collector_all_are_dropped_and_counted(void **state)
+{
+    (void)state;
+    assert_int_equal(begin_export((mesh_trace_options){.url = url, .delay_ms = 1, .max_waiting = 7}, NULL), MESH_OK);
+    make_spans(100);
+    assert_int_equal(await_dropped(100).waiting, 0);
+}
+
+static void a_silent_collector_holds_up_neither_handlers_nor_the_stop(void **state)
+{
+    const struct sockaddr_in at = {
+        .sin_family = AF_INET, .sin_port = htons(port), .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    const int fd = socket(AF_INET, SOCK_STREAM, 0), on = 1;
+    (void)state;
+    assert_int_equal(setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on), 0);
+    assert_int_equal(bind(fd, (const struct sockaddr *)&at, sizeof at), 0);
+    assert_int_equal(listen(fd, 8), 0);
+    assert_int_equal(begin_export((mesh_trace_options){.url = url, .max_waiting = 10, .timeout_ms = MESH_NEVER}, NULL),
+                     MESH_OK);
+    make_spans(100);
+    assert_int_equal(await_dropped(90).waiting, 10);
+    assert_int_equal(mesh_node_stop(node), MESH_OK);
+    node = NULL;
+    close(fd);
+}
+
+static void batches_keep_the_order_around_the_ring(void **state)
+{
+    struct spans *spans;
+    const struct span *batch;
+    uint64_t added = 0, taken = 0;
+    (void)state;
+    assert_int_equal(spans_create(7, &spans), MESH_OK);
+    while (taken < 50) {
+        while (added - taken < 7)
+            spans_add(spans, &(struct span){.wait_ns = added++});
+        const uint32_t count = spans_await(spans, MESH_NEVER, &batch); /* a full one does not wait */
+        assert_in_range(count, 1, 4);
+        for (uint32_t i = 0; i < count; i++)
+            assert_int_equal(batch[i].wait_ns, taken + i);
+        spans_done(spans, count, true);
+        taken += count;
+    }
+    assert_int_equal(spans_stats(spans).sent, taken);
+    spans_destroy(spans);
+}
+
+int main(void)
+{
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+    const struct CMUnitTest tests[] = {
+        TEST(bad_options_are_refused_with_a_reason),
+        TEST(one_in_so_many_is_sampled),
+        TEST(without_a_collector_all_are_dropped_and_counted),
+        TEST(a_silent_collector_holds_up_neither_handlers_nor_the_stop),
+        cmocka_unit_test(batches_keep_the_order_around_the_ring),
+    };
+    setenv("no_proxy", "127.0.0.1", 1);
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
