@@ -1,7 +1,8 @@
 /* What a node has to say: log lines with named fields, given to one function of the program.
  *
  * A node writes one line a message to standard error unless it is given a function of its own (mesh_log_fn). Messages
- * are constant texts; what varies is in the fields, so that lines can be counted and searched. */
+ * are constant texts; what varies is in the fields, so that lines can be counted and searched. A message that is
+ * written in a trace (mesh/trace.h) begins with the fields trace_id and span_id. */
 #ifndef MESH_LOG_H
 #define MESH_LOG_H
 
@@ -9,6 +10,13 @@
 #include <stdint.h>
 
 #include <mesh/bytes.h>
+#include <mesh/export.h>
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+enum { MESH_LOG_FIELDS_MAX = 16 }; /* of a message, beside those of its trace */
 
 /* How much a message matters. A logger passes on those up to its own level. */
 typedef enum mesh_log_level {
@@ -44,5 +52,14 @@ typedef struct mesh_log_event {
 /* The program's own log function, with the context given with it. Called on any thread, also by several at once, with
  * no lock held. It may not block for long (a worker may be waiting for it), nor call the node. */
 typedef void (*mesh_log_fn)(void *context, const mesh_log_event *event);
+
+/* A log function that writes each message to standard error as one line of JSON, of at most 2,048 bytes: an object with
+ * "time", "level", "msg" and the fields. A text that is too long ends in "...", and a byte that is not UTF-8 becomes
+ * the four characters \xHH. context is not used. */
+MESH_API void mesh_log_json(void *context, const mesh_log_event *event);
+
+#ifdef __cplusplus
+}
+#endif
 
 #endif

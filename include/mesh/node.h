@@ -84,6 +84,12 @@ MESH_API const char *mesh_node_name(const mesh_node *node);
  * such as those of a mesh_store. */
 MESH_API mesh_node *mesh_node_here(void);
 
+/* Writes a message to the node's log, if its level is logged, with the current trace. message and the keys are constant
+ * texts of the program; what varies, or comes from others, goes into the values. fields: may be NULL if count is 0.
+ * Errors: MESH_EINVAL (NULL, no level, more than MESH_LOG_FIELDS_MAX). */
+MESH_API int mesh_log(mesh_node *node, mesh_log_level level, const char *message, const mesh_log_field *fields,
+                      size_t count);
+
 /* ---- Modules ---- */
 
 /* Makes a module known to a node, so that requests can name it. The struct is copied; its functions must stay.

@@ -9,6 +9,7 @@ mesh_sources(
     epmd_beside.c
     epmd_names.c
     groups.c
+    log.c
     messages.c
     node.c
     placement.c

@@ -11,6 +11,8 @@ mesh_sources(
     cycles.c
     histogram.c
     log.c
+    log_json.c
+    log_trace.c
     log_line.c
     log_tail.c
     quote.c

@@ -51,6 +51,8 @@ mesh_fuzz(erpc erpc)
 mesh_fuzz(shell shell mesh_shell)
 mesh_fuzz(http_convert http_convert mesh_http)
 mesh_fuzz(http_head http_head mesh_http)
+pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET jansson)
+mesh_fuzz(traceparent traceparent PkgConfig::JANSSON RUNS 20000)
 mesh_fuzz(store_record store_record RUNS 50000)
 mesh_fuzz(store_wal store_wal RUNS 3000)
 

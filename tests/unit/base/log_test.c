@@ -8,6 +8,8 @@
 
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/log_json.h"
+#include "base/log_trace.h"
 #include "unit/check.h"
 
 /* 2026-11-23T21:41:52.123Z */
@@ -245,6 +247,38 @@ static void a_limit_holds_for_all_threads_together(void **state)
     assert_int_equal(dropped, THREADS * TRIES - 100);
 }
 
+static const char *json_of(const mesh_log_field *fields, size_t count, const mesh_trace *trace)
+{
+    static char line[LOG_JSON_MAX_BYTES + 1];
+    struct log_trace_space space;
+    mesh_log_event event = {MESH_LOG_WARN, WHEN_MS, "m", fields, count};
+    log_trace_add(&event, trace, &space);
+    line[log_json_line(&event, line)] = 0;
+    return line;
+}
+
+static void json_has_the_trace_and_the_fields(void **state)
+{
+    const mesh_log_field fields[] = {log_bytes("id", mesh_str("\"\n\xffä")), log_number("n", -1)};
+    (void)state;
+    assert_string_equal(json_of(fields, 2, &(mesh_trace){{0xab}, {0xcd}, 0}),
+                        "{\"time\":\"2026-11-23T21:41:52.123Z\",\"level\":\"warn\",\"msg\":\"m\","
+                        "\"trace_id\":\"ab000000000000000000000000000000\",\"span_id\":\"cd00000000000000\","
+                        "\"id\":\"\\\"\\u000a\\\\xffä\",\"n\":-1}\n");
+}
+
+static void long_json_loses_no_field(void **state)
+{
+    static char text[5000];
+    mesh_log_field fields[MESH_LOG_FIELDS_MAX];
+    (void)state;
+    memset(text, '"', sizeof text - 1);
+    for (size_t i = 0; i < MESH_LOG_FIELDS_MAX; i++)
+        fields[i] = i + 1 < MESH_LOG_FIELDS_MAX ? log_bytes(text, mesh_str(text)) : log_number("last", INT64_MIN);
+    const char *line = json_of(fields, MESH_LOG_FIELDS_MAX, &(mesh_trace){{1}, {2}, 0});
+    assert_non_null(strstr(line, "\\\"...\",\"last\":-9223372036854775808}\n"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -255,6 +289,8 @@ int main(void)
         cmocka_unit_test(long_lines_are_cut_between_characters),
         cmocka_unit_test(the_default_sink_writes_a_line_at_a_time),
         cmocka_unit_test(colours_surround_the_level_only),
+        cmocka_unit_test(json_has_the_trace_and_the_fields),
+        cmocka_unit_test(long_json_loses_no_field),
         cmocka_unit_test(a_flood_is_limited_and_counted),
         cmocka_unit_test(a_limit_holds_for_all_threads_together),
     };
