@@ -344,14 +344,19 @@ int call_cast_on(struct runtime *rt, struct worker *w, const mesh_request *reque
     return call_cast_traced(rt, w, request, NULL);
 }
 
+/* Whether what c casts waits until its state is saved. c may be NULL. */
+static bool call_is_held(const struct runtime *rt, const struct coroutine *c)
+{
+    return __builtin_expect(c != NULL && c->gate != NULL, 0) && c->self.runtime == rt;
+}
+
 int call_cast(struct runtime *rt, const mesh_request *request)
 {
     struct worker *w = worker_enter();
-    struct coroutine *c = w != NULL && w->runtime == rt ? worker_running(w) : NULL;
-    int rc = __builtin_expect(c != NULL && c->gate != NULL, 0)
-                 ? held_cast(rt, w, c, request)
-                 : call_cast_traced(rt, w != NULL && w->runtime == rt ? w : NULL, request,
-                                    c != NULL ? tracing_of(c) : tracing_here());
+    struct worker *mine = w != NULL && w->runtime == rt ? w : NULL;
+    struct coroutine *c = w != NULL ? worker_running(w) : coroutine_here();
+    int rc = call_is_held(rt, c) ? held_cast(rt, mine, c, request)
+                                 : call_cast_traced(rt, mine, request, c != NULL ? tracing_of(c) : tracing_here());
     if (w != NULL)
         worker_leave(w);
     return rc;
@@ -360,8 +365,7 @@ int call_cast(struct runtime *rt, const mesh_request *request)
 /* In the name of the process whose handler this is. */
 static int call_cast_abroad(struct runtime *rt, struct worker *w, const struct call_server *to)
 {
-    struct coroutine *c = w != NULL ? worker_running(w) : NULL;
-    uint64_t from = c != NULL && c->self.actor != NULL ? actor_number(c->self.actor) : 0, number;
+    uint64_t from = signal_running(rt), number;
     if (rt->abroad.ask == NULL)
         return MESH_ENOPROCESS;
     return rt->abroad.ask(rt->abroad.context, w, to, from, NULL, &number);
@@ -374,10 +378,10 @@ int call_server_cast(struct runtime *rt, const struct call_server *to)
         return MESH_ESTOPPING;
     struct worker *w = worker_enter();
     struct worker *mine = w != NULL && w->runtime == rt ? w : NULL;
-    struct coroutine *c = mine != NULL ? worker_running(w) : NULL;
-    int rc = c != NULL && c->gate != NULL ? held_server_cast(c, to)
-             : to->number != 0            ? signal_push(rt, mine, to->number, &signal)
-                                          : call_cast_abroad(rt, mine, to);
+    struct coroutine *c = coroutine_here();
+    int rc = call_is_held(rt, c) ? held_server_cast(c, to)
+             : to->number != 0   ? signal_push(rt, mine, to->number, &signal)
+                                 : call_cast_abroad(rt, mine, to);
     if (w != NULL)
         worker_leave(w);
     return rc;

@@ -116,7 +116,7 @@ int call_async_on(struct runtime *rt, struct worker *w, const mesh_request *requ
 int call_async(struct runtime *rt, const mesh_request *request, mesh_done_fn done, void *context)
 {
     struct worker *w = worker_enter();
-    again_never(w != NULL ? worker_running(w) : NULL);
+    again_never(coroutine_here());
     int rc = call_async_on(rt, w != NULL && w->runtime == rt ? w : NULL, request, done, context);
     if (w != NULL)
         worker_leave(w);

@@ -159,6 +159,14 @@ struct worker *coroutine_return(struct coroutine *c);
  * worker first. NULL in an ordinary thread. user_begin goes back to user code. */
 struct worker *coroutine_enter(void);
 
+/* The coroutine that the calling thread is on, also that of a late handler, which has no worker; or NULL. Any thread.
+ */
+static inline struct coroutine *coroutine_here(void)
+{
+    const struct seat *seat = seat_current();
+    return seat != NULL ? seat->running : NULL;
+}
+
 /* Begins a stretch of user code on the running coroutine. Release: as in worker_leave. */
 static inline void user_begin(struct worker *w)
 {

@@ -1,5 +1,5 @@
 /* Casts and messages that the handler of a durable process gives out: copied, and sent when its gate lets them out.
- * All are called by that handler, entered, with c->gate set. Nobody is told if the receiver has gone by then. */
+ * All are called by that handler, late or not, with c->gate set. Nobody is told if the receiver has gone by then. */
 #ifndef RUNTIME_HELD_H
 #define RUNTIME_HELD_H
 
@@ -11,7 +11,7 @@ struct runtime;
 struct signal;
 struct worker;
 
-/* mesh_cast. Errors of runtime_class, and MESH_ENOMEM. */
+/* mesh_cast. w: the running worker or NULL. Errors of runtime_class, and MESH_ENOMEM. */
 int held_cast(struct runtime *rt, struct worker *w, struct coroutine *c, const mesh_request *request);
 
 /* A cast to a server. MESH_ENOMEM. */

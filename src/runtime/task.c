@@ -61,7 +61,7 @@ int task_spawn(struct runtime *rt, mesh_task_fn fn, void *arg, struct mesh_task 
     if (task != NULL)
         *task = t;
     struct worker *w = worker_enter();
-    const struct coroutine *c = w != NULL ? worker_running(w) : NULL;
+    const struct coroutine *c = coroutine_here();
     again_never(c);
     t->of_handler = c != NULL && (c->self.actor != NULL || c->task != NULL);
     worker_queue(rt, w != NULL && w->runtime == rt ? w : NULL, (struct work){.task = t});

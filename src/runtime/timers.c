@@ -4,6 +4,7 @@
 
 #include "base/clock.h"
 #include "runtime/again.h"
+#include "runtime/coroutine.h"
 #include "runtime/message.h"
 #include "runtime/route_pid.h"
 #include "runtime/runtime.h"
@@ -63,7 +64,7 @@ int timers_send_after(struct runtime *rt, uint64_t delay_ms, uint64_t number, me
     if (atomic_load_explicit(&rt->stopping, memory_order_relaxed))
         return MESH_ESTOPPING;
     struct worker *w = worker_enter();
-    again_never(w != NULL ? worker_running(w) : NULL);
+    again_never(coroutine_here());
     struct worker *mine = w != NULL && w->runtime == rt ? w : NULL;
     struct message_cache *cache = mine != NULL ? &mine->messages : NULL;
     struct message *m = message_get(&rt->messages, cache);

@@ -4,7 +4,9 @@
 
 #include <stdio.h>
 
+#include "base/wait.h"
 #include "node/node.h"
+#include "runtime/seat.h"
 #include "unit/store/fake.h"
 
 struct durable {
@@ -452,6 +454,23 @@ static void a_step_that_crashes_has_not_happened(void **state)
     durable_close(&d);
 }
 
+static int lose_the_worker_and_crash(struct scene *s)
+{
+    for (int ms = 0; ms < PATIENCE_MS && atomic_load(&seat_current()->taken) != SEAT_TAKEN; ms++)
+        wait_ns(1000000);
+    return add_and_crash(s);
+}
+
+static void the_casts_of_a_late_handler_belong_to_its_step(void **state)
+{
+    struct durable d;
+    (void)state;
+    durable_open(&d, false);
+    assert_int_equal(act_call(d.node, "a", lose_the_worker_and_crash, "b", NULL), MESH_ECRASHED);
+    assert_int_equal(act_number(d.node, "b", act_add, NULL), 1);
+    durable_close(&d);
+}
+
 static int tell_others(struct scene *s)
 {
     static const int ten = 10;
@@ -628,6 +647,7 @@ int main(void)
         cmocka_unit_test(a_lost_confirmation_is_no_refusal),
         cmocka_unit_test(a_state_that_cannot_be_read_starts_nothing),
         cmocka_unit_test(a_step_that_crashes_has_not_happened),
+        cmocka_unit_test(the_casts_of_a_late_handler_belong_to_its_step),
         cmocka_unit_test(what_is_cast_waits_for_the_state_behind_it),
         cmocka_unit_test(what_was_cast_before_a_call_arrives_before_it),
         cmocka_unit_test(an_answer_reaches_who_is_asked_next),
