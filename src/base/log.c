@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/log_tail.h"
+#include "base/log_trace.h"
 
 static void log_write_line(void *context, const mesh_log_event *event)
 {
@@ -40,6 +41,7 @@ void log_init_fd(struct logger *logger, mesh_log_level level, int fd)
     logger->context = logger;
     logger->fd = fd;
     logger->tail = NULL;
+    logger->trace = NULL;
     logger->colour = isatty(fd) == 1;
     errno = saved;
 }
@@ -52,7 +54,10 @@ void log_set_level(struct logger *logger, mesh_log_level level)
 void log_emit(struct logger *logger, mesh_log_level level, const char *message, const mesh_log_field *fields,
               size_t count)
 {
-    const mesh_log_event event = {level, clock_wall_ms(), message, fields, count};
+    mesh_log_event event = {level, clock_wall_ms(), message, fields, count};
+    struct log_trace_space space;
+    if (logger->trace != NULL)
+        log_trace_add(&event, logger->trace(), &space);
     if (logger->tail != NULL)
         log_tail_add(logger->tail, &event);
     logger->sink(logger->context, &event);

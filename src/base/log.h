@@ -18,6 +18,7 @@
 #define LOG_LINE_MAX_BYTES 1024
 
 struct log_tail;
+struct mesh_trace;
 
 struct logger {
     atomic_int level; /* a mesh_log_level. Any thread reads and writes: relaxed, nothing else depends on it. */
@@ -26,6 +27,7 @@ struct logger {
     int fd; /* of the default sink */
     bool colour;
     struct log_tail *tail; /* gets every message too; NULL unless the owner sets it, before the first message */
+    const struct mesh_trace *(*trace)(void); /* gives that of whoever writes, or NULL; set like the tail */
 };
 
 /* Sets a logger up: messages up to level go to sink, with context; sink NULL is the default sink, one line each to

@@ -34,6 +34,7 @@
 #include "runtime/sweep.h"
 #include "runtime/table.h"
 #include "runtime/timers.h"
+#include "runtime/tracing.h"
 #include "runtime/watchdog.h"
 #include "runtime/worker.h"
 #include "store/store.h"
@@ -171,6 +172,7 @@ int runtime_init(struct runtime *rt, const mesh_node_options *options)
     atomic_init(&rt->round_ns, 1000000000);
     log_init(&rt->log, rt->options.log_level, rt->options.log, rt->options.log_context);
     rt->log.tail = log_tail_create();
+    rt->log.trace = tracing_here;
     rt->log_unanswered = (struct log_limit)LOG_LIMIT(10);
     rt->log_rings = (struct log_limit)LOG_LIMIT(10);
     pthread_mutex_init(&rt->lock, NULL);
