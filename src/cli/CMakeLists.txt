@@ -51,6 +51,7 @@ add_library(mesh_cli STATIC
     manual.c
     new.c
     nodes.c
+    notes.c
     notify.c
     paths.c
     picture.c

@@ -134,6 +134,34 @@ static bool form_is_right(const char *text, size_t len)
     return at != NULL && at > text && at < text + len - 1;
 }
 
+/* A name in DNS or an address, with or without a port. */
+static bool form_is_authority(const char *text, size_t len)
+{
+    uint64_t port = 1;
+    const char *colon = len > 0 && text[len - 1] != ']' ? memrchr(text, ':', len) : NULL;
+    const size_t host = colon != NULL ? (size_t)(colon - text) : len;
+    if (host == 0 || (colon != NULL && !spelling_digits(colon + 1, len - host - 1, &port)) || port < 1 || port > 65535)
+        return false;
+    return text[0] == '[' ? text[host - 1] == ']' && form_is_ipv6(text + 1, host - 2) : form_is_domain(text, host);
+}
+
+static bool form_is_url(const char *text, size_t len)
+{
+    const char *slashes = memmem(text, len, "://", 3), *end = text + len;
+    if (slashes == NULL || memchr(text, ' ', len) != NULL)
+        return false;
+    const size_t scheme = (size_t)(slashes - text);
+    const char *host = slashes + 3, *path = memchr(host, '/', (size_t)(end - host));
+    return (spelling_is(text, scheme, "http") || spelling_is(text, scheme, "https")) &&
+           form_is_authority(host, (size_t)((path != NULL ? path : end) - host));
+}
+
+static bool form_is_header(const char *text, size_t len)
+{
+    const size_t name = form_alive_length(text, len);
+    return name > 0 && name + 1 < len && text[name] == ':';
+}
+
 bool form_fits(enum setting_form form, const char *text, size_t len)
 {
     if (!form_is_text(text, len))
@@ -159,6 +187,10 @@ bool form_fits(enum setting_form form, const char *text, size_t len)
         return form_is_endpoint(text, len);
     case FORM_RIGHT:
         return form_is_right(text, len);
+    case FORM_URL:
+        return form_is_url(text, len);
+    case FORM_HEADER:
+        return form_is_header(text, len);
     default:
         return true;
     }
@@ -187,6 +219,10 @@ const char *form_expected(enum setting_form form)
         return "an address and a port, such as 127.0.0.1:8080 or [::1]:8080";
     case FORM_RIGHT:
         return "CAPABILITY=NAME, with a name in certificates";
+    case FORM_URL:
+        return "a URL without a user, such as http://127.0.0.1:4318";
+    case FORM_HEADER:
+        return "a header of HTTP, NAME: VALUE";
     default:
         return "a text without control characters";
     }

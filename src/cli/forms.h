@@ -21,7 +21,9 @@ enum setting_form {
     FORM_SERVER,  /* ADDRESS, ADDRESS:PORT or [ADDRESS]:PORT */
     FORM_COOKIE,  /* printable ASCII, at most 255 characters */
     FORM_ENDPOINT,
-    FORM_RIGHT, /* CAPABILITY=NAME */
+    FORM_RIGHT,  /* CAPABILITY=NAME */
+    FORM_URL,    /* of HTTP or HTTPS, without a user */
+    FORM_HEADER, /* of HTTP: NAME: VALUE */
 };
 
 /* Whether len bytes of anything have it. */

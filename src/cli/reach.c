@@ -9,6 +9,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "cli/notes.h"
+
 /* What can be bound is an address of this machine. */
 static bool reach_is_here(const struct addrinfo *a)
 {
@@ -30,10 +32,10 @@ static void *reach_look(void *arg)
     for (const struct addrinfo *a = all; a != NULL && !here; a = a->ai_next)
         here = reach_is_here(a);
     if (rc != 0)
-        fprintf(stderr, "mesh run: nodes of other machines cannot find %s: its host is not known here (%s)\n", node,
-                gai_strerror(rc));
+        notes_say(MESH_LOG_WARN, "run", "nodes of other machines cannot find %s: its host is not known here (%s)", node,
+                  gai_strerror(rc));
     else if (!here)
-        fprintf(stderr, "mesh run: other nodes may not find %s: its host is no address of this machine\n", node);
+        notes_say(MESH_LOG_WARN, "run", "other nodes may not find %s: its host is no address of this machine", node);
     if (all != NULL)
         freeaddrinfo(all);
     free(node);

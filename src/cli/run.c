@@ -8,6 +8,7 @@
 
 #include "cli/ending.h"
 #include "cli/flags.h"
+#include "cli/notes.h"
 #include "cli/notify.h"
 #include "cli/reach.h"
 #include "cli/start.h"
@@ -42,7 +43,8 @@ static uint32_t cli_run_number(const struct settings *s, enum setting which)
 static bool cli_run_await_others(mesh_node *node, uint32_t others, struct http_server *http)
 {
     if (others > 0 && mesh_wait_for(node, others + 1, CLI_RUN_LOOK_MS) == MESH_ETIMEOUT)
-        fprintf(stderr, "mesh run: serves when it is connected to %" PRIu32 " nodes (--wait-for)\n", others);
+        notes_say(MESH_LOG_INFO, verb_run.name, "serves when it is connected to %" PRIu32 " nodes (--wait-for)",
+                  others);
     while (others > 0 && mesh_wait_for(node, others + 1, CLI_RUN_LOOK_MS) == MESH_ETIMEOUT) {
         if (ending_await(0))
             return false;
@@ -98,7 +100,8 @@ static void cli_run_report(const struct http_server *http, uint64_t *told, unsig
         --*quiet_s;
     if (now == *told || *quiet_s > 0)
         return;
-    fprintf(stderr, "mesh run: %" PRIu64 " connections by HTTP were turned away: too many are open\n", now - *told);
+    notes_say(MESH_LOG_WARN, verb_run.name, "%" PRIu64 " connections by HTTP were turned away: too many are open",
+              now - *told);
     *told = now;
     *quiet_s = CLI_RUN_QUIET_S;
 }
@@ -129,6 +132,8 @@ static int cli_run_serve(mesh_node *node, const struct resolved *r, struct http_
 {
     const struct settings *s = &r->settings;
     int code = start_modules(node, s, &verb_run);
+    if (code == EXIT_DONE)
+        code = start_traces(node, s, &verb_run);
     if (code == EXIT_DONE)
         code = cli_run_listen_by_http(node, r, http);
     if (code == EXIT_DONE && r->node[0] != '\0')

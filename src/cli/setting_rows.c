@@ -9,6 +9,7 @@
 #define SETTING_U32 4294967295u
 
 static const char *const setting_levels[] = {"error", "warn", "info", "debug", NULL};
+static const char *const setting_formats[] = {"text", "json", NULL};
 
 #define SETTING_TEXT(key, form, value, help, ...)                                                                      \
     {                                                                                                                  \
@@ -154,8 +155,18 @@ const struct setting_row setting_rows[SETTING_COUNT] = {
     [SETTING_HTTP_IDLE] =
         SETTING_NUMBER("http-idle", 1, 86400, 90, NULL, "SECONDS", "a connection waits for a request"),
 
+    [SETTING_OTLP] = SETTING_TEXT("otlp", FORM_URL, "URL", "of a collector that gets traces, by OTLP/HTTP", 0, false),
+    [SETTING_OTLP_ONE_IN] =
+        SETTING_NUMBER("otlp-one-in", 0, SETTING_U32, 100, NULL, "N", "of requests without traceparent is traced"),
+    [SETTING_OTLP_SERVICE] =
+        SUB_TEXT(NULL, "otlp-service", "otlp-service", FORM_COOKIE, "mesh", "NAME", "of the service in traces", false),
+    [SETTING_OTLP_HEADER] =
+        SETTING_TEXT("otlp-header", FORM_HEADER, "NAME:VALUE", "sent to the collector, such as its key", 0, true),
+
     [SETTING_LOG_LEVEL] = {NULL, "log-level", "log-level", SETTING_KIND_WORD, FORM_ANY, 0, 0, 3, NULL, setting_levels,
                            "LEVEL", "error, warn, info or debug", 0, false},
+    [SETTING_LOG_FORMAT] = {NULL, "log-format", "log-format", SETTING_KIND_WORD, FORM_ANY, 0, 0, SETTING_FORMAT_TEXT,
+                            NULL, setting_formats, "FORMAT", "text or json", 0, false},
     [SETTING_WORKERS] = SETTING_NUMBER("workers", 1, 256, 0, "one a usable core", "N", "threads that run processes"),
     [SETTING_STACK_BYTES] =
         SETTING_NUMBER("stack-bytes", 16384, 64u << 20, 65536, NULL, "BYTES", "stack of a running handler"),

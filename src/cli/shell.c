@@ -438,6 +438,8 @@ static int cli_shell_serve(mesh_node *node, const struct resolved *r)
     const struct settings *s = &r->settings;
     int rc = shell_modules_register(node);
     int code = rc == MESH_OK ? start_modules(node, s, &verb_shell) : cli_shell_fail("modules", mesh_strerror(rc));
+    if (code == EXIT_DONE)
+        code = start_traces(node, s, &verb_shell);
     if (code == EXIT_DONE && r->node[0] != '\0')
         code = start_join(node, r, &verb_shell);
     if (code == EXIT_DONE && r->node[0] != '\0') {

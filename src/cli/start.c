@@ -7,6 +7,7 @@
 #include "cli/beside.h"
 #include "cli/flags.h"
 #include "cli/items.h"
+#include "cli/notes.h"
 #include "cli/variables.h"
 #include "cli/words.h"
 #include "shell/functions.h"
@@ -15,7 +16,7 @@ enum { STRATEGIES_MAX = 8 };
 
 int start_fail(const struct verb *verb, const char *what, const char *why)
 {
-    fprintf(stderr, "mesh %s: %s%s%s\n", verb->name, what, what[0] ? ": " : "", why);
+    notes_say(MESH_LOG_ERROR, verb->name, "%s%s%s", what, what[0] ? ": " : "", why);
     return EXIT_FAILED;
 }
 
@@ -50,6 +51,11 @@ static int cli_start_take_words(struct resolved *r, struct args *args, const str
     return EXIT_DONE;
 }
 
+static bool cli_start_logs_json(const struct settings *s)
+{
+    return settings_number(s, SETTING_LOG_FORMAT) == SETTING_FORMAT_JSON;
+}
+
 int start_verb(struct args *args, const struct verb *verb, int (*begin)(const struct resolved *r))
 {
     struct resolved r;
@@ -59,6 +65,8 @@ int start_verb(struct args *args, const struct verb *verb, int (*begin)(const st
         code = resolve(&r, verb);
     if (code == EXIT_DONE)
         code = resolve_start(&r, verb);
+    if (cli_start_logs_json(&r.settings))
+        notes_as_json();
     variables_doubt(verb->name, stderr);
     items_doubt(&r.settings, verb->name, stderr);
     if (code == EXIT_DONE)
@@ -112,6 +120,7 @@ mesh_node_options start_options(const struct resolved *r, const mesh_store *stor
                                .no_spin = spin_us == 0,
                                .stuck_ms = cli_start_number(s, SETTING_STUCK_MS),
                                .crash_reports = settings_on(s, SETTING_CRASH_REPORTS),
+                               .log = cli_start_logs_json(s) ? mesh_log_json : NULL,
                                .log_level = (mesh_log_level)cli_start_number(s, SETTING_LOG_LEVEL)};
 }
 
@@ -195,6 +204,21 @@ static void cli_start_fill_in(struct cli_start_finding *f, const struct settings
 }
 
 /* ---- The node ---- */
+
+int start_traces(mesh_node *node, const struct settings *s, const struct verb *verb)
+{
+    const char *header = settings_text(s, SETTING_OTLP_HEADER);
+    const mesh_trace_options options = {.size = sizeof options,
+                                        .url = settings_text(s, SETTING_OTLP),
+                                        .service = settings_text(s, SETTING_OTLP_SERVICE),
+                                        .headers = &header,
+                                        .header_count = header != NULL,
+                                        .one_in = cli_start_number(s, SETTING_OTLP_ONE_IN)};
+    mesh_reason reason;
+    if (options.url == NULL || mesh_trace_export(node, &options, &reason) == MESH_OK)
+        return EXIT_DONE;
+    return start_fail(verb, "--otlp", reason.text);
+}
 
 int start_modules(mesh_node *node, const struct settings *s, const struct verb *verb)
 {

@@ -23,6 +23,9 @@ int start_close_store(mesh_store *store, const struct verb *verb, int code);
 /* The options of a node; r needs to outlive its start, and store the node. */
 mesh_node_options start_options(const struct resolved *r, const mesh_store *store);
 
+/* Has the node export its spans, if the settings name a collector. */
+int start_traces(mesh_node *node, const struct settings *s, const struct verb *verb);
+
 /* Loads the modules of shared objects. */
 int start_modules(mesh_node *node, const struct settings *s, const struct verb *verb);
 

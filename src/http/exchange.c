@@ -247,6 +247,16 @@ static void exchange_done(void *context, int error, const mesh_result *result)
     exchange_resume(x);
 }
 
+/* The client's trace becomes that of this thread, or maybe a new one. A malformed traceparent counts as none. */
+static void exchange_set_trace(const struct exchange *x)
+{
+    const char *traceparent = exchange_header(x, "traceparent");
+    mesh_trace trace;
+    const bool given = traceparent != NULL && mesh_trace_parse(mesh_str(traceparent), &trace) == MESH_OK;
+    if (given || mesh_trace_sample(x->server->node, &trace))
+        mesh_trace_set(&trace);
+}
+
 static int exchange_send_request(struct exchange *x, mesh_term payload)
 {
     struct http_server *server = x->server;
@@ -257,10 +267,13 @@ static int exchange_send_request(struct exchange *x, mesh_term payload)
                                   .timeout_ms = x->timeout_ms};
     int rc = MESH_ESTOPPING;
     pthread_mutex_lock(&server->lock);
-    if (server->state == HTTP_READY || server->state == HTTP_DRAINING)
+    if (server->state == HTTP_READY || server->state == HTTP_DRAINING) {
+        exchange_set_trace(x);
         rc = x->target.kind == TARGET_CAST ? mesh_cast(server->node, &request)
              : x->key.len > 0              ? mesh_call_once_async(server->node, &request, x->key, exchange_done, x)
                                            : mesh_call_async(server->node, &request, exchange_done, x);
+        mesh_trace_set(NULL);
+    }
     pthread_mutex_unlock(&server->lock);
     return rc;
 }

@@ -31,6 +31,11 @@ struct numbers_row {
         offsetof(mesh_store_stats, field), #field, metric, help                                                        \
     }
 
+#define NUMBERS_SPANS(field, metric, help)                                                                             \
+    {                                                                                                                  \
+        offsetof(mesh_trace_stats, field), #field, metric, help                                                        \
+    }
+
 static const struct numbers_row numbers_of_stats[] = {
     NUMBERS_STAT(processes, "processes", "Live processes."),
     NUMBERS_STAT(shards, "shards_active", "Shards with a live process."),
@@ -107,6 +112,12 @@ static const struct numbers_row numbers_of_store[] = {
     NUMBERS_STORE(failing_since_ms, NULL, NULL),
 };
 
+static const struct numbers_row numbers_of_spans[] = {
+    NUMBERS_SPANS(waiting, "trace_spans_waiting", "Spans that are not sent yet."),
+    NUMBERS_SPANS(sent, "trace_spans_sent_total", "Spans that the collector has taken."),
+    NUMBERS_SPANS(dropped, "trace_spans_dropped_total", "Spans that the collector did not take, or too many waited."),
+};
+
 static uint64_t numbers_value_of(const void *of, const struct numbers_row *n)
 {
     uint64_t value;
@@ -124,7 +135,10 @@ int numbers_read(mesh_node *node, struct numbers *out)
                                              : NUMBERS_DRAINED;
     out->store.size = sizeof out->store;
     out->has_store = mesh_store_stats_read(node, &out->store) == MESH_OK;
+    out->spans.size = sizeof out->spans;
     int rc = mesh_stats_read(node, NULL, NULL, &out->all);
+    if (rc == MESH_OK)
+        rc = mesh_trace_stats_read(node, &out->spans);
     if (rc == MESH_OK)
         rc = mesh_times_read(node, NULL, NULL, &out->handlers, &out->calls);
     if (rc == MESH_OK)
@@ -312,6 +326,7 @@ void numbers_write_metrics(const struct numbers *n, const uint64_t requests[NUMB
         numbers_put_all(to, numbers_of_cluster, NUMBERS_COUNT(numbers_of_cluster), &n->cluster);
     if (n->has_store)
         numbers_put_store(to, &n->store);
+    numbers_put_all(to, numbers_of_spans, NUMBERS_COUNT(numbers_of_spans), &n->spans);
     numbers_put_head(to, "http_requests_total", "Requests answered by HTTP, by status.", "counter");
     for (unsigned i = 0; i < NUMBERS_STATUSES; i++)
         if (requests[i] > 0)

@@ -10,6 +10,7 @@
 #include <mesh/cluster.h>
 #include <mesh/stats.h>
 #include <mesh/store.h>
+#include <mesh/trace.h>
 
 enum { NUMBERS_MAX_CAPABILITIES = 64, NUMBERS_STATUSES = 600 };
 
@@ -29,6 +30,7 @@ struct numbers {
     bool in_cluster;
     mesh_store_stats store;
     bool has_store;
+    mesh_trace_stats spans;
     mesh_names *names;                                 /* of capabilities known in the cluster */
     mesh_stats capabilities[NUMBERS_MAX_CAPABILITIES]; /* in the order of names */
     bool known[NUMBERS_MAX_CAPABILITIES];              /* ... this node has it, or had */

@@ -341,6 +341,21 @@ static void lists_are_bounded(void **state)
     settings_fini(&s);
 }
 
+static void a_collector_has_a_url(void **state)
+{
+    static const char *const good[] = {"http://127.0.0.1:4318", "https://otel.example/v1/traces?a=b", "http://[::1]",
+                                       "http://[::1]:4318/"};
+    static const char *const bad[] = {"http://",  "http://:1",          "http://a:",     "http://a:65536",
+                                      "http://[", "http://me:secret@a", "grpc://a:4317", "http://a/b c"};
+    (void)state;
+    for (size_t i = 0; i < sizeof good / sizeof *good; i++)
+        assert_true(form_fits(FORM_URL, good[i], strlen(good[i])));
+    for (size_t i = 0; i < sizeof bad / sizeof *bad; i++)
+        assert_false(form_fits(FORM_URL, bad[i], strlen(bad[i])));
+    REFUSED("--otlp: expected a URL without a user, such as http://127.0.0.1:4318, got \"a:4318\"", "--otlp", "a:4318");
+    assert_false(form_fits(FORM_HEADER, "key=value", 9));
+}
+
 int main(void)
 {
     words_use_utf8();
@@ -348,6 +363,7 @@ int main(void)
         cmocka_unit_test(the_list_is_sound),
         cmocka_unit_test(nothing_given_is_the_defaults),
         cmocka_unit_test(flags_are_taken),
+        cmocka_unit_test(a_collector_has_a_url),
         cmocka_unit_test(an_option_turns_its_section_on),
         cmocka_unit_test(bad_values_are_refused),
         cmocka_unit_test(bad_names_are_refused),

@@ -1,0 +1,145 @@
+"""mesh run --otlp and --log-format json: two nodes, requests by HTTP, and what a collector and the logs get.
+
+cli_traces_test.py MESH MODULE    MODULE: tests/unit/trace/courier.c as a shared object
+"""
+
+import json
+import os
+import re
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Callable
+from contextlib import ExitStack, closing
+from http.client import HTTPConnection
+from pathlib import Path
+from typing import Any
+
+from collector import PATIENCE_S, Collector
+
+TRACE, PARENT = "0123456789abcdef0123456789abcdef", "fedcba9876543210"
+SAMPLED, UNSAMPLED = f"00-{TRACE}-{PARENT}-01", f"00-{TRACE}-{PARENT}-00"
+
+
+def wait_until(condition: Callable[[], object]) -> None:
+    late = time.monotonic() + PATIENCE_S
+    while not condition():
+        assert time.monotonic() < late, "waited in vain"
+        time.sleep(0.05)
+
+
+class Node:
+    """A node with one capability, which has its name."""
+
+    def __init__(self, name: str, port: int, flags: list[str], variables: dict[str, str]) -> None:
+        self.port = port
+        self.log_file = Path(f"{name}.log")
+        usual = (
+            f"--name {name}@127.0.0.1 --cookie mesh --listen 127.0.0.1 --capability {name},shards=8 --store {name}.db "
+            f"--http 127.0.0.1:{port} --connect a@127.0.0.1 --connect b@127.0.0.1 --wait-for 1 --log-format json"
+        )
+        with self.log_file.open("w") as log:
+            command = [sys.argv[1], "run", "--module", sys.argv[2], *usual.split(), *flags]
+            self.process = subprocess.Popen(command, env=os.environ | variables, stdout=subprocess.PIPE, stderr=log)
+
+    def await_ready(self) -> None:
+        assert self.process.stdout and b"is ready" in self.process.stdout.readline()
+
+    def close(self) -> None:
+        self.process.terminate()
+        assert self.process.wait(PATIENCE_S) == 0, self.log_file.read_text()
+
+    def ask(self, method: str, path: str, body: str | None, headers: dict[str, str]) -> str:
+        with closing(HTTPConnection("127.0.0.1", self.port, timeout=PATIENCE_S)) as connection:
+            connection.request(method, path, body, headers)
+            return connection.getresponse().read().decode()
+
+    def post(self, path: str, message: object, traceparent: str | None) -> Any:
+        headers = {"Content-Type": "application/json", "Mesh-Timeout-Ms": str(PATIENCE_S * 1000)}
+        if traceparent is not None:
+            headers["TraceParent"] = traceparent
+        return json.loads(self.ask("POST", path, json.dumps(message), headers))
+
+    def await_metric(self, line: str) -> None:
+        wait_until(lambda: line in self.ask("GET", "/metrics", None, {}).splitlines())
+
+    def logged(self, message: str) -> list[dict[str, Any]]:
+        """The lines with this message, without it and their time. All lines have to be JSON."""
+        lines = [json.loads(line) for line in self.log_file.read_text("utf-8").split("\n")[:-1]]
+        assert all(re.fullmatch(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z", line.pop("time")) for line in lines)
+        return [line for line in lines if line.pop("msg") == message]
+
+
+def a_trace_goes_through_both_nodes(a: Node, collector: Collector) -> None:
+    way = [":call", "b", "Keeper", "2", [":post", "a", "Keeper", "3", [":cast", "b", "Courier", "4", None]]]
+    answer = a.post("/call/a/Courier/1", way, SAMPLED)
+    spans = collector.take(4)
+    assert [(s.name, s.process, s.node, s.service) for s in spans] == [
+        ("call a/Courier", "1", "a@127.0.0.1", "mesh"),
+        ("call b/Keeper", "2", "b@127.0.0.1", 'the "shop"'),
+        ("post a/Keeper", "3", "a@127.0.0.1", "mesh"),
+        ("cast b/Courier", "4", "b@127.0.0.1", 'the "shop"'),
+    ], spans
+    assert [s.parent_id for s in spans] == [PARENT] + [s.span_id for s in spans[:-1]]
+    assert all(s.trace_id == TRACE and s.started and s.error is None for s in spans)
+    assert answer == f"00-{TRACE}-{spans[0].span_id}-01"
+
+
+def a_crash_is_in_its_span_and_in_the_log(a: Node, b: Node, collector: Collector) -> None:
+    a.post("/cast/b/Courier/%22%5C%0A%00%C3%A4%FF", ":crash", SAMPLED)
+    (span,) = collector.take(1)
+    assert span.error == ("MESH_ECRASHED", ":crash") and span.process == '"\\\n\0ä\\xff', span
+    about = {"module": "Courier", "capability": "b", "id": span.process, "reason": ":crash"}
+    assert b.logged("a process crashed") == [{"level": "warn", "trace_id": TRACE, "span_id": span.span_id} | about]
+
+
+def the_client_decides_and_else_the_node(a: Node, b: Node, collector: Collector) -> None:
+    assert b.post("/call/b/Courier/4", ":log", UNSAMPLED) == UNSAMPLED
+    assert a.post("/call/b/Courier/4", ":log", None) == ""
+    line = {"level": "info", "at": "4"}
+    assert b.logged("a parcel came") == [line | {"trace_id": TRACE, "span_id": PARENT}, line]
+    answers = [b.post("/call/b/Courier/4", None, header) for header in (None, SAMPLED + "0")]
+    spans = collector.take(2)
+    assert answers == [f"00-{s.trace_id}-{s.span_id}-01" for s in spans]
+    assert len({TRACE} | {s.trace_id for s in spans}) == 3
+    assert all(s.parent_id is None and not s.started for s in spans)
+
+
+def what_is_not_taken_is_counted_and_the_rest_leaves_with_the_node(a: Node, collector: Collector) -> None:
+    a.await_metric("mesh_trace_spans_sent_total 2")
+    collector.status = 503
+    a.post("/call/a/Courier/1", None, SAMPLED)
+    wait_until(lambda: a.logged("the collector does not take spans") == [{"level": "warn", "why": "status 503"}])
+    a.await_metric("mesh_trace_spans_dropped_total 1")
+    a.await_metric("mesh_trace_spans_waiting 0")
+    collector.status = 200
+    a.post("/call/a/Courier/" + "x" * 1000, None, SAMPLED)
+    a.close()
+    assert collector.take(1)[0].process == "x" * 128
+    assert a.logged("the collector takes spans again") == [{"level": "info", "dropped": 1}]
+
+
+def main(stack: ExitStack) -> None:
+    free_ports = str(Path(__file__).parents[1] / "free_ports.pl")
+    epmd, port_a, port_b = subprocess.check_output([free_ports, "3", str(os.getpid())], text=True).split()
+    os.chdir(stack.enter_context(tempfile.TemporaryDirectory()))
+    os.environ.update(ERL_EPMD_PORT=epmd, ERL_EPMD_ADDRESS="127.0.0.1", HOME=os.getcwd(), no_proxy="127.0.0.1")
+    collector = Collector(key="sesame")
+    Path("b.yml").write_text(f'otlp: {collector.url}/v1/traces\notlp-one-in: 1\notlp-service: the "shop"\n')
+    header = {"MESH_OTLP_HEADER": "Key: sesame"}
+    a = stack.enter_context(closing(Node("a", int(port_a), ["--otlp", collector.url, "--otlp-one-in", "0"], header)))
+    b = stack.enter_context(closing(Node("b", int(port_b), ["--config", "b.yml"], header)))
+    a.await_ready()
+    b.await_ready()
+    wait_until(lambda: a.post("/call/b/Courier/0", None, None) == "")
+    wait_until(lambda: b.post("/call/a/Courier/0", None, UNSAMPLED) == UNSAMPLED)
+    a_trace_goes_through_both_nodes(a, collector)
+    a_crash_is_in_its_span_and_in_the_log(a, b, collector)
+    the_client_decides_and_else_the_node(a, b, collector)
+    what_is_not_taken_is_counted_and_the_rest_leaves_with_the_node(a, collector)
+
+
+if __name__ == "__main__":
+    with ExitStack() as cleanup:
+        main(cleanup)
