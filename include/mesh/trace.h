@@ -3,7 +3,7 @@
  * Every thread, handler and task has a current trace, or none. Its calls, casts and posts take that along, also to
  * other nodes; tasks, completions and the functions of mesh_blocking inherit it. The handler of such a message runs in
  * the trace, and what is logged meanwhile names it. If the trace is sampled and the node exports, the handler becomes a
- * span. A trace does not go with infos, timers and reminders, to BEAM nodes, or to a pid of another node.
+ * span. A trace does not go with infos, topics, timers, reminders and mesh_rpc, nor to BEAM nodes.
  *
  * All functions but mesh_trace_export may be called anywhere.
  * Sources: W3C Trace Context, and OTLP/HTTP with JSON of OpenTelemetry. */

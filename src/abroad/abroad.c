@@ -313,7 +313,7 @@ static bool abroad_on_message(struct abroad *f, struct worker *w, mesh_bytes pee
         abroad_call_mesh(f, w, peer, c->message);
         return true;
     }
-    return number != 0 && abroad_call_process(f, w, number, c->message);
+    return number != 0 && abroad_call_process(f, w, number, c->message, c->trace);
 }
 
 static bool abroad_on_exit_signal(struct abroad *f, struct worker *w, const struct control *c)

@@ -14,6 +14,7 @@
 #include "runtime/call.h"
 #include "runtime/result.h"
 #include "runtime/ticket.h"
+#include "runtime/tracing.h"
 #include "runtime/worker.h"
 
 struct abroad_question {
@@ -240,6 +241,7 @@ static int abroad_ask_send_call(struct abroad *f, const struct abroad_question *
     c.kind = service_type(to) == MESH_TYPE_ATOM ? CONTROL_SEND_NAME : CONTROL_SEND;
     c.ref = (mesh_term){0};
     c.message = mesh_buf_term(&message);
+    c.trace = tracing_of_message(a->message);
     if (rc == MESH_OK) {
         rc = abroad_send_begin(f, abroad_ask_peer_of(a), &c, a->from);
         if (rc != MESH_OK)
@@ -264,6 +266,7 @@ static int abroad_ask_send_cast(struct abroad *f, const struct call_server *to, 
     const struct control c = {.kind = to->pid == NULL ? CONTROL_SEND_NAME : CONTROL_SEND,
                               .from = mesh_buf_term(&self),
                               .to = name,
+                              .trace = to->trace,
                               .message = mesh_buf_term(&message)};
     if (rc == MESH_OK)
         rc = abroad_send_begin(f, abroad_ask_node_of(to), &c, from);

@@ -172,7 +172,7 @@ static bool abroad_call_is_durable(struct abroad *f, uint64_t number)
 }
 
 static int abroad_call_ask_process(struct abroad *f, struct worker *w, uint64_t number, enum message_kind kind,
-                                   const struct service_call *call)
+                                   const struct service_call *call, const mesh_trace *trace)
 {
     const bool durable = kind == MESSAGE_CALL && abroad_call_is_durable(f, number);
     struct abroad_call_asked *a = abroad_call_asked_create(f, number, durable, call);
@@ -181,7 +181,7 @@ static int abroad_call_ask_process(struct abroad *f, struct worker *w, uint64_t 
         return MESH_EBUSY;
     }
     a->plain_state = kind == MESSAGE_SYSTEM && abroad_call_asks_for_plain_state(call);
-    struct signal signal = {.kind = kind, .context = a, .term = call->request};
+    struct signal signal = {.kind = kind, .context = a, .term = call->request, .trace = trace};
     abroad_find_watcher(f, call, &signal);
     int rc = served_send_to_pid(f->runtime, w, number, &signal, abroad_call_process_answered);
     if (rc != MESH_OK)
@@ -189,18 +189,20 @@ static int abroad_call_ask_process(struct abroad *f, struct worker *w, uint64_t 
     return rc;
 }
 
-bool abroad_call_process(struct abroad *f, struct worker *w, uint64_t number, mesh_term message)
+bool abroad_call_process(struct abroad *f, struct worker *w, uint64_t number, mesh_term message,
+                         const mesh_trace *trace)
 {
     struct service_call call;
     struct signal signal = {.kind = MESSAGE_INFO, .term = message};
     int rc;
     if (service_is_call(message, &call)) {
-        rc = abroad_call_ask_process(f, w, number, MESSAGE_CALL, &call);
+        rc = abroad_call_ask_process(f, w, number, MESSAGE_CALL, &call, trace);
     } else if (service_is_system(message, &call)) {
-        rc = abroad_call_ask_process(f, w, number, MESSAGE_SYSTEM, &call);
+        rc = abroad_call_ask_process(f, w, number, MESSAGE_SYSTEM, &call, NULL);
     } else {
         if (mesh_match(message, "{:\"$gen_cast\", ~t}", &signal.term) == MESH_OK) {
             signal.kind = MESSAGE_CAST;
+            signal.trace = trace;
             signal.term.owner = message.owner;
         }
         rc = signal_push(f->runtime, w, number, &signal);

@@ -44,7 +44,8 @@ static mesh_term abroad_send_keep(struct waiting *w, mesh_term term)
 static int abroad_send_wait_for(struct abroad *f, struct abroad_peer *peer, const struct control *c, uint64_t sender,
                                 bool must)
 {
-    size_t len = c->from.len + c->to.len + c->ref.len + c->message.len;
+    const mesh_term trace = {.data = (const uint8_t *)c->trace, .len = c->trace != NULL ? sizeof *c->trace : 0};
+    size_t len = c->from.len + c->to.len + c->ref.len + c->message.len + trace.len;
     uint32_t waiting = atomic_load_explicit(&f->waiting, memory_order_relaxed);
     if (!must && (waiting >= f->limits.waiting || len > f->limits.waiting_bytes ||
                   f->waiting_bytes > f->limits.waiting_bytes - len))
@@ -57,6 +58,7 @@ static int abroad_send_wait_for(struct abroad *f, struct abroad_peer *peer, cons
     w->control.to = abroad_send_keep(w, c->to);
     w->control.ref = abroad_send_keep(w, c->ref);
     w->control.message = abroad_send_keep(w, c->message);
+    w->control.trace = (const mesh_trace *)abroad_send_keep(w, trace).data;
     *peer->tail = w;
     peer->tail = &w->next;
     f->waiting_bytes += len;

@@ -203,7 +203,8 @@ bool abroad_find_asked(void *context, mesh_term asked, uint64_t *from, uint64_t 
 void abroad_call_init(struct abroad *f);
 
 /* A message to a process of this node. False: there is no such process. */
-bool abroad_call_process(struct abroad *f, struct worker *w, uint64_t number, mesh_term message);
+bool abroad_call_process(struct abroad *f, struct worker *w, uint64_t number, mesh_term message,
+                         const mesh_trace *trace);
 
 /* A message to the name `mesh`. */
 void abroad_call_mesh(struct abroad *f, struct worker *w, mesh_bytes peer, mesh_term message);

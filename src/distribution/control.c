@@ -6,11 +6,13 @@
 #include "term/head.h"
 #include "term/quick.h"
 #include "term/wire.h"
+#include "trace/traceparent.h"
 
 /* What an element of the tuple is. */
 enum control_element {
     CONTROL_END,
     CONTROL_ANY,     /* unused: an old cookie, a trace token */
+    CONTROL_TOKEN,   /* any term, which may be a trace */
     CONTROL_FROM,    /* a pid */
     FROM_PEER,       /* a pid of the peer itself */
     FROM_ANY,        /* a pid or an atom */
@@ -52,13 +54,13 @@ static const struct control_shape control_shapes[OPERATION_MAX + 1] = {
     [8] = CONTROL_SHAPE(CONTROL_EXIT2, false, CONTROL_FROM, CONTROL_TO, CONTROL_REASON),
     [12] = CONTROL_SHAPE(CONTROL_SEND, true, CONTROL_ANY, CONTROL_TO, CONTROL_ANY),
     [13] = CONTROL_SHAPE(CONTROL_EXIT, false, CONTROL_FROM, CONTROL_TO, CONTROL_ANY, CONTROL_REASON),
-    [16] = CONTROL_SHAPE(CONTROL_SEND_NAME, true, CONTROL_FROM, CONTROL_ANY, TO_NAME, CONTROL_ANY),
+    [16] = CONTROL_SHAPE(CONTROL_SEND_NAME, true, CONTROL_FROM, CONTROL_ANY, TO_NAME, CONTROL_TOKEN),
     [18] = CONTROL_SHAPE(CONTROL_EXIT2, false, CONTROL_FROM, CONTROL_TO, CONTROL_ANY, CONTROL_REASON),
     [19] = CONTROL_SHAPE(CONTROL_MONITOR, false, FROM_PEER, TO_ANY, CONTROL_REF),
     [20] = CONTROL_SHAPE(CONTROL_DEMONITOR, false, FROM_PEER, TO_ANY, CONTROL_REF),
     [21] = CONTROL_SHAPE(CONTROL_DOWN, false, FROM_ANY, CONTROL_TO, CONTROL_REF, CONTROL_REASON),
     [22] = CONTROL_SHAPE(CONTROL_SEND, true, CONTROL_FROM, CONTROL_TO),
-    [23] = CONTROL_SHAPE(CONTROL_SEND, true, CONTROL_FROM, CONTROL_TO, CONTROL_ANY),
+    [23] = CONTROL_SHAPE(CONTROL_SEND, true, CONTROL_FROM, CONTROL_TO, CONTROL_TOKEN),
     [24] = CONTROL_SHAPE(CONTROL_EXIT, true, CONTROL_FROM, CONTROL_TO),
     [25] = CONTROL_SHAPE(CONTROL_EXIT, true, CONTROL_FROM, CONTROL_TO, CONTROL_ANY),
     [26] = CONTROL_SHAPE(CONTROL_EXIT2, true, CONTROL_FROM, CONTROL_TO),
@@ -197,6 +199,17 @@ static enum refusal control_read_mfa(mesh_reader *r, struct control *c)
     return refusal ? refusal : control_read_small(r, 255, &c->arity);
 }
 
+static enum refusal control_read_token(mesh_reader *r, const mesh_limits *limits, struct control *c)
+{
+    mesh_term token;
+    mesh_bytes bytes;
+    mesh_reader before = *r;
+    enum refusal refusal = control_read_any(r, limits, &token);
+    if (!refusal && mesh_read_binary(&before, &bytes) == MESH_OK)
+        c->trace = traceparent_view(bytes);
+    return refusal;
+}
+
 static enum refusal control_read_element(mesh_reader *r, enum control_element element, const mesh_limits *limits,
                                          struct control *c)
 {
@@ -221,6 +234,8 @@ static enum refusal control_read_element(mesh_reader *r, enum control_element el
         return control_read_number(r, 1, UINT64_MAX, &c->id);
     case CONTROL_REASON:
         return control_read_any(r, limits, &c->message);
+    case CONTROL_TOKEN:
+        return control_read_token(r, limits, c);
     case CONTROL_LEADER:
         return control_read_pid(r, &c->leader);
     case CONTROL_MFA:

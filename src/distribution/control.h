@@ -14,7 +14,8 @@
  *                                                     37 {Flags, From, To} m             send or exit/2, by flags
  *
  * 12, 13, 16, 18, 23, 25, 27, 30, 32 and 34 are 2, 3, 6, 8, 22, 24, 26, 29, 31 and 33 with a trace token, which stands
- * before the reason in 13 and 18, and last in the others; it is ignored.
+ * before the reason in 13 and 18, and last in the others. It is ignored, but for one use between C nodes: in 16 and 23
+ * a binary with the bytes of a mesh_trace. A BEAM node is never sent one.
  *
  * One struct serves both directions, and has no more cases than there are things to do: what a receiver need not tell
  * apart (with or without a token, reason inside or outside) is one kind. Terms are views of the packet, and are sent on
@@ -23,6 +24,7 @@
 #define DISTRIBUTION_CONTROL_H
 
 #include <mesh/term.h>
+#include <mesh/trace.h>
 
 #include "distribution/refusal.h"
 
@@ -56,6 +58,8 @@ struct control {
     mesh_term message; /* any term; its owner: the block that it is in, or NULL */
     mesh_bytes head;   /* to be sent before the message, of which it is the first part: where that needs no copy */
     uint64_t id;       /* not 0 */
+
+    const mesh_trace *trace; /* of a send with `from`, to a pid or a name; NULL: none */
 
     mesh_term leader;  /* a pid */
     mesh_bytes module; /* names of atoms */

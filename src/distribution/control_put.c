@@ -2,6 +2,7 @@
 #include "distribution/control.h"
 
 #include "distribution/flags.h"
+#include "trace/traceparent.h"
 
 static int control_put_op(mesh_buf *out, uint32_t arity, uint32_t op)
 {
@@ -35,6 +36,20 @@ static int control_put_send_name(mesh_buf *out, const struct control *c)
     if (!error)
         error = mesh_put_atom(out, mesh_str(""));
     return error ? error : mesh_put_term(out, c->to);
+}
+
+/* 16 or 23, with the trace as the token. */
+static int control_put_send_traced(mesh_buf *out, const struct control *c)
+{
+    const bool named = c->kind == CONTROL_SEND_NAME;
+    int error = named ? control_put_op(out, 5, 16) : control_put_op(out, 4, 23);
+    if (!error)
+        error = mesh_put_term(out, c->from);
+    if (!error && named)
+        error = mesh_put_atom(out, mesh_str(""));
+    if (!error)
+        error = mesh_put_term(out, c->to);
+    return error ? error : mesh_put_binary(out, traceparent_bytes(c->trace));
 }
 
 static int control_put_unlink(mesh_buf *out, const struct control *c, uint32_t op)
@@ -113,6 +128,8 @@ static int control_put_tuple(mesh_buf *out, const struct control *c, uint64_t fl
 {
     const mesh_term pair[] = {c->from, c->to};
     const mesh_term monitor[] = {c->from, c->to, c->ref};
+    if (c->trace != NULL && flags & DIST_MESH && (c->kind == CONTROL_SEND || c->kind == CONTROL_SEND_NAME))
+        return control_put_send_traced(out, c);
     switch (c->kind) {
     case CONTROL_SEND:
         return flags & DIST_SEND_SENDER && c->from.len > 0 ? control_put_terms(out, 22, pair, 2)

@@ -230,7 +230,7 @@ static int wires_on_control(void *context, mesh_bytes peer, const struct control
     if (e == NULL || !e->up)
         return MESH_ENOPROCESS;
     mesh_buf_init(&control);
-    int rc = control_put(&control, message, DIST_OFFERED, &rest);
+    int rc = control_put(&control, message, DIST_OFFERED | DIST_MESH, &rest);
     if (rc == MESH_OK)
         rc = wires_send_block(e, PACKET_CONTROL, wires_copy(mesh_buf_bytes(&control), rest));
     mesh_buf_fini(&control);

@@ -72,17 +72,20 @@ class Node:
 
 
 def a_trace_goes_through_both_nodes(a: Node, collector: Collector) -> None:
-    way = [":call", "b", "Keeper", "2", [":post", "a", "Keeper", "3", [":cast", "b", "Courier", "4", None]]]
+    last = [":cast", "b", "Courier", "4", [":gen_call", "a@127.0.0.1", "", "5", None]]
+    way = [":call", "b", "Keeper", "2", [":post", "a", "Keeper", "3", last]]
+    a.post("/call/a/Courier/5", ":register", None)
     answer = a.post("/call/a/Courier/1", way, SAMPLED)
-    spans = collector.take(4)
+    spans = collector.take(5)
     assert [(s.name, s.process, s.node, s.service) for s in spans] == [
         ("call a/Courier", "1", "a@127.0.0.1", "mesh"),
         ("call b/Keeper", "2", "b@127.0.0.1", 'the "shop"'),
         ("post a/Keeper", "3", "a@127.0.0.1", "mesh"),
         ("cast b/Courier", "4", "b@127.0.0.1", 'the "shop"'),
+        ("call a/Courier", "5", "a@127.0.0.1", "mesh"),
     ], spans
     assert [s.parent_id for s in spans] == [PARENT] + [s.span_id for s in spans[:-1]]
-    assert all(s.trace_id == TRACE and s.started and s.error is None for s in spans)
+    assert all(s.trace_id == TRACE and s.started == (s.process != "5") and s.error is None for s in spans)
     assert answer == f"00-{TRACE}-{spans[0].span_id}-01"
 
 
@@ -107,7 +110,7 @@ def the_client_decides_and_else_the_node(a: Node, b: Node, collector: Collector)
 
 
 def what_is_not_taken_is_counted_and_the_rest_leaves_with_the_node(a: Node, collector: Collector) -> None:
-    a.await_metric("mesh_trace_spans_sent_total 2")
+    a.await_metric("mesh_trace_spans_sent_total 3")
     collector.status = 503
     a.post("/call/a/Courier/1", None, SAMPLED)
     wait_until(lambda: a.logged("the collector does not take spans") == [{"level": "warn", "why": "status 503"}])

@@ -6,6 +6,8 @@
 
 #include <mesh_test.h>
 
+#include "distribution/control.h"
+#include "distribution/flags.h"
 #include "node/node.h"
 #include "trace/spans.h"
 #include "unit/store/fake.h"
@@ -121,21 +123,42 @@ static void it_goes_every_way_here_and_to_other_nodes(void **state)
     }
 }
 
-static void it_goes_to_servers_of_this_node(void **state)
+static void it_goes_to_servers_by_name_and_by_pid(void **state)
 {
-    const mesh_request second = request_to("near", "Courier", "second");
-    mesh_result result;
     (void)state;
-    assert_int_equal(mesh_call(here, &second, &result), MESH_OK);
-    assert_int_equal(mesh_register_name(here, "second", &result.pid), MESH_OK);
-    mesh_result_release(&result);
-    assert_int_equal(collect(), 1);
-    pass("Courier", "gen_call", "a@test");
-    must_be_a_chain(SPAN_CALL);
-    pass("Courier", "gen_cast", "a@test");
-    must_be_a_chain(SPAN_CAST);
-    pass("Keeper", "gen_cast", "a@test");
-    must_be_a_chain(SPAN_CAST);
+    start("b@test", "far");
+    mesh_test_advance(2000);
+    for (int far = 0; far < 2; far++) {
+        const mesh_request second = request_to(far ? "far" : "near", "Courier", "second");
+        mesh_result result;
+        assert_int_equal(mesh_callf(here, &second, &result, ":register"), MESH_OK);
+        const mesh_pid pid = result.pid;
+        mesh_result_release(&result);
+        assert_int_equal(mesh_gen_cast(here, &(mesh_server){.pid = &pid}, (mesh_term){0}), MESH_OK);
+        assert_int_equal(collect(), 2);
+        pass("Courier", "gen_call", pid.node);
+        must_be_a_chain(SPAN_CALL);
+        pass("Courier", "gen_cast", pid.node);
+        must_be_a_chain(SPAN_CAST);
+        pass("Keeper", "gen_cast", pid.node);
+        must_be_a_chain(SPAN_CAST);
+    }
+}
+
+static void a_beam_node_is_sent_no_token(void **state)
+{
+    mesh_buf pid, out;
+    mesh_bytes rest;
+    (void)state;
+    mesh_buf_init(&pid);
+    mesh_buf_init(&out);
+    assert_int_equal(mesh_put_pid(&pid, &(mesh_pid){.number = 1, .creation = 4, .node = "a@test"}), MESH_OK);
+    const mesh_term term = mesh_buf_term(&pid);
+    const struct control send = {.kind = CONTROL_SEND, .from = term, .to = term, .message = term, .trace = &sampled};
+    assert_int_equal(control_put(&out, &send, DIST_OFFERED, &rest), MESH_OK);
+    assert_int_equal(mesh_match(mesh_buf_term(&out), "{22, _, _}"), MESH_OK);
+    mesh_buf_fini(&pid);
+    mesh_buf_fini(&out);
 }
 
 /* Requests are parked, sent on, and taken out of mailboxes again. */
@@ -251,7 +274,8 @@ int main(void)
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
         TEST(it_goes_every_way_here_and_to_other_nodes),
-        TEST(it_goes_to_servers_of_this_node),
+        TEST(it_goes_to_servers_by_name_and_by_pid),
+        cmocka_unit_test(a_beam_node_is_sent_no_token),
         TEST(each_message_has_one_span_while_shards_move),
         TEST(a_post_keeps_it_in_the_store),
         TEST(it_ends_with_its_message),

@@ -54,6 +54,14 @@ static int pass_on(mesh_process *self, mesh_bytes how, struct errand *e)
     return mesh_cast(e->node, &e->request);
 }
 
+static int take_name(mesh_process *self)
+{
+    char name[32];
+    mesh_pid pid;
+    mesh_self(self, &pid);
+    return mesh_register_name(mesh_process_node(self), copy(name, mesh_id(self)), &pid);
+}
+
 static int courier_cast(mesh_process *self, void *state, mesh_term message)
 {
     struct errand e = {.node = mesh_process_node(self), .request.timeout_ms = 100000};
@@ -61,6 +69,8 @@ static int courier_cast(mesh_process *self, void *state, mesh_term message)
     (void)state;
     if (mesh_match(message, ":crash") == MESH_OK)
         return mesh_crash(self, message);
+    if (mesh_match(message, ":register") == MESH_OK)
+        return take_name(self);
     if (mesh_match(message, ":log") == MESH_OK)
         return mesh_log(e.node, MESH_LOG_INFO, "a parcel came",
                         &(mesh_log_field){"at", MESH_LOG_BYTES, mesh_id(self), 0}, 1);
