@@ -5,7 +5,9 @@ cd "$(dirname "$0")/../.."
 dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
 export LC_ALL=C
-find src -name '*.[ch]' ! -path 'src/cli/*' -exec awk -f tests/checks/log_messages.awk {} + >"$dir/all"
+# src/api/log.c passes on the program's own texts.
+find src -name '*.[ch]' ! -path 'src/cli/*' ! -path src/api/log.c \
+    -exec awk -f tests/checks/log_messages.awk {} + >"$dir/all"
 sort -u "$dir/all" >"$dir/logged"
 [ "$(wc -l <"$dir/logged")" -gt 80 ]
 # The first column of the tables.
