@@ -64,11 +64,13 @@ ON_PATH int process_run_handler(struct worker *w, struct coroutine *c, struct ac
 }
 
 /* A handler that passes on the MESH_ESTOPPING it was given has not crashed: the signal that is in the mailbox ends the
- * process, with its own reason. Neither has one that says what mesh_reply told it of a caller that had given up. */
+ * process, with its own reason. Neither has one that says what mesh_reply told it of a caller that had given up.
+ * The former is a crash of a durable process, though: the step that it has left half done must not be saved.
+ */
 static bool process_is_no_crash(const struct actor *a, int rc)
 {
-    return rc == MESH_EREPLIED ||
-           (rc == MESH_ESTOPPING && (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_ENDING) != 0);
+    return rc == MESH_EREPLIED || (rc == MESH_ESTOPPING && !a->class->durable &&
+                                   (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_ENDING) != 0);
 }
 
 /* The handler asked for a snapshot, or for the end. False: the actor is gone. */

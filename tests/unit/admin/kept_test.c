@@ -397,6 +397,7 @@ static void a_process_that_waits_is_stopped(void **state)
     matches(&k, "stop", x, "{:ok, _}");
     (void)reply_number(parked.from[0], 0); /* nobody waits any more */
     script_await(&script.terminates, 1);
+    assert_int_equal(add(&k, "Keeper", "x"), 2); /* the step that was interrupted is not saved */
     kept_close(&k);
 }
 
