@@ -34,7 +34,8 @@
  *                                and, if it was weighed, the snapshot that it made for this
  *
  * The next are answered by the node that serves the process, with {:ok, %{node, ...}}. Any other answers
- * {:ok, %{node}}, and that is the node to ask. None but forget starts the process.
+ * {:ok, %{node}}, and that is the node to ask. The first four are also answered by a node where the process still
+ * lives while its shard moves. They do not start it.
  *
  *   show(Capability, Module, Id)    alive, busy, since_ms, saved_ms, states: [State],
  *                                     reminders: [%{name, at_ms, every_ms, message}]. The state is that of now if the

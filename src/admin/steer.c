@@ -36,7 +36,7 @@ static enum spawn_outcome steer_where_served(struct functions *f, mesh_term args
     char owner[MESH_NAME_SIZE];
     if (!arguments_process(args, &p))
         return outcome_badarg(result);
-    const int rc = view_owner(f->node, p.capability.text, p.id, owner);
+    const int rc = view_home(f->node, &p, owner);
     if (rc != MESH_OK)
         return steer_refuse(rc, NULL, result);
     if (strcmp(owner, rt->name) != 0)

@@ -149,7 +149,7 @@ static enum spawn_outcome stored_do_show(struct functions *f, mesh_term args, me
     char owner[MESH_NAME_SIZE];
     if (!arguments_process(args, &p))
         return outcome_badarg(result);
-    const int rc = view_owner(f->node, p.capability.text, p.id, owner);
+    const int rc = view_home(f->node, &p, owner);
     if (rc != MESH_OK)
         return stored_refuse(rc, NULL, result);
     if (strcmp(owner, f->node->runtime.name) != 0)

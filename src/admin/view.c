@@ -1,6 +1,9 @@
 /* Asks the membership where there is one, and the node's own capabilities otherwise. */
 #include "admin/view.h"
 
+#include <stdio.h>
+
+#include "admin/living.h"
 #include "node/membership.h"
 
 int view_names(struct mesh_node *node, mesh_names **names)
@@ -35,6 +38,15 @@ int view_owner(struct mesh_node *node, const char *capability, mesh_bytes id, ch
     const int rc = membership_shards(m, capability, &shards);
     const uint32_t shard = rc == MESH_OK && id.len > 0 ? mesh_phash2(id, shards) : 0;
     return rc == MESH_OK ? membership_owner(m, capability, shard, owner, MESH_NAME_SIZE) : rc;
+}
+
+int view_home(struct mesh_node *node, const struct process_argument *p, char home[MESH_NAME_SIZE])
+{
+    const int rc = view_owner(node, p->capability.text, p->id, home);
+    if (rc == MESH_OK &&
+        living_number(&node->runtime, &(mesh_store_key){p->capability.text, p->module.text, p->id}) != 0)
+        snprintf(home, MESH_NAME_SIZE, "%s", node->runtime.name);
+    return rc;
 }
 
 void view_stats(struct mesh_node *node, struct membership_stats *stats)

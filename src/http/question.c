@@ -28,10 +28,10 @@ static const struct question question_all[] = {
     {"leave", "/admin/leave/CAPABILITY/NODE", "cn", 2, QUESTION_ONE, false},
     {"ids", "/admin/ids/CAPABILITY/BEGINNING, and /MODULE/ID of the last one behind it for more", "cpmi", 2,
      QUESTION_SERVING, false},
-    {"show", "/admin/show/CAPABILITY/MODULE/ID", "cmi", 3, QUESTION_SERVING, false},
-    {"look", "/admin/look/CAPABILITY/MODULE/ID", "cmi", 3, QUESTION_SERVING, false},
-    {"stop", "/admin/stop/CAPABILITY/MODULE/ID", "cmi", 3, QUESTION_SERVING, true},
-    {"sleep", "/admin/sleep/CAPABILITY/MODULE/ID", "cmi", 3, QUESTION_SERVING, true},
+    {"show", "/admin/show/CAPABILITY/MODULE/ID", "cmi", 3, QUESTION_HOME, false},
+    {"look", "/admin/look/CAPABILITY/MODULE/ID", "cmi", 3, QUESTION_HOME, false},
+    {"stop", "/admin/stop/CAPABILITY/MODULE/ID", "cmi", 3, QUESTION_HOME, true},
+    {"sleep", "/admin/sleep/CAPABILITY/MODULE/ID", "cmi", 3, QUESTION_HOME, true},
     {"forget", "/admin/forget/CAPABILITY/MODULE/ID", "cmi", 3, QUESTION_SERVING, true},
 };
 

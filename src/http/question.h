@@ -14,6 +14,7 @@ enum question_whom {
     QUESTION_WALK,    /* likewise, by a walk through its processes, which takes longer */
     QUESTION_ONE,     /* any node for the whole cluster */
     QUESTION_SERVING, /* the node that serves the process; another one says which */
+    QUESTION_HOME,    /* likewise, unless the process lives on another node still */
 };
 
 struct question {

@@ -67,10 +67,10 @@ static int work_ask(const struct survey_work *w, const char *name, const char *f
 static int work_ask_target(struct survey_work *w, const char *function, mesh_term args, uint32_t timeout_ms,
                            mesh_buf *value, struct http_refusal *refusal)
 {
+    const bool changes = w->question->changes && strcmp(function, w->question->function) == 0;
     mesh_names *names = NULL;
     int rc = work_ask(w, w->target, function, args, timeout_ms, value, refusal);
-    if (w->question->changes || (rc != MESH_ELOST && rc != MESH_ETIMEOUT) ||
-        mesh_nodes(w->node, false, &names) != MESH_OK)
+    if (changes || (rc != MESH_ELOST && rc != MESH_ETIMEOUT) || mesh_nodes(w->node, false, &names) != MESH_OK)
         return rc;
     for (size_t i = 0; i < names->count && (rc == MESH_ELOST || rc == MESH_ETIMEOUT); i++) {
         if (strcmp(names->name[i], w->target) == 0)
@@ -96,7 +96,8 @@ struct work_node {
 };
 
 struct work_round {
-    const struct survey_work *work;
+    struct survey_work *work;
+    const char *function;
     struct work_node *nodes;
     size_t count;
     atomic_size_t next; /* relaxed: who takes a node; mesh_await brings what the tasks have written */
@@ -143,8 +144,7 @@ static int work_take_nodes(mesh_node *node, void *arg)
         struct work_node *n = &r->nodes[i];
         if (n->beam)
             continue;
-        n->error =
-            work_ask(r->work, n->name, r->work->question->function, r->work->args, timeout_ms, &n->value, &n->refusal);
+        n->error = work_ask(r->work, n->name, r->function, r->work->args, timeout_ms, &n->value, &n->refusal);
         n->at_ms = http_now_ms();
     }
     return MESH_OK;
@@ -160,6 +160,27 @@ static void work_ask_nodes(struct work_round *r)
     (void)work_take_nodes(r->work->node, r);
     while (count > 0)
         (void)mesh_await(tasks[--count], 0, NULL);
+}
+
+/* Asks all nodes that the target knows. work_end_round follows in any case. */
+static int work_ask_round(struct work_round *r, struct http_refusal *refusal)
+{
+    static const uint8_t nothing[] = {106}; /* [] */
+    mesh_buf info;
+    int rc = work_ask_target(r->work, "info", (mesh_term){.data = nothing, .len = sizeof nothing}, SURVEY_ALL_MS, &info,
+                             refusal);
+    rc = rc ? rc : work_read_nodes(r, mesh_buf_term(&info));
+    mesh_buf_fini(&info);
+    if (rc == MESH_OK)
+        work_ask_nodes(r);
+    return rc;
+}
+
+static void work_end_round(struct work_round *r)
+{
+    for (size_t i = 0; i < r->count; i++)
+        mesh_buf_fini(&r->nodes[i].value);
+    free(r->nodes);
 }
 
 /* ---- JSON -------------------------------------------------------------------------------------------------------- */
@@ -210,24 +231,14 @@ static int work_put_one(mesh_buf *out, const char *node, mesh_term value)
     return rc ? rc : work_put(out, "}\n");
 }
 
-/* ---- the three ways ---------------------------------------------------------------------------------------------- */
+/* ---- the four ways ----------------------------------------------------------------------------------------------- */
 
 static int work_do_all(struct survey_work *w, mesh_buf *out, struct http_refusal *refusal)
 {
-    static const uint8_t nothing[] = {106}; /* [] */
-    struct work_round round = {.work = w};
-    mesh_buf info;
-    int rc =
-        work_ask_target(w, "info", (mesh_term){.data = nothing, .len = sizeof nothing}, SURVEY_ALL_MS, &info, refusal);
-    rc = rc ? rc : work_read_nodes(&round, mesh_buf_term(&info));
-    mesh_buf_fini(&info);
-    if (rc == MESH_OK) {
-        work_ask_nodes(&round);
-        rc = work_put_nodes(out, &round);
-    }
-    for (size_t i = 0; i < round.count; i++)
-        mesh_buf_fini(&round.nodes[i].value);
-    free(round.nodes);
+    struct work_round round = {.work = w, .function = w->question->function};
+    int rc = work_ask_round(&round, refusal);
+    rc = rc ? rc : work_put_nodes(out, &round);
+    work_end_round(&round);
     return rc;
 }
 
@@ -265,27 +276,63 @@ static int work_put_serving(const struct survey_work *w, const char *node, mesh_
     return rc;
 }
 
+/* The answer of the node that serves a process. */
+struct work_served {
+    char node[MESH_NAME_SIZE]; /* before: whom to ask first, or "" for the target */
+    mesh_buf answer;           /* to be ended in any case */
+    mesh_term value;           /* in it */
+};
+
 /* While shards move, the node that one names may name the next. */
-static int work_do_serving(struct survey_work *w, mesh_buf *out, struct http_refusal *refusal)
+static int work_follow(struct survey_work *w, const char *function, struct work_served *s, struct http_refusal *refusal)
 {
-    char node[MESH_NAME_SIZE];
+    mesh_buf_init(&s->answer);
     for (int i = 0; i < WORK_HOPS_MAX; i++) {
-        mesh_buf answer;
-        mesh_term value;
+        const bool of_target = s->node[0] == '\0';
         bool elsewhere = false;
-        int rc = i == 0 ? work_ask_target(w, w->question->function, w->args, SURVEY_ONE_MS, &answer, refusal)
-                        : work_ask(w, node, w->question->function, w->args, SURVEY_ONE_MS, &answer, refusal);
-        if (i == 0)
-            memcpy(node, w->target, sizeof node);
-        rc = rc ? rc : work_read_serving(mesh_buf_term(&answer), node, &value, &elsewhere);
-        if (rc == MESH_OK && !elsewhere)
-            rc = work_put_serving(w, node, value, out);
-        mesh_buf_fini(&answer);
+        mesh_buf_fini(&s->answer);
+        int rc = of_target ? work_ask_target(w, function, w->args, SURVEY_ONE_MS, &s->answer, refusal)
+                           : work_ask(w, s->node, function, w->args, SURVEY_ONE_MS, &s->answer, refusal);
+        if (of_target)
+            memcpy(s->node, w->target, sizeof s->node);
+        rc = rc ? rc : work_read_serving(mesh_buf_term(&s->answer), s->node, &s->value, &elsewhere);
         if (rc != MESH_OK || !elsewhere)
             return rc;
     }
     refusal_set(refusal, MESH_EMOVED, "each node says that another one serves it: its shard is on the move");
     return MESH_EMOVED;
+}
+
+static int work_do_serving(struct survey_work *w, struct work_served *s, mesh_buf *out, struct http_refusal *refusal)
+{
+    int rc = work_follow(w, w->question->function, s, refusal);
+    rc = rc ? rc : work_put_serving(w, s->node, s->value, out);
+    mesh_buf_fini(&s->answer);
+    return rc;
+}
+
+/* Replaces the name if some node says that the process lives there. */
+static void work_seek(struct survey_work *w, char node[MESH_NAME_SIZE])
+{
+    struct work_round round = {.work = w, .function = "look"};
+    struct http_refusal ignored;
+    const int rc = work_ask_round(&round, &ignored);
+    for (size_t i = 0; rc == MESH_OK && i < round.count; i++)
+        if (mesh_match(mesh_buf_term(&round.nodes[i].value), "{:ok, %{mailbox: _}}") == MESH_OK)
+            memcpy(node, round.nodes[i].name, MESH_NAME_SIZE);
+    work_end_round(&round);
+}
+
+/* A process that holds up the move of its shard is not where the ring says, and is just the one that an operator is
+ * after. So all nodes are asked for one that its owner does not have. */
+static int work_do_home(struct survey_work *w, mesh_buf *out, struct http_refusal *refusal)
+{
+    struct work_served s = {.node = ""};
+    struct http_refusal ignored; /* older nodes have no `look` */
+    if (work_follow(w, "look", &s, &ignored) == MESH_OK && mesh_match(s.value, "%{doing: nil}") == MESH_OK)
+        work_seek(w, s.node);
+    mesh_buf_fini(&s.answer);
+    return work_do_serving(w, &s, out, refusal);
 }
 
 int survey_do(struct survey_work *work, mesh_buf *out, struct http_refusal *refusal)
@@ -296,7 +343,9 @@ int survey_do(struct survey_work *work, mesh_buf *out, struct http_refusal *refu
         return work_do_all(work, out, refusal);
     case QUESTION_ONE:
         return work_do_one(work, out, refusal);
+    case QUESTION_HOME:
+        return work_do_home(work, out, refusal);
     default:
-        return work_do_serving(work, out, refusal);
+        return work_do_serving(work, &(struct work_served){.node = ""}, out, refusal);
     }
 }
