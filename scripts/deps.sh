@@ -28,14 +28,14 @@ packages_tools="dpkg-deb dpkg-shlibdeps file"
 site="mkdocs mkdocs-material python3"
 site_tools="mkdocs python3"
 
-# What makes pictures of terminals.
-pictures="tmux procps python3"
-pictures_tools="tmux ps python3"
+# What runs the checks of the dashboard's JavaScript.
+javascript=""
+command -v npm >/dev/null || javascript="nodejs npm" # it may be from elsewhere
+javascript_tools="node npm"
 
-# The browser that the dashboard is opened in, and what drives it.
-browser="chromium fonts-dejavu-core"
-command -v npm >/dev/null || browser="$browser nodejs npm" # it may be from elsewhere
-browser_tools="chromium node npm"
+# The browser that the dashboard is opened in, and what makes its pictures small.
+browser="chromium fonts-inter fonts-dejavu-core pngquant $javascript"
+browser_tools="chromium $javascript_tools"
 
 # What reads the manual.
 manual="mandoc"
@@ -51,8 +51,8 @@ beam_tools="erl elixir"
 case "${1:-build}" in
 build) wanted="$build" tools="$build_tools" libs="$build_libs" ;;
 test)
-    wanted="$build $tests $chaos $packages $manual"
-    tools="$build_tools $test_tools $chaos_tools $packages_tools $manual"
+    wanted="$build $tests $chaos $packages $manual $javascript"
+    tools="$build_tools $test_tools $chaos_tools $packages_tools $manual $javascript_tools"
     libs="$build_libs $test_libs"
     ;;
 benchmark)
@@ -80,11 +80,6 @@ docs)
     tools="$site_tools"
     libs=""
     ;;
-pictures)
-    wanted="$build $pictures"
-    tools="$build_tools $pictures_tools"
-    libs="$build_libs"
-    ;;
 browser)
     wanted="$build $browser"
     tools="$build_tools $browser_tools"
@@ -96,7 +91,7 @@ aarch64)
     libs=""
     ;;
 *)
-    echo "usage: deps.sh [build|test|chaos|beam|benchmark|packages|docs|pictures|browser|aarch64]" >&2
+    echo "usage: deps.sh [build|test|chaos|beam|benchmark|packages|docs|browser|aarch64]" >&2
     exit 2
     ;;
 esac

@@ -1,15 +1,23 @@
 #!/bin/sh
-# Opens the dashboard in a real browser, Debian's chromium, against a cluster of three nodes, and looks for what each
-# screen has to say.
-#   test-browser.sh [PICTURES]    a folder for pictures of the screens, wide and on a phone, light and dark
+# Opens the dashboard of a real cluster in a real browser, Debian's chromium.
+#   test-browser.sh                           clicks through every screen, and checks what it says
+#   test-browser.sh pictures                  makes docs/pictures/dashboard-*.png; five minutes
+#   test-browser.sh cost [NODES PROCESSES]    measures what each screen costs; 3 nodes and 600000 processes
+# MESH names a program to use instead of building one.
 set -eu
 cd "$(dirname "$0")/.."
+what="${1:-dashboard}"
+case "$what" in
+dashboard | pictures | cost) [ $# = 0 ] || shift ;;
+*)
+    echo "usage: test-browser.sh [pictures | cost [NODES PROCESSES]]" >&2
+    exit 2
+    ;;
+esac
 scripts/deps.sh browser >&2
-TARGET=mesh scripts/build.sh release >&2
-modules="$PWD/build/browser"
-mkdir -p "$modules" ${1:+"$1"}
-cp tests/browser/package.json "$modules"
-npm install --prefix "$modules" --no-audit --no-fund --silent
-"${CC:-cc}" -std=c11 -shared -fPIC -I include -o "$modules/clerk.so" tests/browser/clerk.c
-MODULES="$modules" CHROMIUM="$(command -v chromium)" tests/browser/dashboard_test.sh build/release/mesh \
-    "$modules/clerk.so" "$@"
+scripts/npm.sh >&2
+[ -n "${MESH:-}" ] || TARGET=mesh scripts/build.sh release >&2
+"${CC:-cc}" -std=c11 -shared -fPIC -I include -o build/browser/clerk.so tests/browser/clerk.c
+"${CC:-cc}" -std=c11 -shared -fPIC -I include -o build/browser/teller.so -D CLERK_DURABLE=true tests/browser/clerk.c
+MESH="${MESH:-build/release/mesh}" CHROMIUM="$(command -v chromium)" node "tests/browser/$what.mjs" "$@"
+[ "$what" != pictures ] || pngquant --force --ext .png --strip --nofs 128 docs/pictures/dashboard-*.png

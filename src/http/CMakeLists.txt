@@ -19,7 +19,12 @@ mesh_embed(${CMAKE_CURRENT_BINARY_DIR}/page_files.c http/page.h
     page_processes=${page}/processes.js
     page_process=${page}/process.js
     page_ring=${page}/ring.js
-    page_waiting=${page}/waiting.js)
+    page_waiting=${page}/waiting.js
+    page_search=${page}/search.js
+    page_graph=${page}/graph.js
+    page_log=${page}/log.js
+    page_explain=${page}/explain.js
+    page_errors=${PROJECT_SOURCE_DIR}/docs/errors.md)
 
 add_library(mesh_http STATIC
     convert_read.c

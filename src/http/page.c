@@ -19,6 +19,11 @@ static const struct page_file page_files[] = {
     {"/page/process.js", PAGE_SCRIPT, &page_process},
     {"/page/ring.js", PAGE_SCRIPT, &page_ring},
     {"/page/waiting.js", PAGE_SCRIPT, &page_waiting},
+    {"/page/search.js", PAGE_SCRIPT, &page_search},
+    {"/page/graph.js", PAGE_SCRIPT, &page_graph},
+    {"/page/log.js", PAGE_SCRIPT, &page_log},
+    {"/page/explain.js", PAGE_SCRIPT, &page_explain},
+    {"/page/errors.md", "text/plain; charset=utf-8", &page_errors},
 };
 
 const struct page_file *page_find(const char *path)

@@ -1,54 +1,121 @@
-/* Clerks, for tests of the dashboard: {:ask, Id, Message} has one call another with the message, and wait; :rest keeps
- * one at work for as long as the test runs. Each counts what it was asked, and keeps that. */
+/* Clerks, who get into every kind of trouble that the dashboard shows. Each counts what it was asked, and keeps that.
+ *
+ *   {:ask, Id, Message}    calls another, and waits      {:later, Id}          the same after half a second
+ *   :rest                  waits in mesh_blocking        :hang                 keeps its thread
+ *   {:fail, Reason}        crashes                       {:think, Rounds}      uses the processor
+ *   {:file, Bytes}         has a state so much larger    {:round, From, To}    calls the clerks with these numbers
+ *   :dawdle                never finishes a snapshot
+ *   :remind                sets a reminder; built with CLERK_DURABLE, as the module Teller */
+#include <errno.h>
 #include <poll.h>
+#include <stdio.h>
 
 #include <mesh.h>
 
-enum { REST_MS = 600000 };
+#ifndef CLERK_DURABLE
+#define CLERK_DURABLE false
+#endif
 
-static void rest(void *arg)
+enum { REST_MS = 600000, LATER_MS = 500, DAY_MS = 86400000, FILES_MAX = 1 << 20 };
+
+struct clerk {
+    int asked;
+    uint32_t files;
+    bool dawdles;
+};
+
+static void rest(void *ms)
 {
-    (void)arg;
-    poll(NULL, 0, REST_MS);
+    while (poll(NULL, 0, *(const int *)ms) < 0 && errno == EINTR)
+        continue; /* the stack of a stuck handler is taken by a signal */
 }
 
-static int ask(mesh_process *self, void *state, mesh_from from, mesh_term message)
+static int ask(mesh_node *node, mesh_bytes id, mesh_term what)
 {
-    int *asked = state;
-    mesh_bytes id;
-    mesh_term what;
-    mesh_result answer;
-    ++*asked;
-    if (mesh_match(message, ":rest") == MESH_OK) {
-        mesh_blocking(mesh_process_node(self), rest, NULL);
-        return mesh_replyf(from, ":rested");
-    }
-    if (mesh_match(message, "{:ask, ~b, ~t}", &id, &what) != MESH_OK)
-        return mesh_replyf(from, "~i", *asked);
     const mesh_request to = {
         .module = "Clerk", .capability = "office", .id = id, .payload = what, .timeout_ms = REST_MS};
-    const int error = mesh_call(mesh_process_node(self), &to, &answer);
+    mesh_result answer;
+    const int error = mesh_call(node, &to, &answer);
     mesh_result_release(&answer);
-    return mesh_replyf(from, "~a", mesh_error_name(error));
+    return error;
+}
+
+static int go_round(mesh_node *node, uint32_t from, uint32_t to)
+{
+    int error = MESH_OK;
+    for (uint32_t n = from; n < to && error == MESH_OK; n++) {
+        char id[32];
+        snprintf(id, sizeof id, "clerk-%u", n);
+        error = ask(node, mesh_str(id), (mesh_term){0});
+    }
+    return error;
+}
+
+static int work(mesh_process *self, struct clerk *clerk, mesh_term message)
+{
+    mesh_node *node = mesh_process_node(self);
+    mesh_bytes id;
+    mesh_term what;
+    uint32_t n, to;
+    if (mesh_match(message, "{:ask, ~b, ~t}", &id, &what) == MESH_OK)
+        return ask(node, id, what);
+    if (mesh_match(message, "{:later, ~b}", &id) == MESH_OK) {
+        mesh_blocking(node, rest, &(int){LATER_MS});
+        return ask(node, id, (mesh_term){0});
+    }
+    if (mesh_match(message, "{:round, ~u, ~u}", &n, &to) == MESH_OK)
+        return go_round(node, n, to);
+    if (mesh_match(message, ":rest") == MESH_OK)
+        return mesh_blocking(node, rest, &(int){REST_MS});
+    if (mesh_match(message, ":remind") == MESH_OK)
+        return mesh_remind(self, "interest", UINT64_C(4102444800000), DAY_MS, message);
+    if (mesh_match(message, ":dawdle") == MESH_OK)
+        clerk->dawdles = true;
+    if (mesh_match(message, ":hang") == MESH_OK)
+        rest(&(int){REST_MS});
+    if (mesh_match(message, "{:file, ~u}", &n) == MESH_OK && n <= FILES_MAX)
+        clerk->files = n;
+    if (mesh_match(message, "{:think, ~u}", &n) == MESH_OK)
+        for (volatile uint32_t i = 0; i < n; i++)
+            continue;
+    return MESH_OK;
+}
+
+static int answer(mesh_process *self, void *state, mesh_from from, mesh_term message)
+{
+    struct clerk *clerk = state;
+    mesh_term reason;
+    clerk->asked++;
+    if (mesh_match(message, "{:fail, ~t}", &reason) == MESH_OK)
+        return mesh_crash(self, reason);
+    const int error = work(self, clerk, message);
+    return error == MESH_OK ? mesh_replyf(from, "~i", clerk->asked) : mesh_replyf(from, "~a", mesh_error_name(error));
 }
 
 static int keep(mesh_process *self, const void *state, mesh_buf *out)
 {
+    static char paper[FILES_MAX];
+    const struct clerk *clerk = state;
+    const mesh_bytes files = {paper, clerk->files};
     (void)self;
-    return mesh_build(out, "%{asked: ~i, note: \"<b>text</b>\"}", *(const int *)state);
+    if (clerk->dawdles)
+        rest(&(int){REST_MS});
+    return mesh_build(out, "%{asked: ~i, note: \"<b>text</b>\", files: ~b}", clerk->asked, files);
 }
 
 static int restore(mesh_process *self, void *state, mesh_term kept)
 {
+    struct clerk *clerk = state;
     (void)self;
-    return mesh_match(kept, "%{asked: ~i}", (int *)state);
+    return mesh_match(kept, "%{asked: ~i}", &clerk->asked);
 }
 
-static const mesh_module clerk = {.size = sizeof clerk,
-                                  .name = "Clerk",
-                                  .state_size = sizeof(int),
-                                  .handle_call = ask,
-                                  .snapshot = keep,
-                                  .restore = restore};
+static const mesh_module module = {.size = sizeof module,
+                                   .name = CLERK_DURABLE ? "Teller" : "Clerk",
+                                   .state_size = sizeof(struct clerk),
+                                   .handle_call = answer,
+                                   .snapshot = keep,
+                                   .restore = restore,
+                                   .durable = CLERK_DURABLE};
 
-MESH_PLUGIN(&clerk);
+MESH_PLUGIN(&module);

@@ -1,100 +1,293 @@
-/* Opens each screen of the dashboard and looks for what has to be there, while the cluster is called.
- *   node dashboard.mjs NODE ADDRESS [PICTURES]
- * NODE is where calls go, ADDRESS what `mesh dashboard` has printed. Fails at the first thing that is missing. */
-import {createRequire} from "node:module";
+/* Clicks through every screen of the dashboard while the cluster is called, and checks it by its text.
+ *   dashboard.mjs [WORDS]    only the tests with these in their names; some build on earlier ones */
 import {strict as assert} from "node:assert";
+import {
+    admin,
+    BANK,
+    browser,
+    call,
+    card,
+    click,
+    faults,
+    find,
+    front,
+    keepBusy,
+    makeTrouble,
+    mesh,
+    OFFICE,
+    open,
+    post,
+    sees,
+    spare,
+    startCluster,
+    tokenFile,
+    tuple,
+} from "./stage.mjs";
 
-const [node, address, pictures] = process.argv.slice(2);
-const {chromium} = createRequire(process.env.MODULES + "/")("playwright-core");
-const LATE_MS = 30000, CALLERS = 4;
-const faults = [];
-let ended = false;
+/** @import {Page} from "playwright-core" */
 
-function call(id, message) {
-    return fetch(node + "call/office/Clerk/" + encodeURIComponent(id), {
-        method: "POST",
-        headers: {"Content-Type": "application/json", "Mesh-Timeout-Ms": "600000"},
-        body: JSON.stringify(message),
-    }).then((answer) => answer.text());
-}
+const MARKUP = '<img src=x onerror="alert(1)">';
+const [READ, WRITE] = ["a-token-that-reads", "a-token-that-changes"];
+const guarded = ["--http", spare[0], "--http-token-file", tokenFile(WRITE), "--http-read-token-file", tokenFile(READ)];
+const nodes = await startCluster({a: OFFICE, b: OFFICE, c: [...OFFICE, ...guarded], vault: BANK});
+keepBusy();
+await makeTrouble("Ada", MARKUP);
 
-async function work(caller) {
-    for (let n = caller; !ended; n += CALLERS)
-        await call("clerk " + n % 200, n);
-}
-
-/* Two ask a third, who asks one who rests. */
-function hold() {
-    const ask = (id, message) => ({$tuple: [":ask", id, message]});
-    for (const [id, message] of [["head", ask("archive", ":rest")], ["Ada", ask("head", 1)], ["<i>Bob</i>", ask("head", 1)]])
-        call(id, message).catch(() => {}); /* they are cut off at the end */
-}
-
-async function open(browser, look) {
-    const page = await browser.newPage(look);
-    page.setDefaultTimeout(LATE_MS);
-    page.on("pageerror", (error) => faults.push(error.stack));
-    page.on("console", (message) => message.type() === "error" && faults.push(message.text()));
-    return page;
-}
-
-async function sees(page, ...texts) {
-    for (const text of texts)
-        await page.locator("main").getByText(text).first().waitFor();
-}
-
-async function click(page, name) {
-    await page.getByRole("link", {name, exact: true}).first().click();
-}
-
-async function lookAtAll(page, picture) {
-    await sees(page, "a@127.0.0.1", "c@127.0.0.1", /^[1-9][\d,.]* (µs|ms)$/);
-    await sees(page, /^5 min ago$/, /^at most [1-9]/);
-    await picture("overview");
-    await click(page, "Processes");
-    await sees(page, "Busiest");
-    await page.getByLabel("id, or its beginning").fill("<i>Bob</i>");
-    await page.getByLabel("module").fill("Clerk");
-    await picture("processes");
-    await page.keyboard.press("Enter");
-    await sees(page, "at work", "<i>Bob</i>", "Clerk head");
-    await page.goto(page.url().replace(/#.*/, "#process/office/Clerk/clerk%201"));
-    await sees(page, /%\{asked: \d+, note: "<b>text<\/b>"\}/);
-    await picture("process");
-    await click(page, "Ring");
-    await sees(page, "4,096 shards, placed by capped");
-    await page.getByLabel("if this one left").selectOption("b@127.0.0.1");
-    await sees(page, /would move/);
-    await picture("ring");
-    await click(page, "Waiting");
-    await sees(page, "Clerk archive", " holds up 3 processes");
-    await picture("waiting");
-}
-
-async function takePictures(browser) {
-    for (const [name, width, colorScheme] of [["wide", 1280, "light"], ["wide-dark", 1280, "dark"], ["phone", 390, "light"], ["phone-dark", 390, "dark"]]) {
-        const page = await open(browser, {viewport: {width, height: 800}, colorScheme});
-        await page.goto(address);
-        await lookAtAll(page, (screen) => page.screenshot({path: `${pictures}/${screen}-${name}.png`}));
-        assert.equal(await page.evaluate(() => document.documentElement.scrollWidth - innerWidth), 0, "too wide: " + name);
+/** @param {string} name @param {(page: Page) => Promise<void>} steps */
+async function test(name, steps, address = `http://${front}/`) {
+    if (!name.includes(process.argv[2] ?? "")) return;
+    const page = await open(address);
+    try {
+        await steps(page);
+        assert.deepEqual(faults.splice(0), []);
+        console.log(`ok      ${name}`);
+    } catch (error) {
+        console.log(`FAILED  ${name}\n`, error, `\nThe page says:\n${await page.innerText("body")}`);
+        process.exitCode = 1;
     }
+    await page.close();
 }
 
-const browser = await chromium.launch({executablePath: process.env.CHROMIUM, args: ["--no-sandbox"]});
-try {
-    const callers = Array.from({length: CALLERS}, (_, caller) => work(caller));
-    hold();
-    const page = await open(browser);
-    await page.goto(address);
-    await lookAtAll(page, async () => {});
-    assert(!page.url().includes("token"), "the token is in sight");
-    if (pictures)
-        await takePictures(browser);
-    ended = true;
-    await Promise.all(callers);
-    assert.deepEqual(faults, []);
-} finally {
-    ended = true;
-    await browser.close();
+/** @param {Page} page @param {string} action */
+function confirmed(page, action) {
+    page.once("dialog", (dialog) => dialog.accept());
+    return click(page, action);
 }
-process.exit(0); /* those who wait for one who rests are left alone */
+
+/** @param {Page} page @param {string} token */
+async function enter(page, token) {
+    await page.getByLabel("Token").fill(token);
+    await click(page, "Continue");
+}
+
+await test("processes that stand out", async (page) => {
+    await click(page, "Processes");
+    await sees(card(page, "Busiest"), "accountant");
+    await sees(card(page, "Stuck"), "printer");
+    await sees(card(page, "Crashing"), "intern", /^3$/);
+    await click(page, "Measure");
+    await sees(card(page, "Largest").locator("tbody tr").first(), "librarian", "300 KiB");
+    await click(page, "intern");
+    await sees(card(page, "In the log"), ":out_of_paper");
+});
+
+await test("overview, with lines from before it was opened", async (page) => {
+    await sees(card(page, "Nodes"), "a@127.0.0.1", "c@127.0.0.1", /^[\d.]+ (µs|ms)$/, /MiB$/, "all saved");
+    await sees(page.getByRole("figure").first(), /^peak [1-9]/);
+    await click(page, "vault@127.0.0.1");
+    await sees(page.locator("dl"), /^1$/);
+});
+
+await test("a process: state, reminders, mailbox, waits", async (page) => {
+    await sees(await find(page, "sav"), "Teller", "vault@127.0.0.1", "alive");
+    await click(page, "savings");
+    await sees(card(page, "State"), '%{asked: 1, files: "", note: "<b>text</b>"}');
+    await sees(card(page, "Reminders"), "interest", "1 d", ":remind");
+    await find(page, "manager");
+    await click(page, "manager");
+    await sees(card(page, "It waits for"), "archive");
+    await sees(card(page, "Waiting for it"), "Ada", MARKUP);
+    await sees(page, /^waiting$/, /^[23] of [\d,]+$/, "too busy to answer");
+    await sees(await find(page, "nobody"), "No process has such an id.");
+    await sees(await find(page, "clerk-"), "There may be more");
+});
+
+await test("sleep, stop and forget", async (page) => {
+    await page.goto(`http://${front}/#process/bank/Teller/savings`);
+    await click(page, "Forget"); // and the question is dismissed
+    await confirmed(page, "Put to sleep");
+    await sees(page, "It is asleep.", /^asleep$/);
+    await sees(await find(page, "sav"), /^saved$/);
+    await click(page, "savings");
+    assert.equal(await post("bank/Teller/savings", null), 2);
+    await confirmed(page, "Stop");
+    await sees(page, "It has stopped.", "asked: 2");
+    await confirmed(page, "Forget");
+    await sees(page, "It is forgotten.", "Nothing is saved.", "It has none.");
+    assert.equal(await post("bank/Teller/savings", null), 1);
+});
+
+await test("any id is text, and within reach", async (page) => {
+    const ids = [
+        ["..", ".."],
+        ["::a/b?c#d%", ":a/b?c#d%"],
+        ["=1+1", "=1+1"],
+        ["z\u202Eé", "z\\u{202E}é"],
+        [{$base64: "eP8A"}, "x\\xFF\\x00"],
+    ];
+    for (const [id, shown] of ids) {
+        await call("usher", tuple(":ask", id, null));
+        await find(page, String(shown)[0]);
+        await click(page, String(shown));
+        await sees(page, "asked: 1,");
+    }
+    await call("vandal", tuple(":fail", MARKUP));
+    await click(page, "Log");
+    await sees(page, "<img src=x");
+    assert.equal(await page.locator("main img").count(), 0);
+});
+
+await test("waiting: the slow one, and a deadlock that was broken", async (page) => {
+    await click(page, "Waiting");
+    const chain = card(page, "Clerk archive holds up 3 others");
+    await sees(chain, "for blocking work", "manager", "Ada");
+    await sees(chain.locator(".warn"), "archive");
+    await sees(card(page, /^Deadlock, broken at/).locator(".error"), "buyer", "seller");
+    await chain.getByRole("link", {name: "Ada"}).click();
+    await sees(card(page, "It waits for"), "manager");
+});
+
+await test("waiting: a deadlock that lasts, in a made-up answer, since nodes break real ones", async (page) => {
+    const waits = ["wx", "xy", "yz", "zx"].map(([id, on_id]) => ({
+        module: "M",
+        id,
+        on: ":call",
+        on_module: "M",
+        on_id,
+        since_ms: 200,
+    }));
+    await page.route("**/admin/waits", (route) =>
+        route.fulfill({json: {nodes: [{node: "n", value: {count: 4, waits}}]}}),
+    );
+    await click(page, "Waiting");
+    await sees(card(page, "Deadlock of 3 processes"), /^w$/);
+    assert.deepEqual(await card(page, "Deadlock of 3 processes").locator(".error title").allTextContents(), [
+        "M x",
+        "M z",
+        "M y",
+    ]);
+});
+
+await test("the log, by level and node, and explained", async (page) => {
+    await click(page, "Log");
+    await page.getByLabel("Node").selectOption("vault@127.0.0.1");
+    await sees(page, "how=forget");
+    assert.equal(await page.getByText("a process crashed").count(), 0);
+    await page.getByLabel("Node").selectOption("all");
+    await page.getByLabel("Down to level").selectOption("warn");
+    assert.equal(await page.getByText("how=forget").count(), 0);
+    await click(page, "a process crashed");
+    await sees(card(page, "a process crashed"), "MESH_ECRASHED");
+    await click(page, "Back");
+    assert.equal(await page.getByLabel("Down to level").inputValue(), "warn");
+});
+
+await test("by keyboard", async (page) => {
+    await page.keyboard.press("2");
+    await sees(page, "4,096 shards");
+    await page.keyboard.type("/usher\n");
+    await sees(card(page, "Found"), "usher");
+    for (const key of ["Tab", "Tab", "Enter"]) await page.keyboard.press(key);
+    await sees(page, "Clerk in office");
+    await page.keyboard.press("p");
+    await sees(page, "Resume");
+});
+
+await test("on a phone, in the dark", async (page) => {
+    const background = () => page.evaluate(() => getComputedStyle(document.body).backgroundColor);
+    const light = await background();
+    await page.setViewportSize({width: 340, height: 700});
+    await page.emulateMedia({colorScheme: "dark"});
+    assert.notEqual(await background(), light);
+    const screens = {
+        Overview: "vault@",
+        Ring: "4,096 shards",
+        Waiting: "holds up",
+        Log: "crashed",
+        Processes: "printer",
+        printer: "too busy",
+    };
+    for (const [link, words] of Object.entries(screens)) {
+        await click(page, link);
+        await sees(page, words);
+        assert.equal(await page.evaluate(() => document.documentElement.scrollWidth), 340, link);
+    }
+});
+
+await test(
+    "one token reads, the other changes",
+    async (page) => {
+        await enter(page, "wrong");
+        await sees(page, "The token was not accepted.");
+        await enter(page, READ);
+        await sees(page, "asked: 5,");
+        await confirmed(page, "Stop");
+        await sees(page, "Changing a process takes the token");
+        assert.equal(await call("usher"), 6);
+        await enter(page, WRITE);
+        await sees(page, "It has stopped.");
+    },
+    `http://${spare[0]}/#process/office/Clerk/usher`,
+);
+
+await test(
+    "a page of another origin changes nothing",
+    async (page) => {
+        const forget = `http://${front}/admin/forget/office/Clerk/librarian`;
+        const answer = page.waitForResponse(forget);
+        await page.evaluate(
+            (action) =>
+                document.body
+                    .appendChild(Object.assign(document.createElement("form"), {action, method: "post"}))
+                    .submit(),
+            forget,
+        );
+        assert.equal((await answer).status(), 403);
+        assert.equal(await call("librarian"), 2);
+    },
+    `http://${spare[0]}/live`,
+);
+
+await test(
+    "mesh dashboard",
+    async (page) => {
+        const {line} = await mesh("dashboard", "--cookie", "mesh", "--node", "b@127.0.0.1");
+        await page.goto(line.replace(/.* /, ""));
+        await sees(card(page, "Nodes"), "a@127.0.0.1", "vault@127.0.0.1");
+        assert(!page.url().includes("token"));
+        await sees(await find(page, "libr"), "librarian");
+    },
+    "about:blank",
+);
+
+await test(
+    "a node without a cluster, until it ends",
+    async (page) => {
+        const {pid} = await mesh("run", "--http", spare[1], ...OFFICE);
+        await post("office/Clerk/hermit", null, spare[1]);
+        await page.goto(`http://${spare[1]}/`);
+        await sees(page, "nonode@nohost", /^peak .* MiB$/);
+        await click(page, "Ring");
+        await sees(page, "100.0 %");
+        await find(page, "her");
+        await click(page, "hermit");
+        await confirmed(page, "Put to sleep");
+        await sees(page, /^asleep$/, "how=sleep");
+        process.kill(pid);
+        await sees(page, "The server does not answer.");
+    },
+    "about:blank",
+);
+
+await test("a node that goes", async (page) => {
+    await sees(page, "vault@127.0.0.1");
+    process.kill(nodes[3].pid);
+    await sees(page, /^gone$/, "3 of 4");
+});
+
+await test("the ring: who holds what, what would move, what moves", async (page) => {
+    const {node} = await admin("look/office/Clerk/printer");
+    await click(page, "Ring");
+    await page.getByLabel("Capability").selectOption("office");
+    await sees(page, "4,096 shards, placed by the strategy capped", /^belongs to [abc]@/, "No shard is moving.");
+    await page.getByLabel("If this node left").selectOption(node);
+    await sees(page, /1,\d{3} would move/, /^\+\d{3}$/);
+    for (let i = 0; i < 12; i++) await call(`dawdler-${i}`, ":dawdle");
+    mesh("drain", node, "--cookie", "mesh").catch(() => {}); // dawdlers hold their shards up; the printer stays behind
+    await sees(card(page, "Moving now"), "office", node);
+    await page.goto(`http://${front}/#process/office/Clerk/printer`);
+    await sees(page.locator("dl"), /^running$/, node);
+});
+
+await browser.close();
+process.exit();

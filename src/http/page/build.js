@@ -1,100 +1,140 @@
 /* Elements. Whatever an answer says becomes text, never markup. */
+import {linkTo, text} from "./values.js";
 
-export function element(name, attributes = {}, ...children) {
-    const made = document.createElement(name);
+/** @typedef {Record<string, string | number | boolean | undefined | EventListener>} Attributes */
+/** @typedef {string | {text: string, href?: string, look?: string, colour?: string, share?: number}} Cell
+ * look: classes; colour: of a mark before the text; share: 0 to 1, the length of a bar behind it. */
+
+/** @template {Element} E @param {E} made @param {Attributes} attributes @param {(Node | string)[]} children */
+function furnish(made, attributes, children) {
     for (const [key, value] of Object.entries(attributes))
-        if (typeof value === "function")
-            made.addEventListener(key, value);
-        else if (value !== false && value !== undefined)
-            made.setAttribute(key, value === true ? "" : value);
+        if (typeof value === "function") made.addEventListener(key, value);
+        else if (value !== false && value !== undefined) made.setAttribute(key, value === true ? "" : String(value));
     made.append(...children);
     return made;
 }
 
-/* Sets only what differs, so that a selection and the focus stay. */
-function fill(cell, value) {
-    const wanted = typeof value === "object" ? value : {text: value};
-    let inner = cell;
-    if (wanted.href !== undefined) {
-        inner = cell.firstElementChild ?? cell.appendChild(element("a"));
-        if (inner.getAttribute("href") !== wanted.href)
-            inner.setAttribute("href", wanted.href);
-    }
-    if (inner.textContent !== wanted.text)
-        inner.textContent = wanted.text;
-    cell.classList.toggle("alarm", Boolean(wanted.alarm));
-    if (wanted.colour !== undefined)
-        cell.style.borderLeft = "0.7rem solid " + wanted.colour;
+/** @template {keyof HTMLElementTagNameMap} N
+ * @param {N} name @param {Attributes} attributes @param {(Node | string)[]} children */
+export function element(name, attributes = {}, ...children) {
+    return furnish(document.createElement(name), attributes, children);
 }
 
-/* A table that is shown again and again. columns: {title, value, number, wide}: value gives the text of an item, or
- * {text, href, alarm, colour}; number: to the right; wide: not on a phone. Items have a key, which no other has. */
+/** @param {string} name @param {Attributes} attributes @param {(Node | string)[]} children */
+export function svg(name, attributes = {}, ...children) {
+    return furnish(document.createElementNS("http://www.w3.org/2000/svg", name), attributes, children);
+}
+
+/** @param {string} title @param {(Node | string)[]} children */
+export function card(title, ...children) {
+    return element("section", {class: "card", "aria-label": title}, element("h2", {}, title), ...children);
+}
+
+/** @param {string} label @param {HTMLElement} control */
+export function field(label, control) {
+    return element("label", {}, label, control);
+}
+
+/** Writes only what differs, so that a selection stays and a screen reader does not repeat itself.
+ * @param {Element} node @param {string} words */
+export function say(node, words) {
+    if (node.textContent !== words) node.textContent = words;
+}
+
+/** @param {Element} place @param {Cell} value */
+function fill(place, value) {
+    const cell = typeof value === "string" ? {text: value} : value;
+    const name = cell.href === undefined ? "span" : "a";
+    if (place.firstElementChild?.localName !== name) place.replaceChildren(element(name));
+    const inner = /** @type {HTMLElement} */ (place.firstElementChild);
+    say(inner, cell.text);
+    inner.className = cell.look ?? "";
+    if (cell.href !== undefined) inner.setAttribute("href", cell.href);
+    if (cell.colour !== undefined) inner.style.setProperty("--colour", cell.colour);
+    if (cell.share !== undefined) inner.style.setProperty("--share", `${100 * cell.share}%`);
+}
+
+/** @template T @typedef {{title: string, value: (item: T) => Cell, look?: string}} Column
+ * look: "number" aligns to the right, "wide" is left out on a phone. */
+
+/** The columns that name a process. @type {Column<Identity & {node: string}>[]} */
+export const PROCESS_COLUMNS = [
+    {title: "id", value: (p) => (p.module === null ? "(tasks)" : {text: text(p.id), href: linkTo(p), look: "id"})},
+    {title: "module", look: "whole", value: (p) => text(p.module)},
+    {title: "node", look: "wide whole", value: (p) => p.node},
+];
+
+/** A table that is shown again and again. Rows stay, and with them the focus. @template T */
 export class Table {
-    constructor(title, columns, empty) {
+    /** @param {string} title @param {string} empty what is said when there is no row
+     * @param {(item: T) => string} keyOf @param {Column<NoInfer<T>>[]} columns */
+    constructor(title, empty, keyOf, columns) {
+        this.keyOf = keyOf;
         this.columns = columns;
+        this.empty = empty;
+        /** @type {Map<string, HTMLElement>} */
         this.rows = new Map();
         this.body = element("tbody");
-        this.empty = element("p", {class: "quiet"}, empty);
-        const heads = columns.map((c) => element("th", {scope: "col", class: Table.look(c)}, c.title));
-        this.scroll = element("div", {class: "scroll"},
-            element("table", {"aria-label": title}, element("thead", {}, element("tr", {}, ...heads)), this.body));
-        this.node = element("section", {}, element("h2", {}, title), this.scroll, this.empty);
-        this.show([]);
+        this.note = element("p", {class: "quiet"});
+        const heads = element("tr", {}, ...columns.map((c) => element("th", {scope: "col", class: c.look}, c.title)));
+        this.scroll = element(
+            "div",
+            {class: "scroll", hidden: true},
+            element("table", {}, element("thead", {}, heads), this.body),
+        );
+        this.node = card(title, this.scroll, this.note);
     }
 
-    static look(column) {
-        return [column.number && "number", column.wide && "wide"].filter(Boolean).join(" ");
-    }
-
+    /** @param {T} item */
     row(item) {
-        const row = this.rows.get(item.key) ??
-            element("tr", {}, ...this.columns.map((c) => element("td", {class: Table.look(c)})));
-        this.columns.forEach((c, i) => fill(row.children[i], c.value(item)));
+        const row =
+            this.rows.get(this.keyOf(item)) ??
+            element("tr", {}, ...this.columns.map((c) => element("td", {class: c.look})));
+        for (const [i, column] of this.columns.entries()) fill(row.children[i], column.value(item));
         return row;
     }
 
-    show(items) {
-        const rows = new Map(items.map((item) => [item.key, this.row(item)]));
-        for (const [key, row] of this.rows)
-            if (!rows.has(key))
-                row.remove();
+    /** @param {T[]} items */
+    show(items, most = Infinity) {
+        const focus = document.activeElement;
+        const rows = new Map(items.slice(0, most).map((item) => [this.keyOf(item), this.row(item)]));
+        for (const [key, row] of this.rows) if (!rows.has(key)) row.remove();
         let at = this.body.firstElementChild;
         for (const row of rows.values())
-            if (row === at)
-                at = at.nextElementSibling;
-            else
-                this.body.insertBefore(row, at);
+            if (row === at) at = at.nextElementSibling;
+            else this.body.insertBefore(row, at);
+        if (focus instanceof HTMLElement && this.body.contains(focus)) focus.focus({preventScroll: true});
         this.rows = rows;
         this.scroll.hidden = items.length === 0;
-        this.empty.hidden = items.length > 0;
+        say(
+            this.note,
+            items.length > most ? `The first ${most} of ${items.length}.` : items.length > 0 ? "" : this.empty,
+        );
     }
 }
 
-/* A few numbers that matter most: {title: text}. */
+/** A few numbers that matter most. */
 export class Sums {
-    constructor() {
-        this.node = element("dl", {class: "sums"});
-        this.values = new Map();
-    }
+    node = element("dl", {class: "sums card"});
+    /** @type {Map<string, HTMLElement>} */
+    places = new Map();
 
+    /** @param {Record<string, Cell>} sums */
     show(sums) {
         for (const [title, value] of Object.entries(sums)) {
-            if (!this.values.has(title)) {
-                this.values.set(title, element("dd"));
-                this.node.append(element("div", {}, element("dt", {}, title), this.values.get(title)));
-            }
-            fill(this.values.get(title), value);
+            const place = this.places.get(title) ?? element("dd");
+            if (!this.places.has(title)) this.node.append(element("div", {}, element("dt", {}, title), place));
+            this.places.set(title, place);
+            fill(place, value);
         }
     }
 }
 
-/* Offers texts to choose from, and keeps the choice. */
-export function offer(select, texts) {
-    const there = Array.from(select.options, (option) => option.value);
-    if (there.length === texts.length && there.every((value, i) => value === texts[i]))
-        return;
+/** Offers values to choose from, and keeps the choice.
+ * @param {HTMLSelectElement} select @param {string[]} values @param {string} none the text of the value "" */
+export function offer(select, values, none = "") {
+    if (select.length === values.length && values.every((value, i) => value === select.options[i].value)) return;
     const chosen = select.value;
-    select.replaceChildren(...texts.map((value) => element("option", {value}, value)));
-    if (texts.includes(chosen))
-        select.value = chosen;
+    select.replaceChildren(...values.map((value) => element("option", {value}, text(value) || none)));
+    if (values.includes(chosen)) select.value = chosen;
 }

@@ -1,57 +1,83 @@
-/* A line over the last hour, or over what there is of it. */
-import {element} from "./build.js";
-import {duration} from "./values.js";
+/* A line over time. The pointer and the arrow keys read single values off it. */
+import {element, say, svg} from "./build.js";
+import {moment} from "./values.js";
 
-const LONGEST_MS = 3600000, SHORTEST_MS = 300000, WIDTH = 360, HEIGHT = 60;
-
-function svg(name, attributes) {
-    const made = document.createElementNS("http://www.w3.org/2000/svg", name);
-    for (const [key, value] of Object.entries(attributes))
-        made.setAttribute(key, value);
-    return made;
-}
+const HEIGHT = 100;
 
 export class Chart {
-    /* format: makes a text of a value. gap_ms: points that lie further from each other are not joined. */
-    constructor(title, format, gap_ms) {
-        Object.assign(this, {title, format, gap_ms, points: []});
-        this.line = svg("path", {fill: "none", "vector-effect": "non-scaling-stroke"});
-        this.picture = svg("svg", {viewBox: `0 0 ${WIDTH} ${HEIGHT}`, preserveAspectRatio: "none", role: "img"});
-        this.picture.append(this.line);
-        this.value = element("strong");
-        this.most = element("span", {class: "quiet"});
-        this.picture.addEventListener("pointermove", (event) => this.point(event));
-        this.picture.addEventListener("pointerleave", () => this.value.replaceChildren());
-        this.begin = element("span");
-        this.node = element("figure", {}, element("figcaption", {}, title, this.value, this.most), this.picture,
-            element("p", {class: "quiet"}, this.begin, element("span", {}, "now")));
+    /** At even distances. A value that is not known is NaN, and a gap. @type {{at: number, value: number}[]} */
+    points = [];
+    chosen = -1;
+    area = svg("path", {class: "area"});
+    line = svg("path", {class: "line"});
+    cursor = svg("path", {class: "cursor"});
+    reading = element("span", {class: "quiet"});
+    begin = element("span");
+    end = element("span");
+
+    /** @param {string} title @param {(value: number) => string} format @param {string} look */
+    constructor(title, format, look = "") {
+        this.title = title;
+        this.format = format;
+        this.picture = svg(
+            "svg",
+            {preserveAspectRatio: "none", role: "img", tabindex: 0},
+            this.area,
+            this.line,
+            this.cursor,
+        );
+        this.picture.onpointermove = (event) =>
+            this.choose(Math.round((event.offsetX / this.picture.clientWidth) * (this.points.length - 1)));
+        this.picture.onpointerleave = this.picture.onblur = () => this.choose(-1);
+        this.picture.onkeydown = (event) => {
+            if (event.key === "ArrowLeft") this.choose((this.chosen < 0 ? this.points.length : this.chosen) - 1);
+            if (event.key === "ArrowRight") this.choose(this.chosen + 1);
+        };
+        const caption = element("figcaption", {}, element("h2", {}, title), this.reading);
+        this.node = element(
+            "figure",
+            {class: `card ${look}`},
+            caption,
+            this.picture,
+            element("p", {class: "quiet"}, this.begin, this.end),
+        );
     }
 
-    /* points: [{at, value}], by time. */
+    get peak() {
+        return Math.max(0, ...this.points.map((p) => p.value || 0));
+    }
+
+    /** @param {{at: number, value: number}[]} points two or more */
     show(points) {
-        const now = Date.now(), most = Math.max(...points.map((p) => p.value), 0);
-        let last = -Infinity;
         this.points = points;
-        this.span = Math.min(Math.max(now - (points[0]?.at ?? now), SHORTEST_MS), LONGEST_MS);
-        this.from = now - this.span;
-        this.begin.textContent = duration(this.span * 1e6) + " ago";
-        this.line.setAttribute("d", points.map((p) => {
-            const joined = p.at - last <= this.gap_ms;
-            const x = (p.at - this.from) / this.span * WIDTH, y = HEIGHT - 2 - p.value / (most || 1) * (HEIGHT - 4);
-            last = p.at;
-            return (joined ? "L" : `M${(x - 1).toFixed(1)} ${y.toFixed(1)}L`) + x.toFixed(1) + " " + y.toFixed(1);
-        }).join(""));
-        this.most.textContent = "at most " + this.format(most);
-        this.picture.setAttribute("aria-label", `${this.title} until now: at most ${this.format(most)}`);
+        const peak = this.peak || 1;
+        let line = "";
+        let area = "";
+        for (const [x, {value}] of points.entries()) {
+            if (Number.isNaN(value)) continue;
+            const y = (HEIGHT * (1 - value / peak)).toFixed(1);
+            const first = !Number.isFinite(points[x - 1]?.value);
+            const last = !Number.isFinite(points[x + 1]?.value);
+            line += first ? `M${x} ${y}h0` : `L${x} ${y}`;
+            area += `${first ? `M${x} ${HEIGHT}` : ""}L${x} ${y}${last ? `V${HEIGHT}Z` : ""}`;
+        }
+        this.picture.setAttribute("viewBox", `0 0 ${points.length - 1} ${HEIGHT}`);
+        this.line.setAttribute("d", line);
+        this.area.setAttribute("d", area);
+        say(this.begin, moment(points[0].at));
+        say(this.end, moment(points[points.length - 1].at));
+        this.choose(this.chosen);
     }
 
-    /* What the pointer is over. */
-    point(event) {
-        const box = this.picture.getBoundingClientRect();
-        const at = this.from + (event.clientX - box.left) / box.width * this.span;
-        const nearest = this.points.reduce((best, p) =>
-            (best === undefined || Math.abs(p.at - at) < Math.abs(best.at - at) ? p : best), undefined);
-        if (nearest !== undefined)
-            this.value.textContent = this.format(nearest.value) + " at " + new Date(nearest.at).toLocaleTimeString();
+    /** @param {number} index of a point; any other number chooses none */
+    choose(index) {
+        const point = this.points[index];
+        this.chosen = point ? index : -1;
+        this.cursor.setAttribute("d", point ? `M${index} 0V${HEIGHT}` : "");
+        say(
+            this.reading,
+            point ? `${this.format(point.value)} at ${moment(point.at)}` : `peak ${this.format(this.peak)}`,
+        );
+        this.picture.setAttribute("aria-label", `${this.title}: ${this.reading.textContent}`);
     }
 }

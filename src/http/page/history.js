@@ -1,66 +1,68 @@
-/* The last hour of all nodes, which each keeps for itself, so that it is there when the page is opened. */
+/* The last hour, which each node keeps for itself, so that it is there when the page is opened. Nodes take their
+ * samples at different moments and by different clocks: each sample is put at the steps of our clock that it covers. */
 import {askAll} from "./ask.js";
-import {Chart} from "./chart.js";
 import {element} from "./build.js";
-import {bytes, count, duration, rate} from "./values.js";
+import {Chart} from "./chart.js";
+import {bytes, count, duration, rate, sum} from "./values.js";
 
-const SAMPLE_MS = 10000, HOUR_S = 3600, SLOTS = 360;
+const STEP_MS = 10000;
+const HOUR_STEPS = 360;
+const FEWEST_STEPS = 6;
 
-/* How a number of all nodes comes from those of each. */
-const add = (a, b) => a + b, most = (a, b) => Math.max(a, b);
-const charts = [
-    {title: "calls/s", format: rate, join: add, value: (s) => 1000 * s.calls / s.span_ms},
-    {title: "p99", format: (ns) => duration(ns || NaN), join: most, value: (s) => s.call_p99_ns},
-    {title: "errors/s", format: rate, join: add, value: (s) => 1000 * s.errors / s.span_ms},
-    {title: "processes", format: count, join: add, value: (s) => s.processes},
-    {title: "memory", format: bytes, join: add, value: (s) => s.memory_bytes},
+/** @param {number[]} values */
+const worst = (values) => Math.max(0, ...values.filter(Number.isFinite)) || NaN;
+
+/** @type {{title: string, of: Measure, format: (n: number) => string, join: typeof sum, look?: string}[]} */
+const CHARTS = [
+    {title: "Calls a second", of: "calls", format: rate, join: sum},
+    {title: "Call p99", of: "call_p99_ns", format: duration, join: worst, look: "time"},
+    {title: "Errors a second", of: "errors", format: rate, join: sum, look: "fault"},
+    {title: "Handler p99", of: "handler_p99_ns", format: duration, join: worst, look: "time"},
+    {title: "Processes", of: "processes", format: count, join: sum},
+    {title: "Memory", of: "memory_bytes", format: bytes, join: sum},
+    {title: "States not saved", of: "unsaved", format: count, join: sum},
 ];
 
-export class History {
-    constructor() {
-        this.slots = new Map(); /* of ten seconds each: {node: sample} */
-        this.latest = new Map(); /* of each node */
-        this.asked = -Infinity;
-        this.charts = charts.map((c) => new Chart(c.title, c.format, 2.5 * SAMPLE_MS));
-        this.node = element("div", {class: "charts", hidden: true}, ...this.charts.map((c) => c.node));
-    }
+/** By step and node, a value for each chart. Kept from screen to screen. @type {Map<number, Map<string, number[]>>} */
+const steps = new Map();
+let askedAt = 0;
 
-    /* New ones come every ten seconds; all are asked for when there are none, or when nobody has looked for a while. */
-    async refresh() {
-        const since = performance.now() - this.asked;
-        if (since < SAMPLE_MS)
-            return;
-        const answers = await askAll("history/" + (since < 3 * SAMPLE_MS ? 60 : HOUR_S));
-        this.asked = performance.now();
-        for (const answer of answers)
-            if (answer.value !== undefined)
-                this.take(answer.node, answer.value);
-        this.show();
+/** The newest sample stands for the next step too, until one comes for that.
+ * @param {string} node @param {OfAll["history"]} columns */
+function take(node, columns) {
+    const skew = Date.now() - (columns.now_ms ?? Date.now());
+    for (const [i, at] of columns.at_ms.entries()) {
+        const span = columns.span_ms[i];
+        const values = CHARTS.map((c) => (columns[c.of]?.[i] ?? NaN) * (c.format === rate ? 1000 / span : 1));
+        for (let step = Math.ceil((at + skew - span) / STEP_MS); step <= (at + skew) / STEP_MS + 1.5; step++)
+            steps.set(step, (steps.get(step) ?? new Map()).set(node, values));
     }
+}
 
-    take(node, columns) {
-        columns.at_ms.forEach((at, i) => {
-            const slot = Math.round(at / SAMPLE_MS);
-            const sample = Object.fromEntries(Object.entries(columns).map(([key, list]) => [key, list[i]]));
-            if (!this.slots.has(slot))
-                this.slots.set(slot, new Map());
-            this.slots.get(slot).set(node, sample);
-            this.latest.set(node, sample);
-        });
-    }
+export class Hour {
+    charts = CHARTS.map((c) => new Chart(c.title, c.format, c.look));
+    node = element("div", {class: "charts"}, ...this.charts.map((chart) => chart.node));
 
-    /* The newest slot may not have all nodes yet: then it would look as if some had gone. */
-    show() {
-        const newest = Math.max(...this.slots.keys());
-        const slots = [...this.slots.keys()].sort((a, b) => a - b);
-        for (const slot of slots)
-            if (slot <= newest - SLOTS)
-                this.slots.delete(slot);
-        const shown = slots.filter((slot) => this.slots.has(slot) && (slot < newest || slots.length === 1));
-        this.node.hidden = shown.length === 0;
-        this.charts.forEach((chart, i) => chart.show(shown.map((slot) => ({
-            at: slot * SAMPLE_MS,
-            value: [...this.slots.get(slot).values()].map(charts[i].value).reduce(charts[i].join),
-        }))));
+    /** @param {string} only the name of a node, or "" for all */
+    async refresh(only) {
+        const now = Date.now();
+        if (Math.abs(now - askedAt) >= STEP_MS) {
+            const answers = await askAll("history", now - askedAt < 4 * STEP_MS ? "60" : "3600");
+            askedAt = now;
+            for (const {node, value} of answers) if (value) take(node, value);
+        }
+        const last = Math.floor(askedAt / STEP_MS);
+        for (const step of steps.keys()) if (step <= last - HOUR_STEPS) steps.delete(step);
+        const first = Math.min(last - FEWEST_STEPS, ...steps.keys());
+        const samples = Array.from({length: last - first + 1}, (_, i) =>
+            [...(steps.get(first + i) ?? [])].filter(([node]) => only === "" || node === only),
+        );
+        for (const [c, chart] of this.charts.entries())
+            chart.show(
+                samples.map((ofNodes, i) => ({
+                    at: (first + i) * STEP_MS,
+                    value: CHARTS[c].join(ofNodes.map(([, values]) => values[c])),
+                })),
+            );
     }
 }

@@ -1,117 +1,131 @@
-/* The nodes at work. Rates and times are of what happened between two answers of a node. */
+/* The nodes at work: all, or one (#overview/NODE). Rates and times are of what happened between two answers. */
 import {askAll} from "./ask.js";
-import {Sums, Table, element} from "./build.js";
-import {History} from "./history.js";
-import {bytes, count, duration, rate, text} from "./values.js";
+import {element, Sums, say, Table} from "./build.js";
+import {Hour} from "./history.js";
+import {byName, bytes, count, duration, millis, moment, NONE, path, rate, sum, text} from "./values.js";
 
-const failures = ["timeouts", "busy", "refused", "crashes"];
-const idle = {times: []};
+/** @typedef {{calls: number, errors: number, callTimes: Times, handlerTimes: Times}} Work */
+/** @typedef {Answer<Stats> & Work} Row */
 
-/* How long calls took: [[ns, how many]], the quickest first, of two moments. */
-function timesBetween(before, now) {
+/** @type {Work} */
+const UNKNOWN = {calls: NaN, errors: NaN, callTimes: [], handlerTimes: []};
+
+/** @param {Times} before @param {Times} now @returns {Times} */
+function timesBetween(before = [], now = []) {
     const was = new Map(before);
-    return now.map(([ns, n]) => [ns, n - (was.get(ns) ?? 0)]).filter(([, n]) => n > 0);
+    return now.map(([ns, n]) => [ns, n - (was.get(ns) ?? 0)]);
 }
 
-function timesOfAll(nodes) {
-    const all = new Map();
-    for (const [ns, n] of nodes.flatMap((node) => node.times))
-        all.set(ns, (all.get(ns) ?? 0) + n);
-    return [...all].sort(([a], [b]) => a - b);
-}
-
+/** @param {Times} times @param {number} share */
 function quantile(times, share) {
-    let left = share * times.reduce((sum, [, n]) => sum + n, 0);
-    for (const [ns, n] of times)
-        if ((left -= n) <= 0)
-            return ns;
-    return NaN;
+    let left = share * sum(times.map(([, n]) => n));
+    for (const [ns, n] of times.filter(([, n]) => n > 0).sort(([a], [b]) => a - b)) {
+        left -= n;
+        if (left <= 0) return duration(ns);
+    }
+    return NONE;
 }
 
-function sum(values) {
-    const known = values.filter(Number.isFinite);
-    return known.length > 0 ? known.reduce((a, b) => a + b, 0) : NaN;
+/** @param {Stats} stats */
+function errorsOf(stats) {
+    return stats.timeouts + stats.busy + stats.refused + stats.crashes;
 }
 
-function stateOf(answer, info) {
-    if (answer.beam)
-        return "BEAM";
-    if (answer.value === undefined)
-        return {text: answer.message, alarm: true};
-    return info?.drained ? "drained" : info?.draining ? "draining" : "up";
-}
-
-/* What a node did from one answer to the next; one that was started anew begins again. */
-function workBetween(before, now) {
-    const seconds = (now.at_ms - before.at_ms) / 1000;
-    if (now.value.calls < before.value.calls)
-        return idle;
-    const grown = (keys) => keys.reduce((n, key) => n + now.value[key] - before.value[key], 0) / seconds;
+/** An answer may come twice, since all who look share it. A node that was started anew counts from 0.
+ * @param {Row | undefined} before @param {Answer<Stats>} now @returns {Row} */
+function rowOf(before, now) {
+    const [was, is] = [before?.value, now.value];
+    if (!before || !was || !is || is.calls < was.calls || errorsOf(is) < errorsOf(was)) return {...now, ...UNKNOWN};
+    if (before.at_ms === now.at_ms) return before;
+    const seconds = (Number(now.at_ms) - Number(before.at_ms)) / 1000;
     return {
-        calls: grown(["calls"]),
-        errors: grown(failures),
-        times: timesBetween(before.value.call_times, now.value.call_times),
+        ...now,
+        calls: (is.calls - was.calls) / seconds,
+        errors: (errorsOf(is) - errorsOf(was)) / seconds,
+        callTimes: timesBetween(was.call_times, is.call_times),
+        handlerTimes: timesBetween(was.handler_times, is.handler_times),
     };
 }
 
-export class Overview {
-    constructor() {
-        this.last = new Map(); /* of each node: its answer, and its work until then */
-        this.sums = new Sums();
-        this.history = new History();
-        this.table = new Table("Nodes", [
-            {title: "node", value: (n) => n.key},
-            {title: "state", value: (n) => n.state},
-            {title: "calls/s", number: true, value: (n) => rate(n.calls)},
-            {title: "p50", number: true, wide: true, value: (n) => duration(quantile(n.times, 0.5))},
-            {title: "p99", number: true, value: (n) => duration(quantile(n.times, 0.99))},
-            {title: "errors/s", number: true, value: (n) => ({text: rate(n.errors), alarm: n.errors >= 0.05})},
-            {title: "processes", number: true, wide: true, value: (n) => count(n.processes)},
-            {title: "memory", number: true, wide: true, value: (n) => bytes(n.memory)},
-            {title: "not saved", number: true, wide: true, value: (n) => count(n.unsaved)},
-            {title: "waiting", number: true, wide: true, value: (n) => count(n.suspended)},
-            {title: "shards", number: true, wide: true, value: (n) => count(n.shards)},
-        ], "No node has answered yet.");
-        this.node = element("div", {}, this.sums.node, this.history.node, this.table.node);
-    }
+/** @param {Row} row */
+function stateOf({beam, value, message}) {
+    if (beam) return {text: "BEAM", look: "badge"};
+    if (!value) return {text: message ? "silent" : "gone", look: "badge error"};
+    if (value.health?.drained) return {text: "drained", look: "badge warn"};
+    return value.health?.draining ? {text: "draining", look: "badge warn"} : {text: "up", look: "badge good"};
+}
 
-    /* Answers are shared by all who look, so that one may come twice. */
-    workOf(answer) {
-        const last = this.last.get(answer.node);
-        if (answer.value === undefined)
-            return idle;
-        if (last?.answer.at_ms === answer.at_ms)
-            return last.work;
-        const work = last !== undefined ? workBetween(last.answer, answer) : idle;
-        this.last.set(answer.node, {answer, work});
-        return work;
+/** @param {Row} row */
+function storeOf({value}) {
+    const store = value?.health?.store;
+    if (!store) return NONE;
+    if (store.failing_since_ms > 0) return {text: "failing", look: "badge error"};
+    return store.waiting > 0 ? `${count(store.waiting)} to save` : "all saved";
+}
+
+/** @param {Row} row */
+function storeTrouble({node, value}) {
+    const store = value?.health?.store;
+    return store?.failing_since_ms
+        ? `${node} has saved nothing since ${moment(store.failing_since_ms)}: ${text(store.why)}`
+        : "";
+}
+
+/** @param {number} errors */
+function errorCell(errors) {
+    return {text: rate(errors), look: errors > 0 ? "error" : ""};
+}
+
+export class Overview {
+    /** Also of the nodes that have gone while this screen was open. @type {Map<string, Row>} */
+    rows = new Map();
+    trouble = element("p", {class: "banner", role: "alert"});
+    sums = new Sums();
+    hour = new Hour();
+    /** @type {Table<Row>} */
+    table = new Table("Nodes", "No such node is connected.", (n) => n.node, [
+        {title: "node", look: "whole", value: (n) => ({text: n.node, href: `#overview/${path(n.node)}`})},
+        {title: "state", value: stateOf},
+        {title: "calls/s", look: "number", value: (n) => rate(n.calls)},
+        {title: "call p99", look: "number", value: (n) => quantile(n.callTimes, 0.99)},
+        {title: "handler p99", look: "number", value: (n) => quantile(n.handlerTimes, 0.99)},
+        {title: "errors/s", look: "number", value: (n) => errorCell(n.errors)},
+        {title: "processes", look: "number", value: (n) => count(n.value?.processes)},
+        {title: "shards", look: "number", value: (n) => count(n.value?.cluster.held || NaN)},
+        {title: "memory", look: "number", value: (n) => bytes(n.value?.health?.memory_bytes)},
+        {title: "store", look: "number", value: storeOf},
+        {title: "up for", look: "number", value: (n) => millis(n.value?.health?.uptime_ms)},
+    ]);
+    node = element("div", {}, this.trouble, this.sums.node, this.hour.node, this.table.node);
+
+    /** @param {Binary[]} args */
+    constructor([only]) {
+        this.only = text(only);
+        if (this.only) this.node.prepend(element("h2", {class: "title"}, this.only));
     }
 
     async refresh() {
-        const [infos, stats] = await Promise.all([askAll("info"), askAll("stats"), this.history.refresh()]);
-        const infoOf = new Map(infos.map((answer) => [answer.node, answer.value]));
-        const nodes = stats.map((answer) => ({
-            key: text(answer.node),
-            state: stateOf(answer, infoOf.get(answer.node)),
-            processes: answer.value?.processes,
-            suspended: answer.value?.suspended,
-            shards: answer.value?.cluster?.held,
-            memory: this.history.latest.get(answer.node)?.memory_bytes,
-            unsaved: this.history.latest.get(answer.node)?.unsaved,
-            ...this.workOf(answer),
-        }));
-        this.show(nodes.sort((a, b) => (a.key < b.key ? -1 : 1)));
+        const [answers] = await Promise.all([askAll("stats"), this.hour.refresh(this.only)]);
+        const before = this.rows;
+        this.rows = new Map([...before.keys()].map((node) => [node, {node, ...UNKNOWN}]));
+        for (const answer of answers) this.rows.set(answer.node, rowOf(before.get(answer.node), answer));
+        this.show([...this.rows.values()].filter((n) => !this.only || n.node === this.only));
+        return answers;
     }
 
+    /** @param {Row[]} nodes */
     show(nodes) {
-        const errors = sum(nodes.map((n) => n.errors));
-        this.table.show(nodes);
+        const up = nodes.filter((n) => n.value || n.beam).length;
+        const times = nodes.flatMap((n) => n.callTimes);
+        say(this.trouble, nodes.map(storeTrouble).find(Boolean) ?? "");
+        this.table.show(nodes.sort((a, b) => byName(a.node, b.node)));
         this.sums.show({
-            "nodes": count(nodes.length),
+            nodes: up === nodes.length ? count(up) : {text: `${up} of ${nodes.length}`, look: "error"},
             "calls/s": rate(sum(nodes.map((n) => n.calls))),
-            "p99": duration(quantile(timesOfAll(nodes), 0.99)),
-            "errors/s": {text: rate(errors), alarm: errors >= 0.05},
-            "processes": count(sum(nodes.map((n) => n.processes))),
+            "call p50": quantile(times, 0.5),
+            "call p99": quantile(times, 0.99),
+            "errors/s": errorCell(sum(nodes.map((n) => n.errors))),
+            processes: count(sum(nodes.map((n) => n.value?.processes ?? NaN))),
         });
     }
 }

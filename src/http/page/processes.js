@@ -1,81 +1,114 @@
-/* Finds a process, and shows those that have most to do. */
-import {ask, askAll} from "./ask.js";
-import {Table, element, offer} from "./build.js";
-import {count, duration, path, rate, text, typed} from "./values.js";
+/* Finds processes (#processes/PREFIX), and lists those that stand out. */
+import {askAll, gather} from "./ask.js";
+import {element, field, PROCESS_COLUMNS, Table} from "./build.js";
+import {Found, Largest} from "./search.js";
+import {count, millis, path, rate, text, typed} from "./values.js";
 
-export function linkTo(capability, module, id) {
-    return "#process/" + path(capability, module, id);
+const LISTED_MAX = 20;
+
+/** @template {Identity & {node: string}} P @param {P} p */
+function keyOf(p) {
+    return JSON.stringify([p.node, p.capability, p.module, p.id]);
 }
 
-/* The busiest of all nodes, first those that are stuck. */
-function busiestOf(answers) {
-    const weight = (p) => (p.stuck ? 1e9 + p.handler_ms : Math.max(p.core_permille, 1000 * p.mailbox / (p.max_mailbox || 1e9)));
-    return answers.flatMap((answer) => (answer.value ?? []).map((p) => ({...p, node: text(answer.node)})))
-        .map((p) => ({...p, weight: weight(p), key: [p.node, text(p.capability), text(p.module), text(p.id)].join(" ")}))
-        .filter((p) => p.weight >= 10)
-        .sort((a, b) => b.weight - a.weight);
+/** Thousandths of a core or of its mailbox, as the nodes rank them. @param {Busy} p */
+function weightOf(p) {
+    return Math.max(p.core_permille, (1000 * p.mailbox) / (p.max_mailbox || Infinity));
 }
 
-function stateOf(p) {
-    const full = p.max_mailbox > 0 && p.mailbox >= p.max_mailbox;
-    return {text: p.stuck ? "stuck" : full ? "full" : "busy", alarm: p.stuck || full};
+/** @param {Busy} p */
+function mailboxOf(p) {
+    return p.max_mailbox > 0 && p.mailbox >= p.max_mailbox
+        ? {text: `${count(p.mailbox)}, full`, look: "error"}
+        : count(p.mailbox);
 }
 
 export class Processes {
-    constructor() {
-        this.capability = element("select", {name: "capability"});
-        this.beginning = element("input", {name: "id", autocomplete: "off", spellcheck: "false"});
-        this.module = element("input", {name: "module", autocomplete: "off", spellcheck: "false", placeholder: "any"});
-        const search = element("form", {submit: (event) => this.find(event)},
-            element("label", {}, "capability", this.capability),
-            element("label", {}, "id, or its beginning", this.beginning),
-            element("label", {}, "module", this.module),
-            element("button", {}, "Find"));
-        this.told = element("p", {class: "quiet", role: "status"});
-        this.found = new Table("Found", [
-            {title: "id", value: (p) => ({text: text(p.id), href: linkTo(p.capability, p.module, p.id)})},
-            {title: "module", value: (p) => text(p.module)},
-        ], "");
-        this.found.node.hidden = true;
-        this.busy = new Table("Busiest", [
-            {title: "id", value: (p) => (p.module === null ? "(tasks)" :
-                {text: text(p.id), href: linkTo(p.capability, p.module, p.id)})},
-            {title: "module", value: (p) => text(p.module)},
-            {title: "node", wide: true, value: (p) => p.node},
-            {title: "state", value: stateOf},
-            {title: "core", number: true, value: (p) => rate(p.core_permille / 10) + " %"},
-            {title: "mailbox", number: true, value: (p) => count(p.mailbox)},
-            {title: "handler", number: true, wide: true, value: (p) => duration(p.handler_ms * 1e6 || NaN)},
-        ], "No process has much to do.");
-        this.node = element("div", {}, search, this.told, this.found.node, this.busy.node);
+    id = element("input", {type: "search", autocomplete: "off", autocapitalize: "off", spellcheck: "false"});
+    found = new Found();
+    /** @type {Table<Busy & {node: string}>} */
+    busiest = new Table("Busiest", "No process has much to do.", keyOf, [
+        ...PROCESS_COLUMNS,
+        {
+            title: "core",
+            look: "number",
+            value: (p) => ({text: `${rate(p.core_permille / 10)} %`, look: "bar", share: p.core_permille / 1000}),
+        },
+        {title: "mailbox", look: "number", value: mailboxOf},
+    ]);
+    /** @type {Table<Busy & {node: string}>} */
+    stuck = new Table("Stuck", "No handler is stuck.", keyOf, [
+        ...PROCESS_COLUMNS,
+        {title: "for", look: "number", value: (p) => ({text: millis(p.handler_ms), look: "error"})},
+        {title: "mailbox", look: "number", value: mailboxOf},
+    ]);
+    /** @type {Table<Crashing & {node: string}>} */
+    crashing = new Table("Crashing", "No process has crashed.", keyOf, [
+        ...PROCESS_COLUMNS,
+        {title: "crashes", look: "number", value: (p) => count(p.crashes)},
+        {
+            title: "last",
+            look: "number",
+            value: (p) => (p.backs_off ? {text: "backing off", look: "badge error"} : `${millis(p.ago_ms || 1)} ago`),
+        },
+    ]);
+
+    /** @param {Binary[]} args @param {() => void} again has the screen refreshed at once */
+    constructor([prefix], again) {
+        /** What the next refresh searches for. @type {Binary | undefined} */
+        this.wanted = prefix;
+        this.id.value = text(prefix);
+        this.found.table.node.hidden = true;
+        const form = element(
+            "form",
+            {class: "controls"},
+            field("Id, or its beginning", this.id),
+            element("button", {}, "Find"),
+        );
+        form.onsubmit = (event) => {
+            event.preventDefault();
+            this.wanted = typed(this.id.value);
+            history.replaceState(null, "", `#processes/${path(this.wanted)}`);
+            again();
+        };
+        const lists = element(
+            "div",
+            {class: "pair"},
+            this.stuck.node,
+            this.crashing.node,
+            this.busiest.node,
+            new Largest().table.node,
+        );
+        this.node = element("div", {}, form, this.found.table.node, lists);
+    }
+
+    async search() {
+        const prefix = this.wanted;
+        if (prefix === undefined) return;
+        const shown = this.found.table.node;
+        this.found = new Found(); // so that a slow earlier search does not write into this one
+        shown.replaceWith(this.found.table.node);
+        await this.found.search(prefix);
+        if (this.wanted === prefix) this.wanted = undefined;
     }
 
     async refresh() {
-        const [capabilities, busy] = await Promise.all([ask("capabilities"), askAll("busy")]);
-        offer(this.capability, capabilities.map((c) => text(c.name)));
-        this.busy.show(busiestOf(busy));
-    }
-
-    /* With a module it is one process, which need not have been saved. */
-    async find(event) {
-        event.preventDefault();
-        if (this.capability.value === "")
-            await this.refresh();
-        const [capability, id, module] = [this.capability, this.beginning, this.module].map((field) => typed(field.value));
-        if (module !== "" && id !== "") {
-            location.hash = linkTo(capability, module, id);
-            return;
-        }
-        try {
-            const {ids} = await ask("ids/" + path(capability, id));
-            this.found.show(ids.map(([of, found]) =>
-                ({capability, module: of, id: found, key: text(of) + " " + text(found)})));
-            this.found.node.hidden = ids.length === 0;
-            this.told.textContent = ids.length === 0 ? "No process with such an id has a state in the store." :
-                ids.length === 1000 ? "The first 1,000; more of the id finds fewer." : "";
-        } catch (error) {
-            this.found.node.hidden = true;
-            this.told.textContent = error.message + ". With its module, any process is found.";
-        }
+        const [busy, crashing] = await Promise.all([askAll("busy"), askAll("crashing"), this.search()]);
+        const all = gather(busy, (list) => list);
+        this.stuck.show(
+            all.filter((p) => p.stuck).sort((a, b) => b.handler_ms - a.handler_ms),
+            LISTED_MAX,
+        );
+        this.busiest.show(
+            all
+                .filter((p) => !p.stuck)
+                .sort((a, b) => weightOf(b) - weightOf(a))
+                .slice(0, LISTED_MAX / 2),
+        );
+        this.crashing.show(
+            gather(crashing, (list) => list).sort((a, b) => +b.backs_off - +a.backs_off || a.ago_ms - b.ago_ms),
+            LISTED_MAX,
+        );
+        return crashing.some((answer) => answer.message) ? crashing : busy;
     }
 }

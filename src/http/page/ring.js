@@ -1,83 +1,137 @@
 /* Who holds which shards of a capability, what moves, and what would if a node left. */
-import {ask, askAll} from "./ask.js";
-import {Table, element, offer} from "./build.js";
-import {bytesOf, count, path, text, typed} from "./values.js";
+import {ask, askAll, gather} from "./ask.js";
+import {card, element, field, offer, say, svg, Table} from "./build.js";
+import {bytesOf, count, NONE, text} from "./values.js";
 
-const SQUARES_A_ROW = 128;
-
-/* Colours that lie far from each other, for any number of nodes. */
+/** Colours that lie far from each other, for any number of nodes. @param {number} index */
 function colourOf(index) {
-    return "hsl(" + Math.round(index * 137.508) % 360 + " 45% 58%)";
+    return `oklch(${68 + (index % 3) * 5}% 0.13 ${Math.round(255 + index * 137.508) % 360})`;
 }
 
-function draw(canvas, owners) {
-    const shards = owners.length / 2, context = canvas.getContext("2d");
-    const across = Math.min(SQUARES_A_ROW, Math.ceil(Math.sqrt(shards * 8)));
-    canvas.width = across;
-    canvas.height = Math.ceil(shards / across);
-    for (let shard = 0; shard < shards; shard++) {
-        context.fillStyle = colourOf(owners[2 * shard] << 8 | owners[2 * shard + 1]);
-        context.fillRect(shard % across, Math.floor(shard / across), 1, 1);
-    }
+/** @param {Move} move */
+function keyOfMove(move) {
+    return JSON.stringify([move.capability, move.from, move.to]);
 }
 
 export class Ring {
-    constructor() {
-        this.capability = element("select", {change: () => this.refresh()});
-        this.leaver = element("select", {change: () => this.refresh()});
-        this.canvas = element("canvas", {role: "img", "aria-label": "A square for each shard, in the colour of its node"});
-        this.told = element("p", {class: "quiet"});
-        this.shares = new Table("Nodes", [
-            {title: "node", value: (n) => ({text: n.key, colour: n.colour})},
-            {title: "shards", number: true, value: (n) => count(n.owned)},
-            {title: "share", number: true, wide: true, value: (n) => (100 * n.owned / n.of).toFixed(1) + " %"},
-            {title: "then", number: true, value: (n) => (n.after === undefined ? "" : count(n.after))},
-        ], "No node has this capability.");
-        this.moves = new Table("Shards on the move", [
-            {title: "capability", value: (m) => text(m.capability)},
-            {title: "from", value: (m) => text(m.from) || "nobody"},
-            {title: "to", value: (m) => text(m.to) || "unknown"},
-            {title: "shards", number: true, value: (m) => count(m.shards)},
-        ], "None.");
-        this.node = element("div", {}, element("form", {},
-            element("label", {}, "capability", this.capability), element("label", {}, "if this one left", this.leaver)),
-            this.told, this.canvas, this.shares.node, this.moves.node);
+    /** The name of the owner of each shard. @type {string[]} */
+    owners = [];
+    across = 1;
+    capability = element("select");
+    leaver = element("select");
+    shard = element("input", {type: "number", min: 0, value: 0, input: () => this.nameOwner()});
+    owner = element("output");
+    told = element("p", {class: "quiet"});
+    map = svg("svg", {
+        class: "shards",
+        role: "img",
+        "aria-label": "A square for each shard, in the colour of its node",
+    });
+    /** @type {Table<{name: string, colour: string, owned: number, share: number, after?: number, gains?: number}>} */
+    shares = new Table("Nodes", "No node has a capability.", (n) => n.name, [
+        {title: "node", look: "whole", value: (n) => ({text: n.name, look: "mark", colour: n.colour})},
+        {title: "shards", look: "number", value: (n) => count(n.owned)},
+        {
+            title: "share",
+            look: "number wide",
+            value: (n) => ({text: `${(100 * n.share).toFixed(1)} %`, look: "bar", share: n.share}),
+        },
+        {title: "would get", look: "number", value: (n) => (n.gains ? `+${count(n.gains)}` : NONE)},
+        {title: "would hold", look: "number", value: (n) => count(n.after)},
+    ]);
+    moves = new Table("Moving now", "No shard is moving.", keyOfMove, [
+        {title: "capability", value: (m) => text(m.capability)},
+        {title: "from", value: (m) => text(m.from) || "nobody"},
+        {title: "to", value: (m) => text(m.to) || "unknown"},
+        {title: "shards", look: "number", value: (m) => count(m.shards)},
+    ]);
+
+    /** @param {Binary[]} _args @param {() => void} again has the screen refreshed at once */
+    constructor(_args, again) {
+        this.capability.onchange = this.leaver.onchange = again;
+        this.map.onpointermove = (event) => {
+            const side = this.map.clientWidth / this.across;
+            this.shard.valueAsNumber =
+                Math.floor(event.offsetY / side) * this.across + Math.floor(event.offsetX / side);
+            this.nameOwner();
+        };
+        const controls = element(
+            "div",
+            {class: "controls"},
+            field("Capability", this.capability),
+            field("If this node left", this.leaver),
+            field("Shard number", this.shard),
+            this.owner,
+        );
+        this.node = element(
+            "div",
+            {},
+            controls,
+            card("Shards", this.told, this.map),
+            element("div", {class: "pair"}, this.shares.node, this.moves.node),
+        );
     }
 
     async refresh() {
         const [capabilities, moves] = await Promise.all([ask("capabilities"), askAll("moves")]);
-        offer(this.capability, capabilities.map((c) => text(c.name)));
-        this.showMoves(moves);
-        if (this.capability.value === "")
-            return;
-        const ring = await ask("ring/" + path(typed(this.capability.value)));
+        offer(
+            this.capability,
+            capabilities.map((c) => String(c.name)),
+        );
+        this.moves.show(gather(moves, (list) => list)); // both ends tell of a move: one key, one row
+        if (this.capability.value === "") this.shares.show([]);
+        else await this.showRing(this.capability.value);
+        return moves;
+    }
+
+    /** @param {string} capability */
+    async showRing(capability) {
+        const ring = await ask("ring", capability);
         const names = ring.nodes.map((n) => text(n.name));
-        offer(this.leaver, ["", ...names]);
-        const then = this.leaver.value !== "" && names.length > 1 ?
-            await ask("leave/" + path(typed(this.capability.value), typed(this.leaver.value))) : null;
-        this.show(ring, then);
+        offer(this.leaver, names.length > 1 ? ["", ...names] : [""], "none");
+        const leaver = this.leaver.value;
+        const then = leaver ? await ask("leave", capability, leaver) : undefined;
+        if (capability !== this.capability.value || leaver !== this.leaver.value) return;
+        this.draw(ring, names, leaver);
+        say(
+            this.told,
+            `${count(ring.shards)} shards, placed by the strategy ${text(ring.strategy)}.` +
+                (ring.disagree ? " The nodes disagree about this." : "") +
+                (then ? ` Without ${leaver}, whose shards are highlighted, ${count(then.moved)} would move.` : ""),
+        );
+        this.shares.show(
+            ring.nodes.map(({name, owned}, i) => ({
+                ...then?.nodes.find((n) => n.name === name),
+                name: names[i],
+                colour: colourOf(i),
+                owned,
+                share: owned / ring.shards,
+            })),
+        );
     }
 
-    /* Both ends of a move tell of it. */
-    showMoves(answers) {
-        const seen = new Map();
-        for (const m of answers.flatMap((answer) => answer.value ?? []))
-            seen.set([text(m.capability), text(m.from), text(m.to)].join(" "), m);
-        this.moves.show([...seen].map(([key, m]) => ({...m, key})));
+    /** One path for each node. @param {OfOne["ring"]} ring @param {string[]} names @param {string} leaver */
+    draw(ring, names, leaver) {
+        const indexes = new DataView(bytesOf(ring.owners).buffer);
+        const squares = names.map(() => "");
+        this.across = Math.max(32, Math.ceil(Math.sqrt(ring.shards * 4)));
+        this.owners = [];
+        for (let shard = 0; shard < ring.shards; shard++) {
+            const index = indexes.getUint16(2 * shard);
+            squares[index] += `M${shard % this.across} ${Math.floor(shard / this.across)}h.85v.85h-.85z`;
+            this.owners.push(names[index]);
+        }
+        this.map.setAttribute("viewBox", `0 0 ${this.across} ${Math.ceil(ring.shards / this.across)}`);
+        this.map.replaceChildren(
+            ...squares.map((d, i) =>
+                svg("path", {d, fill: colourOf(i), opacity: leaver && leaver !== names[i] ? 0.25 : 1}),
+            ),
+        );
+        this.nameOwner();
     }
 
-    show(ring, then) {
-        const after = new Map((then?.nodes ?? []).map((n) => [text(n.name), n.after]));
-        draw(this.canvas, bytesOf(ring.owners));
-        this.told.textContent = count(ring.shards) + " shards, placed by " + text(ring.strategy) +
-            (ring.disagree ? "; the nodes do not agree on that" : "") +
-            (then ? "; " + count(then.moved) + " would move" : "");
-        this.shares.show(ring.nodes.map((n, i) => ({
-            key: text(n.name),
-            colour: colourOf(i),
-            owned: n.owned,
-            of: ring.shards,
-            after: after.get(text(n.name)),
-        })));
+    nameOwner() {
+        const owner = this.owners[this.shard.valueAsNumber];
+        say(this.owner, owner ? `belongs to ${owner}` : `expected 0 to ${this.owners.length - 1}`);
     }
 }

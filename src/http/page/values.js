@@ -1,75 +1,105 @@
 /* What an answer says, as text. Names and ids are the text of strangers, and of any bytes. */
 
-/* The bytes of a binary; docs/http.md has the forms of JSON. */
+/** The bytes of a binary; docs/http.md has the forms of JSON. @param {Binary} value */
 export function bytesOf(value) {
-    if (typeof value === "string")
-        return new TextEncoder().encode(value.startsWith(":") ? value.slice(1) : value);
-    const text = atob(value.$base64.replaceAll("-", "+").replaceAll("_", "/"));
-    return Uint8Array.from(text, (c) => c.charCodeAt(0));
+    if (typeof value === "string") return new TextEncoder().encode(value.replace(/^:/, ""));
+    return Uint8Array.from(atob(value.$base64), (c) => c.charCodeAt(0));
 }
 
-/* A binary or an atom as people read it; nil is "". */
+/** @param {number} n */
+function hex(n) {
+    return n.toString(16).padStart(2, "0").toUpperCase();
+}
+
+/** A binary or an atom as people read it; nil is "". Characters that would hide or reorder text are escaped.
+ * @param {Binary | null | undefined} value */
 export function text(value) {
-    if (value === null || value === undefined)
-        return "";
-    if (typeof value !== "object")
-        return String(value).replace(/^:/, "");
-    if (value.$base64 === undefined)
-        return JSON.stringify(value);
+    if (value === null || value === undefined) return "";
+    if (typeof value === "string")
+        return value.replace(/^:/, "").replace(/[\p{Cc}\p{Bidi_Control}]/gu, (c) => `\\u{${hex(c.charCodeAt(0))}}`);
     return Array.from(bytesOf(value), (byte) =>
-        byte > 31 && byte < 127 ? String.fromCharCode(byte) : "\\x" + byte.toString(16).padStart(2, "0")).join("");
+        byte > 31 && byte < 127 ? String.fromCharCode(byte) : `\\x${hex(byte)}`,
+    ).join("");
 }
 
-/* A binary as a segment of a path. */
-export function segment(value) {
-    return Array.from(bytesOf(value), (byte) => {
-        const c = String.fromCharCode(byte);
-        return /[A-Za-z0-9_~-]/.test(c) ? c : "%" + byte.toString(16).padStart(2, "0").toUpperCase();
-    }).join("");
-}
-
-/* What somebody has typed, in the form of an answer. */
+/** What somebody has typed, in the form of an answer. @param {string} value */
 export function typed(value) {
-    return value.startsWith(":") ? ":" + value : value;
+    return value.startsWith(":") ? `:${value}` : value;
 }
 
+/* ---- paths ---- */
+
+/** Browsers would take "." and ".." out of a path: question.h. @param {Binary} value */
+function toSegment(value) {
+    if (value === "." || value === "..") return `=${value}`;
+    return String.fromCharCode(...bytesOf(value)).replace(/[^\w.@~-]/g, (c) => `%${hex(c.charCodeAt(0))}`);
+}
+
+/** @param {string} segment of location.hash, which is ASCII @returns {Binary} */
+export function fromSegment(segment) {
+    try {
+        return typed(decodeURIComponent(segment.replace(/^=(\.\.?)$/, "$1")));
+    } catch {
+        return {
+            $base64: btoa(segment.replace(/%([\da-f]{2})/gi, (_, code) => String.fromCharCode(parseInt(code, 16)))),
+        };
+    }
+}
+
+/** @param {Binary[]} values */
 export function path(...values) {
-    return values.map(segment).join("/");
+    return values.map(toSegment).join("/");
 }
 
-/* ---- numbers ---- */
+/** The address of a process's screen, which also tells processes apart. @param {Identity} process */
+export function linkTo({capability, module, id}) {
+    return `#process/${path(capability, module, id)}`;
+}
 
-const whole = new Intl.NumberFormat("en");
+export const byName = new Intl.Collator("en", {numeric: true}).compare;
+
+/* ---- numbers; NaN and undefined are "not known" ---- */
+
+const whole = new Intl.NumberFormat("en", {maximumFractionDigits: 0});
 const short = new Intl.NumberFormat("en", {maximumSignificantDigits: 3});
-const none = "–";
+const timeOfDay = new Intl.DateTimeFormat("en", {timeStyle: "medium", hourCycle: "h23"});
+const day = new Intl.DateTimeFormat("en", {dateStyle: "medium"});
+export const NONE = "–";
 
-export function count(n) {
-    return Number.isFinite(n) ? whole.format(n) : none;
+/** @param {number[]} values */
+export function sum(values) {
+    const known = values.filter(Number.isFinite);
+    return known.length > 0 ? known.reduce((a, b) => a + b) : NaN;
 }
 
-/* So many a second. */
-export function rate(n) {
-    return Number.isFinite(n) ? (n < 100 ? short : whole).format(n < 100 ? n : Math.round(n)) : none;
+export function count(n = NaN) {
+    return Number.isFinite(n) ? whole.format(n) : NONE;
 }
 
-export function duration(ns) {
-    if (!Number.isFinite(ns))
-        return none;
-    for (const [unit, size] of [["h", 3.6e12], ["min", 6e10], ["s", 1e9], ["ms", 1e6], ["µs", 1e3]])
-        if (ns >= size)
-            return short.format(ns / size) + " " + unit;
-    return whole.format(ns) + " ns";
+export function rate(n = NaN) {
+    return n < 100 ? short.format(n) : count(n);
 }
 
-export function bytes(n) {
-    if (!Number.isFinite(n))
-        return none;
-    for (const [unit, size] of [["GiB", 2 ** 30], ["MiB", 2 ** 20], ["KiB", 2 ** 10]])
-        if (n >= size)
-            return short.format(n / size) + " " + unit;
-    return whole.format(n) + " B";
+/** @param {number} n @param {Record<string, number>} units the largest first */
+function scaled(n, units) {
+    const unit = Object.entries(units).find(([, size]) => n >= size);
+    return unit ? `${short.format(n / unit[1])} ${unit[0]}` : count(n);
 }
 
+export function duration(ns = NaN) {
+    return scaled(ns, {d: 8.64e13, h: 3.6e12, min: 6e10, s: 1e9, ms: 1e6, µs: 1e3, ns: 1});
+}
+
+export function millis(ms = NaN) {
+    return duration(ms * 1e6);
+}
+
+export function bytes(n = NaN) {
+    return scaled(n, {GiB: 2 ** 30, MiB: 2 ** 20, KiB: 2 ** 10, B: 1});
+}
+
+/** The time of day, and the date unless it is today's. @param {number} ms since 1970 */
 export function moment(ms) {
-    return ms > 0 ? new Date(ms).toLocaleString() : none;
+    if (!(new Date(ms).getTime() > 0)) return NONE;
+    return (day.format(ms) === day.format() ? "" : `${day.format(ms)}, `) + timeOfDay.format(ms);
 }

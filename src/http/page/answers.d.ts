@@ -1,0 +1,74 @@
+/* What the nodes answer, for the type checker: src/admin/functions.h, in the JSON of docs/http.md. Fields that older
+ * nodes lack are optional. */
+
+/** A binary or an atom, as it stands in JSON. values.js makes text of it. */
+type Binary = string | {$base64: string};
+
+/** What one of all nodes says: a value, or why there is none. BEAM nodes are not asked. */
+type Answer<T> = {node: string; at_ms?: number; value?: T; message?: string; beam?: boolean};
+
+type Identity = {capability: Binary; module: Binary; id: Binary};
+type Times = [ns: number, count: number][];
+type Stats = Record<"calls" | "timeouts" | "busy" | "refused" | "crashes" | "processes", number> & {
+    cluster: {held: number};
+    call_times?: Times;
+    handler_times?: Times;
+    health?: {
+        uptime_ms: number;
+        memory_bytes: number;
+        draining: boolean;
+        drained: boolean;
+        store: {waiting: number; failing_since_ms: number; why: Binary} | null;
+    };
+};
+type Measure = "calls" | "errors" | "call_p99_ns" | "handler_p99_ns" | "processes" | "memory_bytes" | "unsaved";
+type Busy = Identity & {
+    core_permille: number;
+    mailbox: number;
+    max_mailbox: number;
+    handler_ms: number;
+    stuck: boolean;
+};
+type Crashing = Identity & {crashes: number; ago_ms: number; backs_off: boolean};
+type Move = {capability: Binary; from: Binary | null; to: Binary | null; shards: number};
+type Line = {number: number; at_ms: number; level: Binary; message: Binary; fields: Binary};
+type Reminder = {name: Binary; at_ms: number; every_ms: number; message: Binary};
+type Wait = {
+    capability?: Binary;
+    module: Binary | null;
+    id: Binary;
+    on: Binary;
+    on_capability?: Binary;
+    on_module: Binary | null;
+    on_id: Binary;
+    since_ms: number;
+};
+
+/** Questions that each node answers for itself. */
+interface OfAll {
+    stats: Stats;
+    history: Partial<Record<Measure, number[]>> & {now_ms?: number; at_ms: number[]; span_ms: number[]};
+    busy: Busy[];
+    crashing: Crashing[];
+    find: {processes: (Identity & {alive: boolean})[]; more: boolean; has_store: boolean};
+    largest: {processes: (Identity & {bytes: number})[]; seen: number; weighed: number; parts: number};
+    waits: {count: number; waits: Wait[]};
+    moves: Move[];
+    log: Line[];
+}
+
+/** Questions that one node answers. */
+interface OfOne {
+    capabilities: {name: Binary}[];
+    ring: {shards: number; strategy: Binary; disagree: boolean; nodes: {name: Binary; owned: number}[]; owners: Binary};
+    leave: {moved: number; nodes: {name: Binary; after: number; gains: number}[]};
+    ids: {ids: [module: Binary, id: Binary][]};
+    look: {node: Binary; doing: Binary | null; mailbox?: number; max_mailbox?: number};
+    show: {alive: boolean; busy: boolean; saved_ms: number; state: Binary | null; reminders: Reminder[]};
+}
+
+/** A screen. refresh returns the answers of the nodes, so that those without one can be named. */
+interface View {
+    node: HTMLElement;
+    refresh(): Promise<Answer<unknown>[]>;
+}

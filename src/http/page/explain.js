@@ -1,0 +1,63 @@
+/* What a log message means (#explain/MESSAGE/WHY): its row in docs/errors.md, which the program carries with it. */
+import {card, element} from "./build.js";
+import {text} from "./values.js";
+
+/** The last cell of the row that has a message in its first. @param {string} manual @param {string} message */
+function lookUp(manual, message) {
+    const rows = manual
+        .split("\n")
+        .filter((line) => line.startsWith("| `"))
+        .map((line) => line.slice(2, -2).split(" | "));
+    return rows.find(([first]) => first.includes(`\`${message}\``))?.at(-1);
+}
+
+/** Code stays code, and of a link its text. @param {string} markdown */
+function paragraph(markdown) {
+    const pieces = markdown
+        .replace(/^[a-z]/, (c) => c.toUpperCase())
+        .replace(/\[([^\]]+)\]\([^)]+\)/g, "$1")
+        .split("`");
+    return element(
+        "p",
+        {class: "prose"},
+        ...pieces.map((piece, i) => (i % 2 === 1 ? element("code", {}, piece) : piece)),
+    );
+}
+
+export class Explanation {
+    node = element("div");
+
+    /** @param {Binary[]} args */
+    constructor(args) {
+        this.messages = args.map(text);
+    }
+
+    async refresh() {
+        if (this.node.hasChildNodes()) return [];
+        const response = await fetch("page/errors.md");
+        if (!response.ok) throw new Error(`The manual cannot be loaded: status ${response.status}.`);
+        const manual = await response.text();
+        const cards = this.messages.flatMap((message) => {
+            const meaning = lookUp(manual, message);
+            return meaning ? [card(message, paragraph(meaning))] : [];
+        });
+        if (cards.length === 0)
+            cards.push(
+                card(
+                    "Not in the manual",
+                    paragraph("This message comes from a module, or from another version of Mesh."),
+                ),
+            );
+        const source = element("a", {href: "page/errors.md"}, "All errors and log messages");
+        this.node.replaceChildren(
+            ...cards,
+            element(
+                "div",
+                {class: "controls"},
+                element("button", {click: () => history.back()}, "Back"),
+                element("p", {}, source),
+            ),
+        );
+        return [];
+    }
+}

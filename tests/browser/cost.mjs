@@ -1,0 +1,70 @@
+/* What each screen costs the nodes of a cluster that is otherwise idle, in processor time, and how soon it is there.
+ *   cost.mjs [NODES PROCESSES] */
+import {strict as assert} from "node:assert";
+import {readFileSync} from "node:fs";
+import {setTimeout as sleep} from "node:timers/promises";
+import {browser, call, click, find, front, OFFICE, open, sees, startCluster, tuple} from "./stage.mjs";
+
+const [count = 3, processes = 600000] = process.argv.slice(2).map(Number);
+assert(count >= 2 && processes >= 1000, "expected 2 or more NODES, and 1000 or more PROCESSES");
+const WATCH_MS = 20000;
+const TICK_MS = 10;
+const CALLERS = 900;
+const ROUND = 500;
+
+const nodes = await startCluster(Object.fromEntries(Array.from({length: count}, (_, i) => [`n${i}`, OFFICE])));
+await Promise.all(
+    Array.from({length: CALLERS}, async (_, caller) => {
+        for (let from = caller * ROUND; from < processes; from += CALLERS * ROUND)
+            assert.equal(
+                typeof (await call(`courier-${caller}`, tuple(":round", from, Math.min(from + ROUND, processes)))),
+                "number",
+            );
+    }),
+);
+
+/** Of each node since its start: utime and stime. */
+function usedMs() {
+    return nodes
+        .map(({pid}) => readFileSync(`/proc/${pid}/stat`, "utf8").split(" "))
+        .map((stat) => TICK_MS * (Number(stat[13]) + Number(stat[14])));
+}
+
+/** Processor time of the node that serves the page, and the mean of the others. @param {() => Promise<unknown>} work */
+async function measure(work) {
+    const [before, began] = [usedMs(), performance.now()];
+    await work();
+    const [serving, ...others] = usedMs().map((ms, i) => ms - before[i]);
+    return {ms: Math.round(performance.now() - began), serving, other: others.reduce((a, b) => a + b) / others.length};
+}
+
+async function watch() {
+    const {ms, serving, other} = await measure(() => sleep(WATCH_MS));
+    return `${((100 * serving) / ms).toFixed(2)} % of a core on the serving node, ${((100 * other) / ms).toFixed(2)} % on each other`;
+}
+
+/** @param {string} name @param {() => Promise<unknown>} work */
+async function once(name, work) {
+    const {ms, other} = await measure(work);
+    console.log(`${name}: ${ms} ms, and ${Math.round(other)} ms of processor time on each node`);
+}
+
+console.log(`nobody looks: ${await watch()}`);
+const page = await open("about:blank");
+const screens = {
+    overview: "n1@",
+    ring: "4,096 shards",
+    waiting: "No process has",
+    log: "peer=",
+    "process/office/Clerk/clerk-1": "asked:",
+    processes: "No handler is stuck",
+};
+for (const [screen, words] of Object.entries(screens)) {
+    const {ms} = await measure(() => page.goto(`http://${front}/#${screen}`).then(() => sees(page, words)));
+    console.log(`${screen}: there in ${ms} ms; ${await watch()}`, await page.textContent("#trouble"));
+}
+await once("find", async () => sees(await find(page, `clerk-${processes - 1}`), "alive"));
+await once("largest", () => click(page, "Measure").then(() => page.getByText("measured,").waitFor({timeout: 600000})));
+console.log(await page.getByText("measured,").textContent());
+await browser.close();
+process.exit();

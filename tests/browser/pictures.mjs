@@ -1,0 +1,68 @@
+/* A picture of each screen for the README, after the cluster has worked for long enough to have lines.
+ *   pictures.mjs [SECONDS] */
+import {setTimeout as sleep} from "node:timers/promises";
+import {
+    BANK,
+    begin,
+    browser,
+    call,
+    click,
+    find,
+    front,
+    keepBusy,
+    makeTrouble,
+    OFFICE,
+    open,
+    sees,
+    startCluster,
+    tuple,
+} from "./stage.mjs";
+
+const WIDTH = 1200;
+const workMs = 1000 * Number(process.argv[2] ?? 280);
+
+await startCluster({a: OFFICE, b: OFFICE, c: OFFICE, vault: BANK});
+keepBusy();
+await sleep(0.7 * workMs);
+await call("manager");
+await fetch(`http://${front}/admin/sleep/office/Clerk/manager`, {
+    method: "POST",
+    headers: {"Content-Type": "application/json"},
+});
+await makeTrouble("ada", "grace", "linus");
+for (const id of ["order-1041", "order-1042"]) begin(id, tuple(":ask", "ada", null));
+begin("invoice-77", tuple(":ask", "printer", null));
+await sleep(0.3 * workMs);
+
+const page = await open(`http://${front}/`, {viewport: {width: WIDTH, height: 1000}});
+
+/** @param {string} name @param {string | RegExp} words that are there when the screen is complete */
+async function take(name, words, tallest = 1000) {
+    await sees(page, words);
+    await page.mouse.move(0, 0);
+    const height = Math.min(tallest, await page.evaluate(() => document.body.offsetHeight));
+    await page.screenshot({path: `docs/pictures/dashboard-${name}.png`, clip: {x: 0, y: 0, width: WIDTH, height}});
+}
+
+await take("overview", /^[\d.]+ [µm]s$/);
+await page.emulateMedia({colorScheme: "dark"});
+await page.setViewportSize({width: 390, height: 760});
+await take("phone", "Nodes");
+await page.emulateMedia({colorScheme: "light"});
+await page.setViewportSize({width: WIDTH, height: 1000});
+await click(page, "Ring");
+await page.getByLabel("Capability").selectOption("office");
+await page.getByLabel("If this node left").selectOption("b@127.0.0.1");
+await take("ring", "would move");
+await sees(await find(page, "order-"), "order-1042");
+await click(page, "Measure");
+await sees(page, "accountant");
+await take("processes", "measured,");
+await page.goto(`http://${front}/#process/office/Clerk/manager`);
+await take("process", "grace");
+await click(page, "Waiting");
+await take("waiting", "holds up");
+await click(page, "Log");
+await take("log", "a process crashed", 620);
+await browser.close();
+process.exit();
