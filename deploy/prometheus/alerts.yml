@@ -1,0 +1,86 @@
+# Alerts for Mesh nodes, to be named under rule_files in prometheus.yml. They expect one scrape job for each cluster;
+# MeshNodeDown expects it to be called "mesh". Each runbook is a section of the guide.
+groups:
+  - name: mesh
+    rules:
+      - alert: MeshNodeDown
+        expr: up{job="mesh"} == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: A node does not answer
+          runbook: docs/monitoring.md#meshnodedown
+
+      - alert: MeshNodeNotServing
+        expr: mesh_node_state{state="serving"} == 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: A node runs but does not serve
+          runbook: docs/monitoring.md#meshnodenotserving
+
+      - alert: MeshClusterSplit
+        expr: min by (job) (mesh_cluster_nodes) + 1 < count by (job) (mesh_cluster_nodes)
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: Some nodes are not connected to each other
+          runbook: docs/monitoring.md#meshclustersplit
+
+      - alert: MeshCallsFailing
+        expr: |
+          (rate(mesh_call_timeouts_total[5m]) + rate(mesh_busy_total[5m]) + rate(mesh_refused_total[5m])
+            + (rate(mesh_cluster_lost_calls_total[5m]) or 0 * mesh_calls_total))
+          > 0.01 * (rate(mesh_calls_total[5m]) + rate(mesh_casts_total[5m])
+            + (rate(mesh_cluster_requests_sent_total[5m]) or 0 * mesh_calls_total))
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: Over 1 % of the messages of a node fail
+          runbook: docs/monitoring.md#meshcallsfailing
+
+      - alert: MeshCallsSlow
+        expr: histogram_quantile(0.99, sum by (job, capability, le) (rate(mesh_capability_call_seconds_bucket[5m]))) > 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: The slowest 1 % of the calls to a capability take over a second
+          runbook: docs/monitoring.md#meshcallsslow
+
+      - alert: MeshProcessesCrashing
+        expr: sum by (job, capability) (rate(mesh_capability_crashes_total[5m])) > 0.02
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Processes of a capability keep crashing
+          runbook: docs/monitoring.md#meshprocessescrashing
+
+      - alert: MeshHandlerStuck
+        expr: increase(mesh_stuck_total[15m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: A handler has kept its thread for longer than stuck-ms
+          runbook: docs/monitoring.md#meshhandlerstuck
+
+      - alert: MeshStoreFailing
+        expr: mesh_store_failing_since_seconds > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: The store does not save
+          runbook: docs/monitoring.md#meshstorefailing
+
+      - alert: MeshStateLost
+        expr: increase(mesh_save_failures_total[15m]) + increase(mesh_snapshots_dropped_total[15m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: Snapshots were not saved, or were dropped
+          runbook: docs/monitoring.md#meshstatelost
+
+      - alert: MeshFilesRunningOut
+        expr: process_open_fds / process_max_fds > 0.8 and on (job, instance) mesh_node_info
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A node has over 80 % of its file descriptors open
+          runbook: docs/monitoring.md#meshfilesrunningout

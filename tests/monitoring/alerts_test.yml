@@ -1,0 +1,102 @@
+# For `promtool test rules`: each alert is silent in a healthy half hour, and fires in the bad one that follows.
+rule_files: [../../deploy/prometheus/alerts.yml]
+tests:
+  - interval: 1m
+    input_series:
+      - {series: 'up{job="mesh"}', values: '1x29 0x30'}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 25m, exp_samples: []}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 60m
+        exp_samples: [{labels: '{alertname="MeshNodeDown"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'mesh_node_state{state="serving"}', values: '1x29 0x30'}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 25m, exp_samples: []}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 60m
+        exp_samples: [{labels: '{alertname="MeshNodeNotServing"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'mesh_cluster_nodes{job="mesh",instance="a"}', values: '1x29 0x30'}
+      - {series: 'mesh_cluster_nodes{job="mesh",instance="b"}', values: '1x29 0x30'}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 25m, exp_samples: []}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 60m
+        exp_samples: [{labels: '{alertname="MeshClusterSplit"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'mesh_call_timeouts_total', values: '0+1x29 30+100x30'}
+      - {series: 'mesh_busy_total', values: '0x60'}
+      - {series: 'mesh_refused_total', values: '0x60'}
+      - {series: 'mesh_casts_total', values: '0x60'}
+      - {series: 'mesh_calls_total', values: '0+1000x60'}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 25m, exp_samples: []}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 60m
+        exp_samples: [{labels: '{alertname="MeshCallsFailing"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'mesh_capability_call_seconds_bucket{capability="a",le="0.268435456"}', values: '0+100x29 2950+50x30'}
+      - {series: 'mesh_capability_call_seconds_bucket{capability="a",le="4.2949673"}', values: '0+100x60'}
+      - {series: 'mesh_capability_call_seconds_bucket{capability="a",le="+Inf"}', values: '0+100x60'}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 25m, exp_samples: []}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 60m
+        exp_samples: [{labels: '{alertname="MeshCallsSlow"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'mesh_capability_crashes_total{capability="a"}', values: '0x29 2+2x30'}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 25m, exp_samples: []}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 60m
+        exp_samples: [{labels: '{alertname="MeshProcessesCrashing"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'mesh_stuck_total', values: '0x54 1x5'}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 25m, exp_samples: []}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 60m
+        exp_samples: [{labels: '{alertname="MeshHandlerStuck"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'mesh_store_failing_since_seconds', values: '0x29 1800x30'}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 25m, exp_samples: []}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 60m
+        exp_samples: [{labels: '{alertname="MeshStoreFailing"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'mesh_save_failures_total', values: '0x60'}
+      - {series: 'mesh_snapshots_dropped_total', values: '0x54 1x5'}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 25m, exp_samples: []}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 60m
+        exp_samples: [{labels: '{alertname="MeshStateLost"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'process_open_fds', values: '10x29 90x30'}
+      - {series: 'process_max_fds', values: '100x60'}
+      - {series: 'mesh_node_info{node="a"}', values: '1x60'}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 25m, exp_samples: []}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 60m
+        exp_samples: [{labels: '{alertname="MeshFilesRunningOut"}', value: 1}]

@@ -1,0 +1,65 @@
+#!/bin/sh
+# shellcheck disable=SC1091,SC2154 # lib.sh, which sets program and dir
+# The metrics of real nodes, the alerts and the queries for Grafana, as Prometheus' own tool judges them.
+#   monitoring_test.sh MESH MODULE    MODULE: greeter.so
+. "$(dirname "$0")/../system/lib.sh"
+module="$2" root="$(cd "$(dirname "$0")/../.." && pwd)"
+alerts="$root/deploy/prometheus/alerts.yml" grafana="$root/deploy/grafana/mesh.json"
+command -v promtool >/dev/null || command -v apt-get >/dev/null || exit 77
+promtool=$("$root/scripts/promtool.sh")
+# shellcheck disable=SC2046 # three words
+set -- $("$root/tests/free_ports.pl" 3 $$)
+export ERL_EPMD_PORT="$1" ERL_EPMD_ADDRESS=127.0.0.1 HOME="$dir"
+server="127.0.0.1:$2" gateway="127.0.0.1:$3" pids=""
+trap 'for pid in $pids; do kill "$pid" || true; done; wait; rm -rf "$dir"' EXIT
+
+# start NAME FLAGS…: a node in the background.
+start() {
+    name="$1"
+    shift
+    "$program" run --cookie mesh --name "$name@127.0.0.1" --connect server@127.0.0.1 --wait-for 1 "$@" \
+        >"$dir/$name.log" 2>&1 &
+    pids="$pids $!"
+}
+# scrape ADDRESS: metrics in which promtool finds no fault, as standard output and in $dir/metrics.
+scrape() {
+    await curl -fsS -o "$dir/metrics" "http://$1/metrics"
+    run 0 "$promtool" check metrics <"$dir/metrics"
+    run 0 cat "$dir/metrics"
+}
+
+start server --http "$server" --module "$module" --capability hall --store "$dir/store.db"
+scrape "$server"
+has_line 'mesh_node_state{state="starting"} 1'
+start gateway --http "$gateway"
+await curl -fsS "http://$server/health"
+await curl -fsS "http://$gateway/call/hall/Echo/1" -H 'Content-Type: application/json' -d 1
+scrape "$gateway"
+has '^mesh_capability_call_seconds_bucket\{capability="hall",le="\+Inf"\} [1-9]'
+await sh -c "curl -s http://$server/metrics | grep '^mesh_capability_handler_seconds_count{capability=\"hall\"} [1-9]'"
+scrape "$server"
+has_line 'mesh_node_state{state="serving"} 1'
+has '^mesh_call_duration_seconds\{quantile="0.99"\} '
+
+# What the alerts and Grafana ask for is there.
+grep -ohE '\b(mesh|process)_[a-z_]+' "$alerts" "$grafana" | sort -u >"$dir/asked"
+while read -r metric; do
+    has "^${metric}[ {]"
+done <"$dir/asked"
+
+# Each alert fires when it should, and has its section in the guide.
+run 0 "$promtool" test rules "$root/tests/monitoring/alerts_test.yml"
+sed -n 's/.*- alert: //p' "$alerts" >"$dir/alerts"
+while read -r alert; do
+    run 0 grep "alertname=\"$alert\"" "$root/tests/monitoring/alerts_test.yml"
+    run 0 grep -x "### $alert" "$root/docs/monitoring.md"
+    run 0 grep -i "runbook: docs/monitoring.md#$alert\$" "$alerts"
+done <"$dir/alerts"
+
+# Grafana's queries are PromQL.
+perl -MJSON::PP -0777 -ne '
+    s/\$__rate_interval/5m/g;
+    @rules = map { {record => "query" . $n++, expr => $_->{expr}} } map { @{$_->{targets}} } @{decode_json($_)->{panels}};
+    print encode_json({groups => [{name => "grafana", rules => \@rules}]})' "$grafana" >"$dir/queries.yml"
+run 0 "$promtool" check rules "$dir/queries.yml"
+has 'SUCCESS: [1-9][0-9]+ rules found'
