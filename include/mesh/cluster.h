@@ -67,7 +67,7 @@ typedef struct mesh_cluster_options {
     bool overlapping_partitions;
 
     /* The Phoenix.PubSub that shares its topics with this node, such as "Shop.PubSub": mesh/groups.h. Nodes in C hear
-     * each other that have the same. Default: Mesh.PubSub */
+     * each other whatever it is. Default: Mesh.PubSub */
     const char *pubsub;
 } mesh_cluster_options;
 

@@ -59,7 +59,8 @@ typedef struct mesh_kubernetes_dns_options {
 } mesh_kubernetes_dns_options;
 
 /* "kubernetes_dns_srv": a node for each pod of a StatefulSet, by the SRV records of its headless service:
- * APPLICATION_NAME@POD.SERVICE.NAMESPACE.svc.cluster.local. */
+ * APPLICATION_NAME@POD.SERVICE.NAMESPACE.svc.cluster.local. Another domain is taken from a namespace that is written
+ * NAMESPACE.svc.DOMAIN, else from the variable CLUSTER_DOMAIN. */
 typedef struct mesh_kubernetes_dns_srv_options {
     const char *service;
     const char *application_name;

@@ -7,6 +7,7 @@
 #include "admin/functions.h"
 #include "api/check.h"
 #include "api/epmd_beside.h"
+#include "groups/groups.h"
 #include "join/join.h"
 #include "node/exports.h"
 #include "node/membership.h"
@@ -43,6 +44,9 @@ static int api_cluster_check_options(mesh_node *node, const mesh_cluster_options
                                   "no_epmd: expected the port that nodes listen on, as port or dial_port");
     if (o->majority_of > CLUSTER_MEMBERS_MAX)
         return api_cluster_refuse(reason, MESH_EINVAL, "majority_of: expected at most 1024 nodes");
+    if (o->pubsub != NULL && !groups_is_pubsub(o->pubsub))
+        return api_cluster_refuse(reason, MESH_EINVAL,
+                                  "pubsub: expected a name such as Shop.PubSub, of at most 200 characters");
     if (!node_is_alone(node))
         return api_cluster_refuse(reason, MESH_EINVAL,
                                   "the node has joined already, or has had a capability: joining comes first");

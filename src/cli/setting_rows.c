@@ -78,6 +78,8 @@ const struct setting_row setting_rows[SETTING_COUNT] = {
                                       "who may call it: nodes with this name in their certificate"),
     [SETTING_MAY_SERVE] = SETTING_LIST(NULL, "may-serve", "may-serve", SETTING_KIND_LIST, FORM_RIGHT, "CAPABILITY=NAME",
                                        "who may have it, likewise"),
+    [SETTING_PUBSUB] = SUB_TEXT(NULL, "pubsub", "pubsub", FORM_ANY, "Mesh.PubSub", "NAME",
+                                "the Phoenix.PubSub whose topics are shared", false),
 
     [SETTING_GOSSIP] = SETTING_SWITCH("gossip", 0, "find nodes by libcluster's gossip; its options are libcluster's:"),
     [SETTING_GOSSIP_PORT] = SUB_NUMBER("gossip", "port", "gossip-port", 1, SETTING_U16, 45892, "PORT", "UDP port"),
@@ -129,6 +131,9 @@ const struct setting_row setting_rows[SETTING_COUNT] = {
                  "NAME", "of the nodes, before the @", false),
     [SETTING_KUBERNETES_DNS_SRV_NAMESPACE] = SUB_TEXT("kubernetes-dns-srv", "namespace", "kubernetes-dns-srv-namespace",
                                                       FORM_LABEL, NULL, "NAME", "where the service is", false),
+    [SETTING_KUBERNETES_DNS_SRV_CLUSTER_DOMAIN] =
+        SUB_TEXT("kubernetes-dns-srv", "cluster_domain", "kubernetes-dns-srv-cluster-domain", FORM_DOMAIN,
+                 "CLUSTER_DOMAIN, else cluster.local", "NAME", "of the cluster", false),
     [SETTING_KUBERNETES_DNS_SRV_POLLING_INTERVAL] =
         SUB_NUMBER("kubernetes-dns-srv", "polling_interval", "kubernetes-dns-srv-polling-interval", 10, 3600000, 5000,
                    "MS", "between two questions"),

@@ -132,6 +132,7 @@ struct cli_start_finding {
     mesh_erlang_hosts_options erlang_hosts;
     mesh_kubernetes_dns_options kubernetes_dns;
     mesh_kubernetes_dns_srv_options kubernetes_dns_srv;
+    char in_namespace[2 * FORM_NAME_MAX_BYTES]; /* with the domain of the cluster */
     mesh_dns_poll_options dns_poll;
     mesh_discovery strategies[STRATEGIES_MAX];
     size_t count;
@@ -148,6 +149,16 @@ static mesh_epmd_list_options cli_start_list_of(const struct settings *s, enum s
     return (mesh_epmd_list_options){.hosts = (const char *const *)v->list, .count = v->count, .timeout_ms = timeout_ms};
 }
 
+static const char *cli_start_namespace(struct cli_start_finding *f, const struct settings *s)
+{
+    const char *name = settings_text(s, SETTING_KUBERNETES_DNS_SRV_NAMESPACE);
+    const char *domain = settings_text(s, SETTING_KUBERNETES_DNS_SRV_CLUSTER_DOMAIN);
+    if (name == NULL || domain == NULL)
+        return name;
+    snprintf(f->in_namespace, sizeof f->in_namespace, "%s.svc.%s", name, domain);
+    return f->in_namespace;
+}
+
 static void cli_start_fill_in_dns(struct cli_start_finding *f, const struct settings *s)
 {
     f->kubernetes_dns = (mesh_kubernetes_dns_options){
@@ -158,7 +169,7 @@ static void cli_start_fill_in_dns(struct cli_start_finding *f, const struct sett
     f->kubernetes_dns_srv = (mesh_kubernetes_dns_srv_options){
         .service = settings_text(s, SETTING_KUBERNETES_DNS_SRV_SERVICE),
         .application_name = settings_text(s, SETTING_KUBERNETES_DNS_SRV_APPLICATION_NAME),
-        .in_namespace = settings_text(s, SETTING_KUBERNETES_DNS_SRV_NAMESPACE),
+        .in_namespace = cli_start_namespace(f, s),
         .polling_interval_ms = cli_start_number(s, SETTING_KUBERNETES_DNS_SRV_POLLING_INTERVAL),
         .server = settings_text(s, SETTING_KUBERNETES_DNS_SRV_SERVER)};
     f->dns_poll = (mesh_dns_poll_options){.query = settings_text(s, SETTING_DNS_POLL_QUERY),
@@ -253,7 +264,8 @@ int start_join(mesh_node *node, const struct resolved *r, const struct verb *ver
                                           .may_call = (const char *const *)s->values[SETTING_MAY_CALL].list,
                                           .may_call_count = s->values[SETTING_MAY_CALL].count,
                                           .may_serve = (const char *const *)s->values[SETTING_MAY_SERVE].list,
-                                          .may_serve_count = s->values[SETTING_MAY_SERVE].count};
+                                          .may_serve_count = s->values[SETTING_MAY_SERVE].count,
+                                          .pubsub = settings_text(s, SETTING_PUBSUB)};
     beside_start(s);
     int rc = mesh_cluster_join(node, &options, &reason);
     if (rc == MESH_OK)

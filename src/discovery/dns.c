@@ -75,8 +75,19 @@ static int dns_refuse(const struct dns_options *o, const char *option, const cha
 /* Of the Kubernetes cluster, as libcluster has it; with room for two labels and "svc" before it. */
 enum { DNS_CLUSTER_MAX_BYTES = 253 - 2 * 64 - 4 };
 
-static const char *dns_cluster_domain(void)
+#define DNS_SERVICES ".svc."
+
+/* The domain in a namespace that is written NAMESPACE.svc.DOMAIN; else NULL. */
+static const char *dns_given_domain(const char *cluster)
 {
+    const char *rest = cluster + dns_label(cluster);
+    return strncmp(rest, DNS_SERVICES, strlen(DNS_SERVICES)) == 0 ? rest + strlen(DNS_SERVICES) : NULL;
+}
+
+static const char *dns_cluster_domain(const char *cluster)
+{
+    if (dns_given_domain(cluster) != NULL)
+        return dns_given_domain(cluster);
     const char *domain = getenv("CLUSTER_DOMAIN");
     return domain != NULL && domain[0] != '\0' ? domain : "cluster.local.";
 }
@@ -86,10 +97,13 @@ int dns_options_check(const struct dns_options *o, struct discovery_reason *reas
     static const char one_label[] = "1 to 63 letters, digits, - and _";
     if (o->srv && (o->name == NULL || !dns_is_label(o->name)))
         return dns_refuse(o, o->name_is, one_label, o->name, reason);
-    if (o->srv && (o->cluster == NULL || !dns_is_label(o->cluster)))
+    const bool given = o->cluster != NULL && dns_given_domain(o->cluster) != NULL;
+    if (o->srv && (o->cluster == NULL || !(given ? dns_is_domain(o->cluster) : dns_is_label(o->cluster))))
         return dns_refuse(o, "namespace", one_label, o->cluster, reason);
-    if (o->srv && (!dns_is_domain(dns_cluster_domain()) || strlen(dns_cluster_domain()) > DNS_CLUSTER_MAX_BYTES))
-        return dns_refuse(o, "CLUSTER_DOMAIN", "a name in DNS such as cluster.local", dns_cluster_domain(), reason);
+    const char *domain = o->srv ? dns_cluster_domain(o->cluster) : NULL;
+    if (domain != NULL && (!dns_is_domain(domain) || strlen(domain) > DNS_CLUSTER_MAX_BYTES))
+        return dns_refuse(o, given ? "cluster_domain" : "CLUSTER_DOMAIN", "a name in DNS such as cluster.local", domain,
+                          reason);
     if (o->name == NULL || !dns_is_domain(o->name))
         return dns_refuse(o, o->name_is, "a name in DNS such as game.example.com", o->name, reason);
     if (o->base == NULL || !dns_is_label(o->base))
@@ -99,10 +113,10 @@ int dns_options_check(const struct dns_options *o, struct discovery_reason *reas
 
 void dns_options_name(const struct dns_options *o, char out[DNS_NAME_MAX_BYTES + 2])
 {
-    const char *domain = dns_cluster_domain();
-    if (o->srv)
-        snprintf(out, DNS_NAME_MAX_BYTES + 2, "%s.%s.svc.%s%s", o->name, o->cluster, domain,
-                 domain[strlen(domain) - 1] == '.' ? "" : ".");
+    const char *domain = o->srv ? dns_cluster_domain(o->cluster) : NULL;
+    if (domain != NULL)
+        snprintf(out, DNS_NAME_MAX_BYTES + 2, "%s.%.*s" DNS_SERVICES "%s%s", o->name, (int)dns_label(o->cluster),
+                 o->cluster, domain, domain[strlen(domain) - 1] == '.' ? "" : ".");
     else
         snprintf(out, DNS_NAME_MAX_BYTES + 2, "%s", o->name);
 }

@@ -27,7 +27,8 @@ struct worker;
 
 enum {
     GROUPS_SCOPES_MAX = 1024,
-    GROUPS_SETTLE_MS = 1000 /* how long a first question waits for what other nodes have */
+    GROUPS_PUBSUB_MAX = 200, /* leaves room in an atom for what Phoenix adds */
+    GROUPS_SETTLE_MS = 1000  /* how long a first question waits for what other nodes have */
 };
 
 /* Before the first process of the runtime. */
@@ -44,6 +45,10 @@ struct groups_line {
     void (*disconnect)(void *context, mesh_bytes peer);
     void *context;
 };
+
+/* Whether a PubSub can have this name: as Elixir writes that of a module or, with a colon, an atom; GROUPS_PUBSUB_MAX
+ * letters, digits, _ and dots at most. */
+bool groups_is_pubsub(const char *name);
 
 /* The node becomes a visible member of a cluster: before its first link. pubsub: the name of the PubSub whose topics
  * these are; NULL: Mesh.PubSub. One that is given is heard from now on. */

@@ -18,16 +18,24 @@ enum { PUBLISH_NAME_MAX = 255, PUBLISH_POOL_MAX = 1024 };
 
 /* ---- the name ---------------------------------------------------------------------------------------------------- */
 
+bool groups_is_pubsub(const char *name)
+{
+    name += name[0] == ':';
+    const size_t len = strspn(name, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_.");
+    return len > 0 && len <= GROUPS_PUBSUB_MAX && name[len] == '\0';
+}
+
 /* As Module.concat(PubSub, "Adapter") makes it. */
 static void publish_name(struct groups *g, const char *pubsub)
 {
     char name[2 * PUBLISH_NAME_MAX];
+    pubsub += pubsub[0] == ':';
     if (strncmp(pubsub, PUBLISH_PREFIX, strlen(PUBLISH_PREFIX)) == 0)
         pubsub += strlen(PUBLISH_PREFIX);
     snprintf(name, sizeof name, PUBLISH_PREFIX "%s.Adapter", pubsub);
     mesh_buf_clear(&g->adapter);
     if (mesh_put_atom(&g->adapter, mesh_str(name)) != MESH_OK)
-        abort(); /* its length has been checked */
+        abort(); /* groups_is_pubsub has looked at it */
 }
 
 static mesh_bytes publish_text(const struct groups *g)

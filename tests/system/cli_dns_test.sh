@@ -40,6 +40,12 @@ has_error '^mesh run: --dns-poll: expected query beside it$'
 run 2 "$program" run --name game@127.0.0.2 --cookie mesh --dns-poll-server dns.test
 has_error '^mesh run: --dns-poll-server: expected ADDRESS, ADDRESS:PORT or \[ADDRESS\]:PORT, got "dns\.test"$'
 
+# A cluster of Kubernetes may have another domain.
+start 127.0.0.5 --kubernetes-dns-srv-service game --kubernetes-dns-srv-application-name game \
+    --kubernetes-dns-srv-namespace prod --kubernetes-dns-srv-cluster-domain corp.test \
+    --kubernetes-dns-srv-server "127.0.0.1:$dns_port"
+await grep -qF 'DNS does not answer name=game.prod.svc.corp.test. ' "$dir/127.0.0.5.err"
+
 # The nodes are there before the DNS server, and say so.
 : >"$dir/hosts"
 # shellcheck disable=SC2086 # a list of words

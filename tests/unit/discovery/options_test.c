@@ -181,6 +181,12 @@ static void the_domain_of_a_cluster_is_a_variable(void **state)
     assert_int_equal(setenv("CLUSTER_DOMAIN", "a b", 1), 0);
     refused(&discovery_kubernetes_dns_srv, PODS("game", "game", "prod"),
             "kubernetes_dns_srv: CLUSTER_DOMAIN: expected a name in DNS such as cluster.local, got \"a b\"");
+    /* The setting comes before the variable. */
+    accepted(&discovery_kubernetes_dns_srv, PODS("game", "game", "prod.svc.corp.test"));
+    dns_options_name(&(struct dns_options){.srv = true, .name = "game", .cluster = "prod.svc.corp.test"}, name);
+    assert_string_equal(name, "game.prod.svc.corp.test.");
+    refused(&discovery_kubernetes_dns_srv, PODS("game", "game", "prod.svc."),
+            "kubernetes_dns_srv: cluster_domain: expected a name in DNS such as cluster.local, got \"\"");
     unsetenv("CLUSTER_DOMAIN");
 }
 
