@@ -10,7 +10,14 @@
 #include "node/node.h"
 #include "unit/check.h"
 
-enum { NODES = 4, EACH = 600 /* more than are told at once */, LINKED_MS = 6000 };
+enum { NODES = 4, LINKED_MS = 6000 };
+
+/* Subscribers for each node: 100,000 in all; under a sanitizer just more than are told at once. */
+#ifdef MESH_PERTURB
+enum { EACH = 600 };
+#else
+enum { EACH = 25000 };
+#endif
 
 static mesh_node *nodes[NODES];
 static int heard[NODES], crossed, last;
@@ -120,6 +127,8 @@ static void a_published_message_crosses_to_each_node_once(void **state)
     for (int i = 0; i < NODES * EACH; i++) {
         snprintf(id, sizeof id, "%d", i);
         ask(nodes[0], id, "{:hear, \"prices\"}");
+        if (i % 1000 == 0) /* only so many casts may be under way */
+            mesh_test_settle();
     }
     ask(nodes[0], "other", "{:hear, \"weather\"}");
     mesh_test_settle();
