@@ -68,3 +68,9 @@ run 0 "$program" nodes --node b@127.0.0.1 --tls-cert made/127.0.0.1.pem --tls-ke
 has '^a@127\.0\.0\.1 +c +up '
 run 1 "$program" nodes --node a@127.0.0.1
 has_error 'cannot connect to a@127\.0\.0\.1: the peer speaks TLS, for which this node has no certificate'
+
+# So does each that has --node.
+for verb in $("$program" --help | sed -n 's/^  \([a-z-]*\)  .*/\1/p'); do
+    run 0 "$program" "$verb" --help
+    ! grep -q '^  --node ' "$dir/out" || has '^  --tls-cert '
+done
