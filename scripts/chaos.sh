@@ -2,18 +2,21 @@
 # Installs what is missing, builds, and plays every scenario with real nodes (docs/reliability.md), or those that are
 # named: scripts/chaos.sh [--brief] [--untimed] [SCENARIO...]
 # The scenario `durable` is the bank of examples/, whose program is killed 200 times under load: with its accounts in a
-# file, and as often with them in PostgreSQL.
+# file, and as often with them in PostgreSQL. `mixed` has Elixir and C nodes: tests/chaos/mixed/.
 set -eu
 cd "$(dirname "$0")/.."
-kills=200 durable="" others=""
+kills=200 durable="" mixed="" others="" flags=""
 for arg in "$@"; do
     case "$arg" in
-    --brief) kills=20 ;;
+    --brief) kills=20 flags="$flags $arg" ;;
+    --untimed) flags="$flags $arg" ;;
     --*) ;;
     durable) durable=yes ;;
+    mixed) mixed=yes ;;
     *) others=yes ;;
     esac
 done
+[ -n "$durable$mixed$others" ] || durable=yes mixed=yes others=yes
 
 mkdir -p build/chaos
 scripts/deps.sh chaos
@@ -24,18 +27,21 @@ if ! TARGET=programs scripts/build.sh release >"$log" 2>&1; then
 fi
 
 code=0
-if [ -n "$durable" ] || [ -z "$others" ]; then
+if [ -n "$durable" ]; then
     dir=$(mktemp -d build/chaos/durable.XXXXXX)
     build/release/examples/bank --kills "$kills" --ms 150 "$dir/bank.db" || code=1
     build/release/chaos/with_database build/release/examples/bank --kills "$kills" --ms 150 || code=1
     rm -rf "$dir"
 fi
-if [ -n "$durable" ] && [ -z "$others" ]; then
-    exit "$code"
+if [ -n "$mixed" ]; then
+    scripts/deps.sh beam
+    # shellcheck disable=SC2086 # a list of words
+    tests/chaos/mixed/run.sh build/release build/chaos/mixed $flags || code=1
 fi
-for arg in "$@"; do # without that name
+[ -n "$others" ] || exit "$code"
+for arg in "$@"; do # without these names
     shift
-    [ "$arg" = durable ] || set -- "$@" "$arg"
+    [ "$arg" = durable ] || [ "$arg" = mixed ] || set -- "$@" "$arg"
 done
 build/release/chaos/mesh_chaos --mesh build/release/mesh --module build/release/chaos/account.so \
     --durable build/release/chaos/durable_account.so --out build/chaos "$@" || code=1

@@ -15,24 +15,29 @@ end
 defmodule Mesh do
   alias Mesh.Cluster.{Capabilities, Rebalancing}
 
-  @shards 4096
-
-  def shard_for(id), do: :erlang.phash2(id, @shards)
-  def shards, do: @shards
+  def shard_for(id), do: :erlang.phash2(id, shards())
+  def shards, do: Application.get_env(:mesh, :shards, 4096)
 
   def register_capabilities(capabilities), do: Rebalancing.register(capabilities)
   def nodes_for(capability), do: Capabilities.nodes_for(capability)
   def all_capabilities, do: Capabilities.all_capabilities()
 
   def owner_node(shard, capability) do
-    case owner(nodes_for(capability), shard) do
+    case owner(nodes_for(capability), shard, capability) do
       nil -> {:error, :no_nodes}
       node -> {:ok, node}
     end
   end
 
-  def owner([], _shard), do: nil
-  def owner(nodes, shard), do: Enum.at(nodes, rem(shard, length(nodes)))
+  @spec owner([node], non_neg_integer, atom) :: node | nil
+  def owner([], _shard, _capability), do: nil
+
+  def owner(nodes, shard, capability) do
+    case Application.fetch_env(:mesh, :hash_strategy) do
+      {:ok, strategy} -> strategy.owner_node(shard, capability, nodes)
+      :error -> Enum.at(nodes, rem(shard, length(nodes)))
+    end
+  end
 
   def call(%Mesh.Request{} = request), do: remote(:call, request)
   def cast(%Mesh.Request{} = request), do: remote(:cast, request)
@@ -76,9 +81,11 @@ defmodule Mesh.Cluster.Capabilities do
   def table, do: GenServer.call(__MODULE__, :table)
   def put(node, capabilities), do: GenServer.call(__MODULE__, {:put, node, capabilities})
 
+  # It answers before the owners of shards have followed.
   def update_capabilities_from_remote(node, capabilities) do
     put(node, capabilities)
-    Mesh.Actors.ActorOwnerSupervisor.sync_shards()
+    spawn(&Mesh.Actors.ActorOwnerSupervisor.sync_shards/0)
+    :ok
   end
 
   # To a node, in a process of its own, when it has Mesh; given up after two seconds.
@@ -180,8 +187,8 @@ defmodule Mesh.Cluster.Rebalancing do
     changed =
       for capability <- capabilities,
           shard <- 0..(Mesh.shards() - 1),
-          before = Mesh.owner(old[capability], shard),
-          before != nil and before != Mesh.owner(new[capability], shard),
+          before = Mesh.owner(old[capability], shard, capability),
+          before != nil and before != Mesh.owner(new[capability], shard, capability),
           do: {before, {shard, capability}}
 
     with :ok <- each(affected, __MODULE__, :enter_rebalancing_mode_local, [capabilities]),
@@ -289,8 +296,11 @@ end
 defmodule Mesh.Actors.ActorOwnerSupervisor do
   alias Mesh.Actors.ActorOwner
 
-  # An owner for each shard that is this node's in one of the capabilities; others end.
-  def sync_shards do
+  # An owner for each shard that is this node's in one of the capabilities; others end. One at a time, by a lock of
+  # :global as in 0.1.4: who finds it taken sleeps for a random time, which grows to seconds.
+  def sync_shards, do: :global.trans({__MODULE__, self()}, &sync/0, [node()])
+
+  defp sync do
     wanted = MapSet.new(owned())
     running = MapSet.new(Registry.select(ActorOwnerRegistry, [{{:"$1", :_, :_}, [], [:"$1"]}]))
 
@@ -312,13 +322,19 @@ defmodule Mesh.Actors.ActorOwnerSupervisor do
         capability <- list,
         nodes = Mesh.nodes_for(capability),
         shard <- 0..(Mesh.shards() - 1),
-        Mesh.owner(nodes, shard) == node(),
+        Mesh.owner(nodes, shard, capability) == node(),
         do: shard
   end
 end
 
 defmodule Mesh.Supervisor do
   def start do
+    {:ok, _} = start_link([])
+    :ok
+  end
+
+  @spec start_link(keyword) :: Supervisor.on_start()
+  def start_link(_options) do
     :ets.new(:mesh_actors, [:named_table, :public])
 
     {:ok, _} =
@@ -333,8 +349,6 @@ defmodule Mesh.Supervisor do
         |> Enum.map(&Supervisor.child_spec(&1, id: make_ref())),
         strategy: :one_for_one
       )
-
-    :ok
   end
 end
 

@@ -1,0 +1,32 @@
+#!/bin/sh
+# Plays the scenario with Elixir and C nodes (scenario.ex), on loopback and with an epmd of its own.
+#   run.sh BUILD FOLDER [--seed N] [--seconds N] [--shards N] [--brief] [--untimed]
+# FOLDER gets the logs. --seconds: of changes by chance, 80 unless --brief. --untimed: a look may take thirty tries.
+# The nodes run the packages Mesh and libcluster if ERL_LIBS leads to them, as to _build/dev/lib of an application.
+set -eu
+here=$(cd "$(dirname "$0")" && pwd)
+build=$(cd "$1" && pwd)
+mkdir -p "$2/ebin"
+cd "$2"
+shift 2
+rm -f ./[ce][1-4].log ebin/Elixir.*.beam
+
+ERL_EPMD_PORT=$("$here/../../free_ports.pl" 1 $$)
+ERL_EPMD_ADDRESS=127.0.0.1
+# Schedulers that wait do not spin: nine nodes share the processors.
+ERL_AFLAGS="-start_epmd false -kernel inet_dist_use_interface {127,0,0,1} +sbwt none +sbwtdcpu none +sbwtdio none"
+export ERL_EPMD_PORT ERL_EPMD_ADDRESS ERL_AFLAGS
+"$build/mesh" epmd >epmd.log 2>&1 &
+epmd=$!
+trap 'kill $epmd; wait $epmd' EXIT
+trap 'exit 1' INT TERM
+
+if elixir -e 'Code.ensure_loaded?(Mesh) or System.halt(1)'; then
+    echo "mixed: with the package Mesh"
+else
+    echo "mixed: with the stand-in for Mesh 0.1.4"
+    elixirc -o ebin "$here/../../system/elixir/mesh_peer.exs"
+fi
+elixirc --warnings-as-errors -o ebin "$here"/*.ex
+elixir --hidden --name scenario@127.0.0.1 --cookie "$(od -An -N16 -tx1 /dev/urandom | tr -d ' ')" -pa ebin \
+    -e 'Mixed.Scenario.main(System.argv())' -- --mesh "$build/mesh" --module "$build/examples/greeter.so" "$@"
