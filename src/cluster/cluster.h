@@ -73,6 +73,10 @@ uint64_t cluster_wake_ms(const struct cluster *c);
 /* Discovery has said for the first time who is there; they are being dialled. */
 void cluster_heard(struct cluster *c);
 
+/* After that: it is linked to other nodes, and to all that these know. If none of them is a C node, there is none to
+ * wait for (rule 8). */
+void cluster_introduced(struct cluster *c);
+
 enum cluster_kind {
     CLUSTER_C,      /* speaks the messages of docs/wire.md */
     CLUSTER_BEAM,   /* a BEAM node with Mesh 0.1.4: see cluster_beam_capabilities */

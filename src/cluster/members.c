@@ -666,6 +666,12 @@ static void cluster_member_boot(struct cluster *c)
         wake_by(c, boots_ms);
 }
 
+void cluster_introduced(struct cluster *c)
+{
+    c->booted |= !c->ever_linked;
+    c->dirty = true;
+}
+
 void cluster_heard(struct cluster *c)
 {
     c->heard_ms = c->heard ? c->heard_ms : c->now_ms;

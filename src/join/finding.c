@@ -28,6 +28,7 @@ static bool finding_on_connected(void *context, const char *node)
 /* ---- whether somebody else is there ---- */
 
 enum {
+    FINDING_WHOLE_TICKS = 2,    /* the second leaves BEAM nodes the time to say what they have */
     FINDING_NOTE_MS = 5000,     /* the log says then why nothing is served */
     FINDING_PATIENCE_MS = 30000 /* and then discovery is not waited for any more */
 };
@@ -104,16 +105,29 @@ static void finding_note_links(struct join *j)
         n->tried |= finding_on_connected(j, n->name);
 }
 
+/* BEAM nodes tell of all others through global, and so also of C nodes that discovery has not named. */
+static void finding_ask_global(struct join *j)
+{
+    if (j->whole_ticks == FINDING_WHOLE_TICKS)
+        return;
+    pthread_mutex_lock(&j->services_lock);
+    const bool whole = global_is_whole(j->system.global);
+    pthread_mutex_unlock(&j->services_lock);
+    j->whole_ticks = whole ? j->whole_ticks + 1 : 0;
+    if (j->whole_ticks == FINDING_WHOLE_TICKS)
+        membership_introduced(j->node->membership);
+}
+
 void finding_tick(struct join *j)
 {
     const uint64_t waited_ms = (clock_now_ns() - j->began_ns) / 1000000;
-    if (j->found || j->strategy_count == 0 || j->node->membership == NULL)
+    if (j->strategy_count == 0 || j->node->membership == NULL)
         return;
     finding_note_links(j);
     finding_tell(j);
-    if (j->found)
-        return;
-    if (waited_ms >= FINDING_PATIENCE_MS) {
+    if (j->found) {
+        finding_ask_global(j);
+    } else if (waited_ms >= FINDING_PATIENCE_MS) {
         if (!finding_has_peers(j))
             log_write(&j->node->runtime.log, MESH_LOG_WARN, "discovery does not answer; this node serves without it");
         finding_end_wait(j);

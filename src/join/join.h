@@ -109,7 +109,8 @@ struct join {
     size_t strategy_count;
     struct finding_name *names; /* finding.c */
     uint64_t began_ns;
-    bool found, noted; /* nobody has to be waited for any more; the log has been told of the wait */
+    bool found, noted;    /* nobody has to be waited for any more; the log has been told of the wait */
+    uint32_t whole_ticks; /* in a row, in which it was linked to all that its peers know */
     uv_timer_t tick;
     struct errand close;
     uint32_t parts; /* the tick and strategies that have not closed */

@@ -110,6 +110,15 @@ void membership_heard(struct membership *m)
     pthread_mutex_unlock(&m->lock);
 }
 
+void membership_introduced(struct membership *m)
+{
+    pthread_mutex_lock(&m->lock);
+    membership_tell_time(m);
+    cluster_introduced(m->cluster);
+    runner_wake_for_cluster(m);
+    pthread_mutex_unlock(&m->lock);
+}
+
 void membership_ask_syncs(struct membership *m)
 {
     struct node_link **links = must_calloc(CLUSTER_MEMBERS_MAX, sizeof *links);

@@ -149,6 +149,9 @@ void membership_unregister(struct membership *m, const char *name, uint32_t time
 /* Discovery has said for the first time who is there. Any thread. */
 void membership_heard(struct membership *m);
 
+/* As cluster_introduced. Any thread. */
+void membership_introduced(struct membership *m);
+
 void membership_ask_syncs(struct membership *m);
 
 /* Tells the cluster the time: before it is told or asked anything else. With the lock. */

@@ -454,3 +454,11 @@ void global_destroy(struct global *g)
     lost_fini(g);
     free(g);
 }
+
+bool global_is_whole(const struct global *g)
+{
+    for (const struct peer_state *p = g->peers; p != NULL; p = p->next)
+        if (!p->up || !p->known)
+            return false;
+    return g->peers != NULL;
+}

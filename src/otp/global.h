@@ -114,6 +114,9 @@ bool global_whereis(const struct global *g, mesh_term name, mesh_term *pid);
  * keeps it, or the atom none. Knows the methods of OTP's global; with any other the name goes. a and b are pids. */
 int global_resolve(struct global *g, mesh_term method, mesh_term name, mesh_term a, mesh_term b, mesh_buf *winner);
 
+/* Whether there are peers, each has said whom it knows, and all of these are connected. */
+bool global_is_whole(const struct global *g);
+
 struct global_counts {
     uint32_t peers, known, synced, names, locks, requests;
     uint64_t sessions;  /* finished: names exchanged with a node */

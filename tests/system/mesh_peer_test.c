@@ -471,6 +471,23 @@ static void a_call_waits_for_who_has_asked(void **state)
     assert_in_range(beam_now_ms() - began_ms, 2900, PATIENCE_MS);
 }
 
+/* With BEAM nodes alone it does not wait for boot_ms, which here would outlast the call. */
+static void a_node_among_beams_serves_at_once(void **state)
+{
+    struct four *f = four(state);
+    const mesh_epmd_list_options list = {.hosts = (const char *const[]){"x@127.0.0.1"}, .count = 1};
+    const mesh_discovery discovery = {"epmd", &list};
+    const mesh_cluster_options options = {
+        .size = sizeof options, .discovery = &discovery, .discovery_count = 1, .boot_ms = 10 * PATIENCE_MS};
+    stop_node(f, 0);
+    stop_node(f, 1);
+    stop_beam(f, Y);
+    beam_await(&f->beam[X], "Node.list()", "[]");
+    f->node[0] = nodes_start("c@127.0.0.1", &options, NULL);
+    assert_int_equal(mesh_register_capability(f->node[0], "slow", NULL), MESH_OK);
+    assert_int_equal(call_slow(f->node[0], act_ok), MESH_OK);
+}
+
 int main(void)
 {
     const struct CMUnitTest views[] = {
@@ -486,6 +503,7 @@ int main(void)
         cmocka_unit_test(a_c_node_takes_shards_of_a_beam),
         cmocka_unit_test(a_stop_waits_for_handlers),
         cmocka_unit_test(a_call_waits_for_who_has_asked),
+        cmocka_unit_test(a_node_among_beams_serves_at_once),
     };
     return cmocka_run_group_tests(views, begin, end) + cmocka_run_group_tests(moves, begin, end);
 }
