@@ -113,8 +113,10 @@ int cluster_register(struct cluster *c, mesh_bytes name, const struct cluster_ca
 /* The node gives it up. It is announced as leaving until its last process has moved or stopped. MESH_ENOCAPABILITY. */
 int cluster_unregister(struct cluster *c, mesh_bytes name);
 
-/* All capabilities of a BEAM node, as it announced them; replaces what was known. */
-void cluster_beam_capabilities(struct cluster *c, uint16_t peer, const mesh_bytes *names, size_t count);
+/* All capabilities of a BEAM node, as it announced them; replaces what was known. It places so many shards by
+ * modulo, at most RING_SHARDS_MAX; 0: it has a way of its own, and shares nothing with C nodes. */
+void cluster_beam_capabilities(struct cluster *c, uint16_t peer, const mesh_bytes *names, size_t count,
+                               uint32_t shards);
 
 /* A node that asks nobody (CLUSTER_BEAM) is about to start processes in these shards (bits, of so many shards; others
  * are ignored), and will say so by its capabilities. What this node has of them it gives up now, to nobody. It claims

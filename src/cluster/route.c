@@ -61,6 +61,8 @@ enum cluster_way cluster_route(struct cluster *c, const struct cluster_request *
         views_refresh(c, cap);
     if (cap == NULL || !cap->any || (cap->node_count == 0 && cap->held == 0))
         return c->open > 0 && r->from == SELF ? CLUSTER_WAIT : cluster_route_refuse(MESH_ENOCAPABILITY, error);
+    if (views_is_closed(cap) && cap->node_count > 1) /* only they know which of them has it */
+        return cluster_route_refuse(MESH_ENOCAPABILITY, error);
     if (r->key.shard >= cap->shards)
         return cluster_route_refuse(MESH_EINVAL, error);
     if (c->suspect)

@@ -370,6 +370,12 @@ struct cluster_row *views_rows(struct cluster_cap *cap);                        
 void views_reset_rows(struct cluster *c, struct cluster_cap *cap);
 void views_unring(struct cluster_cap *cap);
 
+/* Whether BEAM nodes place it in a way of their own, so that no C node takes part. */
+static inline bool views_is_closed(const struct cluster_cap *cap)
+{
+    return cap->beam && cap->strategy == MESH_CUSTOM;
+}
+
 /* plan.c */
 void plan_run(struct cluster *c, struct cluster_cap *cap);
 bool plan_goes_on(const struct cluster_cap *cap); /* shards have moved, and others waited for that */

@@ -422,15 +422,16 @@ int tables_receive_table(struct cluster *c, uint16_t slot, const struct cluster_
     return cluster_table_read_entries(c, slot, m);
 }
 
-void cluster_beam_capabilities(struct cluster *c, uint16_t peer, const mesh_bytes *names, size_t count)
+void cluster_beam_capabilities(struct cluster *c, uint16_t peer, const mesh_bytes *names, size_t count, uint32_t shards)
 {
+    const uint8_t strategy = shards != 0 ? MESH_MODULO : MESH_CUSTOM;
     struct cluster_entry *entries = must_calloc(CLUSTER_ENTRIES_MAX, sizeof *entries);
     uint32_t kept = 0;
     for (size_t i = 0; i < count && kept < CLUSTER_ENTRIES_MAX; i++) {
         struct cluster_cap *cap = cluster_table_valid_name(names[i]) ? cluster_table_capability_get(c, names[i]) : NULL;
         if (cap == NULL)
             continue;
-        entries[kept++] = (struct cluster_entry){cap, BEAM_SHARDS, MESH_MODULO, 1, false, 0, 0};
+        entries[kept++] = (struct cluster_entry){cap, shards != 0 ? shards : BEAM_SHARDS, strategy, 1, false, 0, 0};
         if (cluster_table_doubled(entries, kept))
             kept--;
         else

@@ -2,8 +2,9 @@
  *
  * A view is a function of the tables of the linked nodes, so nodes with the same links have the same views and rings.
  * Nodes that announce another strategy or shard count cannot share a ring. The larger party goes on (of two of the same
- * size, the one with the lowest name); the others are told what to set, and are left out. With a BEAM node that has it
- * too everyone places by modulo, and 4,096 shards is what to set.
+ * size, the one with the lowest name); the others are told what to set, and are left out. Where BEAM nodes have it too,
+ * only their parties count: everyone places by modulo, and their number of shards is what to set. If they have a
+ * strategy of their own, all C nodes are left out.
  *
  * Durable processes are found again by nodes that share a store. Of nodes with different ones, those go on whose store
  * was there first; a node without any takes part, since it starts no such process.
@@ -113,11 +114,17 @@ static const struct views_party *views_largest(const struct cluster *c, const st
     return best;
 }
 
-/* Whether a node can serve the capability beside those that do. */
-static bool views_fits(const struct cluster_cap *cap, const struct cluster_entry *e)
+/* Whether a node, whose entry this is, places the capability as was decided. */
+static bool views_places_alike(const struct cluster_cap *cap, const struct member *m, const struct cluster_entry *e)
 {
-    return e->shards == cap->shards && (cap->beam || e->strategy == cap->strategy) &&
-           (e->store == 0 || e->store == cap->store);
+    const bool follows = cap->beam && m->kind != CLUSTER_BEAM;
+    return e->shards == cap->shards && (follows ? !views_is_closed(cap) : e->strategy == cap->strategy);
+}
+
+/* Whether it can serve the capability beside those that do. */
+static bool views_fits(const struct cluster_cap *cap, const struct member *m, const struct cluster_entry *e)
+{
+    return views_places_alike(cap, m, e) && (e->store == 0 || e->store == cap->store);
 }
 
 /* The store that was there first, of the nodes that could serve. */
@@ -127,8 +134,8 @@ static void views_choose_store(const struct cluster *c, struct cluster_cap *cap)
     uint64_t store = 0;
     for (uint16_t slot = 0; slot < c->member_count; slot++) {
         const struct cluster_entry *e = views_visible(c, cap, slot);
-        if (e == NULL || e->store == 0 || e->since_ms == STORE_REFUSED || e->shards != cap->shards ||
-            (!cap->beam && e->strategy != cap->strategy))
+        if (e == NULL || e->store == 0 || e->since_ms == STORE_REFUSED ||
+            !views_places_alike(cap, &c->members[slot], e))
             continue;
         if (e->since_ms < first_ms || (e->since_ms == first_ms && e->store < store)) {
             first_ms = e->since_ms;
@@ -142,7 +149,7 @@ static void views_choose_store(const struct cluster *c, struct cluster_cap *cap)
 static bool views_fits_but_store(const struct cluster *c, const struct cluster_cap *cap, uint16_t slot)
 {
     const struct cluster_entry *e = views_visible(c, cap, slot);
-    return e != NULL && e->shards == cap->shards && (cap->beam || e->strategy == cap->strategy);
+    return e != NULL && views_places_alike(cap, &c->members[slot], e);
 }
 
 /* Of the nodes whose store it is the one with the lowest name. */
@@ -181,10 +188,19 @@ static void views_tell_agreement(struct cluster *c, struct cluster_cap *cap, boo
     char text[800];
     if (disagree) {
         const char *strategy = strategy_of(cap->strategy)->name;
-        if (views_fits_but_store(c, cap, excluded ? SELF : odd))
+        if (views_is_closed(cap))
+            snprintf(text, sizeof text,
+                     "BEAM nodes place it in a way that C nodes cannot follow: in their config :mesh "
+                     "remove hash_strategy, and keep shards at most %d; or give the C nodes a capability of their own",
+                     RING_SHARDS_MAX);
+        else if (views_fits_but_store(c, cap, excluded ? SELF : odd))
             views_tell_store(c, cap, excluded ? SELF : odd, text, sizeof text);
+        else if (!excluded && c->members[odd].kind == CLUSTER_BEAM)
+            snprintf(text, sizeof text,
+                     "a BEAM node differs from the others: in its config :mesh set shards to %u, and no hash_strategy",
+                     cap->shards);
         else if (cap->beam)
-            snprintf(text, sizeof text, "a BEAM node has it too: set shards to %d", BEAM_SHARDS);
+            snprintf(text, sizeof text, "a BEAM node has it too: set shards to %u", cap->shards);
         else
             snprintf(text, sizeof text, "%s: set shards to %u and strategy to %s",
                      excluded ? "this node differs from the others" : "a node differs from the others", cap->shards,
@@ -205,16 +221,19 @@ static bool views_settle_placement(struct cluster *c, struct cluster_cap *cap)
     bool beam = false;
     for (uint16_t slot = 0; slot < c->member_count; slot++) {
         const struct cluster_entry *e = views_visible(c, cap, slot);
-        if (e == NULL)
+        const bool is_beam = c->members[slot].kind == CLUSTER_BEAM;
+        if (e == NULL || (beam && !is_beam))
             continue;
-        beam = beam || c->members[slot].kind == CLUSTER_BEAM;
+        if (is_beam && !beam)
+            count = 0; /* C nodes have no say */
+        beam = is_beam;
         count = views_add_to_party(c, parties, count, e, slot);
     }
     if (count == 0)
         return false;
     const struct views_party *best = views_largest(c, parties, count);
-    uint32_t shards = beam ? BEAM_SHARDS : best->shards;
-    cap->strategy = beam ? MESH_MODULO : (enum mesh_strategy)best->strategy;
+    const uint32_t shards = best->shards;
+    cap->strategy = (enum mesh_strategy)best->strategy;
     cap->beam = beam;
     if (cap->row_count != 0 && cap->row_count != shards)
         views_reset_rows(c, cap);
@@ -224,14 +243,18 @@ static bool views_settle_placement(struct cluster *c, struct cluster_cap *cap)
     uint16_t odd = NOBODY;
     for (uint16_t slot = 0; slot < c->member_count; slot++) {
         const struct cluster_entry *e = views_visible(c, cap, slot);
-        if (e == NULL || views_fits(cap, e))
+        if (e == NULL || views_fits(cap, &c->members[slot], e))
             continue;
         disagree = true;
         if (odd == NOBODY || compare_names(member_name(c, slot), member_name(c, odd)) < 0)
             odd = slot;
     }
+    if (!disagree && views_is_closed(cap) && best->nodes > 1) { /* it cannot even be called from here */
+        disagree = true;
+        odd = best->lowest;
+    }
     const struct cluster_entry *own = views_visible(c, cap, SELF);
-    bool excluded = own != NULL && !views_fits(cap, own);
+    bool excluded = own != NULL && !views_fits(cap, &c->members[SELF], own);
     if (disagree != cap->disagree || excluded != cap->excluded)
         views_tell_agreement(c, cap, disagree, excluded, odd);
     return true;
@@ -257,7 +280,7 @@ static uint64_t views_collect(struct cluster *c, struct cluster_cap *cap)
     cap->rest_ms = 0;
     for (uint16_t slot = 0; slot < c->member_count; slot++) {
         const struct cluster_entry *e = views_visible(c, cap, slot);
-        if (e == NULL || e->leaving || !views_fits(cap, e))
+        if (e == NULL || e->leaving || !views_fits(cap, &c->members[slot], e))
             continue;
         cap->nodes[cap->node_count++] = slot;
         bit_set(cap->active, slot);

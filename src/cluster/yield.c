@@ -51,11 +51,13 @@ void cluster_yield_until(struct cluster *c, mesh_bytes capability, uint64_t unti
 bool cluster_vacant(const struct cluster *c, mesh_bytes capability, const uint64_t *bits, uint32_t shards)
 {
     const struct cluster_cap *cap = capability_find(c, capability);
-    for (uint32_t s = 0; cap != NULL && s < cap->row_count; s++)
+    if (cap == NULL || cap->shards != shards)
+        return true; /* nothing was given up, so nothing is waited for */
+    for (uint32_t s = 0; s < cap->row_count; s++)
         if (cluster_yield_is_named(bits, shards, s) &&
             (cap->rows[s].state == ROW_HELD || cap->rows[s].state == ROW_RELEASING))
             return false;
-    for (size_t i = 0; cap != NULL && cap->busy != NULL && i < BUSY_BUCKETS; i++)
+    for (size_t i = 0; cap->busy != NULL && i < BUSY_BUCKETS; i++)
         for (const struct busy *b = cap->busy[i]; b != NULL; b = b->next)
             if (b->out && cluster_yield_is_named(bits, shards, b->shard))
                 return false;

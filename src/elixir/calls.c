@@ -48,6 +48,15 @@ void call_probe(struct elixir *e, struct elixir_peer *p, uint64_t now_ms)
                       (struct elixir_call){.module = "Elixir.Process", .function = "whereis"}, rc, &args);
 }
 
+void call_settings(struct elixir *e, struct elixir_peer *p, uint64_t now_ms)
+{
+    mesh_buf args;
+    mesh_buf_init(&args);
+    int rc = mesh_build(&args, "[:mesh]");
+    elixir_call_start(e, p, CALL_SETTINGS, now_ms + STEP_MS,
+                      (struct elixir_call){.module = "Elixir.Application", .function = "get_all_env"}, rc, &args);
+}
+
 /* Of a round: those that it is about, also if this node has given one up since. Else those that it has. */
 static bool elixir_call_is_meant(const struct elixir_own *own, bool round)
 {
@@ -106,15 +115,15 @@ static bool elixir_call_is_set(const struct elixir_moved *m, uint32_t shard)
 }
 
 /* [{Shard, Capability}] */
-static int elixir_call_put_moved(const struct elixir_moved *first, mesh_buf *out)
+static int elixir_call_put_moved(const struct elixir_peer *p, mesh_buf *out)
 {
     uint32_t count = 0;
-    for (const struct elixir_moved *m = first; m != NULL; m = m->next)
-        for (uint32_t s = 0; s < ELIXIR_SHARDS; s++)
+    for (const struct elixir_moved *m = p->moved; m != NULL; m = m->next)
+        for (uint32_t s = 0; s < p->shards; s++)
             count += elixir_call_is_set(m, s);
     int rc = mesh_put_list(out, count);
-    for (const struct elixir_moved *m = first; m != NULL; m = m->next)
-        for (uint32_t s = 0; s < ELIXIR_SHARDS && rc == MESH_OK; s++)
+    for (const struct elixir_moved *m = p->moved; m != NULL; m = m->next)
+        for (uint32_t s = 0; s < p->shards && rc == MESH_OK; s++)
             if (elixir_call_is_set(m, s))
                 rc = elixir_call_put_shard(out, s, m->own->name);
     return rc == MESH_OK ? mesh_put_empty(out) : rc;
@@ -125,7 +134,7 @@ void call_stop(struct elixir *e, struct elixir_peer *p, enum call_kind kind, uin
     mesh_buf list, args;
     mesh_buf_init(&list);
     mesh_buf_init(&args);
-    int rc = elixir_call_put_moved(p->moved, &list);
+    int rc = elixir_call_put_moved(p, &list);
     rc = rc ? rc : mesh_build(&args, "[~t, ~u]", mesh_buf_term(&list), e->epoch);
     mesh_buf_fini(&list);
     moves_drop_due(p);

@@ -77,15 +77,15 @@ static bool moves_has_lost(const struct moves_place *was, bool fresh, uint32_t s
 
 /* Marks what p has lost; takes out what it has again. Whether anything is left. */
 static bool moves_mark(struct elixir_moved *m, const struct moves_place *now, const struct moves_place *was,
-                       size_t self)
+                       uint32_t shards)
 {
     bool any = false;
-    for (uint32_t s = 0; s < ELIXIR_SHARDS; s++) {
+    for (uint32_t s = 0; s < shards; s++) {
         const size_t owner = s % now->count;
         const uint64_t bit = UINT64_C(1) << s % 64;
         if (owner == now->at)
             m->bits[s / 64] &= ~bit;
-        else if (moves_has_lost(was, m->own->fresh, s, owner == self))
+        else if (moves_has_lost(was, m->own->fresh, s, owner == now->self))
             m->bits[s / 64] |= bit;
         any |= (m->bits[s / 64] & bit) != 0;
     }
@@ -113,7 +113,7 @@ void moves_plan(const struct elixir *e, struct elixir_peer *p, const struct elix
         was = (struct moves_place){now.at - (self < now.at), SIZE_MAX, now.count - 1};
     if (was.at == was.count && moves_has_known(e, p, now_ms))
         return;
-    if (!moves_mark(moves_moved_of(p, own), &now, &was, self))
+    if (!moves_mark(moves_moved_of(p, own), &now, &was, p->shards))
         moves_drop(p, own);
 }
 
@@ -123,7 +123,7 @@ void moves_plan_all(struct elixir_peer *p, const struct elixir_own *own)
     if (at == own->count)
         return;
     struct elixir_moved *m = moves_moved_of(p, own);
-    for (uint32_t s = 0; s < ELIXIR_SHARDS; s++)
+    for (uint32_t s = 0; s < p->shards; s++)
         if (s % own->count != at)
             m->bits[s / 64] |= UINT64_C(1) << s % 64;
 }

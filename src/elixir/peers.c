@@ -25,6 +25,7 @@ static void elixir_peer_free_nodes(char **nodes, size_t count)
 static void elixir_peer_free(struct elixir_peer *p)
 {
     moves_drop(p, NULL);
+    free(p->held);
     free(p);
 }
 
@@ -81,6 +82,49 @@ bool elixir_take_note(struct elixir *e, struct elixir_note *note)
     return true;
 }
 
+/* ---- what a peer has, and how it places it ----------------------------------------------------------------------- */
+
+static struct elixir_names *elixir_peer_copy_names(const struct elixir_names *names)
+{
+    size_t bytes = 0;
+    for (size_t i = 0; i < names->count; i++)
+        bytes += names->at[i].len;
+    struct elixir_names *copy = must_calloc(1, sizeof *copy + bytes);
+    char *text = (char *)(copy + 1);
+    for (; copy->count < names->count; copy->count++) {
+        const mesh_bytes name = names->at[copy->count];
+        copy->at[copy->count] = (mesh_bytes){memcpy(text, name.data, name.len), name.len};
+        text += name.len;
+    }
+    return copy;
+}
+
+/* A guess at its shards would leave out, for a moment, the C nodes that have the right number. */
+static void elixir_peer_has(struct elixir *e, struct elixir_peer *p, const struct elixir_names *names)
+{
+    struct elixir_names *before = p->held;
+    p->held = NULL;
+    if (p->configured || names->count == 0)
+        e->ops.capabilities(e->context, mesh_str(p->name), names, p->shards);
+    else
+        p->held = elixir_peer_copy_names(names);
+    free(before);
+}
+
+/* This node may be left out of what a peer with other settings has. It finds that out before it offers it, since the
+ * offer would end half of the peer's actors. */
+static void elixir_peer_end_settings(struct elixir *e, struct elixir_peer *p, bool ok, mesh_term value, uint64_t now_ms)
+{
+    if (value.len == 0)
+        return; /* it is asked again */
+    p->configured = true;
+    p->shards = ok ? elixir_read_settings(value) : ELIXIR_SHARDS;
+    if (p->shards != ELIXIR_SHARDS)
+        p->retry_ms = now_ms + UNUSUAL_MS;
+    if (p->held != NULL)
+        elixir_peer_has(e, p, p->held);
+}
+
 /* ---- a peer, step by step ---------------------------------------------------------------------------------------- */
 
 /* One that has just appeared tells all others what it believes of this node, which may be nothing yet. So all are asked
@@ -110,7 +154,7 @@ static void elixir_peer_starts_mesh(struct elixir *e, struct elixir_peer *p, uin
 /* It has to be asked anew. */
 static void elixir_peer_stops_mesh(struct elixir_peer *p, uint64_t now_ms)
 {
-    p->runs = false;
+    p->runs = p->configured = false;
     p->told = TOLD_NOTHING;
     p->probe_ms = now_ms;
     p->backoff_ms = PROBE_MIN_MS;
@@ -129,7 +173,7 @@ static void elixir_peer_end_probe(struct elixir *e, struct elixir_peer *p, bool 
     if (ok && p->spoke) { /* its Mesh has ended, and what it had with it */
         const struct elixir_names none = {.count = 0};
         p->spoke = false;
-        e->ops.capabilities(e->context, mesh_str(p->name), &none);
+        elixir_peer_has(e, p, &none);
     }
     p->probe_ms = now_ms + p->backoff_ms;
     p->backoff_ms = p->backoff_ms * 2 < PROBE_MAX_MS ? p->backoff_ms * 2 : PROBE_MAX_MS;
@@ -180,6 +224,9 @@ static void elixir_peer_end_call(struct elixir *e, struct elixir_peer *p, bool o
     switch (kind) {
     case CALL_PROBE:
         elixir_peer_end_probe(e, p, ok, value, now_ms);
+        break;
+    case CALL_SETTINGS:
+        elixir_peer_end_settings(e, p, ok, value, now_ms);
         break;
     case CALL_TELL:
         elixir_peer_end_tell(e, p, ok, value, now_ms);
@@ -286,7 +333,9 @@ static void elixir_peer_go_on_with(struct elixir *e, struct elixir_peer *p, uint
     const bool idle = e->step == STEP_IDLE;
     if (p->call != CALL_NONE || (!idle && p->in_round))
         return;
-    if (!p->runs) {
+    if (!p->configured && (p->runs || p->held != NULL)) {
+        call_settings(e, p, now_ms);
+    } else if (!p->runs) {
         if (e->present > 0 && now_ms >= p->probe_ms)
             call_probe(e, p, now_ms);
     } else if (elixir_peer_wants_telling(e, p)) {
@@ -321,6 +370,7 @@ void elixir_peer_up(struct elixir *e, mesh_bytes peer, uint64_t now_ms)
     memcpy(p->name, peer.data, peer.len);
     p->probe_ms = now_ms;
     p->backoff_ms = PROBE_MIN_MS;
+    p->shards = ELIXIR_SHARDS;
     p->next = e->peers;
     e->peers = p;
     elixir_peer_run(e, now_ms);
@@ -348,7 +398,7 @@ void elixir_update(struct elixir *e, mesh_bytes from, mesh_bytes origin, const s
         e->counts.stale++;
     } else {
         p->spoke |= p == sender;
-        e->ops.capabilities(e->context, origin, names);
+        elixir_peer_has(e, p, names);
     }
     elixir_peer_run(e, now_ms);
 }
@@ -464,6 +514,12 @@ void elixir_see_own(struct elixir *e, const struct elixir_view *views, size_t co
 bool elixir_has_peers(const struct elixir *e)
 {
     return e->peers != NULL;
+}
+
+uint32_t elixir_shards_of(const struct elixir *e, mesh_bytes peer)
+{
+    const struct elixir_peer *p = elixir_peer_find(e, peer);
+    return p != NULL && p->shards != 0 ? p->shards : ELIXIR_SHARDS;
 }
 
 const struct elixir_counts *elixir_count(const struct elixir *e)

@@ -9,6 +9,8 @@
  *   - A node is asked for that process as long as it is connected, ever less often: its Mesh may start an hour later.
  *     What it says or asks itself shows it sooner. Nodes without Mesh get one small question every five seconds, and
  *     none while this node has no capability.
+ *   - Then it is asked for its `config :mesh`, which says how it places ids. Until that is known it is told nothing,
+ * and what it has is not passed on.
  *   - It is told what *this* node has, and only that, and again when that changes.
  *   - An update about a node that arrives from another one is taken only until the node has spoken for itself in this
  *     connection; and never about a node that is not connected.
@@ -44,8 +46,8 @@ struct elixir_call {
 struct elixir_ops {
     /* Starts a call. Its result comes by elixir_answered, or never. */
     void (*call)(void *context, const struct elixir_call *call);
-    /* A peer has these capabilities and no others. */
-    void (*capabilities)(void *context, mesh_bytes peer, const struct elixir_names *names);
+    /* A peer has these capabilities and no others, each with so many shards: see elixir_read_settings. */
+    void (*capabilities)(void *context, mesh_bytes peer, const struct elixir_names *names, uint32_t shards);
 };
 
 /* How a capability is placed that this node has, and takes part in: the nodes, in the order of their names. */
@@ -101,6 +103,9 @@ void elixir_tick(struct elixir *e, uint64_t now_ms);
 
 /* Whether any peer is there: without one nothing needs to be told. */
 bool elixir_has_peers(const struct elixir *e);
+
+/* How many shards a peer counts; ELIXIR_SHARDS unless it has said a number that this node can follow. */
+uint32_t elixir_shards_of(const struct elixir *e, mesh_bytes peer);
 
 /* Takes the oldest note; false: there is none. Those that nobody takes are dropped, the latest first. */
 bool elixir_take_note(struct elixir *e, struct elixir_note *note);

@@ -79,6 +79,24 @@ bool elixir_read_name(mesh_term args, mesh_bytes *name)
 
 /* ---- shards ------------------------------------------------------------------------------------------------------ */
 
+uint32_t elixir_read_settings(mesh_term list)
+{
+    mesh_reader r = mesh_reader_of(list);
+    mesh_term entry, value;
+    uint32_t count, shards = ELIXIR_SHARDS;
+    if (mesh_read_list(&r, &count) != MESH_OK)
+        return shards;
+    for (uint32_t i = 0; i < count && mesh_read_term(&r, &entry) == MESH_OK; i++) {
+        if (mesh_match(entry, "{:hash_strategy, ~t}", &value) == MESH_OK &&
+            mesh_match(value, "Mesh.Shards.HashStrategy.EventualConsistency") != MESH_OK)
+            return 0;
+        if (mesh_match(entry, "{:shards, ~t}", &value) == MESH_OK &&
+            (mesh_match(value, "~u", &shards) != MESH_OK || shards > ELIXIR_SHARDS_MAX))
+            return 0;
+    }
+    return shards;
+}
+
 struct elixir_stopping {
     struct elixir_shards *sets;
     size_t count, room;
@@ -118,7 +136,7 @@ static bool elixir_read_entry(mesh_reader *r, struct elixir_stopping *s)
     uint64_t shard;
     mesh_bytes name;
     if (mesh_read_tuple(r, &arity) != MESH_OK || arity != 2 || mesh_read_uint(r, &shard) != MESH_OK ||
-        shard >= ELIXIR_SHARDS || mesh_read_atom(r, &name) != MESH_OK || !elixir_read_is_name(name))
+        shard >= ELIXIR_SHARDS_MAX || mesh_read_atom(r, &name) != MESH_OK || !elixir_read_is_name(name))
         return false;
     struct elixir_shards *set = elixir_read_set_of(s, name);
     if (set != NULL)

@@ -10,8 +10,9 @@
 enum {
     ELIXIR_CAPABILITIES_MAX = 256, /* of one node: CLUSTER_ENTRIES_MAX */
     ELIXIR_NAME_MAX_BYTES = 255,
-    ELIXIR_SHARDS = 4096, /* of every capability of 0.1.4, unless all its nodes are configured otherwise */
-    ELIXIR_WORDS = ELIXIR_SHARDS / 64,
+    ELIXIR_SHARDS = 4096,      /* of every capability of 0.1.4, unless all its nodes are configured otherwise */
+    ELIXIR_SHARDS_MAX = 65536, /* RING_SHARDS_MAX */
+    ELIXIR_WORDS = ELIXIR_SHARDS_MAX / 64,
 };
 
 /* Names of capabilities, or of nodes. */
@@ -46,6 +47,10 @@ bool elixir_read_mode(mesh_term args, struct elixir_names *names);
 
 /* [Name]: an atom. */
 bool elixir_read_name(mesh_term args, mesh_bytes *name);
+
+/* The number of shards in `config :mesh`, a keyword list; the default if it names none, or is no such list. 0: a C node
+ * cannot place ids in that way: there is a hash_strategy of the application's own, or more than ELIXIR_SHARDS_MAX. */
+uint32_t elixir_read_settings(mesh_term list);
 
 /* [[{Shard, Capability}]] or [[{Shard, Capability}], Epoch]: of stop_actors_for_shards_local. Shards that are named
  * twice are named once. *sets is the caller's to free, one for each capability, *count of them. False also for more

@@ -11,6 +11,7 @@ enum {
     STEP_MS = 5000,         /* a call to a peer */
     STOP_MS = 10000,        /* … that stops actors */
     ELIXIR_RETRY_MS = 1000, /* an update that was not taken */
+    UNUSUAL_MS = 500,       /* before a peer with other settings than the default is told anything */
     AUDIT_NEW_MS = 1000,
     AUDIT_MS = 7000,
     NEW_MS = 10000,      /* so long a peer counts as new */
@@ -38,7 +39,7 @@ struct elixir_moved {
     uint64_t bits[ELIXIR_WORDS];
 };
 
-enum call_kind { CALL_NONE, CALL_PROBE, CALL_TELL, CALL_STOP, CALL_AUDIT, CALL_STEP };
+enum call_kind { CALL_NONE, CALL_PROBE, CALL_SETTINGS, CALL_TELL, CALL_STOP, CALL_AUDIT, CALL_STEP };
 
 /* Of a round. */
 enum elixir_step { STEP_IDLE, STEP_ENTER, STEP_STOP, STEP_SYNC, STEP_EXIT, STEP_END };
@@ -48,6 +49,10 @@ struct elixir_peer {
     char name[ELIXIR_NAME_MAX_BYTES + 1];
     bool runs;  /* Mesh */
     bool spoke; /* for itself, in this connection */
+
+    bool configured;           /* its settings are known … */
+    uint32_t shards;           /* … and are these: see elixir_read_settings */
+    struct elixir_names *held; /* what it has, until then; one block with the names, or NULL */
 
     enum call_kind call; /* the one that is open */
     uint32_t number;
@@ -87,6 +92,7 @@ struct elixir {
 /* ---- calls.c: each opens a call to a peer that has none open ---- */
 
 void call_probe(struct elixir *e, struct elixir_peer *p, uint64_t now_ms);
+void call_settings(struct elixir *e, struct elixir_peer *p, uint64_t now_ms);
 void call_tell(struct elixir *e, struct elixir_peer *p, uint64_t now_ms);
 void call_audit(struct elixir *e, struct elixir_peer *p, const struct elixir_own *own, uint64_t now_ms);
 void call_stop(struct elixir *e, struct elixir_peer *p, enum call_kind kind, uint64_t now_ms); /* if moves_are_due */

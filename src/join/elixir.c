@@ -136,11 +136,11 @@ static enum spawn_outcome join_elixir_owner_node(void *context, const struct spa
 
 static enum spawn_outcome join_elixir_shard_for(void *context, const struct spawn_call *call, mesh_buf *result)
 {
+    const struct join *j = context;
     mesh_bytes id;
-    (void)context;
     if (mesh_match(call->args, "[~b]", &id) != MESH_OK)
         return outcome_badarg(result);
-    return outcome_of(mesh_put_uint(result, phash2_binary(id) % MESH_DEFAULT_SHARDS), result);
+    return outcome_of(mesh_put_uint(result, phash2_binary(id) % elixir_shards_of(j->elixir, call->peer)), result);
 }
 
 /* ---- a rebalance ------------------------------------------------------------------------------------------------- */
@@ -228,7 +228,7 @@ static enum spawn_outcome join_elixir_stop_actors(void *context, const struct sp
     struct yield_shards *shards = must_calloc(count + 1, sizeof *shards);
     *s = (struct join_elixir_stopping){.join = j, .token = call->token};
     for (size_t i = 0; i < count; i++)
-        shards[i] = (struct yield_shards){sets[i].capability, sets[i].bits, ELIXIR_SHARDS};
+        shards[i] = (struct yield_shards){sets[i].capability, sets[i].bits, elixir_shards_of(j->elixir, call->peer)};
     int rc = yields_begin(j->node->membership, shards, count, STOP_TIMEOUT_MS, join_elixir_stopped, s);
     free(shards);
     free(sets);
@@ -295,13 +295,14 @@ static void join_elixir_on_call(void *context, const struct elixir_call *call)
     service_send_name(&j->system.service, call->peer, pid, "rex", built, &message);
 }
 
-static void join_elixir_on_capabilities(void *context, mesh_bytes peer, const struct elixir_names *names)
+static void join_elixir_on_capabilities(void *context, mesh_bytes peer, const struct elixir_names *names,
+                                        uint32_t shards)
 {
     struct join *j = context;
     struct node_link *member = link_member(j, peer);
     if (member == NULL)
         return; /* it has just gone */
-    if (node_link_capabilities(member, names->at, names->count) != MESH_OK)
+    if (node_link_capabilities(member, names->at, names->count, shards) != MESH_OK)
         j->node->transport.ops->close(member->peer);
     link_drop(member);
 }

@@ -81,7 +81,8 @@ static int event_apply_message(struct membership *m, const struct node_link *lin
     return cluster_receive(m->cluster, link->slot, message);
 }
 
-static int event_apply_capabilities(struct membership *m, struct node_link *link, const struct block *block)
+static int event_apply_capabilities(struct membership *m, struct node_link *link, const struct block *block,
+                                    uint32_t shards)
 {
     int rc = MESH_OK;
     mesh_bytes *names = must_calloc(block->len + 1, sizeof *names);
@@ -92,7 +93,7 @@ static int event_apply_capabilities(struct membership *m, struct node_link *link
             rc = MESH_EDENIED;
     }
     if (link->slot != 0 && rc == MESH_OK)
-        cluster_beam_capabilities(m->cluster, link->slot, names, count);
+        cluster_beam_capabilities(m->cluster, link->slot, names, count, shards);
     free(names);
     return rc;
 }
@@ -108,7 +109,7 @@ void event_apply(struct membership *m, struct link_event *event)
     else if (event->kind == EVENT_DOWN)
         event->drops_link = event_apply_down(m, link);
     else if (event->kind == EVENT_CAPABILITIES)
-        rc = event_apply_capabilities(m, link, event->block);
+        rc = event_apply_capabilities(m, link, event->block, (uint32_t)event->number);
     else if (event->kind == EVENT_MESSAGE && link->slot != 0)
         rc = event_apply_message(m, link, (mesh_bytes){event->block->bytes, event->block->len});
     m->stats.malformed += rc != MESH_OK && rc != MESH_EDENIED && event->kind == EVENT_MESSAGE;

@@ -213,7 +213,7 @@ void node_link_control(struct node_link *link, struct worker *w, const struct co
         beam_receive(link, w, message);
 }
 
-int node_link_capabilities(struct node_link *link, const mesh_bytes *names, size_t count)
+int node_link_capabilities(struct node_link *link, const mesh_bytes *names, size_t count, uint32_t shards)
 {
     struct membership *m = link->m;
     size_t bytes = 0;
@@ -229,7 +229,7 @@ int node_link_capabilities(struct node_link *link, const mesh_bytes *names, size
         at += names[i].len + 1;
     }
     pthread_mutex_lock(&m->lock);
-    event_put(link, EVENT_CAPABILITIES, block, 0);
+    event_put(link, EVENT_CAPABILITIES, block, shards);
     pthread_mutex_unlock(&m->lock);
     return MESH_OK;
 }

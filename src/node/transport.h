@@ -85,7 +85,8 @@ int node_link_message(struct node_link *link, struct worker *w, mesh_bytes messa
  * checked by control_read. */
 void node_link_control(struct node_link *link, struct worker *w, const struct control *message);
 
-/* A BEAM node has said which capabilities it has: these, and no others. The names have no NUL in them. MESH_ENOMEM. */
-int node_link_capabilities(struct node_link *link, const mesh_bytes *names, size_t count);
+/* A BEAM node has said which capabilities it has: these, and no others. The names have no NUL in them. shards: as for
+ * cluster_beam_capabilities. MESH_ENOMEM. */
+int node_link_capabilities(struct node_link *link, const mesh_bytes *names, size_t count, uint32_t shards);
 
 #endif

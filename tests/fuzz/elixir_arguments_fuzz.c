@@ -40,8 +40,8 @@ static void check_stop(mesh_term args)
     for (size_t i = 0; i < count; i++) {
         bool any = false;
         check_name(args, sets[i].capability);
-        for (uint32_t s = 0; s < ELIXIR_SHARDS; s++)
-            any |= elixir_has(&sets[i], s);
+        for (size_t w = 0; w < ELIXIR_WORDS && !any; w++)
+            any = sets[i].bits[w] != 0;
         must(any);
         for (size_t k = 0; k < i; k++)
             must(!same(sets[i].capability, sets[k].capability));
@@ -67,6 +67,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         check_name(args, name);
     if (elixir_read_names(args, &names) && names.count < ELIXIR_CAPABILITIES_MAX)
         must(elixir_read_listed(args, "a@h", &listed));
+    must(elixir_read_settings(args) <= ELIXIR_SHARDS_MAX);
     check_stop(args);
     return 0;
 }

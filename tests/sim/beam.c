@@ -385,6 +385,7 @@ static void beam_asked(struct sim *sim, struct node *n, uint16_t from, const str
     }
     switch ((enum mixed_function)p->error) {
     case FUNCTION_WHEREIS:
+    case FUNCTION_SETTINGS:
         break;
     case FUNCTION_UPDATE: /* also about a node that is not connected */
         trace(sim, "%s: hears from %s that %s has %x", n->name, sim->nodes[from].name, sim->nodes[p->node].name,

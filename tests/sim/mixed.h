@@ -12,11 +12,12 @@
 #include "elixir/peers.h"
 #include "sim/sim.h"
 
-enum { MIXED_NODES = 8, MIXED_WORDS = ELIXIR_WORDS };
+enum { MIXED_NODES = 8, MIXED_WORDS = ELIXIR_SHARDS / 64 };
 
 /* Functions of Mesh 0.1.4, with what they take and give, in a struct packet. */
 enum mixed_function {
     FUNCTION_WHEREIS,   /* gives 1 if Mesh runs */
+    FUNCTION_SETTINGS,  /* gives none: the defaults */
     FUNCTION_UPDATE,    /* node has the capabilities `version`, as bits */
     FUNCTION_NODES_FOR, /* capability `version`; gives nodes as bits */
     FUNCTION_ENTER,     /* capabilities `version` */

@@ -56,7 +56,7 @@ static struct block *speaker_read_stop(mesh_term args)
         abort();
     for (size_t i = 0; i < count; i++)
         memcpy(mixed_words(bits, (uint32_t)(((const char *)sets[i].capability.data)[0] - 'a')), sets[i].bits,
-               sizeof sets[i].bits);
+               MIXED_WORDS * sizeof *sets[i].bits);
     free(sets);
     return bits;
 }
@@ -65,6 +65,7 @@ static void speaker_on_call(void *context, const struct elixir_call *call)
 {
     static const char *const functions[] = {
         [FUNCTION_WHEREIS] = "whereis",
+        [FUNCTION_SETTINGS] = "get_all_env",
         [FUNCTION_UPDATE] = "update_capabilities_from_remote",
         [FUNCTION_NODES_FOR] = "nodes_for",
         [FUNCTION_ENTER] = "enter_rebalancing_mode_local",
@@ -94,12 +95,12 @@ static void speaker_on_call(void *context, const struct elixir_call *call)
               function == FUNCTION_UPDATE ? speaker_node(s->sim, about) : 0, caps, bits);
 }
 
-static void speaker_on_capabilities(void *context, mesh_bytes peer, const struct elixir_names *names)
+static void speaker_on_capabilities(void *context, mesh_bytes peer, const struct elixir_names *names, uint32_t shards)
 {
     const struct speaker *s = context;
     const uint16_t slot = s->node->peer_of[speaker_node(s->sim, peer)];
     if (slot != 0)
-        cluster_beam_capabilities(s->node->cluster, slot, names->at, names->count);
+        cluster_beam_capabilities(s->node->cluster, slot, names->at, names->count, shards);
 }
 
 /* What a function has given, as the term that it is. */
@@ -111,6 +112,8 @@ static void speaker_answered(const struct speaker *s, const struct packet *p)
     uint32_t count = (uint32_t)__builtin_popcount(p->version);
     if (p->error == FUNCTION_WHEREIS) {
         (void)(p->version ? mesh_put_pid(&value, &pid) : mesh_put_nil(&value));
+    } else if (p->error == FUNCTION_SETTINGS) {
+        (void)mesh_put_empty(&value);
     } else if (p->error == FUNCTION_NODES_FOR) {
         (void)mesh_put_list(&value, count);
         for (uint16_t i = 0; i < s->sim->node_count; i++)

@@ -37,6 +37,8 @@ mesh_add_test(system cli_traces 1800 python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/cli_
 mesh_add_test(system cli_dns 1800 ${CMAKE_CURRENT_SOURCE_DIR}/cli_dns_test.sh $<TARGET_FILE:mesh> $<TARGET_FILE:greeter>)
 if(MESH_PRESET STREQUAL "release")
     mesh_system_test(cli_epmd mesh cli_epmd_test.sh)
+    mesh_add_test(system cli_elixir 1800 ${CMAKE_CURRENT_SOURCE_DIR}/cli_elixir_test.sh $<TARGET_FILE:mesh> $<TARGET_FILE:greeter>)
+    set_tests_properties(release.system.cli_epmd release.system.cli_elixir PROPERTIES LABELS "system;beam" SKIP_RETURN_CODE 77)
     mesh_add_test(system cli_proxy 1800 ${CMAKE_CURRENT_SOURCE_DIR}/cli_proxy_test.sh $<TARGET_FILE:mesh> $<TARGET_FILE:greeter>)
     set_tests_properties(release.system.cli_proxy PROPERTIES SKIP_RETURN_CODE 77)
     set(built ${PROJECT_SOURCE_DIR} ${CMAKE_BINARY_DIR}) # a sanitizer's library is not for ordinary programs

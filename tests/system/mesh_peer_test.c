@@ -245,7 +245,7 @@ static void functions_are_checked(void **state)
         CALL_B(CAPABILITIES, "nodes_for", "[\"late\"]"),
         CALL_B(REBALANCING, "enter_rebalancing_mode_local", "[:late]"),
         CALL_B(REBALANCING, "exit_rebalancing_mode_local", "[%{}]"),
-        CALL_B(REBALANCING, "stop_actors_for_shards_local", "[[{4096, :late}]]"),
+        CALL_B(REBALANCING, "stop_actors_for_shards_local", "[[{65536, :late}]]"),
         CALL_B(REBALANCING, "stop_actors_for_shards_local", "[[:late], 1]"),
         CALL_B("Mesh", "owner_node", "[4096, :late]"),
         CALL_B("Mesh", "owner_node", "[-1, :late]"),
@@ -499,10 +499,8 @@ int main(void)
         cmocka_unit_test(nodes_that_go_are_forgotten),
     };
     const struct CMUnitTest moves[] = {
-        cmocka_unit_test(a_beam_takes_shards_of_a_c_node),
-        cmocka_unit_test(a_c_node_takes_shards_of_a_beam),
-        cmocka_unit_test(a_stop_waits_for_handlers),
-        cmocka_unit_test(a_call_waits_for_who_has_asked),
+        cmocka_unit_test(a_beam_takes_shards_of_a_c_node),   cmocka_unit_test(a_c_node_takes_shards_of_a_beam),
+        cmocka_unit_test(a_stop_waits_for_handlers),         cmocka_unit_test(a_call_waits_for_who_has_asked),
         cmocka_unit_test(a_node_among_beams_serves_at_once),
     };
     return cmocka_run_group_tests(views, begin, end) + cmocka_run_group_tests(moves, begin, end);

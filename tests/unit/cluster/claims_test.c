@@ -248,16 +248,40 @@ static void beam_nodes_make_it_modulo(void **state)
     assert_int_equal(pair_register_as(&p, 0, MESH_CAPPED, 4096), MESH_OK);
     assert_int_equal(pair_stats(&p, 0).held, 4096);
     assert_int_equal(cluster_link_up(p.node[0].cluster, mesh_str("b@h"), 7, CLUSTER_BEAM, &beam), MESH_OK);
-    cluster_beam_capabilities(p.node[0].cluster, beam, &game, 1);
+    cluster_beam_capabilities(p.node[0].cluster, beam, &game, 1, 4096);
     pair_wait(&p, 50);
     assert_int_equal(pair_stats(&p, 0).held, 2048);
     const struct ring *ring = cluster_ring(p.node[0].cluster, game);
     for (uint32_t s = 0; s < 4096; s++)
         assert_int_equal(ring_owner(ring, s), s % 2);
-    cluster_beam_capabilities(p.node[0].cluster, beam, NULL, 0);
+    cluster_beam_capabilities(p.node[0].cluster, beam, NULL, 0, 4096);
     pair_wait(&p, 50);
     assert_int_equal(pair_stats(&p, 0).held, 4096);
     pair_fini(&p);
+}
+
+/* Their number of shards counts, whichever it is; with a strategy of their own they share nothing. */
+static void beam_nodes_have_settings(void **state)
+{
+    (void)state;
+    static const struct {
+        uint32_t ours, theirs, held;
+    } cases[] = {{1000, 1000, 500}, {4096, 1024, 0}, {4096, 0, 0}};
+    const mesh_bytes game = mesh_str("game");
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct pair p;
+        uint16_t beam = 0;
+        pair_init(&p, 1);
+        assert_int_equal(pair_register_as(&p, 0, MESH_CAPPED, cases[i].ours), MESH_OK);
+        assert_int_equal(cluster_link_up(p.node[0].cluster, mesh_str("b@h"), 7, CLUSTER_BEAM, &beam), MESH_OK);
+        cluster_beam_capabilities(p.node[0].cluster, beam, &game, 1, cases[i].theirs);
+        pair_wait(&p, 50);
+        assert_int_equal(pair_stats(&p, 0).held, cases[i].held);
+        cluster_beam_capabilities(p.node[0].cluster, beam, NULL, 0, cases[i].theirs);
+        pair_wait(&p, 50);
+        assert_int_equal(pair_stats(&p, 0).held, cases[i].ours);
+        pair_fini(&p);
+    }
 }
 
 /* Rule 8, and after it the clock is enough. */
@@ -319,6 +343,7 @@ int main(void)
         cmocka_unit_test(another_store_is_refused_for_good),
         cmocka_unit_test(both_stores_are_named),
         cmocka_unit_test(beam_nodes_make_it_modulo),
+        cmocka_unit_test(beam_nodes_have_settings),
         cmocka_unit_test(nothing_is_claimed_before_boot),
         cmocka_unit_test(a_node_that_stood_still_asks_first),
     };

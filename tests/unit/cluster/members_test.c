@@ -106,7 +106,7 @@ static void alone_hear(struct alone *a, uint16_t peer, uint32_t number)
     mesh_bytes names[EACH];
     for (uint32_t i = 0; i < EACH; i++)
         names[i] = capability_of(number, i, texts[i]);
-    cluster_beam_capabilities(a->cluster, peer, names, EACH);
+    cluster_beam_capabilities(a->cluster, peer, names, EACH, 4096);
     alone_pass(a, 1);
 }
 

@@ -131,6 +131,41 @@ static void mesh_may_end(void **state)
 
 /* ---- what is believed -------------------------------------------------------------------------------------------- */
 
+static void what_a_node_has_waits_for_its_settings(void **state)
+{
+    static const struct {
+        const char *settings;
+        uint32_t shards;
+    } cases[] = {{"[]", 4096},
+                 {":what", 4096},
+                 {"[other: 1, shards: 1000]", 1000},
+                 {"[hash_strategy: Mesh.Shards.HashStrategy.EventualConsistency, shards: 65536]", 65536},
+                 {"[shards: 65537]", 0},
+                 {"[shards: :many]", 0},
+                 {"[shards: 1024, hash_strategy: MyApp.Ring]", 0}};
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct world w;
+        world_begin(&w);
+        w.by_hand = true;
+        world_own(&w, "game: a@h");
+        world_up(&w, "x@h");
+        world_play(&w, "x@h", "whereis", NULL, ":pid");
+        world_update(&w, "x@h", "x@h", "[:old]");
+        world_update(&w, "x@h", "x@h", "[:game, :chat]");
+        world_wait(&w, 5000);
+        world_play(&w, "x@h", "get_all_env", "[:mesh]", "[]"); /* too late: it has been asked again */
+        assert_int_equal(w.heard_count, 0);
+        world_play(&w, "x@h", "get_all_env", "[:mesh]", cases[i].settings);
+        assert_string_equal(w.heard, "x@h: game chat");
+        assert_int_equal(w.heard_shards, cases[i].shards);
+        assert_int_equal(world_asks(&w, "x@h"), cases[i].shards == 4096);
+        world_wait(&w, 500);
+        world_expect(&w, "x@h", TELL, "[:a@h, [:game]]");
+        world_end(&w);
+    }
+}
+
 static void a_stale_update_overwrites_nothing(void **state)
 {
     struct world w;
@@ -596,6 +631,7 @@ int main(void)
         cmocka_unit_test(a_node_that_speaks_is_told_at_once),
         cmocka_unit_test(an_answer_that_never_comes_is_not_waited_for),
         cmocka_unit_test(mesh_may_end),
+        cmocka_unit_test(what_a_node_has_waits_for_its_settings),
         cmocka_unit_test(a_stale_update_overwrites_nothing),
         cmocka_unit_test(the_word_of_a_connection_ends_with_it),
         cmocka_unit_test(what_is_said_of_others_is_ignored),

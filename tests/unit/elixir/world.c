@@ -18,7 +18,7 @@ static void on_call(void *context, const struct elixir_call *call)
     w->made++;
 }
 
-static void on_capabilities(void *context, mesh_bytes peer, const struct elixir_names *names)
+static void on_capabilities(void *context, mesh_bytes peer, const struct elixir_names *names, uint32_t shards)
 {
     struct world *w = context;
     int at = snprintf(w->heard, sizeof w->heard, "%.*s:", (int)peer.len, (const char *)peer.data);
@@ -26,6 +26,7 @@ static void on_capabilities(void *context, mesh_bytes peer, const struct elixir_
         at += snprintf(w->heard + at, sizeof w->heard - (size_t)at, " %.*s", (int)names->at[i].len,
                        (const char *)names->at[i].data);
     w->heard_count++;
+    w->heard_shards = shards;
 }
 
 void world_begin(struct world *w)
@@ -85,6 +86,20 @@ static void parse(const char *text, mesh_buf *out)
         fail_msg("not a term: %s", text);
 }
 
+static void answer_settings(struct world *w)
+{
+    mesh_buf none;
+    parse("[]", &none);
+    for (size_t i = w->count; i > 0 && !w->by_hand; i--) {
+        const uint32_t number = w->call[i - 1].number;
+        if (strcmp(w->call[i - 1].function, "get_all_env") != 0)
+            continue;
+        forget(w, i - 1);
+        elixir_answered(w->elixir, number, true, mesh_buf_term(&none), w->now_ms);
+    }
+    mesh_buf_fini(&none);
+}
+
 void world_update(struct world *w, const char *from, const char *origin, const char *names)
 {
     struct elixir_names list;
@@ -93,6 +108,7 @@ void world_update(struct world *w, const char *from, const char *origin, const c
     assert_true(elixir_read_names(mesh_buf_term(&term), &list));
     elixir_update(w->elixir, mesh_str(from), mesh_str(origin), &list, w->now_ms);
     mesh_buf_fini(&term);
+    answer_settings(w);
 }
 
 void world_own(struct world *w, const char *views)
@@ -155,6 +171,7 @@ static void answer(struct world *w, const char *peer, bool ok, const char *value
     }
     elixir_answered(w->elixir, number, ok, mesh_buf_term(&term), w->now_ms);
     mesh_buf_fini(&term);
+    answer_settings(w);
 }
 
 void world_answer(struct world *w, const char *peer, const char *value)

@@ -23,6 +23,8 @@ struct world {
     uint64_t made;  /* calls, ever */
     char heard[80]; /* the last that a peer was said to have: "peer: [:a]" */
     size_t heard_count;
+    uint32_t heard_shards;
+    bool by_hand; /* the test answers questions for settings; else peers say at once that they have none */
 };
 
 /* This node is a@h. */

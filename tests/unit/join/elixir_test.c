@@ -91,7 +91,7 @@ static void what_is_refused(void **state)
     refused(t, "Elixir.Mesh", "owner_node", "[:test, 0]");
     refused(t, "Elixir.Mesh", "shard_for", "[:player]");
     refused(t, REBALANCING, "enter_rebalancing_mode_local", "[:test]");
-    refused(t, REBALANCING, STOP, "[[{4096, :test}]]");
+    refused(t, REBALANCING, STOP, "[[{65536, :test}]]");
     refused(t, REBALANCING, STOP, "[:test, 1]");
 }
 

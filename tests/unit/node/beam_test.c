@@ -221,7 +221,7 @@ static void link_beam(void)
 {
     const mesh_bytes names[] = {mesh_str("counter")};
     node_link_up(node, mesh_str(PEER), CREATION, CLUSTER_BEAM, &peer, &link_up);
-    assert_int_equal(node_link_capabilities(link_up, names, 1), MESH_OK);
+    assert_int_equal(node_link_capabilities(link_up, names, 1, MESH_DEFAULT_SHARDS), MESH_OK);
     assert_int_equal(membership_await(node->membership, 1, PATIENCE_MS), MESH_OK);
 }
 
