@@ -100,6 +100,32 @@ void call_audit(struct elixir *e, struct elixir_peer *p, const struct elixir_own
                       (struct elixir_call){.module = ELIXIR_CALL_CAPABILITIES, .function = "nodes_for"}, rc, &args);
 }
 
+void call_checkup(struct elixir *e, struct elixir_peer *p, uint64_t now_ms)
+{
+    static const struct elixir_call calls[] = {
+        [CHECKUP_COMPARE] = {.module = "Elixir.Mesh", .function = "nodes_for"},
+        [CHECKUP_CONNECTED] = {.module = "Elixir.Node", .function = "list"},
+        [CHECKUP_STRIKE] = {.module = ELIXIR_CALL_CAPABILITIES, .function = "update_capabilities_from_remote"},
+        [CHECKUP_RELEASE] = {.module = ELIXIR_CALL_REBALANCING, .function = "exit_rebalancing_mode_local"},
+    };
+    const struct elixir_checkup *c = &p->checkup;
+    mesh_buf args;
+    int rc;
+    mesh_buf_init(&args);
+    if (c->step == CHECKUP_COMPARE) {
+        rc = mesh_build(&args, "[~a]", mesh_str(c->own->name));
+    } else if (c->step == CHECKUP_CONNECTED) {
+        rc = mesh_put_empty(&args);
+    } else if (c->step == CHECKUP_STRIKE) {
+        rc = mesh_build(&args, "[~a, []]", mesh_str(c->stranger));
+    } else {
+        rc = mesh_put_list(&args, 1);
+        rc = rc ? rc : elixir_call_put_own(e, false, &args);
+        rc = rc ? rc : mesh_put_empty(&args);
+    }
+    elixir_call_start(e, p, CALL_CHECKUP, now_ms + STEP_MS, calls[c->step], rc, &args);
+}
+
 /* ---- what is to be stopped --------------------------------------------------------------------------------------- */
 
 static int elixir_call_put_shard(mesh_buf *out, uint32_t shard, const char *capability)

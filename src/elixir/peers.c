@@ -145,6 +145,7 @@ static void elixir_peer_starts_mesh(struct elixir *e, struct elixir_peer *p, uin
     p->runs = true;
     p->audit_ms = now_ms + AUDIT_NEW_MS;
     elixir_peer_audit_soon(e, now_ms);
+    checkup_plan(e, false, now_ms);
     p->told = TOLD_NOTHING;
     for (const struct elixir_own *own = e->own; own != NULL; own = own->next)
         if (own->count > 0 && !own->fresh)
@@ -233,6 +234,9 @@ static void elixir_peer_end_call(struct elixir *e, struct elixir_peer *p, bool o
         break;
     case CALL_AUDIT:
         elixir_peer_end_audit(e, p, ok, value, now_ms);
+        break;
+    case CALL_CHECKUP:
+        checkup_answered(e, p, ok, value);
         break;
     case CALL_STOP:
     case CALL_STEP:
@@ -344,7 +348,7 @@ static void elixir_peer_go_on_with(struct elixir *e, struct elixir_peer *p, uint
     } else if (moves_are_due(p)) {
         e->epoch++;
         call_stop(e, p, CALL_STOP, now_ms);
-    } else if (p->told != TOLD_NOTHING && now_ms >= p->audit_ms) {
+    } else if (!checkup_go_on(e, p, now_ms) && p->told != TOLD_NOTHING && now_ms >= p->audit_ms) {
         call_audit(e, p, elixir_peer_next_audit(e, p), now_ms);
     }
 }
@@ -384,6 +388,8 @@ void elixir_peer_down(struct elixir *e, mesh_bytes peer, uint64_t now_ms)
     while (*at != p)
         at = &(*at)->next;
     *at = p->next;
+    if (p->runs)
+        checkup_plan(e, true, now_ms);
     elixir_peer_free(p);
     elixir_peer_run(e, now_ms);
 }
@@ -399,6 +405,7 @@ void elixir_update(struct elixir *e, mesh_bytes from, mesh_bytes origin, const s
     } else {
         p->spoke |= p == sender;
         elixir_peer_has(e, p, names);
+        checkup_plan(e, false, now_ms);
     }
     elixir_peer_run(e, now_ms);
 }
@@ -466,6 +473,10 @@ static void elixir_peer_set_nodes(struct elixir *e, struct elixir_own *own, cons
     for (struct elixir_peer *p = e->peers; p != NULL; p = p->next)
         if (p->runs)
             moves_plan(e, p, own, before, count, now_ms);
+    bool lost = false;
+    for (size_t i = 0; i < count && !lost; i++)
+        lost = moves_find(own->nodes, own->count, before[i]) == own->count;
+    checkup_plan(e, lost, now_ms);
     elixir_peer_free_nodes(before, count);
 }
 
@@ -494,6 +505,7 @@ void elixir_see_own(struct elixir *e, const struct elixir_view *views, size_t co
         if (own->count == 0 || elixir_peer_is_among(own, views, count))
             continue;
         elixir_peer_give_up(e, own);
+        checkup_plan(e, false, now_ms);
         changed = true;
     }
     for (size_t i = 0; i < count; i++) {

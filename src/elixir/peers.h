@@ -24,7 +24,8 @@
  * STEP_MS or STOP_MS at the most. One that does not answer, or says anything but :ok, is counted and noted, and the
  * sequence goes on: at worst an actor lives twice until its node cleans up (it does so every minute). When shards come
  * to this node in another way (a node with the capability appears, or another one ends), the one that had them is asked
- * to stop their actors once it has been told.
+ * to stop their actors once it has been told. What a change leaves behind all the same is cleared up a moment after it:
+ * checkup.c.
  *
  * Bounded: a node has CAPABILITIES_MAX names, one call to it is open at a time, and the transport bounds the nodes. One
  * lock for all of it; no function fails for lack of memory of its own: a message that cannot be built counts as one

@@ -1,5 +1,5 @@
 /* What the files of this folder share: see peers.h for what it is about. peers.c has the events and what follows,
- * calls.c the calls, moves.c the shards that a node loses. */
+ * calls.c the calls, moves.c the shards that a node loses, checkup.c what a change leaves behind. */
 #ifndef ELIXIR_STATE_H
 #define ELIXIR_STATE_H
 
@@ -16,6 +16,8 @@ enum {
     AUDIT_MS = 7000,
     NEW_MS = 10000,      /* so long a peer counts as new */
     REGISTER_MS = 10000, /* so long ago a peer may have begun a registration that it tells of now */
+    CHECKUP_MS = 600,    /* from the last change to a check-up, and between its tries */
+    CHECKUP_TRIES = 8,
     NOTES_MAX = 16,
 };
 
@@ -39,10 +41,27 @@ struct elixir_moved {
     uint64_t bits[ELIXIR_WORDS];
 };
 
-enum call_kind { CALL_NONE, CALL_PROBE, CALL_SETTINGS, CALL_TELL, CALL_STOP, CALL_AUDIT, CALL_STEP };
+enum call_kind { CALL_NONE, CALL_PROBE, CALL_SETTINGS, CALL_TELL, CALL_STOP, CALL_AUDIT, CALL_CHECKUP, CALL_STEP };
 
 /* Of a round. */
 enum elixir_step { STEP_IDLE, STEP_ENTER, STEP_STOP, STEP_SYNC, STEP_EXIT, STEP_END };
+
+enum checkup_step {
+    CHECKUP_COMPARE,   /* who has the capability? */
+    CHECKUP_CONNECTED, /* is the stranger connected? */
+    CHECKUP_STRIKE,    /* it has nothing */
+    CHECKUP_RELEASE,   /* leave the rebalancing mode */
+};
+
+struct elixir_checkup {
+    uint32_t tries; /* that are left; 0: none is due */
+    uint64_t due_ms;
+    enum checkup_step step;
+    const struct elixir_own *own;             /* whose turn it is; NULL: all have had theirs */
+    bool differs;                             /* in this try */
+    bool lost;                                /* a node has gone, perhaps in the middle of a registration */
+    char stranger[ELIXIR_NAME_MAX_BYTES + 1]; /* has `own` there, and not here */
+};
 
 struct elixir_peer {
     struct elixir_peer *next;
@@ -68,6 +87,7 @@ struct elixir_peer {
     uint64_t audit_ms;
     const struct elixir_own *audited; /* last, or is being */
 
+    struct elixir_checkup checkup;
     struct elixir_moved *moved;
     bool in_round;
     bool slow; /* did not answer in this round in time: later steps do not wait for it */
@@ -96,8 +116,17 @@ void call_settings(struct elixir *e, struct elixir_peer *p, uint64_t now_ms);
 void call_tell(struct elixir *e, struct elixir_peer *p, uint64_t now_ms);
 void call_audit(struct elixir *e, struct elixir_peer *p, const struct elixir_own *own, uint64_t now_ms);
 void call_stop(struct elixir *e, struct elixir_peer *p, enum call_kind kind, uint64_t now_ms); /* if moves_are_due */
-void call_step(struct elixir *e, struct elixir_peer *p, uint64_t now_ms); /* e->step, which is not STEP_STOP */
+void call_step(struct elixir *e, struct elixir_peer *p, uint64_t now_ms);    /* e->step, which is not STEP_STOP */
+void call_checkup(struct elixir *e, struct elixir_peer *p, uint64_t now_ms); /* p->checkup.step */
 const char *call_name(enum call_kind kind, enum elixir_step step);
+
+/* ---- checkup.c ---- */
+
+/* Something has changed, so that all check-ups begin anew. lost: a node has gone. */
+void checkup_plan(struct elixir *e, bool lost, uint64_t now_ms);
+/* Opens its next call, if one is due. */
+bool checkup_go_on(struct elixir *e, struct elixir_peer *p, uint64_t now_ms);
+void checkup_answered(const struct elixir *e, struct elixir_peer *p, bool ok, mesh_term value);
 
 /* ---- moves.c ---- */
 

@@ -397,6 +397,11 @@ static void beam_asked(struct sim *sim, struct node *n, uint16_t from, const str
     case FUNCTION_NODES_FOR:
         value = beam_nodes_for(b, p->version);
         break;
+    case FUNCTION_CONNECTED:
+        value = 0;
+        for (uint32_t i = 0; i < MIXED_NODES; i++)
+            value |= (uint32_t)b->up[i] << i;
+        break;
     case FUNCTION_ENTER:
         b->moving |= p->version;
         break;

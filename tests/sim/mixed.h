@@ -20,6 +20,7 @@ enum mixed_function {
     FUNCTION_SETTINGS,  /* gives none: the defaults */
     FUNCTION_UPDATE,    /* node has the capabilities `version`, as bits */
     FUNCTION_NODES_FOR, /* capability `version`; gives nodes as bits */
+    FUNCTION_CONNECTED, /* gives nodes as bits */
     FUNCTION_ENTER,     /* capabilities `version` */
     FUNCTION_STOP,      /* the shards in `bytes`: MIXED_WORDS words for each capability */
     FUNCTION_SYNC,

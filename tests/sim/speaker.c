@@ -68,6 +68,7 @@ static void speaker_on_call(void *context, const struct elixir_call *call)
         [FUNCTION_SETTINGS] = "get_all_env",
         [FUNCTION_UPDATE] = "update_capabilities_from_remote",
         [FUNCTION_NODES_FOR] = "nodes_for",
+        [FUNCTION_CONNECTED] = "list",
         [FUNCTION_ENTER] = "enter_rebalancing_mode_local",
         [FUNCTION_STOP] = "stop_actors_for_shards_local",
         [FUNCTION_SYNC] = "sync_shards",
@@ -114,7 +115,7 @@ static void speaker_answered(const struct speaker *s, const struct packet *p)
         (void)(p->version ? mesh_put_pid(&value, &pid) : mesh_put_nil(&value));
     } else if (p->error == FUNCTION_SETTINGS) {
         (void)mesh_put_empty(&value);
-    } else if (p->error == FUNCTION_NODES_FOR) {
+    } else if (p->error == FUNCTION_NODES_FOR || p->error == FUNCTION_CONNECTED) {
         (void)mesh_put_list(&value, count);
         for (uint16_t i = 0; i < s->sim->node_count; i++)
             if (p->version >> i & 1)

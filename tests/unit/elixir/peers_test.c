@@ -597,6 +597,40 @@ static void whom_a_newcomer_misleads_is_told_again(void **state)
     world_end(&w);
 }
 
+/* c has died in its registration, and x has heard of it afterwards; y is only news to this node. */
+static void what_a_change_leaves_behind_is_cleared_up(void **state)
+{
+    struct world w;
+    struct elixir_shards set;
+    (void)state;
+    world_begin(&w);
+    world_own(&w, "game: a@h");
+    world_meet(&w, "x@h");
+    knows_for_long(&w, (const char *const[]){"x@h"}, 1);
+    world_own(&w, "game: a@h c@h x@h");
+    world_own(&w, "game: a@h x@h");
+    world_play(&w, "x@h", REBALANCE, NULL, ":ok");
+    w.by_hand = true;
+    world_wait(&w, 600);
+    world_play(&w, "x@h", "nodes_for", "[:game]", "[:a@h, :c@h, :x@h]");
+    world_play(&w, "x@h", "list", "[]", "[:a@h]");
+    world_play(&w, "x@h", TELL, "[:c@h, []]", ":ok");
+    world_play(&w, "x@h", "exit_rebalancing_mode_local", "[[:game]]", ":ok");
+    world_wait(&w, 600);
+    world_play(&w, "x@h", "nodes_for", "[:game]", "[:a@h, :x@h, :y@h]");
+    world_play(&w, "x@h", "list", "[]", "[:a@h, :y@h]");
+    assert_false(world_asks(&w, "x@h"));
+    world_wait(&w, 600);
+    world_play(&w, "x@h", "nodes_for", "[:game]", "[:a@h, :x@h]");
+    read_stop(&w, "x@h", "game", &set);
+    for (uint32_t s = 0; s < ELIXIR_SHARDS; s++)
+        assert_int_equal(elixir_has(&set, s), s % 2 == 0);
+    world_play(&w, "x@h", REBALANCE, NULL, ":ok");
+    world_wait(&w, 2000);
+    assert_false(world_asks(&w, "x@h"));
+    world_end(&w);
+}
+
 /* Notes are kept for who reads them, and not without bound. */
 static void failures_are_noted_and_counted(void **state)
 {
@@ -650,6 +684,7 @@ int main(void)
         cmocka_unit_test(a_node_that_knew_has_nothing_to_stop),
         cmocka_unit_test(what_moves_when_another_ends_is_stopped),
         cmocka_unit_test(whom_a_newcomer_misleads_is_told_again),
+        cmocka_unit_test(what_a_change_leaves_behind_is_cleared_up),
         cmocka_unit_test(failures_are_noted_and_counted),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

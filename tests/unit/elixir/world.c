@@ -6,7 +6,11 @@
 static void on_call(void *context, const struct elixir_call *call)
 {
     struct world *w = context;
-    assert_in_range(w->count, 0, WORLD_CALLS - 1);
+    assert_in_range(w->count + w->aside_count, 0, WORLD_CALLS - 1);
+    if (!w->by_hand && (strcmp(call->module, "Elixir.Application") == 0 || strcmp(call->module, "Elixir.Mesh") == 0)) {
+        w->aside[w->aside_count++] = call->number;
+        return;
+    }
     struct world_call *c = &w->call[w->count++];
     assert_int_not_equal(call->number, 0);
     snprintf(c->peer, sizeof c->peer, "%.*s", (int)call->peer.len, (const char *)call->peer.data);
@@ -58,11 +62,22 @@ void world_end(struct world *w)
     elixir_destroy(w->elixir);
 }
 
+static void refuse_asides(struct world *w)
+{
+    mesh_buf why;
+    mesh_buf_init(&why);
+    assert_int_equal(mesh_build(&why, ":undef"), MESH_OK);
+    while (w->aside_count > 0)
+        elixir_answered(w->elixir, w->aside[--w->aside_count], false, mesh_buf_term(&why), w->now_ms);
+    mesh_buf_fini(&why);
+}
+
 void world_wait(struct world *w, uint64_t ms)
 {
     for (const uint64_t until_ms = w->now_ms + ms; w->now_ms < until_ms;) {
         w->now_ms += WORLD_STEP_MS;
         elixir_tick(w->elixir, w->now_ms);
+        refuse_asides(w);
     }
 }
 
@@ -86,20 +101,6 @@ static void parse(const char *text, mesh_buf *out)
         fail_msg("not a term: %s", text);
 }
 
-static void answer_settings(struct world *w)
-{
-    mesh_buf none;
-    parse("[]", &none);
-    for (size_t i = w->count; i > 0 && !w->by_hand; i--) {
-        const uint32_t number = w->call[i - 1].number;
-        if (strcmp(w->call[i - 1].function, "get_all_env") != 0)
-            continue;
-        forget(w, i - 1);
-        elixir_answered(w->elixir, number, true, mesh_buf_term(&none), w->now_ms);
-    }
-    mesh_buf_fini(&none);
-}
-
 void world_update(struct world *w, const char *from, const char *origin, const char *names)
 {
     struct elixir_names list;
@@ -108,7 +109,7 @@ void world_update(struct world *w, const char *from, const char *origin, const c
     assert_true(elixir_read_names(mesh_buf_term(&term), &list));
     elixir_update(w->elixir, mesh_str(from), mesh_str(origin), &list, w->now_ms);
     mesh_buf_fini(&term);
-    answer_settings(w);
+    refuse_asides(w);
 }
 
 void world_own(struct world *w, const char *views)
@@ -171,7 +172,7 @@ static void answer(struct world *w, const char *peer, bool ok, const char *value
     }
     elixir_answered(w->elixir, number, ok, mesh_buf_term(&term), w->now_ms);
     mesh_buf_fini(&term);
-    answer_settings(w);
+    refuse_asides(w);
 }
 
 void world_answer(struct world *w, const char *peer, const char *value)

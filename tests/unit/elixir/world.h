@@ -24,7 +24,9 @@ struct world {
     char heard[80]; /* the last that a peer was said to have: "peer: [:a]" */
     size_t heard_count;
     uint32_t heard_shards;
-    bool by_hand; /* the test answers questions for settings; else peers say at once that they have none */
+    bool by_hand; /* the test answers questions for settings, and check-ups; else peers refuse both at once */
+    uint32_t aside[WORLD_CALLS]; /* such calls, until then */
+    size_t aside_count;
 };
 
 /* This node is a@h. */
