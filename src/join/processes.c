@@ -62,7 +62,7 @@ void processes_become_visible(struct join *j, const char *pubsub)
 
 bool processes_deliver(struct join *j, mesh_bytes peer, const struct control *message)
 {
-    uint64_t number;
+    uint64_t number = 0;
     const bool is_own = service_is_own(&j->system.service, message->to, &number);
     if ((!is_own || (uint32_t)number == PIDS_GROUPS || number == PIDS_TOPICS) &&
         groups_take(j->node->groups, processes_running_worker(), peer, is_own ? number : 0, message))
