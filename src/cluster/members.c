@@ -29,6 +29,7 @@ enum {
     CHECK_MS = 50,            /* how often rule 3 is looked at while digests differ */
     MEMBER_PATIENCE_MS = 100, /* digests may differ for so long before a list is asked for */
     ASK_MS = 500,             /* between two questions for one list */
+    ASKED_MAX = 8,            /* peers in a row that are asked for the same list at one look */
     FLAP_MS = 60000,          /* falls longer ago are forgotten */
     REST_MAX_MS = 30000,
     INDEX_SIZE = 4096,
@@ -363,7 +364,7 @@ int members_list(struct cluster *c, uint16_t slot, const struct cluster_message 
 
 /* ---- rule 3 ---- */
 
-/* The list of another peer with the same digest serves as well: one of a thousand is asked. */
+/* The list of another peer with the same digest serves as well: a few of a thousand are asked. */
 static bool cluster_member_copy_list(struct cluster *c, struct member *m)
 {
     for (uint16_t slot = 1; slot < c->member_count; slot++) {
@@ -380,18 +381,38 @@ static bool cluster_member_copy_list(struct cluster *c, struct member *m)
     return false;
 }
 
-/* Whether this node is linked to all that m is linked to, or has waited long enough for them. */
-static bool cluster_member_satisfied(struct cluster *c, struct member *m, uint16_t slot)
+/* The list that was asked for last at one look at all peers, and of how many. */
+struct member_asked {
+    uint64_t digest;
+    uint32_t count;
+};
+
+/* Asks for the list of a peer, unless enough others were just asked for the same. If none of them has answered by the
+ * next look, it is the turn of the next ones. */
+static void cluster_member_ask(struct cluster *c, uint16_t slot, struct member_asked *asked)
 {
+    struct member *m = &c->members[slot];
+    if (m->asked_ms != 0 && c->now_ms < m->asked_ms + ASK_MS)
+        return;
+    if (asked->digest != m->digest)
+        *asked = (struct member_asked){m->digest, 0};
+    if (asked->count == ASKED_MAX)
+        return;
+    asked->count++;
+    m->asked_ms = c->now_ms;
+    cluster_member_send_digest(c, slot, true);
+}
+
+/* Whether this node is linked to all that a peer is linked to, or has waited long enough for them. */
+static bool cluster_member_satisfied(struct cluster *c, uint16_t slot, struct member_asked *asked)
+{
+    struct member *m = &c->members[slot];
     if (m->digest == c->digest)
         return true;
     if (m->listed != m->digest && c->now_ms < m->differs_ms + MEMBER_PATIENCE_MS + 2 * cluster_member_flood_ms(c))
         return false; /* most differences are about to end */
     if (m->listed != m->digest && !cluster_member_copy_list(c, m)) {
-        if (m->asked_ms == 0 || c->now_ms >= m->asked_ms + ASK_MS) {
-            m->asked_ms = c->now_ms;
-            cluster_member_send_digest(c, slot, true);
-        }
+        cluster_member_ask(c, slot, asked);
         return false;
     }
     for (uint32_t i = 0; i < m->missing_count; i++) {
@@ -415,13 +436,14 @@ static void cluster_member_tell_strangers(struct cluster *c)
 
 static void cluster_member_check_synced(struct cluster *c)
 {
+    struct member_asked asked = {0, 0};
     bool synced = c->open == 0;
     if (c->recount)
         cluster_member_count_differing(c);
     if (c->differing > 0 || c->stranger_count > 0)
         cluster_member_forget_strangers(c);
     for (uint16_t slot = 1; c->differing > 0 && slot < c->member_count; slot++)
-        if (met(c, slot) && !cluster_member_satisfied(c, &c->members[slot], slot))
+        if (met(c, slot) && !cluster_member_satisfied(c, slot, &asked))
             synced = false;
     cluster_member_tell_strangers(c);
     synced = synced || rule_off(c, RULE_SYNCED);

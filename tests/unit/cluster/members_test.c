@@ -3,12 +3,13 @@
 #include <string.h>
 
 #include "cluster/cluster.h"
+#include "cluster/message.h"
 #include "unit/check.h"
 
 struct alone {
     struct cluster *cluster;
     uint64_t now_ms;
-    uint32_t links, claims; /* messages of these kinds that it has sent */
+    uint32_t links, claims, asks; /* messages of these kinds that it has sent */
 };
 
 static void alone_init(struct alone *a, bool discovery)
@@ -25,6 +26,12 @@ static bool says(mesh_bytes message, const char *op)
     return memmem(message.data, message.len < 40 ? message.len : 40, op, strlen(op)) != NULL;
 }
 
+static bool asks_for_list(mesh_bytes message)
+{
+    struct cluster_message m;
+    return message_read(message, &m) == MESH_OK && m.op == OP_LINKS && message_has(&m, F_ASK);
+}
+
 static void alone_pass(struct alone *a, uint32_t ms)
 {
     struct cluster_action action;
@@ -34,17 +41,19 @@ static void alone_pass(struct alone *a, uint32_t ms)
         cluster_run(a->cluster);
         while (cluster_next(a->cluster, &action)) {
             a->links += action.kind == CLUSTER_SEND && says(action.message, "links");
+            a->asks += action.kind == CLUSTER_SEND && asks_for_list(action.message);
             a->claims += action.kind == CLUSTER_SEND && says(action.message, "claim");
         }
     }
 }
 
-static void alone_link(struct alone *a, uint32_t number)
+static uint16_t alone_link(struct alone *a, uint32_t number)
 {
     char name[16];
     uint16_t peer;
     snprintf(name, sizeof name, "n%u@h", (unsigned)number);
     assert_int_equal(cluster_link_up(a->cluster, mesh_str(name), number, CLUSTER_C, &peer), MESH_OK);
+    return peer;
 }
 
 static bool alone_boots(struct alone *a)
@@ -89,6 +98,38 @@ static void a_node_that_starts_waits_for_its_links(void **state)
     alone_pass(&a, 50);
     assert_false(alone_boots(&a));
     assert_int_equal(a.claims, 0); /* they have said nothing, and may hold it all */
+    cluster_destroy(a.cluster);
+}
+
+static void alone_greet(struct alone *a, uint16_t peer, uint64_t digest)
+{
+    struct writer w;
+    writer_begin(&w, MESSAGE_HELLO_VERSION, OP_HELLO);
+    writer_list(&w, F_VERSIONS, 1);
+    writer_must(mesh_put_uint(&w.buf, MESSAGE_VERSION));
+    writer_must(mesh_put_empty(&w.buf));
+    writer_number(&w, F_CLOCK, 1);
+    writer_number(&w, F_COUNTER, 1);
+    writer_number(&w, F_DIGEST, digest);
+    writer_list(&w, F_ENTRIES, 0);
+    writer_list(&w, F_HOLDS, 0);
+    assert_int_equal(cluster_receive(a->cluster, peer, writer_end(&w)), MESH_OK);
+    mesh_buf_fini(&w.buf);
+}
+
+/* All peers have the same other links. A few are asked for their list; while none answers, the others in turn. */
+static void few_are_asked_for_the_same_list(void **state)
+{
+    (void)state;
+    struct alone a;
+    alone_init(&a, false);
+    for (uint32_t i = 0; i < 40; i++)
+        alone_greet(&a, alone_link(&a, i + 2), 77);
+    for (int ms = 0; ms < 1000 && a.asks == 0; ms++)
+        alone_pass(&a, 1);
+    assert_int_equal(a.asks, 8);
+    alone_pass(&a, 400);
+    assert_int_equal(a.asks, 40);
     cluster_destroy(a.cluster);
 }
 
@@ -145,6 +186,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_flood_of_links_is_announced_a_few_times),
         cmocka_unit_test(a_node_that_starts_waits_for_its_links),
+        cmocka_unit_test(few_are_asked_for_the_same_list),
         cmocka_unit_test(more_capabilities_than_can_be_known),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
