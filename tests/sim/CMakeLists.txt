@@ -28,5 +28,7 @@ endif()
 mesh_sim_test(large large_test.c RELEASE_ONLY)
 if(TARGET sim_large)
     set_tests_properties(${MESH_PRESET}.sim.large PROPERTIES COST 60) # ctest begins with it
+    # It goes all over a gigabyte, which is quicker in huge pages.
+    set_property(TEST ${MESH_PRESET}.sim.large APPEND PROPERTY ENVIRONMENT GLIBC_TUNABLES=glibc.malloc.hugetlb=1)
 endif()
 mesh_add_test(sim usage 1800 ${CMAKE_CURRENT_SOURCE_DIR}/usage_test.sh $<TARGET_FILE:mesh-sim>)

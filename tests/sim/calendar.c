@@ -23,6 +23,7 @@ struct event *plan(struct sim *sim, uint64_t ms, enum event_kind kind, uint16_t 
         calendar->free = e->next;
     else
         e = must_calloc(1, sizeof *e);
+    __builtin_prefetch(calendar->free);
     *e = (struct event){.kind = kind, .node = node};
     size_t place = ms % HORIZON;
     if (calendar->first[place] == NULL)
@@ -31,6 +32,19 @@ struct event *plan(struct sim *sim, uint64_t ms, enum event_kind kind, uint16_t 
         calendar->last[place]->next = e;
     calendar->last[place] = e;
     return e;
+}
+
+/* Among a thousand nodes nothing that an event needs is in the cache: it is fetched while the one before is handled. */
+static void fetch_ahead(struct sim *sim, const struct event *e)
+{
+    __builtin_prefetch(e->next);
+    if (e->kind != EVENT_DELIVER)
+        return;
+    const struct node *n = &sim->nodes[e->node];
+    __builtin_prefetch(e->packet);
+    __builtin_prefetch(wire_of(sim, e->node, e->other));
+    if (n->peer_of != NULL)
+        __builtin_prefetch(&n->peer_of[e->other]);
 }
 
 /* The next event before sim->end_ms, with the clock moved to it; NULL: there is none. */
@@ -44,6 +58,8 @@ struct event *calendar_next(struct sim *sim)
     }
     struct event *e = calendar->first[sim->now_ms % HORIZON];
     calendar->first[sim->now_ms % HORIZON] = e->next;
+    if (e->next != NULL)
+        fetch_ahead(sim, e->next);
     e->next = NULL;
     return e;
 }

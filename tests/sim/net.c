@@ -22,6 +22,7 @@ struct packet *packet_new(struct sim *sim, enum packet_kind kind)
         sim->spare = packet->next;
     else
         packet = must_calloc(1, sizeof *packet);
+    __builtin_prefetch(sim->spare);
     *packet = (struct packet){.kind = kind};
     return packet;
 }

@@ -45,10 +45,17 @@ mesh_bytes sim_capability(uint32_t cap)
     return mesh_str(names[cap]);
 }
 
+/* "i" and the number. By snprintf that would be a fifth of a run. */
 mesh_bytes sim_id(uint32_t id, char text[16])
 {
-    snprintf(text, 16, "i%u", id);
-    return mesh_str(text);
+    size_t len = 2;
+    for (uint32_t rest = id; rest >= 10; rest /= 10)
+        len++;
+    text[0] = 'i';
+    text[len] = '\0';
+    for (size_t at = len - 1; at > 0; at--, id /= 10)
+        text[at] = (char)('0' + id % 10);
+    return (mesh_bytes){text, len};
 }
 
 uint32_t sim_shard(const struct sim *sim, uint32_t id)
