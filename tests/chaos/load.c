@@ -32,14 +32,27 @@ static void rest(uint64_t ns)
 
 /* ---- ids --------------------------------------------------------------------------------------------------------- */
 
+/* Adds one to a decimal number, which has room for a digit more; returns its length. Thousands are tried for each id.
+ */
+static size_t count_up(char *digits, size_t len)
+{
+    for (size_t at = len; at-- > 0; digits[at] = '0')
+        if (digits[at]++ != '9')
+            return len;
+    digits[0] = '1';
+    digits[len] = '0';
+    digits[len + 1] = '\0';
+    return len + 1;
+}
+
 /* CAPABILITY/INDEX/SALT with a salt that puts it into the shard. */
 static void name_id(struct load_id *id, const char *capability, uint32_t index, uint32_t shard)
 {
     char name[sizeof id->name];
-    uint32_t salt = 0;
-    do
-        snprintf(name, sizeof name, "%s/%u/%u", capability, index, salt++);
-    while (mesh_shard_for(mesh_str(name)) != shard && salt < 1000000);
+    const size_t first = (size_t)snprintf(name, sizeof name, "%s/%u/0", capability, index) - 1;
+    size_t len = first + 1;
+    while (len + 1 < sizeof name && mesh_shard_for((mesh_bytes){name, len}) != shard)
+        len = first + count_up(name + first, len - first);
     id->capability = capability;
     memcpy(id->name, name, sizeof name);
 }
