@@ -55,9 +55,12 @@ static struct fake_state **fake_states(struct fake *f)
 /* The state of a process, made if there was none; the list is in the order of their names. Under lock. */
 static struct fake_state *fake_find(struct fake *f, const struct store_id *of)
 {
-    struct fake_state **place = fake_states(f);
-    while (*place != NULL && fake_compare_ids(&(*place)->of, of) < 0)
+    const bool behind = f->before != NULL && fake_compare_ids(&f->before->of, of) < 0;
+    struct fake_state **place = behind ? &f->before->next : fake_states(f);
+    while (*place != NULL && fake_compare_ids(&(*place)->of, of) < 0) {
+        f->before = *place;
         place = &(*place)->next;
+    }
     if (*place != NULL && fake_compare_ids(&(*place)->of, of) == 0)
         return *place;
     struct fake_state *s = must_calloc(1, sizeof *s);

@@ -29,7 +29,8 @@ struct fake {
     pthread_mutex_t lock;
     pthread_cond_t changed;
     struct fake_state *states;
-    bool landed; /* the list that is being repeated was saved */
+    struct fake_state *before; /* the one before the state that was looked for last, or NULL */
+    bool landed;               /* the list that is being repeated was saved */
 };
 
 /* Opens a store whose engine is f; shared: as that of a database. Its states stay in f when it is closed, and the next
