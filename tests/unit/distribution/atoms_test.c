@@ -161,7 +161,7 @@ static size_t changed_bytes(const mesh_buf *packet)
     return packet->len < CHANGED_BYTES ? packet->len : CHANGED_BYTES;
 }
 
-/* The bytes of the packet i are len at data; the ones before it are right. */
+/* The bytes of the packet i are len at data, at the end of an allocation; the ones before it are right. */
 static void try_changed(struct packets *p, size_t i, const uint8_t *data, size_t len)
 {
     struct frame_reader reader;
@@ -169,8 +169,7 @@ static void try_changed(struct packets *p, size_t i, const uint8_t *data, size_t
     enum refusal why = REFUSAL_NONE;
     setup(&reader, NULL);
     read_before(&reader, p, i);
-    uint8_t *copy = exact_copy(data, len);
-    mesh_bytes in = {copy, len};
+    mesh_bytes in = {data, len};
     switch (frame_read(&reader, &in, &frame, &why)) {
     case FRAME_MESSAGE: {
         struct control control;
@@ -185,7 +184,6 @@ static void try_changed(struct packets *p, size_t i, const uint8_t *data, size_t
     default:
         break;
     }
-    free(copy);
     frame_reader_fini(&reader);
 }
 
@@ -195,16 +193,18 @@ static void every_change_is_refused_or_read(void **state)
     struct packets p;
     beam_packets(&p);
     for (size_t i = 2; i < p.count; i++) {
-        mesh_buf *packet = &p.list[i];
+        const mesh_buf *packet = &p.list[i];
+        uint8_t *copy = exact_copy(packet->data, packet->len);
         const bool all = i == 2 || i == 4 || i == 19; /* values; of the others, each bit */
         for (size_t at = 4; at < changed_bytes(packet); at++) {
             const uint8_t right = packet->data[at];
             for (unsigned change = 1; change < 256; change = all ? change + 1 : 2 * change) {
-                packet->data[at] = (uint8_t)(right ^ change);
-                try_changed(&p, i, packet->data, packet->len);
+                copy[at] = (uint8_t)(right ^ change);
+                try_changed(&p, i, copy, packet->len);
             }
-            packet->data[at] = right;
+            copy[at] = right;
         }
+        free(copy);
     }
     free_packets(&p);
 }

@@ -199,17 +199,18 @@ static void any_change_is_refused_or_harmless(void **state)
             teardown(&r);
             free(cut);
         }
+        uint8_t *changed = exact_copy(e->bytes.data, e->bytes.len);
         for (size_t i = 0; i < tried; i++)
             for (unsigned bit = 0; bit < 8; bit++) {
                 struct reading r;
-                uint8_t *changed = exact_copy(e->bytes.data, e->bytes.len);
                 changed[i] ^= (uint8_t)(1u << bit);
                 setup(&r, &limits);
                 feed(&r, (mesh_bytes){changed, e->bytes.len});
                 refused += r.why != REFUSAL_NONE;
                 teardown(&r);
-                free(changed);
+                changed[i] = e->bytes.data[i];
             }
+        free(changed);
     }
     assert_true(refused > 500);
     recorded_free(&all);
