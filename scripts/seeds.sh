@@ -1,18 +1,31 @@
 #!/bin/sh
-# Installs what is missing, builds, and plays the property tests of whole nodes with many more seeds than `make test`:
-#   seeds.sh [SEEDS]    default: 1000, which take three minutes
-# A seed that fails is named, and SEED=n plays it alone. Then it builds what FetchContent takes from this repository, which
-# `make test` only configures.
+# Installs what is missing, builds, and plays the long form of the tests that have a short one in `make test`:
+#   seeds.sh [SEEDS]    of each property test of whole nodes; default: 1000, which take three minutes
+# A seed that fails is named, and SEED=n plays it alone. AddressSanitizer gets a twentieth of the seeds. The unit tests are
+# those that ask tests/rounds.h. In the end it builds the library within another project, which `make test` only configures.
 set -eu
 cd "$(dirname "$0")/.."
 scripts/deps.sh test
-cmake --preset release -D MESH_TESTS=ON >/dev/null
-tests="property_durable property_posts property_keys property_runtime_chase property_runtime_rings"
-# shellcheck disable=SC2086 # a list of words
-cmake --build build/release --parallel "${JOBS:-$(nproc)}" --target $tests
+seeds="${1:-1000}"
+tests="property_durable property_posts property_keys property_runtime_chase property_runtime_rings
+    unit_api_rings unit_kit_reunion unit_store_damage unit_store_faults unit_store_file"
 code=0
-for test in $tests; do
-    SEEDS="${1:-1000}" "build/release/tests/$test" || code=1
-done
+
+# play PRESET SEEDS TEST…
+play() {
+    preset="$1" count="$2"
+    shift 2
+    cmake --preset "$preset" -D MESH_TESTS=ON >/dev/null
+    cmake --build "build/$preset" --parallel "${JOBS:-$(nproc)}" --target "$@"
+    for test in "$@"; do
+        LONG_TESTS=1 SEEDS="$count" "build/$preset/tests/$test" || code=1
+    done
+}
+
+# shellcheck disable=SC2086 # a list of words
+{
+    play release "$seeds" $tests unit_store_size
+    play asan "$((seeds / 20 + 4))" $tests
+}
 tests/install/within_test.sh "$PWD/build/within" build || code=1
 exit "$code"

@@ -1,8 +1,10 @@
 #!/bin/sh
 # The library as a part of another project, as docs/install.md says, with the first program of the README: by
-# add_subdirectory it is built and linked, and FetchContent takes it from a git URL. The
-# project may have targets called game and counter, and gets no tests.
-#   within_test.sh FOLDER [build]    FOLDER is the test's own; build: what FetchContent took is built and run, too
+# add_subdirectory, and by FetchContent from a git URL. The project may have targets called game and counter, and gets no
+# tests.
+#   within_test.sh FOLDER [build]    FOLDER is the test's own
+# With `build` both are built and run (scripts/seeds.sh). Without it the first is configured, and the compiler reads its
+# programs and the library.
 set -eu
 root=$(cd "$(dirname "$0")/../.." && pwd)
 dir="$1"
@@ -36,9 +38,15 @@ built() {
         "$1/$program" | diff "$dir/readme.txt" - || fail "$program printed something else"
     done
 }
-built "$dir/mine/build"
 (cd "$dir/mine/build" && ctest -N) >"$dir/log" 2>&1
 grep -q '^Total Tests: 0$' "$dir/log" || fail "tests of the library are the project's"
+if [ "${2:-}" != build ]; then
+    ninja -C "$dir/mine/build" -t commands game counter | sed -n 's/ -c / -fsyntax-only /p' >"$dir/compile"
+    grep -q unity_core "$dir/compile" || fail "the programs do not have the library built"
+    (cd "$dir/mine/build" && sed 's/ -MD -MT [^ ]* -MF [^ ]*//' "$dir/compile" | sh -e) >"$dir/log" 2>&1 || fail "compiling"
+    exit 0
+fi
+built "$dir/mine/build"
 
 if git -C "$root" rev-parse HEAD >/dev/null 2>&1; then
     project >"$dir/fetched/CMakeLists.txt" <<CMAKE
@@ -48,5 +56,5 @@ FetchContent_MakeAvailable(mesh)
 CMAKE
     cmake -S "$dir/fetched" -B "$dir/fetched/build" -G Ninja -D MESH_OPTIMISE=-O0 >"$dir/log" 2>&1 ||
         fail "FetchContent"
-    [ "${2:-}" != build ] || built "$dir/fetched/build"
+    built "$dir/fetched/build"
 fi

@@ -11,7 +11,7 @@
 
 #include "property/branches.h"
 
-enum { SEEDS = 60, SEEDS_ENOUGH = 30, /* for one to be refused */ IDS = 4, OPS = 160, STEPS = 140, CALL_MS = 3000 };
+enum { SEEDS = 30, SEEDS_ENOUGH = 30, /* for one to be refused */ IDS = 4, OPS = 160, STEPS = 140, CALL_MS = 3000 };
 
 /* ---- The process ---- */
 

@@ -13,7 +13,7 @@
 
 #include "property/branches.h"
 
-enum { SEEDS = 60, IDS = 3, OPS = 120, OWED_MAX = 8, STEPS = 200, CALL_MS = 400 };
+enum { SEEDS = 20, IDS = 3, OPS = 120, OWED_MAX = 8, STEPS = 200, CALL_MS = 400 };
 
 /* ---- The process ---- */
 

@@ -12,7 +12,7 @@
 
 #include "property/random.h"
 
-enum { SEEDS = 30, PROCESSES = 12, JOBS = 40, DEPTH = 4, PAUSE_MS = 400, LONG_MS = 600000 };
+enum { SEEDS = 15, PROCESSES = 12, JOBS = 40, DEPTH = 4, PAUSE_MS = 400, LONG_MS = 600000 };
 
 static struct {
     mesh_node *nodes[3];

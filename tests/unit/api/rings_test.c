@@ -1,5 +1,6 @@
 /* Handlers that wait for each other in a ring of calls: it is found, one of the calls is taken back, and all others are
  * answered. On the clock of mesh_test.h, on one node and on several. */
+#include "rounds.h"
 #include "unit/api/agent.h"
 
 #include <stdio.h>
@@ -174,7 +175,7 @@ static void test_rings_on_one_node(void **state)
 static void test_rings_across_nodes(void **state)
 {
     (void)state;
-    for (uint64_t seed = 0; seed < 12; seed++) {
+    for (uint64_t seed = 0; seed < 12; seed += (uint64_t)rounds_of(5, 1)) {
         begin(2 + (int)seed % 2, seed);
         mesh_test_delay(nodes[0], nodes[1], (uint32_t)seed % 3);
         play_ring(2 + (int)seed, FOUND_MS);
@@ -188,7 +189,7 @@ static void test_rings_across_nodes(void **state)
 static void test_rings_whose_processes_move(void **state)
 {
     (void)state;
-    for (uint64_t seed = 0; seed < 8; seed++) {
+    for (uint64_t seed = 0; seed < 8; seed += (uint64_t)rounds_of(3, 1)) {
         begin(2, seed);
         begin_node(2, true);
         mesh_test_advance(800 + 50 * seed);
@@ -203,7 +204,7 @@ static void test_rings_whose_processes_move(void **state)
 static void test_rings_by_tasks(void **state)
 {
     (void)state;
-    for (uint64_t seed = 0; seed < 12; seed++) {
+    for (uint64_t seed = 0; seed < 12; seed += (uint64_t)rounds_of(5, 1)) {
         begin(1 + (int)seed % NODES_MAX, seed);
         ring.tasks = 1 + (int)seed % 2;
         play_ring(1 + (int)seed, FOUND_MS);

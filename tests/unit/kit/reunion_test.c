@@ -9,6 +9,8 @@
 #include <mesh.h>
 #include <mesh_test.h>
 
+#include "rounds.h"
+
 enum { CUT_MS = 5000, MOVED_MS = 6000, IDS = 30 };
 
 static int count(mesh_process *self, void *state, mesh_from from, mesh_term message)
@@ -304,7 +306,7 @@ static void the_later_change_stays_in_a_store(void **state)
 {
     (void)state;
     for (int later = 0; later < 2; later++)
-        for (int sleeping = 0; sleeping < 4; sleeping++) {
+        for (int sleeping = rounds_of(later, 0); sleeping < 4; sleeping += rounds_of(2, 1)) {
             change_on_both_sides(&now, later, sleeping, false);
             change_on_both_sides(&now, later, sleeping, true);
             change_on_both_sides(&first, later, sleeping, false);

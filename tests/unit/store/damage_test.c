@@ -7,6 +7,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "rounds.h"
 #include "store/journal.h"
 #include "unit/check.h"
 #include "unit/store/folder.h"
@@ -143,20 +144,22 @@ static void flip_bits(const char *name, int times, int *refused, int *unread)
 static void a_bit_in_the_table_is_found(void **state)
 {
     (void)state;
+    const int flips = rounds_of(30, 400);
     int refused = 0, unread = 0;
     make_store(SAVES);
-    flip_bits("a.db", 400, &refused, &unread);
-    assert_true(refused + unread > 200); /* others were where nothing is */
+    flip_bits("a.db", flips, &refused, &unread);
+    assert_true(refused + unread > flips / 2); /* others were where nothing is */
 }
 
 static void a_bit_in_the_journal_is_found(void **state)
 {
     (void)state;
+    const int flips = rounds_of(30, 400);
     int refused = 0, unread = 0;
     make_store(0);
-    flip_bits("a.db.journal-wal", 400, &refused, &unread);
+    flip_bits("a.db.journal-wal", flips, &refused, &unread);
     assert_int_equal(unread, 0);
-    assert_true(refused > 200);
+    assert_true(refused > flips / 2);
 }
 
 /* Some end of the journal is missing, as after a crash: so is some end of what was saved, and nothing else. */
@@ -165,7 +168,7 @@ static void a_journal_that_was_cut_opens(void **state)
     (void)state;
     make_store(0);
     const uint64_t size = size_of(folder_path("a.db.journal-wal"));
-    for (uint64_t left = 0; left <= size; left += size / 97 + 1) {
+    for (uint64_t left = 0; left <= size; left += size / (uint64_t)rounds_of(11, 97) + 1) {
         bring_back();
         assert_int_equal(truncate(folder_path("a.db.journal-wal"), (off_t)left), 0);
         struct store *store;
@@ -235,14 +238,14 @@ static void what_is_whole_of_a_journal_is_taken_out(void **state)
 {
     (void)state;
     make_store(0);
-    rescue_after_flips("a.db.journal-wal", 100);
+    rescue_after_flips("a.db.journal-wal", rounds_of(6, 100));
 }
 
 static void what_is_whole_of_a_table_is_taken_out(void **state)
 {
     (void)state;
     make_store(SAVES);
-    rescue_after_flips("a.db", 100);
+    rescue_after_flips("a.db", rounds_of(6, 100));
 }
 
 /* How much of a file there is before the zeros at its end. */
@@ -251,9 +254,9 @@ static long used_of(const char *path)
     FILE *file = fopen(path, "rb");
     long used = 0;
     assert_non_null(file);
-    for (int byte; (byte = fgetc(file)) != EOF;)
+    for (long byte, read = 1; (byte = getc_unlocked(file)) != EOF; read++)
         if (byte != 0)
-            used = ftell(file);
+            used = read;
     fclose(file);
     return used;
 }
@@ -265,7 +268,7 @@ static void a_bit_at_either_end_of_the_journal_is_found(void **state)
     (void)state;
     make_store(0);
     const long last = HEAD + (used_of(folder_path("a.db.journal-wal")) - HEAD - 1) / FRAME * FRAME;
-    for (long at = 0; at < last + FRAME; at += at >= last + 24 ? 99 : 1) {
+    for (long at = 0; at < last + FRAME; at += at >= last + 24 ? rounds_of(999, 99) : rounds_of(4, 1)) {
         at = at == HEAD ? last : at;
         struct store *store;
         bring_back();

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "rounds.h"
 #include "store/file.h"
 #include "unit/check.h"
 #include "unit/store/disk.h"
@@ -76,7 +77,8 @@ static void after_a_power_cut_what_was_confirmed_is_there(void **state)
 {
     (void)state;
     struct store *store = open_at("a.db");
-    for (int n = 0; n < 600; n++) {
+    const int saves = rounds_of(150, 600);
+    for (int n = 0; n < saves; n++) {
         save_nth(store, n);
         if (n % 7 != 0)
             continue;
@@ -92,7 +94,7 @@ static void after_a_power_cut_what_was_confirmed_is_there(void **state)
     }
     store_close(store, LONG_MS);
     disk_cut(folder_path("a.db"), folder_path("b.db"), 0);
-    assert_in_range(count_saves("b.db"), 600, 601);
+    assert_in_range(count_saves("b.db"), saves, saves + 1);
 }
 
 /* Waits until a commit has failed so often, and returns why. */
@@ -173,7 +175,7 @@ static void a_sync_that_fails_is_no_confirmation(void **state)
 {
     (void)state;
     struct store *store = open_at("a.db");
-    for (int n = 0; n < 300; n++) {
+    for (int n = 0; n < rounds_of(60, 300); n++) {
         disk.sync_fails = n % 10 == 5 ? 1 + (uint32_t)n % 3 : 0;
         disk.write_fails = n % 10 == 8 ? 1 : 0;
         save_nth(store, n);

@@ -13,6 +13,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "rounds.h"
 #include "store/file.h"
 #include "unit/store/common.h"
 #include "unit/store/folder.h"
@@ -162,10 +163,13 @@ static void a_kill_at_any_moment_loses_nothing(void **state)
     (void)state;
     saved = mmap(NULL, sizeof *saved, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     assert_ptr_not_equal(saved, MAP_FAILED);
+    const size_t usual = file_merge_bytes;
+    const uint64_t part = (uint64_t)rounds_of(10, 1);
+    file_merge_bytes /= part;
     uint64_t random = 1;
     for (int round = 0; round < ROUNDS; round++) {
         random = random * 6364136223846793005 + 1442695040888963407;
-        const uint64_t until = saved->all + (random >> 33) % 3000; /* 1,600 of them are merged at once */
+        const uint64_t until = saved->all + (random >> 33) % 3000 / part; /* about half of that is merged at once */
         const pid_t pid = fork();
         if (pid == 0)
             save_by_threads();
@@ -178,6 +182,7 @@ static void a_kill_at_any_moment_loses_nothing(void **state)
         assert_saved(store);
         store_close(store, LONG_MS);
     }
+    file_merge_bytes = usual;
     munmap(saved, sizeof *saved);
 }
 

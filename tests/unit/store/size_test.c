@@ -9,6 +9,7 @@
 
 #include <mesh.h>
 
+#include "rounds.h"
 #include "store/file.h"
 #include "unit/check.h"
 #include "unit/store/folder.h"
@@ -25,6 +26,12 @@ static uint64_t memory_bytes(void)
     return pages * (uint64_t)sysconf(_SC_PAGESIZE);
 }
 
+/* In the long form they come in no order, so that each merge goes all over the table. */
+static unsigned user_of(int n)
+{
+    return rounds_of(false, true) ? (unsigned)n * 2654435761U % 100000000 : (unsigned)n;
+}
+
 /* Saves states of 100 bytes for the ids from a number on. */
 static void save_many(struct store *store, int from, int count)
 {
@@ -35,7 +42,7 @@ static void save_many(struct store *store, int from, int count)
     for (int i = from; i < from + count; i += 1000) {
         memset(steps, 0, sizeof steps);
         for (int k = 0; k < 1000; k++) {
-            snprintf(steps[k].id, sizeof steps[k].id, "user_%08u", (unsigned)(i + k) * 2654435761U % 100000000);
+            snprintf(steps[k].id, sizeof steps[k].id, "user_%08u", user_of(i + k));
             steps[k].save = (struct store_save){
                 .of = step_id(steps[k].id), .version = step_version(1), .rows = &row, .row_count = 1};
             step_begin_save(store, &steps[k]);
@@ -115,7 +122,7 @@ static int call_each(mesh_node *node, void *arg)
     for (int i = calls->from; i < calls->to && rc == MESH_OK; i++) {
         char id[16];
         mesh_result result;
-        snprintf(id, sizeof id, "user_%08u", (unsigned)i * 2654435761U % 100000000);
+        snprintf(id, sizeof id, "user_%08u", user_of(i));
         const mesh_request to = {.module = "Note", .capability = "notes", .id = mesh_str(id)};
         rc = mesh_call(node, &to, &result);
         mesh_result_release(&result);
