@@ -11,11 +11,18 @@
 pkg_check_modules(CMOCKA REQUIRED IMPORTED_TARGET GLOBAL cmocka)
 
 # What the sanitizers are told. They stop at the first finding, so that a test cannot pass with one. Freed memory is kept
-# back up to 32 MB: with the usual 256 MB a test that frees much spends its time in fresh pages.
+# back up to 32 MB: with the usual 256 MB a test that frees much spends its time in fresh pages. For the same
+# reason what they note about a block of some 100 KB is overwritten, and not mapped anew. To record where each block comes
+# from takes the longer the more frames are kept; a test that is run by hand shows 30.
+#
+# A BEAM does not spin while it waits, and does not optimise the scripts that it compiles at each start.
+set(fewer_pages clear_shadow_mmap_threshold=524288:allocator_release_to_os_interval_ms=-1)
 set(MESH_TEST_ENVIRONMENT
-    "ASAN_OPTIONS=quarantine_size_mb=32:detect_leaks=1:detect_stack_use_after_return=1:strict_string_checks=1:check_initialization_order=1"
+    "ASAN_OPTIONS=${fewer_pages}:malloc_context_size=8:quarantine_size_mb=32:detect_leaks=1:detect_stack_use_after_return=1:strict_string_checks=1:check_initialization_order=1"
     "UBSAN_OPTIONS=print_stacktrace=1:halt_on_error=1"
-    "TSAN_OPTIONS=halt_on_error=1:second_deadlock_stack=1")
+    "TSAN_OPTIONS=${fewer_pages}:halt_on_error=1:second_deadlock_stack=1"
+    "ERL_FLAGS=+sbwt none +sbwtdcpu none +sbwtdio none"
+    "ERL_COMPILER_OPTIONS=no_ssa_opt")
 
 # mesh_add_test(LABEL NAME TIMEOUT COMMAND…): any command as a test. The time-out is for what hangs: half an hour, however
 # little a test takes when nothing else runs.
@@ -55,8 +62,8 @@ endfunction()
 
 # mesh_test(LABEL NAME FILE [HELPER…] [TIMEOUT seconds] [RELEASE_ONLY] [NOT_UNDER sanitizer] [STATIC]): one cmocka program,
 # one ctest entry. RELEASE_ONLY system tests have the label beam as well, by which scripts/test-newer-otp.sh finds them.
-# NOT_UNDER: it takes long there, and another test goes the same ways. STATIC: the library's own calls of some function
-# are to be replaced (--wrap), so it is linked as objects.
+# NOT_UNDER: it has one thread, or it takes long there and another test goes the same ways. STATIC: the library's own calls
+# of some function are to be replaced (--wrap), so it is linked as objects.
 function(mesh_test label name file)
     cmake_parse_arguments(arg "RELEASE_ONLY;STATIC" "TIMEOUT;NOT_UNDER" "" ${ARGN})
     if(arg_RELEASE_ONLY AND NOT MESH_PRESET MATCHES "^(release|debug)$")
