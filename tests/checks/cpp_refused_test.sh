@@ -9,10 +9,10 @@ trap 'rm -rf "$dir"' EXIT
 printf '#include <deque>\n#include <mesh.hpp>\n' >"$dir/before.hpp"
 read_before() {
     case "$compiler" in
-    clang*) read="$dir/before.hpp.pch" ;;
-    *) read="$dir/before.hpp.gch" ;;
+    clang*) read="$dir/before.hpp.pch" more=-fpch-instantiate-templates ;;
+    *) read="$dir/before.hpp.gch" more="" ;;
     esac
-    "$compiler" -std=c++17 -I"$include" -x c++-header "$dir/before.hpp" -o "$read"
+    "$compiler" -std=c++17 -I"$include" ${more:+"$more"} -x c++-header "$dir/before.hpp" -o "$read"
 }
 # Compiles standard input behind mesh.hpp.
 compile() {
