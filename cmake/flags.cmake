@@ -110,7 +110,8 @@ endif()
 # A mesh_term is passed by value, in memory: tuned for an average processor, compilers copy it there by 16 bytes at once
 # right after they have written its fields one by one. A processor cannot forward that from its stores, and waits until
 # they have reached the cache. Tuned for processors that are slow at such copies, gcc copies by 8 bytes: 7 % of a call
-# (docs/performance.md). The instructions stay those of any x86-64.
+# (docs/performance.md). The instructions stay those of any x86-64. With that tuning gcc would clear and copy structs by
+# `rep stos` and `rep movs`, which are slow to start: 3 % of a remote call.
 if(CMAKE_BUILD_TYPE STREQUAL "RelWithDebInfo" AND NOT MESH_SANITIZE AND CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
-    target_compile_options(mesh_flags INTERFACE -mtune=core2)
+    target_compile_options(mesh_flags INTERFACE -mtune=core2 $<$<COMPILE_LANG_AND_ID:C,GNU>:-mstringop-strategy=libcall>)
 endif()
