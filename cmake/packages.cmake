@@ -70,9 +70,9 @@ install(FILES ${CMAKE_BINARY_DIR}/packages/changelog.gz DESTINATION ${CMAKE_INST
     COMPONENT program EXCLUDE_FROM_ALL)
 file(WRITE ${CMAKE_BINARY_DIR}/packages/triggers "activate-noawait ldconfig\n")
 set(CPACK_DEBIAN_RUNTIME_PACKAGE_CONTROL_EXTRA ${CMAKE_BINARY_DIR}/packages/triggers)
-# Loaded when a store is opened, and by nobody else.
+# Loaded when a store is opened or traces are sent, and by nobody else.
 set(CPACK_DEBIAN_RUNTIME_PACKAGE_RECOMMENDS libsqlite3-0)
-set(CPACK_DEBIAN_RUNTIME_PACKAGE_SUGGESTS libpq5)
+set(CPACK_DEBIAN_RUNTIME_PACKAGE_SUGGESTS "libpq5, libcurl4")
 set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_DEPENDS
     "libmesh0 (= ${PROJECT_VERSION}-${revision}), libuv1-dev, libssl-dev, libc-ares-dev") # Requires.private of mesh.pc
 set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_SUGGESTS mesh)
