@@ -447,7 +447,7 @@ static void a_large_packet_takes_no_room(void **state)
     static uint8_t packet[4 + 3 + LEN];
     static const size_t portions[] = {1000, 70001, sizeof packet};
     wire_put_u32(packet, 3 + LEN);
-    memcpy(packet + 4, "\x83\x44\0ab", 5);
+    memcpy(packet + 4, (const uint8_t[]){131, 68, 0, 'a', 'b'}, 5);
     for (size_t i = 0; i < sizeof portions / sizeof *portions; i++) {
         struct reading r;
         setup(&r, &limits);
@@ -455,7 +455,7 @@ static void a_large_packet_takes_no_room(void **state)
         for (size_t at = 0; at < sizeof packet; at += portions[i]) {
             const size_t left = sizeof packet - at;
             feed(&r, (mesh_bytes){packet + at, left < portions[i] ? left : portions[i]});
-            assert_true(r.reader.packet == NULL || r.reader.packet->len <= 2 * FRAME_STUMP_BYTES);
+            assert_true(r.reader.packet == NULL || r.reader.packet->len <= (size_t)2 * FRAME_STUMP_BYTES);
             assert_int_equal(r.reader.taken, at + portions[i] < sizeof packet ? 0 : sizeof packet);
         }
         assert_int_equal(r.skipped, 1);
