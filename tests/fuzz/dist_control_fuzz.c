@@ -51,7 +51,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     mend_and_read((mesh_bytes){data, size}, peer, &small);
     if (control_read((mesh_bytes){data, size}, peer, &small, &c) != REFUSAL_NONE)
         return 0;
-    write_and_read(&c, peer, &larger, DIST_OFFERED);
+    write_and_read(&c, peer, &larger, DIST_OFFERED | DIST_MESH);
     write_and_read(&c, peer, &larger, DIST_ALIAS);
     return 0;
 }
