@@ -41,11 +41,14 @@ has_error() {
     grep -qE -e "$1" "$dir/err" || fail "nothing like '$1' on standard error"
 }
 
-# await COMMAND…: waits until it succeeds. Only what hangs takes so long.
+# await COMMAND…: waits until it succeeds. Only what hangs takes so long. Each look starts three programs, so they
+# become rarer.
 await() {
+    pause_cs=1
     late=$(($(date +%s) + 100))
     until "$@" >/dev/null 2>&1; do
         [ "$(date +%s)" -lt "$late" ] || fail "in vain: $*"
-        sleep 0.02
+        [ "$pause_cs" = 9 ] || pause_cs=$((pause_cs + 1))
+        sleep "0.0$pause_cs"
     done
 }
