@@ -36,4 +36,13 @@ static ON_PATH void copy_few(void *to, const void *from, size_t len)
     }
 }
 
+/* The same for any number of bytes, where they are mostly few. from may be NULL when len is 0. */
+static ON_PATH void copy_bytes(void *to, const void *from, size_t len)
+{
+    if (len <= COPY_FEW_MAX)
+        copy_few(to, from, len);
+    else
+        memcpy(to, from, len);
+}
+
 #endif

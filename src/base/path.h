@@ -12,4 +12,7 @@
 #define ON_PATH __attribute__((always_inline)) inline
 #endif
 
+/* Never inlined: what a function on the path does seldom, so that the usual case saves no registers for it. */
+#define OFF_PATH __attribute__((noinline))
+
 #endif

@@ -8,6 +8,8 @@
 #include <mesh/term.h>
 
 #include "base/alloc.h"
+#include "base/copy.h"
+#include "base/path.h"
 #include "distribution/cursor.h"
 
 enum {
@@ -478,7 +480,23 @@ static enum frame_event frame_read_one(struct frame_reader *reader, mesh_bytes *
     return frame_take_packet(reader, frame_take(in, reader->packet_len), out);
 }
 
-enum frame_event frame_read(struct frame_reader *reader, mesh_bytes *in, struct frame *out, enum refusal *why)
+/* Takes the next packet if it is what nearly all are: a whole message that is all there and names no cached atoms. */
+static ON_PATH bool frame_read_usual(struct frame_reader *reader, mesh_bytes *in, struct frame *out)
+{
+    const uint8_t *p = in->data;
+    if (in->len <= FRAME_WHOLE_BYTES || reader->length_len != 0 || reader->delivered != NULL || reader->refused ||
+        reader->plain || p[4] != TAG_VERSION || p[5] != HEADER_WHOLE || p[6] != 0)
+        return false;
+    const size_t len = sizeof reader->length + wire_u32(p);
+    if (len <= FRAME_WHOLE_BYTES || len > in->len || len > reader->limits.max_message)
+        return false;
+    *out = (struct frame){.body = {p + FRAME_WHOLE_BYTES, len - FRAME_WHOLE_BYTES}};
+    reader->taken += frame_take(in, len).len;
+    return true;
+}
+
+static OFF_PATH enum frame_event frame_read_any(struct frame_reader *reader, mesh_bytes *in, struct frame *out,
+                                                enum refusal *why)
 {
     struct frame found = {{NULL, 0}, NULL, 0, 0};
     enum frame_event event = FRAME_MORE;
@@ -496,6 +514,11 @@ enum frame_event frame_read(struct frame_reader *reader, mesh_bytes *in, struct 
     return event;
 }
 
+ON_PATH enum frame_event frame_read(struct frame_reader *reader, mesh_bytes *in, struct frame *out, enum refusal *why)
+{
+    return frame_read_usual(reader, in, out) ? FRAME_MESSAGE : frame_read_any(reader, in, out, why);
+}
+
 /* ---- writing ----------------------------------------------------------------------------------------------------- */
 
 int frame_writer_init(struct frame_writer *writer, mesh_bytes control, mesh_bytes message, uint64_t sequence)
@@ -507,6 +530,16 @@ int frame_writer_init(struct frame_writer *writer, mesh_bytes control, mesh_byte
     *writer = (struct frame_writer){.control = control, .message = message, .sequence = sequence, .cut = cut};
     writer->left = cut ? (len + FRAME_PIECE_BYTES - 1) / FRAME_PIECE_BYTES : 1;
     return MESH_OK;
+}
+
+ON_PATH void frame_put_whole(uint8_t *to, mesh_bytes control, mesh_bytes message)
+{
+    wire_put_u32(to, (uint32_t)(WHOLE_HEADER_BYTES + control.len + message.len));
+    to[4] = TAG_VERSION;
+    to[5] = HEADER_WHOLE;
+    to[6] = 0;
+    copy_bytes(to + FRAME_WHOLE_BYTES, control.data, control.len);
+    copy_bytes(to + FRAME_WHOLE_BYTES + control.len, message.data, message.len);
 }
 
 size_t frame_plain_bytes(mesh_bytes control, mesh_bytes message)

@@ -126,6 +126,9 @@ enum frame_event frame_read(struct frame_reader *reader, mesh_bytes *in, struct 
 
 void frame_put_taken(uint8_t to[FRAME_TAKEN_BYTES], uint64_t taken);
 
+/* The packet of a message that is not cut into fragments. It has FRAME_WHOLE_BYTES more than its two parts. */
+void frame_put_whole(uint8_t *to, mesh_bytes control, mesh_bytes message);
+
 /* A message for a node without fragments: how long its packet is, and the packet. */
 size_t frame_plain_bytes(mesh_bytes control, mesh_bytes message);
 void frame_put_plain(uint8_t *to, mesh_bytes control, mesh_bytes message);

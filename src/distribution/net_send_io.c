@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "base/clock.h"
+#include "base/path.h"
 #include "distribution/net_io.h"
 #include "runtime/task.h"
 #include "runtime/worker.h"
@@ -146,11 +147,9 @@ static void net_link_await_room(void *arg)
     pthread_mutex_unlock(&link->room_lock);
 }
 
-int net_send(struct net_link *link, const struct outbox_message *m, uint32_t wait_ms)
+static OFF_PATH int net_send_when_room(struct net_link *link, const struct outbox_message *m, uint32_t wait_ms)
 {
-    int error = net_link_put(link, m);
-    if (error != MESH_EBUSY || wait_ms == 0)
-        return error;
+    int error;
     const uint64_t until_ns = clock_now_ns() + (uint64_t)wait_ms * 1000000;
     struct net_link_waiter a = {.link = link,
                                 .body_bytes = m->control.len + m->message.len,
@@ -161,4 +160,10 @@ int net_send(struct net_link *link, const struct outbox_message *m, uint32_t wai
             error = net_link_put(link, m);
     } while (error == MESH_EBUSY && clock_now_ns() < until_ns);
     return error;
+}
+
+ON_PATH int net_send(struct net_link *link, const struct outbox_message *m, uint32_t wait_ms)
+{
+    const int error = net_link_put(link, m);
+    return error != MESH_EBUSY || wait_ms == 0 ? error : net_send_when_room(link, m, wait_ms);
 }

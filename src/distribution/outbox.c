@@ -8,6 +8,7 @@
 #include <mesh/error.h>
 
 #include "base/alloc.h"
+#include "base/path.h"
 #include "distribution/outbox_item.h"
 #include "term/wire.h"
 
@@ -84,7 +85,7 @@ static struct outbox_list *outbox_behind(const struct outbox *o, uint64_t sender
 }
 
 /* An empty chunk for len bytes at least; NULL when memory is refused. */
-static struct outbox_item *outbox_create_chunk(size_t len)
+static OFF_PATH struct outbox_item *outbox_create_chunk(size_t len)
 {
     size_t cap = len > OUTBOX_CHUNK_BYTES ? len : OUTBOX_CHUNK_BYTES;
     struct outbox_item *chunk = malloc(sizeof *chunk + cap);
@@ -97,7 +98,7 @@ static struct outbox_item *outbox_create_chunk(size_t len)
 }
 
 /* Room for len bytes at the end of a list of chunks. NULL when memory is refused. */
-static uint8_t *outbox_room(struct outbox_list *list, size_t len)
+static ON_PATH uint8_t *outbox_room(struct outbox_list *list, size_t len)
 {
     struct outbox_item *last = outbox_list_last(list);
     if (last == NULL || last->cut || last->cap - last->len < len) {
@@ -117,28 +118,19 @@ static uint8_t *outbox_put_bytes(uint8_t *to, const void *from, size_t len)
     return to + len;
 }
 
-static size_t outbox_packet_bytes(const struct frame_packet *packet)
+static size_t outbox_whole_bytes(const struct outbox_message *m)
 {
-    return packet->header_len + packet->control.len + packet->message.len;
+    return FRAME_WHOLE_BYTES + m->control.len + m->message.len;
 }
 
-static void outbox_put_packet(uint8_t *to, const struct frame_packet *packet)
+static ON_PATH int outbox_put_whole(struct outbox *o, const struct outbox_message *m)
 {
-    to = outbox_put_bytes(to, packet->header, packet->header_len);
-    to = outbox_put_bytes(to, packet->control.data, packet->control.len);
-    outbox_put_bytes(to, packet->message.data, packet->message.len);
-}
-
-static int outbox_put_whole(struct outbox *o, struct frame_writer *writer, uint64_t sender)
-{
-    struct frame_packet packet;
-    struct outbox_list *list = outbox_behind(o, sender);
-    frame_writer_next(writer, &packet);
-    const size_t len = outbox_packet_bytes(&packet);
+    struct outbox_list *list = outbox_behind(o, m->sender);
+    const size_t len = outbox_whole_bytes(m);
     uint8_t *to = outbox_room(list ? list : &o->ready, len);
     if (to == NULL)
         return MESH_ENOMEM;
-    outbox_put_packet(to, &packet);
+    frame_put_whole(to, m->control, m->message);
     o->bytes += len;
     if (list == NULL)
         o->put += len;
@@ -156,7 +148,7 @@ static void outbox_begin_cutting(struct outbox *o, struct outbox_item *item)
     }
 }
 
-static int outbox_put_cut(struct outbox *o, const struct outbox_message *m, uint64_t sequence)
+static OFF_PATH int outbox_put_cut(struct outbox *o, const struct outbox_message *m, uint64_t sequence)
 {
     size_t copied = m->control.len + (m->block ? 0 : m->message.len);
     struct outbox_item *item = malloc(sizeof *item + copied);
@@ -177,7 +169,7 @@ static int outbox_put_cut(struct outbox *o, const struct outbox_message *m, uint
     item->sender = m->sender;
     outbox_list_init(&item->behind);
     int error = frame_writer_init(&item->writer, control, message, sequence);
-    assert(error == MESH_OK); /* as before, with copies of the same lengths */
+    assert(error == MESH_OK); /* outbox_put has checked the length */
     (void)error;
     o->cut_count++;
     o->cut_bytes += item->len;
@@ -208,7 +200,7 @@ bool outbox_has_room(const struct outbox *o, size_t body_bytes)
     return !outbox_is_full(o);
 }
 
-static int outbox_put_plain(struct outbox *o, const struct outbox_message *m)
+static OFF_PATH int outbox_put_plain(struct outbox *o, const struct outbox_message *m)
 {
     const size_t len = frame_plain_bytes(m->control, m->message);
     uint8_t *to = outbox_room(&o->ready, len);
@@ -220,19 +212,16 @@ static int outbox_put_plain(struct outbox *o, const struct outbox_message *m)
     return MESH_OK;
 }
 
-int outbox_put(struct outbox *o, const struct outbox_message *m)
+ON_PATH int outbox_put(struct outbox *o, const struct outbox_message *m)
 {
-    struct frame_writer writer;
     size_t body = m->control.len + m->message.len;
-    if (body > o->limits.max_message)
+    if (body > o->limits.max_message || body > MESH_BUF_MAX_BYTES)
         return MESH_ETOOBIG;
     if (!m->must && !outbox_has_room(o, body))
         return MESH_EBUSY;
     if (o->plain)
         return outbox_put_plain(o, m);
-    int error = frame_writer_init(&writer, m->control, m->message, o->sequence + 1);
-    if (error == MESH_OK)
-        error = writer.cut ? outbox_put_cut(o, m, o->sequence + 1) : outbox_put_whole(o, &writer, m->sender);
+    int error = outbox_is_cut(body) ? outbox_put_cut(o, m, o->sequence + 1) : outbox_put_whole(o, m);
     if (error == MESH_OK)
         o->sequence++;
     return error;
@@ -242,20 +231,15 @@ int outbox_put(struct outbox *o, const struct outbox_message *m)
 
 bool outbox_pack_add(struct outbox_pack *pack, const struct outbox_message *m)
 {
-    struct frame_writer writer;
-    struct frame_packet packet;
     if (m->control.len + m->message.len > PACKED_BYTES)
         return false;
     if (pack->chunk == NULL)
         pack->chunk = outbox_create_chunk(0);
-    if (pack->chunk == NULL || frame_writer_init(&writer, m->control, m->message, 0) != MESH_OK)
-        return false;
-    frame_writer_next(&writer, &packet); /* the only one: only fragments have a sequence */
-    const size_t len = outbox_packet_bytes(&packet);
-    if (pack->chunk->cap - pack->chunk->len < len)
+    const size_t len = outbox_whole_bytes(m);
+    if (pack->chunk == NULL || pack->chunk->cap - pack->chunk->len < len)
         return false;
     uint8_t *to = pack->chunk->bytes + pack->chunk->len;
-    outbox_put_packet(to, &packet);
+    frame_put_whole(to, m->control, m->message);
     pack->chunk->len += len;
     return true;
 }

@@ -8,13 +8,14 @@
 #include <string.h>
 
 #include "base/load.h"
+#include "base/path.h"
 #include "term/wire.h"
 
 enum { KEYS_MAX = 8 };
 
 /* An atom whose bytes are ASCII: then it is UTF-8 and no longer in characters than in bytes. Its length with the
  * header, or 0. */
-static size_t quick_ascii_atom(const uint8_t *p, size_t left)
+static ON_PATH size_t quick_ascii_atom(const uint8_t *p, size_t left)
 {
     if (left < 2 || p[0] != TAG_SMALL_ATOM_UTF8 || left - 2 < p[1])
         return 0;
@@ -27,7 +28,7 @@ static size_t quick_ascii_atom(const uint8_t *p, size_t left)
 }
 
 /* The length of a scalar, or 0. */
-static size_t quick_scalar(const uint8_t *p, size_t left)
+static ON_PATH size_t quick_scalar(const uint8_t *p, size_t left)
 {
     switch (p[0]) {
     case TAG_SMALL_INTEGER:
