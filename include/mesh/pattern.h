@@ -144,6 +144,92 @@ MESH_API int mesh_match_compiled(struct mesh_pattern *site, size_t *column, cons
                                    : (struct mesh_pattern *)NULL)
 #define MESH_FIRST_(first, ...) first
 
+/* The simplest messages, a short constant and a lone integer, are built and matched without a call into the library.
+ * Each of these says false, and has written nothing, when the library has to do it. Internal. */
+#if defined(__OPTIMIZE__) && !defined(MESH_BUILDING)
+#define MESH_SHORT_PATH_ 1
+#define MESH_INLINE_ __attribute__((always_inline)) inline
+#else
+#define MESH_SHORT_PATH_ 0
+#define MESH_INLINE_ inline
+#endif
+
+enum { MESH_SHORT_BYTES_ = 32, MESH_TAG_BYTE_ = 97, MESH_TAG_INT32_ = 98 };
+
+static MESH_INLINE_ bool mesh_site_is_short_(const struct mesh_pattern *site, const char *pattern)
+{
+    /* Acquire: pairs with the release by which the library makes the site ready. */
+    return __atomic_load_n(&site->state, __ATOMIC_ACQUIRE) == 2 && site->text == pattern && site->count == 0 &&
+           site->flags == 0 && site->len <= MESH_SHORT_BYTES_;
+}
+
+static MESH_INLINE_ bool mesh_pattern_is_int_(const char *pattern)
+{
+    return pattern != NULL && __builtin_strcmp(pattern, "~i") == 0;
+}
+
+static MESH_INLINE_ bool mesh_build_short_(const struct mesh_pattern *site, mesh_buf *buf, const char *pattern,
+                                           const mesh_arg *args, size_t count)
+{
+    if (site == NULL || count > 1 || buf->cap < MESH_SHORT_BYTES_)
+        return false;
+    if (count == 0 && mesh_site_is_short_(site, pattern)) {
+        __builtin_memcpy(buf->data, site->code, MESH_SHORT_BYTES_);
+        buf->len = buf->sound = site->len;
+        return true;
+    }
+    if (count == 0 || !mesh_pattern_is_int_(pattern) || args->type != MESH_ARG_INT || args->as.i != (int32_t)args->as.i)
+        return false;
+    const uint32_t value = (uint32_t)args->as.i;
+    const bool is_byte = value <= UINT8_MAX;
+    const uint64_t bytes = /* little-endian, as both processors that Mesh runs on */
+        is_byte ? (uint64_t)value << 8 | MESH_TAG_BYTE_ : (uint64_t)__builtin_bswap32(value) << 8 | MESH_TAG_INT32_;
+    __builtin_memcpy(buf->data, &bytes, sizeof bytes);
+    buf->len = buf->sound = is_byte ? 2 : 5;
+    return true;
+}
+
+static MESH_INLINE_ bool mesh_match_short_(const struct mesh_pattern *site, const uint8_t *data, size_t len,
+                                           const char *pattern, const mesh_arg *args, size_t count)
+{
+    uint32_t value;
+    if (site == NULL || count > 1)
+        return false;
+    if (count == 0)
+        return mesh_site_is_short_(site, pattern) && len == site->len && __builtin_memcmp(data, site->code, len) == 0;
+    if (!mesh_pattern_is_int_(pattern) || (args->type != MESH_ARG_TO_INT64 && args->type != MESH_ARG_TO_INT32) ||
+        args->as.to == NULL)
+        return false;
+    if (len == 2 && data[0] == MESH_TAG_BYTE_) {
+        value = data[1];
+    } else if (len == 5 && data[0] == MESH_TAG_INT32_) {
+        __builtin_memcpy(&value, data + 1, sizeof value);
+        value = __builtin_bswap32(value);
+    } else {
+        return false;
+    }
+    const int64_t wide = (int32_t)value;
+    __builtin_memcpy(args->as.to, &wide, args->type == MESH_ARG_TO_INT64 ? sizeof wide : sizeof value);
+    return true;
+}
+
+static MESH_INLINE_ int mesh_build_here_(struct mesh_pattern *site, size_t *column, mesh_buf *buf, const char *pattern,
+                                         const mesh_arg *args, size_t count)
+{
+    if (MESH_SHORT_PATH_ && mesh_build_short_(site, buf, pattern, args, count))
+        return MESH_OK;
+    return mesh_build_compiled(site, column, buf, pattern, args, count);
+}
+
+static MESH_INLINE_ int mesh_match_here_(struct mesh_pattern *site, size_t *column, mesh_term term, const char *pattern,
+                                         const mesh_arg *args, size_t count)
+{
+    if (MESH_SHORT_PATH_ && mesh_match_short_(site, term.data, term.len, pattern, args, count))
+        return MESH_OK;
+    const mesh_term stored = term; /* only here does it need an address */
+    return mesh_match_compiled(site, column, &stored, pattern, args, count);
+}
+
 #define MESH_ARG_MAKER(name, ctype, argtype, field)                                                                    \
     static inline mesh_arg mesh_arg_##name(ctype value)                                                                \
     {                                                                                                                  \
@@ -232,19 +318,19 @@ template <class T> mesh_arg mesh_arg_of(const T *) = delete; /* a pointer of ano
 
 /* The list has room for the arguments alone: a spare element would have all of it cleared at each call. */
 template <class... Args>
-inline int mesh_build_site(mesh_pattern *site, size_t *column, mesh_buf *buf, const char *pattern, Args... args)
+MESH_INLINE_ int mesh_build_site(mesh_pattern *site, size_t *column, mesh_buf *buf, const char *pattern, Args... args)
 {
     static_assert(sizeof...(args) <= MESH_PATTERN_MAX_HOLES, "mesh_build takes at most 16 arguments");
     const std::initializer_list<mesh_arg> list = {mesh_arg_of(args)...};
-    return mesh_build_compiled(site, column, buf, pattern, list.begin(), list.size());
+    return mesh_build_here_(site, column, buf, pattern, list.begin(), list.size());
 }
 
 template <class... Args>
-inline int mesh_match_site(mesh_pattern *site, size_t *column, mesh_term term, const char *pattern, Args... args)
+MESH_INLINE_ int mesh_match_site(mesh_pattern *site, size_t *column, mesh_term term, const char *pattern, Args... args)
 {
     static_assert(sizeof...(args) <= MESH_PATTERN_MAX_HOLES, "mesh_match takes at most 16 arguments");
     const std::initializer_list<mesh_arg> list = {mesh_arg_of(args)...};
-    return mesh_match_compiled(site, column, &term, pattern, list.begin(), list.size());
+    return mesh_match_here_(site, column, term, pattern, list.begin(), list.size());
 }
 
 #else
@@ -307,17 +393,8 @@ inline int mesh_match_site(mesh_pattern *site, size_t *column, mesh_term term, c
 #define MESH_EACH_15_(a, ...) MESH_ARG_(a), MESH_EACH_14_(__VA_ARGS__)
 #define MESH_EACH_16_(a, ...) MESH_ARG_(a), MESH_EACH_15_(__VA_ARGS__)
 
-static inline int mesh_build_site(struct mesh_pattern *site, size_t *column, mesh_buf *buf, const char *pattern,
-                                  const mesh_arg *args, size_t count)
-{
-    return mesh_build_compiled(site, column, buf, pattern, args, count);
-}
-
-static inline int mesh_match_site(struct mesh_pattern *site, size_t *column, mesh_term term, const char *pattern,
-                                  const mesh_arg *args, size_t count)
-{
-    return mesh_match_compiled(site, column, &term, pattern, args, count);
-}
+#define mesh_build_site mesh_build_here_
+#define mesh_match_site mesh_match_here_
 
 #endif
 

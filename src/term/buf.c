@@ -7,9 +7,10 @@
 
 void mesh_buf_fini(mesh_buf *buf)
 {
-    if (buf->data != buf->local)
-        free(buf->data);
+    uint8_t *data = buf->data;
     mesh_buf_init(buf);
+    if (data != buf->local)
+        free(data);
 }
 
 int mesh_buf_reserve(mesh_buf *buf, size_t more)
