@@ -49,6 +49,7 @@ mesh_sources(
     runtime.c
     samples.c
     seat.c
+    sending.c
     served.c
     shard.c
     signals.c

@@ -4,15 +4,12 @@
  * run right and is the callee, whose answer makes the caller run next. Such a call needs no timer, and no atomic
  * read-modify-write besides the lock of the stripe, the run right and the ticket.
  *
- * Where others are ready, one of them goes on between the two: SENDING_MAX calls are made before the first is sent. The
- * callee was mostly last used by another core, and its memory is on the way meanwhile. So a call waits for a moment in
- * w->sending, and c->route is where it is to go until it is sent.
+ * Where others are ready, they make their calls between the two: sending.h.
  *
  * What a handler calls on another node of the same program, a helper thread calls for it, as any ordinary thread would:
  * the worker of the handler belongs to its own node. */
 #include "runtime/call.h"
 
-#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -27,10 +24,10 @@
 #include "runtime/durable.h"
 #include "runtime/held.h"
 #include "runtime/message.h"
-#include "runtime/process.h"
 #include "runtime/result.h"
 #include "runtime/route.h"
 #include "runtime/runtime.h"
+#include "runtime/sending.h"
 #include "runtime/signals.h"
 #include "runtime/stats.h"
 #include "runtime/task.h"
@@ -98,46 +95,6 @@ static void call_unannounce(struct coroutine *c)
 
 /* ---- Sending ---- */
 
-/* The caller at a place of w->sending, which leaves it. */
-static struct coroutine *call_take_sending(struct worker *w, uint32_t at)
-{
-    struct coroutine *c = w->sending[at];
-    w->sending_count--;
-    for (; at < w->sending_count; at++)
-        w->sending[at] = w->sending[at + 1];
-    return c;
-}
-
-void call_send_oldest(struct worker *w, struct coroutine *self)
-{
-    struct coroutine *c = call_take_sending(w, 0);
-    struct route *r = c->route;
-    struct message *m = r->message;
-    if (c->ready) /* its time was over, or its process is to end: it takes the call back */
-        return;
-    r->direct = w->streak < STREAK_MAX || atomic_load_explicit(&w->queue.count, memory_order_relaxed) == 0;
-    int rc = dispatch_send(w->runtime, w, c->self.actor != NULL ? actor_number(c->self.actor) : 0, r);
-    if (rc != MESH_OK) {
-        coroutine_resume(w, c, rc);
-        return;
-    }
-    c->route = NULL;
-    w->streak++;
-    if (r->actor == NULL)
-        return;
-    m->handed = true;
-    process_run(w, self, r->actor, m);
-}
-
-/* The call of c was not sent, and will not be: it was refused, or came to its end before its turn. */
-static void call_take_back(struct worker *w, struct coroutine *c)
-{
-    for (uint32_t i = 0; i < w->sending_count; i++)
-        if (w->sending[i] == c)
-            (void)call_take_sending(w, i);
-    c->route = NULL;
-}
-
 /* Has a call sent, and suspends c until its outcome. MESH_OK: it is answered; else the message is not the caller's any
  * more. */
 static ON_PATH int call_suspend(struct runtime *rt, struct worker *w, struct coroutine *c, struct route *r)
@@ -155,13 +112,12 @@ static ON_PATH int call_suspend(struct runtime *rt, struct worker *w, struct cor
     c->on_id = r->id;
     c->route = r;
     if (rc == MESH_OK) {
-        assert(w->sending_count < SENDING_MAX);
-        w->sending[w->sending_count++] = c;
+        sending_add(w, c);
         coroutine_suspend(w, c, WAIT_CALL);
         rc = c->outcome;
     }
     if (__builtin_expect(c->route != NULL, 0)) {
-        call_take_back(w, c);
+        sending_take_back(w, c);
         message_put(&rt->messages, worker_messages(w), m);
         stats_note_refused(rt, w, r->class, rc);
     }

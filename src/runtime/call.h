@@ -7,7 +7,6 @@
 #include <mesh/call.h>
 #include <mesh/trace.h>
 
-struct coroutine;
 struct runtime;
 struct worker;
 
@@ -46,9 +45,5 @@ int call_cast_on(struct runtime *rt, struct worker *w, const mesh_request *reque
 
 /* The same in a trace, which may be NULL. */
 int call_cast_traced(struct runtime *rt, struct worker *w, const mesh_request *request, const mesh_trace *trace);
-
-/* Sends the call that has waited longest on w (w->sending) on its way, and runs its process if that is idle. self: the
- * running coroutine. */
-void call_send_oldest(struct worker *w, struct coroutine *self);
 
 #endif

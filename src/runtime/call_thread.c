@@ -112,7 +112,7 @@ static int call_thread_run(struct runtime *rt, const struct dispatch *d, uint64_
     ticket_open(m);
     /* A worker that has to be woken wants the core that this thread would look on: that would delay the answer. */
     bool looks = atomic_load_explicit(&rt->sleepers, memory_order_relaxed) < rt->worker_count;
-    rc = dispatch_send(rt, NULL, 0, &r);
+    rc = dispatch_send(rt, NULL, NULL, &r);
     if (rc != MESH_OK) {
         message_put(&rt->messages, NULL, m);
         return stats_note_refused(rt, NULL, r.class, rc);

@@ -7,7 +7,6 @@
 #include "base/alloc.h"
 #include "base/path.h"
 #include "runtime/actor.h"
-#include "runtime/call.h"
 #include "runtime/call_async.h"
 #include "runtime/context.h"
 #include "runtime/deadlock.h"
@@ -16,6 +15,7 @@
 #include "runtime/runtime.h"
 #include "runtime/samples.h"
 #include "runtime/seat.h"
+#include "runtime/sending.h"
 #include "runtime/stack.h"
 #include "runtime/task.h"
 #include "runtime/wheel.h"
@@ -148,10 +148,10 @@ static void coroutine_run_work(struct worker *w, struct coroutine *self, struct 
         task_run(w, self, work.task);
 }
 
-/* The oldest call that was made is sent when SENDING_MAX wait for that, or nobody else may go on before it. */
+/* Calls that were made are sent when there are enough of them, or nobody else may go on before them. */
 static bool coroutine_must_send(struct worker *w)
 {
-    return w->sending_count == SENDING_MAX || (w->sending_count > 0 && (w->ready == NULL || w->turns >= POLL_TURNS));
+    return sending_is_full(&w->sending) || (w->sending.count > 0 && (w->ready == NULL || w->turns >= POLL_TURNS));
 }
 
 static void coroutine_main(void *arg, void *data)
@@ -163,7 +163,7 @@ static void coroutine_main(void *arg, void *data)
         struct work work;
         struct coroutine *next;
         if (coroutine_must_send(w)) {
-            call_send_oldest(w, self);
+            sending_go_on(w, self);
         } else if (w->turns >= POLL_TURNS) { // NOLINT(bugprone-branch-clone): the order of the branches matters
             coroutine_put(w, self);
             coroutine_go(w, self, NULL);
@@ -229,11 +229,11 @@ void coroutine_suspend(struct worker *w, struct coroutine *c, enum wait_kind wai
     c->armed = false;
     coroutine_link_waiting(w, c);
     struct coroutine *next = NULL;
-    if (w->sending_count < SENDING_MAX && w->turns < POLL_TURNS && !coroutine_others_wait(w) &&
+    if (!sending_is_full(&w->sending) && w->turns < POLL_TURNS && !coroutine_others_wait(w) &&
         (next = coroutine_take_ready(w)) != NULL)
         w->streak++;
     /* Without a coroutine (only a wait that could not reserve one) the thread's own stack goes on. */
-    if (next == NULL && (w->sending_count > 0 || w->turns < POLL_TURNS))
+    if (next == NULL && (w->sending.count > 0 || w->turns < POLL_TURNS))
         next = coroutine_get(w);
     coroutine_go(w, c, next);
     w = c->worker;

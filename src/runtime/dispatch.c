@@ -43,7 +43,8 @@ ON_PATH int dispatch_make_request(struct runtime *rt, struct worker *w, const me
         return rc;
     }
     r->message = m;
-    route_fetch(rt, r);
+    if (!direct) /* else sending.c does, later */
+        route_fetch(rt, r);
     return MESH_OK;
 }
 
@@ -76,7 +77,7 @@ ON_PATH int dispatch_make(struct runtime *rt, struct worker *w, const struct dis
     return rc;
 }
 
-ON_PATH int dispatch_send(struct runtime *rt, struct worker *w, uint64_t from, struct route *r)
+ON_PATH int dispatch_send(struct runtime *rt, struct worker *w, const struct actor *from, struct route *r)
 {
     if (__builtin_expect(r->server == NULL, 1))
         return route_to_id(rt, w, r);
@@ -84,7 +85,8 @@ ON_PATH int dispatch_send(struct runtime *rt, struct worker *w, uint64_t from, s
         return route_to_pid(rt, w, r->server->number, r->message);
     if (rt->abroad.ask == NULL)
         return MESH_ELOST;
-    return rt->abroad.ask(rt->abroad.context, w, r->server, from, r->message, &r->asked);
+    return rt->abroad.ask(rt->abroad.context, w, r->server, from != NULL ? actor_number(from) : 0, r->message,
+                          &r->asked);
 }
 
 void dispatch_leave(struct runtime *rt, struct worker *w, const struct route *r)

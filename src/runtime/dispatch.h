@@ -12,6 +12,7 @@
 
 #include "runtime/message.h"
 
+struct actor;
 struct call_server;
 struct route;
 struct runtime;
@@ -36,9 +37,9 @@ int dispatch_make(struct runtime *rt, struct worker *w, const struct dispatch *d
 int dispatch_make_request(struct runtime *rt, struct worker *w, const mesh_request *request, enum message_kind kind,
                           bool direct, struct route *r);
 
-/* Sends it. from: the process that calls, or 0. After an error the message is still the caller's. Errors of
+/* Sends it. from: the process that calls, or NULL. After an error the message is still the caller's. Errors of
  * route_to_id, route_to_pid and abroad.ask; MESH_ELOST: no other node can be asked. */
-int dispatch_send(struct runtime *rt, struct worker *w, uint64_t from, struct route *r);
+int dispatch_send(struct runtime *rt, struct worker *w, const struct actor *from, struct route *r);
 
 /* Whoever waited has given up: a server of another node then need not answer. */
 void dispatch_leave(struct runtime *rt, struct worker *w, const struct route *r);

@@ -17,6 +17,7 @@
 #include "runtime/route.h"
 #include "runtime/route_start.h"
 #include "runtime/runtime.h"
+#include "runtime/sending.h"
 #include "runtime/stats.h"
 #include "runtime/ticket.h"
 #include "runtime/tracing.h"
@@ -291,30 +292,40 @@ static struct worker *process_where_callers_are(struct worker *w, struct actor *
     return newest->home;
 }
 
-void process_run(struct worker *w, struct coroutine *c, struct actor *a, struct message *first)
+/* Gives the run right of a process that has handled count messages since began_ns to a run queue, if others are to have
+ * a turn now, or its callers are on another worker. Messages wait for it. */
+static OFF_PATH bool process_moves_on(struct worker *w, struct actor *a, uint32_t count, uint64_t began_ns)
 {
-    bool alive = true;
-    uint64_t began = w->now_ns;
-    c->self.actor = a;
-    if (first != NULL)
-        alive = process_take(w, c, a, first);
-    for (uint32_t n = first != NULL; alive; n++) {
-        w = c->worker;
-        if (n >= w->batch && w->now_ns - began >= w->batch_ns && process_is_waiting(a)) {
-            worker_queue(w->runtime, w, (struct work){.actor = a});
-            break;
-        }
-        /* Only after a message: whoever stole it from a busy worker does not give it straight back. */
-        struct worker *to = n > 0 && a->pending == NULL ? process_where_callers_are(w, a) : w;
-        if (to != w) {
-            worker_queue_at(to, (struct work){.actor = a});
-            break;
-        }
-        struct message *m = actor_next(a);
-        if (m != NULL)
-            alive = process_take(w, c, a, m);
-        else if (actor_rest(a))
-            break;
+    if (count >= w->batch && w->now_ns - began_ns >= w->batch_ns) {
+        worker_queue(w->runtime, w, (struct work){.actor = a});
+        return true;
     }
+    struct worker *to = a->pending == NULL ? process_where_callers_are(w, a) : w;
+    if (to != w)
+        worker_queue_at(to, (struct work){.actor = a});
+    return to != w;
+}
+
+/* The next message of a process; NULL: its run right has been given up. */
+static ON_PATH struct message *process_next(struct worker *w, struct actor *a, uint32_t count, uint64_t began_ns)
+{
+    for (;;) {
+        const bool waits = process_is_waiting(a);
+        /* Only after a message: whoever stole it from a busy worker does not give it straight back. */
+        if (waits && count > 0 && process_moves_on(w, a, count, began_ns))
+            return NULL;
+        struct message *m = waits ? actor_next(a) : sending_take_for(w, a);
+        if (m != NULL || actor_rest(a))
+            return m;
+    }
+}
+
+ON_PATH void process_run(struct worker *w, struct coroutine *c, struct actor *a, struct message *first)
+{
+    const uint64_t began_ns = w->now_ns;
+    struct message *m = first != NULL ? first : process_next(w, a, 0, began_ns);
+    c->self.actor = a;
+    for (uint32_t count = 1; m != NULL && process_take(c->worker, c, a, m); count++)
+        m = process_next(c->worker, a, count, began_ns);
     c->self.actor = NULL;
 }

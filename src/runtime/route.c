@@ -86,12 +86,13 @@ ON_PATH void route_prepare(struct runtime *rt, struct worker *w, struct route *r
         r->hint = route_hint_hash(r->class, r->id);
         r->known = route_hint_find(w, r->hint);
     }
-    if (r->known != NULL) {
+    if (r->known == NULL) {
+        route_prepare_lookup(rt, r);
+    } else if (r->known != w->fetched) { /* else this would take it away from whoever runs it now */
+        w->fetched = r->known;
         __builtin_prefetch(r->known, 1);
         __builtin_prefetch((const char *)r->known + r->class->state_at, 1);
         __builtin_prefetch((const char *)r->known + r->class->id_at + r->id.len - 1);
-    } else {
-        route_prepare_lookup(rt, r);
     }
 }
 

@@ -35,7 +35,7 @@ enum { CACHE_KEPT = 32 };
 
 static bool worker_something_to_do(struct worker *w)
 {
-    return w->ready != NULL || w->sending_count > 0 || w->completions != NULL || w->errands != NULL ||
+    return w->ready != NULL || w->sending.count > 0 || w->completions != NULL || w->errands != NULL ||
            atomic_load_explicit(&w->inbound, memory_order_seq_cst) != NULL || runq_count(&w->queue) > 0 ||
            worker_others_have_work(w, true) || atomic_load_explicit(&w->runtime->ending, memory_order_seq_cst);
 }
@@ -302,6 +302,7 @@ int worker_init(struct worker *w, struct runtime *rt, uint32_t index)
     w->stats = must_calloc(CLASSES_MAX, sizeof *w->stats);
     w->batch = simulation_here() == NULL ? ACTOR_BATCH : 1;
     w->batch_ns = simulation_here() == NULL ? ACTOR_BATCH_NS : 0;
+    sending_init(&w->sending);
     cycles_init(&w->clock);
     worker_clock(w);
     wheel_init(&w->deadlines, w->now_ns);

@@ -27,6 +27,7 @@
 #include "runtime/pids.h"
 #include "runtime/runq.h"
 #include "runtime/seat.h"
+#include "runtime/sending.h"
 #include "runtime/slab.h"
 #include "runtime/wheel.h"
 
@@ -43,7 +44,6 @@ enum {
     REST_NS = 250000,        /* how long a worker sleeps that has found only work that it leaves to others */
     STREAMS_TRIED = 2,       /* so many connections are read on the chance that something has come */
     STREAK_MAX = 32,         /* callers and callees that run next in a row, while others wait in the run queue */
-    SENDING_MAX = 2,         /* calls that are made before the first of them is sent: see call.c */
     ACTOR_BATCH = 64,        /* messages of one process before others get a turn, … */
     ACTOR_BATCH_NS = 100000, /* … if those have taken so long */
     FOLLOW_MIN = 8,          /* messages that wait for a process before it goes to the worker of its callers */
@@ -98,11 +98,11 @@ struct worker {
     uint32_t cached;
     struct coroutine *ready, **ready_tail;           /* that may go on */
     struct message *completions, **completions_tail; /* of asynchronous calls: see call_async.c */
-    struct coroutine *sending[SENDING_MAX];          /* whose calls were made and not yet sent, the oldest first */
-    uint32_t sending_count;
-    uint32_t streak; /* see STREAK_MAX */
-    uint32_t burst;  /* callers that went on before others: coroutine_resume_next */
-    uint32_t turns;  /* handlers since the last poll */
+    uint32_t streak;                                 /* see STREAK_MAX */
+    uint32_t burst;                                  /* callers that went on before others: coroutine_resume_next */
+    uint32_t turns;                                  /* handlers since the last poll */
+    struct sending sending;
+    const struct actor *fetched; /* whose memory was asked for last: route_prepare */
     struct cycles clock;
     uint64_t now_ns;           /* what the clock said last */
     struct wheel deadlines;    /* of suspended coroutines and asynchronous calls */

@@ -1,0 +1,60 @@
+/* Calls of handlers and tasks that have been made and not yet sent.
+ *
+ * Where several callers of a worker are ready, each makes its call before the first is sent; then all are sent in a
+ * row. That has three gains. The memory of the callees, which is mostly in the cache of another core or in none, comes
+ * meanwhile. A call takes one switch of stacks instead of two. And calls to one process are handled under one run
+ * right, so that the process crosses between cores once for all of them, and no message does: while another worker runs
+ * it, this one lets more callers make their calls.
+ *
+ * A lone call is sent at once, and callers that take their time are not waited for: SENDING_NS.
+ *
+ * The thread of the worker. */
+#ifndef RUNTIME_SENDING_H
+#define RUNTIME_SENDING_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct actor;
+struct coroutine;
+struct message;
+struct worker;
+
+enum {
+    SENDING_USUAL = 8,  /* calls that are made before the first is sent, … */
+    SENDING_MAX = 64,   /* … or up to so many, while their process is busy, … */
+    SENDING_NS = 10000, /* … unless they take longer than this */
+};
+
+struct sending {
+    uint32_t first, count; /* in the ring */
+    uint32_t enough;       /* with so many they are sent; 0: they are being sent */
+    uint32_t usual;        /* SENDING_USUAL, but less in a simulation, which shows handlers one at a time */
+    uint64_t until_ns;     /* a call that is made after this time is the last one */
+    struct coroutine *ring[SENDING_MAX];
+};
+
+void sending_init(struct sending *s);
+
+/* Whether no further caller may go on before calls have been sent. */
+static inline bool sending_is_full(const struct sending *s)
+{
+    return s->count >= s->enough;
+}
+
+/* Adds the call of the running coroutine, which suspends next. c->route says where it goes, and is NULL once it has
+ * been sent. If it is refused, c goes on with the error. */
+void sending_add(struct worker *w, struct coroutine *c);
+
+/* The call of c was not sent, and will not be: it was refused, or came to its end before its turn. */
+void sending_take_back(struct worker *w, struct coroutine *c);
+
+/* Sends the oldest call, and runs its process on self if that is idle; or decides that more are to be made first. There
+ * must be one. */
+void sending_go_on(struct worker *w, struct coroutine *self);
+
+/* For whoever has the run right of an actor for which nothing waits: the call that is to be sent next, if it is for
+ * that actor. It counts as sent. */
+struct message *sending_take_for(struct worker *w, struct actor *a);
+
+#endif
