@@ -21,17 +21,24 @@ static int api_call_refuse(int rc, mesh_result *result, size_t fault_at, bool in
     return rc;
 }
 
-/* result: of function, or NULL; set after an error. */
-static ON_PATH int api_call_check_request(mesh_node *node, const char *function, const mesh_request *r,
-                                          mesh_result *result)
+static OFF_PATH int api_call_check_fully(mesh_node *node, const char *function, const mesh_request *r,
+                                         mesh_result *result)
 {
     struct refused_term refused;
     const int rc = check_request(node, function, r, &refused);
     return __builtin_expect(rc == MESH_OK, 1) ? rc : api_call_refuse(rc, result, refused.at, refused.in_init_arg);
 }
 
+/* result: of function, or NULL; set after an error. */
+static ON_PATH int api_call_check_request(mesh_node *node, const char *function, const mesh_request *r,
+                                          mesh_result *result)
+{
+    return __builtin_expect(check_is_sound_request(node, r), 1) ? MESH_OK
+                                                                : api_call_check_fully(node, function, r, result);
+}
+
 /* A name that was not found may be no name at all. */
-static int api_call_explain(const mesh_request *r, int rc)
+static OFF_PATH int api_call_explain(const mesh_request *r, int rc)
 {
     if (rc == MESH_ENOMODULE && check_module_name(r->module) != MESH_OK)
         return MESH_EBADNAME;
@@ -120,7 +127,8 @@ int mesh_reply(mesh_from from, mesh_term value)
     if (from.call == NULL)
         return MESH_EINVAL;
     const struct message *m = from.call;
-    int rc = check_given(m->runtime, "mesh_reply", "value", value);
+    const bool is_sound = check_is_sound(value, m->runtime->options.max_message);
+    const int rc = __builtin_expect(is_sound, 1) ? MESH_OK : check_given(m->runtime, "mesh_reply", "value", value);
     return rc == MESH_OK ? ticket_answer(from, value) : rc;
 }
 

@@ -51,8 +51,15 @@ void log_refused_term(struct runtime *rt, const char *function, const char *what
               log_number("offset", (int64_t)offset));
 }
 
-ON_PATH int check_request(const mesh_node *node, const char *function, const mesh_request *r,
-                          struct refused_term *refused)
+ON_PATH bool check_is_sound_request(const mesh_node *node, const mesh_request *r)
+{
+    return node != NULL && r != NULL && !is_stopped(node) && r->module != NULL && r->capability != NULL &&
+           r->reserved == 0 && r->id.data != NULL && r->id.len - 1 < MESH_ID_MAX &&
+           check_is_sound(r->payload, node->runtime.options.max_message) &&
+           check_is_sound(r->init_arg, node->runtime.options.max_message);
+}
+
+int check_request(const mesh_node *node, const char *function, const mesh_request *r, struct refused_term *refused)
 {
     *refused = (struct refused_term){0};
     if (is_stopped(node))
@@ -74,7 +81,7 @@ ON_PATH int check_request(const mesh_node *node, const char *function, const mes
     return rc;
 }
 
-int check_given(struct runtime *rt, const char *function, const char *what, mesh_term term)
+OFF_PATH int check_given(struct runtime *rt, const char *function, const char *what, mesh_term term)
 {
     size_t offset = 0;
     int rc = check_term(term, rt->options.max_message, &offset);

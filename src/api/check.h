@@ -35,17 +35,19 @@ static inline bool is_name(const char *name)
     return name != NULL && name[0] != '\0';
 }
 
+/* Whether a term needs no check: the library has made it, or it is nil. */
+static inline bool check_is_sound(mesh_term term, size_t max_bytes)
+{
+    return (term.owner == MESH_TERM_SOUND && term.len <= max_bytes) || (term.data == NULL && term.len == 0);
+}
+
 /* A term that a program gives: data NULL (and len 0) is nil. MESH_EBADTERM, MESH_ETOOBIG, MESH_ENOMEM; *offset as
  * mesh_term_check. */
 int check_term_slow(mesh_term term, size_t max_bytes, size_t *offset);
 
 static inline int check_term(mesh_term term, size_t max_bytes, size_t *offset)
 {
-    if (term.owner == MESH_TERM_SOUND && term.len <= max_bytes)
-        return MESH_OK;
-    if (term.data == NULL && term.len == 0)
-        return MESH_OK;
-    return check_term_slow(term, max_bytes, offset);
+    return check_is_sound(term, max_bytes) ? MESH_OK : check_term_slow(term, max_bytes, offset);
 }
 
 /* Tells those who debug that a function was given a term that is refused with rc: what of its arguments, and where. */
@@ -61,7 +63,10 @@ struct refused_term {
  * MESH_EINVAL, MESH_EBADID, MESH_EBADTERM, MESH_ETOOBIG, MESH_ENOMEM. */
 int check_request(const mesh_node *node, const char *function, const mesh_request *r, struct refused_term *refused);
 
-/* Both: for functions whose caller gets no offset. */
+/* Whether check_request would find nothing, as far as that shows without reading a term. */
+bool check_is_sound_request(const mesh_node *node, const mesh_request *r);
+
+/* check_term and log_refused_term: for functions whose caller gets no offset. */
 int check_given(struct runtime *rt, const char *function, const char *what, mesh_term term);
 
 #endif

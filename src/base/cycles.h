@@ -42,8 +42,8 @@ static ON_PATH uint64_t cycles_now(const struct cycles *c)
 {
     if (__builtin_expect(c->rate == 0, 0))
         return clock_now_ns();
-    uint64_t passed = cycles_count() - c->count;
-    return c->ns + (passed >> 32) * c->rate + ((passed & 0xffffffff) * c->rate >> 32);
+    __extension__ const unsigned __int128 passed = cycles_count() - c->count;
+    return c->ns + (uint64_t)(passed * c->rate >> 32);
 }
 
 #endif

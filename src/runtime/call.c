@@ -78,7 +78,7 @@ static int call_announce(struct worker *w, struct coroutine *c, struct message *
 
 /* The same for a task that a handler may await: it leads to no cycle by itself, but its call can be told from others.
  */
-static void call_announce_task(struct worker *w, struct coroutine *c, struct message *m)
+static ON_PATH void call_announce_task(struct worker *w, struct coroutine *c, struct message *m)
 {
     uint64_t number = coroutine_next_number(w);
     m->first = (struct link_of_chain){.pid = DEADLOCK_TASK, .call = number};
@@ -129,7 +129,7 @@ static ON_PATH int call_suspend(struct runtime *rt, struct worker *w, struct cor
 
 /* ---- Calls of handlers and tasks ---- */
 
-static bool call_must_stop(struct runtime *rt, struct coroutine *c)
+static ON_PATH bool call_must_stop(struct runtime *rt, struct coroutine *c)
 {
     struct actor *a = c->self.actor;
     return atomic_load_explicit(&rt->stopping, memory_order_relaxed) ||
@@ -241,10 +241,25 @@ static int call_wait(struct runtime *rt, const struct dispatch *d, mesh_result *
     return rc;
 }
 
-int call_run(struct runtime *rt, const mesh_request *request, mesh_result *result)
+static OFF_PATH int call_run_anywhere(struct runtime *rt, const mesh_request *request, mesh_result *result)
 {
     const struct dispatch d = {.request = request, .timeout_ms = request->timeout_ms};
     return call_wait(rt, &d, result);
+}
+
+/* As call_wait, but compiled for the usual case alone. */
+int call_run(struct runtime *rt, const mesh_request *request, mesh_result *result)
+{
+    struct seat *seat = seat_current();
+    struct coroutine *c = seat != NULL ? seat->running : NULL;
+    if (__builtin_expect(c == NULL || c->self.runtime != rt, 0))
+        return call_run_anywhere(rt, request, result);
+    const struct dispatch d = {.request = request, .timeout_ms = request->timeout_ms};
+    struct worker *w = user_end(c);
+    result_clear(result);
+    const int rc = call_in_coroutine(rt, w, c, &d, result);
+    user_begin(w);
+    return rc;
 }
 
 int call_start(struct runtime *rt, const mesh_request *request, uint64_t permit, uint64_t parent, mesh_result *result)

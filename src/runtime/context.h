@@ -19,6 +19,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+#include "base/path.h"
 #include "runtime/stack.h"
 
 #if defined(__x86_64__)
@@ -110,7 +111,7 @@ __attribute__((always_inline)) static inline void context_leave(struct context *
 }
 
 /* Ends a switch on the side that was switched to. */
-static inline void *context_arrive(struct context *self)
+static ON_PATH void *context_arrive(struct context *self)
 {
     struct context *peer = self->peer;
     switch_arrive(&self->point, &peer->point);

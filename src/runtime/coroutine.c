@@ -35,7 +35,7 @@ static struct coroutine *coroutine_take_struct(struct runtime *rt)
     uint32_t index = make ? rt->coroutine_count++ : 0;
     spin_unlock(&rt->coroutines_lock);
     if (make) {
-        c = must_calloc(1, sizeof *c);
+        c = must_align(_Alignof(struct coroutine), sizeof *c);
         c->index = index;
         rt->coroutines[index] = c; /* seen by others through actor->waiting, which is stored later */
     }
@@ -50,7 +50,7 @@ static void coroutine_give_struct(struct runtime *rt, struct coroutine *c)
     spin_unlock(&rt->coroutines_lock);
 }
 
-static struct coroutine *coroutine_make(struct worker *w)
+static OFF_PATH struct coroutine *coroutine_make(struct worker *w)
 {
     struct runtime *rt = w->runtime;
     struct coroutine *c = coroutine_take_struct(rt);
@@ -77,7 +77,7 @@ static void coroutine_unmake(struct worker *w, struct coroutine *c)
     coroutine_give_struct(w->runtime, c);
 }
 
-struct coroutine *coroutine_get(struct worker *w)
+ON_PATH struct coroutine *coroutine_get(struct worker *w)
 {
     struct coroutine *c = w->cache;
     if (c == NULL)
@@ -87,7 +87,7 @@ struct coroutine *coroutine_get(struct worker *w)
     return c;
 }
 
-bool coroutine_reserve(struct worker *w)
+ON_PATH bool coroutine_reserve(struct worker *w)
 {
     if (w->cache != NULL)
         return true;
@@ -122,7 +122,7 @@ __attribute__((always_inline)) static inline void coroutine_go(struct worker *w,
     context_switch(&from->context, to != NULL ? &to->context : &seat->base, NULL);
 }
 
-struct coroutine *coroutine_take_ready(struct worker *w)
+ON_PATH struct coroutine *coroutine_take_ready(struct worker *w)
 {
     struct coroutine *c = w->ready;
     if (c == NULL)
@@ -221,7 +221,7 @@ static int *coroutine_errno_of(const struct worker *w)
     return atomic_load_explicit(&w->seat, memory_order_relaxed)->errno_at;
 }
 
-void coroutine_suspend(struct worker *w, struct coroutine *c, enum wait_kind wait)
+ON_PATH void coroutine_suspend(struct worker *w, struct coroutine *c, enum wait_kind wait)
 {
     int saved = *coroutine_errno_of(w);
     c->wait = (uint8_t)wait;
@@ -242,7 +242,7 @@ void coroutine_suspend(struct worker *w, struct coroutine *c, enum wait_kind wai
     *coroutine_errno_of(w) = saved;
 }
 
-static bool coroutine_make_ready(struct worker *w, struct coroutine *c, int outcome)
+static ON_PATH bool coroutine_make_ready(struct worker *w, struct coroutine *c, int outcome)
 {
     if (c->ready)
         return false;
@@ -362,7 +362,7 @@ struct worker *coroutine_return(struct coroutine *c)
     return c->worker;
 }
 
-struct worker *user_end_slow(struct coroutine *c)
+OFF_PATH struct worker *user_end_slow(struct coroutine *c)
 {
     struct seat *seat = seat_current();
     samples_answer(seat, c->self.actor);

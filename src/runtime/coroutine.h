@@ -10,6 +10,7 @@
 
 #include <mesh/bytes.h>
 
+#include "base/path.h"
 #include "runtime/context.h"
 #include "runtime/message.h"
 #include "runtime/seat.h"
@@ -48,7 +49,7 @@ enum wait_kind {
  * runtime. All but the atomics is written by the thread of the worker, or by the late one that still runs the handler.
  * What a call touches stands together: hundreds of suspended coroutines share the cache. */
 struct coroutine {
-    struct context context;
+    _Alignas(64) struct context context;
     struct coroutine *next; /* in the worker's cache or ready list */
     struct worker *worker;
     struct message *current; /* that is handled; NULL: none */
@@ -168,7 +169,7 @@ static inline struct coroutine *coroutine_here(void)
 }
 
 /* Begins a stretch of user code on the running coroutine. Release: as in worker_leave. */
-static inline void user_begin(struct worker *w)
+static ON_PATH void user_begin(struct worker *w)
 {
     struct seat *seat = atomic_load_explicit(&w->seat, memory_order_relaxed);
     atomic_store_explicit(&seat->turn, atomic_load_explicit(&seat->turn, memory_order_relaxed) + 1,
@@ -180,7 +181,7 @@ static inline void user_begin(struct worker *w)
 struct worker *user_end_slow(struct coroutine *c);
 
 /* Ends it: returns the worker, to which a late handler is handed back first. */
-static inline struct worker *user_end(struct coroutine *c)
+static ON_PATH struct worker *user_end(struct coroutine *c)
 {
     struct seat *seat = seat_current();
     atomic_store_explicit(&seat->inside, SEAT_RUNTIME, memory_order_relaxed);

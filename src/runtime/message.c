@@ -81,11 +81,17 @@ static bool message_refill(struct message_pool *pool, struct message_cache *cach
     return cache->free != NULL;
 }
 
-static void message_push(struct message_pool *pool, struct message_cache *cache, struct message *m)
+static ON_PATH void message_keep(struct message_cache *cache, struct message *m)
 {
     m->post.next = (struct post *)cache->free;
     cache->free = m;
-    if (++cache->count < CACHE_MAX)
+    cache->count++;
+}
+
+static void message_push(struct message_pool *pool, struct message_cache *cache, struct message *m)
+{
+    message_keep(cache, m);
+    if (cache->count < CACHE_MAX)
         return;
     struct message *last = m;
     for (uint32_t i = 1; i < MESSAGE_BATCH; i++)
@@ -146,6 +152,11 @@ ON_PATH struct message *message_get(struct message_pool *pool, struct message_ca
     return m;
 }
 
+static ON_PATH bool message_has_blocks(const struct message *m)
+{
+    return ((uintptr_t)m->body.block | (uintptr_t)m->init_arg.block | (uintptr_t)m->reply.block) != 0;
+}
+
 static void message_drop_payloads(struct message *m)
 {
     payload_drop(&m->body);
@@ -153,9 +164,9 @@ static void message_drop_payloads(struct message *m)
     payload_drop(&m->reply);
 }
 
-void message_put(struct message_pool *pool, struct message_cache *cache, struct message *m)
+static OFF_PATH void message_put_any(struct message_pool *pool, struct message_cache *cache, struct message *m)
 {
-    if (m->body.block != NULL || m->init_arg.block != NULL || m->reply.block != NULL)
+    if (message_has_blocks(m))
         message_drop_payloads(m);
     if (m->chain_count > 1)
         free(m->chain);
@@ -167,6 +178,17 @@ void message_put(struct message_pool *pool, struct message_cache *cache, struct 
     spin_lock(&pool->lock);
     message_push(pool, &pool->loose, m);
     spin_unlock(&pool->lock);
+}
+
+void message_put(struct message_pool *pool, struct message_cache *cache, struct message *m)
+{
+    if (__builtin_expect(cache == NULL || cache->count + 1 >= CACHE_MAX || m->chain_count > 1 || message_has_blocks(m),
+                         0)) {
+        message_put_any(pool, cache, m);
+        return;
+    }
+    m->chain_count = 0;
+    message_keep(cache, m);
 }
 
 ON_PATH void message_unref(struct runtime *rt, struct worker *w, struct message *m)

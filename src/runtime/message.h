@@ -19,6 +19,7 @@
 
 #include "base/copy.h"
 #include "base/lock.h"
+#include "base/path.h"
 #include "runtime/wheel.h"
 #include "term/block.h"
 #include "term/nil.h"
@@ -238,7 +239,7 @@ void message_cache_flush(struct message_pool *pool, struct message_cache *cache)
 /* Copies a term: up to MESSAGE_INLINE bytes into space, more into a block. MESH_ENOMEM; p is then nil. */
 int payload_set_slow(struct payload *p, mesh_term term);
 
-static inline int payload_set(struct payload *p, uint8_t *space, mesh_term term)
+static ON_PATH int payload_set(struct payload *p, uint8_t *space, mesh_term term)
 {
     if (term.len > MESSAGE_INLINE)
         return payload_set_slow(p, term);

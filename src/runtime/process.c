@@ -59,7 +59,7 @@ ON_PATH int process_run_handler(struct worker *w, struct coroutine *c, struct ac
     c->current = NULL;
     w->turns++;
     uint64_t now = worker_clock(w);
-    histogram_add(&worker_stats(w, a->class->index)->handler_ns, now - began);
+    histogram_add(&stats->handler_ns, now - began); /* the worker is the same, whichever thread has it */
     atomic_store_explicit(&a->last_use, (uint32_t)(now >> TICK_SHIFT), memory_order_relaxed);
     return rc;
 }
@@ -217,16 +217,38 @@ static bool process_handle_compared(struct worker *w, struct coroutine *c, struc
     return true;
 }
 
+/* With one of these flags there is more to do than to run a handler. */
+enum { PROCESS_UNUSUAL = ACTOR_FRESH | ACTOR_PAUSED | ACTOR_DURABLE | ACTOR_COMPARES };
+
+static ON_PATH bool process_is_too_late(const struct worker *w, const struct message *call)
+{
+    return w->now_ns > call->deadline_ns && call->deadline_ns != 0;
+}
+
+/* It has not run since this node lost another one. */
+static ON_PATH bool process_needs_mark(struct runtime *rt, struct actor *a)
+{
+    return atomic_load_explicit(&a->last_use, memory_order_relaxed) <
+           atomic_load_explicit(&rt->apart, memory_order_relaxed);
+}
+
+static ON_PATH void process_accept_call(struct worker *w, struct actor *a, struct message *m)
+{
+    m->pid = actor_number(a);
+    if (m->waiter == WAITER_COROUTINE) /* else another thread may be reading it */
+        m->local = m->home == w;
+}
+
 /* Handles a message. False: the actor is gone. */
 static bool process_handle(struct worker *w, struct coroutine *c, struct actor *a, struct message *m)
 {
     struct runtime *rt = w->runtime;
     if (__builtin_expect(m->by_pid && m->pid != actor_number(a), 0))
         return process_too_late_for_life(rt, w, a, m);
-    if (__builtin_expect(m->kind == MESSAGE_CALL && m->deadline_ns != 0 && w->now_ns > m->deadline_ns, 0))
+    if (__builtin_expect(m->kind == MESSAGE_CALL && process_is_too_late(w, m), 0))
         return process_too_late_for_caller(rt, w, a, m);
     const uint16_t flags = atomic_load_explicit(&a->flags, memory_order_relaxed);
-    if (__builtin_expect((flags & (ACTOR_FRESH | ACTOR_PAUSED | ACTOR_DURABLE | ACTOR_COMPARES)) != 0, 0)) {
+    if (__builtin_expect((flags & PROCESS_UNUSUAL) != 0, 0)) {
         if ((flags & ACTOR_PAUSED) != 0 && c->gate == NULL && process_holds_back(rt, w, a, m))
             return process_stays(rt, w, a);
         if ((flags & ACTOR_COMPARES) != 0)
@@ -244,16 +266,11 @@ static bool process_handle(struct worker *w, struct coroutine *c, struct actor *
     }
     if (__builtin_expect(m->kind > MESSAGE_INFO, 0))
         return process_handle_signal(rt, w, c, a, m);
-    if (m->kind == MESSAGE_CALL) {
-        m->pid = actor_number(a);
-        if (m->waiter == WAITER_COROUTINE) /* else another thread may be reading it */
-            m->local = m->home == w;
-    } else if (__builtin_expect(m->conflict, 0)) {
+    if (m->kind == MESSAGE_CALL)
+        process_accept_call(w, a, m);
+    else if (__builtin_expect(m->conflict, 0))
         return process_meet(rt, c, a, m);
-    }
-    if (__builtin_expect(atomic_load_explicit(&a->last_use, memory_order_relaxed) <
-                             atomic_load_explicit(&rt->apart, memory_order_relaxed),
-                         0)) {
+    if (__builtin_expect(process_needs_mark(rt, a), 0)) {
         process_mark(rt, c, a);
         w = c->worker;
     }
@@ -271,10 +288,24 @@ __attribute__((noinline)) static bool process_handle_traced(struct worker *w, st
     return alive;
 }
 
+/* Whether it is a call for which process_handle would only run the handler. */
+static ON_PATH bool process_is_plain_call(struct worker *w, struct actor *a, const struct message *m)
+{
+    return m->kind == MESSAGE_CALL && !m->by_pid && !m->traced && !process_is_too_late(w, m) &&
+           (atomic_load_explicit(&a->flags, memory_order_relaxed) & PROCESS_UNUSUAL) == 0 &&
+           !process_needs_mark(w->runtime, a);
+}
+
 /* Handles a message in its trace. That ends here, and so does one that the handler has set. */
 static ON_PATH bool process_take(struct worker *w, struct coroutine *c, struct actor *a, struct message *m)
 {
-    const bool alive = __builtin_expect(m->traced, 0) ? process_handle_traced(w, c, a, m) : process_handle(w, c, a, m);
+    bool alive;
+    if (__builtin_expect(process_is_plain_call(w, a, m), 1)) {
+        process_accept_call(w, a, m);
+        alive = process_after_handler(w->runtime, c, a, m, process_run_handler(w, c, a, m, payload_term(&m->body)));
+    } else {
+        alive = m->traced ? process_handle_traced(w, c, a, m) : process_handle(w, c, a, m);
+    }
     tracing_set(c, NULL);
     return alive;
 }

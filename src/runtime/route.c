@@ -96,7 +96,7 @@ ON_PATH void route_prepare(struct runtime *rt, struct worker *w, struct route *r
     }
 }
 
-void route_fetch(struct runtime *rt, struct route *r)
+ON_PATH void route_fetch(struct runtime *rt, struct route *r)
 {
     if (r->known == NULL)
         table_prefetch(table_stripe_of(&rt->table, r->hash), r->hash);

@@ -6,6 +6,7 @@
 #include <stdint.h>
 #include <string.h>
 
+#include "base/path.h"
 #include "base/siphash.h"
 #include "runtime/actor.h"
 #include "runtime/runtime.h"
@@ -18,7 +19,7 @@ struct route_wanted {
 };
 
 /* memcmp for ids, which are mostly short. */
-static inline bool route_same_id(const char *a, const char *b, size_t len)
+static ON_PATH bool route_same_id(const char *a, const char *b, size_t len)
 {
     uint64_t x = 0, y = 0;
     if (len > 32)

@@ -13,12 +13,14 @@
 #include "runtime/runtime.h"
 #include "runtime/worker.h"
 
-static _Thread_local struct seat *seat_of_thread;
+__attribute__((used)) _Thread_local struct seat *seat_of_thread;
 
+#if !SEAT_INLINE
 __attribute__((noinline)) struct seat *seat_current(void)
 {
     return seat_of_thread;
 }
+#endif
 
 __attribute__((noinline)) static void seat_set_current(struct seat *seat)
 {

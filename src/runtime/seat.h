@@ -66,9 +66,21 @@ struct seat {
     _Atomic bool occupied;
 };
 
-/* The seat of the calling thread; NULL in a thread of the user's. Never inlined, since a coroutine that asks again may
- * be on another thread by then. */
+/* The seat of the calling thread; NULL in a thread of the user's. The compiler must not see how it is found, since a
+ * coroutine that asks again may be on another thread by then: so it is assembly, or a function that is never inlined.
+ * The first takes the library's few thread-local bytes from the block that glibc keeps for that, also under dlopen. */
+#if defined(__x86_64__) && defined(__GLIBC__)
+#define SEAT_INLINE 1
+static inline struct seat *seat_current(void)
+{
+    struct seat *seat;
+    __asm__ volatile("movq seat_of_thread@gottpoff(%%rip), %0\n\tmovq %%fs:(%0), %0" : "=r"(seat));
+    return seat;
+}
+#else
+#define SEAT_INLINE 0
 struct seat *seat_current(void);
+#endif
 
 /* The calling thread takes a seat at w, which no thread runs; and leaves it. */
 struct seat *seat_occupy(struct runtime *rt, struct worker *w);

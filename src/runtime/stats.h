@@ -12,6 +12,7 @@
 #include <mesh/stats.h>
 
 #include "base/histogram.h"
+#include "base/path.h"
 #include "runtime/message.h"
 #include "runtime/worker.h"
 
@@ -56,7 +57,7 @@ static inline void stats_count(struct class_stats *s, enum counter c)
 void stats_note_shared(struct runtime *rt, uint32_t class_index, enum counter counter);
 
 /* Counts an event of a class. w: the running worker, or NULL in any other thread. */
-static inline void stats_note(struct runtime *rt, struct worker *w, uint32_t class_index, enum counter counter)
+static ON_PATH void stats_note(struct runtime *rt, struct worker *w, uint32_t class_index, enum counter counter)
 {
     if (w != NULL)
         stats_count(worker_stats(w, class_index), counter);
@@ -72,7 +73,7 @@ int stats_note_refused(struct runtime *rt, struct worker *w, const struct class 
 void stats_note_call(struct runtime *rt, uint32_t class_index, uint64_t ns);
 
 /* Counts a call whose outcome has come to the running worker, by the time since it was made. */
-static inline void stats_count_call(struct worker *w, const struct message *m)
+static ON_PATH void stats_count_call(struct worker *w, const struct message *m)
 {
     histogram_add(&worker_stats(w, m->class_index)->call_ns, w->now_ns > m->since_ns ? w->now_ns - m->since_ns : 0);
 }

@@ -77,7 +77,7 @@ static ON_PATH void ticket_write(struct runtime *rt, struct worker *w, struct me
         message_unref(rt, w, m);
 }
 
-int ticket_answer(mesh_from from, mesh_term term)
+static OFF_PATH int ticket_answer_any(mesh_from from, mesh_term term)
 {
     struct message *m = from.call;
     struct payload value = {.data = term.data, .len = term.len};
@@ -97,6 +97,26 @@ int ticket_answer(mesh_from from, mesh_term term)
     }
     if (w != NULL)
         worker_leave(w);
+    return closed ? MESH_OK : MESH_EREPLIED;
+}
+
+/* Nearly always a handler gives a short answer to the call that it is handling, which so is no debt. */
+ON_PATH int ticket_answer(mesh_from from, mesh_term term)
+{
+    struct message *m = from.call;
+    const struct seat *seat = seat_current();
+    const bool is_usual =
+        term.len - 1 < MESSAGE_INLINE && seat != NULL && seat->running != NULL && seat->running->current == m;
+    struct worker *w = __builtin_expect(is_usual, 1) ? worker_enter() : NULL;
+    if (__builtin_expect(w == NULL, 0))
+        return ticket_answer_any(from, term);
+    bool owed;
+    const bool closed = ticket_close(m, from.ticket, &owed);
+    if (__builtin_expect(closed, 1)) {
+        stats_count(worker_stats(w, m->class_index), COUNT_REPLIES);
+        ticket_write(w->runtime, w, m, MESH_OK, &(struct payload){.data = term.data, .len = term.len}, false);
+    }
+    worker_leave(w);
     return closed ? MESH_OK : MESH_EREPLIED;
 }
 

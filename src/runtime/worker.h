@@ -141,7 +141,7 @@ struct worker {
 
 /* Enters the runtime from user code. Returns the worker of the thread, or NULL in an ordinary thread, which a thread
  * also is whose worker was given to another one. After a worker, worker_leave or a switch of stacks must follow. */
-static inline struct worker *worker_enter(void)
+static ON_PATH struct worker *worker_enter(void)
 {
     struct seat *seat = seat_current();
     if (seat == NULL)
