@@ -10,6 +10,7 @@ mesh_sources(
     cpus.c
     cycles.c
     histogram.c
+    literals.c
     log.c
     log_json.c
     log_trace.c

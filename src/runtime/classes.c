@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/literals.h"
 #include "base/path.h"
 #include "runtime/actor.h"
 #include "runtime/kept.h"
@@ -302,7 +303,8 @@ __attribute__((noinline)) static int class_look_up(struct runtime *rt, struct cl
             return rc;
     }
     if (cached != NULL)
-        *cached = (struct class_cache_entry){module, capability, *class};
+        *cached = (struct class_cache_entry){module, capability, *class,
+                                             literals_contain(module) && literals_contain(capability)};
     return MESH_OK;
 }
 
@@ -314,7 +316,7 @@ ON_PATH int runtime_class(struct runtime *rt, struct worker *w, const char *modu
     uintptr_t address = (uintptr_t)module ^ (uintptr_t)capability * 31;
     struct class_cache_entry *cached = &w->classes[(address ^ address >> 6) % CLASS_CACHE];
     if (cached->module != module || cached->capability != capability ||
-        !class_is_of(cached->class, module, capability) || !class_is_current(rt, cached->class))
+        (!cached->literal && !class_is_of(cached->class, module, capability)) || !class_is_current(rt, cached->class))
         return class_look_up(rt, cached, module, capability, class);
     *class = cached->class;
     return MESH_OK;

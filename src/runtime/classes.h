@@ -28,6 +28,7 @@ struct class_cache_entry {
     const char *module;
     const char *capability;
     struct class *class;
+    bool literal; /* what stands at both addresses cannot change, and need not be compared */
 };
 
 /* Programs built with an earlier version give a shorter mesh_module: what it lacks is zero. */
