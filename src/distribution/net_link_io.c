@@ -465,6 +465,7 @@ static void net_link_feed(struct net_link *link, mesh_bytes in)
     enum frame_event event = FRAME_TICK;
     uint64_t messages = 0;
     bool large = false;
+    worker_clock(link->shard->worker); /* once for all that has come: deadlines count from it */
     while (why == REFUSAL_NONE && event != FRAME_END) {
         event = frame_read(&link->reader, &in, &frame, &why);
         if (event == FRAME_MORE)

@@ -14,6 +14,7 @@
 
 #include "base/copy.h"
 #include "base/load.h"
+#include "base/path.h"
 #include "node/envelope_layout.h"
 #include "term/quick.h"
 #include "trace/traceparent.h"
@@ -27,27 +28,24 @@ enum { ENVELOPE_FRAME_BYTES = 256, ENVELOPE_CHAIN_BYTES = 2 + 2 * WIRE_INT_MAX }
 
 /* ---- writing ---- */
 
-static uint8_t *envelope_put_name(uint8_t *p, const struct envelope_name *name)
+static ON_PATH uint8_t *envelope_put_name(uint8_t *p, const struct envelope_name *name)
 {
     memcpy(p, name, sizeof *name);
     return p + 2 + name->len;
 }
 
-static uint8_t *envelope_put_raw(uint8_t *p, const void *data, size_t len)
+static ON_PATH uint8_t *envelope_put_raw(uint8_t *p, const void *data, size_t len)
 {
-    if (len <= COPY_FEW_MAX)
-        copy_few(p, data, len);
-    else
-        memcpy(p, data, len);
+    copy_bytes(p, data, len);
     return p + len;
 }
 
-static uint8_t *envelope_put_number(uint8_t *p, enum envelope_key key, uint64_t number)
+static ON_PATH uint8_t *envelope_put_number(uint8_t *p, enum envelope_key key, uint64_t number)
 {
     return wire_put_uint(envelope_put_name(p, &envelope_keys[key]), number);
 }
 
-static uint8_t *envelope_put_bytes(uint8_t *p, enum envelope_key key, mesh_bytes bytes)
+static ON_PATH uint8_t *envelope_put_bytes(uint8_t *p, enum envelope_key key, mesh_bytes bytes)
 {
     p = envelope_put_name(p, &envelope_keys[key]);
     p[0] = TAG_BINARY;
@@ -84,7 +82,7 @@ static uint8_t *envelope_put_pid(uint8_t *p, const mesh_pid *pid)
     return p + 12;
 }
 
-static uint8_t *envelope_put_term(uint8_t *p, enum envelope_key key, mesh_term term)
+static ON_PATH uint8_t *envelope_put_term(uint8_t *p, enum envelope_key key, mesh_term term)
 {
     return envelope_put_raw(envelope_put_name(p, &envelope_keys[key]), term.data, term.len);
 }
@@ -197,22 +195,23 @@ int envelope_write(const struct envelope *e, struct letter *letter)
  * this form. */
 struct envelope_cursor {
     const uint8_t *at, *end;
+    uint32_t keys; /* that were taken */
 };
 
-static inline size_t envelope_left(const struct envelope_cursor *c)
+static ON_PATH size_t envelope_left(const struct envelope_cursor *c)
 {
     return (size_t)(c->end - c->at);
 }
 
 /* Compares 4 to 16 bytes without a call: the first 4 or 8 of them, and the last, which may overlap. */
-static inline bool envelope_is_same(const uint8_t *a, const uint8_t *b, size_t len)
+static ON_PATH bool envelope_is_same(const uint8_t *a, const uint8_t *b, size_t len)
 {
     if (len >= 8)
         return load_le64(a) == load_le64(b) && load_le64(a + len - 8) == load_le64(b + len - 8);
     return load_le32(a) == load_le32(b) && load_le32(a + len - 4) == load_le32(b + len - 4);
 }
 
-static inline bool envelope_take_name(struct envelope_cursor *c, const struct envelope_name *name)
+static ON_PATH bool envelope_take_name(struct envelope_cursor *c, const struct envelope_name *name)
 {
     size_t len = 2u + name->len;
     if (envelope_left(c) < len || !envelope_is_same(c->at, (const uint8_t *)name, len))
@@ -221,7 +220,7 @@ static inline bool envelope_take_name(struct envelope_cursor *c, const struct en
     return true;
 }
 
-static inline bool envelope_take_number(struct envelope_cursor *c, uint64_t most, uint64_t *out)
+static ON_PATH bool envelope_take_number(struct envelope_cursor *c, uint64_t most, uint64_t *out)
 {
     const uint8_t *p = c->at;
     size_t len = 0, left = envelope_left(c);
@@ -243,7 +242,7 @@ static inline bool envelope_take_number(struct envelope_cursor *c, uint64_t most
     return true;
 }
 
-static inline bool envelope_take_bytes(struct envelope_cursor *c, size_t most, mesh_bytes *out)
+static ON_PATH bool envelope_take_bytes(struct envelope_cursor *c, size_t most, mesh_bytes *out)
 {
     size_t left = envelope_left(c);
     if (left < 5 || c->at[0] != TAG_BINARY)
@@ -256,12 +255,12 @@ static inline bool envelope_take_bytes(struct envelope_cursor *c, size_t most, m
     return true;
 }
 
-static inline bool envelope_take_text(struct envelope_cursor *c, mesh_bytes *out)
+static ON_PATH bool envelope_take_text(struct envelope_cursor *c, mesh_bytes *out)
 {
     return envelope_take_bytes(c, MESH_NAME_SIZE - 1, out) && memchr(out->data, 0, out->len) == NULL;
 }
 
-static inline bool envelope_take_term(struct envelope_cursor *c, mesh_term *out)
+static ON_PATH bool envelope_take_term(struct envelope_cursor *c, mesh_term *out)
 {
     size_t len = quick_length(c->at, envelope_left(c));
     *out = (mesh_term){.data = c->at, .len = len, .owner = MESH_TERM_SOUND};
@@ -269,7 +268,7 @@ static inline bool envelope_take_term(struct envelope_cursor *c, mesh_term *out)
     return len > 0;
 }
 
-static bool envelope_take_chain(struct envelope_cursor *c, struct envelope *e)
+static ON_PATH bool envelope_take_chain(struct envelope_cursor *c, struct envelope *e)
 {
     if (envelope_left(c) < 5 || c->at[0] != TAG_LIST)
         return false;
@@ -289,7 +288,7 @@ static bool envelope_take_chain(struct envelope_cursor *c, struct envelope *e)
     return envelope_left(c) > 0 && *c->at++ == TAG_NIL;
 }
 
-static bool envelope_take_traceparent(struct envelope_cursor *c, struct envelope *e)
+static ON_PATH bool envelope_take_traceparent(struct envelope_cursor *c, struct envelope *e)
 {
     mesh_bytes bytes;
     if (envelope_take_bytes(c, sizeof *e->traceparent, &bytes))
@@ -297,7 +296,7 @@ static bool envelope_take_traceparent(struct envelope_cursor *c, struct envelope
     return e->traceparent != NULL;
 }
 
-static bool envelope_take_pid(struct envelope_cursor *c, mesh_pid *pid)
+static ON_PATH bool envelope_take_pid(struct envelope_cursor *c, mesh_pid *pid)
 {
     const uint8_t *p = c->at;
     if (envelope_left(c) < 3 || p[0] != TAG_NEW_PID || p[1] != TAG_SMALL_ATOM_UTF8 || envelope_left(c) - 3 < p[2] + 12u)
@@ -317,14 +316,15 @@ static bool envelope_take_pid(struct envelope_cursor *c, mesh_pid *pid)
 }
 
 /* Takes a key if it is next, and notes it in *have. The caller takes its value. */
-static inline bool envelope_take_key(struct envelope_cursor *c, enum envelope_key key, uint32_t *have)
+static ON_PATH bool envelope_take_key(struct envelope_cursor *c, enum envelope_key key, uint32_t *have)
 {
     bool is = envelope_take_name(c, &envelope_keys[key]);
     *have |= (uint32_t)is << key;
+    c->keys += is;
     return is;
 }
 
-static bool envelope_take_request(struct envelope_cursor *c, struct envelope *e, uint32_t *have)
+static ON_PATH bool envelope_take_request(struct envelope_cursor *c, struct envelope *e, uint32_t *have)
 {
     uint64_t number = 0;
     bool fits = !envelope_take_key(c, KEY_LEFT, have) || envelope_take_number(c, UINT64_MAX, &e->left_ms);
@@ -342,7 +342,7 @@ static bool envelope_take_request(struct envelope_cursor *c, struct envelope *e,
            (!envelope_take_key(c, KEY_TRACEPARENT, have) || envelope_take_traceparent(c, e));
 }
 
-static bool envelope_take_reply(struct envelope_cursor *c, struct envelope *e, uint32_t *have)
+static ON_PATH bool envelope_take_reply(struct envelope_cursor *c, struct envelope *e, uint32_t *have)
 {
     uint64_t number = 0;
     bool fits = !envelope_take_key(c, KEY_ERROR, have) || envelope_take_number(c, INT32_MAX, &number);
@@ -351,7 +351,7 @@ static bool envelope_take_reply(struct envelope_cursor *c, struct envelope *e, u
            (!envelope_take_key(c, KEY_PID, have) || envelope_take_pid(c, &e->pid));
 }
 
-static bool envelope_take_all(struct envelope_cursor *c, struct envelope *e)
+static ON_PATH bool envelope_take_all(struct envelope_cursor *c, struct envelope *e)
 {
     uint32_t have = 0;
     enum envelope_op op = 0;
@@ -375,13 +375,13 @@ static bool envelope_take_all(struct envelope_cursor *c, struct envelope *e)
         fits = fits && envelope_take_reply(c, e, &have);
     else if (op == ENVELOPE_MOVED)
         fits = fits && envelope_take_key(c, KEY_NODE, &have) && envelope_take_text(c, &e->node);
-    return fits && envelope_left(c) == 0 && (uint32_t)__builtin_popcount(have) == pairs && envelope_is_whole(e, have);
+    return fits && envelope_left(c) == 0 && c->keys == pairs && envelope_is_whole(e, have);
 }
 
 uint64_t envelope_answers(mesh_bytes bytes)
 {
     enum { ENVELOPE_SHORT_BYTES = 1024 };
-    struct envelope_cursor c = {bytes.data, (const uint8_t *)bytes.data + bytes.len};
+    struct envelope_cursor c = {bytes.data, (const uint8_t *)bytes.data + bytes.len, 0};
     uint64_t number = 0;
     if (bytes.len > ENVELOPE_SHORT_BYTES || bytes.len < sizeof envelope_head ||
         !envelope_is_same(c.at, envelope_head, sizeof envelope_head))
@@ -396,7 +396,7 @@ uint64_t envelope_answers(mesh_bytes bytes)
 
 int envelope_read(mesh_bytes bytes, size_t max_bytes, struct envelope *e)
 {
-    struct envelope_cursor c = {bytes.data, (const uint8_t *)bytes.data + bytes.len};
+    struct envelope_cursor c = {bytes.data, (const uint8_t *)bytes.data + bytes.len, 0};
     if (bytes.len <= max_bytes && envelope_take_all(&c, e))
         return MESH_OK;
     return envelope_read_any(bytes, max_bytes, e);

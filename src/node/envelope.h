@@ -70,8 +70,13 @@ static inline void envelope_clear(struct envelope *e, enum envelope_op op)
     e->followed = false;
     e->traceparent = NULL;
     e->once = MESSAGE_ONCE_NOT;
-    e->capability = e->module = e->id = e->node = (mesh_bytes){NULL, 0};
-    e->payload = e->init_arg = e->value = (mesh_term){0};
+    e->capability = (mesh_bytes){NULL, 0};
+    e->module = (mesh_bytes){NULL, 0};
+    e->id = (mesh_bytes){NULL, 0};
+    e->node = (mesh_bytes){NULL, 0};
+    e->payload = (mesh_term){0};
+    e->init_arg = (mesh_term){0};
+    e->value = (mesh_term){0};
     e->error = MESH_OK;
     e->pid.number = 0;
     e->pid.creation = 0;

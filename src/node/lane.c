@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/alloc.h"
+#include "base/path.h"
 #include "node/links.h"
 #include "node/membership.h"
 #include "node/requests.h"
@@ -57,7 +58,7 @@ struct lane *lanes_next(struct lanes *lanes, uint16_t *slot)
 
 /* ---- places; with the lock of their track ---- */
 
-static bool lane_make_places(struct lane_track *t)
+static OFF_PATH bool lane_make_places(struct lane_track *t)
 {
     uint32_t count = t->place_count == 0 ? LANE_PLACES_FIRST : 2 * t->place_count;
     if (count > LANE_CALLS_MAX)
@@ -177,7 +178,7 @@ static int lane_may_enter(const struct lane *lane, struct lane_track *t, bool ca
     return MESH_OK;
 }
 
-int lane_enter(struct lane *lane, const struct worker *w, bool call, uint32_t most, struct lane_pass *pass)
+ON_PATH int lane_enter(struct lane *lane, const struct worker *w, bool call, uint32_t most, struct lane_pass *pass)
 {
     enum { LANE_SERIAL_SHIFT = LANE_INDEX_BITS + LANE_TRACK_BITS };
     const uint32_t track = w != NULL ? 1 + w->index % (lane->track_count - 1U) : 0;
@@ -219,7 +220,7 @@ static void lane_due_by(struct lane *lane, uint64_t due_ns)
         ;
 }
 
-bool lane_keep(const struct lane_pass *pass, struct request *q, uint64_t *due_ns)
+ON_PATH bool lane_keep(const struct lane_pass *pass, struct request *q, uint64_t *due_ns)
 {
     struct lane_track *t = pass->track;
     q->number = pass->number;
@@ -264,7 +265,7 @@ struct request *lane_take(struct lane *lane, uint64_t number)
     return q;
 }
 
-struct request *lane_answered(struct lane *lane, uint64_t number, struct message **message)
+ON_PATH struct request *lane_answered(struct lane *lane, uint64_t number, struct message **message)
 {
     struct lane_track *t = lane_track_of(lane, number);
     struct request *q = NULL;

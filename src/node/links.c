@@ -196,7 +196,8 @@ static int link_receive(struct node_link *link, struct worker *w, mesh_bytes mes
 
 int node_link_message(struct node_link *link, struct worker *w, mesh_bytes message)
 {
-    return trays_leave(link, w, envelope_answers(message), message) ? MESH_OK : link_receive(link, w, message);
+    const bool left = link->m->trays.count > 1 && trays_leave(link, w, envelope_answers(message), message);
+    return left ? MESH_OK : link_receive(link, w, message);
 }
 
 void link_answer(struct node_link *link, struct worker *w, mesh_bytes message)

@@ -7,6 +7,7 @@
 #include "base/alloc.h"
 #include "base/clock.h"
 #include "base/half.h"
+#include "base/path.h"
 #include "node/beam.h"
 #include "node/links.h"
 #include "node/membership.h"
@@ -14,6 +15,7 @@
 #include "node/requests.h"
 #include "runtime/result.h"
 #include "runtime/route.h"
+#include "runtime/route_table.h"
 #include "runtime/runtime.h"
 #include "runtime/served.h"
 #include "runtime/stats.h"
@@ -77,8 +79,8 @@ struct worker *relay_waits(const struct message *message, struct worker *w)
 }
 
 /* waits: for its postage. MESH_OK: q is not the caller's any more. After any error it was not sent. */
-static int relay_send_call(struct membership *m, struct request *q, const struct lane_pass *pass,
-                           const struct letter *letter, struct worker *waits)
+static ON_PATH int relay_send_call(struct membership *m, struct request *q, const struct lane_pass *pass,
+                                   const struct letter *letter, struct worker *waits)
 {
     uint64_t due_ns = UINT64_MAX;
     /* Before q is in the lane, where it may end at any moment. */
@@ -97,7 +99,7 @@ static int relay_write_message(struct membership *m, struct worker *w, const str
                                const struct lane_pass *pass, struct letter *letter)
 {
     const struct message *message = r->message;
-    uint64_t now_ns = w != NULL ? worker_clock(w) : clock_now_ns();
+    uint64_t now_ns = w != NULL ? w->now_ns : clock_now_ns();
     struct envelope e;
     envelope_clear(&e, pass->call ? ENVELOPE_CALL : ENVELOPE_CAST);
     e.number = pass->call ? pass->number : 0;
@@ -107,8 +109,8 @@ static int relay_write_message(struct membership *m, struct worker *w, const str
     e.traceparent = tracing_of_message(message);
     e.left_ms = pass->call ? relay_left_ms(message->deadline_ns, now_ns) : CAST_WAIT_MS;
     e.hops = 1;
-    e.capability = mesh_str(r->class->capability->name);
-    e.module = mesh_str(r->class->module->ops.name);
+    e.capability = r->class->capability_name;
+    e.module = r->class->module_name;
     e.id = r->id;
     e.payload = payload_term(&message->body);
     if (message->init_arg.data != NULL)
@@ -134,8 +136,8 @@ static int relay_begin_call(struct membership *m, struct worker *w, const struct
 }
 
 /* Casts to a BEAM node have a place in the lane, too, since they may have to wait. */
-static int relay_begin_beam(struct membership *m, struct worker *w, const struct route *r, uint32_t hash,
-                            const struct lane_pass *pass)
+static OFF_PATH int relay_begin_beam(struct membership *m, struct worker *w, const struct route *r, uint32_t hash,
+                                     const struct lane_pass *pass)
 {
     struct request *q = request_from_message(r, hash, pass->spare);
     if (q == NULL) {
@@ -337,8 +339,8 @@ struct relay_sender {
 };
 
 /* chain: as in the envelope. Sets the chain of s, and what it needs for the answer. */
-static int relay_serve_message(struct membership *m, struct worker *w, struct served *s,
-                               const struct relay_sender *sender, const struct link_of_chain *chain)
+static ON_PATH int relay_serve_message(struct membership *m, struct worker *w, struct served *s,
+                                       const struct relay_sender *sender, const struct link_of_chain *chain)
 {
     struct link_of_chain own[MESSAGE_CHAIN_MAX];
     const bool durable = s->class->durable && sender->number != 0;
@@ -366,7 +368,8 @@ static void relay_copy_name(char out[MESH_NAME_SIZE], mesh_bytes name)
     out[name.len] = '\0';
 }
 
-static int relay_find_class(struct membership *m, mesh_bytes module, mesh_bytes capability, struct class **class)
+static OFF_PATH int relay_find_class(struct membership *m, mesh_bytes module, mesh_bytes capability,
+                                     struct class **class)
 {
     char module_name[MESH_NAME_SIZE], capability_name[MESH_NAME_SIZE];
     relay_copy_name(module_name, module);
@@ -389,9 +392,9 @@ int relay_serve(struct membership *m, struct worker *w, struct request *q, uint6
     return rc == MESH_OK ? relay_serve_message(m, w, &s, &sender, q->chain) : rc;
 }
 
-static bool relay_is_named(const char *name, mesh_bytes bytes)
+static ON_PATH bool relay_is_named(mesh_bytes name, mesh_bytes bytes)
 {
-    return strncmp(name, bytes.data, bytes.len) == 0 && name[bytes.len] == '\0';
+    return name.len == bytes.len && route_same_id(name.data, bytes.data, name.len);
 }
 
 /* The class of a request that was read. Nearly always it is one that came from this peer before. */
@@ -399,8 +402,8 @@ static int relay_find_usual_class(struct node_link *from, const struct envelope 
 {
     const uint8_t *last = (const uint8_t *)e->module.data + e->module.len - 1;
     struct class **usual = &from->usual[(*last + e->module.len + e->capability.len) % LINK_CLASSES];
-    if (*usual != NULL && relay_is_named((*usual)->module->ops.name, e->module) &&
-        relay_is_named((*usual)->capability->name, e->capability)) {
+    if (*usual != NULL && relay_is_named((*usual)->module_name, e->module) &&
+        relay_is_named((*usual)->capability_name, e->capability)) {
         *class = *usual;
         return MESH_OK;
     }
@@ -410,7 +413,7 @@ static int relay_find_usual_class(struct node_link *from, const struct envelope 
     return rc;
 }
 
-int relay_serve_read(struct node_link *from, struct worker *w, const struct envelope *e, uint64_t deadline_ns)
+ON_PATH int relay_serve_read(struct node_link *from, struct worker *w, const struct envelope *e, uint64_t deadline_ns)
 {
     struct served s = {.id = e->id,
                        .payload = e->payload,
@@ -459,7 +462,7 @@ void relay_end(struct membership *m, struct worker *w, struct request *q, int er
 }
 
 /* Passes the reply to a call of another peer on to that peer. */
-static void relay_pass_reply_on(struct membership *m, struct request *q, const struct envelope *e)
+static OFF_PATH void relay_pass_reply_on(struct membership *m, struct request *q, const struct envelope *e)
 {
     struct envelope reply;
     envelope_clear(&reply, ENVELOPE_REPLY);
@@ -481,7 +484,7 @@ static void relay_end_own(struct membership *m, struct node_link *from, struct w
 }
 
 /* The peer has not handled the call: another node is to be asked. */
-static void relay_on_moved(struct membership *m, struct worker *w, struct request *q, const struct envelope *e)
+static OFF_PATH void relay_on_moved(struct membership *m, struct worker *w, struct request *q, const struct envelope *e)
 {
     uint16_t peer = 0;
     struct request_decision d;
@@ -502,7 +505,7 @@ static void relay_on_moved(struct membership *m, struct worker *w, struct reques
         request_end(m, w, q, rc);
 }
 
-void relay_answered(struct node_link *from, struct worker *w, const struct envelope *e)
+ON_PATH void relay_answered(struct node_link *from, struct worker *w, const struct envelope *e)
 {
     struct lane *lane = link_lane(from);
     struct membership *m = from->m;

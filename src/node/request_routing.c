@@ -240,7 +240,7 @@ static bool request_serve_at_once(struct node_link *from, struct worker *w, cons
 {
     struct membership *m = from->m;
     struct lane *lane = link_lane(from);
-    uint64_t now_ns = w != NULL ? worker_clock(w) : clock_now_ns();
+    uint64_t now_ns = w != NULL ? w->now_ns : clock_now_ns(); /* when the bytes were read */
     if (lane == NULL || request_must_ask(m, now_ns))
         return false;
     int rc = relay_serve_read(from, w, e, e->op == ENVELOPE_CAST ? 0 : request_deadline_ns(e, now_ns));
@@ -261,7 +261,7 @@ void request_receive(struct node_link *from, struct worker *w, mesh_bytes bytes,
 {
     struct membership *m = from->m;
     struct request_decision d;
-    if (!rights_may_call(m->node->rights, mesh_str(from->self.node), e->capability)) {
+    if (m->node->rights != NULL && !rights_may_call(m->node->rights, mesh_str(from->self.node), e->capability)) {
         if (e->op == ENVELOPE_CALL)
             relay_refuse(m, from, e->number, e->trace, MESH_EDENIED);
         else

@@ -70,9 +70,9 @@ struct request *request_from_message(const struct route *r, uint32_t hash, struc
     q->cast = message->kind == MESSAGE_CAST;
     q->once = message->once != MESSAGE_ONCE_AGAIN ? message->once : MESSAGE_ONCE_NOT;
     q->deadline_ns = q->cast ? clock_now_ns() + (uint64_t)CAST_WAIT_MS * 1000000 : message->deadline_ns;
-    q->capability = mesh_str(r->class->capability->name);
-    q->module = mesh_str(r->class->module->ops.name);
-    memcpy(q->space, r->id.data, r->id.len);
+    q->capability = r->class->capability_name;
+    q->module = r->class->module_name;
+    copy_bytes(q->space, r->id.data, r->id.len);
     q->id = (mesh_bytes){q->space, r->id.len};
     q->payload = payload_term(&message->body);
     if (message->init_arg.data != NULL)

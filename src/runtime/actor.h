@@ -65,10 +65,11 @@ struct class
     uint32_t note_bytes; /* between the two: kept.c */
     uint32_t index;
     uint32_t max_mailbox;
-    uint32_t idle_timeout_ms; /* MESH_NEVER: never */
-    bool durable;             /* its processes are: durable.h */
-    bool absent;              /* this node lacks the module or the capability: see classes.h */
-    _Atomic uint32_t known;   /* runtime->known when it was seen to lack them */
+    uint32_t idle_timeout_ms;                /* MESH_NEVER: never */
+    bool durable;                            /* its processes are: durable.h */
+    bool absent;                             /* this node lacks the module or the capability: see classes.h */
+    _Atomic uint32_t known;                  /* runtime->known when it was seen to lack them */
+    mesh_bytes module_name, capability_name; /* views, with their lengths */
     struct class *next;
 };
 

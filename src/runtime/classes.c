@@ -177,6 +177,8 @@ static struct class *class_add(struct runtime *rt, _Atomic(struct class *) *buck
     struct class *c = must_calloc(1, sizeof *c);
     c->capability = cap;
     c->module = m;
+    c->module_name = mesh_str(m->ops.name);
+    c->capability_name = mesh_str(cap->name);
     c->index = index;
     c->salt = hash;
     c->absent = buckets == rt->absent;

@@ -28,9 +28,9 @@ struct block *result_place(mesh_bytes node, uint32_t creation)
 void result_pid_elsewhere(const struct message *m, mesh_pid *pid)
 {
     const struct block *place = m->init_arg.block;
-    *pid = (mesh_pid){.number = m->pid};
+    pid->number = m->pid;
     memcpy(&pid->creation, place->bytes, sizeof pid->creation);
-    memcpy(pid->node, place->bytes + sizeof pid->creation, place->len - sizeof pid->creation);
+    copy_bytes(pid->node, place->bytes + sizeof pid->creation, place->len - sizeof pid->creation);
 }
 
 /* ---- Reading ---- */

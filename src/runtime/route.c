@@ -4,7 +4,7 @@
  * (route_start.c). An actor is pushed to under the lock of its stripe, and leaves the table under the same lock: that
  * is what keeps a found actor from being freed.
  *
- * A call that hands over to an idle actor needs neither the table nor its lock if the worker has been there before:
+ * A message to an idle actor needs neither the table nor its lock if the worker has been there before:
  * route_hints.h. */
 #include "runtime/route.h"
 
@@ -18,20 +18,27 @@
 #include "runtime/runtime.h"
 #include "runtime/worker.h"
 
-/* The run right of the actor that a hint led to, if it is idle and the right one. */
-static ON_PATH bool route_acquire_known(struct runtime *rt, struct worker *w, struct route *r)
+/* Takes the run right of the actor that a hint led to, if it is idle and the right one. */
+static ON_PATH bool route_acquire_known(struct runtime *rt, struct worker *w, const struct route *r)
 {
     struct actor *a = r->known;
     const struct route_wanted want = {r->class, r->id};
     if (!actor_acquire(a))
         return false;
-    if (route_is_wanted(&a->entry, &want)) {
-        r->actor = a;
+    if (__builtin_expect(route_is_wanted(&a->entry, &want), 1))
         return true;
-    }
     if (!actor_rest(a))
         worker_queue(rt, w, (struct work){.actor = a});
     return false;
+}
+
+/* Gives a message to an actor that was idle, and its run right to the run queue. */
+static void route_queue_with(struct runtime *rt, struct worker *w, struct actor *a, struct message *m)
+{
+    m->post.next = NULL;
+    a->pending = m;
+    atomic_fetch_add_explicit(&a->queued, 1, memory_order_relaxed);
+    worker_queue(rt, w, (struct work){.actor = a});
 }
 
 /* The receiver is suspended in a call that led to this one. Stripe lock. */
@@ -82,7 +89,10 @@ static void route_prepare_lookup(struct runtime *rt, struct route *r)
 ON_PATH void route_prepare(struct runtime *rt, struct worker *w, struct route *r)
 {
     r->actor = r->known = NULL;
-    if (w != NULL && r->direct) {
+    r->hash = 0;
+    if (r->class->absent)
+        return;
+    if (w != NULL) {
         r->hint = route_hint_hash(r->class, r->id);
         r->known = route_hint_find(w, r->hint);
     }
@@ -98,7 +108,7 @@ ON_PATH void route_prepare(struct runtime *rt, struct worker *w, struct route *r
 
 ON_PATH void route_fetch(struct runtime *rt, struct route *r)
 {
-    if (r->known == NULL)
+    if (r->hash != 0)
         table_prefetch(table_stripe_of(&rt->table, r->hash), r->hash);
 }
 
@@ -126,8 +136,8 @@ __attribute__((noinline)) static int route_by_table(struct runtime *rt, struct w
         rc = route_activate(rt, w, r);
         return rc == MESH_EMOVED ? route_elsewhere(rt, w, r) : rc;
     }
-    if (r->actor != NULL) /* the run right keeps it from leaving */
-        route_hint_note(w, r->hint, a);
+    if (w != NULL)
+        route_hint_note(w, r, a);
     if (queue)
         worker_queue(rt, w, (struct work){.actor = a});
     return rc;
@@ -135,11 +145,20 @@ __attribute__((noinline)) static int route_by_table(struct runtime *rt, struct w
 
 ON_PATH int route_to_id(struct runtime *rt, struct worker *w, struct route *r)
 {
-    if (r->known != NULL) {
-        if (r->direct && route_acquire_known(rt, w, r))
-            return MESH_OK;
-        route_prepare_lookup(rt, r);
+    if (r->known == NULL) {
+        if (!r->class->absent)
+            return route_by_table(rt, w, r);
+        return atomic_load_explicit(&rt->stopping, memory_order_relaxed) ? MESH_ESTOPPING : route_elsewhere(rt, w, r);
     }
+    /* A message that waits may find a new life of the process, and needs a copy of its init_arg. */
+    if ((r->direct || r->init_arg.data == NULL) && route_acquire_known(rt, w, r)) {
+        if (r->direct)
+            r->actor = r->known;
+        else
+            route_queue_with(rt, w, r->known, r->message);
+        return MESH_OK;
+    }
+    route_prepare_lookup(rt, r);
     return route_by_table(rt, w, r);
 }
 

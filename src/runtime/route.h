@@ -27,7 +27,7 @@ struct route {
     struct actor *actor; /* out: whose run right was taken; the message was not pushed then */
 
     /* Set by route_prepare. */
-    uint64_t hash, hint;
+    uint64_t hash, hint; /* hash: 0 while the table is not needed */
     struct actor *known; /* where a hint leads, or NULL */
 
     const struct call_server *server; /* not NULL: it goes there, and the class is NULL */

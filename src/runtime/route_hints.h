@@ -14,6 +14,7 @@
 
 #include "base/path.h"
 #include "runtime/actor.h"
+#include "runtime/route.h"
 #include "runtime/slab.h"
 #include "runtime/table.h"
 #include "runtime/worker.h"
@@ -59,11 +60,12 @@ static ON_PATH struct actor *route_hint_find(struct worker *w, uint64_t hash)
     return NULL;
 }
 
-/* Only of small actors: the memory of others may become something else. */
-static inline void route_hint_note(struct worker *w, uint64_t hash, struct actor *a)
+/* Notes where a route has led; a may be gone already. Only of small actors: the memory of others may become something
+ * else. */
+static inline void route_hint_note(struct worker *w, const struct route *r, struct actor *a)
 {
-    uint64_t *set = route_hint_set(w, hash), hint = route_hint_tag(hash) | (uint64_t)(uintptr_t)a;
-    if (set[0] == hint || actor_bytes(a->class, a->id_len) > SLAB_MAX_BYTES)
+    uint64_t *set = route_hint_set(w, r->hint), hint = route_hint_tag(r->hint) | (uint64_t)(uintptr_t)a;
+    if (set[0] == hint || actor_bytes(r->class, r->id.len) > SLAB_MAX_BYTES)
         return;
     set[1] = set[0];
     set[0] = hint;

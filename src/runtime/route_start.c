@@ -198,7 +198,7 @@ static bool route_may_start_here(struct runtime *rt, const struct route *r)
 {
     if (rt->elsewhere.take == NULL)
         return true;
-    if (r->class->absent || (r->permit == 0 && atomic_load_explicit(&rt->asks, memory_order_relaxed)))
+    if (r->permit == 0 && atomic_load_explicit(&rt->asks, memory_order_relaxed))
         return false;
     struct row *row = &r->class->capability->rows[phash2_range(r->id, r->class->capability->shards)];
     spin_lock(&row->lock);
@@ -245,7 +245,7 @@ static int route_try_to_activate(struct runtime *rt, struct worker *w, struct ro
     struct actor *queued = other != NULL ? other : a;
     table_unlock(stripe);
     if (r->actor != NULL)
-        route_hint_note(w, r->hint, r->actor);
+        route_hint_note(w, r, r->actor);
     if (!used) {
         pids_give(&rt->pids, a->slot);
         route_discard(rt, w, a);
