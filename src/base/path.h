@@ -15,4 +15,15 @@
 /* Never inlined: what a function on the path does seldom, so that the usual case saves no registers for it. */
 #define OFF_PATH __attribute__((noinline))
 
+/* Asks for a cache line that will be written. For an average x86-64 compilers only ask to read it, and the write then
+ * has to go to the other core once more. */
+static inline void path_fetch(const void *address)
+{
+#if defined(__x86_64__)
+    __asm__ volatile("prefetchw (%0)" : : "r"(address));
+#else
+    __builtin_prefetch(address, 1);
+#endif
+}
+
 #endif

@@ -38,7 +38,7 @@ struct row {
     bool held;        /* this node holds the shard: processes may start, … */
     bool asks;        /* … but only after elsewhere.take was asked: some may still run where the shard was before */
     bool paused;      /* some processes are */
-    uint32_t count;   /* live processes */
+    uint32_t count;   /* live processes. Written atomically, as is actors, for route_fetch */
     uint32_t capacity;
     struct actor **actors; /* in no order; actor->place says where */
     uint64_t epoch;        /* of the hold */

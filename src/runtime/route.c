@@ -83,13 +83,14 @@ static void route_prepare_lookup(struct runtime *rt, struct route *r)
 {
     r->hash = route_hash_of(rt, r->class, r->id);
     /* Mostly in the cache of another core, or in none. It comes while the message is made. */
-    __builtin_prefetch(table_stripe_of(&rt->table, r->hash), 1);
+    path_fetch(table_stripe_of(&rt->table, r->hash));
 }
 
 ON_PATH void route_prepare(struct runtime *rt, struct worker *w, struct route *r)
 {
     r->actor = r->known = NULL;
     r->hash = 0;
+    r->row = NULL;
     if (r->class->absent)
         return;
     if (w != NULL) {
@@ -98,18 +99,26 @@ ON_PATH void route_prepare(struct runtime *rt, struct worker *w, struct route *r
     }
     if (r->known == NULL) {
         route_prepare_lookup(rt, r);
+        if (w != NULL && w->starts)
+            path_fetch(route_row(r));
     } else if (r->known != w->fetched) { /* else this would take it away from whoever runs it now */
         w->fetched = r->known;
-        __builtin_prefetch(r->known, 1);
-        __builtin_prefetch((const char *)r->known + r->class->state_at, 1);
+        path_fetch(r->known);
+        path_fetch((const char *)r->known + r->class->state_at);
         __builtin_prefetch((const char *)r->known + r->class->id_at + r->id.len - 1);
     }
 }
 
+/* Without the locks: at worst it fetches the wrong lines. */
 ON_PATH void route_fetch(struct runtime *rt, struct route *r)
 {
-    if (r->hash != 0)
-        table_prefetch(table_stripe_of(&rt->table, r->hash), r->hash);
+    if (r->hash == 0)
+        return;
+    table_prefetch(table_stripe_of(&rt->table, r->hash), r->hash);
+    if (r->row != NULL) {
+        const uintptr_t actors = (uintptr_t)__atomic_load_n(&r->row->actors, __ATOMIC_RELAXED);
+        path_fetch((const void *)(actors + sizeof(struct actor *) * __atomic_load_n(&r->row->count, __ATOMIC_RELAXED)));
+    }
 }
 
 /* Whoever knows other nodes takes the message, or says why not. */
@@ -132,6 +141,8 @@ __attribute__((noinline)) static int route_by_table(struct runtime *rt, struct w
     struct actor *a = route_find(stripe, r->hash, r->class, r->id);
     int rc = a != NULL ? route_hand_over(rt, a, r, &queue) : MESH_OK;
     table_unlock(stripe);
+    if (w != NULL)
+        w->starts = a == NULL;
     if (a == NULL) {
         rc = route_activate(rt, w, r);
         return rc == MESH_EMOVED ? route_elsewhere(rt, w, r) : rc;

@@ -12,6 +12,7 @@ struct actor;
 struct call_server;
 struct class;
 struct message;
+struct row;
 struct runtime;
 struct worker;
 
@@ -29,6 +30,7 @@ struct route {
     /* Set by route_prepare. */
     uint64_t hash, hint; /* hash: 0 while the table is not needed */
     struct actor *known; /* where a hint leads, or NULL */
+    struct row *row;     /* of its shard, once route_row has found that; else NULL */
 
     const struct call_server *server; /* not NULL: it goes there, and the class is NULL */
     uint64_t asked;                   /* what abroad.ask gave; 0: it has not gone abroad */

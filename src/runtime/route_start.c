@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "placement/phash2.h"
+#include "base/path.h"
 #include "runtime/actor.h"
 #include "runtime/backoff.h"
 #include "runtime/idlest.h"
@@ -64,7 +64,7 @@ static int route_row_grow(struct runtime *rt, struct row *row)
     if (now > 0)
         memcpy(actors, row->actors, now * sizeof *actors);
     slab_array_put(&rt->arrays, row->actors, now * sizeof *actors);
-    row->actors = actors;
+    __atomic_store_n(&row->actors, actors, __ATOMIC_RELAXED);
     row->capacity = capacity;
     return MESH_OK;
 }
@@ -84,7 +84,8 @@ static int route_row_add(struct runtime *rt, struct actor *a, uint64_t permit)
     }
     if (rc == MESH_OK) {
         a->place = row->count;
-        row->actors[row->count++] = a;
+        row->actors[a->place] = a;
+        __atomic_store_n(&row->count, a->place + 1, __ATOMIC_RELAXED);
     }
     spin_unlock(&row->lock);
     return rc;
@@ -94,12 +95,13 @@ static void route_row_remove(struct runtime *rt, struct actor *a)
 {
     struct row *row = actor_row(a);
     spin_lock(&row->lock);
-    struct actor *last = row->actors[--row->count];
+    __atomic_store_n(&row->count, row->count - 1, __ATOMIC_RELAXED);
+    struct actor *last = row->actors[row->count];
     row->actors[a->place] = last;
     last->place = a->place;
     if (row->count == 0) {
         slab_array_put(&rt->arrays, row->actors, row->capacity * sizeof *row->actors);
-        row->actors = NULL;
+        __atomic_store_n(&row->actors, NULL, __ATOMIC_RELAXED);
         row->capacity = 0;
     }
     spin_unlock(&row->lock);
@@ -194,13 +196,13 @@ static int route_enter(struct runtime *rt, struct worker *w, struct table_stripe
 
 /* Whether a process may start here without asking, as far as one can see; route_row_add decides. Without this look
  * every message for another node would make a process first. */
-static bool route_may_start_here(struct runtime *rt, const struct route *r)
+static bool route_may_start_here(struct runtime *rt, struct route *r)
 {
     if (rt->elsewhere.take == NULL)
         return true;
     if (r->permit == 0 && atomic_load_explicit(&rt->asks, memory_order_relaxed))
         return false;
-    struct row *row = &r->class->capability->rows[phash2_range(r->id, r->class->capability->shards)];
+    struct row *row = route_row(r);
     spin_lock(&row->lock);
     bool may = row->held && (!row->asks || row->epoch == r->permit);
     spin_unlock(&row->lock);
@@ -221,8 +223,7 @@ static int route_try_to_activate(struct runtime *rt, struct worker *w, struct ro
         rc = payload_set_slow(&r->message->init_arg, r->init_arg);
     struct actor *a = NULL;
     if (rc == MESH_OK) {
-        uint32_t shard = phash2_range(r->id, r->class->capability->shards);
-        __builtin_prefetch(&r->class->capability->rows[shard], 1);
+        const uint32_t shard = (uint32_t)(route_row(r) - r->class->capability->rows);
         a = route_create(rt, w, r->class, r->id, shard);
         rc = a == NULL ? MESH_ENOMEM : pids_take(&rt->pids, w != NULL ? &w->slots : NULL, &a->slot);
     }

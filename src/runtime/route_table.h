@@ -8,7 +8,9 @@
 
 #include "base/path.h"
 #include "base/siphash.h"
+#include "placement/phash2.h"
 #include "runtime/actor.h"
+#include "runtime/route.h"
 #include "runtime/runtime.h"
 #include "runtime/table.h"
 
@@ -52,6 +54,14 @@ static inline uint64_t route_hash_of(const struct runtime *rt, const struct clas
     struct siphash_key key = rt->key;
     key.k0 ^= class->salt;
     return siphash13(key, id.data, id.len);
+}
+
+/* The row of the shard that a route leads to. */
+static inline struct row *route_row(struct route *r)
+{
+    if (r->row == NULL)
+        r->row = &r->class->capability->rows[phash2_range(r->id, r->class->capability->shards)];
+    return r->row;
 }
 
 /* The process of an id, or NULL. Stripe lock. */

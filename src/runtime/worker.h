@@ -103,6 +103,7 @@ struct worker {
     uint32_t turns;                                  /* handlers since the last poll */
     struct sending sending;
     const struct actor *fetched; /* whose memory was asked for last: route_prepare */
+    bool starts;                 /* the table lacked the process that was looked up last: it may lack the next, too */
     struct cycles clock;
     uint64_t now_ns;           /* what the clock said last */
     struct wheel deadlines;    /* of suspended coroutines and asynchronous calls */
