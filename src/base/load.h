@@ -8,6 +8,8 @@
 #include <stdint.h>
 #include <string.h>
 
+#include "base/path.h"
+
 /* The bytes p[0..3] as a number, the lowest first. p is not NULL; any alignment. */
 static inline uint32_t load_le32(const unsigned char *p)
 {
@@ -45,7 +47,7 @@ static inline void store_le64(unsigned char *p, uint64_t v)
 
 /* The n bytes at p as a number, the lowest first; n is 0 to 7, and no byte outside p[0..n-1] is read.
  * Two loads that overlap instead of a loop: where they overlap they agree. */
-static inline uint64_t load_le_part(const unsigned char *p, size_t n)
+static ON_PATH uint64_t load_le_part(const unsigned char *p, size_t n)
 {
     if (n >= 4)
         return (uint64_t)load_le32(p) | (uint64_t)load_le32(p + n - 4) << (8 * (n - 4));

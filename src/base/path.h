@@ -2,6 +2,8 @@
 #ifndef BASE_PATH_H
 #define BASE_PATH_H
 
+#include <stdint.h>
+
 /* Inlined wherever it is called, also from another file of the same unit (src/CMakeLists.txt). Else a tenth of a call's
  * instructions would be the beginnings and ends of functions: the compiler stops inlining when a unit has grown enough,
  * whatever it was that grew. For functions with few callers; what they do seldom is in functions of their own, whose
@@ -24,6 +26,13 @@ static inline void path_fetch(const void *address)
 #else
     __builtin_prefetch(address, 1);
 #endif
+}
+
+/* The same for a constant number of lines from there on. They need not exist. */
+static ON_PATH void path_fetch_lines(const void *address, unsigned count)
+{
+    for (uintptr_t i = 0; i < count; i++)
+        path_fetch((const void *)((uintptr_t)address + 64 * i));
 }
 
 #endif

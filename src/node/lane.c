@@ -197,7 +197,9 @@ ON_PATH int lane_enter(struct lane *lane, const struct worker *w, bool call, uin
             struct lane_place *place = &t->places[index];
             pass->spare = place->request;
             t->free = place->next_free;
-            *place = (struct lane_place){.number = number};
+            *place = (struct lane_place){.number = number, .next_free = t->free};
+            if (t->free < t->place_count && t->places[t->free].request != NULL)
+                path_fetch_lines(t->places[t->free].request, sizeof(struct request) / 64 + 2);
             lane_add_calls(t, 1);
         }
         t->sent++;
@@ -274,6 +276,9 @@ ON_PATH struct request *lane_answered(struct lane *lane, uint64_t number, struct
     struct lane_place *place = lane_find_place(t, number);
     if (place != NULL && place->message != NULL) {
         *message = place->message;
+        /* The place that was free when this was taken mostly has the next call, whose answer mostly comes next. */
+        if (place->next_free < t->place_count && t->places[place->next_free].message != NULL)
+            path_fetch_lines(t->places[place->next_free].message, 5);
         lane_free_place(t, place);
     } else if (place != NULL && place->request != NULL) {
         q = lane_empty_place(t, place);

@@ -398,7 +398,7 @@ static ON_PATH bool relay_is_named(mesh_bytes name, mesh_bytes bytes)
 }
 
 /* The class of a request that was read. Nearly always it is one that came from this peer before. */
-static int relay_find_usual_class(struct node_link *from, const struct envelope *e, struct class **class)
+static ON_PATH int relay_find_usual_class(struct node_link *from, const struct envelope *e, struct class **class)
 {
     const uint8_t *last = (const uint8_t *)e->module.data + e->module.len - 1;
     struct class **usual = &from->usual[(*last + e->module.len + e->capability.len) % LINK_CLASSES];

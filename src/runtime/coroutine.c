@@ -122,6 +122,17 @@ __attribute__((always_inline)) static inline void coroutine_go(struct worker *w,
     context_switch(&from->context, to != NULL ? &to->context : &seat->base, NULL);
 }
 
+/* Asks for what a coroutine will touch when it goes on, and for the one after it. While it waited, hundreds of others
+ * may have pushed that out of the cache. */
+static OFF_PATH void coroutine_fetch(const struct coroutine *c)
+{
+    path_fetch_lines(c->context.point.sp, 8);
+    if (c->call != NULL)
+        path_fetch_lines(c->call, 6);
+    if (c->next != NULL)
+        path_fetch_lines(c->next, 5);
+}
+
 ON_PATH struct coroutine *coroutine_take_ready(struct worker *w)
 {
     struct coroutine *c = w->ready;
@@ -130,6 +141,8 @@ ON_PATH struct coroutine *coroutine_take_ready(struct worker *w)
     w->ready = c->next;
     if (w->ready == NULL)
         w->ready_tail = &w->ready;
+    else if (c->armed) /* it has waited for long, and so has the next */
+        coroutine_fetch(w->ready);
     return c;
 }
 
