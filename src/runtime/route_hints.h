@@ -46,18 +46,18 @@ static inline uint64_t *route_hint_set(struct worker *w, uint64_t hash)
 
 static inline uint64_t route_hint_tag(uint64_t hash)
 {
-    return hash >> TABLE_POINTER_BITS << TABLE_POINTER_BITS;
+    return (hash >> TABLE_POINTER_BITS | 1) << TABLE_POINTER_BITS; /* never that of an empty way */
 }
 
 /* NULL: there is no hint. */
 static ON_PATH struct actor *route_hint_find(struct worker *w, uint64_t hash)
 {
-    const uint64_t *set = route_hint_set(w, hash);
-    uint64_t tag = route_hint_tag(hash);
-    for (int way = 0; way < HINT_WAYS; way++)
-        if ((set[way] ^ tag) >> TABLE_POINTER_BITS == 0 && set[way] != tag)
-            return (struct actor *)(uintptr_t)(set[way] ^ tag);
-    return NULL;
+    const uint64_t *set = route_hint_set(w, hash), tag = route_hint_tag(hash);
+    /* The way with this tag leaves the least: no branch depends on which one it is. */
+    uint64_t least = set[0] ^ tag;
+    for (int way = 1; way < HINT_WAYS; way++)
+        least = (set[way] ^ tag) < least ? set[way] ^ tag : least;
+    return least >> TABLE_POINTER_BITS == 0 ? (struct actor *)(uintptr_t)least : NULL;
 }
 
 /* Notes where a route has led; a may be gone already. Only of small actors: the memory of others may become something
@@ -65,9 +65,13 @@ static ON_PATH struct actor *route_hint_find(struct worker *w, uint64_t hash)
 static inline void route_hint_note(struct worker *w, const struct route *r, struct actor *a)
 {
     uint64_t *set = route_hint_set(w, r->hint), hint = route_hint_tag(r->hint) | (uint64_t)(uintptr_t)a;
-    if (set[0] == hint || actor_bytes(r->class, r->id.len) > SLAB_MAX_BYTES)
+    if (a == r->known || actor_bytes(r->class, r->id.len) > SLAB_MAX_BYTES)
         return;
-    set[1] = set[0];
+    int way = 0; /* that goes: the one with this tag, else the oldest */
+    while (way < HINT_WAYS - 1 && (set[way] ^ hint) >> TABLE_POINTER_BITS != 0)
+        way++;
+    for (; way > 0; way--)
+        set[way] = set[way - 1];
     set[0] = hint;
 }
 

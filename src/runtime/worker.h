@@ -47,8 +47,8 @@ enum {
     ACTOR_BATCH = 64,        /* messages of one process before others get a turn, … */
     ACTOR_BATCH_NS = 100000, /* … if those have taken so long */
     FOLLOW_MIN = 8,          /* messages that wait for a process before it goes to the worker of its callers */
-    HINT_SETS = 2048,        /* a power of two; see route_hints.h */
-    HINT_WAYS = 2,
+    HINT_SETS = 1024,        /* a power of two; see route_hints.h */
+    HINT_WAYS = 4,
     TICK_SHIFT = 27, /* when a process was last used is kept in ticks of 2^27 ns, 134 ms */
 };
 
@@ -110,15 +110,16 @@ struct worker {
     struct coroutine *waiting; /* those that are suspended, the newest first */
     uint64_t call_counter;     /* numbers the calls of handlers */
     struct class_cache_entry classes[CLASS_CACHE];
-    uint64_t hints[HINT_SETS][HINT_WAYS]; /* where actors were found, the newest first: see route_hints.h */
-    _Atomic(struct class_stats *) *stats; /* CLASSES_MAX, by class index; entries appear and stay */
-    struct sweep sweep;                   /* worker 0 */
-    uint64_t sweep_ns;                    /* when sweep_turn is to be called */
-    uint32_t descriptors;                 /* see worker_watch: without any, the loop is not polled */
-    struct stream *streams;               /* see worker_read_on */
-    _Atomic uint32_t stream_count;        /* read by others */
-    bool polls;                           /* it looks for work, and will run what it finds next */
-    bool stirred;                         /* something came after which more may come at once: see worker_stir */
+    _Alignas(
+        32) uint64_t hints[HINT_SETS][HINT_WAYS]; /* where actors were found, the newest first: see route_hints.h */
+    _Atomic(struct class_stats *) *stats;         /* CLASSES_MAX, by class index; entries appear and stay */
+    struct sweep sweep;                           /* worker 0 */
+    uint64_t sweep_ns;                            /* when sweep_turn is to be called */
+    uint32_t descriptors;                         /* see worker_watch: without any, the loop is not polled */
+    struct stream *streams;                       /* see worker_read_on */
+    _Atomic uint32_t stream_count;                /* read by others */
+    bool polls;                                   /* it looks for work, and will run what it finds next */
+    bool stirred; /* something came after which more may come at once: see worker_stir */
     struct errand *errands, **errands_tail;
     uint32_t batch; /* ACTOR_BATCH and ACTOR_BATCH_NS, but in a simulation one message */
     uint64_t batch_ns;
