@@ -10,6 +10,7 @@
 
 #include "base/alloc.h"
 #include "base/clock.h"
+#include "base/path.h"
 #include "placement/phash2.h"
 #include "runtime/actor.h"
 #include "runtime/again.h"
@@ -156,6 +157,7 @@ static void gate_let_all_out(struct gate *g, struct worker *w, bool by_post)
 static void gate_opens(struct worker *w, struct post *p)
 {
     struct gate *g = (struct gate *)((char *)p - offsetof(struct gate, post));
+    path_fetch_lines(g, 5);
     gate_let_all_out(g, w, true);
     gate_release(g);
 }
@@ -170,7 +172,7 @@ static struct gate_saving *gate_make_saving(struct gate *g, mesh_bytes state)
     struct gate_saving *s = malloc(sizeof *s + state.len);
     if (s == NULL)
         return NULL;
-    *s = (struct gate_saving){.gate = g, .save.done = gate_saved, .row.part = STORE_STATE};
+    *s = (struct gate_saving){.gate = g, .save = {.touches = g, .done = gate_saved}, .row.part = STORE_STATE};
     if (state.data != NULL) {
         memcpy(s->bytes, state.data, state.len);
         s->row.value = (mesh_bytes){s->bytes, state.len};
@@ -351,6 +353,7 @@ void gate_tell_undone(struct gate *g, struct worker *w)
 
 int gate_begin(struct gate *g, struct worker *w)
 {
+    path_fetch_lines(g, 6);
     g->whole = g->reminds = false;
     spin_lock(&g->lock);
     int refused = g->refused;

@@ -171,15 +171,19 @@ static int file_judge(struct file *f, struct store_save *batch, mesh_reason *why
 {
     size_t n = 0;
     for (struct store_save *save = batch; save != NULL; save = save->next, n++) {
-        const uint64_t hash = recent_hash(f->key, &save->of);
-        struct store_version version;
         if (n == f->hash_room) {
             uint64_t *hashes = alloc_grow(f->hashes, &f->hash_room, 64, sizeof *hashes);
             if (hashes == NULL)
                 return store_explain(why, "%s: there is no memory for a commit", f->states.path);
             f->hashes = hashes;
         }
-        f->hashes[n] = hash;
+        f->hashes[n] = recent_hash(f->key, &save->of);
+        latest_fetch(&f->latest, f->hashes[n]);
+    }
+    n = 0;
+    for (struct store_save *save = batch; save != NULL; save = save->next, n++) {
+        const uint64_t hash = f->hashes[n];
+        struct store_version version;
         if (!latest_find(&f->latest, hash, &version)) {
             const int error = file_find_version(f, &save->of, &version, why);
             if (error)
@@ -249,6 +253,7 @@ int file_commit(void *context, struct store_save *batch, bool again, mesh_reason
         if (file_takes(save))
             latest_put(&f->latest, f->hashes[taken++], save->version);
     pthread_mutex_lock(&f->lock);
+    recent_fetch(f->now, f->hashes, taken);
     recent_add(f->now, commit, len, f->next, f->hashes);
     pthread_mutex_unlock(&f->lock);
     f->next++;

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/path.h"
 
 enum { LATEST_SETS = 65536, LATEST_WAYS = 4 };
 
@@ -30,6 +31,11 @@ void latest_fini(struct latest *k)
 static struct latest_set *latest_set_of(const struct latest *k, uint64_t hash)
 {
     return &k->sets[hash % LATEST_SETS];
+}
+
+void latest_fetch(const struct latest *k, uint64_t hash)
+{
+    path_fetch_lines(latest_set_of(k, hash), 2);
 }
 
 bool latest_find(const struct latest *k, uint64_t hash, struct store_version *version)

@@ -17,6 +17,9 @@ struct latest {
 void latest_init(struct latest *k);
 void latest_fini(struct latest *k);
 
+/* Asks for the memory that the next two will need for a hash. */
+void latest_fetch(const struct latest *k, uint64_t hash);
+
 /* hash: a keyed one of the names of the process, in which two never meet. False: it is not known. */
 bool latest_find(const struct latest *k, uint64_t hash, struct store_version *version);
 

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/path.h"
 #include "store/engine.h"
 #include "store/record.h"
 
@@ -89,6 +90,26 @@ static struct recent_process *recent_find_hashed(const struct recent *r, const s
 struct recent_process *recent_find(const struct recent *r, const struct store_id *of)
 {
     return r->process_count > 0 ? recent_find_hashed(r, of, recent_hash(r->key, of)) : NULL;
+}
+
+/* A place leads to a process, and that to its names: each step for all saves, so that they wait for memory together. */
+void recent_fetch(const struct recent *r, const uint64_t *hashes, size_t count)
+{
+    const size_t mask = r->place_count - 1;
+    if (r->place_count == 0)
+        return;
+    for (size_t i = 0; i < count; i++)
+        path_fetch(&r->places[hashes[i] & mask]);
+    for (size_t i = 0; i < count; i++)
+        if (r->places[hashes[i] & mask] != NULL)
+            path_fetch_lines(r->places[hashes[i] & mask], 3);
+    for (size_t i = 0; i < count; i++) {
+        const struct recent_process *p = r->places[hashes[i] & mask];
+        if (p != NULL && p->hash == hashes[i])
+            __builtin_prefetch(p->of.id.data);
+        else if (p != NULL && p->next != NULL)
+            path_fetch_lines(p->next, 3);
+    }
 }
 
 static void recent_grow(struct recent *r)

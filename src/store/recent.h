@@ -75,6 +75,9 @@ void recent_free(struct recent *r);
 /* What a process is found by. */
 uint64_t recent_hash(struct siphash_key key, const struct store_id *of);
 
+/* Asks for the memory that recent_add will need for the saves with these hashes. */
+void recent_fetch(const struct recent *r, const uint64_t *hashes, size_t count);
+
 /* Adds a commit that record_check has found good. Its memory, from malloc, is r's from here on. hashes: those of its
  * saves with the key of r, or NULL. */
 void recent_add(struct recent *r, void *commit, size_t len, uint64_t number, const uint64_t *hashes);

@@ -72,7 +72,8 @@ struct store_save {
     const struct store_row
         *rows; /* row_count 0: asks only whether `follows` is still the newest; version is the same */
     uint32_t row_count;
-    int outcome; /* the store's; then as given to done */
+    const void *touches; /* where done will write, within 256 bytes: that is fetched ahead. Or NULL */
+    int outcome;         /* the store's; then as given to done */
     /* MESH_OK: it is there for good. MESH_ENOTSAVED: surely not, since the store has another version. MESH_ELOST: the
      * store was closed before that was known. On the store's thread, which commits nothing meanwhile: it may call
      * store_put, and must not block. */
