@@ -1,0 +1,92 @@
+/* More callers than a worker gathers, on several workers, for processes that end and begin anew under them. */
+#include <stdatomic.h>
+
+#include <mesh.h>
+
+#include "runtime/sending.h"
+#include "unit/check.h"
+
+enum { WORKERS = 2, CALLERS = WORKERS * (SENDING_MAX + 6), CALLS = 40, LIFE = 97 };
+
+/* Of the two capabilities. Plain numbers: the handlers of a process must not overlap. */
+static int handled[2];
+static _Atomic int64_t answered[2];
+
+struct counter {
+    int which, calls;
+};
+
+static int counter_init(mesh_process *self, void *state, mesh_term arg)
+{
+    (void)self;
+    return mesh_match(arg, "~i", &((struct counter *)state)->which);
+}
+
+static int counter_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
+{
+    struct counter *counter = state;
+    (void)message;
+    const int error = mesh_replyf(from, "{~i, ~i}", counter->which, ++handled[counter->which]);
+    return error == MESH_OK && ++counter->calls == LIFE ? mesh_stop(self, (mesh_term){0}) : error;
+}
+
+/* The name of the capability changes in place. Returns how many calls went wrong. */
+static int call_both(mesh_node *node, void *arg)
+{
+    char capability[] = "a";
+    mesh_request to = {.module = "Counter", .capability = capability, .id = mesh_str("hot"), .timeout_ms = MESH_NEVER};
+    int wrong = 0, last[2] = {0, 0};
+    (void)arg;
+    for (int i = 0; i < CALLS; i++) {
+        const int which = i >= CALLS / 2;
+        int told = -1, count = 0;
+        mesh_buf init;
+        mesh_result result;
+        capability[0] = (char)('a' + which);
+        mesh_buf_init(&init);
+        wrong += mesh_build(&init, "~i", which) != MESH_OK;
+        to.init_arg = mesh_buf_term(&init);
+        wrong += mesh_call(node, &to, &result) != MESH_OK ||
+                 mesh_match(result.value, "{~i, ~i}", &told, &count) != MESH_OK || told != which ||
+                 count <= last[which];
+        last[which] = count;
+        answered[which] += count;
+        mesh_result_release(&result);
+    }
+    return wrong;
+}
+
+static void each_call_is_handled_once_by_its_process(void **state)
+{
+    const mesh_node_options options = {.size = sizeof options, .workers = WORKERS};
+    const mesh_module counter = {.size = sizeof counter,
+                                 .name = "Counter",
+                                 .state_size = sizeof(struct counter),
+                                 .init = counter_init,
+                                 .handle_call = counter_call};
+    const int64_t each = CALLERS * CALLS / 2;
+    mesh_task *tasks[CALLERS];
+    mesh_node *node;
+    (void)state;
+    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    assert_int_equal(mesh_register_module(node, &counter), MESH_OK);
+    assert_int_equal(mesh_register_capability(node, "a", NULL), MESH_OK);
+    assert_int_equal(mesh_register_capability(node, "b", NULL), MESH_OK);
+    for (int i = 0; i < CALLERS; i++)
+        assert_int_equal(mesh_spawn(node, call_both, NULL, &tasks[i]), MESH_OK);
+    for (int i = 0, wrong; i < CALLERS; i++) {
+        assert_int_equal(mesh_await(tasks[i], 600000, &wrong), MESH_OK);
+        assert_int_equal(wrong, 0);
+    }
+    assert_int_equal(mesh_node_stop(node), MESH_OK);
+    for (int which = 0; which < 2; which++) {
+        assert_int_equal(handled[which], each);
+        assert_int_equal(answered[which], each * (each + 1) / 2);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test(each_call_is_handled_once_by_its_process)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
