@@ -51,9 +51,9 @@ int node_join_cluster(struct mesh_node *node, const struct membership_options *o
 int node_export(struct mesh_node *node, const mesh_trace_options *options, mesh_reason *why);
 
 /* Any thread. Acquire: pairs with the release in node_export. */
-static inline struct exporter *node_exporter(struct mesh_node *node)
+static inline struct exporter *node_exporter(struct mesh_node *of)
 {
-    return atomic_load_explicit(&node->exporter, memory_order_acquire);
+    return atomic_load_explicit(&of->exporter, memory_order_acquire);
 }
 
 /* Stops a node and frees it. MESH_ESTUCK: a handler does not end; nothing is freed, and this may be called again. */
