@@ -4,15 +4,17 @@
  * ("125e-2"), and of snprintf's answer only digits and exponent are used. */
 #include "term/number.h"
 
+#include <float.h>
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-/* The digits and exponent of value, with the fewest digits that still give it back: 0.d1d2d3… × 10^place. */
+/* The digits and exponent of value, with the fewest digits that still give it back: 0.d1d2d3… × 10^place.
+ * A normal double keeps any DBL_DIG digits: where fewer are enough, so many are those and zeros. */
 static size_t number_shortest_digits(double value, char digits[24], int *place)
 {
-    for (int precision = 0; precision < 17; precision++) {
+    for (int precision = isnormal(value) ? DBL_DIG - 1 : 0; precision < 17; precision++) {
         char text[48];
         snprintf(text, sizeof text, "%.*e", precision, value);
         size_t n = 0;
