@@ -35,6 +35,8 @@ static ON_PATH size_t quick_scalar(const uint8_t *p, size_t left)
         return left >= 2 ? 2 : 0;
     case TAG_INTEGER:
         return left >= 5 ? 5 : 0;
+    case TAG_SMALL_BIG: /* times and hashes */
+        return left >= 3 && left - 3 >= p[1] && p[2] <= 1 ? 3 + (size_t)p[1] : 0;
     case TAG_NEW_FLOAT: /* not NaN, not infinite */
         return left >= 9 && ((p[1] & 0x7f) != 0x7f || (p[2] & 0xf0) != 0xf0) ? 9 : 0;
     case TAG_NIL:
