@@ -206,12 +206,14 @@ static void *slab_take(struct slab_pool *pool, size_t bytes)
 /* All its cells are free: a few such chunks are kept as they are, others give their pages back but the first. */
 static void slab_empty_chunk(struct slab_pool *pool, struct slab_chunk *chunk)
 {
-    enum { SLAB_PAGE = 4096 };
+    enum { SLAB_PAGE = 4096, SLAB_HUGE_PAGE = 2 << 20 };
     chunk->kept = pool->empty < EMPTY_KEPT;
     pool->empty += chunk->kept;
     if (chunk->kept)
         return;
     slab_show(chunk, SLAB_CHUNK_BYTES);
+    /* Else the kernel fills the hole again within minutes, to make a huge page of what is around it. */
+    (void)madvise((char *)chunk - (uintptr_t)chunk % SLAB_HUGE_PAGE, SLAB_HUGE_PAGE, MADV_NOHUGEPAGE);
     /* The cells of the first page stay in place: their words are 0 as well. */
     if (madvise((char *)chunk + SLAB_PAGE, SLAB_CHUNK_BYTES - SLAB_PAGE, MADV_DONTNEED) != 0)
         return;
