@@ -2,7 +2,7 @@
  *
  * Where several callers of a worker are ready, each makes its call before the first is sent; then all are sent in a
  * row. That has three gains. The memory of the callees, which is mostly in the cache of another core or in none, comes
- * meanwhile. A call takes one switch of stacks instead of two. And calls to one process are handled under one run
+ * meanwhile. Stacks are switched about once for a call, not twice. And calls to one process are handled under one run
  * right, so that the process crosses between cores once for all of them, and no message does: while another worker runs
  * it, this one lets more callers make their calls.
  *
@@ -21,7 +21,7 @@ struct message;
 struct worker;
 
 enum {
-    SENDING_USUAL = 8,  /* calls that are made before the first is sent, … */
+    SENDING_USUAL = 4,  /* calls that are made before the first is sent, … */
     SENDING_MAX = 64,   /* … or up to so many, while their process is busy, … */
     SENDING_NS = 10000, /* … unless they take longer than this */
 };
