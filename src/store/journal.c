@@ -15,6 +15,10 @@ enum {
         4, /* rows that go with each new one, at most: so it becomes no longer, and no commit waits for long */
 };
 
+/* As Debian builds it, SQLite would write zeros over each commit that is dropped, just before the next ones go there.
+ */
+#define JOURNAL_SETTINGS "PRAGMA locking_mode=EXCLUSIVE; PRAGMA synchronous=FULL; PRAGMA secure_delete=FAST;"
+
 /* Says what is wrong, and closes. */
 static int journal_refuse(struct journal *j, mesh_reason *why)
 {
@@ -82,11 +86,9 @@ int journal_open(struct journal *j, const char *path, uint64_t *store, mesh_reas
     error = sqlite_identify(j->db, j->path, JOURNAL_APPLICATION, &format, why);
     uint64_t tables = 0;
     /* The lock stays from the first transaction on. What is in the -wal file stays there, too, until journal_close. */
-    if (error == MESH_OK &&
-        (sql.db_config(j->db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL) != SQLITE_OK ||
-         sqlite_run(j->db, "PRAGMA locking_mode=EXCLUSIVE; PRAGMA synchronous=FULL; BEGIN EXCLUSIVE; COMMIT") !=
-             SQLITE_OK ||
-         journal_ask(j, "SELECT count(*) FROM sqlite_schema", &tables) != SQLITE_OK))
+    if (error == MESH_OK && (sql.db_config(j->db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL) != SQLITE_OK ||
+                             sqlite_run(j->db, JOURNAL_SETTINGS "BEGIN EXCLUSIVE; COMMIT") != SQLITE_OK ||
+                             journal_ask(j, "SELECT count(*) FROM sqlite_schema", &tables) != SQLITE_OK))
         return journal_refuse(j, why);
     if (error == MESH_OK)
         error = sqlite_check_wal(j->path, why);
