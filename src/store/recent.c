@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/copy.h"
 #include "base/path.h"
 #include "store/engine.h"
 #include "store/record.h"
@@ -286,20 +287,40 @@ int recent_compare_rows(const struct store_row *a, const struct store_row *b)
     return a->part != b->part ? a->part - b->part : store_compare(a->name, b->name);
 }
 
-static int recent_compare(const void *a, const void *b)
+/* What mostly decides the order of two processes, so that sorting need not follow their pointers. */
+struct recent_rank {
+    uint64_t names;    /* a hash of the capability and the module */
+    uint8_t start[16]; /* of the id, with zeros behind a short one */
+    struct recent_process *process;
+};
+
+static struct recent_rank recent_rank_of(const struct recent *r, struct recent_process *p)
 {
-    return recent_compare_ids(&(*(struct recent_process *const *)a)->of, &(*(struct recent_process *const *)b)->of);
+    const struct store_id names = {.capability = p->of.capability, .module = p->of.module, .id = mesh_str("")};
+    struct recent_rank rank = {.names = recent_hash(r->key, &names), .process = p};
+    copy_few(rank.start, p->of.id.data, p->of.id.len < sizeof rank.start ? p->of.id.len : sizeof rank.start);
+    return rank;
+}
+
+static int recent_compare(const void *one, const void *other)
+{
+    const struct recent_rank *a = one, *b = other;
+    const int order = a->names == b->names ? memcmp(a->start, b->start, sizeof a->start) : 0;
+    return order != 0 ? order : recent_compare_ids(&a->process->of, &b->process->of);
 }
 
 struct recent_process **recent_sort(const struct recent *r)
 {
-    struct recent_process **sorted = malloc((r->process_count + 1) * sizeof *sorted);
-    if (sorted == NULL)
+    struct recent_rank *ranks = malloc((r->process_count + 1) * sizeof *ranks);
+    if (ranks == NULL)
         return NULL;
     size_t count = 0;
-    for (size_t i = 0; i < r->place_count; i++)
-        for (struct recent_process *p = r->places[i]; p != NULL; p = p->next)
-            sorted[count++] = p;
-    qsort(sorted, count, sizeof *sorted, recent_compare);
+    for (struct recent_process *p = r->lists.processes; p != NULL; p = p->before)
+        ranks[count++] = recent_rank_of(r, p);
+    qsort(ranks, count, sizeof *ranks, recent_compare);
+    struct recent_process **sorted = malloc((count + 1) * sizeof *sorted);
+    for (size_t i = 0; sorted != NULL && i < count; i++)
+        sorted[i] = ranks[i].process;
+    free(ranks);
     return sorted;
 }

@@ -1,6 +1,7 @@
 /* Brings what is in the journal of a store in a file into its table: see states.h. */
 #include <stdlib.h>
 
+#include "base/path.h"
 #include "store/engine.h"
 #include "store/recent.h"
 #include "store/sqlite.h"
@@ -80,14 +81,25 @@ static void states_settle(struct states *s)
     states_renew_readers(s); /* the next merge can begin that file anew */
 }
 
+/* Sorted, the processes are all over the memory: asks for the bytes of the next, and for the one after it. */
+static void states_fetch(const struct recent_process *next, const struct recent_process *after)
+{
+    path_fetch_lines(next->of.capability.data, 2);
+    path_fetch_lines(next->first.row.value.data, 3);
+    path_fetch_lines(after, 4);
+}
+
 int states_merge(struct states *s, const struct recent *r, mesh_reason *why)
 {
     struct recent_process **sorted = recent_sort(r);
     if (sorted == NULL)
         return store_explain(why, "%s: there is no memory to bring %zu states into it", s->path, r->process_count);
     int rc = sqlite_run(s->db, "BEGIN IMMEDIATE");
-    for (size_t i = 0; i < r->process_count && rc == SQLITE_OK; i++)
+    for (size_t i = 0; i < r->process_count && rc == SQLITE_OK; i++) {
+        if (i + 2 < r->process_count)
+            states_fetch(sorted[i + 1], sorted[i + 2]);
         rc = states_merge_process(s, sorted[i]);
+    }
     free(sorted);
     if (rc == SQLITE_OK) {
         sql.bind_int64(s->note, 1, (sqlite3_int64)r->last);
