@@ -115,6 +115,9 @@ bool results_wanted(const struct results *results, const struct target *target, 
     double unit = 1;
     if (target->against != NULL) {
         const struct result *contender = results_find(results, target->bench, target->against);
+        const struct job *job = plan_find(target->bench, strlen(target->bench));
+        if (contender == NULL && job != NULL) /* it has one value for all rows of the job */
+            contender = results_find(results, job->name, target->against);
         if (contender == NULL)
             return false;
         unit = contender->median;
