@@ -22,13 +22,15 @@
 
 enum { BINARIES = 100000, LEN_MAX = 3 * 1024 * 1024 + 5, SKIPPED = 77 };
 
-static const char program[] = "Each = fun Each(<<L:32, R:32, B:L/binary, Rest/binary>>, Out) ->"
-                              "             Each(Rest, [<<(erlang:phash2(B)):32, (erlang:phash2(B, R)):32, "
-                              "(erlang:phash2(B, 1 bsl 32)):32>> | Out]);"
-                              "           Each(<<>>, Out) -> lists:reverse(Out) end,"
-                              "{ok, In} = file:read_file(\"in\"),"
-                              "ok = file:write_file(\"out\", Each(In, [])),"
-                              "halt(0).";
+/* Compiled: to interpret it takes ten times as long. */
+static const char program[] =
+    "#!/usr/bin/env escript\n"
+    "-mode(compile).\n"
+    "main(_) ->\n"
+    "    {ok, In} = file:read_file(\"in\"),\n"
+    "    Out = << <<(erlang:phash2(B)):32, (erlang:phash2(B, R)):32, (erlang:phash2(B, 1 bsl 32)):32>>\n"
+    "             || <<L:32, R:32, B:L/binary>> <= In >>,\n"
+    "    ok = file:write_file(\"out\", Out).\n";
 
 static size_t length_of(size_t i, uint64_t *random)
 {
@@ -68,10 +70,13 @@ static mesh_bytes next_binary(size_t i, uint64_t *random, unsigned char *bytes, 
 
 static void run_erl(void)
 {
-    char *const argv[] = {"erl", "-noshell", "-noinput", "-boot", "start_clean", "-eval", (char *)(uintptr_t)program,
-                          NULL};
+    char *const argv[] = {"escript", "program", NULL};
+    FILE *file = fopen("program", "w");
+    assert_non_null(file);
+    assert_true(fputs(program, file) >= 0);
+    assert_int_equal(fclose(file), 0);
     pid_t pid;
-    assert_int_equal(posix_spawnp(&pid, "erl", NULL, NULL, argv, environ), 0);
+    assert_int_equal(posix_spawnp(&pid, argv[0], NULL, NULL, argv, environ), 0);
     int status;
     while (waitpid(pid, &status, 0) < 0)
         assert_int_equal(errno, EINTR);
@@ -112,7 +117,7 @@ static void erlang_gives_the_same(void **state)
     assert_int_equal(fgetc(file), EOF);
     fclose(file);
     free(bytes);
-    assert_int_equal(unlink("in") | unlink("out") | chdir("/") | rmdir(folder), 0);
+    assert_int_equal(unlink("program") | unlink("in") | unlink("out") | chdir("/") | rmdir(folder), 0);
 }
 
 int main(void)

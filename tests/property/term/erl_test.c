@@ -145,7 +145,8 @@ static void run_erl(struct files *f, const char *program, unsigned depth, mesh_b
     }
     make_files(f);
     put_terms(f, &(struct random){.canonical = true}, depth);
-    int len = snprintf(command, sizeof command, "erl -noshell -eval '%s'", program);
+    /* +hmbs: the large binary of the input is no reason to collect garbage all the time. */
+    int len = snprintf(command, sizeof command, "erl +hmbs 10000000 -noshell -eval '%s'", program);
     assert_in_range(len, 1, sizeof command - 1);
     assert_int_equal(system(command), 0);
     mesh_buf_init(in);
@@ -223,7 +224,7 @@ static void elixir_prints_the_same_text(void **state)
     put_terms(&f, &(struct random){.text_only = true}, 3);
     put_file(f.program, elixir_program, strlen(elixir_program));
     char command[128];
-    snprintf(command, sizeof command, "elixir %s", f.program);
+    snprintf(command, sizeof command, "elixir --erl '+hmbs 10000000' %s", f.program);
     setenv("LC_ALL", "C.UTF-8", 1);
     assert_int_equal(system(command), 0);
     mesh_buf_init(&in);
