@@ -10,7 +10,6 @@ enum { HORIZON = 1 << 17 };
 
 void calendar_init(struct calendar *calendar)
 {
-    calendar->first = must_calloc(HORIZON, sizeof(struct event *));
     calendar->last = must_calloc(HORIZON, sizeof(struct event *));
 }
 
@@ -25,12 +24,24 @@ struct event *plan(struct sim *sim, uint64_t ms, enum event_kind kind, uint16_t 
         e = must_calloc(1, sizeof *e);
     __builtin_prefetch(calendar->free);
     *e = (struct event){.kind = kind, .node = node};
-    size_t place = ms % HORIZON;
-    if (calendar->first[place] == NULL)
-        calendar->first[place] = e;
+    struct event **last = &calendar->last[ms % HORIZON];
+    e->next = *last != NULL ? (*last)->next : e;
+    if (*last != NULL)
+        (*last)->next = e;
+    *last = e;
+    calendar->count++;
+    return e;
+}
+
+/* Takes the first event out of a queue that has one. */
+static struct event *take_first(struct calendar *calendar, uint64_t ms)
+{
+    struct event **last = &calendar->last[ms % HORIZON], *e = (*last)->next;
+    if (e == *last)
+        *last = NULL;
     else
-        calendar->last[place]->next = e;
-    calendar->last[place] = e;
+        (*last)->next = e->next;
+    calendar->count--;
     return e;
 }
 
@@ -51,14 +62,13 @@ static void fetch_ahead(struct sim *sim, const struct event *e)
 struct event *calendar_next(struct sim *sim)
 {
     struct calendar *calendar = &sim->calendar;
-    while (calendar->first[sim->now_ms % HORIZON] == NULL) {
+    while (calendar->last[sim->now_ms % HORIZON] == NULL) {
         if (sim->now_ms >= sim->end_ms)
             return NULL;
         sim->now_ms++;
     }
-    struct event *e = calendar->first[sim->now_ms % HORIZON];
-    calendar->first[sim->now_ms % HORIZON] = e->next;
-    if (e->next != NULL)
+    struct event *e = take_first(calendar, sim->now_ms);
+    if (e->next != e)
         fetch_ahead(sim, e->next);
     e->next = NULL;
     return e;
@@ -76,17 +86,13 @@ void sim_event_free(struct sim *sim, struct event *e)
 void calendar_fini(struct sim *sim)
 {
     struct calendar *calendar = &sim->calendar;
-    for (size_t place = 0; place < HORIZON; place++)
-        while (calendar->first[place] != NULL) {
-            struct event *e = calendar->first[place];
-            calendar->first[place] = e->next;
-            sim_event_free(sim, e);
-        }
+    for (uint64_t ms = sim->now_ms; calendar->count > 0; ms++)
+        while (calendar->last[ms % HORIZON] != NULL)
+            sim_event_free(sim, take_first(calendar, ms));
     while (calendar->free != NULL) {
         struct event *next = calendar->free->next;
         free(calendar->free);
         calendar->free = next;
     }
-    free(calendar->first);
     free(calendar->last);
 }

@@ -110,7 +110,8 @@ struct event {
 
 /* One queue for each millisecond of the near future. */
 struct calendar {
-    struct event **first, **last;
+    struct event **last; /* each queue is a ring, in which the first event follows the last */
+    size_t count;
     struct event *free;
 };
 
