@@ -1,14 +1,14 @@
 #!/bin/sh
 # Installs what is missing, builds, and plays the long form of the tests that have a short one in `make test`:
 #   seeds.sh [SEEDS]    of each property test of whole nodes; default: 1000, which take three minutes
-# A seed that fails is named, and SEED=n plays it alone. AddressSanitizer gets a twentieth of the seeds. The unit tests are
+# A seed that fails is named, and SEED=n plays it alone. AddressSanitizer gets a twentieth of the seeds. The other tests are
 # those that ask tests/rounds.h. In the end it builds the library within another project, which `make test` only configures.
 set -eu
 cd "$(dirname "$0")/.."
 scripts/deps.sh test
 seeds="${1:-1000}"
 tests="property_durable property_posts property_keys property_runtime_chase property_runtime_rings
-    unit_api_rings unit_kit_reunion unit_store_damage unit_store_faults unit_store_file"
+    sim_scenarios unit_api_rings unit_kit_reunion unit_store_damage unit_store_faults unit_store_file"
 code=0
 
 # play PRESET SEEDS TEST…

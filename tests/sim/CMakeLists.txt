@@ -17,6 +17,7 @@ function(mesh_sim_test name)
 endfunction()
 
 mesh_sim_test(scenarios scenarios_test.c)
+target_compile_definitions(sim_scenarios PRIVATE SIM_STEP_MS=$<IF:$<BOOL:${MESH_SANITIZE}>,10,1>)
 mesh_sim_test(seeds seeds_test.c)
 if(MESH_SANITIZE STREQUAL "")
     target_compile_definitions(sim_seeds PRIVATE SIM_SEEDS=2000)

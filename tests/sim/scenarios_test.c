@@ -2,6 +2,7 @@
  */
 #include <string.h>
 
+#include "rounds.h"
 #include "sim/sim.h"
 #include "unit/check.h"
 
@@ -166,7 +167,7 @@ static void two_nodes_cut_off_that_share_a_third(void **state)
 static void a_death_while_two_states_cross(void **state)
 {
     (void)state;
-    for (uint32_t ms = 0; ms < 30; ms++) {
+    for (uint32_t ms = 0; ms < 30; ms += (uint32_t)rounds_of(SIM_STEP_MS, 1)) {
         struct sim *sim = scene(3, 2, 0, 0);
         cut_off(sim, 0, 1);
         wait_ms(sim, 2500);
