@@ -226,7 +226,8 @@ static bool outstanding(void *peers, uint32_t challenge)
 
 static void world_init(struct world *w, unsigned dials)
 {
-    memset(w, 0, sizeof *w);
+    w->count = 0; /* each connection is cleared when it is dialled */
+    w->torn_down = 0;
     for (int n = 0; n < 2; n++) {
         peers_init(&w->peers[n], name(names[n]), 0);
         w->config[n] = (struct handshake_config){.name = name(names[n]),
