@@ -11,18 +11,17 @@
 pkg_check_modules(CMOCKA REQUIRED IMPORTED_TARGET GLOBAL cmocka)
 
 # What the sanitizers are told. They stop at the first finding, so that a test cannot pass with one. Freed memory is kept
-# back up to 32 MB: with the usual 256 MB a test that frees much spends its time in fresh pages. For the same
-# reason what they note about a block of some 100 KB is overwritten, and not mapped anew. To record where each block comes
-# from takes the longer the more frames are kept; a test that is run by hand shows 30.
+# back up to 32 MB: with the usual 256 MB a test that frees much spends its time in fresh pages.
 #
-# A BEAM does not spin while it waits, and does not optimise the scripts that it compiles at each start.
-set(fewer_pages clear_shadow_mmap_threshold=524288:allocator_release_to_os_interval_ms=-1)
+# A BEAM does not spin while it waits.
 set(MESH_TEST_ENVIRONMENT
-    "ASAN_OPTIONS=${fewer_pages}:malloc_context_size=8:quarantine_size_mb=32:detect_leaks=1:detect_stack_use_after_return=1:strict_string_checks=1:check_initialization_order=1"
+    "ASAN_OPTIONS=quarantine_size_mb=32:detect_leaks=1:detect_stack_use_after_return=1:strict_string_checks=1:check_initialization_order=1"
     "UBSAN_OPTIONS=print_stacktrace=1:halt_on_error=1"
-    "TSAN_OPTIONS=${fewer_pages}:halt_on_error=1:second_deadlock_stack=1"
-    "ERL_FLAGS=+sbwt none +sbwtdcpu none +sbwtdio none"
-    "ERL_COMPILER_OPTIONS=no_ssa_opt")
+    "TSAN_OPTIONS=halt_on_error=1:second_deadlock_stack=1"
+    "ERL_FLAGS=+sbwt none +sbwtdcpu none +sbwtdio none")
+
+# In a fresh build ctest knows no times, and would begin these too late: beside others they wait for a minute or two.
+set(MESH_TESTS_FIRST unit.abroad_links unit.distribution_atoms stress.cluster system.discovery_beam)
 
 # mesh_add_test(LABEL NAME TIMEOUT COMMAND…): any command as a test. The time-out is for what hangs: half an hour, however
 # little a test takes when nothing else runs.
@@ -31,6 +30,9 @@ function(mesh_add_test label name timeout)
     add_test(NAME ${test} COMMAND ${ARGN})
     set_tests_properties(${test} PROPERTIES LABELS ${label} TIMEOUT ${timeout}
         ENVIRONMENT "${MESH_TEST_ENVIRONMENT}")
+    if("${label}.${name}" IN_LIST MESH_TESTS_FIRST)
+        set_tests_properties(${test} PROPERTIES COST 30)
+    endif()
 endfunction()
 
 # mesh_compile_test(TARGET LABEL): how the code of tests is compiled.
