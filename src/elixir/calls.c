@@ -100,12 +100,26 @@ void call_audit(struct elixir *e, struct elixir_peer *p, const struct elixir_own
                       (struct elixir_call){.module = ELIXIR_CALL_CAPABILITIES, .function = "nodes_for"}, rc, &args);
 }
 
+/* [Node, Capabilities]; has NULL: none. */
+static int elixir_call_put_update(const char *node, const struct elixir_names *has, mesh_buf *out)
+{
+    const size_t count = has != NULL ? has->count : 0;
+    int rc = mesh_put_list(out, 2);
+    rc = rc ? rc : mesh_put_atom(out, mesh_str(node));
+    rc = rc ? rc : mesh_put_list(out, (uint32_t)count);
+    for (size_t i = 0; i < count && rc == MESH_OK; i++)
+        rc = mesh_put_atom(out, has->at[i]);
+    rc = rc ? rc : mesh_put_empty(out);
+    return rc ? rc : mesh_put_empty(out);
+}
+
 void call_checkup(struct elixir *e, struct elixir_peer *p, uint64_t now_ms)
 {
     static const struct elixir_call calls[] = {
         [CHECKUP_COMPARE] = {.module = "Elixir.Mesh", .function = "nodes_for"},
         [CHECKUP_CONNECTED] = {.module = "Elixir.Node", .function = "list"},
         [CHECKUP_STRIKE] = {.module = ELIXIR_CALL_CAPABILITIES, .function = "update_capabilities_from_remote"},
+        [CHECKUP_VOUCH] = {.module = ELIXIR_CALL_CAPABILITIES, .function = "update_capabilities_from_remote"},
         [CHECKUP_RELEASE] = {.module = ELIXIR_CALL_REBALANCING, .function = "exit_rebalancing_mode_local"},
     };
     const struct elixir_checkup *c = &p->checkup;
@@ -116,8 +130,9 @@ void call_checkup(struct elixir *e, struct elixir_peer *p, uint64_t now_ms)
         rc = mesh_build(&args, "[~a]", mesh_str(c->own->name));
     } else if (c->step == CHECKUP_CONNECTED) {
         rc = mesh_put_empty(&args);
-    } else if (c->step == CHECKUP_STRIKE) {
-        rc = mesh_build(&args, "[~a, []]", mesh_str(c->stranger));
+    } else if (c->step == CHECKUP_STRIKE || c->step == CHECKUP_VOUCH) {
+        const struct elixir_peer *odd = c->step == CHECKUP_VOUCH ? elixir_peer_find(e, mesh_str(c->odd)) : NULL;
+        rc = elixir_call_put_update(c->odd, odd != NULL ? odd->has : NULL, &args);
     } else {
         rc = mesh_put_list(&args, 1);
         rc = rc ? rc : elixir_call_put_own(e, false, &args);

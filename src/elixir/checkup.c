@@ -2,11 +2,13 @@
  *
  *   - Actors that it started while its table was behind, or wrong. They live beside the processes of the true owner.
  *   - A node that died while others still told of it. It stays in the table, and its ids have no owner.
+ *   - A living node of which a newcomer has said that it has nothing. Its ids have two owners.
  *   - The rebalancing mode of a registration whose node died. Every call is refused in it.
  *
  * So when nothing has changed for CHECKUP_MS, each peer is asked who has each capability of this node. Where it agrees
  * with this node it stops the actors that are not its own. A node too many is struck out if the peer itself says that
- * it is not connected. Any other difference may be news on its way: the peer is asked again, a few times. */
+ * it is not connected. An Elixir node too few is put back with what it has told this node itself. Any other difference
+ * may be news on its way: the peer is asked again, a few times. */
 #include <string.h>
 
 #include "elixir/state.h"
@@ -46,6 +48,31 @@ static void checkup_next(struct elixir_checkup *c, bool differs)
     c->step = CHECKUP_COMPARE;
 }
 
+static bool checkup_find_extra(struct elixir_checkup *c, const struct elixir_names *theirs)
+{
+    for (size_t i = 0; i < theirs->count; i++) {
+        memcpy(c->odd, theirs->at[i].data, theirs->at[i].len);
+        c->odd[theirs->at[i].len] = '\0';
+        if (moves_find(c->own->nodes, c->own->count, c->odd) == c->own->count)
+            return true;
+    }
+    return false;
+}
+
+/* Of the Elixir nodes: a C node speaks for itself. */
+static bool checkup_find_missing(const struct elixir *e, struct elixir_checkup *c, mesh_term list)
+{
+    for (const struct elixir_peer *p = e->peers; p != NULL; p = p->next) {
+        bool listed;
+        if (p->spoke && moves_find(c->own->nodes, c->own->count, p->name) < c->own->count &&
+            elixir_read_listed(list, p->name, &listed) && !listed) {
+            memcpy(c->odd, p->name, sizeof c->odd);
+            return true;
+        }
+    }
+    return false;
+}
+
 static void checkup_compare(const struct elixir *e, struct elixir_peer *p, mesh_term list)
 {
     struct elixir_checkup *c = &p->checkup;
@@ -54,36 +81,47 @@ static void checkup_compare(const struct elixir *e, struct elixir_peer *p, mesh_
     if (elixir_read_listed(list, e->self, &listed) && !listed && p->told == e->version)
         p->told = TOLD_WRONG;
     (void)elixir_read_names(list, &theirs); /* what is no such list differs */
-    for (size_t i = 0; i < theirs.count; i++) {
-        memcpy(c->stranger, theirs.at[i].data, theirs.at[i].len);
-        c->stranger[theirs.at[i].len] = '\0';
-        if (moves_find(c->own->nodes, c->own->count, c->stranger) < c->own->count)
-            continue;
-        if (strcmp(c->stranger, p->name) == 0)
-            checkup_next(c, true); /* it is registering */
-        else
-            c->step = CHECKUP_CONNECTED;
+    c->missing = checkup_find_missing(e, c, list);
+    const bool odd = c->missing || checkup_find_extra(c, &theirs);
+    const bool differs = odd || theirs.count != c->own->count;
+    if (odd && strcmp(c->odd, p->name) != 0 && c->repairs < CHECKUP_REPAIRS) { /* of itself it knows best */
+        c->step = CHECKUP_CONNECTED;
         return;
     }
-    if (theirs.count == c->own->count)
+    if (!differs)
         moves_plan_all(p, c->own);
-    checkup_next(c, theirs.count != c->own->count);
+    checkup_next(c, differs);
+}
+
+/* A connected node loses a capability there only if this node may have put it there, just as it was given up. */
+static void checkup_repair(const struct elixir *e, struct elixir_checkup *c, bool connected)
+{
+    struct elixir_peer *odd = elixir_peer_find(e, mesh_str(c->odd));
+    if (!connected && !c->missing) {
+        c->step = CHECKUP_STRIKE;
+    } else if (connected && odd != NULL && (c->missing || odd->vouched)) {
+        odd->vouched = true;
+        c->step = CHECKUP_VOUCH;
+    } else {
+        checkup_next(c, true);
+    }
 }
 
 void checkup_answered(const struct elixir *e, struct elixir_peer *p, bool ok, mesh_term value)
 {
     struct elixir_checkup *c = &p->checkup;
+    const enum checkup_step step = c->step;
     bool connected;
+    c->step = CHECKUP_COMPARE;
     if (!ok) {
         c->tries = value.len == 0 ? c->tries - 1 : 0; /* one that was only slow is asked again */
-        c->step = CHECKUP_COMPARE;
-    } else if (c->step == CHECKUP_COMPARE) {
+    } else if (step == CHECKUP_COMPARE) {
         checkup_compare(e, p, value);
-    } else if (c->step == CHECKUP_RELEASE) {
+    } else if (step == CHECKUP_RELEASE) {
         c->lost = false;
-    } else if (c->step == CHECKUP_CONNECTED && elixir_read_listed(value, c->stranger, &connected) && !connected) {
-        c->step = CHECKUP_STRIKE;
+    } else if (step == CHECKUP_CONNECTED && elixir_read_listed(value, c->odd, &connected)) {
+        checkup_repair(e, c, connected);
     } else {
-        checkup_next(c, true);
+        c->repairs++;
     }
 }

@@ -25,7 +25,7 @@ static void elixir_peer_free_nodes(char **nodes, size_t count)
 static void elixir_peer_free(struct elixir_peer *p)
 {
     moves_drop(p, NULL);
-    free(p->held);
+    free(p->has);
     free(p);
 }
 
@@ -48,7 +48,7 @@ void elixir_destroy(struct elixir *e)
     free(e);
 }
 
-static struct elixir_peer *elixir_peer_find(const struct elixir *e, mesh_bytes name)
+struct elixir_peer *elixir_peer_find(const struct elixir *e, mesh_bytes name)
 {
     struct elixir_peer *p = e->peers;
     while (p != NULL && (strlen(p->name) != name.len || memcmp(p->name, name.data, name.len) != 0))
@@ -102,13 +102,10 @@ static struct elixir_names *elixir_peer_copy_names(const struct elixir_names *na
 /* A guess at its shards would leave out, for a moment, the C nodes that have the right number. */
 static void elixir_peer_has(struct elixir *e, struct elixir_peer *p, const struct elixir_names *names)
 {
-    struct elixir_names *before = p->held;
-    p->held = NULL;
-    if (p->configured || names->count == 0)
+    free(p->has);
+    p->has = names->count > 0 ? elixir_peer_copy_names(names) : NULL;
+    if (p->configured || p->has == NULL)
         e->ops.capabilities(e->context, mesh_str(p->name), names, p->shards);
-    else
-        p->held = elixir_peer_copy_names(names);
-    free(before);
 }
 
 /* This node may be left out of what a peer with other settings has. It finds that out before it offers it, since the
@@ -121,8 +118,8 @@ static void elixir_peer_end_settings(struct elixir *e, struct elixir_peer *p, bo
     p->shards = ok ? elixir_read_settings(value) : ELIXIR_SHARDS;
     if (p->shards != ELIXIR_SHARDS)
         p->retry_ms = now_ms + UNUSUAL_MS;
-    if (p->held != NULL)
-        elixir_peer_has(e, p, p->held);
+    if (p->has != NULL)
+        e->ops.capabilities(e->context, mesh_str(p->name), p->has, p->shards);
 }
 
 /* ---- a peer, step by step ---------------------------------------------------------------------------------------- */
@@ -337,7 +334,7 @@ static void elixir_peer_go_on_with(struct elixir *e, struct elixir_peer *p, uint
     const bool idle = e->step == STEP_IDLE;
     if (p->call != CALL_NONE || (!idle && p->in_round))
         return;
-    if (!p->configured && (p->runs || p->held != NULL)) {
+    if (!p->configured && (p->runs || (p->has != NULL && !p->spoke))) {
         call_settings(e, p, now_ms);
     } else if (!p->runs) {
         if (e->present > 0 && now_ms >= p->probe_ms)

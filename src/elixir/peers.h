@@ -11,7 +11,7 @@
  *     none while this node has no capability.
  *   - Then it is asked for its `config :mesh`, which says how it places ids. Until that is known it is told nothing,
  * and what it has is not passed on.
- *   - It is told what *this* node has, and only that, and again when that changes.
+ *   - It is told what *this* node has, and again when that changes.
  *   - An update about a node that arrives from another one is taken only until the node has spoken for itself in this
  *     connection; and never about a node that is not connected.
  *   - The others do not do so: a stale update about this node, from a third, may overwrite what it has told. So each is

@@ -18,6 +18,7 @@ enum {
     REGISTER_MS = 10000, /* so long ago a peer may have begun a registration that it tells of now */
     CHECKUP_MS = 600,    /* from the last change to a check-up, and between its tries */
     CHECKUP_TRIES = 8,
+    CHECKUP_REPAIRS = 64, /* of a table in one try */
     NOTES_MAX = 16,
 };
 
@@ -48,8 +49,9 @@ enum elixir_step { STEP_IDLE, STEP_ENTER, STEP_STOP, STEP_SYNC, STEP_EXIT, STEP_
 
 enum checkup_step {
     CHECKUP_COMPARE,   /* who has the capability? */
-    CHECKUP_CONNECTED, /* is the stranger connected? */
+    CHECKUP_CONNECTED, /* is the odd node connected? */
     CHECKUP_STRIKE,    /* it has nothing */
+    CHECKUP_VOUCH,     /* it has what it told this node */
     CHECKUP_RELEASE,   /* leave the rebalancing mode */
 };
 
@@ -57,10 +59,12 @@ struct elixir_checkup {
     uint32_t tries; /* that are left; 0: none is due */
     uint64_t due_ms;
     enum checkup_step step;
-    const struct elixir_own *own;             /* whose turn it is; NULL: all have had theirs */
-    bool differs;                             /* in this try */
-    bool lost;                                /* a node has gone, perhaps in the middle of a registration */
-    char stranger[ELIXIR_NAME_MAX_BYTES + 1]; /* has `own` there, and not here */
+    const struct elixir_own *own;        /* whose turn it is; NULL: all have had theirs */
+    bool differs;                        /* in this try */
+    bool lost;                           /* a node has gone, perhaps in the middle of a registration */
+    uint32_t repairs;                    /* in this try */
+    char odd[ELIXIR_NAME_MAX_BYTES + 1]; /* has `own` in one of the two tables only */
+    bool missing;                        /* … which is that of this node */
 };
 
 struct elixir_peer {
@@ -69,9 +73,10 @@ struct elixir_peer {
     bool runs;  /* Mesh */
     bool spoke; /* for itself, in this connection */
 
-    bool configured;           /* its settings are known … */
-    uint32_t shards;           /* … and are these: see elixir_read_settings */
-    struct elixir_names *held; /* what it has, until then; one block with the names, or NULL */
+    bool configured;          /* its settings are known … */
+    uint32_t shards;          /* … and are these: see elixir_read_settings */
+    struct elixir_names *has; /* one block with the names; NULL: nothing */
+    bool vouched;             /* this node has told others what it has */
 
     enum call_kind call; /* the one that is open */
     uint32_t number;
@@ -108,6 +113,9 @@ struct elixir {
     struct elixir_note notes[NOTES_MAX];
     size_t note_count;
 };
+
+/* NULL: no such peer is connected. */
+struct elixir_peer *elixir_peer_find(const struct elixir *e, mesh_bytes name);
 
 /* ---- calls.c: each opens a call to a peer that has none open ---- */
 

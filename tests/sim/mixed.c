@@ -305,17 +305,34 @@ static void mixed_check_holds(struct sim *sim)
         }
 }
 
+/* The capabilities that C nodes have, as bits: for these they put the tables of Elixir nodes right. */
+static uint32_t mixed_in_c(const struct sim *sim)
+{
+    uint32_t caps = 0;
+    for (uint16_t i = 0; i < sim->node_count; i++)
+        for (uint32_t cap = 0; cap < sim->caps && sim->nodes[i].cluster != NULL; cap++) {
+            const struct node *n = &sim->nodes[i];
+            mesh_bytes names[CLUSTER_MEMBERS_MAX];
+            const size_t count = cluster_nodes(n->cluster, sim_capability(cap), names);
+            for (size_t k = 0; k < count; k++)
+                if (names[k].len == strlen(n->name) && memcmp(names[k].data, n->name, names[k].len) == 0)
+                    caps |= 1U << cap;
+        }
+    return caps;
+}
+
 static bool mixed_is_forgotten(const struct sim *sim, uint16_t number)
 {
+    const uint32_t in_c = mixed_in_c(sim);
     bool any = false;
     for (uint16_t i = 0; i < sim->node_count; i++)
-        any = any ||
-              (sim->nodes[i].beam != NULL && beam_believes(&sim->nodes[i], number) != beam_has(&sim->nodes[number]));
+        any = any || (sim->nodes[i].beam != NULL &&
+                      (beam_believes(&sim->nodes[i], number) | in_c) != (beam_has(&sim->nodes[number]) | in_c));
     return any;
 }
 
 /* A node with Mesh 0.1.4 that comes up may tell the others that one of them has nothing, if it has not heard of that
- * itself yet. Without C nodes, too, it then has to register again. Whether one did. */
+ * itself yet. Where no C node has the capability, that one has to register again. Whether one did. */
 static bool mixed_remind(struct sim *sim)
 {
     for (uint16_t i = 0; i < sim->node_count; i++) {

@@ -615,10 +615,9 @@ static void what_a_change_leaves_behind_is_cleared_up(void **state)
     world_play(&w, "x@h", "nodes_for", "[:game]", "[:a@h, :c@h, :x@h]");
     world_play(&w, "x@h", "list", "[]", "[:a@h]");
     world_play(&w, "x@h", TELL, "[:c@h, []]", ":ok");
-    world_play(&w, "x@h", "exit_rebalancing_mode_local", "[[:game]]", ":ok");
-    world_wait(&w, 600);
     world_play(&w, "x@h", "nodes_for", "[:game]", "[:a@h, :x@h, :y@h]");
     world_play(&w, "x@h", "list", "[]", "[:a@h, :y@h]");
+    world_play(&w, "x@h", "exit_rebalancing_mode_local", "[[:game]]", ":ok");
     assert_false(world_asks(&w, "x@h"));
     world_wait(&w, 600);
     world_play(&w, "x@h", "nodes_for", "[:game]", "[:a@h, :x@h]");
@@ -628,6 +627,32 @@ static void what_a_change_leaves_behind_is_cleared_up(void **state)
     world_play(&w, "x@h", REBALANCE, NULL, ":ok");
     world_wait(&w, 2000);
     assert_false(world_asks(&w, "x@h"));
+    world_end(&w);
+}
+
+/* A newcomer has told x that y has nothing. Then y gives the capability up, and x hears of that too early. */
+static void a_forgotten_node_is_put_back(void **state)
+{
+    struct world w;
+    (void)state;
+    world_begin(&w);
+    world_own(&w, "game: a@h");
+    world_meet(&w, "x@h");
+    world_meet(&w, "y@h");
+    knows_for_long(&w, (const char *const[]){"x@h", "y@h"}, 2);
+    world_update(&w, "y@h", "y@h", "[:game, :web]");
+    world_own(&w, "game: a@h y@h");
+    w.by_hand = true;
+    world_wait(&w, 600);
+    world_play(&w, "x@h", "nodes_for", "[:game]", "[:a@h]");
+    world_play(&w, "x@h", "list", "[]", "[:a@h, :y@h]");
+    world_update(&w, "y@h", "y@h", "[:web]");
+    world_own(&w, "game: a@h");
+    world_play(&w, "x@h", TELL, "[:y@h, [:game, :web]]", ":ok");
+    world_wait(&w, 600);
+    world_play(&w, "x@h", "nodes_for", "[:game]", "[:a@h, :y@h]");
+    world_play(&w, "x@h", "list", "[]", "[:a@h, :y@h]");
+    world_play(&w, "x@h", TELL, "[:y@h, [:web]]", ":ok");
     world_end(&w);
 }
 
@@ -685,6 +710,7 @@ int main(void)
         cmocka_unit_test(what_moves_when_another_ends_is_stopped),
         cmocka_unit_test(whom_a_newcomer_misleads_is_told_again),
         cmocka_unit_test(what_a_change_leaves_behind_is_cleared_up),
+        cmocka_unit_test(a_forgotten_node_is_put_back),
         cmocka_unit_test(failures_are_noted_and_counted),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
