@@ -38,6 +38,7 @@ if(MESH_TESTS)
             --module $<TARGET_FILE:chaos_account> --durable $<TARGET_FILE:chaos_durable_account> --out ${CMAKE_BINARY_DIR}/chaos/brief)
         mesh_add_test(chaos demo_cluster 1800 ${PROJECT_SOURCE_DIR}/tests/system/demo_cluster_test.sh
             $<TARGET_FILE:mesh_demo_cluster> $<TARGET_FILE:mesh> $<TARGET_FILE:chaos_account>)
+        mesh_add_test(layers elixir 1800 ${CMAKE_CURRENT_SOURCE_DIR}/mixed/check.sh ${CMAKE_BINARY_DIR}/chaos/checked)
         # ctest begins with what costs most, and knows the seconds of the others from the run before.
         set_tests_properties(${MESH_PRESET}.chaos.brief PROPERTIES COST 120)
         mesh_add_test(system demo_beam 1800 ${PROJECT_SOURCE_DIR}/tests/system/demo_beam_test.sh

@@ -48,7 +48,7 @@ defmodule Mixed.Fleet do
 
   defp command("e" <> _ = name, others, options) do
     ~w(elixir --name #{node_of(name)} --cookie #{Node.get_cookie()} -pa ebin) ++
-      ["--erl", "-mesh shards #{options[:shards]}", "-e", "Mixed.Member.main(System.argv())", "--" | others]
+      ["-e", "Mixed.Member.main(System.argv())", "--", "#{options[:shards]}" | others]
   end
 
   @spec await(port, name) :: :ready | integer

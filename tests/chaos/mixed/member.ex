@@ -5,9 +5,10 @@ defmodule Mixed.Member do
   """
   @compile {:no_warn_undefined, [Mesh.Supervisor, Cluster.Supervisor]}
 
-  @doc "Starts Mesh, connects to the nodes, says so, and stays."
+  @doc "Starts Mesh with so many shards, connects to the nodes, says so, and stays."
   @spec main([String.t()]) :: no_return
-  def main(names) do
+  def main([shards | names]) do
+    Application.put_env(:mesh, :shards, String.to_integer(shards))
     Logger.configure(level: :warning)
     {:ok, _} = Mesh.Supervisor.start_link([])
     connect(Enum.map(names, &String.to_atom/1))

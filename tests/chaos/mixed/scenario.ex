@@ -106,6 +106,7 @@ defmodule Mixed.Scenario do
     {seen, faults} = count(run, if(run.options[:untimed], do: 30, else: 0))
     IO.puts("#{map_size(run.fleet)} nodes, #{MapSet.size(seen)} processes: #{length(faults)} faults")
     for fault <- Enum.take(faults, 3), do: IO.puts("    " <> fault)
+    if faults != [], do: Enum.each(Map.keys(run.fleet), &IO.puts("    #{&1} sees #{Enum.join(view(&1), " ")}"))
     %{run | seen: seen, looks: run.looks + 1, broken: run.broken + min(length(faults), 1)}
   end
 
@@ -114,7 +115,12 @@ defmodule Mixed.Scenario do
     names = Map.keys(run.fleet)
     {answered, failed} = Census.call(names, capabilities(run))
     seen = run.seen |> MapSet.difference(answered) |> Census.living(names) |> MapSet.union(answered)
-    faults = failed ++ Census.doubled(seen)
+    serving = for {{:shared, _}, pid} <- answered, uniq: true, do: node(pid)
+
+    idle =
+      for name <- run.registered ++ of_kind(run, "c"), Fleet.node_of(name) not in serving, do: "#{name} serves none"
+
+    faults = idle ++ failed ++ Census.doubled(seen)
 
     if faults != [] and again > 0 do
       Process.sleep(1000)
@@ -124,21 +130,24 @@ defmodule Mixed.Scenario do
     end
   end
 
-  # A node with Mesh 0.1.4 that comes up may tell the others that one of them has nothing, with C nodes or without. That
-  # one has to register again.
+  # A node with Mesh 0.1.4 that comes up may tell the others that one of them has nothing. Where no C node puts that
+  # right, it has to register again.
   @spec remind(t, non_neg_integer) :: t
   defp remind(run, times) do
     Process.sleep(@told_ms)
-    views = for name <- of_kind(run, "e"), do: :erpc.call(Fleet.node_of(name), Mesh, :nodes_for, [:shared])
+    views = for name <- of_kind(run, "e"), do: view(name)
     forgotten = Enum.find(run.registered, fn name -> Enum.any?(views, &(Fleet.node_of(name) not in &1)) end)
 
-    if forgotten && times > 0 do
+    if forgotten && times > 0 && of_kind(run, "c") == [] do
       IO.write("(forgotten by an Elixir node) ")
       remind(change({:register, forgotten}, run), times - 1)
     else
       run
     end
   end
+
+  @spec view(Fleet.name()) :: [node]
+  defp view(name), do: :erpc.call(Fleet.node_of(name), Mesh, :nodes_for, [:shared])
 
   @spec capabilities(t) :: [atom]
   defp capabilities(run), do: if(of_kind(run, "c") == [], do: [:shared], else: [:shared, :native])
