@@ -84,7 +84,7 @@ defmodule Terms.Random do
 
   # What C prints in another way: atoms with letters that it does not know, integers of over 1,024 bytes. docs/terms.md.
   def only_sent do
-    letters = fn -> pick({:हिन्दी, :ไทย, :עברית, :ἀρχή}) end
+    letters = fn -> pick({:"हिन्दी", :"ไทย", :"עברית", :"ἀρχή"}) end
     [letters.(), %{letters.() => letters.()}, [{letters.(), letters.()}], Integer.pow(3, 5600 + below(4000))]
   end
 
