@@ -72,10 +72,12 @@ static void enqueue(struct fabric *f, size_t from, size_t to, const struct contr
     mesh_buf_init(&packet->bytes);
     assert_int_equal(control_put(&packet->bytes, c, DIST_OFFERED, &message), MESH_OK);
     assert_int_equal(mesh_buf_append(&packet->bytes, message.data, message.len), MESH_OK);
-    struct packet **at = &f->nodes[to].queue[from];
-    while (*at)
-        at = &(*at)->next;
-    *at = packet;
+    struct fabric_node *n = &f->nodes[to];
+    if (n->queue[from] == NULL)
+        n->queue[from] = packet;
+    else
+        n->last[from]->next = packet;
+    n->last[from] = packet;
 }
 
 static void on_send(void *context, mesh_bytes peer, const struct control *c)

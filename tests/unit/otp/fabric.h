@@ -29,6 +29,7 @@ struct fabric_node {
     struct system system;
     bool linked[FABRIC_NODES_MAX];
     struct packet *queue[FABRIC_NODES_MAX]; /* for this node, by sender */
+    struct packet *last[FABRIC_NODES_MAX];  /* of each queue that is not empty */
     bool wants[FABRIC_NODES_MAX];           /* to connect */
     bool parts[FABRIC_NODES_MAX];           /* to disconnect */
     bool refuses;                           /* connects to it fail */
