@@ -61,7 +61,9 @@ size_t name_operator(const char *text, size_t len)
         "&&",   "**",   "++",  "--",  "->",  "..",  "<-",  "<=",  "<>",  "<~",  "==",  "=~",  ">=",  "|>",  "||",  "~>",
         "\\\\", "{}",   "!",   "%",   "&",   "*",   "+",   "-",   ".",   "/",   "<",   "=",   ">",   "@",   "^",   "|",
     };
-    for (size_t i = 0; i < sizeof operators / sizeof *operators; i++) {
+    for (size_t i = 0; len > 0 && i < sizeof operators / sizeof *operators; i++) {
+        if (operators[i][0] != text[0])
+            continue;
         size_t n = strlen(operators[i]);
         if (n <= len && memcmp(text, operators[i], n) == 0)
             return n;
