@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include <mesh/error.h>
+#include <mesh/term.h>
 
 #include "base/alloc.h"
 #include "base/path.h"
