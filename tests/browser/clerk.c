@@ -4,7 +4,7 @@
  *   :rest                  waits in mesh_blocking        :hang                 keeps its thread
  *   {:fail, Reason}        crashes                       {:think, Rounds}      uses the processor
  *   {:file, Bytes}         has a state so much larger    {:round, From, To}    calls the clerks with these numbers
- *   :dawdle                never finishes a snapshot
+ *   :dawdle                never finishes a snapshot     {:hire, From, To}     starts them by casts
  *   :remind                sets a reminder; built with CLERK_DURABLE, as the module Teller */
 #include <errno.h>
 #include <poll.h>
@@ -51,6 +51,25 @@ static int go_round(mesh_node *node, uint32_t from, uint32_t to)
     return error;
 }
 
+static int hire(mesh_node *node, uint32_t from, uint32_t to)
+{
+    int error = MESH_OK;
+    for (uint32_t n = from; n < to && error == MESH_OK; n++) {
+        char id[32];
+        snprintf(id, sizeof id, "clerk-%u", n);
+        error = mesh_cast(node, &(mesh_request){.module = "Clerk", .capability = "office", .id = mesh_str(id)});
+    }
+    return error;
+}
+
+static int nod(mesh_process *self, void *state, mesh_term message)
+{
+    (void)self;
+    (void)state;
+    (void)message;
+    return MESH_OK;
+}
+
 static int work(mesh_process *self, struct clerk *clerk, mesh_term message)
 {
     mesh_node *node = mesh_process_node(self);
@@ -65,6 +84,8 @@ static int work(mesh_process *self, struct clerk *clerk, mesh_term message)
     }
     if (mesh_match(message, "{:round, ~u, ~u}", &n, &to) == MESH_OK)
         return go_round(node, n, to);
+    if (mesh_match(message, "{:hire, ~u, ~u}", &n, &to) == MESH_OK)
+        return hire(node, n, to);
     if (mesh_match(message, ":rest") == MESH_OK)
         return mesh_blocking(node, rest, &(int){REST_MS});
     if (mesh_match(message, ":remind") == MESH_OK)
@@ -114,6 +135,7 @@ static const mesh_module module = {.size = sizeof module,
                                    .name = CLERK_DURABLE ? "Teller" : "Clerk",
                                    .state_size = sizeof(struct clerk),
                                    .handle_call = answer,
+                                   .handle_cast = nod,
                                    .snapshot = keep,
                                    .restore = restore,
                                    .durable = CLERK_DURABLE};

@@ -3,24 +3,25 @@
 import {strict as assert} from "node:assert";
 import {readFileSync} from "node:fs";
 import {setTimeout as sleep} from "node:timers/promises";
-import {browser, call, click, find, front, OFFICE, open, sees, startCluster, tuple} from "./stage.mjs";
+import {admin, browser, call, click, find, front, OFFICE, open, sees, startCluster, tuple} from "./stage.mjs";
 
 const [count = 3, processes = 600000] = process.argv.slice(2).map(Number);
 assert(count >= 2 && processes >= 1000, "expected 2 or more NODES, and 1000 or more PROCESSES");
 const WATCH_MS = 20000;
 const TICK_MS = 10;
-const CALLERS = 900;
-const ROUND = 500;
+const HIRED_AT_ONCE = 20000;
 
 const nodes = await startCluster(Object.fromEntries(Array.from({length: count}, (_, i) => [`n${i}`, OFFICE])));
-await Promise.all(
-    Array.from({length: CALLERS}, async (_, caller) => {
-        for (let from = caller * ROUND; from < processes; from += CALLERS * ROUND)
-            assert.equal(
-                typeof (await call(`courier-${caller}`, tuple(":round", from, Math.min(from + ROUND, processes)))),
-                "number",
-            );
-    }),
+console.log(`${count} nodes run after ${Math.round(process.uptime())} s`);
+for (let from = 0; from < processes; from += HIRED_AT_ONCE)
+    while (
+        typeof (await call("recruiter", tuple(":hire", from, Math.min(from + HIRED_AT_ONCE, processes)))) !== "number"
+    )
+        await sleep(100);
+/** @type {Answer<Stats>[]} */
+const stats = (await admin("stats")).nodes;
+console.log(
+    `${stats.reduce((n, {value}) => n + Number(value?.processes), 0)} processes after ${Math.round(process.uptime())} s`,
 );
 
 /** Of each node since its start: utime and stime. */
