@@ -1,8 +1,8 @@
 /* Who asks what, and who gets the same answer: see survey.h. An answer is made by a task of the node, on a helper
  * thread of it, since the answers of nodes are waited for and terms are written by recursion (survey_work.c).
  *
- * The lock is for the list and for what is not done yet; a finding that is done never changes. Nothing is called with
- * it held. */
+ * The lock is for the list and for what is not done yet; the answer of one that is done never changes. Nothing is
+ * called with it held. */
 #include "http/survey.h"
 
 #include <pthread.h>
@@ -25,6 +25,7 @@ struct finding {
     struct finding *next;
     atomic_uint holders; /* the list, each guest who has it, and the task that makes it */
     bool done;
+    bool stale; /* a change was made since it was asked: nobody else gets it */
     uint64_t done_ms;
     struct survey_guest *guests; /* until it is done */
     const struct question *question;
@@ -117,6 +118,8 @@ static void survey_end(struct finding *f)
     f->guests = NULL;
     f->done = true;
     s->under_way--;
+    for (struct finding *other = s->findings; other != NULL && f->question->changes; other = other->next)
+        other->stale = true;
     f->done_ms = http_now_ms();
     pthread_mutex_unlock(&s->lock);
     while (guest != NULL) {
@@ -166,7 +169,8 @@ static struct finding *survey_take_old(struct survey *s)
 static struct finding *survey_find(const struct survey *s, const struct question *question, const mesh_buf *args)
 {
     for (struct finding *f = s->findings; f != NULL; f = f->next)
-        if (f->question == question && f->args.len == args->len && memcmp(f->args.data, args->data, args->len) == 0)
+        if (!f->stale && f->question == question && f->args.len == args->len &&
+            memcmp(f->args.data, args->data, args->len) == 0)
             return f;
     return NULL;
 }

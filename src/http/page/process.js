@@ -128,8 +128,7 @@ export class Process {
         });
         const doing = look ? text(look.doing) : NONE;
         const stillBusy = this.shown?.busy && doing !== "idle" && doing !== "";
-        const stillAway = this.shown?.alive === false && doing === "";
-        if (!stillBusy && !stillAway && text(this.shown?.state).length < SMALL_STATE)
+        if (!stillBusy && text(this.shown?.state).length < SMALL_STATE)
             this.showState(await ask("show", capability, module, id));
         this.sums.show({
             status: doing || (this.shown?.state ? "asleep" : "not running"),

@@ -399,6 +399,7 @@ static void a_node_without_a_cluster_has_a_dashboard(void **state)
     answers(w, "GET /admin/show/lab/Probe/=..", "", 200, "\"alive\":true");
     answers(w, "POST /admin/sleep/lab/Probe/=..", "", 400, "its state would be lost");
     answers(w, "POST /admin/stop/lab/Probe/=..", "", 200, "nonode@nohost");
+    answers(w, "GET /admin/show/lab/Probe/=..", "", 200, "\"alive\":false");
     answers(w, "POST /admin/stop/lab/Probe/=..", "", 409, "MESH_ENOPROCESS");
     answers(w, "GET /admin/log/x", "", 404, "expected /admin/log/SECONDS");
     answers(w, "GET /admin/find/%", "", 400, "two hexadecimal digits");
