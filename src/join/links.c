@@ -88,14 +88,12 @@ static void join_link_on_up(void *context, struct net_link *link)
     pthread_mutex_unlock(&j->lock);
 }
 
+/* Whether it is for the membership. What a program sends to a server of that name is not: it would end the link. */
 static bool join_link_is_to_mesh(const struct control *c)
 {
-    static const uint8_t mesh[] = {119, 4, 'm', 'e', 's', 'h'}; /* as we write it */
-    if (c->kind != CONTROL_SEND_NAME)
-        return false;
-    if (c->to.len == sizeof mesh && memcmp(c->to.data, mesh, sizeof mesh) == 0)
-        return true;
-    return mesh_match(c->to, ":mesh") == MESH_OK;
+    return c->kind == CONTROL_SEND_NAME && mesh_match(c->to, ":mesh") == MESH_OK &&
+           mesh_match(c->message, "{:\"$gen_call\", _, _}") != MESH_OK &&
+           mesh_match(c->message, "{:\"$gen_cast\", _}") != MESH_OK;
 }
 
 /* What is for the requests of the membership, from a BEAM node. */

@@ -385,6 +385,24 @@ static void functions_of_other_nodes(void **state)
     agent_stop(a);
 }
 
+static void a_cast_to_the_name_mesh_ends_no_link(void **state)
+{
+    const mesh_server library = mesh_server_named("mesh", "b@127.0.0.1");
+    mesh_node *nodes[2];
+    (void)state;
+    nodes_begin();
+    script_reset();
+    nodes[0] = nodes_start("a@127.0.0.1", NULL, NULL);
+    nodes[1] = nodes_start("b@127.0.0.1", NULL, NULL);
+    nodes_connect(nodes[0], nodes[1]);
+    nodes_give(nodes, 2);
+    const int here = count_all(nodes[0], 1);
+    assert_int_equal(mesh_gen_cast(nodes[0], &library, (mesh_term){0}), MESH_OK);
+    assert_int_equal(count_all(nodes[0], 2), here);
+    agent_stop(nodes[0]);
+    agent_stop(nodes[1]);
+}
+
 static void discovery_connects_and_connects_again(void **state)
 {
     static const char *const hosts[] = {"a@127.0.0.1", "b@127.0.0.1", "c@127.0.0.1"};
@@ -426,6 +444,7 @@ int main(void)
         cmocka_unit_test(functions_of_other_nodes),
         cmocka_unit_test(a_node_calls_itself),
         cmocka_unit_test(a_stop_ends_calls_of_functions),
+        cmocka_unit_test(a_cast_to_the_name_mesh_ends_no_link),
         cmocka_unit_test(discovery_connects_and_connects_again),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
