@@ -13,6 +13,7 @@
 
 #include <mesh/cluster.h>
 #include <mesh/cpp/call.hpp>
+#include <mesh/groups.h>
 #include <mesh/process.h>
 #include <mesh/stats.h>
 
@@ -123,6 +124,14 @@ class node_ref
     template <class M> void cast(const address &to, const M &message, const call_options &options = {}) const
     {
         check(try_cast(to, message, options), "casting to a process");
+    }
+
+    // Sends a message to the subscribers of a topic on all nodes: mesh_publish.
+    template <class M> void publish(std::string_view topic, const M &message) const
+    {
+        const detail::message_of<M> encoded(message);
+        check(encoded.error(), "publishing");
+        check(mesh_publish(node_, detail::bytes_of(topic), encoded.view()), "publishing");
     }
 
     // Calls a server of any node by pid or name (mesh_server_pid, mesh_server_named, mesh_server_global), as

@@ -148,6 +148,16 @@ class process
         mesh_trap_exits(self_, trap);
     }
 
+    // What is published to a topic comes as infos: mesh_subscribe.
+    void subscribe(std::string_view topic)
+    {
+        check(mesh_subscribe(self_, detail::bytes_of(topic)), "subscribing");
+    }
+    void unsubscribe(std::string_view topic)
+    {
+        check(mesh_unsubscribe(self_, detail::bytes_of(topic)), "unsubscribing");
+    }
+
     // Sends the process itself an info later.
     template <class M> mesh_timer send_after(std::chrono::milliseconds delay, const M &message)
     {

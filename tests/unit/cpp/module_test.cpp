@@ -377,6 +377,32 @@ void nodes()
     node.stop();
 }
 
+// ---- Topics ----
+
+struct listener {
+    int heard = 0;
+    int handle_call(mesh::process &self, mesh::term listens) const
+    {
+        listens.as<bool>() ? self.subscribe("news") : self.unsubscribe("news");
+        return heard;
+    }
+    void handle_info(mesh::process &, mesh::term news)
+    {
+        heard += news.as<int>();
+    }
+};
+
+void topics(mesh::node &node)
+{
+    const mesh::address ear{"bank", "Listener", "ear"};
+    node.add(mesh::module<listener>("Listener"));
+    CHECK(node.call<int>(ear, true) == 0);
+    node.publish("news", 3);
+    CHECK(node.call<int>(ear, false) == 3);
+    node.publish("news", 4);
+    CHECK(node.call<int>(ear, false) == 3);
+}
+
 } // namespace
 
 int main()
@@ -395,6 +421,7 @@ int main()
         answers(node);
         infos(node);
         tasks(node);
+        topics(node);
         node.cast({"bank", "Account", "last"}, 1);
     }
     CHECK(alive == 0); // the destructor of the node ends what lives
