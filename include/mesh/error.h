@@ -38,7 +38,7 @@
     X(ENOQUORUM, "too few nodes are linked for this node to decide")                                                   \
     X(EPLUGIN, "the shared object has no modules for this program")                                                    \
     X(ELOST, "the link to the node of the process broke; the outcome is unknown")                                      \
-    X(ENOSTORE, "a durable module needs a store that mesh_store_open has opened")                                      \
+    X(ENOSTORE, "a durable module needs a store: mesh run --store, or mesh_store_open")                                \
     X(ENOTSAVED, "the state was not saved, since another node has changed it; nothing has happened")                   \
     X(ENOTDURABLE, "only a durable process can keep a key, and its node must be of a version that does")               \
     X(EDENIED, "the certificate of the node does not allow it to call, or to serve, this capability")

@@ -486,6 +486,7 @@ static int cli_ask_find_target(struct ask *a)
         for (size_t i = 0; i < names->count && i < CANDIDATES_MAX; i++)
             fprintf(stderr, " %s", names->name[i]);
         fputs("; --node names one\n", stderr);
+        fputs(names->count > 0 ? "Check --cookie.\n" : "Start one with mesh run --name.\n", stderr);
         code = EXIT_FAILED;
     }
     mesh_names_free(names);

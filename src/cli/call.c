@@ -53,7 +53,10 @@ static int cli_call_parse(const struct ask *a, const char *text, const char *wha
         return EXIT_DONE;
     words_quote(text, strlen(text), quote, sizeof quote);
     if (rc == MESH_EINVAL)
-        return verb_misuse(a->verb, "%s: expected a term, got %s: fault in column %zu", what, quote, column);
+        return verb_misuse(a->verb,
+                           "%s: expected a term, got %s: fault in column %zu\n"
+                           "Terms are written as in Elixir: :look, \"text\", {:bid, 3}, %%{qty: 3}",
+                           what, quote, column);
     return verb_misuse(a->verb, "%s: %s", what, mesh_strerror(rc));
 }
 
@@ -100,6 +103,17 @@ static int cli_call_print_reply(const struct ask *a, mesh_term answer)
     return rc == MESH_OK ? EXIT_DONE : EXIT_FAILED;
 }
 
+/* Names the usual cause of an error whose own text does not. */
+static void cli_call_advise(const struct ask *a, mesh_term answer)
+{
+    if (a->value != NULL && mesh_match(answer, "{:error, %{error: :MESH_EINVAL}}") == MESH_OK)
+        fputs("A key cannot be used again with another payload.\n", stderr);
+    else if (mesh_match(answer, "{:error, %{error: :MESH_ENOCAPABILITY}}") == MESH_OK)
+        fputs("See mesh capabilities. A node has none while it waits for its peers (--wait-for).\n", stderr);
+    else if (mesh_match(answer, "{:error, %{error: :MESH_ENOMODULE}}") == MESH_OK)
+        fputs("A module is called by the .name in its source, with the same capitals.\n", stderr);
+}
+
 static int cli_call(struct ask *a, const struct cli_call_words *m)
 {
     mesh_buf args, value;
@@ -116,6 +130,8 @@ static int cli_call(struct ask *a, const struct cli_call_words *m)
     int code = ask_call(a, "call", mesh_buf_term(&args), a->timeout_ms + 1000, &value);
     if (code == EXIT_DONE)
         code = cli_call_print_reply(a, mesh_buf_term(&value));
+    else
+        cli_call_advise(a, mesh_buf_term(&value));
     mesh_buf_fini(&value);
     mesh_buf_fini(&args);
     return code;

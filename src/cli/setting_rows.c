@@ -56,8 +56,8 @@ const struct setting_row setting_rows[SETTING_COUNT] = {
         SETTING_LIST(NULL, "connect", "connect", SETTING_KIND_LIST, FORM_FULL, "NODE", "node to connect to"),
     [SETTING_WAIT_FOR] =
         SETTING_NUMBER("wait-for", 0, SETTING_U16, 0, NULL, "N", "nodes to be linked to before serving"),
-    [SETTING_LISTEN] =
-        SETTING_TEXT("listen", FORM_ADDRESS, "ADDRESS", "to listen on for other nodes; default all", 0, false),
+    [SETTING_LISTEN] = SETTING_TEXT("listen", FORM_ADDRESS, "ADDRESS",
+                                    "for other nodes; default all, or the name's loopback", 0, false),
     [SETTING_PORT] = SETTING_NUMBER("port", 1, SETTING_U16, 0, "any", "PORT", "to listen on for other nodes"),
     [SETTING_EPMD_PORT] =
         SETTING_NUMBER("epmd-port", 1, SETTING_U16, 0, "ERL_EPMD_PORT, else 4369", "PORT", "of epmd on every machine"),

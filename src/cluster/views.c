@@ -175,8 +175,9 @@ static void views_tell_store(const struct cluster *c, const struct cluster_cap *
     int n = snprintf(text, size, "%s serves none of it: its durable processes are in ",
                      odd == SELF ? "this node" : "a node");
     if (is != NULL && ought != NULL)
-        snprintf(text + n, size - (size_t)n, "%s, and those of %.*s, which was there first, in %s", is, (int)whose.len,
-                 (const char *)whose.data, ought);
+        snprintf(text + n, size - (size_t)n,
+                 "%s, and those of %.*s, which was there first, in %s; only a database can be shared (postgresql://)",
+                 is, (int)whose.len, (const char *)whose.data, ought);
     else
         snprintf(text + n, size - (size_t)n, "another store than those of %.*s, which was there first", (int)whose.len,
                  (const char *)whose.data);

@@ -165,6 +165,7 @@ run 1 "$program" nodes --node a@127.0.0.1 --cookie other
 has_error '^mesh nodes: cannot connect to a@127\.0\.0\.1: .*cookies differ$'
 run 1 "$program" nodes --cookie other
 has_error '^mesh nodes: epmd knows no node on this machine .* with this cookie; it knows a b c; --node names one$'
+has_error '^Check --cookie'
 run 1 "$program" nodes --node d@127.0.0.1
 has_error '^mesh nodes: cannot connect to d@127\.0\.0\.1: the epmd of its host does not know it$'
 run 1 "$program" nodes --node a@localhost

@@ -35,6 +35,7 @@ pay() { "$program" call accounts Account carol '{:deposit, 7}' --key "$1" --cook
 if "$program" call accounts Account carol '{:deposit, 8}' --key july --cookie mesh 2>"$dir/key"; then
     fail "a key with another payload"
 fi
+grep -q 'with another payload' "$dir/key" || fail "a key used twice: $(cat "$dir/key")"
 grep -q '^mesh call: MESH_EINVAL: ' "$dir/key" || fail "a key with another payload: $(cat "$dir/key")"
 if pay '' 2>"$dir/key"; then fail "an empty key"; fi
 grep -qx 'mesh call: --key: expected 1 to 255 bytes' "$dir/key" || fail "an empty key: $(cat "$dir/key")"

@@ -230,10 +230,10 @@ static void both_stores_are_named(void **state)
     pair_wait(&p, 3000);
     assert_string_equal(pair_told(&p, 0, CLUSTER_NOTE_DISAGREE)->text,
                         "this node serves none of it: its durable processes are in a.db, and those of b@h, which "
-                        "was there first, in b.db");
+                        "was there first, in b.db; only a database can be shared (postgresql://)");
     assert_string_equal(pair_told(&p, 1, CLUSTER_NOTE_DISAGREE)->text,
                         "a node serves none of it: its durable processes are in a.db, and those of b@h, which "
-                        "was there first, in b.db");
+                        "was there first, in b.db; only a database can be shared (postgresql://)");
     pair_fini(&p);
 }
 
