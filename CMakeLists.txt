@@ -1,8 +1,8 @@
-# Mesh: distributed process management by capability.
+# Mesh: virtual actors for C and C++.
 #
 # Built through the presets of CMakePresets.json (release, debug, asan, tsan, fuzz); `make help` lists the commands.
 cmake_minimum_required(VERSION 3.25)
-project(mesh VERSION 0.1.0 LANGUAGES C CXX DESCRIPTION "Distributed process management by capability")
+project(mesh VERSION 0.1.0 LANGUAGES C CXX DESCRIPTION "Virtual actors for C and C++")
 
 set(MESH_PRESET "release" CACHE STRING "Name of the preset: prefixes the test names")
 set(MESH_SANITIZE "" CACHE STRING "Sanitizers of this build: empty, address or thread")

@@ -1,6 +1,6 @@
 /* The process that every benchmark calls, a counter, and the 500 tasks that call it.
  *
- * One call is what a program would write: build the payload, mesh_call with the default time-out, match the reply; the
+ * One call is what a program would write: build the payload, mesh_call with the default timeout, match the reply; the
  * handler matches the payload and builds the reply. Nothing is cached between calls, and statistics are on. */
 #include <stdio.h>
 #include <string.h>

@@ -5,7 +5,7 @@ check_pie_supported(LANGUAGES C CXX)
 set(CMAKE_POSITION_INDEPENDENT_CODE ON)
 
 # Without CMake's -DNDEBUG: the asserts here are cheap, and stay on in what ships and under the sanitizers. -O3 is 4 % of a
-# call (docs/performance.md). Names and lines are enough for backtraces, profiles and reports, and take a fifth less time
+# call. Names and lines are enough for backtraces, profiles and reports, and take a fifth less time
 # to compile than all that a debugger wants: the preset debug has that.
 set(optimise "-O3 -g1")
 if(MESH_SANITIZE)
@@ -109,8 +109,8 @@ endif()
 
 # A mesh_term is passed by value, in memory: tuned for an average processor, compilers copy it there by 16 bytes at once
 # right after they have written its fields one by one. A processor cannot forward that from its stores, and waits until
-# they have reached the cache. Tuned for processors that are slow at such copies, gcc copies by 8 bytes: 7 % of a call
-# (docs/performance.md). The instructions stay those of any x86-64. With that tuning gcc would clear and copy structs by
+# they have reached the cache. Tuned for processors that are slow at such copies, gcc copies by 8 bytes: 7 % of a call.
+# The instructions stay those of any x86-64. With that tuning gcc would clear and copy structs by
 # `rep stos` and `rep movs`, which are slow to start: 3 % of a remote call.
 if(CMAKE_BUILD_TYPE STREQUAL "RelWithDebInfo" AND NOT MESH_SANITIZE AND CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
     target_compile_options(mesh_flags INTERFACE -mtune=core2 $<$<COMPILE_LANG_AND_ID:C,GNU>:-mstringop-strategy=libcall>)

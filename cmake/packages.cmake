@@ -21,7 +21,7 @@ set(CPACK_DEBIAN_PACKAGE_GENERATE_SHLIBS ON)
 set(CPACK_DEBIAN_PACKAGE_GENERATE_SHLIBS_POLICY >=) # src/libmesh.map: what is there stays
 set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION ON)
 
-set(about "Mesh is process management by capability: a program registers
+set(about "Mesh is a C library for virtual actors: a program registers
 capabilities and calls processes by their ids. Mesh starts a process where
 it belongs, among all nodes of a cluster, and brings the answer back. Its
 nodes speak the Erlang distribution protocol.")

@@ -1,4 +1,4 @@
-/* Mesh: distributed process management by capability. Programs include this header alone. */
+/* Mesh: virtual actors for C and C++. Programs include this header alone. */
 #ifndef MESH_H
 #define MESH_H
 

@@ -9,7 +9,7 @@
  * From mesh_test_begin to mesh_test_end the nodes that this thread starts have no threads, and the time of the thread
  * stands still. Handlers run when the test lets them: in the functions below, and in those of mesh.h that wait, such as
  * mesh_call, until these return. When such a function waits and nothing is left to do, the clock goes on to the next
- * timer or deadline: a call that nobody answers ends by its time-out, at once. A loop that polls has to let things
+ * timer or deadline: a call that nobody answers ends by its timeout, at once. A loop that polls has to let things
  * happen itself: mesh_test_step.
  *
  * The runtime is the one that runs in production. Different are: one worker for each node, no reports of stuck handlers
@@ -21,7 +21,7 @@
  * The order in which one sender's messages reach one process stays.
  *
  * A test that asks for what cannot be ends with a message on standard error and abort(): one that waits without a
- * time-out for what can never come, or a function below that is called in a handler or without mesh_test_begin. Other
+ * timeout for what can never come, or a function below that is called in a handler or without mesh_test_begin. Other
  * threads are not concerned; they may not use the nodes of this one, and this one uses none that it started before. */
 #ifndef MESH_TEST_H
 #define MESH_TEST_H
@@ -49,7 +49,7 @@ MESH_API const char *mesh_test_call(mesh_node *node, const char *capability, con
 MESH_API uint64_t mesh_test_now_ms(void);
 
 /* Lets ms pass: everything that is due in between happens, each at its time, and what follows from it. Timers fire to
- * the millisecond, and so do reminders. Processes with an idle time-out end up to 2 s after it. */
+ * the millisecond, and so do reminders. Processes with an idle timeout end up to 2 s after it. */
 MESH_API void mesh_test_advance(uint64_t ms);
 
 /* ---- One thing at a time ---- */

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Installs what is missing, builds, and plays every scenario with real nodes (docs/reliability.md), or those that are
+# Installs what is missing, builds, and plays every scenario with real nodes (CONTRIBUTING.md), or those that are
 # named: scripts/chaos.sh [--brief] [--untimed] [SCENARIO...]
 # The scenario `durable` is the bank of examples/, whose program is killed 200 times under load: with its accounts in a
 # file, and as often with them in PostgreSQL. `mixed` has Elixir and C nodes: tests/chaos/mixed/.

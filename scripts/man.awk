@@ -93,7 +93,7 @@ END {
     end_list()
     print ".Sh EXIT STATUS\n.Bl -tag -width Ds"
     print ".It 0\nDone.\n.It 1\nIt was tried, and standard error says why it did not work."
-    print ".It 2\nThe command line or the configuration cannot be meant.\n.El"
+    print ".It 2\nThe command line or the configuration is invalid.\n.El"
     while (EXAMPLES != "" && (getline line <EXAMPLES) > 0)
         print line
     print ".Sh SEE ALSO\n.Xr mesh 1"

@@ -1,7 +1,7 @@
 # One set of objects, two libraries. Tests link the static one and so reach internal functions.
 #
 # The sources are compiled as two units, each optimised once and as a whole: the path of a call goes through five folders,
-# and compiled as one it is a sixth faster (docs/performance.md). So every name at file scope stands once in src/
+# and compiled as one it is a sixth faster. So every name at file scope stands once in src/
 # (scripts/check_names.sh). The preset debug compiles each file by itself, as tools and people want it while they work.
 add_library(mesh_objects OBJECT)
 set(together ON)

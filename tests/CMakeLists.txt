@@ -23,7 +23,7 @@ set(MESH_TEST_ENVIRONMENT
 # In a fresh build ctest knows no times, and would begin these too late: beside others they wait for a minute or two.
 set(MESH_TESTS_FIRST unit.abroad_links unit.distribution_atoms stress.cluster system.discovery_beam)
 
-# mesh_add_test(LABEL NAME TIMEOUT COMMAND…): any command as a test. The time-out is for what hangs: half an hour, however
+# mesh_add_test(LABEL NAME TIMEOUT COMMAND…): any command as a test. The timeout is for what hangs: half an hour, however
 # little a test takes when nothing else runs.
 function(mesh_add_test label name timeout)
     set(test ${MESH_PRESET}.${label}.${name})

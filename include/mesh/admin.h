@@ -39,7 +39,7 @@ MESH_API int mesh_epmd_run(const mesh_epmd_options *options, mesh_reason *reason
  * host: a name or an address; NULL: this machine. port: 0: that of ERL_EPMD_PORT, else 4369.
  * names: the caller frees them with mesh_names_free. reason: may be NULL; set after MESH_ESYSTEM and MESH_EINVAL.
  * Errors: MESH_EINVAL (ERL_EPMD_PORT is no port), MESH_ESYSTEM (no epmd answers there as one does).
- * Source: net_adm:names/1. */
+ * In Elixir: :net_adm.names/1. */
 MESH_API int mesh_epmd_names(const char *host, uint16_t port, mesh_names **names, mesh_reason *reason);
 
 #ifdef __cplusplus

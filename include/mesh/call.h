@@ -20,7 +20,7 @@ extern "C" {
 enum { MESH_DEFAULT_TIMEOUT_MS = 5000 };
 
 /* What to send where. Everything it points to is the caller's and may end after the function that takes it returns.
- * Source: %Mesh.Request{}. Zero what is not used, reserved included. */
+ * In Elixir: %Mesh.Request{}. Zero what is not used, reserved included. */
 typedef struct mesh_request {
     const char *module;     /* a registered module's name */
     mesh_bytes id;          /* 1 to 4096 bytes of any value */
@@ -52,7 +52,7 @@ typedef struct mesh_result {
  * MESH_ESUSPENDED, MESH_ELIMIT, MESH_EBACKOFF, MESH_EINIT, MESH_ESTOPPING, MESH_ECYCLE (the call closes a ring
  * of handlers that wait for each other), MESH_ENOMEM. Errors after which the message may have been handled:
  * MESH_ETIMEOUT, MESH_ECRASHED, MESH_ENOREPLY. Inside a handler also MESH_ESTOPPING when its own process is to end:
- * return then. Source: Mesh.call/1. */
+ * return then. In Elixir: Mesh.call/1. */
 MESH_API int mesh_call(mesh_node *node, const mesh_request *request, mesh_result *result);
 
 /* Releases a result's value; it is nil then. A second release does nothing. Same thread or handler as the call. */
@@ -60,7 +60,8 @@ MESH_API void mesh_result_release(mesh_result *result);
 
 /* Sends a message that nobody waits for; returns at once, with what is known at once (the errors above that do not
  * depend on the process's handlers). MESH_EBUSY: a full mailbox here, or too much waits for the process's node; send it
- * again a little later. A process that then refuses to start is counted and logged. Any thread. Source: Mesh.cast/1. */
+ * again a little later. A process that then refuses to start is counted and logged. Any thread. In Elixir: Mesh.cast/1.
+ */
 MESH_API int mesh_cast(mesh_node *node, const mesh_request *request);
 
 /* Called once when an asynchronous call ends, on a worker thread: it may not block or suspend (mesh_call gives
@@ -148,7 +149,7 @@ static inline mesh_server mesh_server_global(mesh_term name)
  * name), MESH_EBUSY (a full mailbox here, or too much waits for the
  * link), MESH_ESUSPENDED, MESH_ECONTEXT, MESH_ECYCLE, MESH_ESTOPPING, MESH_ENOMEM. Errors after which it may have been
  * handled: MESH_ETIMEOUT; MESH_ECRASHED (the server has ended: value is the reason, :normal too); MESH_ELOST
- * (noconnection: the node cannot be reached, or the link broke); of a process of this node MESH_ENOREPLY. Source:
+ * (noconnection: the node cannot be reached, or the link broke); of a process of this node MESH_ENOREPLY. In Elixir:
  * GenServer.call/3. */
 MESH_API int mesh_gen_call(mesh_node *node, const mesh_server *to, mesh_term request, uint32_t timeout_ms,
                            mesh_result *result);
@@ -156,7 +157,7 @@ MESH_API int mesh_gen_call(mesh_node *node, const mesh_server *to, mesh_term req
 /* Sends a server a message that nobody waits for: handle_cast. MESH_OK says that it is on its way. Any thread and
  * inside handlers. Errors: MESH_EINVAL, MESH_EBADNAME, MESH_EBADTERM, MESH_ETOOBIG, MESH_ENOPROCESS (of this node, or
  * no such global name; also another node's while this one has not joined a cluster), MESH_EBUSY, MESH_ENOMEM,
- * MESH_ESTOPPING. Source: GenServer.cast/2. */
+ * MESH_ESTOPPING. In Elixir: GenServer.cast/2. */
 MESH_API int mesh_gen_cast(mesh_node *node, const mesh_server *to, mesh_term message);
 
 /* ---- Completions for programs with an event loop of their own ---- */

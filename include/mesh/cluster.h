@@ -87,15 +87,15 @@ MESH_API int mesh_cluster_join(mesh_node *node, const mesh_cluster_options *opti
 
 /* Connects to a node, once, and waits until it is connected; timeout_ms 0: does not wait. For nodes that ought to stay
  * connected use discovery. Errors: MESH_EINVAL (not part of a cluster), MESH_EBADNAME, MESH_ETIMEOUT, MESH_ELOST (it
- * cannot be reached, or refuses: the log says why), MESH_ESTOPPING. Source: Node.connect/1. */
+ * cannot be reached, or refuses: the log says why), MESH_ESTOPPING. In Elixir: Node.connect/1. */
 MESH_API int mesh_connect(mesh_node *node, const char *name, uint32_t timeout_ms);
 
 /* Ends the connection to a node, soon. Discovery may connect it again. Errors: MESH_EINVAL, MESH_ENOPROCESS (it is not
- * connected). Source: Node.disconnect/1. */
+ * connected). In Elixir: Node.disconnect/1. */
 MESH_API int mesh_disconnect(mesh_node *node, const char *name);
 
 /* The nodes that are connected now, without this one; the caller frees them with mesh_names_free. hidden: also the
- * hidden ones. Errors: MESH_EINVAL. Source: Node.list/0. */
+ * hidden ones. Errors: MESH_EINVAL. In Elixir: Node.list/0. */
 MESH_API int mesh_nodes(mesh_node *node, bool hidden, mesh_names **names);
 
 /* Waits until count visible nodes, this one included, are connected, and no shard of theirs is under way to this one.
@@ -131,9 +131,9 @@ MESH_API int mesh_rpc(mesh_node *node, const char *target, const char *module, c
  *   an error                      {:badrpc, {:EXIT, {Error, Stack}}}            error Error
  *   mesh_from_drop, node stops    {:badrpc, {:EXIT, :noreply}}                  exit :noreply
  *
- * Error is the name of the error in lower case, without MESH_E: :inval for MESH_EINVAL. There is no time-out here: a
+ * Error is the name of the error in lower case, without MESH_E: :inval for MESH_EINVAL. There is no timeout here: a
  * caller has its own. When it has given up, or its node is gone, the answer is dropped.
- * docs/from-elixir.md has an example. */
+ * docs/elixir.md has an example. */
 typedef int (*mesh_export_fn)(void *context, mesh_node *node, mesh_from from, mesh_term args);
 
 /* Lets other nodes call fn by rpc and erpc, as Module:Function/Arity. Elixir's MyApp.Pricing is "Elixir.MyApp.Pricing".
@@ -141,7 +141,7 @@ typedef int (*mesh_export_fn)(void *context, mesh_node *node, mesh_from from, me
  * long as context has to be there.
  * Errors: MESH_EINVAL (NULL, or an arity over 255), MESH_EBADNAME (as mesh_put_atom), MESH_EEXISTS (one of these names
  * and this arity is exported, or the module is one that the node itself answers for: mesh, mesh_admin, global,
- * Elixir.Mesh and what is below it, …), MESH_ELIMIT (4,096 different ones were exported). Any thread. Source: a
+ * Elixir.Mesh and what is below it, …), MESH_ELIMIT (4,096 different ones were exported). Any thread. In Elixir: a
  * function of a module. */
 MESH_API int mesh_export(mesh_node *node, const char *module, const char *function, uint32_t arity, mesh_export_fn fn,
                          void *context);
@@ -176,7 +176,7 @@ typedef struct mesh_cluster_stats {
     uint64_t bytes_out;   /* likewise */
     uint64_t connections; /* made */
     uint64_t refused;     /* connections that were refused or ended for what came on them */
-    uint64_t unheeded;    /* what nodes with Mesh 0.1.4 were asked for when shards moved, and did not do */
+    uint64_t unheeded;    /* what nodes with Elixir Mesh were asked for when shards moved, and did not do */
     uint64_t retold;      /* to such nodes what this one has, since they had heard otherwise */
 
     /* Now */

@@ -2,7 +2,7 @@
  *
  * A strategy says which nodes ought to be connected, and goes on saying so: a node that went away and came back is
  * connected again without help. Names of strategies and options are libcluster's, times have their unit behind them. A
- * struct of zeros is the default, but for what says where to look. docs/discovery.md says more. */
+ * struct of zeros is the default, but for what says where to look. docs/program.md says more. */
 #ifndef MESH_DISCOVERY_H
 #define MESH_DISCOVERY_H
 

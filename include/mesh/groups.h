@@ -5,7 +5,7 @@
  *     mesh_publishf(node, mesh_str("prices"), "{:price, ~s, ~i}", …);   // handle_info of all that have subscribed
  *
  * What a process joins or subscribes to is this life's of it, and ends with it. As long as there is anything it is not
- * passivated, whatever the time-outs say. When its shard moves to another node, it ends here: a module with `awake` set
+ * passivated, whatever the timeouts say. When its shard moves to another node, it ends here: a module with `awake` set
  * starts there at once, and what it does in init, and in restore if it has that, it does again. */
 #ifndef MESH_GROUPS_H
 #define MESH_GROUPS_H
@@ -29,17 +29,17 @@ enum { MESH_TOPIC_MAX = 4096 };
 
 /* The process gets as infos what is published to the topic from now on, also by itself. A second time changes nothing.
  * A node that has just been connected may miss what is published in the first moment.
- * Errors: MESH_EINVAL (NULL, or a longer topic), MESH_ENOMEM. Source: Phoenix.PubSub.subscribe/2. */
+ * Errors: MESH_EINVAL (NULL, or a longer topic), MESH_ENOMEM. In Elixir: Phoenix.PubSub.subscribe/2. */
 MESH_API int mesh_subscribe(mesh_process *self, mesh_bytes topic);
 
 /* Ends that; what is already in the mailbox stays. A topic that it has not subscribed to is no error. Errors:
- * MESH_EINVAL. Source: Phoenix.PubSub.unsubscribe/2. */
+ * MESH_EINVAL. In Elixir: Phoenix.PubSub.unsubscribe/2. */
 MESH_API int mesh_unsubscribe(mesh_process *self, mesh_bytes topic);
 
 /* Sends a message to all subscribers on all nodes; returns when those of this node have it, and it is on its way to the
  * others. There need not be any. A subscriber with a full mailbox does not get it, which is counted as a dropped
  * message of its module. Of a durable process it leaves when the state behind it is saved. Any thread. Errors:
- * MESH_EINVAL, MESH_EBADTERM, MESH_ETOOBIG, MESH_ENOMEM. Source: Phoenix.PubSub.broadcast/3. */
+ * MESH_EINVAL, MESH_EBADTERM, MESH_ETOOBIG, MESH_ENOMEM. In Elixir: Phoenix.PubSub.broadcast/3. */
 MESH_API int mesh_publish(mesh_node *node, mesh_bytes topic, mesh_term message);
 
 /* ---- Groups ----
@@ -50,16 +50,16 @@ MESH_API int mesh_publish(mesh_node *node, mesh_bytes topic, mesh_term message);
  * which BEAM nodes have if they start it (-kernel start_pg true). */
 
 /* The process joins a group; a second time changes nothing. Errors: MESH_EINVAL, MESH_EBADNAME (scope), MESH_EBADTERM,
- * MESH_ETOOBIG, MESH_ELIMIT (1,024 scopes), MESH_ENOMEM. Source: :pg.join/3. */
+ * MESH_ETOOBIG, MESH_ELIMIT (1,024 scopes), MESH_ENOMEM. In Elixir: :pg.join/3. */
 MESH_API int mesh_group_join(mesh_process *self, const char *scope, mesh_term group);
 
-/* It leaves one; that it is not in it is no error. Errors: likewise. Source: :pg.leave/3. */
+/* It leaves one; that it is not in it is no error. Errors: likewise. In Elixir: :pg.leave/3. */
 MESH_API int mesh_group_leave(mesh_process *self, const char *scope, mesh_term group);
 
 /* The members, as far as this node has been told: the first max of them, in no order, are written to pids (NULL if max
  * is 0), and *count is how many there are. The first question in a scope asks the connected nodes, and waits until they
  * have answered, for a second at most: in a handler that suspends. Errors: as above, MESH_ECONTEXT, MESH_ESUSPENDED,
- * MESH_ESTOPPING. Source: :pg.get_members/2. */
+ * MESH_ESTOPPING. In Elixir: :pg.get_members/2. */
 MESH_API int mesh_group_members(mesh_node *node, const char *scope, mesh_term group, mesh_pid *pids, size_t max,
                                 size_t *count);
 

@@ -24,8 +24,8 @@ typedef struct mesh_node mesh_node;
 enum {
     MESH_NAME_SIZE = 256,       /* bytes that hold any node or capability name and its NUL */
     MESH_ID_MAX = 4096,         /* bytes of an id, at most */
-    MESH_DEFAULT_SHARDS = 4096, /* as Mesh 0.1.4 */
-    MESH_NEVER = 0x7fffffff,    /* a time-out in ms that does not happen */
+    MESH_DEFAULT_SHARDS = 4096, /* as Elixir Mesh */
+    MESH_NEVER = 0x7fffffff,    /* a timeout in ms that does not happen */
 };
 
 /* How a node is started. Set size to sizeof(mesh_node_options); a field left 0 or NULL takes the default beside it. */
@@ -113,7 +113,7 @@ typedef struct mesh_capability_options {
  * Errors: MESH_EINVAL, MESH_EBADNAME, MESH_EEXISTS (it is there with other options, or it is mesh_supervised),
  * MESH_ELIMIT (a node in a cluster has MESH_CLUSTER_CAPABILITIES_MAX already), MESH_EDENIED (by may_serve of
  * mesh/cluster.h).
- * Source: Mesh.register_capabilities/1, which replaces the node's set; here it adds. */
+ * In Elixir: Mesh.register_capabilities/1, which replaces the node's set; here it adds. */
 MESH_API int mesh_register_capability(mesh_node *node, const char *name, const mesh_capability_options *options);
 
 /* Adds count capabilities with default options: all of them or, on an error, none. Errors: as above. */
@@ -139,13 +139,13 @@ typedef struct mesh_names {
 MESH_API void mesh_names_free(mesh_names *names);
 
 /* The nodes that have a capability: none is an empty list. Errors: MESH_EINVAL, MESH_EBADNAME.
- * Source: Mesh.nodes_for/1. */
+ * In Elixir: Mesh.nodes_for/1. */
 MESH_API int mesh_nodes_for(mesh_node *node, const char *capability, mesh_names **names);
 
-/* Every capability known in the cluster. Errors: MESH_EINVAL. Source: Mesh.all_capabilities/0. */
+/* Every capability known in the cluster. Errors: MESH_EINVAL. In Elixir: Mesh.all_capabilities/0. */
 MESH_API int mesh_all_capabilities(mesh_node *node, mesh_names **names);
 
-/* The shard of an id among 4096: erlang:phash2(Id, 4096). Source: Mesh.shard_for/1. */
+/* The shard of an id among 4096: erlang:phash2(Id, 4096). In Elixir: Mesh.shard_for/1. */
 MESH_API uint32_t mesh_shard_for(mesh_bytes id);
 
 /* The shard of an id by the shard count of a capability that this node knows.
@@ -155,10 +155,10 @@ MESH_API int mesh_shard_for_capability(mesh_node *node, const char *capability, 
 /* The name of the node that the ring names for a shard, written with its NUL into name of size bytes. A node that has
  * not registered a capability of strategy MESH_CUSTOM lacks its function: there it is the holder, as far as known.
  * Errors: MESH_EINVAL (NULL, shard not below the capability's count), MESH_EBADNAME, MESH_ENOCAPABILITY,
- * MESH_ETOOBIG (size too small; MESH_NAME_SIZE always suffices). Source: Mesh.owner_node/2. */
+ * MESH_ETOOBIG (size too small; MESH_NAME_SIZE always suffices). In Elixir: Mesh.owner_node/2. */
 MESH_API int mesh_owner_node(mesh_node *node, uint32_t shard, const char *capability, char *name, size_t size);
 
-/* Passivates the processes of a capability that have been idle for idle_ms or longer, as an idle time-out would:
+/* Passivates the processes of a capability that have been idle for idle_ms or longer, as an idle timeout would:
  * those whose module has a snapshot function are saved. Returns when they have ended; count (may be NULL) is how many.
  * Inside a handler it suspends that, and its own process stays. Errors: MESH_EINVAL, MESH_EBADNAME,
  * MESH_ENOCAPABILITY, MESH_ESYSTEM; MESH_ETIMEOUT: some are left, of which none has ended for drain_ms, and the log

@@ -3,7 +3,7 @@
  *   id --phash2--> shard --strategy--> node
  *
  * The owner of a shard is a pure function of the nodes that have the capability, the shard count and the strategy:
- * nodes that see the same set agree, without asking each other. docs/placement.md has the functions in full. */
+ * nodes that see the same set agree, without asking each other. docs/wire.md has the functions in full. */
 #ifndef MESH_PLACEMENT_H
 #define MESH_PLACEMENT_H
 
@@ -16,7 +16,7 @@
 /* The strategies. Strategy and shard count belong to a capability; its nodes must agree on both. */
 typedef enum mesh_strategy {
     MESH_CAPPED, /* capped rendezvous: few shards move when a node comes or goes, and weights are honoured */
-    MESH_MODULO, /* sorted nodes in turn, as Mesh 0.1.4 does: even, but most shards move */
+    MESH_MODULO, /* sorted nodes in turn, as Elixir Mesh does: even, but most shards move */
     MESH_CUSTOM, /* a mesh_place_fn of the program */
 } mesh_strategy;
 

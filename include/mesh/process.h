@@ -17,7 +17,7 @@ extern "C" {
 /* The node that the process runs on. */
 MESH_API mesh_node *mesh_process_node(const mesh_process *self);
 
-/* The process's pid. Source: self/0. */
+/* The process's pid. In Elixir: self/0. */
 MESH_API void mesh_self(const mesh_process *self, mesh_pid *pid);
 
 /* The process's id; valid until the handler returns. */
@@ -35,7 +35,7 @@ MESH_API uint64_t mesh_epoch(const mesh_process *self);
 /* Ends the process after the running handler, with a reason (data NULL: :normal). Calls and casts that wait in its
  * mailbox start the next process of this id, in order; what was sent to its pid is dropped. That one begins with init:
  * snapshots are forgotten, but for a checkpoint of this process. In terminate it does nothing. Errors: MESH_EINVAL,
- * MESH_EBADTERM, MESH_ETOOBIG. Source: {:stop, reason, state}. */
+ * MESH_EBADTERM, MESH_ETOOBIG. In Elixir: {:stop, reason, state}. */
 MESH_API int mesh_stop(mesh_process *self, mesh_term reason);
 
 /* Gives the reason of a crash; a handler returns its value: return mesh_crash(self, reason). Returns MESH_ECRASHED. */
@@ -56,7 +56,7 @@ MESH_API int mesh_forget(mesh_process *self);
  * what stands behind it, calls get MESH_ECRASHED with the reason (as callers in OTP do), casts and infos are dropped
  * and counted, monitors and links learn the reason. Unlike after mesh_stop nothing of that goes to the next process of
  * the id: an exit is a failure. Errors: MESH_EINVAL (also without a reason), MESH_EBADTERM, MESH_ETOOBIG,
- * MESH_ENOPROCESS. Source: Process.exit/2. */
+ * MESH_ENOPROCESS. In Elixir: Process.exit/2. */
 MESH_API int mesh_exit(mesh_node *node, const mesh_pid *pid, mesh_term reason);
 
 /* ---- Others ----
@@ -68,24 +68,25 @@ MESH_API int mesh_exit(mesh_node *node, const mesh_pid *pid, mesh_term reason);
  * is not connected to others gives MESH_ENOPROCESS for messages, and :noconnection at once for the rest. */
 
 /* Sends an info: handle_info of the process gets it. Errors: MESH_EINVAL, MESH_EBADTERM, MESH_ETOOBIG,
- * MESH_ENOPROCESS, MESH_EBUSY, MESH_ENOMEM, MESH_ESTOPPING. Source: send/2. */
+ * MESH_ENOPROCESS, MESH_EBUSY, MESH_ENOMEM, MESH_ESTOPPING. In Elixir: send/2. */
 MESH_API int mesh_send(mesh_node *node, const mesh_pid *pid, mesh_term message);
 
 /* Watches a process: when it ends, self gets the info {:DOWN, ref, :process, pid, reason}, once; at once with the
  * reason :noproc if there is no such process. Errors: MESH_EINVAL, MESH_ENOMEM; of processes of other nodes also
- * MESH_EBUSY, and MESH_ELIMIT (a million monitors and links to and from there). Source: Process.monitor/1. */
+ * MESH_EBUSY, and MESH_ELIMIT (a million monitors and links to and from there). In Elixir: Process.monitor/1. */
 MESH_API int mesh_monitor(mesh_process *self, const mesh_pid *pid, mesh_ref *ref);
 
 /* Stops watching; a DOWN that is already in the mailbox is dropped. A ref that is not watched is no error. */
 MESH_API int mesh_demonitor(mesh_process *self, const mesh_ref *ref);
 
 /* Links two processes: when one ends with a reason other than :normal, the other gets an exit signal with it.
- * A pid that is no process gives self an exit signal with :noproc. Errors as of mesh_monitor. Source: Process.link/1.
+ * A pid that is no process gives self an exit signal with :noproc. Errors as of mesh_monitor. In Elixir:
+ * Process.link/1.
  */
 MESH_API int mesh_link(mesh_process *self, const mesh_pid *pid);
 MESH_API int mesh_unlink(mesh_process *self, const mesh_pid *pid);
 
-/* Turns exit signals into infos {:EXIT, pid, reason}. Source: Process.flag(:trap_exit, bool). */
+/* Turns exit signals into infos {:EXIT, pid, reason}. In Elixir: Process.flag(:trap_exit, bool). */
 MESH_API void mesh_trap_exits(mesh_process *self, bool trap);
 
 /* ---- Time ---- */
@@ -103,7 +104,7 @@ typedef struct mesh_timer {
 
 /* Sends an info to a process of this node after delay_ms (at most 16 ms late while its worker is not blocked), which
  * may be up to 100 years. timer: may be NULL. Errors: MESH_EINVAL, MESH_EBADTERM, MESH_ETOOBIG, MESH_ENOMEM,
- * MESH_ESTOPPING, MESH_ENOPROCESS (a pid of another node). Source: Process.send_after/3. */
+ * MESH_ESTOPPING, MESH_ENOPROCESS (a pid of another node). In Elixir: Process.send_after/3. */
 MESH_API int mesh_send_later(mesh_node *node, uint64_t delay_ms, const mesh_pid *pid, mesh_term message,
                              mesh_timer *timer);
 

@@ -79,12 +79,12 @@ typedef struct mesh_supervisor {
  * Errors: MESH_EINVAL (also no id; a global name, or a process of another node, while this one is in no cluster),
  * MESH_EBADNAME, MESH_EEXISTS (an id twice), MESH_EBADTERM, MESH_ETOOBIG,
  * MESH_ELIMIT, MESH_EINIT, MESH_ENOMEM, MESH_ESTOPPING; in a handler also MESH_ETIMEOUT, after which the supervisor
- * ends, MESH_ESUSPENDED and MESH_ECONTEXT. Source: Supervisor.start_link/2. */
+ * ends, MESH_ESUSPENDED and MESH_ECONTEXT. In Elixir: Supervisor.start_link/2. */
 MESH_API int mesh_supervisor_start(mesh_node *node, const mesh_supervisor *supervisor, mesh_pid *pid);
 
 /* Stops a supervisor after its processes, the last started first, and returns when they have ended; it ends with
  * :normal. timeout_ms: 0: without end. Errors: MESH_EINVAL, MESH_ENOPROCESS, MESH_ETIMEOUT (it goes on stopping),
- * MESH_ECRASHED (it ended otherwise), those of mesh_gen_call. Source: Supervisor.stop/3. */
+ * MESH_ECRASHED (it ended otherwise), those of mesh_gen_call. In Elixir: Supervisor.stop/3. */
 MESH_API int mesh_supervisor_stop(mesh_node *node, const mesh_pid *pid, uint32_t timeout_ms);
 
 /* ---- Names ---- */
@@ -92,13 +92,13 @@ MESH_API int mesh_supervisor_stop(mesh_node *node, const mesh_pid *pid, uint32_t
 /* Gives a process of this node a name, until it ends: one of 65,536. Processes of BEAM nodes reach it as
  * {name, node} and mesh_gen_call as mesh_server_named. The name mesh is the library's.
  * Errors: MESH_EINVAL, MESH_EBADNAME, MESH_EEXISTS (a process that lives has it), MESH_ENOPROCESS, MESH_ELIMIT.
- * Source: Process.register/2. */
+ * In Elixir: Process.register/2. */
 MESH_API int mesh_register_name(mesh_node *node, const char *name, const mesh_pid *pid);
 
-/* Takes a name back. Errors: MESH_EINVAL, MESH_ENOPROCESS (nothing has it). Source: Process.unregister/1. */
+/* Takes a name back. Errors: MESH_EINVAL, MESH_ENOPROCESS (nothing has it). In Elixir: Process.unregister/1. */
 MESH_API int mesh_unregister_name(mesh_node *node, const char *name);
 
-/* The process of this node that has a name. Errors: MESH_EINVAL, MESH_ENOPROCESS. Source: Process.whereis/1. */
+/* The process of this node that has a name. Errors: MESH_EINVAL, MESH_ENOPROCESS. In Elixir: Process.whereis/1. */
 MESH_API int mesh_whereis(mesh_node *node, const char *name, mesh_pid *pid);
 
 /* ---- Names of the whole cluster ----
@@ -114,15 +114,15 @@ MESH_API int mesh_whereis(mesh_node *node, const char *name, mesh_pid *pid);
 
 /* Gives a process a name on all nodes. Errors: MESH_EINVAL, MESH_EBADTERM, MESH_ETOOBIG, MESH_ENOPROCESS (of this node,
  * and not there), MESH_EEXISTS (a process has the name, or this one has another), MESH_EBUSY (256 changes are under way
- * here), MESH_ETIMEOUT, MESH_ENOMEM, MESH_ESTOPPING. Source: :global.register_name/2. */
+ * here), MESH_ETIMEOUT, MESH_ENOMEM, MESH_ESTOPPING. In Elixir: :global.register_name/2. */
 MESH_API int mesh_register_global(mesh_node *node, mesh_term name, const mesh_pid *pid, uint32_t timeout_ms);
 
 /* Takes a name back, whoever has it. Errors: as above; MESH_ENOPROCESS (nothing has it).
- * Source: :global.unregister_name/1. */
+ * In Elixir: :global.unregister_name/1. */
 MESH_API int mesh_unregister_global(mesh_node *node, mesh_term name, uint32_t timeout_ms);
 
 /* The process that has a name, as far as this node has been told; it does not wait. Errors: MESH_EINVAL,
- * MESH_EBADTERM, MESH_ETOOBIG, MESH_ENOPROCESS. Source: :global.whereis_name/1. */
+ * MESH_EBADTERM, MESH_ETOOBIG, MESH_ENOPROCESS. In Elixir: :global.whereis_name/1. */
 MESH_API int mesh_whereis_global(mesh_node *node, mesh_term name, mesh_pid *pid);
 
 #ifdef __cplusplus

@@ -13,7 +13,7 @@
  * Messages. {'$gen_call', {Pid, Tag}, Request} to a process is a call, whose reply goes to Pid or to the alias in Tag;
  * {'$gen_cast', Request} is a cast; {system, {Pid, Tag}, Request}, which sys sends, is answered by the runtime
  * (runtime/system.c); anything else is an info. A call that fails is not answered: whoever called has a monitor, or a
- * time-out. The registered name `mesh` takes the requests of docs/from-elixir.md.
+ * timeout. The registered name `mesh` takes the requests of docs/elixir.md.
  *
  * The other way round, a program here calls a server there (mesh_gen_call): a monitor, and {'$gen_call', {Pid, Mark},
  * Request} behind it on the same ordered stream (marks.h; Pid is the calling process). Whatever comes first with the

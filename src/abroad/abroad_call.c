@@ -38,7 +38,7 @@ struct abroad_call_asked {
 
 static void abroad_call_on_disconnect(void *context, mesh_bytes peer)
 {
-    (void)peer; /* memory was refused: the caller waits in vain, which its time-out is for */
+    (void)peer; /* memory was refused: the caller waits in vain, which its timeout is for */
     count_dropped(context);
 }
 

@@ -104,7 +104,7 @@ enum spawn_outcome job_stop(void *context, const struct spawn_call *call, mesh_b
 
 /* ---- sleep ---- */
 
-/* As by an idle time-out. A process that has been used since the look declines, and is asked again; one that is not
+/* As by an idle timeout. A process that has been used since the look declines, and is asked again; one that is not
  * idle is not asked, so that no requests pile up in its mailbox. */
 static bool steer_passivate(struct runtime *rt, uint64_t number)
 {

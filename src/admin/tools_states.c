@@ -23,7 +23,7 @@ enum { STATES_TIMEOUT_MS = 5000 };
 
 /* ---- sys --------------------------------------------------------------------------------------------------------- */
 
-/* [Pid | Name], or with a time-out. */
+/* [Pid | Name], or with a timeout. */
 static bool states_read_whom(const struct tool_question *q, mesh_term *whom, uint32_t *timeout_ms)
 {
     *timeout_ms = STATES_TIMEOUT_MS;

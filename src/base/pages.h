@@ -1,5 +1,5 @@
 /* Pages of new memory, found by the system before they are written: a fault for each can take longer than what is done
- * with the page (docs/performance.md). */
+ * with the page. */
 #ifndef BASE_PAGES_H
 #define BASE_PAGES_H
 

@@ -4,7 +4,7 @@
  * at the end:
  * - siphash13, for the tables of one node, keyed at random when the node starts. It lies on the path of every call,
  *   hence inline: about 9 ns for an id of 12 bytes.
- * - siphash24, for placement: its value is wire format, so every node must compute the same (docs/placement.md).
+ * - siphash24, for placement: its value is wire format, so every node must compute the same (docs/wire.md).
  * The values do not depend on the machine's byte order. Pure functions: any thread. */
 #ifndef BASE_SIPHASH_H
 #define BASE_SIPHASH_H

@@ -22,7 +22,7 @@ static void main_usage(FILE *to)
     for (size_t i = 0; i < MAIN_VERBS; i++)
         fprintf(to, "  %-14s %s\n", main_verbs[i]->name, main_verbs[i]->summary);
     fputs("\nmesh VERB --help says more about one; mesh --version\n"
-          "Exit code: 0 done, 1 failed, 2 the command line or the configuration cannot be meant\n",
+          "Exit code: 0 done, 1 failed, 2 the command line or the configuration is invalid\n",
           to);
 }
 

@@ -38,7 +38,7 @@ static void cli_top_help(FILE *to)
         "second; q or Ctrl-C leaves. What is empty or does not fit is left out.\n\n"
         "Nodes: CALLS/S are those that its processes got; P50 and P99 say how long calls took that were made there\n"
         "or came there from other nodes. They and the other rates are of the time between two answers. ERRORS/S are\n"
-        "time-outs, full mailboxes, refusals and crashes together, PARKED are requests that wait for a shard. A node\n"
+        "timeouts, full mailboxes, refusals and crashes together, PARKED are requests that wait for a shard. A node\n"
         "that does not answer within a second, or --timeout-ms if that is less, is shown so, and one that has gone for "
         "a\n"
         "minute more. When the node that is asked goes, another one is asked.\n\n"

@@ -13,7 +13,7 @@
 enum {
     EXIT_DONE = 0,
     EXIT_FAILED = 1, /* it was tried, and told on stderr why it did not work */
-    EXIT_USAGE = 2,  /* the command line or the configuration cannot be meant */
+    EXIT_USAGE = 2,  /* the command line or the configuration is invalid */
 };
 
 struct verb {

@@ -1,7 +1,7 @@
 /* The source of Kubernetes.DNS, Kubernetes.DNSSRV and DNSPoll: asks for records of one name, again and again, and lists
  * a node for each. Pure; see source.h.
  *
- * An answer replaces what the one before it listed. Anything else (an error, a time-out) leaves all as it is, for as
+ * An answer replaces what the one before it listed. Anything else (an error, a timeout) leaves all as it is, for as
  * long as it lasts: what DNS does not say says nothing about the nodes. */
 #ifndef DISCOVERY_DNS_H
 #define DISCOVERY_DNS_H

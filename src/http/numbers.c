@@ -99,7 +99,7 @@ static const struct numbers_row numbers_of_cluster[] = {
     NUMBERS_CLUSTER(connections, "cluster_connections_total", "Connections made."),
     NUMBERS_CLUSTER(refused, "cluster_connections_refused_total",
                     "Connections refused, or ended for what came on them."),
-    NUMBERS_CLUSTER(unheeded, "cluster_unheeded_total", "What nodes with Mesh 0.1.4 were asked for and did not do."),
+    NUMBERS_CLUSTER(unheeded, "cluster_unheeded_total", "What nodes with Elixir Mesh were asked for and did not do."),
     NUMBERS_CLUSTER(retold, "cluster_retold_total", "What such nodes were told again."),
 };
 

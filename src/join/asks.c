@@ -19,7 +19,7 @@ _Static_assert(ASKS_MAX == 1 << PLACE_BITS, "a token tells the place");
 
 /* An open call. */
 struct asks_call {
-    struct list in;         /* asks->timed, if it has a time-out */
+    struct list in;         /* asks->timed, if it has a timeout */
     uint64_t due_ns;        /* of one that has */
     struct join_peer *peer; /* of one that is late; counted */
     uint64_t token;
@@ -129,7 +129,7 @@ static int asks_put_pid(const struct join_peer *p, mesh_buf *out, uint64_t token
     return service_put_pid(&p->join->system.service, out, asks_pid_of(token));
 }
 
-/* Whoever waits for it waits without a time-out: what cannot be told ends the link. An outcome that is large delays no
+/* Whoever waits for it waits without a timeout: what cannot be told ends the link. An outcome that is large delays no
  * other: each call is a sender of its own. */
 static void asks_say(const struct join_peer *p, struct control *c, struct block *block, uint64_t token, int built)
 {
@@ -278,7 +278,7 @@ static struct asks_call *asks_make(const struct control *request, const struct e
     return a;
 }
 
-/* Time-outs are all of one length: who comes later is due later, or about as soon. */
+/* Timeouts are all of one length: who comes later is due later, or about as soon. */
 static void asks_on_limit(struct spawn_asker *asker, uint64_t token, uint64_t due_ns)
 {
     struct asks *asks = (struct asks *)((char *)asker - offsetof(struct asks, asker));

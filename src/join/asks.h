@@ -32,7 +32,7 @@ struct asks {
     struct asks_place *places;
     uint32_t cap, count, unused; /* unused: the first place that is, if count < cap */
     uint64_t last;               /* how many calls there were */
-    struct list timed;           /* those with a time-out, the same for all: the first is the oldest */
+    struct list timed;           /* those with a timeout, the same for all: the first is the oldest */
 };
 
 void asks_init(struct asks *asks);

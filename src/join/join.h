@@ -116,7 +116,7 @@ struct join {
     uint32_t parts; /* the tick and strategies that have not closed */
     bool closed;    /* under lock */
 
-    _Atomic bool limited; /* there may be calls of functions here that have a time-out (asks.c) */
+    _Atomic bool limited; /* there may be calls of functions here that have a timeout (asks.c) */
 
     struct log_limit log_dial, log_elixir;
 };
@@ -160,7 +160,7 @@ int link_tell(struct net_link *link, const struct control *message, uint64_t sen
 /* The same of one that must be taken, whose message is in a block, so that it need not be copied. */
 int link_tell_block(struct net_link *link, const struct control *message, struct block *block, uint64_t sender);
 
-/* The same, of what somebody waits for without a time-out: a link that cannot take it ends. Nothing is refused for want
+/* The same, of what somebody waits for without a timeout: a link that cannot take it ends. Nothing is refused for want
  * of room. MESH_ENOPROCESS: there is no link. */
 int link_owe(struct join *j, mesh_bytes peer, const struct control *message, uint64_t sender);
 

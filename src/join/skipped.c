@@ -55,7 +55,7 @@ static void skipped_refuse_call(struct join_peer *p, const struct control *c, co
     const mesh_term watch = service_watch(call);
     const struct control down = {
         .kind = CONTROL_DOWN, .from = c->to, .to = call->from, .ref = watch, .message = toobig};
-    if (watch.len > 0) /* else the caller has no monitor, and a time-out */
+    if (watch.len > 0) /* else the caller has no monitor, and a timeout */
         skipped_say(p, &down, MESH_OK);
 }
 

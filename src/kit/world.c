@@ -209,7 +209,7 @@ static void world_wait_turn(struct simulation *s, uint64_t until_ns)
     if (until_ns == UINT64_MAX && (next == UINT64_MAX || next > world->stepped_ns + PATIENCE_NS)) {
         world->simulation.now_ns = world->acted_ns; /* it has only been waited since */
         world_fail_with_waits(world,
-                              "the test waits without a time-out for what can never come: nothing is left to happen");
+                              "the test waits without a timeout for what can never come: nothing is left to happen");
     }
     world_move_clock(world, next < until_ns ? next : until_ns);
 }

@@ -6,7 +6,7 @@
  *     handler_p99_ns: [...], processes: [...], memory_bytes: [...], unsaved: [...]}
  *
  * Lists of the same length. at_ms: since 1970; the next six are of the time between two samples, errors being what
- * callers were told (time-outs, full mailboxes, refusals, crashes), and percentiles 0 when there was no call; the last
+ * callers were told (timeouts, full mailboxes, refusals, crashes), and percentiles 0 when there was no call; the last
  * three are of the moment, unsaved being states that the store has not saved yet. Keys are added in later versions. */
 #ifndef NODE_PAST_H
 #define NODE_PAST_H

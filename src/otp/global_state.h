@@ -113,7 +113,7 @@ struct global {
     int64_t last_op; /* of lost_connection */
     int64_t incarnation;
     bool closing;
-    bool rests; /* no time-out runs, and nobody is to be locked with: a tick does nothing */
+    bool rests; /* no timeout runs, and nobody is to be locked with: a tick does nothing */
 
     struct global_lock *locks;
     uint32_t lock_count;

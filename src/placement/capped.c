@@ -6,8 +6,8 @@
  *
  * Alone it would let some node of many own twice its share. So a node is full at ceil(fair + 2 * sqrt(fair)) shards,
  * fair being its share by weight: about two standard deviations above. Only shards that meet a full node can move in
- * vain, and how many do depends on how many nodes are full, hardly on where the surplus goes (docs/placement.md has
- * the comparison). Measured with 4096 shards, moved against the least possible when one node comes or goes: up to 16
+ * vain, and how many do depends on how many nodes are full, hardly on where the surplus goes.
+ * Measured with 4096 shards, moved against the least possible when one node comes or goes: up to 16
  * nodes 1.002 on average and 1.077 at worst, largest share 1.125 of fair; up to 64 nodes 1.009, 1.213 and 1.261; up to
  * 200 the mean is 1.06 and the largest share 1.45. tests/property/moves_test.c holds the worst to 1.1 and 1.4.
  *

@@ -1,4 +1,4 @@
-/* capped: weighted rendezvous hashing with a cap on what one node may own. docs/placement.md is its definition.
+/* capped: weighted rendezvous hashing with a cap on what one node may own. docs/wire.md is its definition.
  *
  * The function is wire format. All nodes of a cluster must compute the same, in all releases: under this name it is
  * never changed. The strategy itself is strategy_capped in strategy.h; here are its parts, for the tests that compare

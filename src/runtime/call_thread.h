@@ -12,7 +12,7 @@ struct runtime;
 struct worker;
 
 /* Makes a call on a thread that runs no worker of rt, and blocks it. latest_ns: when the call ends at the latest; 0: by
- * its own time-out. Errors of mesh_call; the result is set after MESH_OK, and where an error has a reason. */
+ * its own timeout. Errors of mesh_call; the result is set after MESH_OK, and where an error has a reason. */
 int call_in_thread(struct runtime *rt, const struct dispatch *d, uint64_t latest_ns, mesh_result *result);
 
 /* The answer to the call of a thread has been written. w: the running worker or NULL. */

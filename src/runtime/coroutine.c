@@ -1,7 +1,7 @@
 /* Coroutines: where handlers and tasks run, wait and go on.
  *
  * A coroutine that ends its work looks for the next itself, so that most hand-overs are one switch. It never leaves
- * its worker, but that may get another thread meanwhile: see docs/threads.md. */
+ * its worker, but that may get another thread meanwhile: see docs/architecture.md. */
 #include "runtime/coroutine.h"
 
 #include "base/alloc.h"

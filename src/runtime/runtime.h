@@ -12,7 +12,8 @@
  *     pool, the thread pool, the watchdog, a drain (shard.h), a task (task.c), a queue of completions (queue.c), a gate
  *     (gate.h), the agenda (agenda.c), a list of waits (waiting.c), the crash handlers (crash.c), the spans
  *     (trace/spans.h)
- * docs/threads.md has those of the layers above as well. No code of the program runs with a lock of the runtime held.
+ * docs/architecture.md has those of the layers above as well. No code of the program runs with a lock of the runtime
+ * held.
  */
 #ifndef RUNTIME_RUNTIME_H
 #define RUNTIME_RUNTIME_H
@@ -185,7 +186,7 @@ struct runtime {
     _Atomic bool asks;                           /* no process starts before elsewhere.take was asked */
     _Atomic bool ending;                         /* threads leave their workers */
     _Atomic uint32_t apart;                      /* since this tick others may change what is here; 0: nobody does */
-    _Atomic bool passivates;                     /* some class has an idle time-out */
+    _Atomic bool passivates;                     /* some class has an idle timeout */
     _Atomic uint64_t round_ns;                   /* how often the passivation hand goes round */
     _Atomic(struct class_stats *) *shared_stats; /* CLASSES_MAX; see stats.h */
     _Atomic(struct spans *) spans;               /* of handlers: tracing.h. Set once; NULL: none are recorded */

@@ -10,7 +10,7 @@
  * multiples of 16 up to 512, then 768, 1,024, 1,536 and so on up to SLAB_MAX_BYTES. Cells need no header.
  *
  * Arrays that grow with the number of processes are here too because malloc, called from several workers, spends more
- * time on growing, trimming and sharing its arenas than an activation takes (docs/performance.md). */
+ * time on growing, trimming and sharing its arenas than an activation takes. */
 #ifndef RUNTIME_SLAB_H
 #define RUNTIME_SLAB_H
 

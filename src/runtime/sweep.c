@@ -140,7 +140,7 @@ struct sweep_candidate {
     uint32_t last_use;
 };
 
-/* Notes processes of a row that have been idle for their time-out, from place on. */
+/* Notes processes of a row that have been idle for their timeout, from place on. */
 static uint32_t sweep_collect(struct row *row, uint32_t *place, uint32_t now_tick, struct sweep_candidate *found)
 {
     uint32_t n = 0;

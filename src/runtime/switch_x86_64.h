@@ -1,7 +1,7 @@
 /* The switch between two stacks, x86-64, System V ABI.
  *
  * Inline, so that no return address is pushed: a processor predicts returns from a stack of its own, which an ordinary
- * switch function leaves out of step, and then every return on the way up is mispredicted (docs/performance.md). The
+ * switch function leaves out of step, and then every return on the way up is mispredicted. The
  * compiler is told that every register is lost, so it saves those that it needs, and no others. Nothing is written
  * below the stack pointer: a red zone stays as it is. */
 #ifndef RUNTIME_SWITCH_X86_64_H

@@ -130,7 +130,7 @@ void system_handle(struct mesh_process *self, const void *state, mesh_from from,
     }
     if (rc == MESH_OK)
         rc = ticket_answer(from, mesh_buf_term(&reply));
-    if (rc != MESH_OK) /* no memory: whoever asks has a time-out */
+    if (rc != MESH_OK) /* no memory: whoever asks has a timeout */
         ticket_drop(from);
     mesh_buf_fini(&reply);
 }

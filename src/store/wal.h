@@ -19,7 +19,7 @@
 bool wal_is_damaged(FILE *file, uint64_t *offset);
 
 /* Writes a damaged file anew, with sums that fit all its frames, so that SQLite reads what stands behind the damage,
- * and what is damaged, too: whoever uses it has sums of his own. False: it cannot be written. */
+ * and what is damaged, too: whoever uses it has sums of its own. False: it cannot be written. */
 bool wal_mend(FILE *file, FILE *to);
 
 #endif

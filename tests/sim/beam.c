@@ -6,7 +6,7 @@
  * capabilities of the shard is this node's; an actor is started for whoever asks, also if the node that is asked has no
  * such capability. A registration has the old owners stop their actors, and is told to all others last.
  *
- * Not played: what ends by a time-out of ten seconds or more, and its look for stray actors once a minute. */
+ * Not played: what ends by a timeout of ten seconds or more, and its look for stray actors once a minute. */
 #include <stdlib.h>
 #include <string.h>
 

@@ -1,5 +1,5 @@
 /* Everything at once, by chance from fixed seeds: calls, casts, asynchronous, queued and nested calls, infos, timers,
- * crashes, stops, exits, links, monitors, passivations, time-outs, handlers that spin until they lose their worker or
+ * crashes, stops, exits, links, monitors, passivations, timeouts, handlers that spin until they lose their worker or
  * block, answers that come late from other threads, twice, or never, and a capability that goes and comes. Under the
  * sanitizers the threads are also made to stand aside where they meet (base/perturb.h).
  *

@@ -7,7 +7,7 @@ tree="${2:-}" build="${3:-}"
 cd "$dir" || exit
 unset MESH MAKEFLAGS CFLAGS
 
-# refused WORDS ERROR: as a command line that cannot be meant; nothing is written.
+# refused WORDS ERROR: as a command line that is invalid; nothing is written.
 refused() {
     error="$1"
     shift

@@ -29,7 +29,7 @@ struct call_options {
 namespace detail
 {
 
-// A time-out of C++ as one of C: at least 1 ms unless it is 0, at most MESH_NEVER.
+// A timeout of C++ as one of C: at least 1 ms unless it is 0, at most MESH_NEVER.
 inline std::uint32_t timeout_ms(std::chrono::milliseconds timeout) noexcept
 {
     constexpr std::uint32_t never = MESH_NEVER;

@@ -3,7 +3,7 @@
  *
  * Handlers take their time, so that questions about rings of calls are always under way. Where calls only go from lower
  * to higher processes no ring can be: then none may be reported. Where they go anywhere, rings come up all the time,
- * and no call has a time-out: so all must be opened, or the work would never end. */
+ * and no call has a timeout: so all must be opened, or the work would never end. */
 #include "unit/api/agent.h"
 
 #include <stdio.h>

@@ -96,7 +96,7 @@ void agent_passivate(mesh_node *node, uint64_t n);
 
 /* The message that makes an agent run fn(arg): a binary, behind which more may stand. */
 void act_message(mesh_buf *buf, act_fn fn, const void *arg);
-/* Its time-out is PATIENCE_MS. */
+/* Its timeout is PATIENCE_MS. */
 mesh_request act_request(const char *id, const mesh_buf *message);
 
 /* Has an agent run an act. result may be NULL. */
@@ -136,7 +136,7 @@ struct parked {
     }
 int act_park(struct scene *s); /* arg: a struct parked */
 
-/* Parks a call whose caller has given up. Each time-out is twice the one before: a call that comes too late to a busy
+/* Parks a call whose caller has given up. Each timeout is twice the one before: a call that comes too late to a busy
  * agent is not handled. */
 void act_abandon(mesh_node *node, const char *id, struct parked *p);
 

@@ -1,4 +1,4 @@
-/* Supervisors of real processes: what starts and ends, in which order, with which reason; names; trees; time-outs. */
+/* Supervisors of real processes: what starts and ends, in which order, with which reason; names; trees; timeouts. */
 #include "unit/api/fixture.h"
 
 #include <stdio.h>

@@ -638,7 +638,7 @@ static void silent_strangers_do_not_matter(void **state)
         assert_true(party_now_ms() - begin < PARTY_PATIENCE_MS);
         echo(to_b, to_a, ++number);
     }
-    /* All but those that are in are turned away; each time-out of a handshake has made room for as many again. The
+    /* All but those that are in are turned away; each timeout of a handshake has made room for as many again. The
      * last one is counted as accepted a moment before it is counted as turned away. */
     const uint64_t in = PEERS_HALF_OPEN_MAX * (1 + (party_now_ms() - begin) / HANDSHAKE_TIMEOUT_MS);
     while (stats_of(&a).turned_away + in < STRANGERS) {

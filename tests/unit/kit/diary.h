@@ -18,7 +18,7 @@ void diary_register(mesh_node *node);
  *     {:tell, id, term}        casts to another process
  *     {:ask, id, term}         calls it, and writes down the outcome, as its own answer
  *     {:ask, id, term, ms}     the same, and waits so long at most
- *     {:await, id, term}       … without a time-out
+ *     {:await, id, term}       … without a timeout
  *     {:watch, id}             monitors it
  *     :silence                 never answers
  *     :crash, :stop, :block    … in a function of mesh_blocking

@@ -1,4 +1,4 @@
-/* capped against its published numbers (docs/placement.md): hashes, scores, lengths, caps, and whole rings. */
+/* capped against its published numbers (docs/wire.md): hashes, scores, lengths, caps, and whole rings. */
 #include <math.h>
 
 #include <mesh/error.h>
