@@ -48,12 +48,6 @@ endif()
 target_compile_options(mesh_flags INTERFACE ${sanitize})
 target_link_options(mesh_flags INTERFACE ${sanitize})
 
-# Under ThreadSanitizer a program spends its time in the sanitizer, whichever instructions lie in between: clang chooses
-# them in its quick way, which saves it a fifth.
-if(MESH_SANITIZE STREQUAL "thread" AND CMAKE_C_COMPILER_ID STREQUAL "Clang")
-    target_compile_options(mesh_flags INTERFACE "SHELL:-mllvm -fast-isel")
-endif()
-
 # Programs that do not ship are linked by lld, where it is there: a third of the time, 600 times in `make test`.
 find_program(MESH_LLD ld.lld)
 mark_as_advanced(MESH_LLD)
