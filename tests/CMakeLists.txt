@@ -17,8 +17,9 @@ pkg_check_modules(CMOCKA REQUIRED IMPORTED_TARGET GLOBAL cmocka)
 set(MESH_TEST_ENVIRONMENT
     "ASAN_OPTIONS=quarantine_size_mb=32:detect_leaks=1:detect_stack_use_after_return=1:strict_string_checks=1:check_initialization_order=1"
     "UBSAN_OPTIONS=print_stacktrace=1:halt_on_error=1"
-    "TSAN_OPTIONS=halt_on_error=1:second_deadlock_stack=1"
+    "TSAN_OPTIONS=halt_on_error=1:second_deadlock_stack=1:suppressions=${CMAKE_CURRENT_SOURCE_DIR}/tsan.supp"
     "ERL_FLAGS=+sbwt none +sbwtdcpu none +sbwtdio none")
+set(MESH_TEST_ENVIRONMENT ${MESH_TEST_ENVIRONMENT} PARENT_SCOPE) # for the tests of examples/, bench/ and tests/chaos/
 
 # In a fresh build ctest knows no times, and would begin these too late: beside others they wait for a minute or two.
 set(MESH_TESTS_FIRST unit.abroad_links unit.distribution_atoms stress.cluster system.discovery_beam)
