@@ -72,8 +72,11 @@ has_error '^shell:5:20: expected an id of 1 to 4096 bytes, got :id$'
 has_error '^shell:6:6: function Mesh.nodes/0 is undefined$'
 has_error '^shell:8:5: expected "," or "}", got the end of the line$'
 
+session 0 <<'IN'
+%{name: "nonode@nohost"} = :rpc.call(Node.self(), :mesh_admin, :info, [])
+IN
 session 1 <<'IN'
-:rpc.call(Node.self(), :mesh_admin, :info, [])
+:rpc.call(Node.self(), :erlang, :node, [])
 IN
 has_error 'this node can be called once it has a name: mesh shell --name NAME$'
 
