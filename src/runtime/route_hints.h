@@ -29,7 +29,7 @@ static ON_PATH uint64_t route_hint_hash(const struct class *class, mesh_bytes id
     } else if (id.len >= 4) {
         memcpy(&x, data, 4);
         memcpy(&y, data + id.len - 4, 4);
-    } else {
+    } else if (id.len > 0) {
         x = (uint64_t)data[0] | (uint64_t)data[id.len / 2] << 8 | (uint64_t)data[id.len - 1] << 16;
     }
     x = (x ^ class->salt) * 0x9e3779b97f4a7c15U;
