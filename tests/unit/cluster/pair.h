@@ -17,7 +17,7 @@ struct seen {
     uint64_t age_ms, epoch, number;
     enum cluster_note note;
     char id[16];
-    char text[128];
+    char text[256];
 };
 
 struct pair_node {
