@@ -242,7 +242,7 @@ static void frame_cut(struct frame_reader *reader, struct frame_unfinished *u, m
     const size_t whole = u->len + piece.len, len = whole < FRAME_STUMP_BYTES ? whole : FRAME_STUMP_BYTES;
     const size_t old = u->len < len ? u->len : len;
     struct block *stump = block_create(len);
-    if (stump != NULL && old > 0)
+    if (stump != NULL && u->block != NULL)
         memcpy(stump->bytes, u->block->bytes, old);
     if (stump != NULL && len > old)
         memcpy(stump->bytes + old, piece.data, len - old);

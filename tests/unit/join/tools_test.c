@@ -122,7 +122,7 @@ static void odd_arguments_do_no_harm(void **state)
             char text[200] = "[";
             for (uint32_t n = 0; n < f[i].arity; n++)
                 snprintf(text + strlen(text), sizeof text - strlen(text), "%s%s", n > 0 ? ", " : "", odd[k]);
-            strcat(text, "]");
+            snprintf(text + strlen(text), sizeof text - strlen(text), "]");
             assert_int_equal(mesh_parse(text, strlen(text), &args, NULL), MESH_OK);
             const int rc = ask(f[i].module, f[i].function, mesh_buf_term(&args), PATIENCE_MS, &value);
             if (rc != MESH_OK && rc != MESH_ECRASHED)
