@@ -15,6 +15,7 @@
 
 enum {
     AGAIN_EVERY_MS = 250,
+    AGAIN_BESIDE_MS = 40,    /* without an answer, before a second attempt begins beside the first */
     AGAIN_CONNECT_MS = 1000, /* for a connection to stand: after so long the kernel would ask again, too */
 };
 
@@ -62,12 +63,17 @@ static void again_on_connected(void *context, int fd, const union socket_address
 
 static const struct connect_fns again_connect_fns = {.connected = again_on_connected, .closed = shake_part_closed};
 
-static bool again_is_dialled(const struct net_link *link)
+/* A port that is being closed may drop a request without refusing it, and the kernel asks again only after a second. So
+ * an attempt that has had no answer gets a second one beside it; it is not given up, since the way may be long. */
+enum again_attempts { AGAIN_NONE, AGAIN_ONE_UNANSWERED, AGAIN_ENOUGH };
+
+static enum again_attempts again_attempts_of(const struct net_link *link)
 {
-    const struct shake *s = link->net->shakes;
-    while (s != NULL && s->goes_on != link->conn)
-        s = s->next;
-    return s != NULL;
+    enum again_attempts found = AGAIN_NONE;
+    for (const struct shake *s = link->net->shakes; s != NULL; s = s->next)
+        if (s->goes_on == link->conn)
+            found = found == AGAIN_NONE && s->stage == SHAKE_CONNECTS ? AGAIN_ONE_UNANSWERED : AGAIN_ENOUGH;
+    return found;
 }
 
 void again_dial(struct net_link *link)
@@ -76,8 +82,8 @@ void again_dial(struct net_link *link)
     const mesh_bytes name = mesh_str(link->peer);
     uint32_t challenge;
     link->dialled_ms = net_now_ms();
-    if (net_is_stopping(net) || again_is_dialled(link) || random_bytes(&challenge, sizeof challenge) != MESH_OK ||
-        !peers_admit(&net->peers))
+    if (net_is_stopping(net) || again_attempts_of(link) == AGAIN_ENOUGH ||
+        random_bytes(&challenge, sizeof challenge) != MESH_OK || !peers_admit(&net->peers))
         return;
     net->last_conn++;
     struct shake *s = shake_create(net, challenge);
@@ -109,7 +115,8 @@ bool again_look(struct net *net, uint64_t now_ms)
         if (!link->broken || atomic_load_explicit(&link->end_asked, memory_order_relaxed))
             continue;
         any = true;
-        if (now_ms - link->dialled_ms >= AGAIN_EVERY_MS)
+        const uint64_t pause_ms = again_attempts_of(link) == AGAIN_ONE_UNANSWERED ? AGAIN_BESIDE_MS : AGAIN_EVERY_MS;
+        if (now_ms >= link->dialled_ms + pause_ms)
             again_dial(link);
     }
     return any;

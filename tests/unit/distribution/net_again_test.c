@@ -1,4 +1,5 @@
 /* Links between C nodes whose connections break: again and again, under load, and when the peer is gone for good. */
+#include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -164,13 +165,15 @@ static struct opening hear_opening(struct link *raw)
     return opening;
 }
 
+static uint32_t silence_ms = 1000;
+
 /* b dials a peer that is no node, which listens there. */
 static int dial_raw(void)
 {
     uint16_t port;
     const int listener = link_listen(&port);
     options = (struct net_options){
-        .no_epmd = true, .listen = "127.0.0.1", .dial_port = port, .ticktime_ms = 1000, .probe_ms = 1000};
+        .no_epmd = true, .listen = "127.0.0.1", .dial_port = port, .ticktime_ms = silence_ms, .probe_ms = silence_ms};
     party_start(&b, "b@127.0.0.1", &options);
     assert_int_equal(net_dial(b.net, "raw@127.0.0.1"), MESH_OK);
     return listener;
@@ -197,6 +200,41 @@ static void who_refuses_is_down_at_once(void **state)
     link_close(&raw);
     party_await(&b, &b.downs, 1);
     assert_int_equal(party_reason(&b).why, NET_CLOSED);
+    party_stop(&b);
+}
+
+/* How many sockets of this machine wait for the answer of a port. */
+static int unanswered_at(uint16_t port)
+{
+    char line[256], wanted[16];
+    int count = 0;
+    FILE *sockets = fopen("/proc/net/tcp", "r");
+    assert_non_null(sockets);
+    snprintf(wanted, sizeof wanted, ":%04X 02 ", port); /* SYN_SENT */
+    while (fgets(line, sizeof line, sockets) != NULL)
+        count += strstr(line, wanted) != NULL;
+    fclose(sockets);
+    return count;
+}
+
+/* A port with a full queue drops requests, as one may that is being closed. */
+static void a_dial_without_an_answer_gets_a_second(void **state)
+{
+    (void)state;
+    static struct link raw, filler;
+    struct opening opening;
+    silence_ms = 2 * WAIT_MS;
+    const int listener = be_dialled(&raw, &opening);
+    silence_ms = 1000;
+    assert_int_equal(listen(listener, 0), 0);
+    link_connect(&filler, options.dial_port);
+    link_close(&raw);
+    for (const uint64_t until_ms = party_now_ms() + WAIT_MS; unanswered_at(options.dial_port) < 2;)
+        assert_true(party_now_ms() < until_ms);
+    close(listener);
+    party_await(&b, &b.downs, 1);
+    assert_int_not_equal(party_reason(&b).why, NET_SILENT);
+    link_close(&filler);
     party_stop(&b);
 }
 
@@ -301,6 +339,7 @@ int main(void)
         cmocka_unit_test(everything_arrives_over_broken_connections),
         cmocka_unit_test(an_end_is_told_without_a_connection),
         cmocka_unit_test(who_refuses_is_down_at_once),
+        cmocka_unit_test(a_dial_without_an_answer_gets_a_second),
         cmocka_unit_test(who_is_silent_on_any_connection_is_down),
         cmocka_unit_test(a_break_after_silence_is_an_end),
         cmocka_unit_test(another_creation_is_another_link),
