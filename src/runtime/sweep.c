@@ -128,7 +128,8 @@ static uint64_t sweep_jobs(struct worker *w)
     }
     if (!more || !sweep_has_jobs(&w->sweep))
         return UINT64_MAX;
-    if (steps > 0)
+    /* Also when it is this worker's own queue that is full: a pause in its loop would take a whole millisecond. */
+    if (steps > 0 || atomic_load_explicit(&w->queue.count, memory_order_relaxed) > 0)
         sweep_tell(w);
     return w->now_ns + SWEEP_PAUSE_NS;
 }
