@@ -14,15 +14,12 @@ void runq_push(struct runq *q, struct work work)
     if (q->tail - q->head > q->mask || q->ring == NULL) {
         uint32_t size = q->ring == NULL ? QUEUE_START : 2 * (q->mask + 1);
         struct work *ring = must_calloc(size, sizeof *ring);
-        uint32_t count = q->tail - q->head;
-        assert(q->ring != NULL || count == 0);
-        for (uint32_t i = 0; i < count; i++)
-            ring[i] = q->ring[(q->head + i) & q->mask];
+        assert(q->ring != NULL || q->head == q->tail);
+        for (uint32_t i = q->head; i != q->tail; i++)
+            ring[i & (size - 1)] = q->ring[i & q->mask];
         free(q->ring);
         q->ring = ring;
         q->mask = size - 1;
-        q->head = 0;
-        q->tail = count;
     }
     q->ring[q->tail++ & q->mask] = work;
     /* Sequentially consistent with `sleeping`: see worker_work.c. */
@@ -39,6 +36,22 @@ uint32_t runq_take(struct runq *q, struct work *work, uint32_t max)
     atomic_store_explicit(&q->count, q->tail - q->head, memory_order_relaxed);
     spin_unlock(&q->lock);
     return n;
+}
+
+uint32_t runq_mark(struct runq *q)
+{
+    spin_lock(&q->lock);
+    const uint32_t mark = q->tail;
+    spin_unlock(&q->lock);
+    return mark;
+}
+
+bool runq_has_passed(struct runq *q, uint32_t mark)
+{
+    spin_lock(&q->lock);
+    const bool passed = q->tail - mark >= q->tail - q->head;
+    spin_unlock(&q->lock);
+    return passed;
 }
 
 void runq_choose_next(struct runq *q, uint64_t any)

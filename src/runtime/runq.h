@@ -3,6 +3,7 @@
 #define RUNTIME_RUNQ_H
 
 #include <stdatomic.h>
+#include <stdbool.h>
 #include <stdint.h>
 #include <stdlib.h>
 
@@ -31,6 +32,10 @@ void runq_push(struct runq *q, struct work work);
 
 /* Moves up to max of the oldest from a queue to work; how many. */
 uint32_t runq_take(struct runq *q, struct work *work, uint32_t max);
+
+/* The end of a queue, and whether all that stood before such a mark has been taken. */
+uint32_t runq_mark(struct runq *q);
+bool runq_has_passed(struct runq *q, uint32_t mark);
 
 /* Puts any of those that wait in front: for simulations. */
 void runq_choose_next(struct runq *q, uint64_t any);

@@ -242,6 +242,7 @@ static void shard_start_job(struct runtime *rt, const struct shard_job *what,
     struct shard_job *job = must_calloc(1, sizeof *job);
     *job = *what;
     job->job.step = step;
+    job->job.here = true;
     job->place = UINT32_MAX;
     if (job->drain != NULL)
         shard_add_jobs(job->drain, 1);
@@ -265,7 +266,7 @@ static uint32_t shard_look_on(struct shard_job *job, struct shard_seen *seen)
 /* w: the calling worker, on its own stack; NULL: any other place. */
 static int shard_signal(struct runtime *rt, struct worker *w, uint64_t number, const struct signal *signal)
 {
-    return w != NULL ? signal_push(rt, NULL, number, signal) : signal_send(rt, number, signal);
+    return w != NULL ? signal_push(rt, w, number, signal) : signal_send(rt, number, signal);
 }
 
 static void shard_ask_process(struct runtime *rt, struct worker *w, uint64_t number, struct signal signal,

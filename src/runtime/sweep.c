@@ -35,6 +35,13 @@ static bool sweep_has_room(struct runtime *rt)
     return waiting < SWEEP_AHEAD * rt->worker_count;
 }
 
+/* Whether worker 0 may queue more for itself: few wait there, or at least none that it has asked. */
+static bool sweep_has_room_here(struct worker *w)
+{
+    return atomic_load_explicit(&w->queue.count, memory_order_relaxed) < SWEEP_AHEAD * w->runtime->worker_count ||
+           runq_has_passed(&w->queue, w->sweep.asked);
+}
+
 static void sweep_begin(struct worker *w, struct errand *e)
 {
     (void)e;
@@ -107,26 +114,30 @@ static struct sweep_job *sweep_take(struct sweep *s)
     return job;
 }
 
-/* The first job goes on. False: there is none. */
+/* The first job goes on, if it may. False: it may not, or there is none. */
 static bool sweep_step(struct worker *w)
 {
     struct sweep_job *job = sweep_take(&w->sweep);
-    if (job != NULL && !job->step(w->runtime, w, job))
+    if (job == NULL)
+        return false;
+    const bool may =
+        w->now_ns >= w->sweep.forced_ns || (job->here ? sweep_has_room_here(w) : sweep_has_room(w->runtime));
+    if (!may || !job->step(w->runtime, w, job))
         sweep_put(&w->sweep, job, true);
-    return job != NULL;
+    if (may) {
+        w->sweep.forced_ns = w->now_ns + SWEEP_FORCED_NS;
+        w->sweep.asked = runq_mark(&w->queue);
+    }
+    return may;
 }
 
 /* Returns when to go on with the jobs; UINT64_MAX: there are none. */
 static uint64_t sweep_jobs(struct worker *w)
 {
     int steps = 0;
-    bool more = true;
-    while (more && steps < SWEEP_STEPS && (sweep_has_room(w->runtime) || w->now_ns >= w->sweep.forced_ns)) {
-        more = sweep_step(w);
-        w->sweep.forced_ns = w->now_ns + SWEEP_FORCED_NS;
+    while (steps < SWEEP_STEPS && sweep_step(w))
         steps++;
-    }
-    if (!more || !sweep_has_jobs(&w->sweep))
+    if (!sweep_has_jobs(&w->sweep))
         return UINT64_MAX;
     /* Also when it is this worker's own queue that is full: a pause in its loop would take a whole millisecond. */
     if (steps > 0 || atomic_load_explicit(&w->queue.count, memory_order_relaxed) > 0)
@@ -166,13 +177,15 @@ static bool sweep_row(struct runtime *rt, struct worker *w, struct row *row, uin
     struct sweep_candidate found[SWEEP_ASKED];
     uint32_t n;
     do {
-        if (!sweep_has_room(rt))
+        if (!sweep_has_room_here(w))
             return false;
         n = sweep_collect(row, &w->sweep.place, now_tick, found);
         for (uint32_t i = 0; i < n; i++) {
             struct signal signal = {.kind = MESSAGE_PASSIVATE, .ref = found[i].last_use};
-            signal_push(rt, NULL, found[i].number, &signal);
+            signal_push(rt, w, found[i].number, &signal);
         }
+        if (n > 0)
+            w->sweep.asked = runq_mark(&w->queue);
     } while (n == SWEEP_ASKED);
     return true;
 }
@@ -211,8 +224,10 @@ static uint64_t sweep_hand(struct worker *w)
                 return w->now_ns + atomic_load_explicit(&rt->round_ns, memory_order_relaxed);
             continue;
         }
-        if (!sweep_row(rt, w, &cap->rows[w->sweep.shard], now_tick))
-            return w->now_ns + SWEEP_PAUSE_NS;
+        if (!sweep_row(rt, w, &cap->rows[w->sweep.shard], now_tick)) {
+            sweep_tell(w);
+            return w->now_ns;
+        }
         sweep_go_to(w, cap, w->sweep.shard + 1);
     }
     return w->now_ns + TURN_NS;

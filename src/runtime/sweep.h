@@ -1,7 +1,10 @@
 /* What is done to many processes: a little at a time, so that nobody else waits for it.
  *
  * Who asks a million processes to end puts as many into the run queues, and every other call behind them. So those that
- * are to end are asked while few wait there; worker 0 goes on with it between its handlers. */
+ * are to end are asked while few wait there; worker 0 goes on with it between its handlers.
+ *
+ * It queues them for itself, and asks the next when these have had their turn: it never waits for another worker, which
+ * would take longer than a process takes to end. Where that takes long, other workers steal their share. */
 #ifndef RUNTIME_SWEEP_H
 #define RUNTIME_SWEEP_H
 
@@ -16,6 +19,7 @@ struct worker;
 struct sweep_job {
     struct sweep_job *next;
     bool urgent; /* it goes before those that are not: calls wait for it */
+    bool here;   /* its steps queue at w. Others start processes, which are to be spread over all workers */
     /* True: that was the last step, and the job is gone. w: worker 0, on its own stack; NULL: in sweep_start. */
     bool (*step)(struct runtime *rt, struct worker *w, struct sweep_job *job);
 };

@@ -69,6 +69,7 @@ struct sweep {
     struct errand begin;
     /* Its thread alone: */
     uint64_t forced_ns;            /* when a job goes on although others wait */
+    uint32_t asked;                /* where in its run queue those end that were asked last: runq_mark */
     struct capability *capability; /* where the hand of passivation is, … */
     uint32_t shard, place;
     uint64_t hand_ns; /* … and when to move it */
