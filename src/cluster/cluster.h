@@ -157,8 +157,8 @@ struct cluster_state {
 #define CLUSTER_ANCIENT (INT64_MAX / 2) /* changed, and before every other change */
 
 /* Of such a shard: a process has ended, or a snapshot of one was kept in this node's memory. Those that were named busy
- * come later, after cluster_released. */
-void cluster_snapshot(struct cluster *c, const struct cluster_key *key, const struct cluster_state *state);
+ * come later, after cluster_released. True: it was one of those, so that requests may wait for the next run. */
+bool cluster_snapshot(struct cluster *c, const struct cluster_key *key, const struct cluster_state *state);
 
 /* Everything that was idle in this shard has been told by cluster_snapshot, everything else by cluster_busy. */
 void cluster_released(struct cluster *c, mesh_bytes capability, uint32_t shard);

@@ -389,7 +389,8 @@ void cluster_busy(struct cluster *c, const struct cluster_key *key)
     busy_redirect(c, cap, key->shard, cap->rows[key->shard].promise);
 }
 
-static void handoff_leave(struct cluster *c, struct cluster_cap *cap, const struct cluster_key *key,
+/* Whether it was busy. */
+static bool handoff_leave(struct cluster *c, struct cluster_cap *cap, const struct cluster_key *key,
                           const struct cluster_state *state)
 {
     struct busy **at = busy_place(cap, key);
@@ -410,16 +411,17 @@ static void handoff_leave(struct cluster *c, struct cluster_cap *cap, const stru
     if (was_busy)
         action_shard(c, CLUSTER_WAKE, cap, key->shard, 0); /* after the snapshot, from which it starts anew */
     c->dirty = true;
+    return was_busy;
 }
 
-void cluster_snapshot(struct cluster *c, const struct cluster_key *key, const struct cluster_state *state)
+bool cluster_snapshot(struct cluster *c, const struct cluster_key *key, const struct cluster_state *state)
 {
     struct cluster_cap *cap = capability_find(c, key->capability);
     if (cap == NULL)
-        return;
+        return false;
     struct cluster_state left = *state;
     left.epoch = echoes_epoch(cap, key, state);
-    handoff_leave(c, cap, key, &left);
+    return handoff_leave(c, cap, key, &left);
 }
 
 void cluster_released(struct cluster *c, mesh_bytes capability, uint32_t shard)

@@ -18,6 +18,8 @@
 
 /* ---- releasing ---- */
 
+enum { ACTION_GATHER_NS = 2000000 }; /* so long the snapshots of idle processes wait for more */
+
 /* A shard that is being released, for the functions that shard_release calls. */
 struct action_releasing {
     struct membership *m;
@@ -66,8 +68,10 @@ static void action_tell_snapshot(void *context, const mesh_store_key *key, const
                                         .snapshot = {left->snapshot.data, left->snapshot.len},
                                         .awake = left->awake};
     pthread_mutex_lock(&r->m->lock);
-    cluster_snapshot(r->m->cluster, &k, &state);
-    runner_wake_for_cluster(r->m);
+    if (cluster_snapshot(r->m->cluster, &k, &state))
+        runner_wake_for_cluster(r->m);
+    else /* a run takes longer than a process takes to end, and the release of its shard brings one */
+        runner_wake_at(r->m, clock_now_ns() + ACTION_GATHER_NS);
     pthread_mutex_unlock(&r->m->lock);
 }
 
