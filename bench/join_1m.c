@@ -3,7 +3,7 @@
  * The calls are an open loop, as in latency.c: 1,000 a second, to processes chosen at random, leave at times fixed
  * beforehand, and a latency counts from the time a call should have left. When the second node has what it is to have
  * every process is called once more: all counts together are the calls that were made. Beside that a process is called
- * that does not move. */
+ * that does not move. At last the first node drains, and both stop. */
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -14,6 +14,7 @@
 
 enum {
     MILLION = 1000000,
+    DRAIN_MS = 60000,
     CALLS_MAX = 60000,                /* of the open loop: a minute */
     BEFORE = 500,                     /* of these, before the node joins */
     BEHIND = 500,                     /* and when it has what it is to have */
@@ -114,7 +115,8 @@ static void read_share(mesh_node *node, uint32_t index, void *arg)
     atomic_fetch_add(&tally->sum, sum);
 }
 
-static void check(struct pair *p, uint32_t population, uint32_t calls)
+/* there_least: so many of the processes are to be on the second node. */
+static void check(struct pair *p, uint32_t population, uint32_t calls, uint64_t there_least)
 {
     struct tally tally = {.each = population / BENCH_CALLERS};
     bench_swarm(p->node, read_share, &tally);
@@ -122,8 +124,20 @@ static void check(struct pair *p, uint32_t population, uint32_t calls)
     const uint64_t expected = (uint64_t)population + calls, sum = atomic_load(&tally.sum);
     if (sum != expected)
         bench_die("the counts are %llu, not %llu", (unsigned long long)sum, (unsigned long long)expected);
-    if (here + there != population || there < population * 2ull / 5)
+    if (here + there != population || there < there_least)
         bench_die("%llu processes are here and %llu there", (unsigned long long)here, (unsigned long long)there);
+}
+
+/* The first node hands its half over, too; then both stop, the second with all processes. */
+static void leave(struct pair *p, uint32_t population, uint32_t calls)
+{
+    uint64_t from_ns = bench_now_ns();
+    bench_must(mesh_drain(p->node, DRAIN_MS), "draining");
+    bench_report("drain_1m", (double)(bench_now_ns() - from_ns) * 1e-6, "ms");
+    check(p, population, calls, population);
+    from_ns = bench_now_ns();
+    pair_stop(p);
+    bench_report("stop_1m", (double)(bench_now_ns() - from_ns) * 1e-6, "ms");
 }
 
 void bench_join_1m(const struct bench_options *options)
@@ -149,10 +163,10 @@ void bench_join_1m(const struct bench_options *options)
             fprintf(stderr, "call %u, after %.1f ms: %s\n", i, (double)latencies[i] * 1e-6,
                     mesh_strerror(shots[i].error));
     }
-    check(&p, population, calls - failed);
+    check(&p, population, calls - failed, population * 2ull / 5);
     bench_report("join_1m", (double)took_ns * 1e-6, "ms");
     bench_report("join_1m_p99", (double)bench_percentile(latencies, calls, 0.99) * 1e-6, "ms");
     bench_report("join_1m_failed", failed, "calls");
     bench_report("join_1m_beside", beside_ms, "ms");
-    pair_stop(&p);
+    leave(&p, population, calls - failed);
 }

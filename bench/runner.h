@@ -15,7 +15,7 @@
 #include <stddef.h>
 #include <stdio.h>
 
-enum { MAX_RUNS = 99, MAX_RESULTS = 64, MAX_ARGS = 8, TEXT_BYTES = 16384, NAME_BYTES = 32, JOB_REPORTS = 4 };
+enum { MAX_RUNS = 99, MAX_RESULTS = 64, MAX_ARGS = 8, TEXT_BYTES = 16384, NAME_BYTES = 32, JOB_REPORTS = 6 };
 
 /* ---- plan.c ---- */
 
