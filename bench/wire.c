@@ -136,8 +136,14 @@ static void wire_stop(void *context)
     end_link(e, NULL);
 }
 
+static bool wire_has_briefs(void *peer)
+{
+    (void)peer;
+    return true;
+}
+
 static const struct transport_ops ops = {
-    .send = wire_send, .close = wire_close, .release = wire_release, .stop = wire_stop};
+    .send = wire_send, .has_briefs = wire_has_briefs, .close = wire_close, .release = wire_release, .stop = wire_stop};
 
 /* ---- what benchmarks call ---- */
 

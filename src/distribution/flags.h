@@ -49,6 +49,11 @@
 /* Likewise: a link outlives its connections (docs/wire.md, "A link and its connections"). */
 #define DIST_LASTS (UINT64_C(1) << 61)
 
+/* Likewise: a message may begin with a byte below DIST_BRIEF_END, in the place of a control term (docs/wire.md,
+ * "Briefs"). */
+#define DIST_BRIEFS (UINT64_C(1) << 60)
+#define DIST_BRIEF_END 4u
+
 /* What OTP 25 takes for granted in its peers, and what OTP 26 does besides. */
 #define DIST_MANDATORY_25                                                                                              \
     (DIST_EXTENDED_REFERENCES | DIST_FUN_TAGS | DIST_NEW_FUN_TAGS | DIST_EXTENDED_PIDS_PORTS | DIST_EXPORT_PTR_TAG |   \
@@ -87,8 +92,8 @@ static inline uint64_t flags_negotiate(uint64_t ours, uint64_t theirs)
 {
     const uint64_t both = ours & flags_expand(theirs);
     if (!(both & DIST_MESH))
-        return both & ~DIST_LASTS;
-    return both & ~(DIST_HDR_ATOM_CACHE | (both & DIST_PUBLISHED ? 0 : DIST_LASTS));
+        return both & ~(DIST_LASTS | DIST_BRIEFS);
+    return both & ~(DIST_HDR_ATOM_CACHE | (both & DIST_PUBLISHED ? 0 : DIST_LASTS | DIST_BRIEFS));
 }
 
 #endif

@@ -79,8 +79,9 @@ struct net_ops {
      * and block_hold makes it last. */
     void (*message)(void *context, struct net_link *link, const struct control *control, struct block *hold);
 
-    /* The same for one that begins as net_link_expect has said: bytes that nobody has checked. REFUSAL_TERM: the peer
-     * breaks the protocol, and the link is refused; REFUSAL_TOO_BIG: the message is skipped. NULL: nothing is expected.
+    /* The same for one that begins as net_link_expect has said, or is a brief on such a link (DIST_BRIEFS): bytes that
+     * nobody has checked. REFUSAL_TERM: the peer breaks the protocol, and the link is refused; REFUSAL_TOO_BIG: the
+     * message is skipped. NULL: nothing is expected.
      */
     enum refusal (*expected)(void *context, struct net_link *link, mesh_bytes message, struct block *hold);
 

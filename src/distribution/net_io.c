@@ -354,14 +354,15 @@ static struct net *net_make(struct runtime *rt, const struct net_options *o, con
     net->port = socket_port(listener);
     if (o->dial_port == 0)
         net->options.dial_port = net->port;
-    net->config = (struct handshake_config){.name = mesh_str(net->options.name),
-                                            .cookie = net->options.cookie,
-                                            .flags = (o->hidden ? DIST_OFFERED & ~DIST_PUBLISHED : DIST_OFFERED) |
-                                                     DIST_NEWER | DIST_HDR_ATOM_CACHE | DIST_MESH | DIST_LASTS,
-                                            .tls = credentials != NULL,
-                                            .allowed = net_is_allowed,
-                                            .outstanding = net_is_outstanding,
-                                            .context = net};
+    net->config =
+        (struct handshake_config){.name = mesh_str(net->options.name),
+                                  .cookie = net->options.cookie,
+                                  .flags = (o->hidden ? DIST_OFFERED & ~DIST_PUBLISHED : DIST_OFFERED) | DIST_NEWER |
+                                           DIST_HDR_ATOM_CACHE | DIST_MESH | DIST_LASTS | DIST_BRIEFS,
+                                  .tls = credentials != NULL,
+                                  .allowed = net_is_allowed,
+                                  .outstanding = net_is_outstanding,
+                                  .context = net};
     pthread_mutex_init(&net->lock, NULL);
     pthread_cond_init(&net->changed, NULL);
     peers_init(&net->peers, mesh_str(net->options.name), o->half_open_max);

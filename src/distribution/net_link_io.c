@@ -15,6 +15,7 @@
 
 #include "base/alloc.h"
 #include "base/clock.h"
+#include "base/path.h"
 #include "distribution/flags.h"
 #include "distribution/net_io.h"
 #include "distribution/stump.h"
@@ -413,7 +414,7 @@ static void net_link_pass_over(struct net_link *link, mesh_bytes stump, size_t s
     mesh_buf_fini(&mended);
 }
 
-static enum refusal net_link_tell(struct net_link *link, const struct frame *frame)
+static OFF_PATH enum refusal net_link_tell_term(struct net_link *link, const struct frame *frame)
 {
     struct net *net = link->net;
     struct control control;
@@ -429,6 +430,15 @@ static enum refusal net_link_tell(struct net_link *link, const struct frame *fra
     if (why == REFUSAL_NONE)
         net->ops->message(net->context, link, &control, frame->block);
     return why;
+}
+
+static ON_PATH enum refusal net_link_tell(struct net_link *link, const struct frame *frame)
+{
+    struct net *net = link->net;
+    if (link->flags & DIST_BRIEFS && link->expected.len > 0 && frame->body.len > 0 &&
+        *(const uint8_t *)frame->body.data < DIST_BRIEF_END)
+        return net->ops->expected(net->context, link, frame->body, frame->block);
+    return net_link_tell_term(link, frame);
 }
 
 /* The peer has taken so many bytes. On a new connection it says that first, and what follows them is written then. */

@@ -68,7 +68,7 @@ struct outbox {
 };
 
 struct outbox_message {
-    mesh_bytes control;  /* the tuple of control_put */
+    mesh_bytes control;  /* the tuple of control_put; empty before a brief */
     mesh_bytes message;  /* may be empty */
     struct block *block; /* which message is in, or NULL: a message that is cut is copied then */
     uint64_t sender;     /* whose order is kept: any number; 0 is a sender like others */

@@ -61,6 +61,13 @@ static bool join_link_is_named(const void *link, mesh_bytes name)
     return net_link_is_named(link, name);
 }
 
+/* Without memory for that its briefs could not be read. */
+static void join_link_expect(struct net_link *link)
+{
+    if (join_expect(link) != MESH_OK)
+        net_disconnect(link);
+}
+
 static void join_link_on_up(void *context, struct net_link *link)
 {
     struct join *j = context;
@@ -79,7 +86,7 @@ static void join_link_on_up(void *context, struct net_link *link)
         node_link_up(j->node, mesh_str(net_link_peer(link)), net_link_creation(link), p->kind, peer_hold(p),
                      &p->member);
         if (p->kind == CLUSTER_C)
-            (void)join_expect(link); /* without memory for that each message is read as a whole */
+            join_link_expect(link);
     }
     pthread_mutex_lock(&j->lock);
     p->next = j->peers;
@@ -281,7 +288,8 @@ void link_want(struct join *j, mesh_bytes peer)
 static int join_link_transport_send(void *peer, mesh_bytes message, struct block *block, struct postage postage)
 {
     const struct join_peer *p = peer;
-    const struct outbox_message m = {.control = mesh_buf_bytes(&p->join->to_mesh),
+    const struct outbox_message m = {.control =
+                                         postage.brief ? (mesh_bytes){NULL, 0} : mesh_buf_bytes(&p->join->to_mesh),
                                      .message = message,
                                      .block = block,
                                      .sender = postage.order != 0 ? SENDER_REQUESTS | postage.order : SENDER_MEMBERSHIP,
@@ -302,6 +310,11 @@ static bool join_link_transport_has_room(void *peer, size_t bytes)
     return net_has_room(((struct join_peer *)peer)->link, bytes);
 }
 
+static bool join_link_transport_has_briefs(void *peer)
+{
+    return (net_link_flags(((struct join_peer *)peer)->link) & DIST_BRIEFS) != 0;
+}
+
 static void join_link_transport_close(void *peer)
 {
     net_disconnect(((struct join_peer *)peer)->link);
@@ -320,6 +333,7 @@ static void join_link_transport_waited_long(void *peer)
 const struct transport_ops join_transport_ops = {.send = join_link_transport_send,
                                                  .tell = join_link_transport_tell,
                                                  .has_room = join_link_transport_has_room,
+                                                 .has_briefs = join_link_transport_has_briefs,
                                                  .waited_long = join_link_transport_waited_long,
                                                  .close = join_link_transport_close,
                                                  .release = join_link_transport_release,

@@ -7,6 +7,7 @@ mesh_sources(
     beam_outcome.c
     beam_requests.c
     beam_write.c
+    brief.c
     capabilities.c
     chase_message.c
     chases.c
@@ -23,6 +24,7 @@ mesh_sources(
     node.c
     past.c
     relay.c
+    relay_serve.c
     request_routing.c
     requests.c
     rights.c

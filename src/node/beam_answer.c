@@ -48,7 +48,6 @@ static int beam_wait_for_owner(struct membership *m, struct request *q)
     int rc = lane_enter(link_lane(a->link), NULL, true, LANE_CALLS_MAX, &pass);
     if (rc != MESH_OK)
         return rc;
-    free(pass.spare);
     if (wait_ms < BEAM_RETRY_MAX_MS)
         q->pauses++;
     beam_hold(a); /* once q is in its lane it may end at any moment, and the ref that it has */

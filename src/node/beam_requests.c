@@ -278,7 +278,6 @@ static int beam_send_first(struct beam_actor *a, struct worker *w, struct reques
     int rc = lane_enter(link_lane(a->link), NULL, true, LANE_CALLS_MAX, &pass);
     if (rc != MESH_OK)
         return rc;
-    free(pass.spare);
     mesh_buf_init(&message);
     rc = pass.link == a->link ? beam_write_direct(a->beams, q, pass.number, &message) : MESH_EMOVED;
     if (rc == MESH_OK && !beam_enter_first(a, w, q, &pass, &d))

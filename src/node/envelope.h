@@ -5,6 +5,8 @@
  * came in; their terms have been checked. Unknown keys are skipped; a known key with a value of the wrong type is
  * malformed.
  *
+ * The usual requests and replies go in a shorter form where both nodes know it: brief.h.
+ *
  * Nearly all messages come from nodes of this version. Those that have exactly the form that envelope_write gives them
  * are read by comparison (envelope.c), all others as terms (envelope_any.c). */
 #ifndef NODE_ENVELOPE_H
@@ -15,6 +17,7 @@
 
 #include <mesh/term.h>
 
+#include "base/path.h"
 #include "runtime/message.h"
 #include "term/block.h"
 
@@ -62,7 +65,7 @@ struct envelope {
 
 /* Makes an empty envelope. The elements of the chain and the bytes of the node's name stay as they are: they are many,
  * and nobody reads them while chain_count is 0 and the name is empty. */
-static inline void envelope_clear(struct envelope *e, enum envelope_op op)
+static ON_PATH void envelope_clear(struct envelope *e, enum envelope_op op)
 {
     e->op = op;
     e->number = e->clock = e->trace = e->left_ms = 0;

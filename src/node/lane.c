@@ -4,12 +4,16 @@
 #include <stdlib.h>
 
 #include "base/alloc.h"
+#include "base/copy.h"
 #include "base/path.h"
 #include "node/links.h"
 #include "node/membership.h"
 #include "node/requests.h"
+#include "placement/phash2.h"
+#include "runtime/coroutine.h"
+#include "runtime/route.h"
 
-enum { LANE_PLACES_FIRST = 64 };
+enum { LANE_PLACES_FIRST = 16 };
 
 struct lane *lane_create(uint16_t slot, uint32_t workers)
 {
@@ -27,11 +31,8 @@ void lane_destroy(struct lane *lane)
 {
     if (lane == NULL)
         return;
-    for (struct lane_track *t = lane->tracks; t < lane->tracks + lane->track_count; t++) {
-        for (uint32_t i = 0; i < t->place_count; i++)
-            free(t->places[i].request);
+    for (struct lane_track *t = lane->tracks; t < lane->tracks + lane->track_count; t++)
         free(t->places);
-    }
     free(lane);
 }
 
@@ -75,7 +76,7 @@ static OFF_PATH bool lane_make_places(struct lane_track *t)
 
 static struct lane_track *lane_track_of(struct lane *lane, uint64_t number)
 {
-    return &lane->tracks[lane_worker(number) % lane->track_count];
+    return &lane->tracks[lane_worker(number) < lane->track_count ? lane_worker(number) : 0];
 }
 
 static struct lane_place *lane_find_place(const struct lane_track *t, uint64_t number)
@@ -91,21 +92,40 @@ static void lane_add_calls(struct lane_track *t, uint32_t by)
     atomic_store_explicit(&t->count, count + by, memory_order_relaxed);
 }
 
-/* Frees a place, which keeps its request as spare memory. */
 static void lane_free_place(struct lane_track *t, struct lane_place *place)
 {
     place->number = 0;
+    place->request = NULL;
     place->message = NULL;
     place->next_free = t->free;
     t->free = (uint32_t)(place - t->places);
     lane_add_calls(t, UINT32_MAX);
 }
 
-/* Frees a place, and gives its request to the caller. */
+static bool lane_has_call(const struct lane_place *place)
+{
+    return place->request != NULL || place->message != NULL;
+}
+
+static uint64_t lane_deadline_ns(const struct lane_place *place)
+{
+    return place->message != NULL   ? place->message->deadline_ns
+           : place->request != NULL ? place->request->deadline_ns
+                                    : 0;
+}
+
+static OFF_PATH struct request *lane_make_request(const struct lane_place *place)
+{
+    const struct route r = {.class = place->class, .id = {place->id, place->id_len}, .message = place->message};
+    struct request *q = request_from_call(&r, phash2_binary(r.id));
+    q->number = q->trace = place->number;
+    return q;
+}
+
+/* Frees a place, and gives its call to the caller, if it has one yet. */
 static struct request *lane_empty_place(struct lane_track *t, struct lane_place *place)
 {
-    struct request *q = place->request;
-    place->request = NULL;
+    struct request *q = place->message != NULL ? lane_make_request(place) : place->request;
     lane_free_place(t, place);
     return q;
 }
@@ -115,6 +135,7 @@ static struct request *lane_empty_place(struct lane_track *t, struct lane_place 
 void lane_open(struct lane *lane, struct node_link *link)
 {
     atomic_store_explicit(&lane->beam, link->kind == CLUSTER_BEAM, memory_order_relaxed); /* seen with t->link */
+    atomic_store_explicit(&lane->briefs, link->briefs, memory_order_relaxed);
     for (uint32_t i = 0; i < lane->track_count; i++) {
         struct lane_track *t = &lane->tracks[i];
         link_hold_share(link, i);
@@ -155,10 +176,10 @@ void lane_close(struct lane *lane, struct list *out)
 /* ---- one request ---- */
 
 /* With the lock of t. The other tracks are counted only if this one has more than its share. */
-static bool lane_is_full(const struct lane *lane, const struct lane_track *t, uint32_t most)
+static ON_PATH bool lane_is_full(const struct lane *lane, const struct lane_track *t, uint32_t most)
 {
     uint64_t count = atomic_load_explicit(&t->count, memory_order_relaxed);
-    if (count < most / lane->track_count)
+    if (count * lane->track_count < most)
         return false;
     count = 0;
     for (uint32_t i = 0; i < lane->track_count; i++)
@@ -167,7 +188,7 @@ static bool lane_is_full(const struct lane *lane, const struct lane_track *t, ui
 }
 
 /* With the lock of t. */
-static int lane_may_enter(const struct lane *lane, struct lane_track *t, bool call, uint32_t most)
+static ON_PATH int lane_may_enter(const struct lane *lane, struct lane_track *t, bool call, uint32_t most)
 {
     if (t->link == NULL)
         return MESH_EMOVED;
@@ -178,32 +199,43 @@ static int lane_may_enter(const struct lane *lane, struct lane_track *t, bool ca
     return MESH_OK;
 }
 
-ON_PATH int lane_enter(struct lane *lane, const struct worker *w, bool call, uint32_t most, struct lane_pass *pass)
+static ON_PATH struct lane_track *lane_track_for(struct lane *lane, const struct worker *w)
+{
+    if (w == NULL)
+        return &lane->tracks[0];
+    const uint32_t others = lane->track_count - 1U;
+    return &lane->tracks[1 + (w->index < others ? w->index : w->index % others)];
+}
+
+/* Gives the pass that lane_may_enter has allowed. Returns the place of a call. With the lock of t. */
+static ON_PATH struct lane_place *lane_give_pass(struct lane *lane, struct lane_track *t, bool call,
+                                                 struct lane_pass *pass)
 {
     enum { LANE_SERIAL_SHIFT = LANE_INDEX_BITS + LANE_TRACK_BITS };
-    const uint32_t track = w != NULL ? 1 + w->index % (lane->track_count - 1U) : 0;
-    struct lane_track *t = &lane->tracks[track];
+    const uint32_t track = (uint32_t)(t - lane->tracks), index = call ? t->free : 0;
+    const uint64_t number = (uint64_t)lane->slot << LANE_SLOT_SHIFT |
+                            (++t->serial << LANE_SERIAL_SHIFT) % (UINT64_C(1) << LANE_SLOT_SHIFT) |
+                            (uint64_t)track << LANE_INDEX_BITS | index;
+    *pass = (struct lane_pass){.lane = lane, .track = t, .link = t->link, .number = number, .call = call};
+    link_hold_share(t->link, track);
+    t->sent++;
+    if (!call)
+        return NULL;
+    struct lane_place *place = &t->places[index];
+    place->number = number;
+    t->free = place->next_free;
+    lane_add_calls(t, 1);
+    return place;
+}
+
+ON_PATH int lane_enter(struct lane *lane, const struct worker *w, bool call, uint32_t most, struct lane_pass *pass)
+{
+    struct lane_track *t = lane_track_for(lane, w);
     spin_lock(&t->lock);
     call = call || atomic_load_explicit(&lane->beam, memory_order_relaxed);
-    int rc = lane_may_enter(lane, t, call, most);
-    if (rc == MESH_OK) {
-        uint32_t index = call ? t->free : 0;
-        uint64_t number = (uint64_t)lane->slot << LANE_SLOT_SHIFT |
-                          (++t->serial << LANE_SERIAL_SHIFT) % (UINT64_C(1) << LANE_SLOT_SHIFT) |
-                          (uint64_t)track << LANE_INDEX_BITS | index;
-        *pass = (struct lane_pass){.lane = lane, .track = t, .link = t->link, .number = number, .call = call};
-        link_hold_share(t->link, track);
-        if (call) {
-            struct lane_place *place = &t->places[index];
-            pass->spare = place->request;
-            t->free = place->next_free;
-            *place = (struct lane_place){.number = number, .next_free = t->free};
-            if (t->free < t->place_count && t->places[t->free].request != NULL)
-                path_fetch_lines(t->places[t->free].request, sizeof(struct request) / 64 + 2);
-            lane_add_calls(t, 1);
-        }
-        t->sent++;
-    }
+    const int rc = lane_may_enter(lane, t, call, most);
+    if (rc == MESH_OK)
+        (void)lane_give_pass(lane, t, call, pass);
     spin_unlock(&t->lock);
     return rc;
 }
@@ -222,25 +254,46 @@ static void lane_due_by(struct lane *lane, uint64_t due_ns)
         ;
 }
 
-ON_PATH bool lane_keep(const struct lane_pass *pass, struct request *q, uint64_t *due_ns)
+/* With the lock of t. *due_ns: as in lane_keep. */
+static ON_PATH void lane_note_deadline(struct lane *lane, struct lane_track *t, uint64_t deadline_ns, uint64_t *due_ns)
+{
+    if (__builtin_expect(deadline_ns == 0 || deadline_ns >= t->due_ns, 1))
+        return;
+    t->due_ns = *due_ns = deadline_ns;
+    lane_due_by(lane, deadline_ns);
+}
+
+bool lane_keep(const struct lane_pass *pass, struct request *q, uint64_t *due_ns)
 {
     struct lane_track *t = pass->track;
     q->number = pass->number;
-    uint64_t deadline_ns = q->deadline_ns;
-    struct message *message = q->from == NULL && q->room == REQUEST_ROOM ? q->message : NULL;
     spin_lock(&t->lock);
     struct lane_place *place = lane_find_place(t, pass->number);
     if (place != NULL) {
         place->request = q;
-        if (place - t->places < LANE_SPARE_MAX)
-            place->message = message;
-    }
-    if (place != NULL && deadline_ns != 0 && deadline_ns < t->due_ns) {
-        t->due_ns = *due_ns = deadline_ns;
-        lane_due_by(pass->lane, deadline_ns);
+        lane_note_deadline(pass->lane, t, q->deadline_ns, due_ns);
     }
     spin_unlock(&t->lock);
     return place != NULL;
+}
+
+ON_PATH int lane_put(struct lane *lane, const struct route *r, const struct coroutine *caller, uint32_t most,
+                     struct lane_pass *pass, uint64_t *due_ns)
+{
+    struct lane_track *t = lane_track_for(lane, r->message->home);
+    spin_lock(&t->lock);
+    const int rc = t->link != NULL && t->link->briefs ? lane_may_enter(lane, t, true, most) : MESH_EMOVED;
+    if (rc == MESH_OK) {
+        struct lane_place *place = lane_give_pass(lane, t, true, pass);
+        place->message = r->message;
+        place->caller = caller != NULL ? &caller->ready : (const void *)place;
+        place->class = r->class;
+        place->id_len = (uint32_t)r->id.len;
+        copy_bytes(place->id, r->id.data, r->id.len);
+        lane_note_deadline(lane, t, r->message->deadline_ns, due_ns);
+    }
+    spin_unlock(&t->lock);
+    return rc;
 }
 
 void lane_leave(const struct lane_pass *pass)
@@ -261,10 +314,21 @@ struct request *lane_take(struct lane *lane, uint64_t number)
     struct request *q = NULL;
     spin_lock(&t->lock);
     struct lane_place *place = lane_find_place(t, number);
-    if (place != NULL && place->request != NULL)
+    if (place != NULL && lane_has_call(place))
         q = lane_empty_place(t, place);
     spin_unlock(&t->lock);
     return q;
+}
+
+/* The place that was free when this was taken mostly has the next call, whose answer mostly comes next. */
+static ON_PATH void lane_fetch_next(const struct lane_track *t, const struct lane_place *place)
+{
+    const struct lane_place *next = place->next_free < t->place_count ? &t->places[place->next_free] : NULL;
+    if (next == NULL || next->message == NULL)
+        return;
+    path_fetch_lines(next->message, 5);
+    path_fetch(next->caller);
+    path_fetch(t->places + next->next_free);
 }
 
 ON_PATH struct request *lane_answered(struct lane *lane, uint64_t number, struct message **message)
@@ -276,9 +340,7 @@ ON_PATH struct request *lane_answered(struct lane *lane, uint64_t number, struct
     struct lane_place *place = lane_find_place(t, number);
     if (place != NULL && place->message != NULL) {
         *message = place->message;
-        /* The place that was free when this was taken mostly has the next call, whose answer mostly comes next. */
-        if (place->next_free < t->place_count && t->places[place->next_free].message != NULL)
-            path_fetch_lines(t->places[place->next_free].message, 5);
+        lane_fetch_next(t, place);
         lane_free_place(t, place);
     } else if (place != NULL && place->request != NULL) {
         q = lane_empty_place(t, place);
@@ -299,7 +361,7 @@ static void lane_collect_track(struct lane_track *t, uint64_t now_ns, struct lis
     uint64_t due_ns = UINT64_MAX;
     for (uint32_t i = 0; i < t->place_count; i++) {
         struct lane_place *place = &t->places[i];
-        uint64_t deadline_ns = place->number != 0 && place->request != NULL ? place->request->deadline_ns : 0;
+        uint64_t deadline_ns = lane_deadline_ns(place);
         if (deadline_ns != 0 && deadline_ns <= now_ns)
             list_append(out, &lane_empty_place(t, place)->item.in);
         else if (deadline_ns != 0 && deadline_ns < due_ns)
@@ -329,7 +391,8 @@ bool lane_passes_on(struct lane *lane)
         spin_lock(&t->lock);
         for (uint32_t i = 0; i < t->place_count && !any; i++) {
             const struct lane_place *place = &t->places[i];
-            any = place->number != 0 && place->request != NULL && request_is_passed_on(place->request);
+            any = place->message != NULL ? request_is_of_peer(place->message)
+                                         : place->request != NULL && request_is_passed_on(place->request);
         }
         spin_unlock(&t->lock);
     }

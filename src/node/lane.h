@@ -8,6 +8,9 @@
  * on the call belongs to whoever takes it out first: by its number when the answer comes, or because it is late, or
  * because the link has ended.
  *
+ * The usual call of this node needs no request (requests.h) for that, and takes its place in one step (lane_put): the
+ * place has its message and what it takes to send that again, and a request is made of these if no answer comes.
+ *
  * A lane has a *track* for each worker, with numbers, places and a lock of its own. A worker sends on its own track and
  * reads the answers to what it has sent (trays.h), so workers share nothing here. The first track is for all other
  * threads.
@@ -25,10 +28,13 @@
 #include "base/lock.h"
 #include "cluster/cluster.h"
 
+struct class;
+struct coroutine;
 struct membership_stats;
 struct message;
 struct node_link;
 struct request;
+struct route;
 struct worker;
 
 enum {
@@ -38,15 +44,19 @@ enum {
     LANE_SLOT_SHIFT = 54,
     LANE_CALLS_MAX = 1 << LANE_INDEX_BITS, /* that wait in one track */
     LANE_TRACKS_MAX = 1 << LANE_TRACK_BITS,
-    LANE_SPARE_MAX = 1024,   /* so many places of a track keep the memory of their last call for the next one */
+    LANE_ID_MAX = 80,        /* bytes of an id that a place has room for */
     LANE_LOOK_NS = 10000000, /* at least so long between two looks for late calls */
 };
 
 struct lane_place {
     uint64_t number;         /* of the call; 0: the place is free */
-    struct request *request; /* the call; NULL: it is still being written. In a free place: spare memory, or NULL */
-    struct message *message; /* the call's, if its answer needs nothing else: `request` then stays as spare memory */
+    struct request *request; /* the call; NULL: it is still being written, or it is … */
+    struct message *message; /* … this one, to the process of the class and the id below */
+    struct class *class;
+    const void *caller; /* what else its answer will touch: only ever fetched */
     uint32_t next_free;
+    uint32_t id_len;
+    uint8_t id[LANE_ID_MAX];
 };
 
 struct lane_track {
@@ -64,6 +74,7 @@ struct lane_track {
 struct lane {
     uint16_t slot; /* constant, like the next */
     uint16_t track_count;
+    _Atomic bool briefs;           /* the last link knew them (brief.h) */
     _Atomic bool beam;             /* the peer is a BEAM node: casts have a place, too */
     _Atomic uint64_t due_ns;       /* the earliest of all tracks */
     _Atomic uint64_t came, served; /* requests from the peer, since the start; written by the thread of the link */
@@ -77,7 +88,6 @@ struct lane_pass {
     struct node_link *link; /* held until lane_done */
     uint64_t number;        /* not 0, also of a cast */
     bool call;              /* it has a place, for lane_keep or lane_leave */
-    struct request *spare;  /* memory for the request, with REQUEST_ROOM bytes of space: the caller's; or NULL */
 };
 
 /* The lanes of a node, by the slots of their peers. Made under the membership's lock, and found without it. */
@@ -119,6 +129,11 @@ static inline uint32_t lane_worker(uint64_t number)
  * MESH_EBUSY: `most` calls wait; MESH_ENOMEM. */
 int lane_enter(struct lane *lane, const struct worker *w, bool call, uint32_t most, struct lane_pass *pass);
 
+/* Both lane_enter and lane_keep for the message of a route, a call with an id of at most LANE_ID_MAX bytes. caller: who
+ * waits for it, if that is known; or NULL. Errors of the first, and MESH_EMOVED: the link does not know briefs. */
+int lane_put(struct lane *lane, const struct route *r, const struct coroutine *caller, uint32_t most,
+             struct lane_pass *pass, uint64_t *due_ns);
+
 /* Lets go of the link of a pass. */
 void lane_done(const struct lane_pass *pass);
 
@@ -132,7 +147,7 @@ void lane_leave(const struct lane_pass *pass);
 /* Takes out the call of this number; NULL: it has been taken already. */
 struct request *lane_take(struct lane *lane, uint64_t number);
 
-/* The same when the answer has come. Of a call that began here only the message is left, which *message gets; NULL is
+/* The same when the answer has come. Of a call that began here only the message is needed, which *message gets; NULL is
  * returned then. */
 struct request *lane_answered(struct lane *lane, uint64_t number, struct message **message);
 

@@ -7,6 +7,7 @@
 #include "base/alloc.h"
 #include "groups/groups.h"
 #include "node/beam.h"
+#include "node/brief.h"
 #include "node/chases.h"
 #include "node/envelope.h"
 #include "node/events.h"
@@ -54,7 +55,7 @@ struct block *link_note_node(const struct node_link *link, const mesh_pid *pid)
 {
     if (pid->number == 0)
         return NULL;
-    if (pid->creation == link->self.creation && strcmp(pid->node, link->self.node) == 0)
+    if (link_is_of_peer(link, pid))
         return link->place != NULL ? block_hold(link->place) : NULL;
     return result_place(mesh_str(pid->node), pid->creation);
 }
@@ -69,6 +70,7 @@ void node_link_up(struct mesh_node *node, mesh_bytes name, uint32_t creation, en
     up->m = m;
     up->peer = peer;
     up->kind = kind;
+    up->briefs = kind == CLUSTER_C && m->transport.ops->has_briefs != NULL && m->transport.ops->has_briefs(peer);
     up->place = result_place(name, creation);
     up->self.creation = creation;
     memcpy(up->self.node, name.data, name.len < MESH_NAME_SIZE ? name.len : MESH_NAME_SIZE - 1);
@@ -177,7 +179,8 @@ static int link_receive(struct node_link *link, struct worker *w, mesh_bytes mes
     struct membership *m = link->m;
     if (link->kind != CLUSTER_C)
         return MESH_OK;
-    int rc = envelope_read(message, m->runtime->options.max_message, &e);
+    int rc = link->briefs && brief_is(message) ? brief_read(message, &e)
+                                               : envelope_read(message, m->runtime->options.max_message, &e);
     if (rc == MESH_OK && e.op == ENVELOPE_OTHER)
         rc = link_receive_other(link, w, message);
     else if (rc == MESH_OK && e.op <= ENVELOPE_CAST)
@@ -196,7 +199,9 @@ static int link_receive(struct node_link *link, struct worker *w, mesh_bytes mes
 
 int node_link_message(struct node_link *link, struct worker *w, mesh_bytes message)
 {
-    const bool left = link->m->trays.count > 1 && trays_leave(link, w, envelope_answers(message), message);
+    const bool left =
+        link->m->trays.count > 1 &&
+        trays_leave(link, w, brief_is(message) ? brief_answers(message) : envelope_answers(message), message);
     return left ? MESH_OK : link_receive(link, w, message);
 }
 

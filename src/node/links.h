@@ -8,6 +8,7 @@
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stdint.h>
+#include <string.h>
 
 #include <mesh/term.h>
 
@@ -34,6 +35,7 @@ struct node_link {
     struct block *place; /* a note of the peer, for ticket_end; NULL: there was no memory */
     mesh_pid self;       /* the name and creation of the peer; no process */
     enum cluster_kind kind;
+    bool briefs; /* both ends know them: brief.h */
 
     _Atomic uint32_t refs;
     _Atomic(struct lane *) lane; /* see link_lane */
@@ -63,6 +65,12 @@ void link_drop_share(struct node_link *link, uint32_t share);
 static inline struct lane *link_lane(const struct node_link *link)
 {
     return atomic_load_explicit(&link->lane, memory_order_acquire);
+}
+
+/* Whether a pid that the peer has sent is of the peer itself. That of a brief does not name its node. */
+static inline bool link_is_of_peer(const struct node_link *link, const mesh_pid *pid)
+{
+    return pid->node[0] == '\0' || (pid->creation == link->self.creation && strcmp(pid->node, link->self.node) == 0);
 }
 
 /* A note of the node of a pid that the peer has sent, for ticket_end; counted. NULL: the number of the pid is 0, or

@@ -144,14 +144,14 @@ int membership_register(struct membership *m, const char *name, const mesh_capab
  * timeout_ms at most. Nothing happens if the node does not have it. */
 void membership_unregister(struct membership *m, const char *name, uint32_t timeout_ms);
 
-/* Nothing is left on this node, which drains: asks every peer to answer when it has learned that. The runner, without
- * the lock. */
 /* Discovery has said for the first time who is there. Any thread. */
 void membership_heard(struct membership *m);
 
 /* As cluster_introduced. Any thread. */
 void membership_introduced(struct membership *m);
 
+/* Nothing is left on this node, which drains: asks every peer to answer when it has learned that. The runner, without
+ * the lock. */
 void membership_ask_syncs(struct membership *m);
 
 /* Tells the cluster the time: before it is told or asked anything else. With the lock. */

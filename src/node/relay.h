@@ -66,4 +66,19 @@ void relay_end(struct membership *m, struct worker *w, struct request *q, int er
 /* A peer has answered a call. One that has ended already is ignored. */
 void relay_answered(struct node_link *from, struct worker *w, const struct envelope *e);
 
+/* ---- for relay.c and relay_serve.c ---- */
+
+/* Gives an answer the clock, and sends it as a term. A link that does not take it is closed. */
+void relay_send_answer(struct membership *m, struct node_link *to, struct envelope *e);
+
+/* Copies a chain between a message of this node and an envelope, in either direction. `call` of each element is
+ * exclusive-or the hash of its node: in messages here, calls of this node have their plain numbers, and those of other
+ * nodes have numbers that do not occur here. */
+static inline void relay_copy_chain(uint64_t self_hash, const struct link_of_chain *from, uint32_t count,
+                                    struct link_of_chain *to)
+{
+    for (uint32_t i = 0; i < count; i++)
+        to[i] = (struct link_of_chain){from[i].pid, from[i].call ^ self_hash};
+}
+
 #endif

@@ -216,7 +216,7 @@ int request_take(void *context, struct worker *w, const struct route *r)
         if (begun != MESH_EMOVED)
             return begun;
     }
-    struct request *q = request_from_message(r, hash, NULL);
+    struct request *q = request_from_message(r, hash);
     if (q == NULL)
         return MESH_ENOMEM;
     pthread_mutex_lock(&m->lock);

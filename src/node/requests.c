@@ -31,22 +31,12 @@ void requests_init(struct requests *requests)
 
 /* ---- making and freeing ---- */
 
-/* Memory for a request, all zero, with so many bytes of space or more. spare: as in request_from_message. */
-static struct request *request_alloc(size_t room, struct request *spare)
+/* Memory for a request, all zero, with so many bytes of space. */
+static struct request *request_alloc(size_t room)
 {
-    struct request *q = spare;
-    if (q == NULL || q->room < room) {
-        free(spare);
-        room = room < REQUEST_ROOM ? REQUEST_ROOM : room;
-        q = malloc(sizeof *q + room);
-    } else {
-        room = q->room;
-    }
-    if (q == NULL)
-        return NULL;
-    memset(q, 0, sizeof *q);
-    q->room = (uint32_t)room;
-    q->item.kind = RUNNER_REQUEST;
+    struct request *q = malloc(sizeof *q + room);
+    if (q != NULL)
+        *q = (struct request){.item.kind = RUNNER_REQUEST};
     return q;
 }
 
@@ -59,12 +49,11 @@ void request_free(struct request *q)
     free(q);
 }
 
-struct request *request_from_message(const struct route *r, uint32_t hash, struct request *spare)
+/* q: all zero, with space for the id. */
+static struct request *request_fill(struct request *q, const struct route *r, uint32_t hash)
 {
     struct message *message = r->message;
-    struct request *q = request_alloc(r->id.len, spare);
-    if (q == NULL)
-        return NULL;
+    q->item.kind = RUNNER_REQUEST;
     q->message = message;
     q->class = r->class;
     q->cast = message->kind == MESSAGE_CAST;
@@ -82,6 +71,17 @@ struct request *request_from_message(const struct route *r, uint32_t hash, struc
     q->chain_count = message->chain_count;
     q->chain = message->chain;
     return q;
+}
+
+struct request *request_from_message(const struct route *r, uint32_t hash)
+{
+    struct request *q = request_alloc(r->id.len);
+    return q != NULL ? request_fill(q, r, hash) : NULL;
+}
+
+struct request *request_from_call(const struct route *r, uint32_t hash)
+{
+    return request_fill(must_calloc(1, sizeof(struct request) + r->id.len), r, hash);
 }
 
 /* Turns a view of `bytes` into the same view of their copy. */
@@ -108,7 +108,7 @@ uint64_t request_deadline_ns(const struct envelope *e, uint64_t now_ns)
 struct request *request_from_peer(struct node_link *from, mesh_bytes bytes, const struct envelope *e)
 {
     struct block *copy = block_create(bytes.len);
-    struct request *q = copy != NULL ? request_alloc(e->chain_count * sizeof *e->chain, NULL) : NULL;
+    struct request *q = copy != NULL ? request_alloc(e->chain_count * sizeof *e->chain) : NULL;
     if (q == NULL) {
         if (copy != NULL)
             block_release(copy);
@@ -146,9 +146,14 @@ void request_count_dropped(struct membership *m)
     pthread_mutex_unlock(&m->lock);
 }
 
+bool request_is_of_peer(const struct message *call)
+{
+    return call->waiter == WAITER_PEER && call->once != MESSAGE_ONCE_POST;
+}
+
 bool request_is_passed_on(const struct request *q)
 {
-    return !q->cast && (q->from != NULL || (q->message->waiter == WAITER_PEER && q->once != MESSAGE_ONCE_POST));
+    return !q->cast && (q->from != NULL || request_is_of_peer(q->message));
 }
 
 void request_end(struct membership *m, struct worker *w, struct request *q, int error)

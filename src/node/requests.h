@@ -32,7 +32,6 @@ struct worker;
 
 enum {
     REQUESTS_MAX = 65536, /* that may wait here, and as many for the answers of each peer: then MESH_EBUSY */
-    REQUEST_ROOM = 64,    /* bytes of space that each request has at least */
     REQUEST_BUCKETS = 1024,
     CAST_WAIT_MS = 5000, /* so long a cast waits for a node that takes it */
 };
@@ -75,7 +74,6 @@ struct request {
     struct list of_actor;
     uint64_t callee; /* the number of the pid that it was sent to; 0: to none */
 
-    uint32_t room; /* bytes of space */
     uint32_t chain_count;
     const struct link_of_chain *chain; /* the message's; of one that came: in space, as in the envelope */
     _Alignas(struct link_of_chain) uint8_t space[];
@@ -93,10 +91,12 @@ void requests_init(struct requests *requests);
 
 /* ---- without the lock ---- */
 
-/* Makes a request of a message of this node. hash: phash2 of the id. spare: memory that may be used for it, and is
- * freed if it is not; or NULL. The message stays the caller's until the request ends otherwise than by request_free.
- * NULL: no memory. */
-struct request *request_from_message(const struct route *r, uint32_t hash, struct request *spare);
+/* Makes a request of a message of this node. hash: phash2 of the id. The message stays the caller's until the request
+ * ends otherwise than by request_free. NULL: no memory. */
+struct request *request_from_message(const struct route *r, uint32_t hash);
+
+/* The same of a call with a short id that has been sent, and cannot be refused any more. */
+struct request *request_from_call(const struct route *r, uint32_t hash);
 
 /* Makes a request of one that a peer has sent. bytes: that *e was read from; they are copied. NULL: no memory. */
 struct request *request_from_peer(struct node_link *from, mesh_bytes bytes, const struct envelope *e);
@@ -123,6 +123,9 @@ bool request_again(struct membership *m, struct request *q);
 /* Whether the caller of a request is on another node. The request then came from there, or it was in the mailbox of a
  * process that has moved away. */
 bool request_is_passed_on(const struct request *q);
+
+/* The same of a call that is a message of this node. */
+bool request_is_of_peer(const struct message *call);
 
 /* ---- with the lock ---- */
 

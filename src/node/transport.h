@@ -29,6 +29,7 @@ struct node_link;
 struct postage {
     uint64_t order; /* messages of one order arrive in their order; 0: those of the cluster */
     bool must;      /* never refused as MESH_EBUSY; the node bounds what it sends so */
+    bool brief;     /* the message is one (brief.h), and no term */
     /* The worker that sends a call, from inside the runtime, whose caller says nothing more before the answer comes.
      * The message may then wait for that worker's next poll, and leave with others. NULL: it leaves at once. */
     struct worker *waits;
@@ -47,6 +48,8 @@ struct transport_ops {
     /* Whether `send` would take a message of so many bytes, and not refuse it as MESH_EBUSY. Takes no lock but a leaf,
      * so it may be called with the membership's. NULL: it always would. */
     bool (*has_room)(void *peer, size_t bytes);
+    /* Whether briefs may go to the peer, and come from it. NULL: never. */
+    bool (*has_briefs)(void *peer);
     /* Says that the caller of an answer from a BEAM node had waited for PATIENCE_LONG_NS or more: a millisecond more
      * would not matter to such callers, so the link may be read less often (distribution/patience.h). Called inside the
      * runtime. NULL: the transport does not want to know. */
@@ -77,8 +80,9 @@ void node_link_up(struct mesh_node *node, mesh_bytes name, uint32_t creation, en
 /* The link is down, whoever ended it. The transport may not use *link any more. */
 void node_link_down(struct node_link *link, struct worker *w);
 
-/* The peer has sent a term to the name `mesh`. It comes without its version byte, need not have been checked, and is
- * valid during the call. After an error the peer has broken the protocol, and its link ought to be closed. */
+/* The peer has sent a brief, or a term to the name `mesh`. That comes without its version byte, need not have been
+ * checked, and is valid during the call. After an error the peer has broken the protocol, and its link ought to be
+ * closed. */
 int node_link_message(struct node_link *link, struct worker *w, mesh_bytes message);
 
 /* The peer, a BEAM node, has sent something to the pid PIDS_REQUESTS. The message is valid during the call, and was

@@ -198,7 +198,8 @@ ON_PATH void message_unref(struct runtime *rt, struct worker *w, struct message 
         atomic_store_explicit(&m->refs, left, memory_order_relaxed);
         if (left > 0)
             return;
-    } else if (atomic_fetch_sub_explicit(&m->refs, 1, memory_order_acq_rel) > 1) {
+    } else if (atomic_load_explicit(&m->refs, memory_order_acquire) > 1 && /* the last share needs no count */
+               atomic_fetch_sub_explicit(&m->refs, 1, memory_order_acq_rel) > 1) {
         return;
     }
     message_put(&rt->messages, worker_messages(w), m);

@@ -64,7 +64,7 @@ enum message_kind {
     MESSAGE_ANSWER,    /* an answer that is owed under a key has come: done_context is its call (keys.h) */
     MESSAGE_POSTS,     /* from says what there is about posts that the process has sent: posts.c */
     MESSAGE_DUE,       /* something of the process is due: agenda.h */
-    MESSAGE_ANSWERED,  /* was a call, which another node has answered: init_arg.block notes that node (result_place) */
+    MESSAGE_ANSWERED,  /* was a call, which another node has answered: init_arg notes that node (result_place) */
 };
 
 /* What a call is that is handled once, however often it comes. */
@@ -256,6 +256,12 @@ static inline mesh_term payload_term(const struct payload *p)
     if (p->data == NULL)
         return term_nil();
     return (mesh_term){.data = p->data, .len = p->len, .owner = MESH_TERM_SOUND};
+}
+
+/* Its bytes, of which nil may have none. */
+static inline mesh_bytes payload_bytes(const struct payload *p)
+{
+    return (mesh_bytes){p->data, p->data != NULL ? p->len : 0};
 }
 
 static inline void payload_drop(struct payload *p)

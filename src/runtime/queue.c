@@ -140,8 +140,11 @@ static void queue_arrived(void *context, int error, const mesh_result *result)
     m->error = error;
     m->pid = result->pid.number;
     if (m->pid != 0 && runtime_number(q->runtime, &result->pid) == 0) {
-        m->init_arg.block = result_place(mesh_str(result->pid.node), result->pid.creation);
-        m->pid = m->init_arg.block != NULL ? m->pid : 0;
+        struct block *place = result_place(mesh_str(result->pid.node), result->pid.creation);
+        if (place != NULL)
+            result_note_place(m, place);
+        else
+            m->pid = 0;
     }
     if (payload_set(&m->reply, m->inline_reply, result->value) != MESH_OK && error == MESH_OK)
         m->error = MESH_ENOMEM; /* after another error only the reason is missing */

@@ -25,12 +25,27 @@ struct block *result_place(mesh_bytes node, uint32_t creation)
     return place;
 }
 
+void result_note_place(struct message *m, struct block *place)
+{
+    payload_drop(&m->init_arg);
+    m->init_arg = (struct payload){.data = place->bytes, .len = place->len, .block = place};
+}
+
+ON_PATH void result_pid_at(mesh_bytes place, uint64_t number, mesh_pid *pid)
+{
+    pid->number = number;
+    memcpy(&pid->creation, place.data, sizeof pid->creation);
+    copy_bytes(pid->node, (const uint8_t *)place.data + sizeof pid->creation, place.len - sizeof pid->creation);
+}
+
 void result_pid_elsewhere(const struct message *m, mesh_pid *pid)
 {
-    const struct block *place = m->init_arg.block;
-    pid->number = m->pid;
-    memcpy(&pid->creation, place->bytes, sizeof pid->creation);
-    copy_bytes(pid->node, place->bytes + sizeof pid->creation, place->len - sizeof pid->creation);
+    result_pid_at(payload_bytes(&m->init_arg), m->pid, pid);
+}
+
+bool result_is_from_here(const mesh_result *result)
+{
+    return ((const struct message *)result->held)->kind != MESSAGE_ANSWERED;
 }
 
 /* ---- Reading ---- */

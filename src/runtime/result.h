@@ -3,10 +3,11 @@
  * A result is a view of the message that carried the call, and has the caller's share of it. A handler or a task need
  * not release it: what it has left is released when it returns. The result of a thread is that thread's to release.
  *
- * A process of another node that has answered is noted in the message by its number and a block with its node. */
+ * A process of another node that has answered is noted in the message by its number and a note of its node. */
 #ifndef RUNTIME_RESULT_H
 #define RUNTIME_RESULT_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #include <mesh/bytes.h>
@@ -36,7 +37,16 @@ void result_release(mesh_result *result);
 /* A counted note of a node, for ticket_end. NULL: no memory. */
 struct block *result_place(mesh_bytes node, uint32_t creation);
 
-/* The process that answered m, whose init_arg.block is such a note. */
+/* Gives m a count of such a note, in the place of its init_arg. */
+void result_note_place(struct message *m, struct block *place);
+
+/* The pid of a number on the node of a note, by the bytes of that. */
+void result_pid_at(mesh_bytes place, uint64_t number, mesh_pid *pid);
+
+/* The process that answered m, whose init_arg is such a note. */
 void result_pid_elsewhere(const struct message *m, mesh_pid *pid);
+
+/* Whether the outcome that result_read has read is not that of another node. */
+bool result_is_from_here(const mesh_result *result);
 
 #endif

@@ -12,6 +12,7 @@
 #include "runtime/debts.h"
 #include "runtime/gate.h"
 #include "runtime/message.h"
+#include "runtime/result.h"
 #include "runtime/served.h"
 #include "runtime/stats.h"
 #include "runtime/worker.h"
@@ -181,11 +182,26 @@ void ticket_end(struct runtime *rt, struct worker *w, struct message *m, int err
     if (value.len > MESSAGE_INLINE && payload_set_slow(&reply, value) != MESH_OK && error == MESH_OK)
         error = MESH_ENOMEM;
     if (place != NULL) {
-        payload_drop(&m->init_arg);
-        m->init_arg.block = place;
+        result_note_place(m, place);
         m->kind = MESSAGE_ANSWERED;
         m->pid = error == MESH_OK ? number : 0;
     }
     ticket_write(rt, w, m, error, &reply, owed);
     message_unref(rt, w, m);
+}
+
+ON_PATH bool ticket_end_shortly(struct runtime *rt, struct worker *w, struct message *m, mesh_term value,
+                                uint64_t number, const struct block *place)
+{
+    bool owed;
+    if (m->waiter != WAITER_COROUTINE || m->home != w || m->gated || m->init_arg.block != NULL || number == 0 ||
+        value.len > MESSAGE_INLINE || place->len > MESSAGE_INLINE || !ticket_close(m, ticket_value(m), &owed))
+        return false;
+    copy_few(m->inline_body, place->bytes, place->len); /* the message has been sent for the last time */
+    m->init_arg = (struct payload){.data = m->inline_body, .len = place->len};
+    m->kind = MESSAGE_ANSWERED;
+    m->pid = number;
+    ticket_write(rt, w, m, MESH_OK, &(struct payload){.data = value.data, .len = value.len}, owed);
+    message_unref(rt, w, m);
+    return true;
 }

@@ -91,6 +91,11 @@ void ticket_refuse(struct runtime *rt, struct worker *w, struct message *m, int 
 void ticket_end(struct runtime *rt, struct worker *w, struct message *m, int error, mesh_term value, uint64_t number,
                 struct block *place);
 
+/* The same for the usual reply, a short one to a handler or task on w, without a count of the note: that would be
+ * written by every worker. False: it is not such a one, and nothing has happened. */
+bool ticket_end_shortly(struct runtime *rt, struct worker *w, struct message *m, mesh_term value, uint64_t number,
+                        const struct block *place);
+
 /* Hands a message whose answer is written to whoever waits for it. w: the running worker or NULL. */
 void ticket_deliver(struct runtime *rt, struct worker *w, struct message *m);
 

@@ -439,6 +439,11 @@ static void each_mandatory_flag_is(void **state)
     assert_true(flags_negotiate(ours, DIST_OFFERED | DIST_HDR_ATOM_CACHE) == (DIST_OFFERED | DIST_HDR_ATOM_CACHE));
     assert_true(flags_negotiate(ours, DIST_OFFERED) == DIST_OFFERED);
     assert_true(flags_negotiate(ours, ours) == (DIST_OFFERED | DIST_MESH));
+    const uint64_t briefs = ours | DIST_BRIEFS; /* between visible nodes of this kind that both know them */
+    assert_true(flags_negotiate(briefs, briefs) & DIST_BRIEFS);
+    assert_false(flags_negotiate(briefs, ours) & DIST_BRIEFS);
+    assert_false(flags_negotiate(briefs, briefs & ~DIST_MESH) & DIST_BRIEFS);
+    assert_false(flags_negotiate(briefs, briefs & ~DIST_PUBLISHED) & DIST_BRIEFS);
     assert_true(flags_negotiate(DIST_OFFERED, digest) == (DIST_MANDATORY_25 | digest));
 }
 

@@ -8,6 +8,8 @@
 #include "node/links.h"
 #include "node/membership.h"
 #include "node/requests.h"
+#include "placement/phash2.h"
+#include "runtime/route.h"
 
 enum { SLOT = 7, MOST = 1000 };
 
@@ -33,6 +35,7 @@ static struct fixture begin(void)
     struct fixture f = {must_calloc(1, sizeof *f.m), must_calloc(1, sizeof *f.link), lane_create(SLOT, 2)};
     f.m->transport.ops = &ops;
     f.link->m = f.m;
+    f.link->briefs = true;
     atomic_init(&f.link->refs, 1);
     lane_open(f.lane, f.link);
     released = 0;
@@ -57,14 +60,12 @@ static struct lane_pass enter(struct fixture *f, bool call)
     assert_int_equal(lane_enter(f->lane, NULL, call, MOST, &pass), MESH_OK);
     assert_ptr_equal(pass.link, f->link);
     lane_done(&pass);
-    free(pass.spare);
     return pass;
 }
 
 static struct request *a_request(uint64_t deadline_ns)
 {
-    struct request *q = must_calloc(1, sizeof *q + REQUEST_ROOM);
-    q->room = REQUEST_ROOM;
+    struct request *q = must_calloc(1, sizeof *q);
     q->deadline_ns = deadline_ns;
     return q;
 }
@@ -205,7 +206,7 @@ static void test_late_calls(void **state)
     end(&f);
 }
 
-/* What began here leaves its message, and its memory for the next; what is passed on is given back whole. */
+/* What began here leaves its message; what is passed on is given back whole. */
 static void test_answers(void **state)
 {
     (void)state;
@@ -214,19 +215,73 @@ static void test_answers(void **state)
     struct request *own = a_request(0), *passed = a_request(0);
     own->message = &message;
     passed->from = f.link;
-    struct lane_pass o = keep(&f, own), p = keep(&f, passed), next;
+    struct lane_pass o = keep(&f, own), p = keep(&f, passed);
     assert_ptr_equal(lane_answered(f.lane, p.number, &answered), passed);
     assert_null(answered);
     assert_null(lane_answered(f.lane, o.number, &answered));
     assert_ptr_equal(answered, &message);
     assert_null(lane_answered(f.lane, o.number, &answered));
     assert_null(answered);
-    assert_int_equal(lane_enter(f.lane, NULL, true, MOST, &next), MESH_OK);
-    assert_ptr_equal(next.spare, own);
-    free(next.spare);
-    lane_leave(&next);
-    lane_done(&next);
     free(passed);
+    end(&f);
+}
+
+/* The id is gone when this returns, as that of a caller may be. */
+static int put(struct fixture *f, struct class *class, struct message *message, uint64_t *number)
+{
+    char id[LANE_ID_MAX];
+    const struct route r = {.class = class, .id = {id, sizeof id}, .message = message};
+    struct lane_pass pass;
+    uint64_t due_ns = UINT64_MAX;
+    memset(id, 'x', sizeof id);
+    const int rc = lane_put(f->lane, &r, NULL, 4, &pass, &due_ns);
+    memset(id, 0, sizeof id);
+    if (rc == MESH_OK) {
+        *number = pass.number;
+        lane_done(&pass);
+    }
+    return rc;
+}
+
+static void assert_is_request_of(struct request *q, const struct class *class, const struct message *message)
+{
+    assert_non_null(q);
+    assert_true(q->message == message && q->class == class && !q->cast && q->deadline_ns == message->deadline_ns);
+    assert_true(q->id.len == LANE_ID_MAX && q->space[0] == 'x' && q->space[LANE_ID_MAX - 1] == 'x');
+    assert_int_equal(q->hash, phash2_binary(q->id));
+    request_free(q);
+}
+
+/* One is answered, one is to go elsewhere, one is late, and the link of the last ends. */
+static void test_calls_without_a_request(void **state)
+{
+    (void)state;
+    struct fixture f = begin();
+    struct class class = {.index = 1};
+    struct message calls[] = {{.deadline_ns = 0}, {.deadline_ns = 90}, {.deadline_ns = 50}, {.waiter = WAITER_PEER}},
+                   *answered;
+    uint64_t numbers[4] = {0}, none;
+    struct list out;
+    for (int i = 0; i < 4; i++) {
+        assert_false(lane_passes_on(f.lane));
+        assert_int_equal(put(&f, &class, &calls[i], &numbers[i]), MESH_OK);
+    }
+    assert_true(lane_passes_on(f.lane));
+    assert_int_equal(put(&f, &class, &calls[0], &none), MESH_EBUSY);
+    assert_int_equal(lane_due(f.lane), 50);
+    assert_null(lane_answered(f.lane, numbers[0], &answered));
+    assert_ptr_equal(answered, &calls[0]);
+    assert_is_request_of(lane_take(f.lane, numbers[1]), &class, &calls[1]);
+    list_init(&out);
+    lane_collect_late(f.lane, 50, &out);
+    assert_is_request_of((struct request *)out.next, &class, &calls[2]);
+    list_init(&out);
+    lane_close(f.lane, &out);
+    assert_is_request_of((struct request *)out.next, &class, &calls[3]);
+    assert_int_equal(waiting(&f), 0);
+    f.link->briefs = false;
+    lane_open(f.lane, f.link);
+    assert_int_equal(put(&f, &class, &calls[0], &none), MESH_EMOVED);
     end(&f);
 }
 
@@ -272,6 +327,7 @@ int main(void)
         cmocka_unit_test(test_a_link_that_ends),
         cmocka_unit_test(test_late_calls),
         cmocka_unit_test(test_answers),
+        cmocka_unit_test(test_calls_without_a_request),
         cmocka_unit_test(test_routes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

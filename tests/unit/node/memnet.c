@@ -214,7 +214,15 @@ static bool memnet_has_room(void *peer, size_t bytes)
     return has;
 }
 
+/* The links of n2 have none, as if it were of an earlier version: tests of three nodes have both kinds. */
+static bool memnet_has_briefs(void *peer)
+{
+    const struct end *e = peer;
+    return strcmp(e->name, "n2@test") != 0 && strcmp(e->other->name, "n2@test") != 0;
+}
+
 static const struct transport_ops ops = {.send = memnet_send,
+                                         .has_briefs = memnet_has_briefs,
                                          .has_room = memnet_has_room,
                                          .close = memnet_close,
                                          .release = memnet_release,

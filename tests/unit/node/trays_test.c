@@ -76,8 +76,7 @@ static uint64_t call(struct fixture *f, const struct worker *w)
 {
     struct lane_pass pass;
     uint64_t due_ns = UINT64_MAX;
-    struct request *q = must_calloc(1, sizeof *q + REQUEST_ROOM);
-    q->room = REQUEST_ROOM;
+    struct request *q = must_calloc(1, sizeof *q);
     q->from = link_hold(f->link);
     assert_int_equal(lane_enter(f->lane, w, true, MOST, &pass), MESH_OK);
     assert_true(lane_keep(&pass, q, &due_ns));

@@ -1,0 +1,231 @@
+/* Serving the requests of peers, and answering them: see relay.h. */
+#include <string.h>
+
+#include "base/half.h"
+#include "base/path.h"
+#include "node/brief.h"
+#include "node/links.h"
+#include "node/membership.h"
+#include "node/relay.h"
+#include "node/requests.h"
+#include "runtime/result.h"
+#include "runtime/route_table.h"
+#include "runtime/runtime.h"
+#include "runtime/served.h"
+#include "runtime/stats.h"
+
+/* ---- answering peers ---- */
+
+/* Each reply has an order of its own, so that a large one delays no other. */
+static uint64_t relay_reply_order(uint64_t number)
+{
+    return UINT64_C(2) << 32 | (uint32_t)number;
+}
+
+void relay_send_answer(struct membership *m, struct node_link *to, struct envelope *e)
+{
+    struct letter letter;
+    e->clock = membership_clock(m);
+    if (atomic_load_explicit(&to->told_down, memory_order_relaxed)) /* `send` would find that, too */
+        return;
+    if (envelope_write(e, &letter) != MESH_OK) {
+        e->error = MESH_ENOMEM;
+        e->value = (mesh_term){0};
+        if (envelope_write(e, &letter) != MESH_OK) {
+            m->transport.ops->close(to->peer); /* so the caller learns that the outcome is unknown */
+            return;
+        }
+    }
+    const uint64_t order = e->op == ENVELOPE_REPLY ? relay_reply_order(e->number) : 0;
+    if (m->transport.ops->send(to->peer, letter.bytes, letter.block, (struct postage){order, .must = true}) != MESH_OK)
+        m->transport.ops->close(to->peer);
+    letter_fini(&letter);
+}
+
+static void relay_answer(struct membership *m, struct node_link *to, enum envelope_op op, uint64_t number,
+                         uint64_t trace, int error)
+{
+    struct envelope e;
+    envelope_clear(&e, op);
+    e.number = number;
+    e.trace = trace;
+    e.error = error;
+    relay_send_answer(m, to, &e);
+}
+
+/* A node that stops has not handled the call. If everything was handed over, the peer was told so before, on the same
+ * link: it only has to look again who has the process. That is what MOVED with the peer's own name means. */
+void relay_refuse(struct membership *m, struct node_link *to, uint64_t number, uint64_t trace, int error)
+{
+    if (error == MESH_ESTOPPING && atomic_load_explicit(&m->drained, memory_order_relaxed))
+        relay_moved(m, to, number, trace, mesh_str(to->self.node));
+    else
+        relay_answer(m, to, ENVELOPE_REPLY, number, trace, error);
+}
+
+void relay_moved(struct membership *m, struct node_link *to, uint64_t number, uint64_t trace, mesh_bytes node)
+{
+    struct envelope e;
+    envelope_clear(&e, ENVELOPE_MOVED);
+    e.number = number;
+    e.trace = trace;
+    e.node = node;
+    relay_send_answer(m, to, &e);
+}
+
+void relay_sync(struct membership *m, struct node_link *to, uint64_t number, bool reply)
+{
+    relay_answer(m, to, reply ? ENVELOPE_SYNCED : ENVELOPE_SYNC, number, 0, MESH_OK);
+}
+
+/* ---- serving requests of peers ---- */
+
+static OFF_PATH void relay_reply_as_term(struct node_link *to, const uint64_t tags[2], int error,
+                                         const mesh_result *result)
+{
+    struct envelope e;
+    if (error == MESH_ESTOPPING) {
+        relay_refuse(to->m, to, tags[0], tags[1], error);
+        return;
+    }
+    envelope_clear(&e, ENVELOPE_REPLY);
+    e.number = tags[0];
+    e.trace = tags[1];
+    e.error = error;
+    if (error == MESH_OK || error == MESH_ECRASHED || error == MESH_EINIT || error == MESH_ECYCLE)
+        e.value = result->value;
+    e.pid.number = result->pid.number;
+    e.pid.creation = result->pid.creation;
+    memcpy(e.pid.node, result->pid.node, strlen(result->pid.node) + 1);
+    relay_send_answer(to->m, to, &e);
+}
+
+/* False: the reply cannot be a brief. Out of line, so that its buffer is not on the stack beside that of a letter. */
+static OFF_PATH bool relay_reply_briefly(struct node_link *to, uint64_t number, const mesh_result *result)
+{
+    struct membership *m = to->m;
+    uint8_t brief[BRIEF_MAX_BYTES];
+    if (!to->briefs || !result_is_from_here(result))
+        return false;
+    const size_t len = brief_put_reply(brief, number, membership_clock(m), result->pid.number,
+                                       (mesh_bytes){result->value.data, result->value.len});
+    const struct postage postage = {relay_reply_order(number), .must = true, .brief = true};
+    if (len > 0 && m->transport.ops->send(to->peer, (mesh_bytes){brief, len}, NULL, postage) != MESH_OK)
+        m->transport.ops->close(to->peer);
+    return len > 0;
+}
+
+/* A process here has answered a call of a peer, or ended without. tags: the call's number and trace. */
+static void relay_on_answer(void *context, const uint64_t tags[2], int error, const mesh_result *result)
+{
+    struct node_link *to = context;
+    if (error != MESH_OK || !relay_reply_briefly(to, tags[0], result))
+        relay_reply_as_term(to, tags, error, result);
+    link_drop(to);
+}
+
+/* Until then the call has kept a place of the peer's lane. */
+static void relay_on_durable_answer(void *context, const uint64_t tags[2], int error, const mesh_result *result)
+{
+    struct node_link *to = context;
+    half_leave(&to->durable);
+    relay_on_answer(context, tags, error, result);
+}
+
+/* Where a request came from, and what its answer is to have. */
+struct relay_sender {
+    struct node_link *from;
+    uint64_t number, trace; /* number 0: a cast, which has no answer */
+};
+
+/* chain: as in the envelope. Sets the chain of s, and what it needs for the answer. */
+static ON_PATH int relay_serve_message(struct membership *m, struct worker *w, struct served *s,
+                                       const struct relay_sender *sender, const struct link_of_chain *chain)
+{
+    struct link_of_chain own[MESSAGE_CHAIN_MAX];
+    const bool durable = s->class->durable && sender->number != 0;
+    if (durable && !half_enter(&sender->from->durable, m->max_requests))
+        return stats_note_refused(m->runtime, w, s->class, MESH_EBUSY);
+    relay_copy_chain(m->self_hash, chain, s->chain_count, own);
+    s->chain = own;
+    if (sender->number != 0) {
+        s->done = durable ? relay_on_durable_answer : relay_on_answer;
+        s->context = link_hold(sender->from);
+        s->tags[0] = sender->number;
+        s->tags[1] = sender->trace;
+    }
+    int rc = served_send(m->runtime, w, s);
+    if (rc != MESH_OK && durable)
+        half_leave(&sender->from->durable);
+    if (rc != MESH_OK && sender->number != 0)
+        link_drop(sender->from);
+    return rc;
+}
+
+static void relay_copy_name(char out[MESH_NAME_SIZE], mesh_bytes name)
+{
+    memcpy(out, name.data, name.len); /* the reader of the envelope has checked the length */
+    out[name.len] = '\0';
+}
+
+static OFF_PATH int relay_find_class(struct membership *m, mesh_bytes module, mesh_bytes capability,
+                                     struct class **class)
+{
+    char module_name[MESH_NAME_SIZE], capability_name[MESH_NAME_SIZE];
+    relay_copy_name(module_name, module);
+    relay_copy_name(capability_name, capability);
+    return runtime_class_here(m->runtime, module_name, capability_name, class);
+}
+
+int relay_serve(struct membership *m, struct worker *w, struct request *q, uint64_t permit)
+{
+    struct served s = {.id = q->id,
+                       .payload = q->payload,
+                       .init_arg = q->init_arg,
+                       .deadline_ns = q->cast ? 0 : q->deadline_ns,
+                       .permit = permit,
+                       .once = q->once,
+                       .trace = q->traceparent,
+                       .chain_count = q->chain_count};
+    const struct relay_sender sender = {q->from, q->from_number, q->trace};
+    int rc = relay_find_class(m, q->module, q->capability, &s.class);
+    return rc == MESH_OK ? relay_serve_message(m, w, &s, &sender, q->chain) : rc;
+}
+
+static ON_PATH bool relay_is_named(mesh_bytes name, mesh_bytes bytes)
+{
+    return name.len == bytes.len && route_same_id(name.data, bytes.data, name.len);
+}
+
+/* The class of a request that was read. Nearly always it is one that came from this peer before. */
+static ON_PATH int relay_find_usual_class(struct node_link *from, const struct envelope *e, struct class **class)
+{
+    const uint8_t *last = (const uint8_t *)e->module.data + e->module.len - 1;
+    struct class **usual = &from->usual[(*last + e->module.len + e->capability.len) % LINK_CLASSES];
+    if (*usual != NULL && relay_is_named((*usual)->module_name, e->module) &&
+        relay_is_named((*usual)->capability_name, e->capability)) {
+        *class = *usual;
+        return MESH_OK;
+    }
+    int rc = relay_find_class(from->m, e->module, e->capability, class);
+    if (rc == MESH_OK)
+        *usual = *class;
+    return rc;
+}
+
+ON_PATH int relay_serve_read(struct node_link *from, struct worker *w, const struct envelope *e, uint64_t deadline_ns)
+{
+    struct served s = {.id = e->id,
+                       .payload = e->payload,
+                       .init_arg = e->init_arg,
+                       .deadline_ns = deadline_ns,
+                       .permit = 1,
+                       .once = e->once,
+                       .trace = e->traceparent,
+                       .chain_count = e->chain_count};
+    const struct relay_sender sender = {from, e->op == ENVELOPE_CALL ? e->number : 0, e->trace};
+    /* If this node lacks the class, the cluster decides what becomes of the request. */
+    if (relay_find_usual_class(from, e, &s.class) != MESH_OK)
+        return MESH_EMOVED;
+    return relay_serve_message(from->m, w, &s, &sender, e->chain);
+}

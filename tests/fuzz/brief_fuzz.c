@@ -1,0 +1,44 @@
+/* Briefs of a peer. What is accepted is written again and must have the same bytes; as a term it must be read, too,
+ * since a node may pass it on. */
+#include "fuzz.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/brief.h"
+
+static size_t write_again(const struct envelope *e, uint8_t *to)
+{
+    if (e->op == ENVELOPE_REPLY)
+        return brief_put_reply(to, e->number, e->clock, e->pid.number, (mesh_bytes){e->value.data, e->value.len});
+    const struct brief_request r = {.call = e->op == ENVELOPE_CALL,
+                                    .clock = e->clock,
+                                    .left_ms = e->left_ms,
+                                    .capability = e->capability,
+                                    .module = e->module,
+                                    .id = e->id,
+                                    .payload = {e->payload.data, e->payload.len},
+                                    .init_arg = {e->init_arg.data, e->init_arg.len},
+                                    .chain = e->chain,
+                                    .chain_count = e->chain_count};
+    const size_t len = brief_put_request(to, &r);
+    brief_put_number(to, e->trace);
+    return len;
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    uint8_t again[BRIEF_MAX_BYTES];
+    struct envelope e, as_term;
+    struct letter letter;
+    const uint64_t answers = brief_answers((mesh_bytes){data, size});
+    if (brief_read((mesh_bytes){data, size}, &e) != MESH_OK)
+        return 0;
+    if (answers != (e.op == ENVELOPE_REPLY ? e.number : 0) || write_again(&e, again) != size ||
+        (e.left_ms <= ENVELOPE_LEFT_MAX_MS && memcmp(again, data, size) != 0))
+        abort();
+    if (envelope_write(&e, &letter) != MESH_OK || envelope_read(letter.bytes, MESH_TERM_MAX_BYTES, &as_term) != MESH_OK)
+        abort();
+    letter_fini(&letter);
+    return 0;
+}
