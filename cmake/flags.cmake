@@ -105,7 +105,8 @@ endif()
 # right after they have written its fields one by one. A processor cannot forward that from its stores, and waits until
 # they have reached the cache. Tuned for processors that are slow at such copies, gcc copies by 8 bytes: 7 % of a call.
 # The instructions stay those of any x86-64. With that tuning gcc would clear and copy structs by
-# `rep stos` and `rep movs`, which are slow to start: 3 % of a remote call.
+# `rep stos` and `rep movs`, which are slow to start: 3 % of a remote call. And it would
+# still join the copies of neighbouring fields into one of 16 bytes.
 if(CMAKE_BUILD_TYPE STREQUAL "RelWithDebInfo" AND NOT MESH_SANITIZE AND CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
-    target_compile_options(mesh_flags INTERFACE -mtune=core2 $<$<COMPILE_LANG_AND_ID:C,GNU>:-mstringop-strategy=libcall>)
+    target_compile_options(mesh_flags INTERFACE -mtune=core2 $<$<COMPILE_LANG_AND_ID:C,GNU>:-mstringop-strategy=libcall -fno-tree-slp-vectorize>)
 endif()

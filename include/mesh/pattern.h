@@ -189,6 +189,16 @@ static MESH_INLINE_ bool mesh_build_short_(const struct mesh_pattern *site, mesh
     return true;
 }
 
+/* By the first and the last bytes, which may overlap. */
+static MESH_INLINE_ bool mesh_is_same_short_(const uint8_t *a, const uint8_t *b, size_t len)
+{
+    if (len >= 16)
+        return __builtin_memcmp(a, b, 16) == 0 && __builtin_memcmp(a + len - 16, b + len - 16, 16) == 0;
+    if (len >= 8)
+        return __builtin_memcmp(a, b, 8) == 0 && __builtin_memcmp(a + len - 8, b + len - 8, 8) == 0;
+    return __builtin_memcmp(a, b, len) == 0;
+}
+
 static MESH_INLINE_ bool mesh_match_short_(const struct mesh_pattern *site, const uint8_t *data, size_t len,
                                            const char *pattern, const mesh_arg *args, size_t count)
 {
@@ -196,7 +206,7 @@ static MESH_INLINE_ bool mesh_match_short_(const struct mesh_pattern *site, cons
     if (site == NULL || count > 1)
         return false;
     if (count == 0)
-        return mesh_site_is_short_(site, pattern) && len == site->len && __builtin_memcmp(data, site->code, len) == 0;
+        return mesh_site_is_short_(site, pattern) && len == site->len && mesh_is_same_short_(data, site->code, len);
     if (!mesh_pattern_is_int_(pattern) || (args->type != MESH_ARG_TO_INT64 && args->type != MESH_ARG_TO_INT32) ||
         args->as.to == NULL)
         return false;

@@ -56,7 +56,7 @@ int mesh_call(mesh_node *node, const mesh_request *request, mesh_result *result)
         return rc;
     result->fault_at = 0;
     result->fault_in_init_arg = false;
-    rc = call_run(&node->runtime, request, result);
+    rc = call_run_inline(&node->runtime, request, result);
     return __builtin_expect(rc == MESH_OK, 1) ? MESH_OK : api_call_explain(request, rc);
 }
 
@@ -122,14 +122,22 @@ int mesh_call_once_async(mesh_node *node, const mesh_request *request, mesh_byte
     return rc == MESH_OK ? MESH_OK : api_call_explain(request, rc);
 }
 
+static OFF_PATH int api_call_reply(mesh_from from, const uint8_t *data, size_t len, void *owner)
+{
+    const mesh_term value = {data, len, owner};
+    const struct message *m = from.call;
+    const int rc = m == NULL ? MESH_EINVAL : check_given(m->runtime, "mesh_reply", "value", value);
+    return rc == MESH_OK ? ticket_answer(from, value) : rc;
+}
+
 int mesh_reply(mesh_from from, mesh_term value)
 {
-    if (from.call == NULL)
-        return MESH_EINVAL;
     const struct message *m = from.call;
-    const bool is_sound = check_is_sound(value, m->runtime->options.max_message);
-    const int rc = __builtin_expect(is_sound, 1) ? MESH_OK : check_given(m->runtime, "mesh_reply", "value", value);
-    return rc == MESH_OK ? ticket_answer(from, value) : rc;
+    const bool is_short = m != NULL && value.owner == MESH_TERM_SOUND && value.len - 1 < MESSAGE_INLINE &&
+                          value.len <= m->runtime->options.max_message;
+    if (__builtin_expect(is_short && ticket_answer_shortly(from, value.data, value.len) == MESH_OK, 1))
+        return MESH_OK;
+    return api_call_reply(from, value.data, value.len, value.owner);
 }
 
 int mesh_from_drop(mesh_from from)

@@ -17,6 +17,9 @@
 /* Never inlined: what a function on the path does seldom, so that the usual case saves no registers for it. */
 #define OFF_PATH __attribute__((noinline))
 
+/* What always holds, for a compiler that cannot see it and would test it again. The sanitizers do test it. */
+#define PATH_ASSUME(condition) ((condition) ? (void)0 : __builtin_unreachable())
+
 /* Asks for a cache line that will be written. For an average x86-64 compilers only ask to read it, and the write then
  * has to go to the other core once more. */
 static inline void path_fetch(const void *address)

@@ -93,41 +93,12 @@ static void call_unannounce(struct coroutine *c)
     atomic_store_explicit(&c->call_number, 0, memory_order_release);
 }
 
-/* ---- Sending ---- */
-
-/* Has a call sent, and suspends c until its outcome. MESH_OK: it is answered; else the message is not the caller's any
- * more. */
-static ON_PATH int call_suspend(struct runtime *rt, struct worker *w, struct coroutine *c, struct route *r)
-{
-    struct message *m = r->message;
-    int rc = MESH_OK;
-    if (c->self.actor != NULL)
-        rc = call_announce(w, c, m);
-    else if (c->task != NULL)
-        call_announce_task(w, c, m);
-    c->call = m;
-    c->wait_deadline_ns = m->deadline_ns;
-    c->since_ns = m->since_ns;
-    c->on_class = r->class;
-    c->on_id = r->id;
-    c->route = r;
-    if (rc == MESH_OK) {
-        sending_add(w, c);
-        coroutine_suspend(w, c, WAIT_CALL);
-        rc = c->outcome;
-    }
-    if (__builtin_expect(c->route != NULL, 0)) {
-        sending_take_back(w, c);
-        message_put(&rt->messages, worker_messages(w), m);
-        stats_note_refused(rt, w, r->class, rc);
-    }
-    c->call = NULL;
-    if (c->self.actor != NULL)
-        call_unannounce(c);
-    return rc;
-}
-
 /* ---- Calls of handlers and tasks ---- */
+
+static ON_PATH bool call_is_durable(const struct route *r)
+{
+    return r->class != NULL && r->class->durable;
+}
 
 static ON_PATH bool call_must_stop(struct runtime *rt, struct coroutine *c)
 {
@@ -151,51 +122,117 @@ __attribute__((noinline, cold)) static void call_note_timeout(struct runtime *rt
                     log_name("of_module", mesh_str(r->class->module->ops.name)), log_bytes("of_id", r->id));
 }
 
-static ON_PATH int call_in_coroutine(struct runtime *rt, struct worker *w, struct coroutine *c,
-                                     const struct dispatch *d, mesh_result *result)
+/* Makes the message of a call and its route. */
+static ON_PATH int call_make(struct runtime *rt, struct worker *w, struct coroutine *c, const struct dispatch *d,
+                             struct route *r)
 {
-    if (c->callback)
+    PATH_ASSUME(w != NULL);
+    if (__builtin_expect(c->callback, 0))
         return MESH_ECONTEXT;
-    if (call_must_stop(rt, c))
+    if (__builtin_expect(call_must_stop(rt, c), 0))
         return MESH_ESTOPPING;
     if (__builtin_expect(c->gate != NULL, 0))
         durable_suspends(w, c, true);
     if (!coroutine_reserve(w))
         return MESH_ESUSPENDED;
-    struct route r;
-    int rc = dispatch_make(rt, w, d, true, &r);
-    if (rc != MESH_OK)
+    const int rc = dispatch_make(rt, w, d, true, r);
+    if (__builtin_expect(rc != MESH_OK, 0))
         return rc;
-    struct message *m = r.message;
-    const bool durable = r.class != NULL && r.class->durable;
-    if (__builtin_expect(durable, 0) && !half_enter(&rt->on_durable, rt->options.max_suspended)) {
+    struct message *m = r->message;
+    if (__builtin_expect(call_is_durable(r), 0) && !half_enter(&rt->on_durable, rt->options.max_suspended)) {
         message_put(&rt->messages, worker_messages(w), m);
-        return stats_note_refused(rt, w, r.class, MESH_ESUSPENDED);
+        return stats_note_refused(rt, w, r->class, MESH_ESUSPENDED);
     }
+    r->timeout_ms = d->timeout_ms;
     tracing_attach(m, tracing_of(c));
     m->waiter = WAITER_COROUTINE;
     m->home = w;
     m->coroutine = c;
-    m->since_ns = worker_clock(w);
-    m->deadline_ns = dispatch_deadline_ns(m->since_ns, d->timeout_ms, c->deadline_ns);
     atomic_store_explicit(&m->refs, 2, memory_order_relaxed);
     ticket_open(m);
-    rc = call_suspend(rt, w, c, &r);
-    if (__builtin_expect(durable, 0))
-        half_leave(&rt->on_durable);
-    bool answered = rc == MESH_OK;
-    if (answered)
-        rc = m->error;
-    if (rc == MESH_ETIMEOUT) /* a process may be the first to see that the time is over */
-        call_note_timeout(rt, w, c->self.actor, &r);
-    if (!answered) {
-        dispatch_leave(rt, w, &r);
-        return rc;
+    c->call = m;
+    c->on_route = c->route = r;
+    return MESH_OK;
+}
+
+/* The wait of c is over. */
+static ON_PATH void call_leave(struct coroutine *c, const struct route *r)
+{
+    c->call = NULL;
+    if (c->self.actor != NULL)
+        call_unannounce(c);
+    if (__builtin_expect(call_is_durable(r), 0))
+        half_leave(&c->self.runtime->on_durable);
+}
+
+/* No answer has come, but rc. The message is not the caller's any more. */
+static OFF_PATH void call_end_unanswered(struct coroutine *c, const struct route *r, int rc)
+{
+    struct worker *w = c->worker;
+    struct runtime *rt = w->runtime;
+    if (c->route != NULL) {
+        sending_take_back(w, c);
+        message_put(&rt->messages, worker_messages(w), r->message);
+        stats_note_refused(rt, w, r->class, rc);
     }
-    if (r.class != NULL)
+    call_leave(c, r);
+    if (rc == MESH_ETIMEOUT)
+        call_note_timeout(rt, w, c->self.actor, r);
+    dispatch_leave(rt, w, r);
+}
+
+static ON_PATH int call_end_answered(struct coroutine *c, const struct route *r, mesh_result *result)
+{
+    struct worker *w = c->worker;
+    struct message *m = r->message;
+    call_leave(c, r);
+    if (__builtin_expect(m->error == MESH_ETIMEOUT, 0)) /* a process may be the first to see that the time is over */
+        call_note_timeout(w->runtime, w, c->self.actor, r);
+    if (r->class != NULL)
         stats_count_call(w, m);
-    result_read(rt, m, result);
+    result_read(w->runtime, m, result);
     result_hold(c, m);
+    return m->error;
+}
+
+/* Says that c waits, if somebody may ask. MESH_ESTOPPING: its process is to end. */
+static ON_PATH int call_begin_wait(struct worker *w, struct coroutine *c, struct message *m)
+{
+    if (c->self.actor != NULL)
+        return call_announce(w, c, m);
+    if (c->task != NULL)
+        call_announce_task(w, c, m);
+    return MESH_OK;
+}
+
+/* The call has ended with rc, and without a result: back to user code. */
+static OFF_PATH int call_fail(struct worker *w, mesh_result *result, int rc)
+{
+    result_clear(result);
+    user_begin(w);
+    return rc;
+}
+
+/* Has a call sent, suspends c until its outcome, and goes back to user code. */
+static ON_PATH int call_in_coroutine(struct runtime *rt, struct worker *w, struct coroutine *c,
+                                     const struct dispatch *d, mesh_result *result)
+{
+    struct route r;
+    int rc = call_make(rt, w, c, d, &r);
+    if (__builtin_expect(rc != MESH_OK, 0))
+        return call_fail(w, result, rc);
+    rc = call_begin_wait(w, c, r.message);
+    if (__builtin_expect(rc == MESH_OK, 1)) {
+        sending_add(w, c);
+        c = coroutine_suspend(w, c, WAIT_CALL);
+        rc = c->outcome;
+    }
+    if (__builtin_expect(rc != MESH_OK, 0)) {
+        call_end_unanswered(c, &r, rc);
+        return call_fail(c->worker, result, rc);
+    }
+    rc = call_end_answered(c, &r, result);
+    user_begin(c->worker);
     return rc;
 }
 
@@ -236,30 +273,28 @@ static int call_wait(struct runtime *rt, const struct dispatch *d, mesh_result *
     if (w == NULL)
         return call_in_thread(rt, d, 0, result);
     struct coroutine *c = worker_running(w);
-    int rc = w->runtime == rt ? call_in_coroutine(rt, w, c, d, result) : call_other_node(rt, w, c, d, result);
+    if (w->runtime == rt)
+        return call_in_coroutine(rt, w, c, d, result);
+    const int rc = call_other_node(rt, w, c, d, result);
     user_begin(w);
     return rc;
 }
 
-static OFF_PATH int call_run_anywhere(struct runtime *rt, const mesh_request *request, mesh_result *result)
+OFF_PATH int call_run(struct runtime *rt, const mesh_request *request, mesh_result *result)
 {
     const struct dispatch d = {.request = request, .timeout_ms = request->timeout_ms};
     return call_wait(rt, &d, result);
 }
 
 /* As call_wait, but compiled for the usual case alone. */
-int call_run(struct runtime *rt, const mesh_request *request, mesh_result *result)
+ON_PATH int call_run_inline(struct runtime *rt, const mesh_request *request, mesh_result *result)
 {
     struct seat *seat = seat_current();
     struct coroutine *c = seat != NULL ? seat->running : NULL;
     if (__builtin_expect(c == NULL || c->self.runtime != rt, 0))
-        return call_run_anywhere(rt, request, result);
+        return call_run(rt, request, result);
     const struct dispatch d = {.request = request, .timeout_ms = request->timeout_ms};
-    struct worker *w = user_end(c);
-    result_clear(result);
-    const int rc = call_in_coroutine(rt, w, c, &d, result);
-    user_begin(w);
-    return rc;
+    return call_in_coroutine(rt, user_end_at(seat, c), c, &d, result);
 }
 
 int call_start(struct runtime *rt, const mesh_request *request, uint64_t permit, uint64_t parent, mesh_result *result)

@@ -23,6 +23,9 @@ struct call_server {
  * it blocks. Errors of mesh_call, and MESH_EMOVED: the shard is not held. The result is set in every case. */
 int call_run(struct runtime *rt, const mesh_request *request, mesh_result *result);
 
+/* The same for mesh_call alone, in which it stands as a whole. */
+int call_run_inline(struct runtime *rt, const mesh_request *request, mesh_result *result);
+
 /* The same, but it only starts a process, under a permit (struct route), and links it to a process of this node
  * (parent; 0: none): the result has its pid. */
 int call_start(struct runtime *rt, const mesh_request *request, uint64_t permit, uint64_t parent, mesh_result *result);

@@ -315,10 +315,12 @@ ON_PATH int runtime_class(struct runtime *rt, struct worker *w, const char *modu
 {
     if (w == NULL)
         return class_look_up(rt, NULL, module, capability, class);
-    uintptr_t address = (uintptr_t)module ^ (uintptr_t)capability * 31;
-    struct class_cache_entry *cached = &w->classes[(address ^ address >> 6) % CLASS_CACHE];
-    if (cached->module != module || cached->capability != capability ||
-        (!cached->literal && !class_is_of(cached->class, module, capability)) || !class_is_current(rt, cached->class))
+    const uint32_t address = (uint32_t)((uintptr_t)module + (uintptr_t)capability * 8);
+    struct class_cache_entry *cached = w->classes + address * 0x9e3779b1U / (UINT32_MAX / CLASS_CACHE + 1);
+    if (__builtin_expect(cached->module != module || cached->capability != capability ||
+                             (!cached->literal && !class_is_of(cached->class, module, capability)) ||
+                             !class_is_current(rt, cached->class),
+                         0))
         return class_look_up(rt, cached, module, capability, class);
     *class = cached->class;
     return MESH_OK;

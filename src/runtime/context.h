@@ -132,8 +132,9 @@ __attribute__((always_inline)) static inline void *context_switch(struct context
     to->peer = from;
     to->data = data;
     context_leave(from, to, false);
+    struct context *volatile self = from; /* else `from` would be kept in memory before the switch, too */
     switch_stack(&from->point, &to->point, pc);
-    return context_arrive(from);
+    return context_arrive(self);
 }
 
 /* The last switch of a coroutine: like context_switch, but nobody may resume from after it. Its context_fini may follow

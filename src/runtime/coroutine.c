@@ -107,6 +107,7 @@ void coroutine_put(struct worker *w, struct coroutine *c)
 
 void coroutine_cache_trim(struct worker *w, uint32_t keep)
 {
+    coroutine_arm_waits(w); /* so that none is noted */
     while (w->cached > keep)
         coroutine_unmake(w, coroutine_get(w));
 }
@@ -141,7 +142,7 @@ ON_PATH struct coroutine *coroutine_take_ready(struct worker *w)
     w->ready = c->next;
     if (w->ready == NULL)
         w->ready_tail = &w->ready;
-    else if (c->armed) /* it has waited for long, and so has the next */
+    else if (c->queued) /* it has waited behind others, and so has the next */
         coroutine_fetch(w->ready);
     return c;
 }
@@ -169,9 +170,10 @@ static bool coroutine_must_send(struct worker *w)
 
 static void coroutine_main(void *arg, void *data)
 {
-    struct coroutine *self = arg;
+    (void)arg;
     (void)data;
     for (;;) {
+        struct coroutine *self = seat_current()->running; /* not kept across a switch: as in coroutine_suspend */
         struct worker *w = self->worker;
         struct work work;
         struct coroutine *next;
@@ -214,10 +216,9 @@ static void coroutine_link_waiting(struct worker *w, struct coroutine *c)
     if (w->waiting != NULL)
         w->waiting->wait_prev = c;
     w->waiting = c;
-    coroutine_count_suspended(w, 1);
 }
 
-static void coroutine_unlink_waiting(struct worker *w, struct coroutine *c)
+static OFF_PATH void coroutine_unlink_waiting(struct worker *w, struct coroutine *c)
 {
     if (c->wait_prev != NULL)
         c->wait_prev->wait_next = c->wait_next;
@@ -225,7 +226,24 @@ static void coroutine_unlink_waiting(struct worker *w, struct coroutine *c)
         w->waiting = c->wait_next;
     if (c->wait_next != NULL)
         c->wait_next->wait_prev = c->wait_prev;
-    coroutine_count_suspended(w, UINT32_MAX);
+    c->armed = false;
+}
+
+/* coroutine_arm_waits is to look at c. It stays noted from one wait to the next. */
+static ON_PATH void coroutine_note_wait(struct worker *w, struct coroutine *c)
+{
+    if (__builtin_expect(c->noted, 1))
+        return;
+    c->noted = true;
+    c->noted_next = w->noted;
+    w->noted = c;
+}
+
+void coroutine_set_deadline(struct worker *w, struct coroutine *c, uint64_t deadline_ns)
+{
+    c->since_ns = worker_clock(w);
+    c->wait_deadline_ns = deadline_ns;
+    coroutine_arm_by(w, deadline_ns);
 }
 
 /* errno of the thread that runs a worker now: it goes on with another thread when its own is late. */
@@ -234,13 +252,13 @@ static int *coroutine_errno_of(const struct worker *w)
     return atomic_load_explicit(&w->seat, memory_order_relaxed)->errno_at;
 }
 
-ON_PATH void coroutine_suspend(struct worker *w, struct coroutine *c, enum wait_kind wait)
+ON_PATH struct coroutine *coroutine_suspend(struct worker *w, struct coroutine *c, enum wait_kind wait)
 {
     int saved = *coroutine_errno_of(w);
     c->wait = (uint8_t)wait;
     c->ready = false;
-    c->armed = false;
-    coroutine_link_waiting(w, c);
+    coroutine_note_wait(w, c);
+    coroutine_count_suspended(w, 1);
     struct coroutine *next = NULL;
     if (!sending_is_full(&w->sending) && w->turns < POLL_TURNS && !coroutine_others_wait(w) &&
         (next = coroutine_take_ready(w)) != NULL)
@@ -249,19 +267,23 @@ ON_PATH void coroutine_suspend(struct worker *w, struct coroutine *c, enum wait_
     if (next == NULL && (w->sending.count > 0 || w->turns < POLL_TURNS))
         next = coroutine_get(w);
     coroutine_go(w, c, next);
-    w = c->worker;
-    coroutine_unlink_waiting(w, c);
+    const struct seat *seat = seat_current();
+    c = seat->running;
+    if (__builtin_expect(c->armed, 0))
+        coroutine_unlink_waiting(seat->worker, c);
+    coroutine_count_suspended(seat->worker, UINT32_MAX);
     c->wait = WAIT_NOT;
-    *coroutine_errno_of(w) = saved;
+    *seat->errno_at = saved;
+    return c;
 }
 
 static ON_PATH bool coroutine_make_ready(struct worker *w, struct coroutine *c, int outcome)
 {
-    if (c->ready)
+    if (__builtin_expect(c->ready, 0))
         return false;
     c->ready = true;
     c->outcome = outcome;
-    if (c->armed)
+    if (__builtin_expect(c->armed, 0))
         wheel_remove(&w->deadlines, &c->deadline.timer);
     return true;
 }
@@ -270,21 +292,39 @@ void coroutine_resume(struct worker *w, struct coroutine *c, int outcome)
 {
     if (!coroutine_make_ready(w, c, outcome))
         return;
+    c->queued = true;
     c->next = NULL;
     *w->ready_tail = c;
     w->ready_tail = &c->next;
 }
 
-ON_PATH void coroutine_resume_next(struct worker *w, struct coroutine *c)
+static ON_PATH void coroutine_put_first(struct worker *w, struct coroutine *c)
+{
+    c->queued = false;
+    c->next = w->ready;
+    if (w->ready == NULL)
+        w->ready_tail = &c->next;
+    w->ready = c;
+}
+
+ON_PATH bool coroutine_resume_at_once(struct worker *w, struct coroutine *c)
+{
+    if (w->burst >= STREAK_MAX || c->ready || c->armed)
+        return false;
+    w->burst++;
+    c->ready = true;
+    c->outcome = MESH_OK;
+    coroutine_put_first(w, c);
+    return true;
+}
+
+void coroutine_resume_next(struct worker *w, struct coroutine *c)
 {
     if (w->burst++ >= STREAK_MAX) {
         w->burst = 0;
         coroutine_resume(w, c, MESH_OK);
     } else if (coroutine_make_ready(w, c, MESH_OK)) {
-        c->next = w->ready;
-        if (w->ready == NULL)
-            w->ready_tail = &c->next;
-        w->ready = c;
+        coroutine_put_first(w, c);
     }
 }
 
@@ -300,13 +340,23 @@ static void coroutine_set_timer(struct worker *w, struct coroutine *c, uint64_t 
 
 void coroutine_arm_waits(struct worker *w)
 {
-    /* The newest are in front, so that everything behind one that is armed is armed too, or needs no timer. */
-    for (struct coroutine *c = w->waiting; c != NULL && !c->armed; c = c->wait_next) {
+    sending_time(w);
+    for (struct coroutine *c = w->noted; c != NULL; c = c->noted_next) {
+        c->noted = false;
+        if (c->wait == WAIT_NOT)
+            continue;
+        if (c->wait == WAIT_CALL) {
+            c->since_ns = c->call->since_ns;
+            c->wait_deadline_ns = c->call->deadline_ns;
+        }
+        coroutine_link_waiting(w, c);
         c->armed = true;
         c->looks = 0;
         if (!c->ready)
             coroutine_set_timer(w, c, deadlock_first_ns(c));
     }
+    w->noted = NULL;
+    w->arm_ns = w->now_ns + ARM_NS;
 }
 
 static void coroutine_wait_expired(struct worker *w, struct deadline *d)
@@ -333,6 +383,7 @@ static void coroutine_stop_waiting(struct worker *w, struct coroutine *c)
 
 void coroutine_interrupt_all(struct worker *w)
 {
+    coroutine_arm_waits(w);
     for (struct coroutine *c = w->waiting; c != NULL; c = c->wait_next)
         coroutine_stop_waiting(w, c);
 }
@@ -340,6 +391,7 @@ void coroutine_interrupt_all(struct worker *w)
 static void coroutine_interrupt_delivered(struct worker *w, struct post *p)
 {
     struct message *m = message_of_post(p);
+    coroutine_arm_waits(w);
     struct coroutine *c = w->waiting;
     while (c != NULL && c != m->coroutine) /* it may belong to another worker by now: then it is not found */
         c = c->wait_next;
@@ -387,6 +439,5 @@ ON_PATH struct worker *coroutine_enter(void)
     struct seat *seat = seat_current();
     if (seat == NULL || seat->running == NULL)
         return NULL;
-    struct coroutine *c = seat->running;
-    return user_end(c);
+    return user_end_at(seat, seat->running);
 }

@@ -60,26 +60,27 @@ struct coroutine {
     int outcome; /* why it goes on: MESH_OK, MESH_ETIMEOUT, MESH_ESTOPPING, or why its call was refused */
 
     /* While it is suspended. */
-    struct coroutine *wait_prev, *wait_next; /* in worker->waiting */
-    struct message *call;                    /* WAIT_CALL: … which it has made */
-    struct route *route;                     /* of that call, until it is sent; on the coroutine's own stack */
-    uint64_t since_ns;
+    struct message *call;         /* WAIT_CALL: the one that it has made, … */
+    const struct route *on_route; /* … and whom that is for; on the coroutine's own stack */
+    struct route *route;          /* the same, until the call is sent */
+    uint64_t since_ns;            /* like the next: of a call only once it is armed */
     uint64_t wait_deadline_ns;    /* 0: none */
-    const struct class *on_class; /* whom that call is for; NULL: a server, or not a call */
-    mesh_bytes on_id;             /* likewise; on the coroutine's own stack */
-    const struct route *on_route; /* where on_class is NULL in a call: how that went to its server; likewise */
-    struct mesh_task *on_task;    /* WAIT_TASK: which */
     uint8_t wait;                 /* enum wait_kind */
     bool ready;                   /* it may go on, and is in the ready list */
+    bool queued;                  /* … behind the others */
+    bool noted;                   /* it is in worker->noted */
     bool armed;                   /* coroutine_arm_waits has seen it; only then: */
     uint8_t looks;                /* how often it has asked about a ring of calls: deadlock.h */
     bool callback;                /* it runs something that may not suspend */
     bool told;                    /* mesh_await has returned MESH_ESTOPPING to this handler */
     bool traced;                  /* what runs has a current `trace`; false while nothing runs */
 
-    int refused; /* what init or restore has returned instead of MESH_OK, when it ran last */
-    struct mesh_process self;
+    int refused;            /* what init or restore has returned instead of MESH_OK, when it ran last */
     struct mesh_task *task; /* that runs, if a handler may await it: deadlock.h; else NULL */
+    struct mesh_process self;
+    struct coroutine *noted_next;
+    struct coroutine *wait_prev, *wait_next; /* in worker->waiting, while it is armed */
+    struct mesh_task *on_task;               /* WAIT_TASK: which */
     struct stack *stack;
     struct deadline deadline;
     struct post back;             /* carries a late coroutine back to its worker */
@@ -102,13 +103,24 @@ bool coroutine_reserve(struct worker *w);
 /* Keeps a coroutine that has nothing to do in the worker's cache. */
 void coroutine_put(struct worker *w, struct coroutine *c);
 
-/* Ends cached coroutines until keep are left. Base stack. */
+/* Arms all waits, and ends cached coroutines until keep are left. Base stack. */
 void coroutine_cache_trim(struct worker *w, uint32_t keep);
 
 /* Suspends the running coroutine c until coroutine_resume, while the worker goes on with other work: on a coroutine
  * that must be reserved before. c->outcome then says why it goes on. Returns on the same worker, maybe on another
- * thread. */
-void coroutine_suspend(struct worker *w, struct coroutine *c, enum wait_kind wait);
+ * thread; and returns c, for callers on the path of a call: what a function keeps across a switch, the compiler keeps
+ * in memory from its first line to its last. */
+struct coroutine *coroutine_suspend(struct worker *w, struct coroutine *c, enum wait_kind wait);
+
+/* Sees to it that waits are armed before a time; 0: there is none. */
+static ON_PATH void coroutine_arm_by(struct worker *w, uint64_t deadline_ns)
+{
+    if (__builtin_expect(deadline_ns - 1 < w->arm_ns, 0))
+        w->arm_ns = 0;
+}
+
+/* The wait of c begins now, and ends with MESH_ETIMEOUT at a time; 0: never. Those of a call are in its message. */
+void coroutine_set_deadline(struct worker *w, struct coroutine *c, uint64_t deadline_ns);
 
 /* The next coroutine that may go on, or NULL. */
 struct coroutine *coroutine_take_ready(struct worker *w);
@@ -120,8 +132,11 @@ void coroutine_resume(struct worker *w, struct coroutine *c, int outcome);
  * stack and message are still in the nearest cache. After STREAK_MAX of these one waits for the others. */
 void coroutine_resume_next(struct worker *w, struct coroutine *c);
 
-/* Puts the deadlines of suspended coroutines into the wheel. Most waits have ended by then, and need no timer. Base
- * stack. */
+/* The usual case of that. False: it is another, and nothing has happened. */
+bool coroutine_resume_at_once(struct worker *w, struct coroutine *c);
+
+/* Puts all suspended coroutines into w->waiting, and their deadlines into the wheel. The worker does so every ARM_NS,
+ * when a deadline is nearer, and before it sleeps: most waits have ended by then, and need neither. */
 void coroutine_arm_waits(struct worker *w);
 
 /* Where the handler of a process is suspended, as actor->waiting has it: the index of the coroutine, + 1, in the lower
@@ -168,27 +183,27 @@ static inline struct coroutine *coroutine_here(void)
     return seat != NULL ? seat->running : NULL;
 }
 
-/* Begins a stretch of user code on the running coroutine. Release: as in worker_leave. */
+/* Begins a stretch of user code on the running coroutine. */
 static ON_PATH void user_begin(struct worker *w)
 {
     struct seat *seat = atomic_load_explicit(&w->seat, memory_order_relaxed);
     atomic_store_explicit(&seat->turn, atomic_load_explicit(&seat->turn, memory_order_relaxed) + 1,
                           memory_order_relaxed);
-    atomic_store_explicit(&seat->inside, SEAT_HANDLER, memory_order_release);
+    seat_go_out(seat);
 }
 
 /* For user_end, when the thread was asked something, or has lost its worker. */
 struct worker *user_end_slow(struct coroutine *c);
 
-/* Ends it: returns the worker, to which a late handler is handed back first. */
+/* Ends it: returns the worker, to which a late handler is handed back first. seat: of the thread. */
+static ON_PATH struct worker *user_end_at(struct seat *seat, struct coroutine *c)
+{
+    return seat_go_in(seat) ? seat->worker : user_end_slow(c);
+}
+
 static ON_PATH struct worker *user_end(struct coroutine *c)
 {
-    struct seat *seat = seat_current();
-    atomic_store_explicit(&seat->inside, SEAT_RUNTIME, memory_order_relaxed);
-    atomic_signal_fence(memory_order_seq_cst);
-    if (__builtin_expect(atomic_load_explicit(&seat->taken, memory_order_acquire) != SEAT_MINE, 0))
-        return user_end_slow(c);
-    return seat->worker;
+    return user_end_at(seat_current(), c);
 }
 
 #endif

@@ -241,8 +241,8 @@ static void deadlock_go_on(struct worker *w, const struct coroutine *c, struct d
         task_hold(c->on_task);
         q->task = c->on_task;
         deadlock_post(w->runtime, task_where(q->task), q);
-    } else if (c->on_class != NULL) {
-        deadlock_follow(w->runtime, w, c->on_class, c->on_id, q);
+    } else if (c->on_route->class != NULL) {
+        deadlock_follow(w->runtime, w, c->on_route->class, c->on_route->id, q);
     } else if (c->on_route->server->number != 0) {
         deadlock_follow_to(w->runtime, c->on_route->server->number, q);
     } else {
@@ -279,6 +279,7 @@ static void deadlock_arrive(struct worker *w, struct post *p)
     struct runtime *rt = w->runtime;
     const uint32_t where = q->task != NULL ? task_where(q->task) : route_waiting(rt, q->number);
     atomic_fetch_sub_explicit(&rt->questions, 1, memory_order_relaxed);
+    coroutine_arm_waits(w); /* only then does a wait say since when */
     /* It was set on this worker, which runs nothing else now: so the coroutine is this worker's, and stays as it is. */
     if (where != 0 && where >> WAITING_BITS == w->index)
         deadlock_step(w, rt->coroutines[waiting_coroutine(where)], q);

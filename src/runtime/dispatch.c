@@ -8,7 +8,6 @@
 #include "runtime/actor.h"
 #include "runtime/call.h"
 #include "runtime/classes.h"
-#include "runtime/coroutine.h"
 #include "runtime/message.h"
 #include "runtime/route.h"
 #include "runtime/route_pid.h"
@@ -22,7 +21,8 @@ ON_PATH int dispatch_make_request(struct runtime *rt, struct worker *w, const me
     r->permit = 0;
     r->server = NULL;
     r->asked = 0;
-    r->id = request->id;
+    r->id.data = request->id.data; /* one by one, as they have just been written: cmake/flags.cmake */
+    r->id.len = request->id.len;
     r->init_arg = request->init_arg;
     int rc = runtime_class(rt, w, request->module, request->capability, &r->class);
     if (__builtin_expect(request->reserved != 0, 0) && rc == MESH_OK && !r->class->absent && !r->class->durable)
@@ -55,8 +55,6 @@ static int dispatch_make_to_server(struct runtime *rt, struct worker *w, const s
         return MESH_ENOMEM;
     *r = (struct route){.server = to, .message = m, .id = to->name.data != NULL ? to->name : mesh_str("")};
     m->kind = MESSAGE_CALL;
-    if (w != NULL)
-        worker_running(w)->on_route = r;
     int rc = payload_set(&m->body, m->inline_body, to->message);
     if (rc != MESH_OK)
         message_put(&rt->messages, worker_messages(w), m);

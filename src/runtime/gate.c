@@ -512,9 +512,7 @@ void gate_wait(struct gate *g, struct worker *w, struct coroutine *c)
     spin_unlock(&g->lock);
     if (list == NULL)
         return;
-    c->wait_deadline_ns = 0;
-    c->since_ns = worker_clock(w);
-    c->on_class = NULL;
+    coroutine_set_deadline(w, c, 0);
     coroutine_suspend(w, c, WAIT_BLOCKING);
 }
 

@@ -23,52 +23,66 @@
 #include "runtime/tracing.h"
 #include "runtime/worker.h"
 
-ON_PATH int process_run_handler(struct worker *w, struct coroutine *c, struct actor *a, struct message *m,
-                                mesh_term term)
+/* The handler has returned rc. */
+static ON_PATH int process_end_handler(struct coroutine *c, struct actor *a, struct class_stats *stats,
+                                       uint64_t began_ns, int rc)
 {
-    const mesh_module *ops = &a->class->module->ops;
-    void *state = actor_state(a);
-    struct class_stats *stats = worker_stats(w, a->class->index);
-    uint64_t began = w->now_ns;
-    int rc = MESH_OK;
-    c->told = false;
-    c->current = m;
-    c->deadline_ns = m->kind == MESSAGE_CALL ? m->deadline_ns : 0;
-    /* Counted first: from user_begin on another thread may have the worker, and write there. */
-    if (m->kind == MESSAGE_CALL) {
-        stats_count(stats, COUNT_CALLS);
-        user_begin(w);
-        mesh_from from = {m, atomic_load_explicit(&m->ticket, memory_order_relaxed)};
-        if (ops->handle_call != NULL)
-            rc = ops->handle_call(&c->self, state, from, term);
-        else
-            ticket_drop(from);
-    } else if (__builtin_expect(m->conflict, 0)) {
-        user_begin(w);
-        rc = ops->conflict(&c->self, state, term);
-    } else if (m->kind == MESSAGE_CAST) {
-        stats_count(stats, COUNT_CASTS);
-        user_begin(w);
-        rc = ops->handle_cast != NULL ? ops->handle_cast(&c->self, state, term) : MESH_OK;
-    } else {
-        stats_count(stats, COUNT_INFOS);
-        user_begin(w);
-        rc = ops->handle_info != NULL ? ops->handle_info(&c->self, state, term) : MESH_OK;
-    }
-    w = process_after_user(c);
+    struct worker *w = process_after_user(c);
     c->current = NULL;
     w->turns++;
-    uint64_t now = worker_clock(w);
-    histogram_add(&stats->handler_ns, now - began); /* the worker is the same, whichever thread has it */
-    atomic_store_explicit(&a->last_use, (uint32_t)(now >> TICK_SHIFT), memory_order_relaxed);
+    const uint64_t now_ns = worker_clock(w);
+    histogram_add(&stats->handler_ns, now_ns - began_ns); /* the worker is the same, whichever thread has it */
+    atomic_store_explicit(&a->last_use, (uint32_t)(now_ns >> TICK_SHIFT), memory_order_relaxed);
     return rc;
+}
+
+/* Here and below, counted first: from user_begin on another thread may have the worker, and write there. */
+static ON_PATH int process_run_call(struct worker *w, struct coroutine *c, struct actor *a, struct message *m,
+                                    mesh_term term)
+{
+    const mesh_module *ops = &a->class->module->ops;
+    struct class_stats *stats = worker_stats(w, a->class->index);
+    const uint64_t began_ns = w->now_ns;
+    const mesh_from from = {m, atomic_load_explicit(&m->ticket, memory_order_relaxed)};
+    void *state = actor_state(a);
+    c->told = false;
+    c->current = m;
+    c->deadline_ns = m->deadline_ns;
+    stats_count(stats, COUNT_CALLS);
+    user_begin(w);
+    int rc = MESH_OK;
+    if (__builtin_expect(ops->handle_call != NULL, 1))
+        rc = ops->handle_call(&c->self, state, from, term);
+    else
+        ticket_drop(from);
+    return process_end_handler(c, a, stats, began_ns, rc);
+}
+
+int process_run_handler(struct worker *w, struct coroutine *c, struct actor *a, struct message *m, mesh_term term)
+{
+    if (m->kind == MESSAGE_CALL)
+        return process_run_call(w, c, a, m, term);
+    const mesh_module *ops = &a->class->module->ops;
+    struct class_stats *stats = worker_stats(w, a->class->index);
+    const uint64_t began_ns = w->now_ns;
+    int (*handle)(mesh_process *, void *, mesh_term) = ops->conflict;
+    c->told = false;
+    c->current = m;
+    c->deadline_ns = 0;
+    if (__builtin_expect(!m->conflict, 1)) {
+        stats_count(stats, m->kind == MESSAGE_CAST ? COUNT_CASTS : COUNT_INFOS);
+        handle = m->kind == MESSAGE_CAST ? ops->handle_cast : ops->handle_info;
+    }
+    user_begin(w);
+    return process_end_handler(c, a, stats, began_ns,
+                               handle != NULL ? handle(&c->self, actor_state(a), term) : MESH_OK);
 }
 
 /* A handler that passes on the MESH_ESTOPPING it was given has not crashed: the signal that is in the mailbox ends the
  * process, with its own reason. Neither has one that says what mesh_reply told it of a caller that had given up.
  * The former is a crash of a durable process, though: the step that it has left half done must not be saved.
  */
-static bool process_is_no_crash(const struct actor *a, int rc)
+static OFF_PATH bool process_is_no_crash(const struct actor *a, int rc)
 {
     return rc == MESH_EREPLIED || (rc == MESH_ESTOPPING && !a->class->durable &&
                                    (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_ENDING) != 0);
@@ -302,7 +316,8 @@ static ON_PATH bool process_take(struct worker *w, struct coroutine *c, struct a
     bool alive;
     if (__builtin_expect(process_is_plain_call(w, a, m), 1)) {
         process_accept_call(w, a, m);
-        alive = process_after_handler(w->runtime, c, a, m, process_run_handler(w, c, a, m, payload_term(&m->body)));
+        const int rc = process_run_call(w, c, a, m, payload_term(&m->body));
+        alive = process_after_handler(c->self.runtime, c, a, m, rc);
     } else {
         alive = m->traced ? process_handle_traced(w, c, a, m) : process_handle(w, c, a, m);
     }

@@ -97,6 +97,17 @@ static bool result_unhold(struct coroutine *c, const struct message *m)
     return false;
 }
 
+static OFF_PATH void result_release_any(struct message *m)
+{
+    struct worker *w = coroutine_enter();
+    bool mine = w != NULL && result_unhold(worker_running(w), m);
+    if (mine || m->waiter != WAITER_COROUTINE) /* else it is another handler's, which releases it when it returns */
+        message_unref(m->runtime, w != NULL && w->runtime == m->runtime ? w : NULL, m);
+    if (w != NULL)
+        user_begin(w);
+}
+
+/* Nearly always it is the last result that a handler or task has got. */
 ON_PATH void result_release(mesh_result *result)
 {
     struct message *m = result->held;
@@ -104,10 +115,15 @@ ON_PATH void result_release(mesh_result *result)
     result->value = term_nil();
     if (m == NULL)
         return;
-    struct worker *w = coroutine_enter();
-    bool mine = w != NULL && result_unhold(worker_running(w), m);
-    if (mine || m->waiter != WAITER_COROUTINE) /* else it is another handler's, which releases it when it returns */
-        message_unref(m->runtime, w != NULL && w->runtime == m->runtime ? w : NULL, m);
-    if (w != NULL)
-        user_begin(w);
+    struct seat *seat = seat_current();
+    struct coroutine *c = seat != NULL ? seat->running : NULL;
+    if (__builtin_expect(c == NULL || c->held != m || m->runtime != c->self.runtime, 0)) {
+        result_release_any(m);
+        return;
+    }
+    struct worker *w = user_end_at(seat, c);
+    PATH_ASSUME(w != NULL);
+    c->held = m->held_next;
+    message_unref(m->runtime, w, m);
+    user_begin(w);
 }

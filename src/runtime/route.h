@@ -25,6 +25,7 @@ struct route {
     bool direct;         /* in: take the run right rather than push, where possible. Only with a worker */
     uint64_t permit;     /* not 0: elsewhere.take has been asked, and is not asked again. It has allowed a start, under
                             this epoch; 1: the shard has none */
+    uint32_t timeout_ms; /* as in a request; for sending.h */
     struct actor *actor; /* out: whose run right was taken; the message was not pushed then */
 
     /* Set by route_prepare. */

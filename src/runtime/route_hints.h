@@ -32,11 +32,9 @@ static ON_PATH uint64_t route_hint_hash(const struct class *class, mesh_bytes id
     } else if (id.len > 0) {
         x = (uint64_t)data[0] | (uint64_t)data[id.len / 2] << 8 | (uint64_t)data[id.len - 1] << 16;
     }
-    x = (x ^ class->salt) * 0x9e3779b97f4a7c15U;
-    y = (y ^ id.len) * 0xd1b54a32d192ed03U;
-    x ^= y << 32 | y >> 32;
-    x ^= x >> 29;
-    return x * 0xbf58476d1ce4e5b9U;
+    __extension__ const unsigned __int128 product =
+        (unsigned __int128)(x ^ class->salt) * (y ^ id.len ^ 0x9e3779b97f4a7c15U);
+    return ((uint64_t)product ^ (uint64_t)(product >> 64)) * 0xbf58476d1ce4e5b9U;
 }
 
 static inline uint64_t *route_hint_set(struct worker *w, uint64_t hash)

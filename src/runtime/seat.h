@@ -18,6 +18,8 @@
 #include <stdint.h>
 #include <time.h>
 
+#include "base/path.h"
+#include "base/perturb.h"
 #include "runtime/context.h"
 #include "runtime/crash.h"
 
@@ -92,5 +94,20 @@ void seats_fini(struct runtime *rt);
 /* For a thread on its way into the runtime that has read another seat->taken than SEAT_MINE: whether the seat still has
  * its worker. Waits for a watchdog that is about to decide. */
 bool seat_enter_slow(struct seat *seat);
+
+/* Goes back to user code. Release: what the runtime wrote is visible to the thread that may take the worker. */
+static ON_PATH void seat_go_out(struct seat *seat)
+{
+    atomic_store_explicit(&seat->inside, SEAT_HANDLER, memory_order_release);
+}
+
+/* Goes into the runtime from user code. False: the watchdog has written seat->taken; seat_enter_slow is next. */
+static ON_PATH bool seat_go_in(struct seat *seat)
+{
+    atomic_store_explicit(&seat->inside, SEAT_RUNTIME, memory_order_relaxed);
+    atomic_signal_fence(memory_order_seq_cst);
+    perturb();
+    return __builtin_expect(atomic_load_explicit(&seat->taken, memory_order_acquire) == SEAT_MINE, 1);
+}
 
 #endif

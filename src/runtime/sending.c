@@ -11,11 +11,13 @@
 #include "runtime/process.h"
 #include "runtime/route.h"
 #include "runtime/route_table.h"
+#include "runtime/runtime.h"
 #include "runtime/worker.h"
 
 void sending_init(struct sending *s)
 {
     s->enough = s->usual = simulation_here() == NULL ? SENDING_USUAL : 2;
+    s->wary = SENDING_WARY;
 }
 
 static ON_PATH struct coroutine **sending_at(struct sending *s, uint32_t place)
@@ -30,21 +32,49 @@ static ON_PATH void sending_drop_oldest(struct sending *s)
         s->enough = s->usual;
 }
 
+static OFF_PATH void sending_read_clock(struct worker *w)
+{
+    struct sending *s = &w->sending;
+    const uint64_t before_ns = w->now_ns, now_ns = worker_clock(w);
+    if (s->untimed == s->count)
+        s->until_ns = now_ns + SENDING_NS;
+    if (now_ns - before_ns > SENDING_NS || w->runtime->simulation != NULL)
+        s->wary = SENDING_WARY;
+    if (now_ns > s->until_ns)
+        s->enough = 0;
+    for (uint32_t at = s->first + s->count - s->untimed, end = s->first + s->count; at != end; at++) {
+        const struct coroutine *c = s->ring[at % SENDING_MAX];
+        struct message *m = c->call;
+        m->since_ns = now_ns;
+        m->deadline_ns = dispatch_deadline_ns(now_ns, c->route->timeout_ms, c->deadline_ns);
+        coroutine_arm_by(w, m->deadline_ns);
+    }
+    s->untimed = 0;
+}
+
+ON_PATH void sending_time(struct worker *w)
+{
+    if (w->sending.untimed > 0)
+        sending_read_clock(w);
+}
+
 ON_PATH void sending_add(struct worker *w, struct coroutine *c)
 {
     struct sending *s = &w->sending;
     assert(s->count < SENDING_MAX);
-    if (s->count == 0)
-        s->until_ns = w->now_ns + SENDING_NS;
-    else if (__builtin_expect(w->now_ns > s->until_ns, 0))
-        s->enough = 0;
     *sending_at(s, s->count++) = c;
+    s->untimed++;
+    if (__builtin_expect(s->wary > 0, 0)) {
+        s->wary--;
+        sending_read_clock(w);
+    }
 }
 
 OFF_PATH void sending_take_back(struct worker *w, struct coroutine *c)
 {
     struct sending *s = &w->sending;
     uint32_t place = 0;
+    sending_time(w);
     c->route = NULL;
     while (place < s->count && *sending_at(s, place) != c)
         place++;
@@ -80,6 +110,7 @@ static OFF_PATH bool sending_begin(struct worker *w)
 ON_PATH void sending_go_on(struct worker *w, struct coroutine *self)
 {
     struct sending *s = &w->sending;
+    sending_time(w);
     if (s->enough != 0 && s->count > 1 && !sending_begin(w))
         return;
     struct coroutine *c = *sending_at(s, 0);
@@ -114,6 +145,7 @@ ON_PATH struct message *sending_take_for(struct worker *w, struct actor *a)
         (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_FRESH) != 0 || /* it would need the init_arg */
         !route_is_wanted(&a->entry, &(struct route_wanted){r->class, r->id}))
         return NULL;
+    sending_time(w);
     sending_drop_oldest(s);
     c->route = NULL;
     w->streak++;

@@ -6,7 +6,8 @@
  * right, so that the process crosses between cores once for all of them, and no message does: while another worker runs
  * it, this one lets more callers make their calls.
  *
- * A lone call is sent at once, and callers that take their time are not waited for: SENDING_NS.
+ * The clock is read once for them all, before the first is sent: their time counts from then. A lone call is sent at
+ * once. When callers are found to take their time, it is read for each of the next calls, and they are not waited for.
  *
  * The thread of the worker. */
 #ifndef RUNTIME_SENDING_H
@@ -23,13 +24,16 @@ struct worker;
 enum {
     SENDING_USUAL = 4,  /* calls that are made before the first is sent, … */
     SENDING_MAX = 64,   /* … or up to so many, while their process is busy, … */
-    SENDING_NS = 10000, /* … unless they take longer than this */
+    SENDING_NS = 10000, /* … unless they take longer than this; … */
+    SENDING_WARY = 64,  /* … then so many calls are timed one by one */
 };
 
 struct sending {
     uint32_t first, count; /* in the ring */
     uint32_t enough;       /* with so many they are sent; 0: they are being sent */
     uint32_t usual;        /* SENDING_USUAL, but less in a simulation, which shows handlers one at a time */
+    uint32_t untimed;      /* the newest calls, whose time has not begun */
+    uint32_t wary;         /* how many more are timed at once */
     uint64_t until_ns;     /* a call that is made after this time is the last one */
     struct coroutine *ring[SENDING_MAX];
 };
@@ -45,6 +49,9 @@ static inline bool sending_is_full(const struct sending *s)
 /* Adds the call of the running coroutine, which suspends next. c->route says where it goes, and is NULL once it has
  * been sent. If it is refused, c goes on with the error. */
 void sending_add(struct worker *w, struct coroutine *c);
+
+/* Reads the clock, if there are calls whose time has not begun, and gives them their deadlines. */
+void sending_time(struct worker *w);
 
 /* The call of c was not sent, and will not be: it was refused, or came to its end before its turn. */
 void sending_take_back(struct worker *w, struct coroutine *c);

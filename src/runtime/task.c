@@ -205,9 +205,7 @@ static int task_await_in_coroutine(struct worker *w, struct coroutine *c, struct
     if (task_set_waiter(task, c))
         return MESH_OK;
     c->on_task = task;
-    c->wait_deadline_ns = deadline_ns;
-    c->since_ns = worker_clock(w);
-    c->on_class = NULL;
+    coroutine_set_deadline(w, c, deadline_ns);
     int rc = MESH_ESTOPPING;
     if (!task_announce_wait(w, c) || c->told) {
         /* A handler that was told that it is to end and awaits again does so because it must. */
@@ -291,9 +289,7 @@ static int task_job_init(struct task_job *job, struct worker *w, struct coroutin
     if (!coroutine_reserve(w))
         return MESH_ESUSPENDED;
     *job = (struct task_job){.post.deliver = task_job_done, .coroutine = c, .worker = w};
-    c->wait_deadline_ns = 0;
-    c->since_ns = worker_clock(w);
-    c->on_class = NULL;
+    coroutine_set_deadline(w, c, 0);
     atomic_fetch_add_explicit(&w->runtime->blocking, 1, memory_order_relaxed);
     return MESH_OK;
 }

@@ -78,7 +78,7 @@ static ON_PATH void ticket_write(struct runtime *rt, struct worker *w, struct me
         message_unref(rt, w, m);
 }
 
-static OFF_PATH int ticket_answer_any(mesh_from from, mesh_term term)
+int ticket_answer(mesh_from from, mesh_term term)
 {
     struct message *m = from.call;
     struct payload value = {.data = term.data, .len = term.len};
@@ -101,24 +101,40 @@ static OFF_PATH int ticket_answer_any(mesh_from from, mesh_term term)
     return closed ? MESH_OK : MESH_EREPLIED;
 }
 
-/* Nearly always a handler gives a short answer to the call that it is handling, which so is no debt. */
-ON_PATH int ticket_answer(mesh_from from, mesh_term term)
+/* The rest of ticket_answer_shortly, which so keeps no registers for it. */
+static OFF_PATH int ticket_deliver_and_leave(struct worker *w, struct message *m)
+{
+    if (m->gated)
+        gate_answer(w->runtime, w, m);
+    else
+        ticket_deliver(w->runtime, w, m);
+    worker_leave(w);
+    return MESH_OK;
+}
+
+ON_PATH int ticket_answer_shortly(mesh_from from, const uint8_t *data, size_t len)
 {
     struct message *m = from.call;
-    const struct seat *seat = seat_current();
-    const bool is_usual =
-        term.len - 1 < MESSAGE_INLINE && seat != NULL && seat->running != NULL && seat->running->current == m;
-    struct worker *w = __builtin_expect(is_usual, 1) ? worker_enter() : NULL;
-    if (__builtin_expect(w == NULL, 0))
-        return ticket_answer_any(from, term);
-    bool owed;
-    const bool closed = ticket_close(m, from.ticket, &owed);
-    if (__builtin_expect(closed, 1)) {
-        stats_count(worker_stats(w, m->class_index), COUNT_REPLIES);
-        ticket_write(w->runtime, w, m, MESH_OK, &(struct payload){.data = term.data, .len = term.len}, false);
+    struct seat *seat = seat_current();
+    if (__builtin_expect(seat == NULL || seat->running == NULL || seat->running->current != m || !seat_go_in(seat), 0))
+        return MESH_EMOVED;
+    struct worker *w = seat->worker;
+    struct class_stats *stats = atomic_load_explicit(&w->stats[m->class_index], memory_order_relaxed);
+    bool owed; /* it is not: its handler runs */
+    if (__builtin_expect(stats == NULL || !ticket_close(m, from.ticket, &owed), 0)) {
+        seat_go_out(seat);
+        return MESH_EMOVED;
     }
-    worker_leave(w);
-    return closed ? MESH_OK : MESH_EREPLIED;
+    perturb();
+    stats_count(stats, COUNT_REPLIES);
+    m->error = MESH_OK;
+    m->reply = (struct payload){.data = m->inline_reply, .len = len};
+    copy_few(m->inline_reply, data, len);
+    if (m->gated || m->waiter != WAITER_COROUTINE || m->home != w || !m->handed || m->coroutine == NULL ||
+        !coroutine_resume_at_once(w, m->coroutine))
+        return ticket_deliver_and_leave(w, m);
+    seat_go_out(seat);
+    return MESH_OK;
 }
 
 void ticket_answer_on(struct runtime *rt, struct worker *w, mesh_from from, mesh_term term)

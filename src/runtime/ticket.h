@@ -74,6 +74,10 @@ static inline bool ticket_return(struct message *m, uint64_t ticket)
 int ticket_answer(mesh_from from, mesh_term term);
 int ticket_drop(mesh_from from);
 
+/* ticket_answer as it nearly always is: a handler gives 1 to MESSAGE_INLINE bytes to the call that it is handling.
+ * MESH_EMOVED: it is not so, and nothing has happened. */
+int ticket_answer_shortly(mesh_from from, const uint8_t *data, size_t len);
+
 /* The first from inside the runtime, for a call that may be over. w: the running worker or NULL. */
 void ticket_answer_on(struct runtime *rt, struct worker *w, mesh_from from, mesh_term term);
 

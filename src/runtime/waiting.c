@@ -15,6 +15,7 @@
 #include "runtime/actor.h"
 #include "runtime/coroutine.h"
 #include "runtime/message.h"
+#include "runtime/route.h"
 #include "runtime/runtime.h"
 #include "runtime/worker.h"
 
@@ -56,7 +57,7 @@ static size_t waiting_on_id_len(const struct coroutine *c)
 {
     if (c->wait != WAIT_CALL)
         return 0;
-    return c->on_id.len < ON_ID_MAX ? c->on_id.len : ON_ID_MAX;
+    return c->on_route->id.len < ON_ID_MAX ? c->on_route->id.len : ON_ID_MAX;
 }
 
 static void waiting_take_note(struct waiting_part *p, struct waiting_note *n, const struct coroutine *c)
@@ -72,15 +73,16 @@ static void waiting_take_note(struct waiting_part *p, struct waiting_note *n, co
         p->len_bytes += n->id_len;
     }
     if (c->wait == WAIT_CALL) {
-        n->on_class = c->on_class;
-        memcpy(p->bytes + p->len_bytes, c->on_id.data, n->on_id_len);
+        n->on_class = c->on_route->class;
+        memcpy(p->bytes + p->len_bytes, c->on_route->id.data, n->on_id_len);
         p->len_bytes += n->on_id_len;
     }
 }
 
-static void waiting_fill(struct waiting_part *p, const struct worker *w)
+static void waiting_fill(struct waiting_part *p, struct worker *w)
 {
     size_t count = 0, len_bytes = 0;
+    coroutine_arm_waits(w);
     for (const struct coroutine *c = w->waiting; c != NULL; c = c->wait_next) {
         count++;
         len_bytes += waiting_on_id_len(c) + (c->self.actor != NULL ? c->self.actor->id_len : 0);

@@ -75,7 +75,8 @@ static void worker_poll_once(struct worker *w)
         worker_stir(w);
         worker_deliver(w);
     }
-    coroutine_arm_waits(w);
+    if (w->now_ns >= w->arm_ns || w->runtime->simulation != NULL)
+        coroutine_arm_waits(w);
     worker_fire_deadlines(w);
     if (atomic_load_explicit(&w->timer_count, memory_order_relaxed) > 0)
         timers_fire(w);
@@ -187,7 +188,6 @@ static void worker_block(struct worker *w)
 {
     struct runtime *rt = w->runtime;
     coroutine_cache_trim(w, CACHE_KEPT);
-    coroutine_arm_waits(w);
     const bool rests = worker_others_have_work(w, false);
     _Atomic uint32_t *sleepers = rests ? &rt->resters : &rt->sleepers;
     atomic_store_explicit(&w->rests, rests, memory_order_relaxed);

@@ -42,6 +42,7 @@ enum {
     POLL_NS = 1000000,       /* how long a poll may take before others take the worker's work, … */
     STEAL_NS = 100000,       /* … and how long after it they leave it alone */
     REST_NS = 250000,        /* how long a worker sleeps that has found only work that it leaves to others */
+    ARM_NS = 20000000,       /* see coroutine_arm_waits */
     STREAMS_TRIED = 2,       /* so many connections are read on the chance that something has come */
     STREAK_MAX = 32,         /* callers and callees that run next in a row, while others wait in the run queue */
     ACTOR_BATCH = 64,        /* messages of one process before others get a turn, … */
@@ -108,7 +109,9 @@ struct worker {
     struct cycles clock;
     uint64_t now_ns;           /* what the clock said last */
     struct wheel deadlines;    /* of suspended coroutines and asynchronous calls */
-    struct coroutine *waiting; /* those that are suspended, the newest first */
+    struct coroutine *waiting; /* those that are suspended and armed: coroutine_arm_waits */
+    struct coroutine *noted;   /* those that have suspended since then */
+    uint64_t arm_ns;           /* when that is due again */
     uint64_t call_counter;     /* numbers the calls of handlers */
     struct class_cache_entry classes[CLASS_CACHE];
     _Alignas(
@@ -147,22 +150,13 @@ struct worker {
 static ON_PATH struct worker *worker_enter(void)
 {
     struct seat *seat = seat_current();
-    if (seat == NULL)
-        return NULL;
-    atomic_store_explicit(&seat->inside, SEAT_RUNTIME, memory_order_relaxed);
-    atomic_signal_fence(memory_order_seq_cst);
-    perturb();
-    if (__builtin_expect(atomic_load_explicit(&seat->taken, memory_order_acquire) != SEAT_MINE, 0) &&
-        !seat_enter_slow(seat))
-        return NULL;
-    return seat->worker;
+    return seat != NULL && (seat_go_in(seat) || seat_enter_slow(seat)) ? seat->worker : NULL;
 }
 
-/* Goes back to user code. Release: what the runtime wrote is visible to the thread that may take the worker. */
+/* Goes back to user code. */
 static inline void worker_leave(struct worker *w)
 {
-    struct seat *seat = atomic_load_explicit(&w->seat, memory_order_relaxed);
-    atomic_store_explicit(&seat->inside, SEAT_HANDLER, memory_order_release);
+    seat_go_out(atomic_load_explicit(&w->seat, memory_order_relaxed));
 }
 
 /* The coroutine that the calling thread of w is on; NULL: on its own stack. */
@@ -263,7 +257,11 @@ static inline void worker_stir(struct worker *w)
 /* The cache for message_get and message_put: of the running worker, or with w NULL none. */
 static inline struct message_cache *worker_messages(struct worker *w)
 {
-    return w != NULL ? &w->messages : NULL;
+    if (w == NULL)
+        return NULL;
+    struct message_cache *cache = &w->messages;
+    PATH_ASSUME(cache != NULL);
+    return cache;
 }
 
 /* The worker's own numbers of a class, made on first use. Its thread. */
