@@ -12,7 +12,6 @@
 #include "runtime/message.h"
 #include "runtime/pids.h"
 #include "runtime/route.h"
-#include "runtime/route_hints.h"
 #include "runtime/route_table.h"
 #include "runtime/runtime.h"
 #include "runtime/slab.h"
@@ -245,8 +244,6 @@ static int route_try_to_activate(struct runtime *rt, struct worker *w, struct ro
     }
     struct actor *queued = other != NULL ? other : a;
     table_unlock(stripe);
-    if (r->actor != NULL)
-        route_hint_note(w, r, r->actor);
     if (!used) {
         pids_give(&rt->pids, a->slot);
         route_discard(rt, w, a);

@@ -58,10 +58,18 @@ ON_PATH void sending_time(struct worker *w)
         sending_read_clock(w);
 }
 
+static OFF_PATH void sending_fetch_last(struct worker *w)
+{
+    route_fetch(w->runtime, (*sending_at(&w->sending, w->sending.count - 1))->route);
+}
+
 ON_PATH void sending_add(struct worker *w, struct coroutine *c)
 {
     struct sending *s = &w->sending;
     assert(s->count < SENDING_MAX);
+    if (s->count > 0 && s->last_lacks) /* what it has asked for first is there by now */
+        sending_fetch_last(w);
+    s->last_lacks = c->route->hash != 0;
     *sending_at(s, s->count++) = c;
     s->untimed++;
     if (__builtin_expect(s->wary > 0, 0)) {
@@ -102,8 +110,7 @@ static OFF_PATH bool sending_begin(struct worker *w)
         return false;
     }
     s->enough = 0;
-    for (uint32_t i = 0; i < s->count; i++)
-        route_fetch(w->runtime, (*sending_at(s, i))->route);
+    route_fetch(w->runtime, (*sending_at(s, s->count - 1))->route);
     return true;
 }
 

@@ -34,6 +34,7 @@ struct sending {
     uint32_t usual;        /* SENDING_USUAL, but less in a simulation, which shows handlers one at a time */
     uint32_t untimed;      /* the newest calls, whose time has not begun */
     uint32_t wary;         /* how many more are timed at once */
+    bool last_lacks;       /* no hint leads to the process of the newest call */
     uint64_t until_ns;     /* a call that is made after this time is the last one */
     struct coroutine *ring[SENDING_MAX];
 };

@@ -114,7 +114,7 @@ static inline void table_prefetch(const struct table_stripe *stripe, uint64_t ha
     const uint64_t *slots = __atomic_load_n(&stripe->slots, __ATOMIC_RELAXED);
     uint32_t capacity = __atomic_load_n(&stripe->capacity, __ATOMIC_RELAXED);
     uintptr_t slot = (uintptr_t)slots + sizeof *slots * table_home(hash & ((1 << TABLE_TAG_BITS) - 1), capacity);
-    path_fetch((const void *)slot);
+    path_fetch_lines((const void *)slot, 2); /* a search for what is not there passes eight slots */
 }
 
 /* The entry with this hash for which same(entry, key) is true, or NULL. The caller holds the stripe's lock. Always
