@@ -17,13 +17,8 @@
 ON_PATH int dispatch_make_request(struct runtime *rt, struct worker *w, const mesh_request *request,
                                   enum message_kind kind, bool direct, struct route *r)
 {
+    route_init(r, NULL, request->id, request->init_arg, 0);
     r->direct = direct;
-    r->permit = 0;
-    r->server = NULL;
-    r->asked = 0;
-    r->id.data = request->id.data; /* one by one, as they have just been written: cmake/flags.cmake */
-    r->id.len = request->id.len;
-    r->init_arg = request->init_arg;
     int rc = runtime_class(rt, w, request->module, request->capability, &r->class);
     if (__builtin_expect(request->reserved != 0, 0) && rc == MESH_OK && !r->class->absent && !r->class->durable)
         rc = message_not_durable(request->reserved);

@@ -37,6 +37,19 @@ struct route {
     uint64_t asked;                   /* what abroad.ask gave; 0: it has not gone abroad */
 };
 
+/* A route that is not direct, before route_prepare. For the path of a call: it clears no more than it must. */
+static inline void route_init(struct route *r, struct class *class, mesh_bytes id, mesh_term init_arg, uint64_t permit)
+{
+    r->class = class;
+    r->id.data = id.data; /* one by one, as they have just been written: cmake/flags.cmake */
+    r->id.len = id.len;
+    r->init_arg = init_arg;
+    r->direct = false;
+    r->permit = permit;
+    r->server = NULL;
+    r->asked = 0;
+}
+
 /* Computes the hash of class and id, and asks for the memory that it leads to. Before route_to_id. w: the running
  * worker or NULL, as in all of these. After this, direct may still be taken back, but not be set. */
 void route_prepare(struct runtime *rt, struct worker *w, struct route *r);

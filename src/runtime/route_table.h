@@ -6,6 +6,7 @@
 #include <stdint.h>
 #include <string.h>
 
+#include "base/load.h"
 #include "base/path.h"
 #include "base/siphash.h"
 #include "placement/phash2.h"
@@ -26,11 +27,8 @@ static ON_PATH bool route_same_id(const char *a, const char *b, size_t len)
     uint64_t x = 0, y = 0;
     if (len > 32)
         return memcmp(a, b, len) == 0;
-    if (len < 8) {
-        copy_few(&x, a, len);
-        copy_few(&y, b, len);
-        return x == y;
-    }
+    if (len < 8)
+        return load_le_part((const uint8_t *)a, len) == load_le_part((const uint8_t *)b, len);
     for (size_t i = 0; i + 8 < len; i += 8) {
         memcpy(&x, a + i, 8);
         memcpy(&y, b + i, 8);

@@ -113,7 +113,8 @@ int served_send(struct runtime *rt, struct worker *w, const struct served *s)
         return MESH_ESTOPPING;
     if (s->once != MESSAGE_ONCE_NOT && !s->class->durable && !s->class->absent)
         return message_not_durable(s->once);
-    struct route r = {.class = s->class, .id = s->id, .init_arg = s->init_arg, .permit = s->permit};
+    struct route r;
+    route_init(&r, s->class, s->id, s->init_arg, s->permit);
     route_prepare(rt, w, &r);
     struct message *m = r.message = message_get(&rt->messages, worker_messages(w));
     if (m == NULL)
