@@ -159,7 +159,7 @@ void call_async_complete(struct worker *w, struct coroutine *c)
     struct message *m = call_async_next(w);
     mesh_result result;
     int error = call_async_outcome(w, m, &result);
-    w->turns++;
+    w->turns += TURNS_MOST;
     c->callback = true;
     tracing_set(c, tracing_of_message(m));
     user_begin(w);

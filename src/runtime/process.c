@@ -29,9 +29,9 @@ static ON_PATH int process_end_handler(struct coroutine *c, struct actor *a, str
 {
     struct worker *w = process_after_user(c);
     c->current = NULL;
-    w->turns++;
-    const uint64_t now_ns = worker_clock(w);
-    histogram_add(&stats->handler_ns, now_ns - began_ns); /* the worker is the same, whichever thread has it */
+    const uint64_t now_ns = worker_clock(w), took_ns = now_ns - began_ns, turns = 1 + took_ns / TURNS_EACH_NS;
+    w->turns += turns < TURNS_MOST ? (uint32_t)turns : TURNS_MOST;
+    histogram_add(&stats->handler_ns, took_ns); /* the worker is the same, whichever thread has it */
     atomic_store_explicit(&a->last_use, (uint32_t)(now_ns >> TICK_SHIFT), memory_order_relaxed);
     return rc;
 }

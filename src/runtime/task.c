@@ -107,7 +107,7 @@ void task_run(struct worker *w, struct coroutine *c, struct mesh_task *task)
     result_release_held(w, c);
     c->task = NULL;
     tracing_set(c, NULL);
-    w->turns++;
+    w->turns += TURNS_MOST;
     worker_clock(w);
     spin_lock(&task->lock);
     struct worker *home = task->waiter != NULL ? task->waiter->worker : NULL;

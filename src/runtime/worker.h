@@ -5,7 +5,7 @@
  *
  * Scheduling. A coroutine that has ended its work picks the next itself (coroutine_main): a call that is to be sent,
  * then coroutines that may go on, then the run queue. The thread's own stack polls: posts from other threads, timers,
- * the loop. It has its turn when nothing is left, or when POLL_TURNS handlers have run.
+ * the loop. It has its turn when nothing is left, or when 64 to 256 handlers have run: POLL_TURNS.
  *
  * Stealing. A process and its messages are in the cache of the worker that has them, and to fetch them from there takes
  * longer than a short handler. So an idle worker takes work only from one that has not polled for STEAL_NS: its
@@ -38,7 +38,9 @@ struct coroutine;
 struct runtime;
 
 enum {
-    POLL_TURNS = 64,         /* handlers between two polls */
+    POLL_TURNS = 256,        /* between two polls. A handler takes one, … */
+    TURNS_EACH_NS = 256,     /* … and one more for each such time that it runs, … */
+    TURNS_MOST = 4,          /* … up to so many: a poll writes to sockets, which takes as long as 50 short handlers */
     POLL_NS = 1000000,       /* how long a poll may take before others take the worker's work, … */
     STEAL_NS = 100000,       /* … and how long after it they leave it alone */
     REST_NS = 250000,        /* how long a worker sleeps that has found only work that it leaves to others */
@@ -102,7 +104,7 @@ struct worker {
     struct message *completions, **completions_tail; /* of asynchronous calls: see call_async.c */
     uint32_t streak;                                 /* see STREAK_MAX */
     uint32_t burst;                                  /* callers that went on before others: coroutine_resume_next */
-    uint32_t turns;                                  /* handlers since the last poll */
+    uint32_t turns;                                  /* since the last poll: POLL_TURNS */
     struct sending sending;
     const struct actor *fetched; /* whose memory was asked for last: route_prepare */
     bool starts;                 /* the table lacked the process that was looked up last: it may lack the next, too */
@@ -191,7 +193,7 @@ uint64_t worker_next_ns(struct worker *w);
 /* Hands something to a worker, which delivers it between two handlers. Any thread. */
 void worker_post(struct worker *w, struct post *p);
 
-/* Has an errand run at the worker's next poll, after those given before: within 64 handlers, or at once when it has
+/* Has an errand run at the worker's next poll, after those given before: within POLL_TURNS, or at once when it has
  * nothing to do. What is given while the runtime ends is run by worker_fini at the latest. Any thread. */
 void worker_errand(struct worker *w, struct errand *e);
 
