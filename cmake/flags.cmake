@@ -44,6 +44,8 @@ if(MESH_FUZZ)
 endif()
 if(MESH_SANITIZE)
     target_compile_definitions(mesh_flags INTERFACE MESH_PERTURB) # src/base/perturb.h
+    # Else each use of a thread-local variable is a call, which the sanitizers intercept.
+    target_compile_options(mesh_flags INTERFACE -ftls-model=initial-exec)
 endif()
 target_compile_options(mesh_flags INTERFACE ${sanitize})
 target_link_options(mesh_flags INTERFACE ${sanitize})
