@@ -13,16 +13,31 @@ const HIRED_AT_ONCE = 20000;
 
 const nodes = await startCluster(Object.fromEntries(Array.from({length: count}, (_, i) => [`n${i}`, OFFICE])));
 console.log(`${count} nodes run after ${Math.round(process.uptime())} s`);
-for (let from = 0; from < processes; from += HIRED_AT_ONCE)
-    while (
-        typeof (await call("recruiter", tuple(":hire", from, Math.min(from + HIRED_AT_ONCE, processes)))) !== "number"
-    )
-        await sleep(100);
-/** @type {Answer<Stats>[]} */
-const stats = (await admin("stats")).nodes;
-console.log(
-    `${stats.reduce((n, {value}) => n + Number(value?.processes), 0)} processes after ${Math.round(process.uptime())} s`,
-);
+
+async function hireAll() {
+    for (let from = 0; from < processes; from += HIRED_AT_ONCE) {
+        const order = tuple(":hire", from, Math.min(from + HIRED_AT_ONCE, processes));
+        while (typeof (await call("recruiter", order)) !== "number") await sleep(100);
+    }
+}
+
+/** The processes that live, and the casts that no node has taken. */
+async function census() {
+    /** @type {Answer<Stats & {cluster: {dropped: number}}>[]} */
+    const stats = (await admin("stats")).nodes;
+    return {
+        live: stats.reduce((n, {value}) => n + (value?.processes ?? 0), 0),
+        dropped: stats.reduce((n, {value}) => n + (value?.cluster.dropped ?? 0), 0),
+    };
+}
+
+/* Those whose shard has moved since they started are asleep, and are woken by the next round. */
+for (let round = 0; (await census()).live < processes; round++) {
+    assert(round < 5, "not all processes come to live");
+    await hireAll();
+    const {live, dropped} = await census();
+    console.log(`${live} processes after ${Math.round(process.uptime())} s; ${dropped} casts were dropped`);
+}
 
 /** Of each node since its start: utime and stime. */
 function usedMs() {
