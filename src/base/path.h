@@ -8,7 +8,7 @@
  * instructions would be the beginnings and ends of functions: the compiler stops inlining when a unit has grown enough,
  * whatever it was that grew. For functions with few callers; what they do seldom is in functions of their own, whose
  * buffers would make the stack of every call larger. */
-#ifdef MESH_PERTURB /* under the sanitizers the copies would only take long to compile */
+#if defined(MESH_PERTURB) || !defined(__OPTIMIZE__) /* the copies would only take long to compile, and much stack */
 #define ON_PATH inline
 #else
 #define ON_PATH __attribute__((always_inline)) inline
