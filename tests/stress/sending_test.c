@@ -3,6 +3,7 @@
 
 #include <mesh.h>
 
+#include "base/clock.h"
 #include "runtime/sending.h"
 #include "unit/check.h"
 
@@ -85,8 +86,83 @@ static void each_call_is_handled_once_by_its_process(void **state)
     }
 }
 
+/* ---- Deadlines on a worker that never rests ---- */
+
+enum { BUSY = 2 * SENDING_USUAL, THINK_NS = 3000000 };
+
+static atomic_bool done;
+
+/* Answers 1, and keeps all other calls for ever. */
+static int moody_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
+{
+    (void)self;
+    (void)state;
+    return mesh_match(message, "1") == MESH_OK ? mesh_reply(from, message) : MESH_OK;
+}
+
+static int call_moody(mesh_node *node, int message, uint32_t timeout_ms)
+{
+    const mesh_request to = {.module = "Moody", .capability = "a", .id = mesh_str("x"), .timeout_ms = timeout_ms};
+    mesh_result result;
+    const int error = mesh_callf(node, &to, &result, "~i", message);
+    mesh_result_release(&result);
+    return error;
+}
+
+static int keep_busy(mesh_node *node, void *arg)
+{
+    int error = MESH_OK;
+    (void)arg;
+    while (!done && error == MESH_OK)
+        error = call_moody(node, 1, MESH_NEVER);
+    return error;
+}
+
+/* The clock of its worker is old when it calls. Returns how many calls ended otherwise, or too early. */
+static int wait_in_vain(mesh_node *node, void *arg)
+{
+    static const uint32_t timeouts_ms[] = {1, 4, 50};
+    int wrong = 0;
+    (void)arg;
+    for (size_t i = 0; i < sizeof timeouts_ms / sizeof *timeouts_ms; i++) {
+        for (int k = 0; k < SENDING_WARY; k++)
+            wrong += call_moody(node, 1, MESH_NEVER) != MESH_OK;
+        const uint64_t from_ns = clock_now_ns() + THINK_NS;
+        while (clock_now_ns() < from_ns)
+            continue;
+        wrong += call_moody(node, 0, timeouts_ms[i]) != MESH_ETIMEOUT;
+        wrong += clock_now_ns() - from_ns < timeouts_ms[i] * UINT64_C(900000); /* the two clocks differ a little */
+    }
+    return wrong;
+}
+
+static void a_call_has_all_its_time_and_no_more(void **state)
+{
+    const mesh_node_options options = {.size = sizeof options, .workers = 1};
+    const mesh_module module = {.size = sizeof module, .name = "Moody", .handle_call = moody_call};
+    mesh_node *node;
+    mesh_task *busy[BUSY], *waiting;
+    int wrong = -1;
+    (void)state;
+    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    assert_int_equal(mesh_register_module(node, &module), MESH_OK);
+    assert_int_equal(mesh_register_capability(node, "a", NULL), MESH_OK);
+    for (int i = 0; i < BUSY; i++)
+        assert_int_equal(mesh_spawn(node, keep_busy, NULL, &busy[i]), MESH_OK);
+    assert_int_equal(mesh_spawn(node, wait_in_vain, NULL, &waiting), MESH_OK);
+    assert_int_equal(mesh_await(waiting, 60000, &wrong), MESH_OK);
+    assert_int_equal(wrong, 0);
+    done = true;
+    for (int i = 0; i < BUSY; i++) {
+        assert_int_equal(mesh_await(busy[i], 60000, &wrong), MESH_OK);
+        assert_int_equal(wrong, MESH_OK);
+    }
+    assert_int_equal(mesh_node_stop(node), MESH_OK);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(each_call_is_handled_once_by_its_process)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(each_call_is_handled_once_by_its_process),
+                                       cmocka_unit_test(a_call_has_all_its_time_and_no_more)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
