@@ -114,7 +114,8 @@ defmodule Mixed.Scenario do
   defp count(run, again) do
     names = Map.keys(run.fleet)
     {answered, failed} = Census.call(names, capabilities(run))
-    seen = run.seen |> MapSet.difference(answered) |> Census.living(names) |> MapSet.union(answered)
+    # Not all that have answered still live: a node that went twice within a minute gets its shards during the look.
+    seen = run.seen |> MapSet.union(answered) |> Census.living(names)
     serving = for {{:shared, _}, pid} <- answered, uniq: true, do: node(pid)
 
     idle =
