@@ -151,8 +151,10 @@ void event_finish(struct membership *m, struct link_event *event)
         event_log_refused(m, event);
         m->transport.ops->close(link->peer);
     }
-    if (event->kind == EVENT_SYNC) /* all that stood before it in the queue has been carried out */
+    if (event->kind == EVENT_SYNC) {   /* all that stood before it in the queue has been carried out */
+        (void)link_await_passes(link); /* the peer may stop once it has the answer */
         relay_sync(m, link, event->number, true);
+    }
     if (event->drops_link)
         link_drop(link);
     event_free(event);

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
 #include "base/alloc.h"
 #include "groups/groups.h"
@@ -49,6 +50,17 @@ void link_drop_share(struct node_link *link, uint32_t share)
     /* As in link_drop. */
     if (atomic_fetch_sub_explicit(&link->shares[share].refs, 1, memory_order_acq_rel) == 1)
         link_drop(link);
+}
+
+bool link_await_passes(const struct node_link *link)
+{
+    enum { LINK_PAUSE_NS = 100000, LINK_PAUSES = 10000 };
+    int left = LINK_PAUSES;
+    /* One count of a share is that of its track. Acquire: pairs with link_drop_share, for what was sent. */
+    for (size_t i = 0; i < LANE_TRACKS_MAX; i++)
+        for (; left > 0 && atomic_load_explicit(&link->shares[i].refs, memory_order_acquire) > 1; left--)
+            nanosleep(&(struct timespec){.tv_nsec = LINK_PAUSE_NS}, NULL);
+    return left > 0;
 }
 
 struct block *link_note_node(const struct node_link *link, const mesh_pid *pid)

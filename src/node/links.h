@@ -60,6 +60,10 @@ void link_drop(struct node_link *link); /* NULL is allowed */
 void link_hold_share(struct node_link *link, uint32_t share);
 void link_drop_share(struct node_link *link, uint32_t share);
 
+/* Waits until those who have a pass for the link (lane.h) have sent their requests: a few instructions, unless such a
+ * thread has lost its processor. False: one has not within about a second. Without any lock. */
+bool link_await_passes(const struct node_link *link);
+
 /* The lane of the peer; NULL: the cluster does not know the link yet. Any thread that holds the link. Acquire: pairs
  * with the release of event_apply_up, for what is in the lane. */
 static inline struct lane *link_lane(const struct node_link *link)

@@ -318,6 +318,19 @@ static void test_routes(void **state)
     free(routes);
 }
 
+static void test_a_pass_is_waited_for(void **state)
+{
+    struct fixture f = begin();
+    struct lane_pass pass;
+    (void)state;
+    assert_true(link_await_passes(f.link));
+    assert_int_equal(lane_enter(f.lane, NULL, false, MOST, &pass), MESH_OK);
+    assert_false(link_await_passes(f.link));
+    lane_done(&pass);
+    assert_true(link_await_passes(f.link));
+    end(&f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -328,6 +341,7 @@ int main(void)
         cmocka_unit_test(test_late_calls),
         cmocka_unit_test(test_answers),
         cmocka_unit_test(test_calls_without_a_request),
+        cmocka_unit_test(test_a_pass_is_waited_for),
         cmocka_unit_test(test_routes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
