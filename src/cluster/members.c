@@ -468,8 +468,13 @@ void members_time(struct cluster *c, uint16_t slot, uint64_t sent_ms, uint64_t c
 {
     struct member *m = &c->members[slot];
     const int64_t shift_ms = (int64_t)(c->now_ms - sent_ms);
-    if (m->shift_ms == INT64_MAX)
-        m->shift_ms = shift_ms - cluster_member_lain_ms(c, clock);
+    const int64_t lain_ms = cluster_member_lain_ms(c, clock);
+    const bool fresh = clock != 0 && (uint64_t)lain_ms <= c->now_ms - c->resumed_ms; /* sent since this node went on */
+    /* What the first one has lain is off by the difference of the clocks, and counts only until a fresh one comes. */
+    if (m->shift_ms == INT64_MAX || (m->shift_guessed && fresh)) {
+        m->shift_guessed = !fresh && lain_ms > 0;
+        m->shift_ms = shift_ms - (m->shift_guessed ? lain_ms : 0);
+    }
     m->shift_ms = shift_ms < m->shift_ms ? shift_ms : m->shift_ms;
     m->late_ms = (uint64_t)(shift_ms - m->shift_ms);
 }

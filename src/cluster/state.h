@@ -94,14 +94,15 @@ struct member {
 
     uint32_t downs; /* how often its link went down, lately */
     uint64_t down_ms;
-    uint64_t rest_ms; /* until then it is left to calm down: no shard moves because of it */
-    bool probed;      /* its answer to our probe has not come */
-    uint64_t knows;   /* enum cluster_knowledge */
-    bool merges;      /* it says of which shards it has states, and asks for those of others */
-    bool parted;      /* its link is down, and it may go on with what it has */
-    bool elder;       /* it has said that its cluster is older than this node's */
-    int64_t shift_ms; /* what its clock is behind ours, with the shortest way that a message of this link has had */
-    uint64_t late_ms; /* how much longer the last message was under way */
+    uint64_t rest_ms;   /* until then it is left to calm down: no shard moves because of it */
+    bool probed;        /* its answer to our probe has not come */
+    uint64_t knows;     /* enum cluster_knowledge */
+    bool merges;        /* it says of which shards it has states, and asks for those of others */
+    bool parted;        /* its link is down, and it may go on with what it has */
+    bool elder;         /* it has said that its cluster is older than this node's */
+    int64_t shift_ms;   /* what its clock is behind ours, with the shortest way that a message of this link has had */
+    bool shift_guessed; /* by a message that has lain while this node stood still */
+    uint64_t late_ms;   /* how much longer the last message was under way */
 
     struct handoff out;
 };
