@@ -148,9 +148,16 @@ void claims_open(struct cluster *c, struct cluster_cap *cap, struct shards *set)
 
 /* ---- sending ---- */
 
+static bool claims_is_open(const struct claims_question *ask, uint32_t i)
+{
+    return ask->answers[i] == ANSWER_OPEN || ask->answers[i] == ANSWER_MOVING;
+}
+
+/* Never while an answer is open: of two answers one could be a refusal, which lets the shard leave the claim, and the
+ * other have processes sent here. */
 static bool claims_wanted_from(const struct claim *claim, const struct claims_question *ask, uint32_t i)
 {
-    return claim->fates[i] == FATE_WANTED && ask->answers[i] != ANSWER_GRANTED && ask->answers[i] != ANSWER_MOVING;
+    return claim->fates[i] == FATE_WANTED && ask->answers[i] != ANSWER_GRANTED && !claims_is_open(ask, i);
 }
 
 static void claims_put_set(struct writer *w, const struct shards *set, uint32_t total)
@@ -519,16 +526,14 @@ static bool claims_owed(const struct claim *claim, const struct claims_question 
 {
     if (ask->answers[i] == ANSWER_UNASKED)
         return claim->fates[i] == FATE_WANTED;
-    return ask->answers[i] == ANSWER_OPEN || ask->answers[i] == ANSWER_MOVING;
+    return claims_is_open(ask, i);
 }
 
 static bool claims_still_open(const struct claim *claim, uint32_t i)
 {
-    for (uint32_t j = 0; j < claim->count; j++) {
-        const struct claims_question *ask = &claim->asks[j];
-        if (ask->answers[i] == ANSWER_OPEN || ask->answers[i] == ANSWER_MOVING)
+    for (uint32_t j = 0; j < claim->count; j++)
+        if (claims_is_open(&claim->asks[j], i))
             return true;
-    }
     return false;
 }
 
