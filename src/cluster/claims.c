@@ -515,7 +515,7 @@ static void claims_hold(struct cluster *c, struct cluster_cap *cap, uint32_t sha
 static void claims_give_up(struct cluster *c, struct cluster_cap *cap, uint32_t shard)
 {
     cap->rows[shard].state = ROW_FREE;
-    cap->replan = cap->strays = true;
+    cap->replan = cap->strays = cap->notify = true;
     c->dirty = true;
     grants_deferred(c, cap, shard);
     action_shard(c, CLUSTER_WAKE, cap, shard, 0);

@@ -122,13 +122,11 @@ static enum grants_verdict grants_judge(struct cluster *c, struct cluster_cap *c
     }
     if (grants_promised_elsewhere(c, row, shard, slot, r))
         return VERDICT_PROMISED;
+    if (row->state == ROW_CLAIMING) /* until that claim has ended: two that promised it to each other would both wait */
+        return VERDICT_REFUSED;
     row->promise = slot;
     row->seq = seq;
     row->epoch = clock_next(c);
-    if (row->state == ROW_CLAIMING) {
-        row->flags |= ROW_DEFERRED;
-        return VERDICT_MOVING;
-    }
     if (row->flags & ROW_PARCELS) {
         grants_release(c, cap, shard, slot, seq);
         return VERDICT_MOVING;

@@ -126,7 +126,7 @@ enum row_state {
 
 enum row_flags {
     ROW_PARCELS = 1,   /* snapshots are kept here though the shard is not held */
-    ROW_DEFERRED = 2,  /* a claim on it was given up, and `promise` waits for its end */
+    ROW_DEFERRED = 2,  /* a claim on it was given up, and `promise`, which holds it, waits for its end */
     ROW_CONTESTED = 4, /* held, and also by another when its link came up */
     ROW_YIELDED = 8,   /* not claimed before the view changes, or yield_ms */
     ROW_GIVEN = 16, /* this node gave it to `promise`, which has not said yet that it holds it: others may not know */
