@@ -118,6 +118,7 @@ static enum grants_verdict grants_judge(struct cluster *c, struct cluster_cap *c
         if (row->promise != slot)
             return VERDICT_PROMISED;
         row->seq = seq;
+        busy_redirect(c, cap, shard, slot);
         return VERDICT_MOVING;
     }
     if (grants_promised_elsewhere(c, row, shard, slot, r))
