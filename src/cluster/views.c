@@ -48,9 +48,13 @@ void views_reset_rows(struct cluster *c, struct cluster_cap *cap)
 {
     claims_fini(cap);
     reunion_fini(cap);
-    for (uint32_t s = 0; s < cap->row_count; s++)
-        if (cap->rows[s].state == ROW_HELD || cap->rows[s].flags & ROW_PARCELS)
+    for (uint32_t s = 0; s < cap->row_count; s++) {
+        const struct cluster_row *row = &cap->rows[s];
+        if (row->state == ROW_HELD)
             action_shard(c, CLUSTER_RELEASE, cap, s, 0);
+        /* Noted now: the next claim may come before a release has told of any snapshot. */
+        cap->kept = cap->kept || row->flags & ROW_PARCELS || row->state == ROW_RELEASING;
+    }
     free(cap->rows);
     busy_clear(cap);
     cap->rows = NULL;
