@@ -609,8 +609,9 @@ void handoff_link_down(struct cluster *c, uint16_t slot)
     left_link_down(c, slot);
 }
 
-/* The peer has shards of which this node still keeps snapshots: it is to have them, late as they are. Those of a claim
- * of this node stay, unless the peer asks for them. */
+/* The peer has shards of which this node still keeps snapshots: it is to have them, late as they are. They stay until
+ * it asks for them, if it is one that asks: it may have passed the shards on, and no claimer would find what is on its
+ * way there. */
 void handoff_offer(struct cluster *c, struct cluster_cap *cap, uint16_t slot)
 {
     struct shards left = {NULL, 0, 0};
@@ -626,7 +627,7 @@ void handoff_offer(struct cluster *c, struct cluster_cap *cap, uint16_t slot)
     }
     if (c->members[slot].merges)
         left_tell(c, cap, &left, slot);
-    for (uint32_t i = 0; i < left.count; i++)
+    for (uint32_t i = 0; !c->members[slot].merges && i < left.count; i++)
         if (cap->rows[left.at[i]].state == ROW_FREE)
             grants_release(c, cap, left.at[i], slot, 0);
     shards_fini(&left);
