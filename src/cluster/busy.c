@@ -129,7 +129,7 @@ static void busy_send_not(struct cluster *c, struct cluster_cap *cap, struct bus
 {
     const struct cluster_key key = busy_key_of(cap, b);
     if (bit_get(b->waiting, slot))
-        handoff_add(c, cap, &key, &busy_nothing, slot);
+        handoff_add_busy(c, cap, &key, &busy_nothing, slot); /* else the parcel could overtake this */
     bit_clear(b->waiting, slot);
 }
 

@@ -44,9 +44,10 @@ static bool echo_is_of(const struct echo *e, const struct cluster_key *key)
            memcmp(e->bytes + e->module_len, key->id.data, key->id.len) == 0;
 }
 
+/* epoch 0, from a peer: the copy that it owes does not come, whichever that is. */
 static bool echo_is(const struct echo *e, const struct cluster_key *key, uint64_t epoch, uint16_t from)
 {
-    return e->epoch == epoch && e->from == from && echo_is_of(e, key);
+    return (e->epoch == epoch || (epoch == 0 && from != NOBODY)) && e->from == from && echo_is_of(e, key);
 }
 
 static uint64_t echo_hash(mesh_bytes snapshot)

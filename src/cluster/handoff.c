@@ -37,6 +37,7 @@ struct parcel {
     uint32_t run;       /* the message that it was sent in */
     uint32_t module_len, id_len, snapshot_len; /* snapshot_len 0: only to say that the process has ended */
     bool marker;
+    bool early; /* by handoff_insert */
     bool awake; /* as in struct cluster_state */
     uint8_t bytes[];
 };
@@ -63,13 +64,16 @@ static void handoff_append(struct cluster *c, uint16_t to, struct parcel *p)
     handoff_put(c, out, out->last != NULL ? &out->last->next : &out->first, p);
 }
 
-/* Before all that has not been sent. */
+/* Before all that has not been sent, but for what has been put there in this way. */
 static void handoff_insert(struct cluster *c, uint16_t to, struct parcel *p)
 {
     struct handoff *out = &c->members[to].out;
     struct parcel **at = &out->first;
     while (*at != out->unsent)
         at = &(*at)->next;
+    while (*at != NULL && (*at)->early)
+        at = &(*at)->next;
+    p->early = true;
     handoff_put(c, out, at, p);
 }
 
@@ -481,7 +485,7 @@ static void handoff_receive_item(struct cluster *c, struct cluster_cap *cap, uin
     struct cluster_row *row = &cap->rows[key->shard];
     struct busy **at = busy_place(cap, key);
     row->flags |= ROW_MIXED;
-    if (state->epoch != 0 && echoes_forget(cap, key, state->epoch, slot))
+    if (echoes_forget(cap, key, state->epoch, slot) && state->epoch != 0)
         return;
     const bool known = at != NULL && *at != NULL, away = known && !(*at)->out;
     const bool lives = away && (*at)->lives;
