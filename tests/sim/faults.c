@@ -171,7 +171,10 @@ void faults_step(struct sim *sim)
         void (*act)(struct sim *sim);
     } kinds[] = {{SIM_BLINK, blink}, {SIM_PARTITION, partition}, {SIM_CRASH, crash},
                  {SIM_JOIN, join},   {SIM_DRAIN, drain},         {SIM_REGISTER, toggle}};
-    plan(sim, sim->now_ms + sim_between(sim, 20, 400), EVENT_FAULT, 0);
+    const bool rush = sim->options.faults & SIM_RUSH;
+    const uint32_t ms =
+        rush ? sim_between(sim, 1, 1 + 15 * (uint32_t)(sim->options.seed % 7)) : sim_between(sim, 20, 400);
+    plan(sim, sim->now_ms + ms, EVENT_FAULT, 0);
     if (sim->now_ms >= sim->quiet_ms || sim->scripted)
         return;
     uint32_t which = sim_below(sim, 7);

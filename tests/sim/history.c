@@ -204,7 +204,8 @@ void history_meet(struct sim *sim, const struct node *at, uint32_t stays, uint32
     const struct version *v = sim->versions, *gone = &v[lost];
     if (sim->options.elixir)
         return; /* what has run in Elixir meanwhile has left nothing */
-    if (common == lost && stays != lost && !sim->forgetful)
+    /* In a rush a copy of a busy process's state may come after the process has gone on elsewhere. It must lose. */
+    if (common == lost && stays != lost && !sim->forgetful && !(sim->options.faults & SIM_RUSH))
         check_broken(sim, &sim->result.echoes, "%s takes what %u/%u was for another state", at->name, gone->cap,
                      gone->id);
     if (common == lost || gone->forgiven)

@@ -15,6 +15,7 @@ static const char usage[] =
     "  --seconds N       simulated time, 8 to 3600 (default 60)\n"
     "  --shards N        shards of each capability, 1 to 4096 (default 64)\n"
     "  --faults LIST     of blink, partition, crash, pause, join, drain, register, busy; or all (default), none\n"
+    "                    and rush: changes come faster than shards move\n"
     "  --majority N      policy `majority` of N nodes (default: `available`)\n"
     "  --varied          nodes, shards, time and faults by the seed, as in the tests\n"
     "  --rules-off LIST  rules of docs/wire.md not to keep: 3, 5, 6, 9. Shows that the checks see it\n"
@@ -29,7 +30,8 @@ static const struct {
     uint32_t bits;
 } fault_names[] = {
     {"blink", SIM_BLINK}, {"partition", SIM_PARTITION}, {"crash", SIM_CRASH}, {"pause", SIM_PAUSE}, {"join", SIM_JOIN},
-    {"drain", SIM_DRAIN}, {"register", SIM_REGISTER},   {"busy", SIM_BUSY},   {"all", SIM_ALL},     {"none", 0}};
+    {"drain", SIM_DRAIN}, {"register", SIM_REGISTER},   {"busy", SIM_BUSY},   {"all", SIM_ALL},     {"none", 0},
+    {"rush", SIM_RUSH}};
 
 static bool read_number(const char *text, uint64_t least, uint64_t most, uint64_t *out)
 {

@@ -11,6 +11,7 @@
 
 enum {
     DELAY_MAX_MS = 8,
+    SLOW_MAX_MS = 120,
     DETECT_LOW_MS = 900, /* how long a dead link takes to be noticed */
     DETECT_HIGH_MS = 1500,
 };
@@ -72,7 +73,8 @@ void sim_net_send(struct sim *sim, uint16_t from, uint16_t to, struct packet *pa
         return;
     }
     uint64_t *last = &w->last_ms[side(to, from)];
-    uint64_t ms = sim->now_ms + (sim->at_once ? 0 : 1 + sim_below(sim, DELAY_MAX_MS));
+    const bool slow = sim->options.faults & SIM_RUSH && sim_chance(sim, 5);
+    uint64_t ms = sim->now_ms + (sim->at_once ? 0 : 1 + sim_below(sim, slow ? SLOW_MAX_MS : DELAY_MAX_MS));
     *last = ms > *last ? ms : *last;
     packet->generation = w->generation;
     struct event *e = plan(sim, *last, EVENT_DELIVER, to);

@@ -24,16 +24,19 @@ void node_start(struct sim *sim, uint16_t number, uint32_t caps)
 {
     struct node *n = &sim->nodes[number];
     n->state = NODE_UP;
-    n->draining = false;
+    n->draining = n->drained = false;
     n->creation = ++sim->creations;
+    const bool rush = sim->options.faults & SIM_RUSH;
     const struct cluster_config config = {.name = mesh_str(n->name),
                                           .creation = n->creation,
                                           .discovery = true,
                                           .join_ms = 800,
-                                          .claim_ms = 700,
+                                          .claim_ms = rush ? 3000 : 700,
                                           .boot_ms = 600,
                                           .suspect_ms = SIM_SUSPECT_MS,
-                                          .quiet_ms = sim->options.changes ? 500 : 200,
+                                          .quiet_ms = sim->options.changes ? 500
+                                                      : rush               ? 30
+                                                                           : 200,
                                           .majority_of = sim->options.majority_of,
                                           .window_bytes = sim->options.seed % 2 ? NARROW_BYTES : 0,
                                           .rings = &sim->rings,
@@ -148,7 +151,7 @@ void node_crash(struct sim *sim, uint16_t number, bool slowly)
     }
     node_free(sim, number);
     n->state = NODE_DOWN;
-    sim->forgetful = true;
+    sim->forgetful = sim->forgetful || !n->drained; /* else it has handed everything over */
 }
 
 void node_register(struct sim *sim, uint16_t number, uint32_t cap, bool on)
@@ -278,16 +281,17 @@ static void go_once_more(struct sim *sim, struct waiting *w)
     sim->calls[w->request.call % SIM_CALLS_KEPT].indirect = true;
 }
 
-static void wake(struct sim *sim, struct node *n, mesh_bytes capability)
+static void wake(struct sim *sim, struct node *n)
 {
+    const uint32_t woken = n->woken;
     struct waiting *list = n->waiting;
+    n->woken = 0;
     n->waiting = NULL;
     n->waiting_end = &n->waiting;
     while (list != NULL) {
         struct waiting *w = list;
         list = w->next;
-        mesh_bytes name = sim_capability(sim->calls[w->request.call % SIM_CALLS_KEPT].cap);
-        if (memcmp(name.data, capability.data, name.len) != 0) {
+        if (!(woken >> sim->calls[w->request.call % SIM_CALLS_KEPT].cap & 1)) {
             w->next = NULL;
             *n->waiting_end = w;
             n->waiting_end = &w->next;
@@ -420,17 +424,21 @@ static void note_parcels(struct sim *sim, struct node *n, mesh_bytes message)
     }
 }
 
+static void trace_message(const struct sim *sim, const struct node *n, const char *way, uint16_t other,
+                          mesh_bytes message)
+{
+    char text[2000];
+    if (sim->options.trace)
+        trace(sim, "%s %s %s: %s", n->name, way, sim->nodes[other].name,
+              mesh_inspect_text((mesh_term){message.data, message.len, NULL}, text, sizeof text));
+}
+
 static void send(struct sim *sim, struct node *n, const struct cluster_action *a)
 {
     struct packet *p = packet_new(sim, PACKET_MESSAGE);
     p->bytes = block_hold(a->block);
     note_parcels(sim, n, a->message);
-    if (sim->options.trace) {
-        char text[400];
-        const mesh_term term = {a->message.data, a->message.len, NULL};
-        trace(sim, "%s -> %s: %s", n->name, sim->nodes[n->node_of[a->peer]].name,
-              mesh_inspect_text(term, text, sizeof text));
-    }
+    trace_message(sim, n, "->", n->node_of[a->peer], a->message);
     sim_net_send(sim, n->number, n->node_of[a->peer], p);
 }
 
@@ -452,6 +460,8 @@ static void act(struct sim *sim, struct node *n, const struct cluster_action *a)
         adopt(sim, n, a);
         break;
     case CLUSTER_CONFLICT:
+        trace(sim, "%s: a state of %u/%u comes to a held shard", n->name, cap_number(a->key.capability),
+              id_number(a->key.id));
         sim->result.conflicts++;
         adopt(sim, n, a);
         break;
@@ -466,7 +476,7 @@ static void act(struct sim *sim, struct node *n, const struct cluster_action *a)
             cluster_lives(n->cluster, &a->key);
         break;
     case CLUSTER_WAKE:
-        wake(sim, n, a->capability);
+        n->woken |= 1U << cap_number(a->capability);
         break;
     case CLUSTER_CLOSE:
         net_break(sim, n->number, n->node_of[a->peer], 1, 30);
@@ -476,9 +486,11 @@ static void act(struct sim *sim, struct node *n, const struct cluster_action *a)
         break;
     case CLUSTER_DRAINED:
         trace(sim, "%s: drained", n->name);
+        n->drained = true;
         take_along(sim, n);
         /* it stays for what is still on its way to it */
-        plan(sim, sim->now_ms + LINGER_MS, EVENT_RESTART, n->number)->generation = n->creation;
+        plan(sim, sim->now_ms + (sim->options.faults & SIM_RUSH ? 8 * LINGER_MS : LINGER_MS), EVENT_RESTART, n->number)
+            ->generation = n->creation;
         break;
     }
 }
@@ -495,6 +507,8 @@ void node_settle(struct sim *sim, struct node *n)
         cluster_run(n->cluster);
         while (cluster_next(n->cluster, &a))
             act(sim, n, &a);
+        if (n->woken != 0)
+            wake(sim, n);
     } while (cluster_wake_ms(n->cluster) <= sim->now_ms);
     uint64_t ms = cluster_wake_ms(n->cluster);
     if (n->tick_ms <= sim->now_ms || ms < n->tick_ms) {
@@ -514,6 +528,7 @@ static void deliver(struct sim *sim, struct node *n, const struct event *e)
         return;
     if (p->kind == PACKET_MESSAGE) {
         const mesh_bytes message = {p->bytes->bytes, p->bytes->len};
+        trace_message(sim, n, "<-", e->other, message);
         int error = cluster_receive(n->cluster, n->peer_of[e->other], message);
         note_parcels(sim, n, message);
         if (error)
@@ -532,7 +547,8 @@ static void deliver(struct sim *sim, struct node *n, const struct event *e)
 
 static bool stale(const struct node *n, const struct event *e)
 {
-    bool own = e->kind == EVENT_TICK || e->kind == EVENT_HANDLED || e->kind == EVENT_RELEASED;
+    bool own =
+        e->kind == EVENT_TICK || e->kind == EVENT_HANDLED || e->kind == EVENT_RELEASE || e->kind == EVENT_RELEASED;
     return n->cluster == NULL || (own && e->generation != n->creation);
 }
 
@@ -547,6 +563,8 @@ static void handle(struct sim *sim, struct node *n, struct event *e)
         net_link_event(sim, e);
     else if (e->kind == EVENT_HANDLED)
         process_handled(sim, e);
+    else if (e->kind == EVENT_RELEASE)
+        process_release_now(sim, n, e->a, e->b);
     else if (e->kind == EVENT_RELEASED)
         cluster_released(n->cluster, sim_capability(e->a), e->b);
     if (!sim->at_once || e->kind == EVENT_TICK) {

@@ -23,6 +23,7 @@ static void tell_snapshot(struct sim *sim, struct node *n, uint32_t cap, uint32_
     const struct cluster_state state = {.epoch = s->epoch,
                                         .age_ms = s->changed_ms > 1 ? sim->now_ms - s->changed_ms : CLUSTER_ANCIENT,
                                         .snapshot = mesh_buf_bytes(&buf)};
+    trace(sim, "%s: ends %u/%u of shard %u with version %u", n->name, cap, id, key.shard, s->version);
     cluster_snapshot(n->cluster, &key, &state);
     mesh_buf_fini(&buf);
 }
@@ -32,6 +33,8 @@ static void begin_handling(struct sim *sim, struct node *n, struct process *p, u
     uint32_t ms = sim_between(sim, 1, 10);
     if (sim->options.faults & SIM_BUSY && sim_chance(sim, 3))
         ms = sim_between(sim, 200, 2000);
+    else if (sim->options.faults & SIM_RUSH && sim_chance(sim, 20))
+        ms = sim_between(sim, 20, 300);
     p->handling = true;
     p->apart = history_is_apart(sim, n);
     struct event *e = plan(sim, sim->now_ms + ms, EVENT_HANDLED, n->number);
@@ -172,8 +175,16 @@ void sim_process_outdate(struct sim *sim, struct node *n, uint32_t cap, uint32_t
     }
 }
 
-/* Answers CLUSTER_RELEASE. */
-void process_release(struct sim *sim, struct node *n, uint32_t cap, uint32_t shard)
+static void plan_for_shard(struct sim *sim, struct node *n, uint32_t in_ms, enum event_kind kind, uint32_t cap,
+                           uint32_t shard)
+{
+    struct event *e = plan(sim, sim->now_ms + in_ms, kind, n->number);
+    e->generation = n->creation;
+    e->a = cap;
+    e->b = shard;
+}
+
+void process_release_now(struct sim *sim, struct node *n, uint32_t cap, uint32_t shard)
 {
     char text[16];
     for (uint32_t id = 0; id < sim->ids; id++) {
@@ -186,6 +197,7 @@ void process_release(struct sim *sim, struct node *n, uint32_t cap, uint32_t sha
             if (!p->ending)
                 p->to_handle = p->count;
             p->ending = true;
+            trace(sim, "%s: is busy with %u/%u", n->name, cap, id);
             cluster_busy(n->cluster, &key);
         } else if (p->live) {
             end(sim, n, cap, id);
@@ -194,8 +206,13 @@ void process_release(struct sim *sim, struct node *n, uint32_t cap, uint32_t sha
             tell_snapshot(sim, n, cap, id, s);
         }
     }
-    struct event *e = plan(sim, sim->now_ms + sim_below(sim, 12), EVENT_RELEASED, n->number);
-    e->generation = n->creation;
-    e->a = cap;
-    e->b = shard;
+    plan_for_shard(sim, n, sim_below(sim, 12), EVENT_RELEASED, cap, shard);
+}
+
+void process_release(struct sim *sim, struct node *n, uint32_t cap, uint32_t shard)
+{
+    if (sim->options.faults & SIM_RUSH && sim_chance(sim, 50))
+        plan_for_shard(sim, n, sim_below(sim, 80), EVENT_RELEASE, cap, shard);
+    else
+        process_release_now(sim, n, cap, shard);
 }

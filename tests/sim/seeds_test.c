@@ -1,6 +1,7 @@
 /* Many short runs of small clusters, each with nodes, shards and faults by its seed. Prints what they came to. */
 #include <stdio.h>
 
+#include "rounds.h"
 #include "sim/sim.h"
 #include "unit/check.h"
 
@@ -72,6 +73,27 @@ static void joins_and_drains_fail_no_call(void **state)
     }
 }
 
+/* Nor is an update lost, or a claim forced, where changes come faster than shards move. */
+static void changes_in_a_rush_lose_nothing(void **state)
+{
+    (void)state;
+    static const uint32_t kinds[] = {SIM_REGISTER, SIM_PEACEFUL, SIM_REGISTER, SIM_JOIN | SIM_DRAIN};
+    const uint64_t seeds = (uint64_t)rounds_of(SIM_SEEDS / 10, SIM_SEEDS * 5);
+    uint64_t doubled = 0; /* runs in which a state came to a shard that was served */
+    for (uint64_t seed = 1; seed <= seeds; seed++) {
+        const struct sim_options options = {
+            .seed = seed, .nodes = 3, .seconds = 10, .shards = 8, .faults = SIM_RUSH | kinds[seed % 4]};
+        struct sim *sim = sim_create(&options);
+        sim_run(sim);
+        if (sim_broken(&sim->result) || sim->result.forced > 0)
+            fail_msg("seed %llu: %llu forced; %s", (unsigned long long)seed, (unsigned long long)sim->result.forced,
+                     sim->result.first);
+        doubled += sim->result.conflicts > 0;
+        sim_destroy(sim);
+    }
+    assert_in_range(doubled, 0, seeds / 500); /* a newcomer whose only peer leaves takes itself for the cluster */
+}
+
 /* After a minute of all faults some nodes have flapped so much that they are left to calm down. Then they too have what
  * is theirs. */
 static void nodes_that_flapped_get_their_shards_back(void **state)
@@ -126,6 +148,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_seed_keeps_the_promises),
         cmocka_unit_test(joins_and_drains_fail_no_call),
+        cmocka_unit_test(changes_in_a_rush_lose_nothing),
         cmocka_unit_test(nodes_that_flapped_get_their_shards_back),
         cmocka_unit_test(beside_elixir_nodes_every_id_is_served),
         cmocka_unit_test(the_same_seed_is_the_same_run),

@@ -142,9 +142,7 @@ static void restart(struct sim *sim, const struct event *e)
     }
     if (n->state != NODE_UP || e->generation != n->creation)
         return;
-    bool forgetful = sim->forgetful; /* it has handed everything over: nothing may be lost */
     node_crash(sim, e->node, false);
-    sim->forgetful = forgetful;
     sim->last_fault_ms = sim->now_ms;
     if (sim->now_ms < sim->quiet_ms)
         plan(sim, sim->now_ms + sim_between(sim, 100, 1000), EVENT_RESTART, e->node);
@@ -187,6 +185,7 @@ static void step(struct sim *sim, struct event *e)
     case EVENT_LINK_UP:
     case EVENT_LINK_DOWN:
     case EVENT_HANDLED:
+    case EVENT_RELEASE:
     case EVENT_RELEASED:
         node_event(sim, e);
         watch(sim, &about);

@@ -42,6 +42,7 @@ enum sim_fault {
     SIM_BUSY = 128,    /* handlers that take seconds */
     SIM_PEACEFUL = SIM_JOIN | SIM_DRAIN | SIM_REGISTER | SIM_BUSY,
     SIM_ALL = 255,
+    SIM_RUSH = 256, /* no fault, but a pace: changes overtake each other, and some messages and releases are slow */
 };
 
 struct sim_options {
@@ -87,6 +88,7 @@ enum event_kind {
     EVENT_LINK_DOWN,
     EVENT_DIAL,
     EVENT_HANDLED,
+    EVENT_RELEASE,
     EVENT_RELEASED,
     EVENT_CLIENT,
     EVENT_DEADLINE,
@@ -194,7 +196,7 @@ struct node {
     uint16_t number;
     char name[32];
     enum node_state state;
-    bool draining;
+    bool draining, drained;
     uint32_t creation;
     struct cluster *cluster;
     uint16_t *peer_of, *node_of; /* link numbers of this node's cluster; by node, and back */
@@ -208,6 +210,7 @@ struct node {
     uint32_t *given; /* those that another branch took the place of: they may be on their way to others still */
     uint32_t given_count, given_room;
     struct waiting *waiting, **waiting_end;
+    uint32_t woken; /* capabilities, as bits, whose requests go on when all actions have been carried out */
     struct event *backlog, **backlog_end; /* while it is paused */
     uint64_t *held[SIM_CAPS_MAX];         /* by shard: epochs */
     struct beam *beam;                    /* a node with Mesh 0.1.4, which has no cluster: beam.c */
@@ -340,7 +343,9 @@ void process_handled(struct sim *sim, const struct event *e);
 /* Of two states the one that was changed later stays. */
 void sim_process_meet(struct sim *sim, const struct node *n, struct snapshot *mine, const struct snapshot *theirs);
 void sim_process_outdate(struct sim *sim, struct node *n, uint32_t cap, uint32_t shard);
+/* Answers CLUSTER_RELEASE: at once, or by EVENT_RELEASE, as a runtime does that has much to do. */
 void process_release(struct sim *sim, struct node *n, uint32_t cap, uint32_t shard);
+void process_release_now(struct sim *sim, struct node *n, uint32_t cap, uint32_t shard);
 static inline struct process *process_of(struct node *n, uint32_t cap, uint32_t id)
 {
     return &n->processes[cap * SIM_IDS_MAX + id];
