@@ -42,13 +42,18 @@ void relay_send_answer(struct membership *m, struct node_link *to, struct envelo
     letter_fini(&letter);
 }
 
+static void relay_begin_answer(struct envelope *e, enum envelope_op op, uint64_t number, uint64_t trace)
+{
+    envelope_clear(e, op);
+    e->number = number;
+    e->trace = trace;
+}
+
 static void relay_answer(struct membership *m, struct node_link *to, enum envelope_op op, uint64_t number,
                          uint64_t trace, int error)
 {
     struct envelope e;
-    envelope_clear(&e, op);
-    e.number = number;
-    e.trace = trace;
+    relay_begin_answer(&e, op, number, trace);
     e.error = error;
     relay_send_answer(m, to, &e);
 }
@@ -66,9 +71,7 @@ void relay_refuse(struct membership *m, struct node_link *to, uint64_t number, u
 void relay_moved(struct membership *m, struct node_link *to, uint64_t number, uint64_t trace, mesh_bytes node)
 {
     struct envelope e;
-    envelope_clear(&e, ENVELOPE_MOVED);
-    e.number = number;
-    e.trace = trace;
+    relay_begin_answer(&e, ENVELOPE_MOVED, number, trace);
     e.node = node;
     relay_send_answer(m, to, &e);
 }
@@ -88,9 +91,7 @@ static OFF_PATH void relay_reply_as_term(struct node_link *to, const uint64_t ta
         relay_refuse(to->m, to, tags[0], tags[1], error);
         return;
     }
-    envelope_clear(&e, ENVELOPE_REPLY);
-    e.number = tags[0];
-    e.trace = tags[1];
+    relay_begin_answer(&e, ENVELOPE_REPLY, tags[0], tags[1]);
     e.error = error;
     if (error == MESH_OK || error == MESH_ECRASHED || error == MESH_EINIT || error == MESH_ECYCLE)
         e.value = result->value;
