@@ -3,7 +3,7 @@
 import {strict as assert} from "node:assert";
 import {readFileSync} from "node:fs";
 import {setTimeout as sleep} from "node:timers/promises";
-import {admin, browser, call, click, find, front, OFFICE, open, sees, startCluster, tuple} from "./stage.mjs";
+import {admin, browser, call, click, find, front, OFFICE, open, sees, startCluster, tuple, until} from "./stage.mjs";
 
 const [count = 3, processes = 600000] = process.argv.slice(2).map(Number);
 assert(count >= 2 && processes >= 1000, "expected 2 or more NODES, and 1000 or more PROCESSES");
@@ -17,7 +17,7 @@ console.log(`${count} nodes run after ${Math.round(process.uptime())} s`);
 async function hireAll() {
     for (let from = 0; from < processes; from += HIRED_AT_ONCE) {
         const order = tuple(":hire", from, Math.min(from + HIRED_AT_ONCE, processes));
-        while (typeof (await call("recruiter", order)) !== "number") await sleep(100);
+        await until("they are hired", async () => typeof (await call("recruiter", order)) === "number");
     }
 }
 

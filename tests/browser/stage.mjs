@@ -42,6 +42,15 @@ export function mesh(...args) {
     });
 }
 
+/** Looks again and again, for a time. @param {string} what @param {() => Promise<boolean>} holds */
+export async function until(what, holds) {
+    const late = performance.now() + 5 * PATIENCE_MS;
+    while (!(await holds())) {
+        if (performance.now() > late) throw new Error(`waited in vain until ${what}`);
+        await sleep(50);
+    }
+}
+
 /** The first has HTTP at `front`. @param {Record<string, string[]>} nodes the flags of each, by name */
 export async function startCluster(nodes) {
     const names = Object.keys(nodes).map((name) => `${name}@127.0.0.1`);
@@ -51,8 +60,8 @@ export async function startCluster(nodes) {
             mesh("run", "--name", names[i], ...common, ...flags, ...(i === 0 ? ["--http", front] : [])),
         ),
     );
-    while (!(await isSettled(Object.values(nodes).filter((flags) => flags.includes("office")).length)))
-        await sleep(100);
+    const offices = Object.values(nodes).filter((flags) => flags.includes("office")).length;
+    await until("the shards have settled", () => isSettled(offices));
     return started;
 }
 
@@ -61,10 +70,15 @@ export async function admin(question) {
     return (await fetch(`http://${front}/admin/${question}`)).json();
 }
 
-/** Whether so many nodes share the office, and no shard moves. @param {number} count */
+/** Whether so many nodes share the office, and each holds its share: moves begin a while after a node has joined.
+ * @param {number} count */
 async function isSettled(count) {
-    if ((await admin("ring/office")).value?.nodes.length !== count) return false;
-    return (await admin("moves")).nodes?.every((/** @type {Answer<Move[]>} */ {value}) => value?.length === 0);
+    /** @type {OfOne["ring"]["nodes"]} */
+    const shares = (await admin("ring/office")).value?.nodes ?? [];
+    /** @type {Answer<Stats>[]} */
+    const stats = (await admin("stats")).nodes ?? [];
+    const held = new Map(stats.map(({node, value}) => [node, value?.cluster.held]));
+    return shares.length === count && shares.every(({name, owned}) => held.get(String(name)) === owned);
 }
 
 /** @param {string} token */
@@ -109,7 +123,7 @@ export async function keepBusy() {
 export async function makeTrouble(...askers) {
     begin("manager", tuple(":ask", "archive", ":rest"));
     begin("printer", ":hang");
-    while (!JSON.stringify(await admin("waits")).includes('"on_id":"archive"')) await sleep(50);
+    await until("the manager waits", async () => JSON.stringify(await admin("waits")).includes('"on_id":"archive"'));
     for (const id of askers) begin(id, tuple(":ask", "manager", null));
     for (let i = 0; i < 3; i++) await call("intern", tuple(":fail", ":out_of_paper"));
     await call("librarian", tuple(":file", 300 * 1024));
