@@ -37,7 +37,6 @@ struct parcel {
     uint32_t run;       /* the message that it was sent in */
     uint32_t module_len, id_len, snapshot_len; /* snapshot_len 0: only to say that the process has ended */
     bool marker;
-    bool early; /* by handoff_insert */
     bool awake; /* as in struct cluster_state */
     uint8_t bytes[];
 };
@@ -68,13 +67,11 @@ static void handoff_append(struct cluster *c, uint16_t to, struct parcel *p)
 static void handoff_insert(struct cluster *c, uint16_t to, struct parcel *p)
 {
     struct handoff *out = &c->members[to].out;
-    struct parcel **at = &out->first;
-    while (*at != out->unsent)
+    struct parcel **at = out->early != NULL ? &out->early->next : &out->first;
+    while (out->early == NULL && *at != out->unsent)
         at = &(*at)->next;
-    while (*at != NULL && (*at)->early)
-        at = &(*at)->next;
-    p->early = true;
     handoff_put(c, out, at, p);
+    out->early = p;
 }
 
 void handoff_marker(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t to, uint32_t seq)
@@ -197,6 +194,8 @@ static void handoff_send_parcels(struct cluster *c, uint16_t to, struct handoff 
     for (; out->unsent != end; out->unsent = out->unsent->next) {
         handoff_put_parcel(c, &w, out->unsent);
         out->unsent->run = out->run;
+        if (out->early == out->unsent)
+            out->early = NULL;
     }
     writer_must(mesh_put_empty(&w.buf));
     out->flying_bytes += bytes;
@@ -340,6 +339,8 @@ void handoff_take_back(struct cluster *c, struct cluster_cap *cap, const struct 
         *at = p->next;
         if (out->last == p)
             out->last = before;
+        if (out->early == p)
+            out->early = out->unsent == p ? NULL : before;
         if (out->unsent == p)
             out->unsent = p->next;
         out->count--;

@@ -65,6 +65,7 @@ struct parcel;
 struct handoff {
     struct parcel *first, *last;
     struct parcel *unsent; /* the first that was not sent; NULL: all were */
+    struct parcel *early;  /* the last unsent one that was put before the others; or NULL */
     size_t flying_bytes;   /* sent, not acknowledged */
     uint32_t count;
     uint32_t run; /* the number of the last message */
