@@ -13,7 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-static const struct cluster_state busy_nothing = {.epoch = 0}; /* it does not come this way */
+const struct cluster_state busy_nothing = {.epoch = 0};
 
 static bool busy_is(const struct busy *b, const struct cluster_key *key)
 {

@@ -23,6 +23,9 @@ struct busy {
     uint8_t bytes[];
 };
 
+/* What a parcel holds that says: it does not come this way. */
+extern const struct cluster_state busy_nothing;
+
 /* The link to this process in its chain, or to the chain's end (a link to NULL); NULL: the capability has no chains. */
 struct busy **busy_place(const struct cluster_cap *cap, const struct cluster_key *key);
 

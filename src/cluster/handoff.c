@@ -486,8 +486,8 @@ static void handoff_receive_item(struct cluster *c, struct cluster_cap *cap, uin
     struct cluster_row *row = &cap->rows[key->shard];
     struct busy **at = busy_place(cap, key);
     row->flags |= ROW_MIXED;
-    if (echoes_forget(cap, key, state->epoch, slot) && state->epoch != 0)
-        return;
+    if (echoes_forget(cap, key, state->epoch, slot))
+        state = &busy_nothing; /* it has come before, but its sender may have named the process again since */
     const bool known = at != NULL && *at != NULL, away = known && !(*at)->out;
     const bool lives = away && (*at)->lives;
     bool awaited = away && busy_comes_by(*at, slot, state);
