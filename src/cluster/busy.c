@@ -95,13 +95,13 @@ static struct cluster_key busy_key_of(const struct cluster_cap *cap, const struc
     return key;
 }
 
-/* The first that waits for it, of those from a slot on; NOBODY: none does. */
-static uint16_t busy_next_waiting(const struct busy *b, uint32_t slot)
+/* The first of a set of members, from a slot on; or NOBODY. */
+static uint16_t busy_next_of(const uint64_t *members, uint32_t slot)
 {
     for (; slot < CLUSTER_MEMBERS_MAX; slot++) {
-        if (b->waiting[slot / 64] >> slot % 64 == 0)
+        if (members[slot / 64] >> slot % 64 == 0)
             slot |= 63; /* none of this word */
-        else if (bit_get(b->waiting, slot))
+        else if (bit_get(members, slot))
             return (uint16_t)slot;
     }
     return NOBODY;
@@ -110,8 +110,8 @@ static uint16_t busy_next_waiting(const struct busy *b, uint32_t slot)
 bool busy_pass(struct cluster *c, struct cluster_cap *cap, struct busy *b, const struct cluster_state *state)
 {
     const struct cluster_key key = busy_key_of(cap, b);
-    uint16_t first = busy_next_waiting(b, 0);
-    for (uint16_t slot = first; slot != NOBODY; slot = busy_next_waiting(b, slot + 1U))
+    uint16_t first = busy_next_of(b->waiting, 0);
+    for (uint16_t slot = first; slot != NOBODY; slot = busy_next_of(b->waiting, slot + 1U))
         handoff_add_busy(c, cap, &key, state, slot);
     memset(b->waiting, 0, sizeof b->waiting);
     return first != NOBODY;
@@ -121,6 +121,9 @@ bool busy_comes_by(struct busy *b, uint16_t slot, const struct cluster_state *st
 {
     const bool named = bit_get(b->naming, slot);
     bit_clear(b->naming, slot);
+    const uint16_t other = busy_next_of(b->naming, 0);
+    if (b->giver == slot && state->epoch == 0 && other != NOBODY)
+        b->giver = other;
     return b->giver == slot || (named && state->epoch != 0);
 }
 
@@ -136,7 +139,7 @@ static void busy_send_not(struct cluster *c, struct cluster_cap *cap, struct bus
 /* Its parcel does not leave this node, or does not come. */
 static void busy_stays(struct cluster *c, struct cluster_cap *cap, struct busy *b)
 {
-    for (uint16_t slot = busy_next_waiting(b, 0); slot != NOBODY; slot = busy_next_waiting(b, slot + 1U))
+    for (uint16_t slot = busy_next_of(b->waiting, 0); slot != NOBODY; slot = busy_next_of(b->waiting, slot + 1U))
         busy_send_not(c, cap, b, slot);
 }
 
@@ -146,7 +149,7 @@ void busy_redirect(struct cluster *c, struct cluster_cap *cap, uint32_t shard, u
     if (cap->busy_out + cap->busy_in == 0)
         return;
     for (struct busy *b = cap->busy[shard % BUSY_BUCKETS]; b != NULL; b = b->next)
-        if (b->shard == shard && met(c, to) && busy_next_waiting(b, 0) == NOBODY)
+        if (b->shard == shard && met(c, to) && busy_next_of(b->waiting, 0) == NOBODY)
             bit_set(b->waiting, to);
 }
 

@@ -44,7 +44,7 @@ void busy_own(struct cluster_cap *cap, struct busy *b);
 bool busy_end(struct cluster *c, struct cluster_cap *cap, struct busy **at);
 
 /* A parcel of it has come from the peer. Whether it is what this node waits for: whoever of those that have named the
- * process sends it first, or its giver, that it does not come this way. The others will send the same. */
+ * process sends it first, or the last of them, that it does not come this way. The others will send the same. */
 bool busy_comes_by(struct busy *b, uint16_t slot, const struct cluster_state *state);
 
 /* Asks the node where the process is for its parcel: the one that should have passed it on is gone. */
