@@ -506,7 +506,7 @@ static void handoff_receive_item(struct cluster *c, struct cluster_cap *cap, uin
         (*at)->then = NOBODY;
         awaited = true;
     }
-    if (!passed)
+    if (!passed || row->state == ROW_CLAIMING) /* else the claim could end before it has come back */
         handoff_take(c, cap, slot, key, state, (away || awaited) && !lives);
     if (awaited)
         action_shard(c, CLUSTER_WAKE, cap, key->shard, 0);

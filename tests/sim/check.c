@@ -126,6 +126,8 @@ static void check_members(struct sim *sim)
             (stats.claiming > 0 && check_rested(sim)))
             check_broken(sim, &sim->result.unsettled, "%s is linked to %u of %u, synced %d, claiming %u", a->name,
                          stats.linked, up, stats.synced, stats.claiming);
+        if (stats.awaited > 0 && check_rested(sim))
+            check_broken(sim, &sim->result.unsettled, "%s still waits for %u busy processes", a->name, stats.awaited);
         if (a->draining && !a->drained && check_rested(sim))
             check_broken(sim, &sim->result.unsettled, "the drain of %s has not ended", a->name);
     }
