@@ -346,6 +346,7 @@ static void a_node_that_stood_still_knows_what_was_later(void **state)
 {
     (void)state;
     run_seed(12194, 0);
+    run_seed(250, 0); /* but not what comes later, by a clock that is behind */
 }
 
 /* What a process leaves is on its way to a node that cannot hear, and is waited for no longer: its giver, which takes
@@ -371,6 +372,37 @@ static void what_is_under_way_is_as_old_as_its_cluster(void **state)
 {
     (void)state;
     run_seed(89905, 0);
+}
+
+static void run_rushed(uint64_t seed)
+{
+    const struct sim_options options = sim_rushed(seed);
+    struct sim *sim = sim_create(&options);
+    sim_run(sim);
+    if (sim_broken(&sim->result) || sim->result.conflicts > 0)
+        fail_msg("seed %llu: %llu conflicts; %s", (unsigned long long)seed, (unsigned long long)sim->result.conflicts,
+                 sim->result.first);
+    sim_destroy(sim);
+}
+
+/* A shard is claimed by the next node while its states are still on their way to the one before. */
+static void a_claimer_finds_states_that_are_under_way(void **state)
+{
+    (void)state;
+    run_rushed(163); /* that one had asked twice */
+    run_rushed(21);  /* each of two has asked the other */
+    run_rushed(330); /* nobody had the capability for a moment */
+    run_rushed(378); /* they were left at a node that believes in an earlier holder */
+}
+
+/* A process stays inside a handler while its shard goes round several nodes. */
+static void a_busy_process_follows_its_shard_round(void **state)
+{
+    (void)state;
+    run_rushed(372);  /* the shard is given up for nobody, and then claimed */
+    run_rushed(456);  /* a copy that was announced does not come */
+    run_rushed(924);  /* it is named again when its state has come */
+    run_rushed(5362); /* its state comes from a node that waits for it */
 }
 
 /* ---- the checks themselves ---- */
@@ -446,6 +478,8 @@ int main(void)
         cmocka_unit_test(what_was_sent_to_a_silent_node_is_taken_back),
         cmocka_unit_test(what_comes_too_late_to_a_drained_node),
         cmocka_unit_test(what_is_under_way_is_as_old_as_its_cluster),
+        cmocka_unit_test(a_claimer_finds_states_that_are_under_way),
+        cmocka_unit_test(a_busy_process_follows_its_shard_round),
         cmocka_unit_test(without_rules_3_and_5_processes_are_doubled),
         cmocka_unit_test(without_rules_3_and_6_processes_are_doubled),
         cmocka_unit_test(without_rule_6_partitions_double_processes),

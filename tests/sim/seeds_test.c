@@ -77,12 +77,10 @@ static void joins_and_drains_fail_no_call(void **state)
 static void changes_in_a_rush_lose_nothing(void **state)
 {
     (void)state;
-    static const uint32_t kinds[] = {SIM_REGISTER, SIM_PEACEFUL, SIM_REGISTER, SIM_JOIN | SIM_DRAIN};
     const uint64_t seeds = (uint64_t)rounds_of(SIM_SEEDS / 10, SIM_SEEDS * 5);
     uint64_t doubled = 0; /* runs in which a state came to a shard that was served */
     for (uint64_t seed = 1; seed <= seeds; seed++) {
-        const struct sim_options options = {
-            .seed = seed, .nodes = 3, .seconds = 10, .shards = 8, .faults = SIM_RUSH | kinds[seed % 4]};
+        const struct sim_options options = sim_rushed(seed);
         struct sim *sim = sim_create(&options);
         sim_run(sim);
         if (sim_broken(&sim->result) || sim->result.forced > 0)

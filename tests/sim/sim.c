@@ -88,6 +88,13 @@ struct sim_options sim_varied(uint64_t seed)
     return options;
 }
 
+struct sim_options sim_rushed(uint64_t seed)
+{
+    static const uint32_t kinds[] = {SIM_REGISTER, SIM_PEACEFUL, SIM_REGISTER, SIM_JOIN | SIM_DRAIN};
+    return (struct sim_options){
+        .seed = seed, .nodes = 3, .seconds = 10, .shards = 8, .faults = SIM_RUSH | kinds[seed % 4]};
+}
+
 struct sim_options sim_with_elixir(uint64_t seed, bool trace)
 {
     return (struct sim_options){

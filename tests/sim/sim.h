@@ -287,6 +287,8 @@ void sim_destroy(struct sim *sim);
 struct sim_options sim_defaults(uint64_t seed);
 /* The options of a seed of the test runs: nodes and faults by chance. */
 struct sim_options sim_varied(uint64_t seed);
+/* Of a run in which three nodes only come, go and switch capabilities, but in a rush. */
+struct sim_options sim_rushed(uint64_t seed);
 /* Of a run of C and Elixir nodes: eight, four of each, for 30 s. */
 struct sim_options sim_with_elixir(uint64_t seed, bool trace);
 bool sim_broken(const struct sim_result *r);
