@@ -284,12 +284,9 @@ static void run_seed(uint64_t seed, uint32_t more_faults)
 {
     struct sim_options options = sim_varied(seed);
     options.faults |= more_faults;
-    struct sim *sim = sim_create(&options);
-    sim_run(sim);
-    if (sim_broken(&sim->result))
-        print_error("seed %llu: %s\n", (unsigned long long)seed, sim->result.first);
-    assert_false(sim_broken(&sim->result));
-    sim_destroy(sim);
+    const struct sim_result r = sim_play(options);
+    if (sim_broken(&r))
+        fail_msg("seed %llu: %s", (unsigned long long)seed, r.first);
 }
 
 /* Three nodes hold the shard of a process that is inside a handler at a fourth: each of them waits for it. */
@@ -376,13 +373,9 @@ static void what_is_under_way_is_as_old_as_its_cluster(void **state)
 
 static void run_rushed(uint64_t seed)
 {
-    const struct sim_options options = sim_rushed(seed);
-    struct sim *sim = sim_create(&options);
-    sim_run(sim);
-    if (sim_broken(&sim->result) || sim->result.conflicts > 0)
-        fail_msg("seed %llu: %llu conflicts; %s", (unsigned long long)seed, (unsigned long long)sim->result.conflicts,
-                 sim->result.first);
-    sim_destroy(sim);
+    const struct sim_result r = sim_play(sim_rushed(seed));
+    if (sim_broken(&r) || r.conflicts > 0)
+        fail_msg("seed %llu: %llu conflicts; %s", (unsigned long long)seed, (unsigned long long)r.conflicts, r.first);
 }
 
 /* A shard is claimed by the next node while its states are still on their way to the one before. */

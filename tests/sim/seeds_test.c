@@ -80,14 +80,10 @@ static void changes_in_a_rush_lose_nothing(void **state)
     const uint64_t seeds = (uint64_t)rounds_of(SIM_SEEDS / 10, SIM_SEEDS * 5);
     uint64_t doubled = 0; /* runs in which a state came to a shard that was served */
     for (uint64_t seed = 1; seed <= seeds; seed++) {
-        const struct sim_options options = sim_rushed(seed);
-        struct sim *sim = sim_create(&options);
-        sim_run(sim);
-        if (sim_broken(&sim->result) || sim->result.forced > 0)
-            fail_msg("seed %llu: %llu forced; %s", (unsigned long long)seed, (unsigned long long)sim->result.forced,
-                     sim->result.first);
-        doubled += sim->result.conflicts > 0;
-        sim_destroy(sim);
+        const struct sim_result r = sim_play(sim_rushed(seed));
+        if (sim_broken(&r) || r.forced > 0)
+            fail_msg("seed %llu: %llu forced; %s", (unsigned long long)seed, (unsigned long long)r.forced, r.first);
+        doubled += r.conflicts > 0;
     }
     assert_in_range(doubled, 0, seeds / 500); /* a newcomer whose only peer leaves takes itself for the cluster */
 }

@@ -277,6 +277,15 @@ void sim_destroy(struct sim *sim)
     free(sim);
 }
 
+struct sim_result sim_play(struct sim_options options)
+{
+    struct sim *sim = sim_create(&options);
+    sim_run(sim);
+    const struct sim_result result = sim->result;
+    sim_destroy(sim);
+    return result;
+}
+
 bool sim_broken(const struct sim_result *r)
 {
     return r->first[0] != 0;

@@ -284,6 +284,8 @@ struct sim *sim_create(const struct sim_options *options);
 void sim_run(struct sim *sim);
 void sim_run_until(struct sim *sim, uint64_t ms);
 void sim_destroy(struct sim *sim);
+/* A whole run, of which only the result is kept. */
+struct sim_result sim_play(struct sim_options options);
 struct sim_options sim_defaults(uint64_t seed);
 /* The options of a seed of the test runs: nodes and faults by chance. */
 struct sim_options sim_varied(uint64_t seed);
