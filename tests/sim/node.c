@@ -10,10 +10,21 @@
 
 enum {
     EPOCH_2026_S = 1767225600,
-    LINGER_MS = 60,
     NARROW_BYTES = 100, /* a window in which hardly anything is on its way at a time */
     NOWHERE = UINT16_MAX,
 };
+
+struct times {
+    uint32_t claim_ms, quiet_ms; /* as in struct cluster_config */
+    uint32_t linger_ms;          /* a drained node stays for what is still on its way to it */
+};
+
+static struct times times_of(const struct sim *sim)
+{
+    if (sim->options.faults & SIM_RUSH) /* shards move soon, and slow messages are waited for */
+        return (struct times){.claim_ms = 3000, .quiet_ms = 30, .linger_ms = 480};
+    return (struct times){.claim_ms = 700, .quiet_ms = 200, .linger_ms = 60};
+}
 
 static uint64_t wall(const struct sim *sim, const struct node *n)
 {
@@ -26,17 +37,15 @@ void node_start(struct sim *sim, uint16_t number, uint32_t caps)
     n->state = NODE_UP;
     n->draining = n->drained = false;
     n->creation = ++sim->creations;
-    const bool rush = sim->options.faults & SIM_RUSH;
+    const struct times times = times_of(sim);
     const struct cluster_config config = {.name = mesh_str(n->name),
                                           .creation = n->creation,
                                           .discovery = true,
                                           .join_ms = 800,
-                                          .claim_ms = rush ? 3000 : 700,
+                                          .claim_ms = times.claim_ms,
                                           .boot_ms = 600,
                                           .suspect_ms = SIM_SUSPECT_MS,
-                                          .quiet_ms = sim->options.changes ? 500
-                                                      : rush               ? 30
-                                                                           : 200,
+                                          .quiet_ms = sim->options.changes ? 500 : times.quiet_ms,
                                           .majority_of = sim->options.majority_of,
                                           .window_bytes = sim->options.seed % 2 ? NARROW_BYTES : 0,
                                           .rings = &sim->rings,
@@ -488,9 +497,7 @@ static void act(struct sim *sim, struct node *n, const struct cluster_action *a)
         trace(sim, "%s: drained", n->name);
         n->drained = true;
         take_along(sim, n);
-        /* it stays for what is still on its way to it */
-        plan(sim, sim->now_ms + (sim->options.faults & SIM_RUSH ? 8 * LINGER_MS : LINGER_MS), EVENT_RESTART, n->number)
-            ->generation = n->creation;
+        plan(sim, sim->now_ms + times_of(sim).linger_ms, EVENT_RESTART, n->number)->generation = n->creation;
         break;
     }
 }
