@@ -363,10 +363,10 @@ static void adopt(struct sim *sim, struct node *n, const struct cluster_action *
     struct snapshot *stored = &n->store[place_of(a)];
     struct process *p = &n->processes[place_of(a)];
     const struct snapshot s = read_state(sim, n, a);
-    const uint64_t epoch = n->held[cap_number(a->key.capability)][a->key.shard];
     sim->result.parcels++;
     if (p->live && a->kind == CLUSTER_CONFLICT) {
-        p->state.epoch = s.epoch; /* as in runtime/process.c: the time decides */
+        const uint64_t epoch = p->state.epoch;
+        p->state.epoch = s.epoch; /* as in runtime/process_meet.c: the time decides */
         sim_process_meet(sim, n, &p->state, &s);
         p->state.epoch = epoch;
         p->outdated = p->outdated && p->state.version != s.version;
@@ -396,6 +396,7 @@ static void hold(struct sim *sim, struct node *n, const struct cluster_action *a
     trace(sim, "%s: holds %.*s/%u, epoch %llx", n->name, (int)a->capability.len, (const char *)a->capability.data,
           a->shard, (unsigned long long)a->epoch);
     n->held[cap][a->shard] = a->epoch;
+    sim_process_hold(sim, n, cap, a->shard);
     sim->result.holds++;
     check_hold(sim, n, cap, a->shard);
 }

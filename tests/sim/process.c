@@ -161,6 +161,16 @@ void process_handled(struct sim *sim, const struct event *e)
         begin_handling(sim, n, p, cap, id);
 }
 
+/* A process leaves its state under the epoch that its shard had when it was asked to end. */
+void sim_process_hold(struct sim *sim, struct node *n, uint32_t cap, uint32_t shard)
+{
+    for (uint32_t id = 0; id < sim->ids; id++) {
+        struct process *p = process_of(n, cap, id);
+        if (p->live && !p->ending && sim_shard(sim, id) == shard)
+            p->state.epoch = n->held[cap][shard];
+    }
+}
+
 /* Answers CLUSTER_OUTDATE. What a handler does that has begun before is as old. */
 void sim_process_outdate(struct sim *sim, struct node *n, uint32_t cap, uint32_t shard)
 {

@@ -346,6 +346,7 @@ void process_deliver(struct sim *sim, struct node *n, const struct packet *reque
 void process_handled(struct sim *sim, const struct event *e);
 /* Of two states the one that was changed later stays. */
 void sim_process_meet(struct sim *sim, const struct node *n, struct snapshot *mine, const struct snapshot *theirs);
+void sim_process_hold(struct sim *sim, struct node *n, uint32_t cap, uint32_t shard);
 void sim_process_outdate(struct sim *sim, struct node *n, uint32_t cap, uint32_t shard);
 /* Answers CLUSTER_RELEASE: at once, or by EVENT_RELEASE, as a runtime does that has much to do. */
 void process_release(struct sim *sim, struct node *n, uint32_t cap, uint32_t shard);
