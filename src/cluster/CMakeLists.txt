@@ -12,8 +12,10 @@ mesh_sources(
     look.c
     members.c
     message.c
+    parcel.c
     plan.c
-    reunion.c rings.c
+    reunion.c
+    rings.c
     route.c
     shards.c
     tables.c

@@ -17,28 +17,12 @@
 #include <string.h>
 
 #include "cluster/busy.h"
+#include "cluster/parcel.h"
 #include "cluster/state.h"
 
 enum {
     HANDOFF_CHUNK_BYTES = 64 << 10, /* a message; one snapshot may be longer */
     CHUNK_ITEMS = 1024,
-    PARCEL_COST = 64, /* what a parcel counts beside its bytes */
-};
-
-#define HANDOFF_UNCHANGED INT64_MIN
-
-struct parcel {
-    struct parcel *next;
-    struct cluster_cap *cap;
-    uint64_t epoch;
-    int64_t changed_ms; /* by this node's clock; HANDOFF_UNCHANGED */
-    uint32_t shard;
-    uint32_t seq, mine; /* a marker: the claim that is granted here, and this node's last claim then */
-    uint32_t run;       /* the message that it was sent in */
-    uint32_t module_len, id_len, snapshot_len; /* snapshot_len 0: only to say that the process has ended */
-    bool marker;
-    bool awake; /* as in struct cluster_state */
-    uint8_t bytes[];
 };
 
 /* ---- the queue to one peer ---- */
@@ -85,59 +69,16 @@ void handoff_marker(struct cluster *c, struct cluster_cap *cap, uint32_t shard, 
     handoff_append(c, to, p);
 }
 
-static struct parcel *handoff_parcel_of(const struct cluster *c, struct cluster_cap *cap, const struct cluster_key *key,
-                                        const struct cluster_state *state)
-{
-    const mesh_bytes snapshot = state->snapshot;
-    struct parcel *p = must_calloc(1, sizeof *p + key->module.len + key->id.len + snapshot.len);
-    p->cap = cap;
-    p->shard = key->shard;
-    p->epoch = state->epoch;
-    p->changed_ms =
-        state->age_ms >= CLUSTER_UNCHANGED ? HANDOFF_UNCHANGED : (int64_t)c->now_ms - (int64_t)state->age_ms;
-    p->module_len = (uint32_t)key->module.len;
-    p->id_len = (uint32_t)key->id.len;
-    p->snapshot_len = (uint32_t)snapshot.len;
-    p->awake = state->awake;
-    memcpy(p->bytes, key->module.data, key->module.len);
-    memcpy(p->bytes + p->module_len, key->id.data, key->id.len);
-    if (snapshot.len > 0)
-        memcpy(p->bytes + p->module_len + p->id_len, snapshot.data, snapshot.len);
-    return p;
-}
-
-static struct cluster_key handoff_key_of(const struct parcel *p)
-{
-    return (struct cluster_key){
-        capability_name(p->cap), {p->bytes, p->module_len}, {p->bytes + p->module_len, p->id_len}, p->shard};
-}
-
-/* What it holds, as of now. */
-static struct cluster_state handoff_state_of(const struct cluster *c, const struct parcel *p)
-{
-    return (struct cluster_state){.epoch = p->epoch,
-                                  .age_ms = p->changed_ms == HANDOFF_UNCHANGED
-                                                ? CLUSTER_UNCHANGED
-                                                : (uint64_t)((int64_t)c->now_ms - p->changed_ms),
-                                  .snapshot = {p->bytes + p->module_len + p->id_len, p->snapshot_len},
-                                  .awake = p->awake};
-}
-
 void handoff_add(struct cluster *c, struct cluster_cap *cap, const struct cluster_key *key,
                  const struct cluster_state *state, uint16_t to)
 {
-    handoff_append(c, to, handoff_parcel_of(c, cap, key, state));
+    handoff_append(c, to, parcel_of(c, cap, key, state));
 }
 
 void handoff_add_busy(struct cluster *c, struct cluster_cap *cap, const struct cluster_key *key,
                       const struct cluster_state *state, uint16_t to)
 {
-    handoff_insert(c, to, handoff_parcel_of(c, cap, key, state));
-}
-
-static size_t handoff_cost(const struct parcel *p)
-{
-    return PARCEL_COST + (size_t)p->module_len + p->id_len + p->snapshot_len;
+    handoff_insert(c, to, parcel_of(c, cap, key, state));
 }
 
 static void handoff_drop_first(struct handoff *out)
@@ -155,7 +96,7 @@ static void handoff_drop_first(struct handoff *out)
 
 static void handoff_put_parcel(const struct cluster *c, struct writer *w, const struct parcel *p)
 {
-    const struct cluster_state state = handoff_state_of(c, p);
+    const struct cluster_state state = parcel_state(c, p);
     writer_must(mesh_put_tuple(&w->buf, p->snapshot_len == 0 ? 4 : p->awake ? 7 : 6));
     writer_must(mesh_put_uint(&w->buf, p->shard));
     writer_must(mesh_put_binary(&w->buf, (mesh_bytes){p->bytes, p->module_len}));
@@ -177,9 +118,9 @@ static void handoff_send_parcels(struct cluster *c, uint16_t to, struct handoff 
     uint32_t count = 0;
     size_t bytes = 0;
     for (; end != NULL && !end->marker && end->cap == cap && count < CHUNK_ITEMS; end = end->next) {
-        if (count > 0 && bytes + handoff_cost(end) > HANDOFF_CHUNK_BYTES)
+        if (count > 0 && bytes + parcel_cost(end) > HANDOFF_CHUNK_BYTES)
             break;
-        bytes += handoff_cost(end);
+        bytes += parcel_cost(end);
         count++;
     }
     struct writer w;
@@ -291,7 +232,7 @@ void handoff_ack(struct cluster *c, uint16_t slot, const struct cluster_message 
 {
     struct handoff *out = &c->members[slot].out;
     while (out->first != NULL && out->first != out->unsent && out->first->run <= message_number(m, F_SEQ)) {
-        out->flying_bytes -= handoff_cost(out->first);
+        out->flying_bytes -= parcel_cost(out->first);
         handoff_drop_first(out);
     }
     c->dirty = true;
@@ -332,10 +273,10 @@ void handoff_take_back(struct cluster *c, struct cluster_cap *cap, const struct 
             at = &p->next;
             continue;
         }
-        const struct cluster_key key = handoff_key_of(p);
-        const struct cluster_state state = handoff_state_of(c, p);
+        const struct cluster_key key = parcel_key(p);
+        const struct cluster_state state = parcel_state(c, p);
         handoff_keep(c, cap, SELF, &key, &state);
-        out->flying_bytes -= sent ? handoff_cost(p) : 0;
+        out->flying_bytes -= sent ? parcel_cost(p) : 0;
         *at = p->next;
         if (out->last == p)
             out->last = before;
@@ -367,8 +308,8 @@ void handoff_copy(struct cluster *c, struct cluster_cap *cap, const uint64_t *bi
             if (p->cap != cap || p->marker || p->snapshot_len == 0 || p->shard >= cap->row_count ||
                 !bit_get(bits, p->shard))
                 continue;
-            const struct cluster_key key = handoff_key_of(p);
-            const struct cluster_state state = handoff_state_of(c, p);
+            const struct cluster_key key = parcel_key(p);
+            const struct cluster_state state = parcel_state(c, p);
             handoff_add(c, cap, &key, &state, to);
         }
 }
@@ -377,9 +318,7 @@ void handoff_outdate(struct cluster *c)
 {
     for (uint16_t slot = 1; slot < c->member_count; slot++)
         for (struct parcel *p = c->members[slot].out.first; p != NULL; p = p->next)
-            if (!p->marker && p->changed_ms != HANDOFF_UNCHANGED && p->shard < p->cap->row_count &&
-                !(p->cap->rows[p->shard].flags & ROW_MIXED))
-                p->changed_ms = (int64_t)c->now_ms - CLUSTER_ANCIENT;
+            parcel_outdate(c, p);
 }
 
 /* ---- what the runtime tells ---- */
@@ -600,8 +539,8 @@ void handoff_link_down(struct cluster *c, uint16_t slot)
     while (out->first != NULL) {
         struct parcel *p = out->first;
         if (!p->marker && p->snapshot_len > 0) {
-            const struct cluster_key key = handoff_key_of(p);
-            const struct cluster_state state = handoff_state_of(c, p);
+            const struct cluster_key key = parcel_key(p);
+            const struct cluster_state state = parcel_state(c, p);
             handoff_keep(c, p->cap, SELF, &key, &state);
         }
         handoff_drop_first(out);

@@ -10,6 +10,7 @@
  *   claims.c    shards that this node asks for; rule 1, epochs, policies
  *   grants.c    shards that others ask for; rules 4 and 5
  *   handoff.c   processes on their way from one holder to the next
+ *   parcel.c    one of them
  *   busy.c      those that are inside a handler meanwhile
  *   echoes.c    what may come twice
  *   founded.c   which of two clusters is the older one; rule 10

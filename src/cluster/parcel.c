@@ -1,0 +1,54 @@
+/* A state with its key, in one piece of memory: see parcel.h. */
+#include "cluster/parcel.h"
+
+#include <string.h>
+
+enum { PARCEL_COST = 64 }; /* what a parcel counts beside its bytes */
+
+struct parcel *parcel_of(const struct cluster *c, struct cluster_cap *cap, const struct cluster_key *key,
+                         const struct cluster_state *state)
+{
+    const mesh_bytes snapshot = state->snapshot;
+    struct parcel *p = must_calloc(1, sizeof *p + key->module.len + key->id.len + snapshot.len);
+    p->cap = cap;
+    p->shard = key->shard;
+    p->epoch = state->epoch;
+    p->changed_ms = state->age_ms >= CLUSTER_UNCHANGED ? PARCEL_UNCHANGED : (int64_t)c->now_ms - (int64_t)state->age_ms;
+    p->module_len = (uint32_t)key->module.len;
+    p->id_len = (uint32_t)key->id.len;
+    p->snapshot_len = (uint32_t)snapshot.len;
+    p->awake = state->awake;
+    memcpy(p->bytes, key->module.data, key->module.len);
+    memcpy(p->bytes + p->module_len, key->id.data, key->id.len);
+    if (snapshot.len > 0)
+        memcpy(p->bytes + p->module_len + p->id_len, snapshot.data, snapshot.len);
+    return p;
+}
+
+struct cluster_key parcel_key(const struct parcel *p)
+{
+    return (struct cluster_key){
+        capability_name(p->cap), {p->bytes, p->module_len}, {p->bytes + p->module_len, p->id_len}, p->shard};
+}
+
+struct cluster_state parcel_state(const struct cluster *c, const struct parcel *p)
+{
+    return (struct cluster_state){.epoch = p->epoch,
+                                  .age_ms = p->changed_ms == PARCEL_UNCHANGED
+                                                ? CLUSTER_UNCHANGED
+                                                : (uint64_t)((int64_t)c->now_ms - p->changed_ms),
+                                  .snapshot = {p->bytes + p->module_len + p->id_len, p->snapshot_len},
+                                  .awake = p->awake};
+}
+
+size_t parcel_cost(const struct parcel *p)
+{
+    return PARCEL_COST + (size_t)p->module_len + p->id_len + p->snapshot_len;
+}
+
+void parcel_outdate(const struct cluster *c, struct parcel *p)
+{
+    if (!p->marker && p->changed_ms != PARCEL_UNCHANGED && p->shard < p->cap->row_count &&
+        !(p->cap->rows[p->shard].flags & ROW_MIXED))
+        p->changed_ms = (int64_t)c->now_ms - CLUSTER_ANCIENT;
+}
