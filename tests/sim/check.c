@@ -64,9 +64,11 @@ static bool about_to_meet(struct sim *sim, const struct node *a, const struct no
 }
 
 /* Two that have met, and had the time to tell each other what runs where. */
-static bool sorted_out(const struct sim *sim, const struct wire *w)
+static bool sorted_out(struct sim *sim, const struct node *n, const struct node *other)
 {
-    return w->met_ms != 0 && (w->breaking ? w->broken_ms : sim->now_ms) > w->met_ms + MEET_MS;
+    const struct wire *w = wire_of(sim, n->number, other->number);
+    const uint64_t heard_ms = w->breaking ? w->broken_ms : sim->now_ms;
+    return w->met_ms != 0 && heard_ms > w->met_ms + MEET_MS && heard_ms > n->told_ms;
 }
 
 void check_hold(struct sim *sim, struct node *n, uint32_t cap, uint32_t shard)
@@ -75,7 +77,7 @@ void check_hold(struct sim *sim, struct node *n, uint32_t cap, uint32_t shard)
         const struct node *other = &sim->nodes[i];
         if (other == n || other->cluster == NULL || other->held[cap][shard] == 0)
             continue;
-        const bool known = comparable(sim, n, other) && sorted_out(sim, wire_of(sim, n->number, other->number));
+        const bool known = comparable(sim, n, other) && sorted_out(sim, n, other);
         if (!known && !about_to_meet(sim, n, other)) {
             sim->forgetful = true; /* of two copies one will be given up */
             continue;
@@ -94,7 +96,7 @@ void check_start(struct sim *sim, struct node *n, uint32_t cap, uint32_t id)
         if (other->cluster == NULL || !comparable(sim, n, other))
             continue;
         const struct process *p = process_of(other, cap, id);
-        if (!p->live || !sorted_out(sim, wire_of(sim, n->number, other->number)))
+        if (!p->live || !sorted_out(sim, n, other))
             continue;
         check_broken(sim, &sim->result.doubled_processes, "%s starts %u/%u, which is live on %s", n->name, cap, id,
                      other->name);

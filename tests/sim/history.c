@@ -29,7 +29,7 @@ bool history_is_apart(struct sim *sim, const struct node *n)
             sim->now_ms < w->met_ms + SORTED_MS || check_forced_lately(sim, n, other))
             return true;
     }
-    return false;
+    return sim->now_ms <= n->told_ms;
 }
 
 /* What is left of processes is on its way to a node that does not answer. Others cannot know of it before its link is
@@ -189,16 +189,19 @@ static bool history_met_since(struct sim *sim, const struct node *n, uint64_t ms
     return false;
 }
 
-/* For how long messages may have lain at a node that stood still, and it does not know: so shortly, or when they are
- * the first of a link. Then only the clocks of both nodes tell, which differ. */
-static uint64_t history_lay_ms(struct sim *sim, const struct node *n)
+/* How much older a state may be than a node can know. That is the way of the quickest message of a link, which on a new
+ * one may be a slow one. And it is the time that messages have lain at a node that stood still: so shortly, or when
+ * they are the first of a link. Then only the clocks of both nodes tell, which differ. */
+static uint64_t history_unknown_ms(struct sim *sim, const struct node *n)
 {
+    const uint64_t way_ms = sim->options.faults & SIM_RUSH ? WAY_MS + SIM_SLOW_MS : WAY_MS;
     const bool unknown = n->stood_ms <= SIM_SUSPECT_MS || history_met_since(sim, n, n->resumed_ms);
-    return sim->now_ms < n->resumed_ms + WAY_MS && unknown ? n->stood_ms : 0;
+    return way_ms + (sim->now_ms < n->resumed_ms + WAY_MS && unknown ? n->stood_ms : 0);
 }
 
-/* Two states of a process have met at a node, and one of them is given up. */
-void history_meet(struct sim *sim, const struct node *at, uint32_t stays, uint32_t lost)
+/* Two states of a process have met at a node, and one of them is given up. outdated: by rule 10, which also holds for
+ * a node that met the older cluster before, and lost it again before it had come into it. */
+void history_meet(struct sim *sim, const struct node *at, uint32_t stays, uint32_t lost, bool outdated)
 {
     uint32_t first_stays, first_lost, common = history_common(sim, stays, lost, &first_stays, &first_lost);
     const struct version *v = sim->versions, *gone = &v[lost];
@@ -213,8 +216,9 @@ void history_meet(struct sim *sim, const struct node *at, uint32_t stays, uint32
     first_stays = common != stays ? history_first_known(sim, stays, common, first_stays) : first_stays;
     first_lost = history_first_known(sim, lost, common, first_lost);
     const struct version *later = v[first_stays].ms > v[first_lost].ms ? &v[first_stays] : &v[first_lost];
-    const bool strangers = common == 0 && (v[stays].founded_ms != gone->founded_ms || v[stays].joining ||
-                                           gone->joining || history_any_joins(sim));
+    const bool strangers =
+        common == 0 && (v[stays].founded_ms != gone->founded_ms || v[stays].joining || gone->joining ||
+                        history_any_joins(sim) || (outdated && v[stays].began_ms < gone->began_ms));
     trace(sim, "%s: version %u stays of %u/%u, not %u", at->name, stays, gone->cap, gone->id, lost);
     if (common == stays)
         check_broken(sim, &sim->result.lost, "%s keeps %u/%u without %u later updates", at->name, gone->cap, gone->id,
@@ -222,7 +226,7 @@ void history_meet(struct sim *sim, const struct node *at, uint32_t stays, uint32
     else if (!later->apart)
         check_broken(sim, &sim->result.lost, "%u/%u was changed on two sides that could hear each other", gone->cap,
                      gone->id);
-    else if (v[stays].ms + SIM_CLOSE_MS + WAY_MS + history_lay_ms(sim, at) < gone->ms && !strangers)
+    else if (v[stays].ms + SIM_CLOSE_MS + history_unknown_ms(sim, at) < gone->ms && !strangers)
         check_broken(sim, &sim->result.lost, "%s keeps the earlier change of %u/%u", at->name, gone->cap, gone->id);
     sim->result.forks++;
     sim->result.replaced += strangers && history_is_newcomer(sim, &v[stays], gone);

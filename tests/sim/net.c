@@ -11,7 +11,6 @@
 
 enum {
     DELAY_MAX_MS = 8,
-    SLOW_MAX_MS = 120,
     DETECT_LOW_MS = 900, /* how long a dead link takes to be noticed */
     DETECT_HIGH_MS = 1500,
 };
@@ -74,7 +73,7 @@ void sim_net_send(struct sim *sim, uint16_t from, uint16_t to, struct packet *pa
     }
     uint64_t *last = &w->last_ms[side(to, from)];
     const bool slow = sim->options.faults & SIM_RUSH && sim_chance(sim, 5);
-    uint64_t ms = sim->now_ms + (sim->at_once ? 0 : 1 + sim_below(sim, slow ? SLOW_MAX_MS : DELAY_MAX_MS));
+    uint64_t ms = sim->now_ms + (sim->at_once ? 0 : 1 + sim_below(sim, slow ? SIM_SLOW_MS : DELAY_MAX_MS));
     *last = ms > *last ? ms : *last;
     packet->generation = w->generation;
     struct event *e = plan(sim, *last, EVENT_DELIVER, to);
@@ -161,6 +160,18 @@ void net_heal(struct sim *sim, uint16_t from, uint16_t to)
 {
     wire_of(sim, from, to)->cut[side(from, to)] = false;
     sim_net_dial(sim, from, to, sim_between(sim, 10, 200));
+}
+
+/* Of what is on its way to a node; now, if nothing is. */
+uint64_t net_last_arrival_ms(struct sim *sim, uint16_t node)
+{
+    uint64_t ms = sim->now_ms;
+    for (uint16_t other = 0; other < sim->node_count; other++) {
+        const struct wire *w = wire_of(sim, node, other);
+        if (other != node && w->up && !w->breaking && w->last_ms[side(node, other)] > ms)
+            ms = w->last_ms[side(node, other)];
+    }
+    return ms;
 }
 
 /* Whether both count each other as linked, each having had the other's hello. */

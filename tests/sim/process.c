@@ -88,6 +88,7 @@ void process_deliver(struct sim *sim, struct node *n, const struct packet *reque
     if (call->cast)
         trace(sim, "%s: cast %llu of client %u to %u/%u, %u hops%s", n->name, (unsigned long long)call->order,
               call->client, call->cap, call->id, request->hops, p->ending ? ", ends" : "");
+    call->came_ms = sim->now_ms;
     p->mail[p->count++] = request->call;
     if (!p->handling)
         begin_handling(sim, n, p, call->cap, call->id);
@@ -100,7 +101,8 @@ static void run(struct sim *sim, struct node *n, struct process *p, uint32_t num
         return;
     if (++call->ran > 1)
         check_broken(sim, &sim->result.ran_twice, "%s: call %u ran again", n->name, number);
-    p->state.version = history_update(sim, n, call->cap, call->id, p->state.version, p->ending || p->apart);
+    p->state.version = history_update(sim, n, call->cap, call->id, p->state.version,
+                                      p->ending || p->apart || call->came_ms <= n->told_ms);
     sim->versions[p->state.version].joining |= p->outdated;
     p->state.changed_ms = p->outdated ? 1 : sim->now_ms;
     p->outdated = false;
@@ -125,7 +127,8 @@ void sim_process_meet(struct sim *sim, const struct node *n, struct snapshot *mi
                        theirs->changed_ms < mine->changed_ms + SIM_CLOSE_MS;
     const bool stays =
         close && mine->epoch != theirs->epoch ? mine->epoch > theirs->epoch : mine->changed_ms >= theirs->changed_ms;
-    history_meet(sim, n, stays ? mine->version : theirs->version, stays ? theirs->version : mine->version);
+    const struct snapshot *lost = stays ? theirs : mine;
+    history_meet(sim, n, stays ? mine->version : theirs->version, lost->version, lost->changed_ms == 1);
     if (!stays)
         *mine = (struct snapshot){mine->there, theirs->version, theirs->epoch, theirs->changed_ms};
 }

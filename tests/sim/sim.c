@@ -161,6 +161,10 @@ static void note_met(struct sim *sim, struct wire *w, struct node *a, struct nod
 {
     struct node *younger = a->founded_ms > b->founded_ms ? a : b, *older = younger == a ? b : a;
     w->met_ms = sim->now_ms;
+    if (sim->options.faults & SIM_RUSH) {
+        a->told_ms = net_last_arrival_ms(sim, a->number);
+        b->told_ms = net_last_arrival_ms(sim, b->number);
+    }
     if (younger->founded_ms == older->founded_ms || history_joins(older))
         return;
     younger->joined_ms = sim->now_ms;

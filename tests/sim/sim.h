@@ -27,6 +27,7 @@ enum {
     SIM_CLIENTS_MAX = 8,
     SIM_CALLS_KEPT = 1 << 14,
     SIM_SUSPECT_MS = 400, /* who stands still for longer knows it */
+    SIM_SLOW_MS = 120,    /* the way of some messages in a rush */
     SIM_CLOSE_MS = 100,   /* of changes so close to each other the epochs tell the later one: runtime/snapshots.h */
 };
 
@@ -203,6 +204,7 @@ struct node {
     uint64_t tick_ms, started_ms;
     uint64_t founded_ms;           /* since when there is the cluster that it is in */
     uint64_t joined_ms;            /* when it came into an older one */
+    uint64_t told_ms;              /* when all has arrived that was on its way to it when it last met a node */
     uint64_t stood_ms, resumed_ms; /* for how long it stood still last, and until when */
     struct process *processes;     /* SIM_CAPS_MAX * SIM_IDS_MAX */
     struct snapshot *store;
@@ -226,7 +228,8 @@ struct call {
     uint32_t ran;
     uint32_t serial; /* how many have used this place */
     uint64_t begun_ms, deadline_ms;
-    uint64_t least; /* the reply must be greater: what had been acknowledged when it began */
+    uint64_t came_ms; /* into a mailbox */
+    uint64_t least;   /* the reply must be greater: what had been acknowledged when it began */
     uint64_t order;
     int error; /* with which it was answered */
 };
@@ -324,6 +327,7 @@ void net_cut(struct sim *sim, uint16_t from, uint16_t to);
 void net_heal(struct sim *sim, uint16_t from, uint16_t to);
 void net_connect_now(struct sim *sim, uint16_t a, uint16_t b);
 void net_link_event(struct sim *sim, struct event *e);
+uint64_t net_last_arrival_ms(struct sim *sim, uint16_t node);
 bool net_met(struct sim *sim, uint16_t a, uint16_t b);
 void packet_free(struct sim *sim, struct packet *packet);
 struct packet *packet_new(struct sim *sim, enum packet_kind kind);
@@ -371,7 +375,7 @@ void history_had(struct sim *sim, struct node *n, uint32_t place, uint32_t versi
 bool history_joins(const struct node *n);
 /* Somebody may change what this node changes, and neither knows of the other. */
 bool history_is_apart(struct sim *sim, const struct node *n);
-void history_meet(struct sim *sim, const struct node *at, uint32_t stays, uint32_t lost);
+void history_meet(struct sim *sim, const struct node *at, uint32_t stays, uint32_t lost, bool outdated);
 void history_forgive(struct sim *sim, uint32_t version);
 void history_forgive_all(struct sim *sim, const struct node *n);
 void history_end(struct sim *sim);
