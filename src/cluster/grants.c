@@ -412,9 +412,8 @@ static struct cluster_cap *grants_told(struct cluster *c, const struct cluster_m
     if (cap == NULL)
         return NULL;
     views_refresh(c, cap);
-    if (cap->shards == 0 || cap->shards != message_number(m, F_SHARDS))
+    if (views_rows(cap) == NULL || cap->row_count != message_number(m, F_SHARDS))
         return NULL;
-    views_rows(cap);
     *error = shards_read(message_bytes(m, F_SET), cap->row_count, set);
     return *error ? NULL : cap;
 }

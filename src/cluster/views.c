@@ -299,14 +299,16 @@ static uint64_t views_collect(struct cluster *c, struct cluster_cap *cap)
     return view != 0 ? view : 1;
 }
 
-/* Nobody has the capability any more. */
+/* Nobody has the capability any more. A node that has had it keeps its rows: they say of which shards states are here,
+ * and more may be on their way. */
 static void views_vanish(struct cluster *c, struct cluster_cap *cap)
 {
     if (!cap->any)
         return;
     cap->any = cap->disagree = cap->excluded = false;
     views_unring(cap);
-    views_reset_rows(c, cap);
+    if (cap->own.shards == 0)
+        views_reset_rows(c, cap);
     cap->node_count = cap->shards = 0;
     cap->view = 0;
     memset(cap->active, 0, sizeof cap->active);
