@@ -304,7 +304,7 @@ static void cluster_table_end_leaving(struct cluster *c)
             cap->registered = false;
             ended = true;
         }
-        left = left || cap->registered || cap->releasing > 0 || (c->draining && handoff_keeps(c, cap));
+        left = left || cap->registered || cap->releasing > 0 || (c->draining && !cluster_table_has_left(c, cap));
     }
     if (ended)
         cluster_table_announce_own(c);
