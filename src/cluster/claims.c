@@ -540,9 +540,10 @@ static bool claims_still_open(const struct claim *claim, uint32_t i)
 static void claims_finish(struct cluster *c, struct cluster_cap *cap, struct claim *claim)
 {
     struct shards held = {NULL, 0, 0}, dropped = {NULL, 0, 0};
-    bool ready = c->synced && !c->suspect;
+    uint64_t *leaving = handoff_leaving(c, cap); /* their receiver says `left` before it acknowledges them */
     claim->changed = false;
     for (uint32_t i = 0; i < claim->set.count; i++) {
+        const bool ready = c->synced && !c->suspect && !bit_get(leaving, claim->set.at[i]);
         if (claim->fates[i] == FATE_WANTED && claim->missing[i] == 0 && !ready) {
             claim->changed = true; /* later */
         } else if (claim->fates[i] == FATE_WANTED && claim->missing[i] == 0) {
@@ -559,6 +560,7 @@ static void claims_finish(struct cluster *c, struct cluster_cap *cap, struct cla
         grants_tell(c, cap, OP_HOLD, &held);
     if (dropped.count > 0)
         grants_tell(c, cap, OP_YIELD, &dropped);
+    free(leaving);
     shards_fini(&held);
     shards_fini(&dropped);
 }

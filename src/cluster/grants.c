@@ -102,8 +102,9 @@ void grants_release(struct cluster *c, struct cluster_cap *cap, uint32_t shard, 
     c->dirty = true;
 }
 
+/* leaving: states of it are on their way to a peer. */
 static enum grants_verdict grants_judge(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t slot,
-                                        uint32_t seq, const struct grants_released_list *r)
+                                        uint32_t seq, const struct grants_released_list *r, bool leaving)
 {
     struct cluster_row *row = &cap->rows[shard];
     if (!grants_view_names(c, cap, shard, slot) || row->flags & ROW_WAITS)
@@ -125,6 +126,8 @@ static enum grants_verdict grants_judge(struct cluster *c, struct cluster_cap *c
         return VERDICT_PROMISED;
     if (row->state == ROW_CLAIMING) /* until that claim has ended: two that promised it to each other would both wait */
         return VERDICT_REFUSED;
+    if (leaving && row->seq != 0) /* until the last claimer has acknowledged its states, or they are back here */
+        return VERDICT_REFUSED;
     row->promise = slot;
     row->seq = seq;
     row->epoch = clock_next(c);
@@ -133,11 +136,45 @@ static enum grants_verdict grants_judge(struct cluster *c, struct cluster_cap *c
         return VERDICT_MOVING;
     }
     busy_redirect(c, cap, shard, slot);
-    if (c->members[slot].out.unsent != NULL) { /* perhaps what is left of this very shard: asked for twice */
-        handoff_marker(c, cap, shard, slot, seq);
-        return VERDICT_MOVING;
-    }
     return VERDICT_GRANTED;
+}
+
+static bool grants_holds_all(const struct cluster_cap *cap, const struct shards *set)
+{
+    for (uint32_t i = 0; i < set->count; i++)
+        if (cap->rows[set->at[i]].state != ROW_HELD)
+            return false;
+    return true;
+}
+
+/* Sorts the shards of a claim by their verdicts.
+ *
+ * States that were given without a claim, as in a reunion, may be on their way to a node that has granted the shard
+ * already: the claimer gets copies. No grant overtakes what waits to be sent to it. */
+static void grants_judge_all(struct cluster *c, struct cluster_cap *cap, uint16_t slot, uint32_t seq,
+                             const struct shards *asked, const struct grants_released_list *r, struct shards *verdicts)
+{
+    uint8_t *verdict_of = must_calloc(asked->count + 1, sizeof *verdict_of);
+    uint64_t *leaving = grants_holds_all(cap, asked) ? NULL : handoff_leaving(c, cap);
+    struct shards unclaimed = {NULL, 0, 0};
+    for (uint32_t i = 0; i < asked->count; i++) {
+        const uint32_t shard = asked->at[i];
+        const bool leaves = leaving != NULL && bit_get(leaving, shard), unasked = cap->rows[shard].seq == 0;
+        verdict_of[i] = (uint8_t)grants_judge(c, cap, shard, slot, seq, r, leaves);
+        if (leaves && unasked && (verdict_of[i] == VERDICT_GRANTED || verdict_of[i] == VERDICT_MOVING))
+            shards_push(&unclaimed, shard);
+    }
+    handoff_copy(c, cap, &unclaimed, slot);
+    for (uint32_t i = 0; i < asked->count; i++) {
+        if (verdict_of[i] == VERDICT_GRANTED && c->members[slot].out.unsent != NULL) {
+            handoff_marker(c, cap, asked->at[i], slot, seq);
+            verdict_of[i] = VERDICT_MOVING;
+        }
+        shards_push(&verdicts[verdict_of[i]], asked->at[i]);
+    }
+    shards_fini(&unclaimed);
+    free(leaving);
+    free(verdict_of);
 }
 
 /* ---- the answer ---- */
@@ -253,13 +290,10 @@ int grants_claim(struct cluster *c, uint16_t slot, const struct cluster_message 
         views_rows(cap);
         error = grants_read_releases(c, cap, m, &releases);
     }
-    for (uint32_t i = 0; !error && i < asked.count; i++) {
-        uint32_t shard = asked.at[i];
-        enum grants_verdict v = VERDICT_REFUSED;
-        if (cap != NULL)
-            v = grants_judge(c, cap, shard, slot, (uint32_t)message_number(m, F_SEQ), &releases);
-        shards_push(&verdicts[v], shard);
-    }
+    if (!error && cap != NULL)
+        grants_judge_all(c, cap, slot, (uint32_t)message_number(m, F_SEQ), &asked, &releases, verdicts);
+    for (uint32_t i = 0; !error && cap == NULL && i < asked.count; i++)
+        shards_push(&verdicts[VERDICT_REFUSED], asked.at[i]);
     if (!error) {
         grants_answer(c, cap, slot, m, verdicts);
         if (cap != NULL && verdicts[VERDICT_REFUSED].count + verdicts[VERDICT_PROMISED].count > 0)

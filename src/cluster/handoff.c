@@ -232,8 +232,10 @@ void handoff_ack(struct cluster *c, uint16_t slot, const struct cluster_message 
 {
     struct handoff *out = &c->members[slot].out;
     while (out->first != NULL && out->first != out->unsent && out->first->run <= message_number(m, F_SEQ)) {
+        struct cluster_cap *cap = out->first->cap;
         out->flying_bytes -= parcel_cost(out->first);
         handoff_drop_first(out);
+        cap->notify = cap->notify || cap->parcels == 0; /* claims may have been refused for that */
     }
     c->dirty = true;
 }
@@ -293,20 +295,21 @@ void handoff_take_back(struct cluster *c, struct cluster_cap *cap, const struct 
 
 /* ---- copies ---- */
 
-void handoff_mark(const struct cluster *c, const struct cluster_cap *cap, uint64_t *bits)
+uint64_t *handoff_leaving(const struct cluster *c, const struct cluster_cap *cap)
 {
+    uint64_t *bits = must_calloc(cap->row_count / 64 + 1, sizeof *bits);
     for (uint16_t slot = 1; cap->parcels > 0 && slot < c->member_count; slot++)
         for (const struct parcel *p = c->members[slot].out.first; p != NULL; p = p->next)
             if (p->cap == cap && !p->marker && p->snapshot_len > 0 && p->shard < cap->row_count)
                 bit_set(bits, p->shard);
+    return bits;
 }
 
-void handoff_copy(struct cluster *c, struct cluster_cap *cap, const uint64_t *bits, uint16_t to)
+void handoff_copy(struct cluster *c, struct cluster_cap *cap, const struct shards *set, uint16_t to)
 {
-    for (uint16_t slot = 1; cap->parcels > 0 && slot < c->member_count; slot++)
+    for (uint16_t slot = 1; cap->parcels > 0 && set->count > 0 && slot < c->member_count; slot++)
         for (const struct parcel *p = slot != to ? c->members[slot].out.first : NULL; p != NULL; p = p->next) {
-            if (p->cap != cap || p->marker || p->snapshot_len == 0 || p->shard >= cap->row_count ||
-                !bit_get(bits, p->shard))
+            if (!handoff_is_of(p, cap, set) || cap->rows[p->shard].state == ROW_HELD)
                 continue;
             const struct cluster_key key = parcel_key(p);
             const struct cluster_state state = parcel_state(c, p);
@@ -445,7 +448,7 @@ static void handoff_receive_item(struct cluster *c, struct cluster_cap *cap, uin
         (*at)->then = NOBODY;
         awaited = true;
     }
-    if (!passed || row->state == ROW_CLAIMING) /* else the claim could end before it has come back */
+    if (!passed)
         handoff_take(c, cap, slot, key, state, (away || awaited) && !lives);
     if (awaited)
         action_shard(c, CLUSTER_WAKE, cap, key->shard, 0);
@@ -524,6 +527,8 @@ int handoff_receive(struct cluster *c, uint16_t slot, const struct cluster_messa
         handoff_decline(c, cap, slot, m);
         return MESH_OK;
     }
+    if (known)
+        handoff_offer_strays(c, cap); /* the sender may claim these shards, and holds them once it has the `ack` */
     struct writer w;
     writer_begin(&w, MESSAGE_VERSION, OP_ACK);
     writer_number(&w, F_SEQ, message_number(m, F_SEQ));

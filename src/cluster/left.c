@@ -28,8 +28,7 @@ static size_t left_words(const struct cluster_cap *cap)
 
 static void left_collect(const struct cluster *c, const struct cluster_cap *cap, struct shards *set)
 {
-    uint64_t *bits = must_calloc(left_words(cap) + 1, sizeof *bits);
-    handoff_mark(c, cap, bits);
+    uint64_t *bits = handoff_leaving(c, cap);
     shards_clear(set);
     for (uint32_t s = 0; s < cap->row_count; s++) {
         const struct cluster_row *row = &cap->rows[s];

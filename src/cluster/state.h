@@ -428,10 +428,11 @@ void handoff_add_busy(struct cluster *c, struct cluster_cap *cap, const struct c
                       const struct cluster_state *state, uint16_t to);
 void handoff_marker(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t to, uint32_t seq);
 void handoff_run(struct cluster *c, uint16_t slot);
-/* The shards of which states are on their way to peers, as bits. */
-void handoff_mark(const struct cluster *c, const struct cluster_cap *cap, uint64_t *bits);
-/* Sends them to another one as well. */
-void handoff_copy(struct cluster *c, struct cluster_cap *cap, const uint64_t *bits, uint16_t to);
+/* The shards of which states are on their way to peers, as bits, for the caller to free. */
+uint64_t *handoff_leaving(const struct cluster *c, const struct cluster_cap *cap);
+/* What has been given away counts as had until it is acknowledged: of these shards it goes to another peer as well,
+ * unless they are held here again. */
+void handoff_copy(struct cluster *c, struct cluster_cap *cap, const struct shards *set, uint16_t to);
 /* States on their way to peers count as changed before everything else, but for shards to which others' have come. */
 void handoff_outdate(struct cluster *c);
 void handoff_take_back(struct cluster *c, struct cluster_cap *cap, const struct shards *set, uint16_t slot);

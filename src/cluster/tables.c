@@ -586,17 +586,6 @@ void tables_meet(struct cluster *c, struct cluster_cap *cap, const struct shards
     action_shard(c, CLUSTER_WAKE, cap, CLUSTER_ALL, 0);
 }
 
-/* What has been given away counts as had until it is acknowledged. */
-static void cluster_table_copy_sent(struct cluster *c, struct cluster_cap *cap, const struct shards *set, uint16_t slot)
-{
-    uint64_t *bits = must_calloc((cap->row_count + 63) / 64, sizeof *bits);
-    for (uint32_t i = 0; i < set->count; i++)
-        if (cap->rows[set->at[i]].state != ROW_HELD)
-            bit_set(bits, set->at[i]);
-    handoff_copy(c, cap, bits, slot);
-    free(bits);
-}
-
 /* Both have kept shards, each by its own view, since the views differ: the lower name has them. */
 int tables_receive_keep(struct cluster *c, uint16_t slot, const struct cluster_message *m)
 {
@@ -607,7 +596,7 @@ int tables_receive_keep(struct cluster *c, uint16_t slot, const struct cluster_m
     int error = shards_read(message_bytes(m, F_SET), cap->row_count, &set);
     bool lower = compare_names(member_name(c, slot), member_name(c, SELF)) < 0;
     if (!error)
-        cluster_table_copy_sent(c, cap, &set, slot);
+        handoff_copy(c, cap, &set, slot);
     for (uint32_t i = 0; !error && i < set.count; i++) {
         struct cluster_row *row = &cap->rows[set.at[i]];
         if (row->state != ROW_HELD) {

@@ -207,8 +207,9 @@ void history_meet(struct sim *sim, const struct node *at, uint32_t stays, uint32
     const struct version *v = sim->versions, *gone = &v[lost];
     if (sim->options.elixir)
         return; /* what has run in Elixir meanwhile has left nothing */
-    /* In a rush a copy of a busy process's state may come after the process has gone on elsewhere. It must lose. */
-    if (common == lost && stays != lost && !sim->forgetful && !(sim->options.faults & SIM_RUSH))
+    /* A copy of a busy process's state that a drained node declines may come after the process has gone on. */
+    const bool copies = sim->options.faults & SIM_RUSH && sim->options.faults & SIM_DRAIN;
+    if (common == lost && stays != lost && !sim->forgetful && !copies)
         check_broken(sim, &sim->result.echoes, "%s takes what %u/%u was for another state", at->name, gone->cap,
                      gone->id);
     if (common == lost || gone->forgiven)
