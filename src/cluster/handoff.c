@@ -569,16 +569,16 @@ void handoff_offer(struct cluster *c, struct cluster_cap *cap, uint16_t slot)
     cap->parcelled = false;
     for (uint32_t s = 0; s < cap->row_count; s++) {
         const struct cluster_row *row = &cap->rows[s];
+        const bool its = row->promise == slot;
         cap->parcelled = cap->parcelled || row->flags & ROW_PARCELS;
-        if (row->flags & ROW_PARCELS && row->promise == slot && !(row->flags & ROW_DEFERRED) &&
-            (row->state == ROW_FREE || row->state == ROW_CLAIMING))
+        if (!(row->flags & ROW_PARCELS) || row->flags & ROW_DEFERRED)
+            continue;
+        if (c->members[slot].merges && (row->state == ROW_FREE || (row->state == ROW_CLAIMING && its)))
             shards_push(&left, s);
+        else if (row->state == ROW_FREE && its)
+            grants_release(c, cap, s, slot, 0);
     }
-    if (c->members[slot].merges)
-        left_tell(c, cap, &left, slot);
-    for (uint32_t i = 0; !c->members[slot].merges && i < left.count; i++)
-        if (cap->rows[left.at[i]].state == ROW_FREE)
-            grants_release(c, cap, left.at[i], slot, 0);
+    left_tell(c, cap, &left, slot);
     shards_fini(&left);
 }
 
@@ -601,10 +601,11 @@ bool handoff_keeps(struct cluster *c, struct cluster_cap *cap)
     return false;
 }
 
+/* To all: whom this node takes for the holder may have given way, and somebody may be claiming who has asked before. */
 void handoff_offer_strays(struct cluster *c, struct cluster_cap *cap)
 {
     uint64_t holders[CLUSTER_WORDS] = {0};
-    struct shards unknown = {NULL, 0, 0}; /* whose holder is: somebody may be claiming them, and have asked before */
+    bool unclaimed = false;
     if (!cap->strays)
         return;
     cap->strays = false;
@@ -612,16 +613,11 @@ void handoff_offer_strays(struct cluster *c, struct cluster_cap *cap)
         const struct cluster_row *row = &cap->rows[s];
         if (row->flags & ROW_PARCELS && met(c, row->promise))
             bit_set(holders, row->promise);
-        else if (row->flags & ROW_PARCELS && row->state == ROW_FREE)
-            shards_push(&unknown, s);
+        unclaimed = unclaimed || (row->flags & ROW_PARCELS && row->state == ROW_FREE);
     }
-    for (uint16_t slot = 1; slot < c->member_count; slot++) {
-        if (bit_get(holders, slot))
+    for (uint16_t slot = 1; slot < c->member_count; slot++)
+        if (met(c, slot) && (unclaimed || bit_get(holders, slot)))
             handoff_offer(c, cap, slot);
-        if (met(c, slot) && c->members[slot].merges)
-            left_tell(c, cap, &unknown, slot);
-    }
-    shards_fini(&unknown);
 }
 
 void handoff_fini(struct cluster *c)
