@@ -518,6 +518,8 @@ static void claims_give_up(struct cluster *c, struct cluster_cap *cap, uint32_t 
     cap->replan = cap->strays = cap->notify = true;
     c->dirty = true;
     grants_deferred(c, cap, shard);
+    if (cap->rows[shard].state == ROW_FREE)
+        left_released(c, cap, shard);
     action_shard(c, CLUSTER_WAKE, cap, shard, 0);
 }
 

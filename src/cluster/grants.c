@@ -92,6 +92,7 @@ void grants_release(struct cluster *c, struct cluster_cap *cap, uint32_t shard, 
     struct cluster_row *row = &cap->rows[shard];
     reunion_forget(cap, shard);
     cap->held -= row->state == ROW_HELD;
+    cap->regiven += row->state != ROW_HELD;
     cap->releasing++;
     row->state = ROW_RELEASING;
     row->flags = (uint8_t)((row->flags & ROW_MIXED) | (to != NOBODY ? ROW_GIVEN : 0));

@@ -65,6 +65,7 @@ void handoff_marker(struct cluster *c, struct cluster_cap *cap, uint32_t shard, 
     p->shard = shard;
     p->seq = seq;
     p->mine = c->claim_seq;
+    p->run = cap->regiven;
     p->marker = true;
     handoff_append(c, to, p);
 }
@@ -153,7 +154,7 @@ static void handoff_send_grant(struct cluster *c, uint16_t to, const struct parc
     struct cluster_cap *cap = first->cap;
     struct writer w;
     mesh_buf bytes;
-    if (cap->row_count == 0)
+    if (set->count == 0)
         return;
     busy_offer(c, cap, set, to);
     mesh_buf_init(&bytes);
@@ -185,6 +186,24 @@ static void handoff_sort_markers(uint16_t *at, uint32_t count, uint32_t total, s
             shards_push(set, at[i]);
 }
 
+/* A state may have come while a marker waited in the queue. Its shard is taken out of the set, and given once more: who
+ * waits for the grant takes no notice of `left`. */
+static void handoff_give_again(struct cluster *c, uint16_t to, const struct parcel *marker, struct shards *set)
+{
+    const bool overtaken = marker->run != marker->cap->regiven; /* such a state may be behind it in the queue */
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < set->count; i++) {
+        const struct cluster_row *row = &marker->cap->rows[set->at[i]];
+        if (marker->seq == 0 && (row->flags & ROW_PARCELS || row->state == ROW_RELEASING || overtaken))
+            left_give(c, marker->cap, set->at[i], to);
+        else if (row->flags & ROW_PARCELS && row->state == ROW_FREE)
+            grants_release(c, marker->cap, set->at[i], to, marker->seq);
+        else
+            set->at[count++] = set->at[i];
+    }
+    set->count = count;
+}
+
 /* One grant for the markers of the same claim that stand next. They are done with once they are sent. */
 static void handoff_send_markers(struct cluster *c, uint16_t to, struct handoff *out)
 {
@@ -197,7 +216,7 @@ static void handoff_send_markers(struct cluster *c, uint16_t to, struct handoff 
         at = &(*at)->next;
     }
     while (*at != NULL && (*at)->marker && (*at)->cap == first.cap && (*at)->seq == first.seq &&
-           (*at)->mine == first.mine && count < CHUNK_ITEMS) {
+           (*at)->mine == first.mine && (*at)->run == first.run && count < CHUNK_ITEMS) {
         struct parcel *p = *at;
         shards[count++] = (uint16_t)p->shard;
         *at = p->next;
@@ -211,6 +230,7 @@ static void handoff_send_markers(struct cluster *c, uint16_t to, struct handoff 
     c->dirty = c->dirty || first.cap->leaving; /* this may have been the last of it */
     struct shards set = {NULL, 0, 0};
     handoff_sort_markers(shards, count, first.cap->row_count, &set);
+    handoff_give_again(c, to, &first, &set);
     handoff_send_grant(c, to, &first, &set);
     shards_fini(&set);
 }

@@ -13,7 +13,7 @@ struct parcel {
     int64_t changed_ms; /* by this node's clock; PARCEL_UNCHANGED */
     uint32_t shard;
     uint32_t seq, mine; /* a marker: the claim that is granted here, and this node's last claim then */
-    uint32_t run;       /* the message that it was sent in */
+    uint32_t run;       /* the message that it was sent in; a marker: cap->regiven when it was made */
     uint32_t module_len, id_len, snapshot_len; /* snapshot_len 0: only to say that the process has ended */
     bool marker;
     bool awake; /* as in struct cluster_state */

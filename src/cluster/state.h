@@ -200,7 +200,8 @@ struct cluster_cap {
     struct echoes *echoes; /* or NULL */
     uint32_t busy_in, busy_out;
     uint32_t parcels; /* in the queues to peers */
-    bool kept;        /* snapshots came back to this node while it had no rows: nobody has the capability */
+    uint32_t regiven; /* releases of shards that were not held, for states that had come since */
+    bool kept;        /* snapshots are here, and no rows to say of which shards: their number has changed */
     bool strays;      /* snapshots may be here of shards that another has: handoff_keeps sends them on */
     bool parcelled;   /* a row may have ROW_PARCELS */
 };
