@@ -90,7 +90,6 @@ static bool grants_promised_elsewhere(const struct cluster *c, const struct clus
 void grants_release(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t to, uint32_t seq)
 {
     struct cluster_row *row = &cap->rows[shard];
-    reunion_forget(cap, shard);
     cap->held -= row->state == ROW_HELD;
     cap->regiven += row->state != ROW_HELD;
     cap->releasing++;
@@ -98,6 +97,7 @@ void grants_release(struct cluster *c, struct cluster_cap *cap, uint32_t shard, 
     row->flags = (uint8_t)((row->flags & ROW_MIXED) | (to != NOBODY ? ROW_GIVEN : 0));
     row->promise = to;
     row->seq = seq;
+    reunion_forget(c, cap, shard, to);
     busy_redirect(c, cap, shard, to);
     action_shard(c, CLUSTER_RELEASE, cap, shard, row->epoch);
     c->dirty = true;

@@ -397,6 +397,10 @@ void cluster_released(struct cluster *c, mesh_bytes capability, uint32_t shard)
     if (cap == NULL || shard >= cap->row_count || cap->rows[shard].state != ROW_RELEASING)
         return;
     struct cluster_row *row = &cap->rows[shard];
+    if (reunion_awaits(cap, shard)) {
+        row->flags |= ROW_WAITS;
+        return;
+    }
     row->state = ROW_FREE;
     cap->releasing--;
     bool wanted = met(c, row->promise);

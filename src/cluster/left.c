@@ -175,6 +175,7 @@ void left_give(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint1
         return; /* it gets all in its order */
     if (moves) {
         left_note(cap, shard, slot);
+        reunion_forget(c, cap, shard, slot);
     } else if (row->state == ROW_CLAIMING && row->flags & ROW_PARCELS) {
         row->promise = slot; /* more may be on its way here: first the claim has to end */
         row->seq = 0;

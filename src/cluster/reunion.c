@@ -5,6 +5,9 @@
  * serves nothing of the shard. Else a call could change a state that is about to be replaced, and the older state would
  * be the one that was changed last.
  *
+ * A keeper may have to give way to a third meanwhile. Its grant then waits for what it has asked for: the third would
+ * serve without that.
+ *
  * One entry for each peer that is awaited, with its shards. It ends with the grant that follows the last parcel, with
  * the link, or when nothing has come for claim_ms: a node that has given the shard to a third has nothing to say. */
 #include <stdlib.h>
@@ -55,19 +58,30 @@ bool reunion_await(struct cluster *c, struct cluster_cap *cap, uint32_t shard, u
     return true;
 }
 
-/* Nobody is awaited any more: a new hold begins, under an epoch greater than those of the others. */
+bool reunion_awaits(const struct cluster_cap *cap, uint32_t shard)
+{
+    for (const struct reunion *r = cap->reunions; r != NULL; r = r->next)
+        if (bit_get(r->awaited, shard))
+            return true;
+    return false;
+}
+
+/* Nobody is awaited any more: a new hold begins, under an epoch greater than those of the others; or a release ends. */
 static void reunion_end_shard(struct cluster *c, struct cluster_cap *cap, uint32_t shard)
 {
     struct cluster_row *row = &cap->rows[shard];
-    for (const struct reunion *r = cap->reunions; r != NULL; r = r->next)
-        if (bit_get(r->awaited, shard))
-            return;
+    if (!(row->flags & ROW_WAITS) || reunion_awaits(cap, shard))
+        return;
     row->flags &= (uint8_t)~ROW_WAITS;
+    cap->notify = true; /* claims were refused meanwhile */
+    c->dirty = true;
+    if (row->state == ROW_RELEASING) {
+        cluster_released(c, capability_name(cap), shard);
+        return;
+    }
     row->epoch = clock_next(c);
     action_shard(c, CLUSTER_HOLD, cap, shard, row->epoch);
     action_shard(c, CLUSTER_WAKE, cap, shard, 0);
-    cap->notify = true; /* claims were refused meanwhile */
-    c->dirty = true;
 }
 
 static void reunion_come(struct cluster *c, struct cluster_cap *cap, struct reunion *r, uint32_t shard)
@@ -114,13 +128,11 @@ void reunion_link_down(struct cluster *c, uint16_t peer)
     }
 }
 
-void reunion_forget(struct cluster_cap *cap, uint32_t shard)
+void reunion_forget(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t peer)
 {
-    for (struct reunion *r = cap->rows[shard].flags & ROW_WAITS ? cap->reunions : NULL; r != NULL; r = r->next)
-        if (bit_get(r->awaited, shard)) {
-            bit_clear(r->awaited, shard);
-            r->count--;
-        }
+    struct reunion *r = *reunion_with(cap, peer);
+    if (r != NULL)
+        reunion_come(c, cap, r, shard);
 }
 
 void reunion_run(struct cluster *c, struct cluster_cap *cap)

@@ -132,7 +132,7 @@ enum row_flags {
     ROW_CONTESTED = 4, /* held, and also by another when its link came up */
     ROW_YIELDED = 8,   /* not claimed before the view changes, or yield_ms */
     ROW_GIVEN = 16, /* this node gave it to `promise`, which has not said yet that it holds it: others may not know */
-    ROW_WAITS = 32, /* held, and not served: another has held it too, and its states are to come */
+    ROW_WAITS = 32, /* states of another are to come: until then it is not served, nor does its release end */
     ROW_MIXED = 64, /* states of other nodes have come here since an older cluster was met: founded.c */
 };
 
@@ -473,7 +473,9 @@ bool reunion_await(struct cluster *c, struct cluster_cap *cap, uint32_t shard, u
 void reunion_granted(struct cluster *c, struct cluster_cap *cap, uint16_t peer, const struct shards *set);
 void reunion_progress(struct cluster *c, struct cluster_cap *cap, uint16_t peer);
 void reunion_link_down(struct cluster *c, uint16_t peer);
-void reunion_forget(struct cluster_cap *cap, uint32_t shard); /* it is not held any more */
+bool reunion_awaits(const struct cluster_cap *cap, uint32_t shard);
+/* The shard is being released, and the peer waits for that: so this node does not wait for the peer. */
+void reunion_forget(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t peer);
 void reunion_run(struct cluster *c, struct cluster_cap *cap);
 void reunion_fini(struct cluster_cap *cap);
 
