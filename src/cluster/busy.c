@@ -293,7 +293,9 @@ static void busy_meet_known(struct cluster *c, struct cluster_cap *cap, struct b
         busy_stays(c, cap, known);
     else /* by way of this node, to the one that gives it back */
         busy_send_not(c, cap, known, slot);
-    if (at != known->at) {
+    if (known->at == NOBODY) /* it was named by a node that this one had not met */
+        known->at = at;
+    if (at != known->at && at != NOBODY) {
         known->then = slot;
         known->then_at = at;
     } else if (!known->out) {
