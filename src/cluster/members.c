@@ -459,7 +459,10 @@ static void cluster_member_check_synced(struct cluster *c)
 static int64_t cluster_member_lain_ms(const struct cluster *c, uint64_t clock)
 {
     const int64_t ms = (int64_t)(c->wall_ms - (clock >> 16));
-    return clock != 0 && c->now_ms < c->resumed_ms + c->stood_ms && ms > 0 && ms <= (int64_t)c->stood_ms ? ms : 0;
+    const int64_t stood_ms = (int64_t)c->stood_ms;
+    if (clock == 0 || c->now_ms >= c->resumed_ms + c->stood_ms || ms <= 0 || ms > 2 * stood_ms)
+        return 0; /* so far apart the clocks tell nothing */
+    return ms < stood_ms ? ms : stood_ms;
 }
 
 /* A message says when it was sent. What it tells of the past is older by the time that it was under way; of that only
