@@ -5,8 +5,8 @@
  * lengths. By the second time the process may have gone on here, and its own past would look like the state of another.
  *
  * So what has come of such a process is remembered for a while, by the epoch under which it ran: it runs under another
- * one wherever it goes on, and so the two together name one state. A state that leaves this node as it came may be sent
- * back, and is forgotten.
+ * one wherever it goes on. Nodes that are apart may take the same epoch, so a hash of the snapshot goes with it. A
+ * state that leaves this node as it came may be sent back, and is forgotten.
  *
  * That would not do where the state was passed on at once. There each node that still owes a copy is remembered: what
  * comes from it next is that copy, and what others send back is not. */
@@ -44,25 +44,30 @@ static bool echo_is_of(const struct echo *e, const struct cluster_key *key)
            memcmp(e->bytes + e->module_len, key->id.data, key->id.len) == 0;
 }
 
-/* epoch 0, from a peer: the copy that it owes does not come, whichever that is. */
-static bool echo_is(const struct echo *e, const struct cluster_key *key, uint64_t epoch, uint16_t from)
-{
-    return (e->epoch == epoch || (epoch == 0 && from != NOBODY)) && e->from == from && echo_is_of(e, key);
-}
-
 static uint64_t echo_hash(mesh_bytes snapshot)
 {
     return snapshot.len > 0 ? siphash13((struct siphash_key){0, 0}, snapshot.data, snapshot.len) : 0;
 }
 
+/* Epoch 0, from a peer: the copy that it owes does not come, whichever that is. */
+static bool echo_is(const struct echo *e, const struct cluster_key *key, const struct cluster_state *state,
+                    uint16_t from)
+{
+    if (e->from != from || !echo_is_of(e, key))
+        return false;
+    if (from != NOBODY)
+        return e->epoch == state->epoch || state->epoch == 0;
+    return e->epoch == state->epoch && e->hash == echo_hash(state->snapshot);
+}
+
 /* The link to this one, or to the end of its chain; NULL: there are none. */
-static struct echo **echo_place(const struct cluster_cap *cap, const struct cluster_key *key, uint64_t epoch,
-                                uint16_t from)
+static struct echo **echo_place(const struct cluster_cap *cap, const struct cluster_key *key,
+                                const struct cluster_state *state, uint16_t from)
 {
     if (cap->echoes == NULL)
         return NULL;
     struct echo **at = &cap->echoes->first[key->shard % ECHO_BUCKETS];
-    while (*at != NULL && !echo_is(*at, key, epoch, from))
+    while (*at != NULL && !echo_is(*at, key, state, from))
         at = &(*at)->next;
     return at;
 }
@@ -75,9 +80,9 @@ static void echo_drop(struct echoes *echoes, struct echo **at)
     free(gone);
 }
 
-bool echoes_has(const struct cluster_cap *cap, const struct cluster_key *key, uint64_t epoch)
+bool echoes_has(const struct cluster_cap *cap, const struct cluster_key *key, const struct cluster_state *state)
 {
-    struct echo **at = echo_place(cap, key, epoch, NOBODY);
+    struct echo **at = echo_place(cap, key, state, NOBODY);
     return at != NULL && *at != NULL;
 }
 
@@ -93,18 +98,17 @@ uint64_t echoes_epoch(const struct cluster_cap *cap, const struct cluster_key *k
 void echoes_add(const struct cluster *c, struct cluster_cap *cap, const struct cluster_key *key,
                 const struct cluster_state *state, uint16_t from)
 {
-    const uint64_t epoch = state->epoch;
     if (cap->echoes == NULL)
         cap->echoes = must_calloc(1, sizeof *cap->echoes);
     const uint32_t bucket = key->shard % ECHO_BUCKETS;
     struct echo **first = &cap->echoes->first[bucket];
     while (*first != NULL && ((*first)->until_ms <= c->now_ms || cap->echoes->count[bucket] == ECHO_ROOM))
         echo_drop(cap->echoes, first);
-    struct echo **at = echo_place(cap, key, epoch, from);
+    struct echo **at = echo_place(cap, key, state, from);
     if (*at != NULL)
         return;
     struct echo *e = *at = must_calloc(1, sizeof *e + key->module.len + key->id.len);
-    e->epoch = epoch;
+    e->epoch = state->epoch;
     e->hash = echo_hash(state->snapshot);
     e->from = from;
     e->until_ms = c->now_ms + ECHO_TIMES * (uint64_t)c->config.claim_ms;
@@ -116,9 +120,10 @@ void echoes_add(const struct cluster *c, struct cluster_cap *cap, const struct c
     cap->echoes->count[bucket]++;
 }
 
-bool echoes_forget(struct cluster_cap *cap, const struct cluster_key *key, uint64_t epoch, uint16_t from)
+bool echoes_forget(struct cluster_cap *cap, const struct cluster_key *key, const struct cluster_state *state,
+                   uint16_t from)
 {
-    struct echo **at = echo_place(cap, key, epoch, from);
+    struct echo **at = echo_place(cap, key, state, from);
     const bool there = at != NULL && *at != NULL;
     if (there)
         echo_drop(cap->echoes, at);

@@ -362,7 +362,7 @@ static bool handoff_leave(struct cluster *c, struct cluster_cap *cap, const stru
 {
     struct busy **at = busy_place(cap, key);
     bool was_busy = at != NULL && *at != NULL && (*at)->out;
-    echoes_forget(cap, key, state->epoch, NOBODY);
+    echoes_forget(cap, key, state, NOBODY);
     const struct cluster_row *row = key->shard < cap->row_count ? &cap->rows[key->shard] : NULL;
     bool passed = was_busy && busy_pass(c, cap, *at, state);
     if (row != NULL && row->state == ROW_RELEASING && !was_busy)
@@ -433,7 +433,7 @@ static void handoff_outrun(struct cluster *c, struct cluster_cap *cap, uint32_t 
 static void handoff_take(struct cluster *c, struct cluster_cap *cap, uint16_t slot, const struct cluster_key *key,
                          const struct cluster_state *state, bool away)
 {
-    if (state->snapshot.len == 0 || echoes_has(cap, key, state->epoch))
+    if (state->snapshot.len == 0 || echoes_has(cap, key, state))
         return;
     const bool held = cap->rows[key->shard].state == ROW_HELD;
     handoff_outrun(c, cap, key->shard, state->epoch);
@@ -452,7 +452,7 @@ static void handoff_receive_item(struct cluster *c, struct cluster_cap *cap, uin
     struct cluster_row *row = &cap->rows[key->shard];
     struct busy **at = busy_place(cap, key);
     row->flags |= ROW_MIXED;
-    if (echoes_forget(cap, key, state->epoch, slot))
+    if (echoes_forget(cap, key, state, slot))
         state = &busy_nothing; /* it has come before, but its sender may have named the process again since */
     const bool known = at != NULL && *at != NULL, away = known && !(*at)->out;
     const bool lives = away && (*at)->lives;

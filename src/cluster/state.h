@@ -451,9 +451,10 @@ void echoes_add(const struct cluster *c, struct cluster_cap *cap, const struct c
                 const struct cluster_state *state, uint16_t from);
 /* Under which a state ran that now leaves: the epoch with which it has come, if it is still the same. */
 uint64_t echoes_epoch(const struct cluster_cap *cap, const struct cluster_key *key, const struct cluster_state *state);
-bool echoes_has(const struct cluster_cap *cap, const struct cluster_key *key, uint64_t epoch);
+bool echoes_has(const struct cluster_cap *cap, const struct cluster_key *key, const struct cluster_state *state);
 /* It leaves as it came (NOBODY), or has come once more. Returns whether that was remembered. */
-bool echoes_forget(struct cluster_cap *cap, const struct cluster_key *key, uint64_t epoch, uint16_t from);
+bool echoes_forget(struct cluster_cap *cap, const struct cluster_key *key, const struct cluster_state *state,
+                   uint16_t from);
 void echoes_link_down(struct cluster_cap *cap, uint16_t slot);
 void echoes_fini(struct cluster_cap *cap);
 
