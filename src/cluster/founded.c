@@ -78,7 +78,7 @@ static void founded_begin(struct cluster *c)
             c->capabilities[i]->rows[s].flags &= (uint8_t)~ROW_MIXED;
 }
 
-/* Whether a message says that its sender's cluster was there before this node's; that one in *theirs. */
+/* The cluster that a message names; false: none. */
 static bool founded_read(const struct cluster *c, uint16_t slot, const struct cluster_message *m,
                          struct founding *theirs)
 {
@@ -87,7 +87,28 @@ static bool founded_read(const struct cluster *c, uint16_t slot, const struct cl
     if (!message_has(m, F_FOUNDER) || age_ms > CLUSTER_ANCIENT || rule_off(c, RULE_FOUNDED))
         return false;
     *theirs = (struct founding){message_number(m, F_FOUNDER), (int64_t)c->now_ms - (int64_t)(age_ms + late_ms)};
-    return theirs->founder != c->founded.founder && founded_before(c, theirs, &c->founded);
+    return true;
+}
+
+/* Two that were founded together are as old as the first of them, whichever founder they agree on. Else each of the
+ * nodes that start one after the other could make their cluster younger, until its first ones look like an older one.
+ * Of one founder only a clear difference counts, so that errors of the clocks do not add up. */
+static void founded_date_back(struct cluster *c, struct founding *ours, struct founding *theirs)
+{
+    const bool same = ours->founder == theirs->founder;
+    if (!same && !founded_together(c, ours, theirs))
+        return;
+    if (theirs->ms + (same ? c->config.quiet_ms / 4 : 0) < ours->ms)
+        ours->ms = theirs->ms;
+    else
+        theirs->ms = ours->ms;
+}
+
+/* Its peers are told: they may have taken the founding that it had before. */
+static void founded_join(struct cluster *c)
+{
+    c->founded = c->elder;
+    members_announce(c);
 }
 
 /* What was begun here, and nothing of others has come to; also what is on its way to another node, since a copy of it
@@ -106,7 +127,13 @@ static void founded_outdate(struct cluster *c)
 void founded_hear(struct cluster *c, uint16_t slot, const struct cluster_message *m)
 {
     struct founding theirs;
-    if (!founded_read(c, slot, m, &theirs) || (c->members[slot].elder && theirs.founder == c->elder.founder))
+    if (!founded_read(c, slot, m, &theirs))
+        return;
+    founded_date_back(c, &c->founded, &theirs);
+    founded_date_back(c, &c->elder, &theirs);
+    if (theirs.founder == c->founded.founder || !founded_before(c, &theirs, &c->founded))
+        return;
+    if (c->members[slot].elder && theirs.founder == c->elder.founder)
         return; /* it says so with each change of its links */
     if (!founded_joins(c))
         founded_begin(c);
@@ -115,7 +142,7 @@ void founded_hear(struct cluster *c, uint16_t slot, const struct cluster_message
     c->members[slot].elder = true;
     c->elder_met_ms = c->now_ms;
     if (!founded_has_any(c))
-        c->founded = c->elder;
+        founded_join(c);
     else if (!founded_together(c, &theirs, &c->founded))
         founded_outdate(c);
 }
@@ -146,7 +173,7 @@ void founded_run(struct cluster *c)
     if (c->now_ms < due_ms)
         wake_by(c, due_ms);
     else if (founded_meets_elder(c) || founded_is_mixed(c))
-        c->founded = c->elder;
+        founded_join(c);
     else
         c->elder = c->founded;
 }

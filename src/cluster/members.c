@@ -184,13 +184,25 @@ static uint32_t cluster_member_collect_ms(const struct cluster *c)
     return ms < ANNOUNCE_MS ? ANNOUNCE_MS : ms < ANNOUNCE_MAX_MS ? (uint32_t)ms : ANNOUNCE_MAX_MS;
 }
 
+static void cluster_member_collect(struct cluster *c)
+{
+    if (c->announce_ms != UINT64_MAX)
+        return;
+    c->collect_ms = cluster_member_collect_ms(c);
+    c->announce_ms = c->now_ms + c->collect_ms;
+}
+
+void members_announce(struct cluster *c)
+{
+    c->announced = 0;
+    cluster_member_collect(c);
+    c->dirty = true;
+}
+
 static void cluster_member_links_changed(struct cluster *c, uint64_t by)
 {
     c->digest += by;
-    if (c->announce_ms == UINT64_MAX) {
-        c->collect_ms = cluster_member_collect_ms(c);
-        c->announce_ms = c->now_ms + c->collect_ms;
-    }
+    cluster_member_collect(c);
     cluster_member_recount(c);
 }
 

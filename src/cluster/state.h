@@ -342,6 +342,7 @@ void actions_fini(struct cluster *c);
 uint16_t member_find(const struct cluster *c, mesh_bytes name); /* NOBODY: there is none */
 void members_run(struct cluster *c);
 void members_met(struct cluster *c, uint16_t slot, uint32_t version, uint64_t digest, uint64_t downs);
+void members_announce(struct cluster *c); /* `links` goes out soon, also if none has changed */
 void members_digest(struct cluster *c, uint16_t slot, uint64_t digest);
 int members_links(struct cluster *c, uint16_t slot, const struct cluster_message *m);
 int members_list(struct cluster *c, uint16_t slot, const struct cluster_message *m);
