@@ -270,6 +270,9 @@ bool cluster_chases(const struct cluster *c, uint16_t peer);
 /* The epoch of a shard that this node holds, else 0. */
 uint64_t cluster_epoch(const struct cluster *c, mesh_bytes capability, uint32_t shard);
 
+/* Under which a process may start: that of its shard, but 0 while the one of an earlier hold is still ending here. */
+uint64_t cluster_start_epoch(const struct cluster *c, const struct cluster_key *key);
+
 /* Merges a clock seen in a request, and gives this node's own for one that it sends. */
 void cluster_clock_seen(struct cluster *c, uint64_t clock);
 uint64_t cluster_clock(struct cluster *c);
@@ -289,8 +292,8 @@ mesh_bytes cluster_holder(const struct cluster *c, mesh_bytes capability, uint32
 bool cluster_peer(const struct cluster *c, mesh_bytes name, uint16_t *peer);
 mesh_bytes cluster_name(const struct cluster *c, uint16_t peer);
 
-/* Whether a process of this shard may still be inside a handler at another node: then each start in it has to be asked
- * for by cluster_route. Else CLUSTER_HOLD is enough. */
+/* Whether a process of this shard may still be inside a handler from before the shard came, here or at another node, or
+ * states are awaited: then each start in it has to be asked for by cluster_route. Else CLUSTER_HOLD is enough. */
 bool cluster_asks(const struct cluster *c, mesh_bytes capability, uint32_t shard);
 
 /* Whether cluster_route says the same for all processes of a shard: none of it may still be inside a handler at a node

@@ -23,14 +23,15 @@ bool cluster_chases(const struct cluster *c, uint16_t peer)
 bool cluster_asks(const struct cluster *c, mesh_bytes capability, uint32_t shard)
 {
     const struct cluster_cap *cap = capability_find(c, capability);
-    if (cap != NULL && shard < cap->row_count && cap->rows[shard].flags & ROW_WAITS)
-        return true;
-    if (cap == NULL || cap->busy_in == 0)
-        return false;
-    const struct busy *b = cap->busy[shard % BUSY_BUCKETS];
-    while (b != NULL && (b->shard != shard || b->out))
-        b = b->next;
-    return b != NULL;
+    return (cap != NULL && shard < cap->row_count && cap->rows[shard].flags & ROW_WAITS) ||
+           !cluster_routes_alike(c, capability, shard);
+}
+
+uint64_t cluster_start_epoch(const struct cluster *c, const struct cluster_key *key)
+{
+    const struct cluster_cap *cap = capability_find(c, key->capability);
+    const bool held = cap != NULL && key->shard < cap->row_count && cap->rows[key->shard].state == ROW_HELD;
+    return held && busy_where(cap, key) == NOBODY ? cap->rows[key->shard].epoch : 0;
 }
 
 bool cluster_routes_alike(const struct cluster *c, mesh_bytes capability, uint32_t shard)

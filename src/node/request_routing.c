@@ -93,7 +93,7 @@ void request_decide(struct membership *m, struct request *q, struct request_deci
     uint64_t epoch;
     switch (where) {
     case CLUSTER_SERVE:
-        epoch = cluster_epoch(m->cluster, q->capability, q->shard);
+        epoch = cluster_start_epoch(m->cluster, &(struct cluster_key){q->capability, q->module, q->id, q->shard});
         m->stats.served += q->from != NULL;
         d->kind = DECISION_SERVE;
         d->permit = epoch != 0 ? epoch : 1;

@@ -62,9 +62,9 @@ static int process_may_start(struct runtime *rt, struct worker *w, struct actor 
         return MESH_ENOPROCESS;
     struct row *row = actor_row(a);
     spin_lock(&row->lock);
-    bool held = row->held;
+    const bool free_to_start = row->held && !row->asks;
     spin_unlock(&row->lock);
-    if (!held)
+    if (!free_to_start)
         return MESH_EMOVED;
     if (a->class->durable && !durable_may_start(rt))
         return MESH_EBUSY;

@@ -222,10 +222,77 @@ static void test_nodes_come_and_go(void **state)
         run_seed(seed);
 }
 
+static void *add_until_told(void *arg)
+{
+    struct load *l = arg;
+    while (!atomic_load(&l->ends)) {
+        l->failed += act_call(l->node, "x", act_add, NULL, NULL) != MESH_OK;
+        atomic_fetch_add(&l->calls, 1);
+    }
+    return NULL;
+}
+
+static void note_paid(void *gate, int error, const mesh_result *result)
+{
+    (void)error, (void)result;
+    gate_add(gate);
+}
+
+/* x owes an answer while its shard goes, and comes back. It ends when it has paid, and goes on with the next call. */
+static int leave_a_held_shard(mesh_node *node)
+{
+    static struct load loads[CALLERS];
+    struct parked parked = PARKED_INIT;
+    pthread_t threads[CALLERS];
+    const char *name = "test";
+    mesh_buf message;
+    int calls = 0;
+    act_message(&message, act_park, &parked);
+    const mesh_request request = act_request("x", &message);
+    assert_int_equal(mesh_call_async(node, &request, note_paid, &parked.gate), MESH_OK);
+    mesh_buf_fini(&message);
+    gate_await(&parked.gate, 1);
+    assert_int_equal(mesh_unregister_capabilities(node, &name, 1), MESH_OK);
+    memnet_register(node, name, SHARDS);
+    memnet_await_held(node, SHARDS);
+    for (int i = 0; i < CALLERS; i++) {
+        loads[i] = (struct load){.node = node};
+        assert_int_equal(pthread_create(&threads[i], NULL, add_until_told, &loads[i]), 0);
+    }
+    await_calls(&loads[0], 5);
+    assert_int_equal(reply_number(parked.from[0], 0), MESH_OK);
+    gate_await(&parked.gate, 2);
+    for (int i = 0; i < CALLERS; i++) {
+        await_calls(&loads[i], 5);
+        atomic_store(&loads[i].ends, true);
+        pthread_join(threads[i], NULL);
+        assert_int_equal(loads[i].failed, 0);
+        calls += atomic_load(&loads[i].calls);
+    }
+    return calls;
+}
+
+static void test_a_shard_comes_back_to_a_busy_process(void **state)
+{
+    (void)state;
+    struct memnet *net = memnet_create();
+    mesh_node *node = memnet_node(net, 0, "test", SHARDS);
+    int64_t count = 0;
+    memnet_await_held(node, SHARDS);
+    for (int round = 0; round < CLUSTER_ROUNDS; round++) {
+        perturb_seed((uint64_t)round + 1);
+        count += leave_a_held_shard(node) + 1;
+        assert_int_equal(act_number(node, "x", act_add, NULL), count);
+    }
+    assert_int_equal(mesh_node_stop(node), MESH_OK);
+    memnet_destroy(net);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_nodes_come_and_go),
+        cmocka_unit_test(test_a_shard_comes_back_to_a_busy_process),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
