@@ -24,6 +24,7 @@
 #include "runtime/runtime.h"
 #include "runtime/shard.h"
 #include "runtime/signals.h"
+#include "runtime/snapshots.h"
 #include "runtime/stats.h"
 #include "runtime/ticket.h"
 #include "runtime/tracing.h"
@@ -119,17 +120,30 @@ __attribute__((noinline)) int process_start(struct runtime *rt, struct worker *w
 
 /* ---- Telling others ---- */
 
-void process_tell_of_end(struct runtime *rt, const struct class *class, const struct message *m, mesh_term snapshot,
-                         uint32_t changed, bool awake)
+/* m: the request of a release, which names the id. */
+static void process_tell_of_end(struct runtime *rt, const struct class *class, const struct message *m,
+                                const struct remains *left)
 {
-    mesh_store_key key = {
+    const mesh_store_key key = {
         .capability = class->capability->name, .module = class->module->ops.name, .id = {m->body.data, m->body.len}};
-    release_tell(rt, m->done_context, &key, snapshot, changed, awake);
+    release_tell(rt, m->done_context, &key, left->snapshot, left->changed, left->awake);
+}
+
+/* Before the process is taken out of the table: whoever finds it gone may say that it has left nothing. */
+static void process_hand_over(struct runtime *rt, const struct class *class, const struct message *m,
+                              const mesh_buf *kept, uint32_t changed)
+{
+    const mesh_module *ops = &class->module->ops;
+    /* Not awake if its snapshot has failed: it would begin with nothing. */
+    const struct remains left = {.changed = changed,
+                                 .snapshot = kept->len > 0 ? mesh_buf_term(kept) : (mesh_term){0},
+                                 .awake = ops->awake && (kept->len > 0 || ops->restore == NULL || class->durable)};
+    process_tell_of_end(rt, class, m, &left);
 }
 
 void process_refuse_release(struct runtime *rt, struct worker *w, const struct class *class, struct message *m)
 {
-    process_tell_of_end(rt, class, m, (mesh_term){0}, 0, false);
+    process_tell_of_end(rt, class, m, &(struct remains){.changed = 0});
     drain_done(m->done_context, false);
     message_unref(rt, w, m);
 }
@@ -274,9 +288,11 @@ __attribute__((noinline)) bool process_end(struct runtime *rt, struct worker *w,
     c->self.ending = true;
     if (__builtin_expect(class->durable, 0))
         process_end_durable(rt, c, a);
-    uint32_t changed;
+    mesh_buf kept;
+    uint32_t changed = 0;
+    mesh_buf_init(&kept);
     if (e->save)
-        process_save(rt, w, c, a, e->kept, e->changed != NULL ? e->changed : &changed);
+        process_save(rt, w, c, a, e->release != NULL ? &kept : NULL, &changed);
     w = c->worker;
     if (e->started && ops->terminate != NULL) {
         c->current = NULL;
@@ -290,6 +306,9 @@ __attribute__((noinline)) bool process_end(struct runtime *rt, struct worker *w,
     atomic_fetch_or_explicit(&a->flags, ACTOR_ENDED, memory_order_relaxed);
     process_tell(rt, w, a, e->reason);
     stats_count(worker_stats(w, class->index), e->counter);
+    if (e->release != NULL)
+        process_hand_over(rt, class, e->release, &kept, changed);
+    mesh_buf_fini(&kept);
     mesh_bytes id = {NULL, a->id_len};
     if (e->error == MESH_EMOVED && rt->elsewhere.take != NULL)
         id.data = must_copy(actor_id(a), a->id_len); /* a is gone when it is needed */

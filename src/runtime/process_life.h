@@ -22,14 +22,13 @@ struct worker;
 
 /* How a process ends. */
 struct process_ending {
-    int error;              /* what waiting calls get; MESH_OK: they wait for the next life */
-    enum counter counter;   /* where it is counted */
-    mesh_term reason;       /* for terminate, monitors, links */
-    bool started;           /* terminate runs only then */
-    bool save;              /* take a snapshot */
-    mesh_buf *kept;         /* gets the snapshot in the store's place, and stays empty if there is none; or NULL */
-    uint32_t *changed;      /* … and when it was changed last */
-    struct message *failed; /* the message that did not succeed, to be refused too, or NULL */
+    int error;                     /* what waiting calls get; MESH_OK: they wait for the next life */
+    enum counter counter;          /* where it is counted */
+    mesh_term reason;              /* for terminate, monitors, links */
+    bool started;                  /* terminate runs only then */
+    bool save;                     /* take a snapshot */
+    const struct message *release; /* the request of a release, which gets the snapshot in the store's place; or NULL */
+    struct message *failed;        /* the message that did not succeed, to be refused too, or NULL */
 };
 
 /* Runs init or restore for m, the first message of a life; neither for a MESSAGE_FORGET. MESH_EINIT: the module could
@@ -60,10 +59,6 @@ void process_refuse(struct runtime *rt, struct worker *w, const struct class *cl
 /* A process was sent the request m of a release, and has ended otherwise: tells whoever releases the shard, and drops
  * m. w: the running worker or NULL. */
 void process_refuse_release(struct runtime *rt, struct worker *w, const struct class *class, struct message *m);
-
-/* The same for one that has ended as it was asked: m, which names its id, stays the caller's. */
-void process_tell_of_end(struct runtime *rt, const struct class *class, const struct message *m, mesh_term snapshot,
-                         uint32_t changed, bool awake);
 
 /* The handler on c has crashed its thread and will never return: tells everybody who waits for its process. No thread
  * runs c any more. */

@@ -52,26 +52,16 @@ __attribute__((noinline)) static bool process_release(struct runtime *rt, struct
                                                       struct actor *a, struct message *m)
 {
     uint8_t space[MESSAGE_INLINE];
-    mesh_buf kept;
-    mesh_buf_init(&kept);
-    const struct class *class = a->class;
     bool shutdown = m->kind == MESSAGE_SHUTDOWN;
-    uint32_t changed = 0;
     if (!shutdown && debts_await(rt, a, m))
         return true; /* a move fails no call: it goes when it has answered */
-    struct process_ending e = {
-        .error = shutdown ? MESH_ESTOPPING : MESH_EMOVED, .counter = COUNT_STOPS, .started = true};
-    e.reason = process_atom_term("shutdown", space);
-    e.save = true;
-    e.kept = shutdown ? NULL : &kept;
-    e.changed = &changed;
+    const struct process_ending e = {.error = shutdown ? MESH_ESTOPPING : MESH_EMOVED,
+                                     .counter = COUNT_STOPS,
+                                     .reason = process_atom_term("shutdown", space),
+                                     .started = true,
+                                     .save = true,
+                                     .release = shutdown ? NULL : m};
     bool gone = process_end(rt, w, c, a, &e);
-    const mesh_module *ops = &class->module->ops;
-    /* Not if its snapshot has failed: it would begin with nothing. */
-    const bool awake = ops->awake && (kept.len > 0 || ops->restore == NULL || class->durable);
-    if (!shutdown) /* only now: the next holder may start it */
-        process_tell_of_end(rt, class, m, kept.len > 0 ? mesh_buf_term(&kept) : (mesh_term){0}, changed, awake);
-    mesh_buf_fini(&kept);
     drain_done(m->done_context, true);
     message_unref(rt, c->worker, m);
     return !gone;
