@@ -16,6 +16,7 @@ mesh_sources(
     plan.c
     reunion.c
     rings.c
+    rivals.c
     route.c
     shards.c
     tables.c

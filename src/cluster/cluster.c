@@ -88,6 +88,7 @@ static void cluster_run_capability(struct cluster *c, struct cluster_cap *cap)
     plan_run(c, cap);
     claims_run(c, cap);
     reunion_run(c, cap);
+    rivals_run(c, cap);
     c->dirty |= plan_goes_on(cap);
     grants_notify(c, cap);
     handoff_offer_strays(c, cap);

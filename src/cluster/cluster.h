@@ -168,6 +168,13 @@ void cluster_released(struct cluster *c, mesh_bytes capability, uint32_t shard);
  * lives here; what it leaves then comes as CLUSTER_CONFLICT. */
 void cluster_lives(struct cluster *c, const struct cluster_key *key);
 
+/* The state of a CLUSTER_ADOPT is the second of its process at this node. True: it comes as CLUSTER_CONFLICT where the
+ * shard is held, here or at another node, now or later. False: it cannot, and is the caller's to settle. */
+bool cluster_rival(struct cluster *c, const struct cluster_key *key, const struct cluster_state *state);
+
+/* The same for a state whose process has ended before it could meet it. What cannot wait comes as CLUSTER_ADOPT. */
+void cluster_unmet(struct cluster *c, const struct cluster_key *key, const struct cluster_state *state);
+
 /* ---- actions ---------------------------------------------------------------------------------------------------- */
 
 enum cluster_action_kind {

@@ -115,12 +115,13 @@ static void founded_join(struct cluster *c)
  * may go to the older cluster, and would be later there than what becomes of it. */
 static void founded_outdate(struct cluster *c)
 {
-    for (uint32_t i = 0; i < c->capability_count; i++)
-        for (uint32_t s = 0; s < c->capabilities[i]->row_count; s++) {
-            const struct cluster_row *row = &c->capabilities[i]->rows[s];
-            if (founded_has(row) && !(row->flags & ROW_MIXED))
-                action_shard(c, CLUSTER_OUTDATE, c->capabilities[i], s, 0);
-        }
+    for (uint32_t i = 0; i < c->capability_count; i++) {
+        struct cluster_cap *cap = c->capabilities[i];
+        for (uint32_t s = 0; s < cap->row_count; s++)
+            if (founded_has(&cap->rows[s]) && !(cap->rows[s].flags & ROW_MIXED))
+                action_shard(c, CLUSTER_OUTDATE, cap, s, 0);
+        rivals_outdate(c, cap);
+    }
     handoff_outdate(c);
 }
 

@@ -260,20 +260,24 @@ void handoff_ack(struct cluster *c, uint16_t slot, const struct cluster_message 
     c->dirty = true;
 }
 
-/* Keeps a snapshot here, for whoever claims the shard next. */
-static void handoff_keep(struct cluster *c, struct cluster_cap *cap, uint16_t from, const struct cluster_key *key,
-                         const struct cluster_state *state)
+void handoff_note_kept(struct cluster_cap *cap, uint32_t shard)
+{
+    if (cap->rows == NULL)
+        cap->kept = true;
+    else if (shard < cap->row_count && cap->rows[shard].state != ROW_HELD) {
+        cap->rows[shard].flags |= ROW_PARCELS;
+        cap->parcelled = true;
+        cap->strays = true;
+    }
+}
+
+void handoff_keep(struct cluster *c, struct cluster_cap *cap, uint16_t from, const struct cluster_key *key,
+                  const struct cluster_state *state)
 {
     if (state->snapshot.len == 0)
         return;
     action_snapshot(c, CLUSTER_ADOPT, from, key, state);
-    if (cap->rows == NULL)
-        cap->kept = true;
-    else if (key->shard < cap->row_count && cap->rows[key->shard].state != ROW_HELD) {
-        cap->rows[key->shard].flags |= ROW_PARCELS;
-        cap->parcelled = true;
-        cap->strays = true;
-    }
+    handoff_note_kept(cap, key->shard);
 }
 
 static bool handoff_is_of(const struct parcel *p, const struct cluster_cap *cap, const struct shards *set)
@@ -401,6 +405,7 @@ void cluster_released(struct cluster *c, mesh_bytes capability, uint32_t shard)
         row->flags |= ROW_WAITS;
         return;
     }
+    rivals_released(c, cap, shard);
     row->state = ROW_FREE;
     cap->releasing--;
     bool wanted = met(c, row->promise);
@@ -429,15 +434,14 @@ static void handoff_outrun(struct cluster *c, struct cluster_cap *cap, uint32_t 
     action_shard(c, CLUSTER_WAKE, cap, shard, 0);
 }
 
-/* A state of a process stays here, unless it has come before. away: the process was busy elsewhere, so none is here. */
-static void handoff_take(struct cluster *c, struct cluster_cap *cap, uint16_t slot, const struct cluster_key *key,
-                         const struct cluster_state *state, bool away)
+void handoff_take(struct cluster *c, struct cluster_cap *cap, uint16_t slot, const struct cluster_key *key,
+                  const struct cluster_state *state, bool away)
 {
     if (state->snapshot.len == 0 || echoes_has(cap, key, state))
         return;
     const bool held = cap->rows[key->shard].state == ROW_HELD;
     handoff_outrun(c, cap, key->shard, state->epoch);
-    if (held && !away)
+    if (held && !away && busy_where(cap, key) != SELF) /* one that is leaving meets nothing any more */
         action_snapshot(c, CLUSTER_CONFLICT, slot, key, state);
     else
         handoff_keep(c, cap, slot, key, state);

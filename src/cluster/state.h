@@ -15,6 +15,8 @@
  *   echoes.c    what may come twice
  *   founded.c   which of two clusters is the older one; rule 10
  *   reunion.c   shards that two nodes held, until one has the states of both
+ *   left.c      states at a node that does not hold their shard
+ *   rivals.c    second states of a process there
  *   route.c     where a request goes; rule 7 */
 #ifndef CLUSTER_STATE_H
 #define CLUSTER_STATE_H
@@ -150,6 +152,7 @@ struct busy;
 struct claim;
 struct echoes;
 struct reunion;
+struct rivals;
 struct left;
 
 enum { BUSY_BUCKETS = 64 };
@@ -198,6 +201,7 @@ struct cluster_cap {
     struct left *left;     /* who is to have states that are on their way to another; or NULL */
     struct busy **busy;    /* BUSY_BUCKETS chains, or NULL */
     struct echoes *echoes; /* or NULL */
+    struct rivals *rivals; /* or NULL */
     uint32_t busy_in, busy_out;
     uint32_t parcels; /* in the queues to peers */
     uint32_t regiven; /* releases of shards that were not held, for states that had come since */
@@ -428,6 +432,14 @@ void handoff_add(struct cluster *c, struct cluster_cap *cap, const struct cluste
  * behind a grant that does not name it has come too late: so this goes before all of them. */
 void handoff_add_busy(struct cluster *c, struct cluster_cap *cap, const struct cluster_key *key,
                       const struct cluster_state *state, uint16_t to);
+/* States of this shard are here, for whoever claims it next. */
+void handoff_note_kept(struct cluster_cap *cap, uint32_t shard);
+/* Keeps one such. */
+void handoff_keep(struct cluster *c, struct cluster_cap *cap, uint16_t from, const struct cluster_key *key,
+                  const struct cluster_state *state);
+/* A state of a process stays here, unless it has come before. away: the process was busy elsewhere, so none is here. */
+void handoff_take(struct cluster *c, struct cluster_cap *cap, uint16_t slot, const struct cluster_key *key,
+                  const struct cluster_state *state, bool away);
 void handoff_marker(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t to, uint32_t seq);
 void handoff_run(struct cluster *c, uint16_t slot);
 /* The shards of which states are on their way to peers, as bits, for the caller to free. */
@@ -480,6 +492,13 @@ bool reunion_awaits(const struct cluster_cap *cap, uint32_t shard);
 void reunion_forget(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t peer);
 void reunion_run(struct cluster *c, struct cluster_cap *cap);
 void reunion_fini(struct cluster_cap *cap);
+
+/* rivals.c */
+void rivals_run(struct cluster *c, struct cluster_cap *cap); /* those that can meet their processes */
+void rivals_released(struct cluster *c, struct cluster_cap *cap, uint32_t shard); /* they follow the other states */
+void rivals_outdate(const struct cluster *c, struct cluster_cap *cap);
+void rivals_end(struct cluster *c, struct cluster_cap *cap); /* before the rows do: the later change stays */
+void rivals_fini(struct cluster_cap *cap);
 
 /* left.c */
 void left_put(struct cluster *c, struct writer *w); /* into the hello */

@@ -63,6 +63,7 @@ static void cluster_table_free_capability(struct cluster_cap *cap)
     claims_fini(cap);
     reunion_fini(cap);
     left_fini(cap);
+    rivals_fini(cap);
     busy_clear(cap);
     echoes_fini(cap);
     views_unring(cap);

@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "node/links.h"
 #include "node/membership.h"
+#include "placement/phash2.h"
 #include "runtime/agenda.h"
 #include "runtime/awake.h"
 #include "runtime/process_meet.h"
@@ -59,15 +60,27 @@ static uint32_t action_tick_of(uint64_t age_ms)
     return ticks < now ? (uint32_t)(now - ticks) : PROCESS_LONG_AGO; /* before this machine was started */
 }
 
+static struct cluster_state action_state_of(const struct remains *left)
+{
+    return (struct cluster_state){.epoch = left->epoch,
+                                  .age_ms = action_age_of(left->changed),
+                                  .snapshot = {left->snapshot.data, left->snapshot.len},
+                                  .awake = left->awake};
+}
+
+/* Before a state is told, whose age is as of now. Unlike membership_tell_time it lets no request pass unasked. */
+static void action_tell_now(struct membership *m)
+{
+    cluster_begin(m->cluster, clock_boot_ms(), clock_wall_ms());
+}
+
 static void action_tell_snapshot(void *context, const mesh_store_key *key, const struct remains *left)
 {
     const struct action_releasing *r = context;
     const struct cluster_key k = action_key(r, key);
-    const struct cluster_state state = {.epoch = left->epoch,
-                                        .age_ms = action_age_of(left->changed),
-                                        .snapshot = {left->snapshot.data, left->snapshot.len},
-                                        .awake = left->awake};
+    const struct cluster_state state = action_state_of(left);
     pthread_mutex_lock(&r->m->lock);
+    action_tell_now(r->m);
     if (cluster_snapshot(r->m->cluster, &k, &state))
         runner_wake_for_cluster(r->m);
     else /* a run takes longer than a process takes to end, and the release of its shard brings one */
@@ -209,7 +222,8 @@ static struct remains action_remains(const struct cluster_action *a)
                             .awake = a->state.awake};
 }
 
-static void action_adopt(struct membership *m, const struct cluster_action *a, mesh_bytes peer)
+/* Of this state and one that the store may have, the later stays. */
+static void action_keep(struct membership *m, const struct cluster_action *a, mesh_bytes peer)
 {
     struct action_names names;
     mesh_store_key key;
@@ -255,7 +269,37 @@ static void action_conflict(struct membership *m, const struct cluster_action *a
         return;
     const struct remains left = action_remains(a);
     if (!action_is_for_process(m, a, &key, &left) || shard_meet(m->runtime, &key, &left, peer) != MESH_OK)
-        action_adopt(m, a, peer);
+        action_keep(m, a, peer);
+}
+
+static void action_adopt(struct membership *m, const struct cluster_action *a, mesh_bytes peer)
+{
+    struct action_names names;
+    mesh_store_key key;
+    if (!action_store_key(&a->key, &names, &key))
+        return;
+    const struct remains left = action_remains(a);
+    bool waits = false;
+    if (shard_has_rival(m->runtime, &key, &left)) {
+        pthread_mutex_lock(&m->lock);
+        waits = cluster_rival(m->cluster, &a->key, &a->state);
+        pthread_mutex_unlock(&m->lock);
+    }
+    if (!waits)
+        action_keep(m, a, peer);
+}
+
+void action_unmet(void *context, const struct class *class, mesh_bytes id, const struct remains *left)
+{
+    struct membership *m = context;
+    const struct cluster_key key = {mesh_str(class->capability->name), mesh_str(class->module->ops.name), id,
+                                    phash2_range(id, class->capability->shards)};
+    const struct cluster_state state = action_state_of(left);
+    pthread_mutex_lock(&m->lock);
+    action_tell_now(m);
+    cluster_unmet(m->cluster, &key, &state);
+    runner_wake_for_cluster(m);
+    pthread_mutex_unlock(&m->lock);
 }
 
 /* Nothing is handled in the shard until it is held anew. */

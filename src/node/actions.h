@@ -9,11 +9,13 @@
 #include "cluster/cluster.h"
 
 struct capability;
+struct class;
 struct membership;
 struct node_link;
+struct remains;
 
-/* A shard whose processes start only after the cluster was asked (shard_ask), since one of them may still be busy at
- * another node. */
+/* A shard whose processes start only after the cluster was asked (shard_ask), since one of them may still be busy
+ * where it was when the shard moved. */
 struct action_asking {
     struct capability *capability;
     uint32_t shard;
@@ -32,8 +34,11 @@ struct action_state {
 /* Carries out an action. link: to the peer that the action names, or NULL. The runner, without the lock. */
 void action_perform(struct membership *m, const struct cluster_action *a, struct node_link *link);
 
-/* Lets processes start without asking in those shards of which, as the cluster knows by now, no process is busy at
- * another node. The runner, with the lock, when all actions have been carried out. */
+/* As elsewhere.unmet (runtime/runtime.h); context is the membership. Without the lock. */
+void action_unmet(void *context, const struct class *class, mesh_bytes id, const struct remains *left);
+
+/* Lets processes start without asking in those shards of which, as the cluster knows by now, no process is
+ * busy where it was. The runner, with the lock, when all actions have been carried out. */
 void action_settle(struct membership *m);
 
 #endif

@@ -94,6 +94,7 @@ struct membership *membership_create(struct mesh_node *node, const struct member
                                        .take = request_take,
                                        .ask = chases_send,
                                        .ask_server = chases_send_to_server,
+                                       .unmet = action_unmet,
                                        .hash = m->self_hash};
     pthread_mutex_lock(&m->lock);
     runner_wake(m);

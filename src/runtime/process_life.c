@@ -18,6 +18,7 @@
 #include "runtime/gate.h"
 #include "runtime/keys.h"
 #include "runtime/process.h"
+#include "runtime/process_meet.h"
 #include "runtime/process_state.h"
 #include "runtime/route.h"
 #include "runtime/route_start.h"
@@ -124,9 +125,7 @@ __attribute__((noinline)) int process_start(struct runtime *rt, struct worker *w
 static void process_tell_of_end(struct runtime *rt, const struct class *class, const struct message *m,
                                 const struct remains *left)
 {
-    const mesh_store_key key = {
-        .capability = class->capability->name, .module = class->module->ops.name, .id = {m->body.data, m->body.len}};
-    release_tell(rt, m->done_context, &key, left->snapshot, left->changed, left->awake);
+    release_tell(rt, m->done_context, class, (mesh_bytes){m->body.data, m->body.len}, left);
 }
 
 /* Before the process is taken out of the table: whoever finds it gone may say that it has left nothing. */
@@ -194,14 +193,19 @@ static int process_error_behind(const struct message *m, int error)
     return m->once == MESSAGE_ONCE_POST && error == MESH_ECRASHED ? MESH_ELOST : error;
 }
 
-/* The same for one whose shard is not held here any more: it is to find its process where that goes on. */
+/* The same, but a request is to find its process where that goes on, if it has moved; and a state of another node is
+ * not lost with the life that was to meet it. id.data is NULL without a cluster. */
 __attribute__((noinline)) static void process_refuse_or_pass_on(struct runtime *rt, struct worker *w,
                                                                 const struct class *class, struct message *m,
                                                                 const struct process_ending *e, mesh_bytes id)
 {
     int error = m != e->failed ? process_error_behind(m, e->error) : e->error;
     const bool wanted = m->kind == MESSAGE_CAST || (m->kind == MESSAGE_CALL && ticket_is_open(m));
-    if (id.data != NULL && wanted && !m->by_pid && !m->conflict) {
+    if (id.data != NULL && m->conflict) {
+        process_meet_later(rt, w, class, id, m, e->error);
+        return;
+    }
+    if (id.data != NULL && e->error == MESH_EMOVED && wanted && !m->by_pid) {
         const struct route r = {.class = (struct class *)class, .id = id, .message = m};
         error = rt->elsewhere.take(rt->elsewhere.context, w, &r);
         if (error == MESH_OK)
@@ -310,7 +314,7 @@ __attribute__((noinline)) bool process_end(struct runtime *rt, struct worker *w,
         process_hand_over(rt, class, e->release, &kept, changed);
     mesh_buf_fini(&kept);
     mesh_bytes id = {NULL, a->id_len};
-    if (e->error == MESH_EMOVED && rt->elsewhere.take != NULL)
+    if ((refused != NULL || e->failed != NULL) && rt->elsewhere.take != NULL)
         id.data = must_copy(actor_id(a), a->id_len); /* a is gone when it is needed */
     bool gone = route_remove(rt, w, a);
     if (e->failed != NULL)

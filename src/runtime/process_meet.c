@@ -75,11 +75,6 @@ static int process_become(struct worker *w, struct coroutine *c, struct actor *a
     return rc;
 }
 
-static bool process_is_same(const struct remains *a, const struct remains *b)
-{
-    return a->snapshot.len == b->snapshot.len && memcmp(a->snapshot.data, b->snapshot.data, a->snapshot.len) == 0;
-}
-
 /* Another node had a process of this id too: the state that was changed later stays. What this returns is as from a
  * handler. */
 static int process_meet_other(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m,
@@ -151,15 +146,32 @@ __attribute__((noinline, cold)) int process_compare(struct runtime *rt, struct c
     return rc;
 }
 
+/* What shard_meet has sent. */
+static int process_read_other(const struct message *m, struct remains *theirs, mesh_bytes *peer)
+{
+    *theirs = (struct remains){.epoch = m->from, .changed = (uint32_t)m->ref};
+    return mesh_match(payload_term(&m->body), "{~b, ~t}", peer, &theirs->snapshot);
+}
+
+void process_meet_later(struct runtime *rt, struct worker *w, const struct class *class, mesh_bytes id,
+                        struct message *m, int error)
+{
+    struct remains theirs;
+    mesh_bytes peer;
+    if (error != MESH_ESTOPPING && process_read_other(m, &theirs, &peer) == MESH_OK)
+        rt->elsewhere.unmet(rt->elsewhere.context, class, id, &theirs);
+    message_unref(rt, w, m);
+}
+
 __attribute__((noinline, cold)) bool process_meet(struct runtime *rt, struct coroutine *c, struct actor *a,
                                                   struct message *m)
 {
     /* The epoch of a process that lives grows whether it is changed or not: so the time alone decides. */
-    struct remains mine = {.epoch = m->from}, theirs = {.epoch = m->from, .changed = (uint32_t)m->ref};
+    struct remains mine = {.epoch = m->from}, theirs;
     mesh_bytes peer;
     mesh_buf own;
     mesh_buf_init(&own);
-    int rc = mesh_match(payload_term(&m->body), "{~b, ~t}", &peer, &theirs.snapshot);
+    int rc = process_read_other(m, &theirs, &peer);
     if (rc == MESH_OK && a->class->module->ops.snapshot != NULL)
         rc = process_take_snapshot(c->worker, c, a, &own);
     if (rc == MESH_OK) {
@@ -171,7 +183,7 @@ __attribute__((noinline, cold)) bool process_meet(struct runtime *rt, struct cor
             mine.changed = kept_changed(rt, a);
             process_after_user(c);
         }
-        if (!slept || !process_is_same(&mine, &theirs)) /* else it came by way of the store, too */
+        if (!slept || !remains_same(&mine, &theirs)) /* else it came by way of the store, too */
             rc = process_meet_other(rt, c, a, m, &mine, &theirs, peer);
     }
     mesh_buf_fini(&own);

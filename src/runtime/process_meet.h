@@ -9,9 +9,11 @@
 
 struct actor;
 struct capability;
+struct class;
 struct coroutine;
 struct message;
 struct runtime;
+struct worker;
 
 /* The tick of a change of which nobody knows when it was, or that is to count as older than all others. */
 enum { PROCESS_LONG_AGO = 1 };
@@ -34,5 +36,9 @@ void process_outdate(struct runtime *rt, struct capability *cap, uint32_t shard)
 /* m has the state that another node has of this process: one of the two stays, and the module's `conflict` gets the
  * other. On c, as above; m is consumed. False: the actor is gone. */
 bool process_meet(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m);
+
+/* The life that was to meet m has ended with this error. m is consumed. w: the running worker. */
+void process_meet_later(struct runtime *rt, struct worker *w, const struct class *class, mesh_bytes id,
+                        struct message *m, int error);
 
 #endif

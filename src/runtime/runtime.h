@@ -51,6 +51,7 @@ struct agenda;
 struct call_server;
 struct coroutine;
 struct deadlock_question;
+struct remains;
 struct route;
 struct seat;
 struct signal;
@@ -74,6 +75,8 @@ struct elsewhere {
                 const struct deadlock_question *q);
     /* The same to the node of a server that was called by pid, by this route. */
     void (*ask_server)(void *context, const struct route *r, const struct deadlock_question *q);
+    /* Takes back a state of another node (shard_meet) whose process has ended before it met it. */
+    void (*unmet)(void *context, const struct class *class, mesh_bytes id, const struct remains *left);
     uint64_t hash; /* stands for this node in such questions */
 };
 

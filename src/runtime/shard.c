@@ -364,18 +364,40 @@ static void shard_end_release(struct drain *d)
     drain_done(d->parent, false);
 }
 
-void release_tell(struct runtime *rt, const struct drain *d, const mesh_store_key *key, mesh_term snapshot,
-                  uint32_t changed, bool awake)
+static bool shard_is_held(struct capability *cap, uint32_t shard)
 {
-    struct remains left = {d->epoch, changed, snapshot, false}, other;
-    /* What the process had saved before is older. What came from another node, which ran it as well, may be later. */
-    struct snapshot_kept *kept = snapshots_take(&rt->snapshots, key, &other);
-    if (kept != NULL && (snapshot.data == NULL || (other.epoch != d->epoch && remains_later(&other, &left))))
+    struct row *row = &cap->rows[shard];
+    spin_lock(&row->lock);
+    const bool held = row->held;
+    spin_unlock(&row->lock);
+    return held;
+}
+
+void release_tell(struct runtime *rt, const struct drain *d, const struct class *class, mesh_bytes id,
+                  const struct remains *own)
+{
+    const mesh_store_key key = {.capability = class->capability->name, .module = class->module->ops.name, .id = id};
+    const bool has_own = own->snapshot.data != NULL;
+    struct remains left = *own, other = {.changed = 0};
+    left.epoch = d->epoch;
+    /* In a shard that has come back, the next process may be about to start from what is saved. */
+    struct snapshot_kept *kept =
+        has_own || !shard_is_held(d->capability, d->shard) ? snapshots_take(&rt->snapshots, &key, &other) : NULL;
+    /* What the process had saved before is older. What has come from another node since it began may be later. */
+    const bool both =
+        has_own && other.came && rt->store.context == &rt->snapshots && class->module->ops.restore != NULL;
+    if (kept != NULL && (!has_own || (both && remains_later(&other, &left)))) {
+        const struct remains lost = left;
         left = other;
-    left.awake = awake;
-    if (awake && left.snapshot.data == NULL)
+        other = lost;
+    }
+    left.awake = own->awake;
+    if (left.awake && left.snapshot.data == NULL)
         left.snapshot = term_nil(); /* what a module without `restore` is never given */
-    d->ops->snapshot(d->context, key, &left);
+    d->ops->snapshot(d->context, &key, &left);
+    other.awake = false;
+    if (both && other.changed != 0 && !remains_same(&left, &other) && rt->elsewhere.unmet != NULL)
+        rt->elsewhere.unmet(rt->elsewhere.context, class, id, &other);
     snapshots_free(&rt->snapshots, kept);
 }
 
@@ -413,7 +435,7 @@ static void shard_release_one(struct runtime *rt, struct worker *w, const struct
     if (shard_signal(rt, w, seen->number, &signal) == MESH_OK)
         return;
     if (stays)
-        release_tell(rt, all, &key, (mesh_term){0}, 0, false);
+        release_tell(rt, all, look.class, key.id, &(struct remains){.changed = 0});
     shard_take_back(d);
 }
 
@@ -449,6 +471,15 @@ void shard_release(struct runtime *rt, struct capability *cap, uint32_t shard, c
 bool shard_may_have_other(struct runtime *rt, const mesh_store_key *key, const struct remains *left)
 {
     return rt->store.context != &rt->snapshots || snapshots_has_other(&rt->snapshots, key, left);
+}
+
+bool shard_has_rival(struct runtime *rt, const mesh_store_key *key, const struct remains *left)
+{
+    if (rt->store.context != &rt->snapshots || left->changed == 0)
+        return false;
+    const struct module *module = runtime_module(rt, key->module);
+    return module != NULL && module->ops.conflict != NULL && !module->ops.durable &&
+           snapshots_has_other(&rt->snapshots, key, left);
 }
 
 int shard_adopt(struct runtime *rt, const mesh_store_key *key, const struct remains *left, bool *both)

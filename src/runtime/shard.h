@@ -81,10 +81,10 @@ struct release_ops {
 void shard_release(struct runtime *rt, struct capability *cap, uint32_t shard, const struct release_ops *ops,
                    void *context);
 
-/* For process_life.c: a process has ended that was asked by d. snapshot: empty if it has none; the one that the node's
- * memory may have from before then counts. awake: it is to be started where the shard goes. */
-void release_tell(struct runtime *rt, const struct drain *d, const mesh_store_key *key, mesh_term snapshot,
-                  uint32_t changed, bool awake);
+/* For process_life.c: a process has ended that was asked by d, which knows the epoch of what it leaves. If own has no
+ * snapshot, the one that the node's memory may have from before counts. */
+void release_tell(struct runtime *rt, const struct drain *d, const struct class *class, mesh_bytes id,
+                  const struct remains *own);
 
 /* Processes of a held shard start only after runtime->elsewhere.take was asked, or again without asking. */
 void shard_ask(struct capability *cap, uint32_t shard, bool asks);
@@ -101,6 +101,9 @@ bool shard_lives(struct capability *cap, uint32_t shard, const mesh_store_key *k
 
 /* Whether this node may have a state of a process that sleeps, other than this one. */
 bool shard_may_have_other(struct runtime *rt, const mesh_store_key *key, const struct remains *left);
+
+/* Whether the node's memory has such a state, and the module wants to be given both. */
+bool shard_has_rival(struct runtime *rt, const mesh_store_key *key, const struct remains *left);
 
 /* What a process has left at another node: it starts from that, unless there is a snapshot that was changed later.
  * Errors of the store; MESH_EMOVED: there is. *both: as in snapshots_adopt. */

@@ -19,7 +19,7 @@ struct snapshot_kept {
     uint32_t len;
     uint16_t id_len;
     uint8_t capability_len, module_len; /* without their NULs */
-    bool awake;                         /* as in struct remains */
+    bool awake : 1, came : 1;           /* as in struct remains */
     char bytes[];                       /* capability, module (both with a NUL), id; then the term */
 };
 

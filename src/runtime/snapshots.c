@@ -108,7 +108,8 @@ static struct remains snapshots_view(const struct snapshot_kept *k)
     return (struct remains){.epoch = k->epoch,
                             .changed = k->changed,
                             .snapshot = {.data = (const uint8_t *)k->bytes + snapshots_key_bytes(k), .len = k->len},
-                            .awake = k->awake};
+                            .awake = k->awake,
+                            .came = k->came};
 }
 
 /* ---- The store ---- */
@@ -310,6 +311,7 @@ static int snapshots_put(struct snapshots *s, const mesh_store_key *key, const s
     struct snapshot_kept *fresh = rc == MESH_OK ? snapshots_copy_in(s, &flat, left) : NULL, *gone = fresh;
     if (fresh == NULL)
         return MESH_ENOMEM;
+    fresh->came = both != NULL;
     if (s->max_bytes != 0 && snapshots_cost(s, fresh) > s->max_bytes) {
         snapshots_free(s, fresh);
         return MESH_ETOOBIG;
@@ -344,7 +346,7 @@ int snapshots_adopt(struct snapshots *s, const mesh_store_key *key, const struct
 
 int snapshots_save(void *context, const mesh_store_key *key, uint64_t epoch, mesh_term term)
 {
-    const struct remains left = {epoch, (uint32_t)(clock_now_ns() >> TICK_SHIFT), term, false};
+    const struct remains left = {.epoch = epoch, .changed = (uint32_t)(clock_now_ns() >> TICK_SHIFT), .snapshot = term};
     return snapshots_keep(context, key, &left);
 }
 
@@ -371,7 +373,7 @@ int snapshots_load_changed(struct snapshots *s, const mesh_store_key *key, mesh_
     struct table_stripe *stripe;
     size_t room = out->cap;
     for (;;) {
-        const struct snapshot_kept *k = snapshots_lock(s, key, &flat, &stripe);
+        struct snapshot_kept *k = snapshots_lock(s, key, &flat, &stripe);
         if (k == NULL)
             return MESH_ENOPROCESS;
         bool fits = k->len <= room; /* memory is found without the lock */
@@ -380,6 +382,7 @@ int snapshots_load_changed(struct snapshots *s, const mesh_store_key *key, mesh_
             mesh_buf_clear(out);
             mesh_buf_append(out, k->bytes + snapshots_key_bytes(k), k->len);
             *changed = k->changed;
+            k->came = false;
         }
         table_unlock(stripe);
         if (fits)

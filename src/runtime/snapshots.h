@@ -13,6 +13,7 @@
 
 #include <stdatomic.h>
 #include <stdbool.h>
+#include <string.h>
 
 #include <mesh/module.h>
 
@@ -30,6 +31,7 @@ struct remains {
     uint32_t changed;   /* when its state was changed last, in ticks (TICK_SHIFT); 0: not since `init` */
     mesh_term snapshot; /* data NULL: none */
     bool awake;         /* it lived when its shard moved, and is to be started where that has gone: awake.h */
+    bool came;          /* of one in this store: from another node, and no process has started from it since */
 };
 
 /* The time that a state was on its way is not known, and an old copy that comes late must not look like a later change:
@@ -42,6 +44,11 @@ static inline bool remains_later(const struct remains *a, const struct remains *
     const bool close = a->changed != 0 && b->changed != 0 && a->changed <= b->changed + REMAINS_SAME_TICKS &&
                        b->changed <= a->changed + REMAINS_SAME_TICKS;
     return close && a->epoch != b->epoch ? a->epoch > b->epoch : a->changed > b->changed;
+}
+
+static inline bool remains_same(const struct remains *a, const struct remains *b)
+{
+    return a->snapshot.len == b->snapshot.len && memcmp(a->snapshot.data, b->snapshot.data, a->snapshot.len) == 0;
 }
 
 struct snapshots {
@@ -83,7 +90,7 @@ int snapshots_keep(struct snapshots *s, const mesh_store_key *key, const struct 
  * different ones have met, both changed, and one of them is gone. Other errors as above. */
 int snapshots_adopt(struct snapshots *s, const mesh_store_key *key, const struct remains *left, bool *both);
 
-/* load, with the time of the last change. */
+/* load for a process that starts from it, with the time of the last change. */
 int snapshots_load_changed(struct snapshots *s, const mesh_store_key *key, mesh_buf *out, uint32_t *changed);
 
 /* Whether there is a snapshot of the key, and not this very one, which a node sends again when its link has broken. */
