@@ -181,7 +181,7 @@ enum cluster_action_kind {
     CLUSTER_SEND,     /* message to peer, in this order */
     CLUSTER_HOLD,     /* shard: processes may start in it, under epoch */
     CLUSTER_RELEASE,  /* shard: nothing starts in it any more; answered by cluster_busy, _snapshot, then _released */
-    CLUSTER_PAUSE,    /* shard: nothing is served in it before the next CLUSTER_HOLD or CLUSTER_RELEASE of it */
+    CLUSTER_PAUSE,    /* shard: nothing is served in it for as long as cluster_asks says so */
     CLUSTER_ADOPT,    /* a state for key, to start from: kept unless there is one that was changed later */
     CLUSTER_CONFLICT, /* a state for key, of which this node may have one too, or a process: the one that was changed
                          later stays, and the module's `conflict` gets the other */

@@ -427,7 +427,7 @@ void cluster_released(struct cluster *c, mesh_bytes capability, uint32_t shard)
 static void handoff_outrun(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint64_t epoch)
 {
     struct cluster_row *row = &cap->rows[shard];
-    if (row->state != ROW_HELD || row->flags & ROW_WAITS || epoch <= row->epoch)
+    if (row->state != ROW_HELD || epoch <= row->epoch)
         return;
     row->epoch = clock_next(c);
     action_shard(c, CLUSTER_HOLD, cap, shard, row->epoch);

@@ -83,16 +83,18 @@ static int process_meet_other(struct runtime *rt, struct coroutine *c, struct ac
     const mesh_module *ops = &a->class->module->ops;
     const bool takes = ops->restore != NULL && remains_later(theirs, mine);
     const struct remains *lost = takes ? mine : theirs;
+    const mesh_store_key key = process_key_of(a);
     int rc = MESH_OK;
     if (takes) {
         rc = process_become(c->worker, c, a, theirs->snapshot);
         atomic_store_explicit(&a->last_use, theirs->changed, memory_order_relaxed);
     }
+    if (takes && rc == MESH_OK && rt->store.context == &rt->snapshots)
+        (void)snapshots_keep(&rt->snapshots, &key, theirs); /* as if it had started from that: process_began_under */
     if (rc != MESH_OK || lost->changed == 0)
         return rc;
     if (ops->conflict != NULL)
         return process_run_handler(c->worker, c, a, m, lost->snapshot);
-    const mesh_store_key key = process_key_of(a);
     shard_log_meeting(rt, &key, peer, takes);
     return MESH_OK;
 }
@@ -146,6 +148,15 @@ __attribute__((noinline, cold)) int process_compare(struct runtime *rt, struct c
     return rc;
 }
 
+/* The epoch of the snapshot that the process has started from, if it is this one; else 0. */
+static uint64_t process_began_under(struct runtime *rt, struct actor *a, mesh_term snapshot)
+{
+    const mesh_store_key key = process_key_of(a);
+    if (rt->store.context != &rt->snapshots || atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_SAVED)
+        return 0;
+    return snapshots_epoch_of(&rt->snapshots, &key, snapshot);
+}
+
 /* What shard_meet has sent. */
 static int process_read_other(const struct message *m, struct remains *theirs, mesh_bytes *peer)
 {
@@ -166,17 +177,20 @@ void process_meet_later(struct runtime *rt, struct worker *w, const struct class
 __attribute__((noinline, cold)) bool process_meet(struct runtime *rt, struct coroutine *c, struct actor *a,
                                                   struct message *m)
 {
-    /* The epoch of a process that lives grows whether it is changed or not: so the time alone decides. */
-    struct remains mine = {.epoch = m->from}, theirs;
+    struct remains mine, theirs;
     mesh_bytes peer;
     mesh_buf own;
     mesh_buf_init(&own);
     int rc = process_read_other(m, &theirs, &peer);
     if (rc == MESH_OK && a->class->module->ops.snapshot != NULL)
         rc = process_take_snapshot(c->worker, c, a, &own);
-    if (rc == MESH_OK) {
-        mine.snapshot = mesh_buf_term(&own);
-        mine.changed = process_changed(rt, a, mesh_buf_bytes(&own));
+    /* Its own past comes again if the link ended before its giver had the acknowledgement. */
+    if (rc == MESH_OK && (theirs.epoch == 0 || process_began_under(rt, a, theirs.snapshot) != theirs.epoch)) {
+        const uint64_t epoch = process_began_under(rt, a, mesh_buf_term(&own));
+        /* The epoch of a shard grows whatever a process does. So once it has been changed, the time alone decides. */
+        mine = (struct remains){.epoch = epoch != 0 ? epoch : theirs.epoch,
+                                .changed = process_changed(rt, a, mesh_buf_bytes(&own)),
+                                .snapshot = mesh_buf_term(&own)};
         const bool slept = mine.changed == PROCESS_LONG_AGO && kept_is_loaded(rt, a, mine.snapshot);
         if (slept) {
             user_begin(c->worker);

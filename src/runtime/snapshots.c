@@ -411,6 +411,18 @@ bool snapshots_has_other(struct snapshots *s, const mesh_store_key *key, const s
     return other;
 }
 
+uint64_t snapshots_epoch_of(struct snapshots *s, const mesh_store_key *key, mesh_term snapshot)
+{
+    struct flat_key flat;
+    struct table_stripe *stripe;
+    const struct snapshot_kept *k = snapshots_lock(s, key, &flat, &stripe);
+    if (k == NULL)
+        return 0;
+    const uint64_t epoch = snapshots_same(k, &(struct remains){.epoch = k->epoch, .snapshot = snapshot}) ? k->epoch : 0;
+    table_unlock(stripe);
+    return epoch;
+}
+
 void snapshots_restored(void *context, const mesh_store_key *key)
 {
     struct snapshots *s = context;

@@ -96,6 +96,9 @@ int snapshots_load_changed(struct snapshots *s, const mesh_store_key *key, mesh_
 /* Whether there is a snapshot of the key, and not this very one, which a node sends again when its link has broken. */
 bool snapshots_has_other(struct snapshots *s, const mesh_store_key *key, const struct remains *left);
 
+/* The epoch of the snapshot of a key, if it is this term; else 0. */
+uint64_t snapshots_epoch_of(struct snapshots *s, const mesh_store_key *key, mesh_term snapshot);
+
 /* Takes the snapshot of a key out; *left is a view of it until snapshots_free. NULL: there is none. */
 struct snapshot_kept *snapshots_take(struct snapshots *s, const mesh_store_key *key, struct remains *left);
 void snapshots_free(struct snapshots *s, struct snapshot_kept *taken);

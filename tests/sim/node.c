@@ -364,17 +364,12 @@ static void adopt(struct sim *sim, struct node *n, const struct cluster_action *
     struct process *p = &n->processes[place_of(a)];
     const struct snapshot s = read_state(sim, n, a);
     sim->result.parcels++;
-    if (p->live && a->kind == CLUSTER_CONFLICT) {
-        const uint64_t epoch = p->state.epoch;
-        p->state.epoch = s.epoch; /* as in runtime/process_meet.c: the time decides */
-        sim_process_meet(sim, n, &p->state, &s);
-        p->state.epoch = epoch;
-        p->outdated = p->outdated && p->state.version != s.version;
-    } else if (stored->there) {
+    if (p->live && a->kind == CLUSTER_CONFLICT)
+        sim_process_meet_alive(sim, n, p, &s);
+    else if (stored->there)
         sim_process_meet(sim, n, stored, &s);
-    } else {
+    else
         *stored = s;
-    }
     history_had(sim, n, place_of(a), p->live ? p->state.version : stored->version);
 }
 

@@ -48,7 +48,7 @@ static void start(struct sim *sim, struct node *n, uint32_t cap, uint32_t id)
     struct process *p = process_of(n, cap, id);
     struct snapshot *s = &n->store[cap * SIM_IDS_MAX + id];
     uint32_t serial = p->serial + 1;
-    *p = (struct process){.live = true, .serial = serial, .state = *s};
+    *p = (struct process){.live = true, .serial = serial, .state = *s, .began = *s};
     p->state.epoch = n->held[cap][sim_shard(sim, id)];
     *s = (struct snapshot){.there = false};
     sim->result.activations++;
@@ -131,6 +131,21 @@ void sim_process_meet(struct sim *sim, const struct node *n, struct snapshot *mi
     history_meet(sim, n, stays ? mine->version : theirs->version, lost->version, lost->changed_ms == 1);
     if (!stays)
         *mine = (struct snapshot){mine->there, theirs->version, theirs->epoch, theirs->changed_ms};
+}
+
+/* As in runtime/process_meet.c. */
+void sim_process_meet_alive(struct sim *sim, const struct node *n, struct process *p, const struct snapshot *theirs)
+{
+    const uint64_t epoch = p->state.epoch;
+    if (p->began.there && p->began.version == theirs->version && p->began.epoch == theirs->epoch)
+        return;
+    p->state.epoch = p->began.there && p->began.version == p->state.version ? p->began.epoch : theirs->epoch;
+    sim_process_meet(sim, n, &p->state, theirs);
+    p->state.epoch = epoch;
+    if (p->state.version == theirs->version) {
+        p->began = *theirs;
+        p->outdated = false;
+    }
 }
 
 static void end(struct sim *sim, struct node *n, uint32_t cap, uint32_t id)

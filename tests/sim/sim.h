@@ -180,8 +180,8 @@ struct process {
     uint32_t serial;
     uint32_t mail[MAILBOX];
     uint32_t count;
-    uint32_t to_handle; /* while it ends: mail that is still handled */
-    struct snapshot state;
+    uint32_t to_handle;           /* while it ends: mail that is still handled */
+    struct snapshot state, began; /* began: what it has started from, or taken since */
     uint64_t cast_seen[SIM_CLIENTS_MAX];
 };
 
@@ -350,6 +350,7 @@ void process_deliver(struct sim *sim, struct node *n, const struct packet *reque
 void process_handled(struct sim *sim, const struct event *e);
 /* Of two states the one that was changed later stays. */
 void sim_process_meet(struct sim *sim, const struct node *n, struct snapshot *mine, const struct snapshot *theirs);
+void sim_process_meet_alive(struct sim *sim, const struct node *n, struct process *p, const struct snapshot *theirs);
 void sim_process_hold(struct sim *sim, struct node *n, uint32_t cap, uint32_t shard);
 void sim_process_outdate(struct sim *sim, struct node *n, uint32_t cap, uint32_t shard);
 /* Answers CLUSTER_RELEASE: at once, or by EVENT_RELEASE, as a runtime does that has much to do. */
