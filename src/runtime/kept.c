@@ -114,6 +114,11 @@ uint64_t kept_epoch(const struct runtime *rt, const struct actor *a)
     return epoch > least ? epoch : least;
 }
 
+uint64_t kept_leaving_epoch(struct runtime *rt, uint64_t held, uint32_t changed)
+{
+    return kept_in_memory(rt) || changed <= PROCESS_LONG_AGO ? held : kept_epoch_of(rt, held, changed);
+}
+
 static void kept_raise_epochs(struct runtime *rt, uint64_t least, uint64_t ahead_ms)
 {
     uint64_t now = atomic_load_explicit(&rt->least_epoch, memory_order_relaxed);

@@ -23,6 +23,10 @@ uint32_t kept_note_bytes(const struct runtime *rt, const struct module *module);
 /* The epoch of a process: that of the hold of its shard, unless the store has seen later ones. */
 uint64_t kept_epoch(const struct runtime *rt, const struct actor *a);
 
+/* Under which a state goes to another node, from a hold with this epoch. That node knows the time of the change only to
+ * a tick or two, and a store would refuse the state for what was saved here just before. */
+uint64_t kept_leaving_epoch(struct runtime *rt, uint64_t held, uint32_t changed);
+
 /* Writes the snapshot into out, and when it was changed last. MESH_ENOPROCESS: there is none. Errors of the store. */
 int kept_load(struct runtime *rt, struct actor *a, mesh_buf *out, uint32_t *changed);
 

@@ -379,7 +379,7 @@ void release_tell(struct runtime *rt, const struct drain *d, const struct class 
     const mesh_store_key key = {.capability = class->capability->name, .module = class->module->ops.name, .id = id};
     const bool has_own = own->snapshot.data != NULL;
     struct remains left = *own, other = {.changed = 0};
-    left.epoch = d->epoch;
+    left.epoch = kept_leaving_epoch(rt, d->epoch, own->changed);
     /* In a shard that has come back, the next process may be about to start from what is saved. */
     struct snapshot_kept *kept =
         has_own || !shard_is_held(d->capability, d->shard) ? snapshots_take(&rt->snapshots, &key, &other) : NULL;
