@@ -398,6 +398,15 @@ static void a_busy_process_follows_its_shard_round(void **state)
     run_rushed(5362); /* its state comes from a node that waits for it */
 }
 
+/* Two nodes give way to each other, since their views differ, and a third claims the shard. */
+static void a_claimer_finds_states_that_were_given_unasked(void **state)
+{
+    (void)state;
+    const struct sim_result r = sim_play(sim_stormy(476));
+    if (sim_broken(&r))
+        fail_msg("%s", r.first);
+}
+
 /* ---- the checks themselves ---- */
 
 static uint32_t doubled(uint32_t rules_off, uint32_t faults)
@@ -473,6 +482,7 @@ int main(void)
         cmocka_unit_test(what_is_under_way_is_as_old_as_its_cluster),
         cmocka_unit_test(a_claimer_finds_states_that_are_under_way),
         cmocka_unit_test(a_busy_process_follows_its_shard_round),
+        cmocka_unit_test(a_claimer_finds_states_that_were_given_unasked),
         cmocka_unit_test(without_rules_3_and_5_processes_are_doubled),
         cmocka_unit_test(without_rules_3_and_6_processes_are_doubled),
         cmocka_unit_test(without_rule_6_partitions_double_processes),

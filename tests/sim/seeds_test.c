@@ -88,6 +88,16 @@ static void changes_in_a_rush_lose_nothing(void **state)
     assert_in_range(doubled, 0, seeds / 500); /* a newcomer whose only peer leaves takes itself for the cluster */
 }
 
+static void nor_do_faults_in_a_rush(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= (uint64_t)rounds_of(SIM_SEEDS / 20, SIM_SEEDS); seed++) {
+        const struct sim_result r = sim_play(sim_stormy(seed));
+        if (sim_broken(&r))
+            fail_msg("seed %llu: %s", (unsigned long long)seed, r.first);
+    }
+}
+
 /* After a minute of all faults some nodes have flapped so much that they are left to calm down. Then they too have what
  * is theirs. */
 static void nodes_that_flapped_get_their_shards_back(void **state)
@@ -143,6 +153,7 @@ int main(void)
         cmocka_unit_test(every_seed_keeps_the_promises),
         cmocka_unit_test(joins_and_drains_fail_no_call),
         cmocka_unit_test(changes_in_a_rush_lose_nothing),
+        cmocka_unit_test(nor_do_faults_in_a_rush),
         cmocka_unit_test(nodes_that_flapped_get_their_shards_back),
         cmocka_unit_test(beside_elixir_nodes_every_id_is_served),
         cmocka_unit_test(the_same_seed_is_the_same_run),

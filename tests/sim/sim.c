@@ -95,6 +95,14 @@ struct sim_options sim_rushed(uint64_t seed)
         .seed = seed, .nodes = 3, .seconds = 10, .shards = 8, .faults = SIM_RUSH | kinds[seed % 4]};
 }
 
+struct sim_options sim_stormy(uint64_t seed)
+{
+    static const uint32_t kinds[] = {SIM_BLINK | SIM_REGISTER, SIM_ALL, SIM_CRASH | SIM_JOIN | SIM_DRAIN | SIM_REGISTER,
+                                     SIM_PARTITION | SIM_PAUSE | SIM_REGISTER};
+    return (struct sim_options){
+        .seed = seed, .nodes = 4, .seconds = 10, .shards = 8, .faults = SIM_RUSH | kinds[seed % 4]};
+}
+
 struct sim_options sim_with_elixir(uint64_t seed, bool trace)
 {
     return (struct sim_options){

@@ -294,6 +294,8 @@ struct sim_options sim_defaults(uint64_t seed);
 struct sim_options sim_varied(uint64_t seed);
 /* Of a run in which three nodes only come, go and switch capabilities, but in a rush. */
 struct sim_options sim_rushed(uint64_t seed);
+/* Of one in which links and nodes fail at that pace, too. */
+struct sim_options sim_stormy(uint64_t seed);
 /* Of a run of C and Elixir nodes: eight, four of each, for 30 s. */
 struct sim_options sim_with_elixir(uint64_t seed, bool trace);
 bool sim_broken(const struct sim_result *r);

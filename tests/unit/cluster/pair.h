@@ -1,9 +1,11 @@
-/* A few clusters in one test, linked by hand; what they send arrives at once and in order. */
+/* A few clusters in one test, linked by hand; what they send arrives in order, and at once unless it is held back. */
 #ifndef TESTS_UNIT_CLUSTER_PAIR_H
 #define TESTS_UNIT_CLUSTER_PAIR_H
 
 #include <stdio.h>
 #include <string.h>
+
+#include <mesh/term.h>
 
 #include "cluster/cluster.h"
 #include "unit/check.h"
@@ -26,7 +28,9 @@ struct pair_node {
     uint16_t peer[PAIR_MAX]; /* its numbers for the others */
     struct seen seen[PAIR_KEPT];
     size_t count;
-    bool slow; /* does not answer RELEASE by itself */
+    bool slow;                    /* does not answer RELEASE by itself */
+    bool holds_back[PAIR_MAX];    /* what it sends to that one … */
+    mesh_buf held_back[PAIR_MAX]; /* … waits here, each message behind its length */
 };
 
 struct pair {
@@ -36,15 +40,19 @@ struct pair {
     int error; /* of the last message that was refused */
 };
 
+static inline void pair_start(struct pair *p, uint32_t i)
+{
+    snprintf(p->node[i].name, sizeof p->node[i].name, "%c@h", (char)('a' + i));
+    const struct cluster_config config = {.name = mesh_str(p->node[i].name), .creation = i + 1};
+    p->node[i].cluster = cluster_create(&config, p->now_ms, p->now_ms);
+}
+
 static inline void pair_init(struct pair *p, uint32_t count)
 {
     memset(p, 0, sizeof *p);
     p->now_ms = 100000;
-    for (uint32_t i = 0; i < count; i++) {
-        snprintf(p->node[i].name, sizeof p->node[i].name, "%c@h", (char)('a' + i));
-        const struct cluster_config config = {.name = mesh_str(p->node[i].name), .creation = i + 1};
-        p->node[i].cluster = cluster_create(&config, p->now_ms, p->now_ms);
-    }
+    for (uint32_t i = 0; i < count; i++)
+        pair_start(p, i);
 }
 
 static inline void pair_fini(struct pair *p)
@@ -67,6 +75,18 @@ static inline void pair_note(struct pair_node *n, const struct cluster_action *a
     snprintf(s->text, sizeof s->text, "%.*s", (int)a->text.len, (const char *)a->text.data);
 }
 
+static inline void pair_send(struct pair *p, uint32_t i, uint32_t j, mesh_bytes message)
+{
+    if (p->node[i].holds_back[j]) {
+        assert_int_equal(mesh_buf_append(&p->node[i].held_back[j], &message.len, sizeof message.len), MESH_OK);
+        assert_int_equal(mesh_buf_append(&p->node[i].held_back[j], message.data, message.len), MESH_OK);
+        return;
+    }
+    const int error = cluster_receive(p->node[j].cluster, p->node[j].peer[i], message);
+    p->error = error ? error : p->error;
+    p->messages++;
+}
+
 /* Runs all until nothing is left to do at this moment. */
 static inline void pair_run(struct pair *p)
 {
@@ -86,11 +106,8 @@ static inline void pair_run(struct pair *p)
                 if (a.kind == CLUSTER_RELEASE && !n->slow)
                     cluster_released(n->cluster, a.capability, a.shard);
                 for (uint32_t j = 0; a.kind == CLUSTER_SEND && j < PAIR_MAX; j++)
-                    if (n->peer[j] == a.peer && p->node[j].peer[i] != 0) {
-                        int error = cluster_receive(p->node[j].cluster, p->node[j].peer[i], a.message);
-                        p->error = error ? error : p->error;
-                        p->messages++;
-                    }
+                    if (n->peer[j] == a.peer && p->node[j].peer[i] != 0)
+                        pair_send(p, i, j, a.message);
             }
         }
     }
@@ -103,6 +120,25 @@ static inline void pair_wait(struct pair *p, uint32_t ms)
         p->now_ms += ms < 10 ? ms : 10;
         pair_run(p);
     }
+}
+
+/* What i sends to j waits, until pair_let_go. */
+static inline void pair_hold_back(struct pair *p, uint32_t i, uint32_t j)
+{
+    p->node[i].holds_back[j] = true;
+    mesh_buf_init(&p->node[i].held_back[j]);
+}
+
+static inline void pair_let_go(struct pair *p, uint32_t i, uint32_t j)
+{
+    mesh_buf *waiting = &p->node[i].held_back[j];
+    p->node[i].holds_back[j] = false;
+    for (size_t at = 0, len; at < waiting->len; at += sizeof len + len) {
+        memcpy(&len, waiting->data + at, sizeof len);
+        pair_send(p, i, j, (mesh_bytes){waiting->data + at + sizeof len, len});
+    }
+    mesh_buf_fini(waiting);
+    pair_wait(p, 20);
 }
 
 static inline void pair_link(struct pair *p, uint32_t i, uint32_t j)

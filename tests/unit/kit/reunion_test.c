@@ -231,6 +231,70 @@ static void a_call_waits_for_the_other_state(void **state)
     mesh_test_end();
 }
 
+static int never_answer(mesh_process *self, void *state, mesh_from from, mesh_term message)
+{
+    (void)self, (void)state, (void)from, (void)message;
+    return MESH_OK;
+}
+
+static int crash_later(mesh_process *self, void *state, mesh_term message)
+{
+    const mesh_request request = {.module = "Sink", .capability = "sink", .id = mesh_str("s"), .timeout_ms = CUT_MS};
+    mesh_result result;
+    (void)state, (void)message;
+    return mesh_call(mesh_process_node(self), &request, &result);
+}
+
+/* The other side's state waits in the mailbox of a process, whose handler then fails. */
+static void a_crash_does_not_take_the_other_state_along(void **state)
+{
+    const mesh_module sink = {.size = sizeof sink, .name = "Sink", .handle_call = never_answer};
+    mesh_module fragile = counter;
+    (void)state;
+    fragile.handle_cast = crash_later;
+    begin(&fragile);
+    assert_int_equal(mesh_register_module(nodes[0], &sink), MESH_OK);
+    assert_int_equal(mesh_register_capability(nodes[0], "sink", NULL), MESH_OK);
+    cut();
+    for (int id = 0; id < IDS; id++) {
+        char name[16];
+        snprintf(name, sizeof name, "id%d", id);
+        const mesh_request request = {.module = "Counter", .capability = "math", .id = mesh_str(name)};
+        assert_int_equal(mesh_cast(nodes[0], &request), MESH_OK);
+        assert_int_equal(add(nodes[1], id, 5), 5);
+    }
+    heal();
+    for (int id = 0; id < IDS; id++)
+        assert_int_equal(add(nodes[id % 2], id, 1), 6);
+    mesh_test_end();
+}
+
+static void take_away(mesh_node *node)
+{
+    const char *name = "math";
+    assert_int_equal(mesh_unregister_capabilities(node, &name, 1), MESH_OK);
+}
+
+/* The link ends before the giver has heard that its states have arrived, and it sends them again. */
+static void a_state_that_comes_again_is_no_conflict(void **state)
+{
+    mesh_module merging = counter;
+    (void)state;
+    merging.conflict = conflict;
+    begin(&merging);
+    for (int id = 0; id < IDS; id++)
+        assert_int_equal(add(nodes[0], id, 5), 5);
+    mesh_test_delay(nodes[1], nodes[0], 400);
+    take_away(nodes[0]);
+    for (int id = 0; id < IDS; id++)
+        assert_int_equal(add(nodes[1], id, 1), 6);
+    mesh_test_break(nodes[0], nodes[1]);
+    heal();
+    for (int id = 0; id < IDS; id++)
+        assert_int_equal(add(nodes[1], id, 0), 6);
+    mesh_test_end();
+}
+
 /* ---- with a store of the program's own, which both nodes use ---- */
 
 static struct shelf {
@@ -347,6 +411,8 @@ int main(void)
         cmocka_unit_test(the_later_change_stays_of_two_that_sleep),
         cmocka_unit_test(an_old_state_does_not_replace_a_later_one),
         cmocka_unit_test(a_call_waits_for_the_other_state),
+        cmocka_unit_test(a_crash_does_not_take_the_other_state_along),
+        cmocka_unit_test(a_state_that_comes_again_is_no_conflict),
         cmocka_unit_test(a_module_can_merge_both),
         cmocka_unit_test(the_later_change_stays_in_a_store),
     };
