@@ -16,3 +16,4 @@ mesh_test(property durable durable_test.c branches.c ../unit/store/fake.c NOT_UN
 mesh_test(property posts posts_test.c branches.c ../unit/store/fake.c NOT_UNDER thread)
 mesh_test(property keys keys_test.c branches.c ../unit/store/fake.c NOT_UNDER thread)
 mesh_test(property runtime_rings runtime/rings_test.c ../unit/api/agent.c NOT_UNDER thread)
+mesh_test(property answered answered_test.c NOT_UNDER thread)
