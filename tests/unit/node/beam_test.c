@@ -1,6 +1,7 @@
 /* Requests to a BEAM node with Mesh 0.1.4: the test is that node. */
 #include "unit/api/agent.h"
 
+#include <sched.h>
 #include <stdio.h>
 
 #include "node/beam.h"
@@ -388,6 +389,9 @@ static void end_while_called(struct worker *w)
         assert_int_equal(mesh_await(tasks[i], PATIENCE_MS, &value), MESH_OK);
         assert_int_equal(value, 3);
     }
+    const uint64_t late_ms = now_ms() + PATIENCE_MS;
+    while (counts().known > 0) /* its end comes after the replies */
+        assert_true(now_ms() < late_ms && sched_yield() == 0);
 }
 
 static void test_replies_come_before_the_end(void **state)
