@@ -67,16 +67,32 @@ static bool postgres_is_gone(PGconn *conn, const PGresult *result)
            (result == NULL || strstr(pq.resultErrorMessage(result), "query_wait_timeout") == NULL);
 }
 
+static bool postgres_is_success(const PGresult *result)
+{
+    const int status = result != NULL ? pq.resultStatus(result) : -1;
+    return status == PQ_TUPLES_OK || status == PQ_COMMAND_OK;
+}
+
+/* The server sends the rows of a statement before it commits, and then may fail or end. So the first error counts,
+ * also behind rows; what follows it only says that the server went. */
+static PGresult *postgres_last_word(PGconn *conn)
+{
+    PGresult *result = pq.getResult(conn), *next;
+    while (result != NULL && (next = pq.getResult(conn)) != NULL) {
+        const bool replaces = postgres_is_success(result) && !postgres_is_success(next);
+        pq.clear(replaces ? result : next);
+        result = replaces ? next : result;
+    }
+    return result;
+}
+
 PGresult *postgres_end_run(const struct postgres *p, PGconn *conn, char state[6], mesh_reason *why)
 {
-    PGresult *result = pq.getResult(conn), *next; /* the first one says what is wrong, the next that the server went */
-    while (result != NULL && (next = pq.getResult(conn)) != NULL)
-        pq.clear(next);
-    const int status = result != NULL ? pq.resultStatus(result) : -1;
+    PGresult *result = postgres_last_word(conn);
     const char *code = result != NULL ? pq.resultErrorField(result, PQ_SQLSTATE) : NULL;
     if (state != NULL)
         snprintf(state, 6, "%s", code != NULL && !postgres_is_gone(conn, result) ? code : "");
-    if (status == PQ_TUPLES_OK || status == PQ_COMMAND_OK)
+    if (postgres_is_success(result))
         return result;
     postgres_explain(p, code != NULL ? code : "",
                      result != NULL ? pq.resultErrorMessage(result) : pq.errorMessage(conn), why);

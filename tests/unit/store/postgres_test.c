@@ -179,6 +179,25 @@ static void of_two_nodes_each_change_counts_once(void **state)
                      nodes[0].saved + nodes[1].saved);
 }
 
+/* The server has sent the rows of its answer when the first commit fails, and then ends the second. */
+static void a_commit_that_fails_behind_its_answer_is_made_again(void **state)
+{
+    (void)state;
+    struct store *store = open_server();
+    server_ask(
+        "CREATE SEQUENCE commits;"
+        "CREATE FUNCTION spoil() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN CASE nextval('commits')"
+        " WHEN 1 THEN RAISE 'not now'; WHEN 2 THEN PERFORM pg_terminate_backend(pg_backend_pid()); ELSE END CASE;"
+        " RETURN NULL; END $$;"
+        "CREATE CONSTRAINT TRIGGER spoil AFTER INSERT ON mesh_states INITIALLY DEFERRED"
+        " FOR EACH ROW EXECUTE FUNCTION spoil()");
+    assert_int_equal(step_do(store, "a", 0, "new"), MESH_OK);
+    step_assert(store, "a", 1, "new");
+    assert_string_equal(server_ask("SELECT last_value FROM commits"), "3");
+    store_close(store, LONG_MS);
+    server_ask("DROP FUNCTION spoil CASCADE; DROP SEQUENCE commits");
+}
+
 /* ---- Many loads ---- */
 
 static void cut_connections(int n)
@@ -496,6 +515,7 @@ int main(void)
         cmocka_unit_test_setup(a_database_of_format_1_goes_on, clear),
         cmocka_unit_test_setup(tables_of_another_role_are_left_alone, clear),
         cmocka_unit_test_setup(of_two_nodes_each_change_counts_once, clear),
+        cmocka_unit_test_setup(a_commit_that_fails_behind_its_answer_is_made_again, clear),
         cmocka_unit_test_setup(many_load_at_once, clear),
         cmocka_unit_test_setup(one_of_several_servers_is_enough, clear),
         cmocka_unit_test_setup(cut_connections_are_made_again, clear),
