@@ -31,7 +31,7 @@ uint64_t clock_wall_ns(void)
 {
     const struct simulation *s = simulation_here();
     if (__builtin_expect(s != NULL, 0))
-        return SIMULATED_WALL_MS * 1000000U + s->now_ns;
+        return (SIMULATED_WALL_MS + (uint64_t)s->skew_ms) * 1000000U + s->now_ns;
     struct timespec t = {0};
     clock_gettime(CLOCK_REALTIME, &t);
     return t.tv_sec < 0 ? 0 : (uint64_t)t.tv_sec * 1000000000U + (uint64_t)t.tv_nsec;

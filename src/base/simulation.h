@@ -12,6 +12,7 @@
 
 struct simulation {
     uint64_t now_ns; /* of both clocks that only go forward */
+    int64_t skew_ms; /* how far the wall clock of the running node is ahead; negative: behind */
     uint64_t random; /* where the random numbers have got to */
     /* Lets one thing happen; if there is none, moves the clock on to the next, at most to until_ns (UINT64_MAX: for
      * ever). For whoever waits, without a lock, again and again until it need not. */

@@ -24,12 +24,14 @@ struct world_job {
     struct world_job *next;
     void (*fn)(void *arg);
     void *arg;
+    int64_t skew_ms; /* of the wall clock of the node that started it */
 };
 
 /* A node, as the worker that it has. */
 struct world_member {
     struct world_member *next; /* started before it */
     struct runtime *runtime;
+    int64_t skew_ms; /* of its wall clock */
     bool frozen;
 };
 
@@ -119,6 +121,7 @@ static bool world_run_job(struct world *world)
     world->jobs = job->next;
     if (world->jobs == NULL)
         world->jobs_tail = &world->jobs;
+    world->simulation.skew_ms = job->skew_ms;
     job->fn(job->arg);
     free(job);
     return true;
@@ -146,6 +149,7 @@ static enum worker_did world_take_turn(struct world *world, uint32_t whose, uint
     if (whose == 1)
         return wires_step(world->wires, world->simulation.now_ns, any) ? TURN_USER : TURN_IDLE;
     const struct world_member *m = world_member_at(world, whose - 2);
+    world->simulation.skew_ms = m->skew_ms;
     return m->frozen ? TURN_IDLE : worker_turn(m->runtime->workers, any);
 }
 
@@ -153,11 +157,13 @@ static enum worker_did world_take_turn(struct world *world, uint32_t whose, uint
 static enum worker_did world_next_turn(struct world *world)
 {
     const uint32_t count = world->member_count + 2;
+    const int64_t own_skew_ms = world->simulation.skew_ms;
     const uint64_t any = world->seed != 0 ? simulation_random(&world->simulation) : 0;
     if (any != 0)
         world->whose = (uint32_t)(any >> 32);
     for (uint32_t i = 0; i < count; i++) {
         const enum worker_did turn = world_take_turn(world, world->whose++ % count, any);
+        world->simulation.skew_ms = own_skew_ms;
         if (turn == TURN_IDLE)
             continue;
         world_count_step(world);
@@ -218,7 +224,7 @@ static void world_run(struct simulation *s, void (*fn)(void *arg), void *arg)
 {
     struct world *world = (struct world *)s;
     struct world_job *job = must_calloc(1, sizeof *job);
-    *job = (struct world_job){.fn = fn, .arg = arg};
+    *job = (struct world_job){.fn = fn, .arg = arg, .skew_ms = s->skew_ms};
     *world->jobs_tail = job;
     world->jobs_tail = &job->next;
 }
@@ -227,7 +233,7 @@ static void world_begin(struct simulation *s, void *runtime)
 {
     struct world *world = (struct world *)s;
     struct world_member *m = must_calloc(1, sizeof *m);
-    *m = (struct world_member){.next = world->members, .runtime = runtime};
+    *m = (struct world_member){.next = world->members, .runtime = runtime, .skew_ms = s->skew_ms};
     world->members = m;
     world->member_count++;
 }
@@ -312,6 +318,15 @@ void world_crash(struct world *world, struct mesh_node *node)
     node->runtime.store =
         (mesh_store){.size = sizeof(mesh_store), .save = world_save_nothing, .load = world_load_nothing};
     wires_crash(world->wires, node);
+}
+
+void world_set_skew(struct world *world, const struct mesh_node *node, int64_t skew_ms)
+{
+    if (node == NULL)
+        world->simulation.skew_ms = skew_ms;
+    for (struct world_member *m = world->members; m != NULL; m = m->next)
+        if (m->runtime->owner == node)
+            m->skew_ms = skew_ms;
 }
 
 uint64_t world_now_ms(const struct world *world)

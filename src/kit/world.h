@@ -38,6 +38,13 @@ struct wires *world_wires(const struct world *world);
  * the world, when its processes end as those of other nodes do: what they hold cannot be freed otherwise. */
 void world_crash(struct world *world, struct mesh_node *node);
 
+/* Steps a wall clock, so that it is skew_ms ahead of the true time (negative: behind, by 50 years at most). Timers and
+ * the monotonic clocks are not affected.
+ *
+ * A node's clock is read by its handlers and tasks, and by the jobs that they start. node NULL: the clock of the test
+ * itself, which is also read inside the functions that the test calls, and which a node inherits when it starts. */
+void world_set_skew(struct world *world, const struct mesh_node *node, int64_t skew_ms);
+
 /* For the text that a test is given. */
 mesh_buf *world_text(struct world *world);
 

@@ -2,8 +2,11 @@
 #include "unit/kit/diary.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <time.h>
+
+#include "kit/world.h"
 
 static mesh_node *node;
 
@@ -238,6 +241,45 @@ static void the_time_of_day_goes_with_the_clock(void **state)
     node = diary_node(NULL);
 }
 
+static int tell_time(mesh_process *self, void *state, mesh_from from, mesh_term message)
+{
+    (void)self, (void)state, (void)message;
+    return mesh_replyf(from, "~u", mesh_now_ms());
+}
+
+static mesh_node *start_clock_node(const char *name)
+{
+    static const mesh_module module = {.size = sizeof module, .name = "Clock", .handle_call = tell_time};
+    mesh_node *started;
+    assert_int_equal(mesh_node_start(&(mesh_node_options){.size = sizeof(mesh_node_options), .name = name}, &started),
+                     MESH_OK);
+    assert_int_equal(mesh_register_module(started, &module), MESH_OK);
+    assert_int_equal(mesh_register_capability(started, "clocks", NULL), MESH_OK);
+    return started;
+}
+
+/* Relative to the test's own clock. */
+static int64_t skew_ms_of(mesh_node *of)
+{
+    return strtoll(mesh_test_call(of, "clocks", "Clock", "a", "nil"), NULL, 10) - (int64_t)mesh_now_ms();
+}
+
+static void each_node_has_its_own_wall_clock(void **state)
+{
+    struct world *world = world_here(__func__);
+    (void)state;
+    mesh_node *a = start_clock_node("a@test");
+    world_set_skew(world, NULL, -3600000);
+    mesh_node *b = start_clock_node("b@test");
+    world_set_skew(world, NULL, 0);
+    assert_int_equal(skew_ms_of(a), 0);
+    assert_int_equal(skew_ms_of(b), -3600000);
+    world_set_skew(world, a, 10000);
+    assert_int_equal(skew_ms_of(a), 10000);
+    assert_int_equal(skew_ms_of(b), -3600000);
+    assert_int_equal(mesh_test_now_ms(), 0);
+}
+
 int main(void)
 {
 #define WITH_A_NODE(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
@@ -250,6 +292,7 @@ int main(void)
         WITH_A_NODE(a_process_that_has_nothing_to_do_is_passivated),
         WITH_A_NODE(one_that_crashes_again_and_again_is_left_alone_for_a_while),
         WITH_A_NODE(the_time_of_day_goes_with_the_clock),
+        WITH_A_NODE(each_node_has_its_own_wall_clock),
         WITH_A_NODE(monitors_tell),
         WITH_A_NODE(what_blocks_runs_in_this_thread),
         WITH_A_NODE(tasks_are_awaited),
