@@ -173,7 +173,6 @@ static void net_run_start(struct worker *w, struct errand *e)
 {
     struct net *net = (struct net *)((char *)e - offsetof(struct net, start));
     const struct net_options *o = &net->options;
-    worker_watch(w);
     uv_timer_init(&w->loop, &net->look);
     uv_timer_init(&w->loop, &net->renewal);
     net->look.data = net->renewal.data = net;
@@ -228,7 +227,6 @@ static void net_close_parts_when_over(struct net *net)
 {
     if (!net_is_stopping(net) || net->parts > 0 || net->links != NULL)
         return;
-    worker_unwatch(&net->runtime->workers[0]);
     for (uint32_t i = 0; i < net->shard_count; i++)
         worker_errand(net->shards[i].worker, &net->shards[i].close);
 }

@@ -155,7 +155,6 @@ int net_link_expect(struct net_link *link, mesh_bytes control)
 static void net_link_on_poll_closed(uv_handle_t *handle)
 {
     struct net_link *link = handle->data;
-    worker_unwatch(link->shard->worker);
     free(handle);
     net_link_release(link);
 }
@@ -172,7 +171,6 @@ static bool net_link_connect(struct net_link *link)
     poll->data = net_link_hold(link);
     link->poll = poll;
     link->polled = 0;
-    worker_watch(w);
     worker_read_on(w, &link->stream);
     return true;
 }

@@ -136,7 +136,6 @@ static void net_shard_on_closed(uv_handle_t *handle)
 {
     struct net_shard *shard = handle->data;
     struct net *net = shard->net;
-    worker_unwatch(shard->worker);
     /* Acquire-release: what each worker did with its part is over when the last one says so. */
     if (atomic_fetch_sub_explicit(&net->open_shards, 1, memory_order_acq_rel) > 1)
         return;
@@ -155,8 +154,8 @@ static void net_shard_on_pause_closed(uv_handle_t *handle)
 static void net_shard_close(struct worker *w, struct errand *e)
 {
     struct net_shard *shard = (struct net_shard *)((char *)e - offsetof(struct net_shard, close));
+    (void)w;
     assert(shard->links == NULL);
-    worker_watch(w);
     uv_close((uv_handle_t *)&shard->pause, net_shard_on_pause_closed);
 }
 

@@ -187,7 +187,6 @@ static int finding_start_one(struct join *j, const mesh_discovery *d, mesh_reaso
         snprintf(reason->text, sizeof reason->text, "%s", why.text);
         return rc == MESH_EINVAL ? MESH_EINVAL : MESH_ESYSTEM;
     }
-    worker_watch(w);
     j->strategy_count++;
     j->parts++;
     return MESH_OK;

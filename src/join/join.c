@@ -72,7 +72,6 @@ static void join_on_tick(uv_timer_t *timer)
 void join_part_closed(void *context)
 {
     struct join *j = context;
-    worker_unwatch(&j->node->runtime.workers[0]);
     if (--j->parts > 0)
         return;
     pthread_mutex_lock(&j->lock);
@@ -101,7 +100,6 @@ static void join_open_parts(struct join *j)
     uv_timer_init(&w->loop, &j->tick);
     j->tick.data = j;
     uv_timer_start(&j->tick, join_on_tick, JOIN_TICK_MS, JOIN_TICK_MS);
-    worker_watch(w);
     j->parts = 1;
 }
 

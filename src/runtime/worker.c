@@ -4,7 +4,8 @@
  * those that read connections, since an answer that comes to a thread that sleeps takes twice as long. It does so after
  * something has come that may have a sequel (worker_stir), and not for a timer or a tick of another node. Then it says
  * that it sleeps (sequentially consistent), looks once more, and blocks: on a futex, or in its libuv loop if that has
- * descriptors (worker_work.c has the other side). A worker that leaves others their work sleeps for a moment only. */
+ * active handles (worker_work.c has the other side). A worker that leaves others their work sleeps for a moment only.
+ */
 #include "runtime/worker.h"
 
 #include <linux/futex.h>
@@ -65,6 +66,14 @@ static void worker_keep_work(struct worker *w)
     atomic_store_explicit(&w->busy_ns, worker_clock(w) + STEAL_NS, memory_order_relaxed);
 }
 
+/* Runs the callbacks that are due. The worker's own handles are unreferenced, so the loop is alive only while a layer
+ * above has an active or closing handle or a request on it. */
+static void worker_poll_loop(struct worker *w)
+{
+    if (uv_loop_alive(&w->loop))
+        uv_run(&w->loop, UV_RUN_NOWAIT);
+}
+
 static void worker_poll_once(struct worker *w)
 {
     cycles_sync(&w->clock);
@@ -83,8 +92,7 @@ static void worker_poll_once(struct worker *w)
     if (w->index == 0 && w->now_ns >= w->sweep_ns)
         w->sweep_ns = sweep_turn(w);
     worker_run_errands(w);
-    if (w->descriptors > 0)
-        uv_run(&w->loop, UV_RUN_NOWAIT);
+    worker_poll_loop(w);
     w->polls = false;
     worker_keep_work(w);
 }
@@ -113,8 +121,7 @@ static void worker_look_around(struct worker *w)
 {
     const uint32_t count = atomic_load_explicit(&w->stream_count, memory_order_relaxed);
     if (count == 0 || count > STREAMS_TRIED) {
-        if (w->descriptors > 0)
-            uv_run(&w->loop, UV_RUN_NOWAIT);
+        worker_poll_loop(w);
         return;
     }
     for (struct stream *s = w->streams, *next; s != NULL; s = next) {
@@ -192,16 +199,17 @@ static void worker_block(struct worker *w)
     _Atomic uint32_t *sleepers = rests ? &rt->resters : &rt->sleepers;
     atomic_store_explicit(&w->rests, rests, memory_order_relaxed);
     atomic_fetch_add_explicit(sleepers, 1, memory_order_seq_cst);
-    atomic_store_explicit(&w->sleeping, w->descriptors == 0 ? WORKER_ON_FUTEX : WORKER_IN_LOOP, memory_order_seq_cst);
+    const bool in_loop = uv_loop_alive(&w->loop);
+    atomic_store_explicit(&w->sleeping, in_loop ? WORKER_IN_LOOP : WORKER_ON_FUTEX, memory_order_seq_cst);
     perturb();
     if (!worker_something_to_do(w)) {
         uint64_t next = worker_next_event_ns(w);
         if (rests || worker_others_have_work(w, false))
             next = w->now_ns + REST_NS < next ? w->now_ns + REST_NS : next;
-        if (w->descriptors == 0)
-            worker_sleep_on_futex(w, next);
-        else
+        if (in_loop)
             worker_sleep_in_loop(w, next);
+        else
+            worker_sleep_on_futex(w, next);
     }
     atomic_store_explicit(&w->sleeping, WORKER_AWAKE, memory_order_seq_cst);
     atomic_fetch_sub_explicit(sleepers, 1, memory_order_seq_cst);
@@ -315,6 +323,8 @@ int worker_init(struct worker *w, struct runtime *rt, uint32_t index)
         return MESH_ESYSTEM;
     }
     uv_timer_init(&w->loop, &w->alarm);
+    uv_unref((uv_handle_t *)&w->async);
+    uv_unref((uv_handle_t *)&w->alarm);
     w->ready_to_fini = true;
     return coroutine_reserve(w) ? MESH_OK : MESH_ESYSTEM;
 }

@@ -121,7 +121,6 @@ struct worker {
     _Atomic(struct class_stats *) *stats;         /* CLASSES_MAX, by class index; entries appear and stay */
     struct sweep sweep;                           /* worker 0 */
     uint64_t sweep_ns;                            /* when sweep_turn is to be called */
-    uint32_t descriptors;                         /* see worker_watch: without any, the loop is not polled */
     struct stream *streams;                       /* see worker_read_on */
     _Atomic uint32_t stream_count;                /* read by others */
     bool polls;                                   /* it looks for work, and will run what it finds next */
@@ -142,6 +141,8 @@ struct worker {
     struct wheel timers;          /* of mesh_send_after: timers.h */
     _Atomic uint32_t timer_count; /* written under the lock */
 
+    /* Layers above use handles on the loop only in errands and in its callbacks. The worker polls it, and sleeps in it,
+     * while it has an active handle or request. Timers count from the loop's cached time: uv_update_time first. */
     uv_loop_t loop;
     uv_async_t async; /* wakes it in its loop */
     uv_timer_t alarm; /* likewise, at a time */
@@ -197,21 +198,8 @@ void worker_post(struct worker *w, struct post *p);
  * nothing to do. What is given while the runtime ends is run by worker_fini at the latest. Any thread. */
 void worker_errand(struct worker *w, struct errand *e);
 
-/* A layer above has opened a handle on w->loop: the worker polls the loop, and sleeps in it, as long as there are such
- * handles. worker_unwatch follows in the close callback. Both, and everything else that is done with handles, only in
- * errands and in callbacks of the loop. Timers there count from the loop's own time: uv_update_time first. */
-static inline void worker_watch(struct worker *w)
-{
-    w->descriptors++;
-}
-
-static inline void worker_unwatch(struct worker *w)
-{
-    w->descriptors--;
-}
-
-/* One of those handles is a connection on which others answer: before the worker sleeps it reads there for a while,
- * even if another worker polls. In the same places. */
+/* Registers a connection on which replies arrive: before the worker sleeps it reads there for a while, even if another
+ * worker polls. Only in errands and in callbacks of the loop. */
 void worker_read_on(struct worker *w, struct stream *s);
 void worker_read_no_more(struct worker *w, struct stream *s);
 

@@ -254,6 +254,15 @@ static void who_is_silent_on_any_connection_is_down(void **state)
     party_stop(&b);
 }
 
+/* With many workers, a link that has lost its connection leaves only the tick timer on its worker's loop. */
+static void silence_is_noticed_on_a_worker_without_sockets(void **state)
+{
+    const uint32_t usual = party_workers;
+    party_workers = 32;
+    who_is_silent_on_any_connection_is_down(state);
+    party_workers = usual;
+}
+
 /* A peer that has said nothing for long, and then closes, has given up a node that it cannot hear: it is not dialled.
  */
 static void a_break_after_silence_is_an_end(void **state)
@@ -341,6 +350,7 @@ int main(void)
         cmocka_unit_test(who_refuses_is_down_at_once),
         cmocka_unit_test(a_dial_without_an_answer_gets_a_second),
         cmocka_unit_test(who_is_silent_on_any_connection_is_down),
+        cmocka_unit_test(silence_is_noticed_on_a_worker_without_sockets),
         cmocka_unit_test(a_break_after_silence_is_an_end),
         cmocka_unit_test(another_creation_is_another_link),
         cmocka_unit_test(nonsense_ends_the_link),

@@ -35,6 +35,7 @@ int party_descriptors(void)
 /* ---- what the net tells ---- */
 
 const char *party_expects;
+uint32_t party_workers = 2;
 
 static void note(struct party *p, char event)
 {
@@ -160,7 +161,7 @@ int party_try(struct party *p, const char *name, const struct net_options *optio
     struct net_options o = options ? *options : (struct net_options){.name = NULL};
     const mesh_node_options node_options = {.size = sizeof node_options,
                                             .name = name,
-                                            .workers = 2,
+                                            .workers = party_workers,
                                             .drain_ms = PARTY_PATIENCE_MS,
                                             .log = log_noted,
                                             .log_context = p};

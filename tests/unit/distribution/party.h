@@ -42,6 +42,9 @@ struct party {
 /* What messages may begin with that are not to be read, on links that come up from here on; NULL: nothing. */
 extern const char *party_expects;
 
+/* The number of workers of nodes that start from here on; 2 at first. */
+extern uint32_t party_workers;
+
 /* Starts a node. options: name, cookie ("mesh") and epmd_address ("127.0.0.1") are filled in. What net_create says. */
 int party_try(struct party *p, const char *name, const struct net_options *options);
 void party_start(struct party *p, const char *name, const struct net_options *options);

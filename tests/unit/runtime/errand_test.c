@@ -78,7 +78,6 @@ struct bell {
 static void on_closed(uv_handle_t *handle)
 {
     struct bell *b = handle->data;
-    worker_unwatch((struct worker *)((char *)handle->loop - offsetof(struct worker, loop)));
     gate_add(&b->closed);
 }
 
@@ -93,14 +92,13 @@ static void on_ring(uv_timer_t *timer)
 static void hang_up(struct worker *w, struct errand *e)
 {
     struct bell *b = (struct bell *)e;
-    worker_watch(w);
     uv_timer_init(&w->loop, &b->timer);
     b->timer.data = b;
     uv_update_time(&w->loop);
     uv_timer_start(&b->timer, on_ring, 1, 1);
 }
 
-static void a_watched_loop_is_polled(void **state)
+static void a_timer_on_an_otherwise_empty_loop_fires(void **state)
 {
     (void)state;
     static struct bell bell = {.errand.run = hang_up, .rung = GATE_INIT, .closed = GATE_INIT};
@@ -182,7 +180,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(errands_run_in_order),
-        cmocka_unit_test(a_watched_loop_is_polled),
+        cmocka_unit_test(a_timer_on_an_otherwise_empty_loop_fires),
         cmocka_unit_test(a_lone_task_goes_to_where_others_answer),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
