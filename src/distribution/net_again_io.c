@@ -29,10 +29,10 @@ struct again_news {
 
 /* ---- dialling ---------------------------------------------------------------------------------------------------- */
 
-void again_end(struct shake *s)
+void again_meet_stranger(struct shake *s)
 {
     struct net_link *link = s->goes_on != 0 ? shake_find_link(s->net, s->goes_on) : NULL;
-    if (link != NULL && link->broken && link->reached)
+    if (link != NULL && link->broken && link->home_is_certain)
         link_ask_end(link, link->broken_why);
 }
 
@@ -42,8 +42,8 @@ static void again_on_connected(void *context, int fd, const union socket_address
     struct net_link *link = shake_find_link(s->net, s->goes_on);
     s->connecting = NULL;
     if (fd < 0) {
-        if (fd == -ECONNREFUSED)
-            again_end(s);
+        if (fd == -ECONNREFUSED && link != NULL && link->broken && link->reached)
+            link_ask_end(link, link->broken_why);
         shake_end(s, NET_UNREACHED, REFUSAL_NONE);
         return;
     }

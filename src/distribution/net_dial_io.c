@@ -1,6 +1,6 @@
 /* Dialling, on worker 0. A *want* is a name that somebody has dialled, from then until a link to it is up, or no
  * attempt is left. So a dial that loses to the peer's own waits for that one, and a dial during the end of a link for
- * that end. */
+ * that end. A want also outlives a few attempts that are reset, and remembers the link that they have offered. */
 #include <stdlib.h>
 
 #include "base/alloc.h"
@@ -15,6 +15,11 @@ static struct net_want **dial_find_want(struct net *net, mesh_bytes name)
     while (*at != NULL && (strlen((*at)->name) != name.len || memcmp((*at)->name, name.data, name.len) != 0))
         at = &(*at)->next;
     return at;
+}
+
+struct net_want *dial_find(struct net *net, const char *name)
+{
+    return *dial_find_want(net, mesh_str(name));
 }
 
 static void dial_drop_want(struct net *net, struct net_want **at)
@@ -89,7 +94,7 @@ static void dial_on_connected(void *context, int fd, const union socket_address 
     struct shake *s = context;
     s->connecting = NULL;
     if (fd < 0) {
-        shake_end(s, NET_UNREACHED, REFUSAL_NONE);
+        shake_fail(s, fd, NET_UNREACHED, REFUSAL_NONE);
         return;
     }
     s->address = *address;
@@ -106,7 +111,7 @@ static void dial_on_answered(void *context, int error, mesh_bytes reply, const u
     enum refusal why = REFUSAL_NONE;
     s->query = NULL;
     if (error != 0) {
-        shake_end(s, NET_HOST, REFUSAL_NONE);
+        shake_fail(s, error, NET_HOST, REFUSAL_NONE);
         return;
     }
     const mesh_bytes alive = {s->name, strcspn(s->name, "@")};

@@ -28,7 +28,9 @@ enum {
     NET_LOOK_MS = 50,
     NET_RENEWAL_MS = 5000,
     NET_DIAL_MS = 15000,
-    NET_LEAVE_MS = 2000, /* for what a node that stops has still to say */
+    NET_REDIALS_MAX = 4,       /* of a want whose attempts are reset */
+    NET_RESUME_STEP_MS = 1000, /* for each answer in a handshake that resumes a link, which must not outwait the link */
+    NET_LEAVE_MS = 2000,       /* for what a node that stops has still to say */
     NET_WANTS_MAX = 512
 };
 
@@ -49,6 +51,9 @@ struct net_shard {
 struct net_want {
     struct net_want *next;
     uint64_t deadline_ms;
+    uint32_t redials;
+    bool offered; /* an attempt ended after its opening: the peer may have the link with the next number */
+    uint32_t number;
     char name[NAME_MAX_BYTES + 1];
 };
 
@@ -74,7 +79,7 @@ struct shake {
     uint32_t creation;            /* of that link's peer */
     struct opening opening;       /* what the side that has dialled says */
     bool opened;                  /* it has been said */
-    union socket_address address; /* that was dialled */
+    union socket_address address; /* that was dialled, or that the connection came from */
     struct epmd_query *query;
     struct connecting *connecting;
     uv_poll_t poll;
@@ -156,6 +161,7 @@ struct net_link {
 
     /* Worker 0's, of a link that lasts. */
     union socket_address home; /* where the peer listens */
+    bool home_is_certain;      /* the peer has answered there; else it is a guess from the address of its connection */
     bool reached;              /* by a dial from here, at least once: a peer that refuses there is gone */
     bool broken;               /* it has no connection, and is dialled again */
     enum net_why broken_why;
@@ -282,6 +288,9 @@ struct shake *shake_create(struct net *net, uint32_t challenge);
 /* Ends an attempt: closes it, takes it out of the table, and has a want for its name reconsidered. May free it. */
 void shake_end(struct shake *s, enum net_why why, enum refusal refusal);
 
+/* The same after a failed system call. error: its negative errno. A dial that was reset is repeated at once. */
+void shake_fail(struct shake *s, int error, enum net_why why, enum refusal refusal);
+
 /* Something that counted in s->handles has closed; the context is the shake. */
 void shake_part_closed(void *context);
 
@@ -308,8 +317,8 @@ void again_tell(struct net_link *link, enum net_why why);
 /* Dials the peer of a link that lasts: to go on with it if it is broken, else to learn that it can be reached. */
 void again_dial(struct net_link *link);
 
-/* Another node than the link's answers where that was. */
-void again_end(struct shake *s);
+/* A node with another name has answered this dial. Ends the link, if its peer is known to have listened there. */
+void again_meet_stranger(struct shake *s);
 
 /* An attempt for the link with that number is over. */
 void again_over(struct net *net, uint64_t conn);
@@ -324,6 +333,9 @@ void dial_want(struct net *net, const char *name);
 
 /* A link to name is up. */
 void dial_up(struct net *net, const char *name);
+
+/* The want for a name; NULL: there is none. */
+struct net_want *dial_find(struct net *net, const char *name);
 
 /* An attempt, or a link, to name is over: goes on with a want for it, if there is one. retry: what ended says nothing
  * about a dial of ours. */

@@ -1,7 +1,10 @@
 /* Attempts: connections until they are up. All of it is on worker 0, which alone touches the table of peers.
  *
  * A *shake* is a dial, from when its peer's epmd is asked (net_dial_io.c), or an accepted connection. It ends once, in
- * shake_end with a reason, or by becoming a link. */
+ * shake_end with a reason, or by becoming a link.
+ *
+ * The listener's link is up one message before the dialler's. If the connection is reset in between, the dialler
+ * keeps the number of the link that it offered, and the next connection completes that link, whichever side dials. */
 #include <assert.h>
 #include <errno.h>
 #include <stdlib.h>
@@ -83,21 +86,60 @@ static void shake_refused(struct shake *s, enum refusal refusal)
     net_refused(s->net, mesh_str(name[0] != '\0' ? name : text), refusal);
 }
 
-void shake_end(struct shake *s, enum net_why why, enum refusal refusal)
+/* Records in the want that the peer may have the link which this dial has offered. A dial that set out to resume a
+ * link and met another creation has no want yet, and its old link is obsolete. */
+static void shake_keep_offer(struct shake *s)
 {
     struct net *net = s->net;
-    if (s->stage == SHAKE_OVER)
+    if (!s->opened || !s->opening.begins || net_is_stopping(net))
         return;
-    if (refusal != REFUSAL_NONE && refusal != REFUSAL_PEER_NOK && refusal != REFUSAL_SUPERSEDED)
-        shake_refused(s, refusal);
+    const struct net_peer *peer = peers_find(&net->peers, mesh_str(s->name));
+    struct net_link *old = peer != NULL ? shake_find_link(net, peer->up) : NULL;
+    if (old != NULL)
+        link_ask_end(old, NET_REPLACED);
+    dial_want(net, s->name);
+    struct net_want *want = dial_find(net, s->name);
+    if (want != NULL) {
+        want->offered = true;
+        want->number = s->opening.link;
+    }
+}
+
+/* redials: a want for the peer goes on with another attempt. */
+static void shake_close(struct shake *s, bool redials, enum net_why why, enum refusal refusal)
+{
+    struct net *net = s->net;
     shake_detach(s);
     line_close(&s->line);
     peers_closed(&net->peers, mesh_str(s->name), s->conn);
     if (s->name[0] != '\0')
-        dial_reconsider(net, s->name, !s->dialling || s->goes_on != 0, why, refusal);
+        dial_reconsider(net, s->name, redials, why, refusal);
     if (s->goes_on != 0)
         again_over(net, s->goes_on);
     shake_release(s);
+}
+
+void shake_end(struct shake *s, enum net_why why, enum refusal refusal)
+{
+    if (s->stage == SHAKE_OVER)
+        return;
+    if (refusal == REFUSAL_SUPERSEDED)
+        shake_keep_offer(s);
+    else if (refusal != REFUSAL_NONE && refusal != REFUSAL_PEER_NOK)
+        shake_refused(s, refusal);
+    shake_close(s, !s->dialling || s->goes_on != 0, why, refusal);
+}
+
+void shake_fail(struct shake *s, int error, enum net_why why, enum refusal refusal)
+{
+    const bool reset = error == -ECONNRESET || error == -ECONNABORTED || error == -EPIPE;
+    if (reset)
+        shake_keep_offer(s);
+    struct net_want *want = reset && s->dialling ? dial_find(s->net, s->name) : NULL;
+    if (want != NULL && want->redials++ < NET_REDIALS_MAX)
+        shake_close(s, true, why, REFUSAL_NONE);
+    else
+        shake_end(s, why, refusal);
 }
 
 /* ---- the handshake ----------------------------------------------------------------------------------------------- */
@@ -115,8 +157,11 @@ static int shake_put_opening(struct shake *s)
 {
     uint8_t bytes[OPENING_BYTES];
     if (s->goes_on == 0 || s->handshake.peer_creation != s->creation) {
+        const struct net_want *want = dial_find(s->net, s->name);
+        const uint32_t number = want != NULL && want->offered ? want->number : s->challenge;
         s->goes_on = 0;
-        s->opening = (struct opening){.begins = true, .link = s->challenge, .port = s->net->port};
+        s->deadline_ms = s->handshake.deadline_ms;
+        s->opening = (struct opening){.begins = true, .link = number, .port = s->net->port};
     }
     s->opened = true;
     opening_put(bytes, &s->opening);
@@ -125,32 +170,32 @@ static int shake_put_opening(struct shake *s)
 
 /* Waits for what comes, and for room if something is to be written: until its handshake is done, TLS waits for the
  * peer instead. */
-static bool shake_poll(struct shake *s, bool writes)
+static int shake_poll(struct shake *s, bool writes)
 {
     const bool room = s->line.tls != NULL ? line_waits(&s->line) : writes;
-    return uv_poll_start(&s->poll, UV_READABLE | (room ? UV_WRITABLE : 0), shake_on_ready) == 0;
+    return uv_poll_start(&s->poll, UV_READABLE | (room ? UV_WRITABLE : 0), shake_on_ready);
 }
 
-/* Writes what the handshake has put out. False: the connection broke. */
-static bool shake_write_out(struct shake *s)
+/* Writes the output of the handshake. Returns 0, or a negative errno. */
+static int shake_write_out(struct shake *s)
 {
     const mesh_bytes more = handshake_output(&s->handshake);
     if (mesh_buf_append(&s->out, more.data, more.len) != MESH_OK)
-        return false;
+        return -ENOMEM;
     if (s->dialling && shake_lasts(s) && !s->opened && shake_put_opening(s) != MESH_OK)
-        return false;
+        return -ENOMEM;
     while (s->out_at < s->out.len) {
         const mesh_bytes rest = {s->out.data + s->out_at, s->out.len - s->out_at};
         ssize_t n = line_write(&s->line, &rest, 1);
         if (n == -EAGAIN)
             return shake_poll(s, true);
         if (n < 0)
-            return false;
+            return (int)n;
         s->out_at += (size_t)n;
     }
     mesh_buf_clear(&s->out);
     s->out_at = 0;
-    return s->stage == SHAKE_AWAITS_OLD || shake_poll(s, false);
+    return s->stage == SHAKE_AWAITS_OLD ? 0 : shake_poll(s, false);
 }
 
 struct net_link *shake_find_link(struct net *net, uint64_t conn)
@@ -166,8 +211,8 @@ static void shake_find_home(const struct shake *s, struct net_link *link)
 {
     link->number = s->opening.link;
     link->home = s->address;
-    link->reached = s->dialling;
-    if (!s->dialling && socket_peer(s->line.fd, &link->home))
+    link->reached = link->home_is_certain = s->dialling;
+    if (!s->dialling)
         socket_set_port(&link->home, s->opening.port);
 }
 
@@ -198,12 +243,24 @@ static void shake_finish(struct shake *s)
     (void)event;
 }
 
+/* The peer resumes a link that is new to this node, and waits to hear that none of its bytes have arrived. */
+static void shake_accept_resume(struct shake *s)
+{
+    uint8_t taken[FRAME_TAKEN_BYTES];
+    frame_put_taken(taken, 0);
+    if (mesh_buf_append(&s->out, taken, sizeof taken) != MESH_OK)
+        socket_abort(s->line.fd); /* the peer dials again */
+}
+
 static void shake_come_up(struct shake *s)
 {
     struct net *net = s->net;
     peers_set_up(&net->peers, mesh_str(s->name), s->conn);
     shake_finish(s);
-    shake_write_out(s); /* an error shows again when the link reads */
+    if (shake_write_out(s) != 0) /* the error shows again when the link reads */
+        s->out_at = s->out.len;
+    if (shake_lasts(s) && !s->opening.begins)
+        shake_accept_resume(s);
     shake_become_link(s);
 }
 
@@ -212,6 +269,7 @@ static void shake_go_on(struct shake *s, struct net_link *link)
 {
     struct net *net = s->net;
     shake_detach(s);
+    link->home_is_certain |= s->dialling;
     link_go_on(link, s->line, s->conn, s->dialling, s->opening.taken, mesh_buf_bytes(&s->in));
     peers_closed(&net->peers, mesh_str(s->name), s->conn);
     shake_release(s);
@@ -232,7 +290,14 @@ static void shake_begin(struct shake *s, uint64_t old)
         link_ask_end(link, NET_REPLACED);
 }
 
-/* A C node that has dialled says what for. */
+/* Whether the opening resumes the link that this node has offered, and that came up at the peer alone. */
+static bool shake_resumes_offer(struct shake *s)
+{
+    const struct net_want *want = dial_find(s->net, s->name);
+    return want != NULL && want->offered && want->number == s->opening.link && s->opening.taken == 0;
+}
+
+/* A C node that has dialled says what for. A link that it offers a second time is resumed from its first byte. */
 static void shake_open(struct shake *s)
 {
     struct net *net = s->net;
@@ -248,17 +313,18 @@ static void shake_open(struct shake *s)
     if (in.len > 0)
         memmove(s->in.data, in.data, in.len);
     s->in.len = in.len;
-    if (s->opening.begins) {
+    struct net_link *link = shake_find_link(net, old);
+    const bool known = link != NULL && link->number == s->opening.link && link->creation == s->handshake.peer_creation;
+    if (!known && (s->opening.begins || shake_resumes_offer(s))) {
         shake_begin(s, old);
         return;
     }
     shake_finish(s);
-    if (!shake_write_out(s) || s->out.len > 0) { /* a new connection takes so few bytes at once */
+    if (shake_write_out(s) != 0 || s->out.len > 0) { /* a new connection takes so few bytes at once */
         shake_end(s, NET_HANDSHAKE, REFUSAL_NONE);
         return;
     }
-    struct net_link *link = shake_find_link(net, old);
-    if (link != NULL && link->number == s->opening.link && link->creation == s->handshake.peer_creation) {
+    if (known) {
         shake_go_on(s, link);
         return;
     }
@@ -354,13 +420,13 @@ static void shake_talk(struct shake *s)
         shake_end(s, NET_HANDSHAKE, REFUSAL_OTHER_NAME);
         return;
     }
-    bool written = shake_write_out(s);
+    const int error = shake_write_out(s);
     if (event == HANDSHAKE_FAILED && s->handshake.why == REFUSAL_OTHER_NAME)
-        again_end(s);
+        again_meet_stranger(s);
     if (event == HANDSHAKE_FAILED)
         shake_end(s, NET_HANDSHAKE, s->handshake.why);
-    else if (!written)
-        shake_end(s, NET_HANDSHAKE, REFUSAL_NONE);
+    else if (error != 0)
+        shake_fail(s, error, NET_HANDSHAKE, REFUSAL_NONE);
     else if (event == HANDSHAKE_PROVEN)
         shake_proven(s);
 }
@@ -368,8 +434,9 @@ static void shake_talk(struct shake *s)
 /* Nothing that the handshake could take has come; but TLS may have got on, so that what waits for it can be written. */
 static void shake_wait(struct shake *s)
 {
-    if ((s->out.len > 0 || line_waits(&s->line)) && !shake_write_out(s))
-        shake_end(s, NET_HANDSHAKE, REFUSAL_NONE);
+    const int error = s->out.len > 0 || line_waits(&s->line) ? shake_write_out(s) : 0;
+    if (error != 0)
+        shake_fail(s, error, NET_HANDSHAKE, REFUSAL_NONE);
 }
 
 static void shake_on_ready(uv_poll_t *poll, int status, int events)
@@ -377,8 +444,9 @@ static void shake_on_ready(uv_poll_t *poll, int status, int events)
     struct shake *s = poll->data;
     uint8_t *buffer = s->net->shards[0].buffer;
     (void)status; /* reading tells the error */
-    if ((events & UV_WRITABLE) && !shake_write_out(s)) {
-        shake_end(s, NET_HANDSHAKE, line_refusal(&s->line));
+    const int error = events & UV_WRITABLE ? shake_write_out(s) : 0;
+    if (error != 0) {
+        shake_fail(s, error, NET_HANDSHAKE, line_refusal(&s->line));
         return;
     }
     ssize_t n = line_read(&s->line, buffer, s->line.tls != NULL ? NET_READ_BYTES : SHAKE_READ_BYTES);
@@ -387,7 +455,7 @@ static void shake_on_ready(uv_poll_t *poll, int status, int events)
         return;
     }
     if (n <= 0) {
-        shake_end(s, NET_HANDSHAKE, line_refusal(&s->line));
+        shake_fail(s, (int)n, NET_HANDSHAKE, line_refusal(&s->line));
         return;
     }
     if (mesh_buf_append(&s->in, buffer, (size_t)n) != MESH_OK) {
@@ -395,6 +463,8 @@ static void shake_on_ready(uv_poll_t *poll, int status, int events)
         return;
     }
     net_count(&s->net->bytes_in, (uint64_t)n);
+    if (s->goes_on != 0)
+        s->deadline_ms = net_now_ms() + NET_RESUME_STEP_MS;
     shake_talk(s);
 }
 
@@ -440,7 +510,8 @@ void shake_accept(struct net *net, int fd)
     net->last_conn++;
     struct shake *s = shake_create(net, challenge);
     handshake_accept(&s->handshake, &net->config, challenge, net_now_ms());
-    if (!shake_watch(s, fd, (mesh_bytes){NULL, 0}))
+    /* The address is read now: a socket that has been reset has none. */
+    if (!shake_watch(s, fd, (mesh_bytes){NULL, 0}) || !socket_peer(fd, &s->address))
         shake_end(s, NET_HANDSHAKE, REFUSAL_NONE);
 }
 
@@ -449,26 +520,36 @@ void shake_accept(struct net *net, int fd)
 void shake_dialled(struct shake *s, int fd)
 {
     struct net *net = s->net;
-    s->deadline_ms = net_now_ms() + HANDSHAKE_TIMEOUT_MS;
+    s->deadline_ms = net_now_ms() + (s->goes_on != 0 ? NET_RESUME_STEP_MS : HANDSHAKE_TIMEOUT_MS);
     const bool watched = shake_watch(s, fd, names_host(mesh_str(s->name)));
     enum handshake_event event =
         handshake_dial(&s->handshake, &net->config, mesh_str(s->name), s->challenge, net_now_ms());
     s->handshake.any_name = net->options.unregistered && s->goes_on == 0; /* it only asks, and epmd knows no hosts */
-    if (event == HANDSHAKE_FAILED)
+    if (event == HANDSHAKE_FAILED) {
         shake_end(s, NET_HANDSHAKE, s->handshake.why);
-    else if (!watched || !shake_write_out(s))
-        shake_end(s, NET_UNREACHED, REFUSAL_NONE);
+        return;
+    }
+    const int error = watched ? shake_write_out(s) : -ENOMEM;
+    if (error != 0)
+        shake_fail(s, error, NET_UNREACHED, REFUSAL_NONE);
 }
 
 /* ---- what comes from others -------------------------------------------------------------------------------------- */
 
+static struct shake *shake_find_resuming(struct net *net, uint64_t conn)
+{
+    struct shake *s = net->shakes;
+    /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): an attempt that has ended is not in the list */
+    while (s != NULL && s->goes_on != conn)
+        s = s->next;
+    return s;
+}
+
 void shake_link_over(struct net *net, const char *name, uint64_t conn)
 {
     peers_closed(&net->peers, mesh_str(name), conn);
-    struct shake *s = net->shakes;
-    while (s != NULL && s->goes_on != conn)
-        s = s->next;
-    if (s != NULL) /* at most one: what it was for is over */
+    struct shake *s;
+    while ((s = shake_find_resuming(net, conn)) != NULL) /* there may be two (net_again_io.c) */
         shake_end(s, NET_HANDSHAKE, REFUSAL_NONE);
     s = net->shakes;
     while (s != NULL && (s->stage != SHAKE_AWAITS_OLD || strcmp(s->name, name) != 0))

@@ -27,7 +27,8 @@ static uint32_t net_shard_interval_ms(const struct net_shard *shard)
 }
 
 /* A tick, if nothing has been written since the last look and nothing waits to be: four times in the time of silence.
- * On a link that lasts, what has been taken; that also if it is news. */
+ * A link that lasts gets an acknowledgement at every look: a skipped one could leave it silent for half of that time,
+ * after which the peer takes a reset for the link's end. */
 static void net_shard_tick_link(struct net_link *link, uint64_t now_ms)
 {
     if (now_ms + net_shard_interval_ms(link->shard) / 2 < link->ticked_ms + net_shard_silence_ms(link) / 4)
@@ -35,7 +36,7 @@ static void net_shard_tick_link(struct net_link *link, uint64_t now_ms)
     bool idle = !link->wrote && link->batch.at == link->batch.count;
     link->wrote = false;
     link->ticked_ms = now_ms;
-    if (!idle && (!link->lasts || link->told == link->reader.taken))
+    if (!idle && !link->lasts)
         return;
     spin_lock(&link->lock);
     if (link->lasts)
