@@ -98,13 +98,18 @@ static void dns_query_on_reply(void *context, int status, int timeouts, unsigned
     if (q->done) /* the channel is being destroyed */
         return;
     q->has_reply = true;
-    bool none = status == ARES_ENOTFOUND || status == ARES_ENODATA;
+    const mesh_bytes message = {reply, reply != NULL ? (size_t)len : 0};
+    const bool none = status == ARES_ENOTFOUND || status == ARES_ENODATA;
+    if (none && dns_reply_is_truncated(message)) { /* c-ares has tried TCP already, and ignores the flag there */
+        q->error = "The answer is truncated and has no records";
+        return;
+    }
     q->whole = none;
     if (status != ARES_SUCCESS && !(none && !dns_query_is_completed(q->question)))
         q->error = ares_strerror(status);
     if (status != ARES_SUCCESS)
         return;
-    enum dns_reply_kind kind = dns_reply_read((mesh_bytes){reply, (size_t)len}, q->question->type, &q->hosts);
+    enum dns_reply_kind kind = dns_reply_read(message, q->question->type, &q->hosts);
     q->whole = kind != DNS_REPLY_CUT;
     if (kind == DNS_REPLY_BAD)
         q->error = "The answer makes no sense";

@@ -26,7 +26,7 @@ struct dns_question {
 struct dns_query_fns {
     /* The outcome, once, from inside uv_run. error NULL: hosts is what the records name, as dns_answer takes it (valid
      * during the call), and whole whether these are all; that there is no such name, or no such record, is an answer
-     * without hosts. Else the reason. Not called after dns_query_cancel.
+     * without hosts, unless it is truncated. Else the reason. Not called after dns_query_cancel.
      *
      * A name that was completed by a search list has no answer without hosts: it is an error, because c-ares does not
      * tell a domain in which there is no such name from one whose server failed. whole says that this may be so. */

@@ -63,6 +63,11 @@ static bool dns_reply_read_services(mesh_bytes reply, mesh_buf *hosts)
     return ok;
 }
 
+bool dns_reply_is_truncated(mesh_bytes reply)
+{
+    return reply.len > FLAGS_AT && (((const uint8_t *)reply.data)[FLAGS_AT] & FLAG_TRUNCATED) != 0;
+}
+
 enum dns_reply_kind dns_reply_read(mesh_bytes reply, enum dns_type type, mesh_buf *hosts)
 {
     const size_t before = hosts->len;
@@ -75,5 +80,5 @@ enum dns_reply_kind dns_reply_read(mesh_bytes reply, enum dns_type type, mesh_bu
         hosts->len = before;
         return DNS_REPLY_BAD;
     }
-    return ((const uint8_t *)reply.data)[FLAGS_AT] & FLAG_TRUNCATED ? DNS_REPLY_CUT : DNS_REPLY_WHOLE;
+    return dns_reply_is_truncated(reply) ? DNS_REPLY_CUT : DNS_REPLY_WHOLE;
 }

@@ -18,4 +18,7 @@ enum dns_reply_kind {
  * message. hosts is as it was when the reply is bad. */
 enum dns_reply_kind dns_reply_read(mesh_bytes reply, enum dns_type type, mesh_buf *hosts);
 
+/* Whether the header says that the server has left records out. reply may be empty, or any bytes. */
+bool dns_reply_is_truncated(mesh_bytes reply);
+
 #endif

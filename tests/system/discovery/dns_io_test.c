@@ -8,6 +8,7 @@
 
 #include "discovery/dns.h"
 #include "discovery/dns_query_io.h"
+#include "system/discovery/cut_dns.h"
 #include "system/discovery/dnsmasq.h"
 #include "system/discovery/stage.h"
 
@@ -367,36 +368,49 @@ static void a_thousand_records_come_by_tcp(void **state)
     close_scene(&c);
 }
 
-/* More than a message holds. What is in it is used; a node that was connected, and of which it says nothing, stays. */
-static void ten_thousand_records_are_cut(void **state)
+/* Lists FIRST by a whole answer, then sends the truncated one until the counter has grown. FIRST must stay listed,
+ * until a whole answer leaves it out. Returns how many records were read meanwhile. */
+static uint64_t survive_truncation(struct cut_dns_answer truncated, const char *counter)
 {
-    (void)state;
     struct scene c;
-    char *lines = many_lines(10000);
+    struct cut_dns server;
     open_scene(&c);
-    dnsmasq_hosts(&c.dns, FIRST_LINE);
-    dnsmasq_start(&c.dns, local);
+    cut_dns_open(&server, &c.stage.loop);
+    server.answer = (struct cut_dns_answer){.first = INADDR_LOOPBACK + 1, .records = 1};
     begin(&c, &discovery_dns_poll, OWN,
           &(mesh_dns_poll_options){.query = "game.test",
                                    .node_basename = "game",
-                                   .poll_interval_ms = 50,
+                                   .poll_interval_ms = 20,
                                    .per_second = DISCOVERY_PER_SECOND_MAX,
-                                   .server = c.dns.server});
+                                   .server = server.server});
     await_seen(&c, 0);
-    world_connect(&c.stage.world, FIRST);
-    await(&c, "answers_good", 2);
-    dnsmasq_hosts(&c.dns, lines);
-    free(lines);
-    uint64_t before = count(&c, "records");
-    await(&c, "answers_cut", 2);
-    assert_in_range(count(&c, "records") - before, 2 * 2000, 3 * ROSTER_MAX);
-    world_connect(&c.stage.world, NULL);
-    await_seen(&c, 0);
+    server.answer = truncated;
+    const uint64_t before = count(&c, "records"), end = count(&c, counter) + 2;
+    while (count(&c, counter) < end && c.stage.world.all_gone == 0)
+        stage_step(&c.stage);
     assert_int_equal(c.stage.world.all_gone, 0);
-    dnsmasq_hosts(&c.dns, SECOND_LINE); /* a whole answer again */
+    const uint64_t records = count(&c, "records") - before;
+    await_seen(&c, 0);
+    server.answer = (struct cut_dns_answer){.first = INADDR_LOOPBACK + 2, .records = 1};
     await_seen(&c, 1);
     await_gone(&c, 0);
+    cut_dns_close(&server);
     close_scene(&c);
+    return records;
+}
+
+static void a_truncated_answer_adds_its_records_and_removes_nothing(void **state)
+{
+    (void)state;
+    const struct cut_dns_answer full = {.first = 0x7F010000, .records = CUT_DNS_MAX_RECORDS, .truncated = true};
+    assert_true(survive_truncation(full, "answers_cut") >= 2 * (uint64_t)CUT_DNS_MAX_RECORDS);
+}
+
+static void a_truncated_answer_without_records_removes_nothing(void **state)
+{
+    (void)state;
+    survive_truncation((struct cut_dns_answer){.truncated = true}, "questions_failed");
+    survive_truncation((struct cut_dns_answer){.truncated = true, .no_such_name = true}, "questions_failed");
 }
 
 int main(void)
@@ -413,7 +427,8 @@ int main(void)
         cmocka_unit_test(addresses_are_of_the_family_of_our_own),
         cmocka_unit_test(an_alias_is_followed),
         cmocka_unit_test(a_thousand_records_come_by_tcp),
-        cmocka_unit_test(ten_thousand_records_are_cut),
+        cmocka_unit_test(a_truncated_answer_adds_its_records_and_removes_nothing),
+        cmocka_unit_test(a_truncated_answer_without_records_removes_nothing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
