@@ -11,6 +11,7 @@
 #include <string.h>
 #include <sys/resource.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "http/exchange.h"
 
@@ -114,12 +115,29 @@ static size_t http_room(void)
     return half < HTTP_MAX_CONNECTIONS ? (size_t)half : HTTP_MAX_CONNECTIONS;
 }
 
-static struct MHD_Daemon *http_listen_at(struct http_server *server, const struct endpoint *at)
+/* Returns a listening socket, or -1 with errno set. libmicrohttpd could open it, but does not report why it fails. */
+static int http_listen_at(const struct endpoint *at)
 {
-    unsigned flags = MHD_USE_EPOLL_INTERNAL_THREAD | MHD_ALLOW_SUSPEND_RESUME;
-    if (at->address.any.sa_family == AF_INET6)
-        flags |= MHD_USE_IPv6;
-    return MHD_start_daemon(flags, 0, http_admit, server, exchange_run, server, MHD_OPTION_SOCK_ADDR, &at->address.any,
+    const bool v6 = at->address.any.sa_family == AF_INET6;
+    const int on = 1, fd = socket(at->address.any.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    if (fd < 0)
+        return -1;
+    if (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) == 0 &&
+        (!v6 || setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &on, sizeof on) == 0) &&
+        bind(fd, &at->address.any, v6 ? sizeof at->address.v6 : sizeof at->address.v4) == 0 &&
+        listen(fd, SOMAXCONN) == 0)
+        return fd;
+    const int error = errno;
+    close(fd);
+    errno = error;
+    return -1;
+}
+
+/* The listener belongs to libmicrohttpd from here on, also if this fails. */
+static struct MHD_Daemon *http_start_daemon(struct http_server *server, int listener)
+{
+    const unsigned flags = MHD_USE_EPOLL_INTERNAL_THREAD | MHD_ALLOW_SUSPEND_RESUME;
+    return MHD_start_daemon(flags, 0, http_admit, server, exchange_run, server, MHD_OPTION_LISTEN_SOCKET, listener,
                             MHD_OPTION_CONNECTION_LIMIT, (unsigned)server->max_connections + HTTP_SPARE_CONNECTIONS + 1,
                             MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)HTTP_MAX_HEAD_BYTES,
                             MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)server->idle_s, MHD_OPTION_STRICT_FOR_CLIENT, 1,
@@ -154,6 +172,11 @@ static void http_destroy(struct http_server *server)
 
 int http_start(const struct http_options *options, mesh_node *node, struct http_server **server, mesh_reason *reason)
 {
+    const int listener = http_listen_at(&options->endpoint);
+    if (listener < 0) {
+        snprintf(reason->text, sizeof reason->text, "cannot listen: %s", strerror(errno));
+        return MESH_ESYSTEM;
+    }
     struct http_server *s = calloc(1, sizeof *s);
     if (s == NULL)
         abort();
@@ -170,10 +193,9 @@ int http_start(const struct http_options *options, mesh_node *node, struct http_
     s->read_token = http_keep(options->read_token);
     s->max_connections = options->max_connections != 0 ? options->max_connections : http_room();
     pthread_mutex_init(&s->lock, NULL);
-    errno = 0;
-    s->daemon = http_listen_at(s, &options->endpoint);
+    s->daemon = http_start_daemon(s, listener);
     if (s->daemon == NULL) {
-        snprintf(reason->text, sizeof reason->text, "cannot listen: %s", strerror(errno));
+        snprintf(reason->text, sizeof reason->text, "cannot start libmicrohttpd: out of threads, files or memory");
         http_destroy(s);
         return MESH_ESYSTEM;
     }
