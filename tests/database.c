@@ -1,6 +1,7 @@
 /* See database.h. */
 #include "database.h"
 
+#include <assert.h>
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -22,6 +23,7 @@
 #define DATABASE_PGBOUNCER "/usr/sbin/pgbouncer"
 
 enum { DATABASE_PORT = 5432, DATABASE_POOL_PORT = 6432 }; /* parts of the names of sockets: nobody listens there */
+enum { DATABASE_MAX_WORDS = 32 };
 
 /* ---- Programs ---- */
 
@@ -56,7 +58,8 @@ static const struct passwd *database_user(void)
     return getuid() == 0 ? getpwnam("postgres") : NULL;
 }
 
-/* Starts a program with these words, ending in NULL, with its output in a file of the folder. */
+/* Starts a program with these words, ending in NULL, with its output in a file of the folder. The program's path
+ * replaces the first word, because PostgreSQL's programs find each other through argv[0]. */
 static pid_t database_launch(const struct database *d, const char *program, const char *const *words)
 {
     const struct passwd *user = database_user();
@@ -72,7 +75,12 @@ static pid_t database_launch(const struct database *d, const char *program, cons
     const int out = open("out", O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
     dup2(out, STDOUT_FILENO);
     dup2(out, STDERR_FILENO);
-    execv(program, (char *const *)(uintptr_t)words);
+    const char *argv[DATABASE_MAX_WORDS + 1] = {program};
+    for (size_t i = 1; words[i] != NULL; i++) {
+        assert(i < DATABASE_MAX_WORDS);
+        argv[i] = words[i];
+    }
+    execv(program, (char *const *)(uintptr_t)argv);
     _exit(127);
 }
 
