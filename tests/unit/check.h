@@ -9,4 +9,11 @@
 
 #include <cmocka.h>
 
+/* cmocka 2 deprecates assert_in_range for an unsigned form that cmocka 1 lacks. Both compare as unsigned. */
+#ifdef assert_uint_in_range
+#undef assert_in_range
+#define assert_in_range(value, least, most)                                                                            \
+    assert_uint_in_range((uintmax_t)(value), (uintmax_t)(least), (uintmax_t)(most))
+#endif
+
 #endif
