@@ -85,13 +85,18 @@ browser)
     tools="$build_tools $browser_tools"
     libs="$build_libs"
     ;;
+fresh)
+    wanted="debootstrap debian-archive-keyring slirp4netns git"
+    tools="debootstrap slirp4netns git"
+    libs=""
+    ;;
 aarch64)
     wanted="$build gcc-aarch64-linux-gnu g++-aarch64-linux-gnu qemu-user-static"
     tools="$build_tools aarch64-linux-gnu-gcc aarch64-linux-gnu-g++ qemu-aarch64-static"
     libs=""
     ;;
 *)
-    echo "usage: deps.sh [build|test|chaos|beam|benchmark|packages|docs|browser|aarch64]" >&2
+    echo "usage: deps.sh [build|test|chaos|beam|benchmark|packages|docs|browser|fresh|aarch64]" >&2
     exit 2
     ;;
 esac
@@ -99,7 +104,7 @@ esac
 # Prints the tools and libraries that cannot be found, one a line.
 lacking() {
     for tool in $tools; do
-        command -v "$tool" >/dev/null || echo "  the program $tool"
+        command -v "$tool" >/dev/null || [ -x "/usr/sbin/$tool" ] || echo "  the program $tool"
     done
     for lib in $libs; do
         pkg-config --exists "$lib" 2>/dev/null || echo "  the library $lib, with its headers and pkg-config file"
@@ -118,9 +123,14 @@ if ! command -v apt-get >/dev/null || ! command -v dpkg-query >/dev/null; then
     exit 1
 fi
 
+# The names of the installed packages, and those that they provide: in Debian 13, libcurl4t64 provides libcurl4.
+installed=$(dpkg-query -W -f '${db:Status-Status} ${Package} ${Provides}\n' | sed -n 's/^installed //p' | tr ',\n' '  ')
 missing=""
 for package in $wanted; do
-    dpkg-query -W -f '${Status}\n' "$package" 2>/dev/null | grep -q 'ok installed' || missing="$missing $package"
+    case " $installed $missing " in
+    *" $package "*) ;;
+    *) missing="$missing $package" ;;
+    esac
 done
 [ -n "$missing" ] || exit 0
 as_root=""
