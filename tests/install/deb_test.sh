@@ -11,7 +11,10 @@ tests=$(cd "$(dirname "$0")" && pwd)
 build="$1" dir="$2"
 case "$dir" in /?*) ;; *) exit 2 ;; esac
 if [ "$(id -u)" != 0 ]; then
-    unshare --map-root-user true 2>/dev/null || exit 77
+    unshare --map-root-user true 2>/dev/null || {
+        echo "skipped: chroot needs root or a user namespace, and this system allows none"
+        exit 77
+    }
     exec unshare --map-root-user "$0" "$@"
 fi
 rm -rf "$dir"

@@ -5,7 +5,7 @@
 . "$(dirname "$0")/../system/lib.sh"
 module="$2" root="$(cd "$(dirname "$0")/../.." && pwd)"
 alerts="$root/deploy/prometheus/alerts.yml" grafana="$root/deploy/grafana/mesh.json"
-command -v promtool >/dev/null || command -v apt-get >/dev/null || exit 77
+command -v promtool >/dev/null || command -v apt-get >/dev/null || skip "there is no promtool"
 promtool=$("$root/scripts/promtool.sh")
 # shellcheck disable=SC2046 # three words
 set -- $("$root/tests/free_ports.pl" 3 $$)

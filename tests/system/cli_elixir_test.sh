@@ -5,7 +5,7 @@
 #   cli_elixir_test.sh MESH MODULE    MODULE: a shared object with the module Echo
 . "$(dirname "$0")/lib.sh"
 module="$2"
-command -v elixir >/dev/null || exit 77
+command -v elixir >/dev/null || skip "there is no elixir"
 
 ERL_EPMD_PORT=$("$(dirname "$0")/../free_ports.pl" 1 $$)
 ERL_EPMD_ADDRESS=127.0.0.1

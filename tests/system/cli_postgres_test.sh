@@ -11,7 +11,7 @@ server=""
 for bin in /usr/lib/postgresql/*/bin; do
     [ ! -x "$bin/initdb" ] || server="$bin"
 done
-[ -n "$server" ] || exit 77
+[ -n "$server" ] || skip "there is no PostgreSQL"
 # Its programs refuse to run as root.
 as_user() {
     if [ "$(id -u)" = 0 ]; then runuser -u postgres -- "$@"; else "$@"; fi

@@ -6,7 +6,7 @@
 module="$2"
 sources="$(cd "$(dirname "$0")/../.." && pwd)"
 PATH="$PATH:/usr/sbin:$sources/build/tools/usr/sbin" # scripts/nginx.sh
-command -v nginx >/dev/null || exit 77
+command -v nginx >/dev/null || skip "there is no nginx"
 
 ports=$("$(dirname "$0")/../free_ports.pl" 2 $$)
 node="127.0.0.1:${ports% *}" proxy="127.0.0.1:${ports#* }"

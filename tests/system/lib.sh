@@ -21,6 +21,12 @@ fail() {
     exit 1
 }
 
+# skip REASON: ends the test with the code that ctest takes as skipped.
+skip() {
+    echo "skipped: $*"
+    exit 77
+}
+
 # run EXIT-CODE COMMAND…: runs it without input unless the caller gives some, and expects that exit code.
 run() {
     wanted="$1"
