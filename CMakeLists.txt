@@ -8,7 +8,7 @@ set(MESH_PRESET "release" CACHE STRING "Name of the preset: prefixes the test na
 set(MESH_SANITIZE "" CACHE STRING "Sanitizers of this build: empty, address or thread")
 set(MESH_TESTS "AUTO" CACHE STRING "Build the tests: ON, OFF, or AUTO: if cmocka is installed")
 option(MESH_FUZZ "Build the libFuzzer targets (clang)" OFF)
-option(MESH_WERROR "Treat warnings as errors" ${PROJECT_IS_TOP_LEVEL})
+set(MESH_WERROR "OFF" CACHE STRING "Treat warnings as errors: ON, OFF, or TESTED: with the compilers of scripts/tested.sh")
 
 set(CMAKE_C_STANDARD 11)
 set(CMAKE_C_STANDARD_REQUIRED ON)
@@ -25,6 +25,12 @@ if(PROJECT_IS_TOP_LEVEL)
     set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
     set(CMAKE_ARCHIVE_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
     set(CMAKE_LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
+endif()
+
+include(CheckIncludeFile)
+check_include_file(gnu/libc-version.h MESH_HAS_GLIBC)
+if(NOT MESH_HAS_GLIBC)
+    message(FATAL_ERROR "Mesh needs Linux with glibc. Other C libraries, such as musl, are not supported.")
 endif()
 
 include(cmake/flags.cmake)

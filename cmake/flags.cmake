@@ -28,9 +28,31 @@ target_compile_definitions(mesh_flags INTERFACE _GNU_SOURCE)
 target_compile_options(mesh_flags INTERFACE -Wall -Wextra -Wconversion -Wshadow -Wundef -Wformat=2 -Wformat-security
     -Wvla $<$<COMPILE_LANGUAGE:C>:-Wstrict-prototypes -Wmissing-prototypes>
     -fno-omit-frame-pointer -fno-strict-aliasing)
-if(MESH_WERROR)
-    target_compile_options(mesh_flags INTERFACE -Werror)
-endif()
+
+# mesh_is_tested(OUT LANGUAGE): whether scripts/tested.sh lists the compiler of that language.
+function(mesh_is_tested out language)
+    set(compiler ${CMAKE_${language}_COMPILER_ID})
+    string(REPLACE GNU gcc compiler ${compiler})
+    string(TOLOWER ${compiler} compiler)
+    set(version ${CMAKE_${language}_COMPILER_VERSION})
+    execute_process(COMMAND ${CMAKE_CURRENT_FUNCTION_LIST_DIR}/../scripts/tested.sh ${compiler} ${version}
+        RESULT_VARIABLE status OUTPUT_QUIET ERROR_QUIET)
+    string(COMPARE EQUAL "${status}" 0 tested)
+    if(NOT tested)
+        message(STATUS "Warnings are not errors in ${language}: ${compiler} ${version} is not a tested compiler")
+    endif()
+    set(${out} ${tested} PARENT_SCOPE)
+endfunction()
+
+foreach(language C CXX)
+    set(werror ${MESH_WERROR})
+    if(MESH_WERROR STREQUAL "TESTED")
+        mesh_is_tested(werror ${language})
+    endif()
+    if(werror)
+        target_compile_options(mesh_flags INTERFACE $<$<COMPILE_LANGUAGE:${language}>:-Werror>)
+    endif()
+endforeach()
 
 if(MESH_SANITIZE STREQUAL "address")
     set(sanitize -fsanitize=address,undefined -fno-sanitize-recover=all)

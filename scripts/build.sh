@@ -6,11 +6,14 @@ set -eu
 cd "$(dirname "$0")/.."
 mkdir -p build
 # Asked for tests the folder has them for good: a later build of the programs leaves them as they are.
-if [ "${TARGET:-all}" = all ]; then tests=ON; else tests=""; fi
+# Warnings are errors only in a build with the tests. Changing between the two kinds compiles again, so that an object
+# with a warning cannot pass unnoticed.
+if [ "${TARGET:-all}" = all ]; then tests=ON werror=TESTED; else tests="" werror=OFF; fi
 
 # Side by side: one of them takes a processor for some seconds, and asks the same of the same compilers.
 for preset in "$@"; do
-    cmake --preset "$preset" ${tests:+-D MESH_TESTS="$tests"} >"build/configure-$preset.log" 2>&1 ||
+    cmake --preset "$preset" ${tests:+-D MESH_TESTS="$tests"} -D MESH_WERROR="$werror" \
+        >"build/configure-$preset.log" 2>&1 ||
         echo "configuring $preset failed" >>"build/configure-$preset.log" &
 done
 wait
@@ -19,6 +22,7 @@ for preset in "$@"; do
         cat "build/configure-$preset.log" >&2
         exit 1
     }
+    sed -n 's/^-- \(Warnings are not errors\)/\1/p' "build/configure-$preset.log"
     start=$(date +%s)
     cmake --build "build/$preset" --parallel "${JOBS:-$(nproc)}" --target "${TARGET:-all}"
     echo "Built $preset in $(($(date +%s) - start)) s"

@@ -8,7 +8,7 @@ set -eu
 cd "$(dirname "$0")/.."
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
-warnings="-Wall -Wextra -Wshadow -Wundef -Werror"
+warnings="-Wall -Wextra -Wshadow -Wundef $(scripts/tested.sh --werror)"
 
 # alone FOLDER EXTENSION: writes a file for each header that standard input names, with nothing else in it.
 alone() {

@@ -2,6 +2,7 @@
 # Runs shellcheck over the project's shell scripts.
 set -eu
 cd "$(dirname "$0")/.."
+scripts/tested.sh shellcheck || exit 0
 {
     echo .ci/run
     echo deploy/bash-completion/mesh

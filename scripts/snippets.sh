@@ -13,7 +13,7 @@ document="$1" out="$2"
 shift 2
 rm -rf "$out"
 mkdir -p "$out"
-warnings="-Wall -Wextra -Werror -Wno-unused -Wno-unused-parameter"
+warnings="-Wall -Wextra $("$(dirname "$0")/tested.sh" --werror) -Wno-unused -Wno-unused-parameter"
 awk -v OUT="$out" -f "$(dirname "$0")/snippets.awk" "$document" >"$out/list"
 
 failed=0

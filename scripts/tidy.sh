@@ -8,6 +8,7 @@
 # its va_list checker from one to the next and reports what is not there.
 set -eu
 cd "$(dirname "$0")/.."
+scripts/tested.sh clang-tidy || exit 0
 mkdir -p build
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
@@ -25,7 +26,7 @@ once() {
 
 # Configures a preset and prints the C files that it compiles.
 files() {
-    cmake --preset "$1" -D MESH_TESTS=ON >"build/configure-$1.log" 2>&1 || {
+    cmake --preset "$1" -D MESH_TESTS=ON -D MESH_WERROR=TESTED >"build/configure-$1.log" 2>&1 || {
         cat "build/configure-$1.log" >&2
         exit 1
     }

@@ -7,6 +7,7 @@ set -eu
 root=$(cd "$(dirname "$0")/../.." && pwd)
 build="$1" dir="$2"
 outside="$root/tests/install/outside"
+warnings="-Wall -Wextra $("$root/scripts/tested.sh" --werror)"
 rm -rf "$dir"
 mkdir -p "$dir"
 cd "$dir"
@@ -46,7 +47,7 @@ flags=$(pkg-config --cflags --libs mesh)
 for compiler in "gcc -std=c11" "clang -std=c11" "g++ -std=c++17 -x c++" "clang++ -std=c++17 -x c++"; do
     program="by-${compiler%% *}"
     # shellcheck disable=SC2086 # lists of words
-    $compiler -Wall -Wextra -Werror "$outside/counter.c" -x none $flags -o "$program" || fail "$compiler"
+    $compiler $warnings "$outside/counter.c" $flags -o "$program" || fail "$compiler"
     readelf -d "$program" | grep -q 'NEEDED.*\[libmesh\.so\.0\]' || fail "$program is not linked with libmesh.so.0"
     readelf -V "$program" | grep -q 'Name: MESH_0\.1' || fail "$program needs no version of the symbols"
     check "$program"
@@ -55,11 +56,11 @@ done
 gcc -std=c11 readme.c $flags -o readme || fail "the first program of the README"
 LD_LIBRARY_PATH="$libdir" ./readme | diff readme.txt - || fail "the first program of the README prints something else"
 # shellcheck disable=SC2086 # a list of words
-gcc -std=c11 -Wall -Wextra -Werror "$root/examples/counter_test.c" $flags -o counter-test || fail "mesh_test.h"
+gcc -std=c11 $warnings "$root/examples/counter_test.c" $flags -o counter-test || fail "mesh_test.h"
 LD_LIBRARY_PATH="$libdir" ./counter-test >log || fail "a test with the installed kit"
 for compiler in g++ clang++; do
     # shellcheck disable=SC2086 # a list of words
-    $compiler -std=c++17 -Wall -Wextra -Werror "$outside/counter.cpp" $flags -o "$compiler-hpp" || fail "$compiler: mesh.hpp"
+    $compiler -std=c++17 $warnings "$outside/counter.cpp" $flags -o "$compiler-hpp" || fail "$compiler: mesh.hpp"
     check "$compiler-hpp"
 done
 # Checkers find nothing in programs that use the library, though it is not built for them.

@@ -65,7 +65,8 @@ grep -qF '%Mesh.Request{module: MyApp.Pricer, id: sku, payload: payload, capabil
 
 # Both build without a warning, and pass.
 for name in price_list2 pricer; do
-    run 0 make -C "$name" test MESH="$tree" MESH_BUILD="$build" CFLAGS="-Wall -Wextra -Wconversion -Wshadow -Werror"
+    run 0 make -C "$name" test MESH="$tree" MESH_BUILD="$build" \
+        CFLAGS="-Wall -Wextra -Wconversion -Wshadow $("$tree/scripts/tested.sh" --werror)"
     has ': all is well$'
     [ ! -s err ] || fail "the compiler or the test complains"
 done
