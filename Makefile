@@ -46,6 +46,10 @@ test-aarch64: ## Build for aarch64 and run the unit tests under qemu
 test-newer-otp: ## Run the tests that drive a BEAM against Debian 13's Erlang and Elixir
 	@scripts/test-newer-otp.sh
 
+.PHONY: test-fresh
+test-fresh: ## Run the README's commands in a minimal Debian 12 and 13; RELEASES=trixie for one
+	@scripts/test-fresh.sh $(RELEASES)
+
 .PHONY: test-browser
 test-browser: ## Open the dashboard in a browser, and look for what it has to show
 	@scripts/test-browser.sh

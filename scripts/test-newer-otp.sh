@@ -5,7 +5,7 @@
 #   test-newer-otp.sh RELEASE     of another release: its codename
 #   test-newer-otp.sh FOLDER      what is in FOLDER/bin: erl, epmd, escript, elixir
 #
-# The packages come from the mirror that apt has, with an apt that has lists and a status of its own, and are unpacked
+# The packages come from MIRROR or apt's mirror, with an apt that has lists and a status of its own, and are unpacked
 # below build/ together with the libraries they need, the C library among them: programs are started by the loader of
 # that release. The system's packages stay as they are.
 set -eu
@@ -13,22 +13,9 @@ cd "$(dirname "$0")/.."
 release="${1:-trixie}"
 packages="erlang-base erlang-crypto elixir"
 
-# The address of the mirror that the running release comes from.
-mirror() {
-    # shellcheck disable=SC1091 # a file of the system
-    codename=$(. /etc/os-release && echo "$VERSION_CODENAME")
-    # shellcheck disable=SC2016 # apt's own variables
-    apt-get indextargets --format '$(REPO_URI)' 'Created-By: Packages' "Codename: $codename" 'Component: main' |
-        head -n 1
-}
-
 # Downloads the packages and all that they need into $apt/archives.
 download() {
-    uri=$(mirror)
-    [ -n "$uri" ] || {
-        echo "apt knows no mirror of this release of Debian; give a folder with erl and elixir instead" >&2
-        exit 1
-    }
+    uri="${MIRROR:-$(scripts/mirror.sh)}"
     keyring=/usr/share/keyrings/debian-archive-keyring.gpg
     [ ! -e "$keyring" ] || signed="[signed-by=$keyring] "
     mkdir -p "$apt/archives/partial" "$apt/lists/partial"
