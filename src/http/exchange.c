@@ -147,7 +147,9 @@ static enum MHD_Result exchange_answer_outcome(struct exchange *x)
     int rc = convert_write(x->value, &json);
     if (rc == MESH_OK)
         rc = mesh_buf_append(&json, "\n", 1);
-    enum MHD_Result ok = rc == MESH_OK ? exchange_answer_json(x, 200, &json) : exchange_answer_error(x, rc, NULL);
+    const enum MHD_Result ok =
+        rc == MESH_OK ? exchange_answer_json(x, 200, &json)
+                      : exchange_answer_error(x, MESH_ENOREPLY, "the call was handled, but its reply is too large");
     mesh_buf_fini(&json);
     return ok;
 }
@@ -243,7 +245,7 @@ static void exchange_done(void *context, int error, const mesh_result *result)
     x->error = error;
     x->pid = result->pid;
     if (result->value.len > 0 && mesh_term_keep(result->value, &x->value) != MESH_OK && error == MESH_OK)
-        x->error = MESH_ENOMEM;
+        x->error = MESH_ENOREPLY; /* the call was handled: a 503 would invite a retry */
     exchange_resume(x);
 }
 

@@ -5,7 +5,8 @@
  *   GenServer.call                  DOWN with the reason toobig, under the caller's monitor, which ends here as well
  *   an answer to a call of ours     as if it had failed, for the reason toobig
  *   the reason of an end            is toobig
- *   a C node's call, or its answer  MESH_ETOOBIG
+ *   a C node's call                 MESH_ETOOBIG
+ *   a C node's reply                MESH_ENOREPLY, since the call was handled; an error loses only its reason
  *   anything else                   is lost, as a message may be */
 #include "distribution/net.h"
 #include "join/join.h"
@@ -21,7 +22,7 @@ bool skipped_letter(struct join_peer *p, struct worker *w, mesh_term message)
     if (e.op == ENVELOPE_CALL)
         relay_refuse(m, p->member, e.number, e.trace, MESH_ETOOBIG);
     if (e.op == ENVELOPE_REPLY) {
-        e.error = MESH_ETOOBIG;
+        e.error = e.error != MESH_OK ? e.error : MESH_ENOREPLY;
         e.value = (mesh_term){0};
         relay_answered(p->member, w, &e);
     }

@@ -29,7 +29,7 @@ void relay_send_answer(struct membership *m, struct node_link *to, struct envelo
     if (atomic_load_explicit(&to->told_down, memory_order_relaxed)) /* `send` would find that, too */
         return;
     if (envelope_write(e, &letter) != MESH_OK) {
-        e->error = MESH_ENOMEM;
+        e->error = e->error != MESH_OK ? e->error : MESH_ENOREPLY; /* the call was handled */
         e->value = (mesh_term){0};
         if (envelope_write(e, &letter) != MESH_OK) {
             m->transport.ops->close(to->peer); /* so the caller learns that the outcome is unknown */

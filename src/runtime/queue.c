@@ -147,7 +147,7 @@ static void queue_arrived(void *context, int error, const mesh_result *result)
             m->pid = 0;
     }
     if (payload_set(&m->reply, m->inline_reply, result->value) != MESH_OK && error == MESH_OK)
-        m->error = MESH_ENOMEM; /* after another error only the reason is missing */
+        m->error = MESH_ENOREPLY; /* the call was handled. After an error only the reason is missing */
     m->held_next = NULL;
     struct runtime *rt = q->runtime;
     pthread_mutex_lock(&q->lock);

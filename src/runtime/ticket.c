@@ -145,8 +145,8 @@ void ticket_answer_on(struct runtime *rt, struct worker *w, mesh_from from, mesh
     int error = MESH_OK;
     if (!ticket_close(m, from.ticket, &owed))
         return;
-    if (term.len > MESSAGE_INLINE)
-        error = payload_set_slow(&value, term); /* MESH_ENOMEM: then it is nil */
+    if (term.len > MESSAGE_INLINE && payload_set_slow(&value, term) != MESH_OK)
+        error = MESH_ENOREPLY; /* MESH_ENOMEM would say that the call was not handled */
     stats_note(rt, w, m->class_index, COUNT_REPLIES);
     ticket_write(rt, w, m, error, &value, owed);
 }
@@ -196,7 +196,7 @@ void ticket_end(struct runtime *rt, struct worker *w, struct message *m, int err
     }
     struct payload reply = {.data = value.data, .len = value.len};
     if (value.len > MESSAGE_INLINE && payload_set_slow(&reply, value) != MESH_OK && error == MESH_OK)
-        error = MESH_ENOMEM;
+        error = MESH_ENOREPLY; /* MESH_ENOMEM would say that the call was not handled */
     if (place != NULL) {
         result_note_place(m, place);
         m->kind = MESSAGE_ANSWERED;

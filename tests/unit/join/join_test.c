@@ -158,7 +158,7 @@ static void what_is_too_large_is_refused_alone(void **state)
             assert_int_equal(mesh_cast(nodes[0], &request), MESH_OK); /* is lost */
             refused = true;
         } else if (!on_b && !failed) {
-            assert_int_equal(act_call(nodes[1], id, act_answer_large, NULL, NULL), MESH_ETOOBIG);
+            assert_int_equal(act_call(nodes[1], id, act_answer_large, NULL, NULL), MESH_ENOREPLY); /* handled */
             failed = true;
         }
         assert_int_equal(act_number(nodes[0], id, act_add, NULL), 1);
