@@ -47,12 +47,17 @@ typedef struct mesh_result {
  * From a thread it blocks the thread; from inside a handler or task it suspends that and not its thread.
  * result: set in every case; value is the caller's to release by mesh_result_release: in a thread always, in a handler
  * or task optionally (what is left is released when it returns; a long loop should release).
- * Errors, each without any effect on a process: MESH_EINVAL (NULL), MESH_EBADNAME, MESH_EBADID, MESH_EBADTERM and
- * MESH_ETOOBIG (payload or init_arg: result says which, and where), MESH_ENOMODULE, MESH_ENOCAPABILITY, MESH_EBUSY,
- * MESH_ESUSPENDED, MESH_ELIMIT, MESH_EBACKOFF, MESH_EINIT, MESH_ESTOPPING, MESH_ECYCLE (the call closes a ring
- * of handlers that wait for each other), MESH_ENOMEM. Errors after which the message may have been handled:
- * MESH_ETIMEOUT, MESH_ECRASHED, MESH_ENOREPLY. Inside a handler also MESH_ESTOPPING when its own process is to end:
- * return then. In Elixir: Mesh.call/1. */
+ *
+ * Errors after which this call has had no effect, so that a retry is safe: MESH_EINVAL (NULL), MESH_EBADNAME,
+ * MESH_EBADID, MESH_EBADTERM and MESH_ETOOBIG (payload or init_arg: result says which, and where), MESH_ENOMODULE,
+ * MESH_ENOCAPABILITY, MESH_EMOVED, MESH_EDENIED, MESH_ENOQUORUM, MESH_EBUSY, MESH_ESUSPENDED, MESH_ELIMIT,
+ * MESH_EBACKOFF, MESH_EINIT, MESH_ECYCLE (the call closes a ring of handlers that wait for each other), MESH_ECONTEXT,
+ * MESH_ENOMEM, MESH_ENOTSAVED (a durable handler ran, and its state and messages were discarded).
+ *
+ * Errors after which the outcome is unknown: MESH_ETIMEOUT, MESH_ECRASHED, MESH_ENOREPLY (also for a reply that is too
+ * large for this node or its memory), MESH_ELOST (the link ended, or another node changed the durable process and an
+ * effect may remain), MESH_ESTOPPING. A handler also gets MESH_ESTOPPING when its own process is to end: return then.
+ * In Elixir: Mesh.call/1. */
 MESH_API int mesh_call(mesh_node *node, const mesh_request *request, mesh_result *result);
 
 /* Releases a result's value; it is nil then. A second release does nothing. Same thread or handler as the call. */
@@ -77,10 +82,11 @@ MESH_API int mesh_call_async(mesh_node *node, const mesh_request *request, mesh_
  *
  * A caller that has waited in vain does not know whether its call was handled. With a key it may ask again: the process
  * handles the first call with that key, and every other one gets the same answer, from any caller, also after kill -9.
- * That is kept for as long as the module says (key_ms), together with what the handler has changed. Keys are those of
- * one process: another id may have the same.
+ * That is kept together with what the handler has changed, for as long as the module says (key_ms), by the wall clock
+ * of the serving node. Keys are those of one process: another id may have the same.
  *
  * - If the first call is still being handled, a repeat waits for its answer.
+ * - An error that means "no effect" speaks of this attempt, and not of an earlier one with the same key.
  * - A handler that crashes has not handled its call: the next one with the key is the first.
  * - MESH_EINVAL: the key was used with another payload. MESH_EBUSY: also when the process has no room for another key,
  *   since none is forgotten before its time. MESH_ENOREPLY: also when it was handled and will never be answered.
@@ -146,11 +152,11 @@ static inline mesh_server mesh_server_global(mesh_term name)
  * result: as of mesh_call; pid is that of the server, if it was called by pid or by a global name.
  * Errors without any effect: MESH_EINVAL (NULL, or not exactly one of pid, name and global), MESH_EBADNAME,
  * MESH_EBADTERM and MESH_ETOOBIG (request), MESH_ENOPROCESS (noproc: there is no such process, or nothing has that
- * name), MESH_EBUSY (a full mailbox here, or too much waits for the
- * link), MESH_ESUSPENDED, MESH_ECONTEXT, MESH_ECYCLE, MESH_ESTOPPING, MESH_ENOMEM. Errors after which it may have been
- * handled: MESH_ETIMEOUT; MESH_ECRASHED (the server has ended: value is the reason, :normal too); MESH_ELOST
- * (noconnection: the node cannot be reached, or the link broke); of a process of this node MESH_ENOREPLY. In Elixir:
- * GenServer.call/3. */
+ * name), MESH_EBUSY (a full mailbox here, or too much waits for the link), MESH_ESUSPENDED, MESH_ECONTEXT, MESH_ECYCLE,
+ * MESH_ENOMEM, MESH_ENOTSAVED. As in OTP, a remote server that exits with the reason :noproc or :system_limit looks
+ * like one that refused the call. Errors after which it may have been handled: MESH_ETIMEOUT; MESH_ECRASHED (the server
+ * has ended: value is the reason, :normal too); MESH_ELOST (as for mesh_call; also noconnection: the node cannot be
+ * reached); MESH_ENOREPLY; MESH_ESTOPPING. In Elixir: GenServer.call/3. */
 MESH_API int mesh_gen_call(mesh_node *node, const mesh_server *to, mesh_term request, uint32_t timeout_ms,
                            mesh_result *result);
 

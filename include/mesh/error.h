@@ -20,7 +20,7 @@
     X(EEXISTS, "already registered with another definition")                                                           \
     X(EINIT, "the module's init refused to start the process")                                                         \
     X(ECRASHED, "the process crashed, or an exit signal ended it, while the call waited")                              \
-    X(ENOREPLY, "the call was dropped without a reply")                                                                \
+    X(ENOREPLY, "the call was dropped without a reply, or its reply could not be delivered")                           \
     X(EREPLIED, "this call has already been answered")                                                                 \
     X(ETIMEOUT, "no answer before the deadline; the outcome is unknown")                                               \
     X(ECYCLE, "the call would wait for itself")                                                                        \
@@ -37,9 +37,9 @@
     X(ESYSTEM, "the operating system refused")                                                                         \
     X(ENOQUORUM, "too few nodes are linked for this node to decide")                                                   \
     X(EPLUGIN, "the shared object has no modules for this program")                                                    \
-    X(ELOST, "the link to the node of the process broke; the outcome is unknown")                                      \
+    X(ELOST, "the link to the process broke, or another node took it over; the outcome is unknown")                    \
     X(ENOSTORE, "a durable module needs a store: mesh run --store, or mesh_store_open")                                \
-    X(ENOTSAVED, "the state was not saved, since another node has changed it; nothing has happened")                   \
+    X(ENOTSAVED, "the state was not saved, since another node has changed it; the call had no effect")                 \
     X(ENOTDURABLE, "only a durable process can keep a key, and its node must be of a version that does")               \
     X(EDENIED, "the certificate of the node does not allow it to call, or to serve, this capability")
 

@@ -1,7 +1,6 @@
 /* Calls that are handled a second time: see again.h.
  *
- * An answer notes in which step it was given (message->gate_step, by gate_answer): 0 if that was not the one that has
- * handled the call, which may be saved. */
+ * A call notes the step that handles it in message->gate_step. gate_answer sets that to 0 for a deferred reply. */
 #include "runtime/again.h"
 
 #include "base/clock.h"
@@ -22,16 +21,21 @@ void again_never(const struct coroutine *c)
     spin_unlock(&g->lock);
 }
 
-static bool again_may(const struct gate *g, const struct message *m, uint64_t acted)
+bool again_is_harmless(const struct message *m, uint64_t acted)
 {
-    return m->once == MESSAGE_ONCE_NOT && m->gate_step > acted && !m->by_pid && g->class != NULL &&
+    return m->gate_step > acted;
+}
+
+static bool again_may(const struct gate *g, const struct message *m)
+{
+    return m->once == MESSAGE_ONCE_NOT && !m->by_pid && g->class != NULL &&
            (m->deadline_ns == 0 || clock_now_ns() < m->deadline_ns);
 }
 
-bool again_try(struct gate *g, struct worker *w, struct message *m, uint64_t acted)
+bool again_try(struct gate *g, struct worker *w, struct message *m)
 {
     struct runtime *rt = g->runtime;
-    if (!again_may(g, m, acted))
+    if (!again_may(g, m))
         return false;
     payload_drop(&m->reply);
     m->once = MESSAGE_ONCE_AGAIN;

@@ -1,8 +1,11 @@
-/* A second attempt for a call whose step was not saved, since another node has changed the process.
+/* Calls whose step was discarded, since another node has changed the process.
  *
- * Nothing of the step has happened, and the next life of the process begins with what the other node has saved. So the
- * call is handled once more, in that life, and its caller hears nothing of it: but only once, within its time, and if
- * the handler has done nothing that did not wait for its state, such as a call. */
+ * Such a call has had no effect if the discarded step both handled and answered it, and no handler since has done
+ * anything that does not wait for a save, such as a call. It is then handled once more, by the next life of the
+ * process, which begins with the other node's state. If that is not possible, its caller gets MESH_ENOTSAVED.
+ *
+ * Any other call gets MESH_ELOST. The step before a deferred reply may be saved, and so may the first part of a handler
+ * that casts and then calls (durable.h). */
 #ifndef RUNTIME_AGAIN_H
 #define RUNTIME_AGAIN_H
 
@@ -17,8 +20,12 @@ struct worker;
 /* The handler on c (may be NULL) does something that others see at once, whatever becomes of its step. */
 void again_never(const struct coroutine *c);
 
-/* Sends m, whose answer is void, to its process again. acted: the last step of that which again_never was told of.
- * False: it is the caller's, with its answer. w: the running worker. */
-bool again_try(struct gate *g, struct worker *w, struct message *m, uint64_t acted);
+/* Whether m, whose answer was discarded with its step, has had no effect. acted: the last step that again_never was
+ * told of. */
+bool again_is_harmless(const struct message *m, uint64_t acted);
+
+/* Sends such a call to its process again, once and within its deadline. False: it was not sent, and is still the
+ * caller's to deliver. w: the running worker. */
+bool again_try(struct gate *g, struct worker *w, struct message *m);
 
 #endif

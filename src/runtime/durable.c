@@ -65,7 +65,7 @@ static int durable_save_nothing(struct coroutine *c)
     return rc == MESH_OK ? durable_commit(c, &(struct gate_step){.forgets = true}) : rc;
 }
 
-/* again: the handler goes on, in a new step. */
+/* again: the handler goes on. */
 static int durable_save(struct worker *w, struct coroutine *c, struct actor *a, bool again)
 {
     mesh_buf state;
@@ -129,6 +129,8 @@ bool durable_is_busy(const struct actor *a)
 
 void durable_suspends(struct worker *w, struct coroutine *c, bool waits)
 {
+    if (c->gate->loads) /* the runtime's own reading is no effect of the handler */
+        return;
     again_never(c);
     if (c->gate->whole || !gate_has_given(c->gate))
         return;
@@ -263,6 +265,7 @@ static void durable_ask_row(void *arg)
  * database is asked by a thread of its own, while the worker goes on. */
 static int durable_ask_store(struct coroutine *c, void (*ask)(void *arg), struct durable_question *q)
 {
+    c->gate->loads = true;
     durable_take_turn(c);
     struct worker *w = c->worker;
     int rc = store_is_shared(w->runtime->durable) ? task_block(w, c, ask, q) : MESH_ESUSPENDED;
@@ -272,6 +275,7 @@ static int durable_ask_store(struct coroutine *c, void (*ask)(void *arg), struct
         (void)user_end(c);
     }
     durable_end_turn(c->worker->runtime);
+    c->gate->loads = false;
     return q->rc;
 }
 

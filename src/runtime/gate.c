@@ -99,17 +99,25 @@ static void gate_spoil(struct message *m, int error)
     m->error = error;
 }
 
-/* Lets out what waited in vain. error MESH_OK: the answers say why. acted: for again.h. */
-static void gate_let_fail(struct gate *g, struct worker *w, struct gate_list *list, int error, uint64_t acted)
+/* The error for a call whose answer is void, since a save has ended with `refused`. */
+static int gate_error_for(const struct message *m, int refused, uint64_t acted)
+{
+    return refused == MESH_ENOTSAVED && again_is_harmless(m, acted) ? MESH_ENOTSAVED : MESH_ELOST;
+}
+
+/* Discards the output of steps that will never be saved. refused MESH_OK: the answers have their errors already. */
+static void gate_let_fail(struct gate *g, struct worker *w, struct gate_list *list, int refused, uint64_t acted)
 {
     struct post *next;
     for (struct post *p = list->first; p != NULL; p = next) {
         next = p->next;
         if (p->deliver == gate_answer_leaves) {
-            if (error == MESH_ENOTSAVED && w != NULL && again_try(g, w, message_of_post(p), acted))
+            struct message *m = message_of_post(p);
+            const int error = refused != MESH_OK ? gate_error_for(m, refused, acted) : MESH_OK;
+            if (error == MESH_ENOTSAVED && w != NULL && again_try(g, w, m))
                 continue;
             if (error != MESH_OK)
-                gate_spoil(message_of_post(p), error);
+                gate_spoil(m, error);
             p->deliver(w, p);
         } else {
             struct held *h = (struct held *)p;
@@ -279,11 +287,11 @@ static struct gate_saving *gate_take_step(struct gate *g, struct gate_saving *s,
     return gate_let_wait(g, s, newer);
 }
 
-/* A read is no answer before a shared store has said that its version is the newest. What is ready to leave was
- * confirmed before this step has read it. Lock held. */
+/* Whether a read-only step needs a version check. A call needs one also if its reply is deferred, since another thread
+ * may reply with what this step has read. Lock held. */
 static bool gate_must_ask(const struct gate *g)
 {
-    return g->saving == NULL && g->open.first != NULL && store_is_shared(g->runtime->durable);
+    return (g->open.first != NULL || g->called) && store_is_shared(g->runtime->durable);
 }
 
 int gate_save(struct gate *g, struct worker *w, const struct gate_step *step)
@@ -314,7 +322,6 @@ int gate_save(struct gate *g, struct worker *w, const struct gate_step *step)
     if (start)
         gate_start_save(g);
     g->running = step->again;
-    g->step += step->again;
     spin_unlock(&g->lock);
     free(s);
     if (start)
@@ -354,7 +361,7 @@ void gate_tell_undone(struct gate *g, struct worker *w)
 int gate_begin(struct gate *g, struct worker *w)
 {
     path_fetch_lines(g, 6);
-    g->whole = g->reminds = false;
+    g->whole = g->reminds = g->called = false;
     spin_lock(&g->lock);
     int refused = g->refused;
     if (refused == MESH_OK) {
@@ -369,6 +376,7 @@ int gate_begin(struct gate *g, struct worker *w)
 void gate_note_call(struct gate *g, struct message *m)
 {
     gate_hold(g);
+    g->called = true;
     m->gated = true;
     m->gate = g;
     m->gate_step = g->step; /* written by whoever has the run right */
@@ -383,14 +391,14 @@ void gate_answer(struct runtime *rt, struct worker *w, struct message *m)
     m->post.deliver = gate_answer_leaves;
     spin_lock(&g->lock);
     const bool under_key = m->once == MESSAGE_ONCE_OWED && m->error == MESH_OK;
+    if (under_key || !g->running || m->gate_step != g->step)
+        m->gate_step = 0; /* deferred: the step that has handled it may be saved */
     if (under_key && !own) {
         spin_unlock(&g->lock);
         keys_send(rt, w, m);
         gate_release(g);
         return;
     }
-    if (!g->running || m->gate_step != g->step)
-        m->gate_step = 0; /* what has handled it may be saved */
     /* One that was owed since an earlier step waits for what that has changed, and not for the handler that runs. */
     struct gate_list *list = g->running && (own || m->gate_step != 0) ? &g->open : gate_behind_all(g);
     const int refused = g->refused;
@@ -401,7 +409,7 @@ void gate_answer(struct runtime *rt, struct worker *w, struct message *m)
     spin_unlock(&g->lock);
     if (list == NULL) {
         if (refused != MESH_OK)
-            gate_spoil(m, refused);
+            gate_spoil(m, MESH_ELOST);
         ticket_deliver(rt, w, m);
     }
     if (under_key)

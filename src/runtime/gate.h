@@ -6,8 +6,13 @@
  * the newest state of them all. A step that changes nothing saves nothing: what it gives out waits for the state that
  * it has seen, if that is not saved yet.
  *
- * If the store has another version, a node that this one cannot hear has changed the process. Then nothing of what
- * waits has happened: whoever called is told so (MESH_ENOTSAVED), and this life of the process is void. */
+ * With a shared store, a read-only step waits for a version check: a save without rows. The check must begin after the
+ * step, so the save in flight does not count: the store may have committed it before another node's write. All steps
+ * behind that save share the next one. This makes reads linearizable.
+ *
+ * If the store has another version, a node that this one cannot hear has changed the process, and this life of it is
+ * void. The unsaved steps are discarded with their output. again.h decides whether a caller gets a retry,
+ * MESH_ENOTSAVED (the call has had no effect) or MESH_ELOST (an effect may remain). */
 #ifndef RUNTIME_GATE_H
 #define RUNTIME_GATE_H
 
@@ -65,8 +70,8 @@ struct gate {
     struct gate_list sent;   /* … of those whose state is in it, */
     struct gate_list ready;  /* … and what may leave */
     struct gate_list failed; /* … or never will, since `refused` */
-    uint64_t step;           /* counts them, from 1 */
-    uint64_t acted;          /* the last one whose calls are not to be handled again: again.h */
+    uint64_t step;           /* counts handlers, from 1; one that is saved in parts keeps its number */
+    uint64_t acted;          /* the last one with an effect that a refused save cannot undo: again.h */
     struct post post;
     int refused;                        /* why nothing of this life can be saved any more; MESH_OK: it can */
     uint32_t worker;                    /* where the process ran last */
@@ -74,6 +79,8 @@ struct gate {
     bool posted;                        /* `post` is on its way to a worker */
     bool forgets, empties;              /* what waits is the end of it; or of its state, and other rows stay */
     bool changes;                       /* what waits is another version, and not only a question */
+    bool called;                        /* the step handles a call. Run right */
+    bool loads;                         /* it is suspended to read the store. Run right */
     bool reminds;                       /* the step has set a reminder. Run right */
     bool whole;                         /* it uses something up that comes once, and is saved in one. Run right */
     uint8_t capability_len, module_len; /* constant, as all of `names` */
@@ -93,7 +100,7 @@ struct gate {
 struct gate_step {
     mesh_bytes state; /* data NULL: as before */
     bool forgets;     /* the state goes, and with it the process if it has no other rows */
-    bool again;       /* the handler goes on, in a new step */
+    bool again;       /* the handler goes on, and the rest of it is saved later */
 };
 
 /* The gate of a process that starts. MESH_ENOMEM. */

@@ -363,19 +363,25 @@ static void a_read_of_a_shared_store_asks_it(void **state)
 
 /* ---- Other nodes, and a store that fails ---- */
 
+/* Another node saves n as the state of a process. */
+static void overwrite(struct durable *d, const char *id, int64_t n)
+{
+    const struct store_id of = agent_id(id);
+    mesh_buf other;
+    mesh_buf_init(&other);
+    assert_int_equal(mesh_build(&other, "%{n: ~i}", n), MESH_OK);
+    fake_write(&d->fake, &of, (struct store_version){(uint64_t)n, 99}, mesh_buf_bytes(&other));
+    mesh_buf_fini(&other);
+}
+
 static void what_another_node_has_saved_is_not_lost(void **state)
 {
     struct durable d;
-    const struct store_id of = agent_id("a");
-    mesh_buf other;
     (void)state;
     durable_open(&d, true);
     assert_int_equal(act_number(d.node, "a", act_add, NULL), 1);
-    mesh_buf_init(&other);
-    assert_int_equal(mesh_build(&other, "%{n: ~i}", INT64_C(41)), MESH_OK);
-    fake_write(&d.fake, &of, (struct store_version){2, 99}, mesh_buf_bytes(&other));
+    overwrite(&d, "a", 41);
     assert_int_equal(act_number(d.node, "a", act_add, NULL), 42); /* handled again, by the next life */
-    mesh_buf_fini(&other);
     durable_close(&d);
 }
 
@@ -386,23 +392,80 @@ static int add_and_ask(struct scene *s)
     return rc == MESH_OK ? reply_number(s->from, s->agent->n) : rc;
 }
 
-/* What others have seen of a step is not done twice: its caller is told. */
+/* What others have seen of a step is not done twice: its caller learns that an effect may remain. */
 static void a_step_that_has_called_others_is_not_repeated(void **state)
 {
     struct durable d;
     const int zero = 0;
-    const struct store_id of = agent_id("a");
-    mesh_buf other;
     (void)state;
     durable_open(&d, true);
     assert_int_equal(act_number(d.node, "a", act_add, NULL), 1);
-    mesh_buf_init(&other);
-    assert_int_equal(mesh_build(&other, "%{n: ~i}", INT64_C(41)), MESH_OK);
-    fake_write(&d.fake, &of, (struct store_version){2, 99}, mesh_buf_bytes(&other));
-    assert_int_equal(act_call(d.node, "a", add_and_ask, NULL, NULL), MESH_ENOTSAVED);
+    overwrite(&d, "a", 41);
+    assert_int_equal(act_call(d.node, "a", add_and_ask, NULL, NULL), MESH_ELOST);
     assert_int_equal(act_number(d.node, "b", act_add, &zero), 1);
     assert_int_equal(act_number(d.node, "a", act_add, NULL), 42);
-    mesh_buf_fini(&other);
+    durable_close(&d);
+}
+
+static int add_and_lose(struct scene *s)
+{
+    struct durable *d = (struct durable *)(uintptr_t)s->arg;
+    s->agent->n++;
+    overwrite(d, "a", 10 * s->agent->n);
+    return reply_number(s->from, s->agent->n);
+}
+
+/* The second attempt loads the state first, which is no effect of the call. */
+static void a_call_that_is_discarded_twice_has_had_no_effect(void **state)
+{
+    struct durable d;
+    const int zero = 0;
+    (void)state;
+    durable_open(&d, true);
+    assert_int_equal(act_call(d.node, "a", add_and_lose, &d, NULL), MESH_ENOTSAVED);
+    assert_int_equal(act_number(d.node, "a", act_add, &zero), 110);
+    durable_close(&d);
+}
+
+static int cast_call_and_lose(struct scene *s)
+{
+    s->agent->n++;
+    int rc = act_cast(s->node, "b", act_add, NULL);
+    rc = rc ? rc : act_call(s->node, "b", act_ok, NULL, NULL);
+    overwrite((struct durable *)(uintptr_t)s->arg, "a", 41);
+    return rc ? rc : reply_number(s->from, s->agent->n);
+}
+
+static void a_call_that_is_saved_in_part_is_not_refused(void **state)
+{
+    struct durable d;
+    (void)state;
+    durable_open(&d, true);
+    assert_int_equal(act_call(d.node, "a", cast_call_and_lose, &d, NULL), MESH_ELOST);
+    durable_close(&d);
+}
+
+/* The commit of the write has taken effect when the read begins, and only its confirmation is on the way. */
+static void a_read_does_not_rely_on_a_commit_in_flight(void **state)
+{
+    struct durable d;
+    struct outcome write = OUTCOME_INIT, read = OUTCOME_INIT, behind = OUTCOME_INIT;
+    const int zero = 0;
+    (void)state;
+    durable_open(&d, true);
+    fake_set(&d.fake, &d.fake.lose, UINT32_MAX);
+    call_async(d.node, "a", act_add, NULL, &write);
+    fake_await(&d.fake, &d.fake.begun, 1);
+    overwrite(&d, "a", 41);
+    call_async(d.node, "a", act_add, &zero, &read);
+    call_async(d.node, "a", act_add, &zero, &behind);
+    script_await(&script.saves, 3); /* so the step of the first read has ended */
+    fake_set(&d.fake, &d.fake.lose, 0);
+    gate_await(&write.gate, 1);
+    gate_await(&read.gate, 1);
+    gate_await(&behind.gate, 1);
+    assert_int_equal(write.n, 1);
+    assert_int_equal(read.n, 41);
     durable_close(&d);
 }
 
@@ -644,6 +707,9 @@ int main(void)
         cmocka_unit_test(a_read_of_a_shared_store_asks_it),
         cmocka_unit_test(what_another_node_has_saved_is_not_lost),
         cmocka_unit_test(a_step_that_has_called_others_is_not_repeated),
+        cmocka_unit_test(a_call_that_is_discarded_twice_has_had_no_effect),
+        cmocka_unit_test(a_call_that_is_saved_in_part_is_not_refused),
+        cmocka_unit_test(a_read_does_not_rely_on_a_commit_in_flight),
         cmocka_unit_test(a_lost_confirmation_is_no_refusal),
         cmocka_unit_test(a_state_that_cannot_be_read_starts_nothing),
         cmocka_unit_test(a_step_that_crashes_has_not_happened),
