@@ -187,7 +187,7 @@ static void crowd(uint32_t count, const char *suffix)
     bench_must(mesh_register_capability(node, "bench", NULL), "registering the capability");
     bench_populate(node, count + BENCH_CALLERS);
     uint32_t first = count + BENCH_CALLERS;
-    report("crowded", suffix, NEWCOMERS / ((double)bench_swarm(node, call_newcomers, &first) * 1e-9), "1/s");
+    report("crowded", suffix, (double)NEWCOMERS / ((double)bench_swarm(node, call_newcomers, &first) * 1e-9), "1/s");
     if (bench_stats(node).refused != 0)
         bench_die("calls were refused although others were idle");
     bench_stop(node);

@@ -64,7 +64,7 @@ static double place(const struct axis *axis, double value)
 {
     double exponent = value > 0 ? log10(value) : axis->low;
     double share = (exponent - axis->low) / (axis->high - axis->low);
-    return LEFT + (RIGHT - LEFT) * fmin(fmax(share, 0.004), 1.0);
+    return (double)LEFT + (RIGHT - LEFT) * fmin(fmax(share, 0.004), 1.0);
 }
 
 /* The strictest target of a bench; false if it has none. */
@@ -160,7 +160,7 @@ static void draw_panel(const struct results *results, const struct panel *panel,
         }
         double x = place(&axis, r->median);
         fprintf(to, "<rect x=\"%d\" y=\"%d\" width=\"%.1f\" height=\"%d\" fill=\"%s\"><title>%s</title></rect>", LEFT,
-                at, x - LEFT, BAR - 3, colour_of(r->who), r->who);
+                at, x - (double)LEFT, BAR - 3, colour_of(r->who), r->who);
         fprintf(to, "<text class=\"s\" x=\"%d\" y=\"%d\" text-anchor=\"end\">%s</text>\n", WIDTH - 30, at + 9,
                 table_number(r->median, number));
         if (strcmp(r->who, "mesh") == 0)

@@ -45,7 +45,7 @@ void bench_idle_bytes(const struct bench_options *options)
     if (options->verbose)
         fprintf(stderr, "resident: %.1f MB before, %.1f MB when all were made, %.1f MB after the pause\n",
                 (double)before * 1e-6, (double)busy * 1e-6, (double)after * 1e-6);
-    bench_report("idle_bytes", ((double)after - (double)before) / MILLION, "B");
+    bench_report("idle_bytes", ((double)after - (double)before) / (double)MILLION, "B");
     bench_stop(node);
 }
 

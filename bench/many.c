@@ -103,7 +103,8 @@ void bench_many(const struct bench_options *options)
     bench_sleep_ms(CALM_MS);
     const uint64_t from_ns = bench_now_ns(), cpu_ns = bench_cpu_ns();
     bench_sleep_ms(idle_ms);
-    bench_report("idle_100", 100 * (double)(bench_cpu_ns() - cpu_ns) / (double)(bench_now_ns() - from_ns) / MANY, "%");
+    bench_report("idle_100",
+                 100 * (double)(bench_cpu_ns() - cpu_ns) / (double)(bench_now_ns() - from_ns) / (double)MANY, "%");
     fflush(NULL);
     _exit(0); /* one after the other they would hand over all they have */
 }

@@ -14,7 +14,9 @@
 #include "node/membership.h"
 #include "node/membership_view.h"
 
-enum { BUFFER_BYTES = 16 << 20, UP = UINT32_MAX, DOWN = UINT32_MAX - 1, PATIENCE_MS = 10000 };
+enum { BUFFER_BYTES = 16 << 20, PATIENCE_MS = 10000 };
+#define UP UINT32_MAX
+#define DOWN (UINT32_MAX - 1)
 
 struct end {
     struct errand errand; /* first */

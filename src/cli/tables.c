@@ -394,7 +394,7 @@ static void cli_table_sort_waits(struct told_list *all)
     if (all->count > 1)
         qsort(all->at, all->count, sizeof *all->at, cli_table_compare_begins);
     for (size_t from = 0, to; from < all->count; from = to) {
-        for (to = from + 1; to < all->count && all->at[to].began_ms - all->at[from].began_ms <= TOGETHER_MS;)
+        for (to = from + 1; to < all->count && all->at[to].began_ms - all->at[from].began_ms <= (double)TOGETHER_MS;)
             to++;
         qsort(&all->at[from], to - from, sizeof *all->at, cli_table_compare_ids);
     }

@@ -29,7 +29,7 @@ void progress_init(struct progress *progress, FILE *to)
 static void terminal_draw_bar(FILE *to, uint64_t done, uint64_t total)
 {
     double part = done < total ? (double)done / (double)total : 1;
-    int full = (int)(part * BAR_CELLS);
+    int full = (int)(part * (double)BAR_CELLS);
     char bar[BAR_CELLS + 1];
     memset(bar, '.', BAR_CELLS);
     memset(bar, '#', (size_t)full);

@@ -40,9 +40,10 @@ enum {
 enum posts_news {
     POSTS_AGAIN, /* a pause is over. 0, as timers_signal_at has it */
     POSTS_SAVED,
-    POSTS_REFUSED,  /* the receiver will never take it */
-    POSTS_ANSWERED, /* + the error */
+    POSTS_REFUSED, /* the receiver will never take it */
+    POSTS_NEWS_END,
 };
+#define POSTS_ANSWERED ((uint64_t)POSTS_NEWS_END) /* + the error */
 
 /* ---- Rows ---- */
 

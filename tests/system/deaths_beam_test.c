@@ -274,7 +274,7 @@ static void note_growth(struct growth *g, int round, double now)
 
 static bool grows(const struct growth *g)
 {
-    return g->least > 4.0 * CALLS;
+    return g->least > 4 * CALLS;
 }
 
 /* More rounds than ROUNDS show that what has grown in each of them was kept for later. */

@@ -170,8 +170,8 @@ void interleaved(mesh::node_ref node)
                                                                   {"d", "unwind"}, {"e", "catch"}, {"f", "unwind"}};
     for (int round = 0; round < 20; round++) {
         std::vector<mesh::task<std::string>> tasks;
-        for (const auto &[id, how] : all)
-            tasks.push_back(node.spawn([node, &id = id, &how = how, many = all.size()] {
+        for (const auto &one : all)
+            tasks.push_back(node.spawn([node, &id = one.first, &how = one.second, many = all.size()] {
                 return node.call<std::string>({"cpp", "Sufferer", id}, std::tuple(how, many));
             }));
         for (std::size_t i = 0; i < tasks.size(); i++)

@@ -35,7 +35,7 @@ static void writes(const char *term, const char *json)
     assert_int_equal(mesh_parse(term, strlen(term), &parsed, NULL), MESH_OK);
     assert_int_equal(convert_write(mesh_buf_term(&parsed), &got), MESH_OK);
     assert_int_equal(mesh_buf_append(&got, "", 1), MESH_OK);
-    assert_string_equal(got.data, json);
+    assert_string_equal((const char *)got.data, json);
     mesh_buf_fini(&parsed);
     mesh_buf_fini(&got);
 }
