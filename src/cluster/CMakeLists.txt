@@ -1,6 +1,7 @@
 # One file a line.
 mesh_sources(
     actions.c
+    backing.c
     busy.c
     claims.c
     cluster.c
@@ -13,6 +14,7 @@ mesh_sources(
     members.c
     message.c
     parcel.c
+    partial.c
     plan.c
     reunion.c
     rings.c

@@ -50,6 +50,7 @@ struct claims_question {
 struct claim {
     struct claim *next;
     uint32_t seq;
+    uint64_t opened_ms;
     struct shards set;
     uint16_t *missing; /* for each shard: peers that have not granted */
     uint8_t *fates;    /* an enum fate for each */
@@ -128,6 +129,7 @@ void claims_open(struct cluster *c, struct cluster_cap *cap, struct shards *set)
 {
     struct claim *claim = must_calloc(1, sizeof *claim);
     claim->seq = ++c->claim_seq;
+    claim->opened_ms = c->now_ms;
     claim->set = *set;
     claim->left = set->count;
     claim->missing = must_calloc(set->count, sizeof *claim->missing);
@@ -283,7 +285,7 @@ static void claims_grant(struct cluster_cap *cap, struct claim *claim, struct cl
         return;
     struct cluster_row *row = &cap->rows[claim->set.at[i]];
     if (row->promise == ask->peer && ask->mine[i] >= row->seq && !(row->flags & ROW_DEFERRED))
-        row->promise = NOBODY;
+        row_promise(cap, row, NOBODY);
     ask->answers[i] = ANSWER_GRANTED;
     claim->missing[i]--;
     claim->changed = true;
@@ -474,18 +476,39 @@ void claims_drop_one(struct cluster *c, struct cluster_cap *cap, uint32_t shard)
     }
 }
 
+static bool claims_objects(const struct claims_question *ask, uint32_t i)
+{
+    return ask->answers[i] == ANSWER_REFUSED || ask->answers[i] == ANSWER_PROMISED;
+}
+
+/* Grants from before the links changed may block the node that the peers' views name now. The plan claims again. */
+void claims_drop_blocked(struct cluster *c, struct cluster_cap *cap, uint64_t since_ms)
+{
+    for (struct claim *claim = cap->claims; claim != NULL; claim = claim->next)
+        for (uint32_t j = 0; claim->opened_ms <= since_ms && j < claim->count; j++)
+            for (uint32_t i = 0; i < claim->set.count; i++)
+                if (claim->fates[i] == FATE_WANTED && claims_objects(&claim->asks[j], i)) {
+                    claim->fates[i] = FATE_DROPPED;
+                    claim->changed = c->dirty = true;
+                }
+}
+
+static void claims_withdraw_grant(struct cluster *c, struct claim *claim, struct claims_question *ask, uint32_t i)
+{
+    ask->answers[i] = ANSWER_UNASKED;
+    claim->missing[i]++;
+    claims_send_again(claim, ask);
+    c->dirty = true;
+}
+
 /* The peer has granted this shard, and got states of it since: it is asked again, and sends them. */
 void claims_ask_again(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t slot)
 {
     for (struct claim *claim = cap->claims; claim != NULL; claim = claim->next) {
         const int32_t i = shards_find(&claim->set, shard);
         struct claims_question *ask = i >= 0 ? claims_ask_of(claim, slot) : NULL;
-        if (ask == NULL || claim->fates[i] != FATE_WANTED || ask->answers[i] != ANSWER_GRANTED)
-            continue;
-        ask->answers[i] = ANSWER_UNASKED;
-        claim->missing[i]++;
-        claims_send_again(claim, ask);
-        c->dirty = true;
+        if (ask != NULL && claim->fates[i] == FATE_WANTED && ask->answers[i] == ANSWER_GRANTED)
+            claims_withdraw_grant(c, claim, ask, (uint32_t)i);
     }
 }
 
@@ -503,7 +526,7 @@ static void claims_hold(struct cluster *c, struct cluster_cap *cap, uint32_t sha
     struct cluster_row *row = &cap->rows[shard];
     row->state = ROW_HELD;
     row->flags &= ROW_MIXED;
-    row->promise = SELF;
+    row_promise(cap, row, SELF);
     row->seq = 0;
     row->epoch = clock_next(c);
     cap->held++;
@@ -539,6 +562,14 @@ static bool claims_still_open(const struct claim *claim, uint32_t i)
     return false;
 }
 
+/* Rule 11: a peer that has granted shard i and backs another node by now is asked again. */
+static void claims_verify_grants(struct cluster *c, const struct cluster_cap *cap, struct claim *claim, uint32_t i)
+{
+    for (uint32_t j = 0; c->config.majority_of != 0 && j < claim->count; j++)
+        if (!backing_from(c, cap, claim->set.at[i], claim->asks[j].peer))
+            claims_withdraw_grant(c, claim, &claim->asks[j], i);
+}
+
 static void claims_finish(struct cluster *c, struct cluster_cap *cap, struct claim *claim)
 {
     struct shards held = {NULL, 0, 0}, dropped = {NULL, 0, 0};
@@ -546,6 +577,8 @@ static void claims_finish(struct cluster *c, struct cluster_cap *cap, struct cla
     claim->changed = false;
     for (uint32_t i = 0; i < claim->set.count; i++) {
         const bool ready = c->synced && !c->suspect && !bit_get(leaving, claim->set.at[i]);
+        if (claim->fates[i] == FATE_WANTED && claim->missing[i] == 0)
+            claims_verify_grants(c, cap, claim, i);
         if (claim->fates[i] == FATE_WANTED && claim->missing[i] == 0 && !ready) {
             claim->changed = true; /* later */
         } else if (claim->fates[i] == FATE_WANTED && claim->missing[i] == 0) {
@@ -603,7 +636,7 @@ static uint64_t claims_run_ask(struct cluster *c, struct cluster_cap *cap, struc
         if (claim->fates[i] == FATE_ENDED)
             continue;
         open = open || claims_owed(claim, ask, i);
-        refused = refused || ask->answers[i] == ANSWER_REFUSED || ask->answers[i] == ANSWER_PROMISED;
+        refused = refused || claims_objects(ask, i);
     }
     if (met(c, ask->peer) && (ask->again || refused)) {
         due = ask->sent_ms + (ask->again ? AGAIN_MS : CLAIMS_RETRY_MS);
@@ -667,6 +700,32 @@ void claims_excuse(struct cluster *c, uint64_t gap_ms)
         for (struct claim *claim = c->capabilities[i]->claims; claim != NULL; claim = claim->next)
             for (uint32_t j = 0; j < claim->count; j++)
                 claim->asks[j].waited_ms += gap_ms;
+}
+
+/* The holder itself is best, then a bridge that has promised the shard, then one whose ring names another node. */
+static uint16_t claims_best_objector(const struct cluster *c, const struct claim *claim, uint32_t i, uint16_t holder)
+{
+    uint16_t promiser = NOBODY, refuser = NOBODY;
+    for (uint32_t j = 0; j < claim->count; j++) {
+        const struct claims_question *ask = &claim->asks[j];
+        if (ask->answers[i] == ANSWER_MOVING)
+            return NOBODY;
+        if (ask->peer == holder && ask->answers[i] == ANSWER_REFUSED && (c->partitioned || partial_differs(c, holder)))
+            return holder;
+        if (claims_objects(ask, i) && partial_is_bridge(c, ask->peer))
+            *(ask->answers[i] == ANSWER_PROMISED ? &promiser : &refuser) = ask->peer;
+    }
+    return promiser != NOBODY ? promiser : refuser;
+}
+
+uint16_t claims_detour(const struct cluster *c, const struct cluster_cap *cap, uint32_t shard)
+{
+    for (const struct claim *claim = cap->claims; c->differing > 0 && claim != NULL; claim = claim->next) {
+        const int32_t i = shards_find(&claim->set, shard);
+        if (i >= 0 && claim->fates[i] != FATE_ENDED)
+            return claims_best_objector(c, claim, (uint32_t)i, cap->rows[shard].promise);
+    }
+    return NOBODY;
 }
 
 bool claims_stuck(const struct cluster_cap *cap, uint32_t shard)

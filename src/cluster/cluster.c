@@ -87,6 +87,7 @@ static void cluster_run_capability(struct cluster *c, struct cluster_cap *cap)
     views_refresh(c, cap);
     plan_run(c, cap);
     claims_run(c, cap);
+    backing_run(c, cap);
     reunion_run(c, cap);
     rivals_run(c, cap);
     c->dirty |= plan_goes_on(cap);
@@ -103,6 +104,7 @@ void cluster_run(struct cluster *c)
         c->dirty = false;
         c->wake_ms = UINT64_MAX;
         members_run(c);
+        partial_run(c);
         tables_run(c); /* before the claims that follow from it */
         for (uint32_t i = 0; i < c->capability_count; i++)
             cluster_run_capability(c, c->capabilities[i]);
@@ -143,6 +145,8 @@ static int cluster_dispatch(struct cluster *c, uint16_t peer, const struct clust
         return grants_hold(c, peer, m);
     case OP_YIELD:
         return grants_yield(c, peer, m);
+    case OP_BACKS:
+        return backing_receive(c, peer, m);
     case OP_KEEP:
         return tables_receive_keep(c, peer, m);
     case OP_LEFT:

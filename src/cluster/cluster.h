@@ -238,6 +238,7 @@ struct cluster_request {
                       (0),  and may go once more elsewhere (CLUSTER_HOPS_MAX - 1) */
     bool moved;    /* its sender understands MOVED: a call of a C node */
     bool followed; /* it was sent here by CLUSTER_FOLLOW */
+    uint64_t waited_ms; /* since the first CLUSTER_WAIT for a call at this node; 0 for a cast */
 };
 
 enum cluster_way {
@@ -249,7 +250,10 @@ enum cluster_way {
     CLUSTER_REFUSED, /* with the error in *error */
 };
 
-enum { CLUSTER_HOPS_MAX = 2 };
+enum {
+    CLUSTER_HOPS_MAX = 2,
+    CLUSTER_DETOUR_HOPS_MAX = 4, /* of a request whose sender has other links than this node */
+};
 
 enum cluster_way cluster_route(struct cluster *c, const struct cluster_request *request, uint16_t *peer, int *error);
 
@@ -264,8 +268,9 @@ uint64_t cluster_apart_ms(const struct cluster *c);
 
 /* What a node says in its hello that it understands. A bit is only added when all that belongs to it is there. */
 enum cluster_knowledge {
-    CLUSTER_POSTS = 1, /* runtime/posts.h */
-    CLUSTER_KEYS = 2,  /* runtime/keys.h */
+    CLUSTER_POSTS = 1,   /* runtime/posts.h */
+    CLUSTER_KEYS = 2,    /* runtime/keys.h */
+    CLUSTER_BACKING = 8, /* it has the policy `majority`, and reports its promises: backing.c */
 };
 
 /* Whether a peer does. */

@@ -95,7 +95,7 @@ void grants_release(struct cluster *c, struct cluster_cap *cap, uint32_t shard, 
     cap->releasing++;
     row->state = ROW_RELEASING;
     row->flags = (uint8_t)((row->flags & ROW_MIXED) | (to != NOBODY ? ROW_GIVEN : 0));
-    row->promise = to;
+    row_promise(cap, row, to);
     row->seq = seq;
     reunion_forget(c, cap, shard, to);
     busy_redirect(c, cap, shard, to);
@@ -116,7 +116,7 @@ static enum grants_verdict grants_judge(struct cluster *c, struct cluster_cap *c
     }
     if (row->state == ROW_RELEASING || row->flags & ROW_DEFERRED) {
         if (row->promise == NOBODY)
-            row->promise = slot;
+            row_promise(cap, row, slot);
         if (row->promise != slot)
             return VERDICT_PROMISED;
         row->seq = seq;
@@ -129,7 +129,7 @@ static enum grants_verdict grants_judge(struct cluster *c, struct cluster_cap *c
         return VERDICT_REFUSED;
     if (leaving && row->seq != 0) /* until the last claimer has acknowledged its states, or they are back here */
         return VERDICT_REFUSED;
-    row->promise = slot;
+    row_promise(cap, row, slot);
     row->seq = seq;
     row->epoch = clock_next(c);
     if (row->flags & ROW_PARCELS) {
@@ -180,15 +180,19 @@ static void grants_judge_all(struct cluster *c, struct cluster_cap *cap, uint16_
 
 /* ---- the answer ---- */
 
-static void grants_put_verdict(struct writer *w, enum cluster_field f, const struct shards *set, uint32_t total)
+static void grants_put_set(struct writer *w, enum cluster_field f, const struct shards *set, uint32_t total)
 {
     mesh_buf bytes;
-    if (set->count == 0)
-        return;
     mesh_buf_init(&bytes);
     writer_must(shards_put(set, total, &bytes));
     writer_bytes(w, f, mesh_buf_bytes(&bytes));
     mesh_buf_fini(&bytes);
+}
+
+static void grants_put_verdict(struct writer *w, enum cluster_field f, const struct shards *set, uint32_t total)
+{
+    if (set->count > 0)
+        grants_put_set(w, f, set, total);
 }
 
 /* The first shard from place i on whose grantee and claim are new in the list; its group in *group. */
@@ -256,6 +260,8 @@ static void grants_answer(struct cluster *c, struct cluster_cap *cap, uint16_t s
     struct writer w;
     if (cap != NULL)
         busy_offer(c, cap, &verdicts[VERDICT_GRANTED], slot);
+    if (verdicts[VERDICT_GRANTED].count + verdicts[VERDICT_MOVING].count > 0)
+        backing_report(c, cap, slot); /* ahead of the grant, which counts only with it */
     writer_begin(&w, MESSAGE_VERSION, OP_GRANT);
     writer_number(&w, F_CLOCK, clock_next(c));
     writer_number(&w, F_DIGEST, c->digest);
@@ -349,7 +355,7 @@ static void grants_end_promise(struct cluster_cap *cap, uint32_t shard, struct s
     struct cluster_row *row = &cap->rows[shard];
     if (row->flags & ROW_GIVEN)
         shards_push(given, shard);
-    row->promise = NOBODY;
+    row_promise(cap, row, NOBODY);
     row->flags &= (uint8_t) ~(ROW_DEFERRED | ROW_GIVEN);
     cap->replan = cap->notify = true;
 }
@@ -387,7 +393,7 @@ static void grants_begin_telling(struct cluster *c, struct writer *w, const stru
     writer_number(w, F_CLOCK, clock_next(c));
     writer_bytes(w, F_CAP, capability_name(cap));
     writer_number(w, F_SHARDS, cap->row_count);
-    grants_put_verdict(w, F_SET, set, cap->row_count);
+    grants_put_set(w, F_SET, set, cap->row_count);
 }
 
 /* hold or yield: to all. */
@@ -398,13 +404,24 @@ void grants_tell(struct cluster *c, struct cluster_cap *cap, enum op op, const s
     action_broadcast(c, &w);
 }
 
-void grants_decline(struct cluster *c, struct cluster_cap *cap, const struct shards *set, uint16_t slot)
+void grants_tell_one(struct cluster *c, struct cluster_cap *cap, enum op op, const struct shards *set, uint16_t slot)
 {
     struct writer w;
-    if (set->count == 0)
-        return;
-    grants_begin_telling(c, &w, cap, OP_YIELD, set);
+    grants_begin_telling(c, &w, cap, op, set);
     action_send(c, slot, &w);
+}
+
+void grants_decline(struct cluster *c, struct cluster_cap *cap, const struct shards *set, uint16_t slot)
+{
+    if (set->count > 0)
+        grants_tell_one(c, cap, OP_YIELD, set, slot);
+}
+
+void grants_give_up(struct cluster *c, struct cluster_cap *cap, const struct shards *set)
+{
+    for (uint32_t i = 0; i < set->count; i++)
+        grants_release(c, cap, set->at[i], NOBODY, 0);
+    grants_tell(c, cap, OP_YIELD, set);
 }
 
 int grants_given(struct cluster *c, struct cluster_cap *cap, uint16_t slot, const struct cluster_message *m)
@@ -424,7 +441,7 @@ int grants_given(struct cluster *c, struct cluster_cap *cap, uint16_t slot, cons
     return error;
 }
 
-bool grants_believe(struct cluster *c, struct cluster_row *row, uint16_t slot, uint64_t clock)
+bool grants_believe(struct cluster *c, struct cluster_cap *cap, struct cluster_row *row, uint16_t slot, uint64_t clock)
 {
     bool mine = row->state == ROW_HELD || row->state == ROW_RELEASING || row->flags & ROW_DEFERRED;
     bool promised = row->promise != NOBODY && linked(c, row->promise);
@@ -432,7 +449,7 @@ bool grants_believe(struct cluster *c, struct cluster_row *row, uint16_t slot, u
         return false;
     if (row->promise != slot)
         row->seq = 0;
-    row->promise = slot;
+    row_promise(cap, row, slot);
     row->epoch = clock;
     row->flags &= (uint8_t)~ROW_GIVEN;
     return true;

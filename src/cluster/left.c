@@ -177,7 +177,7 @@ void left_give(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint1
         left_note(cap, shard, slot);
         reunion_forget(c, cap, shard, slot);
     } else if (row->state == ROW_CLAIMING && row->flags & ROW_PARCELS) {
-        row->promise = slot; /* more may be on its way here: first the claim has to end */
+        row_promise(cap, row, slot); /* more may be on its way here: first the claim has to end */
         row->seq = 0;
         row->epoch = clock_next(c);
         row->flags |= ROW_DEFERRED;

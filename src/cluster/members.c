@@ -202,6 +202,7 @@ void members_announce(struct cluster *c)
 static void cluster_member_links_changed(struct cluster *c, uint64_t by)
 {
     c->digest += by;
+    c->links_ms = c->topology_ms = c->now_ms;
     cluster_member_collect(c);
     cluster_member_recount(c);
 }
@@ -209,6 +210,8 @@ static void cluster_member_links_changed(struct cluster *c, uint64_t by)
 static void cluster_member_set_digest(struct cluster *c, struct member *m, uint64_t digest)
 {
     bool differed = m->digest != c->digest, differs = digest != c->digest;
+    if (digest != m->digest)
+        m->digest_ms = c->topology_ms = c->now_ms;
     m->digest = digest;
     if (c->recount)
         return;
@@ -304,7 +307,7 @@ static bool cluster_member_hash_linked(const struct cluster *c, uint64_t hash, u
     return false;
 }
 
-static struct stranger *cluster_member_stranger_of(struct cluster *c, uint64_t identity)
+const struct stranger *members_stranger(const struct cluster *c, uint64_t identity)
 {
     for (uint32_t i = 0; i < c->stranger_count; i++)
         if (c->strangers[i].identity == identity)
@@ -314,7 +317,7 @@ static struct stranger *cluster_member_stranger_of(struct cluster *c, uint64_t i
 
 static void cluster_member_meet_stranger(struct cluster *c, uint64_t identity, mesh_bytes name)
 {
-    if (cluster_member_stranger_of(c, identity) != NULL || c->stranger_count == CLUSTER_MEMBERS_MAX)
+    if (members_stranger(c, identity) != NULL || c->stranger_count == CLUSTER_MEMBERS_MAX)
         return;
     if (c->strangers == NULL)
         c->strangers = must_calloc(CLUSTER_MEMBERS_MAX, sizeof *c->strangers);
@@ -368,6 +371,7 @@ int members_list(struct cluster *c, uint16_t slot, const struct cluster_message 
     m->missing = missing;
     m->missing_count = count;
     m->listed = message_number(msg, F_DIGEST);
+    m->relist = false;
     cluster_member_set_digest(c, m, m->listed);
     c->check_ms = c->now_ms;
     c->dirty = true;
@@ -388,6 +392,7 @@ static bool cluster_member_copy_list(struct cluster *c, struct member *m)
         memcpy(m->missing, other->missing, other->missing_count * sizeof *m->missing);
         m->missing_count = other->missing_count;
         m->listed = m->digest;
+        m->relist = other->relist;
         return true;
     }
     return false;
@@ -427,8 +432,10 @@ static bool cluster_member_satisfied(struct cluster *c, uint16_t slot, struct me
         cluster_member_ask(c, slot, asked);
         return false;
     }
+    if (m->relist)
+        cluster_member_ask(c, slot, asked);
     for (uint32_t i = 0; i < m->missing_count; i++) {
-        const struct stranger *s = cluster_member_stranger_of(c, m->missing[i]);
+        const struct stranger *s = members_stranger(c, m->missing[i]);
         if (s != NULL && c->now_ms < s->since_ms + c->config.join_ms && !cluster_member_identity_linked(c, s->identity))
             return false;
     }
@@ -574,6 +581,9 @@ void cluster_link_down(struct cluster *c, uint16_t peer)
     }
     tables_forget(c, peer);
     if (m->kind == CLUSTER_C) {
+        for (uint16_t slot = 1; slot < c->member_count; slot++)
+            c->members[slot].relist = true;
+        backing_link_changed(c, peer);
         handoff_link_down(c, peer);
         grants_link_down(c, peer);
         claims_link_down(c, peer);
@@ -600,6 +610,8 @@ void members_met(struct cluster *c, uint16_t slot, uint32_t version, uint64_t di
         c->reunited_ms = c->now_ms + c->config.claim_ms;
     }
     m->digest = digest;
+    m->digest_ms = c->now_ms;
+    backing_link_changed(c, slot);
     cluster_member_recount(c);
     struct member *self = &c->members[SELF];
     if (downs < FLAP_MS && cluster_member_rest(c, downs) > self->rest_ms)

@@ -26,6 +26,7 @@
     X(AGAIN, "again")   /* what was refused may be asked for again */                                                  \
     X(HOLD, "hold")     /* the sender has come to hold shards */                                                       \
     X(YIELD, "yield")   /* the sender has given shards up without having been asked */                                 \
+    X(BACKS, "backs")   /* the shards that the sender currently promises to the receiver */                            \
     X(KEEP, "keep")     /* the sender goes on holding shards that both hold, or of which the receiver has states */    \
     X(LEFT, "left")     /* the sender has states of these shards, and does not hold them */                            \
     X(PARCEL, "parcel") /* snapshots of a shard that moves */                                                          \

@@ -6,9 +6,14 @@
  * because it granted. Rule 7: a call of a C node is answered MOVED and sent again by its sender's node; casts, and what
  * BEAM nodes send, are forwarded. After two hops a request waits where it is; it never goes back where it came from.
  *
+ * During a partial partition (partial.c) the holder may be out of reach. The request then goes to a bridge, which
+ * forwards calls too: MOVED could name a node that their sender is not linked to.
+ *
  * One exception: a request that was forwarded to the giver of a busy process, which has ended meanwhile, goes back to
  * the forwarder. The parcel that says so runs ahead of it on the same stream, so it cannot come a second time. */
 #include "cluster/state.h"
+
+enum { ROUTE_PATIENCE_MS = 500 }; /* how long a call waits at one node during a partial partition */
 
 /* The peer to ask, SELF, or NOBODY. */
 static uint16_t cluster_route_target_of(struct cluster *c, struct cluster_cap *cap, uint32_t shard)
@@ -24,14 +29,25 @@ static uint16_t cluster_route_target_of(struct cluster *c, struct cluster_cap *c
     return owner;
 }
 
-static enum cluster_way cluster_route_send_on(const struct cluster_request *r, uint16_t target, uint16_t *peer)
+/* The ring names this node, which does not hold the shard. Returns a peer that may reach the holder, or SELF. */
+static uint16_t cluster_route_detour(const struct cluster *c, const struct cluster_cap *cap,
+                                     const struct cluster_request *r)
 {
-    bool tired = r->hops >= CLUSTER_HOPS_MAX && (r->from == SELF || !r->moved);
+    const bool claimed = cap->rows != NULL && cap->rows[r->key.shard].state == ROW_CLAIMING;
+    const uint16_t detour = claimed ? claims_detour(c, cap, r->key.shard) : partial_find_bridge(c, r->from);
+    return detour != NOBODY ? detour : SELF;
+}
+
+static enum cluster_way cluster_route_send_on(const struct cluster *c, const struct cluster_request *r, uint16_t target,
+                                              uint16_t *peer)
+{
+    const bool detours = partial_differs(c, r->from), redirects = r->from != SELF && r->moved && !detours;
+    bool tired = !redirects && r->hops >= (detours ? CLUSTER_DETOUR_HOPS_MAX : CLUSTER_HOPS_MAX);
     bool back = r->from != SELF && target == r->from;
     if ((tired || back) && !r->followed)
         return CLUSTER_WAIT;
     *peer = target;
-    return r->from != SELF && r->moved ? CLUSTER_MOVED : CLUSTER_TO;
+    return redirects ? CLUSTER_MOVED : CLUSTER_TO;
 }
 
 static enum cluster_way cluster_route_refuse(int why, int *error)
@@ -52,7 +68,8 @@ static enum cluster_way cluster_route_follow_busy(struct cluster *c, const struc
     return CLUSTER_FOLLOW;
 }
 
-enum cluster_way cluster_route(struct cluster *c, const struct cluster_request *r, uint16_t *peer, int *error)
+static enum cluster_way cluster_route_decide(struct cluster *c, const struct cluster_request *r, uint16_t *peer,
+                                             int *error)
 {
     struct cluster_cap *cap = capability_find(c, r->key.capability);
     if (!c->quorum)
@@ -76,9 +93,21 @@ enum cluster_way cluster_route(struct cluster *c, const struct cluster_request *
     if (claims_stuck(cap, r->key.shard))
         return cluster_route_refuse(MESH_ENOQUORUM, error);
     uint16_t target = cluster_route_target_of(c, cap, r->key.shard);
-    if (r->from == SELF && r->hint != SELF && linked(c, r->hint) && (row == NULL || row->state != ROW_CLAIMING))
+    if (target == SELF)
+        target = cluster_route_detour(c, cap, r);
+    const bool expected_here = target == SELF && row != NULL && row->state == ROW_CLAIMING;
+    if (r->from == SELF && r->hint != SELF && linked(c, r->hint) && !expected_here)
         target = r->hint;
     if (target == SELF || target == NOBODY)
         return CLUSTER_WAIT;
-    return cluster_route_send_on(r, target, peer);
+    return cluster_route_send_on(c, r, target, peer);
+}
+
+enum cluster_way cluster_route(struct cluster *c, const struct cluster_request *r, uint16_t *peer, int *error)
+{
+    const enum cluster_way way = cluster_route_decide(c, r, peer, error);
+    /* Waking resets the hop count, so a call that is passed on after each wait could circle until its deadline. */
+    const bool circles = (way == CLUSTER_TO || way == CLUSTER_MOVED) && r->from != SELF && r->waited_ms > 0;
+    const bool overdue = way == CLUSTER_WAIT && r->waited_ms >= ROUTE_PATIENCE_MS;
+    return c->partitioned && (circles || overdue) ? cluster_route_refuse(MESH_ENOQUORUM, error) : way;
 }

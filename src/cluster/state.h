@@ -9,6 +9,8 @@
  *   yield.c     shards that are left to a BEAM node before it has said that it has them
  *   claims.c    shards that this node asks for; rule 1, epochs, policies
  *   grants.c    shards that others ask for; rules 4 and 5
+ *   backing.c   whether a majority backs a hold; rule 11
+ *   partial.c   partial partitions; rule 12
  *   handoff.c   processes on their way from one holder to the next
  *   parcel.c    one of them
  *   busy.c      those that are inside a handler meanwhile
@@ -35,6 +37,7 @@ enum {
     RULE_CONFLICT = 6,
     RULE_REUNION = 9,
     RULE_FOUNDED = 10,
+    RULE_BACKING = 11,
     BEAM_SHARDS = 4096,
     CLUSTER_WORDS = CLUSTER_MEMBERS_MAX / 64,
 };
@@ -89,9 +92,11 @@ struct member {
     uint32_t entry_count;
     char *store; /* of its durable processes, as people know it; NULL: it has none, or does not say */
 
-    uint64_t digest;   /* of its links, as it announced them last */
-    uint64_t listed;   /* the digest that `missing` belongs to; 0: none */
-    uint64_t *missing; /* identities of nodes that it is linked to, and this node was not when the list came */
+    uint64_t digest;    /* of its links, as it announced them last */
+    uint64_t digest_ms; /* when that last changed */
+    bool relist;        /* this node has lost a link since the list came, so `missing` may be incomplete */
+    uint64_t listed;    /* the digest that `missing` belongs to; 0: none */
+    uint64_t *missing;  /* identities of nodes that it is linked to, and this node was not when the list came */
     uint32_t missing_count;
     uint64_t differs_ms; /* since when its digest is not ours */
     uint64_t asked_ms;   /* when its list was asked for last */
@@ -148,6 +153,7 @@ struct cluster_row {
     uint8_t flags;
 };
 
+struct backing;
 struct busy;
 struct claim;
 struct echoes;
@@ -196,6 +202,8 @@ struct cluster_cap {
     bool moves_on;                /* moves wait for those that are under way */
     uint64_t owed[CLUSTER_WORDS]; /* peers that were refused something */
     bool notify;                  /* and may ask again */
+    bool promises_changed;        /* since backing_report */
+    struct backing *backing;      /* or NULL */
     struct claim *claims;
     struct reunion *reunions;
     struct left *left;     /* who is to have states that are on their way to another; or NULL */
@@ -250,6 +258,10 @@ struct cluster {
     uint64_t links_digest;                /* … and of which links: those who ask for it are many when many differ */
     struct stranger *strangers;
     uint32_t stranger_count;
+    uint64_t links_ms;    /* the last change of this node's links to C nodes */
+    uint64_t topology_ms; /* the last change of those, or of a peer's */
+    bool partitioned;     /* partially: partial.c */
+    uint64_t reroute_ms;  /* when waiting requests are routed again during a partial partition */
 
     struct founding founded, elder; /* of this node's cluster; of the oldest that it has met, and is about to be of */
     uint64_t elder_met_ms;
@@ -316,6 +328,12 @@ static inline mesh_bytes capability_name(const struct cluster_cap *cap)
     return (mesh_bytes){cap->name, cap->len};
 }
 
+static inline void row_promise(struct cluster_cap *cap, struct cluster_row *row, uint16_t slot)
+{
+    cap->promises_changed |= row->promise != slot;
+    row->promise = slot;
+}
+
 static inline void wake_by(struct cluster *c, uint64_t ms)
 {
     if (ms < c->wake_ms)
@@ -343,7 +361,8 @@ void action_plain(struct cluster *c, enum cluster_action_kind kind, uint16_t pee
 void actions_fini(struct cluster *c);
 
 /* members.c */
-uint16_t member_find(const struct cluster *c, mesh_bytes name); /* NOBODY: there is none */
+uint16_t member_find(const struct cluster *c, mesh_bytes name);                      /* NOBODY: there is none */
+const struct stranger *members_stranger(const struct cluster *c, uint64_t identity); /* NULL: it is none */
 void members_run(struct cluster *c);
 void members_met(struct cluster *c, uint16_t slot, uint32_t version, uint64_t digest, uint64_t downs);
 void members_announce(struct cluster *c); /* `links` goes out soon, also if none has changed */
@@ -398,6 +417,10 @@ void claims_open(struct cluster *c, struct cluster_cap *cap, struct shards *set)
 void claims_drop(struct cluster *c, struct cluster_cap *cap, bool may);
 void claims_ask_again(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t slot);
 void claims_drop_one(struct cluster *c, struct cluster_cap *cap, uint32_t shard);
+/* Drops the shards that a peer has refused or promised elsewhere, from the claims opened before since_ms. */
+void claims_drop_blocked(struct cluster *c, struct cluster_cap *cap, uint64_t since_ms);
+/* The peer that blocks the claim of this shard and can route a request towards its holder; NOBODY: there is none. */
+uint16_t claims_detour(const struct cluster *c, const struct cluster_cap *cap, uint32_t shard);
 void claims_run(struct cluster *c, struct cluster_cap *cap);
 int claims_granted(struct cluster *c, uint16_t slot, const struct cluster_message *m);
 void claims_again(struct cluster *c, uint16_t slot, const struct cluster_message *m);
@@ -420,9 +443,28 @@ void grants_link_down(struct cluster *c, uint16_t slot);
 void grants_deferred(struct cluster *c, struct cluster_cap *cap, uint32_t shard); /* a dropped claim has ended */
 void grants_release(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t to, uint32_t seq);
 /* The peer says, at this clock, that it holds the shard: believed unless something later is known. */
-bool grants_believe(struct cluster *c, struct cluster_row *row, uint16_t slot, uint64_t clock);
+bool grants_believe(struct cluster *c, struct cluster_cap *cap, struct cluster_row *row, uint16_t slot, uint64_t clock);
 void grants_decline(struct cluster *c, struct cluster_cap *cap, const struct shards *set, uint16_t slot);
 void grants_tell(struct cluster *c, struct cluster_cap *cap, enum op op, const struct shards *set);
+void grants_tell_one(struct cluster *c, struct cluster_cap *cap, enum op op, const struct shards *set, uint16_t slot);
+/* Releases held shards that no node has claimed, and tells all peers. */
+void grants_give_up(struct cluster *c, struct cluster_cap *cap, const struct shards *set);
+
+/* backing.c */
+/* Reports to the peers whose promises have changed, and to the grantee (or NOBODY) in any case. */
+void backing_report(struct cluster *c, struct cluster_cap *cap, uint16_t grantee);
+int backing_receive(struct cluster *c, uint16_t slot, const struct cluster_message *m);
+void backing_link_changed(struct cluster *c, uint16_t slot);
+/* Whether the peer backs this node's hold or claim. Always true without the policy `majority`. */
+bool backing_from(const struct cluster *c, const struct cluster_cap *cap, uint32_t shard, uint16_t slot);
+void backing_run(struct cluster *c, struct cluster_cap *cap);
+void backing_fini(struct cluster_cap *cap); /* before the rows are freed */
+
+/* partial.c */
+bool partial_differs(const struct cluster *c, uint16_t slot);   /* the peer's list shows other links than this node's */
+bool partial_is_bridge(const struct cluster *c, uint16_t slot); /* the peer reaches a node that this one cannot */
+uint16_t partial_find_bridge(const struct cluster *c, uint16_t except); /* NOBODY: there is none */
+void partial_run(struct cluster *c);
 
 /* handoff.c */
 void handoff_add(struct cluster *c, struct cluster_cap *cap, const struct cluster_key *key,

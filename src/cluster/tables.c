@@ -62,6 +62,7 @@ static void cluster_table_free_capability(struct cluster_cap *cap)
 {
     claims_fini(cap);
     reunion_fini(cap);
+    backing_fini(cap);
     left_fini(cap);
     rivals_fini(cap);
     busy_clear(cap);
@@ -496,7 +497,7 @@ void tables_hello(struct cluster *c, uint16_t slot)
     writer_number(&w, F_DOWNS, lately ? m->downs : 0);
     writer_number(&w, F_NOW, c->now_ms);
     founded_put(c, &w);
-    writer_number(&w, F_KNOWS, CLUSTER_POSTS | CLUSTER_KEYS);
+    writer_number(&w, F_KNOWS, CLUSTER_POSTS | CLUSTER_KEYS | (c->config.majority_of != 0 ? CLUSTER_BACKING : 0));
     cluster_table_put_entries(c, &w);
     cluster_table_put_holds(c, &w);
     left_put(c, &w);
@@ -527,12 +528,12 @@ static enum cluster_table_meeting cluster_table_meet_hold(struct cluster *c, str
         return mine ? MEETING_KEPT : MEETING_LOST;
     }
     if (row->state == ROW_RELEASING && row->promise == NOBODY) { /* what is still here belongs there */
-        row->promise = slot;
+        row_promise(cap, row, slot);
         row->seq = 0;
         busy_redirect(c, cap, shard, slot);
     }
     bool given = row->flags & ROW_GIVEN && row->promise != slot;
-    return grants_believe(c, row, slot, clock) && given ? MEETING_GIVEN : MEETING_NONE;
+    return grants_believe(c, cap, row, slot, clock) && given ? MEETING_GIVEN : MEETING_NONE;
 }
 
 /* This node gives shards up that a peer holds as well. */
@@ -583,6 +584,7 @@ void tables_meet(struct cluster *c, struct cluster_cap *cap, const struct shards
     shards_fini(&given);
     busy_offer(c, cap, set, slot);
     handoff_offer(c, cap, slot);
+    backing_report(c, cap, slot);
     cap->replan = true;
     action_shard(c, CLUSTER_WAKE, cap, CLUSTER_ALL, 0);
 }

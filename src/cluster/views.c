@@ -48,6 +48,7 @@ void views_reset_rows(struct cluster *c, struct cluster_cap *cap)
 {
     claims_fini(cap);
     reunion_fini(cap);
+    backing_fini(cap);
     rivals_end(c, cap);
     for (uint32_t s = 0; s < cap->row_count; s++) {
         const struct cluster_row *row = &cap->rows[s];

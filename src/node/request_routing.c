@@ -42,6 +42,8 @@ static struct cluster_request request_question(struct request *q)
     } else if (q->woken) {
         r.hops = 0;
     }
+    if (q->parked_ns != 0 && !q->cast)
+        r.waited_ms = (clock_now_ns() - q->parked_ns) / 1000000;
     q->hops = r.hops;
     return r;
 }

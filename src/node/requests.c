@@ -192,6 +192,8 @@ void request_enlist(struct membership *m, struct request *q, enum request_state 
     struct list *list = &m->runner.queue;
     if (state == REQUEST_PARKED)
         list = request_bucket(m, q->capability, q->shard);
+    if (state == REQUEST_PARKED && q->parked_ns == 0)
+        q->parked_ns = clock_now_ns();
     q->state = state;
     q->accepted = true;
     list_append(list, &q->item.in);

@@ -54,6 +54,7 @@ struct request {
     mesh_term payload, init_arg;
     const mesh_trace *traceparent; /* NULL: none */
     uint64_t deadline_ns;          /* 0: none */
+    uint64_t parked_ns;            /* when it was first parked at this node; 0: never */
     uint64_t trace;                /* the same at all nodes that it comes by */
     uint64_t number;               /* in its lane */
     uint32_t hash;                 /* phash2 of the id */

@@ -225,7 +225,7 @@ bool rights_may_say(struct rights *r, mesh_bytes peer, mesh_bytes message)
     if (rights_may_serve(r, peer, (mesh_bytes){NULL, 0}) || message_read(message, &m) != MESH_OK)
         return true; /* what cannot be read is the cluster's to refuse */
     /* Every node answers claims, also of shards that it never had. */
-    const bool answers = m.op == OP_GRANT || m.op == OP_AGAIN || m.op == OP_ACK;
+    const bool answers = m.op == OP_GRANT || m.op == OP_BACKS || m.op == OP_AGAIN || m.op == OP_ACK;
     return (answers || !message_has(&m, F_CAP) || rights_may_serve(r, peer, message_bytes(&m, F_CAP))) &&
            rights_allow_list(r, peer, &m, F_ENTRIES) && rights_allow_list(r, peer, &m, F_HOLDS) &&
            rights_allow_list(r, peer, &m, F_LEFT);

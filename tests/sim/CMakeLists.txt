@@ -1,5 +1,5 @@
 # The simulator: a library of its models, the program mesh-sim, and tests that run it.
-add_library(sim_models STATIC beam.c calendar.c check.c faults.c history.c large.c load.c mixed.c net.c node.c
+add_library(sim_models STATIC beam.c calendar.c check.c cuts.c faults.c history.c large.c load.c mixed.c net.c node.c
             process.c sim.c speaker.c)
 target_include_directories(sim_models PUBLIC ${PROJECT_SOURCE_DIR}/src ${PROJECT_SOURCE_DIR}/tests)
 target_link_libraries(sim_models PUBLIC mesh_tested PRIVATE mesh_flags)

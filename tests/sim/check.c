@@ -48,7 +48,7 @@ static bool comparable(struct sim *sim, const struct node *a, const struct node 
  * passed. Rules 3 and 5 keep them from holding the same shard even so. */
 static bool about_to_meet(struct sim *sim, const struct node *a, const struct node *b)
 {
-    const uint32_t cutting = SIM_BLINK | SIM_PARTITION | SIM_CRASH | SIM_PAUSE | SIM_DRAIN;
+    const uint32_t cutting = SIM_BLINK | SIM_PARTITION | SIM_CRASH | SIM_PAUSE | SIM_DRAIN | SIM_CUTS;
     if (sim->options.faults & cutting || wire_of(sim, a->number, b->number)->generation != 0)
         return false;
     for (uint16_t i = 0; i < sim->node_count; i++) {

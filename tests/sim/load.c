@@ -72,6 +72,11 @@ static void close_call(struct sim *sim, struct call *call)
         sim->clients[call->client].call = UINT32_MAX;
 }
 
+static bool began_under_steady_cuts(const struct sim *sim, const struct call *call)
+{
+    return sim->steady_ms != 0 && call->begun_ms >= sim->steady_ms && !call->cast;
+}
+
 void load_reply(struct sim *sim, uint32_t number, int error, uint32_t version)
 {
     struct call *call = &sim->calls[number % SIM_CALLS_KEPT];
@@ -81,6 +86,8 @@ void load_reply(struct sim *sim, uint32_t number, int error, uint32_t version)
     call->error = error;
     if (!sim->options.elixir && sim->now_ms > call->deadline_ms + 100)
         check_broken(sim, &sim->result.late, "call %u ended late", number);
+    if (began_under_steady_cuts(sim, call))
+        *(error ? &sim->result.steady_refusals : &sim->result.steady_replies) += 1;
     if (error) {
         sim->result.refused[error < 64 ? error : 0]++;
         trace(sim, "call %u to %u/%u: %s", number, call->cap, call->id, mesh_error_name(error));
@@ -107,5 +114,7 @@ void load_deadline(struct sim *sim, const struct event *e)
     if (call->cast || sim->nodes[call->origin].creation != call->origin_creation)
         return;
     sim->result.timeouts++;
+    if (began_under_steady_cuts(sim, call))
+        check_broken(sim, &sim->result.late, "call %u times out during a partial partition", e->a);
     trace(sim, "call %u to %u/%u from %s: timeout", e->a, call->cap, call->id, sim->nodes[call->origin].name);
 }

@@ -16,9 +16,10 @@ static const char usage[] =
     "  --shards N        shards of each capability, 1 to 4096 (default 64)\n"
     "  --faults LIST     of blink, partition, crash, pause, join, drain, register, busy; or all (default), none\n"
     "                    and rush: changes come faster than shards move\n"
+    "                    or cuts, alone or with crash: partial partitions that change without healing\n"
     "  --majority N      policy `majority` of N nodes (default: `available`)\n"
     "  --varied          nodes, shards, time and faults by the seed, as in the tests\n"
-    "  --rules-off LIST  rules of docs/wire.md not to keep: 3, 5, 6, 9. Shows that the checks see it\n"
+    "  --rules-off LIST  rules of docs/wire.md not to keep: 3, 5, 6, 9, 11. Shows that the checks see it\n"
     "  --elixir          C nodes and nodes with Mesh 0.1.4 instead, four of each, that come and go in any order\n"
     "  --changes N       a large cluster instead: it starts converged, and one node a second changes, N times\n"
     "  --json            one line for machines\n"
@@ -28,10 +29,12 @@ static const char usage[] =
 static const struct {
     const char *name;
     uint32_t bits;
-} fault_names[] = {
-    {"blink", SIM_BLINK}, {"partition", SIM_PARTITION}, {"crash", SIM_CRASH}, {"pause", SIM_PAUSE}, {"join", SIM_JOIN},
-    {"drain", SIM_DRAIN}, {"register", SIM_REGISTER},   {"busy", SIM_BUSY},   {"all", SIM_ALL},     {"none", 0},
-    {"rush", SIM_RUSH}};
+} fault_names[] = {{"blink", SIM_BLINK},       {"partition", SIM_PARTITION},
+                   {"crash", SIM_CRASH},       {"pause", SIM_PAUSE},
+                   {"join", SIM_JOIN},         {"drain", SIM_DRAIN},
+                   {"register", SIM_REGISTER}, {"busy", SIM_BUSY},
+                   {"all", SIM_ALL},           {"none", 0},
+                   {"rush", SIM_RUSH},         {"cuts", SIM_CUTS}};
 
 static bool read_number(const char *text, uint64_t least, uint64_t most, uint64_t *out)
 {
@@ -62,9 +65,11 @@ static bool read_rules(char *text, uint32_t *out)
 {
     *out = 0;
     for (char *word = strtok(text, ","); word != NULL; word = strtok(NULL, ",")) {
-        if (strcmp(word, "3") != 0 && strcmp(word, "5") != 0 && strcmp(word, "6") != 0 && strcmp(word, "9") != 0)
+        const uint32_t optional = 1U << 3 | 1U << 5 | 1U << 6 | 1U << 9 | 1U << 11;
+        uint64_t rule;
+        if (!read_number(word, 1, 11, &rule) || (optional >> rule & 1) == 0)
             return false;
-        *out |= 1U << (word[0] - '0');
+        *out |= 1U << rule;
     }
     return *out != 0;
 }

@@ -184,13 +184,14 @@ void node_drain(struct sim *sim, uint16_t number)
 
 /* ---- requests ---- */
 
-static void wait_here(struct node *n, const struct packet *request, uint16_t from)
+static struct waiting *wait_here(struct node *n, const struct packet *request, uint16_t from)
 {
     struct waiting *w = must_calloc(1, sizeof *w);
     w->request = *request;
     w->from = from;
     *n->waiting_end = w;
     n->waiting_end = &w->next;
+    return w;
 }
 
 /* A request that came to a process which has ended meanwhile. */
@@ -199,10 +200,32 @@ void node_wait(struct node *n, const struct packet *request)
     wait_here(n, request, n->number);
 }
 
+/* How many nodes had forwarded a call when it first came to this one. */
+static uint8_t way_before(const struct call *call, const struct node *n)
+{
+    uint8_t count = 0;
+    while (n->number != call->origin && count < call->way_count && call->way[count] != n->number)
+        count++;
+    return count;
+}
+
+void node_send_back(struct sim *sim, struct node *n, struct packet *answer)
+{
+    const struct call *call = &sim->calls[answer->call % SIM_CALLS_KEPT];
+    const uint8_t before = way_before(call, n);
+    const bool direct = before == 0 || net_up(sim, n->number, call->origin);
+    sim_net_send(sim, n->number, direct ? call->origin : call->way[before - 1], answer);
+}
+
 static void send_request(struct sim *sim, struct node *n, const struct packet *request, uint16_t to, bool followed)
 {
+    struct call *call = &sim->calls[request->call % SIM_CALLS_KEPT];
     struct packet *p = packet_new(sim, PACKET_REQUEST);
+    call->way_count = way_before(call, n);
+    if (n->number != call->origin && call->way_count < SIM_WAY_MAX)
+        call->way[call->way_count++] = n->number;
     *p = *request;
+    p->parked_ms = 0;
     p->hops = (uint8_t)(request->hops + 1);
     if (p->hops > sim->result.most_hops)
         sim->result.most_hops = p->hops;
@@ -210,6 +233,8 @@ static void send_request(struct sim *sim, struct node *n, const struct packet *r
     p->clock = cluster_clock(n->cluster);
     sim_net_send(sim, n->number, n->node_of[to], p);
 }
+
+static void moved(struct sim *sim, struct node *n, const struct packet *p);
 
 /* A refusal, or a reply, on its way to where the call began. */
 static void answer(struct sim *sim, struct node *n, const struct packet *request, enum packet_kind kind, int error,
@@ -219,6 +244,8 @@ static void answer(struct sim *sim, struct node *n, const struct packet *request
     if (call->origin == n->number) {
         if (kind == PACKET_REPLY)
             load_reply(sim, request->call, error, 0);
+        else /* a detour has led it back here */
+            moved(sim, n, &(struct packet){.call = request->call, .hops = request->hops, .node = whom});
         return;
     }
     struct packet *p = packet_new(sim, kind);
@@ -227,15 +254,16 @@ static void answer(struct sim *sim, struct node *n, const struct packet *request
     p->node = whom;
     p->hops = request->hops;
     p->clock = cluster_clock(n->cluster);
-    sim_net_send(sim, n->number, call->origin, p);
+    node_send_back(sim, n, p);
 }
 
 /* Where a request goes from here. from: the node that sent it, or this one. */
 static void route(struct sim *sim, struct node *n, const struct packet *request, uint16_t from, uint16_t hint)
 {
-    const struct call *call = &sim->calls[request->call % SIM_CALLS_KEPT];
+    struct call *call = &sim->calls[request->call % SIM_CALLS_KEPT];
     char id[16];
     bool local = from == n->number;
+    const uint64_t parked_ms = local ? call->parked_ms : request->parked_ms;
     if (call->serial != request->call || call->done)
         return; /* nobody waits any more */
     struct cluster_request r = {.from = local             ? 0
@@ -244,7 +272,8 @@ static void route(struct sim *sim, struct node *n, const struct packet *request,
                                 .hint = hint,
                                 .hops = request->hops,
                                 .moved = !call->cast && !call->elsewhere,
-                                .followed = request->followed};
+                                .followed = request->followed,
+                                .waited_ms = parked_ms != 0 && !call->cast ? sim->now_ms - parked_ms : 0};
     r.key = (struct cluster_key){sim_capability(call->cap), mesh_str("Counter"), sim_id(call->id, id),
                                  sim_shard(sim, call->id)};
     if (!local && r.from == 0)
@@ -268,7 +297,9 @@ static void route(struct sim *sim, struct node *n, const struct packet *request,
         answer(sim, n, request, PACKET_MOVED, 0, n->node_of[peer]);
         break;
     case CLUSTER_WAIT:
-        wait_here(n, request, from);
+        wait_here(n, request, from)->request.parked_ms = parked_ms != 0 ? parked_ms : sim->now_ms;
+        if (local && parked_ms == 0)
+            call->parked_ms = sim->now_ms;
         break;
     case CLUSTER_REFUSED:
         answer(sim, n, request, PACKET_REPLY, error, 0);
@@ -522,6 +553,13 @@ void node_settle(struct sim *sim, struct node *n)
 
 /* ---- events ---- */
 
+static void pass_back(struct sim *sim, struct node *n, const struct packet *answer)
+{
+    struct packet *copy = packet_new(sim, answer->kind);
+    *copy = *answer;
+    node_send_back(sim, n, copy);
+}
+
 static void deliver(struct sim *sim, struct node *n, const struct event *e)
 {
     struct packet *p = e->packet;
@@ -542,6 +580,8 @@ static void deliver(struct sim *sim, struct node *n, const struct event *e)
     cluster_clock_seen(n->cluster, p->clock);
     if (p->kind == PACKET_REQUEST)
         node_route(sim, n, p, e->other);
+    else if (sim->calls[p->call % SIM_CALLS_KEPT].origin != n->number)
+        pass_back(sim, n, p);
     else if (p->kind == PACKET_REPLY)
         load_reply(sim, p->call, p->error, p->version);
     else

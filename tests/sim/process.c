@@ -117,7 +117,7 @@ static void run(struct sim *sim, struct node *n, struct process *p, uint32_t num
     reply->version = p->state.version;
     reply->epoch = p->state.epoch;
     reply->clock = cluster_clock(n->cluster);
-    sim_net_send(sim, n->number, call->origin, reply);
+    node_send_back(sim, n, reply);
 }
 
 void sim_process_meet(struct sim *sim, const struct node *n, struct snapshot *mine, const struct snapshot *theirs)

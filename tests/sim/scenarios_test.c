@@ -156,9 +156,39 @@ static void two_nodes_cut_off_that_share_a_third(void **state)
     struct sim *sim = scene(3, 3, 0, 0);
     uint64_t holds = sim->result.holds;
     cut_off(sim, 0, 1);
-    wait_ms(sim, 5000);
-    assert_int_equal(sim->result.holds, holds); /* neither took the other's shards */
+    cuts_keep(sim, 6000);
+    assert_int_equal(sim->result.holds, holds);  /* neither took the other's shards */
+    assert_true(sim->result.steady_replies > 0); /* the third forwards their calls */
+    assert_int_equal(sim->result.steady_refusals, 0);
     heal(sim, 0, 1);
+    end_well(sim);
+}
+
+/* Node 0 is linked to a majority at all times, but first loses node 4 and then node 2. Node 1, which never hears it,
+ * collects the grants of these two one after the other. */
+static struct sim *change_cuts(uint32_t rules_off)
+{
+    struct sim *sim = scene(5, 5, rules_off, 5);
+    cut_off(sim, 0, 1);
+    cut_off(sim, 1, 3);
+    cut_off(sim, 0, 4);
+    cuts_keep(sim, 4000);
+    cut_off(sim, 0, 2);
+    cuts_keep(sim, 600); /* not noticed yet */
+    heal(sim, 0, 4);
+    cuts_keep(sim, 6000);
+    return sim;
+}
+
+static void grants_collected_across_changing_cuts(void **state)
+{
+    (void)state;
+    struct sim *sim = change_cuts(0);
+    assert_int_equal(sim->result.doubled_holds, 0);
+    assert_true(sim->result.steady_replies > 0);
+    heal(sim, 0, 1);
+    heal(sim, 1, 3);
+    heal(sim, 0, 2);
     end_well(sim);
 }
 
@@ -455,6 +485,14 @@ static void without_rule_10_a_newcomer_replaces_what_others_have(void **state)
     sim_destroy(sim);
 }
 
+static void without_rule_11_two_majorities_hold_one_shard(void **state)
+{
+    (void)state;
+    struct sim *sim = change_cuts(1U << 11);
+    assert_true(sim->result.doubled_holds > 0);
+    sim_destroy(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -465,6 +503,7 @@ int main(void)
         cmocka_unit_test(a_join_while_another_leaves),
         cmocka_unit_test(a_restart_under_the_same_name),
         cmocka_unit_test(two_nodes_cut_off_that_share_a_third),
+        cmocka_unit_test(grants_collected_across_changing_cuts),
         cmocka_unit_test(a_death_while_two_states_cross),
         cmocka_unit_test(a_node_that_has_served_alone_replaces_nothing),
         cmocka_unit_test(a_silent_node_is_not_waited_for),
@@ -487,6 +526,7 @@ int main(void)
         cmocka_unit_test(without_rules_3_and_6_processes_are_doubled),
         cmocka_unit_test(without_rule_6_partitions_double_processes),
         cmocka_unit_test(without_rule_10_a_newcomer_replaces_what_others_have),
+        cmocka_unit_test(without_rule_11_two_majorities_hold_one_shard),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

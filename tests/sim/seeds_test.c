@@ -98,6 +98,25 @@ static void nor_do_faults_in_a_rush(void **state)
     }
 }
 
+/* No call times out, and with the policy `majority` no shard has two holders: cuts.c checks both. Without that policy
+ * nearly all calls are served. */
+static void partial_partitions_serve_or_refuse(void **state)
+{
+    (void)state;
+    uint64_t replies = 0, refusals = 0;
+    for (uint64_t seed = 1; seed <= (uint64_t)rounds_of(SIM_SEEDS / 25 + 2, SIM_SEEDS); seed++) {
+        const struct sim_options o = sim_with_cuts(seed);
+        const struct sim_result r = sim_play(o);
+        if (sim_broken(&r))
+            fail_msg("mesh-sim --seed %llu --nodes %u --seconds %u --shards %u --faults cuts%s, majority of %u: %s",
+                     (unsigned long long)seed, o.nodes, o.seconds, o.shards, o.faults & SIM_CRASH ? ",crash" : "",
+                     o.majority_of, r.first);
+        replies += o.majority_of == 0 ? r.steady_replies : 0;
+        refusals += o.majority_of == 0 ? r.steady_refusals : 0;
+    }
+    assert_true(replies > 0 && refusals <= replies / 100);
+}
+
 /* After a minute of all faults some nodes have flapped so much that they are left to calm down. Then they too have what
  * is theirs. */
 static void nodes_that_flapped_get_their_shards_back(void **state)
@@ -154,6 +173,7 @@ int main(void)
         cmocka_unit_test(joins_and_drains_fail_no_call),
         cmocka_unit_test(changes_in_a_rush_lose_nothing),
         cmocka_unit_test(nor_do_faults_in_a_rush),
+        cmocka_unit_test(partial_partitions_serve_or_refuse),
         cmocka_unit_test(nodes_that_flapped_get_their_shards_back),
         cmocka_unit_test(beside_elixir_nodes_every_id_is_served),
         cmocka_unit_test(the_same_seed_is_the_same_run),

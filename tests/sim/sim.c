@@ -103,6 +103,17 @@ struct sim_options sim_stormy(uint64_t seed)
         .seed = seed, .nodes = 4, .seconds = 10, .shards = 8, .faults = SIM_RUSH | kinds[seed % 4]};
 }
 
+struct sim_options sim_with_cuts(uint64_t seed)
+{
+    const uint16_t nodes = (uint16_t)(3 + seed / 2 % 4);
+    return (struct sim_options){.seed = seed,
+                                .nodes = nodes,
+                                .seconds = 25,
+                                .shards = 16,
+                                .faults = SIM_CUTS | (seed / 8 % 2 ? SIM_CRASH : 0),
+                                .majority_of = seed % 2 ? nodes : 0};
+}
+
 struct sim_options sim_with_elixir(uint64_t seed, bool trace)
 {
     return (struct sim_options){
@@ -260,8 +271,12 @@ void sim_run(struct sim *sim)
     }
     for (uint16_t i = 0; i < sim->options.nodes; i++)
         node_start(sim, i, (1U << sim->caps) - 1);
-    plan(sim, sim->now_ms + 500, EVENT_FAULT, 0);
-    sim_run_until(sim, sim->end_ms);
+    if (sim->options.faults & SIM_CUTS)
+        cuts_run(sim);
+    else
+        plan(sim, sim->now_ms + 500, EVENT_FAULT, 0);
+    if (sim->now_ms < sim->end_ms)
+        sim_run_until(sim, sim->end_ms);
     while (sim->now_ms < sim->last_fault_ms + SETTLE_MS)
         sim_run_until(sim, sim->last_fault_ms + SETTLE_MS);
     check_end(sim);
@@ -320,6 +335,8 @@ void sim_print(const struct sim_options *options, const struct sim_result *r, bo
                 {"replies", r->replies},
                 {"refused", refused},
                 {"timeouts", r->timeouts},
+                {"steady_replies", r->steady_replies},
+                {"steady_refusals", r->steady_refusals},
                 {"casts", r->casts},
                 {"activations", r->activations},
                 {"holds", r->holds},

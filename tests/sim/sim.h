@@ -25,6 +25,7 @@ enum {
     SIM_CAPS_MAX = 3,
     SIM_IDS_MAX = 24, /* of each capability */
     SIM_CLIENTS_MAX = 8,
+    SIM_WAY_MAX = 8, /* nodes that forward one call */
     SIM_CALLS_KEPT = 1 << 14,
     SIM_SUSPECT_MS = 400, /* who stands still for longer knows it */
     SIM_SLOW_MS = 120,    /* the way of some messages in a rush */
@@ -44,6 +45,7 @@ enum sim_fault {
     SIM_PEACEFUL = SIM_JOIN | SIM_DRAIN | SIM_REGISTER | SIM_BUSY,
     SIM_ALL = 255,
     SIM_RUSH = 256, /* no fault, but a pace: changes overtake each other, and some messages and releases are slow */
+    SIM_CUTS = 512, /* partial partitions that change without healing: cuts.c. Of the other faults, only SIM_CRASH */
 };
 
 struct sim_options {
@@ -64,6 +66,7 @@ struct sim_result {
     uint64_t events, messages, calls, replies, casts, activations, holds, faults, moved, parcels, conflicts, forced;
     uint64_t refused[64]; /* by error */
     uint64_t timeouts;
+    uint64_t steady_replies, steady_refusals;  /* of calls made during a partial partition that all have noticed */
     uint64_t doubled_holds, doubled_processes; /* I2 */
     uint64_t ran_twice;                        /* I3 */
     uint64_t late;                             /* I4 */
@@ -139,7 +142,8 @@ struct packet {
     uint32_t call;
     uint8_t hops;
     bool followed;
-    uint16_t node; /* MOVED: whom to ask */
+    uint64_t parked_ms; /* REQUEST: when it first had to wait at this node; 0: it has not */
+    uint16_t node;      /* MOVED: whom to ask */
     int error;
     uint32_t version; /* REPLY: of the process */
     uint64_t epoch;
@@ -224,6 +228,9 @@ struct call {
     bool cast, done, elsewhere;
     bool indirect; /* it was forwarded on its way */
     uint16_t origin;
+    uint16_t way[SIM_WAY_MAX]; /* the nodes that have forwarded it, in order */
+    uint8_t way_count;
+    uint64_t parked_ms; /* when it first had to wait at its origin; 0: it has not */
     uint32_t origin_creation;
     uint32_t ran;
     uint32_t serial; /* how many have used this place */
@@ -276,10 +283,11 @@ struct sim {
     uint32_t partitioned; /* cuts that have not healed */
     uint32_t creations;
     uint64_t last_fault_ms;
-    uint32_t beams; /* nodes with Mesh 0.1.4, as bits */
-    bool calm;      /* nodes that flapped have had the time to calm down */
-    bool scripted;  /* no fault by chance */
-    bool at_once;   /* what is sent arrives at the same moment: to set a large cluster up */
+    uint64_t steady_ms; /* since when all nodes have noticed the current cuts; 0: they have not */
+    uint32_t beams;     /* nodes with Mesh 0.1.4, as bits */
+    bool calm;          /* nodes that flapped have had the time to calm down */
+    bool scripted;      /* no fault by chance */
+    bool at_once;       /* what is sent arrives at the same moment: to set a large cluster up */
 };
 
 /* sim.c */
@@ -296,6 +304,8 @@ struct sim_options sim_varied(uint64_t seed);
 struct sim_options sim_rushed(uint64_t seed);
 /* Of one in which links and nodes fail at that pace, too. */
 struct sim_options sim_stormy(uint64_t seed);
+/* Of one with partial partitions among three to six nodes; odd seeds have the policy `majority`. */
+struct sim_options sim_with_cuts(uint64_t seed);
 /* Of a run of C and Elixir nodes: eight, four of each, for 30 s. */
 struct sim_options sim_with_elixir(uint64_t seed, bool trace);
 bool sim_broken(const struct sim_result *r);
@@ -344,6 +354,8 @@ void node_settle(struct sim *sim, struct node *n); /* runs the cluster, carries 
 void node_event(struct sim *sim, struct event *e);
 void node_route(struct sim *sim, struct node *n, const struct packet *request, uint16_t from);
 void node_wait(struct node *n, const struct packet *request);
+/* Sends the answer to a call towards its origin: directly, or else by the nodes that forwarded the call. */
+void node_send_back(struct sim *sim, struct node *n, struct packet *answer);
 void node_register(struct sim *sim, uint16_t number, uint32_t cap, bool on);
 void node_drain(struct sim *sim, uint16_t number);
 
@@ -388,6 +400,12 @@ void faults_step(struct sim *sim);
 void faults_heal(struct sim *sim, const struct event *e);
 void faults_resume(struct sim *sim, uint16_t number);
 void faults_pause(struct sim *sim, uint16_t number, uint32_t ms);
+
+/* cuts.c */
+void cuts_set(struct sim *sim, uint16_t a, uint16_t b, bool cut);
+/* Runs for ms without changing the cuts, and checks the promises once all nodes have noticed them. */
+void cuts_keep(struct sim *sim, uint32_t ms);
+void cuts_run(struct sim *sim);
 
 /* large.c */
 void large_run(struct sim *sim);
