@@ -638,6 +638,7 @@ static void cluster_member_send_probe(struct cluster *c, uint16_t slot, uint64_t
 
 void members_suspect(struct cluster *c, uint64_t gap_ms)
 {
+    const bool was_suspect = c->suspect;
     c->suspect = true;
     c->stood_ms = gap_ms;
     c->resumed_ms = c->now_ms;
@@ -655,6 +656,7 @@ void members_suspect(struct cluster *c, uint64_t gap_ms)
         c->strangers[i].since_ms += gap_ms;
     claims_excuse(c, gap_ms);
     c->dirty = true;
+    c->expects_peers = c->probes > 0 || (c->config.discovery && c->ever_linked) || (was_suspect && c->expects_peers);
     if (c->probes > 0 || c->config.discovery)
         action_note(c, CLUSTER_NOTE_SUSPECT, 0, NULL, gap_ms, "");
 }
@@ -671,20 +673,27 @@ void members_probe(struct cluster *c, uint16_t slot, const struct cluster_messag
     }
 }
 
-/* Suspicion ends when every link has answered or is gone. If none is left, others may have taken its shards: then it
- * waits for a link, as a node that starts does. */
+static bool cluster_member_awaits_states(const struct cluster *c)
+{
+    for (uint32_t i = 0; i < c->capability_count; i++)
+        if (reunion_is_pending(c->capabilities[i]))
+            return true;
+    return false;
+}
+
+/* Suspicion ends when every link has answered or ended. A peer whose link has ended may have taken this node's shards,
+ * so for up to boot_ms the node also waits until it has met the whole cluster again, and then for those peers' states.
+ */
 static void cluster_member_check_suspect(struct cluster *c)
 {
     if (!c->suspect || c->probes > 0)
         return;
-    if (c->met == 0 && c->config.discovery && c->ever_linked && c->now_ms < c->alone_ms) {
+    if (((c->met == 0 && c->expects_peers) || c->open > 0 || !c->synced) && c->now_ms < c->alone_ms) {
         wake_by(c, c->alone_ms);
         return;
     }
-    if (c->open > 0 && c->now_ms < c->alone_ms) {
-        wake_by(c, c->alone_ms);
+    if (cluster_member_awaits_states(c))
         return;
-    }
     c->suspect = false;
     action_note(c, CLUSTER_NOTE_SERVING, 0, NULL, 0, "");
     for (uint32_t i = 0; i < c->capability_count; i++) {
@@ -744,7 +753,6 @@ bool members_may_claim(const struct cluster *c)
 
 void members_run(struct cluster *c)
 {
-    cluster_member_check_suspect(c);
     cluster_member_boot(c);
     if (c->announce_ms <= c->now_ms) {
         c->announce_ms = UINT64_MAX;
@@ -756,6 +764,7 @@ void members_run(struct cluster *c)
     }
     if (c->check_ms <= c->now_ms)
         cluster_member_check_synced(c);
+    cluster_member_check_suspect(c);
     founded_run(c);
     wake_by(c, c->announce_ms);
     wake_by(c, c->check_ms);

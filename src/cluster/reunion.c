@@ -58,6 +58,14 @@ bool reunion_await(struct cluster *c, struct cluster_cap *cap, uint32_t shard, u
     return true;
 }
 
+bool reunion_is_pending(const struct cluster_cap *cap)
+{
+    for (const struct reunion *r = cap->reunions; r != NULL; r = r->next)
+        if (r->count > 0)
+            return true;
+    return false;
+}
+
 bool reunion_awaits(const struct cluster_cap *cap, uint32_t shard)
 {
     for (const struct reunion *r = cap->reunions; r != NULL; r = r->next)

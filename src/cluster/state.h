@@ -270,7 +270,8 @@ struct cluster {
     bool suspect;
     uint32_t probes; /* answers that are missing */
     uint64_t nonce;
-    uint64_t alone_ms; /* suspect without a link: until then */
+    uint64_t alone_ms;  /* until then a suspect node waits for the links that it has lost */
+    bool expects_peers; /* it had some before the pause */
     bool quorum;
 
     bool table_changed; /* to be announced */
@@ -529,6 +530,7 @@ bool reunion_await(struct cluster *c, struct cluster_cap *cap, uint32_t shard, u
 void reunion_granted(struct cluster *c, struct cluster_cap *cap, uint16_t peer, const struct shards *set);
 void reunion_progress(struct cluster *c, struct cluster_cap *cap, uint16_t peer);
 void reunion_link_down(struct cluster *c, uint16_t peer);
+bool reunion_is_pending(const struct cluster_cap *cap); /* any shard is awaited */
 bool reunion_awaits(const struct cluster_cap *cap, uint32_t shard);
 /* The shard is being released, and the peer waits for that: so this node does not wait for the peer. */
 void reunion_forget(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t peer);

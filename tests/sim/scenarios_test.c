@@ -262,6 +262,24 @@ static void a_silent_node_is_not_waited_for(void **state)
     end_well(sim);
 }
 
+/* Both peers have taken shards of a node that was paused. It meets one of them well before the other. */
+static void a_resumed_node_waits_for_all_peers(void **state)
+{
+    (void)state;
+    struct sim *sim = scene(3, 3, 0, 0);
+    const struct node *paused = &sim->nodes[0];
+    faults_pause(sim, 0, 3000);
+    wire_of(sim, 0, 2)->not_before_ms = sim->now_ms + 3000 + 300;
+    wait_ms(sim, 3000);
+    for (uint32_t ms = 0; ms < 1000 && !net_met(sim, 0, 2); ms++) {
+        assert_false(cluster_serves(paused->cluster));
+        wait_ms(sim, 1);
+    }
+    wait_ms(sim, 200);
+    assert_true(cluster_serves(paused->cluster));
+    end_well(sim);
+}
+
 /* Policy `majority`: the node that is alone refuses, the others go on, and what they did stays. */
 static void a_minority_refuses(void **state)
 {
@@ -507,6 +525,7 @@ int main(void)
         cmocka_unit_test(a_death_while_two_states_cross),
         cmocka_unit_test(a_node_that_has_served_alone_replaces_nothing),
         cmocka_unit_test(a_silent_node_is_not_waited_for),
+        cmocka_unit_test(a_resumed_node_waits_for_all_peers),
         cmocka_unit_test(a_minority_refuses),
         cmocka_unit_test(a_flapping_node_is_left_to_calm_down),
         cmocka_unit_test(many_wait_for_a_busy_process),
