@@ -6,7 +6,7 @@
 #include "node/node.h"
 #include "runtime/actor.h"
 #include "runtime/coroutine.h"
-#include "runtime/kept.h"
+#include "runtime/epochs.h"
 #include "runtime/signals.h"
 #include "runtime/task.h"
 #include "runtime/timers.h"
@@ -41,7 +41,7 @@ uint32_t mesh_shard(const mesh_process *self)
 
 uint64_t mesh_epoch(const mesh_process *self)
 {
-    return kept_epoch(&mesh_process_node(self)->runtime, self->actor);
+    return epochs_token(self->runtime, self->actor);
 }
 
 static int api_process_set_reason(mesh_process *self, mesh_term reason)

@@ -56,8 +56,11 @@ static uint32_t action_tick_of(uint64_t age_ms)
     const uint64_t tick_ns = UINT64_C(1) << TICK_SHIFT, now = clock_now_ns() >> TICK_SHIFT;
     if (age_ms == CLUSTER_UNCHANGED)
         return 0;
-    uint64_t ticks = age_ms < UINT64_C(1) << 40 ? (age_ms * 1000000 + tick_ns / 2) >> TICK_SHIFT : now;
-    return ticks < now ? (uint32_t)(now - ticks) : PROCESS_LONG_AGO; /* before this machine was started */
+    if (age_ms >= UINT64_C(1) << 40) /* CLUSTER_ANCIENT */
+        return PROCESS_LONG_AGO;
+    /* A change from before this machine booted gets the earliest tick that still counts as a change. */
+    const uint64_t ticks = (age_ms * 1000000 + tick_ns / 2) >> TICK_SHIFT;
+    return ticks + PROCESS_LONG_AGO < now ? (uint32_t)(now - ticks) : PROCESS_LONG_AGO + 1;
 }
 
 static struct cluster_state action_state_of(const struct remains *left)
@@ -68,19 +71,13 @@ static struct cluster_state action_state_of(const struct remains *left)
                                   .awake = left->awake};
 }
 
-/* Before a state is told, whose age is as of now. Unlike membership_tell_time it lets no request pass unasked. */
-static void action_tell_now(struct membership *m)
-{
-    cluster_begin(m->cluster, clock_boot_ms(), clock_wall_ms());
-}
-
 static void action_tell_snapshot(void *context, const mesh_store_key *key, const struct remains *left)
 {
     const struct action_releasing *r = context;
     const struct cluster_key k = action_key(r, key);
     const struct cluster_state state = action_state_of(left);
     pthread_mutex_lock(&r->m->lock);
-    action_tell_now(r->m);
+    membership_tell_clocks(r->m);
     if (cluster_snapshot(r->m->cluster, &k, &state))
         runner_wake_for_cluster(r->m);
     else /* a run takes longer than a process takes to end, and the release of its shard brings one */
@@ -234,7 +231,7 @@ static void action_keep(struct membership *m, const struct cluster_action *a, me
     int rc = shard_adopt(m->runtime, &key, &left, &both);
     if (both)
         shard_log_meeting(m->runtime, &key, peer, rc == MESH_OK);
-    else if (rc != MESH_OK && rc != MESH_EMOVED) /* MESH_EMOVED: there is a later one already */
+    else if (rc != MESH_OK)
         log_limited(&m->runtime->log, &m->actions.adopt_limit, clock_now_ns(), MESH_LOG_WARN,
                     "a snapshot that came from another node was not stored", log_name("capability", a->key.capability),
                     log_bytes("module", a->key.module), log_bytes("id", a->key.id),
@@ -296,7 +293,7 @@ void action_unmet(void *context, const struct class *class, mesh_bytes id, const
                                     phash2_range(id, class->capability->shards)};
     const struct cluster_state state = action_state_of(left);
     pthread_mutex_lock(&m->lock);
-    action_tell_now(m);
+    membership_tell_clocks(m);
     cluster_unmet(m->cluster, &key, &state);
     runner_wake_for_cluster(m);
     pthread_mutex_unlock(&m->lock);

@@ -13,6 +13,7 @@
 #include "node/node.h"
 #include "node/rights.h"
 #include "runtime/agenda.h"
+#include "runtime/epochs.h"
 #include "runtime/shard.h"
 
 struct capability_entry {
@@ -88,7 +89,7 @@ static int capabilities_insert(struct capabilities *caps, struct capability_entr
 
 static void capabilities_hold_all(struct capabilities *caps, struct capability *capability)
 {
-    uint64_t epoch = runtime_epoch(caps->runtime);
+    uint64_t epoch = epochs_next(caps->runtime);
     for (uint32_t shard = 0; shard < capability->shards; shard++)
         shard_hold(capability, shard, epoch);
     agenda_look(caps->runtime);

@@ -17,6 +17,7 @@
 #include "node/relay.h"
 #include "node/request_routing.h"
 #include "node/yields.h"
+#include "runtime/epochs.h"
 #include "runtime/runtime.h"
 
 enum {
@@ -33,10 +34,18 @@ static bool membership_is_closed(struct membership *m)
     return closed;
 }
 
+void membership_tell_clocks(struct membership *m)
+{
+    const uint64_t clock = membership_clock(m);
+    epochs_observe(m->runtime, clock);
+    cluster_begin(m->cluster, clock_boot_ms(), epochs_ms_at(m->runtime, clock_now_ns()));
+    cluster_clock_seen(m->cluster, clock);
+    cluster_clock_seen(m->cluster, epochs_latest(m->runtime));
+}
+
 void membership_tell_time(struct membership *m)
 {
-    cluster_begin(m->cluster, clock_boot_ms(), clock_wall_ms());
-    cluster_clock_seen(m->cluster, membership_clock(m));
+    membership_tell_clocks(m);
     atomic_store_explicit(&m->fresh_until_ns, clock_now_ns() + m->fresh_ns, memory_order_relaxed);
 }
 
@@ -88,7 +97,7 @@ struct membership *membership_create(struct mesh_node *node, const struct member
     requests_init(&m->requests);
     trays_init(&m->trays, rt->worker_count);
     m->beams = beams_create(m, options->max_known);
-    m->cluster = cluster_create(&config, clock_boot_ms(), clock_wall_ms());
+    m->cluster = cluster_create(&config, clock_boot_ms(), epochs_ms_at(rt, clock_now_ns()));
     node->membership = m;
     rt->elsewhere = (struct elsewhere){.context = m,
                                        .take = request_take,

@@ -157,6 +157,9 @@ void membership_ask_syncs(struct membership *m);
 /* Tells the cluster the time: before it is told or asked anything else. With the lock. */
 void membership_tell_time(struct membership *m);
 
+/* The same, but without letting requests bypass the cluster for the next fresh_ns. With the lock. */
+void membership_tell_clocks(struct membership *m);
+
 /* The hybrid clock of docs/wire.md, as it stands in all that is said about requests; these do not move it on. Any
  * thread. */
 static inline uint64_t membership_clock(struct membership *m)

@@ -13,6 +13,7 @@
 #include "node/request_routing.h"
 #include "node/requests.h"
 #include "node/yields.h"
+#include "runtime/epochs.h"
 #include "runtime/runtime.h"
 #include "runtime/task.h"
 
@@ -70,6 +71,7 @@ static void runner_run_cluster(struct membership *m)
     membership_tell_time(m);
     cluster_run(m->cluster);
     membership_clock_seen(m, cluster_clock(m->cluster));
+    epochs_observe(m->runtime, membership_clock(m));
 }
 
 /* Decides about the next step: actions of the cluster come first, as long as it has any, then the first item of the

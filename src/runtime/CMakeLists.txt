@@ -20,6 +20,7 @@ mesh_sources(
     debts.c
     dispatch.c
     durable.c
+    epochs.c
     gate.c
     held.c
     idlest.c

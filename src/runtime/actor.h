@@ -42,6 +42,7 @@ struct row {
     uint32_t capacity;
     struct actor **actors; /* in no order; actor->place says where */
     uint64_t epoch;        /* of the hold */
+    uint64_t token;        /* the fencing token, if it was raised above that: epochs.h */
 };
 
 /* A capability that this node has or had. */

@@ -1,42 +1,54 @@
-/* What a process leaves: see kept.h.
+/* Saved states: see kept.h.
  *
- * Epochs are times of this machine's clock. After a restart that clock may be behind, and a store then has snapshots of
- * later epochs than any that this node gives: it would refuse whatever is saved until the clock has caught up. The
- * store does not say what it has, only that it refuses. So when it does, the process looks whether the snapshot there
- * is still the one that it knows. If so no other process has saved since, and the clock is wrong: the node raises its
- * epochs, for good, until the store takes one.
+ * A store refuses a snapshot whose epoch is lower than the one it has. Two rules choose the epoch.
  *
- * Nodes that are cut from each other may both change a process, and save it in the store that they share. The epoch of
- * a hold says whose process is the newer one, and not whose change was the later one. So a state is saved under the
- * time of its last change, if that is later; and one that was only looked at under KEPT_UNCHANGED, which replaces
- * nothing. For a node these times never go back: a step of the clock moves them forward, or not at all. */
+ * A state beats its ancestors, whatever the clocks say. Each process notes the hash and the epoch of the snapshot that
+ * it loaded or saved last. A changed state gets a higher epoch than that, and an unchanged one never does, so it cannot
+ * replace a descendant either. A store without epoch_of only says that it refuses. If it still has the noted snapshot
+ * then, no other process has saved, and higher epochs are tried until it accepts one.
+ *
+ * Of two states that were changed on both sides of a partition, the later change wins. So the epoch is the time of the
+ * last change on the epoch clock (epochs.h), or the epoch of the hold if that is later. */
 #include "runtime/kept.h"
 
 #include <string.h>
 
 #include "base/clock.h"
-#include "base/log.h"
 #include "runtime/actor.h"
+#include "runtime/epochs.h"
 #include "runtime/process_meet.h"
 #include "runtime/process_state.h"
 #include "runtime/runtime.h"
 #include "runtime/snapshots.h"
 #include "runtime/worker.h"
 
-enum { KEPT_UNCHANGED = 1 }; /* an epoch */
-
-enum { KEPT_RAISE_MS = 60000, KEPT_RAISES = 14 /* each four times the one before: up to 127 years */ };
+enum {
+    KEPT_UNCHANGED = 1,     /* the epoch of a state that is to replace no change */
+    KEPT_RAISE_MS = 250,    /* the first step above the clock for an unknown epoch */
+    KEPT_FUTURE_MS = 60000, /* a stored epoch that is this far in the future came from a fast clock */
+};
 
 static bool kept_in_memory(const struct runtime *rt)
 {
     return rt->store.context == &rt->snapshots;
 }
 
-/* ---- What the store has, as far as the process knows: a hash, 0 for nothing ---- */
+static uint64_t kept_max(uint64_t a, uint64_t b)
+{
+    return a > b ? a : b;
+}
+
+/* ---- The snapshot that the store has, as far as the process knows ---- */
+
+/* Lies unaligned before the actor's id. */
+struct kept_note {
+    uint64_t hash;  /* 0: there is no snapshot */
+    uint64_t epoch; /* 0: unknown */
+};
 
 uint32_t kept_note_bytes(const struct runtime *rt, const struct module *module)
 {
-    return kept_in_memory(rt) || module->ops.snapshot == NULL ? 0 : sizeof(uint64_t);
+    return kept_in_memory(rt) || module->ops.snapshot == NULL ? 0 : sizeof(struct kept_note);
 }
 
 static uint64_t kept_hash(const struct runtime *rt, mesh_term snapshot)
@@ -44,137 +56,183 @@ static uint64_t kept_hash(const struct runtime *rt, mesh_term snapshot)
     return snapshot.data != NULL ? siphash13(rt->key, snapshot.data, snapshot.len) | 1 : 0;
 }
 
-static void kept_note(const struct runtime *rt, struct actor *a, mesh_term snapshot)
+static void kept_set_note(const struct runtime *rt, struct actor *a, mesh_term snapshot, uint64_t epoch)
 {
-    const uint64_t hash = kept_hash(rt, snapshot);
+    const struct kept_note note = {kept_hash(rt, snapshot), epoch};
     if (a->class->note_bytes != 0)
-        memcpy(actor_id(a) - sizeof hash, &hash, sizeof hash);
+        memcpy(actor_id(a) - sizeof note, &note, sizeof note);
 }
 
-static uint64_t kept_noted(const struct actor *a)
+static struct kept_note kept_note_of(const struct actor *a)
 {
-    uint64_t hash = 0;
+    struct kept_note note = {0, 0};
     if (a->class->note_bytes != 0)
-        memcpy(&hash, actor_id((struct actor *)a) - sizeof hash, sizeof hash);
-    return hash;
+        memcpy(&note, actor_id((struct actor *)a) - sizeof note, sizeof note);
+    return note;
 }
 
-/* Whether the store has what this process has loaded or saved last. */
-static bool kept_is_known(struct runtime *rt, struct actor *a, const mesh_store_key *key)
+bool kept_is_loaded(const struct runtime *rt, const struct actor *a, mesh_term snapshot)
 {
-    const uint64_t known = kept_noted(a);
+    const uint64_t hash = kept_note_of(a).hash;
+    return hash != 0 && hash == kept_hash(rt, snapshot);
+}
+
+/* Whether the store has the snapshot with this hash. */
+static bool kept_store_has(struct runtime *rt, const mesh_store_key *key, uint64_t hash)
+{
     mesh_buf there;
-    if (known == 0)
+    if (hash == 0)
         return false;
     mesh_buf_init(&there);
-    bool same =
-        rt->store.load(rt->store.context, key, &there) == MESH_OK && kept_hash(rt, mesh_buf_term(&there)) == known;
+    const bool same =
+        rt->store.load(rt->store.context, key, &there) == MESH_OK && kept_hash(rt, mesh_buf_term(&there)) == hash;
     mesh_buf_fini(&there);
     return same;
 }
 
 /* ---- Epochs ---- */
 
-/* How many ms the time since 1970 is ahead of that of ticks. */
-static uint64_t kept_ahead_ms(struct runtime *rt)
+/* The epoch of the stored snapshot, to which the clock advances; 0 if the store does not say. */
+static uint64_t kept_stored_epoch(struct runtime *rt, const mesh_store_key *key)
 {
-    const uint64_t wall_ms = clock_wall_ms(), now_ms = clock_now_ns() / 1000000;
-    const uint64_t ahead_ms = wall_ms > now_ms ? wall_ms - now_ms : 0;
-    uint64_t most_ms = atomic_load_explicit(&rt->ahead_ms, memory_order_relaxed);
-    while (most_ms < ahead_ms && !atomic_compare_exchange_weak_explicit(&rt->ahead_ms, &most_ms, ahead_ms,
-                                                                        memory_order_relaxed, memory_order_relaxed))
-        ;
-    return most_ms > ahead_ms ? most_ms : ahead_ms;
+    uint64_t epoch = 0;
+    if (rt->store.epoch_of == NULL || rt->store.epoch_of(rt->store.context, key, &epoch) != MESH_OK ||
+        epoch >= EPOCH_LIMIT)
+        return 0;
+    epochs_observe_stored(rt, epoch);
+    return epoch;
 }
 
-/* Under which a state is saved that was changed at a tick, of a process that ran under the epoch `held`. */
-static uint64_t kept_epoch_of(struct runtime *rt, uint64_t held, uint32_t changed)
+static uint32_t kept_now_tick(void)
+{
+    return (uint32_t)(clock_now_ns() >> TICK_SHIFT);
+}
+
+/* The epoch of a change at a tick, under a hold with the epoch `held`. */
+static uint64_t kept_epoch_at(const struct runtime *rt, uint64_t held, uint32_t changed)
 {
     if (changed <= PROCESS_LONG_AGO)
         return KEPT_UNCHANGED;
-    const uint64_t epoch = (kept_ahead_ms(rt) + ((uint64_t)changed << TICK_SHIFT) / 1000000) << 16;
-    return epoch > held ? epoch : held;
+    return kept_max(held, epochs_ms_at(rt, (uint64_t)changed << TICK_SHIFT) << EPOCH_COUNTER_BITS);
 }
 
-/* The other way round. */
-static uint32_t kept_tick_of(struct runtime *rt, uint64_t epoch)
+/* The inverse. */
+static uint32_t kept_tick_of(const struct runtime *rt, uint64_t epoch)
 {
-    const uint64_t ms = epoch >> 16, ahead_ms = kept_ahead_ms(rt), now = clock_now_ns() >> TICK_SHIFT;
-    const uint64_t tick = ms > ahead_ms ? (ms - ahead_ms + 1) * 1000000 >> TICK_SHIFT : 0;
-    return (uint32_t)(tick <= PROCESS_LONG_AGO ? PROCESS_LONG_AGO : tick < now ? tick : now);
+    const uint64_t now_ns = clock_now_ns(), now_ms = epochs_ms_at(rt, now_ns), ms = (epoch >> EPOCH_COUNTER_BITS) + 1;
+    const uint64_t age_ms = now_ms > ms ? now_ms - ms : 0;
+    if (epoch <= KEPT_UNCHANGED || age_ms >= now_ns / 1000000)
+        return PROCESS_LONG_AGO;
+    return (uint32_t)kept_max(PROCESS_LONG_AGO, (now_ns - age_ms * 1000000) >> TICK_SHIFT);
 }
 
-uint64_t kept_epoch(const struct runtime *rt, const struct actor *a)
+uint32_t kept_changed(const struct runtime *rt, const struct actor *a)
+{
+    return kept_tick_of(rt, kept_note_of(a).epoch);
+}
+
+/* The epoch under which a process's own state is saved. */
+static uint64_t kept_epoch_of(const struct runtime *rt, const struct actor *a, uint64_t held,
+                              const struct remains *state)
+{
+    if (kept_is_loaded(rt, a, state->snapshot))
+        return KEPT_UNCHANGED;
+    return kept_max(kept_epoch_at(rt, held, state->changed), kept_note_of(a).epoch + 1);
+}
+
+static uint64_t kept_held_epoch(const struct actor *a)
 {
     struct row *row = actor_row(a);
     spin_lock(&row->lock);
-    uint64_t epoch = row->epoch;
+    const uint64_t epoch = row->epoch;
     spin_unlock(&row->lock);
-    uint64_t least = atomic_load_explicit(&rt->least_epoch, memory_order_relaxed);
-    return epoch > least ? epoch : least;
+    return epoch;
 }
 
-uint64_t kept_leaving_epoch(struct runtime *rt, uint64_t held, uint32_t changed)
+/* ---- Writing ---- */
+
+/* Without a snapshot, deletes the stored one. */
+static int kept_put(const struct mesh_store *store, const mesh_store_key *key, const struct remains *state)
 {
-    return kept_in_memory(rt) || changed <= PROCESS_LONG_AGO ? held : kept_epoch_of(rt, held, changed);
+    return state->snapshot.data != NULL ? store->save(store->context, key, state->epoch, state->snapshot)
+                                        : store->forget(store->context, key, state->epoch);
 }
 
-static void kept_raise_epochs(struct runtime *rt, uint64_t least, uint64_t ahead_ms)
+/* Tries ever higher epochs while the store has the noted snapshot, about 65 at most. The steps grow by only a half,
+ * because the clocks of all nodes follow the accepted epoch, and each restart has to exceed it again. */
+static int kept_put_higher(struct runtime *rt, const struct actor *a, const mesh_store_key *key, struct remains *state)
 {
-    uint64_t now = atomic_load_explicit(&rt->least_epoch, memory_order_relaxed);
-    while (now < least && !atomic_compare_exchange_weak_explicit(&rt->least_epoch, &now, least, memory_order_relaxed,
-                                                                 memory_order_relaxed))
-        ;
-    if (now < least)
-        log_write(&rt->log, MESH_LOG_WARN, "the clock is behind what the store has seen; epochs go on from there",
-                  log_number("ahead_ms", (int64_t)ahead_ms));
-}
-
-static int kept_save_in_store(struct runtime *rt, struct actor *a, const mesh_store_key *key,
-                              const struct remains *left)
-{
-    const struct mesh_store *store = &rt->store;
-    int rc = store->save(store->context, key, left->epoch, left->snapshot);
-    if (rc == MESH_EMOVED && left->epoch == KEPT_UNCHANGED)
-        return MESH_OK; /* what is there is this very state, or a change */
-    if (rc != MESH_EMOVED || !kept_is_known(rt, a, key))
-        return rc;
-    uint64_t ahead_ms = KEPT_RAISE_MS;
-    for (int i = 0; i < KEPT_RAISES && rc == MESH_EMOVED; i++, ahead_ms *= 4) {
-        const uint64_t epoch = left->epoch + (ahead_ms << 16);
-        rc = store->save(store->context, key, epoch, left->snapshot);
-        if (rc == MESH_OK)
-            kept_raise_epochs(rt, epoch, ahead_ms);
+    const uint64_t from = epochs_next(rt);
+    int rc = MESH_EMOVED;
+    for (uint64_t ahead = 0; rc == MESH_EMOVED && from + ahead < EPOCH_LIMIT;
+         ahead += ahead / 2 + (KEPT_RAISE_MS << EPOCH_COUNTER_BITS)) {
+        if (!kept_store_has(rt, key, kept_note_of(a).hash))
+            break;
+        state->epoch = kept_max(from + ahead, epochs_next(rt)); /* another process may have found it meanwhile */
+        rc = kept_put(&rt->store, key, state);
     }
     return rc;
 }
 
-/* ---- Snapshots ---- */
-
-bool kept_is_loaded(const struct runtime *rt, const struct actor *a, mesh_term snapshot)
+/* Replaces the noted snapshot, raising state->epoch as far as that takes. MESH_EMOVED: the store has a later state of
+ * another process. */
+static int kept_replace(struct runtime *rt, struct actor *a, const mesh_store_key *key, struct remains *state)
 {
-    return kept_noted(a) != 0 && kept_noted(a) == kept_hash(rt, snapshot);
+    int rc = kept_put(&rt->store, key, state);
+    if (rc == MESH_EMOVED) {
+        (void)kept_stored_epoch(rt, key); /* the clock catches up, so that later changes are accepted */
+        rc = kept_put_higher(rt, a, key, state);
+    }
+    if (rc == MESH_OK) {
+        epochs_observe_stored(rt, state->epoch);
+        kept_set_note(rt, a, state->snapshot, state->epoch);
+    }
+    return rc;
 }
 
-uint32_t kept_changed(struct runtime *rt, struct actor *a)
+int kept_save(struct runtime *rt, struct actor *a, struct remains *left)
 {
     const mesh_store_key key = process_key_of(a);
-    uint64_t epoch;
-    return rt->store.epoch_of != NULL && rt->store.epoch_of(rt->store.context, &key, &epoch) == MESH_OK
-               ? kept_tick_of(rt, epoch)
-               : PROCESS_LONG_AGO;
+    left->epoch = kept_held_epoch(a);
+    if (kept_in_memory(rt))
+        return snapshots_keep(&rt->snapshots, &key, left);
+    left->epoch = kept_epoch_of(rt, a, left->epoch, left);
+    const bool unchanged = kept_is_loaded(rt, a, left->snapshot);
+    const int rc = unchanged ? kept_put(&rt->store, &key, left) : kept_replace(rt, a, &key, left);
+    return rc == MESH_EMOVED && (unchanged || left->changed == 0) ? MESH_OK : rc; /* no change is lost */
 }
+
+int kept_forget(struct runtime *rt, struct actor *a)
+{
+    const mesh_store_key key = process_key_of(a);
+    struct remains nothing = {.epoch = kept_held_epoch(a), .changed = kept_now_tick()};
+    if (rt->store.forget == NULL)
+        return MESH_OK;
+    if (kept_in_memory(rt))
+        return snapshots_forget(&rt->snapshots, &key, kept_max(nothing.epoch, epochs_next(rt)));
+    if ((atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_FRESH) != 0) { /* it has loaded nothing yet */
+        mesh_buf there;
+        mesh_buf_init(&there);
+        (void)kept_load(rt, a, &there, &(uint32_t){0}); /* an unreadable snapshot is deleted too */
+        mesh_buf_fini(&there);
+    }
+    nothing.epoch = kept_epoch_of(rt, a, nothing.epoch, &nothing);
+    return kept_replace(rt, a, &key, &nothing);
+}
+
+/* ---- Loading ---- */
 
 int kept_load(struct runtime *rt, struct actor *a, mesh_buf *out, uint32_t *changed)
 {
     const mesh_store_key key = process_key_of(a);
     if (kept_in_memory(rt))
         return snapshots_load_changed(&rt->snapshots, &key, out, changed);
-    *changed = PROCESS_LONG_AGO;
-    int rc = rt->store.load(rt->store.context, &key, out);
-    kept_note(rt, a, rc == MESH_OK ? mesh_buf_term(out) : (mesh_term){0});
-    if (rc == MESH_OK && atomic_load_explicit(&rt->apart, memory_order_relaxed) != 0)
-        *changed = kept_changed(rt, a);
+    const int rc = rt->store.load(rt->store.context, &key, out);
+    if (rc == MESH_OK)
+        kept_set_note(rt, a, mesh_buf_term(out), kept_stored_epoch(rt, &key));
+    else
+        kept_set_note(rt, a, (mesh_term){0}, 0);
+    *changed = atomic_load_explicit(&rt->apart, memory_order_relaxed) != 0 ? kept_changed(rt, a) : PROCESS_LONG_AGO;
     return rc;
 }
 
@@ -185,68 +243,92 @@ void kept_restored(struct runtime *rt, struct actor *a)
         rt->store.restored(rt->store.context, &key);
 }
 
-int kept_save(struct runtime *rt, struct actor *a, struct remains *left)
+/* ---- Moving to another node ---- */
+
+/* The receiver cannot tell an ancestor in the store from a later change. If the ancestor's epoch is unknown, the only
+ * way to exceed it is to save the state here. */
+void kept_leave(struct runtime *rt, struct actor *a, struct remains *left)
 {
     const mesh_store_key key = process_key_of(a);
-    left->epoch = kept_epoch(rt, a);
-    if (kept_in_memory(rt))
-        return snapshots_keep(&rt->snapshots, &key, left);
-    left->epoch = kept_epoch_of(rt, left->epoch, left->changed);
-    int rc = kept_save_in_store(rt, a, &key, left);
-    if (rc == MESH_OK)
-        kept_note(rt, a, left->snapshot);
-    return rc;
+    const struct kept_note note = kept_note_of(a);
+    const bool unchanged = kept_is_loaded(rt, a, left->snapshot);
+    if (kept_in_memory(rt) || (note.epoch == 0 && left->changed <= PROCESS_LONG_AGO))
+        return;
+    left->exact = true;
+    if (note.epoch == 0 && kept_store_has(rt, &key, note.hash)) {
+        left->epoch = kept_epoch_at(rt, left->epoch, left->changed);
+        (void)kept_replace(rt, a, &key, left); /* the receiver saves it again, and reports a failure */
+    } else {
+        left->epoch = unchanged && note.epoch != 0 ? note.epoch : kept_epoch_of(rt, a, left->epoch, left);
+    }
+    epochs_observe(rt, left->epoch);
 }
 
-/* A state that this node has not loaded is not known to be the one before. But none can have been changed in the time
- * to come. */
+/* For a sender that leaves the epoch to the receiver, and may have loaded the stored snapshot without noting its epoch.
+ * No rival can have been changed in the future, so a snapshot that is ahead of both nodes' clocks is an ancestor. */
+static int kept_adopt_inexact(struct runtime *rt, const mesh_store_key *key, struct remains *left)
+{
+    const uint64_t age_ms = ((uint64_t)(kept_now_tick() - left->changed) << TICK_SHIFT) / 1000000;
+    const uint64_t future_ms = kept_max((left->epoch >> EPOCH_COUNTER_BITS) + age_ms, clock_wall_ms()) + KEPT_FUTURE_MS;
+    left->epoch = kept_epoch_at(rt, left->epoch, left->changed);
+    const int rc = kept_put(&rt->store, key, left);
+    if (rc != MESH_EMOVED || left->epoch == KEPT_UNCHANGED)
+        return rc;
+    left->epoch = kept_stored_epoch(rt, key) + 1;
+    return left->epoch >> EPOCH_COUNTER_BITS > future_ms ? kept_put(&rt->store, key, left) : rc;
+}
+
 int kept_adopt(struct runtime *rt, const mesh_store_key *key, const struct remains *left)
 {
-    const struct mesh_store *store = &rt->store;
-    const uint64_t epoch = kept_epoch_of(rt, left->epoch, left->changed);
-    const uint32_t now = (uint32_t)(clock_now_ns() >> TICK_SHIFT);
-    uint64_t there = 0;
-    int rc = store->save(store->context, key, epoch, left->snapshot);
-    if (rc != MESH_EMOVED || epoch == KEPT_UNCHANGED || store->epoch_of == NULL ||
-        store->epoch_of(store->context, key, &there) != MESH_OK ||
-        there < kept_epoch_of(rt, epoch, now) + ((uint64_t)KEPT_RAISE_MS << 16))
-        return rc;
-    rc = store->save(store->context, key, there, left->snapshot);
+    struct remains state = *left;
+    const int rc = state.exact ? kept_put(&rt->store, key, &state) : kept_adopt_inexact(rt, key, &state);
     if (rc == MESH_OK)
-        kept_raise_epochs(rt, there, (there - epoch) >> 16);
+        epochs_observe(rt, state.epoch);
+    if (rc == MESH_EMOVED && (state.changed == 0 || kept_store_has(rt, key, kept_hash(rt, state.snapshot))))
+        return MESH_OK; /* no change is lost */
     return rc;
 }
 
-/* The store says whose change was the later one: it takes mine, or refuses it. The epoch of the hold does not count: it
- * is a new one since the nodes have met. */
+/* ---- Meeting another state ---- */
+
+bool kept_loses_to(const struct runtime *rt, const struct actor *a, const struct remains *mine,
+                   const struct remains *theirs)
+{
+    const uint64_t noted = kept_note_of(a).epoch;
+    if (theirs->exact && theirs->epoch <= kept_max(noted, KEPT_UNCHANGED) && mine->changed != 0)
+        return false; /* it does not even beat the snapshot that mine descends from */
+    if (theirs->exact && noted != 0 && kept_is_loaded(rt, a, mine->snapshot))
+        return true;
+    return remains_later(theirs, mine);
+}
+
+void kept_met(struct runtime *rt, struct actor *a, mesh_term other)
+{
+    const mesh_store_key key = process_key_of(a);
+    if (!kept_in_memory(rt) && !kept_is_loaded(rt, a, other) && kept_store_has(rt, &key, kept_hash(rt, other)))
+        kept_set_note(rt, a, other, kept_stored_epoch(rt, &key));
+}
+
+/* The store says whose change was the later one: it accepts mine, or refuses it. The epoch of the hold does not count,
+ * because it was renewed when the nodes met. */
 int kept_compare(struct runtime *rt, struct actor *a, const struct remains *mine, mesh_buf *there,
                  struct remains *theirs)
 {
     const struct mesh_store *store = &rt->store;
     const mesh_store_key key = process_key_of(a);
-    const uint64_t least = atomic_load_explicit(&rt->least_epoch, memory_order_relaxed);
     int rc = store->load(store->context, &key, there);
-    if (rc != MESH_OK || kept_hash(rt, mesh_buf_term(there)) == kept_noted(a))
+    if (rc != MESH_OK || kept_is_loaded(rt, a, mesh_buf_term(there)))
         return rc == MESH_OK ? MESH_ENOPROCESS : rc;
-    const uint32_t changed = kept_changed(rt, a);
-    rc = store->save(store->context, &key, kept_epoch_of(rt, least, mine->changed), mine->snapshot);
+    const uint64_t stored = kept_stored_epoch(rt, &key), epoch = kept_epoch_of(rt, a, 0, mine);
+    rc = store->save(store->context, &key, epoch, mine->snapshot);
     if (rc != MESH_OK && rc != MESH_EMOVED)
         return rc;
     const bool later = rc == MESH_EMOVED;
-    kept_note(rt, a, later ? mesh_buf_term(there) : mine->snapshot);
-    *theirs = (struct remains){.changed = changed, .snapshot = mesh_buf_term(there)};
-    if (later && changed <= mine->changed)
+    kept_set_note(rt, a, later ? mesh_buf_term(there) : mine->snapshot, later ? stored : epoch);
+    *theirs = (struct remains){.changed = kept_tick_of(rt, stored), .snapshot = mesh_buf_term(there)};
+    if (later && theirs->changed <= mine->changed)
         theirs->changed = mine->changed + 1;
-    else if (!later && changed >= mine->changed)
+    else if (!later && theirs->changed >= mine->changed)
         theirs->changed = mine->changed > 0 ? mine->changed - 1 : 0;
     return MESH_OK;
-}
-
-void kept_forget(struct runtime *rt, struct actor *a)
-{
-    const mesh_store_key key = process_key_of(a);
-    const uint32_t now = (uint32_t)(clock_now_ns() >> TICK_SHIFT);
-    if (rt->store.forget != NULL)
-        rt->store.forget(rt->store.context, &key, kept_epoch_of(rt, kept_epoch(rt, a), now));
-    kept_note(rt, a, (mesh_term){0});
 }

@@ -20,13 +20,6 @@ struct runtime;
 /* Bytes behind the state of a process in which kept.c notes what a store of the program has. */
 uint32_t kept_note_bytes(const struct runtime *rt, const struct module *module);
 
-/* The epoch of a process: that of the hold of its shard, unless the store has seen later ones. */
-uint64_t kept_epoch(const struct runtime *rt, const struct actor *a);
-
-/* Under which a state goes to another node, from a hold with this epoch. That node knows the time of the change only to
- * a tick or two, and a store would refuse the state for what was saved here just before. */
-uint64_t kept_leaving_epoch(struct runtime *rt, uint64_t held, uint32_t changed);
-
 /* Writes the snapshot into out, and when it was changed last. MESH_ENOPROCESS: there is none. Errors of the store. */
 int kept_load(struct runtime *rt, struct actor *a, mesh_buf *out, uint32_t *changed);
 
@@ -36,7 +29,12 @@ void kept_restored(struct runtime *rt, struct actor *a);
 /* Errors of the store; MESH_EMOVED: it has one that was changed later. left->epoch is set here. */
 int kept_save(struct runtime *rt, struct actor *a, struct remains *left);
 
-/* The same for what a process has left at another node, into a store of the program. Any thread that may block. */
+/* Prepares a state that moves to another node: left->epoch, which is that of the hold, becomes the one under which a
+ * store of the program is to save it. */
+void kept_leave(struct runtime *rt, struct actor *a, struct remains *left);
+
+/* Saves a state from another node in a store of the program. Errors of the store; MESH_EMOVED: it has another state,
+ * which stays. Any thread that may block. */
 int kept_adopt(struct runtime *rt, const mesh_store_key *key, const struct remains *left);
 
 /* The process has lived on, and others may have saved it meanwhile. MESH_OK: one has; there gets that, theirs views it,
@@ -47,9 +45,16 @@ int kept_compare(struct runtime *rt, struct actor *a, const struct remains *mine
 
 /* Whether the state is what a store of the program has, as far as the process knows; and then, when it was changed. */
 bool kept_is_loaded(const struct runtime *rt, const struct actor *a, mesh_term snapshot);
-uint32_t kept_changed(struct runtime *rt, struct actor *a);
+uint32_t kept_changed(const struct runtime *rt, const struct actor *a);
 
-/* The next process begins with init. */
-void kept_forget(struct runtime *rt, struct actor *a);
+/* Whether the process is to replace its own state with one from another node. */
+bool kept_loses_to(const struct runtime *rt, const struct actor *a, const struct remains *mine,
+                   const struct remains *theirs);
+
+/* The process meets this state. If the store has it too, the outcome of the meeting counts as its descendant. */
+void kept_met(struct runtime *rt, struct actor *a, mesh_term other);
+
+/* The next process begins with init. Errors of the store; MESH_EMOVED: it has a later state of another process. */
+int kept_forget(struct runtime *rt, struct actor *a);
 
 #endif

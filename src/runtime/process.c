@@ -94,8 +94,7 @@ __attribute__((noinline)) static bool process_checkpoint_or_stop(struct runtime 
 {
     if (c->self.checkpoint) {
         c->self.checkpoint = false;
-        uint32_t changed;
-        process_save(rt, c->worker, c, a, NULL, &changed);
+        process_save(rt, c, a);
     }
     if (!c->self.stop)
         return true;

@@ -130,14 +130,12 @@ static void process_tell_of_end(struct runtime *rt, const struct class *class, c
 
 /* Before the process is taken out of the table: whoever finds it gone may say that it has left nothing. */
 static void process_hand_over(struct runtime *rt, const struct class *class, const struct message *m,
-                              const mesh_buf *kept, uint32_t changed)
+                              struct remains *left)
 {
     const mesh_module *ops = &class->module->ops;
     /* Not awake if its snapshot has failed: it would begin with nothing. */
-    const struct remains left = {.changed = changed,
-                                 .snapshot = kept->len > 0 ? mesh_buf_term(kept) : (mesh_term){0},
-                                 .awake = ops->awake && (kept->len > 0 || ops->restore == NULL || class->durable)};
-    process_tell_of_end(rt, class, m, &left);
+    left->awake = ops->awake && (left->snapshot.data != NULL || ops->restore == NULL || class->durable);
+    process_tell_of_end(rt, class, m, left);
 }
 
 void process_refuse_release(struct runtime *rt, struct worker *w, const struct class *class, struct message *m)
@@ -293,10 +291,12 @@ __attribute__((noinline)) bool process_end(struct runtime *rt, struct worker *w,
     if (__builtin_expect(class->durable, 0))
         process_end_durable(rt, c, a);
     mesh_buf kept;
-    uint32_t changed = 0;
+    struct remains left = {.changed = 0};
     mesh_buf_init(&kept);
-    if (e->save)
-        process_save(rt, w, c, a, e->release != NULL ? &kept : NULL, &changed);
+    if (e->save && e->release != NULL)
+        left = process_take_leaving(rt, c, a, ((const struct drain *)e->release->done_context)->epoch, &kept);
+    else if (e->save)
+        process_save(rt, c, a);
     w = c->worker;
     if (e->started && ops->terminate != NULL) {
         c->current = NULL;
@@ -311,7 +311,7 @@ __attribute__((noinline)) bool process_end(struct runtime *rt, struct worker *w,
     process_tell(rt, w, a, e->reason);
     stats_count(worker_stats(w, class->index), e->counter);
     if (e->release != NULL)
-        process_hand_over(rt, class, e->release, &kept, changed);
+        process_hand_over(rt, class, e->release, &left);
     mesh_buf_fini(&kept);
     mesh_bytes id = {NULL, a->id_len};
     if ((refused != NULL || e->failed != NULL) && rt->elsewhere.take != NULL)

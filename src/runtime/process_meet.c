@@ -81,10 +81,13 @@ static int process_meet_other(struct runtime *rt, struct coroutine *c, struct ac
                               const struct remains *mine, const struct remains *theirs, mesh_bytes peer)
 {
     const mesh_module *ops = &a->class->module->ops;
-    const bool takes = ops->restore != NULL && remains_later(theirs, mine);
+    const bool takes = ops->restore != NULL && kept_loses_to(rt, a, mine, theirs);
     const struct remains *lost = takes ? mine : theirs;
     const mesh_store_key key = process_key_of(a);
     int rc = MESH_OK;
+    user_begin(c->worker);
+    kept_met(rt, a, theirs->snapshot);
+    process_after_user(c);
     if (takes) {
         rc = process_become(c->worker, c, a, theirs->snapshot);
         atomic_store_explicit(&a->last_use, theirs->changed, memory_order_relaxed);
@@ -160,7 +163,7 @@ static uint64_t process_began_under(struct runtime *rt, struct actor *a, mesh_te
 /* What shard_meet has sent. */
 static int process_read_other(const struct message *m, struct remains *theirs, mesh_bytes *peer)
 {
-    *theirs = (struct remains){.epoch = m->from, .changed = (uint32_t)m->ref};
+    *theirs = (struct remains){.epoch = m->from, .changed = (uint32_t)m->ref, .exact = (m->ref & REMAINS_EXACT) != 0};
     return mesh_match(payload_term(&m->body), "{~b, ~t}", peer, &theirs->snapshot);
 }
 
@@ -192,11 +195,8 @@ __attribute__((noinline, cold)) bool process_meet(struct runtime *rt, struct cor
                                 .changed = process_changed(rt, a, mesh_buf_bytes(&own)),
                                 .snapshot = mesh_buf_term(&own)};
         const bool slept = mine.changed == PROCESS_LONG_AGO && kept_is_loaded(rt, a, mine.snapshot);
-        if (slept) {
-            user_begin(c->worker);
+        if (slept)
             mine.changed = kept_changed(rt, a);
-            process_after_user(c);
-        }
         if (!slept || !remains_same(&mine, &theirs)) /* else it came by way of the store, too */
             rc = process_meet_other(rt, c, a, m, &mine, &theirs, peer);
     }

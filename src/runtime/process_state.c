@@ -76,41 +76,76 @@ int process_restore_durable(struct coroutine *c, struct actor *a)
     return rc;
 }
 
-__attribute__((noinline)) void process_save(struct runtime *rt, struct worker *w, struct coroutine *c, struct actor *a,
-                                            mesh_buf *kept, uint32_t *changed)
+static bool process_has_snapshots(const struct actor *a)
 {
-    if (a->class->module->ops.snapshot == NULL || a->class->capability->supervised || a->class->durable)
-        return;
-    mesh_buf own, *out = kept != NULL ? kept : &own;
-    mesh_buf_init(&own);
-    int rc = process_take_snapshot(w, c, a, out);
+    return a->class->module->ops.snapshot != NULL && !a->class->capability->supervised && !a->class->durable;
+}
+
+static void process_report_failure(struct runtime *rt, struct coroutine *c, struct actor *a, const char *text, int rc)
+{
+    uint8_t space[MESSAGE_INLINE];
+    stats_count(worker_stats(c->worker, a->class->index), COUNT_SAVE_FAILURES);
+    process_log(rt, MESH_LOG_ERROR, text, a, process_atom_term(mesh_error_name(rc), space));
+}
+
+/* Sets *left to a view of out. */
+static int process_take_state(struct runtime *rt, struct coroutine *c, struct actor *a, mesh_buf *out,
+                              struct remains *left)
+{
+    int rc = process_take_snapshot(c->worker, c, a, out);
     if (rc == MESH_OK)
         rc = mesh_term_check(out->data, out->len, NULL, NULL);
-    *changed = rc == MESH_OK ? process_changed(rt, a, mesh_buf_bytes(out)) : 0;
-    if (rc == MESH_OK && kept == NULL) {
-        struct remains left = {.changed = *changed, .snapshot = mesh_buf_term(out)};
+    if (rc == MESH_OK)
+        *left =
+            (struct remains){.changed = process_changed(rt, a, mesh_buf_bytes(out)), .snapshot = mesh_buf_term(out)};
+    return rc;
+}
+
+__attribute__((noinline)) void process_save(struct runtime *rt, struct coroutine *c, struct actor *a)
+{
+    if (!process_has_snapshots(a))
+        return;
+    struct remains left;
+    mesh_buf out;
+    mesh_buf_init(&out);
+    int rc = process_take_state(rt, c, a, &out, &left);
+    if (rc == MESH_OK) {
         user_begin(c->worker);
         rc = kept_save(rt, a, &left);
         process_after_user(c);
-        if (rc == MESH_OK)
-            atomic_fetch_or_explicit(&a->flags, ACTOR_SAVED, memory_order_relaxed);
     }
+    if (rc == MESH_OK)
+        atomic_fetch_or_explicit(&a->flags, ACTOR_SAVED, memory_order_relaxed);
+    else
+        process_report_failure(rt, c, a, "the snapshot of a process was not saved", rc);
+    mesh_buf_fini(&out);
+}
+
+struct remains process_take_leaving(struct runtime *rt, struct coroutine *c, struct actor *a, uint64_t held,
+                                    mesh_buf *out)
+{
+    struct remains left = {.changed = 0};
+    if (!process_has_snapshots(a))
+        return left;
+    const int rc = process_take_state(rt, c, a, out, &left);
     if (rc != MESH_OK) {
-        mesh_buf_clear(out);
-        stats_count(worker_stats(c->worker, a->class->index), COUNT_SAVE_FAILURES);
-        uint8_t space[MESSAGE_INLINE];
-        process_log(rt, MESH_LOG_ERROR, "the snapshot of a process was not saved", a,
-                    process_atom_term(mesh_error_name(rc), space));
+        process_report_failure(rt, c, a, "the snapshot of a process was not saved", rc);
+        return left;
     }
-    mesh_buf_fini(&own);
+    left.epoch = held;
+    user_begin(c->worker);
+    kept_leave(rt, a, &left);
+    process_after_user(c);
+    return left;
 }
 
 __attribute__((noinline)) void process_forget(struct runtime *rt, struct coroutine *c, struct actor *a)
 {
-    if (a->class->module->ops.snapshot == NULL || a->class->capability->supervised || a->class->durable ||
-        (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_SAVED) != 0)
+    if (!process_has_snapshots(a) || (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_SAVED) != 0)
         return;
     user_begin(c->worker);
-    kept_forget(rt, a);
+    const int rc = kept_forget(rt, a);
     process_after_user(c);
+    if (rc != MESH_OK && rc != MESH_ENOPROCESS)
+        process_report_failure(rt, c, a, "the snapshot of a process was not saved", rc);
 }

@@ -10,6 +10,8 @@
 
 #include <mesh/module.h>
 
+#include "runtime/snapshots.h"
+
 struct actor;
 struct coroutine;
 struct runtime;
@@ -27,10 +29,13 @@ int process_restore(struct runtime *rt, struct worker *w, struct coroutine *c, s
 /* The same for a durable process. */
 int process_restore_durable(struct coroutine *c, struct actor *a);
 
-/* Saves a snapshot. A failure is logged and counted. kept: gets the snapshot in the store's place, and stays empty if
- * there is none; or NULL. *changed: when it was changed last. */
-void process_save(struct runtime *rt, struct worker *w, struct coroutine *c, struct actor *a, mesh_buf *kept,
-                  uint32_t *changed);
+/* Saves a snapshot. A failure is logged and counted, here and below. */
+void process_save(struct runtime *rt, struct coroutine *c, struct actor *a);
+
+/* Takes the state for the next holder of the shard instead. held: the epoch of the hold that ends. The result's
+ * snapshot is a view of out, with data NULL if there is none. */
+struct remains process_take_leaving(struct runtime *rt, struct coroutine *c, struct actor *a, uint64_t held,
+                                    mesh_buf *out);
 
 /* It ends by its own wish: what is kept of it is forgotten, but for a checkpoint of this life. */
 void process_forget(struct runtime *rt, struct coroutine *c, struct actor *a);

@@ -216,9 +216,9 @@ struct runtime {
     _Atomic uint32_t resters;     /* … and those that sleep for REST_NS */
     _Atomic uint32_t next;        /* counts what comes from ordinary threads, to give it to each worker in turn */
     _Atomic uint64_t refs;        /* how many references and timers there were */
-    _Atomic uint64_t epoch;       /* the last that was given out */
-    _Atomic uint64_t least_epoch; /* under which processes save: kept.c */
-    _Atomic uint64_t ahead_ms;    /* how far the time since 1970 is ahead of that of ticks: likewise */
+    _Atomic uint64_t epoch;       /* the latest that was returned or observed: epochs.h */
+    _Atomic uint64_t ahead_us;    /* the sum of the epoch clock's jumps */
+    _Atomic uint64_t least_token; /* of all shards */
     _Atomic uint64_t stuck;       /* handlers that were reported as stuck */
 };
 

@@ -80,7 +80,7 @@ static int served_fill(struct message *m, const struct served *s)
     tracing_attach(m, s->trace);
     if (s->conflict != NULL) {
         m->from = s->conflict->epoch;
-        m->ref = s->conflict->changed;
+        m->ref = s->conflict->changed | (s->conflict->exact ? REMAINS_EXACT : 0);
     }
     int rc = s->payload.data != NULL ? payload_set(&m->body, m->inline_body, s->payload) : MESH_OK;
     if (rc != MESH_OK || s->chain_count == 0)

@@ -18,6 +18,7 @@
 #include "runtime/signals.h"
 #include "runtime/snapshots.h"
 #include "runtime/snapshots_shard.h"
+#include "runtime/stats.h"
 #include "runtime/sweep.h"
 #include "runtime/worker.h"
 #include "term/nil.h"
@@ -379,7 +380,7 @@ void release_tell(struct runtime *rt, const struct drain *d, const struct class 
     const mesh_store_key key = {.capability = class->capability->name, .module = class->module->ops.name, .id = id};
     const bool has_own = own->snapshot.data != NULL;
     struct remains left = *own, other = {.changed = 0};
-    left.epoch = kept_leaving_epoch(rt, d->epoch, own->changed);
+    left.epoch = own->exact ? own->epoch : d->epoch;
     /* In a shard that has come back, the next process may be about to start from what is saved. */
     struct snapshot_kept *kept =
         has_own || !shard_is_held(d->capability, d->shard) ? snapshots_take(&rt->snapshots, &key, &other) : NULL;
@@ -485,15 +486,21 @@ bool shard_has_rival(struct runtime *rt, const mesh_store_key *key, const struct
 int shard_adopt(struct runtime *rt, const mesh_store_key *key, const struct remains *left, bool *both)
 {
     *both = false;
-    if (rt->store.context == &rt->snapshots)
-        return snapshots_adopt(&rt->snapshots, key, left, both);
+    if (rt->store.context == &rt->snapshots) {
+        const int rc = snapshots_adopt(&rt->snapshots, key, left, both);
+        return rc == MESH_EMOVED && !*both ? MESH_OK : rc; /* a copy, or unchanged since init */
+    }
     bool old;
     if (left->awake) /* until it has started */
         (void)snapshots_adopt(&rt->snapshots, key, left, &old);
     const struct module *module = runtime_module(rt, key->module);
-    return left->awake && (module == NULL || module->ops.restore == NULL || module->ops.durable)
-               ? MESH_OK
-               : kept_adopt(rt, key, left);
+    if (left->awake && (module == NULL || module->ops.restore == NULL || module->ops.durable))
+        return MESH_OK;
+    const int rc = kept_adopt(rt, key, left);
+    struct class *class;
+    if (rc != MESH_OK && runtime_class_here(rt, key->module, key->capability, &class) == MESH_OK)
+        stats_note_shared(rt, class->index, COUNT_SAVE_FAILURES);
+    return rc;
 }
 
 /* The shard is held, and may wait for this very state: the message is allowed to start the process. */

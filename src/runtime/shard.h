@@ -106,7 +106,7 @@ bool shard_may_have_other(struct runtime *rt, const mesh_store_key *key, const s
 bool shard_has_rival(struct runtime *rt, const mesh_store_key *key, const struct remains *left);
 
 /* What a process has left at another node: it starts from that, unless there is a snapshot that was changed later.
- * Errors of the store; MESH_EMOVED: there is. *both: as in snapshots_adopt. */
+ * Errors of the store; MESH_EMOVED: there is, and a change is lost. *both: as in snapshots_adopt. */
 int shard_adopt(struct runtime *rt, const mesh_store_key *key, const struct remains *left, bool *both);
 
 /* What a process has left at another node, for one that lives here, or sleeps: the state that was changed later stays,

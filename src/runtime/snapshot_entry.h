@@ -18,9 +18,9 @@ struct snapshot_kept {
     uint32_t changed; /* as in struct remains */
     uint32_t len;
     uint16_t id_len;
-    uint8_t capability_len, module_len; /* without their NULs */
-    bool awake : 1, came : 1;           /* as in struct remains */
-    char bytes[];                       /* capability, module (both with a NUL), id; then the term */
+    uint8_t capability_len, module_len;  /* without their NULs */
+    bool awake : 1, exact : 1, came : 1; /* as in struct remains */
+    char bytes[];                        /* capability, module (both with a NUL), id; then the term */
 };
 
 /* The length of what names it. */

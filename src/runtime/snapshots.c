@@ -86,6 +86,7 @@ static struct snapshot_kept *snapshots_copy_in(struct snapshots *s, const struct
     fresh->capability_len = (uint8_t)flat->capability_len;
     fresh->module_len = (uint8_t)flat->module_len;
     fresh->awake = left->awake;
+    fresh->exact = left->exact;
     memcpy(fresh->bytes, flat->bytes, flat->len);
     memcpy(fresh->bytes + flat->len, left->snapshot.data, left->snapshot.len);
     return fresh;
@@ -109,6 +110,7 @@ static struct remains snapshots_view(const struct snapshot_kept *k)
                             .changed = k->changed,
                             .snapshot = {.data = (const uint8_t *)k->bytes + snapshots_key_bytes(k), .len = k->len},
                             .awake = k->awake,
+                            .exact = k->exact,
                             .came = k->came};
 }
 

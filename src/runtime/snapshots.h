@@ -31,8 +31,12 @@ struct remains {
     uint32_t changed;   /* when its state was changed last, in ticks (TICK_SHIFT); 0: not since `init` */
     mesh_term snapshot; /* data NULL: none */
     bool awake;         /* it lived when its shard moved, and is to be started where that has gone: awake.h */
+    bool exact;         /* a store is to save it under this very epoch, which exceeds those of its ancestors */
     bool came;          /* of one in this store: from another node, and no process has started from it since */
 };
+
+/* In a message that carries a state (shard_meet), `ref` is `changed` plus this flag. */
+#define REMAINS_EXACT (UINT64_C(1) << 32)
 
 /* The time that a state was on its way is not known, and an old copy that comes late must not look like a later change:
  * so close to each other the epochs tell. */

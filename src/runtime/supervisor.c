@@ -10,6 +10,7 @@
 #include "runtime/call.h"
 #include "runtime/classes.h"
 #include "runtime/coroutine.h"
+#include "runtime/epochs.h"
 #include "runtime/message.h"
 #include "runtime/plan.h"
 #include "runtime/registered.h"
@@ -220,7 +221,7 @@ static int supervisor_make_capability(struct runtime *rt)
         if (rc == MESH_OK)
             rc = runtime_add_capability(rt, SUPERVISED_CAPABILITY, SUPERVISED_SHARDS, &cap);
         if (rc == MESH_OK) {
-            uint64_t epoch = runtime_epoch(rt);
+            uint64_t epoch = epochs_next(rt);
             for (uint32_t i = 0; i < SUPERVISED_SHARDS; i++) {
                 shard_ask(cap, i, true);
                 shard_hold(cap, i, epoch);

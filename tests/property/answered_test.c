@@ -2,7 +2,9 @@
  *
  * Each call adds its own number to a set. Capabilities come and go faster than handlers end, nodes are restarted, and
  * links break or are cut. In the end every number that was answered is in its set. Where two sides have changed one,
- * the module's `conflict` has united both; or the later change is there, and the log has told of the other. */
+ * the module's `conflict` has united both; or the later change is there, and the log has told of the other.
+ *
+ * Some kinds of run add faults of the wall clocks, checkpoints, and restarts of the whole cluster. */
 #include "unit/check.h"
 
 #include <string.h>
@@ -10,6 +12,7 @@
 #include <mesh.h>
 #include <mesh_test.h>
 
+#include "kit/world.h"
 #include "property/random.h"
 
 enum { NODES = 4, IDS = 6, SHARDS = 4, CALLS = 256 };
@@ -35,8 +38,9 @@ enum {
 
 struct kind {
     uint32_t changes;
-    bool unites; /* the module has `conflict` */
-    bool stores; /* the nodes share a store */
+    bool unites;             /* the module has `conflict` */
+    bool clocks;             /* wall clocks are wrong, and step */
+    const mesh_store *store; /* shared by the nodes; NULL: snapshots stay in memory */
 };
 
 struct set {
@@ -45,7 +49,7 @@ struct set {
 
 static struct run {
     struct kind kind;
-    uint64_t random;
+    uint64_t seed, random;
     mesh_node *nodes[NODES];
     struct call {
         int id, handled;
@@ -58,7 +62,7 @@ static struct run {
         struct set set;
     } shelves[IDS];
     bool logged[IDS];
-    int lines, conflicts;
+    int lines, conflicts, refusals;
 } run;
 
 static const char *const game[] = {"game"};
@@ -124,6 +128,8 @@ static int add(mesh_process *self, void *state, mesh_from from, mesh_term messag
         stay_in_handler(mesh_process_node(self), (uint32_t)wait_ms);
     set->bits[number / 8] |= (uint8_t)(1 << number % 8);
     run.calls[number].handled++;
+    if (run.kind.clocks && number % 5 == 0)
+        mesh_checkpoint(self);
     run.calls[number].last_ms = mesh_test_now_ms();
     if (owe_ms == 0)
         return mesh_replyf(from, ":ok");
@@ -143,14 +149,27 @@ static int pay(mesh_process *self, void *state, mesh_term message)
 
 /* ---- a store of the program's own ---- */
 
+/* Every change adds a new number, so a state's ancestors are its proper subsets. */
+static bool is_ancestor(const struct set *old, const struct set *of)
+{
+    for (size_t i = 0; i < sizeof old->bits; i++)
+        if ((old->bits[i] & ~of->bits[i]) != 0)
+            return false;
+    return memcmp(old, of, sizeof *old) != 0;
+}
+
 static int shelf_save(void *context, const mesh_store_key *key, uint64_t epoch, mesh_term saved)
 {
     struct shelf *s = &run.shelves[number_of(key->id)];
+    struct set set = {{0}};
     (void)context;
     if (s->epoch > epoch)
         return MESH_EMOVED;
-    *s = (struct shelf){.epoch = epoch};
-    return unite(NULL, &s->set, saved);
+    unite(NULL, &set, saved);
+    if (is_ancestor(&set, &s->set))
+        fail_msg("seed %llu: a state has replaced its descendant", (unsigned long long)run.seed);
+    *s = (struct shelf){epoch, set};
+    return MESH_OK;
 }
 
 static int shelf_load(void *context, const mesh_store_key *key, mesh_buf *out)
@@ -169,6 +188,7 @@ static int shelf_epoch_of(void *context, const mesh_store_key *key, uint64_t *ep
 
 static const mesh_store shelves = {
     .size = sizeof shelves, .save = shelf_save, .load = shelf_load, .epoch_of = shelf_epoch_of};
+static const mesh_store shelves_without_epochs = {.size = sizeof shelves, .save = shelf_save, .load = shelf_load};
 
 /* ---- nodes ---- */
 
@@ -180,6 +200,8 @@ static uint32_t below(uint32_t n)
 static void note_log(void *context, const mesh_log_event *event)
 {
     (void)context;
+    run.refusals += strcmp(event->message, "the snapshot of a process was not saved") == 0 ||
+                    strcmp(event->message, "a snapshot that came from another node was not stored") == 0;
     if (strcmp(event->message, "two nodes have changed a process; the later change stays") != 0)
         return;
     assert_string_equal(event->fields[event->count - 1].key, "id");
@@ -193,14 +215,18 @@ static void offer(mesh_node *node)
     assert_int_equal(mesh_register_capability(node, game[0], &options), MESH_OK);
 }
 
+/* Right, or wrong in either direction by up to seconds, hours or years. */
+static int64_t random_skew_ms(void)
+{
+    static const int64_t units_ms[] = {0, 0, 1000, 3600000, INT64_C(31536000000)};
+    return units_ms[below(5)] * ((int64_t)below(41) - 20);
+}
+
 static void start(uint32_t i)
 {
     static const char *const names[NODES] = {"a@test", "b@test", "c@test", "d@test"};
-    const mesh_node_options options = {.size = sizeof options,
-                                       .name = names[i],
-                                       .drain_ms = PATIENCE_MS,
-                                       .log = note_log,
-                                       .store = run.kind.stores ? &shelves : NULL};
+    const mesh_node_options options = {
+        .size = sizeof options, .name = names[i], .drain_ms = PATIENCE_MS, .log = note_log, .store = run.kind.store};
     const mesh_module numbers = {.size = sizeof numbers,
                                  .name = "Numbers",
                                  .state_size = sizeof(struct set),
@@ -210,6 +236,7 @@ static void start(uint32_t i)
                                  .restore = unite,
                                  .conflict = run.kind.unites ? conflict : NULL};
     const mesh_capability_options one = {.size = sizeof one, .shards = 1};
+    world_set_skew(world_here(__func__), NULL, run.kind.clocks ? random_skew_ms() : 0);
     assert_int_equal(mesh_node_start(&options, &run.nodes[i]), MESH_OK);
     mesh_test_join(run.nodes[i]);
     assert_int_equal(mesh_register_module(run.nodes[i], &sink), MESH_OK);
@@ -226,6 +253,23 @@ static void restart(uint32_t i, mesh_node *other)
     mesh_test_advance(UINT64_C(2) * DELAY_MS);
     assert_int_equal(mesh_node_stop(run.nodes[i]), MESH_OK);
     start(i);
+}
+
+static void restart_all(void)
+{
+    for (uint32_t i = 0; i < NODES; i++)
+        assert_int_equal(mesh_node_stop(run.nodes[i]), MESH_OK);
+    for (uint32_t i = 0; i < NODES; i++)
+        start(i);
+}
+
+/* The test's own clock steps too: a node reads it inside the functions that the test calls. */
+static void disturb_clocks(void)
+{
+    if (below(8) == 0)
+        world_set_skew(world_here(__func__), below(4) != 0 ? run.nodes[below(NODES)] : NULL, random_skew_ms());
+    if (run.kind.changes == PEACE && run.kind.store != NULL && below(64) == 0)
+        restart_all();
 }
 
 static void change(void)
@@ -312,7 +356,7 @@ static bool may_be_missing(const struct call *c, uint64_t last_ms)
         return true;
     if (run.kind.changes == PEACE || c->last_ms > last_ms + CLOSE_MS)
         return false;
-    return run.kind.stores || (!run.kind.unites && told);
+    return run.kind.store != NULL || (!run.kind.unites && told);
 }
 
 static void check(uint64_t seed, int id)
@@ -338,7 +382,7 @@ static void check(uint64_t seed, int id)
 static bool play(uint64_t seed, struct kind kind)
 {
     int answered = 0;
-    run = (struct run){.kind = kind, .random = seed};
+    run = (struct run){.kind = kind, .seed = seed, .random = seed};
     mesh_test_begin(seed);
     for (uint32_t i = 0; i < NODES; i++)
         start(i);
@@ -346,6 +390,8 @@ static bool play(uint64_t seed, struct kind kind)
         call(number);
         if (below(2) == 0)
             change();
+        if (kind.clocks)
+            disturb_clocks();
         mesh_test_advance(below(2) == 0 ? 0 : below(60));
     }
     mesh_test_heal();
@@ -358,7 +404,7 @@ static bool play(uint64_t seed, struct kind kind)
     for (int n = 0; n < CALLS; n++)
         answered += run.calls[n].answered;
     assert_true(answered > CALLS / 8);
-    return run.conflicts + run.lines > 0;
+    return run.conflicts + run.lines + run.refusals > 0;
 }
 
 /* Returns in how many runs two states have met. */
@@ -376,7 +422,7 @@ static void nothing_is_lost_where_nothing_fails(void **state)
     const uint64_t seeds = random_seeds(30);
     (void)state;
     assert_in_range(play_seeds(seeds, (struct kind){.changes = PEACE}), 0, seeds / 200);
-    assert_in_range(play_seeds(seeds, (struct kind){.changes = PEACE, .stores = true}), 0, seeds / 200);
+    assert_in_range(play_seeds(seeds, (struct kind){.changes = PEACE, .store = &shelves}), 0, seeds / 200);
 }
 
 static void conflict_gets_all_that_would_be_lost(void **state)
@@ -391,7 +437,26 @@ static void without_it_the_later_change_stays(void **state)
     (void)state;
     assert_true(play_seeds(random_seeds(60), (struct kind){.changes = BREAKS}) > 0);
     assert_true(play_seeds(random_seeds(30), (struct kind){.changes = CUTS}) > 0);
-    assert_true(play_seeds(random_seeds(30), (struct kind){.changes = CUTS, .stores = true}) > 0);
+    assert_true(play_seeds(random_seeds(30), (struct kind){.changes = CUTS, .store = &shelves}) > 0);
+}
+
+static void wrong_clocks_lose_nothing(void **state)
+{
+    const mesh_store *const stores[] = {NULL, &shelves, &shelves_without_epochs};
+    const uint64_t seeds = random_seeds(8);
+    (void)state;
+    for (size_t i = 0; i < sizeof stores / sizeof stores[0]; i++)
+        assert_in_range(play_seeds(seeds, (struct kind){.changes = PEACE, .clocks = true, .store = stores[i]}), 0,
+                        seeds / 200);
+}
+
+static void wrong_clocks_do_not_decide_which_change_stays(void **state)
+{
+    const mesh_store *const stores[] = {NULL, &shelves};
+    (void)state;
+    for (size_t i = 0; i < sizeof stores / sizeof stores[0]; i++)
+        assert_true(play_seeds(random_seeds(6), (struct kind){.changes = CUTS, .clocks = true, .store = stores[i]}) >
+                    0);
 }
 
 int main(void)
@@ -400,6 +465,8 @@ int main(void)
         cmocka_unit_test(nothing_is_lost_where_nothing_fails),
         cmocka_unit_test(conflict_gets_all_that_would_be_lost),
         cmocka_unit_test(without_it_the_later_change_stays),
+        cmocka_unit_test(wrong_clocks_lose_nothing),
+        cmocka_unit_test(wrong_clocks_do_not_decide_which_change_stays),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,104 @@
+/* The epoch clock and fencing tokens: see epochs.h.
+ *
+ * The atomics are relaxed: each is a number that only grows, and publishes no other data. */
+#include "runtime/epochs.h"
+
+#include <assert.h>
+
+#include "base/clock.h"
+#include "base/log.h"
+#include "runtime/actor.h"
+#include "runtime/runtime.h"
+
+enum { EPOCHS_LOGGED_MS = 1000 };
+
+/* Returns the previous value. */
+static uint64_t epochs_raise(_Atomic uint64_t *word, uint64_t least)
+{
+    uint64_t before = atomic_load_explicit(word, memory_order_relaxed);
+    while (before < least &&
+           !atomic_compare_exchange_weak_explicit(word, &before, least, memory_order_relaxed, memory_order_relaxed))
+        ;
+    return before;
+}
+
+/* ---- The clock ---- */
+
+/* The clock without its jumps. Negative for a time before the start of a node whose wall clock was near 1970. */
+static int64_t epochs_own_us(const struct runtime *rt, uint64_t at_ns)
+{
+    return (int64_t)(rt->wall_ns + at_ns) / 1000;
+}
+
+uint64_t epochs_ms_at(const struct runtime *rt, uint64_t at_ns)
+{
+    const int64_t us = epochs_own_us(rt, at_ns) + (int64_t)atomic_load_explicit(&rt->ahead_us, memory_order_relaxed);
+    return us > 0 ? (uint64_t)us / 1000 : 0;
+}
+
+uint64_t epochs_next(struct runtime *rt)
+{
+    epochs_raise(&rt->epoch, epochs_ms_at(rt, clock_now_ns()) << EPOCH_COUNTER_BITS);
+    return atomic_fetch_add_explicit(&rt->epoch, 1, memory_order_relaxed) + 1;
+}
+
+uint64_t epochs_latest(const struct runtime *rt)
+{
+    return atomic_load_explicit(&rt->epoch, memory_order_relaxed);
+}
+
+/* The epoch was rounded down, and made before the time is read here. So the clock never passes that of the epoch's
+ * source, and two nodes cannot push each other forward. */
+uint64_t epochs_observe(struct runtime *rt, uint64_t epoch)
+{
+    if (epoch >= EPOCH_LIMIT || epoch <= epochs_latest(rt))
+        return 0;
+    const int64_t ahead_us = (int64_t)(epoch >> EPOCH_COUNTER_BITS) * 1000 - epochs_own_us(rt, clock_now_ns());
+    const int64_t before_us = (int64_t)epochs_raise(&rt->ahead_us, ahead_us > 0 ? (uint64_t)ahead_us : 0);
+    epochs_raise(&rt->epoch, epoch);
+    return ahead_us > before_us ? (uint64_t)(ahead_us - before_us) / 1000 : 0;
+}
+
+void epochs_observe_stored(struct runtime *rt, uint64_t epoch)
+{
+    const uint64_t jump_ms = epochs_observe(rt, epoch);
+    if (jump_ms < EPOCHS_LOGGED_MS)
+        return;
+    epochs_raise(&rt->least_token, epoch);
+    log_write(&rt->log, MESH_LOG_WARN, "the clock is behind what the store has seen; epochs go on from there",
+              log_number("ahead_ms", (int64_t)jump_ms));
+}
+
+/* ---- Fencing tokens ---- */
+
+uint64_t epochs_token(const struct runtime *rt, const struct actor *a)
+{
+    struct row *row = actor_row(a);
+    spin_lock(&row->lock);
+    const uint64_t token = row->token > row->epoch ? row->token : row->epoch;
+    spin_unlock(&row->lock);
+    const uint64_t least = atomic_load_explicit(&rt->least_token, memory_order_relaxed);
+    return token > least ? token : least;
+}
+
+void epochs_raise_token(struct runtime *rt, const struct actor *a, uint64_t token)
+{
+    assert(token < EPOCH_LIMIT);
+    struct row *row = actor_row(a);
+    epochs_observe(rt, token); /* so that the next hold of the shard exceeds it */
+    spin_lock(&row->lock);
+    if (row->token < token)
+        row->token = token;
+    spin_unlock(&row->lock);
+}
+
+void epochs_renew_tokens(struct capability *cap, uint64_t token)
+{
+    for (uint32_t shard = 0; shard < cap->shards; shard++) {
+        struct row *row = &cap->rows[shard];
+        spin_lock(&row->lock);
+        if (row->held && !row->paused && row->token < token)
+            row->token = token;
+        spin_unlock(&row->lock);
+    }
+}
