@@ -1,5 +1,6 @@
 # One file a line.
 mesh_sources(
+    directory.c
     file.c
     file_commit.c
     file_copy.c

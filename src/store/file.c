@@ -24,6 +24,17 @@
  *   store           one row: id, the same number
  *   commits         a row for each: n, one more with each; saves, whose bytes are in record.h
  *
+ * A store is opened in this order, so that a crash at any step leaves one that opens:
+ *
+ *   1. The journal is locked. If it is new, that writes a page without any table.
+ *   2. The table is created, if necessary, in one transaction.
+ *   3. The journal gets its tables and the table's id, likewise. From here on it is refused without the table.
+ *   4. `open` is set. From here on the table is refused without the journal.
+ *
+ * Each database is synced as soon as it has its tables, also if it had them before. Commits that a killed program did
+ * not sync are still read from the page cache. Without the sync, answers and the removal of merged commits from the
+ * journal would depend on them.
+ *
  * Format 1 had no rows that are due, and becomes format 2 when it is opened.
  *
  * Each page of both has a checksum of its own (vfs.h). A newer format gets the next number, and reads this one. */
@@ -114,26 +125,36 @@ static bool file_is_there(const char *path)
     return stat(path, &s) == 0 && s.st_size > 0;
 }
 
-/* Whether the files that are there may be all: what somebody has copied or moved can lack some. */
+static int file_refuse_without_table(const char *path, const char *journal, mesh_reason *why)
+{
+    return store_explain(why, "%s is missing, and its journal %s is there: put it back, or take the journal away", path,
+                         journal);
+}
+
+static int file_refuse_without_journal(const char *path, const char *missing, mesh_reason *why)
+{
+    return store_explain(why,
+                         "%s was not closed in order, and %s is missing: put it back, or have `mesh rescue` make a new "
+                         "store without it",
+                         path, missing);
+}
+
+/* Refuses a store that has lost a file, before opening the journal would create an empty one in its place. A journal
+ * that is not in WAL mode may be one whose creation was interrupted: file_open_table decides about that. */
 static int file_check_all_there(struct file *f, const char *path, const char *journal, mesh_reason *why)
 {
     char wal[PATH_MAX + 24];
     snprintf(wal, sizeof wal, "%s-wal", journal);
-    const bool has_table = file_is_there(path), has_journal = file_is_there(journal), has_wal = access(wal, F_OK) == 0;
-    if (!has_table && has_journal)
-        return store_explain(why, "%s is missing, and its journal %s is there: put it back, or take the journal away",
-                             path, journal);
-    if (!has_table || (has_journal && has_wal))
+    const bool has_journal = file_is_there(journal), needs_wal = has_journal && sqlite_uses_wal(journal);
+    if (!file_is_there(path))
+        return needs_wal ? file_refuse_without_table(path, journal, why) : MESH_OK;
+    if (has_journal && (!needs_wal || access(wal, F_OK) == 0))
         return MESH_OK;
     int error = states_open(&f->states, path, why);
     if (error)
         return error;
     if (f->states.was_open)
-        error =
-            store_explain(why,
-                          "%s was not closed in order, and %s is missing: put it back, or have `mesh rescue` make a "
-                          "new store without it",
-                          path, has_journal ? wal : journal);
+        error = file_refuse_without_journal(path, has_journal ? wal : journal, why);
     states_close(&f->states);
     return error;
 }
@@ -164,11 +185,14 @@ static int file_take_commit(void *context, uint64_t number, mesh_bytes commit, m
 /* The journal is open, and belongs to the store with this number, or is new. */
 static int file_open_table(struct file *f, const char *path, uint64_t store, mesh_reason *why)
 {
+    if (store != 0 && !file_is_there(path))
+        return file_refuse_without_table(path, f->journal.path, why);
     int error = states_open(&f->states, path, why);
     if (error)
         return error;
     if (store == 0)
-        error = journal_begin(&f->journal, f->states.store, why);
+        error = f->states.was_open ? file_refuse_without_journal(path, f->journal.path, why)
+                                   : journal_begin(&f->journal, f->states.store, why);
     if (error == MESH_OK && store != 0 && store != f->states.store)
         error = store_explain(why, "%s is the journal of another store, not of %s: put the right one there",
                               f->journal.path, path);
@@ -281,6 +305,8 @@ static int file_open(const char *where, void **context, mesh_reason *why)
         file_free(f);
         return error;
     }
+    journal_reset_wal(&f->journal);
+    states_checkpoint(&f->states);
     file_note_places(f);
     file_begin_merge(f);
     *context = f;

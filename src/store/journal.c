@@ -47,15 +47,15 @@ static int journal_ask(struct journal *j, const char *query, uint64_t *number)
 /* As much as SQLite writes before it begins at the front again: 1,000 pages with their heads. */
 size_t journal_ahead_bytes = 32 + 1000 * (24 + VFS_PAGE_BYTES);
 
-/* Makes the -wal file so long, with zeros behind what it has: SQLite takes them for nothing. Without room on the disk
- * it stays as it was. */
+/* Extends the -wal file to that length with zeros, which SQLite ignores. Without room on the disk it stays as it was.
+ * A truncation is synced first: if a power cut undid it, the zeros would land in the middle of old commits. */
 static void journal_reserve(const struct journal *j)
 {
     static const char zeros[65536];
     sqlite3_file *wal = NULL;
     sqlite3_int64 size = 0;
     if (sql.file_control(j->db, "main", SQLITE_FCNTL_JOURNAL_POINTER, &wal) != SQLITE_OK || wal->pMethods == NULL ||
-        wal->pMethods->xFileSize(wal, &size) != SQLITE_OK)
+        wal->pMethods->xFileSize(wal, &size) != SQLITE_OK || wal->pMethods->xSync(wal, SQLITE_SYNC_NORMAL) != SQLITE_OK)
         return;
     int rc = SQLITE_OK;
     for (sqlite3_int64 at = size; rc == SQLITE_OK && at < (sqlite3_int64)journal_ahead_bytes;
@@ -65,13 +65,25 @@ static void journal_reserve(const struct journal *j)
         wal->pMethods->xTruncate(wal, size);
 }
 
-static int journal_prepare(struct journal *j, mesh_reason *why)
+/* The remains of an interrupted commit must go: behind those of a second one, they would look like damage (wal.h). */
+void journal_reset_wal(struct journal *j)
 {
-    if (journal_ask(j, "SELECT n FROM commits ORDER BY n LIMIT 1", &j->first) != SQLITE_OK ||
+    sqlite_empty_wal(j->db);
+    journal_reserve(j);
+}
+
+/* The journal has its tables. format: that of its file. */
+static int journal_prepare(struct journal *j, uint32_t format, mesh_reason *why)
+{
+    if (sqlite_make_durable(j->db, j->path, why) != MESH_OK) {
+        journal_close(j, false);
+        return MESH_ESYSTEM;
+    }
+    if ((format < JOURNAL_FORMAT && sqlite_migrate(j->db, JOURNAL_FORMAT, "") != SQLITE_OK) ||
+        journal_ask(j, "SELECT n FROM commits ORDER BY n LIMIT 1", &j->first) != SQLITE_OK ||
         sqlite_prepare(j->db, "INSERT OR REPLACE INTO commits VALUES(?,?)", &j->put) != SQLITE_OK ||
         sqlite_prepare(j->db, "DELETE FROM commits WHERE n<?", &j->drop) != SQLITE_OK)
         return journal_refuse(j, why);
-    journal_reserve(j);
     return MESH_OK;
 }
 
@@ -99,9 +111,7 @@ int journal_open(struct journal *j, const char *path, uint64_t *store, mesh_reas
     *store = 0;
     if (tables == 0)
         return MESH_OK;
-    if (format < JOURNAL_FORMAT && sqlite_migrate(j->db, JOURNAL_FORMAT, "") != SQLITE_OK)
-        return journal_refuse(j, why);
-    return journal_ask(j, "SELECT id FROM store", store) == SQLITE_OK ? journal_prepare(j, why)
+    return journal_ask(j, "SELECT id FROM store", store) == SQLITE_OK ? journal_prepare(j, format, why)
                                                                       : journal_refuse(j, why);
 }
 
@@ -112,9 +122,9 @@ int journal_begin(struct journal *j, uint64_t store, mesh_reason *why)
              "BEGIN; PRAGMA application_id=%d; PRAGMA user_version=%d;"
              "CREATE TABLE store(id INTEGER NOT NULL);"
              "CREATE TABLE commits(n INTEGER PRIMARY KEY, saves BLOB NOT NULL);"
-             "INSERT INTO store VALUES(%lld); COMMIT; PRAGMA journal_mode=WAL",
+             "INSERT INTO store VALUES(%lld); COMMIT",
              JOURNAL_APPLICATION, JOURNAL_FORMAT, (long long)store);
-    return sqlite_run(j->db, schema) == SQLITE_OK ? journal_prepare(j, why) : journal_refuse(j, why);
+    return sqlite_run(j->db, schema) == SQLITE_OK ? journal_prepare(j, JOURNAL_FORMAT, why) : journal_refuse(j, why);
 }
 
 void journal_close(struct journal *j, bool in_order)
@@ -154,7 +164,7 @@ int journal_read(struct journal *j, uint64_t after, journal_commit_fn commit, vo
  * written. So all that is in there is brought into the database, and the file begins anew. The result is SQLite's. */
 static int journal_begin_anew(struct journal *j)
 {
-    const int rc = j->failed ? sql.wal_checkpoint_v2(j->db, NULL, SQLITE_CHECKPOINT_TRUNCATE, NULL, NULL) : SQLITE_OK;
+    const int rc = j->failed ? sqlite_empty_wal(j->db) : SQLITE_OK;
     j->failed = rc != SQLITE_OK;
     return rc;
 }

@@ -29,10 +29,14 @@ struct journal {
  * longer. Tests that damage it have less. */
 extern size_t journal_ahead_bytes;
 
-/* Opens and locks the journal of the store at this path. *store: the number of the store that it belongs to; 0: it is
- * new, and journal_begin comes next. MESH_ESYSTEM: it is not open. */
+/* Opens and locks the journal of the store at this path, and syncs it. *store: the number of the store that it belongs
+ * to; 0: it is new, or its creation was interrupted, and journal_begin comes next. MESH_ESYSTEM: it is not open. */
 int journal_open(struct journal *j, const char *path, uint64_t *store, mesh_reason *why);
 int journal_begin(struct journal *j, uint64_t store, mesh_reason *why);
+
+/* Prepares the -wal file for commits, once the journal is known to belong to the table. If that fails, as on a full
+ * disk, the file stays usable. */
+void journal_reset_wal(struct journal *j);
 
 /* in_order: the table has all of it. Else its -wal file stays, by which the next one to open it sees that nothing of it
  * was taken away. */

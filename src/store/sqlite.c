@@ -8,10 +8,12 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "store/directory.h"
 #include "store/engine.h"
 #include "store/vfs.h"
 #include "store/wal.h"
 
+#define SQLITE_MAGIC "SQLite format 3"
 #define SQLITE_RESCUE "; `mesh rescue` makes a new store of what is whole"
 #define SQLITE_NO_RIGHTS "it may not be written: see to the rights of the file and its folder"
 
@@ -61,6 +63,51 @@ int sqlite_load(mesh_reason *why)
     return MESH_ESYSTEM;
 }
 
+/* code: SQLite's, with its text. error: errno, or 0. */
+static int sqlite_describe(const char *path, int code, int error, const char *text, mesh_reason *why)
+{
+    const char *says = NULL;
+    switch (code & 0xff) {
+    case SQLITE_FULL:
+        says = "its disk is full: make room there";
+        break;
+    case SQLITE_READONLY:
+    case SQLITE_PERM:
+        says = SQLITE_NO_RIGHTS;
+        break;
+    case SQLITE_CANTOPEN:
+        says = "it cannot be opened or made: see that its folder is there and may be written";
+        break;
+    case SQLITE_BUSY:
+    case SQLITE_LOCKED:
+        says = "another program has it open: stop that one, or name another file";
+        break;
+    case SQLITE_NOTADB:
+    case SQLITE_CORRUPT:
+        says = "it is damaged" SQLITE_RESCUE;
+        break;
+    default:
+        break;
+    }
+    if (error == EFBIG)
+        says = "files may not be so long here: raise `ulimit -f`";
+    if (error == EDQUOT)
+        says = "its owner may not use more of the disk: make room there";
+    if (code == SQLITE_IOERR_DATA)
+        says = "it is damaged: a page of it is not as it was written" SQLITE_RESCUE;
+    if (says != NULL)
+        return store_explain(why, "%s: %s", path, says);
+    return store_explain(why, "%s: %s%s%s%s", path, text, error != 0 ? ", " : "", error != 0 ? strerror(error) : "",
+                         (code & 0xff) == SQLITE_IOERR ? ": see what the system's log says of this disk" : "");
+}
+
+int sqlite_explain(sqlite3 *db, const char *path, mesh_reason *why)
+{
+    if (db == NULL)
+        return sqlite_describe(path, SQLITE_NOMEM, 0, "no memory", why);
+    return sqlite_describe(path, sql.extended_errcode(db), sql.system_errno(db), sql.errmsg(db), why);
+}
+
 int sqlite_open(const char *path, int flags, sqlite3 **db, mesh_reason *why)
 {
     int reserved = VFS_SUM_BYTES;
@@ -80,26 +127,49 @@ int sqlite_open(const char *path, int flags, sqlite3 **db, mesh_reason *why)
 }
 
 /* Offsets in the first page of a database: https://www.sqlite.org/fileformat2.html#the_database_header */
-enum { SQLITE_HEAD_BYTES = 100, SQLITE_HEAD_FORMAT = 60, SQLITE_HEAD_APPLICATION = 68 };
+enum {
+    SQLITE_HEAD_LOG = 19, /* 1: a rollback journal; 2: a -wal file */
+    SQLITE_HEAD_RESERVED = 20,
+    SQLITE_HEAD_SCHEMA_CHANGES = 40,
+    SQLITE_HEAD_FORMAT = 60,
+    SQLITE_HEAD_APPLICATION = 68,
+    SQLITE_HEAD_BYTES = 100,
+};
 
 static uint32_t sqlite_read_be32(const uint8_t *p)
 {
     return (uint32_t)p[0] << 24 | (uint32_t)p[1] << 16 | (uint32_t)p[2] << 8 | p[3];
 }
 
-int sqlite_identify(sqlite3 *db, const char *path, uint32_t application, uint32_t *format, mesh_reason *why)
+/* Reads without a lock, and without recovery. The part that the file lacks is zeros. */
+static bool sqlite_read_head(sqlite3 *db, uint8_t head[SQLITE_HEAD_BYTES])
 {
-    static const uint8_t nothing[SQLITE_HEAD_BYTES] = {0};
-    uint8_t head[SQLITE_HEAD_BYTES] = {0};
     sqlite3_file *file = NULL;
     int rc = sql.file_control(db, "main", SQLITE_FCNTL_FILE_POINTER, &file);
     if (rc == SQLITE_OK)
-        rc = file->pMethods->xRead(file, head, sizeof head, 0);
-    if (rc != SQLITE_OK && rc != SQLITE_IOERR_SHORT_READ)
+        rc = file->pMethods->xRead(file, head, SQLITE_HEAD_BYTES, 0);
+    return rc == SQLITE_OK || rc == SQLITE_IOERR_SHORT_READ;
+}
+
+/* Whether the file is empty, or has only the page that SQLite writes when a new journal is locked. */
+static bool sqlite_is_blank(const uint8_t head[SQLITE_HEAD_BYTES])
+{
+    static const uint8_t nothing[SQLITE_HEAD_BYTES] = {0};
+    return memcmp(head, nothing, sizeof nothing) == 0 ||
+           (memcmp(head, SQLITE_MAGIC, sizeof SQLITE_MAGIC) == 0 && head[SQLITE_HEAD_LOG] == 1 &&
+            head[SQLITE_HEAD_RESERVED] == VFS_SUM_BYTES && sqlite_read_be32(head + SQLITE_HEAD_SCHEMA_CHANGES) == 0 &&
+            sqlite_read_be32(head + SQLITE_HEAD_APPLICATION) == 0);
+}
+
+int sqlite_identify(sqlite3 *db, const char *path, uint32_t application, uint32_t *format, mesh_reason *why)
+{
+    uint8_t head[SQLITE_HEAD_BYTES] = {0};
+    if (!sqlite_read_head(db, head))
         return store_explain(why, "%s: it cannot be read", path);
-    if (memcmp(head, nothing, sizeof head) == 0)
+    if (sqlite_is_blank(head))
         return MESH_OK;
-    if (memcmp(head, "SQLite format 3", 16) != 0 || sqlite_read_be32(head + SQLITE_HEAD_APPLICATION) != application)
+    if (memcmp(head, SQLITE_MAGIC, sizeof SQLITE_MAGIC) != 0 ||
+        sqlite_read_be32(head + SQLITE_HEAD_APPLICATION) != application)
         return store_explain(why, "%s: it is no store, but a file of something else: name another file", path);
     const uint32_t found = sqlite_read_be32(head + SQLITE_HEAD_FORMAT);
     if (found <= *format) {
@@ -109,6 +179,79 @@ int sqlite_identify(sqlite3 *db, const char *path, uint32_t application, uint32_
     return store_explain(
         why, "%s: a newer version of Mesh has written it (format %u, and this one knows %u): use that version", path,
         found, *format);
+}
+
+bool sqlite_uses_wal(const char *path)
+{
+    uint8_t head[SQLITE_HEAD_BYTES] = {0};
+    sqlite3 *db = NULL;
+    const bool read = sql.open_v2(path, &db, SQLITE_OPEN_READONLY | SQLITE_OPEN_NOMUTEX, VFS_NAME) == SQLITE_OK &&
+                      sqlite_read_head(db, head);
+    sql.close(db);
+    return !read || head[SQLITE_HEAD_LOG] > 1;
+}
+
+/* The -wal file exists before the header says so: a store that is in use is refused without it. */
+static int sqlite_enter_wal_mode(sqlite3 *db, const char *path, mesh_reason *why)
+{
+    uint8_t head[SQLITE_HEAD_BYTES] = {0};
+    if (sqlite_read_head(db, head) && head[SQLITE_HEAD_LOG] > 1)
+        return MESH_OK;
+    char name[PATH_MAX + 32];
+    snprintf(name, sizeof name, "%s-wal", path);
+    const int error = directory_create_file(name, why);
+    if (error)
+        return error;
+    return sqlite_run(db, "PRAGMA journal_mode=WAL") == SQLITE_OK ? MESH_OK : sqlite_explain(db, path, why);
+}
+
+/* Writes each byte of a file again. After a failed sync, Linux keeps the pages in its cache as if they were saved, and
+ * the next sync skips them, even in another program. The result is SQLite's. */
+static int sqlite_rewrite(sqlite3_file *file)
+{
+    uint8_t bytes[4 * VFS_PAGE_BYTES];
+    sqlite3_int64 size = 0;
+    int rc = file->pMethods->xFileSize(file, &size);
+    for (sqlite3_int64 at = 0; rc == SQLITE_OK && at < size; at += (int)sizeof bytes) {
+        const int len = size - at < (int)sizeof bytes ? (int)(size - at) : (int)sizeof bytes;
+        rc = file->pMethods->xRead(file, bytes, len, at);
+        if (rc == SQLITE_OK)
+            rc = file->pMethods->xWrite(file, bytes, len, at);
+    }
+    return rc;
+}
+
+/* The database needs no rewrite: until a checkpoint has been synced, its pages are in the -wal file. The caller holds
+ * the write lock. The result is SQLite's. */
+static int sqlite_sync_files(sqlite3 *db)
+{
+    sqlite3_file *file = NULL, *wal = NULL;
+    if (sql.file_control(db, "main", SQLITE_FCNTL_FILE_POINTER, &file) != SQLITE_OK ||
+        sql.file_control(db, "main", SQLITE_FCNTL_JOURNAL_POINTER, &wal) != SQLITE_OK || wal->pMethods == NULL)
+        return SQLITE_CANTOPEN;
+    int rc = sqlite_rewrite(wal);
+    if (rc == SQLITE_OK)
+        rc = wal->pMethods->xSync(wal, SQLITE_SYNC_NORMAL);
+    return rc == SQLITE_OK ? file->pMethods->xSync(file, SQLITE_SYNC_NORMAL) : rc;
+}
+
+int sqlite_make_durable(sqlite3 *db, const char *path, mesh_reason *why)
+{
+    int error = sqlite_enter_wal_mode(db, path, why);
+    if (error)
+        return error;
+    if (sqlite_run(db, "BEGIN IMMEDIATE") != SQLITE_OK)
+        return sqlite_explain(db, path, why);
+    errno = 0;
+    const int rc = sqlite_sync_files(db);
+    error = rc == SQLITE_OK ? directory_sync(path, why) : sqlite_describe(path, rc, errno, sql.errstr(rc), why);
+    sqlite_run(db, "ROLLBACK");
+    return error;
+}
+
+int sqlite_empty_wal(sqlite3 *db)
+{
+    return sql.wal_checkpoint_v2(db, NULL, SQLITE_CHECKPOINT_TRUNCATE, NULL, NULL);
 }
 
 int sqlite_migrate(sqlite3 *db, uint32_t to, const char *statements)
@@ -127,7 +270,7 @@ int sqlite_migrate(sqlite3 *db, uint32_t to, const char *statements)
         rc = sqlite_run(db, statements);
     if (rc == SQLITE_OK && is_old)
         rc = sqlite_run(db, note);
-    return rc == SQLITE_OK ? sql.wal_checkpoint_v2(db, NULL, SQLITE_CHECKPOINT_TRUNCATE, NULL, NULL) : rc;
+    return rc == SQLITE_OK ? sqlite_empty_wal(db) : rc;
 }
 
 int sqlite_check_wal(const char *path, mesh_reason *why)
@@ -173,44 +316,4 @@ mesh_bytes sqlite_bytes(sqlite3_stmt *statement, int column)
 {
     const void *data = sql.column_blob(statement, column);
     return (mesh_bytes){data != NULL ? data : "", (size_t)sql.column_bytes(statement, column)};
-}
-
-int sqlite_explain(sqlite3 *db, const char *path, mesh_reason *why)
-{
-    const int code = db != NULL ? sql.extended_errcode(db) : SQLITE_NOMEM;
-    const int error = db != NULL ? sql.system_errno(db) : 0;
-    const char *says = NULL;
-    switch (code & 0xff) {
-    case SQLITE_FULL:
-        says = "its disk is full: make room there";
-        break;
-    case SQLITE_READONLY:
-    case SQLITE_PERM:
-        says = SQLITE_NO_RIGHTS;
-        break;
-    case SQLITE_CANTOPEN:
-        says = "it cannot be opened or made: see that its folder is there and may be written";
-        break;
-    case SQLITE_BUSY:
-    case SQLITE_LOCKED:
-        says = "another program has it open: stop that one, or name another file";
-        break;
-    case SQLITE_NOTADB:
-    case SQLITE_CORRUPT:
-        says = "it is damaged" SQLITE_RESCUE;
-        break;
-    default:
-        break;
-    }
-    if (error == EFBIG)
-        says = "files may not be so long here: raise `ulimit -f`";
-    if (error == EDQUOT)
-        says = "its owner may not use more of the disk: make room there";
-    if (code == SQLITE_IOERR_DATA)
-        says = "it is damaged: a page of it is not as it was written" SQLITE_RESCUE;
-    if (says != NULL)
-        return store_explain(why, "%s: %s", path, says);
-    return store_explain(why, "%s: %s%s%s%s", path, db != NULL ? sql.errmsg(db) : "no memory", error != 0 ? ", " : "",
-                         error != 0 ? strerror(error) : "",
-                         (code & 0xff) == SQLITE_IOERR ? ": see what the system's log says of this disk" : "");
 }

@@ -3,6 +3,7 @@
 #ifndef STORE_SQLITE_H
 #define STORE_SQLITE_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #include <mesh/bytes.h>
@@ -26,6 +27,7 @@
     X(db_config)                                                                                                       \
     X(db_readonly)                                                                                                     \
     X(errmsg)                                                                                                          \
+    X(errstr)                                                                                                          \
     X(exec)                                                                                                            \
     X(extended_errcode)                                                                                                \
     X(extended_result_codes)                                                                                           \
@@ -63,6 +65,18 @@ int sqlite_open(const char *path, int flags, sqlite3 **db, mesh_reason *why);
  * versions of Mesh take it for; one without anything in it is of any format. Nothing is written, nor locked.
  * MESH_ESYSTEM: it is not, and why says what it is. */
 int sqlite_identify(sqlite3 *db, const char *path, uint32_t application, uint32_t *format, mesh_reason *why);
+
+/* Whether the header of the database at this path says that it has a -wal file while it is open. True as well if the
+ * header cannot be read. Changes no file, and keeps the locks that this program holds on it. */
+bool sqlite_uses_wal(const char *path);
+
+/* Puts a database in WAL mode, and syncs its contents and the names of its files. A program that was killed leaves
+ * commits that can be read and that a power cut would undo, so this precedes any use of what was read. MESH_ESYSTEM. */
+int sqlite_make_durable(sqlite3 *db, const char *path, mesh_reason *why);
+
+/* Moves the contents of the -wal file into the database, syncs that, and truncates the -wal file without a sync. Waits
+ * for readers as long as the connection's busy_timeout. The result is SQLite's. */
+int sqlite_empty_wal(sqlite3 *db);
 
 /* Brings a database whose file says that it is older to the format `to`, by these statements; what it has in the -wal
  * file comes into the file, since that is what older versions of Mesh look at. The result is SQLite's. */

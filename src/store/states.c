@@ -10,7 +10,6 @@
 enum {
     STATES_APPLICATION = 0x4d657368, /* "Mesh" */
     STATES_FORMAT = 2,
-    STATES_READERS = 4, /* connections for loads */
 };
 
 /* Below this the numbers of commits begin. */
@@ -32,7 +31,7 @@ static int states_create(struct states *s)
              " part INTEGER NOT NULL, name BLOB NOT NULL, count INTEGER NOT NULL, life INTEGER NOT NULL, value BLOB,"
              " sum INTEGER NOT NULL, due INTEGER NOT NULL DEFAULT 0, shard INTEGER NOT NULL DEFAULT 0,"
              " PRIMARY KEY(capability, module, id, part, name)) WITHOUT ROWID;" STATES_DUE
-             "INSERT INTO store VALUES(%lld, %lld, 0); COMMIT; PRAGMA journal_mode=WAL",
+             "INSERT INTO store VALUES(%lld, %lld, 0); COMMIT",
              STATES_APPLICATION, STATES_FORMAT, (long long)(store >> 1 | 1), (long long)(store % STATES_NUMBERS));
     return sqlite_run(s->db, schema);
 }
@@ -44,17 +43,21 @@ static int states_migrate(struct states *s)
                           "ALTER TABLE states ADD COLUMN shard INTEGER NOT NULL DEFAULT 0;" STATES_DUE);
 }
 
-/* Reads the one row about the store, which is made if there is none. format: that of its file. */
+static int states_create_if_blank(struct states *s)
+{
+    sqlite3_stmt *tables = NULL;
+    int rc = sqlite_prepare(s->db, "SELECT count(*) FROM sqlite_schema", &tables);
+    rc = rc == SQLITE_OK ? sql.step(tables) : rc;
+    const bool is_blank = rc == SQLITE_ROW && sql.column_int64(tables, 0) == 0;
+    sql.finalize(tables);
+    return is_blank ? states_create(s) : rc == SQLITE_ROW ? SQLITE_OK : rc;
+}
+
+/* Reads the one row about the store. format: that of its file. */
 static int states_read_store(struct states *s, uint32_t format)
 {
     sqlite3_stmt *about = NULL;
-    int rc = sqlite_prepare(s->db, "SELECT count(*) FROM sqlite_schema", &about);
-    rc = rc == SQLITE_OK ? sql.step(about) : rc;
-    const bool is_new = rc == SQLITE_ROW && sql.column_int64(about, 0) == 0;
-    sql.finalize(about);
-    about = NULL;
-    if (rc == SQLITE_ROW)
-        rc = is_new ? states_create(s) : format < STATES_FORMAT ? states_migrate(s) : SQLITE_OK;
+    int rc = format < STATES_FORMAT ? states_migrate(s) : SQLITE_OK;
     if (rc == SQLITE_OK)
         rc = sqlite_prepare(s->db, "SELECT id, merged, open FROM store", &about);
     rc = rc == SQLITE_OK ? sql.step(about) : rc;
@@ -94,6 +97,11 @@ int states_open(struct states *s, const char *path, mesh_reason *why)
     *s = (struct states){0};
     pthread_mutex_init(&s->lock, NULL);
     pthread_cond_init(&s->freed, NULL);
+    pthread_condattr_t monotonic;
+    pthread_condattr_init(&monotonic);
+    pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
+    pthread_cond_init(&s->renewed, &monotonic);
+    pthread_condattr_destroy(&monotonic);
     snprintf(s->path, sizeof s->path, "%s", path);
     uint32_t format = STATES_FORMAT;
     int error = sqlite_check_wal(path, why);
@@ -105,7 +113,11 @@ int states_open(struct states *s, const char *path, mesh_reason *why)
         (sqlite_run(s->db, "PRAGMA busy_timeout=10000; PRAGMA synchronous=FULL; PRAGMA cache_size=-16000;"
                            "PRAGMA wal_autocheckpoint=0;"
                            "PRAGMA journal_size_limit=16777216") != SQLITE_OK ||
-         states_read_store(s, format) != SQLITE_OK || states_prepare(s) != SQLITE_OK))
+         states_create_if_blank(s) != SQLITE_OK))
+        error = sqlite_explain(s->db, path, why);
+    if (error == MESH_OK)
+        error = sqlite_make_durable(s->db, path, why);
+    if (error == MESH_OK && (states_read_store(s, format) != SQLITE_OK || states_prepare(s) != SQLITE_OK))
         error = sqlite_explain(s->db, path, why);
     for (int i = 0; i < STATES_READERS && error == MESH_OK; i++)
         error = states_add_reader(s, why);
@@ -120,6 +132,11 @@ int states_mark(struct states *s, bool is_open, mesh_reason *why)
     return sqlite_run(s->db, statement) == SQLITE_OK ? MESH_OK : sqlite_explain(s->db, s->path, why);
 }
 
+int states_flush(struct states *s, mesh_reason *why)
+{
+    return sqlite_empty_wal(s->db) == SQLITE_OK ? MESH_OK : sqlite_explain(s->db, s->path, why);
+}
+
 void states_close(struct states *s)
 {
     for (struct states_reader *reader = s->readers, *next; reader != NULL; reader = next) {
@@ -132,6 +149,7 @@ void states_close(struct states *s)
     sql.close(s->db);
     pthread_mutex_destroy(&s->lock);
     pthread_cond_destroy(&s->freed);
+    pthread_cond_destroy(&s->renewed);
 }
 
 int states_copy(struct states *s, const char *to, mesh_reason *why)

@@ -17,6 +17,8 @@ struct recent;
 struct sqlite3;
 struct sqlite3_stmt;
 
+enum { STATES_READERS = 4 }; /* connections for loads */
+
 struct states_reader {
     struct states_reader *next;
     uint64_t merges; /* it sees what these have left, or newer */
@@ -33,19 +35,25 @@ struct states {
     struct sqlite3 *db; /* of who merges, with its statements */
     struct sqlite3_stmt *put, *drop, *drop_all, *find, *note;
 
-    pthread_mutex_t lock; /* the list; a leaf */
+    pthread_mutex_t lock; /* everything below; a leaf */
     pthread_cond_t freed;
+    pthread_cond_t renewed;        /* `stale_readers` has become 0 */
     struct states_reader *readers; /* that nobody uses */
     uint64_t merges;
+    unsigned stale_readers; /* in use since before the last states_renew_readers */
 };
 
-/* Opens the table at this path, which is made if there is no file. The journal's lock is held. MESH_ESYSTEM: it is not
- * open. */
+/* Opens and syncs the table at this path, which is made if there is none or its creation was interrupted. MESH_ESYSTEM:
+ * it is not open. */
 int states_open(struct states *s, const char *path, mesh_reason *why);
 void states_close(struct states *s);
 
 /* Notes whether the store is open, that is, whether the journal may have what the table lacks. */
 int states_mark(struct states *s, bool is_open, mesh_reason *why);
+
+/* Moves all changes from the -wal file into the table's own file, which can then be used alone. No load is running.
+ * MESH_ESYSTEM. */
+int states_flush(struct states *s, mesh_reason *why);
 
 /* Copies the table as it is at this moment to a file that is not there, as that of another store; merges go on
  * meanwhile. Any thread. MESH_ESYSTEM: something of the file may be there. */
@@ -76,6 +84,10 @@ int states_list_ids(struct states *s, const struct store_id *from, states_id_fn 
  * none. The caller frees it. */
 int states_next_module(struct states *s, mesh_bytes capability, mesh_bytes *module, mesh_reason *why);
 
+/* Moves the contents of the -wal file into the table's own file, and empties it. If a reader or a failure prevents
+ * that, the next merge tries again. Only the thread that merges. */
+void states_checkpoint(struct states *s);
+
 /* Brings all that is in r into the table, or nothing: MESH_ESYSTEM. */
 int states_merge(struct states *s, const struct recent *r, mesh_reason *why);
 
@@ -103,8 +115,9 @@ int states_add_reader(struct states *s, mesh_reason *why);
 struct states_reader *states_get_reader(struct states *s);
 void states_put_reader(struct states *s, struct states_reader *reader);
 
-/* What follows sees the table as it is now, and no connection that nobody uses holds what was before. */
-void states_renew_readers(struct states *s);
+/* Makes later loads see the table as it is now. Waits briefly for running loads, and returns whether they have ended,
+ * so that no connection holds an older version. */
+bool states_renew_readers(struct states *s);
 void states_free_reader(struct states_reader *reader);
 
 #endif

@@ -1,12 +1,17 @@
 /* Reads the table of a store in a file: the rows of a process, and which processes there are. See states.h. */
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/clock.h"
 #include "base/siphash.h"
+#include "base/wait.h"
 #include "store/engine.h"
 #include "store/sqlite.h"
 #include "store/states.h"
+
+enum { STATES_RENEW_MS = 100 }; /* far longer than a load takes; a backup may take longer */
 
 /* ---- Rows ---- */
 
@@ -109,16 +114,15 @@ struct states_reader *states_get_reader(struct states *s)
         pthread_cond_wait(&s->freed, &s->lock);
     struct states_reader *reader = s->readers;
     s->readers = reader->next;
-    const uint64_t merges = s->merges;
+    assert(reader->merges == s->merges);
     pthread_mutex_unlock(&s->lock);
-    if (reader->merges != merges)
-        states_renew(reader, merges);
     return reader;
 }
 
 void states_put_reader(struct states *s, struct states_reader *reader)
 {
     pthread_mutex_lock(&s->lock);
+    const bool was_stale = reader->merges != s->merges;
     while (reader->merges != s->merges) { /* it would hold up who brings the -wal file into the table */
         const uint64_t merges = s->merges;
         pthread_mutex_unlock(&s->lock);
@@ -128,13 +132,16 @@ void states_put_reader(struct states *s, struct states_reader *reader)
     reader->next = s->readers;
     s->readers = reader;
     pthread_cond_signal(&s->freed);
+    if (was_stale && --s->stale_readers == 0)
+        pthread_cond_signal(&s->renewed);
     pthread_mutex_unlock(&s->lock);
 }
 
-void states_renew_readers(struct states *s)
+bool states_renew_readers(struct states *s)
 {
     pthread_mutex_lock(&s->lock);
     s->merges++;
+    s->stale_readers = STATES_READERS;
     struct states_reader *all = s->readers;
     s->readers = NULL;
     pthread_mutex_unlock(&s->lock);
@@ -142,6 +149,13 @@ void states_renew_readers(struct states *s)
         next = all->next;
         states_put_reader(s, all);
     }
+    const uint64_t until = clock_now_ns() + (uint64_t)STATES_RENEW_MS * 1000000;
+    pthread_mutex_lock(&s->lock);
+    while (s->stale_readers > 0 && clock_now_ns() < until)
+        wait_for_change(&s->renewed, &s->lock, until);
+    const bool renewed = s->stale_readers == 0;
+    pthread_mutex_unlock(&s->lock);
+    return renewed;
 }
 
 int states_version(struct states *s, const struct store_id *of, struct store_version *version, mesh_reason *why)

@@ -72,13 +72,16 @@ static int states_merge_process(struct states *s, const struct recent_process *p
     return rc == SQLITE_OK && !has_first ? states_put_version(s, p) : rc;
 }
 
-/* Brings the -wal file into the table, as SQLite does by itself at the end of a commit; but the connections for loads
- * hold what they read. If it fails, the next time does it. */
-static void states_settle(struct states *s)
+/* A stale reader would cut the checkpoint short. SQLite does not sync such a part, and does not write it again if the
+ * sync of the rest fails, so it is all or nothing here. The -wal file is then truncated, because a torn write over an
+ * older version of the same page can look like a flipped bit (wal.h). */
+void states_checkpoint(struct states *s)
 {
-    states_renew_readers(s);
-    sql.wal_checkpoint_v2(s->db, NULL, SQLITE_CHECKPOINT_PASSIVE, NULL, NULL);
-    states_renew_readers(s); /* the next merge can begin that file anew */
+    int frames = 0, moved = 0;
+    if (states_renew_readers(s) &&
+        sql.wal_checkpoint_v2(s->db, NULL, SQLITE_CHECKPOINT_PASSIVE, &frames, &moved) == SQLITE_OK &&
+        moved == frames && states_renew_readers(s))
+        sqlite_empty_wal(s->db);
 }
 
 /* Sorted, the processes are all over the memory: asks for the bytes of the next, and for the one after it. */
@@ -109,7 +112,7 @@ int states_merge(struct states *s, const struct recent *r, mesh_reason *why)
         rc = sqlite_run(s->db, "COMMIT");
     if (rc == SQLITE_OK) {
         s->merged = r->last;
-        states_settle(s);
+        states_checkpoint(s);
         return MESH_OK;
     }
     if (rc == SQLITE_CORRUPT)

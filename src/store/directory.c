@@ -1,0 +1,80 @@
+/* See directory.h. */
+#include "store/directory.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "store/engine.h"
+
+int directory_sync(const char *path, mesh_reason *why)
+{
+    char name[PATH_MAX];
+    const char *slash = strrchr(path, '/');
+    snprintf(name, sizeof name, "%.*s", slash != NULL ? (int)(slash - path + 1) : 1, slash != NULL ? path : ".");
+    const int fd = open(name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0 && errno == EACCES) { /* a directory without read permission cannot be synced alone */
+        sync();
+        return MESH_OK;
+    }
+    const bool synced = fd >= 0 && (fsync(fd) == 0 || errno == EINVAL); /* some file systems have no such sync */
+    const int error = synced ? MESH_OK : store_explain(why, "%s cannot be synced: %s", name, strerror(errno));
+    if (fd >= 0)
+        close(fd);
+    return error;
+}
+
+int directory_create_file(const char *path, mesh_reason *why)
+{
+    const int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600); /* SQLite gives it the mode of its database */
+    if (fd < 0)
+        return store_explain(why, "%s cannot be created: %s", path, strerror(errno));
+    close(fd);
+    return directory_sync(path, why);
+}
+
+/* Removes the files that SQLite would apply to a database of this name. Returns whether there were any. */
+static bool directory_remove_logs(const char *path)
+{
+    static const char *const ends[] = {"-wal", "-shm", "-journal"};
+    char name[PATH_MAX + 32];
+    bool any = false;
+    for (size_t i = 0; i < sizeof ends / sizeof *ends; i++) {
+        snprintf(name, sizeof name, "%s%s", path, ends[i]);
+        any = unlink(name) == 0 || any;
+    }
+    return any;
+}
+
+void directory_remove_database(const char *path)
+{
+    unlink(path);
+    directory_remove_logs(path);
+}
+
+/* Replaces nothing. NFS lacks RENAME_NOREPLACE, and FAT lacks hard links. */
+static bool directory_rename(const char *from, const char *to)
+{
+    if (renameat2(AT_FDCWD, from, AT_FDCWD, to, RENAME_NOREPLACE) == 0)
+        return true;
+    if (errno == EEXIST || link(from, to) != 0)
+        return false;
+    unlink(from);
+    return true;
+}
+
+int directory_publish_database(const char *from, const char *to, mesh_reason *why)
+{
+    if (access(to, F_OK) != 0 && directory_remove_logs(to) && directory_sync(to, why) != MESH_OK)
+        return MESH_ESYSTEM;
+    if (!directory_rename(from, to))
+        return store_explain(why, "%s: %s", to, strerror(errno));
+    const int error = directory_sync(to, why);
+    if (error)
+        unlink(to);
+    return error;
+}
