@@ -3,14 +3,13 @@
  * First what the journal has and the table lacks is held, and then the table is copied. By then the table may have some
  * of that, or all of it and more, but nothing in between is missing; the rest is merged into the copy. So it needs no
  * journal. */
-#include <errno.h>
-#include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "store/directory.h"
 #include "store/engine.h"
 #include "store/file.h"
 
@@ -50,38 +49,22 @@ static int file_complete(const struct file *f, const struct file_held *h, const 
         error = states_merge(&copy, rest, why);
     if (error == MESH_OK)
         error = states_mark(&copy, false, why);
+    if (error == MESH_OK)
+        error = states_flush(&copy, why);
     recent_free(rest);
     states_close(&copy);
-    return error;
-}
-
-/* Gives a finished copy its name, which nothing has yet, and has the disk know of it. */
-static int file_name_copy(const char *part, const char *to, mesh_reason *why)
-{
-    char folder[PATH_MAX];
-    const char *slash = strrchr(to, '/');
-    snprintf(folder, sizeof folder, "%.*s", slash != NULL ? (int)(slash - to + 1) : 1, slash != NULL ? to : ".");
-    if (link(part, to) != 0) /* unlike rename, it replaces nothing */
-        return store_explain(why, "%s: %s", to, strerror(errno));
-    const int fd = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    const bool synced = fd >= 0 && fsync(fd) == 0;
-    const int error = synced ? MESH_OK : store_explain(why, "%s: %s", folder, strerror(errno));
-    if (fd >= 0)
-        close(fd);
     return error;
 }
 
 int file_copy(void *context, const char *to, mesh_reason *why)
 {
     struct file *f = context;
-    char part[PATH_MAX], wal[PATH_MAX + 8];
+    char part[PATH_MAX];
     if (access(to, F_OK) == 0 || (size_t)snprintf(part, sizeof part, "%s.part", to) >= sizeof part) {
         store_explain(why, "%s is there already, or its name is too long: name a new file", to);
         return MESH_EINVAL;
     }
-    snprintf(wal, sizeof wal, "%s-wal", part);
-    unlink(part); /* of a copy that was cut short */
-    unlink(wal);
+    directory_remove_database(part); /* of a copy that was cut short */
     struct file_held held;
     file_hold(f, &held);
     int error = states_copy(&f->states, part, why);
@@ -89,8 +72,7 @@ int file_copy(void *context, const char *to, mesh_reason *why)
         error = file_complete(f, &held, part, why);
     file_release(f, &held);
     if (error == MESH_OK)
-        error = file_name_copy(part, to, why);
-    unlink(part);
-    unlink(wal);
+        error = directory_publish_database(part, to, why);
+    directory_remove_database(part);
     return error;
 }

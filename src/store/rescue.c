@@ -2,13 +2,15 @@
  *
  * SQLite gives up at a page that is damaged, and a store serves nothing of it. But most of such a page is as it was
  * written, and each row and each commit has a sum of its own. So copies of the files are read without looking at the
- * sums of pages, the table from both its ends, and what has the right sum is saved in a new store. */
+ * sums of pages, the table from both its ends, and what has the right sum is saved in a new store. That
+ * gets its name when it is complete. */
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "store/directory.h"
 #include "store/engine.h"
 #include "store/journal.h"
 #include "store/recent.h"
@@ -26,19 +28,32 @@ struct rescue {
     struct store_rescued *found;
 };
 
+/* The row `store` of the table; zeros if it cannot be read. */
+struct rescue_about {
+    uint64_t merged;
+    bool was_open;
+};
+
 /* ---- Files ---- */
 
-static const char *const rescue_ends[] = {"", "-wal", JOURNAL_END, JOURNAL_END "-wal"};
+static const char *const rescue_ends[] = {
+    "", "-wal", "-journal", JOURNAL_END, JOURNAL_END "-wal", JOURNAL_END "-journal"};
 
 static void rescue_remove(const char *path)
 {
-    char name[PATH_MAX + 32];
-    for (size_t i = 0; i < sizeof rescue_ends / sizeof *rescue_ends; i++) {
-        snprintf(name, sizeof name, "%s%s", path, rescue_ends[i]);
-        unlink(name);
-        snprintf(name, sizeof name, "%s%s-shm", path, rescue_ends[i]);
-        unlink(name);
-    }
+    char journal[PATH_MAX + 16];
+    snprintf(journal, sizeof journal, "%s" JOURNAL_END, path);
+    directory_remove_database(path);
+    directory_remove_database(journal);
+}
+
+/* Whether the journal is missing, or its -wal file. Opening the journal creates that. */
+static bool rescue_lacks_journal(const char *path)
+{
+    char journal[PATH_MAX + 16], wal[PATH_MAX + 32];
+    snprintf(journal, sizeof journal, "%s" JOURNAL_END, path);
+    snprintf(wal, sizeof wal, "%s-wal", journal);
+    return access(journal, F_OK) != 0 || (sqlite_uses_wal(journal) && access(wal, F_OK) != 0);
 }
 
 static bool rescue_copy_bytes(FILE *from, FILE *to)
@@ -157,17 +172,16 @@ static sqlite3 *rescue_open(const char *path, const char *end)
     return NULL;
 }
 
-/* *merged: the last commit that the table has; 0 if that cannot be read. */
-static int rescue_table(struct rescue *r, const char *path, uint64_t *merged, mesh_reason *why)
+static int rescue_table(struct rescue *r, const char *path, struct rescue_about *about, mesh_reason *why)
 {
     sqlite3 *db = rescue_open(path, "");
-    sqlite3_stmt *about = NULL;
-    *merged = 0;
+    sqlite3_stmt *row = NULL;
+    *about = (struct rescue_about){0};
     if (db == NULL)
         return MESH_OK;
-    if (sqlite_prepare(db, "SELECT merged FROM store", &about) == SQLITE_OK && sql.step(about) == SQLITE_ROW)
-        *merged = (uint64_t)sql.column_int64(about, 0);
-    sql.finalize(about);
+    if (sqlite_prepare(db, "SELECT merged, open FROM store", &row) == SQLITE_OK && sql.step(row) == SQLITE_ROW)
+        *about = (struct rescue_about){(uint64_t)sql.column_int64(row, 0), sql.column_int64(row, 1) != 0};
+    sql.finalize(row);
     bool whole = false;
     int error = rescue_rows(r, db, "ORDER BY capability, module, id, part, name", &whole, why);
     if (error == MESH_OK && !whole)
@@ -179,23 +193,42 @@ static int rescue_table(struct rescue *r, const char *path, uint64_t *merged, me
 
 /* ---- The journal ---- */
 
-static int rescue_journal(struct rescue *r, const char *path, uint64_t merged, mesh_reason *why)
+/* Whether the journal ends before the last commit of the table, so that it has lost its end. */
+static bool rescue_is_behind(sqlite3 *db, uint64_t merged)
 {
+    sqlite3_stmt *newest = NULL;
+    uint64_t number = 0;
+    if (sqlite_prepare(db, "SELECT max(n) FROM commits", &newest) == SQLITE_OK && sql.step(newest) == SQLITE_ROW)
+        number = (uint64_t)sql.column_int64(newest, 0);
+    sql.finalize(newest);
+    return number != 0 && number < merged;
+}
+
+/* Takes the commits that the table lacks. Each missing one counts as damaged, and a lost end of the journal as one. */
+static int rescue_journal(struct rescue *r, const char *path, struct rescue_about table, mesh_reason *why)
+{
+    const bool incomplete = rescue_lacks_journal(path);
     sqlite3 *db = rescue_open(path, JOURNAL_END);
     sqlite3_stmt *rows = NULL;
     int error = MESH_OK, rc = SQLITE_ERROR;
+    uint64_t last = table.merged; /* 0: not known */
+    r->found->damaged_commits += table.was_open && (incomplete || db == NULL || rescue_is_behind(db, table.merged));
     if (db == NULL)
         return MESH_OK;
     if (sqlite_prepare(db, "SELECT n, saves FROM commits WHERE n>? ORDER BY n", &rows) == SQLITE_OK)
-        rc = sql.bind_int64(rows, 1, (sqlite3_int64)merged);
+        rc = sql.bind_int64(rows, 1, (sqlite3_int64)table.merged);
     while (rc == SQLITE_OK && error == MESH_OK && (rc = sql.step(rows)) == SQLITE_ROW) {
         const mesh_bytes commit = sqlite_bytes(rows, 1);
-        if (record_is_whole(commit, (uint64_t)sql.column_int64(rows, 0)) && record_check(commit)) {
+        const uint64_t number = (uint64_t)sql.column_int64(rows, 0);
+        if (record_is_whole(commit, number) && record_check(commit)) {
+            r->found->damaged_commits += last != 0 && number > last ? number - last - 1 : 0;
+            last = number;
             void *own = malloc(commit.len);
             r->found->commits++;
             error = rescue_take(r, own != NULL ? memcpy(own, commit.data, commit.len) : NULL, commit.len, why);
         } else {
             r->found->damaged_commits++;
+            last += last != 0;
         }
         rc = SQLITE_OK;
     }
@@ -209,41 +242,46 @@ static int rescue_journal(struct rescue *r, const char *path, uint64_t merged, m
 
 static int rescue_run(struct rescue *r, const char *copies, mesh_reason *why)
 {
-    uint64_t merged;
-    int error = rescue_table(r, copies, &merged, why);
+    struct rescue_about about;
+    int error = rescue_table(r, copies, &about, why);
     if (error == MESH_OK)
         error = rescue_merge(r, why);
     if (error == MESH_OK)
-        error = rescue_journal(r, copies, merged, why);
-    return error == MESH_OK ? rescue_merge(r, why) : error;
+        error = rescue_journal(r, copies, about, why);
+    if (error == MESH_OK)
+        error = rescue_merge(r, why);
+    return error == MESH_OK ? states_flush(&r->to, why) : error;
 }
 
 int store_rescue(const char *from, const char *to, struct store_rescued *found, mesh_reason *why)
 {
-    char copies[PATH_MAX];
+    char copies[PATH_MAX], part[PATH_MAX];
     *found = (struct store_rescued){0};
     if (access(from, R_OK) != 0 || access(to, F_OK) == 0 ||
-        (size_t)snprintf(copies, sizeof copies, "%s.part", to) >= sizeof copies) {
+        (size_t)snprintf(copies, sizeof copies, "%s.part.old", to) >= sizeof copies ||
+        (size_t)snprintf(part, sizeof part, "%s.part", to) >= sizeof part) {
         store_explain(why, "%s is not there, or %s is already: name a store, and a new file", from, to);
         return MESH_EINVAL;
     }
     int error = sqlite_load(why);
-    rescue_remove(copies);
+    rescue_remove(copies); /* of a rescue that was cut short */
+    directory_remove_database(part);
     for (size_t i = 0; i < sizeof rescue_ends / sizeof *rescue_ends && error == MESH_OK; i++)
         if (!rescue_copy_file(from, copies, rescue_ends[i]))
             error = store_explain(why, "%s%s cannot be copied: see that it can be read, and that there is room", from,
                                   rescue_ends[i]);
     struct rescue r = {.found = found};
     if (error == MESH_OK)
-        error = states_open(&r.to, to, why);
+        error = states_open(&r.to, part, why);
     if (error == MESH_OK) {
         r.rows = recent_create((struct siphash_key){r.to.store, 0});
         error = rescue_run(&r, copies, why);
         recent_free(r.rows);
         states_close(&r.to);
-        if (error)
-            rescue_remove(to);
     }
+    if (error == MESH_OK)
+        error = directory_publish_database(part, to, why);
+    directory_remove_database(part);
     rescue_remove(copies);
     return error;
 }

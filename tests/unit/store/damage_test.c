@@ -9,6 +9,7 @@
 
 #include "rounds.h"
 #include "store/journal.h"
+#include "store/sqlite.h"
 #include "unit/check.h"
 #include "unit/store/folder.h"
 #include "unit/store/steps.h"
@@ -340,6 +341,65 @@ static void a_journal_of_two_stores_is_refused(void **state)
     store_close(store, LONG_MS);
 }
 
+static void run_sql(const char *name, const char *statements)
+{
+    sqlite3 *db = NULL;
+    assert_int_equal(sqlite_open(folder_path(name), SQLITE_OPEN_READWRITE, &db, &(mesh_reason){""}), MESH_OK);
+    assert_int_equal(sql.db_config(db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL), SQLITE_OK);
+    assert_int_equal(sqlite_run(db, statements), SQLITE_OK);
+    sql.close(db);
+}
+
+static uint64_t count_damaged_commits(void)
+{
+    struct store_rescued found;
+    mesh_reason why = {""};
+    if (store_rescue(folder_path("a.db"), folder_path("new.db"), &found, &why) != MESH_OK)
+        fail_msg("%s", why.text);
+    unlink(folder_path("new.db"));
+    return found.damaged_commits;
+}
+
+static void rescue_counts_missing_commits(void **state)
+{
+    (void)state;
+    make_store(0);
+    assert_int_equal(count_damaged_commits(), 0);
+    run_sql("a.db.journal", "DELETE FROM commits WHERE n<(SELECT min(n)+19 FROM commits) OR"
+                            " n=(SELECT max(n)-1 FROM commits)");
+    assert_refused("is missing");
+    assert_int_equal(count_damaged_commits(), 20);
+    bring_back();
+    run_sql("a.db", "UPDATE store SET merged=merged+1000");
+    assert_refused("is older than");
+    assert_int_equal(count_damaged_commits(), 1);
+    bring_back();
+    unlink(folder_path("a.db.journal-wal"));
+    assert_int_equal(count_damaged_commits(), 1);
+    unlink(folder_path("a.db.journal"));
+    assert_int_equal(count_damaged_commits(), 1);
+}
+
+/* A journal that looks half-created does not excuse the loss of a file. */
+static void a_lost_file_is_not_taken_for_an_interrupted_creation(void **state)
+{
+    (void)state;
+    make_store(0);
+    run_sql("a.db.journal", "PRAGMA journal_mode=DELETE");
+    unlink(folder_path("a.db"));
+    assert_refused("a.db is missing");
+    bring_back();
+    unlink(folder_path("a.db.journal-wal"));
+    folder_copy("/dev/null", folder_path("a.db.journal"));
+    run_sql("a.db.journal", "BEGIN EXCLUSIVE; COMMIT");
+    assert_true(size_of(folder_path("a.db.journal")) > 1);
+    assert_refused("a.db.journal is missing");
+    bring_back(); /* the two databases alone, as cp leaves them */
+    unlink(folder_path("a.db-wal"));
+    unlink(folder_path("a.db.journal-wal"));
+    assert_refused("a.db.journal-wal is missing");
+}
+
 static void a_newer_format_is_refused(void **state)
 {
     (void)state;
@@ -360,6 +420,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(what_is_whole_of_a_table_is_taken_out, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(one_file_without_the_other_is_refused, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(a_journal_of_two_stores_is_refused, folder_make, folder_remove),
+        cmocka_unit_test_setup_teardown(rescue_counts_missing_commits, folder_make, folder_remove),
+        cmocka_unit_test_setup_teardown(a_lost_file_is_not_taken_for_an_interrupted_creation, folder_make,
+                                        folder_remove),
         cmocka_unit_test_setup_teardown(a_newer_format_is_refused, folder_make, folder_remove),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
