@@ -169,41 +169,43 @@ static struct wal_sum wal_weigh_earlier(struct wal_sum weight)
     return (struct wal_sum){weight.a + weight.b, weight.a + 2 * weight.b};
 }
 
-/* Whether one bit makes that the frame which was just read does not fit. No write that was interrupted looks so: the
- * whole frame was there, and its commit may have been confirmed. */
-static bool wal_has_one_wrong_bit(const struct wal_walk *w)
+/* Whether one wrong bit explains why the frame that was just read does not fit. *in_mark: that bit may be in the word
+ * that marks the end of a commit. */
+static bool wal_has_one_wrong_bit(const struct wal_walk *w, bool *in_mark)
 {
     const struct wal_sum difference = {w->own.a - w->sum.a, w->own.b - w->sum.b};
-    struct wal_sum first = {1, 1}, second = {0, 1};                                 /* of the last two words */
-    if (wal_same(w->own, w->sum) || wal_is_bit(difference, (struct wal_sum){1, 0})) /* in the salts, or the sum */
-        return true;
-    for (uint32_t i = 0; i <= w->page_bytes / 8; i++) {
-        if (wal_is_bit(difference, first) || wal_is_bit(difference, second))
-            return true;
+    struct wal_sum first = {1, 1}, second = {0, 1}; /* of the last two words */
+    bool found =
+        wal_same(w->own, w->sum) || wal_is_bit(difference, (struct wal_sum){1, 0}); /* in the salts, or the sum */
+    for (uint32_t i = 0; i < w->page_bytes / 8; i++) {
+        found = found || wal_is_bit(difference, first) || wal_is_bit(difference, second);
         first = wal_weigh_earlier(first);
         second = wal_weigh_earlier(second);
     }
-    return false;
+    *in_mark = wal_is_bit(difference, second);
+    return found || *in_mark || wal_is_bit(difference, first);
 }
 
-/* The commit that was being written when the power failed may have lost any of its frames, so one commit behind the
- * damage says nothing. Two do; or one, if the damaged frame was the end of another; or one wrong bit. */
+/* The commit that was being written when the power failed may have lost any of its frames, so one commit that ends at
+ * or behind the damage says nothing. Two do; or one, if a single bit is wrong. A single bit without the end of a commit
+ * says nothing either: a kill may have left the head of a frame before an older page that is nearly the same. */
 bool wal_is_damaged(FILE *file, uint64_t *offset)
 {
     struct wal_walk *w = must_calloc(1, sizeof *w);
     w->file = file;
-    unsigned commits = 0;
-    bool ends, ours;
+    unsigned commits = 0, needed = 2;
+    bool ends, ours, in_mark;
     if (!wal_begin(w)) {
         *offset = 0;
         commits = wal_has_lost_head(w) ? 2 : 0;
     } else if (wal_find_damage(w, offset, &ends)) {
-        commits = wal_has_one_wrong_bit(w) ? 2 : ends;
-        for (enum wal_kind kind = WAL_PAGE; kind != WAL_END && commits < 2; commits += kind == WAL_COMMIT)
+        needed = wal_has_one_wrong_bit(w, &in_mark) ? 1 : 2;
+        commits = ends || in_mark;
+        for (enum wal_kind kind = WAL_PAGE; kind != WAL_END && commits < needed; commits += kind == WAL_COMMIT)
             kind = wal_next(w, &ours);
     }
     free(w);
-    return commits >= 2;
+    return commits >= needed;
 }
 
 bool wal_mend(FILE *file, FILE *to)

@@ -14,8 +14,9 @@
 #include <stdio.h>
 
 /* Reads a file from its beginning. True: its head is damaged, or a frame, at *offset, and that is not what an
- * interrupted write leaves: one bit of it is wrong, or behind it stand commits that are whole, and so were there before
- * the last one was written. */
+ * interrupted write leaves: one bit of a complete commit is wrong, or behind it stand commits that are whole, and so
+ * were there before the last one was written. A last commit that lacks only a write of one changed bit cannot be told
+ * from a damaged one, and counts as that. */
 bool wal_is_damaged(FILE *file, uint64_t *offset);
 
 /* Writes a damaged file anew, with sums that fit all its frames, so that SQLite reads what stands behind the damage,
