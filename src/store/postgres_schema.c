@@ -13,8 +13,11 @@
  *
  * Format 1 had no rows that are due. Its tables become those of format 2 when a store is opened; nodes of older
  * versions that have it open go on, and cannot open it again. */
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
+#include "base/alloc.h"
 #include "store/engine.h"
 #include "store/postgres.h"
 
@@ -135,15 +138,15 @@ static const char postgres_function[] =
     " RETURN QUERY SELECT unnest(refused);\n"
     "END $$; COMMIT";
 
-/* Makes what is not there, and brings the tables of format 1 to format 2; one program at a time. */
+/* Makes what is not there, and brings the tables of format 1 to format 2; one program at a time. It is one transaction
+ * in one message, so that the server never holds its locks while it waits for a node that has lost power. */
 static int postgres_create(struct postgres *p, bool is_new, mesh_reason *why)
 {
-    const char *const steps[] = {postgres_tables, postgres_function_of_rows, postgres_function};
-    PGresult *result = pq.exec(p->writers[0].conn, steps[0]);
-    for (int i = 1; i < 3 && pq.resultStatus(result) == PQ_COMMAND_OK; i++) {
-        pq.clear(result);
-        result = pq.exec(p->writers[0].conn, steps[i]);
-    }
+    const size_t size = sizeof postgres_tables + sizeof postgres_function_of_rows + sizeof postgres_function;
+    char *statements = must_calloc(1, size);
+    snprintf(statements, size, "%s%s%s", postgres_tables, postgres_function_of_rows, postgres_function);
+    PGresult *result = pq.exec(p->writers[0].conn, statements);
+    free(statements);
     const bool ok = pq.resultStatus(result) == PQ_COMMAND_OK;
     const char *state = pq.resultErrorField(result, PQ_SQLSTATE), *says = pq.resultErrorMessage(result);
     if (!ok && !is_new && state != NULL && strcmp(state, "42501") == 0)

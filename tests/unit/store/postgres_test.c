@@ -116,6 +116,50 @@ static void tables_of_another_role_are_left_alone(void **state)
     server_ask("DROP OWNED BY clerk; DROP ROLE clerk");
 }
 
+/* ---- A creation or migration that is interrupted ---- */
+
+static const char postgres_objects[] =
+    "SELECT (SELECT count(*) FROM pg_attribute JOIN pg_class c ON c.oid=attrelid WHERE relname LIKE 'mesh%')"
+    " || ' ' || (SELECT count(*) FROM pg_proc WHERE proname LIKE 'mesh%')";
+
+/* The server ends the connection after the first, second, ... statement that changes the schema. */
+static void interrupt_each_statement(void)
+{
+    char before[32], next[64];
+    server_ask("DROP FUNCTION IF EXISTS mesh_commit, mesh_commit_rows");
+    snprintf(before, sizeof before, "%s", server_ask(postgres_objects));
+    server_ask("CREATE SEQUENCE left_over MINVALUE -1000 INCREMENT -1;"
+               "CREATE FUNCTION interrupt() RETURNS event_trigger LANGUAGE plpgsql AS $$ BEGIN"
+               " IF current_setting('application_name')='mesh' AND nextval('left_over')=-1000 THEN"
+               " PERFORM pg_terminate_backend(pg_backend_pid()); END IF; END $$;"
+               "CREATE EVENT TRIGGER interrupt ON ddl_command_end EXECUTE FUNCTION interrupt()");
+    struct store *store = NULL;
+    int statements = 0;
+    for (;; statements++) {
+        snprintf(next, sizeof next, "SELECT setval('left_over', %d)", -999 + statements);
+        server_ask(next);
+        if (store_open(server_address(DATABASE_ITSELF), &store, &(mesh_reason){""}) == MESH_OK)
+            break;
+        assert_true(statements < 100);
+        assert_string_equal(server_ask(postgres_objects), before);
+    }
+    assert_true(statements > 10);
+    assert_int_equal(step_do(store, "b", 0, "new"), MESH_OK);
+    store_close(store, LONG_MS);
+    server_ask("DROP FUNCTION interrupt CASCADE; DROP SEQUENCE left_over");
+}
+
+static void creation_and_migration_are_atomic(void **state)
+{
+    interrupt_each_statement();
+    clear(state);
+    server_ask(postgres_format_1);
+    interrupt_each_statement();
+    struct store *store = open_server();
+    step_assert(store, "a", 1, "old");
+    store_close(store, LONG_MS);
+}
+
 /* ---- Two nodes ---- */
 
 enum { IDS = 100, ROUNDS = 10 };
@@ -514,6 +558,7 @@ int main(void)
         COMMON_LIST_TESTS(clear, NULL),
         cmocka_unit_test_setup(a_database_of_format_1_goes_on, clear),
         cmocka_unit_test_setup(tables_of_another_role_are_left_alone, clear),
+        cmocka_unit_test_setup(creation_and_migration_are_atomic, clear),
         cmocka_unit_test_setup(of_two_nodes_each_change_counts_once, clear),
         cmocka_unit_test_setup(a_commit_that_fails_behind_its_answer_is_made_again, clear),
         cmocka_unit_test_setup(many_load_at_once, clear),
