@@ -32,5 +32,5 @@ target_compile_definitions(unit_api_plugin PRIVATE MESH_PLUGIN_SO="$<TARGET_FILE
     MESH_PLUGIN_NONE="$<TARGET_FILE:plugin_none>")
 add_dependencies(unit_api_plugin greeter plugin_none)
 pkg_check_modules(SQLITE3 REQUIRED IMPORTED_TARGET sqlite3)
-mesh_test(unit api_store store_test.c ../store/folder.c ../store/disk.c)
+mesh_test(unit api_store store_test.c ../store/folder.c ../store/disk.c ../store/history.c)
 target_link_libraries(unit_api_store PRIVATE PkgConfig::SQLITE3)

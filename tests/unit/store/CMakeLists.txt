@@ -5,9 +5,12 @@ mesh_test(unit store_damage damage_test.c folder.c steps.c NOT_UNDER thread)
 mesh_test(unit store_postgres postgres_test.c common.c common_lists.c server.c ../../database.c steps.c NOT_UNDER address)
 mesh_test(unit store_kept kept_test.c folder.c steps.c)
 
-# It stands between SQLite and the files.
+# Their disk stands between SQLite and the files.
 pkg_check_modules(SQLITE3 REQUIRED IMPORTED_TARGET sqlite3)
-mesh_test(unit store_faults faults_test.c disk.c folder.c steps.c NOT_UNDER thread)
-if(TARGET unit_store_faults)
-    target_link_libraries(unit_store_faults PRIVATE PkgConfig::SQLITE3)
-endif()
+mesh_test(unit store_faults faults_test.c disk.c folder.c history.c steps.c NOT_UNDER thread)
+mesh_test(unit store_crash crash_test.c disk.c folder.c history.c steps.c RELEASE_ONLY)
+foreach(target unit_store_faults unit_store_crash)
+    if(TARGET ${target})
+        target_link_libraries(${target} PRIVATE PkgConfig::SQLITE3)
+    endif()
+endforeach()

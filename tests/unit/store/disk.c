@@ -1,148 +1,256 @@
 #include "unit/store/disk.h"
 
+#include <dirent.h>
+#include <errno.h>
 #include <pthread.h>
 #include <sqlite3.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "unit/check.h"
+#include "unit/store/folder.h"
 
 struct disk disk;
 
-/* Something that was done to a file since its last sync. */
-struct change {
-    struct change *next;
-    sqlite3_int64 offset; /* len -1: it was cut there */
-    int len;
-    uint8_t bytes[];
-};
-
-struct contents {
-    uint8_t *bytes;
-    size_t size, room;
-};
-
-/* What the disk has of a file for good. */
-struct image {
-    struct image *next;
-    char *path;
-    struct contents contents;
-    struct change *first, **last;
-};
-
-static pthread_mutex_t images_lock = PTHREAD_MUTEX_INITIALIZER;
-static struct image *images;
-
 struct disk_file {
-    sqlite3_file base; /* first */
-    struct image *image;
+    sqlite3_file base;  /* first */
+    unsigned file;      /* in the history; 0: it is not recorded */
     sqlite3_file *real; /* behind this struct */
 };
 
-/* ---- Images ---- */
+/* A name in the folder, as the history has it. */
+struct entry {
+    char name[HISTORY_NAME_BYTES]; /* "": the entry is free */
+    ino_t inode;
+    unsigned file;
+};
 
-/* The image of a path, made if there is none. Under lock. */
-static struct image *image_of(const char *path)
+static struct {
+    pthread_mutex_t lock; /* everything below */
+    bool on;
+    char folder[128]; /* with a slash at its end */
+    struct history history;
+    struct entry entries[HISTORY_NAMES_MAX];
+    unsigned last_file;
+} recorder = {.lock = PTHREAD_MUTEX_INITIALIZER};
+
+/* ---- Names; the lock is held ---- */
+
+static const char *path_of(const char *name)
 {
-    struct image *i = images;
-    while (i != NULL && strcmp(i->path, path) != 0)
-        i = i->next;
-    if (i != NULL)
-        return i;
-    i = calloc(1, sizeof *i);
-    i->path = strdup(path);
-    i->last = &i->first;
-    i->next = images;
-    return images = i;
+    static char path[512];
+    snprintf(path, sizeof path, "%s%s", recorder.folder, name);
+    return path;
 }
 
-static void contents_apply(struct contents *to, const struct change *c)
+static struct entry *entry_find(const char *name)
 {
-    if (c->len < 0) {
-        to->size = (size_t)c->offset < to->size ? (size_t)c->offset : to->size;
+    for (struct entry *e = recorder.entries; e < recorder.entries + HISTORY_NAMES_MAX; e++)
+        if (strcmp(e->name, name) == 0)
+            return e;
+    return NULL;
+}
+
+static void entry_add(const char *name, ino_t inode, unsigned file)
+{
+    struct entry *e = entry_find("");
+    assert_true(e != NULL && strlen(name) < sizeof e->name);
+    *e = (struct entry){.inode = inode, .file = file};
+    snprintf(e->name, sizeof e->name, "%s", name);
+}
+
+static void record_name(const char *name, unsigned file)
+{
+    struct history_step step = {.kind = HISTORY_NAME, .file = file};
+    snprintf(step.name, sizeof step.name, "%s", name);
+    history_add(&recorder.history, step, NULL);
+}
+
+/* Records a new name. A file that was written without SQLite counts as one unsynced write. */
+static void record_entry(const char *name, const struct stat *s)
+{
+    unsigned known = 0;
+    for (const struct entry *e = recorder.entries; e < recorder.entries + HISTORY_NAMES_MAX; e++)
+        if (e->name[0] != '\0' && e->inode == s->st_ino)
+            known = e->file;
+    const unsigned file = known != 0 ? known : ++recorder.last_file;
+    entry_add(name, s->st_ino, file);
+    record_name(name, file);
+    if (known != 0 || s->st_size == 0)
         return;
-    }
-    const size_t end = (size_t)c->offset + (size_t)c->len;
-    if (end > to->room) { /* twice as much: a sanitizer's realloc copies each time */
-        to->room = 2 * end;
-        to->bytes = realloc(to->bytes, to->room);
-    }
-    if (end > to->size) {
-        memset(to->bytes + to->size, 0, end - to->size);
-        to->size = end;
-    }
-    memcpy(to->bytes + c->offset, c->bytes, (size_t)c->len);
+    FILE *in = fopen(path_of(name), "rb");
+    assert_non_null(in);
+    void *bytes = malloc((size_t)s->st_size);
+    const size_t len = fread(bytes, 1, (size_t)s->st_size, in);
+    history_add(&recorder.history, (struct history_step){.kind = HISTORY_WRITE, .file = file, .len = len}, bytes);
+    free(bytes);
+    fclose(in);
 }
 
-/* Ends the changes: they are on the disk, or never will be. */
-static void image_settle(struct image *i, bool synced)
+/* Records the names that were added or removed since the last call. SQLite rebuilds -shm files after any crash. */
+static void record_names(void)
 {
-    for (struct change *c = i->first, *next; c != NULL; c = next) {
-        next = c->next;
-        if (synced)
-            contents_apply(&i->contents, c);
-        free(c);
-    }
-    i->first = NULL;
-    i->last = &i->first;
+    struct stat s;
+    DIR *folder = recorder.on ? opendir(recorder.folder) : NULL;
+    if (folder == NULL)
+        return;
+    for (const struct dirent *d; (d = readdir(folder)) != NULL;)
+        if (d->d_name[0] == 'a' && strstr(d->d_name, "-shm") == NULL && entry_find(d->d_name) == NULL &&
+            stat(path_of(d->d_name), &s) == 0)
+            record_entry(d->d_name, &s);
+    closedir(folder);
+    for (struct entry *e = recorder.entries; e < recorder.entries + HISTORY_NAMES_MAX; e++)
+        if (e->name[0] != '\0' && access(path_of(e->name), F_OK) != 0) {
+            record_name(e->name, 0);
+            e->name[0] = '\0';
+        }
 }
 
-static void image_change(struct image *i, sqlite3_int64 offset, const void *from, int len)
+static void remove_files(char initial)
 {
-    struct change *c = malloc(sizeof *c + (len > 0 ? (size_t)len : 0));
-    *c = (struct change){.offset = offset, .len = len};
-    if (len > 0)
-        memcpy(c->bytes, from, (size_t)len);
-    pthread_mutex_lock(&images_lock);
-    *i->last = c;
-    i->last = &c->next;
-    pthread_mutex_unlock(&images_lock);
+    DIR *folder = opendir(recorder.folder);
+    assert_non_null(folder);
+    for (const struct dirent *d; (d = readdir(folder)) != NULL;)
+        if (d->d_name[0] == initial)
+            unlink(path_of(d->d_name));
+    closedir(folder);
+}
+
+/* Returns the inode. */
+static ino_t write_file(const char *name, const uint8_t *bytes, size_t len)
+{
+    struct stat s;
+    FILE *out = fopen(path_of(name), "wb");
+    assert_non_null(out);
+    assert_int_equal(fwrite(bytes, 1, len, out), len);
+    assert_int_equal(fstat(fileno(out), &s), 0);
+    assert_int_equal(fclose(out), 0);
+    return s.st_ino;
+}
+
+static void restore_file(void *context, const char *name, unsigned file, const uint8_t *bytes, size_t len)
+{
+    (void)context;
+    entry_add(name, write_file(name, bytes, len), file);
+}
+
+static void copy_file(void *context, const char *name, unsigned file, const uint8_t *bytes, size_t len)
+{
+    (void)context;
+    (void)file;
+    char copy[HISTORY_NAME_BYTES];
+    snprintf(copy, sizeof copy, "b%s", name + 1);
+    write_file(copy, bytes, len);
+}
+
+/* ---- The history ---- */
+
+static void record(struct history_step step, const void *bytes)
+{
+    pthread_mutex_lock(&recorder.lock);
+    if (step.kind != HISTORY_WRITE)
+        record_names();
+    if (recorder.on)
+        history_add(&recorder.history, step, bytes);
+    pthread_mutex_unlock(&recorder.lock);
+}
+
+void disk_promise(size_t saves)
+{
+    record((struct history_step){.kind = HISTORY_PROMISE, .offset = saves}, NULL);
 }
 
 void disk_reset(void)
 {
-    pthread_mutex_lock(&images_lock);
-    for (struct image *i = images, *next; i != NULL; i = next) {
-        next = i->next;
-        image_settle(i, false);
-        free(i->contents.bytes);
-        free(i->path);
-        free(i);
-    }
-    images = NULL;
-    pthread_mutex_unlock(&images_lock);
     disk = (struct disk){.full = false};
+    pthread_mutex_lock(&recorder.lock);
+    snprintf(recorder.folder, sizeof recorder.folder, "%s", folder_path(""));
+    history_fini(&recorder.history);
+    memset(recorder.entries, 0, sizeof recorder.entries);
+    recorder.on = true;
+    record_names();
+    for (const struct entry *e = recorder.entries; e->name[0] != '\0'; e++)
+        history_add(&recorder.history, (struct history_step){.kind = HISTORY_SYNC, .file = e->file}, NULL);
+    history_add(&recorder.history, (struct history_step){.kind = HISTORY_FOLDER_SYNC}, NULL);
+    recorder.history.first = recorder.history.count;
+    pthread_mutex_unlock(&recorder.lock);
 }
 
-void disk_cut(const char *path, const char *to, uint64_t random)
+struct history disk_take_history(void)
 {
-    pthread_mutex_lock(&images_lock);
-    for (const struct image *i = images; i != NULL; i = i->next) {
-        if (strncmp(i->path, path, strlen(path)) != 0)
-            continue;
-        char name[512];
-        snprintf(name, sizeof name, "%s%s", to, i->path + strlen(path));
-        unlink(name);
-        if (i->contents.size == 0 && (i->first == NULL || random == 0))
-            continue;
-        struct contents copy = {malloc(i->contents.size + 1), i->contents.size, i->contents.size};
-        if (copy.size > 0)
-            memcpy(copy.bytes, i->contents.bytes, copy.size);
-        for (const struct change *c = i->first; c != NULL && random != 0; c = c->next) {
-            random = random * 6364136223846793005 + 1442695040888963407;
-            if (random >> 63 != 0)
-                contents_apply(&copy, c);
-        }
-        FILE *file = fopen(name, "wb");
-        assert_non_null(file);
-        fwrite(copy.bytes, 1, copy.size, file);
-        fclose(file);
-        free(copy.bytes);
+    pthread_mutex_lock(&recorder.lock);
+    record_names();
+    const struct history h = recorder.history;
+    recorder.history = (struct history){0};
+    recorder.on = false;
+    pthread_mutex_unlock(&recorder.lock);
+    return h;
+}
+
+void disk_restart(const struct history *h, size_t count, uint64_t crash)
+{
+    pthread_mutex_lock(&recorder.lock);
+    remove_files('a');
+    memset(recorder.entries, 0, sizeof recorder.entries);
+    history_replay(h, count, crash, restore_file, NULL);
+    history_fini(&recorder.history);
+    for (size_t i = 0; i < count && crash == HISTORY_KILL; i++)
+        history_add(&recorder.history, h->steps[i], h->steps[i].bytes);
+    recorder.history.first = recorder.history.count;
+    recorder.on = true;
+    pthread_mutex_unlock(&recorder.lock);
+    if (crash == HISTORY_KILL)
+        return;
+    disk_reset();
+    disk_promise(history_promised(h, count));
+}
+
+void disk_copy_crashed(uint64_t crash)
+{
+    pthread_mutex_lock(&recorder.lock);
+    remove_files('b');
+    history_replay(&recorder.history, recorder.history.count, crash, copy_file, NULL);
+    pthread_mutex_unlock(&recorder.lock);
+}
+
+/* ---- Faults ---- */
+
+/* Takes one of so many; false: there is none left. */
+static bool take_one(_Atomic uint32_t *count)
+{
+    uint32_t n = *count;
+    while (n > 0 && !atomic_compare_exchange_weak(count, &n, n - 1))
+        ;
+    return n > 0;
+}
+
+static bool fails_now(_Atomic uint32_t *failures)
+{
+    return *failures > 0 && !take_one(&disk.spared) && take_one(failures);
+}
+
+/* ---- Syncs of the folder, by SQLite and by the store. The real files need no sync. ---- */
+
+__attribute__((visibility("default"))) int fsync(int fd)
+{
+    struct stat s;
+    if (fstat(fd, &s) != 0 || !S_ISDIR(s.st_mode))
+        return 0;
+    if (fails_now(&disk.sync_fails)) {
+        errno = EIO;
+        return -1;
     }
-    pthread_mutex_unlock(&images_lock);
+    record((struct history_step){.kind = HISTORY_FOLDER_SYNC}, NULL);
+    return 0;
+}
+
+__attribute__((visibility("default"))) int fdatasync(int fildes)
+{
+    return fsync(fildes);
 }
 
 /* ---- Files ---- */
@@ -152,13 +260,12 @@ static sqlite3_file *real_of(sqlite3_file *file)
     return ((struct disk_file *)file)->real;
 }
 
-/* Takes one of so many; false: there is none left. */
-static bool take_one(_Atomic uint32_t *count)
+static void record_change(sqlite3_file *file, enum history_kind kind, sqlite3_int64 offset, const void *bytes, int len)
 {
-    uint32_t n = *count;
-    while (n > 0 && !atomic_compare_exchange_weak(count, &n, n - 1))
-        ;
-    return n > 0;
+    const struct history_step step = {
+        .kind = kind, .file = ((struct disk_file *)file)->file, .offset = (size_t)offset, .len = (size_t)len};
+    if (step.file != 0)
+        record(step, bytes);
 }
 
 static int disk_close(sqlite3_file *file)
@@ -177,30 +284,23 @@ static int disk_write(sqlite3_file *file, const void *from, int len, sqlite3_int
     real_of(file)->pMethods->xFileSize(real_of(file), &size);
     if (disk.full && offset + len > size)
         return SQLITE_FULL;
-    if (take_one(&disk.write_fails))
+    if (fails_now(&disk.write_fails))
         return SQLITE_IOERR_WRITE;
-    if (((struct disk_file *)file)->image != NULL)
-        image_change(((struct disk_file *)file)->image, offset, from, len);
+    record_change(file, HISTORY_WRITE, offset, from, len);
     return real_of(file)->pMethods->xWrite(real_of(file), from, len, offset);
 }
 
 static int disk_truncate(sqlite3_file *file, sqlite3_int64 size)
 {
-    if (((struct disk_file *)file)->image != NULL)
-        image_change(((struct disk_file *)file)->image, size, NULL, -1);
+    record_change(file, HISTORY_TRUNCATE, size, NULL, 0);
     return real_of(file)->pMethods->xTruncate(real_of(file), size);
 }
 
 static int disk_sync(sqlite3_file *file, int flags)
 {
-    (void)flags; /* the real files need none */
-    disk.syncs++;
-    const bool fails = take_one(&disk.sync_fails);
-    pthread_mutex_lock(&images_lock);
-    if (((struct disk_file *)file)->image != NULL)
-        image_settle(((struct disk_file *)file)->image, !fails);
-    pthread_mutex_unlock(&images_lock);
-    return fails ? SQLITE_IOERR_FSYNC : SQLITE_OK;
+    const bool fails = fails_now(&disk.sync_fails);
+    record_change(file, fails ? HISTORY_FAILED_SYNC : HISTORY_SYNC, 0, NULL, 0);
+    return fails ? SQLITE_IOERR_FSYNC : real_of(file)->pMethods->xSync(real_of(file), flags);
 }
 
 static int disk_size(sqlite3_file *file, sqlite3_int64 *size)
@@ -233,11 +333,9 @@ static int disk_sector(sqlite3_file *file)
     return real_of(file)->pMethods->xSectorSize(real_of(file));
 }
 
-/* Nothing is promised: writes may be torn, and come in any order. */
 static int disk_device(sqlite3_file *file)
 {
-    (void)file;
-    return 0;
+    return real_of(file)->pMethods->xDeviceCharacteristics(real_of(file));
 }
 
 static int disk_shm_map(sqlite3_file *file, int region, int size, int extend, void volatile **at)
@@ -275,24 +373,16 @@ static int disk_open(sqlite3_vfs *self, const char *name, sqlite3_file *file, in
         return SQLITE_CANTOPEN;
     if (disk.read_only)
         flags = (flags & ~(SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE)) | SQLITE_OPEN_READONLY;
+    pthread_mutex_lock(&recorder.lock);
+    record_names(); /* a file of this name may have been removed */
     const int rc = below->xOpen(below, name, own->real, flags, out_flags);
     if (own->real->pMethods != NULL)
         own->base.pMethods = &methods;
-    pthread_mutex_lock(&images_lock);
-    own->image = name != NULL ? image_of(name) : NULL;
-    pthread_mutex_unlock(&images_lock);
+    record_names();
+    const struct entry *e = name != NULL ? entry_find(strrchr(name, '/') + 1) : NULL;
+    own->file = e != NULL ? e->file : 0;
+    pthread_mutex_unlock(&recorder.lock);
     return rc;
-}
-
-static int disk_delete(sqlite3_vfs *self, const char *name, int sync)
-{
-    sqlite3_vfs *below = self->pAppData;
-    pthread_mutex_lock(&images_lock);
-    struct image *i = image_of(name);
-    image_settle(i, false);
-    i->contents.size = 0;
-    pthread_mutex_unlock(&images_lock);
-    return below->xDelete(below, name, sync);
 }
 
 void disk_install(void)
@@ -305,6 +395,5 @@ void disk_install(void)
     vfs.zName = "failing";
     vfs.pAppData = below;
     vfs.xOpen = disk_open;
-    vfs.xDelete = disk_delete;
     assert_int_equal(sqlite3_vfs_register(&vfs, 1), SQLITE_OK);
 }

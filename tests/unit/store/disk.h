@@ -1,30 +1,43 @@
-/* A disk that fails, between SQLite and the files of a test: it is full, a sync does not succeed, the power goes.
+/* A disk that fails, between SQLite and the files of a test: it is full, a sync fails, the program is killed, or the
+ * power is cut.
  *
- * The files are real ones. Beside them it keeps what would be there after a power cut: what was synced, and of what was
- * written since then any part. */
+ * The files are real ones, in the test's folder (folder.h). The disk records the history (history.h) of those whose
+ * names begin with "a". It sees writes and syncs as SQLite's VFS, names by listing the folder, and syncs of the folder
+ * by replacing fsync and fdatasync. */
 #ifndef TESTS_UNIT_STORE_DISK_H
 #define TESTS_UNIT_STORE_DISK_H
 
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "unit/store/history.h"
+
 /* Any thread may set these while stores are open. */
 extern struct disk {
-    _Atomic bool full;            /* what would make a file longer fails */
+    _Atomic bool full;            /* writes that would make a file longer fail */
     _Atomic bool read_only;       /* files can be read, and not be written or made */
-    _Atomic uint32_t sync_fails;  /* so many fail; what they were to save is not written by a later one either */
-    _Atomic uint32_t write_fails; /* so many fail, with nothing written */
-    _Atomic uint32_t syncs;       /* how many there were */
+    _Atomic uint32_t sync_fails;  /* so many syncs fail */
+    _Atomic uint32_t write_fails; /* so many writes fail, with nothing written */
+    _Atomic uint32_t spared;      /* so many succeed before those failures begin */
 } disk;
 
-/* Stands below all that SQLite opens from here on. Before the first store of the program. */
+/* Makes it SQLite's default VFS. Before the first store of the program. */
 void disk_install(void);
 
-/* Before a test: nothing is known of any file. */
+/* Clears all faults and begins a new history, in which the files that exist are synced. No store is open. */
 void disk_reset(void);
 
-/* What is left in this moment, if the power goes, of the files with this path at their beginning: written under paths
- * that have `to` instead. random: which of the writes that were not synced are there; 0: none. */
-void disk_cut(const char *path, const char *to, uint64_t random);
+/* Records that the program has promised this many saves. */
+void disk_promise(size_t saves);
+
+/* Ends the recording until disk_reset or disk_restart, and returns its history, which the caller finishes. */
+struct history disk_take_history(void);
+
+/* Replaces the files by their state after `count` steps of a history and a crash, and records from there. After a
+ * kill, unsynced changes remain unsynced. No store is open. */
+void disk_restart(const struct history *h, size_t count, uint64_t crash);
+
+/* Writes the state that a crash in this moment would leave to files whose names begin with "b" instead of "a". */
+void disk_copy_crashed(uint64_t crash);
 
 #endif

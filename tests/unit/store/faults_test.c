@@ -14,10 +14,11 @@ enum { LONG_MS = 60000, IDS = 20 };
 
 static int make_disk(void **state)
 {
-    disk_reset();
     file_merge_bytes = 2000;      /* some fifty saves */
     journal_ahead_bytes = 100000; /* less than `large` */
-    return folder_make(state);
+    const int error = folder_make(state);
+    disk_reset();
+    return error;
 }
 
 static struct store *open_at(const char *name)
@@ -82,18 +83,18 @@ static void after_a_power_cut_what_was_confirmed_is_there(void **state)
         save_nth(store, n);
         if (n % 7 != 0)
             continue;
-        disk_cut(folder_path("a.db"), folder_path("b.db"), (uint64_t)n % 3 * (uint64_t)n);
+        disk_copy_crashed((uint64_t)n % 3 * (uint64_t)n);
         assert_int_equal(count_saves("b.db"), n + 1);
         if (n % 5 == 0) { /* while the next one is written */
             struct step step;
             begin_nth(store, &step, ++n);
-            disk_cut(folder_path("a.db"), folder_path("b.db"), (uint64_t)n);
+            disk_copy_crashed((uint64_t)n);
             assert_in_range(count_saves("b.db"), n, n + 1);
             assert_int_equal(step_end(&step), MESH_OK);
         }
     }
     store_close(store, LONG_MS);
-    disk_cut(folder_path("a.db"), folder_path("b.db"), 0);
+    disk_copy_crashed(HISTORY_CUT_ALL);
     assert_in_range(count_saves("b.db"), saves, saves + 1);
 }
 
@@ -127,12 +128,12 @@ static void a_full_disk_only_takes_time(void **state)
                 break;
             begin_nth(store, &steps[begun++], n++);
         }
-        disk_cut(folder_path("a.db"), folder_path("b.db"), (uint64_t)round);
+        disk_copy_crashed((uint64_t)round);
         assert_in_range(count_saves("b.db"), n - begun, n);
         disk.full = false;
         for (int i = 0; i < begun; i++)
             assert_int_equal(step_end(&steps[i]), MESH_OK);
-        disk_cut(folder_path("a.db"), folder_path("b.db"), (uint64_t)round);
+        disk_copy_crashed((uint64_t)round);
         assert_int_equal(count_saves("b.db"), n);
     }
     store_close(store, LONG_MS);
@@ -180,7 +181,7 @@ static void a_sync_that_fails_is_no_confirmation(void **state)
         disk.write_fails = n % 10 == 8 ? 1 : 0;
         save_nth(store, n);
         disk.sync_fails = disk.write_fails = 0;
-        disk_cut(folder_path("a.db"), folder_path("b.db"), (uint64_t)(n % 4));
+        disk_copy_crashed((uint64_t)(n % 4));
         assert_int_equal(count_saves("b.db"), n + 1);
     }
     store_close(store, LONG_MS);
