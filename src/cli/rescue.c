@@ -13,7 +13,7 @@ static void cli_rescue_help(FILE *to)
         "states\n"
         "that are as they were saved into a new store NEW. Of a process whose newest state is damaged NEW has the one\n"
         "before, if that is there. FILE stays as it is; no node may have it open.\n\n"
-        "Prints how many were whole, and how many damaged.\n",
+        "Prints how many were whole, and how many damaged or missing. NEW appears only when it is complete.\n",
         to);
 }
 
