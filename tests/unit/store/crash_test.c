@@ -270,7 +270,7 @@ static void migration_survives_crashes(void **state)
 
 enum { LARGE_BYTES = 40000 };
 
-/* Opens the store and saves a large state of one repeated byte. The history ends with the sync of that commit. */
+/* Opens the store, and saves a small state and a large one of a repeated byte. The history ends with the last sync. */
 static struct history save_large(const char *id, uint8_t byte, size_t len)
 {
     static uint8_t value[LARGE_BYTES];
@@ -278,7 +278,7 @@ static struct history save_large(const char *id, uint8_t byte, size_t len)
     struct store_save save = {.of = step_id(id), .version = {1, 1}, .rows = &row, .row_count = 1};
     file_merge_bytes = journal_ahead_bytes = 2 * sizeof value;
     struct file *f = open_store("a.db");
-    disk_promise(0);
+    save_nth(f, count_saves(f, 0));
     assert_int_equal(file_commit(f, &save, false, &(mesh_reason){""}), MESH_OK);
     const struct history h = disk_take_history();
     assert_int_equal(h.steps[h.count - 1].kind, HISTORY_SYNC);
