@@ -26,9 +26,23 @@ set(MESH_TESTS_FIRST unit.abroad_links unit.distribution_atoms stress.cluster sy
 
 # mesh_add_test(LABEL NAME TIMEOUT COMMAND…): any command as a test. The timeout is for what hangs: half an hour, however
 # little a test takes when nothing else runs.
-function(mesh_add_test label name timeout)
+#
+# System, stress and chaos tests, and unit tests of connected nodes, run under workers.sh, which chooses their number of
+# workers. The exceptions start no node, or choose for themselves. Other tests keep the number they were written for.
+function(mesh_add_test label name timeout command)
     set(test ${MESH_PRESET}.${label}.${name})
-    add_test(NAME ${test} COMMAND ${ARGN})
+    set(varies "^(system|stress|chaos)\\.|^unit\\.(example_bank|join.*|distribution_net.*)$")
+    set(exceptions "^system\\.(discovery_.*|distribution_(erl|services|epmd_io)|cli_usage)$|^chaos\\.brief$")
+    if("${label}.${name}" MATCHES "${varies}" AND NOT "${label}.${name}" MATCHES "${exceptions}")
+        if(TARGET ${command})
+            set(command ${CMAKE_CROSSCOMPILING_EMULATOR} $<TARGET_FILE:${command}>)
+        endif()
+        list(PREPEND command ${PROJECT_SOURCE_DIR}/tests/workers.sh ${test})
+        set_property(GLOBAL APPEND PROPERTY MESH_TESTS_WITH_WORKERS ${test})
+    elseif(NOT label STREQUAL "chaos")
+        list(APPEND MESH_TEST_ENVIRONMENT MESH_TEST_WORKERS=)
+    endif()
+    add_test(NAME ${test} COMMAND ${command} ${ARGN})
     set_tests_properties(${test} PROPERTIES LABELS ${label} TIMEOUT ${timeout}
         ENVIRONMENT "${MESH_TEST_ENVIRONMENT}")
     if("${label}.${name}" IN_LIST MESH_TESTS_FIRST)

@@ -22,6 +22,8 @@ list(TRANSFORM typed_python PREPEND ${PROJECT_SOURCE_DIR}/)
 mesh_check(python_types mypy --strict --cache-dir ${CMAKE_BINARY_DIR}/mypy ${typed_python})
 mesh_check(python_lint pyflakes3 ${typed_python})
 mesh_check(folder ${CMAKE_CURRENT_SOURCE_DIR}/folder_test.sh)
+get_property(with_workers GLOBAL PROPERTY MESH_TESTS_WITH_WORKERS)
+mesh_check(workers ${CMAKE_CURRENT_SOURCE_DIR}/workers_test.sh ${with_workers})
 mesh_check(deps ${CMAKE_CURRENT_SOURCE_DIR}/deps_test.sh)
 
 # One test for each document that may hold code. Guides are played in a folder of their own, as their readers would.

@@ -11,6 +11,7 @@
 #include "base/perturb.h"
 #include "property/random.h"
 #include "stress/mix.h"
+#include "workers.h"
 
 static struct errand errands[SENDERS][MIX_TURNS];
 
@@ -248,7 +249,7 @@ static void test_mix(void **state)
         struct world *w = calloc(1, sizeof *w);
         assert_non_null(w);
         print_message("seed %d\n", (int)seed);
-        mesh_node_options o = {.workers = 1 + (uint32_t)seed % 3, .idle_timeout_ms = 20};
+        mesh_node_options o = {.workers = workers_or(1 + (uint32_t)seed % 3), .idle_timeout_ms = 20};
         w->node = agent_node(&o);
         perturb_seed(seed);
         start(w, seed);

@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "runtime/sending.h"
 #include "unit/check.h"
+#include "workers.h"
 
 enum { WORKERS = 2, CALLERS = WORKERS * (SENDING_MAX + 6), CALLS = 40, LIFE = 97 };
 
@@ -59,7 +60,7 @@ static int call_both(mesh_node *node, void *arg)
 
 static void each_call_is_handled_once_by_its_process(void **state)
 {
-    const mesh_node_options options = {.size = sizeof options, .workers = WORKERS};
+    const mesh_node_options options = {.size = sizeof options, .workers = workers_or(WORKERS)};
     const mesh_module counter = {.size = sizeof counter,
                                  .name = "Counter",
                                  .state_size = sizeof(struct counter),

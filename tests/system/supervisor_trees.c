@@ -16,6 +16,7 @@
 #include <mesh.h>
 
 #include "system/distribution/beam.h"
+#include "workers.h"
 
 enum { ROUNDS = 60, TOP_MAX = 4, BELOW_MAX = 3, WORKERS_MAX = TOP_MAX * BELOW_MAX, STEPS_MAX = 10, TEXT = 4096 };
 
@@ -326,7 +327,7 @@ static void quiet(void *context, const mesh_log_event *event)
 
 void trees_compare(const struct beam *beam)
 {
-    const mesh_node_options options = {.size = sizeof options, .workers = 2, .log = quiet};
+    const mesh_node_options options = {.size = sizeof options, .workers = workers_or(2), .log = quiet};
     mesh_node *node;
     beam_module(beam, "trees", forms, sizeof forms / sizeof *forms);
     assert_int_equal(mesh_node_start(&options, &node), MESH_OK);

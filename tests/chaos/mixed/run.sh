@@ -15,7 +15,9 @@ ERL_EPMD_PORT=$("$here/../../free_ports.pl" 1 $$)
 ERL_EPMD_ADDRESS=127.0.0.1
 # Schedulers that wait do not spin: nine nodes share the processors.
 ERL_AFLAGS="-start_epmd false -kernel inet_dist_use_interface {127,0,0,1} +sbwt none +sbwtdcpu none +sbwtdio none"
-export ERL_EPMD_PORT ERL_EPMD_ADDRESS ERL_AFLAGS
+MESH_WORKERS=$("$here/../../workers.sh" chaos.mixed)
+export ERL_EPMD_PORT ERL_EPMD_ADDRESS ERL_AFLAGS MESH_WORKERS
+echo "mixed: MESH_TEST_WORKERS=$MESH_WORKERS"
 "$build/mesh" epmd >epmd.log 2>&1 &
 epmd=$!
 trap 'kill $epmd; wait $epmd' EXIT

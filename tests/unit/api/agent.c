@@ -1,6 +1,7 @@
 /* See agent.h. */
 #include "unit/api/agent.h"
 
+#include "workers.h"
 #include <time.h>
 
 struct script script = {.lock = PTHREAD_MUTEX_INITIALIZER, .changed = PTHREAD_COND_INITIALIZER};
@@ -235,7 +236,7 @@ mesh_node *agent_node(const mesh_node_options *options)
     if (o.log == NULL)
         o.log = no_log;
     if (o.workers == 0)
-        o.workers = 2;
+        o.workers = workers_or(2);
     if (o.drain_ms == 0)
         o.drain_ms = PATIENCE_MS;
     mesh_node *node = NULL;

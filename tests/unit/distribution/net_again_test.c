@@ -257,10 +257,9 @@ static void who_is_silent_on_any_connection_is_down(void **state)
 /* With many workers, a link that has lost its connection leaves only the tick timer on its worker's loop. */
 static void silence_is_noticed_on_a_worker_without_sockets(void **state)
 {
-    const uint32_t usual = party_workers;
     party_workers = 32;
     who_is_silent_on_any_connection_is_down(state);
-    party_workers = usual;
+    party_workers = 0;
 }
 
 /* A peer that has said nothing for long, and then closes, has given up a node that it cannot hear: it is not dialled.

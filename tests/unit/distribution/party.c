@@ -13,6 +13,7 @@
 #include "node/node.h"
 #include "runtime/worker.h"
 #include "unit/check.h"
+#include "workers.h"
 
 uint64_t party_now_ms(void)
 {
@@ -35,7 +36,7 @@ int party_descriptors(void)
 /* ---- what the net tells ---- */
 
 const char *party_expects;
-uint32_t party_workers = 2;
+uint32_t party_workers;
 
 static void note(struct party *p, char event)
 {
@@ -161,7 +162,7 @@ int party_try(struct party *p, const char *name, const struct net_options *optio
     struct net_options o = options ? *options : (struct net_options){.name = NULL};
     const mesh_node_options node_options = {.size = sizeof node_options,
                                             .name = name,
-                                            .workers = party_workers,
+                                            .workers = party_workers != 0 ? party_workers : workers_or(2),
                                             .drain_ms = PARTY_PATIENCE_MS,
                                             .log = log_noted,
                                             .log_context = p};

@@ -42,7 +42,7 @@ struct party {
 /* What messages may begin with that are not to be read, on links that come up from here on; NULL: nothing. */
 extern const char *party_expects;
 
-/* The number of workers of nodes that start from here on; 2 at first. */
+/* The number of workers of nodes that start from here on; 0: as tests/workers.h says. */
 extern uint32_t party_workers;
 
 /* Starts a node. options: name, cookie ("mesh") and epmd_address ("127.0.0.1") are filled in. What net_create says. */

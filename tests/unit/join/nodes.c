@@ -6,6 +6,7 @@
 #include <time.h>
 
 #include "unit/port.h"
+#include "workers.h"
 
 static uint16_t epmd_port;
 static uint32_t max_message = 64 << 20;
@@ -60,7 +61,7 @@ mesh_node *nodes_start(const char *name, const mesh_cluster_options *options, in
 {
     const mesh_node_options n = {.size = sizeof n,
                                  .name = name,
-                                 .workers = 2,
+                                 .workers = workers_or(2),
                                  .log = quiet,
                                  .no_spin = true,
                                  .max_message = max_message,

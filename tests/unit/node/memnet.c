@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "node/membership.h"
 #include "node/membership_view.h"
+#include "workers.h"
 
 enum { ENDS_MAX = 256 };
 
@@ -270,8 +271,12 @@ mesh_node *memnet_node(struct memnet *net, int number, const char *capability, u
     char name[16];
     mesh_node *node;
     snprintf(name, sizeof name, "n%d@test", number);
-    const mesh_node_options options = {
-        .size = sizeof options, .name = name, .workers = 2, .log = quiet, .no_spin = true, .drain_ms = memnet_drain_ms};
+    const mesh_node_options options = {.size = sizeof options,
+                                       .name = name,
+                                       .workers = workers_or(2),
+                                       .log = quiet,
+                                       .no_spin = true,
+                                       .drain_ms = memnet_drain_ms};
     const struct membership_options membership = {.quiet_ms = MEMNET_QUIET_MS, .suspect_ms = 60000, .claim_ms = 60000};
     const mesh_module module = agent_module(true);
     assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
