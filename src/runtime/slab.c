@@ -1,7 +1,7 @@
 /* Cells, chunks and regions: see slab.h.
  *
- *     region   4 MiB, mapped at once, aligned to its size: 64 chunks
- *     chunk    64 KiB: struct slab_chunk, then cells of one size, up to the end
+ *     region   4 MiB, mapped at once, aligned to its size: a row of chunks
+ *     chunk    64 KiB, or four pages if that is more: struct slab_chunk, then cells of one size, up to the end
  *
  * The chunk of a cell is found by its address. Cells of a chunk that were never used are not in a list: `fresh` says
  * where they begin. Their words read as zero, like those of all free cells. */
@@ -23,6 +23,7 @@
 #endif
 
 enum { BATCH_MAX = 32, BATCH_BYTES = 8192, CHUNK_HEADER = 64, EMPTY_KEPT = 16, SMALL_CHUNKS = 8 };
+enum { CHUNK_BYTES_MIN = 1 << 16, CHUNK_PAGES_MIN = 4 };
 
 struct slab_chunk {
     struct slab_chunk *prev, *next; /* in pool->open; of a chunk without free cells undefined */
@@ -95,7 +96,11 @@ static void slab_show(void *cell, size_t bytes)
 
 void slab_init(struct slab_pool *pool, size_t word, size_t link)
 {
-    *pool = (struct slab_pool){.word = word, .link = link, .carved = SLAB_REGION_BYTES / SLAB_CHUNK_BYTES};
+    /* An empty chunk keeps its first page, so it must have several. */
+    const size_t least = CHUNK_PAGES_MIN * pages_bytes();
+    const uint32_t chunk_bytes = least > CHUNK_BYTES_MIN ? (uint32_t)least : CHUNK_BYTES_MIN;
+    *pool = (struct slab_pool){
+        .word = word, .link = link, .chunk_bytes = chunk_bytes, .carved = SLAB_REGION_BYTES / chunk_bytes};
 }
 
 void slab_fini(struct slab_pool *pool)
@@ -166,22 +171,22 @@ static bool slab_have_cells(struct slab_pool *pool, size_t bytes)
 {
     if (pool->open[slab_size_index(bytes)] != NULL)
         return true;
-    if (pool->carved == SLAB_REGION_BYTES / SLAB_CHUNK_BYTES && !slab_map_region(pool))
+    if (pool->carved == SLAB_REGION_BYTES / pool->chunk_bytes && !slab_map_region(pool))
         return false;
-    struct slab_chunk *chunk = (struct slab_chunk *)(pool->regions->base + (size_t)pool->carved++ * SLAB_CHUNK_BYTES);
+    struct slab_chunk *chunk = (struct slab_chunk *)(pool->regions->base + (size_t)pool->carved++ * pool->chunk_bytes);
     bool small = pool->regions->next == NULL && pool->carved <= SMALL_CHUNKS;
     spin_unlock(&pool->lock);
     if (!small)
-        pages_fetch(chunk, SLAB_CHUNK_BYTES);
+        pages_fetch(chunk, pool->chunk_bytes);
     *chunk = (struct slab_chunk){.cell_bytes = slab_cell_bytes(bytes), .fresh = CHUNK_HEADER};
     spin_lock(&pool->lock);
     slab_open_chunk(pool, chunk);
     return true;
 }
 
-static bool slab_has_fresh(const struct slab_chunk *chunk)
+static bool slab_has_fresh(const struct slab_pool *pool, const struct slab_chunk *chunk)
 {
-    return chunk->fresh + chunk->cell_bytes <= SLAB_CHUNK_BYTES;
+    return chunk->fresh + chunk->cell_bytes <= pool->chunk_bytes;
 }
 
 /* There is one: slab_have_cells. */
@@ -198,7 +203,7 @@ static void *slab_take(struct slab_pool *pool, size_t bytes)
     chunk->used++;
     pool->empty -= chunk->kept;
     chunk->kept = false;
-    if (chunk->free == NULL && !slab_has_fresh(chunk))
+    if (chunk->free == NULL && !slab_has_fresh(pool, chunk))
         slab_close_chunk(pool, chunk);
     return cell;
 }
@@ -206,16 +211,17 @@ static void *slab_take(struct slab_pool *pool, size_t bytes)
 /* All its cells are free: a few such chunks are kept as they are, others give their pages back but the first. */
 static void slab_empty_chunk(struct slab_pool *pool, struct slab_chunk *chunk)
 {
-    enum { SLAB_PAGE = 4096, SLAB_HUGE_PAGE = 2 << 20 };
+    enum { SLAB_HUGE_PAGE = 2 << 20 };
     chunk->kept = pool->empty < EMPTY_KEPT;
     pool->empty += chunk->kept;
     if (chunk->kept)
         return;
-    slab_show(chunk, SLAB_CHUNK_BYTES);
+    slab_show(chunk, pool->chunk_bytes);
     /* Else the kernel fills the hole again within minutes, to make a huge page of what is around it. */
     (void)madvise((char *)chunk - (uintptr_t)chunk % SLAB_HUGE_PAGE, SLAB_HUGE_PAGE, MADV_NOHUGEPAGE);
+    const size_t page = pages_bytes();
     /* The cells of the first page stay in place: their words are 0 as well. */
-    if (madvise((char *)chunk + SLAB_PAGE, SLAB_CHUNK_BYTES - SLAB_PAGE, MADV_DONTNEED) != 0)
+    if (madvise((char *)chunk + page, pool->chunk_bytes - page, MADV_DONTNEED) != 0)
         return;
     chunk->free = NULL;
     chunk->fresh = CHUNK_HEADER;
@@ -223,8 +229,8 @@ static void slab_empty_chunk(struct slab_pool *pool, struct slab_chunk *chunk)
 
 static void slab_give(struct slab_pool *pool, void *cell)
 {
-    struct slab_chunk *chunk = (struct slab_chunk *)((uintptr_t)cell & ~(uintptr_t)(SLAB_CHUNK_BYTES - 1));
-    bool was_full = chunk->free == NULL && !slab_has_fresh(chunk);
+    struct slab_chunk *chunk = (struct slab_chunk *)((uintptr_t)cell & ~(uintptr_t)(pool->chunk_bytes - 1));
+    bool was_full = chunk->free == NULL && !slab_has_fresh(pool, chunk);
     *slab_link_of(pool, cell) = chunk->free;
     chunk->free = cell;
     if (was_full)
@@ -329,7 +335,7 @@ size_t slab_chunk_bytes(struct slab_pool *pool)
     size_t bytes = 0;
     spin_lock(&pool->lock);
     for (struct slab_region *r = pool->regions; r != NULL; r = r->next)
-        bytes += r == pool->regions ? (size_t)pool->carved * SLAB_CHUNK_BYTES : SLAB_REGION_BYTES;
+        bytes += r == pool->regions ? (size_t)pool->carved * pool->chunk_bytes : SLAB_REGION_BYTES;
     spin_unlock(&pool->lock);
     return bytes;
 }

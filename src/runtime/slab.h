@@ -24,7 +24,6 @@ enum {
     SLAB_FINE_MAX_BYTES = 512, /* up to here a size for each multiple of the grain */
     SLAB_MAX_BYTES = 8192,
     SLAB_SIZES = SLAB_FINE_MAX_BYTES / SLAB_GRAIN_BYTES + 1 + 8,
-    SLAB_CHUNK_BYTES = 1 << 16,
     SLAB_REGION_BYTES = 1 << 22, /* what is mapped at a time */
 };
 
@@ -36,6 +35,7 @@ struct slab_pool {
     struct spin lock;                    /* everything below and in the chunks */
     size_t word;                         /* where in a cell the word is that is 0 while it is free */
     size_t link;                         /* where it keeps the next free one meanwhile */
+    uint32_t chunk_bytes;                /* a power of two; constant */
     struct slab_chunk *open[SLAB_SIZES]; /* chunks with free cells */
     struct slab_region *regions;
     uint32_t carved; /* chunks of the newest region in use */

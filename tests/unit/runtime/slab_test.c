@@ -72,7 +72,7 @@ static void cells_are_used_again(void **state)
         for (uint64_t i = 0; i < CELLS; i++)
             slab_put(&pool, &cache, cells[i], BYTES);
     }
-    assert_in_range(slab_chunk_bytes(&pool), 1, after_first + SLAB_CHUNK_BYTES);
+    assert_in_range(slab_chunk_bytes(&pool), 1, after_first + pool.chunk_bytes);
     slab_cache_flush(&pool, &cache);
 }
 
