@@ -113,6 +113,13 @@ static bool watchdog_watch(struct runtime *rt, struct seat *seat, uint64_t now_n
     return true;
 }
 
+/* A turn that comes far too late means that the whole program was throttled or stopped. Handlers did not run then. */
+static void watchdog_excuse(struct seat *seat, uint64_t passed_ns)
+{
+    if (passed_ns >= WATCHDOG_PAUSED_NS && seat->watched_since_ns != 0)
+        seat->watched_since_ns += passed_ns - WATCHDOG_TURN_NS;
+}
+
 static bool watchdog_watch_all(struct runtime *rt)
 {
     uint64_t now_ns = clock_now_ns();
@@ -124,6 +131,7 @@ static bool watchdog_watch_all(struct runtime *rt)
     struct seat *seat = rt->seats;
     spin_unlock(&rt->seats_lock);
     for (; seat != NULL; seat = seat->next) {
+        watchdog_excuse(seat, passed_ns);
         busy = watchdog_watch(rt, seat, now_ns) || busy;
         if (sampled)
             samples_look(&rt->samples, seat, now_ns, passed_ns);

@@ -17,7 +17,8 @@ struct runtime;
 
 #define WATCHDOG_TURN_NS UINT64_C(4000000)
 #define WATCHDOG_TAKE_NS UINT64_C(5000000)
-#define WATCHDOG_IDLE_TURNS 5 /* then it sleeps until a handler runs */
+#define WATCHDOG_PAUSED_NS UINT64_C(50000000) /* so long between two turns: the program did not run */
+#define WATCHDOG_IDLE_TURNS 5                 /* then it sleeps until a handler runs */
 
 struct watchdog {
     struct runtime *runtime;
