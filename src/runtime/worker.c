@@ -168,49 +168,66 @@ static uint64_t worker_next_event_ns(struct worker *w)
     return next;
 }
 
+/* When a worker that is about to block has to wake: 0 if it has work, UINT64_MAX if nothing is scheduled. */
+static uint64_t worker_wake_ns(struct worker *w)
+{
+    if (worker_something_to_do(w))
+        return 0;
+    const uint64_t next = worker_next_event_ns(w), rested = w->now_ns + REST_NS;
+    const bool rests = atomic_load_explicit(&w->rests, memory_order_relaxed) || worker_others_have_work(w, false);
+    return rests && rested < next ? rested : next;
+}
+
+static void worker_sleep_on_futex(struct worker *w)
+{
+    const uint64_t until_ns = worker_wake_ns(w);
+    struct timespec until = {.tv_sec = (time_t)(until_ns / 1000000000), .tv_nsec = (long)(until_ns % 1000000000)};
+    if (until_ns != 0)
+        syscall(SYS_futex, &w->sleeping, FUTEX_WAIT_BITSET_PRIVATE, WORKER_ON_FUTEX,
+                until_ns != UINT64_MAX ? &until : NULL, NULL, FUTEX_BITSET_MATCH_ANY);
+}
+
 static void worker_alarm_rings(uv_timer_t *alarm)
 {
     (void)alarm;
 }
 
-static void worker_sleep_on_futex(struct worker *w, uint64_t until_ns)
+/* Decides how long the loop blocks, at the last moment. Before 1.45, libuv runs due timers first and blocks afterwards:
+ * work that their callbacks made would wait, and an alarm that was set earlier could have rung already. */
+static void worker_set_alarm(uv_prepare_t *prepare)
 {
-    struct timespec until = {.tv_sec = (time_t)(until_ns / 1000000000), .tv_nsec = (long)(until_ns % 1000000000)};
-    syscall(SYS_futex, &w->sleeping, FUTEX_WAIT_BITSET_PRIVATE, WORKER_ON_FUTEX, until_ns != UINT64_MAX ? &until : NULL,
-            NULL, FUTEX_BITSET_MATCH_ANY);
+    struct worker *w = prepare->data;
+    const uint64_t until_ns = worker_wake_ns(w), now_ns = worker_clock(w);
+    if (until_ns <= now_ns) {
+        uv_stop(&w->loop);
+    } else if (until_ns != UINT64_MAX) {
+        uv_update_time(&w->loop);
+        uv_timer_start(&w->alarm, worker_alarm_rings, (until_ns - now_ns + 999999) / 1000000, 0);
+    }
 }
 
-static void worker_sleep_in_loop(struct worker *w, uint64_t until_ns)
+static void worker_sleep_in_loop(struct worker *w)
 {
-    uv_timer_stop(&w->alarm);
-    if (until_ns != UINT64_MAX) {
-        uint64_t now = worker_clock(w);
-        uv_update_time(&w->loop);
-        uv_timer_start(&w->alarm, worker_alarm_rings, until_ns <= now ? 0 : (until_ns - now + 999999) / 1000000, 0);
-    }
+    uv_prepare_start(&w->prepare, worker_set_alarm);
     uv_run(&w->loop, UV_RUN_ONCE);
+    uv_prepare_stop(&w->prepare);
+    uv_timer_stop(&w->alarm);
 }
 
 static void worker_block(struct worker *w)
 {
     struct runtime *rt = w->runtime;
     coroutine_cache_trim(w, CACHE_KEPT);
-    const bool rests = worker_others_have_work(w, false);
+    const bool rests = worker_others_have_work(w, false), in_loop = uv_loop_alive(&w->loop);
     _Atomic uint32_t *sleepers = rests ? &rt->resters : &rt->sleepers;
     atomic_store_explicit(&w->rests, rests, memory_order_relaxed);
     atomic_fetch_add_explicit(sleepers, 1, memory_order_seq_cst);
-    const bool in_loop = uv_loop_alive(&w->loop);
     atomic_store_explicit(&w->sleeping, in_loop ? WORKER_IN_LOOP : WORKER_ON_FUTEX, memory_order_seq_cst);
     perturb();
-    if (!worker_something_to_do(w)) {
-        uint64_t next = worker_next_event_ns(w);
-        if (rests || worker_others_have_work(w, false))
-            next = w->now_ns + REST_NS < next ? w->now_ns + REST_NS : next;
-        if (in_loop)
-            worker_sleep_in_loop(w, next);
-        else
-            worker_sleep_on_futex(w, next);
-    }
+    if (in_loop)
+        worker_sleep_in_loop(w);
+    else
+        worker_sleep_on_futex(w);
     atomic_store_explicit(&w->sleeping, WORKER_AWAKE, memory_order_seq_cst);
     atomic_fetch_sub_explicit(sleepers, 1, memory_order_seq_cst);
 }
@@ -323,8 +340,11 @@ int worker_init(struct worker *w, struct runtime *rt, uint32_t index)
         return MESH_ESYSTEM;
     }
     uv_timer_init(&w->loop, &w->alarm);
+    uv_prepare_init(&w->loop, &w->prepare);
+    w->prepare.data = w;
     uv_unref((uv_handle_t *)&w->async);
     uv_unref((uv_handle_t *)&w->alarm);
+    uv_unref((uv_handle_t *)&w->prepare);
     w->ready_to_fini = true;
     return coroutine_reserve(w) ? MESH_OK : MESH_ESYSTEM;
 }
@@ -349,6 +369,7 @@ void worker_fini(struct worker *w)
     slab_cache_flush(&w->runtime->cells, &w->cells);
     uv_close((uv_handle_t *)&w->async, NULL);
     uv_close((uv_handle_t *)&w->alarm, NULL);
+    uv_close((uv_handle_t *)&w->prepare, NULL);
     uv_run(&w->loop, UV_RUN_DEFAULT);
     uv_loop_close(&w->loop);
     runq_fini(&w->queue);

@@ -144,8 +144,9 @@ struct worker {
     /* Layers above use handles on the loop only in errands and in its callbacks. The worker polls it, and sleeps in it,
      * while it has an active handle or request. Timers count from the loop's cached time: uv_update_time first. */
     uv_loop_t loop;
-    uv_async_t async; /* wakes it in its loop */
-    uv_timer_t alarm; /* likewise, at a time */
+    uv_async_t async;     /* wakes it in its loop */
+    uv_timer_t alarm;     /* likewise, at a time */
+    uv_prepare_t prepare; /* sets the alarm just before the loop blocks */
 };
 
 /* Enters the runtime from user code. Returns the worker of the thread, or NULL in an ordinary thread, which a thread

@@ -109,6 +109,86 @@ static void a_timer_on_an_otherwise_empty_loop_fires(void **state)
     agent_stop(node);
 }
 
+/* ---- a worker that is about to sleep in its loop ---- */
+
+/* Its check handle runs at the end of the worker's last poll, and keeps the loop alive without waking it. */
+struct sleeper {
+    struct errand errand; /* first */
+    struct worker *worker;
+    bool by_timer; /* the deadline is set by a timer of the loop that is due when the sleep begins */
+    bool checked;
+    uv_check_t check;
+    uv_timer_t timer;
+    struct deadline deadline;
+    struct gate closed;
+};
+
+static void sleeper_closed(uv_handle_t *handle)
+{
+    gate_add(&((struct sleeper *)handle->data)->closed);
+}
+
+static void sleeper_expired(struct worker *w, struct deadline *d)
+{
+    struct sleeper *s = (struct sleeper *)((char *)d - offsetof(struct sleeper, deadline));
+    (void)w;
+    uv_close((uv_handle_t *)&s->check, sleeper_closed);
+    uv_close((uv_handle_t *)&s->timer, sleeper_closed);
+}
+
+/* Returns when the deadline has passed. */
+static void sleeper_set_deadline(uv_timer_t *timer)
+{
+    struct sleeper *s = timer->data;
+    wheel_add(&s->worker->deadlines, &s->deadline.timer, worker_clock(s->worker));
+    while (worker_clock(s->worker) < wheel_next_ns(&s->worker->deadlines))
+        continue;
+}
+
+static void sleeper_check(uv_check_t *check)
+{
+    struct sleeper *s = check->data;
+    if (s->checked)
+        return;
+    s->checked = true;
+    if (s->by_timer)
+        uv_timer_start(&s->timer, sleeper_set_deadline, 0, 0);
+    else
+        sleeper_set_deadline(&s->timer);
+}
+
+static void sleeper_begin(struct worker *w, struct errand *e)
+{
+    struct sleeper *s = (struct sleeper *)e;
+    s->worker = w;
+    s->deadline.expired = sleeper_expired;
+    uv_check_init(&w->loop, &s->check);
+    uv_timer_init(&w->loop, &s->timer);
+    s->check.data = s->timer.data = s;
+    uv_check_start(&s->check, sleeper_check);
+}
+
+static void check_sleeper(bool by_timer)
+{
+    struct sleeper s = {.errand.run = sleeper_begin, .by_timer = by_timer, .closed = GATE_INIT};
+    mesh_node *node = agent_node(&(mesh_node_options){.no_spin = true});
+    worker_errand(&node->runtime.workers[1], &s.errand);
+    gate_await(&s.closed, 2);
+    agent_stop(node);
+}
+
+static void a_deadline_that_is_due_ends_the_sleep(void **state)
+{
+    (void)state;
+    check_sleeper(false);
+}
+
+static void a_deadline_from_a_timer_of_the_loop_ends_the_sleep(void **state)
+{
+    (void)state;
+    check_sleeper(true);
+}
+
 /* ---- a connection on which others answer ---- */
 
 struct line {
@@ -181,6 +261,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(errands_run_in_order),
         cmocka_unit_test(a_timer_on_an_otherwise_empty_loop_fires),
+        cmocka_unit_test(a_deadline_that_is_due_ends_the_sleep),
+        cmocka_unit_test(a_deadline_from_a_timer_of_the_loop_ends_the_sleep),
         cmocka_unit_test(a_lone_task_goes_to_where_others_answer),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
