@@ -25,6 +25,7 @@
 #include "runtime/runtime.h"
 #include "runtime/seat.h"
 #include "runtime/slab.h"
+#include "runtime/stack.h"
 #include "runtime/stats.h"
 #include "runtime/sweep.h"
 #include "runtime/timers.h"
@@ -45,6 +46,27 @@ static bool worker_something_to_do(struct worker *w)
 static bool worker_something_to_run(struct worker *w)
 {
     return w->ready != NULL || w->completions != NULL || runq_count(&w->queue) > 0;
+}
+
+/* ---- Cached coroutines: they count against the limit of the whole node ---- */
+
+/* How many a worker may keep. Together the shares fit into the room that the limit has above max_suspended. */
+static uint32_t worker_cache_share(const struct runtime *rt)
+{
+    const uint32_t share = 1 + rt->options.max_threads / rt->worker_count;
+    return share < CACHE_KEPT ? share : CACHE_KEPT;
+}
+
+/* A worker that never sleeps keeps all that a burst has left it, until three quarters of the limit are in use. */
+static OFF_PATH void worker_return_surplus(struct worker *w)
+{
+    struct runtime *rt = w->runtime;
+    struct stack_stats stacks;
+    if (w->cached <= worker_cache_share(rt))
+        return;
+    stack_pool_stats(&rt->stacks, &stacks);
+    if (stacks.live > rt->coroutine_max / 4 * 3)
+        coroutine_cache_trim(w, worker_cache_share(rt));
 }
 
 /* ---- Polling and sleeping ---- */
@@ -84,8 +106,10 @@ static void worker_poll_once(struct worker *w)
         worker_stir(w);
         worker_deliver(w);
     }
-    if (w->now_ns >= w->arm_ns || w->runtime->simulation != NULL)
+    if (w->now_ns >= w->arm_ns || w->runtime->simulation != NULL) {
         coroutine_arm_waits(w);
+        worker_return_surplus(w);
+    }
     worker_fire_deadlines(w);
     if (atomic_load_explicit(&w->timer_count, memory_order_relaxed) > 0)
         timers_fire(w);
@@ -217,7 +241,7 @@ static void worker_sleep_in_loop(struct worker *w)
 static void worker_block(struct worker *w)
 {
     struct runtime *rt = w->runtime;
-    coroutine_cache_trim(w, CACHE_KEPT);
+    coroutine_cache_trim(w, worker_cache_share(rt));
     const bool rests = worker_others_have_work(w, false), in_loop = uv_loop_alive(&w->loop);
     _Atomic uint32_t *sleepers = rests ? &rt->resters : &rt->sleepers;
     atomic_store_explicit(&w->rests, rests, memory_order_relaxed);

@@ -1,0 +1,93 @@
+/* Coroutines that workers have cached count against the node's limit. They must not make it refuse handlers before
+ * max_suspended of them wait, whether those workers sleep or never do. */
+#include "unit/api/agent.h"
+
+#include <sched.h>
+
+#include "node/node.h"
+#include "runtime/coroutine.h"
+
+struct burst {
+    struct errand errand; /* first */
+    uint32_t size;
+    bool stays_busy;
+    atomic_bool over;
+    struct gate done, ended;
+};
+
+/* A worker with an errand to run does not sleep. */
+static void burst_stay_busy(struct worker *w, struct errand *e)
+{
+    struct burst *b = (struct burst *)e;
+    if (b->stays_busy && !b->over)
+        worker_errand(w, e);
+    else
+        gate_add(&b->ended);
+}
+
+/* Leaves the cache as after a time in which that many handlers have waited, or as many as the limit has allowed. */
+static void burst_run(struct worker *w, struct errand *e)
+{
+    struct burst *b = (struct burst *)e;
+    struct coroutine *taken = NULL, *c;
+    for (uint32_t i = 0; i < b->size && (c = coroutine_get(w)) != NULL; i++) {
+        c->next = taken;
+        taken = c;
+    }
+    while ((c = taken) != NULL) {
+        taken = c->next;
+        coroutine_put(w, c);
+    }
+    gate_add(&b->done);
+    e->run = burst_stay_busy;
+    worker_errand(w, e);
+}
+
+static void await_room_for_max_suspended(struct runtime *rt)
+{
+    struct stack_stats stacks;
+    const uint64_t until = now_ms() + PATIENCE_MS;
+    do {
+        assert_true(now_ms() < until);
+        sched_yield();
+        stack_pool_stats(&rt->stacks, &stacks);
+    } while (rt->coroutine_max - stacks.live < rt->options.max_suspended);
+}
+
+static void sleeping_workers_leave_room(void **state)
+{
+    enum { WORKERS = 32 };
+    static struct burst bursts[WORKERS];
+    mesh_node *node = agent_node(&(mesh_node_options){.workers = WORKERS, .max_suspended = 100});
+    (void)state;
+    for (int i = 0; i < WORKERS; i++) {
+        bursts[i] = (struct burst){.errand.run = burst_run, .size = 40, .done = GATE_INIT, .ended = GATE_INIT};
+        worker_errand(&node->runtime.workers[i], &bursts[i].errand);
+        gate_await(&bursts[i].ended, 1);
+    }
+    await_room_for_max_suspended(&node->runtime);
+    agent_stop(node);
+}
+
+static void a_busy_worker_returns_its_surplus(void **state)
+{
+    static struct burst burst = {
+        .errand.run = burst_run, .size = 200, .stays_busy = true, .done = GATE_INIT, .ended = GATE_INIT};
+    mesh_node *node = agent_node(&(mesh_node_options){.workers = 2, .max_suspended = 200, .max_threads = 8});
+    (void)state;
+    worker_errand(&node->runtime.workers[1], &burst.errand);
+    gate_await(&burst.done, 1);
+    await_room_for_max_suspended(&node->runtime);
+    burst.over = true;
+    gate_await(&burst.ended, 1);
+    agent_stop(node);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(sleeping_workers_leave_room),
+        cmocka_unit_test(a_busy_worker_returns_its_surplus),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
