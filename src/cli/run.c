@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <signal.h>
 #include <stdio.h>
+#include <string.h>
 #include <sys/resource.h>
 
 #include <mesh.h>
@@ -106,14 +107,31 @@ static void cli_run_report(const struct http_server *http, uint64_t *told, unsig
     *quiet_s = CLI_RUN_QUIET_S;
 }
 
+/* The same when no connection can be accepted. */
+static void cli_run_report_shortage(struct http_server *http, unsigned *quiet_s)
+{
+    const int error = http_take_shortage(http);
+    struct rlimit files = {0};
+    if (*quiet_s > 0)
+        --*quiet_s;
+    if (error == 0 || *quiet_s > 0)
+        return;
+    (void)getrlimit(RLIMIT_NOFILE, &files);
+    notes_say(MESH_LOG_ERROR, verb_run.name,
+              "HTTP accepts no connections for a moment: %s; for open files the limit is %ju (ulimit -n, LimitNOFILE)",
+              strerror(error), (uintmax_t)files.rlim_cur);
+    *quiet_s = CLI_RUN_QUIET_S;
+}
+
 static void cli_run_await_end(struct http_server *http)
 {
     uint64_t told = 0;
-    unsigned quiet_s = 0;
+    unsigned quiet_s = 0, shortage_quiet_s = 0;
     while (!ending_await(http != NULL ? CLI_RUN_SWEEP_MS : FOREVER_MS))
         if (http != NULL) {
             http_sweep(http);
             cli_run_report(http, &told, &quiet_s);
+            cli_run_report_shortage(http, &shortage_quiet_s);
         }
 }
 

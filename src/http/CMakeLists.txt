@@ -32,6 +32,7 @@ add_library(mesh_http STATIC
     endpoint.c
     exchange.c
     head.c
+    listener.c
     numbers.c
     numbers_process.c
     page.c

@@ -9,6 +9,7 @@
 #include <mesh/call.h>
 
 #include "http/head.h"
+#include "http/listener.h"
 #include "http/numbers.h"
 #include "http/page.h"
 #include "http/reply.h"
@@ -37,6 +38,7 @@ struct http_server {
     size_t host_count;
     uint32_t idle_s, slow_ms;
     size_t max_connections;
+    struct listener listener;
     struct MHD_Daemon *daemon;
     atomic_size_t open;    /* exchanges; counted by the thread of the daemon, read by http_stop */
     atomic_size_t waiting; /* calls under way: up in that thread, down (release) when its completion has no more to do
@@ -49,6 +51,7 @@ struct http_server {
     enum http_state state;
     struct guest *guests;
     size_t guest_count;
+    size_t arriving;                  /* connections that the daemon was given, and that are not guests yet */
     atomic_uint_fast64_t turned_away; /* a number to be read at any time */
 };
 

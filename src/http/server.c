@@ -34,6 +34,7 @@ static void http_add_guest(struct http_server *server, struct MHD_Connection *co
     guest->since_ms = http_now_ms();
     *context = guest;
     pthread_mutex_lock(&server->lock);
+    server->arriving--;
     guest->too_many = ++server->guest_count > server->max_connections;
     guest->next = server->guests;
     if (guest->next != NULL)
@@ -65,18 +66,24 @@ static void http_guest_changes(void *server, struct MHD_Connection *connection, 
         http_remove_guest(server, *context);
 }
 
-/* Before a connection is taken. libmicrohttpd would leave those beyond its limit alone, and they would hang. */
-static enum MHD_Result http_admit(void *context, const struct sockaddr *address, socklen_t len)
+/* Hands a new connection to the daemon, or closes it if there is no room. On the listener's thread. */
+static void http_admit(void *context, int fd, const struct sockaddr *address, socklen_t len)
 {
     struct http_server *server = context;
-    (void)address;
-    (void)len;
     pthread_mutex_lock(&server->lock);
-    const bool room = server->guest_count < server->max_connections + HTTP_SPARE_CONNECTIONS;
+    const bool room = server->guest_count + server->arriving < server->max_connections + HTTP_SPARE_CONNECTIONS;
+    server->arriving += room;
     pthread_mutex_unlock(&server->lock);
-    if (!room)
-        atomic_fetch_add_explicit(&server->turned_away, 1, memory_order_relaxed);
-    return room ? MHD_YES : MHD_NO;
+    if (room && MHD_add_connection(server->daemon, fd, address, len) == MHD_YES)
+        return;
+    atomic_fetch_add_explicit(&server->turned_away, 1, memory_order_relaxed);
+    if (!room) {
+        close(fd);
+        return;
+    }
+    pthread_mutex_lock(&server->lock); /* libmicrohttpd has closed it */
+    server->arriving--;
+    pthread_mutex_unlock(&server->lock);
 }
 
 void http_sweep(struct http_server *server)
@@ -97,6 +104,11 @@ uint64_t http_turned_away(const struct http_server *server)
     return atomic_load_explicit(&server->turned_away, memory_order_relaxed);
 }
 
+int http_take_shortage(struct http_server *server)
+{
+    return listener_take_shortage(&server->listener);
+}
+
 /* ---- Life ---- */
 
 /* Paths stay as they came: target_parse decodes segment by segment. */
@@ -115,30 +127,11 @@ static size_t http_room(void)
     return half < HTTP_MAX_CONNECTIONS ? (size_t)half : HTTP_MAX_CONNECTIONS;
 }
 
-/* Returns a listening socket, or -1 with errno set. libmicrohttpd could open it, but does not report why it fails. */
-static int http_listen_at(const struct endpoint *at)
+static struct MHD_Daemon *http_start_daemon(struct http_server *server)
 {
-    const bool v6 = at->address.any.sa_family == AF_INET6;
-    const int on = 1, fd = socket(at->address.any.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    if (fd < 0)
-        return -1;
-    if (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) == 0 &&
-        (!v6 || setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &on, sizeof on) == 0) &&
-        bind(fd, &at->address.any, v6 ? sizeof at->address.v6 : sizeof at->address.v4) == 0 &&
-        listen(fd, SOMAXCONN) == 0)
-        return fd;
-    const int error = errno;
-    close(fd);
-    errno = error;
-    return -1;
-}
-
-/* The listener belongs to libmicrohttpd from here on, also if this fails. */
-static struct MHD_Daemon *http_start_daemon(struct http_server *server, int listener)
-{
-    const unsigned flags = MHD_USE_EPOLL_INTERNAL_THREAD | MHD_ALLOW_SUSPEND_RESUME;
-    return MHD_start_daemon(flags, 0, http_admit, server, exchange_run, server, MHD_OPTION_LISTEN_SOCKET, listener,
-                            MHD_OPTION_CONNECTION_LIMIT, (unsigned)server->max_connections + HTTP_SPARE_CONNECTIONS + 1,
+    const unsigned flags = MHD_USE_EPOLL_INTERNAL_THREAD | MHD_ALLOW_SUSPEND_RESUME | MHD_USE_NO_LISTEN_SOCKET;
+    return MHD_start_daemon(flags, 0, NULL, NULL, exchange_run, server, MHD_OPTION_CONNECTION_LIMIT,
+                            (unsigned)server->max_connections + HTTP_SPARE_CONNECTIONS + 1,
                             MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)HTTP_MAX_HEAD_BYTES,
                             MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)server->idle_s, MHD_OPTION_STRICT_FOR_CLIENT, 1,
                             MHD_OPTION_UNESCAPE_CALLBACK, http_keep_escapes, NULL, MHD_OPTION_NOTIFY_COMPLETED,
@@ -163,6 +156,9 @@ static void http_forget(char *secret)
 
 static void http_destroy(struct http_server *server)
 {
+    listener_close(&server->listener);
+    if (server->daemon != NULL)
+        MHD_stop_daemon(server->daemon);
     survey_destroy(server->survey);
     pthread_mutex_destroy(&server->lock);
     http_forget(server->token);
@@ -172,14 +168,14 @@ static void http_destroy(struct http_server *server)
 
 int http_start(const struct http_options *options, mesh_node *node, struct http_server **server, mesh_reason *reason)
 {
-    const int listener = http_listen_at(&options->endpoint);
-    if (listener < 0) {
-        snprintf(reason->text, sizeof reason->text, "cannot listen: %s", strerror(errno));
-        return MESH_ESYSTEM;
-    }
     struct http_server *s = calloc(1, sizeof *s);
     if (s == NULL)
         abort();
+    if (!listener_open(&s->listener, &options->endpoint)) {
+        snprintf(reason->text, sizeof reason->text, "cannot listen: %s", strerror(errno));
+        free(s);
+        return MESH_ESYSTEM;
+    }
     s->node = node;
     s->survey = survey_create(node, options->dashboard_of);
     s->dashboard_only = options->dashboard_of != NULL;
@@ -193,8 +189,8 @@ int http_start(const struct http_options *options, mesh_node *node, struct http_
     s->read_token = http_keep(options->read_token);
     s->max_connections = options->max_connections != 0 ? options->max_connections : http_room();
     pthread_mutex_init(&s->lock, NULL);
-    s->daemon = http_start_daemon(s, listener);
-    if (s->daemon == NULL) {
+    s->daemon = http_start_daemon(s);
+    if (s->daemon == NULL || !listener_start(&s->listener, http_admit, s)) {
         snprintf(reason->text, sizeof reason->text, "cannot start libmicrohttpd: out of threads, files or memory");
         http_destroy(s);
         return MESH_ESYSTEM;
@@ -205,7 +201,7 @@ int http_start(const struct http_options *options, mesh_node *node, struct http_
 
 uint16_t http_port(const struct http_server *server)
 {
-    return MHD_get_daemon_info(server->daemon, MHD_DAEMON_INFO_BIND_PORT)->port;
+    return listener_port(&server->listener);
 }
 
 static void http_enter(struct http_server *server, enum http_state state)
@@ -230,15 +226,22 @@ void http_close(struct http_server *server)
     http_enter(server, HTTP_CLOSED);
 }
 
-bool http_stop(struct http_server *server, uint32_t timeout_ms)
+/* Waits until a count is 0, for timeout_ms at most. Returns its last value. */
+static size_t http_await_zero(const atomic_size_t *count, uint32_t timeout_ms)
 {
     static const struct timespec pause = {.tv_nsec = 5000000};
     const uint64_t end = http_now_ms() + timeout_ms;
-    while (atomic_load_explicit(&server->open, memory_order_relaxed) > 0 && http_now_ms() < end)
+    size_t left;
+    while ((left = atomic_load_explicit(count, memory_order_relaxed)) > 0 && http_now_ms() < end)
         nanosleep(&pause, NULL);
+    return left;
+}
+
+bool http_stop(struct http_server *server, uint32_t timeout_ms)
+{
+    (void)http_await_zero(&server->open, timeout_ms);
     if (atomic_load_explicit(&server->waiting, memory_order_acquire) > 0)
         return false;
-    MHD_stop_daemon(server->daemon);
     http_destroy(server);
     return true;
 }

@@ -1,13 +1,14 @@
 /* Calls by HTTP: a node answers POST /call/CAPABILITY/MODULE/ID and POST /cast/... with JSON (convert.h), and GET
  * /metrics, /stats, /health, /live and the dashboard (visit.c). docs/http.md has what clients see.
  *
- * One thread, libmicrohttpd's, reads and answers; a call that waits holds its connection and no thread. Who may hold
- * what is bounded: connections, bytes of head and body, and the time to send a request or read an answer. A connection
- * too many is told so, and those for which there is no room even for that are closed at once.
+ * One thread accepts (listener.h), and one, libmicrohttpd's, reads and answers; a call that waits holds its connection
+ * and no thread. Who may hold what is bounded: connections, bytes of head and body, and the time to send a request or
+ * read an answer. A connection too many is told so, and those for which there is no room even for that are closed at
+ * once.
  *
  * The server outlives the node's use of it, in this order: http_start, http_ready; then http_drain (calls go on, and
- * /health says that others are to be asked), http_close (no call begins any more), the node's stop, which ends the
- * calls that wait, and http_stop. All from one thread. */
+ * /health says that others are to be asked), http_close (no call begins any more), http_await_calls, the node's
+ * stop, which fails the calls that are still pending, and http_stop. All from one thread. */
 #ifndef HTTP_SERVER_H
 #define HTTP_SERVER_H
 
@@ -56,6 +57,9 @@ void http_sweep(struct http_server *server);
 
 /* How many connections were one too many, since the start. */
 uint64_t http_turned_away(const struct http_server *server);
+
+/* The errno for which accepting has paused since the last call, such as EMFILE, or 0. It resumes by itself. */
+int http_take_shortage(struct http_server *server);
 
 /* Lets answers that are under way end, for timeout_ms at most, closes all connections and frees the server. False when
  * calls still wait, as after a stop of the node that failed: the server then stays as it is. */
