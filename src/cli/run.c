@@ -175,17 +175,26 @@ static int cli_run_serve(mesh_node *node, const struct resolved *r, struct http_
     return EXIT_DONE;
 }
 
-/* Clients by HTTP are served while the processes leave; only then no call begins any more. */
+/* Serves HTTP clients while the processes leave, then refuses new calls and waits for the pending ones. */
+static void cli_run_end_http(mesh_node *node, const struct resolved *r, struct http_server *http, int code)
+{
+    const uint32_t drain_ms = cli_run_number(&r->settings, SETTING_DRAIN_MS);
+    http_drain(http);
+    if (code == EXIT_DONE && r->node[0] != '\0')
+        mesh_drain(node, drain_ms);
+    http_close(http);
+    const size_t pending = http_await_calls(http, drain_ms);
+    if (pending > 0)
+        notes_say(MESH_LOG_WARN, verb_run.name, "%zu HTTP calls have no reply after %" PRIu32 " ms (--drain-ms)",
+                  pending, drain_ms);
+}
+
 static int cli_run_stop(mesh_node *node, const struct resolved *r, struct http_server *http, int code)
 {
     notify_systemd("STOPPING=1");
     ending_release();
-    if (http != NULL) {
-        http_drain(http);
-        if (code == EXIT_DONE && r->node[0] != '\0')
-            mesh_drain(node, cli_run_number(&r->settings, SETTING_DRAIN_MS));
-        http_close(http);
-    }
+    if (http != NULL)
+        cli_run_end_http(node, r, http, code);
     int rc = mesh_node_stop(node);
     if (http != NULL && !http_stop(http, ANSWERS_MS) && rc == MESH_OK)
         rc = MESH_ESTUCK;

@@ -237,6 +237,11 @@ static size_t http_await_zero(const atomic_size_t *count, uint32_t timeout_ms)
     return left;
 }
 
+size_t http_await_calls(struct http_server *server, uint32_t timeout_ms)
+{
+    return http_await_zero(&server->waiting, timeout_ms);
+}
+
 bool http_stop(struct http_server *server, uint32_t timeout_ms)
 {
     (void)http_await_zero(&server->open, timeout_ms);

@@ -51,6 +51,10 @@ void http_ready(struct http_server *server);
 void http_drain(struct http_server *server);
 void http_close(struct http_server *server);
 
+/* After http_close: waits until the pending calls have their replies, for timeout_ms at most. Returns how many have
+ * not. */
+size_t http_await_calls(struct http_server *server, uint32_t timeout_ms);
+
 /* Ends connections that are too slow, and keeps house for the dashboard; to be called every second or so, until
  * http_close. */
 void http_sweep(struct http_server *server);
