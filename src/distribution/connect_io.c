@@ -130,7 +130,8 @@ static void connect_try_soon(struct connecting *c)
     uv_timer_start(&c->soon, connect_on_soon, 0, 0);
 }
 
-/* The machine finds itself, whatever the system knows of its name: as a BEAM does, at 127.0.0.1. */
+/* Whether host is this machine's name. 127.0.0.1 is then tried last, because the name may have no address, or one
+ * where local nodes do not listen: Debian gives it 127.0.1.1. */
 static bool connect_is_self(const char *host)
 {
     char self[256] = "";
@@ -156,10 +157,10 @@ static void connect_on_resolved(uv_getaddrinfo_t *resolve, int error, struct add
     struct connecting *c = resolve->data;
     c->resolving = false;
     connect_take_family(c, found, AF_INET, ADDRESSES_MAX / 2); /* first: BEAM nodes listen there */
-    connect_take_family(c, found, AF_INET6, ADDRESSES_MAX);
+    connect_take_family(c, found, AF_INET6, ADDRESSES_MAX - 1);
     uv_freeaddrinfo(found);
-    if (c->count == 0 && c->is_self && socket_parse("127.0.0.1", c->port, &c->addresses[0]))
-        c->count = 1;
+    if (c->is_self && socket_parse("127.0.0.1", c->port, &c->addresses[c->count]))
+        c->count++;
     if (!c->done) {
         c->error = error != 0 ? error : UV_EAI_NONAME;
         connect_try_next(c);
