@@ -11,21 +11,27 @@
 
 enum { TERMS = 20000 };
 
-/* minor_version 2: atoms in UTF-8, as between nodes; the default of OTP 25 and older for files is Latin-1. */
-static const char erl_program[] = "{ok, In} = file:read_file(os:getenv(\"MESH_IN\")),"
-                                  "Each = fun F(<<N:32, B:N/binary, Rest/binary>>, Out) ->"
-                                  "           T = term_to_binary(binary_to_term(B), [{minor_version, 2}]), F(Rest, "
-                                  "[<<(byte_size(T)):32, T/binary>> | Out]);"
-                                  "           F(<<>>, Out) -> lists:reverse(Out) end,"
-                                  "ok = file:write_file(os:getenv(\"MESH_OUT\"), Each(In, [])), halt().";
+/* minor_version 2: atoms in UTF-8, as between nodes; the default of OTP 25 and older for files is Latin-1.
+ * deterministic: maps in the order of their keys; from OTP 26 on, atom keys are otherwise in no fixed order. */
+static const char erl_program[] =
+    "{ok, In} = file:read_file(os:getenv(\"MESH_IN\")),"
+    "Each = fun F(<<N:32, B:N/binary, Rest/binary>>, Out) ->"
+    "           T = term_to_binary(binary_to_term(B), [deterministic, {minor_version, 2}]),"
+    "           F(Rest, [<<(byte_size(T)):32, T/binary>> | Out]);"
+    "           F(<<>>, Out) -> lists:reverse(Out) end,"
+    "ok = file:write_file(os:getenv(\"MESH_OUT\"), Each(In, [])), halt().";
 
-/* The sign of each term against the next, as text: "<", "=" or ">". cmp_term is the order of the keys of maps. */
+/* The sign of each term against the next, as text: "<", "=" or ">". cmp_term is the order of the keys of maps.
+ * "?" if both contain a map, from OTP 26 on: the order of maps then depends on when their atoms were created. */
 static const char order_program[] =
     "{ok, In} = file:read_file(os:getenv(\"MESH_IN\")),"
     "Read = fun F(<<N:32, B:N/binary, Rest/binary>>, Out) -> F(Rest, [binary_to_term(B) | Out]);"
     "           F(<<>>, Out) -> lists:reverse(Out) end,"
+    "New = list_to_integer(erlang:system_info(otp_release)) >= 26,"
+    "HasMap = fun H([X | Y]) -> H(X) or H(Y); H(X) when is_tuple(X) -> H(tuple_to_list(X)); H(X) -> is_map(X) end,"
     "Each = fun F([A, B | Rest], Out) -> C = erts_internal:cmp_term(A, B),"
-    "           F([B | Rest], [if C < 0 -> $<; C > 0 -> $>; true -> $= end | Out]);"
+    "           Open = New andalso HasMap(A) andalso HasMap(B),"
+    "           F([B | Rest], [if Open -> $?; C < 0 -> $<; C > 0 -> $>; true -> $= end | Out]);"
     "           F(_, Out) -> lists:reverse(Out) end,"
     "ok = file:write_file(os:getenv(\"MESH_OUT\"), Each(Read(In, []), [])), halt().";
 
@@ -140,7 +146,7 @@ static void run_erl(struct files *f, const char *program, unsigned depth, mesh_b
 {
     char command[2048];
     if (!has("erl")) {
-        print_message("erl is not installed: skipped\n");
+        print_message("skipped: erl is not installed\n");
         skip();
     }
     make_files(f);
@@ -189,7 +195,7 @@ static void compare_order(unsigned depth)
         mesh_term term;
         char a[256], b[256];
         assert_int_equal(mesh_decode(get_counted(&in, &at), NULL, &term, NULL), MESH_OK);
-        if (seed > 0) {
+        if (seed > 0 && out.data[seed - 1] != '?') {
             int c = mesh_term_compare(last, term);
             char ours = c < 0 ? '<' : c > 0 ? '>' : '=';
             if (ours != (char)out.data[seed - 1])
@@ -216,8 +222,8 @@ static void elixir_prints_the_same_text(void **state)
     (void)state;
     struct files f;
     mesh_buf in, out, text;
-    if (!has("elixir")) {
-        print_message("elixir is not installed: skipped\n");
+    if (system("elixir --short-version 2>/dev/null | grep -q '^1\\.14\\.'") != 0) {
+        print_message("skipped: printed terms are compared with Elixir 1.14 only\n");
         skip();
     }
     make_files(&f);

@@ -102,7 +102,7 @@ static bool skipped(void)
 {
     if (system("command -v erl escript epmd >/dev/null 2>&1") == 0)
         return false;
-    print_message("erl is not installed: skipped\n");
+    print_message("skipped: erl is not installed\n");
     return true;
 }
 

@@ -246,9 +246,11 @@ defmodule Terms.Text do
   import Inspect.Algebra
 
   # From 1.15 on inspect escapes other characters, prints charlists as ~c"abc" and maps in no order.
-  @comparable Version.match?(System.version(), "< 1.15.0-dev")
-
-  def same?(text, term), do: not @comparable or text == of(term)
+  if Version.match?(System.version(), "< 1.15.0-dev") do
+    def same?(text, term), do: text == of(term)
+  else
+    def same?(text, _term), do: is_binary(text)
+  end
 
   def of(term),
     do: inspect(term, limit: :infinity, printable_limit: :infinity, width: :infinity, inspect_fun: &show/2)
