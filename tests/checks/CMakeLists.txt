@@ -19,12 +19,16 @@ mesh_check(format ${scripts}/format.sh --check)
 mesh_check(shellcheck ${scripts}/shellcheck.sh)
 set(typed_python docs/site/hooks.py tests/system/collector.py tests/system/cli_traces_test.py)
 list(TRANSFORM typed_python PREPEND ${PROJECT_SOURCE_DIR}/)
-mesh_check(python_types mypy --strict --cache-dir ${CMAKE_BINARY_DIR}/mypy ${typed_python})
+mesh_check(python_types ${scripts}/mypy.sh --cache-dir ${CMAKE_BINARY_DIR}/mypy ${typed_python})
 mesh_check(python_lint pyflakes3 ${typed_python})
 mesh_check(folder ${CMAKE_CURRENT_SOURCE_DIR}/folder_test.sh)
 get_property(with_workers GLOBAL PROPERTY MESH_TESTS_WITH_WORKERS)
 mesh_check(workers ${CMAKE_CURRENT_SOURCE_DIR}/workers_test.sh ${with_workers})
 mesh_check(deps ${CMAKE_CURRENT_SOURCE_DIR}/deps_test.sh)
+mesh_check(toolchain ${CMAKE_CURRENT_SOURCE_DIR}/toolchain_test.sh)
+foreach(checker tidy format shellcheck python_types) # skipped with an untested version: scripts/tested.sh
+    set_tests_properties(${MESH_PRESET}.layers.${checker} PROPERTIES SKIP_REGULAR_EXPRESSION "^skipped: ")
+endforeach()
 
 # One test for each document that may hold code. Guides are played in a folder of their own, as their readers would.
 set(guides README.md docs/elixir.md docs/http.md docs/operating.md docs/snapshots.md docs/start.md docs/tutorial.md)

@@ -52,12 +52,12 @@ grep -q 'needs Linux with glibc' "$dir/out" || fail "the refusal does not name g
 
 # Checkers of a future version, which object to everything.
 mkdir "$dir/bin"
-for tool in clang-format clang-tidy shellcheck; do
+for tool in clang-format clang-tidy shellcheck mypy; do
     printf '#!/bin/sh\necho "version 140.1.0"\nexit 1\n' >"$dir/bin/$tool"
     chmod +x "$dir/bin/$tool"
 done
 PATH="$dir/bin:$PATH"
-for check in "format.sh --check" tidy.sh shellcheck.sh; do
+for check in "format.sh --check" tidy.sh shellcheck.sh mypy.sh; do
     # shellcheck disable=SC2086 # a list of words
     "$project"/scripts/$check >"$dir/out" 2>&1 || fail "$check fails with an untested version"
     grep -q '^skipped: .* is version 140.1.0' "$dir/out" || fail "$check does not say that it was skipped"
