@@ -165,13 +165,15 @@ static bool database_await(struct database *d, pid_t pid, enum database_way way)
 
 bool database_begin(struct database *d)
 {
+    char listen[64];
+    snprintf(listen, sizeof listen, "listen_addresses=%s", d->host != NULL ? d->host : "");
     const char *const words[] = {"postgres",
                                  "-D",
                                  "data",
                                  "-k",
                                  d->folder,
                                  "-c",
-                                 "listen_addresses=",
+                                 listen,
                                  d->synced ? NULL : "-c",
                                  "fsync=off",
                                  "-c",
@@ -249,6 +251,24 @@ const char *database_address(struct database *d, enum database_way way)
     if (way != DATABASE_ITSELF && d->pool == 0 && !database_begin_pool(d))
         return NULL;
     return database_name(d, way);
+}
+
+const char *database_listen(struct database *d, const char *host)
+{
+    static char address[64];
+    char path[128];
+    snprintf(path, sizeof path, "%s/data/pg_hba.conf", d->folder);
+    FILE *rules = fopen(path, "ae");
+    if (rules == NULL) {
+        perror(path);
+        return NULL;
+    }
+    fputs("host all all samenet trust\n", rules);
+    fclose(rules);
+    d->host = host;
+    database_end(d, SIGINT);
+    snprintf(address, sizeof address, "postgresql://postgres@%s:%d/postgres", host, DATABASE_PORT);
+    return database_begin(d) ? address : NULL;
 }
 
 bool database_follow(struct database *d)

@@ -11,6 +11,7 @@ enum database_way { DATABASE_ITSELF, DATABASE_BY_SESSION, DATABASE_BY_TRANSACTIO
 
 struct database {
     char folder[64], programs[64]; /* where it is, and what it is made of */
+    const char *host;              /* its TCP address; NULL: it has none */
     bool synced;
     pid_t itself, pool, follower; /* the server, pgbouncer, pg_receivewal; 0: none */
     char answer[256];
@@ -31,6 +32,10 @@ void database_remove(struct database *d);
  * and starts it again. False: stderr says why. */
 void database_end(struct database *d, int signal);
 bool database_begin(struct database *d);
+
+/* Restarts the server so that it also listens on a TCP address, and trusts every client there: for a network namespace
+ * of the program's own. host: not copied. Returns the address of a store there, as database_address does. */
+const char *database_listen(struct database *d, const char *host);
 
 /* Has something follow the server as a standby does, until database_unfollow. */
 bool database_follow(struct database *d);
