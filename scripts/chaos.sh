@@ -1,6 +1,7 @@
 #!/bin/sh
 # Installs what is missing, builds, and plays every scenario with real nodes (CONTRIBUTING.md), or those that are
 # named: scripts/chaos.sh [--brief] [--untimed] [SCENARIO...]
+# MESH_TEST_WORKERS=n gives every node n workers; MESH_TEST_SEED=n picks another assignment of 1, 2, 3, 8 and 32.
 # The scenario `durable` is the bank of examples/, whose program is killed 200 times under load: with its accounts in a
 # file, and as often with them in PostgreSQL. `mixed` has Elixir and C nodes: tests/chaos/mixed/.
 set -eu
@@ -44,5 +45,6 @@ for arg in "$@"; do # without these names
     [ "$arg" = durable ] || [ "$arg" = mixed ] || set -- "$@" "$arg"
 done
 build/release/chaos/mesh_chaos --mesh build/release/mesh --module build/release/chaos/account.so \
-    --durable build/release/chaos/durable_account.so --out build/chaos "$@" || code=1
+    --durable build/release/chaos/durable_account.so --clock build/release/chaos/wall_clock.so \
+    --out build/chaos "$@" || code=1
 exit "$code"

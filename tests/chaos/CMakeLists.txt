@@ -9,7 +9,12 @@ foreach(account account durable_account)
 endforeach()
 target_compile_definitions(chaos_durable_account PRIVATE CHAOS_DURABLE)
 
-add_library(chaos_kit STATIC fleet.c history.c load.c run.c stage.c ../database.c)
+add_library(chaos_wall_clock MODULE wall_clock.c)
+target_link_libraries(chaos_wall_clock PRIVATE mesh_flags)
+set_target_properties(chaos_wall_clock PROPERTIES OUTPUT_NAME wall_clock PREFIX ""
+    LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/chaos)
+
+add_library(chaos_kit STATIC direct.c fleet.c history.c history_order.c load.c router.c run.c stage.c ../database.c)
 target_include_directories(chaos_kit PUBLIC ${PROJECT_SOURCE_DIR}/src ${PROJECT_SOURCE_DIR}/tests)
 target_link_libraries(chaos_kit PUBLIC mesh_cli mesh_static PRIVATE mesh_flags)
 
@@ -21,7 +26,8 @@ function(mesh_chaos_program name)
     add_dependencies(programs ${name})
 endfunction()
 
-mesh_chaos_program(mesh_chaos main.c report.c scenarios.c)
+mesh_chaos_program(mesh_chaos main.c report.c scenarios.c plays.c play_network.c play_nodes.c play_planned.c play_store.c)
+add_dependencies(mesh_chaos chaos_wall_clock)
 mesh_chaos_program(with_database with_database.c)
 mesh_chaos_program(mesh_demo_cluster demo.c)
 mesh_chaos_program(mesh_demo_beam demo_beam.c)
@@ -32,7 +38,7 @@ foreach(script demo_beam.exs ../system/elixir/mesh_peer.exs)
 endforeach()
 
 if(MESH_TESTS)
-    mesh_test(unit chaos_history history_test.c history.c)
+    mesh_test(unit chaos_history history_test.c history.c history_order.c)
     if(MESH_PRESET STREQUAL "release")
         mesh_add_test(chaos brief 1800 mesh_chaos --brief --untimed --mesh $<TARGET_FILE:mesh>
             --module $<TARGET_FILE:chaos_account> --durable $<TARGET_FILE:chaos_durable_account> --out ${CMAKE_BINARY_DIR}/chaos/brief)

@@ -1,11 +1,14 @@
 /* The module that the scenarios call: an account that counts what is added, and says who answers.
  *
- *   {:add, N, Token}   adds N
  *   {:read, Token}
+ *   {:add, Token}            adds 1
+ *   {:add_saved, Token}      and makes a checkpoint
+ *   {:add_deferred, Token}   and replies from a timer
  *
- * Both are answered by {:ok, Value, Activation, Epoch, Node, Token}. The activation is a number that no other process
- * has: that of the program and a count. Each start and each end is written down (lives.h), so that two processes of one
- * id are seen whoever is called. The value moves with the process; a kill -9 loses it, but for that of a durable
+ * All are answered by {:ok, Value, Activation, Epoch, Node, Token, Previous}. Previous is the token of the last update
+ * that the state had before the call. The activation is a number that no other process has: that of the program and a
+ * count. A cast is a number. Each start, end and cast is written down (lives.h), so that two processes of one id are
+ * seen whoever is called. The value moves with the process; a kill -9 loses it, but for that of a durable
  * account (CHAOS_DURABLE), of which nothing that was answered is ever lost. */
 #include <fcntl.h>
 #include <pthread.h>
@@ -19,8 +22,11 @@
 
 #include "lives.h"
 
+enum { DEFERRED_MS = 200 };
+
 struct account {
     int64_t value;
+    uint32_t last_token; /* of an update; 0: none */
     uint64_t activation;
 };
 
@@ -35,11 +41,11 @@ static void open_lives(void)
 }
 
 /* An account that cannot be written down does not start: it would be invisible to the checks. */
-static int record(const mesh_process *self, const struct account *a, uint8_t kind)
+static int record(const mesh_process *self, const struct account *a, uint8_t kind, uint32_t number)
 {
     struct timespec now;
     const mesh_bytes id = mesh_id(self);
-    struct life_event e = {.activation = a->activation, .epoch = mesh_epoch(self), .shard = mesh_shard(self)};
+    struct life_event e = {.activation = a->activation, .epoch = mesh_epoch(self), .number = number};
     if (id.len > sizeof e.id)
         return MESH_EBADID;
     e.kind = kind;
@@ -55,7 +61,7 @@ static int begin(mesh_process *self, struct account *a)
     pthread_once(&opened, open_lives);
     const uint32_t count = atomic_fetch_add_explicit(&activations, 1, memory_order_relaxed) + 1; /* unique, no more */
     a->activation = (uint64_t)getpid() << 32 | count;
-    return record(self, a, LIFE_START);
+    return record(self, a, LIFE_START, 0);
 }
 
 static int init(mesh_process *self, void *state, mesh_term init_arg)
@@ -67,7 +73,7 @@ static int init(mesh_process *self, void *state, mesh_term init_arg)
 static int restore(mesh_process *self, void *state, mesh_term snapshot)
 {
     struct account *a = state;
-    int error = mesh_match(snapshot, "{:account, ~i}", &a->value);
+    int error = mesh_match(snapshot, "{:account, ~i, ~u}", &a->value, &a->last_token);
     return error ? error : begin(self, a);
 }
 
@@ -75,31 +81,77 @@ static int snapshot(mesh_process *self, const void *state, mesh_buf *out)
 {
     const struct account *a = state;
     (void)self;
-    return mesh_build(out, "{:account, ~i}", a->value);
+    return mesh_build(out, "{:account, ~i, ~u}", a->value, a->last_token);
 }
 
 static void terminate(mesh_process *self, void *state, mesh_term reason)
 {
     (void)reason;
-    (void)record(self, state, LIFE_STOP);
+    (void)record(self, state, LIFE_STOP, 0);
+}
+
+static bool is(mesh_bytes operation, const char *name)
+{
+    return operation.len == strlen(name) && memcmp(operation.data, name, operation.len) == 0;
+}
+
+/* The timer's message carries the caller and the reply. */
+static int defer(mesh_process *self, mesh_from from, mesh_term reply)
+{
+    const mesh_bytes caller = {&from, sizeof from};
+    mesh_pid me;
+    mesh_buf message;
+    mesh_self(self, &me);
+    mesh_buf_init(&message);
+    int error = mesh_build(&message, "{:reply, ~b, ~t}", caller, reply);
+    error = error ? error : mesh_send_later(mesh_process_node(self), DEFERRED_MS, &me, mesh_buf_term(&message), NULL);
+    mesh_buf_fini(&message);
+    return error;
+}
+
+static int handle_info(mesh_process *self, void *state, mesh_term message)
+{
+    mesh_bytes caller;
+    mesh_from from;
+    mesh_term reply;
+    (void)state;
+    if (mesh_match(message, "{:reply, ~b, ~t}", &caller, &reply) != MESH_OK || caller.len != sizeof from)
+        return mesh_crash(self, message);
+    memcpy(&from, caller.data, sizeof from);
+    const int error = mesh_reply(from, reply);
+    return error == MESH_EREPLIED ? MESH_OK : error;
 }
 
 static int handle_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
     struct account *a = state;
-    int64_t n = 0;
-    uint64_t token;
-    if (mesh_match(message, "{:add, ~i, ~u}", &n, &token) != MESH_OK &&
-        mesh_match(message, "{:read, ~u}", &token) != MESH_OK)
+    const uint32_t previous = a->last_token;
+    mesh_bytes operation;
+    uint32_t token;
+    if (mesh_match(message, "{~a, ~u}", &operation, &token) != MESH_OK)
         return mesh_crash(self, message);
-    a->value += n;
+    if (!is(operation, "read")) {
+        a->value++;
+        a->last_token = token;
+    }
     mesh_buf reply;
     mesh_buf_init(&reply);
-    int error = mesh_build(&reply, "{:ok, ~i, ~u, ~u, ~s, ~u}", a->value, a->activation, mesh_epoch(self),
-                           mesh_node_name(mesh_process_node(self)), token);
-    error = error ? error : mesh_reply(from, mesh_buf_term(&reply));
+    int error = mesh_build(&reply, "{:ok, ~i, ~u, ~u, ~s, ~u, ~u}", a->value, a->activation, mesh_epoch(self),
+                           mesh_node_name(mesh_process_node(self)), token, previous);
+    if (error == MESH_OK && is(operation, "add_saved"))
+        error = mesh_checkpoint(self);
+    if (error == MESH_OK)
+        error = is(operation, "add_deferred") ? defer(self, from, mesh_buf_term(&reply))
+                                              : mesh_reply(from, mesh_buf_term(&reply));
     mesh_buf_fini(&reply);
     return error;
+}
+
+static int handle_cast(mesh_process *self, void *state, mesh_term message)
+{
+    uint32_t number;
+    return mesh_match(message, "~u", &number) == MESH_OK ? record(self, state, LIFE_CAST, number)
+                                                         : mesh_crash(self, message);
 }
 
 static const mesh_module account = {.size = sizeof account,
@@ -112,6 +164,8 @@ static const mesh_module account = {.size = sizeof account,
 #ifdef CHAOS_DURABLE
                                     .durable = true,
 #endif
-                                    .handle_call = handle_call};
+                                    .handle_call = handle_call,
+                                    .handle_cast = handle_cast,
+                                    .handle_info = handle_info};
 
 MESH_PLUGIN(&account);

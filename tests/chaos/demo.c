@@ -37,6 +37,7 @@ enum {
     WARM_MS = 100000,
     STOOD_STILL_MS = 1000,
     KINDS_MAX = 64,
+    WORKERS_VARIANT = 2, /* see run_workers */
 };
 
 /* A part of the story. */
@@ -123,7 +124,7 @@ static void count_phase(struct phase *p, const struct run *r)
     uint64_t outages[LOAD_WATCHES_MAX];
     for (size_t i = 0; i < h->call_count; i++) {
         const struct call_record *c = &h->calls[i];
-        const uint64_t end_ns = atomic_load_explicit(&c->end_ns, memory_order_acquire); /* pairs with its done */
+        const uint64_t end_ns = call_end_ns(c);
         p->calls += is_in(p, c->start_ns);
         p->failed += is_in(p, end_ns) && c->error != MESH_OK;
     }
@@ -252,11 +253,13 @@ int main(int argc, char **argv)
         return 1;
     }
     struct run *r = must_calloc(1, sizeof *r);
-    bool good = run_init(r, &options, "demo", false, MORE + 1);
+    bool good = run_init(r, &options, "demo", STAGE_LOOPBACK, MORE + 1, run_workers(WORKERS_VARIANT));
     if (good)
-        fputs("Four nodes start: game, chat, payment, and one that can do all three. A fifth calls 3,000 processes of\n"
-              "theirs. Then one node is killed, one drained, and one joins.\n",
-              stderr);
+        fprintf(
+            stderr,
+            "Four nodes start: game, chat, payment, and one that can do all three. A fifth calls 3,000 processes of\n"
+            "theirs. Then one node is killed, one drained, and one joins. Workers per node: %" PRIu32 ".\n",
+            r->fleet.workers);
     good = good && begin(r) && play(r);
     progress_clear(&r->progress);
     good = good && tell(r, json);

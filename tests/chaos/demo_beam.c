@@ -135,7 +135,7 @@ static bool beam_launch(struct demo *d, size_t which)
     const pid_t parent = getpid();
     b->pid = fork();
     if (b->pid == 0)
-        become(words, (const int[]){in[0], out[1], err}, d->run.stage.epmd_port, parent);
+        become(words, (const int[]){in[0], out[1], err}, d->run.stage.epmd.port, parent);
     close(err);
     close(in[0]);
     close(out[1]);
@@ -237,9 +237,10 @@ static void ignore_log(void *context, const mesh_log_event *event)
 /* The node of this program, which is also where all others find an epmd. */
 static bool join(struct demo *d)
 {
-    const mesh_node_options node = {.size = sizeof node, .name = "caller@127.0.0.1", .log = ignore_log};
+    const mesh_node_options node = {
+        .size = sizeof node, .name = "caller@127.0.0.1", .workers = d->run.fleet.workers, .log = ignore_log};
     const mesh_cluster_options cluster = {
-        .size = sizeof cluster, .cookie = "chaos", .listen = "127.0.0.1", .epmd_port = d->run.stage.epmd_port};
+        .size = sizeof cluster, .cookie = "chaos", .listen = "127.0.0.1", .epmd_port = d->run.stage.epmd.port};
     mesh_reason reason = {""};
     if (mesh_node_start(&node, &d->callers.node) == MESH_OK &&
         mesh_cluster_join(d->callers.node, &cluster, &reason) == MESH_OK)
@@ -531,12 +532,14 @@ int main(int argc, char **argv)
         perror(options.folder);
         return 1;
     }
-    bool good = run_init(&d.run, &options, "demo", false, 1);
+    bool good = run_init(&d.run, &options, "demo", STAGE_LOOPBACK, 1, run_workers(1));
     if (good)
-        fputs(
+        fprintf(
+            stderr,
             "Two Elixir nodes with Mesh and two C nodes start; processes of all of them greet. Elixir processes and a\n"
-            "C program call both kinds (E-C: Elixir calls C). Then an Elixir node is killed, and then a C node.\n",
-            stderr);
+            "C program call both kinds (E-C: Elixir calls C). Then an Elixir node is killed, and then a C node.\n"
+            "Workers per C node: %u.\n",
+            d.run.fleet.workers);
     good = good && begin(&d) && start_calls(&d);
     if (good)
         play(&d, phases);

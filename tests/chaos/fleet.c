@@ -17,7 +17,9 @@
 #include "base/alloc.h"
 #include "base/clock.h"
 
-enum { READY_MS = 100000, END_MS = 100000, LOOK_MS = 2, WORDS_MAX = 32 + 2 * FLEET_MAX, PATH_SIZE = 512 };
+#include "wall_clock.h"
+
+enum { READY_MS = 100000, END_MS = 100000, LOOK_MS = 2, WORDS_MAX = 40 + 2 * FLEET_MAX, PATH_SIZE = 512 };
 
 static const char cookie[] = "chaos";
 
@@ -32,6 +34,7 @@ static void reap(struct fleet *f, struct fleet_node *n, uint64_t asked_ns)
     if (f->death_count < FLEET_DEATHS_MAX)
         f->deaths[f->death_count++] = (struct death){(uint32_t)n->pid, asked_ns, clock_now_ns()};
     n->pid = 0;
+    atomic_store(&n->serves, false);
     if (n->out >= 0)
         close(n->out);
     n->out = -1;
@@ -40,13 +43,8 @@ static void reap(struct fleet *f, struct fleet_node *n, uint64_t asked_ns)
 void fleet_fini(struct fleet *f)
 {
     for (size_t i = 0; i < f->count; i++) {
-        struct fleet_node *n = &f->nodes[i];
-        if (n->pid == 0)
-            continue;
-        kill(n->pid, SIGKILL);
-        while (waitpid(n->pid, NULL, 0) < 0 && errno == EINTR)
-            ;
-        reap(f, n, clock_now_ns());
+        fleet_kill(f, i);
+        stage_release_port(&f->nodes[i].http);
     }
 }
 
@@ -82,14 +80,47 @@ static void path_of(const struct fleet *f, const struct fleet_node *n, const cha
 
 /* ---- starting ---------------------------------------------------------------------------------------------------- */
 
-/* The words of the command, which point into the fleet and to the texts given. */
-static void words_of(const struct fleet *f, const struct fleet_node *n, const char *port, const char *majority,
-                     const char *listen, const char **words)
+/* The command that starts a node. Words and environment point into the fleet and to the texts here. */
+struct command {
+    const char *words[WORDS_MAX], *environment[5];
+    char epmd_port[8], majority[12], workers[12], listen[STAGE_HOST_SIZE], http[24];
+    char lives[PATH_SIZE], clock[PATH_SIZE], preload[PATH_SIZE];
+};
+
+static void make_environment(const struct fleet *f, const struct fleet_node *n, struct command *c)
 {
     size_t count = 0;
-    const char *const first[] = {f->program,    "run",  "--name",        n->name, "--cookie", cookie,
-                                 "--listen",    listen, "--epmd-port",   port,    "--module", f->module,
-                                 "--log-level", "info", "--majority-of", majority};
+    snprintf(c->lives, sizeof c->lives, "%s=%s/%s.lives", LIVES_VARIABLE, f->folder, n->alias);
+    c->environment[count++] = c->lives;
+    c->environment[count++] = "LC_ALL=C.UTF-8";
+    if (n->own_clock) {
+        snprintf(c->clock, sizeof c->clock, "%s=%s/%s.clock", WALL_CLOCK_VARIABLE, f->folder, n->alias);
+        snprintf(c->preload, sizeof c->preload, "LD_PRELOAD=%s", f->clock);
+        c->environment[count++] = c->clock;
+        c->environment[count++] = c->preload;
+    }
+    c->environment[count] = NULL;
+}
+
+static void make_words(const struct fleet *f, const struct fleet_node *n, struct command *command)
+{
+    size_t count = 0;
+    const char **words = command->words;
+    snprintf(command->epmd_port, sizeof command->epmd_port, "%u", f->stage->epmd.port);
+    snprintf(command->majority, sizeof command->majority, "%u", f->majority_of);
+    snprintf(command->workers, sizeof command->workers, "%u", f->workers);
+    snprintf(command->http, sizeof command->http, "127.0.0.1:%u", n->http.port);
+    stage_host(f->stage, n->machine, command->listen);
+    const char *const first[] = {f->program,      "run",
+                                 "--name",        n->name,
+                                 "--cookie",      cookie,
+                                 "--listen",      command->listen,
+                                 "--epmd-port",   command->epmd_port,
+                                 "--module",      f->module,
+                                 "--log-level",   "info",
+                                 "--majority-of", command->majority,
+                                 "--workers",     command->workers,
+                                 "--http",        command->http};
     for (size_t i = 0; i < sizeof first / sizeof first[0]; i++)
         words[count++] = first[i];
     for (const char *const *c = n->capabilities; *c != NULL; c++) {
@@ -123,15 +154,14 @@ _Noreturn static void become(const struct fleet *f, const struct fleet_node *n, 
 bool fleet_launch(struct fleet *f, size_t node)
 {
     struct fleet_node *n = &f->nodes[node];
-    char log[PATH_SIZE], lives[PATH_SIZE + sizeof LIVES_VARIABLE + 1], port[8], majority[8], host[STAGE_HOST_SIZE];
-    const char *words[WORDS_MAX], *environment[] = {lives, "LC_ALL=C.UTF-8", NULL};
+    char log[PATH_SIZE];
+    struct command command;
     int out[2];
-    snprintf(lives, sizeof lives, "%s=%s/%s.lives", LIVES_VARIABLE, f->folder, n->alias);
-    snprintf(port, sizeof port, "%u", f->stage->epmd_port);
-    stage_host(f->stage, n->machine, host);
+    if (n->http.port == 0 && !stage_reserve_port(&n->http))
+        return false;
+    make_words(f, n, &command);
+    make_environment(f, n, &command);
     path_of(f, n, "log", log);
-    snprintf(majority, sizeof majority, "%u", (unsigned)f->majority_of % 1000);
-    words_of(f, n, port, majority, host, words);
     const int err = open(log, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644);
     if (err < 0 || pipe2(out, O_CLOEXEC) != 0) {
         fprintf(stderr, "chaos: %s: %s\n", log, strerror(errno));
@@ -142,7 +172,7 @@ bool fleet_launch(struct fleet *f, size_t node)
     const pid_t parent = getpid();
     const pid_t pid = fork();
     if (pid == 0)
-        become(f, n, out[1], err, words, environment, parent);
+        become(f, n, out[1], err, command.words, command.environment, parent);
     close(err);
     close(out[1]);
     n->pid = pid > 0 ? pid : 0;
@@ -165,8 +195,10 @@ bool fleet_await(struct fleet *f, size_t node, uint32_t timeout_ms)
             break;
         len += (size_t)got;
         text[len] = '\0';
-        if (strstr(text, " is ready") != NULL)
+        if (strstr(text, " is ready") != NULL) {
+            atomic_store(&n->serves, true);
             return true;
+        }
     }
     fprintf(stderr, "chaos: %s does not get ready: see %s/%s.log\n", n->name, f->folder, n->alias);
     return false;
@@ -187,6 +219,7 @@ static void pause_ms(long ms)
 
 void fleet_ask(struct fleet *f, size_t node)
 {
+    atomic_store(&f->nodes[node].serves, false);
     if (f->nodes[node].pid > 0)
         kill(f->nodes[node].pid, SIGTERM);
 }
@@ -233,7 +266,7 @@ int fleet_drain_by_verb(struct fleet *f, size_t node)
     static const char *const environment[] = {"LC_ALL=C.UTF-8", NULL};
     const char *const words[] = {f->program, "drain", n->name, "--cookie", cookie, "--epmd-port", port, NULL};
     int status = -1;
-    snprintf(port, sizeof port, "%u", f->stage->epmd_port);
+    snprintf(port, sizeof port, "%u", f->stage->epmd.port);
     path_of(f, n, "log", log);
     const int err = open(log, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644);
     const pid_t parent = getpid(), pid = err >= 0 ? fork() : -1;
@@ -254,6 +287,7 @@ uint64_t fleet_kill(struct fleet *f, size_t node)
     const uint64_t asked_ns = clock_now_ns();
     if (n->pid == 0)
         return asked_ns;
+    atomic_store(&n->serves, false);
     kill(n->pid, SIGKILL);
     while (waitpid(n->pid, NULL, 0) < 0 && errno == EINTR)
         ;
@@ -271,6 +305,20 @@ void fleet_resume(struct fleet *f, size_t node)
 {
     if (f->nodes[node].pid > 0)
         kill(f->nodes[node].pid, SIGCONT);
+}
+
+bool fleet_set_clock(struct fleet *f, size_t node, int64_t offset_s)
+{
+    char path[PATH_SIZE];
+    path_of(f, &f->nodes[node], "clock", path);
+    const int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0644);
+    const bool written = fd >= 0 && write(fd, &offset_s, sizeof offset_s) == (ssize_t)sizeof offset_s;
+    if (!written)
+        perror(path);
+    if (fd >= 0)
+        close(fd);
+    f->nodes[node].own_clock = true;
+    return written;
 }
 
 void fleet_look(struct fleet *f)

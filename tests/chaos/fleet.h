@@ -1,10 +1,12 @@
 /* Nodes that are programs of their own: `mesh run` with the module of accounts, started, asked to end, killed, stopped.
  *
- * Each keeps in the folder of the run: NAME.log (its standard error) and NAME.lives (lives.h). They end with the
+ * Each keeps in the folder of the run: NAME.log (its standard error) and NAME.lives (lives.h), and
+ * NAME.clock if its clock can be stepped. They end with the
  * program, however that ends: the kernel is asked to kill them. One thread. */
 #ifndef CHAOS_FLEET_H
 #define CHAOS_FLEET_H
 
+#include <stdatomic.h>
 #include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
@@ -24,12 +26,17 @@ struct fleet_node {
     bool here;                                            /* a node of this very program: it is only connected to */
     pid_t pid;                                            /* 0: it does not run */
     int out;                                              /* its standard output */
+    struct stage_port http;                               /* on its machine's loopback, from its first start on */
+    _Atomic bool serves; /* it is ready, and has not been asked to end. Any thread reads it, and then http */
+    bool own_clock;      /* it runs with the library of wall_clock.h */
 };
 
 struct fleet {
     struct stage *stage;
     const char *program, *module, *folder; /* not copied, as `store` */
     const char *store;                     /* of all nodes; NULL: they have none */
+    const char *clock;                     /* the library of wall_clock.h; NULL: no clock can be stepped */
+    uint32_t workers;                      /* of every node, also of those of this program */
     struct fleet_node nodes[FLEET_MAX];
     size_t count;
     uint32_t majority_of;                  /* the policy of all nodes; set before one starts. 0: `available` */
@@ -73,6 +80,9 @@ uint64_t fleet_kill(struct fleet *f, size_t node);
 /* SIGSTOP and SIGCONT. */
 void fleet_pause(struct fleet *f, size_t node);
 void fleet_resume(struct fleet *f, size_t node);
+
+/* Sets a node's wall clock to the true time plus offset_s. The first call for a node comes before its start. */
+bool fleet_set_clock(struct fleet *f, size_t node, int64_t offset_s);
 
 /* Notices programs that have ended by themselves: faults grows. */
 void fleet_look(struct fleet *f);

@@ -4,8 +4,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include <mesh/error.h>
-
 #include "base/alloc.h"
 
 /* ---- writing ----------------------------------------------------------------------------------------------------- */
@@ -20,6 +18,7 @@ void history_init(struct history *h, uint32_t ids, size_t calls_max)
 void history_fini(struct history *h)
 {
     free(h->calls);
+    free(h->casts);
     free(h->lives);
     free(h->first);
     free(h->by_name);
@@ -51,18 +50,29 @@ uint32_t history_id(const char *name, size_t len)
     return (uint32_t)id;
 }
 
+/* The array, or a larger copy of it, with room for one more than `count`. */
+static void *make_room(void *array, size_t size, size_t count, size_t *max)
+{
+    if (count < *max)
+        return array;
+    *max = count > 0 ? count * 2 : 4096;
+    void *more = must_calloc(*max, size);
+    if (count > 0)
+        memcpy(more, array, count * size);
+    free(array);
+    return more;
+}
+
 static struct life *new_life(struct history *h)
 {
-    if (h->life_count == h->lives_max) {
-        const size_t max = h->lives_max > 0 ? h->lives_max * 2 : 4096;
-        struct life *more = must_calloc(max, sizeof *more);
-        if (h->life_count > 0)
-            memcpy(more, h->lives, h->life_count * sizeof *more);
-        free(h->lives);
-        h->lives = more;
-        h->lives_max = max;
-    }
+    h->lives = make_room(h->lives, sizeof *h->lives, h->life_count, &h->lives_max);
     return &h->lives[h->life_count++];
+}
+
+static struct cast_record *new_cast(struct history *h)
+{
+    h->casts = make_room(h->casts, sizeof *h->casts, h->cast_count, &h->casts_max);
+    return &h->casts[h->cast_count++];
 }
 
 /* A stop is a life without a start until history_close finds it one. */
@@ -71,8 +81,12 @@ void history_lives(struct history *h, uint8_t node, const struct life_event *eve
     for (size_t i = 0; i < count; i++) {
         const struct life_event *e = &events[i];
         const uint32_t id = e->id_len <= LIFE_ID_MAX ? history_id(e->id, e->id_len) : UINT32_MAX;
-        if (id >= h->ids || (e->kind != LIFE_START && e->kind != LIFE_STOP)) {
+        if (id >= h->ids || e->kind < LIFE_START || e->kind > LIFE_CAST) {
             h->broken++;
+            continue;
+        }
+        if (e->kind == LIFE_CAST) {
+            *new_cast(h) = (struct cast_record){e->at_ns, id, e->number};
             continue;
         }
         const bool start = e->kind == LIFE_START;
@@ -164,39 +178,27 @@ void history_close(struct history *h, const struct death *deaths, size_t count)
 
 /* ---- reading ----------------------------------------------------------------------------------------------------- */
 
-static const struct life *life_of(const struct history *h, uint64_t activation)
+const struct life *history_life(const struct history *h, uint64_t activation)
 {
     const struct life key = {.activation = activation}, *key_at = &key;
     struct life **found = bsearch(&key_at, h->by_name, h->life_count, sizeof *h->by_name, compare_names);
     return found != NULL ? *found : NULL;
 }
 
-/* When the outcome came; 0: it did not. What is read of the record afterwards is complete. */
-static uint64_t ended(const struct call_record *r)
+bool call_was_refused(const struct call_record *r)
 {
-    /* Acquire: pairs with the release of whoever wrote the outcome. */
-    return atomic_load_explicit(&r->end_ns, memory_order_acquire);
-}
-
-static bool succeeded(const struct call_record *r)
-{
-    return ended(r) != 0 && r->error == MESH_OK;
-}
-
-/* May have been handled although nobody was told. */
-static bool outcome_unknown(const struct call_record *r)
-{
-    if (ended(r) == 0)
-        return true;
+    if (call_end_ns(r) == 0)
+        return false;
     switch (r->error) {
+    case MESH_OK:
     case MESH_ETIMEOUT:
     case MESH_ELOST:
     case MESH_ECRASHED:
     case MESH_ENOREPLY:
     case MESH_ESTOPPING:
-        return true;
-    default:
         return false;
+    default:
+        return true;
     }
 }
 
@@ -258,11 +260,11 @@ uint64_t history_contradictions(const struct history *h)
     uint64_t count = h->broken;
     for (size_t i = 0; i < h->call_count; i++) {
         const struct call_record *r = &h->calls[i];
-        if (!succeeded(r))
+        if (!call_succeeded(r))
             continue;
-        const struct life *l = life_of(h, r->activation);
-        count += l == NULL || l->id != r->id || l->node != r->node || l->epoch > r->epoch || ended(r) < l->start_ns ||
-                 r->start_ns > l->gone_ns;
+        const struct life *l = history_life(h, r->activation);
+        count += l == NULL || l->id != r->id || l->node != r->node || l->epoch > r->epoch ||
+                 call_end_ns(r) < l->start_ns || r->start_ns > l->gone_ns;
     }
     return count;
 }
@@ -271,7 +273,7 @@ uint64_t history_unanswered(const struct history *h)
 {
     uint64_t count = 0;
     for (size_t i = 0; i < h->call_count; i++)
-        count += ended(&h->calls[i]) == 0;
+        count += call_end_ns(&h->calls[i]) == 0;
     return count;
 }
 
@@ -279,9 +281,29 @@ uint64_t history_late(const struct history *h, uint32_t timeout_ms)
 {
     uint64_t count = 0;
     for (size_t i = 0; i < h->call_count; i++) {
-        const uint64_t end = ended(&h->calls[i]);
+        const uint64_t end = call_end_ns(&h->calls[i]);
         count += end != 0 && end - h->calls[i].start_ns > ((uint64_t)timeout_ms + 100) * 1000000;
     }
+    return count;
+}
+
+uint64_t history_stuck(const struct history *h, uint64_t from_ns, uint64_t until_ns, uint32_t limit_ms)
+{
+    uint64_t count = 0;
+    for (size_t i = 0; i < h->call_count; i++) {
+        const struct call_record *r = &h->calls[i];
+        const uint64_t limit_ns = r->start_ns + (uint64_t)limit_ms * 1000000;
+        if (r->start_ns >= from_ns && limit_ns < until_ns)
+            count += !(call_succeeded(r) || call_was_refused(r)) || call_end_ns(r) > limit_ns;
+    }
+    return count;
+}
+
+uint64_t history_failed_audits(const struct history *h)
+{
+    uint64_t count = 0;
+    for (size_t i = 0; i < h->call_count; i++)
+        count += h->calls[i].kind == CALL_AUDIT && !call_succeeded(&h->calls[i]);
     return count;
 }
 
@@ -297,12 +319,12 @@ static struct ledger *make_ledgers(const struct history *h)
     for (size_t i = 0; i < h->call_count; i++) {
         const struct call_record *r = &h->calls[i];
         struct ledger *l = &ledgers[r->id];
-        if (r->kind == CALL_READ && succeeded(r)) {
+        if (r->kind == CALL_AUDIT && call_succeeded(r)) {
             l->value = r->value;
             l->read = true;
-        } else if (r->kind == CALL_ADD) {
-            l->acknowledged += succeeded(r);
-            l->unknown += outcome_unknown(r);
+        } else if (call_adds(r)) {
+            l->acknowledged += call_succeeded(r);
+            l->unknown += !call_succeeded(r) && !call_was_refused(r);
         }
     }
     return ledgers;
@@ -343,9 +365,11 @@ uint64_t history_disagreements(const struct history *h)
     for (size_t i = 0; i < h->call_count; i++) {
         const struct call_record *r = &h->calls[i];
         struct said *s = &said[r->id];
-        if (r->kind != CALL_READ || !succeeded(r))
+        if (r->kind != CALL_AUDIT || !call_succeeded(r))
             continue;
-        count += s->activation != 0 && s->from != r->from && s->activation != r->activation;
+        const struct life *other =
+            s->from != r->from && s->activation != r->activation ? history_life(h, s->activation) : NULL;
+        count += other != NULL && other->gone_ns > call_end_ns(r); /* else it has moved between the audits */
         *s = (struct said){r->activation, r->from};
     }
     free(said);
@@ -413,8 +437,8 @@ size_t history_outages(const struct history *h, const struct change *c, const ui
         silences[w].since_ns = c->from_ns;
     for (size_t i = 0; i < h->call_count; i++) { /* the calls of a watch follow each other */
         const struct call_record *r = &h->calls[i];
-        const uint64_t end = ended(r);
-        if (r->watch >= watches || !succeeded(r) || end < c->from_ns || end >= c->until_ns)
+        const uint64_t end = call_end_ns(r);
+        if (r->watch >= watches || !call_succeeded(r) || end < c->from_ns || end >= c->until_ns)
             continue;
         struct silence *s = &silences[r->watch];
         if (end - s->since_ns > s->longest_ns)

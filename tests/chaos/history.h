@@ -12,23 +12,59 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include <mesh/error.h>
+
 #include "lives.h"
 
 enum { NO_NODE = 255, NO_WATCH = 65535 };
 
-enum call_kind { CALL_ADD, CALL_READ };
+enum call_kind {
+    CALL_ADD,
+    CALL_ADD_SAVED,    /* with a checkpoint */
+    CALL_ADD_DEFERRED, /* answered in a later step of the process */
+    CALL_READ,
+    CALL_AUDIT, /* a read after all other calls have ended */
+};
 
 struct call_record {
     uint64_t start_ns;
     _Atomic uint64_t end_ns; /* 0: no outcome. Release, after the rest; whoever reads the rest acquires it first */
     uint64_t activation, epoch;
     int64_t value;
+    uint32_t previous; /* the token of the last update that the process had before this call; 0: none */
     uint32_t id;
     uint16_t error;
     uint16_t watch; /* the watch whose call it is; NO_WATCH */
-    uint8_t from;   /* which of the callers' nodes */
+    uint8_t from;   /* the node at which it was made */
     uint8_t node;   /* who has answered; NO_NODE */
     uint8_t kind;
+    bool node_left; /* a direct call whose node was asked to end, or killed, before the outcome */
+};
+
+/* When the outcome came; 0: it did not. The rest of the record is complete afterwards. */
+static inline uint64_t call_end_ns(const struct call_record *r)
+{
+    /* Acquire: pairs with the release in load_record_outcome. */
+    return atomic_load_explicit(&r->end_ns, memory_order_acquire);
+}
+
+static inline bool call_succeeded(const struct call_record *r)
+{
+    return call_end_ns(r) != 0 && r->error == MESH_OK;
+}
+
+static inline bool call_adds(const struct call_record *r)
+{
+    return r->kind != CALL_READ && r->kind != CALL_AUDIT;
+}
+
+/* Whether it failed with an error which, by docs/errors.md, means that it was not handled. */
+bool call_was_refused(const struct call_record *r);
+
+/* A cast, when it was handled. One sender numbers them from 1. */
+struct cast_record {
+    uint64_t at_ns;
+    uint32_t id, number;
 };
 
 /* A process, from its start to its end. One that was killed was certainly there until end_ns, and no more at gone_ns;
@@ -52,6 +88,9 @@ struct history {
     struct call_record *calls;
     size_t call_count, calls_max;
 
+    struct cast_record *casts;
+    size_t cast_count, casts_max;
+
     struct life *lives;    /* after history_close by id, then by start */
     size_t life_count;     /* all of those */
     size_t lives_max;      /* room */
@@ -64,8 +103,14 @@ struct history {
 void history_init(struct history *h, uint32_t ids, size_t calls_max);
 void history_fini(struct history *h);
 
-/* A new call that starts now; NULL: no room. */
+/* A new call that starts now, and not before the last one; NULL: no room. */
 struct call_record *history_call(struct history *h, uint64_t now_ns);
+
+/* The number by which a process knows a call; never 0. */
+static inline uint32_t history_token(const struct history *h, const struct call_record *r)
+{
+    return (uint32_t)(r - h->calls) + 1;
+}
 
 /* The name of an id: PREFIX/INDEX and what follows a further slash. Returns the index, or UINT32_MAX. */
 uint32_t history_id(const char *name, size_t len);
@@ -75,6 +120,9 @@ void history_lives(struct history *h, uint8_t node, const struct life_event *eve
 
 /* Completes the lives: from here on the checks can be asked. */
 void history_close(struct history *h, const struct death *deaths, size_t count);
+
+/* The life of an activation, after history_close; NULL: there is none. */
+const struct life *history_life(const struct history *h, uint64_t activation);
 
 /* ---- the checks -------------------------------------------------------------------------------------------------- */
 
@@ -97,14 +145,37 @@ uint64_t history_unanswered(const struct history *h);
 /* Calls whose outcome came later than timeout_ms + 100 ms. */
 uint64_t history_late(const struct history *h, uint32_t timeout_ms);
 
-/* Updates that were acknowledged and are not in the last value that was read; ids that were not read are skipped. */
+/* Calls that began in that time and were neither served nor refused within limit_ms. Those that began in its last
+ * limit_ms are skipped. */
+uint64_t history_stuck(const struct history *h, uint64_t from_ns, uint64_t until_ns, uint32_t limit_ms);
+
+/* Audits that were not served. */
+uint64_t history_failed_audits(const struct history *h);
+
+/* Updates that were acknowledged and are not in the value of the last audit; ids without one are skipped. */
 uint64_t history_missing(const struct history *h);
 
 /* Updates that are in it although nobody made them: one has run twice. */
 uint64_t history_excess(const struct history *h);
 
-/* Ids for which two nodes of the callers read last from different processes. */
+/* Ids for which two nodes of the callers audited different processes, which were both there. */
 uint64_t history_disagreements(const struct history *h);
+
+/* Answers that no single counter could have given: with a value older than one that was answered before the call
+ * began, or with the value of another update. */
+uint64_t history_unlinearizable(const struct history *h);
+
+/* Answers with a value older than a checkpoint that was answered before the call began. */
+uint64_t history_below_saved(const struct history *h);
+
+/* Answers of a process although a newer one of its id had answered an update before the call began. */
+uint64_t history_superseded(const struct history *h);
+
+/* Updates that were refused, and that a later answer shows in the state all the same. */
+uint64_t history_false_refusals(const struct history *h);
+
+/* Casts that were handled twice, or after a later one to the same id. Sorts the casts. */
+uint64_t history_overtaken(struct history *h);
 
 /* ---- what is measured -------------------------------------------------------------------------------------------- */
 

@@ -187,7 +187,7 @@ static void updates_are_neither_lost_nor_made_twice(void **state)
         add_call(&h, 4, 5, MESH_ETIMEOUT); /* may have been made */
         add_call(&h, 6, 7, MESH_EBUSY);    /* was not */
         struct call_record *r = add_call(&h, 10, 11, MESH_OK);
-        r->kind = CALL_READ;
+        r->kind = CALL_AUDIT;
         r->value = cases[i].value;
         history_close(&h, NULL, 0);
         assert_int_equal(history_missing(&h), cases[i].missing);
@@ -211,21 +211,167 @@ static void calls_without_an_outcome_and_late_ones_are_counted(void **state)
     history_fini(&h);
 }
 
-static void callers_that_ask_different_processes_are_seen(void **state)
+/* first_until_ms: when the process ends that the first caller has asked. */
+static uint64_t disagreements_with(uint32_t first_until_ms)
 {
     struct history h;
-    (void)state;
     history_init(&h, IDS, 8);
-    live(&h, NODE_A, 1, 10, 0, 0);
+    live(&h, NODE_A, 1, 10, 0, first_until_ms);
     live(&h, NODE_B, 1, 11, 0, 0);
     for (uint8_t from = 0; from < 2; from++) {
         struct call_record *r = add_call(&h, 10, 20, MESH_OK);
-        r->kind = CALL_READ;
+        r->kind = CALL_AUDIT;
         r->from = from;
         answered_by(r, from == 0 ? NODE_A : NODE_B, 1, from == 0 ? 10 : 11);
     }
     history_close(&h, NULL, 0);
-    assert_int_equal(history_disagreements(&h), 1);
+    const uint64_t count = history_disagreements(&h);
+    history_fini(&h);
+    return count;
+}
+
+static void callers_that_ask_different_processes_are_seen(void **state)
+{
+    (void)state;
+    assert_int_equal(disagreements_with(0), 1);
+    assert_int_equal(disagreements_with(15), 0);
+}
+
+static struct call_record *add_answer(struct history *h, uint32_t from_ms, uint32_t until_ms, enum call_kind kind,
+                                      int64_t value)
+{
+    struct call_record *r = add_call(h, from_ms, until_ms, MESH_OK);
+    r->kind = (uint8_t)kind;
+    r->value = value;
+    return r;
+}
+
+static void calls_that_are_neither_served_nor_refused_in_time_are_stuck(void **state)
+{
+    struct history h;
+    (void)state;
+    history_init(&h, IDS, 8);
+    add_call(&h, 50, 5050, MESH_ETIMEOUT); /* before the time */
+    add_call(&h, 100, 200, MESH_OK);
+    add_call(&h, 100, 110, MESH_ENOQUORUM);
+    add_call(&h, 100, 201, MESH_OK);                           /* stuck */
+    add_call(&h, 100, 110, MESH_ELOST);                        /* likewise */
+    add_call(&h, 100, 0, MESH_OK);                             /* likewise */
+    add_call(&h, 950, 5950, MESH_ETIMEOUT)->kind = CALL_AUDIT; /* too near its end */
+    add_answer(&h, 960, 961, CALL_AUDIT, 0);
+    assert_int_equal(history_stuck(&h, MS(100), MS(1000), 100), 3);
+    assert_int_equal(history_failed_audits(&h), 1);
+    history_fini(&h);
+}
+
+/* After an update from 10 to 20 that gave 3, and beside one from 30 to 60 that gave 4. */
+static void answers_that_are_not_linearizable_are_seen(void **state)
+{
+    static const struct {
+        uint32_t from_ms;
+        enum call_kind kind;
+        int64_t value;
+        uint64_t wrong;
+    } cases[] = {{40, CALL_READ, 3, 0}, {40, CALL_READ, 4, 0}, {40, CALL_READ, 2, 1}, {61, CALL_READ, 3, 1},
+                 {40, CALL_ADD, 5, 0},  {40, CALL_ADD, 4, 1},  {61, CALL_ADD, 2, 1}};
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        struct history h;
+        history_init(&h, IDS, 8);
+        add_answer(&h, 10, 20, CALL_ADD, 3);
+        add_answer(&h, 30, 60, CALL_ADD, 4);
+        add_answer(&h, 35, 36, CALL_READ, 0)->id = 1;
+        add_answer(&h, cases[i].from_ms, 70, cases[i].kind, cases[i].value);
+        assert_int_equal(history_unlinearizable(&h), cases[i].wrong);
+        history_fini(&h);
+    }
+}
+
+static void a_read_bounds_later_reads(void **state)
+{
+    struct history h;
+    (void)state;
+    history_init(&h, IDS, 8);
+    add_call(&h, 0, 5000, MESH_ETIMEOUT);
+    add_answer(&h, 10, 20, CALL_READ, 1);
+    add_answer(&h, 30, 40, CALL_READ, 0);
+    assert_int_equal(history_unlinearizable(&h), 1);
+    history_fini(&h);
+}
+
+static void a_value_below_a_checkpoint_is_seen(void **state)
+{
+    struct history h;
+    (void)state;
+    history_init(&h, IDS, 8);
+    add_answer(&h, 10, 20, CALL_ADD_SAVED, 3);
+    add_answer(&h, 30, 40, CALL_ADD, 4);
+    add_answer(&h, 50, 60, CALL_READ, 3); /* the last update was not saved */
+    assert_int_equal(history_below_saved(&h), 0);
+    add_answer(&h, 70, 80, CALL_ADD, 3);
+    assert_int_equal(history_below_saved(&h), 1);
+    history_fini(&h);
+}
+
+static void an_answer_of_a_superseded_process_is_seen(void **state)
+{
+    struct history h;
+    (void)state;
+    history_init(&h, IDS, 8);
+    live(&h, NODE_A, 1, 10, 1, 0);
+    live(&h, NODE_B, 1, 11, 50, 0);
+    answered_by(add_answer(&h, 50, 51, CALL_READ, 0), NODE_B, 1, 11);
+    answered_by(add_answer(&h, 55, 90, CALL_ADD, 7), NODE_A, 1, 10); /* B has changed nothing yet */
+    answered_by(add_answer(&h, 60, 70, CALL_ADD, 1), NODE_B, 1, 11);
+    answered_by(add_answer(&h, 80, 91, CALL_READ, 7), NODE_A, 1, 10); /* superseded */
+    answered_by(add_answer(&h, 95, 96, CALL_READ, 1), NODE_B, 1, 11);
+    history_close(&h, NULL, 0);
+    assert_int_equal(history_superseded(&h), 1);
+    history_fini(&h);
+}
+
+static void a_refused_update_that_took_effect_is_seen(void **state)
+{
+    static const struct {
+        int error;
+        bool in_state;
+        uint64_t wrong;
+    } cases[] = {{MESH_ENOTSAVED, true, 1},
+                 {MESH_ENOQUORUM, true, 1},
+                 {MESH_ENOTSAVED, false, 0},
+                 {MESH_ELOST, true, 0},
+                 {MESH_OK, true, 0}};
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        struct history h;
+        history_init(&h, IDS, 8);
+        const uint32_t token = history_token(&h, add_call(&h, 0, 10, cases[i].error));
+        add_answer(&h, 20, 30, CALL_READ, 1)->previous = cases[i].in_state ? token : 0;
+        assert_int_equal(history_false_refusals(&h), cases[i].wrong);
+        history_fini(&h);
+    }
+}
+
+static void handle_cast(struct history *h, uint8_t node, uint32_t at_ms, const char *id, uint32_t cast)
+{
+    struct life_event e = {.at_ns = MS(at_ms), .number = cast, .kind = LIFE_CAST, .id_len = (uint8_t)strlen(id)};
+    memcpy(e.id, id, e.id_len);
+    history_lives(h, node, &e, 1);
+}
+
+static void casts_that_overtake_each_other_are_seen_across_nodes(void **state)
+{
+    struct history h;
+    (void)state;
+    history_init(&h, IDS, 8);
+    handle_cast(&h, NODE_B, 20, "accounts/0", 7);
+    handle_cast(&h, NODE_A, 10, "accounts/0", 3);
+    handle_cast(&h, NODE_A, 30, "accounts/1", 2);
+    assert_int_equal(history_overtaken(&h), 0);
+    handle_cast(&h, NODE_B, 21, "accounts/0", 5);
+    handle_cast(&h, NODE_B, 22, "accounts/0", 6);
+    handle_cast(&h, NODE_B, 31, "accounts/1", 2); /* twice */
+    assert_int_equal(history_overtaken(&h), 3);
     history_fini(&h);
 }
 
@@ -290,6 +436,13 @@ int main(void)
         cmocka_unit_test(updates_are_neither_lost_nor_made_twice),
         cmocka_unit_test(calls_without_an_outcome_and_late_ones_are_counted),
         cmocka_unit_test(callers_that_ask_different_processes_are_seen),
+        cmocka_unit_test(calls_that_are_neither_served_nor_refused_in_time_are_stuck),
+        cmocka_unit_test(answers_that_are_not_linearizable_are_seen),
+        cmocka_unit_test(a_read_bounds_later_reads),
+        cmocka_unit_test(a_value_below_a_checkpoint_is_seen),
+        cmocka_unit_test(an_answer_of_a_superseded_process_is_seen),
+        cmocka_unit_test(a_refused_update_that_took_effect_is_seen),
+        cmocka_unit_test(casts_that_overtake_each_other_are_seen_across_nodes),
         cmocka_unit_test(moves_are_counted_against_the_least),
         cmocka_unit_test(an_outage_is_the_longest_time_without_an_answer),
     };

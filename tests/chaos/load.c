@@ -10,9 +10,11 @@
 #include "base/log.h"
 
 enum {
-    TURN_NS = 1000000,    /* how often the generator looks what is due */
+    TURN_MS = 1, /* how often the generator looks what is due */
+    TURN_NS = TURN_MS * 1000000,
     LATE_NS = 200000000,  /* what is later than this is left out: the machine cannot do more */
     READS_OPEN_MAX = 256, /* when all values are read */
+    CAST_IDS = 32,        /* so few that each gets casts all through a move */
     OUTCOME_MS = LOAD_TIMEOUT_MS + 5000,
 };
 
@@ -21,13 +23,20 @@ struct pending {
     struct load *load;
     struct call_record *record; /* NULL: outside of the history */
     struct watch *watch;        /* NULL: of the round */
-    uint64_t token;
+    uint32_t token;
 };
 
 static void rest(uint64_t ns)
 {
     const struct timespec t = {(time_t)(ns / 1000000000), (long)(ns % 1000000000)};
     nanosleep(&t, NULL);
+}
+
+/* A fixed sequence, so that runs are alike. */
+uint32_t load_random(struct load *l)
+{
+    l->random = l->random * 6364136223846793005 + 1442695040888963407;
+    return (uint32_t)(l->random >> 33);
 }
 
 /* ---- ids --------------------------------------------------------------------------------------------------------- */
@@ -69,10 +78,8 @@ static void make_ids(struct load *l)
     for (uint32_t i = 0; i < l->id_count; i++)
         name_id(&l->ids[i], o->capabilities[i / o->ids], i,
                 (uint32_t)((uint64_t)(i % o->ids) * MESH_DEFAULT_SHARDS / o->ids));
-    uint64_t random = 0x9e3779b97f4a7c15; /* a fixed order, so that runs are alike */
     for (uint32_t i = 0; i < l->id_count; i++) {
-        random = random * 6364136223846793005 + 1442695040888963407;
-        const uint32_t at = (uint32_t)((random >> 33) % (i + 1));
+        const uint32_t at = load_random(l) % (i + 1);
         l->order[i] = l->order[at];
         l->order[at] = i;
     }
@@ -81,8 +88,9 @@ static void make_ids(struct load *l)
 void load_init(struct load *l, const struct load_options *options, const struct fleet *fleet)
 {
     char path[512];
-    *l = (struct load){.options = *options, .fleet = fleet};
+    *l = (struct load){.options = *options, .fleet = fleet, .random = 0x9e3779b97f4a7c15};
     make_ids(l);
+    direct_init(&l->direct, fleet, options->direct_rate);
     history_init(&l->history, l->id_count, options->calls_max);
     snprintf(path, sizeof path, "%s/load.log", fleet->folder);
     l->log = fopen(path, "ae");
@@ -123,7 +131,7 @@ static int connect_others(struct joining *j)
     const mesh_cluster_options options = {.size = sizeof options,
                                           .cookie = "chaos",
                                           .listen = host,
-                                          .epmd_port = f->stage->epmd_port,
+                                          .epmd_port = f->stage->epmd.port,
                                           .discovery = &discovery,
                                           .discovery_count = 1,
                                           .majority_of = j->load->fleet->majority_of};
@@ -133,8 +141,11 @@ static int connect_others(struct joining *j)
 static void *run_join(void *arg)
 {
     struct joining *j = arg;
-    const mesh_node_options options = {
-        .size = sizeof options, .name = j->member->name, .log = write_log, .log_context = j->load->log};
+    const mesh_node_options options = {.size = sizeof options,
+                                       .name = j->member->name,
+                                       .workers = j->load->fleet->workers,
+                                       .log = write_log,
+                                       .log_context = j->load->log};
     if (stage_enter(j->load->fleet->stage, j->member->machine) != 0 || mesh_node_start(&options, &j->node) != MESH_OK)
         return NULL;
     j->done = connect_others(j) == MESH_OK;
@@ -157,12 +168,55 @@ bool load_join(struct load *l, size_t member)
 
 /* ---- calls ------------------------------------------------------------------------------------------------------- */
 
+const char *load_operation(enum call_kind kind)
+{
+    static const char *const operations[] = {[CALL_ADD] = "add",
+                                             [CALL_ADD_SAVED] = "add_saved",
+                                             [CALL_ADD_DEFERRED] = "add_deferred",
+                                             [CALL_READ] = "read",
+                                             [CALL_AUDIT] = "read"};
+    return operations[kind];
+}
+
+enum call_kind load_choose_kind(struct load *l)
+{
+    if (atomic_load(&l->checkpoints))
+        return CALL_ADD_SAVED;
+    if (load_random(l) % 100 < l->options.read_percent)
+        return CALL_READ;
+    return load_random(l) % 100 < l->options.deferred_percent ? CALL_ADD_DEFERRED : CALL_ADD;
+}
+
+struct call_record *load_record_start(struct load *l, uint32_t id, uint8_t from, enum call_kind kind)
+{
+    struct call_record *r = history_call(&l->history, clock_now_ns());
+    if (r == NULL)
+        return NULL;
+    r->id = id;
+    r->from = from;
+    r->kind = (uint8_t)kind;
+    atomic_fetch_add(&l->open, 1);
+    return r;
+}
+
+/* r: NULL for a call outside of the history. */
+void load_record_outcome(struct load *l, struct call_record *r, int error)
+{
+    if (r != NULL) {
+        r->error = (uint16_t)error;
+        /* Release: pairs with the acquire in call_end_ns. */
+        atomic_store_explicit(&r->end_ns, clock_now_ns(), memory_order_release);
+    }
+    atomic_fetch_add(error == MESH_OK ? &l->answered : &l->failed, 1);
+    atomic_fetch_sub(&l->open, 1); /* last: load_end waits for it */
+}
+
 static void write_answer(struct call_record *r, const struct pending *p, mesh_term value)
 {
     mesh_bytes node;
-    uint64_t token;
-    if (mesh_match(value, "{:ok, ~i, ~u, ~u, ~b, ~u}", &r->value, &r->activation, &r->epoch, &node, &token) ==
-            MESH_OK &&
+    uint32_t token;
+    if (mesh_match(value, "{:ok, ~i, ~u, ~u, ~b, ~u, ~u}", &r->value, &r->activation, &r->epoch, &node, &token,
+                   &r->previous) == MESH_OK &&
         token == p->token)
         r->node = fleet_find(p->load->fleet, node);
     else
@@ -173,21 +227,15 @@ static void finish(struct pending *p, int error, const mesh_result *result)
 {
     struct load *l = p->load;
     struct call_record *r = p->record;
-    const uint64_t now = clock_now_ns();
-    if (r != NULL) {
-        r->error = (uint16_t)error;
-        if (error == MESH_OK)
-            write_answer(r, p, result->value);
-        /* Release: pairs with the acquire in history.c. */
-        atomic_store_explicit(&r->end_ns, now, memory_order_release);
-    }
-    atomic_fetch_add(error == MESH_OK ? &l->answered : &l->failed, 1);
-    if (p->watch != NULL) {
-        atomic_store(&p->watch->due_ns, now + (uint64_t)l->options.pause_ms * 1000000);
-        atomic_store(&p->watch->busy, false);
-    }
+    struct watch *watch = p->watch;
+    if (r != NULL && error == MESH_OK)
+        write_answer(r, p, result->value);
     free(p);
-    atomic_fetch_sub(&l->open, 1); /* last: load_end waits for it */
+    load_record_outcome(l, r, error);
+    if (watch != NULL) { /* afterwards: the calls of a watch follow each other in the history */
+        atomic_store(&watch->due_ns, clock_now_ns() + (uint64_t)l->options.pause_ms * 1000000);
+        atomic_store(&watch->busy, false);
+    }
 }
 
 static void on_done(void *context, int error, const mesh_result *result)
@@ -195,22 +243,25 @@ static void on_done(void *context, int error, const mesh_result *result)
     finish(context, error, result);
 }
 
-static void call(struct load *l, struct call_record *r, uint32_t id, uint8_t from, enum call_kind kind,
-                 struct watch *watch)
+static mesh_request request_for(const struct load *l, uint32_t id)
+{
+    return (mesh_request){.module = "Account",
+                          .capability = l->ids[id].capability,
+                          .id = mesh_str(l->ids[id].name),
+                          .timeout_ms = LOAD_TIMEOUT_MS};
+}
+
+/* Makes a call that is counted as open. r: NULL for a read outside of the history. */
+static void call(struct load *l, struct call_record *r, uint32_t id, uint8_t from, struct watch *watch)
 {
     struct pending *p = must_calloc(1, sizeof *p);
     mesh_buf message;
     *p = (struct pending){.load = l, .record = r, .watch = watch};
-    p->token = r != NULL ? (uint64_t)(r - l->history.calls) : UINT32_MAX;
+    p->token = r != NULL ? history_token(&l->history, r) : 0;
     mesh_buf_init(&message);
-    int error = kind == CALL_READ ? mesh_build(&message, "{:read, ~u}", p->token)
-                                  : mesh_build(&message, "{:add, 1, ~u}", p->token);
-    const mesh_request request = {.module = "Account",
-                                  .capability = l->ids[id].capability,
-                                  .id = mesh_str(l->ids[id].name),
-                                  .payload = mesh_buf_term(&message),
-                                  .timeout_ms = LOAD_TIMEOUT_MS};
-    atomic_fetch_add(&l->open, 1);
+    int error = mesh_build(&message, "{~a, ~u}", load_operation(r != NULL ? r->kind : CALL_READ), p->token);
+    mesh_request request = request_for(l, id);
+    request.payload = mesh_buf_term(&message);
     error = error ? error : mesh_call_async(l->nodes[from], &request, on_done, p);
     mesh_buf_fini(&message);
     if (error)
@@ -220,14 +271,11 @@ static void call(struct load *l, struct call_record *r, uint32_t id, uint8_t fro
 /* A call that is in the history. False: that is full. */
 static bool recorded(struct load *l, uint32_t id, uint8_t from, enum call_kind kind, struct watch *watch)
 {
-    struct call_record *r = history_call(&l->history, clock_now_ns());
+    struct call_record *r = load_record_start(l, id, from, kind);
     if (r == NULL)
         return false;
-    r->id = id;
-    r->from = from;
-    r->kind = (uint8_t)kind;
     r->watch = watch != NULL ? (uint16_t)(watch - l->watches) : NO_WATCH;
-    call(l, r, id, from, kind, watch);
+    call(l, r, id, from, watch);
     return true;
 }
 
@@ -240,30 +288,48 @@ static bool call_watched(struct load *l)
         if (atomic_load(&w->busy) || atomic_load(&w->due_ns) > clock_now_ns())
             continue;
         atomic_store(&w->busy, true);
-        if (!recorded(l, w->id, w->from, CALL_ADD, w))
+        const enum call_kind kind = load_choose_kind(l); /* a deferred reply would count as an outage */
+        if (!recorded(l, w->id, w->from, kind == CALL_ADD_DEFERRED ? CALL_ADD : kind, w))
             return false;
     }
     return true;
 }
 
+/* Whether another event is due, of `rate` a second. *due_ns: when the next one is. */
+static bool is_due(uint64_t *due_ns, uint32_t rate, uint64_t now_ns)
+{
+    if (rate == 0 || *due_ns > now_ns)
+        return false;
+    *due_ns = (now_ns > *due_ns + LATE_NS ? now_ns : *due_ns) + 1000000000 / rate;
+    return true;
+}
+
+/* A cast that is refused leaves a gap in the numbers, which breaks no order. */
+static void cast(struct load *l)
+{
+    const mesh_request to = request_for(l, l->order[l->casts % CAST_IDS % l->id_count]);
+    l->casts++;
+    (void)mesh_castf(l->nodes[0], &to, "~u", l->casts);
+}
+
 static void *generate(void *arg)
 {
     struct load *l = arg;
-    const uint64_t period_ns = 1000000000 / l->options.rate;
-    uint64_t due_ns = clock_now_ns(), last_ns = due_ns;
+    uint64_t last_ns = clock_now_ns(), call_due_ns = last_ns, cast_due_ns = last_ns;
     for (uint64_t n = 0; !atomic_load(&l->ends);) {
         const uint64_t now = clock_now_ns();
         if (now - last_ns > l->stall_ns)
             l->stall_ns = now - last_ns;
         last_ns = now;
-        if (now > due_ns + LATE_NS)
-            due_ns = now;
-        for (; due_ns <= now; due_ns += period_ns, n++)
-            if (!recorded(l, l->order[n % l->id_count], (uint8_t)(n / l->id_count % l->node_count), CALL_ADD, NULL))
+        for (; is_due(&call_due_ns, l->options.rate, now); n++)
+            if (!recorded(l, l->order[n % l->id_count], (uint8_t)(n / l->id_count % l->node_count), load_choose_kind(l),
+                          NULL))
                 return NULL;
-        if (!call_watched(l))
+        while (is_due(&cast_due_ns, l->options.cast_rate, now))
+            cast(l);
+        if (!call_watched(l) || !direct_start(l))
             return NULL;
-        rest(TURN_NS);
+        direct_receive(l, TURN_MS);
     }
     return NULL;
 }
@@ -302,10 +368,12 @@ static void read_all(struct load *l, bool in_history)
     for (size_t from = 0; from < l->node_count; from++) {
         for (uint32_t id = 0; id < l->id_count; id++) {
             await_open(l, READS_OPEN_MAX, OUTCOME_MS);
-            if (in_history)
-                (void)recorded(l, id, (uint8_t)from, CALL_READ, NULL);
-            else
-                call(l, NULL, id, (uint8_t)from, CALL_READ, NULL);
+            if (in_history) {
+                (void)recorded(l, id, (uint8_t)from, CALL_AUDIT, NULL);
+            } else {
+                atomic_fetch_add(&l->open, 1);
+                call(l, NULL, id, (uint8_t)from, NULL);
+            }
         }
     }
     await_open(l, 0, OUTCOME_MS);
@@ -336,7 +404,9 @@ void load_end(struct load *l)
     atomic_store(&l->ends, true);
     pthread_join(l->thread, NULL);
     l->running = false;
-    await_open(l, 0, OUTCOME_MS);
+    for (const uint64_t until_ns = clock_now_ns() + (uint64_t)OUTCOME_MS * 1000000;
+         atomic_load(&l->open) > 0 && clock_now_ns() < until_ns;)
+        direct_receive(l, TURN_MS);
     read_all(l, true);
 }
 
@@ -347,6 +417,7 @@ void load_fini(struct load *l)
         pthread_join(l->thread, NULL);
     for (size_t i = 0; i < l->node_count; i++)
         (void)mesh_node_stop(l->nodes[i]); /* one that is stuck has logged it; the program ends soon */
+    direct_fini(&l->direct);
     if (l->log != NULL)
         fclose(l->log);
     history_fini(&l->history);

@@ -3,7 +3,8 @@
  *
  * Two kinds of calls: the round goes through all ids, in a fixed order, `rate` a second, so that each process is called
  * every few seconds; and some ids are watched: called again and again, each call after the answer of the one before, so
- * that a time without answers is seen to a few milliseconds. Every call is in the history. */
+ * that a time without answers is seen to a few milliseconds. The same thread makes the direct calls (direct.h), and
+ * casts rising numbers to a few ids from the first node. Every call is in the history. */
 #ifndef CHAOS_LOAD_H
 #define CHAOS_LOAD_H
 
@@ -15,6 +16,7 @@
 
 #include <mesh.h>
 
+#include "direct.h"
 #include "fleet.h"
 #include "history.h"
 
@@ -31,6 +33,10 @@ struct load_options {
     uint32_t rate;                   /* calls a second of the round */
     uint32_t watches;                /* ids that are watched, for each node */
     uint32_t pause_ms;               /* between two calls of a watch */
+    uint32_t direct_rate;            /* direct calls a second, at all nodes together */
+    uint32_t cast_rate;              /* casts a second */
+    uint32_t read_percent;           /* of all calls */
+    uint32_t deferred_percent;       /* of the updates */
     size_t calls_max;                /* in the history; the load ends there */
 };
 
@@ -58,6 +64,11 @@ struct load {
     uint32_t watch_ids[LOAD_WATCHES_MAX];
     size_t watch_count;
 
+    struct direct direct;
+    uint64_t random;          /* the generator's */
+    uint32_t casts;           /* sent */
+    _Atomic bool checkpoints; /* updates are CALL_ADD_SAVED; any thread sets it */
+
     pthread_t thread;
     bool running;
     _Atomic bool ends;
@@ -82,5 +93,17 @@ void load_end(struct load *l);
 
 /* Stops the nodes and frees all. */
 void load_fini(struct load *l);
+
+/* ---- for direct.c, on the generator's thread --------------------------------------------------------------------- */
+
+uint32_t load_random(struct load *l);
+enum call_kind load_choose_kind(struct load *l);
+
+/* The atom that asks an account for a kind of call. */
+const char *load_operation(enum call_kind kind);
+
+/* Records a call that starts now; NULL: the history is full. load_record_outcome, on any thread, ends it. */
+struct call_record *load_record_start(struct load *l, uint32_t id, uint8_t from, enum call_kind kind);
+void load_record_outcome(struct load *l, struct call_record *r, int error);
 
 #endif

@@ -1,9 +1,10 @@
 /* Plays scenarios with real nodes, and says whether what is promised was kept.
  *
- *   mesh_chaos --mesh PROGRAM --module FILE [--durable FILE] --out FOLDER [--brief] [--untimed] [SCENARIO...]
+ *   mesh_chaos --mesh PROGRAM --module FILE [--durable FILE] [--clock FILE] --out FOLDER [--brief] [--untimed]
+ *              [SCENARIO...]
  *
- * The modules are built of account.c. Without the durable one, or without PostgreSQL, the scenarios with a store are
- * left out.
+ * The modules are built of account.c, and the clock of wall_clock.c. A scenario is left out if it lacks one of them, or
+ * PostgreSQL. MESH_TEST_WORKERS gives every node that many workers; without it, MESH_TEST_SEED and the scenario choose.
  *
  * Writes FOLDER/report.jsonl, a line for each scenario, and keeps what the nodes logged in a folder for each. Exits
  * with 0 when all was kept, 1 when not or when a scenario could not be played (--brief does without those that are not
@@ -22,7 +23,7 @@
 #include "report.h"
 #include "scenarios.h"
 
-enum { SCENARIOS_MAX = 32, TURNS_MAX = 3, DISTURBED_MS = 1000 };
+enum { SCENARIOS_MAX = 64, TURNS_MAX = 3, DISTURBED_MS = 1000 };
 
 struct wishes {
     struct run_options options;
@@ -33,7 +34,8 @@ struct wishes {
 static bool misuse(const char *what, const char *word)
 {
     fprintf(stderr,
-            "chaos: %s: %s\nusage: mesh_chaos --mesh PROGRAM --module FILE [--durable FILE] --out FOLDER [--brief] "
+            "chaos: %s: %s\nusage: mesh_chaos --mesh PROGRAM --module FILE [--durable FILE] [--clock FILE] --out "
+            "FOLDER [--brief] "
             "[--untimed] [SCENARIO...]\n",
             what, word);
     return false;
@@ -68,6 +70,8 @@ static bool read_words(struct wishes *w, int argc, char **argv)
             value = &w->options.module;
         else if (strcmp(arg.flag, "durable") == 0)
             value = &w->options.durable;
+        else if (strcmp(arg.flag, "clock") == 0)
+            value = &w->options.clock;
         else if (strcmp(arg.flag, "out") == 0)
             value = &w->options.folder;
         else if (strcmp(arg.flag, "brief") == 0)
@@ -110,18 +114,27 @@ static void play(const struct scenario *s, const struct run_options *options, st
     }
 }
 
+/* What a scenario needs and does not have; NULL: nothing. */
+static const char *lack_of(const struct scenario *s, const struct run_options *options)
+{
+    if (!stage_possible(s->network))
+        return s->network == STAGE_ROUTED ? "root and /dev/net/tun" : "root, for network namespaces";
+    if (s->store != SCENARIO_IN_MEMORY && !database_is_possible())
+        return "PostgreSQL";
+    if (s->store == SCENARIO_DURABLE && options->durable == NULL)
+        return "--durable";
+    return s->steps_clock && options->clock == NULL ? "--clock" : NULL;
+}
+
 /* One after the other; returns how many there is a report of. Those that are not possible here are left out. */
 static size_t play_all(const struct wishes *w, struct report *reports, FILE *lines)
 {
     size_t count = 0;
     for (size_t i = 0; i < w->count; i++) {
         const struct scenario *s = w->chosen[i];
-        if (s->apart && !stage_possible()) {
-            fprintf(stderr, "chaos: %s is left out: network namespaces need root\n", s->name);
-            continue;
-        }
-        if (s->stored && (w->options.durable == NULL || !database_is_possible())) {
-            fprintf(stderr, "chaos: %s is left out: it needs PostgreSQL, and --durable\n", s->name);
+        const char *lack = lack_of(s, &w->options);
+        if (lack != NULL) {
+            fprintf(stderr, "chaos: %s is left out: it needs %s\n", s->name, lack);
             continue;
         }
         fprintf(stderr, "[%zu/%zu] %s: %s\n", i + 1, w->count, s->name, s->about);

@@ -9,21 +9,52 @@
 #include "base/alloc.h"
 #include "cli/columns.h"
 
-enum { STORY_LINES_MAX = 10000 };
+enum { STORY_LINES_MAX = 10000, PROMPT_MS = 2000 };
 
 /* ---- counting ---------------------------------------------------------------------------------------------------- */
 
-static void count_calls(struct report *p, const struct history *h)
+static void count_calls(struct report *p, const struct run *run)
 {
+    const struct history *h = &run->load.history;
     p->calls = h->call_count;
+    p->casts = h->cast_count;
     p->unanswered = history_unanswered(h);
     for (size_t i = 0; i < h->call_count; i++) {
         const struct call_record *r = &h->calls[i];
-        if (atomic_load_explicit(&r->end_ns, memory_order_acquire) == 0 || r->error == MESH_OK)
+        p->direct += call_succeeded(r) && !run->fleet.nodes[r->from].here;
+        if (call_end_ns(r) == 0 || r->error == MESH_OK || r->node_left)
             continue;
         p->failed[r->error < REPORT_ERRORS ? r->error : 0]++; /* MESH_OK's place: one that is not known */
         p->failed_all++;
     }
+}
+
+static void count_in_calms(struct report *p, const struct run *r)
+{
+    const struct history *h = &r->load.history;
+    for (const struct calm *c = r->calms; c < r->calms + r->calm_count; c++) {
+        if (p->scenario->promise.prompt && c->from_ns > c->since_ns) /* after a fault */
+            p->stuck += history_stuck(h, c->from_ns, c->until_ns, PROMPT_MS);
+        if (c->may_double)
+            continue;
+        p->doubled += history_doubled(h, c->from_ns, c->until_ns);
+        p->stale += history_stale(h, c->from_ns, c->until_ns);
+        const uint64_t until_ns = history_doubled_until(h, c->since_ns, c->until_ns);
+        if (until_ns > 0 && (double)(until_ns - c->since_ns) / 1e6 > p->doubled_ms)
+            p->doubled_ms = (double)(until_ns - c->since_ns) / 1e6;
+    }
+}
+
+/* The checks that hold in some scenarios only. */
+static void count_promised(struct report *p, struct history *h)
+{
+    const struct promise *promise = &p->scenario->promise;
+    p->missing = promise->none_failed || promise->none_missing ? history_missing(h) : 0;
+    p->unlinearizable = promise->linearizable ? history_unlinearizable(h) : 0;
+    p->overtaken = promise->casts_in_order ? history_overtaken(h) : 0;
+    p->below_saved = promise->checkpoints_stay ? history_below_saved(h) : 0;
+    p->superseded = promise->never_superseded ? history_superseded(h) : 0;
+    p->stuck += promise->prompt ? history_failed_audits(h) : 0;
 }
 
 static int compare_times(const void *a, const void *b)
@@ -92,6 +123,16 @@ static void judge(struct report *p, bool timed)
     expect_none(p, p->disagreements, "ids whose callers ask different processes");
     expect_none(p, p->faults, "programs that ended as they should not");
     expect_none(p, p->missing, "updates lost");
+    expect_none(p, p->false_refusals, "refused updates that took effect");
+    expect_none(p, p->unlinearizable, "answers that are not linearizable");
+    expect_none(p, p->overtaken, "casts out of order");
+    expect_none(p, p->below_saved, "answers behind a checkpoint");
+    expect_none(p, p->superseded, "answers of superseded processes");
+    expect_none(p, p->stuck, "calls neither served nor refused in time");
+    if (promise->casts_in_order && p->casts == 0)
+        break_promise(p, "no cast was handled");
+    if (p->direct == 0)
+        break_promise(p, "no direct call was answered");
     if (promise->none_failed)
         expect_none(p, p->failed_all, "calls failed");
     if (promise->minority_refuses && p->failed[MESH_ENOQUORUM] == 0)
@@ -108,21 +149,20 @@ static void judge(struct report *p, bool timed)
 void report_make(struct report *p, const struct scenario *s, struct run *r, bool played)
 {
     struct history *h = &r->load.history;
-    *p = (struct report){.scenario = s, .played = played};
+    *p = (struct report){.scenario = s, .played = played, .workers = r->fleet.workers};
+    if (h->calls == NULL) {
+        break_promise(p, "it could not be set up");
+        return;
+    }
     if (!fleet_lives(&r->fleet, h))
         p->played = false;
     history_close(h, r->fleet.deaths, r->fleet.death_count);
-    count_calls(p, h);
+    count_calls(p, r);
     if (h->call_count == h->calls_max)
         p->played = false; /* the load has ended before the scenario */
-    for (size_t i = 0; i < r->calm_count; i++) {
-        p->doubled += history_doubled(h, r->calms[i].from_ns, r->calms[i].until_ns);
-        p->stale += history_stale(h, r->calms[i].from_ns, r->calms[i].until_ns);
-        const uint64_t until_ns = history_doubled_until(h, r->calms[i].since_ns, r->calms[i].until_ns);
-        if (until_ns > 0 && (double)(until_ns - r->calms[i].since_ns) / 1e6 > p->doubled_ms)
-            p->doubled_ms = (double)(until_ns - r->calms[i].since_ns) / 1e6;
-    }
-    p->missing = s->promise.none_failed || s->promise.none_missing ? history_missing(h) : 0;
+    count_in_calms(p, r);
+    count_promised(p, h);
+    p->false_refusals = history_false_refusals(h);
     p->excess = history_excess(h);
     p->contradictions = history_contradictions(h);
     p->disagreements = history_disagreements(h);
@@ -155,8 +195,15 @@ static void write_failed(const struct report *p, FILE *to)
 
 void report_json(const struct report *p, FILE *to)
 {
-    fprintf(to, "{\"scenario\":\"%s\",\"calls\":%" PRIu64 ",\"failed\":", p->scenario->name, p->calls);
+    fprintf(to,
+            "{\"scenario\":\"%s\",\"workers\":%" PRIu32 ",\"calls\":%" PRIu64 ",\"direct\":%" PRIu64
+            ",\"casts\":%" PRIu64 ",\"failed\":",
+            p->scenario->name, p->workers, p->calls, p->direct, p->casts);
     write_failed(p, to);
+    fprintf(to,
+            ",\"false_refusals\":%" PRIu64 ",\"unlinearizable\":%" PRIu64 ",\"overtaken\":%" PRIu64
+            ",\"below_saved\":%" PRIu64 ",\"superseded\":%" PRIu64 ",\"stuck\":%" PRIu64,
+            p->false_refusals, p->unlinearizable, p->overtaken, p->below_saved, p->superseded, p->stuck);
     fprintf(to,
             ",\"lost\":%" PRIu64 ",\"doubled\":%" PRIu64 ",\"moved_ratio\":%.3f,\"outage_ms_p99\":%.1f"
             ",\"outage_ms_p50\":%.1f,\"outages\":%zu,\"moved\":%" PRIu64 ",\"moved_least\":%" PRIu64
@@ -194,7 +241,7 @@ void report_story(const struct run *r)
     size_t lines = 0;
     for (size_t i = 0; i < h->call_count && lines < STORY_LINES_MAX; i++) {
         const struct call_record *c = &h->calls[i];
-        const uint64_t end = atomic_load_explicit(&c->end_ns, memory_order_acquire);
+        const uint64_t end = call_end_ns(c);
         if (end != 0 && c->error == MESH_OK)
             continue;
         fprintf(to, "%s\t%.3f\t%.3f\t%s\t%s\n", end != 0 ? kind_of(c->error) : "no outcome", since(r, c->start_ns),
@@ -221,13 +268,14 @@ static void put_ratio(struct columns *table, const struct report *p)
 
 void report_table(const struct report *reports, size_t count, FILE *to)
 {
-    static const char *const headings[] = {"scenario",      "calls",      "failed",      "lost",
-                                           "doubled",       "doubled_ms", "moved_ratio", "outage_p50_ms",
-                                           "outage_p99_ms", "stall_ms",   "result"};
+    static const char *const headings[] = {"scenario",      "workers",       "calls",      "failed",
+                                           "lost",          "doubled",       "doubled_ms", "moved_ratio",
+                                           "outage_p50_ms", "outage_p99_ms", "stall_ms",   "result"};
     struct columns *table = columns_create(headings, sizeof headings / sizeof headings[0]);
     for (size_t i = 0; i < count; i++) {
         const struct report *p = &reports[i];
         columns_text(table, mesh_str(p->scenario->name));
+        columns_number(table, p->workers);
         columns_number(table, (int64_t)p->calls);
         columns_number(table, (int64_t)p->failed_all);
         columns_number(table, (int64_t)(p->unanswered + p->missing));
@@ -243,5 +291,6 @@ void report_table(const struct report *reports, size_t count, FILE *to)
     columns_destroy(table);
     for (size_t i = 0; i < count; i++)
         if (reports[i].broken[0] != '\0')
-            fprintf(to, "%s: %s\n", reports[i].scenario->name, reports[i].broken);
+            fprintf(to, "%s (MESH_TEST_WORKERS=%" PRIu32 "): %s\n", reports[i].scenario->name, reports[i].workers,
+                    reports[i].broken);
 }

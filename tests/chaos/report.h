@@ -24,11 +24,15 @@ enum report_error {
 struct report {
     const struct scenario *scenario;
     bool played;
+    uint32_t workers; /* of each node */
     uint64_t calls, failed[REPORT_ERRORS], failed_all;
     uint64_t unanswered; /* calls without an outcome */
     uint64_t missing;    /* updates that were acknowledged and are not there; counted where none may be */
     uint64_t doubled, stale, excess, contradictions, disagreements, late;
-    uint64_t faults; /* programs that ended by themselves */
+    uint64_t false_refusals;
+    uint64_t unlinearizable, overtaken, below_saved, superseded, stuck; /* counted where none may be */
+    uint64_t casts, direct; /* that were handled; direct calls that were answered */
+    uint64_t faults;        /* programs that ended by themselves */
     struct moves moves;
     size_t outages;                      /* how many were measured */
     double outage_ms_p50, outage_ms_p99; /* 0: none */

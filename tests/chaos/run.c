@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "workers.h"
 
 enum { LOOK_NS = 100000000 };
 
@@ -33,19 +34,40 @@ bool run_folder(struct run *r)
     return true;
 }
 
-bool run_init(struct run *r, const struct run_options *options, const char *title, bool apart, size_t machines)
+uint32_t run_seed(void)
+{
+    const char *text = getenv("MESH_TEST_SEED");
+    return text != NULL ? (uint32_t)strtoul(text, NULL, 10) : 0;
+}
+
+uint32_t run_workers(size_t variant)
+{
+    static const uint32_t choices[] = {1, 2, 3, 8, 32};
+    return workers_or(choices[(variant + run_seed()) % (sizeof choices / sizeof choices[0])]);
+}
+
+bool run_init(struct run *r, const struct run_options *options, const char *title, enum stage_network network,
+              size_t machines, uint32_t workers)
 {
     *r = (struct run){.options = options, .title = title};
     snprintf(r->folder, sizeof r->folder, "%s/%s", options->folder, title);
     progress_init(&r->progress, stderr);
     fleet_init(&r->fleet, &r->stage, options->program, options->module, r->folder);
-    return stage_init(&r->stage, apart, machines);
+    r->fleet.workers = workers;
+    r->fleet.clock = options->clock;
+    return stage_init(&r->stage, network, machines);
 }
 
-bool run_database(struct run *r, enum database_way way)
+/* The nodes reach it through the router if there is one, and else through a pool if that is installed. */
+bool run_database(struct run *r)
 {
-    r->fleet.module = r->options->durable;
-    r->fleet.store = database_make(&r->database, false) ? database_address(&r->database, way) : NULL;
+    struct database *d = &r->database;
+    if (!database_make(d, false))
+        return false;
+    if (r->stage.router != NULL)
+        r->fleet.store = database_listen(d, STAGE_OWN_HOST);
+    else
+        r->fleet.store = database_address(d, database_can_pool() ? DATABASE_BY_TRANSACTION : DATABASE_ITSELF);
     return r->fleet.store != NULL;
 }
 
@@ -111,12 +133,13 @@ void run_settled(struct run *r)
     r->changing = false;
 }
 
-void run_calm_begins(struct run *r, uint32_t after_ms)
+struct calm *run_calm_begins(struct run *r, uint32_t after_ms)
 {
     if (r->calm_count == RUN_CHANGES_MAX)
         abort();
     const uint64_t now = clock_now_ns();
-    r->calms[r->calm_count++] = (struct calm){now, now + (uint64_t)after_ms * 1000000, UINT64_MAX};
+    r->calms[r->calm_count] = (struct calm){now, now + (uint64_t)after_ms * 1000000, UINT64_MAX, false};
+    return &r->calms[r->calm_count++];
 }
 
 void run_calm_ends(struct run *r)

@@ -15,14 +15,16 @@ enum { RUN_CHANGES_MAX = 256, RUN_FOLDER_SIZE = 256 };
 struct run_options {
     const char *program, *module; /* of `mesh`, and of the shared object with accounts */
     const char *durable;          /* … and of that with durable ones; NULL: they are not played with */
+    const char *clock;            /* the library of wall_clock.h; NULL: no clock is stepped */
     const char *folder;           /* where each scenario has a folder */
     bool brief;                   /* fewer nodes, rounds and ids */
     bool timed;                   /* what took too long is a failure */
 };
 
-/* A time in which nothing was done to the cluster, since_ns; from from_ns on nothing may be doubled. */
+/* A time in which nothing was done to the cluster, since_ns; from from_ns on it has to have settled. */
 struct calm {
     uint64_t since_ns, from_ns, until_ns;
+    bool may_double; /* nodes that cannot reach each other may both serve */
 };
 
 struct run {
@@ -30,10 +32,11 @@ struct run {
     char folder[RUN_FOLDER_SIZE];
     struct stage stage;
     struct fleet fleet;
-    struct database database; /* where durable accounts are; folder "": there is none */
+    struct database database; /* the nodes' store; folder "": there is none */
     struct load load;
     struct progress progress;
     const char *title;
+    bool quick;           /* phases are short */
     uint32_t step, steps; /* for the bar */
 
     struct change changes[RUN_CHANGES_MAX];
@@ -43,10 +46,18 @@ struct run {
     size_t calm_count;
 };
 
-/* The beginnings: of all; of a database for durable accounts; of the folder, when all nodes are known; of the callers,
+/* MESH_TEST_SEED, or 0. */
+uint32_t run_seed(void);
+
+/* The workers of each node: MESH_TEST_WORKERS, or else one of 1, 2, 3, 8 and 32, in turn as variant or the seed grows.
+ */
+uint32_t run_workers(size_t variant);
+
+/* The beginnings: of all; of a database; of the folder, when all nodes are known; of the callers,
  * which join. False: stderr says why; run_fini all the same. */
-bool run_init(struct run *r, const struct run_options *options, const char *title, bool apart, size_t machines);
-bool run_database(struct run *r, enum database_way way);
+bool run_init(struct run *r, const struct run_options *options, const char *title, enum stage_network network,
+              size_t machines, uint32_t workers);
+bool run_database(struct run *r);
 bool run_folder(struct run *r);
 bool run_load(struct run *r, const struct load_options *load);
 void run_fini(struct run *r);
@@ -61,8 +72,8 @@ void run_change_from(struct run *r, enum change_kind kind, size_t node, uint64_t
 /* The cluster has settled: the last change has ended. */
 void run_settled(struct run *r);
 
-/* From after_ms on, until run_calm_ends, nothing may be doubled. */
-void run_calm_begins(struct run *r, uint32_t after_ms);
+/* The cluster has to have settled from after_ms on, until run_calm_ends. */
+struct calm *run_calm_begins(struct run *r, uint32_t after_ms);
 void run_calm_ends(struct run *r);
 
 #endif

@@ -4,12 +4,17 @@
 
 #include "run.h"
 
-/* In all of them: every call has an outcome, no update runs twice, no answer contradicts the lives, no program ends by
- * itself, and nothing is doubled from 5 s after a fault on. */
+/* In all of them: every call has an outcome, no update runs twice, no refused update takes effect, no answer
+ * contradicts the lives, no program ends by itself, and nothing is doubled from 5 s after a fault on. */
 struct promise {
-    bool none_missing;      /* no update that was acknowledged is missing afterwards, whatever has failed */
-    bool none_failed;       /* no call fails; and the same */
-    bool never_doubled;     /* also in the 5 s after it */
+    bool none_missing;     /* no update that was acknowledged is missing afterwards, whatever has failed */
+    bool none_failed;      /* no call fails; and the same */
+    bool never_doubled;    /* also in the 5 s after it */
+    bool linearizable;     /* reads and updates are those of a single counter */
+    bool casts_in_order;   /* the load casts, and no cast overtakes another */
+    bool checkpoints_stay; /* no answer falls behind a checkpoint */
+    bool never_superseded; /* no process answers after its successor has answered an update */
+    bool prompt; /* from 5 s after a fault on, every call is served or refused within 2 s, and at the end served */
     bool minority_refuses;  /* while nodes are cut from each other, those that are too few refuse */
     double moved_ratio_max; /* 0: not promised */
     double outage_ms_max;   /* of 99 in 100; 0: not promised */
@@ -22,13 +27,19 @@ struct extent {
     uint32_t steps;
 };
 
+/* Where the states of the accounts are. All nodes share one PostgreSQL. */
+enum scenario_store { SCENARIO_IN_MEMORY, SCENARIO_SNAPSHOTS, SCENARIO_DURABLE };
+
 struct scenario {
     const char *name;
     const char *about;
-    bool apart;     /* each node on a machine of its own */
-    bool stored;    /* the accounts are durable, in a PostgreSQL that all nodes share, behind a pool if there is one */
-    bool majority;  /* the policy is `majority` of all nodes, not `available` */
-    size_t callers; /* nodes that call: 1 or 2 */
+    enum stage_network network;
+    enum scenario_store store;
+    bool quick;       /* it has the short phases and the light load of --brief in any case */
+    bool hot;         /* the load mostly reads a few ids, and the first side of a partition shares a machine */
+    bool steps_clock; /* of the first node */
+    bool majority;    /* the policy is `majority` of all nodes, not `available` */
+    size_t callers;   /* nodes that call: 1 or 2 */
     struct extent whole, brief; /* brief without nodes: it is played whole, and only when it is asked for */
     struct promise promise;
     bool (*play)(struct run *r); /* under load. False: stderr says why */

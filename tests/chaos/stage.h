@@ -1,8 +1,8 @@
 /* Where nodes run: all on this machine's loopback, or each on a machine of its own, which is a network namespace.
  *
- * Machines hang from a bridge in a namespace that the program itself moves to. None of the namespaces has a name: they
- * are gone with the last process and descriptor that holds them, however the program ends, and nothing of the real
- * network is touched. Needs root, `ip` and `nft`. The main thread's; stage_enter anybody's. */
+ * Machines hang from a bridge, or from a delaying router, in a namespace that the program itself moves to. None of the
+ * namespaces has a name: they are gone with the last process and descriptor that holds them, however the program ends,
+ * and nothing of the real network is touched. Needs root, `ip` and `nft`. The main thread's; stage_enter anybody's. */
 #ifndef CHAOS_STAGE_H
 #define CHAOS_STAGE_H
 
@@ -12,20 +12,35 @@
 
 enum { STAGE_MACHINES_MAX = 24, STAGE_HOST_SIZE = 16 };
 
+#define STAGE_OWN_HOST "10.77.0.1" /* the program's own address on a STAGE_ROUTED network */
+
+enum stage_network { STAGE_LOOPBACK, STAGE_BRIDGED, STAGE_ROUTED };
+
+/* A port of loopback that no other program is given. A listener that sets SO_REUSEADDR can bind it. */
+struct stage_port {
+    uint16_t port; /* 0: none */
+    int fd;
+};
+
 struct stage {
     bool apart;
+    struct router *router; /* NULL, unless STAGE_ROUTED */
     size_t machines;
     int home;                       /* the namespace that the program came from; -1 */
     int spaces[STAGE_MACHINES_MAX]; /* of each machine; -1 */
-    uint16_t epmd_port;             /* nobody else's */
+    struct stage_port epmd;
 };
 
-/* apart: each machine for itself. Before the program has threads. False: stderr says why; stage_fini all the same. */
-bool stage_init(struct stage *s, bool apart, size_t machines);
+/* Before the program has threads. False: stderr says why; stage_fini all the same. */
+bool stage_init(struct stage *s, enum stage_network network, size_t machines);
 void stage_fini(struct stage *s);
 
-/* Whether this program may make machines: root may, where nothing else forbids it. */
-bool stage_possible(void);
+/* Whether this program may make that network: root may, where nothing else forbids it. */
+bool stage_possible(enum stage_network network);
+
+/* False: stderr says why. */
+bool stage_reserve_port(struct stage_port *p);
+void stage_release_port(struct stage_port *p);
 
 /* The address of a machine. */
 void stage_host(const struct stage *s, size_t machine, char host[STAGE_HOST_SIZE]);
@@ -33,11 +48,15 @@ void stage_host(const struct stage *s, size_t machine, char host[STAGE_HOST_SIZE
 /* The calling thread, and what it starts, is on that machine from here on. Safe after fork. 0, or -1 with errno. */
 int stage_enter(const struct stage *s, size_t machine);
 
-/* From here on nothing that `from` sends arrives at `to`. */
-bool stage_cut(const struct stage *s, size_t from, size_t to);
+/* Drops the packets that reach a machine from the machines in `from`, one bit for each. Replaces its earlier cuts in
+ * one step. */
+bool stage_cut(const struct stage *s, uint32_t from, size_t to);
 
-/* Every connection of a machine is reset, at both ends. */
-bool stage_reset(const struct stage *s, size_t machine);
+/* Delays the packets that reach a machine. STAGE_ROUTED only. */
+void stage_delay(const struct stage *s, size_t machine, uint32_t delay_ms);
+
+/* Resets every connection of a machine at both ends, except those of one port. */
+bool stage_reset(const struct stage *s, size_t machine, uint16_t spared_port);
 
 /* All cuts of all machines are mended. */
 bool stage_heal(const struct stage *s);

@@ -1,0 +1,44 @@
+/* Calls that are made directly at the serving nodes, over HTTP, so that a node is asked while it is frozen or cut off.
+ *
+ * Each node has a few clients, and each client one connection and at most one open call. Half of the clients stay with
+ * an id for as long as their own node answers it; the others go through all ids. The generator's thread runs them. */
+#ifndef CHAOS_DIRECT_H
+#define CHAOS_DIRECT_H
+
+#include <stddef.h>
+#include <stdint.h>
+
+#include "fleet.h"
+
+enum { DIRECT_PER_NODE = 4, DIRECT_MAX = DIRECT_PER_NODE * FLEET_MAX, DIRECT_RESPONSE_BYTES = 1024 };
+
+struct load;
+
+struct direct_client {
+    int fd; /* -1: not connected */
+    uint8_t node;
+    bool stays; /* with an id of its own node */
+    uint32_t id;
+    uint64_t due_ns;          /* for the next call */
+    struct call_record *call; /* the open one; NULL */
+    size_t len;
+    char response[DIRECT_RESPONSE_BYTES];
+};
+
+struct direct {
+    struct direct_client clients[DIRECT_MAX];
+    size_t count;
+    uint64_t pause_ns; /* between two calls of a client */
+};
+
+/* Makes the clients, which together start about `rate` calls a second; 0: there are none. */
+void direct_init(struct direct *d, const struct fleet *f, uint32_t rate);
+void direct_fini(struct direct *d);
+
+/* Starts the calls that are due. False: the history is full. */
+bool direct_start(struct load *l);
+
+/* Waits for responses for up to timeout_ms, and records the outcomes. */
+void direct_receive(struct load *l, int timeout_ms);
+
+#endif

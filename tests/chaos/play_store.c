@@ -1,0 +1,92 @@
+/* Faults of PostgreSQL, and of the nodes that share it. See plays.h. */
+#include <signal.h>
+
+#include "plays.h"
+
+enum { STORE_AWAY_MS = LOAD_TIMEOUT_MS + 2000, STORE_DELAY_MS = 150 };
+
+/* The server ends, by a signal (database_end), and begins again after a while. */
+static bool restart_store(struct run *r, int signal, uint32_t away_ms)
+{
+    database_end(&r->database, signal);
+    run_pass(r, away_ms);
+    return database_begin(&r->database);
+}
+
+/* It ends all connections. */
+static bool cut_store(struct run *r)
+{
+    return database_ask(&r->database, "SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity"
+                                      " WHERE pid<>pg_backend_pid() AND backend_type='client backend'") != NULL;
+}
+
+/* The server ends in order, ends at once, loses all connections, and is away for longer than anybody waits; in turn. */
+bool play_store_away(struct run *r)
+{
+    while (r->step < r->steps) {
+        const uint32_t kind = r->step++ % 4;
+        run_change(r, CHANGE_SPLIT, 0);
+        if (!(kind == 2 ? cut_store(r) : restart_store(r, kind == 1 ? SIGQUIT : SIGINT, kind == 3 ? STORE_AWAY_MS : 0)))
+            return false;
+        play_settle(r);
+        run_settled(r);
+    }
+    return true;
+}
+
+/* While both sides serve, the connections of the store are cut, it crashes, and a node is killed. */
+bool play_store_storm(struct run *r)
+{
+    while (r->step < r->steps) {
+        const size_t i = play_next_node(r);
+        run_change(r, CHANGE_SPLIT, 0);
+        if (!play_cut_sides(r, true))
+            return false;
+        play_settle(r);
+        if (!cut_store(r))
+            return false;
+        run_pass(r, PLAY_DOWN_MS);
+        if (!restart_store(r, SIGQUIT, 0))
+            return false;
+        run_pass(r, PLAY_DOWN_MS);
+        fleet_kill(&r->fleet, i);
+        if (!stage_heal(&r->stage) || !fleet_start(&r->fleet, i))
+            return false;
+        play_recover(r);
+    }
+    return true;
+}
+
+/* Both sides of a partition serve the same processes, and the store's answers reach one side late. So the other side
+ * often commits while an answer is under way that says that nothing has changed. */
+bool play_store_slow(struct run *r)
+{
+    r->step++;
+    run_change(r, CHANGE_SPLIT, 0);
+    stage_delay(&r->stage, r->fleet.nodes[0].machine, STORE_DELAY_MS); /* the whole first side is there */
+    if (!play_cut_sides(r, true))
+        return false;
+    play_settle(r);
+    play_endure(r);
+    if (!stage_heal(&r->stage))
+        return false;
+    run_settled(r);
+    run_pass(r, PLAY_HEALED_MS);
+    return true;
+}
+
+/* A checkpoint of every process, then a kill, then a partition. */
+bool play_snapshot_faults(struct run *r)
+{
+    play_checkpoint(r);
+    const size_t i = play_next_node(r);
+    run_change_from(r, CHANGE_LOSS, i, fleet_kill(&r->fleet, i));
+    run_pass(r, PLAY_DOWN_MS);
+    return fleet_start(&r->fleet, i) && play_partition(r);
+}
+
+bool play_snapshot_majority(struct run *r)
+{
+    play_checkpoint(r);
+    return play_majority(r);
+}

@@ -1,0 +1,34 @@
+/* The preloaded clock_gettime. See wall_clock.h. Any thread of a node. */
+#include "wall_clock.h"
+
+#include <fcntl.h>
+#include <stdatomic.h>
+#include <stdint.h>
+#include <stdlib.h>
+#include <sys/mman.h>
+#include <sys/syscall.h>
+#include <time.h>
+#include <unistd.h>
+
+static const _Atomic int64_t *offset_s;
+
+/* Aborts without the file: a scenario whose clock does not step would check nothing. */
+__attribute__((constructor)) static void map_offset(void)
+{
+    const char *path = getenv(WALL_CLOCK_VARIABLE);
+    const int fd = path != NULL ? open(path, O_RDONLY | O_CLOEXEC) : -1;
+    void *mapped = mmap(NULL, sizeof *offset_s, PROT_READ, MAP_SHARED, fd, 0);
+    if (mapped == MAP_FAILED)
+        abort();
+    close(fd);
+    offset_s = mapped;
+}
+
+/* NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name): glibc's names are reserved */
+__attribute__((visibility("default"))) int clock_gettime(clockid_t clock, struct timespec *now)
+{
+    const int rc = (int)syscall(SYS_clock_gettime, clock, now);
+    if (rc == 0 && offset_s != NULL && (clock == CLOCK_REALTIME || clock == CLOCK_REALTIME_COARSE))
+        now->tv_sec += atomic_load_explicit(offset_s, memory_order_relaxed); /* it orders nothing */
+    return rc;
+}
