@@ -93,8 +93,9 @@ typedef struct mesh_module {
 
 /* Where snapshots are kept. The functions run inside the process that starts or ends, on any worker; one that
  * blocks uses mesh_blocking. The later change wins: a store refuses to overwrite a snapshot of a higher epoch with
- * MESH_EMOVED. An epoch is a time: when the state was changed last, or the mesh_epoch of its process if that is later;
- * 1 for a state that was not changed since it was loaded, or began. */
+ * MESH_EMOVED, and accepts an equal one. An epoch is the time of the last change, or of the start of the shard's hold
+ * if that is later, and exceeds the epochs of the state's ancestors whatever the clocks say. A state that was not
+ * changed since it was loaded, or began, may come with epoch 1. */
 typedef struct mesh_store_key {
     const char *capability;
     const char *module;
@@ -116,9 +117,10 @@ typedef struct mesh_store {
     /* A process has ended by mesh_stop, and the next one is to begin with init: the snapshot goes, unless it is of a
      * higher epoch. NULL: it stays, and the next process starts from it. */
     int (*forget)(void *context, const mesh_store_key *key, uint64_t epoch);
-    /* Sets *epoch to that of the snapshot of key: MESH_OK, or MESH_ENOPROCESS when there is none. Asked while nodes are
-     * cut from each other, of what a process has just loaded: so it is known when that was changed, should it meet
-     * another state. NULL: it counts as older than any change. */
+    /* Sets *epoch to that of the snapshot of key: MESH_OK, or MESH_ENOPROCESS when there is none. Asked after each load
+     * and each refused save. NULL is allowed: then a loaded state counts as older than any change on the other side of
+     * a partition, a state is saved by both nodes when it moves, and a save that a wrong clock has made stale is
+     * repeated with higher epochs. */
     int (*epoch_of)(void *context, const mesh_store_key *key, uint64_t *epoch);
 } mesh_store;
 

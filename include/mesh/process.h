@@ -26,9 +26,19 @@ MESH_API mesh_bytes mesh_id(const mesh_process *self);
 /* The process's shard in its capability. */
 MESH_API uint32_t mesh_shard(const mesh_process *self);
 
-/* The epoch of the hold under which the process runs: never decreasing for its shard, so that a store can refuse what
- * an older copy writes. It grows while the process lives when two nodes meet that both held the shard. */
+/* A fencing token, by which another system can refuse the writes of an older copy of the process. It is higher for each
+ * new holder of the shard, and never decreases on a node. Read it for every write, because it also grows while the
+ * process lives: when two nodes meet that both held the shard, and about a second after a node has joined or returned,
+ * if the linked nodes outnumber those that are still lost.
+ *
+ * A copy that no longer exists can have had a higher one: if its node was cut off and no node joins afterwards, or if
+ * its node started with a clock that was ahead, and has not been linked to this one since. See mesh_raise_epoch. */
 MESH_API uint64_t mesh_epoch(const mesh_process *self);
+
+/* Makes mesh_epoch greater than `above`, at once and for the whole shard. Call it with the token that the other system
+ * has reported when it refuses a write. It fences out the copy with that token, so if that one may still run, wait
+ * until its writes have stopped. Errors: MESH_EINVAL if above is 2^62 - 1 or more. */
+MESH_API int mesh_raise_epoch(mesh_process *self, uint64_t above);
 
 /* ---- Ending ---- */
 

@@ -44,6 +44,14 @@ uint64_t mesh_epoch(const mesh_process *self)
     return epochs_token(self->runtime, self->actor);
 }
 
+int mesh_raise_epoch(mesh_process *self, uint64_t above)
+{
+    if (self == NULL || self->actor == NULL || above >= EPOCH_LIMIT - 1)
+        return MESH_EINVAL;
+    epochs_raise_token(self->runtime, self->actor, above + 1);
+    return MESH_OK;
+}
+
 static int api_process_set_reason(mesh_process *self, mesh_term reason)
 {
     if (self->ending) /* terminate has it, and it is too late for another */

@@ -6,6 +6,7 @@ mesh_sources(
     claims.c
     cluster.c
     echoes.c
+    fencing.c
     founded.c
     grants.c
     handoff.c

@@ -104,6 +104,7 @@ void cluster_run(struct cluster *c)
         c->dirty = false;
         c->wake_ms = UINT64_MAX;
         members_run(c);
+        fencing_run(c);
         partial_run(c);
         tables_run(c); /* before the claims that follow from it */
         for (uint32_t i = 0; i < c->capability_count; i++)

@@ -151,6 +151,7 @@ struct cluster_state {
     uint64_t age_ms;     /* how long ago it was changed; CLUSTER_UNCHANGED: not since its `init` */
     mesh_bytes snapshot; /* a checked term, or no bytes: it has left none */
     bool awake;          /* it lived, and is to be started at the next holder; then it has a snapshot */
+    bool exact;          /* epoch is the one under which a store is to save it */
 };
 
 #define CLUSTER_UNCHANGED INT64_MAX
@@ -180,6 +181,7 @@ void cluster_unmet(struct cluster *c, const struct cluster_key *key, const struc
 enum cluster_action_kind {
     CLUSTER_SEND,     /* message to peer, in this order */
     CLUSTER_HOLD,     /* shard: processes may start in it, under epoch */
+    CLUSTER_RENEW,    /* capability: the fencing tokens of its held shards rise to epoch */
     CLUSTER_RELEASE,  /* shard: nothing starts in it any more; answered by cluster_busy, _snapshot, then _released */
     CLUSTER_PAUSE,    /* shard: nothing is served in it for as long as cluster_asks says so */
     CLUSTER_ADOPT,    /* a state for key, to start from: kept unless there is one that was changed later */
@@ -214,9 +216,9 @@ struct cluster_action {
     uint16_t peer;         /* SEND, CLOSE, LOG, ADOPT, CONFLICT (0: none) */
     mesh_bytes message;    /* SEND: a term without its version byte */
     struct block *block;   /* SEND: what message is a view of; to be held by who keeps it longer */
-    mesh_bytes capability; /* HOLD, RELEASE, WAKE, LOG */
+    mesh_bytes capability; /* HOLD, RENEW, RELEASE, WAKE, LOG */
     uint32_t shard;        /* HOLD, PAUSE, RELEASE, WAKE */
-    uint64_t epoch;        /* HOLD */
+    uint64_t epoch;        /* HOLD, RENEW */
     struct cluster_key key;
     struct cluster_state state; /* ADOPT, CONFLICT */
     enum cluster_note note;

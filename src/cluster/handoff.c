@@ -98,7 +98,7 @@ static void handoff_drop_first(struct handoff *out)
 static void handoff_put_parcel(const struct cluster *c, struct writer *w, const struct parcel *p)
 {
     const struct cluster_state state = parcel_state(c, p);
-    writer_must(mesh_put_tuple(&w->buf, p->snapshot_len == 0 ? 4 : p->awake ? 7 : 6));
+    writer_must(mesh_put_tuple(&w->buf, p->snapshot_len == 0 ? 4 : p->exact ? 8 : p->awake ? 7 : 6));
     writer_must(mesh_put_uint(&w->buf, p->shard));
     writer_must(mesh_put_binary(&w->buf, (mesh_bytes){p->bytes, p->module_len}));
     writer_must(mesh_put_binary(&w->buf, (mesh_bytes){p->bytes + p->module_len, p->id_len}));
@@ -107,7 +107,9 @@ static void handoff_put_parcel(const struct cluster *c, struct writer *w, const 
         return;
     writer_must(mesh_put_binary(&w->buf, state.snapshot));
     writer_must(mesh_put_uint(&w->buf, state.age_ms));
-    if (p->awake)
+    if (p->awake || p->exact)
+        writer_must(mesh_put_uint(&w->buf, p->awake));
+    if (p->exact)
         writer_must(mesh_put_uint(&w->buf, 1));
 }
 
@@ -391,7 +393,7 @@ bool cluster_snapshot(struct cluster *c, const struct cluster_key *key, const st
     if (cap == NULL)
         return false;
     struct cluster_state left = *state;
-    left.epoch = echoes_epoch(cap, key, state);
+    left.epoch = state->exact ? state->epoch : echoes_epoch(cap, key, state);
     return handoff_leave(c, cap, key, &left);
 }
 
@@ -499,7 +501,8 @@ static int handoff_read_state(const struct cluster *c, uint64_t late_ms, struct 
     if (state->age_ms < CLUSTER_UNCHANGED - late_ms)
         state->age_ms += late_ms;
     state->awake = arity > 6 && items_number(it, INT64_MAX, &error) == 1;
-    items_close(it, arity, arity > 6 ? 7 : arity, &error);
+    state->exact = arity > 7 && items_number(it, INT64_MAX, &error) == 1;
+    items_close(it, arity, arity > 7 ? 8 : arity, &error);
     if (!error && state->snapshot.len > 0)
         error = mesh_term_check(state->snapshot.data, state->snapshot.len, NULL, NULL);
     return error;

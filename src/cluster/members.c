@@ -234,6 +234,7 @@ static void cluster_member_send_digest(struct cluster *c, uint16_t slot, bool as
     struct writer w;
     writer_begin(&w, MESSAGE_VERSION, OP_LINKS);
     writer_number(&w, F_DIGEST, c->digest);
+    writer_number(&w, F_CLOCK, clock_next(c));
     founded_put(c, &w);
     if (ask)
         writer_number(&w, F_ASK, 1);
@@ -548,6 +549,7 @@ int cluster_link_up(struct cluster *c, mesh_bytes name, uint32_t creation, enum 
         c->first_link_ms = c->ever_linked ? c->first_link_ms : c->now_ms;
         c->last_link_ms = c->now_ms;
         c->ever_linked = true;
+        fencing_link_up(c);
         c->open++;
         cluster_member_links_changed(c, m->identity);
         tables_hello(c, slot);

@@ -18,6 +18,7 @@ struct parcel *parcel_of(const struct cluster *c, struct cluster_cap *cap, const
     p->id_len = (uint32_t)key->id.len;
     p->snapshot_len = (uint32_t)snapshot.len;
     p->awake = state->awake;
+    p->exact = state->exact;
     memcpy(p->bytes, key->module.data, key->module.len);
     memcpy(p->bytes + p->module_len, key->id.data, key->id.len);
     if (snapshot.len > 0)
@@ -38,7 +39,8 @@ struct cluster_state parcel_state(const struct cluster *c, const struct parcel *
                                                 ? CLUSTER_UNCHANGED
                                                 : (uint64_t)((int64_t)c->now_ms - p->changed_ms),
                                   .snapshot = {p->bytes + p->module_len + p->id_len, p->snapshot_len},
-                                  .awake = p->awake};
+                                  .awake = p->awake,
+                                  .exact = p->exact};
 }
 
 size_t parcel_cost(const struct parcel *p)

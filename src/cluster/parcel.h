@@ -16,7 +16,7 @@ struct parcel {
     uint32_t run;       /* the message that it was sent in; a marker: cap->regiven when it was made */
     uint32_t module_len, id_len, snapshot_len; /* snapshot_len 0: only to say that the process has ended */
     bool marker;
-    bool awake; /* as in struct cluster_state */
+    bool awake, exact; /* as in struct cluster_state */
     uint8_t bytes[];
 };
 

@@ -11,6 +11,7 @@
  *   grants.c    shards that others ask for; rules 4 and 5
  *   backing.c   whether a majority backs a hold; rule 11
  *   partial.c   partial partitions; rule 12
+ *   fencing.c   when the fencing tokens of held shards are renewed
  *   handoff.c   processes on their way from one holder to the next
  *   parcel.c    one of them
  *   busy.c      those that are inside a handler meanwhile
@@ -232,8 +233,9 @@ struct cluster {
     struct cluster_config config; /* name: not used; see members[SELF] */
     uint64_t now_ms, wall_ms, begun_ms, ran_ms;
     uint64_t wake_ms;
-    bool dirty;     /* a run has something to do before wake_ms */
-    uint64_t clock; /* hybrid: ms since 1970 << 16 | counter */
+    bool dirty;       /* a run has something to do before wake_ms */
+    uint64_t clock;   /* hybrid: ms since 1970 << 16 | counter */
+    uint64_t renewal; /* the fencing token that held shards are due to get; 0: none */
 
     struct member *members; /* CLUSTER_MEMBERS_MAX slots */
     uint16_t member_count;  /* slots in use are below it */
@@ -460,6 +462,10 @@ void backing_link_changed(struct cluster *c, uint16_t slot);
 bool backing_from(const struct cluster *c, const struct cluster_cap *cap, uint32_t shard, uint16_t slot);
 void backing_run(struct cluster *c, struct cluster_cap *cap);
 void backing_fini(struct cluster_cap *cap); /* before the rows are freed */
+
+/* fencing.c */
+void fencing_link_up(struct cluster *c);
+void fencing_run(struct cluster *c);
 
 /* partial.c */
 bool partial_differs(const struct cluster *c, uint16_t slot);   /* the peer's list shows other links than this node's */

@@ -11,6 +11,7 @@
 #include "placement/phash2.h"
 #include "runtime/agenda.h"
 #include "runtime/awake.h"
+#include "runtime/epochs.h"
 #include "runtime/process_meet.h"
 #include "runtime/runtime.h"
 #include "runtime/shard.h"
@@ -68,7 +69,8 @@ static struct cluster_state action_state_of(const struct remains *left)
     return (struct cluster_state){.epoch = left->epoch,
                                   .age_ms = action_age_of(left->changed),
                                   .snapshot = {left->snapshot.data, left->snapshot.len},
-                                  .awake = left->awake};
+                                  .awake = left->awake,
+                                  .exact = left->exact};
 }
 
 static void action_tell_snapshot(void *context, const mesh_store_key *key, const struct remains *left)
@@ -161,6 +163,13 @@ static void action_hold(struct membership *m, const struct cluster_action *a)
     action_note_asking(m, cap, a->shard);
 }
 
+static void action_renew(struct membership *m, const struct cluster_action *a)
+{
+    struct capability *cap = action_capability(m, a->capability);
+    if (cap != NULL)
+        epochs_renew_tokens(cap, a->epoch);
+}
+
 /* From the next tick on all that is used has a mark taken before (process.c); so has what is used in the rest of this
  * one.
  */
@@ -216,7 +225,8 @@ static struct remains action_remains(const struct cluster_action *a)
     return (struct remains){.epoch = a->state.epoch,
                             .changed = action_tick_of(a->state.age_ms),
                             .snapshot = {.data = a->state.snapshot.data, .len = a->state.snapshot.len},
-                            .awake = a->state.awake};
+                            .awake = a->state.awake,
+                            .exact = a->state.exact};
 }
 
 /* Of this state and one that the store may have, the later stays. */
@@ -378,6 +388,9 @@ void action_perform(struct membership *m, const struct cluster_action *a, struct
         break;
     case CLUSTER_HOLD:
         action_hold(m, a);
+        break;
+    case CLUSTER_RENEW:
+        action_renew(m, a);
         break;
     case CLUSTER_PAUSE:
         action_pause(m, a);

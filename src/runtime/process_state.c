@@ -147,5 +147,5 @@ __attribute__((noinline)) void process_forget(struct runtime *rt, struct corouti
     const int rc = kept_forget(rt, a);
     process_after_user(c);
     if (rc != MESH_OK && rc != MESH_ENOPROCESS)
-        process_report_failure(rt, c, a, "the snapshot of a process was not saved", rc);
+        process_report_failure(rt, c, a, "the snapshot of a process was not deleted", rc);
 }

@@ -506,6 +506,7 @@ static void act(struct sim *sim, struct node *n, const struct cluster_action *a)
         sim_process_outdate(sim, n, cap_number(a->capability), a->shard);
         break;
     case CLUSTER_PAUSE: /* here every request is routed */
+    case CLUSTER_RENEW: /* the model has no fencing tokens */
         break;
     case CLUSTER_ABSENT:
         if (process_of(n, cap_number(a->key.capability), id_number(a->key.id))->live)

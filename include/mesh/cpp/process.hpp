@@ -71,6 +71,11 @@ class process
     {
         return mesh_epoch(self_);
     }
+    // Makes epoch() greater than a token that another system has reported, as mesh_raise_epoch.
+    void raise_epoch(std::uint64_t above)
+    {
+        check(mesh_raise_epoch(self_, above), "raising the epoch");
+    }
 
     // Ends the process after this handler, as mesh_stop; without a reason :normal.
     void stop()
