@@ -209,9 +209,13 @@ static int jobs_call(struct functions *f, const mesh_request *request, mesh_resu
 {
     struct runtime *rt = &f->node->runtime;
     const bool durable = runtime_is_durable(rt, NULL, request->module, request->capability);
+    int rc = MESH_ESTOPPING;
     if (durable && !half_enter(&f->stored, FUNCTIONS_JOBS_MAX))
         return MESH_EBUSY;
-    const int rc = call_run(rt, request, answer);
+    if (node_enter_rpc(f->node)) {
+        rc = call_run(rt, request, answer);
+        node_leave_rpc(f->node);
+    }
     if (durable)
         half_leave(&f->stored);
     return rc;

@@ -5,7 +5,9 @@
 
 #include "abroad/abroad.h"
 #include "base/alloc.h"
+#include "base/clock.h"
 #include "base/log.h"
+#include "base/wait.h"
 #include "groups/groups.h"
 #include "node/exports.h"
 #include "node/live.h"
@@ -104,12 +106,43 @@ int node_export(struct mesh_node *node, const mesh_trace_options *options, mesh_
     return MESH_OK;
 }
 
+bool node_enter_rpc(struct mesh_node *node)
+{
+    /* Sequentially consistent with node_await_rpc: either that sees this call, or this sees the refusal. */
+    atomic_fetch_add_explicit(&node->rpc_calls, 1, memory_order_seq_cst);
+    if (!atomic_load_explicit(&node->refuses_rpc, memory_order_seq_cst))
+        return true;
+    node_leave_rpc(node);
+    return false;
+}
+
+void node_leave_rpc(struct mesh_node *node)
+{
+    atomic_fetch_sub_explicit(&node->rpc_calls, 1, memory_order_seq_cst);
+}
+
+/* Refuses new calls of remote clients, and waits for the pending ones. False: some are left after timeout_ms. */
+static bool node_await_rpc(struct mesh_node *node, uint32_t timeout_ms)
+{
+    const uint64_t until_ns = clock_now_ns() + (uint64_t)timeout_ms * 1000000;
+    atomic_store_explicit(&node->refuses_rpc, true, memory_order_seq_cst);
+    while (atomic_load_explicit(&node->rpc_calls, memory_order_seq_cst) > 0) {
+        if (clock_now_ns() >= until_ns)
+            return false;
+        wait_ns(5000000);
+    }
+    return true;
+}
+
 /* Hands everything over to other nodes, while this one still serves; then ends all requests that wait. */
 static void node_leave_cluster(struct mesh_node *node)
 {
     uint32_t drain_ms = node->runtime.options.drain_ms;
     if (!membership_drain(node->membership, drain_ms))
         log_write(&node->runtime.log, MESH_LOG_WARN, "the node stops before all is handed over",
+                  log_number("drain_ms", drain_ms));
+    if (!node_await_rpc(node, drain_ms))
+        log_write(&node->runtime.log, MESH_LOG_WARN, "the node stops before calls by rpc have their replies",
                   log_number("drain_ms", drain_ms));
     membership_close(node->membership);
 }

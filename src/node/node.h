@@ -30,6 +30,8 @@ struct mesh_node {
     struct rights *rights;         /* NULL: every node may do everything. Constant from the first link on */
     struct past *past;             /* its numbers of the last hour */
     _Atomic(struct exporter *) exporter; /* of spans; NULL: there is none. Set once */
+    _Atomic uint32_t rpc_calls;          /* between node_enter_rpc and node_leave_rpc */
+    _Atomic bool refuses_rpc;            /* node_destroy waits for those, or has done so */
     bool left;                           /* node_destroy has drained and closed the membership */
 };
 
@@ -55,6 +57,11 @@ static inline struct exporter *node_exporter(struct mesh_node *of)
 {
     return atomic_load_explicit(&of->exporter, memory_order_acquire);
 }
+
+/* Bracket a call that this node makes for a remote client, such as `mesh call`. A stop waits for these, for drain_ms at
+ * most, before it fails pending calls. False: the node is stopping, and the call must not begin. Any thread. */
+bool node_enter_rpc(struct mesh_node *node);
+void node_leave_rpc(struct mesh_node *node);
 
 /* Stops a node and frees it. MESH_ESTUCK: a handler does not end; nothing is freed, and this may be called again. */
 int node_destroy(struct mesh_node *node);

@@ -30,6 +30,12 @@ set_tests_properties(${MESH_PRESET}.system.cli_postgres PROPERTIES SKIP_RETURN_C
 mesh_add_test(system cli_cluster 1800 ${CMAKE_CURRENT_SOURCE_DIR}/cli_cluster_test.sh $<TARGET_FILE:mesh> $<TARGET_FILE:greeter>)
 mesh_add_test(system cli_top 1800 ${CMAKE_CURRENT_SOURCE_DIR}/cli_top_test.sh $<TARGET_FILE:mesh> $<TARGET_FILE:greeter>)
 mesh_add_test(system cli_http 1800 ${CMAKE_CURRENT_SOURCE_DIR}/cli_http_test.sh $<TARGET_FILE:mesh> $<TARGET_FILE:greeter>)
+add_library(slow MODULE slow.c)
+target_include_directories(slow PRIVATE ${PROJECT_SOURCE_DIR}/include)
+target_link_libraries(slow PRIVATE mesh_flags)
+if(MESH_SANITIZE STREQUAL "") # sanitizers open files themselves
+    mesh_add_test(system cli_stop 1800 ${CMAKE_CURRENT_SOURCE_DIR}/cli_stop_test.sh $<TARGET_FILE:mesh> $<TARGET_FILE:slow>)
+endif()
 add_library(courier MODULE ../unit/trace/courier.c)
 target_include_directories(courier PRIVATE ${PROJECT_SOURCE_DIR}/include ${PROJECT_SOURCE_DIR}/tests)
 target_link_libraries(courier PRIVATE mesh_flags)
