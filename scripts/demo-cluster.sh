@@ -1,8 +1,10 @@
 #!/bin/sh
 # Installs what is missing, builds, and shows a cluster of four nodes on this machine.
 # Arguments go to the program: scripts/demo-cluster.sh --json
+# MESH_WORKERS or MESH_TEST_WORKERS sets the number of workers of each node.
 set -eu
 cd "$(dirname "$0")/.."
+[ -z "${MESH_WORKERS:-}" ] || export MESH_TEST_WORKERS="${MESH_TEST_WORKERS:-$MESH_WORKERS}"
 scripts/deps.sh build >&2
 TARGET="${TARGET:-programs}" scripts/build.sh release >&2
 exec build/release/chaos/mesh_demo_cluster --mesh build/release/mesh --module build/release/chaos/account.so \

@@ -1,8 +1,10 @@
 #!/bin/sh
 # Builds what is missing and runs the word count's demo over the licence texts that Debian installs.
 # Arguments go to wordcount: scripts/demo.sh --json
+# MESH_WORKERS or MESH_TEST_WORKERS sets the number of workers.
 set -eu
 cd "$(dirname "$0")/.."
+export MESH_WORKERS="${MESH_TEST_WORKERS:-${MESH_WORKERS:-}}"
 licences=/usr/share/common-licenses
 
 scripts/deps.sh build >&2

@@ -101,9 +101,24 @@ static void runtime_set_default(uint32_t *value, uint32_t fallback)
         *value = fallback;
 }
 
-static void runtime_set_defaults(mesh_node_options *o)
+/* MESH_WORKERS lets an operator size a program that has no setting for it. An invalid value is logged and ignored. */
+static uint32_t runtime_default_workers(struct logger *log)
 {
-    runtime_set_default(&o->workers, cpus_usable());
+    const char *text = getenv("MESH_WORKERS");
+    if (text == NULL || text[0] == '\0')
+        return cpus_usable() < 256 ? cpus_usable() : 256;
+    char *end;
+    const unsigned long workers = strtoul(text, &end, 10);
+    if (workers >= 1 && workers <= 256 && end[strspn(end, " \r\n")] == '\0')
+        return (uint32_t)workers;
+    log_write(log, MESH_LOG_WARN, "MESH_WORKERS is ignored: expected 1 to 256", log_bytes("value", mesh_str(text)));
+    return cpus_usable() < 256 ? cpus_usable() : 256;
+}
+
+static void runtime_set_defaults(mesh_node_options *o, struct logger *log)
+{
+    if (o->workers == 0 && simulation_here() == NULL)
+        o->workers = runtime_default_workers(log);
     runtime_set_default(&o->stack_bytes, STACK_DEFAULT_BYTES);
     runtime_set_default(&o->max_suspended, STACK_DEFAULT_MAX);
     runtime_set_default(&o->max_mailbox, 4096);
@@ -113,12 +128,8 @@ static void runtime_set_defaults(mesh_node_options *o)
     runtime_set_default(&o->drain_ms, 5000);
     runtime_set_default(&o->stuck_ms, 1000);
     runtime_set_default(&o->spin_us, cpus_usable() > 1 ? 50 : 0);
-    if (o->log_level == 0)
-        o->log_level = MESH_LOG_INFO;
     if (o->no_spin)
         o->spin_us = 0;
-    if (o->workers > 256)
-        o->workers = 256;
     if (simulation_here() != NULL) {
         o->workers = 1;
         o->spin_us = 0;
@@ -162,7 +173,10 @@ int runtime_init(struct runtime *rt, const mesh_node_options *options)
 {
     memset(rt, 0, sizeof *rt);
     rt->options = *options;
-    runtime_set_defaults(&rt->options);
+    if (rt->options.log_level == 0)
+        rt->options.log_level = MESH_LOG_INFO;
+    log_init(&rt->log, rt->options.log_level, rt->options.log, rt->options.log_context);
+    runtime_set_defaults(&rt->options, &rt->log);
     if (rt->options.crash_reports)
         crash_install();
     snprintf(rt->name, sizeof rt->name, "%s", options->name);
@@ -170,7 +184,6 @@ int runtime_init(struct runtime *rt, const mesh_node_options *options)
     rt->started_ns = clock_now_ns();
     rt->wall_ns = clock_wall_ms() * 1000000 - rt->started_ns;
     atomic_init(&rt->round_ns, 1000000000);
-    log_init(&rt->log, rt->options.log_level, rt->options.log, rt->options.log_context);
     rt->log.tail = log_tail_create();
     rt->log.trace = tracing_here;
     rt->log_unanswered = (struct log_limit)LOG_LIMIT(10);

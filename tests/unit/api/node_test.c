@@ -9,6 +9,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/cpus.h"
+#include "node/node.h"
+
 static int start(const mesh_node_options *options)
 {
     mesh_node *node = NULL;
@@ -90,6 +93,36 @@ static void test_smallest_and_largest_values(void **state)
     assert_int_equal(start(&o), MESH_OK);
     o = (mesh_node_options){.size = sizeof o, .workers = 16};
     assert_int_equal(start(&o), MESH_OK);
+}
+
+static void count_line(void *context, const mesh_log_event *event)
+{
+    (void)event;
+    ++*(int *)context;
+}
+
+static void test_workers_from_the_environment(void **state)
+{
+    const uint32_t cores = cpus_usable() < 256 ? cpus_usable() : 256;
+    const struct {
+        const char *variable;
+        uint32_t option, workers;
+        int warnings;
+    } cases[] = {{"5", 0, 5, 0},     {"5", 3, 3, 0},       {"", 0, cores, 0},
+                 {"0", 0, cores, 1}, {"257", 0, cores, 1}, {"5x", 0, cores, 1}};
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        int lines = 0;
+        const mesh_node_options o = {
+            .size = sizeof o, .workers = cases[i].option, .log = count_line, .log_context = &lines};
+        mesh_node *node;
+        setenv("MESH_WORKERS", cases[i].variable, 1);
+        assert_int_equal(mesh_node_start(&o, &node), MESH_OK);
+        unsetenv("MESH_WORKERS");
+        assert_int_equal(node->runtime.worker_count, cases[i].workers);
+        assert_int_equal(mesh_node_stop(node), MESH_OK);
+        assert_int_equal(lines, cases[i].warnings);
+    }
 }
 
 static void test_several_nodes(void **state)
@@ -393,6 +426,7 @@ int main(void)
         cmocka_unit_test(test_bad_options),
         cmocka_unit_test(test_bad_names),
         cmocka_unit_test(test_smallest_and_largest_values),
+        cmocka_unit_test(test_workers_from_the_environment),
         cmocka_unit_test(test_several_nodes),
         cmocka_unit_test(test_pids_of_another_node),
         cmocka_unit_test(test_stop_leaves_nothing),
