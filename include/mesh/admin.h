@@ -25,9 +25,9 @@ typedef struct mesh_epmd_options {
     mesh_log_level log_level; /* default MESH_LOG_INFO */
 } mesh_epmd_options;
 
-/* Runs an Erlang port mapper, which tells on which port each node of this machine listens, in the calling thread, until
+/* Runs an Erlang port mapper, which tells on which port each node of this machine listens. It blocks until
  * the program gets SIGTERM or SIGINT (handlers are installed for so long) or is asked to end by `epmd -kill`. Names can
- * be registered from this machine only, and be asked for from anywhere.
+ * be registered from this machine only, and be asked for from anywhere. log is called on a thread of the library.
  * options: NULL for the defaults. reason: may be NULL; set after MESH_ESYSTEM.
  * Errors: MESH_EINVAL (a size that is not that of any version, an address that is none), MESH_ESYSTEM (it cannot listen
  * there: most likely another epmd does).

@@ -32,7 +32,8 @@ enum {
 typedef struct mesh_node_options {
     size_t size;
     const char *name;         /* full name, as in Erlang: "game@127.0.0.1"; default "nonode@nohost" */
-    uint32_t workers;         /* default: one a usable core (affinity and cgroup quota counted); at most 256 */
+    uint32_t workers;         /* at most 256. Default: the variable MESH_WORKERS, else one a usable core (affinity and
+                                 cgroup quota counted), but no more than a tenth of the limit of open files */
     uint32_t stack_bytes;     /* of a running or suspended handler; default 64 KiB; at least 16 KiB */
     uint32_t max_suspended;   /* suspended handlers and tasks before MESH_ESUSPENDED; default 16,384 */
     uint32_t max_mailbox;     /* messages waiting for one process before MESH_EBUSY; default 4,096 */
@@ -63,12 +64,14 @@ typedef struct mesh_node_options {
  * options: NULL for all defaults; copied, so that it may end after the call (what store points to may not).
  * node: set on success; the caller ends it with mesh_node_stop.
  * Errors: MESH_EINVAL (a size that is not that of any version, a value out of its range), MESH_EBADNAME (the name has
- * no '@', or is empty or too long), MESH_ESYSTEM (no thread, descriptor or memory). */
+ * no '@', or is empty or too long), MESH_ESYSTEM (no thread, descriptor or memory; each worker takes up to five
+ * descriptors, and the log names the limit). */
 MESH_API int mesh_node_start(const mesh_node_options *options, mesh_node **node);
 
 /* Stops a node: refuses new calls (MESH_ESTOPPING), lets handlers end, runs terminate of every process with the reason
  * :shutdown, answers what is left in mailboxes with MESH_ESTOPPING, ends its threads and frees it. Calls that handlers
  * wait in return MESH_ESTOPPING to them. Processes with a snapshot function are saved to the store first.
+ * In a cluster it first drains (mesh_drain), and waits up to drain_ms for calls that it makes for `mesh call`.
  * Not from a handler or callback of this node (MESH_ECONTEXT). What calls to it have given must have been released.
  * When a handler of the node has crashed with crash_reports it waits for the end of the program.
  * Errors: MESH_ESTUCK when handlers still run and nothing has ended for drain_ms: they were logged with their names,

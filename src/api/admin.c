@@ -4,13 +4,17 @@
 #include <signal.h>
 #include <stdio.h>
 
+#include "base/descriptors.h"
+#include "base/threads.h"
 #include "distribution/epmd_server_io.h"
 
 struct api_epmd_runner {
     uv_loop_t loop;
     uv_signal_t terminate, interrupt;
     struct epmd_io *io;
+    struct epmd_io_options options;
     struct logger logger;
+    int error; /* libuv's */
 };
 
 static void api_admin_end(struct api_epmd_runner *r)
@@ -45,7 +49,23 @@ static void api_admin_say(mesh_reason *reason, const char *address, uint16_t por
 {
     if (reason != NULL)
         snprintf(reason->text, sizeof reason->text, "cannot listen on %s port %u: %s",
-                 address ? address : "any address,", (unsigned)port, uv_strerror(error));
+                 address ? address : "any address,", (unsigned)port, descriptors_explain(error).text);
+}
+
+/* On a thread of the library: see descriptors_init_loop. The caller's thread, which waits, takes the signals. */
+static void api_admin_serve(void *arg)
+{
+    struct api_epmd_runner *r = arg;
+    r->error = descriptors_init_loop(&r->loop);
+    if (r->error != 0)
+        return;
+    r->error = epmd_io_start(&r->loop, &r->options, &r->io);
+    if (r->error == 0) {
+        api_admin_watch(r, &r->terminate, SIGTERM);
+        api_admin_watch(r, &r->interrupt, SIGINT);
+    }
+    uv_run(&r->loop, UV_RUN_DEFAULT);
+    uv_loop_close(&r->loop);
 }
 
 int mesh_epmd_run(const mesh_epmd_options *options, mesh_reason *reason)
@@ -58,22 +78,11 @@ int mesh_epmd_run(const mesh_epmd_options *options, mesh_reason *reason)
         o = *options;
     if (o.log_level > MESH_LOG_DEBUG)
         return MESH_EINVAL;
-    uint16_t port = o.port ? o.port : EPMD_PORT;
-    int error = uv_loop_init(&r.loop);
-    if (error) {
-        api_admin_say(reason, o.address, port, error);
-        return MESH_ESYSTEM;
-    }
     log_init(&r.logger, o.log_level ? o.log_level : MESH_LOG_INFO, o.log, o.log_context);
-    const struct epmd_io_options io = {o.address, port, &r.logger, api_admin_on_killed, &r};
-    error = epmd_io_start(&r.loop, &io, &r.io);
-    if (!error) {
-        api_admin_watch(&r, &r.terminate, SIGTERM);
-        api_admin_watch(&r, &r.interrupt, SIGINT);
-    } else {
-        api_admin_say(reason, o.address, port, error);
-    }
-    uv_run(&r.loop, UV_RUN_DEFAULT);
-    uv_loop_close(&r.loop);
-    return error == UV_EINVAL ? MESH_EINVAL : error ? MESH_ESYSTEM : MESH_OK;
+    r.options = (struct epmd_io_options){o.address, o.port ? o.port : EPMD_PORT, &r.logger, api_admin_on_killed, &r};
+    threads_call(api_admin_serve, &r);
+    if (r.error == 0)
+        return MESH_OK;
+    api_admin_say(reason, o.address, r.options.port, r.error);
+    return r.error == UV_EINVAL ? MESH_EINVAL : MESH_ESYSTEM;
 }

@@ -1,4 +1,4 @@
-/* mesh/admin.h: one question to an epmd, in the calling thread. */
+/* mesh/admin.h: one question to an epmd, for which the calling thread waits. */
 #include <mesh/admin.h>
 
 #include <stdio.h>
@@ -6,12 +6,16 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/descriptors.h"
+#include "base/threads.h"
 #include "distribution/epmd_query_io.h"
 #include "distribution/names.h"
 #include "node/capabilities.h"
 #include "node/name_list.h"
 
 struct epmd_names_question {
+    const char *host;
+    uint16_t port;
     int error; /* libuv's */
     mesh_buf reply;
 };
@@ -31,6 +35,19 @@ static void epmd_names_closed(void *context)
 }
 
 static const struct epmd_query_fns epmd_names_fns = {.answered = epmd_names_answered, .closed = epmd_names_closed};
+
+/* On a thread of the library: see descriptors_init_loop. */
+static void epmd_names_ask(void *arg)
+{
+    struct epmd_names_question *q = arg;
+    uv_loop_t loop;
+    q->error = descriptors_init_loop(&loop);
+    if (q->error != 0)
+        return;
+    epmd_query_start(&loop, q->host, q->port, (mesh_bytes){NULL, 0}, &epmd_names_fns, q);
+    uv_run(&loop, UV_RUN_DEFAULT);
+    uv_loop_close(&loop);
+}
 
 static int epmd_names_say(mesh_reason *reason, int error, const char *why)
 {
@@ -78,23 +95,17 @@ static int epmd_names_collect(mesh_bytes text, mesh_names **names)
 
 int mesh_epmd_names(const char *host, uint16_t port, mesh_names **names, mesh_reason *reason)
 {
-    struct epmd_names_question q = {.error = 0};
+    struct epmd_names_question q = {.host = host != NULL ? host : "127.0.0.1"};
     const char *wrong;
-    uv_loop_t loop;
     mesh_bytes text;
     enum refusal why;
-    if (names == NULL || !epmd_port(port, &port, &wrong))
+    if (names == NULL || !epmd_port(port, &q.port, &wrong))
         return epmd_names_say(reason, MESH_EINVAL, "ERL_EPMD_PORT: expected 1 to 65535");
-    int error = uv_loop_init(&loop);
-    if (error != 0)
-        return epmd_names_say(reason, MESH_ESYSTEM, uv_strerror(error));
     mesh_buf_init(&q.reply);
-    epmd_query_start(&loop, host != NULL ? host : "127.0.0.1", port, (mesh_bytes){NULL, 0}, &epmd_names_fns, &q);
-    uv_run(&loop, UV_RUN_DEFAULT);
-    uv_loop_close(&loop);
+    threads_call(epmd_names_ask, &q);
     int rc = MESH_OK;
     if (q.error != 0)
-        rc = epmd_names_say(reason, MESH_ESYSTEM, uv_strerror(q.error));
+        rc = epmd_names_say(reason, MESH_ESYSTEM, descriptors_explain(q.error).text);
     else if (epmd_read_names(mesh_buf_bytes(&q.reply), &text, &why) != EPMD_COMPLETE)
         rc = epmd_names_say(reason, MESH_ESYSTEM, refusal_text(why));
     else if (epmd_names_collect(text, names) != MESH_OK)

@@ -9,6 +9,7 @@ mesh_sources(
     wait.c
     cpus.c
     cycles.c
+    descriptors.c
     histogram.c
     literals.c
     log.c

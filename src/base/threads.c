@@ -144,16 +144,15 @@ static void *threads_main(void *arg)
 }
 
 /* Starts the thread with its signals blocked from its first instruction on. */
-static bool threads_start(struct threads *pool, struct threads_thread *thread)
+static bool threads_start(pthread_t *id, const pthread_attr_t *attr, void *(*run)(void *arg), void *arg)
 {
     static const int faults[] = {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGTRAP, SIGSYS, SIGABRT};
     sigset_t blocked, before;
     sigfillset(&blocked);
     for (size_t i = 0; i < sizeof faults / sizeof *faults; i++)
         sigdelset(&blocked, faults[i]);
-    pthread_t id; /* thread->id is the new thread's: it may be joined before pthread_create has returned here */
     pthread_sigmask(SIG_SETMASK, &blocked, &before);
-    int error = pthread_create(&id, &pool->attr, threads_main, thread);
+    int error = pthread_create(id, attr, run, arg);
     pthread_sigmask(SIG_SETMASK, &before, NULL);
     return error == 0;
 }
@@ -165,7 +164,8 @@ static int threads_run_on_new(struct threads *pool, void (*fn)(void *arg), void 
     if (thread != NULL) {
         *thread = (struct threads_thread){.pool = pool, .fn = fn, .arg = arg};
         pthread_cond_init(&thread->wake, &pool->monotonic);
-        if (threads_start(pool, thread))
+        pthread_t id; /* thread->id is the new thread's: it may be joined before pthread_create has returned here */
+        if (threads_start(&id, &pool->attr, threads_main, thread))
             return MESH_OK;
         pthread_cond_destroy(&thread->wake);
         free(thread);
@@ -204,6 +204,22 @@ int threads_run(struct threads *pool, void (*fn)(void *arg), void *arg)
     }
     pthread_mutex_unlock(&pool->lock);
     return make ? threads_run_on_new(pool, fn, arg) : result;
+}
+
+static void *threads_run_once(void *arg)
+{
+    const struct threads_thread *job = arg;
+    job->fn(job->arg);
+    return NULL;
+}
+
+void threads_call(void (*fn)(void *arg), void *arg)
+{
+    struct threads_thread job = {.fn = fn, .arg = arg};
+    if (threads_start(&job.id, NULL, threads_run_once, &job))
+        pthread_join(job.id, NULL);
+    else
+        fn(arg);
 }
 
 void threads_read_stats(struct threads *pool, struct threads_stats *stats)

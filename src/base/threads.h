@@ -57,6 +57,10 @@ void threads_fini(struct threads *pool);
  * MESH_ESTOPPED: threads_fini has begun (only a job can see it). */
 int threads_run(struct threads *pool, void (*fn)(void *arg), void *arg);
 
+/* Runs fn(arg) on a temporary thread outside any pool, and waits for its end; also in a simulation. If the system gives
+ * no thread, fn runs on the calling one. */
+void threads_call(void (*fn)(void *arg), void *arg);
+
 /* Any thread; the numbers belong together. */
 void threads_read_stats(struct threads *pool, struct threads_stats *stats);
 

@@ -14,6 +14,7 @@
 
 #include "base/alloc.h"
 #include "base/clock.h"
+#include "base/descriptors.h"
 #include "base/random.h"
 #include "distribution/acceptor_io.h"
 #include "distribution/socket_io.h"
@@ -255,7 +256,7 @@ static void epmd_io_on_paused(void *context, int error)
 {
     struct epmd_io *io = context;
     log_limited(io->logger, &io->pauses, clock_now_ns(), MESH_LOG_WARN, "epmd accepts no connections for a moment",
-                log_bytes("why", mesh_str(uv_strerror(-error))));
+                log_bytes("why", mesh_str(descriptors_explain(-error).text)));
 }
 
 static const struct acceptor_fns epmd_io_acceptor_fns = {

@@ -47,6 +47,7 @@ struct worker;
     /* of dialling */                                                                                                  \
     X(NAME, "not the name of another node, or not an allowed one")                                                     \
     X(FULL, "too many handshakes are under way")                                                                       \
+    X(DESCRIPTORS, "this node has reached its limit of open files (ulimit -n, LimitNOFILE)")                           \
     X(HOST, "its host is not known, or no epmd answers there")                                                         \
     X(UNKNOWN, "the epmd of its host does not know it")                                                                \
     X(UNREACHED, "nobody answers at its port")                                                                         \

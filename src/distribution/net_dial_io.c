@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/alloc.h"
+#include "base/descriptors.h"
 #include "base/random.h"
 #include "distribution/net_io.h"
 
@@ -94,7 +95,7 @@ static void dial_on_connected(void *context, int fd, const union socket_address 
     struct shake *s = context;
     s->connecting = NULL;
     if (fd < 0) {
-        shake_fail(s, fd, NET_UNREACHED, REFUSAL_NONE);
+        shake_fail(s, fd, descriptors_exhausted(fd) ? NET_DESCRIPTORS : NET_UNREACHED, REFUSAL_NONE);
         return;
     }
     s->address = *address;
@@ -111,7 +112,7 @@ static void dial_on_answered(void *context, int error, mesh_bytes reply, const u
     enum refusal why = REFUSAL_NONE;
     s->query = NULL;
     if (error != 0) {
-        shake_fail(s, error, NET_HOST, REFUSAL_NONE);
+        shake_fail(s, error, descriptors_exhausted(error) ? NET_DESCRIPTORS : NET_HOST, REFUSAL_NONE);
         return;
     }
     const mesh_bytes alive = {s->name, strcspn(s->name, "@")};

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 
 #include "base/alloc.h"
+#include "base/descriptors.h"
 #include "base/random.h"
 #include "distribution/flags.h"
 #include "runtime/seat.h"
@@ -101,7 +102,8 @@ static void net_on_paused(void *context, int error)
 {
     struct net *net = context;
     log_limited(&net->runtime->log, &net->log_accept, clock_now_ns(), MESH_LOG_ERROR,
-                "no connections are accepted for a moment", log_bytes("why", mesh_str(uv_strerror(-error))));
+                "no connections are accepted for a moment",
+                log_bytes("why", mesh_str(descriptors_explain(-error).text)));
 }
 
 static void net_on_closed(void *context)
@@ -155,7 +157,7 @@ static void net_on_lost(void *context, int error)
 {
     struct net *net = context;
     log_limited(&net->runtime->log, &net->log_epmd, clock_now_ns(), MESH_LOG_WARN,
-                "not registered at epmd; trying again", log_bytes("why", mesh_str(uv_strerror(error))));
+                "not registered at epmd; trying again", log_bytes("why", mesh_str(descriptors_explain(error).text)));
 }
 
 static const struct epmd_register_fns net_register_fns = {
@@ -312,7 +314,7 @@ static int net_open_listener(const struct net_options *o, int *fd, struct net_tr
         return MESH_OK;
     snprintf(what, sizeof what, "cannot listen on %s%sport %u", o->listen != NULL ? o->listen : "",
              o->listen != NULL ? " " : "", (unsigned)o->port);
-    return net_complain(trouble, MESH_ESYSTEM, what, uv_strerror(*fd));
+    return net_complain(trouble, MESH_ESYSTEM, what, descriptors_explain(*fd).text);
 }
 
 static int net_read_credentials(const struct net_options *o, struct credentials **out, struct net_trouble *trouble)
@@ -386,7 +388,7 @@ static int net_explain(const struct net *net, int error, struct net_trouble *tro
         return net_complain(trouble, MESH_EEXISTS, what, "epmd knows another node of this name");
     }
     snprintf(what, sizeof what, "cannot register at epmd, port %u", (unsigned)net->options.epmd_port);
-    return net_complain(trouble, MESH_ESYSTEM, what, uv_strerror(error));
+    return net_complain(trouble, MESH_ESYSTEM, what, descriptors_explain(error).text);
 }
 
 int net_create(struct runtime *rt, const struct net_options *options, const struct net_ops *ops, void *context,

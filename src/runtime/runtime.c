@@ -10,6 +10,7 @@
 #include "base/alloc.h"
 #include "base/clock.h"
 #include "base/cpus.h"
+#include "base/descriptors.h"
 #include "base/log_tail.h"
 #include "base/random.h"
 #include "base/simulation.h"
@@ -101,18 +102,30 @@ static void runtime_set_default(uint32_t *value, uint32_t fallback)
         *value = fallback;
 }
 
+/* One worker for each usable core, as long as their loops leave half of the descriptors to sockets and the program. */
+static uint32_t runtime_fitting_workers(struct logger *log)
+{
+    const uint32_t cores = cpus_usable() < 256 ? cpus_usable() : 256, limit = descriptors_limit();
+    const uint32_t room = limit / 2 / DESCRIPTORS_PER_LOOP, most = room > 0 ? room : 1;
+    if (cores <= most)
+        return cores;
+    log_write(log, MESH_LOG_WARN, "the limit of open files allows fewer workers than cores", log_number("limit", limit),
+              log_number("workers", most), log_number("cores", cores));
+    return most;
+}
+
 /* MESH_WORKERS lets an operator size a program that has no setting for it. An invalid value is logged and ignored. */
 static uint32_t runtime_default_workers(struct logger *log)
 {
     const char *text = getenv("MESH_WORKERS");
     if (text == NULL || text[0] == '\0')
-        return cpus_usable() < 256 ? cpus_usable() : 256;
+        return runtime_fitting_workers(log);
     char *end;
     const unsigned long workers = strtoul(text, &end, 10);
     if (workers >= 1 && workers <= 256 && end[strspn(end, " \r\n")] == '\0')
         return (uint32_t)workers;
     log_write(log, MESH_LOG_WARN, "MESH_WORKERS is ignored: expected 1 to 256", log_bytes("value", mesh_str(text)));
-    return cpus_usable() < 256 ? cpus_usable() : 256;
+    return runtime_fitting_workers(log);
 }
 
 static void runtime_set_defaults(mesh_node_options *o, struct logger *log)

@@ -16,7 +16,9 @@
 #include <unistd.h>
 
 #include "base/alloc.h"
+#include "base/descriptors.h"
 #include "base/simulation.h"
+#include "base/threads.h"
 #include "runtime/actor.h"
 #include "runtime/classes.h"
 #include "runtime/context.h"
@@ -341,6 +343,43 @@ uint64_t worker_next_ns(struct worker *w)
     return sweep_is_needed(w) && w->sweep_ns < next ? w->sweep_ns : next;
 }
 
+/* ---- Start and end. The caller's thread never touches the loop: see descriptors_init_loop ---- */
+
+struct worker_opening {
+    struct worker *worker;
+    int error; /* libuv's */
+};
+
+static void worker_open_loop(void *arg)
+{
+    struct worker_opening *opening = arg;
+    struct worker *w = opening->worker;
+    opening->error = descriptors_init_loop(&w->loop);
+    if (opening->error != 0)
+        return;
+    opening->error = uv_async_init(&w->loop, &w->async, NULL);
+    if (opening->error != 0) {
+        uv_loop_close(&w->loop);
+        return;
+    }
+    uv_timer_init(&w->loop, &w->alarm);
+    uv_prepare_init(&w->loop, &w->prepare);
+    w->prepare.data = w;
+    uv_unref((uv_handle_t *)&w->async);
+    uv_unref((uv_handle_t *)&w->alarm);
+    uv_unref((uv_handle_t *)&w->prepare);
+}
+
+static void worker_close_loop(void *arg)
+{
+    struct worker *w = arg;
+    uv_close((uv_handle_t *)&w->async, NULL);
+    uv_close((uv_handle_t *)&w->alarm, NULL);
+    uv_close((uv_handle_t *)&w->prepare, NULL);
+    uv_run(&w->loop, UV_RUN_DEFAULT);
+    uv_loop_close(&w->loop);
+}
+
 int worker_init(struct worker *w, struct runtime *rt, uint32_t index)
 {
     w->runtime = rt;
@@ -357,18 +396,14 @@ int worker_init(struct worker *w, struct runtime *rt, uint32_t index)
     wheel_init(&w->deadlines, w->now_ns);
     wheel_init(&w->timers, w->now_ns);
     sweep_init(&w->sweep);
-    if (uv_loop_init(&w->loop) != 0)
-        return MESH_ESYSTEM;
-    if (uv_async_init(&w->loop, &w->async, NULL) != 0) {
-        uv_loop_close(&w->loop);
+    struct worker_opening opening = {.worker = w};
+    threads_call(worker_open_loop, &opening);
+    if (opening.error != 0) {
+        log_write(&rt->log, MESH_LOG_ERROR, "a worker cannot create its event loop",
+                  log_number("workers", rt->worker_count),
+                  log_bytes("why", mesh_str(descriptors_explain(opening.error).text)));
         return MESH_ESYSTEM;
     }
-    uv_timer_init(&w->loop, &w->alarm);
-    uv_prepare_init(&w->loop, &w->prepare);
-    w->prepare.data = w;
-    uv_unref((uv_handle_t *)&w->async);
-    uv_unref((uv_handle_t *)&w->alarm);
-    uv_unref((uv_handle_t *)&w->prepare);
     w->ready_to_fini = true;
     return coroutine_reserve(w) ? MESH_OK : MESH_ESYSTEM;
 }
@@ -391,11 +426,7 @@ void worker_fini(struct worker *w)
     coroutine_cache_trim(w, 0);
     message_cache_flush(&w->runtime->messages, &w->messages);
     slab_cache_flush(&w->runtime->cells, &w->cells);
-    uv_close((uv_handle_t *)&w->async, NULL);
-    uv_close((uv_handle_t *)&w->alarm, NULL);
-    uv_close((uv_handle_t *)&w->prepare, NULL);
-    uv_run(&w->loop, UV_RUN_DEFAULT);
-    uv_loop_close(&w->loop);
+    threads_call(worker_close_loop, w);
     runq_fini(&w->queue);
     worker_free_stats(w);
 }

@@ -29,6 +29,11 @@ if(TARGET unit_runtime_pages)
     target_link_options(unit_runtime_pages PRIVATE
         -Wl,--wrap=sysconf -Wl,--wrap=mmap -Wl,--wrap=munmap -Wl,--wrap=madvise -Wl,--wrap=mprotect)
 endif()
+mesh_test(unit base_descriptors base/descriptors_test.c STATIC RELEASE_ONLY) # sanitizers open files themselves
+if(TARGET unit_base_descriptors)
+    target_link_options(unit_base_descriptors PRIVATE
+        -Wl,--wrap=sched_getaffinity -Wl,--wrap=uv_loop_init -Wl,--wrap=uv_run)
+endif()
 mesh_test(unit runtime_errand runtime/errand_test.c api/agent.c)
 mesh_test(unit runtime_caches runtime/caches_test.c api/agent.c)
 mesh_test(unit runtime_throttled runtime/throttled_test.c api/agent.c RELEASE_ONLY)

@@ -689,6 +689,18 @@ static void no_descriptors_are_waited_for(void **state)
     stop_both();
 }
 
+static void a_dial_without_descriptors_says_so(void **state)
+{
+    (void)state;
+    start_both();
+    const rlim_t before = raise_descriptors(3);
+    assert_int_equal(net_dial(a.net, "c@127.0.0.1"), MESH_OK);
+    party_await(&a, &a.failures, 1);
+    raise_descriptors(before);
+    assert_int_equal(party_reason(&a).why, NET_DESCRIPTORS);
+    stop_both();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -706,6 +718,7 @@ int main(void)
         cmocka_unit_test(what_is_expected_is_told_as_it_is),
         cmocka_unit_test(silent_strangers_do_not_matter),
         cmocka_unit_test(no_descriptors_are_waited_for),
+        cmocka_unit_test(a_dial_without_descriptors_says_so),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
