@@ -30,8 +30,9 @@ fi
 code=0
 if [ -n "$durable" ]; then
     dir=$(mktemp -d build/chaos/durable.XXXXXX)
-    build/release/examples/bank --kills "$kills" --ms 150 "$dir/bank.db" || code=1
-    build/release/chaos/with_database build/release/examples/bank --kills "$kills" --ms 150 || code=1
+    tests/workers.sh chaos.durable build/release/examples/bank --kills "$kills" --ms 150 "$dir/bank.db" || code=1
+    tests/workers.sh chaos.durable_postgres build/release/chaos/with_database \
+        build/release/examples/bank --kills "$kills" --ms 150 || code=1
     rm -rf "$dir"
 fi
 if [ -n "$mixed" ]; then
