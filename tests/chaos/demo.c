@@ -186,7 +186,7 @@ static bool judge(const struct phase *phases, const struct run *r)
         good &= expect_none(phases[i].doubled, "processes were active twice");
         good &= i == KILLED || expect_none(phases[i].failed, "calls failed, and not by the kill");
     }
-    if (!good && (double)r->load.stall_ns / 1e6 >= STOOD_STILL_MS)
+    if (!good && (double)r->load.stall_ns / 1e6 >= (double)STOOD_STILL_MS)
         fprintf(stderr, "demo: the machine stood still for %.0f ms meanwhile\n", (double)r->load.stall_ns / 1e6);
     return good;
 }

@@ -107,7 +107,7 @@ static void play(const struct scenario *s, const struct run_options *options, st
 {
     for (int turn = 1; turn <= TURNS_MAX; turn++) {
         play_once(s, options, report);
-        if (report->broken[0] == '\0' || report->stall_ms < DISTURBED_MS)
+        if (report->broken[0] == '\0' || report->stall_ms < (double)DISTURBED_MS)
             return;
         fprintf(stderr, "chaos: %s; but the machine stood still for %.0f ms meanwhile%s\n", report->broken,
                 report->stall_ms, turn < TURNS_MAX ? ": once more" : "");
@@ -134,7 +134,7 @@ static size_t play_all(const struct wishes *w, struct report *reports, FILE *lin
         const struct scenario *s = w->chosen[i];
         const char *lack = lack_of(s, &w->options);
         if (lack != NULL) {
-            fprintf(stderr, "chaos: %s is left out: it needs %s\n", s->name, lack);
+            fprintf(stderr, "skipped: the scenario %s needs %s\n", s->name, lack);
             continue;
         }
         fprintf(stderr, "[%zu/%zu] %s: %s\n", i + 1, w->count, s->name, s->about);
