@@ -21,7 +21,13 @@ struct store_due_query {
     const uint64_t *shards;
     uint64_t until_ms;
     const struct store_due *after;
+    bool posts; /* only rows of STORE_POST count */
 };
+
+static inline bool store_asks_for_part(const struct store_due_query *query, uint8_t part)
+{
+    return !query->posts || part == STORE_POST;
+}
 
 /* … and store_list_ids. */
 struct store_ids_query {

@@ -44,7 +44,8 @@ static bool file_is_due(const struct file_list *list, const struct recent_due *d
 {
     pthread_mutex_lock(&list->file->lock);
     const struct store_row *row = &due->row->row;
-    const bool is_due = row->due_ms == due->due_ms && store_has_shard(list->due->shards, due->process->shard) &&
+    const bool is_due = row->due_ms == due->due_ms && store_asks_for_part(list->due, row->part) &&
+                        store_has_shard(list->due->shards, due->process->shard) &&
                         file_find_held(&list->held, &due->process->of, row->part, row->name) == row;
     pthread_mutex_unlock(&list->file->lock);
     return is_due;
@@ -55,7 +56,8 @@ static bool file_take_due(void *context, const struct store_due *due, const stru
     struct file_list *list = context;
     if (picks_ends_before(&list->picks, due))
         return false;
-    if (!store_has_shard(list->due->shards, shard) || !picks_wants(&list->picks, due))
+    if (!store_asks_for_part(list->due, row->part) || !store_has_shard(list->due->shards, shard) ||
+        !picks_wants(&list->picks, due))
         return true;
     pthread_mutex_lock(&list->file->lock);
     const bool is_newest = file_find_held(&list->held, &due->of, row->part, row->name) == NULL;

@@ -231,10 +231,18 @@ static const char postgres_due[] =
     "  GROUP BY r.due, r.key ORDER BY r.due, r.key LIMIT $4) d"
     " JOIN mesh_states s ON s.key=d.key ORDER BY d.due, d.key";
 
+/* The same for posts (part 1). */
+static const char postgres_posts[] =
+    "SELECT d.due, s.module, s.id FROM (SELECT min(r.due) AS due, r.key FROM mesh_rows r"
+    "  WHERE r.home=$1 AND r.due>0 AND (r.due, r.key)>($2, ($5::bytea[])[1]) AND r.due<=$3"
+    "  AND get_bit(($5::bytea[])[2], r.shard)=1 AND r.part=1 GROUP BY r.key ORDER BY 1, 2 LIMIT $4) d"
+    " JOIN mesh_states s ON s.key=d.key ORDER BY d.due, d.key";
+
 int postgres_list_due(void *context, const struct store_due_query *query, store_due_fn due, void *due_context,
                       mesh_reason *why)
 {
-    PGresult *result = postgres_ask(context, postgres_due, postgres_fill_due, query, why);
+    PGresult *result =
+        postgres_ask(context, query->posts ? postgres_posts : postgres_due, postgres_fill_due, query, why);
     if (result == NULL)
         return MESH_ESYSTEM;
     for (int i = 0; i < pq.ntuples(result); i++)

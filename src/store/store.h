@@ -56,6 +56,8 @@ struct store_row {
     uint64_t due_ms;
 };
 
+enum { STORE_DUE_AT_ONCE = 1 }; /* a due_ms that has passed on every clock */
+
 enum { STORE_SHARDS = 4096 };
 
 /* What a step has changed: all of it is taken, or nothing. It belongs to the store, with what it points to, from
@@ -125,6 +127,11 @@ enum { STORE_DUE_MAX = 4096, STORE_SHARD_WORDS = STORE_SHARDS / 64 };
 typedef void (*store_due_fn)(void *context, const struct store_due *due);
 int store_list_due(struct store *store, mesh_bytes capability, const uint64_t shards[STORE_SHARD_WORDS],
                    uint64_t until_ms, const struct store_due *after, store_due_fn due, void *context);
+
+/* As store_list_due, but only posts count that have a later time than STORE_DUE_AT_ONCE. Older versions save a post
+ * under the time of their own clock, which may be far ahead. It reads all rows that are due later, so it is slow. */
+int store_list_dated_posts(struct store *store, mesh_bytes capability, const uint64_t shards[STORE_SHARD_WORDS],
+                           const struct store_due *after, store_due_fn due, void *context);
 
 /* Gives the processes that have a state, up to `limit`, in the order of their modules and ids, by the bytes. like:
  * their capability, their module, or data NULL for any, and what their ids begin with. after: the last one that was

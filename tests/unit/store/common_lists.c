@@ -36,6 +36,13 @@ static void assert_due(struct store *store, const uint64_t *shards, uint64_t unt
     assert_string_equal(heard.text, expected);
 }
 
+static void assert_dated_posts(struct store *store, const uint64_t *shards, const char *expected)
+{
+    struct heard heard = {.count = 0};
+    assert_int_equal(store_list_dated_posts(store, mesh_str("cap"), shards, NULL, hear_due, &heard), MESH_OK);
+    assert_string_equal(heard.text, expected);
+}
+
 static void keep_note(void *context, const struct store_row *row)
 {
     if (row->part == STORE_STATE)
@@ -92,6 +99,8 @@ static void what_is_due(bool closes)
     assert_due(store, NULL, 30, "a@30 ");
     assert_due(store, NULL, 100, "a@30 b@40 ");
     assert_due(store, shards, 100, "");
+    assert_dated_posts(store, NULL, "b@40 ");
+    assert_dated_posts(store, shards, "");
     shards[63] = 1ULL << 63;
     assert_due(store, shards, 100, "b@40 ");
     struct heard other = {.count = 0};
@@ -115,6 +124,14 @@ static void what_is_due(bool closes)
     assert_due(store, NULL, 100, "");
     save_due(store, "a", 7, 0, one, 2);
     assert_due(store, NULL, 100, "a@40 ");
+    const struct store_row at_once[] = {state, {STORE_POST, x, v, STORE_DUE_AT_ONCE}},
+                           behind[] = {
+                               state, {STORE_REMINDER, x, v, 70}, {STORE_POST, x, v, 80}, {STORE_POST, y, v, 90}};
+    save_due(store, "d", 7, 0, at_once, 2);
+    save_due(store, "e", 7, 0, behind, 4);
+    store = reopen(store, closes);
+    assert_due(store, NULL, 100, "d@1 a@40 e@70 ");
+    assert_dated_posts(store, NULL, "a@40 e@80 ");
     store_close(store, LONG_MS);
 }
 
