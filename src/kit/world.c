@@ -8,6 +8,7 @@
 #include "base/simulation.h"
 #include "kit/wires.h"
 #include "node/node.h"
+#include "runtime/agenda.h"
 #include "runtime/seat.h"
 #include "runtime/waiting.h"
 #include "runtime/worker.h"
@@ -325,8 +326,10 @@ void world_set_skew(struct world *world, const struct mesh_node *node, int64_t s
     if (node == NULL)
         world->simulation.skew_ms = skew_ms;
     for (struct world_member *m = world->members; m != NULL; m = m->next)
-        if (m->runtime->owner == node)
+        if (m->runtime->owner == node) {
             m->skew_ms = skew_ms;
+            agenda_check_clock(m->runtime);
+        }
 }
 
 uint64_t world_now_ms(const struct world *world)

@@ -10,6 +10,7 @@
 
 #include "base/alloc.h"
 #include "base/clock.h"
+#include "base/simulation.h"
 #include "runtime/actor.h"
 #include "runtime/classes.h"
 #include "runtime/runtime.h"
@@ -26,6 +27,9 @@ enum {
     AGENDA_SOON_MS = 20,    /* shards come many at a time */
     AGENDA_LATER_MS = 1000, /* for a process that cannot start now */
     AGENDA_PATIENCE_MS = 3000,
+    AGENDA_RETRY_MS = 500,  /* after a look that has failed */
+    AGENDA_CHECK_MS = 1000, /* between two comparisons of the clocks */
+    AGENDA_STEP_MS = 1000,  /* a smaller step of the wall clock is ignored */
 };
 
 #define AGENDA_MS UINT64_C(1000000)
@@ -44,6 +48,7 @@ struct agenda {
     struct deadline alarm;   /* worker 0's */
     struct post nudge;       /* has it set */
     struct sweep_job job;    /* wakes those that are due */
+    int64_t offset_ms;       /* of the wall clock from the monotonic one, as of its last step; worker 0's */
 
     struct spin lock; /* all below */
     struct wheel wheel;
@@ -52,6 +57,7 @@ struct agenda {
     uint64_t alarm_ns, look_ns; /* UINT64_MAX: never */
     uint64_t patient_ns; /* until then a look waits while many are woken: it would find them again; 0: none waits */
     bool nudged, waking, looking;
+    bool wants_posts, seeks_posts; /* agenda_seek_posts is to run; it runs */
 };
 
 /* ---- Items; with the lock ---- */
@@ -114,6 +120,30 @@ static bool agenda_is_patient(struct agenda *a, uint64_t now_ns)
     return now_ns < a->patient_ns;
 }
 
+/* ---- The wall clock ---- */
+
+/* Sets *offset_ms, unless the thread was interrupted between the two clocks. */
+static void agenda_read_offset(int64_t *offset_ms)
+{
+    const uint64_t before_ms = clock_now_ns() / AGENDA_MS, wall_ms = clock_wall_ms();
+    if (clock_now_ns() / AGENDA_MS - before_ms < AGENDA_STEP_MS / 10)
+        *offset_ms = (int64_t)wall_ms - (int64_t)before_ms;
+}
+
+/* Whether the wall clock has stepped since the last time that this said so. Worker 0. */
+static bool agenda_clock_stepped(struct agenda *a)
+{
+    int64_t offset_ms = a->offset_ms;
+    agenda_read_offset(&offset_ms);
+    const int64_t step_ms = offset_ms - a->offset_ms;
+    if (step_ms > -AGENDA_STEP_MS && step_ms < AGENDA_STEP_MS)
+        return false;
+    a->offset_ms = offset_ms;
+    log_write(&a->runtime->log, MESH_LOG_WARN, "the wall clock has stepped; reminders and keys follow it",
+              log_number("step_ms", step_ms));
+    return true;
+}
+
 /* ---- The alarm ---- */
 
 static void agenda_turn(struct worker *w, struct agenda *a);
@@ -147,6 +177,7 @@ static struct agenda *agenda_create(struct runtime *rt)
     a->chains = must_calloc(AGENDA_ROOM, sizeof(struct agenda_item *));
     a->room = AGENDA_ROOM;
     a->alarm_ns = a->look_ns = UINT64_MAX;
+    a->offset_ms = (int64_t)clock_wall_ms() - (int64_t)(clock_now_ns() / AGENDA_MS);
     return a;
 }
 
@@ -253,8 +284,24 @@ void agenda_add(struct runtime *rt, struct class *class, mesh_bytes id, uint64_t
 void agenda_look(struct runtime *rt)
 {
     struct agenda *a = agenda_of(rt);
-    if (a != NULL)
-        agenda_look_by(a, clock_now_ns() + AGENDA_SOON_MS * AGENDA_MS);
+    if (a == NULL)
+        return;
+    spin_lock(&a->lock);
+    a->wants_posts = true;
+    spin_unlock(&a->lock);
+    agenda_look_by(a, clock_now_ns() + AGENDA_SOON_MS * AGENDA_MS);
+}
+
+void agenda_check_clock(struct runtime *rt)
+{
+    struct agenda *a = atomic_load_explicit(&rt->agenda, memory_order_acquire); /* as in agenda_of */
+    if (a == NULL)
+        return;
+    spin_lock(&a->lock);
+    const bool tell = agenda_is_earlier(a, 0);
+    spin_unlock(&a->lock);
+    if (tell)
+        agenda_tell(a);
 }
 
 /* ---- Waking ---- */
@@ -300,6 +347,7 @@ struct agenda_question {
     struct capability *capability;
     struct store_due last; /* that was heard, with its bytes in `names` */
     uint32_t heard;
+    bool at_once;      /* the times in the store do not count */
     uint64_t later_ms; /* when something is due that is not near yet; 0: nothing */
     mesh_buf names;
 };
@@ -329,7 +377,7 @@ static void agenda_hear(void *context, const struct store_due *due)
     memcpy(module, due->of.module.data, due->of.module.len);
     module[due->of.module.len] = '\0';
     if (runtime_class_here(rt, module, q->capability->name, &class) == MESH_OK && class->durable)
-        agenda_add(rt, class, due->of.id, due->due_ms);
+        agenda_add(rt, class, due->of.id, q->at_once ? 0 : due->due_ms);
 }
 
 static void agenda_hear_later(void *context, const struct store_due *due)
@@ -366,59 +414,118 @@ static bool agenda_puts_off(struct agenda *a)
     return puts_off;
 }
 
-/* Notes what is due in a capability. Returns when something is that is not near yet, or 0. *put_off: not all of it. */
-static uint64_t agenda_ask(struct agenda *a, struct capability *cap, uint64_t until_ms, bool *put_off)
+/* The capability after cap (NULL: the first) that may have durable processes, or NULL. */
+static struct capability *agenda_next_capability(struct runtime *rt, struct capability *cap)
+{
+    pthread_mutex_lock(&rt->lock);
+    cap = cap != NULL ? cap->next : rt->capabilities;
+    while (cap != NULL && cap->supervised)
+        cap = cap->next;
+    pthread_mutex_unlock(&rt->lock);
+    return cap;
+}
+
+/* One look at the store, over all capabilities. */
+struct agenda_outlook {
+    uint64_t until_ms; /* work that is due by then is scheduled */
+    uint64_t next_ms;  /* the earliest time of any other work; UINT64_MAX: there is none */
+    bool put_off;      /* the look was cut short, since many are being woken */
+    bool failed;
+};
+
+/* Schedules the work of a capability that is due soon. */
+static void agenda_ask(struct agenda *a, struct capability *cap, struct agenda_outlook *o)
 {
     struct store *store = a->runtime->durable;
     struct agenda_question q = {.agenda = a, .capability = cap};
     uint64_t held[STORE_SHARD_WORDS];
     const mesh_bytes name = mesh_str(cap->name);
     if (!agenda_shards(cap, held))
-        return 0;
+        return;
     mesh_buf_init(&q.names);
     int rc;
     do {
         q.heard = 0;
-        rc = store_list_due(store, name, held, until_ms, q.last.due_ms != 0 ? &q.last : NULL, agenda_hear, &q);
-        *put_off = rc == MESH_OK && q.heard == STORE_DUE_MAX && agenda_puts_off(a);
-    } while (rc == MESH_OK && q.heard == STORE_DUE_MAX && !*put_off);
-    if (rc == MESH_OK && !*put_off)
-        rc = store_list_due(store, name, held, INT64_MAX, q.last.due_ms != 0 ? &q.last : NULL, agenda_hear_later, &q);
-    const bool again = rc != MESH_OK || q.last.due_ms != 0 || store_is_shared(store);
+        rc = store_list_due(store, name, held, o->until_ms, q.last.due_ms != 0 ? &q.last : NULL, agenda_hear, &q);
+        o->put_off = rc == MESH_OK && q.heard == STORE_DUE_MAX && agenda_puts_off(a);
+    } while (rc == MESH_OK && q.heard == STORE_DUE_MAX && !o->put_off);
+    if (q.last.due_ms != 0 || store_is_shared(store))
+        q.later_ms = o->until_ms; /* a listed process hides its later rows, and other nodes may add some */
+    else if (rc == MESH_OK)
+        rc = store_list_due(store, name, held, INT64_MAX, NULL, agenda_hear_later, &q);
     mesh_buf_fini(&q.names);
-    return again ? until_ms : q.later_ms;
+    o->failed = o->failed || rc != MESH_OK;
+    if (q.later_ms != 0 && q.later_ms < o->next_ms)
+        o->next_ms = q.later_ms;
+}
+
+/* When the store is to be asked again, after a look that began at began_ms. UINT64_MAX: there is no need. */
+static uint64_t agenda_next_look_ns(const struct agenda_outlook *o, uint64_t began_ms)
+{
+    const uint64_t now_ns = clock_now_ns();
+    if (o->put_off || o->next_ms <= began_ms + AGENDA_EVERY_MS)
+        return now_ns; /* agenda_turn waits until there is time for it */
+    if (o->failed)
+        return now_ns + AGENDA_RETRY_MS * AGENDA_MS;
+    const uint64_t left_ms = o->next_ms - began_ms - AGENDA_EVERY_MS;
+    return left_ms < UINT64_MAX / AGENDA_MS / 2 ? now_ns + left_ms * AGENDA_MS : UINT64_MAX;
+}
+
+/* Wakes the senders of posts that an older version has saved under the time of its clock. */
+static int agenda_ask_for_posts(struct agenda *a, struct capability *cap)
+{
+    struct agenda_question q = {.agenda = a, .capability = cap, .at_once = true};
+    uint64_t held[STORE_SHARD_WORDS];
+    if (!agenda_shards(cap, held))
+        return MESH_OK;
+    mesh_buf_init(&q.names);
+    int rc;
+    do {
+        q.heard = 0;
+        rc = store_list_dated_posts(a->runtime->durable, mesh_str(cap->name), held, q.last.due_ms != 0 ? &q.last : NULL,
+                                    agenda_hear, &q);
+    } while (rc == MESH_OK && q.heard == STORE_DUE_MAX);
+    mesh_buf_fini(&q.names);
+    return rc;
+}
+
+/* Does that for all capabilities, if shards have come since it was last done. It is slow in a large store, so looks do
+ * not wait for it. */
+static void agenda_seek_posts(struct agenda *a)
+{
+    spin_lock(&a->lock);
+    const bool seeks = a->wants_posts && !a->seeks_posts;
+    a->seeks_posts = a->seeks_posts || seeks;
+    a->wants_posts = a->wants_posts && !seeks;
+    spin_unlock(&a->lock);
+    if (!seeks)
+        return;
+    int rc = MESH_OK;
+    for (struct capability *cap = NULL; rc == MESH_OK && (cap = agenda_next_capability(a->runtime, cap)) != NULL;)
+        rc = agenda_ask_for_posts(a, cap);
+    spin_lock(&a->lock);
+    a->seeks_posts = false;
+    const bool again = a->wants_posts = a->wants_posts || rc != MESH_OK;
+    spin_unlock(&a->lock);
+    if (again)
+        agenda_look_by(a, clock_now_ns() + AGENDA_RETRY_MS * AGENDA_MS);
 }
 
 static void agenda_ask_all(void *arg)
 {
     struct agenda *a = arg;
-    struct runtime *rt = a->runtime;
     const uint64_t now_ms = clock_wall_ms();
-    uint64_t next_ms = UINT64_MAX;
-    bool put_off = false;
-    pthread_mutex_lock(&rt->lock);
-    struct capability *cap = rt->capabilities;
-    pthread_mutex_unlock(&rt->lock);
-    while (cap != NULL && !put_off) {
-        const uint64_t later_ms = cap->supervised ? 0 : agenda_ask(a, cap, now_ms + AGENDA_AHEAD_MS, &put_off);
-        if (later_ms != 0 && later_ms < next_ms)
-            next_ms = later_ms;
-        pthread_mutex_lock(&rt->lock);
-        cap = cap->next;
-        pthread_mutex_unlock(&rt->lock);
-    }
+    struct agenda_outlook o = {.until_ms = now_ms + AGENDA_AHEAD_MS, .next_ms = UINT64_MAX};
+    for (struct capability *cap = NULL; !o.put_off && (cap = agenda_next_capability(a->runtime, cap)) != NULL;)
+        agenda_ask(a, cap, &o);
     spin_lock(&a->lock);
     a->looking = false;
-    if (!put_off)
+    if (!o.put_off)
         a->patient_ns = 0;
     spin_unlock(&a->lock);
-    if (put_off)
-        next_ms = now_ms + AGENDA_EVERY_MS; /* at once, or when there is time for it */
-    /* What is due when this look ends was heard; the next one comes before anything else is. */
-    if (next_ms - now_ms < UINT64_MAX / AGENDA_MS / 2)
-        agenda_look_by(a, clock_now_ns() + (next_ms - now_ms - AGENDA_EVERY_MS) * AGENDA_MS);
-    else
-        agenda_look_by(a, UINT64_MAX);
+    agenda_look_by(a, agenda_next_look_ns(&o, now_ms));
+    if (!o.put_off && !o.failed)
+        agenda_seek_posts(a);
 }
 
 static int agenda_ask_as_task(mesh_node *node, void *arg)
@@ -443,7 +550,10 @@ static void agenda_begin_look(struct worker *w, struct agenda *a)
 static void agenda_turn(struct worker *w, struct agenda *a)
 {
     const uint64_t now_ns = worker_clock(w);
+    const bool stepped = agenda_clock_stepped(a);
     spin_lock(&a->lock);
+    if (stepped)
+        a->look_ns = now_ns;
     wheel_advance_exactly(&a->wheel, now_ns);
     uint64_t item_ns = a->waking ? UINT64_MAX : wheel_first_ns(&a->wheel);
     const bool wake = item_ns <= now_ns, time_to_look = !a->looking && a->look_ns <= now_ns;
@@ -458,8 +568,9 @@ static void agenda_turn(struct worker *w, struct agenda *a)
     const uint64_t next_ns = a->alarm_ns = item_ns < look_ns ? item_ns : look_ns;
     spin_unlock(&a->lock);
     wheel_remove(&w->deadlines, &a->alarm.timer);
+    const uint64_t check_ns = simulation_here() == NULL ? now_ns + AGENDA_CHECK_MS * AGENDA_MS : UINT64_MAX;
     if (next_ns != UINT64_MAX)
-        wheel_add(&w->deadlines, &a->alarm.timer, next_ns);
+        wheel_add(&w->deadlines, &a->alarm.timer, next_ns < check_ns ? next_ns : check_ns);
     if (wake) {
         a->job = (struct sweep_job){.step = agenda_step};
         sweep_start(w->runtime, &a->job);

@@ -59,7 +59,8 @@ bool backoff_culprit_at(struct backoff *b, size_t index, struct backoff_culprit 
     return used;
 }
 
-void backoff_note(struct backoff *b, uint32_t class_index, mesh_bytes id, uint64_t now_ns)
+/* most: the crashes in a row that count for the delay. */
+static void backoff_count(struct backoff *b, uint32_t class_index, mesh_bytes id, uint64_t now_ns, uint32_t most)
 {
     uint64_t hash = backoff_hash_of(b, class_index, id);
     spin_lock(&b->lock);
@@ -80,10 +81,21 @@ void backoff_note(struct backoff *b, uint32_t class_index, mesh_bytes id, uint64
     if (now_ns < e->last_ns)
         now_ns = e->last_ns;
     e->crashes = now_ns - e->last_ns > window ? 1 : e->crashes + 1;
+    e->crashes = e->crashes < most ? e->crashes : most;
     e->last_ns = now_ns;
     backoff_note_culprit(b, hash, class_index, id, now_ns);
     spin_unlock(&b->lock);
     atomic_fetch_add_explicit(&b->noted, 1, memory_order_relaxed);
+}
+
+void backoff_note(struct backoff *b, uint32_t class_index, mesh_bytes id, uint64_t now_ns)
+{
+    backoff_count(b, class_index, id, now_ns, UINT32_MAX);
+}
+
+void backoff_note_unloaded(struct backoff *b, uint32_t class_index, mesh_bytes id, uint64_t now_ns)
+{
+    backoff_count(b, class_index, id, now_ns, BACKOFF_FREE + 2); /* twice the first delay */
 }
 
 static uint64_t backoff_delay_of(const struct backoff_entry *e)

@@ -51,6 +51,10 @@ void backoff_fini(struct backoff *b);
 /* A process with this id crashed. Any thread. */
 void backoff_note(struct backoff *b, uint32_t class_index, mesh_bytes id, uint64_t now_ns);
 
+/* The same for a process whose state could not be loaded. Its delay stays short, so that an outage of the store does
+ * not outlast the store's return. */
+void backoff_note_unloaded(struct backoff *b, uint32_t class_index, mesh_bytes id, uint64_t now_ns);
+
 /* Whether the id may not start yet. Any thread. */
 bool backoff_refuses(struct backoff *b, uint32_t class_index, mesh_bytes id, uint64_t now_ns);
 

@@ -290,6 +290,7 @@ int durable_load(struct coroutine *c, mesh_buf *state)
     struct gate *g = c->gate;
     struct durable_question q = {.gate = g, .of = gate_id(g), .state = state};
     const int rc = durable_ask_store(c, durable_ask, &q);
+    g->unloaded = rc != MESH_OK;
     if (rc != MESH_OK)
         return rc;
     posts_resume(c->worker, c);

@@ -81,6 +81,7 @@ struct gate {
     bool changes;                       /* what waits is another version, and not only a question */
     bool called;                        /* the step handles a call. Run right */
     bool loads;                         /* it is suspended to read the store. Run right */
+    bool unloaded;                      /* the store could not give its state. Run right */
     bool reminds;                       /* the step has set a reminder. Run right */
     bool whole;                         /* it uses something up that comes once, and is saved in one. Run right */
     uint8_t capability_len, module_len; /* constant, as all of `names` */

@@ -29,8 +29,9 @@
 #include "trace/traceparent.h"
 
 enum {
-    POSTS_SENT_MAX = 256, /* of one process, to as many receivers */
-    POSTS_DOUBLINGS = 9,  /* of the first pause */
+    POSTS_SENT_MAX = 256,      /* of one process, to as many receivers */
+    POSTS_DOUBLINGS = 9,       /* of the first pause */
+    POSTS_DOUBLINGS_SHORT = 6, /* while the store may be the cause, so that posts resume soon after it */
 };
 
 #define POSTS_ANSWER_NS UINT64_C(30000000000) /* after which a post is sent again */
@@ -85,7 +86,7 @@ static int posts_write(struct rows *rows, uint64_t number, const struct posts_vi
     const struct store_row row = {.part = STORE_POST,
                                   .name = posts_number_name(number, name),
                                   .value = mesh_buf_bytes(&value),
-                                  .due_ms = clock_wall_ms() | 1}; /* whoever has the shard sees to it at once */
+                                  .due_ms = STORE_DUE_AT_ONCE};
     if (rc == MESH_OK)
         rc = rows_put(rows, &row);
     mesh_buf_fini(&value);
@@ -209,12 +210,20 @@ static void posts_try(struct coroutine *c, struct posts_lane *lane)
     posts_flow(c);
 }
 
-static void posts_pause(struct coroutine *c, struct posts_lane *lane)
+/* Whether an attempt has failed for a reason that no outage of the store causes. */
+static bool posts_is_lasting(uint64_t news)
 {
+    return news == POSTS_ANSWERED + MESH_ENOCAPABILITY || news == POSTS_ANSWERED + MESH_ENOMODULE ||
+           news == POSTS_ANSWERED + MESH_EDENIED || news == POSTS_ANSWERED + MESH_ECRASHED;
+}
+
+static void posts_pause(struct coroutine *c, struct posts_lane *lane, uint64_t news)
+{
+    const uint32_t most = posts_is_lasting(news) ? POSTS_DOUBLINGS : POSTS_DOUBLINGS_SHORT;
     struct posts *p = c->gate->posts;
     struct worker *w = c->worker;
     lane->state = LANE_PAUSED;
-    lane->again_ns = worker_clock(w) + (POSTS_PAUSE_NS << lane->failures);
+    lane->again_ns = worker_clock(w) + (POSTS_PAUSE_NS << (lane->failures < most ? lane->failures : most));
     lane->failures += lane->failures < POSTS_DOUBLINGS;
     lane->next = p->paused;
     p->paused = lane;
@@ -379,7 +388,7 @@ static bool posts_return(struct runtime *rt, struct coroutine *c, struct actor *
     return process_after_handler(rt, c, a, m, MESH_OK);
 }
 
-/* It has been tried for about ten seconds. */
+/* It has been tried for some seconds. */
 static void posts_log_late(struct runtime *rt, const struct posts_view *v, uint64_t news)
 {
     log_limited(&rt->log, &rt->log_posts, clock_now_ns(), MESH_LOG_WARN, "a post waits for its receiver",
@@ -396,7 +405,7 @@ static void posts_fail(struct coroutine *c, struct posts_lane *lane, uint64_t ne
         v->crashes++;
         (void)posts_write(c->gate->rows, lane->first->number, v); /* without memory it counts as none */
     }
-    posts_pause(c, lane);
+    posts_pause(c, lane, news);
 }
 
 static bool posts_hear(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m)

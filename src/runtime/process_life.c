@@ -20,6 +20,7 @@
 #include "runtime/process.h"
 #include "runtime/process_meet.h"
 #include "runtime/process_state.h"
+#include "runtime/reminders.h"
 #include "runtime/route.h"
 #include "runtime/route_start.h"
 #include "runtime/runtime.h"
@@ -282,6 +283,14 @@ static void process_end_durable(struct runtime *rt, struct coroutine *c, struct 
     durable_leave(c->worker, c, a);
 }
 
+/* Whether the end of a life drops a MESSAGE_DUE. failed may be NULL; refused is a list. */
+static bool process_drops_due(const struct message *failed, const struct message *refused)
+{
+    while (refused != NULL && refused->kind != MESSAGE_DUE)
+        refused = (const struct message *)refused->post.next;
+    return refused != NULL || (failed != NULL && failed->kind == MESSAGE_DUE);
+}
+
 __attribute__((noinline)) bool process_end(struct runtime *rt, struct worker *w, struct coroutine *c, struct actor *a,
                                            const struct process_ending *e)
 {
@@ -306,6 +315,8 @@ __attribute__((noinline)) bool process_end(struct runtime *rt, struct worker *w,
         w = process_after_user(c);
     }
     struct message *refused = e->error != MESH_OK ? process_take_mailbox(a) : NULL;
+    if (class->durable && process_drops_due(e->failed, refused))
+        reminders_missed(rt, a);
     debts_end_all(rt, w, a);
     atomic_fetch_or_explicit(&a->flags, ACTOR_ENDED, memory_order_relaxed);
     process_tell(rt, w, a, e->reason);
@@ -377,6 +388,18 @@ __attribute__((noinline, cold)) bool process_crash(struct runtime *rt, struct wo
     return gone;
 }
 
+static void process_note_failed_start(struct runtime *rt, struct worker *w, const struct coroutine *c, struct actor *a,
+                                      mesh_term reason)
+{
+    const mesh_bytes id = {actor_id(a), a->id_len};
+    if (c->gate != NULL && c->gate->unloaded) { /* the store has logged it, at a bounded rate */
+        backoff_note_unloaded(&rt->backoff, a->class->index, id, w->now_ns);
+        return;
+    }
+    backoff_note(&rt->backoff, a->class->index, id, w->now_ns);
+    process_log(rt, MESH_LOG_WARN, "a process did not start", a, reason);
+}
+
 __attribute__((noinline, cold)) bool process_fail_start(struct runtime *rt, struct worker *w, struct coroutine *c,
                                                         struct actor *a, struct message *m, int rc)
 {
@@ -385,8 +408,7 @@ __attribute__((noinline, cold)) bool process_fail_start(struct runtime *rt, stru
     e.reason = rc == MESH_EINIT ? process_reason_of(c, c->refused, space) : term_nil();
     if (rc == MESH_EINIT) {
         e.counter = COUNT_CRASHES;
-        backoff_note(&rt->backoff, a->class->index, (mesh_bytes){actor_id(a), a->id_len}, w->now_ns);
-        process_log(rt, MESH_LOG_WARN, "a process did not start", a, e.reason);
+        process_note_failed_start(rt, w, c, a, e.reason);
     }
     if (rc == MESH_EMOVED)
         tracing_put_off(c);

@@ -19,7 +19,7 @@
 #include "runtime/signals.h"
 #include "runtime/worker.h"
 
-enum { REMINDERS_POST_MS = 1000 }; /* so long after its end a process goes on to send its posts */
+enum { REMINDERS_AGAIN_MS = 1000 }; /* a process that has ended before its due work is woken so long after */
 
 /* ---- Rows ---- */
 
@@ -28,8 +28,10 @@ static int reminders_put(struct rows *rows, mesh_bytes name, uint64_t at_ms, uin
     mesh_buf value;
     mesh_buf_init(&value);
     int rc = mesh_build(&value, "{~u, ~t}", every_ms, message);
-    const struct store_row row = {
-        .part = STORE_REMINDER, .name = name, .value = mesh_buf_bytes(&value), .due_ms = at_ms != 0 ? at_ms : 1};
+    const struct store_row row = {.part = STORE_REMINDER,
+                                  .name = name,
+                                  .value = mesh_buf_bytes(&value),
+                                  .due_ms = at_ms != 0 ? at_ms : STORE_DUE_AT_ONCE};
     if (rc == MESH_OK)
         rc = rows_put(rows, &row);
     mesh_buf_fini(&value);
@@ -86,6 +88,40 @@ void reminders_end_step(struct coroutine *c)
     gate_give(c->gate, &step->held, sizeof *step);
 }
 
+/* ---- When this life is void ----
+ *
+ * If another node has run the process meanwhile, the store refuses this life's next save or version check. No message
+ * may follow that would start the next life, so the agenda is asked to. */
+
+struct reminders_watch {
+    struct held held; /* first */
+    struct runtime *runtime;
+    struct class *class;
+    size_t id_len;
+    char id[];
+};
+
+static void reminders_watch_leaves(struct worker *w, struct held *h, int outcome)
+{
+    const struct reminders_watch *watch = (struct reminders_watch *)h;
+    (void)w;
+    if (outcome != MESH_OK)
+        agenda_add(watch->runtime, watch->class, (mesh_bytes){watch->id, watch->id_len}, 0);
+    free(h);
+}
+
+/* Wakes the process again if the running step is refused. With a shared store, this makes even an idle step check its
+ * version. */
+static void reminders_watch_step(struct runtime *rt, struct coroutine *c, struct actor *a)
+{
+    struct reminders_watch *watch = store_is_shared(rt->durable) ? malloc(sizeof *watch + a->id_len) : NULL;
+    if (watch == NULL)
+        return; /* without memory, the agenda's next look finds it */
+    *watch = (struct reminders_watch){{.leave = reminders_watch_leaves}, rt, a->class, a->id_len};
+    memcpy(watch->id, actor_id(a), a->id_len);
+    gate_give(c->gate, &watch->held, sizeof *watch);
+}
+
 /* ---- When one is due ---- */
 
 /* Writes the info, and lets the row go, or gives it its next time. */
@@ -116,6 +152,8 @@ static bool reminders_fire(struct runtime *rt, struct coroutine *c, struct actor
     if (rc == MESH_OK)
         rc = process_run_handler(c->worker, c, a, m, mesh_buf_term(&info));
     c->gate->reminds = rows_count(c->gate->rows, STORE_REMINDER) > 0; /* the next one comes when this is saved */
+    if (rc == MESH_OK)
+        reminders_watch_step(rt, c, a);
     mesh_buf_fini(&info);
     return process_after_handler(rt, c, a, m, rc);
 }
@@ -127,40 +165,6 @@ static bool reminders_was_for_nothing(const struct actor *a, const struct gate *
            !process_is_waiting(a);
 }
 
-/* ---- When the store says that something is due, and the process knows of nothing ----
- *
- * Then another node may have run it meanwhile, and this life is the one before. It would not find out: what gives
- * nothing out is not compared with the store. So the store is asked, and if this life is void, the next one is woken.
- */
-
-struct reminders_question {
-    struct held held; /* first */
-    struct runtime *runtime;
-    struct class *class;
-    size_t id_len;
-    char id[];
-};
-
-static void reminders_hear(struct worker *w, struct held *h, int outcome)
-{
-    const struct reminders_question *q = (struct reminders_question *)h;
-    (void)w;
-    if (outcome != MESH_OK)
-        agenda_add(q->runtime, q->class, (mesh_bytes){q->id, q->id_len}, 0);
-    free(h);
-}
-
-static void reminders_ask(struct runtime *rt, struct coroutine *c, struct actor *a)
-{
-    struct reminders_question *q = malloc(sizeof *q + a->id_len);
-    if (q == NULL)
-        return; /* it is woken again before long */
-    *q = (struct reminders_question){{.leave = reminders_hear}, rt, a->class, a->id_len};
-    memcpy(q->id, actor_id(a), a->id_len);
-    gate_give(c->gate, &q->held, sizeof *q);
-    (void)gate_save(c->gate, c->worker, &(struct gate_step){.again = true});
-}
-
 bool reminders_go_on(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m)
 {
     const struct store_row *next = reminders_next(c->gate->rows);
@@ -168,8 +172,10 @@ bool reminders_go_on(struct runtime *rt, struct coroutine *c, struct actor *a, s
     if (next != NULL && next->due_ms <= now_ms)
         return reminders_fire(rt, c, a, m, next, now_ms);
     keys_drop_due(c->gate);
-    if (!m->by_pid && store_is_shared(rt->durable)) /* the agenda has sent it */
-        reminders_ask(rt, c, a);
+    if (!m->by_pid && store_is_shared(rt->durable)) { /* the agenda knows of work that this life does not */
+        reminders_watch_step(rt, c, a);
+        (void)gate_save(c->gate, c->worker, &(struct gate_step){.again = true});
+    }
     if (next != NULL)
         agenda_add(rt, a->class, (mesh_bytes){actor_id(a), a->id_len}, next->due_ms);
     message_unref(rt, c->worker, m);
@@ -189,7 +195,13 @@ void reminders_leave(struct runtime *rt, struct actor *a, const struct gate *g)
     uint64_t at_ms = next != NULL ? next->due_ms : UINT64_MAX;
     /* After a step that has failed the rows are not those that the store has: the next life looks. */
     if (rows_are_changed(g->rows) || rows_count(g->rows, STORE_POST) > 0)
-        at_ms = clock_wall_ms() + REMINDERS_POST_MS;
+        at_ms = clock_wall_ms() + REMINDERS_AGAIN_MS;
     if (at_ms != UINT64_MAX)
         agenda_add(rt, a->class, (mesh_bytes){actor_id(a), a->id_len}, at_ms);
+}
+
+void reminders_missed(struct runtime *rt, struct actor *a)
+{
+    if (!atomic_load_explicit(&rt->stopping, memory_order_relaxed))
+        agenda_add(rt, a->class, (mesh_bytes){actor_id(a), a->id_len}, clock_wall_ms() + REMINDERS_AGAIN_MS);
 }

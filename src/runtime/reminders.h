@@ -33,4 +33,7 @@ bool reminders_go_on(struct runtime *rt, struct coroutine *c, struct actor *a, s
 /* A life of the process ends: sees to it that it is started when it has something to do. */
 void reminders_leave(struct runtime *rt, struct actor *a, const struct gate *g);
 
+/* A MESSAGE_DUE is dropped with a life that ends or fails to start: has the agenda send another. */
+void reminders_missed(struct runtime *rt, struct actor *a);
+
 #endif

@@ -10,6 +10,7 @@
 #include <mesh_test.h>
 
 #include "base/clock.h"
+#include "kit/world.h"
 #include "node/node.h"
 #include "unit/store/fake.h"
 
@@ -276,6 +277,36 @@ static void an_old_life_does_not_stand_in_the_way(void **state)
     fake_fini(&other.fake);
 }
 
+/* Another node has changed the process, and left its reminder. */
+static void one_whose_step_is_refused_comes_again_at_once(void **state)
+{
+    static const struct store_id of = {{"home", 4}, {"Diary", 5}, {"a", 1}};
+    struct shelf s = {.apart = false};
+    (void)state;
+    shelf_open(&s, true);
+    tell(&s, "a", "{:in, 1000, 0, \"x\"}");
+    mesh_test_advance(500);
+    fake_write(&s.fake, &of, (struct store_version){7, 99}, (mesh_bytes){"\x77\x03nil", 5});
+    mesh_test_advance(1000);
+    assert_int_equal(fake_count_due(&s.fake, STORE_REMINDER, UINT64_MAX), 0);
+    shelf_close(&s);
+}
+
+/* A file store is not asked periodically, so only the step can make the agenda look. */
+static void they_follow_a_step_of_the_clock(void **state)
+{
+    struct shelf s = {.apart = false};
+    (void)state;
+    shelf_open(&s, false);
+    tell(&s, "a", "{:in, 3600000, 0, \"x\"}");
+    mesh_test_advance(1000);
+    world_set_skew(world_here(__func__), s.node, 3590000);
+    mesh_test_advance(10000);
+    assert_int_equal(count, 1);
+    expect(0, "x", 3600000, 3600000, 0);
+    shelf_close(&s);
+}
+
 static void one_whose_handler_crashes_comes_again(void **state)
 {
     struct shelf s = {.apart = false};
@@ -350,6 +381,8 @@ int main(void)
         cmocka_unit_test(they_outlive_their_node),
         cmocka_unit_test(they_go_with_their_shards),
         cmocka_unit_test(an_old_life_does_not_stand_in_the_way),
+        cmocka_unit_test(one_whose_step_is_refused_comes_again_at_once),
+        cmocka_unit_test(they_follow_a_step_of_the_clock),
         cmocka_unit_test(one_whose_handler_crashes_comes_again),
         cmocka_unit_test(who_forgets_has_none),
         cmocka_unit_test(keys_whose_time_is_over_leave_the_store),

@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "base/alloc.h"
+#include "base/clock.h"
 #include "base/wait.h"
 #include "store/engine.h"
 #include "unit/check.h"
@@ -106,17 +107,24 @@ static void fake_clear(struct fake_state *s)
     s->version = (struct store_version){0};
 }
 
-/* The time of the earliest row that is due; 0: none is. */
-static uint64_t fake_due_of(const struct fake_state *s)
+/* The time of the earliest row that a query asks for; 0: none is due. */
+static uint64_t fake_due_of(const struct fake_state *s, const struct store_due_query *query)
 {
+    const uint64_t before_ms = query->posts ? STORE_DUE_AT_ONCE : 0;
     uint64_t due_ms = 0;
     for (const struct fake_row *row = s->rows; row != NULL; row = row->next)
-        if (row->row.part != STORE_STATE && row->row.due_ms != 0 && (due_ms == 0 || row->row.due_ms < due_ms))
+        if (row->row.part != STORE_STATE && store_asks_for_part(query, row->row.part) && row->row.due_ms > before_ms &&
+            (due_ms == 0 || row->row.due_ms < due_ms))
             due_ms = row->row.due_ms;
     return due_ms;
 }
 
 /* ---- The engine ---- */
+
+static bool fake_is_away(const struct fake *f)
+{
+    return clock_now_ns() < f->away_until_ns;
+}
 
 static void fake_take(struct fake *f, struct store_save *save)
 {
@@ -129,8 +137,12 @@ static void fake_take(struct fake *f, struct store_save *save)
         fake_clear(s);
     s->version = save->version;
     s->shard = save->shard;
-    for (uint32_t i = 0; i < save->row_count; i++)
-        fake_put(s, &save->rows[i]);
+    for (uint32_t i = 0; i < save->row_count; i++) {
+        struct store_row row = save->rows[i];
+        if (f->dates_posts && row.part == STORE_POST)
+            row.due_ms = clock_wall_ms();
+        fake_put(s, &row);
+    }
 }
 
 static int fake_commit(void *context, struct store_save *batch, bool again, mesh_reason *why)
@@ -146,8 +158,9 @@ static int fake_commit(void *context, struct store_save *batch, bool again, mesh
     pthread_cond_broadcast(&f->changed);
     while (f->hold)
         wait_for_change(&f->changed, &f->lock, UINT64_MAX);
-    const bool fails = f->fail > 0, loses = !fails && f->lose > 0;
-    f->fail -= fails && f->fail != UINT32_MAX;
+    const bool fails = f->fail > 0 || fake_is_away(f), loses = !fails && f->lose > 0, late = !fails && f->late > 0;
+    f->fail -= f->fail > 0 && f->fail != UINT32_MAX;
+    f->late -= late;
     f->lose -= loses && f->lose != UINT32_MAX;
     if (!again)
         f->landed = false;
@@ -158,6 +171,8 @@ static int fake_commit(void *context, struct store_save *batch, bool again, mesh
     f->commits += !fails && !loses;
     pthread_cond_broadcast(&f->changed);
     pthread_mutex_unlock(&f->lock);
+    if (late)
+        f->meanwhile(f);
     if (!fails && !loses)
         return MESH_OK;
     memcpy(why->text, reason, sizeof reason);
@@ -170,8 +185,8 @@ static int fake_load(void *context, const struct store_id *of, struct store_vers
     struct fake *f = context;
     pthread_mutex_lock(&f->lock);
     f->loads++;
-    const bool fails = f->load_fails > 0;
-    f->load_fails -= fails;
+    const bool fails = f->load_fails > 0 || fake_is_away(f);
+    f->load_fails -= f->load_fails > 0;
     const struct fake_state *s = fake_find(f, of);
     if (!fails)
         *version = s->version;
@@ -194,7 +209,8 @@ static int fake_find_one(void *context, const struct store_id *of, enum store_pa
                          store_row_fn row, void *row_context, mesh_reason *why)
 {
     struct fake *f = context;
-    (void)why;
+    if (fake_is_away(f))
+        return store_explain(why, "unreachable");
     pthread_mutex_lock(&f->lock);
     f->finds++;
     const struct fake_row *found = *fake_find_row(fake_find(f, of), (uint8_t)part, name);
@@ -214,15 +230,16 @@ static int fake_compare_due(const void *one, const void *other)
 static int fake_list_due(void *context, const struct store_due_query *query, store_due_fn due, void *due_context,
                          mesh_reason *why)
 {
-    (void)why;
     struct fake *f = context;
     size_t states = 0, count = 0;
+    if (fake_is_away(f))
+        return store_explain(why, "unreachable");
     pthread_mutex_lock(&f->lock);
     for (const struct fake_state *s = *fake_states(f); s != NULL; s = s->next)
         states++;
     struct store_due *all = must_calloc(states + 1, sizeof *all);
     for (const struct fake_state *s = *fake_states(f); s != NULL; s = s->next) {
-        const struct store_due one = {s->of, fake_due_of(s)};
+        const struct store_due one = {s->of, fake_due_of(s, query)};
         if (one.due_ms != 0 && one.due_ms <= query->until_ms && store_has_shard(query->shards, s->shard) &&
             fake_compare(s->of.capability, query->capability) == 0 &&
             (query->after == NULL || fake_compare_due(&one, query->after) > 0))
@@ -347,6 +364,17 @@ const char *fake_state(struct fake *f, const struct store_id *of, struct store_v
     const char *text = row != NULL ? row->row.value.data : "";
     pthread_mutex_unlock(&f->lock);
     return text;
+}
+
+uint32_t fake_count_due(struct fake *f, enum store_part part, uint64_t until_ms)
+{
+    uint32_t count = 0;
+    pthread_mutex_lock(&f->lock);
+    for (const struct fake_state *s = *fake_states(f); s != NULL; s = s->next)
+        for (const struct fake_row *row = s->rows; row != NULL; row = row->next)
+            count += row->row.part == part && row->row.due_ms <= until_ms;
+    pthread_mutex_unlock(&f->lock);
+    return count;
 }
 
 void fake_write(struct fake *f, const struct store_id *of, struct store_version version, mesh_bytes state)

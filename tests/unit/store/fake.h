@@ -21,6 +21,12 @@ struct fake {
     uint32_t marks;      /* so many of a process are loaded with it; 0: all */
     struct fake *at;     /* whose states it has, set before it is opened; NULL: its own */
 
+    /* For a test that simulates. Its own code does not run while a commit waits, so both faults end by themselves. */
+    uint64_t away_until_ns; /* until this time of clock_now_ns, every commit, load and list fails */
+    bool dates_posts;       /* a post is saved under the wall clock's time, as by older versions */
+    uint32_t late;          /* so many commits call `meanwhile` between their effect and their confirmation */
+    void (*meanwhile)(struct fake *f); /* runs without the lock, and may wait */
+
     uint32_t begun;   /* commits, also those that wait or fail */
     uint32_t commits; /* those that were confirmed */
     uint32_t largest; /* so many saves were in one */
@@ -48,6 +54,9 @@ void fake_await(struct fake *f, const uint32_t *number, uint32_t least);
 
 /* What the store has of a process: its state as text, "" if there is none. It stays valid until the next save of it. */
 const char *fake_state(struct fake *f, const struct store_id *of, struct store_version *version);
+
+/* How many rows of a part are due by this time. */
+uint32_t fake_count_due(struct fake *f, enum store_part part, uint64_t until_ms);
 
 /* Another node has saved it; data NULL: it has forgotten it. */
 void fake_write(struct fake *f, const struct store_id *of, struct store_version version, mesh_bytes state);
