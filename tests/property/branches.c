@@ -5,13 +5,18 @@
 
 #include <mesh_test.h>
 
+#include "base/clock.h"
+#include "kit/world.h"
 #include "node/node.h"
 #include "property/random.h"
 #include "unit/check.h"
 
-enum { LIVING = 3, FOUND_MS = 6000 };
+enum { LIVING = 3, FOUND_MS = 6000, LATE_ROUNDS = 4, SKEW_MS = 3600000 };
+
+#define MS UINT64_C(1000000)
 
 static uint64_t chance;
+static struct branches *playing;
 
 enum fate fate_of(int error)
 {
@@ -49,6 +54,14 @@ static void no_log(void *context, const mesh_log_event *event)
     (void)event;
 }
 
+static void go_on_calling(struct fake *f)
+{
+    for (int i = 0; i < LATE_ROUNDS; i++) {
+        playing->meanwhile((const struct branch *)f);
+        mesh_test_advance(branches_below(5));
+    }
+}
+
 static void start(struct branches *all)
 {
     struct branch *b = &all->branch[all->started++];
@@ -57,11 +70,15 @@ static void start(struct branches *all)
     const mesh_node_options options = {.size = sizeof options, .name = name, .log = no_log};
     fake_init(&b->fake);
     b->fake.at = &all->states;
+    b->fake.away_until_ns = all->states.away_until_ns;
+    b->fake.meanwhile = go_on_calling;
     b->store = fake_open(&b->fake, true);
     assert_int_equal(mesh_node_start(&options, &b->node), MESH_OK);
     b->node->runtime.durable = b->store;
     mesh_test_join(b->node);
     assert_int_equal(mesh_register_module(b->node, all->module), MESH_OK);
+    if (all->other != NULL)
+        assert_int_equal(mesh_register_module(b->node, all->other), MESH_OK);
     assert_int_equal(mesh_register_capability(b->node, all->capability, NULL), MESH_OK);
 }
 
@@ -69,6 +86,7 @@ void branches_begin(struct branches *b, uint64_t seed)
 {
     b->seed = chance = seed;
     b->started = 0;
+    playing = b;
     mesh_test_begin(seed);
     fake_init(&b->states);
     while (b->started < LIVING)
@@ -103,14 +121,41 @@ static int living(const struct branches *b)
     return n;
 }
 
-static void kill_one(struct branches *b)
+void branches_replace(struct branches *b)
 {
-    struct branch *some = branches_some(b);
+    if (living(b) < LIVING && b->started < BRANCHES_MAX)
+        start(b);
+}
+
+void branches_kill(struct branches *b, struct branch *some)
+{
     if (living(b) == 1 || b->started == BRANCHES_MAX)
         return;
     some->fake.dead = true;
     mesh_test_crash(some->node);
     some->node = NULL;
+}
+
+void branches_lose_store(struct branches *b, uint64_t ms)
+{
+    b->states.away_until_ns = clock_now_ns() + ms * MS; /* for nodes that start meanwhile */
+    for (int i = 0; i < b->started; i++)
+        b->branch[i].fake.away_until_ns = b->states.away_until_ns;
+}
+
+void branches_step_clock(const struct branch *one)
+{
+    world_set_skew(world_here(__func__), one->node, (int64_t)branches_below(2 * (size_t)SKEW_MS) - SKEW_MS);
+}
+
+/* A node that hears no other one takes all shards, and shares only the store with them. */
+static void isolate(struct branches *b)
+{
+    const struct branch *one = branches_some(b);
+    for (const struct branch *other = b->branch; other < b->branch + b->started; other++)
+        if (other != one && other->node != NULL)
+            mesh_test_cut(one->node, other->node);
+    mesh_test_advance(FOUND_MS);
 }
 
 static void break_link(struct branches *b, void (*how)(mesh_node *one, mesh_node *other))
@@ -122,7 +167,7 @@ static void break_link(struct branches *b, void (*how)(mesh_node *one, mesh_node
 
 void branches_break(struct branches *b)
 {
-    switch (branches_below(8)) {
+    switch (branches_below(13)) {
     case 0:
         break_link(b, mesh_test_cut);
         break;
@@ -136,17 +181,28 @@ void branches_break(struct branches *b)
         mesh_test_heal();
         break;
     case 4:
-        branches_some(b)->fake.fail += 1 + (uint32_t)branches_below(6); /* also: it answers late */
+        branches_some(b)->fake.fail += 1 + (uint32_t)branches_below(6);
         break;
     case 5:
         branches_some(b)->fake.lose += 1 + (uint32_t)branches_below(2);
         break;
     case 6:
-        kill_one(b);
+        if (branches_below(3) == 0)
+            branches_lose_store(b, branches_below(4000));
+        branches_kill(b, branches_some(b));
+        break;
+    case 7:
+        isolate(b);
+        break;
+    case 8:
+    case 9:
+        branches_some(b)->fake.late += 1 + (uint32_t)branches_below(2);
+        break;
+    case 10:
+        branches_step_clock(branches_some(b));
         break;
     default:
-        if (living(b) < LIVING && b->started < BRANCHES_MAX)
-            start(b);
+        branches_replace(b);
     }
 }
 
@@ -154,7 +210,7 @@ void branches_heal(struct branches *b, uint64_t ms)
 {
     mesh_test_heal();
     for (int i = 0; i < b->started; i++)
-        b->branch[i].fake.fail = b->branch[i].fake.lose = 0;
+        b->branch[i].fake.fail = b->branch[i].fake.lose = b->branch[i].fake.late = 0;
     mesh_test_advance(ms);
 }
 

@@ -1,5 +1,6 @@
 /* Nodes that share a store, and what befalls them: what the property tests of durable processes have in common. Links
- * are cut, nodes are killed between save and confirmation and others start, commits fail or lose their confirmation.
+ * are cut, nodes are killed between save and confirmation and others start, commits fail, lose their confirmation or
+ * are confirmed late, the store is away while shards are taken over, and wall clocks step.
  * All of it is on the clock of mesh_test.h, and all chance comes from the seed. */
 #ifndef TESTS_PROPERTY_BRANCHES_H
 #define TESTS_PROPERTY_BRANCHES_H
@@ -16,14 +17,17 @@ enum { BRANCHES_MAX = 12 }; /* nodes that a run starts, one after the other: thr
 
 /* A node, and its way to the store. */
 struct branch {
-    struct fake fake;
+    struct fake fake; /* first */
     struct store *store;
     mesh_node *node; /* NULL: it was killed */
 };
 
 struct branches {
     const mesh_module *module; /* set by the test, as the capability that each node has */
+    const mesh_module *other;  /* a second one, or NULL */
     const char *capability;
+    /* Set by the test: begins some calls while a commit of this node has taken effect and is not confirmed. */
+    void (*meanwhile)(const struct branch *late);
     uint64_t seed;
     struct fake states; /* of all nodes */
     struct branch branch[BRANCHES_MAX];
@@ -46,6 +50,18 @@ void branches_end(struct branches *b);
 
 /* Any node that lives. */
 struct branch *branches_some(struct branches *b);
+
+/* Starts a node, if fewer than three live. */
+void branches_replace(struct branches *b);
+
+/* Kills a node, unless it is the last or none could replace it. */
+void branches_kill(struct branches *b, struct branch *some);
+
+/* Steps the wall clock of a node, to at most an hour from the true time. */
+void branches_step_clock(const struct branch *one);
+
+/* No node reaches the store for so long. */
+void branches_lose_store(struct branches *b, uint64_t ms);
 
 /* One fault, or the end of all that links have. */
 void branches_break(struct branches *b);

@@ -87,12 +87,14 @@ struct op {
     uint8_t number;
     char id;
     bool late;
-    uint32_t calls, answers;
+    uint32_t calls, answers, refusals;
     uint32_t place; /* the first answer; 0: none yet */
     int error;      /* of the last call that ended */
 };
 
-static struct branches branches = {.module = &clerk, .capability = "desk"};
+static void while_late(const struct branch *late);
+
+static struct branches branches = {.module = &clerk, .capability = "desk", .meanwhile = while_late};
 static struct op op[OPS + 1];
 static int ops;
 static uint64_t repeated, unanswered; /* of all seeds */
@@ -102,6 +104,7 @@ static void note(void *context, int error, const mesh_result *result)
     struct op *o = context;
     uint32_t place;
     o->error = error;
+    o->refusals += fate_of(error) == FATE_REFUSED;
     if (error != MESH_OK)
         return;
     assert_int_equal(mesh_match(result->value, "~u", &place), MESH_OK);
@@ -127,7 +130,8 @@ static void call(struct op *o)
                             .timeout_ms = CALL_MS};
     o->calls++;
     const int rc = mesh_call_once_async(branches_some(&branches)->node, &r, mesh_str(key), note, o);
-    o->error = rc != MESH_OK ? rc : o->error;
+    if (rc != MESH_OK)
+        note(o, rc, NULL);
     mesh_buf_fini(&message);
 }
 
@@ -143,6 +147,13 @@ static void call_something(void)
     call(o);
 }
 
+static void while_late(const struct branch *late)
+{
+    (void)late;
+    call_something();
+    call_something();
+}
+
 /* What a process has, which also has it answer what it owes. */
 static void read_clerk(char id, uint32_t times[OPS + 1])
 {
@@ -155,13 +166,23 @@ static void read_clerk(char id, uint32_t times[OPS + 1])
     mesh_result_release(&result);
 }
 
+/* A key whose calls were all refused has not been handled. */
+static void expect_refusals_were_true(void)
+{
+    uint32_t times[OPS + 1] = {0};
+    for (int i = 0; i < IDS; i++)
+        read_clerk((char)('a' + i), times);
+    for (int n = 1; n <= ops; n++)
+        if (op[n].refusals == op[n].calls && times[n] > 0)
+            fail_msg("seed %d: key %d was handled, and got %s", (int)branches.seed, n, mesh_error_name(op[n].error));
+}
+
 /* Everything is well again, and each caller asks once more. A call that was handled, and whose answer has got lost with
  * its process, is told so. */
 static void expect_all(void)
 {
     uint32_t times[OPS + 1] = {0};
-    for (int i = 0; i < IDS; i++)
-        read_clerk((char)('a' + i), NULL);
+    expect_refusals_were_true();
     for (int n = 1; n <= ops; n++) {
         struct op *o = &op[n];
         call(o);

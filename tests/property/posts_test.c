@@ -105,7 +105,9 @@ static const mesh_module account = {.size = sizeof account,
 
 /* ---- A run ---- */
 
-static struct branches branches = {.module = &account, .capability = "bank"};
+static void while_late(const struct branch *late);
+
+static struct branches branches = {.module = &account, .capability = "bank", .meanwhile = while_late};
 static enum fate fate[OPS + 1]; /* of each payment */
 static int ops;
 static uint64_t fates[FATES]; /* of all seeds */
@@ -120,6 +122,8 @@ static void pay(void)
 {
     const char id = (char)('a' + branches_below(IDS));
     mesh_buf message;
+    if (ops == OPS)
+        return;
     fate[++ops] = FATE_OPEN;
     mesh_buf_init(&message);
     assert_int_equal(mesh_build(&message, "{:pay, ~i, ~i}", ops, 1 + (int)branches_below(50)), MESH_OK);
@@ -132,6 +136,13 @@ static void pay(void)
     if (rc != MESH_OK)
         fate[ops] = fate_of(rc);
     mesh_buf_fini(&message);
+}
+
+static void while_late(const struct branch *late)
+{
+    (void)late;
+    pay();
+    pay();
 }
 
 static void close_one(void)
@@ -195,7 +206,7 @@ static void play(uint64_t seed)
         mesh_result_release(&result);
     }
     for (int i = 0; i < STEPS; i++) {
-        if (branches_below(10) < 6 && ops < OPS)
+        if (branches_below(10) < 6)
             pay();
         else if (branches_below(2) == 0)
             break_something();

@@ -1,0 +1,207 @@
+/* Reminders and posts across outages of the store, takeovers and steps of the wall clock. Two seconds after a fault has
+ * ended, the store has no post and no overdue reminder, and each has been handled.
+ *
+ * The test reads the store itself: a call would start the process, and so do the agenda's work. */
+#include "unit/check.h"
+
+#include <mesh.h>
+#include <mesh_test.h>
+
+#include "kit/world.h"
+#include "property/branches.h"
+
+enum { SEEDS = 8, IDS = 6, ROUNDS = 8, RESUME_MS = 2000, OUTAGE_MS = 45000, HOUR_MS = 3600000 };
+
+static uint32_t planned, handled; /* reminders; each one that fires sends a post */
+
+/* ---- The processes ---- */
+
+static int planner_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
+{
+    uint64_t in_ms;
+    (void)state;
+    int rc = mesh_match(message, "~u", &in_ms);
+    if (rc == MESH_OK)
+        rc = mesh_remind(self, "r", mesh_now_ms() + in_ms, 0, message);
+    return rc == MESH_OK ? mesh_replyf(from, ":ok") : rc;
+}
+
+static int planner_info(mesh_process *self, void *state, mesh_term message)
+{
+    const mesh_request to = {.module = "Receiver", .capability = "plans", .id = mesh_id(self)};
+    (void)state;
+    return mesh_postf(self, &to, "~t", message);
+}
+
+static int receiver_cast(mesh_process *self, void *state, mesh_term message)
+{
+    (void)self;
+    (void)state;
+    (void)message;
+    handled++;
+    return MESH_OK;
+}
+
+static int save_nothing(mesh_process *self, const void *state, mesh_buf *out)
+{
+    (void)self;
+    (void)state;
+    return mesh_build(out, "nil");
+}
+
+static int restore_nothing(mesh_process *self, void *state, mesh_term saved)
+{
+    (void)self;
+    (void)state;
+    (void)saved;
+    return MESH_OK;
+}
+
+static const mesh_module planner = {.size = sizeof planner,
+                                    .name = "Planner",
+                                    .handle_call = planner_call,
+                                    .handle_info = planner_info,
+                                    .snapshot = save_nothing,
+                                    .restore = restore_nothing,
+                                    .durable = true};
+
+static const mesh_module receiver = {.size = sizeof receiver,
+                                     .name = "Receiver",
+                                     .handle_cast = receiver_cast,
+                                     .snapshot = save_nothing,
+                                     .restore = restore_nothing,
+                                     .durable = true};
+
+/* ---- A run ---- */
+
+static struct branches branches = {.module = &planner, .other = &receiver, .capability = "plans"};
+
+/* Each process sets a reminder, from least_ms to least_ms + spread_ms ahead. */
+static void plan(uint64_t least_ms, size_t spread_ms)
+{
+    for (int i = 0; i < IDS; i++) {
+        const char id = (char)('a' + i);
+        const mesh_request r = {.module = "Planner", .capability = "plans", .id = {&id, 1}};
+        const uint64_t in_ms = least_ms + branches_below(spread_ms + 1);
+        mesh_result result;
+        assert_int_equal(mesh_callf(branches_some(&branches)->node, &r, &result, "~u", in_ms), MESH_OK);
+        mesh_result_release(&result);
+        planned++;
+    }
+}
+
+static void passivate_all(void)
+{
+    for (int i = 0; i < branches.started; i++)
+        if (branches.branch[i].node != NULL)
+            assert_int_equal(mesh_passivate(branches.branch[i].node, "plans", 0, NULL), MESH_OK);
+}
+
+static void set_clocks(int64_t skew_ms)
+{
+    for (int i = 0; i < branches.started; i++)
+        if (branches.branch[i].node != NULL)
+            world_set_skew(world_here(__func__), branches.branch[i].node, skew_ms);
+}
+
+/* All work is due by end_ms of the test's clock, and no fault lasts longer. */
+static void expect_done_after(uint64_t end_ms, const char *fault)
+{
+    const uint64_t now_ms = mesh_test_now_ms();
+    if (now_ms < end_ms + RESUME_MS)
+        mesh_test_advance(end_ms + RESUME_MS - now_ms);
+    const uint32_t reminders = fake_count_due(&branches.states, STORE_REMINDER, UINT64_MAX);
+    const uint32_t posts = fake_count_due(&branches.states, STORE_POST, UINT64_MAX);
+    if (reminders + posts > 0 || handled < planned || mesh_test_now_ms() > end_ms + RESUME_MS)
+        fail_msg("seed %d: %d ms after %s, %d reminders and %d posts wait", (int)branches.seed,
+                 (int)(mesh_test_now_ms() - end_ms), fault, (int)reminders, (int)posts);
+}
+
+/* The outage covers periodic looks, and the loads of processes that are woken. */
+static void lose_the_store(void)
+{
+    const uint64_t outage_ms = 1000 + branches_below(OUTAGE_MS), end_ms = mesh_test_now_ms() + outage_ms;
+    plan(1, outage_ms - 1);
+    if (branches_below(2) == 0)
+        passivate_all();
+    branches_lose_store(&branches, outage_ms);
+    if (branches_below(2) == 0)
+        branches_kill(&branches, branches_some(&branches));
+    if (branches_below(2) == 0)
+        branches_replace(&branches);
+    expect_done_after(end_ms > mesh_test_now_ms() ? end_ms : mesh_test_now_ms(), "an outage");
+}
+
+/* The senders run, and the nodes of some receivers cannot load them. */
+static void fail_loads(void)
+{
+    passivate_all();
+    plan(1000, 0);
+    for (int i = 0; i < branches.started; i++)
+        branches.branch[i].fake.load_fails = UINT32_MAX;
+    mesh_test_advance(1000 + branches_below(OUTAGE_MS));
+    for (int i = 0; i < branches.started; i++)
+        branches.branch[i].fake.load_fails = 0;
+    expect_done_after(mesh_test_now_ms(), "failed loads");
+}
+
+/* Posts are saved under fast clocks, as this or an older version does it, and a node dies before they are delivered. */
+static void kill_under_a_fast_clock(void)
+{
+    const bool old = branches_below(2) == 0;
+    passivate_all();
+    set_clocks(10000 + (int64_t)branches_below(HOUR_MS));
+    plan(1000, 0);
+    for (int i = 0; i < branches.started; i++) {
+        branches.branch[i].fake.dates_posts = old;
+        branches.branch[i].fake.load_fails = UINT32_MAX;
+    }
+    mesh_test_advance(1500);
+    assert_int_equal(fake_count_due(&branches.states, STORE_POST, UINT64_MAX), IDS);
+    set_clocks(0);
+    for (int i = 0; i < branches.started; i++) {
+        branches.branch[i].fake.dates_posts = false;
+        branches.branch[i].fake.load_fails = 0;
+    }
+    branches_kill(&branches, branches_some(&branches));
+    expect_done_after(mesh_test_now_ms(), "a kill under a fast clock");
+}
+
+/* After a step back no reminder comes early, and after a step forward none comes late. */
+static void step_the_clocks(void)
+{
+    const uint64_t in_ms = 1000 + branches_below(branches_below(2) == 0 ? 20000 : HOUR_MS);
+    plan(in_ms, 0);
+    set_clocks(-HOUR_MS);
+    mesh_test_advance(branches_below(OUTAGE_MS));
+    assert_int_equal(fake_count_due(&branches.states, STORE_REMINDER, UINT64_MAX), IDS);
+    set_clocks((int64_t)in_ms);
+    expect_done_after(mesh_test_now_ms(), "a step of the clock");
+    set_clocks(0);
+}
+
+static void play(uint64_t seed)
+{
+    static void (*const faults[])(void) = {lose_the_store, lose_the_store, fail_loads, kill_under_a_fast_clock,
+                                           step_the_clocks};
+    planned = handled = 0;
+    branches_begin(&branches, seed);
+    for (int i = 0; i < ROUNDS; i++) {
+        faults[branches_below(sizeof faults / sizeof *faults)]();
+        branches_replace(&branches);
+        mesh_test_advance(6000); /* so that a new node has its shards */
+    }
+    branches_end(&branches);
+}
+
+static void due_work_resumes_within_two_seconds(void **state)
+{
+    (void)state;
+    (void)branches_play(SEEDS, play);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test(due_work_resumes_within_two_seconds)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
