@@ -25,7 +25,7 @@ play() {
 
 # shellcheck disable=SC2086 # a list of words
 {
-    play release "$seeds" $tests unit_store_size
+    play release "$seeds" $tests unit_store_crash unit_store_size
     play asan "$((seeds / 20 + 4))" $tests
 }
 tests/install/within_test.sh "$PWD/build/within" build || code=1
