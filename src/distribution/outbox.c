@@ -50,6 +50,7 @@ void outbox_init(struct outbox *o, const struct outbox_limits *limits)
     outbox_list_init(&o->ready);
     outbox_list_init(&o->cutting);
     outbox_list_init(&o->uncut);
+    outbox_list_init(&o->fences);
     outbox_list_init(&o->sent);
     outbox_list_init(&o->again);
 }
@@ -60,6 +61,7 @@ void outbox_fini(struct outbox *o)
     outbox_free_list(&o->ready);
     outbox_free_list(&o->cutting);
     outbox_free_list(&o->uncut);
+    outbox_free_list(&o->fences);
     outbox_free_list(&o->sent);
     outbox_free_list(&o->again);
     o->bytes = o->cut_bytes = o->sent_bytes = 0;
@@ -124,8 +126,44 @@ static size_t outbox_whole_bytes(const struct outbox_message *m)
     return FRAME_WHOLE_BYTES + m->control.len + m->message.len;
 }
 
+/* Whether a message that was put before this sequence number is still being cut, or waits for that. Those that wait
+ * behind another are later than that one. */
+static bool outbox_cuts_before(const struct outbox *o, uint64_t sequence)
+{
+    const struct outbox_item *const lists[] = {o->cutting.first, o->uncut.first};
+    for (size_t i = 0; i < 2; i++)
+        for (const struct outbox_item *item = lists[i]; item != NULL; item = item->next)
+            if (item->sequence < sequence)
+                return true;
+    return false;
+}
+
+static void outbox_release_fences(struct outbox *o)
+{
+    while (o->fences.first != NULL && !outbox_cuts_before(o, o->fences.first->sequence)) {
+        o->put += o->fences.first->len;
+        outbox_list_append(&o->ready, outbox_list_take(&o->fences));
+    }
+}
+
+static OFF_PATH int outbox_put_fence(struct outbox *o, const struct outbox_message *m)
+{
+    const size_t len = outbox_whole_bytes(m);
+    struct outbox_item *fence = malloc(sizeof *fence + len);
+    if (fence == NULL)
+        return MESH_ENOMEM;
+    *fence = (struct outbox_item){.len = len, .cap = len, .sequence = o->sequence + 1};
+    frame_put_whole(fence->bytes, m->control, m->message);
+    o->bytes += len;
+    outbox_list_append(&o->fences, fence);
+    outbox_release_fences(o);
+    return MESH_OK;
+}
+
 static ON_PATH int outbox_put_whole(struct outbox *o, const struct outbox_message *m)
 {
+    if (o->cut_count > 0 && m->fence)
+        return outbox_put_fence(o, m);
     struct outbox_list *list = outbox_behind(o, m->sender);
     const size_t len = outbox_whole_bytes(m);
     uint8_t *to = outbox_room(list ? list : &o->ready, len);
@@ -168,6 +206,7 @@ static OFF_PATH int outbox_put_cut(struct outbox *o, const struct outbox_message
     item->len = control.len + message.len;
     item->cap = copied;
     item->sender = m->sender;
+    item->sequence = sequence;
     outbox_list_init(&item->behind);
     int error = frame_writer_init(&item->writer, control, message, sequence);
     assert(error == MESH_OK); /* outbox_put has checked the length */
@@ -307,6 +346,7 @@ static void outbox_end_cutting(struct outbox *o, struct outbox_item *item)
         outbox_list_append(&o->cutting, outbox_list_take(&o->uncut));
         o->cutting_count++;
     }
+    outbox_release_fences(o);
     item->next = o->over;
     o->over = item;
 }

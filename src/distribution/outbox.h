@@ -6,7 +6,8 @@
  * on their way at a time, each in its turn; the receiver keeps what is unfinished, and limits it.
  *
  * Order. No sender overtakes itself: what it puts while a message of its own is being cut waits behind that one, and a
- * message that is cut begins only after every packet that was ready before it. Others go past it.
+ * message that is cut begins only after every packet that was ready before it. Others go past it, except for a *fence*:
+ * a small message that follows everything that was put before it. Later messages may pass a fence.
  *
  * Bounds. Small messages and cut ones are bounded apart, or else one large message would shut out all small ones. A
  * bound is on what is there before: one more message always fits into what is not full.
@@ -51,6 +52,7 @@ struct outbox {
     struct outbox_list ready;   /* chunks */
     struct outbox_list cutting; /* whose turn it is first */
     struct outbox_list uncut;   /* wait until one of those has ended */
+    struct outbox_list fences;  /* wait until the messages that were cut before them have ended */
     uint32_t cutting_count, cut_count;
     uint64_t put, taken;      /* bytes that have come into ready, and that have left it */
     size_t bytes, cut_bytes;  /* what the limits are about, batches included */
@@ -73,6 +75,7 @@ struct outbox_message {
     struct block *block; /* which message is in, or NULL: a message that is cut is copied then */
     uint64_t sender;     /* whose order is kept: any number; 0 is a sender like others */
     bool must;           /* taken however much waits: its sender bounds it otherwise */
+    bool fence;          /* overtakes no message of any sender; too small to be cut */
 };
 
 /* What is written next: stretches at..count-1, of which the first may be written in part. All zero: empty. */

@@ -12,6 +12,7 @@ struct outbox_item {
     bool raw;   /* not to be made anew: nothing that can; of a cut message: from now on */
     size_t len; /* of bytes, which is in use; of a cut message: control and message together */
     size_t cap;
+    uint64_t sequence; /* of a cut message or a fence */
 
     /* Of a cut message. */
     uint64_t sender;

@@ -293,7 +293,8 @@ static int join_link_transport_send(void *peer, mesh_bytes message, struct block
                                      .message = message,
                                      .block = block,
                                      .sender = postage.order != 0 ? SENDER_REQUESTS | postage.order : SENDER_MEMBERSHIP,
-                                     .must = postage.must};
+                                     .must = postage.must,
+                                     .fence = postage.fence};
     return join_link_known(postage.waits != NULL ? net_send_packed(p->link, postage.waits, &m)
                                                  : net_send(p->link, &m, 0));
 }

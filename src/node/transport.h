@@ -30,6 +30,7 @@ struct postage {
     uint64_t order; /* messages of one order arrive in their order; 0: those of the cluster */
     bool must;      /* never refused as MESH_EBUSY; the node bounds what it sends so */
     bool brief;     /* the message is one (brief.h), and no term */
+    bool fence;     /* it is short, and arrives after all that were sent before it, in any order */
     /* The worker that sends a call, from inside the runtime, whose caller says nothing more before the answer comes.
      * The message may then wait for that worker's next poll, and leave with others. NULL: it leaves at once. */
     struct worker *waits;

@@ -9,6 +9,7 @@
 #include "unit/check.h"
 
 enum { PIECE = FRAME_PIECE_BYTES, LARGE = 10 * PIECE + 7 };
+enum { FENCE = 1000 }; /* the sender whose messages are fences */
 
 /* The other end: reads what batches carry, and hands each message to seen(). */
 struct wire {
@@ -86,7 +87,7 @@ static int put(struct wire *w, char c, size_t len, uint64_t sender)
     assert_non_null(bytes);
     memset(bytes, c, len);
     memset(control, c, sizeof control);
-    const struct outbox_message m = {{control, sizeof control}, {bytes, len}, block, sender, false};
+    const struct outbox_message m = {{control, sizeof control}, {bytes, len}, block, sender, false, sender == FENCE};
     int error = outbox_put(&w->box, &m);
     memset(control, 0, sizeof control); /* copied by now */
     if (block) {
@@ -161,6 +162,22 @@ static void a_large_message_begins_behind_what_was_ready(void **state)
     assert_int_equal(put(&w, 'L', PIECE + 1, 1), MESH_OK);
     write_all(&w);
     assert_string_equal(w.order, wanted);
+    end(&w);
+}
+
+static void a_fence_waits_for_earlier_messages_only(void **state)
+{
+    (void)state;
+    struct wire w;
+    begin(&w, NULL);
+    assert_int_equal(put(&w, 'A', LARGE, 1), MESH_OK);
+    assert_int_equal(put(&w, 'B', LARGE, 1), MESH_OK);
+    assert_int_equal(put(&w, 'c', 10, 1), MESH_OK);
+    assert_int_equal(put(&w, 'f', 10, FENCE), MESH_OK);
+    assert_int_equal(put(&w, 'x', 10, 2), MESH_OK);
+    assert_int_equal(put(&w, 'Z', (size_t)4 * LARGE, 3), MESH_OK);
+    write_all(&w);
+    assert_string_equal(w.order, "xABcfZ");
     end(&w);
 }
 
@@ -334,6 +351,7 @@ int main(void)
         cmocka_unit_test(small_messages_pass_a_large_one),
         cmocka_unit_test(nobody_overtakes_himself),
         cmocka_unit_test(a_large_message_begins_behind_what_was_ready),
+        cmocka_unit_test(a_fence_waits_for_earlier_messages_only),
         cmocka_unit_test(bounds_are_kept_apart),
         cmocka_unit_test(few_are_cut_at_a_time),
         cmocka_unit_test(what_is_left_is_freed),
