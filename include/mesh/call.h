@@ -2,7 +2,7 @@
  *
  * A request names a process by (capability, module, id); it is started if it is not running. Delivery is at most once.
  * A call ends in exactly one of: the reply, or an error, by its deadline + 100 ms. Messages of one sender to one
- * process arrive in order.
+ * process arrive in order, also while that process moves to another node; docs/modules.md has the limits.
  *
  * Every term that is given is checked first. One that is malformed (MESH_EBADTERM) or over max_message of the node
  * (MESH_ETOOBIG) has no effect, whatever the function; the node logs it at MESH_LOG_DEBUG with the fields function,

@@ -272,6 +272,7 @@ uint64_t cluster_apart_ms(const struct cluster *c);
 enum cluster_knowledge {
     CLUSTER_POSTS = 1,   /* runtime/posts.h */
     CLUSTER_KEYS = 2,    /* runtime/keys.h */
+    CLUSTER_RECALLS = 4, /* node/recalls.h */
     CLUSTER_BACKING = 8, /* it has the policy `majority`, and reports its promises: backing.c */
 };
 
@@ -283,6 +284,12 @@ bool cluster_chases(const struct cluster *c, uint16_t peer);
 
 /* The epoch of a shard that this node holds, else 0. */
 uint64_t cluster_epoch(const struct cluster *c, mesh_bytes capability, uint32_t shard);
+
+/* Whether this node is giving a shard up, and not all of its idle processes have ended. */
+bool cluster_releases(const struct cluster *c, mesh_bytes capability, uint32_t shard);
+
+/* Whether a peer is linked and has a capability, be it as leaving. */
+bool cluster_lists(const struct cluster *c, mesh_bytes capability, uint16_t peer);
 
 /* Under which a process may start: that of its shard, but 0 while the one of an earlier hold is still ending here. */
 uint64_t cluster_start_epoch(const struct cluster *c, const struct cluster_key *key);

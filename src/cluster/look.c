@@ -27,6 +27,18 @@ bool cluster_asks(const struct cluster *c, mesh_bytes capability, uint32_t shard
            !cluster_routes_alike(c, capability, shard);
 }
 
+bool cluster_releases(const struct cluster *c, mesh_bytes capability, uint32_t shard)
+{
+    const struct cluster_cap *cap = capability_find(c, capability);
+    return cap != NULL && shard < cap->row_count && cap->rows[shard].state == ROW_RELEASING;
+}
+
+bool cluster_lists(const struct cluster *c, mesh_bytes capability, uint16_t peer)
+{
+    const struct cluster_cap *cap = capability_find(c, capability);
+    return cap != NULL && linked(c, peer) && views_listed(c, cap, peer);
+}
+
 uint64_t cluster_start_epoch(const struct cluster *c, const struct cluster_key *key)
 {
     const struct cluster_cap *cap = capability_find(c, key->capability);

@@ -9,6 +9,8 @@
  * During a partial partition (partial.c) the holder may be out of reach. The request then goes to a bridge, which
  * forwards calls too: MOVED could name a node that their sender is not linked to.
  *
+ * Between nodes that know recalls, the layer above parks such a request for its origin instead (node/returns.h).
+ *
  * One exception: a request that was forwarded to the giver of a busy process, which has ended meanwhile, goes back to
  * the forwarder. The parcel that says so runs ahead of it on the same stream, so it cannot come a second time. */
 #include "cluster/state.h"

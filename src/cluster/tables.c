@@ -497,7 +497,8 @@ void tables_hello(struct cluster *c, uint16_t slot)
     writer_number(&w, F_DOWNS, lately ? m->downs : 0);
     writer_number(&w, F_NOW, c->now_ms);
     founded_put(c, &w);
-    writer_number(&w, F_KNOWS, CLUSTER_POSTS | CLUSTER_KEYS | (c->config.majority_of != 0 ? CLUSTER_BACKING : 0));
+    writer_number(&w, F_KNOWS,
+                  CLUSTER_POSTS | CLUSTER_KEYS | CLUSTER_RECALLS | (c->config.majority_of != 0 ? CLUSTER_BACKING : 0));
     cluster_table_put_entries(c, &w);
     cluster_table_put_holds(c, &w);
     left_put(c, &w);

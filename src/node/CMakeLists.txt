@@ -23,10 +23,12 @@ mesh_sources(
     name_list.c
     node.c
     past.c
+    recalls.c
     relay.c
     relay_serve.c
     request_routing.c
     requests.c
+    returns.c
     rights.c
     routes.c
     runner.c

@@ -87,6 +87,14 @@ static ON_PATH uint8_t *envelope_put_term(uint8_t *p, enum envelope_key key, mes
     return envelope_put_raw(envelope_put_name(p, &envelope_keys[key]), term.data, term.len);
 }
 
+static OFF_PATH uint8_t *envelope_put_way(uint8_t *p, const struct envelope *e, uint32_t *pairs)
+{
+    if (e->node.len != 0)
+        p = envelope_put_bytes(p, KEY_NODE, e->node);
+    *pairs += 1u + (e->node.len != 0);
+    return envelope_put_number(p, KEY_WAY, e->way);
+}
+
 static uint8_t *envelope_put_request(uint8_t *p, const struct envelope *e, uint32_t *pairs)
 {
     if (e->left_ms != 0)
@@ -107,6 +115,8 @@ static uint8_t *envelope_put_request(uint8_t *p, const struct envelope *e, uint3
         p = envelope_put_bytes(p, KEY_TRACEPARENT, traceparent_bytes(e->traceparent));
         ++*pairs;
     }
+    if (__builtin_expect(e->way != ENVELOPE_USUAL, 0))
+        p = envelope_put_way(p, e, pairs);
     *pairs +=
         4u + (e->left_ms != 0) + e->followed + (e->payload.len != 0) + (e->init_arg.len != 0) + (e->chain_count != 0);
     return p;
@@ -145,6 +155,9 @@ static uint8_t *envelope_put_all(uint8_t *p, const struct envelope *e)
     } else if (e->op == ENVELOPE_MOVED) {
         p = envelope_put_bytes(p, KEY_NODE, e->node);
         pairs++;
+    } else if (e->op >= ENVELOPE_REDIRECT) {
+        p = envelope_put_number(envelope_put_bytes(p, KEY_CAPABILITY, e->capability), KEY_SHARD, e->shard);
+        pairs += 2;
     }
     wire_put_u32(map + 1, pairs);
     return p;
@@ -157,7 +170,7 @@ static size_t envelope_room(const struct envelope *e)
     if (e->op <= ENVELOPE_CAST) {
         if (e->payload.len > MESH_BUF_MAX_BYTES || e->init_arg.len > MESH_BUF_MAX_BYTES)
             return 0;
-        room += e->capability.len + e->module.len + e->id.len + e->payload.len + e->init_arg.len +
+        room += e->capability.len + e->module.len + e->id.len + e->payload.len + e->init_arg.len + e->node.len +
                 (size_t)e->chain_count * ENVELOPE_CHAIN_BYTES;
     } else if (e->op == ENVELOPE_REPLY) {
         if (e->value.len > MESH_BUF_MAX_BYTES)
@@ -165,6 +178,8 @@ static size_t envelope_room(const struct envelope *e)
         room += e->value.len + (e->pid.number != 0 ? strlen(e->pid.node) : 0);
     } else if (e->op == ENVELOPE_MOVED) {
         room += e->node.len;
+    } else if (e->op >= ENVELOPE_REDIRECT) {
+        room += e->capability.len;
     }
     return room <= MESH_BUF_MAX_BYTES ? room : 0;
 }

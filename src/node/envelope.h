@@ -30,11 +30,21 @@ enum envelope_op {
     ENVELOPE_CAST,
     ENVELOPE_REPLY,
     ENVELOPE_MOVED,
-    ENVELOPE_SYNC,   /* asks for a SYNCED when all that came before it on this link has taken effect */
-    ENVELOPE_SYNCED, /* the answer to that */
-    ENVELOPE_POST,   /* calls that are to be handled once, which … */
-    ENVELOPE_ONCE,   /* … nodes that cannot do that ignore: read as ENVELOPE_CALL, with `once` */
-    ENVELOPE_OTHER,  /* none of these: for cluster_receive, or of a later version */
+    ENVELOPE_SYNC,     /* asks for a SYNCED when all that came before it on this link has taken effect */
+    ENVELOPE_SYNCED,   /* the answer to that */
+    ENVELOPE_POST,     /* calls that are to be handled once, which … */
+    ENVELOPE_ONCE,     /* … nodes that cannot do that ignore: read as ENVELOPE_CALL, with `once` */
+    ENVELOPE_REDIRECT, /* these three are about a shard: recalls.h */
+    ENVELOPE_RECALL,
+    ENVELOPE_RECALLED,
+    ENVELOPE_OTHER, /* none of these: for cluster_receive, or of a later version */
+};
+
+/* How the receiver of a request treats it, between nodes that know recalls. */
+enum envelope_way {
+    ENVELOPE_USUAL,
+    ENVELOPE_RELAYED,  /* its origin will not recall it: the receiver forwards it, or answers `moved` */
+    ENVELOPE_RETURNED, /* a cast of the receiver, in answer to a recall; `node` is to be asked */
 };
 
 struct envelope {
@@ -48,6 +58,7 @@ struct envelope {
     uint32_t hops;
     bool followed;
     uint8_t once; /* of a call: enum message_once */
+    uint8_t way;  /* enum envelope_way */
     mesh_bytes capability, module, id;
     mesh_term payload, init_arg;   /* data NULL: nil */
     const mesh_trace *traceparent; /* NULL: none */
@@ -59,8 +70,11 @@ struct envelope {
     mesh_term value; /* the reply or the reason; data NULL: nil */
     mesh_pid pid;    /* the process that answered; number 0: none */
 
-    /* moved */
+    /* moved, and a returned cast */
     mesh_bytes node; /* to be asked instead */
+
+    /* redirect, recall, recalled; these have a capability, too */
+    uint32_t shard;
 };
 
 /* Makes an empty envelope. The elements of the chain and the bytes of the node's name stay as they are: they are many,
@@ -73,6 +87,7 @@ static ON_PATH void envelope_clear(struct envelope *e, enum envelope_op op)
     e->followed = false;
     e->traceparent = NULL;
     e->once = MESSAGE_ONCE_NOT;
+    e->way = ENVELOPE_USUAL;
     e->capability = (mesh_bytes){NULL, 0};
     e->module = (mesh_bytes){NULL, 0};
     e->id = (mesh_bytes){NULL, 0};

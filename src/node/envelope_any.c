@@ -110,6 +110,14 @@ static int envelope_any_read_value(mesh_reader *r, enum envelope_key key, struct
         return mesh_read_pid(r, &e->pid) == MESH_OK ? MESH_OK : MESH_EBADTERM;
     case KEY_NODE:
         return envelope_any_read_name(r, &e->node);
+    case KEY_WAY:
+        rc = envelope_any_read_number(r, ENVELOPE_RETURNED, &number);
+        e->way = (uint8_t)number;
+        return rc;
+    case KEY_SHARD:
+        rc = envelope_any_read_number(r, UINT16_MAX, &number);
+        e->shard = (uint32_t)number;
+        return rc;
     case KEY_COUNT:
         break;
     }

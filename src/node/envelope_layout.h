@@ -20,8 +20,9 @@ struct envelope_name {
 
 /* By enum envelope_op. */
 static const struct envelope_name envelope_ops[ENVELOPE_OTHER] = {
-    ENVELOPE_NAME("call"), ENVELOPE_NAME("cast"),   ENVELOPE_NAME("reply"), ENVELOPE_NAME("moved"),
-    ENVELOPE_NAME("sync"), ENVELOPE_NAME("synced"), ENVELOPE_NAME("post"),  ENVELOPE_NAME("once"),
+    ENVELOPE_NAME("call"),     ENVELOPE_NAME("cast"),   ENVELOPE_NAME("reply"),    ENVELOPE_NAME("moved"),
+    ENVELOPE_NAME("sync"),     ENVELOPE_NAME("synced"), ENVELOPE_NAME("post"),     ENVELOPE_NAME("once"),
+    ENVELOPE_NAME("redirect"), ENVELOPE_NAME("recall"), ENVELOPE_NAME("recalled"),
 };
 
 /* Calls that are handled once have operations of their own, but are calls. */
@@ -56,6 +57,8 @@ enum envelope_key {
     KEY_VALUE,
     KEY_PID,
     KEY_NODE,
+    KEY_WAY,
+    KEY_SHARD,
     KEY_COUNT,
 };
 
@@ -64,13 +67,14 @@ static const struct envelope_name envelope_keys[KEY_COUNT] = {
     ENVELOPE_NAME("hops"),        ENVELOPE_NAME("followed"), ENVELOPE_NAME("capability"), ENVELOPE_NAME("module"),
     ENVELOPE_NAME("id"),          ENVELOPE_NAME("payload"),  ENVELOPE_NAME("init"),       ENVELOPE_NAME("chain"),
     ENVELOPE_NAME("traceparent"), ENVELOPE_NAME("error"),    ENVELOPE_NAME("value"),      ENVELOPE_NAME("pid"),
-    ENVELOPE_NAME("node"),
+    ENVELOPE_NAME("node"),        ENVELOPE_NAME("way"),      ENVELOPE_NAME("shard"),
 };
 
 /* Whether a message has all keys that its operation needs. have: a bit for each key that was read. */
 static inline bool envelope_is_whole(const struct envelope *e, uint32_t have)
 {
 #define ENVELOPE_BIT(key) (1U << KEY_##key)
+    enum { ABOUT_SHARD = ENVELOPE_BIT(NUMBER) | ENVELOPE_BIT(CLOCK) | ENVELOPE_BIT(CAPABILITY) | ENVELOPE_BIT(SHARD) };
     static const uint32_t needed[ENVELOPE_OTHER] = {
         [ENVELOPE_CALL] = ENVELOPE_BIT(NUMBER) | ENVELOPE_BIT(CLOCK) | ENVELOPE_BIT(HOPS) | ENVELOPE_BIT(CAPABILITY) |
                           ENVELOPE_BIT(MODULE) | ENVELOPE_BIT(ID),
@@ -80,6 +84,9 @@ static inline bool envelope_is_whole(const struct envelope *e, uint32_t have)
         [ENVELOPE_MOVED] = ENVELOPE_BIT(NUMBER) | ENVELOPE_BIT(CLOCK) | ENVELOPE_BIT(NODE),
         [ENVELOPE_SYNC] = ENVELOPE_BIT(NUMBER) | ENVELOPE_BIT(CLOCK),
         [ENVELOPE_SYNCED] = ENVELOPE_BIT(NUMBER) | ENVELOPE_BIT(CLOCK),
+        [ENVELOPE_REDIRECT] = ABOUT_SHARD,
+        [ENVELOPE_RECALL] = ABOUT_SHARD,
+        [ENVELOPE_RECALLED] = ABOUT_SHARD,
     };
 #undef ENVELOPE_BIT
     return (have & needed[e->op]) == needed[e->op] && (e->number != 0 || e->op == ENVELOPE_CAST);

@@ -2,6 +2,7 @@
 #include "node/events.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/alloc.h"
 #include "base/log.h"
@@ -9,26 +10,42 @@
 #include "node/links.h"
 #include "node/membership.h"
 #include "node/node.h"
+#include "node/recalls.h"
 #include "node/relay.h"
+#include "node/returns.h"
 #include "node/rights.h"
 #include "runtime/runtime.h"
 
-void event_put(struct node_link *link, enum event_kind kind, struct block *block, uint64_t number)
+static struct link_event *event_queue(struct node_link *link, enum event_kind kind, uint64_t number, size_t room)
 {
-    struct membership *m = link->m;
-    if (m->closed) {
-        if (block != NULL)
-            block_release(block);
-        return;
-    }
-    struct link_event *event = must_calloc(1, sizeof *event);
+    struct link_event *event = must_calloc(1, sizeof *event + room);
     event->item.kind = RUNNER_EVENT;
     event->kind = kind;
     event->link = link_hold(link);
-    event->block = block;
     event->number = number;
-    list_append(&m->runner.queue, &event->item.in);
-    runner_wake(m);
+    list_init(&event->returned);
+    list_append(&link->m->runner.queue, &event->item.in);
+    runner_wake(link->m);
+    return event;
+}
+
+void event_put(struct node_link *link, enum event_kind kind, struct block *block, uint64_t number)
+{
+    if (!link->m->closed)
+        event_queue(link, kind, number, 0)->block = block;
+    else if (block != NULL)
+        block_release(block);
+}
+
+void event_put_shard(struct node_link *link, enum event_kind kind, mesh_bytes capability, uint32_t shard,
+                     uint64_t number)
+{
+    if (link->m->closed)
+        return;
+    struct link_event *event = event_queue(link, kind, number, capability.len);
+    event->shard = shard;
+    event->capability_len = (uint32_t)capability.len;
+    memcpy(event->capability, capability.data, capability.len);
 }
 
 void event_free(struct link_event *event)
@@ -68,6 +85,8 @@ static bool event_apply_down(struct membership *m, struct node_link *link)
     if (link->slot == 0)
         return false;
     cluster_link_down(m->cluster, link->slot);
+    recalls_on_link_down(m, link->slot);
+    returns_adopt(m, link);
     m->links[link->slot] = NULL;
     link->slot = 0;
     m->stats.links--;
@@ -102,6 +121,10 @@ void event_apply(struct membership *m, struct link_event *event)
 {
     struct node_link *link = event->link;
     int rc = MESH_OK;
+    if (event->kind == EVENT_RECALL)
+        returns_collect(m, event);
+    if (event->kind >= EVENT_RECALL)
+        return;
     m->runner.anything_new = true;
     membership_tell_time(m);
     if (event->kind == EVENT_UP)
@@ -122,7 +145,7 @@ void event_apply_all(struct membership *m, struct list *applied)
     for (struct list *at = m->runner.queue.next, *next; at != &m->runner.queue; at = next) {
         struct link_event *event = (struct link_event *)at;
         next = at->next;
-        if (event->item.kind != RUNNER_EVENT || event->kind == EVENT_SYNC)
+        if (event->item.kind != RUNNER_EVENT || event->kind >= EVENT_SYNC)
             continue;
         list_remove(at);
         event_apply(m, event);
@@ -155,6 +178,14 @@ void event_finish(struct membership *m, struct link_event *event)
         (void)link_await_passes(link); /* the peer may stop once it has the answer */
         relay_sync(m, link, event->number, true);
     }
+    if (event->kind == EVENT_SEND_RECALL) {
+        (void)link_await_passes(link); /* requests on the old route leave first */
+        relay_about_shard(link, ENVELOPE_RECALL, event_capability(event), event->shard, event->number);
+    }
+    if (event->kind == EVENT_SEND_REDIRECT)
+        relay_about_shard(link, ENVELOPE_REDIRECT, event_capability(event), event->shard, event->number);
+    if (event->kind == EVENT_RECALL)
+        returns_send(m, event);
     if (event->drops_link)
         link_drop(link);
     event_free(event);

@@ -173,6 +173,14 @@ void lane_close(struct lane *lane, struct list *out)
     atomic_store_explicit(&lane->due_ns, UINT64_MAX, memory_order_relaxed);
 }
 
+void lane_synchronize(struct lane *lane)
+{
+    for (struct lane_track *t = lane->tracks; t < lane->tracks + lane->track_count; t++) {
+        spin_lock(&t->lock);
+        spin_unlock(&t->lock);
+    }
+}
+
 /* ---- one request ---- */
 
 /* With the lock of t. The other tracks are counted only if this one has more than its share. */

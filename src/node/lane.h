@@ -118,6 +118,10 @@ void lane_open(struct lane *lane, struct node_link *link);
  * has a count of the link, so that this does not drop the last one. */
 void lane_close(struct lane *lane, struct list *out);
 
+/* Takes and releases the lock of each track: a pass given before is visible to the caller afterwards, and the taker of
+ * a later one sees what the caller has written. */
+void lane_synchronize(struct lane *lane);
+
 /* 1 + the index of the worker that has sent the call of this number; 0: no worker has. */
 static inline uint32_t lane_worker(uint64_t number)
 {

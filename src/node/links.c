@@ -14,9 +14,11 @@
 #include "node/events.h"
 #include "node/membership.h"
 #include "node/node.h"
+#include "node/recalls.h"
 #include "node/relay.h"
 #include "node/request_routing.h"
 #include "node/requests.h"
+#include "node/rights.h"
 #include "runtime/result.h"
 #include "runtime/runtime.h"
 
@@ -56,6 +58,8 @@ bool link_await_passes(const struct node_link *link)
 {
     enum { LINK_PAUSE_NS = 100000, LINK_PAUSES = 10000 };
     int left = LINK_PAUSES;
+    if (link_lane(link) != NULL)
+        lane_synchronize(link_lane(link));
     /* One count of a share is that of its track. Acquire: pairs with link_drop_share, for what was sent. */
     for (size_t i = 0; i < LANE_TRACKS_MAX; i++)
         for (; left > 0 && atomic_load_explicit(&link->shares[i].refs, memory_order_acquire) > 1; left--)
@@ -178,6 +182,23 @@ static void link_receive_sync(struct node_link *link, const struct envelope *e)
     pthread_mutex_unlock(&m->lock);
 }
 
+static void link_receive_about_shard(struct node_link *link, const struct envelope *e)
+{
+    struct membership *m = link->m;
+    pthread_mutex_lock(&m->lock);
+    const bool closed = m->closed;
+    membership_clock_seen(m, e->clock);
+    if (e->op == ENVELOPE_RECALL)
+        event_put_shard(link, EVENT_RECALL, e->capability, e->shard, e->number);
+    else if (e->op == ENVELOPE_RECALLED)
+        recalls_on_recalled(link, e);
+    else if (rights_may_serve(m->node->rights, mesh_str(link->self.node), e->capability))
+        recalls_on_redirect(link, e);
+    pthread_mutex_unlock(&m->lock);
+    if (closed && e->op == ENVELOPE_RECALL) /* nothing is parked, and the link may last as long as a handler */
+        relay_about_shard(link, ENVELOPE_RECALLED, e->capability, e->shard, e->number);
+}
+
 static int link_receive_other(struct node_link *link, struct worker *w, mesh_bytes message)
 {
     int rc = chases_receive(link, w, message);
@@ -197,6 +218,8 @@ static int link_receive(struct node_link *link, struct worker *w, mesh_bytes mes
         rc = link_receive_other(link, w, message);
     else if (rc == MESH_OK && e.op <= ENVELOPE_CAST)
         request_receive(link, w, message, &e);
+    else if (rc == MESH_OK && e.op >= ENVELOPE_REDIRECT)
+        link_receive_about_shard(link, &e);
     else if (rc == MESH_OK && e.op >= ENVELOPE_SYNC)
         link_receive_sync(link, &e);
     else if (rc == MESH_OK)

@@ -95,6 +95,7 @@ struct membership *membership_create(struct mesh_node *node, const struct member
     list_init(&m->yields);
     runner_init(&m->runner);
     requests_init(&m->requests);
+    recalls_init(&m->recalls);
     trays_init(&m->trays, rt->worker_count);
     m->beams = beams_create(m, options->max_known);
     m->cluster = cluster_create(&config, clock_boot_ms(), epochs_ms_at(rt, clock_now_ns()));
@@ -104,6 +105,8 @@ struct membership *membership_create(struct mesh_node *node, const struct member
                                        .ask = chases_send,
                                        .ask_server = chases_send_to_server,
                                        .unmet = action_unmet,
+                                       .has_waiting = request_has_waiting,
+                                       .reopened = request_on_reopened,
                                        .hash = m->self_hash};
     pthread_mutex_lock(&m->lock);
     runner_wake(m);
@@ -225,6 +228,17 @@ bool membership_drain(struct membership *m, uint32_t timeout_ms)
     return drained;
 }
 
+void membership_flush(struct membership *m, uint32_t timeout_ms)
+{
+    const uint64_t until_ns = membership_deadline_ns(timeout_ms < CAST_WAIT_MS ? timeout_ms : CAST_WAIT_MS);
+    int rc = 0;
+    pthread_mutex_lock(&m->lock);
+    m->recalls.leaving = true;
+    while (rc == 0 && !m->closed && m->stats.links > 0 && (m->runner.running || request_any_unsettled(m)))
+        rc = wait_for_change(&m->changed, &m->lock, until_ns);
+    pthread_mutex_unlock(&m->lock);
+}
+
 void membership_undrain(struct membership *m)
 {
     pthread_mutex_lock(&m->lock);
@@ -258,6 +272,7 @@ void membership_close(struct membership *m)
     m->closed = true;
     pthread_cond_broadcast(&m->changed);
     routes_close(&m->routes);
+    recalls_close(m);
     request_collect_all(m, &waiting, &sent);
     list_put_before(&events, &m->runner.queue);
     yields_collect(m, true, &yields);

@@ -23,6 +23,7 @@
  *   requests            calls and casts that have no process here: where they wait, and how they end
  *   request_routing     where they go
  *   routes              where they go as long as nothing changes, without the lock
+ *   recalls, returns    how they stay in order when that changes
  *   lane, trays         the calls that wait for a peer, and the way of an answer to the worker that made the call
  *   relay, envelope     what C nodes say to each other about requests, and its form
  *   chases              questions about rings of calls, from node to node
@@ -42,6 +43,7 @@
 #include "cluster/cluster.h"
 #include "node/actions.h"
 #include "node/lane.h"
+#include "node/recalls.h"
 #include "node/requests.h"
 #include "node/routes.h"
 #include "node/runner.h"
@@ -111,6 +113,7 @@ struct membership {
     uint64_t last_number;                         /* of traces and questions */
     struct runner runner;
     struct requests requests;
+    struct recalls recalls;
     struct action_state actions;
     struct list yields;            /* of yields.c */
     struct membership_stats stats; /* some of its counters: membership_read_stats adds the rest */
@@ -127,6 +130,10 @@ bool membership_drain(struct membership *m, uint32_t timeout_ms);
 
 /* Has the node take part again, with the capabilities that it had when it began to drain. */
 void membership_undrain(struct membership *m);
+
+/* Before a drained node closes: waits until no cast waits here and no peer is about to recall requests, for timeout_ms
+ * or CAST_WAIT_MS at most. */
+void membership_flush(struct membership *m, uint32_t timeout_ms);
 
 /* Ends all requests with MESH_ESTOPPING, and takes no more. May be called more than once. */
 void membership_close(struct membership *m);

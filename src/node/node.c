@@ -138,7 +138,9 @@ static bool node_await_rpc(struct mesh_node *node, uint32_t timeout_ms)
 static void node_leave_cluster(struct mesh_node *node)
 {
     uint32_t drain_ms = node->runtime.options.drain_ms;
-    if (!membership_drain(node->membership, drain_ms))
+    if (membership_drain(node->membership, drain_ms))
+        membership_flush(node->membership, drain_ms);
+    else
         log_write(&node->runtime.log, MESH_LOG_WARN, "the node stops before all is handed over",
                   log_number("drain_ms", drain_ms));
     if (!node_await_rpc(node, drain_ms))

@@ -10,6 +10,7 @@
 #include "node/brief.h"
 #include "node/links.h"
 #include "node/membership.h"
+#include "node/recalls.h"
 #include "node/request_routing.h"
 #include "node/requests.h"
 #include "runtime/result.h"
@@ -25,6 +26,13 @@ static void relay_give_up(const struct lane_pass *pass)
 {
     lane_leave(pass);
     lane_done(pass);
+}
+
+/* Whether a cached route may have changed since it was read. Asked with a pass: a recall waits for all passes, so a
+ * request either leaves before the recall or is routed again. */
+static ON_PATH bool relay_is_stale(struct membership *m, uint64_t opening)
+{
+    return __builtin_expect(routes_state(&m->routes) != opening, 0);
 }
 
 /* Whether the peer can be sent a call that is to be handled once, and which others would handle as often as it comes. A
@@ -137,7 +145,7 @@ static OFF_PATH int relay_begin_beam(struct membership *m, struct worker *w, con
 }
 
 static OFF_PATH int relay_begin_as_term(struct membership *m, struct worker *w, const struct route *r, uint32_t hash,
-                                        struct lane *lane)
+                                        struct lane *lane, uint64_t opening)
 {
     struct lane_pass pass;
     struct letter letter;
@@ -145,7 +153,7 @@ static OFF_PATH int relay_begin_as_term(struct membership *m, struct worker *w, 
     int rc = lane_enter(lane, call ? r->message->home : w, call, m->max_requests, &pass);
     if (rc != MESH_OK)
         return rc;
-    rc = relay_can_once(m, pass.link, r->message->once);
+    rc = relay_is_stale(m, opening) ? MESH_EMOVED : relay_can_once(m, pass.link, r->message->once);
     if (rc != MESH_OK) {
         relay_give_up(&pass);
         return rc;
@@ -200,7 +208,7 @@ static OFF_PATH bool relay_take_back(const struct lane_pass *pass)
 }
 
 static ON_PATH int relay_call_briefly(struct membership *m, struct worker *w, const struct route *r, uint32_t hash,
-                                      struct lane *lane, uint8_t *brief, size_t len)
+                                      struct lane *lane, uint64_t opening, uint8_t *brief, size_t len)
 {
     struct lane_pass pass;
     uint64_t due_ns = UINT64_MAX;
@@ -212,7 +220,8 @@ static ON_PATH int relay_call_briefly(struct membership *m, struct worker *w, co
     if (due_ns != UINT64_MAX)
         runner_remind(m, due_ns);
     brief_put_number(brief, pass.number);
-    rc = m->transport.ops->send(pass.link->peer, (mesh_bytes){brief, len}, NULL, postage);
+    rc = relay_is_stale(m, opening) ? MESH_EMOVED
+                                    : m->transport.ops->send(pass.link->peer, (mesh_bytes){brief, len}, NULL, postage);
     if (rc != MESH_OK && !relay_take_back(&pass))
         rc = MESH_OK;
     lane_done(&pass);
@@ -220,13 +229,13 @@ static ON_PATH int relay_call_briefly(struct membership *m, struct worker *w, co
 }
 
 static ON_PATH int relay_cast_briefly(struct membership *m, struct worker *w, const struct route *r, uint32_t hash,
-                                      struct lane *lane, uint8_t *brief, size_t len)
+                                      struct lane *lane, uint64_t opening, uint8_t *brief, size_t len)
 {
     struct lane_pass pass;
     int rc = lane_enter(lane, w, false, m->max_requests, &pass);
     if (rc != MESH_OK)
         return rc;
-    if (!pass.link->briefs) { /* it is another link by now */
+    if (relay_is_stale(m, opening) || !pass.link->briefs) { /* the latter: it is another link by now */
         relay_give_up(&pass);
         return MESH_EMOVED;
     }
@@ -241,48 +250,72 @@ static ON_PATH int relay_cast_briefly(struct membership *m, struct worker *w, co
 
 /* MESH_ENOMATCH: it cannot be a brief. Out of line, so that its buffer is not on the stack beside that of a letter. */
 static OFF_PATH int relay_begin_briefly(struct membership *m, struct worker *w, const struct route *r, uint32_t hash,
-                                        struct lane *lane)
+                                        struct lane *lane, uint64_t opening)
 {
     uint8_t brief[BRIEF_MAX_BYTES];
     const size_t len = relay_write_brief(m, w, r, brief);
     if (len == 0)
         return MESH_ENOMATCH;
-    const int rc = r->message->kind == MESSAGE_CALL ? relay_call_briefly(m, w, r, hash, lane, brief, len)
-                                                    : relay_cast_briefly(m, w, r, hash, lane, brief, len);
+    const int rc = r->message->kind == MESSAGE_CALL ? relay_call_briefly(m, w, r, hash, lane, opening, brief, len)
+                                                    : relay_cast_briefly(m, w, r, hash, lane, opening, brief, len);
     return rc == MESH_ENOPROCESS ? MESH_EMOVED : rc;
 }
 
-ON_PATH int relay_begin(struct membership *m, struct worker *w, const struct route *r, uint32_t hash, struct lane *lane)
+ON_PATH int relay_begin(struct membership *m, struct worker *w, const struct route *r, uint32_t hash, struct lane *lane,
+                        uint64_t opening)
 {
-    const int rc = atomic_load_explicit(&lane->briefs, memory_order_relaxed) ? relay_begin_briefly(m, w, r, hash, lane)
-                                                                             : MESH_ENOMATCH;
-    return rc != MESH_ENOMATCH ? rc : relay_begin_as_term(m, w, r, hash, lane);
+    const int rc = atomic_load_explicit(&lane->briefs, memory_order_relaxed)
+                       ? relay_begin_briefly(m, w, r, hash, lane, opening)
+                       : MESH_ENOMATCH;
+    return rc != MESH_ENOMATCH ? rc : relay_begin_as_term(m, w, r, hash, lane, opening);
+}
+
+static void relay_fill_envelope(struct membership *m, const struct request *q, struct envelope *e)
+{
+    envelope_clear(e, q->cast ? ENVELOPE_CAST : ENVELOPE_CALL);
+    e->clock = membership_clock(m);
+    e->trace = q->trace;
+    e->once = q->once;
+    e->traceparent = q->traceparent;
+    e->left_ms = relay_left_ms(q->deadline_ns, clock_now_ns());
+    e->hops = q->hops + 1U;
+    e->capability = q->capability;
+    e->module = q->module;
+    e->id = q->id;
+    e->payload = q->payload;
+    e->init_arg = q->init_arg;
+    e->chain_count = q->chain_count;
+    if (q->message != NULL)
+        relay_copy_chain(m->self_hash, q->chain, q->chain_count, e->chain);
+    else
+        memcpy(e->chain, q->chain, q->chain_count * sizeof *q->chain);
 }
 
 static int relay_write_request(struct membership *m, const struct request *q, const struct lane_pass *pass, bool follow,
                                struct letter *letter)
 {
     struct envelope e;
-    envelope_clear(&e, q->cast ? ENVELOPE_CAST : ENVELOPE_CALL);
+    relay_fill_envelope(m, q, &e);
     e.number = pass->call ? pass->number : 0;
-    e.clock = membership_clock(m);
-    e.trace = q->trace;
-    e.once = q->once;
-    e.traceparent = q->traceparent;
-    e.left_ms = relay_left_ms(q->deadline_ns, clock_now_ns());
-    e.hops = q->hops + 1U;
     e.followed = follow;
-    e.capability = q->capability;
-    e.module = q->module;
-    e.id = q->id;
-    e.payload = q->payload;
-    e.init_arg = q->init_arg;
-    e.chain_count = q->chain_count;
-    if (q->message != NULL)
-        relay_copy_chain(m->self_hash, q->chain, q->chain_count, e.chain);
-    else
-        memcpy(e.chain, q->chain, q->chain_count * sizeof *q->chain);
+    e.way = e.hops == 1 && !q->ordered ? ENVELOPE_RELAYED : ENVELOPE_USUAL;
     return envelope_write(&e, letter);
+}
+
+/* In the order of `moved` and `recalled`. The parked requests bound what is sent so. */
+int relay_return_cast(struct membership *m, const struct request *q, mesh_bytes node)
+{
+    struct envelope e;
+    struct letter letter;
+    relay_fill_envelope(m, q, &e);
+    e.way = ENVELOPE_RETURNED;
+    e.node = node;
+    int rc = envelope_write(&e, &letter);
+    if (rc != MESH_OK)
+        return rc;
+    rc = m->transport.ops->send(q->from->peer, letter.bytes, letter.block, (struct postage){.must = true});
+    letter_fini(&letter);
+    return rc;
 }
 
 int relay_forward(struct membership *m, struct request *q, const struct lane_pass *pass, bool follow)
@@ -373,8 +406,10 @@ static ON_PATH void relay_end_own(struct membership *m, struct node_link *from, 
 }
 
 /* The peer has not handled the call: another node is to be asked. */
-static OFF_PATH void relay_on_moved(struct membership *m, struct worker *w, struct request *q, const struct envelope *e)
+static OFF_PATH void relay_on_moved(struct node_link *from, struct worker *w, struct request *q,
+                                    const struct envelope *e)
 {
+    struct membership *m = from->m;
     uint16_t peer = 0;
     struct request_decision d;
     if (q->from != NULL) {
@@ -383,11 +418,15 @@ static OFF_PATH void relay_on_moved(struct membership *m, struct worker *w, stru
         return;
     }
     pthread_mutex_lock(&m->lock);
-    q->hint = cluster_peer(m->cluster, e->node, &peer) ? peer : 0;
-    q->woken = false;
-    q->followed = false;
-    q->hops++;
-    request_enter(m, q, &d);
+    if (q->hops == 0 && !q->relayed && recalls_take_back(from, q, e->node)) {
+        d.kind = DECISION_KEPT;
+    } else {
+        q->hint = cluster_peer(m->cluster, e->node, &peer) ? peer : 0;
+        q->woken = false;
+        q->followed = false;
+        q->hops++;
+        request_enter(m, q, &d);
+    }
     pthread_mutex_unlock(&m->lock);
     int rc = request_carry_out(m, w, q, &d);
     if (rc != MESH_OK)
@@ -406,7 +445,7 @@ ON_PATH void relay_answered(struct node_link *from, struct worker *w, const stru
     if (message != NULL)
         relay_end_own(m, from, w, message, e);
     else if (q != NULL && e->op == ENVELOPE_MOVED)
-        relay_on_moved(m, w, q, e);
+        relay_on_moved(from, w, q, e);
     else if (q != NULL)
         relay_pass_reply_on(from, q, e);
 }

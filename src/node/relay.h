@@ -26,8 +26,10 @@ struct route;
 struct worker;
 
 /* Sends a message of this node to the peer of a lane, by a route that was noted (routes.h). hash: phash2 of the id.
- * MESH_OK: the message is not the caller's any more. MESH_EMOVED: the link is down, and nothing was sent. */
-int relay_begin(struct membership *m, struct worker *w, const struct route *r, uint32_t hash, struct lane *lane);
+ * opening: routes_state before the route was read. MESH_OK: the message is not the caller's any more. MESH_EMOVED: the
+ * link is down or the routes have closed, and nothing was sent. */
+int relay_begin(struct membership *m, struct worker *w, const struct route *r, uint32_t hash, struct lane *lane,
+                uint64_t opening);
 
 /* Sends a request by a pass, which ends here. follow: as in struct request_decision. MESH_OK: the request is not the
  * caller's any more. MESH_EMOVED: the link is down, and the request was not sent. */
@@ -48,6 +50,14 @@ void relay_moved(struct membership *m, struct node_link *to, uint64_t number, ui
 
 /* Sends the question of a node that drains (ENVELOPE_SYNC), or the answer to it. */
 void relay_sync(struct membership *m, struct node_link *to, uint64_t number, bool reply);
+
+/* Sends a redirect, a recall or its answer (recalls.h). */
+void relay_about_shard(struct node_link *to, enum envelope_op op, mesh_bytes capability, uint32_t shard,
+                       uint64_t number);
+
+/* Sends a cast back to the peer that it came from, with the name of the node that is to be asked. The request stays the
+ * caller's. Errors of the transport. */
+int relay_return_cast(struct membership *m, const struct request *q, mesh_bytes node);
 
 /* The order of struct postage for requests to one process, by the hash of its id: they arrive in their order. */
 static inline uint64_t relay_order(uint32_t hash)

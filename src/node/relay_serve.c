@@ -37,7 +37,9 @@ void relay_send_answer(struct membership *m, struct node_link *to, struct envelo
         }
     }
     const uint64_t order = e->op == ENVELOPE_REPLY ? relay_reply_order(e->number) : 0;
-    if (m->transport.ops->send(to->peer, letter.bytes, letter.block, (struct postage){order, .must = true}) != MESH_OK)
+    /* These two vouch for all requests that were sent before them. */
+    const struct postage postage = {order, .must = true, .fence = e->op == ENVELOPE_RECALL || e->op == ENVELOPE_SYNCED};
+    if (m->transport.ops->send(to->peer, letter.bytes, letter.block, postage) != MESH_OK)
         m->transport.ops->close(to->peer);
     letter_fini(&letter);
 }
@@ -79,6 +81,16 @@ void relay_moved(struct membership *m, struct node_link *to, uint64_t number, ui
 void relay_sync(struct membership *m, struct node_link *to, uint64_t number, bool reply)
 {
     relay_answer(m, to, reply ? ENVELOPE_SYNCED : ENVELOPE_SYNC, number, 0, MESH_OK);
+}
+
+void relay_about_shard(struct node_link *to, enum envelope_op op, mesh_bytes capability, uint32_t shard,
+                       uint64_t number)
+{
+    struct envelope e;
+    relay_begin_answer(&e, op, number, 0);
+    e.capability = capability;
+    e.shard = shard;
+    relay_send_answer(to->m, to, &e);
 }
 
 /* ---- serving requests of peers ---- */

@@ -7,34 +7,27 @@
 #include "node/links.h"
 #include "node/membership.h"
 #include "node/node.h"
+#include "node/recalls.h"
 #include "node/relay.h"
 #include "node/requests.h"
+#include "node/returns.h"
 #include "node/rights.h"
 #include "placement/phash2.h"
-#include "placement/ring.h"
 #include "runtime/route.h"
 #include "runtime/runtime.h"
 
 /* ---- deciding; with the lock ---- */
 
-/* Sets the shard of a request, and returns the shard count: as the cluster knows it, or else this node. */
-static uint32_t request_find_shard(struct membership *m, struct request *q)
-{
-    const struct ring *ring = cluster_ring(m->cluster, q->capability);
-    uint32_t shards = ring != NULL ? ring_shards(ring) : 1;
-    if (ring == NULL && q->message != NULL && q->class->capability->shards != 0)
-        shards = q->class->capability->shards;
-    q->shard = q->hash % shards;
-    return shards;
-}
-
 /* What the cluster is asked about a request. One that was parked and woken may be sent once more, so that its hops are
- * counted anew. */
-static struct cluster_request request_question(struct request *q)
+ * counted anew. A recallable one can always be sent back, to any node. */
+static struct cluster_request request_question(struct request *q, bool recallable)
 {
     struct cluster_request r = {
         .key = {q->capability, q->module, q->id, q->shard}, .hint = q->hint, .hops = q->hops, .followed = q->followed};
-    if (q->from != NULL) {
+    if (recallable) {
+        r.moved = true;
+        r.from = UINT16_MAX;
+    } else if (q->from != NULL) {
         r.moved = !q->cast;
         r.from = q->woken || q->from->slot == 0 ? UINT16_MAX : q->from->slot;
         if (q->woken && r.hops >= CLUSTER_HOPS_MAX)
@@ -48,17 +41,57 @@ static struct cluster_request request_question(struct request *q)
     return r;
 }
 
-static enum cluster_way request_ask_cluster(struct membership *m, struct request *q, uint16_t *peer, int *error)
+/* Also sets the shard of the request, of *shards, and whether it is ordered. */
+static enum cluster_way request_ask_cluster(struct membership *m, struct request *q, uint32_t *shards, uint16_t *peer,
+                                            int *error)
 {
+    const bool recallable = returns_is_recallable(m, q);
     membership_tell_time(m);
-    const uint32_t shards = request_find_shard(m, q);
-    const struct cluster_request r = request_question(q);
+    *shards = request_find_shard(m, q);
+    const struct cluster_request r = request_question(q, recallable);
     const enum cluster_way where = cluster_route(m->cluster, &r, peer, error);
-    const bool is_plain = q->from == NULL && q->hint == 0 && q->hops == 0;
-    if (where == CLUSTER_TO && is_plain && cluster_routes_alike(m->cluster, q->capability, q->shard))
-        routes_note(&m->routes, q->class, shards, q->shard, *peer);
+    q->ordered = recallable || (q->from == NULL && q->hint == 0 && q->hops == 0 && !q->relayed);
     if (cluster_wake_ms(m->cluster) <= clock_boot_ms())
         runner_wake(m);
+    return where;
+}
+
+/* Parks an ordered request. Behind a release it waits as in a mailbox: a cast has no deadline, and the places for an id
+ * are limited. MESH_EBUSY: all are taken. */
+static int request_park(struct membership *m, struct request *q, bool behind_release)
+{
+    uint32_t places = (m->max_requests + 3) / 4;
+    if (q->class != NULL && !q->class->absent && q->class->max_mailbox < places)
+        places = q->class->max_mailbox;
+    if (behind_release && m->requests.parked_by_hash[q->hash % REQUEST_CELLS] >= places)
+        return MESH_EBUSY;
+    q->behind_release = behind_release;
+    if (behind_release && q->cast)
+        q->deadline_ns = 0;
+    request_enlist(m, q, REQUEST_PARKED);
+    return MESH_OK;
+}
+
+/* Parks an ordered request if an earlier one for its id is parked. Returns whether that has decided it. */
+static bool request_decide_behind(struct membership *m, struct request *q, struct request_decision *d)
+{
+    const struct request *before = request_parked_before(m, q);
+    if (before == NULL)
+        return false;
+    q->hint = before->hint;
+    d->error = request_park(m, q, before->behind_release);
+    d->kind = d->error == MESH_OK ? DECISION_KEPT : DECISION_REFUSED;
+    return true;
+}
+
+/* The way of an ordered request that began here. It is cached if it holds for the whole shard. */
+static enum cluster_way request_route_own(struct membership *m, struct request *q, enum cluster_way where,
+                                          uint32_t shards, uint16_t *peer)
+{
+    bool alike;
+    where = recalls_route(m, q, where, peer, &alike);
+    if (where == CLUSTER_TO && alike && q->class != NULL && cluster_routes_alike(m->cluster, q->capability, q->shard))
+        routes_note(&m->routes, q->class, shards, q->shard, *peer);
     return where;
 }
 
@@ -91,14 +124,26 @@ static void request_decide_moved(struct membership *m, uint16_t peer, struct req
 void request_decide(struct membership *m, struct request *q, struct request_decision *d)
 {
     uint16_t peer = 0;
-    const enum cluster_way where = request_ask_cluster(m, q, &peer, &d->error);
+    uint32_t shards;
     uint64_t epoch;
+    enum cluster_way where = request_ask_cluster(m, q, &shards, &peer, &d->error);
+    d->by_runner = false;
+    if (q->ordered && where != CLUSTER_REFUSED && request_decide_behind(m, q, d))
+        return;
+    if (q->ordered && q->from == NULL) {
+        where = request_route_own(m, q, where, shards, &peer);
+    } else if (q->ordered && (where == CLUSTER_MOVED || where == CLUSTER_FOLLOW)) {
+        d->kind = DECISION_KEPT;
+        returns_redirect(m, q, peer);
+        return;
+    }
     switch (where) {
     case CLUSTER_SERVE:
         epoch = cluster_start_epoch(m->cluster, &(struct cluster_key){q->capability, q->module, q->id, q->shard});
         m->stats.served += q->from != NULL;
         d->kind = DECISION_SERVE;
         d->permit = epoch != 0 ? epoch : 1;
+        d->reopenings = m->requests.reopenings;
         break;
     case CLUSTER_TO:
     case CLUSTER_FOLLOW:
@@ -135,10 +180,11 @@ void request_enter(struct membership *m, struct request *q, struct request_decis
 static bool request_may_wait(struct membership *m, struct request *q)
 {
     uint16_t peer = 0;
+    uint32_t shards;
     int error;
     if (!m->runner.running || !q->cast || q->from != NULL)
         return true;
-    const enum cluster_way where = request_ask_cluster(m, q, &peer, &error);
+    const enum cluster_way where = request_ask_cluster(m, q, &shards, &peer, &error);
     const struct node_link *link = where == CLUSTER_TO || where == CLUSTER_FOLLOW ? m->links[peer] : NULL;
     return link == NULL || m->transport.ops->has_room == NULL || m->transport.ops->has_room(link->peer, q->payload.len);
 }
@@ -181,6 +227,24 @@ static int request_serve(struct membership *m, struct worker *w, struct request 
     return rc;
 }
 
+/* The process did not take a request from the queue, which has to stay ahead of later ones. It is parked until the
+ * shard changes or the mailbox opens; if that has just happened, it is the next to be routed. */
+static int request_keep_place(struct membership *m, struct request *q, const struct request_decision *d)
+{
+    int rc = MESH_OK;
+    pthread_mutex_lock(&m->lock);
+    m->stats.served -= q->from != NULL;
+    if (m->closed) {
+        rc = MESH_ESTOPPING;
+    } else {
+        rc = request_park(m, q, d->permit == 1);
+        if (d->reopenings != m->requests.reopenings)
+            request_wake(m, q->capability, q->shard);
+    }
+    pthread_mutex_unlock(&m->lock);
+    return rc;
+}
+
 int request_carry_out(struct membership *m, struct worker *w, struct request *q, const struct request_decision *d)
 {
     int rc = MESH_OK;
@@ -195,6 +259,8 @@ int request_carry_out(struct membership *m, struct worker *w, struct request *q,
         return MESH_OK;
     case DECISION_SERVE:
         rc = request_serve(m, w, q, d->permit);
+        if (rc == MESH_EMOVED && d->by_runner)
+            return request_keep_place(m, q, d);
         break;
     case DECISION_SEND:
         rc = relay_forward(m, q, &d->pass, d->follow);
@@ -212,9 +278,10 @@ int request_take(void *context, struct worker *w, const struct route *r)
     struct membership *m = context;
     struct request_decision d;
     uint32_t hash = phash2_binary(r->id);
+    const uint64_t opening = routes_state(&m->routes);
     uint16_t peer = routes_find(&m->routes, r->class, hash);
     if (peer != 0) {
-        int begun = relay_begin(m, w, r, hash, lanes_find(&m->lanes, peer));
+        int begun = relay_begin(m, w, r, hash, lanes_find(&m->lanes, peer), opening);
         if (begun != MESH_EMOVED)
             return begun;
     }
@@ -245,6 +312,8 @@ static bool request_serve_at_once(struct node_link *from, struct worker *w, cons
     uint64_t now_ns = w != NULL ? w->now_ns : clock_now_ns(); /* when the bytes were read */
     if (lane == NULL || request_must_ask(m, now_ns))
         return false;
+    if (elsewhere_has_any(&m->runtime->elsewhere) && request_any_waiting(m, phash2_binary(e->id)))
+        return false;
     int rc = relay_serve_read(from, w, e, e->op == ENVELOPE_CAST ? 0 : request_deadline_ns(e, now_ns));
     if (rc == MESH_EMOVED)
         return false;
@@ -259,10 +328,29 @@ static bool request_serve_at_once(struct node_link *from, struct worker *w, cons
     return true;
 }
 
+/* Takes back a cast of this node. False: no recall is open for it, so it counts as a cast of the peer. It was accepted
+ * before, and is dropped only if the peer returns more than it can have parked. */
+static OFF_PATH bool request_take_returned(struct node_link *from, mesh_bytes bytes, const struct envelope *e)
+{
+    struct membership *m = from->m;
+    struct request *q = e->op == ENVELOPE_CAST ? request_from_peer(from, bytes, e) : NULL;
+    if (q == NULL)
+        return false;
+    pthread_mutex_lock(&m->lock);
+    request_make_own(q);
+    const bool taken = m->requests.count < 2 * (uint64_t)m->max_requests && recalls_take_back(from, q, e->node);
+    pthread_mutex_unlock(&m->lock);
+    if (!taken)
+        request_free(q);
+    return taken;
+}
+
 void request_receive(struct node_link *from, struct worker *w, mesh_bytes bytes, const struct envelope *e)
 {
     struct membership *m = from->m;
     struct request_decision d;
+    if (e->way == ENVELOPE_RETURNED && request_take_returned(from, bytes, e))
+        return;
     if (m->node->rights != NULL && !rights_may_call(m->node->rights, mesh_str(from->self.node), e->capability)) {
         if (e->op == ENVELOPE_CALL)
             relay_refuse(m, from, e->number, e->trace, MESH_EDENIED);

@@ -4,7 +4,8 @@
  * without it (request_carry_out). In between the shard may move or the link may end. Then the process or the link does
  * not take the request (MESH_EMOVED). So nothing has happened to it, and it is routed again.
  *
- * One sender's requests arrive in their order, since a thread sends or queues one before it comes with the next. */
+ * One sender's requests arrive in their order. A thread sends or queues one before it comes with the next; a request is
+ * parked behind earlier ones for its id; and a route changes only after a recall (recalls.h). */
 #ifndef NODE_REQUEST_ROUTING_H
 #define NODE_REQUEST_ROUTING_H
 
@@ -34,7 +35,9 @@ enum decision_kind {
 struct request_decision {
     enum decision_kind kind;
     int error;
-    bool follow; /* DECISION_SEND: to a peer that has given the shard up, but still has the process */
+    bool follow;         /* DECISION_SEND: to a peer that has given the shard up, but still has the process */
+    bool by_runner;      /* later requests for the id may be in the queue */
+    uint64_t reopenings; /* DECISION_SERVE: requests->reopenings when it was decided */
     union {
         uint64_t permit; /* as in struct route */
         struct lane_pass pass;

@@ -12,6 +12,7 @@
 #include "node/membership.h"
 #include "node/relay.h"
 #include "placement/phash2.h"
+#include "placement/ring.h"
 #include "runtime/route.h"
 #include "runtime/runtime.h"
 #include "runtime/stats.h"
@@ -123,6 +124,7 @@ struct request *request_from_peer(struct node_link *from, mesh_bytes bytes, cons
     q->trace = e->trace;
     q->hops = (uint8_t)e->hops;
     q->followed = e->followed;
+    q->direct = e->hops == 1 && e->way == ENVELOPE_USUAL;
     q->deadline_ns = request_deadline_ns(e, clock_now_ns());
     q->capability = request_in_copy(e->capability, bytes, copy);
     q->module = request_in_copy(e->module, bytes, copy);
@@ -179,9 +181,60 @@ void request_end_all(struct membership *m, struct list *requests, int error)
     list_init(requests);
 }
 
+/* ---- requests that must not be overtaken ---- */
+
+/* Release: pairs with the acquire in request_any_waiting and elsewhere_has_any. A sender that reads 0 finds its earlier
+ * requests in the mailbox. */
+void request_count_waiting(struct membership *m, uint32_t key, bool waits)
+{
+    const uint32_t change = waits ? 1 : UINT32_MAX;
+    atomic_fetch_add_explicit(&m->requests.waiting[key % REQUEST_CELLS], change, memory_order_release);
+    atomic_fetch_add_explicit(&m->runtime->elsewhere.waiting, change, memory_order_release);
+}
+
+bool request_any_waiting(struct membership *m, uint32_t key)
+{
+    return atomic_load_explicit(&m->requests.waiting[key % REQUEST_CELLS], memory_order_acquire) != 0;
+}
+
+/* The shard first: returned requests are counted by their hash before their shard is resumed. */
+bool request_has_waiting(void *context, const struct class *class, mesh_bytes id)
+{
+    const uint32_t hash = phash2_binary(id);
+    return request_any_waiting(context, hash % class->capability->shards) || request_any_waiting(context, hash);
+}
+
+void request_on_reopened(void *context, const struct class *class, uint32_t shard)
+{
+    struct membership *m = context;
+    pthread_mutex_lock(&m->lock);
+    m->requests.reopenings++;
+    request_wake(m, class->capability_name, shard);
+    runner_wake(m);
+    pthread_mutex_unlock(&m->lock);
+}
+
 /* ---- places; with the lock ---- */
 
-static struct list *request_bucket(struct membership *m, mesh_bytes capability, uint32_t shard)
+uint32_t request_find_shard(struct membership *m, struct request *q)
+{
+    const struct ring *ring = cluster_ring(m->cluster, q->capability);
+    uint32_t shards = ring != NULL ? ring_shards(ring) : 1;
+    if (ring == NULL && q->message != NULL && q->class->capability->shards != 0)
+        shards = q->class->capability->shards;
+    q->shard = q->hash % shards;
+    return shards;
+}
+
+void request_make_own(struct request *q)
+{
+    link_drop(q->from);
+    q->from = NULL;
+    q->hops = 0;
+    q->direct = q->followed = false;
+}
+
+struct list *request_bucket(struct membership *m, mesh_bytes capability, uint32_t shard)
 {
     uint32_t hash = phash2_binary(capability) + shard;
     return &m->requests.parked[hash % REQUEST_BUCKETS];
@@ -199,6 +252,10 @@ void request_enlist(struct membership *m, struct request *q, enum request_state 
     list_append(list, &q->item.in);
     m->requests.count++;
     m->requests.parked_count += state == REQUEST_PARKED;
+    m->requests.parked_by_hash[q->hash % REQUEST_CELLS] += state == REQUEST_PARKED;
+    q->counted = q->from == NULL || state == REQUEST_PARKED; /* a peer's requests do not overtake the queue */
+    if (q->counted)
+        request_count_waiting(m, q->hash, true);
     if (q->deadline_ns != 0) {
         wheel_add(&m->requests.deadlines, &q->timer, q->deadline_ns);
         runner_wake_at(m, q->deadline_ns);
@@ -210,6 +267,9 @@ void request_delist(struct membership *m, struct request *q)
     list_remove(&q->item.in);
     m->requests.count--;
     m->requests.parked_count -= q->state == REQUEST_PARKED;
+    m->requests.parked_by_hash[q->hash % REQUEST_CELLS] -= q->state == REQUEST_PARKED;
+    if (q->counted)
+        request_count_waiting(m, q->hash, false);
     wheel_remove(&m->requests.deadlines, &q->timer);
     q->state = REQUEST_FREE;
 }
@@ -235,10 +295,39 @@ bool request_again(struct membership *m, struct request *q)
     return open;
 }
 
-static bool request_is_in(const struct request *q, mesh_bytes capability, uint32_t shard)
+bool request_is_in(const struct request *q, mesh_bytes capability, uint32_t shard)
 {
     return (shard == CLUSTER_ALL || q->shard == shard) && q->capability.len == capability.len &&
            memcmp(q->capability.data, capability.data, capability.len) == 0;
+}
+
+static bool request_same_bytes(mesh_bytes a, mesh_bytes b)
+{
+    return a.len == b.len && memcmp(a.data, b.data, a.len) == 0;
+}
+
+const struct request *request_parked_before(struct membership *m, const struct request *q)
+{
+    if (m->requests.parked_by_hash[q->hash % REQUEST_CELLS] == 0)
+        return NULL;
+    const struct list *bucket = request_bucket(m, q->capability, q->shard);
+    for (const struct list *at = bucket->prev; at != bucket; at = at->prev) {
+        const struct request *before = (const struct request *)at;
+        if (before->hash == q->hash && before->from == q->from && before->ordered &&
+            request_same_bytes(before->id, q->id) && request_same_bytes(before->module, q->module) &&
+            request_same_bytes(before->capability, q->capability))
+            return before;
+    }
+    return NULL;
+}
+
+bool request_any_unsettled(struct membership *m)
+{
+    for (const struct list *bucket = m->requests.parked; bucket < m->requests.parked + REQUEST_BUCKETS; bucket++)
+        for (const struct list *at = bucket->next; at != bucket; at = at->next)
+            if (((const struct request *)at)->cast || ((const struct request *)at)->redirected)
+                return true;
+    return m->recalls.suspended > 0;
 }
 
 /* Moves the requests of a shard from a bucket to the end of woken, in their order. */
@@ -253,6 +342,10 @@ static void request_wake_bucket(struct membership *m, struct list *bucket, mesh_
         list_remove(at);
         list_append(woken, at);
         m->requests.parked_count--;
+        m->requests.parked_by_hash[q->hash % REQUEST_CELLS]--;
+        if (q->cast && q->behind_release)
+            q->deadline_ns = clock_now_ns() + (uint64_t)CAST_WAIT_MS * 1000000;
+        q->behind_release = false;
         q->state = REQUEST_QUEUED;
         q->woken = true;
         q->hint = 0;

@@ -3,7 +3,7 @@
  * A request began on this node, with a message of the runtime, or came from a peer. It is in one place at a time:
  *
  *   queued      in the queue of the runner, behind what has to be carried out first
- *   parked      until something changes in its shard
+ *   parked      until something changes in its shard, or its origin recalls it (returns.h)
  *   in a lane   until another node answers (lane.h)
  *   no place    with the thread that works on it
  *
@@ -11,6 +11,7 @@
 #ifndef NODE_REQUESTS_H
 #define NODE_REQUESTS_H
 
+#include <stdatomic.h>
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -33,6 +34,7 @@ struct worker;
 enum {
     REQUESTS_MAX = 65536, /* that may wait here, and as many for the answers of each peer: then MESH_EBUSY */
     REQUEST_BUCKETS = 1024,
+    REQUEST_CELLS = 4096,
     CAST_WAIT_MS = 5000, /* so long a cast waits for a node that takes it */
 };
 
@@ -43,7 +45,8 @@ struct request {
     enum request_state state;
     struct timer timer; /* in requests->deadlines, while it is queued or parked */
 
-    /* One that began here has a message and a class; one that came from a peer has the next three. */
+    /* One that began here has a message and a class; one that came from a peer has the next three. A cast that was
+     * returned or adopted (returns.h) counts as one that began here, and has only the block. */
     struct message *message;
     struct class *class;
     struct node_link *from; /* counted */
@@ -59,7 +62,7 @@ struct request {
     uint64_t number;               /* in its lane */
     uint32_t hash;                 /* phash2 of the id */
     uint32_t shard;
-    uint16_t hint; /* the peer to be asked, as another node has said; 0: none has */
+    uint16_t hint; /* the peer to be asked, as another node has said, or as its origin is to be told; 0: none */
     uint8_t hops;  /* how often it has been sent from node to node */
     uint8_t tries; /* see request_requeue */
     bool cast;
@@ -67,6 +70,14 @@ struct request {
     bool followed; /* as in struct cluster_request */
     bool woken;    /* it was parked, and may be sent once more */
     bool accepted; /* it has waited here: of a cast that began here nobody can be told any more that it is refused */
+
+    /* For its order: see recalls.h. */
+    bool direct;         /* it came straight from its origin, which may recall it */
+    bool redirected;     /* its origin has been asked to */
+    bool relayed;        /* it began here, and the next node is to forward it */
+    bool ordered;        /* later requests for its id from the same node wait while it is parked */
+    bool behind_release; /* it is parked until a process with a closed mailbox ends or opens it */
+    bool counted;        /* by request_count_waiting */
 
     /* For a process of a BEAM node: see beam_state.h. */
     uint8_t part;             /* enum beam_part */
@@ -86,6 +97,12 @@ struct requests {
     uint32_t count;                      /* of those that are queued or parked … */
     uint32_t parked_count;               /* … and of those that are parked */
     struct wheel deadlines;
+    uint32_t parked_by_hash[REQUEST_CELLS];
+    uint64_t reopenings; /* calls of request_on_reopened */
+
+    /* By the hash of an id, or by shard: requests that a new one must not overtake on a path without the lock. Cells
+     * are shared, which only sends some requests the slow way. elsewhere.waiting is their sum. */
+    _Atomic uint32_t waiting[REQUEST_CELLS];
 };
 
 void requests_init(struct requests *requests);
@@ -128,7 +145,33 @@ bool request_is_passed_on(const struct request *q);
 /* The same of a call that is a message of this node. */
 bool request_is_of_peer(const struct message *call);
 
+/* Adds 1 to the cell of a hash or a shard in requests->waiting, or takes it back. With or without the lock. */
+void request_count_waiting(struct membership *m, uint32_t key, bool waits);
+
+/* Whether that cell is not 0. */
+bool request_any_waiting(struct membership *m, uint32_t key);
+
+/* The `has_waiting` and `reopened` of runtime->elsewhere. */
+bool request_has_waiting(void *context, const struct class *class, mesh_bytes id);
+void request_on_reopened(void *context, const struct class *class, uint32_t shard);
+
 /* ---- with the lock ---- */
+
+/* Sets the shard of a request, and returns the shard count: as the cluster knows it, or else this node. */
+uint32_t request_find_shard(struct membership *m, struct request *q);
+
+/* The list with the parked requests of a shard, among others, oldest first; and whether one is of that shard. */
+struct list *request_bucket(struct membership *m, mesh_bytes capability, uint32_t shard);
+bool request_is_in(const struct request *q, mesh_bytes capability, uint32_t shard);
+
+/* The newest parked request that q may not overtake: for the same id, from the same node, and ordered. Or NULL. */
+const struct request *request_parked_before(struct membership *m, const struct request *q);
+
+/* Makes this node the origin of a cast from a peer. The caller has a count of that link. */
+void request_make_own(struct request *q);
+
+/* Whether a stop now would lose casts, or requests that a peer is about to recall. */
+bool request_any_unsettled(struct membership *m);
 
 /* Queues or parks a request that is in no place, and takes one out. */
 void request_enlist(struct membership *m, struct request *q, enum request_state state);

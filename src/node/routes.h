@@ -7,8 +7,9 @@
  * holds as long as that number does; nothing has to be deleted. Shards of which a process may still be busy at another
  * node are not noted, since there the answer depends on the process.
  *
- * The routes may close while a thread that has read one still writes its request. That is as if it had sent the request
- * before: the node that gets it decides what becomes of it.
+ * The routes may close while a thread that has read one still writes its request. So it looks again when it has its
+ * pass (lane.h). If they close after that, a message that has to follow the request waits for the pass:
+ * link_await_passes.
  *
  * A route is one word, and so is read as it was written. Each cell of the table has one; a later one for the same cell
  * replaces it. */

@@ -10,6 +10,7 @@
 #include "node/events.h"
 #include "node/links.h"
 #include "node/membership.h"
+#include "node/recalls.h"
 #include "node/request_routing.h"
 #include "node/requests.h"
 #include "node/yields.h"
@@ -29,6 +30,8 @@ struct runner_step {
     struct link_event *event;
     struct request *request;
     struct request_decision decision; /* about the request */
+    bool counted;                     /* it counts as waiting until it has been carried out, by this hash */
+    uint32_t hash;
 };
 
 static void runner_take_action(struct membership *m, struct runner_step *step)
@@ -37,6 +40,8 @@ static void runner_take_action(struct membership *m, struct runner_step *step)
     struct node_link *link = m->links[a->peer];
     step->kind = RUNNER_STEP_ACTION;
     step->link = link != NULL ? link_hold(link) : NULL;
+    if (a->kind == CLUSTER_HOLD)
+        recalls_on_hold(m, a->capability, a->shard);
     if (a->kind == CLUSTER_WAKE || a->kind == CLUSTER_HOLD)
         request_wake(m, a->capability, a->shard);
 }
@@ -58,8 +63,13 @@ static bool runner_take_item(struct membership *m, struct runner_step *step)
     } else {
         step->kind = RUNNER_STEP_REQUEST;
         step->request = (struct request *)item;
+        step->counted = step->request->counted;
+        step->hash = step->request->hash;
+        if (step->counted)
+            request_count_waiting(m, step->hash, true);
         request_delist(m, step->request);
         request_decide(m, step->request, &step->decision);
+        step->decision.by_runner = true;
     }
     return true;
 }
@@ -104,20 +114,23 @@ static void runner_carry_out(struct membership *m, struct runner_step *step)
         rc = request_carry_out(m, NULL, step->request, &step->decision);
         if (rc != MESH_OK)
             request_end(m, NULL, step->request, rc);
+        if (step->counted)
+            request_count_waiting(m, step->hash, false);
         break;
     }
 }
 
 /* ---- the task ---- */
 
-/* Sets the tick to the time when the first request, yield or call in a lane is late, or the cluster has to run. With
- * the lock. */
+/* Sets the tick to the time when the first request, yield, recall or call in a lane is late, or the cluster has to run.
+ * With the lock. */
 static void runner_set_tick(struct membership *m)
 {
     const uint64_t now_ms = clock_boot_ms(), wake_ms = cluster_wake_ms(m->cluster);
     uint16_t slot = 0;
     runner_wake_at(m, wheel_next_ns(&m->requests.deadlines));
     runner_wake_at(m, yields_due_ns(m));
+    runner_wake_at(m, m->recalls.due_ns);
     for (struct lane *lane; (lane = lanes_next(&m->lanes, &slot)) != NULL;)
         runner_wake_at(m, lane_due(lane));
     if (wake_ms != UINT64_MAX)
@@ -148,6 +161,7 @@ static int runner_work(mesh_node *node, void *arg)
     struct membership *m = arg;
     struct runner_step step = {.acting = false};
     struct list late, yields;
+    uint32_t unanswered = 0;
     bool more;
     (void)node;
     list_init(&late);
@@ -158,6 +172,7 @@ static int runner_work(mesh_node *node, void *arg)
         if (!more && !m->closed) {
             request_collect_late(m, clock_now_ns(), &late);
             yields_collect(m, false, &yields);
+            unanswered = recalls_run(m, clock_now_ns());
         }
         pthread_mutex_unlock(&m->lock);
         if (more)
@@ -165,6 +180,9 @@ static int runner_work(mesh_node *node, void *arg)
     } while (more);
     request_end_all(m, &late, MESH_ETIMEOUT);
     yields_end(m, &yields);
+    if (unanswered > 0)
+        log_limited(&m->runtime->log, &m->recalls.log_limit, clock_now_ns(), MESH_LOG_WARN,
+                    "a node did not answer a recall; messages may be out of order", log_number("shards", unanswered));
     runner_end(m, beam_resume(m, clock_now_ns()));
     return MESH_OK;
 }

@@ -85,7 +85,9 @@ enum actor_flags {
     ACTOR_SAVED = 128,    /* this life has saved a snapshot */
     ACTOR_LEAVING = 256,  /* it was asked to leave for another, and counted out: idlest.h */
     ACTOR_COMPARES = 512, /* before it handles anything, it looks for a later state in the store: process_compare */
-    ACTOR_MEMBER = 1024   /* the layer above has it in lists (registered.h): it is not passivated */
+    ACTOR_MEMBER = 1024,  /* the layer above has it in lists (registered.h): it is not passivated */
+    ACTOR_CLOSED = 2048,  /* a release is in its mailbox, so requests to its id wait outside: route_admit */
+    ACTOR_AWAITED = 4096  /* … and one does: elsewhere.reopened has to be called */
 };
 
 struct bonds;

@@ -96,6 +96,9 @@ __attribute__((noinline)) int process_start(struct runtime *rt, struct worker *w
     int rc = process_may_start(rt, w, a);
     if (rc != MESH_OK)
         return rc;
+    const uint16_t closed_before = ACTOR_CLOSED | ACTOR_REBORN; /* for the release of an earlier life */
+    if ((atomic_load_explicit(&a->flags, memory_order_relaxed) & closed_before) == closed_before)
+        route_reopen(rt, a);
     c->refused = MESH_EINIT;
     if (m->kind == MESSAGE_FORGET)
         return process_start_unread(c, a);

@@ -16,6 +16,8 @@
 #include "runtime/process.h"
 #include "runtime/process_life.h"
 #include "runtime/reminders.h"
+#include "runtime/route.h"
+#include "runtime/route_pid.h"
 #include "runtime/runtime.h"
 #include "runtime/shard.h"
 #include "runtime/signals.h"
@@ -48,13 +50,27 @@ static bool process_passivate(struct runtime *rt, struct worker *w, struct corou
     return !gone;
 }
 
+/* A move fails no call, so a process leaves only when it has sent its deferred replies. Until then its mailbox is open,
+ * since a reply may depend on later requests. Returns whether the release m comes again later. */
+static bool process_postpones_release(struct runtime *rt, struct worker *w, struct actor *a, struct message *m)
+{
+    if (debts_await(rt, a, m)) {
+        route_reopen(rt, a);
+        return true;
+    }
+    /* The last reply may have sent m again just before the mailbox was opened: requests may be behind it then. */
+    return rt->elsewhere.reopened != NULL &&
+           (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_CLOSED) == 0 &&
+           route_to_pid(rt, w, actor_number(a), m) == MESH_OK;
+}
+
 __attribute__((noinline)) static bool process_release(struct runtime *rt, struct worker *w, struct coroutine *c,
                                                       struct actor *a, struct message *m)
 {
     uint8_t space[MESSAGE_INLINE];
     bool shutdown = m->kind == MESSAGE_SHUTDOWN;
-    if (!shutdown && debts_await(rt, a, m))
-        return true; /* a move fails no call: it goes when it has answered */
+    if (!shutdown && process_postpones_release(rt, w, a, m))
+        return true;
     const struct process_ending e = {.error = shutdown ? MESH_ESTOPPING : MESH_EMOVED,
                                      .counter = COUNT_STOPS,
                                      .reason = process_atom_term("shutdown", space),

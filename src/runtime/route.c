@@ -56,10 +56,30 @@ static bool route_is_cycle(struct runtime *rt, struct actor *a, const struct mes
     return false;
 }
 
+/* A request behind a release would have to be forwarded, and the sender's next one could overtake it on a direct route.
+ * So it stays outside. The call of a suspended handler may enter: its sender sends nothing more before the reply, and
+ * a ring of calls is found only in mailboxes (deadlock.h). The flags are set and read in one step, so that route_reopen
+ * either comes first or sees ACTOR_AWAITED. */
+static OFF_PATH bool route_is_shut_out(struct actor *a, const struct message *m)
+{
+    if (m->kind > MESSAGE_CAST || m->by_pid || m->conflict || m->chain_count > 0)
+        return false;
+    return (atomic_fetch_or_explicit(&a->flags, ACTOR_AWAITED, memory_order_relaxed) & ACTOR_CLOSED) != 0;
+}
+
+void route_reopen(struct runtime *rt, struct actor *a)
+{
+    const uint16_t keep = (uint16_t) ~(ACTOR_CLOSED | ACTOR_AWAITED);
+    if ((atomic_fetch_and_explicit(&a->flags, keep, memory_order_relaxed) & ACTOR_AWAITED) != 0)
+        rt->elsewhere.reopened(rt->elsewhere.context, a->class, a->shard);
+}
+
 int route_admit(struct runtime *rt, struct actor *a, const struct message *m)
 {
     if (m->chain_count > 0 && route_is_cycle(rt, a, m))
         return MESH_ECYCLE;
+    if ((atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_CLOSED) != 0 && route_is_shut_out(a, m))
+        return MESH_EMOVED;
     if (m->kind <= MESSAGE_INFO && atomic_load_explicit(&a->queued, memory_order_relaxed) >= a->class->max_mailbox)
         return MESH_EBUSY;
     return MESH_OK;
@@ -143,19 +163,26 @@ __attribute__((noinline)) static int route_by_table(struct runtime *rt, struct w
     table_unlock(stripe);
     if (w != NULL)
         w->starts = a == NULL;
-    if (a == NULL) {
+    if (a == NULL)
         rc = route_activate(rt, w, r);
-        return rc == MESH_EMOVED ? route_elsewhere(rt, w, r) : rc;
-    }
-    if (w != NULL)
+    else if (w != NULL)
         route_hint_note(w, r, a);
     if (queue)
         worker_queue(rt, w, (struct work){.actor = a});
-    return rc;
+    return rc == MESH_EMOVED ? route_elsewhere(rt, w, r) : rc;
+}
+
+/* Whether a request that begins here would overtake earlier ones if it went straight to its process. */
+static OFF_PATH bool route_would_overtake(struct runtime *rt, const struct route *r)
+{
+    return r->permit == 0 && r->message->kind <= MESSAGE_CAST && !r->class->absent &&
+           !r->class->capability->supervised && rt->elsewhere.has_waiting(rt->elsewhere.context, r->class, r->id);
 }
 
 ON_PATH int route_to_id(struct runtime *rt, struct worker *w, struct route *r)
 {
+    if (elsewhere_has_any(&rt->elsewhere) && route_would_overtake(rt, r))
+        return route_elsewhere(rt, w, r);
     if (r->known == NULL) {
         if (!r->class->absent)
             return route_by_table(rt, w, r);

@@ -69,7 +69,10 @@ uint64_t route_number(struct runtime *rt, const struct class *class, mesh_bytes 
 
 /* ---- For route_start.c and route_pid.c ---- */
 
-/* May m be pushed to a? MESH_ECYCLE, MESH_EBUSY. Stripe lock. */
+/* The process stays here for now: its mailbox takes requests again, if a release had closed it. Run right. */
+void route_reopen(struct runtime *rt, struct actor *a);
+
+/* May m be pushed to a? MESH_ECYCLE, MESH_EBUSY; MESH_EMOVED: the mailbox is closed. Stripe lock. */
 int route_admit(struct runtime *rt, struct actor *a, const struct message *m);
 
 /* Hands the message to a found actor: takes its run right, or pushes. *queue: the caller is to queue the actor, without

@@ -281,9 +281,11 @@ bool route_remove(struct runtime *rt, struct worker *w, struct actor *a)
     struct table_stripe *stripe = table_stripe_of(&rt->table, hash);
     table_lock(stripe);
     route_end_life(rt, a);
+    const uint16_t closed = atomic_load_explicit(&a->flags, memory_order_relaxed) & (ACTOR_CLOSED | ACTOR_AWAITED);
     if (a->pending != NULL || atomic_load_explicit(&a->inbox, memory_order_relaxed) != INBOX_RUNNING) {
         /* Pairs with idlest_make_room. */
-        const uint16_t flags = atomic_exchange_explicit(&a->flags, ACTOR_FRESH | ACTOR_REBORN, memory_order_acq_rel);
+        const uint16_t flags =
+            atomic_exchange_explicit(&a->flags, (uint16_t)(ACTOR_FRESH | ACTOR_REBORN | closed), memory_order_acq_rel);
         table_unlock(stripe);
         if ((flags & ACTOR_LEAVING) != 0)
             idlest_stays(rt);
@@ -296,6 +298,8 @@ bool route_remove(struct runtime *rt, struct worker *w, struct actor *a)
     struct pid_slot *slot = pids_slot(&rt->pids, a->slot);
     atomic_store_explicit(&slot->actor, NULL, memory_order_relaxed);
     table_unlock(stripe);
+    if (closed != 0)
+        route_reopen(rt, a);
     pids_give(&rt->pids, a->slot);
     route_discard(rt, w, a);
     if (!counted_out)

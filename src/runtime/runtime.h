@@ -77,8 +77,21 @@ struct elsewhere {
     void (*ask_server)(void *context, const struct route *r, const struct deadlock_question *q);
     /* Takes back a state of another node (shard_meet) whose process has ended before it met it. */
     void (*unmet)(void *context, const struct class *class, mesh_bytes id, const struct remains *left);
+    /* Whether earlier requests for an id may wait with `take`, so that a new one has to follow them there. Asked only
+     * while `waiting` is not 0. */
+    bool (*has_waiting)(void *context, const struct class *class, mesh_bytes id);
+    /* A closed mailbox in this shard that has refused a request is open again, or gone. */
+    void (*reopened)(void *context, const struct class *class, uint32_t shard);
     uint64_t hash; /* stands for this node in such questions */
+    /* Decremented with release after a request was delivered; pairs with the acquire in elsewhere_has_any. */
+    _Atomic uint32_t waiting;
 };
+
+/* Whether has_waiting could be true for any id. Any thread. */
+static inline bool elsewhere_has_any(struct elsewhere *e)
+{
+    return __builtin_expect(atomic_load_explicit(&e->waiting, memory_order_acquire) != 0, 0);
+}
 
 /* Processes of other nodes, as those of this node monitor, link and write to them. The layer above of a node that has
  * links to others sets it before the first call. All NULL: every such process is gone, with the reason :noconnection.

@@ -148,7 +148,7 @@ ON_PATH struct message *sending_take_for(struct worker *w, struct actor *a)
         return NULL;
     struct coroutine *c = *sending_at(s, 0);
     const struct route *r = c->route;
-    if (__builtin_expect(r->known != a, 1) || c->ready ||
+    if (__builtin_expect(r->known != a, 1) || c->ready || elsewhere_has_any(&w->runtime->elsewhere) ||
         (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_FRESH) != 0 || /* it would need the init_arg */
         !route_is_wanted(&a->entry, &(struct route_wanted){r->class, r->id}))
         return NULL;

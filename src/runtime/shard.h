@@ -76,8 +76,8 @@ struct release_ops {
 };
 
 /* Gives a shard up: no process starts in it any more (MESH_EMOVED), those that live there end after what is in their
- * mailboxes, with their snapshots given to ops. What comes to them later is passed on (runtime->elsewhere), if there is
- * anybody to pass it to. Returns at once. */
+ * mailboxes, with their snapshots given to ops. In a cluster their mailboxes close, and later requests go to
+ * runtime->elsewhere. Returns at once. */
 void shard_release(struct runtime *rt, struct capability *cap, uint32_t shard, const struct release_ops *ops,
                    void *context);
 

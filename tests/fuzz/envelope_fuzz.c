@@ -38,10 +38,12 @@ static void must_be_same(const struct envelope *e, const struct envelope *again)
         must(e->hops == again->hops && e->left_ms == again->left_ms && e->followed == again->followed);
         must(same(e->capability, again->capability) && same(e->module, again->module) && same(e->id, again->id));
         must(same_term(e->payload, again->payload) && same_term(e->init_arg, again->init_arg));
-        must(e->chain_count == again->chain_count);
+        must(e->chain_count == again->chain_count && e->way == again->way);
         must(same_trace(e->traceparent, again->traceparent));
     } else if (e->op == ENVELOPE_REPLY) {
         must(e->error == again->error && same_term(e->value, again->value) && e->pid.number == again->pid.number);
+    } else if (e->op >= ENVELOPE_REDIRECT) {
+        must(same(e->capability, again->capability) && e->shard == again->shard);
     } else {
         must(same(e->node, again->node));
     }

@@ -18,3 +18,4 @@ mesh_test(property keys keys_test.c branches.c ../unit/store/fake.c NOT_UNDER th
 mesh_test(property due due_test.c branches.c ../unit/store/fake.c NOT_UNDER thread)
 mesh_test(property runtime_rings runtime/rings_test.c ../unit/api/agent.c NOT_UNDER thread)
 mesh_test(property answered answered_test.c NOT_UNDER thread)
+mesh_test(property order order_test.c NOT_UNDER thread)

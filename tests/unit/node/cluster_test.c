@@ -1098,7 +1098,8 @@ static struct lane *old_lane;
 /* In place of request_take: a thread that has found the route long ago, and goes on only now. */
 static int take_late(void *context, struct worker *w, const struct route *r)
 {
-    return relay_begin(context, w, r, phash2_binary(r->id), old_lane);
+    struct membership *m = context;
+    return relay_begin(m, w, r, phash2_binary(r->id), old_lane, routes_state(&m->routes));
 }
 
 static void test_a_call_that_comes_after_a_drain_goes_on(void **state)

@@ -98,6 +98,28 @@ static void test_what_is_handled_once(void **state)
     }
 }
 
+static void test_recalls(void **state)
+{
+    (void)state;
+    struct letter letter;
+    struct envelope e = a_call((mesh_term){0}, (mesh_term){0}), out;
+    e.op = ENVELOPE_CAST;
+    e.way = ENVELOPE_RETURNED;
+    e.node = mesh_str("b@test");
+    out = again(&e, &letter);
+    assert_true(out.op == ENVELOPE_CAST && out.way == ENVELOPE_RETURNED && out.node.len == e.node.len);
+    letter_fini(&letter);
+    for (enum envelope_op op = ENVELOPE_REDIRECT; op <= ENVELOPE_RECALLED; op++) {
+        e = (struct envelope){.op = op, .number = 9, .capability = mesh_str("game"), .shard = UINT16_MAX};
+        out = again(&e, &letter);
+        assert_true(out.op == op && out.number == 9 && out.capability.len == 4 && out.shard == UINT16_MAX);
+        letter_fini(&letter);
+    }
+    assert_int_equal(read_text("{:mesh, 1, :recall, %{number: 1, clock: 1, capability: \"g\"}}", &out), MESH_EBADTERM);
+    assert_int_equal(read_text("{:mesh, 1, :recall, %{number: 1, clock: 1, capability: \"g\", shard: 65536}}", &out),
+                     MESH_EBADTERM);
+}
+
 static void test_a_reply(void **state)
 {
     (void)state;
@@ -285,13 +307,10 @@ static void test_broken_bytes(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_call),
-        cmocka_unit_test(test_what_is_handled_once),
-        cmocka_unit_test(test_a_reply),
-        cmocka_unit_test(test_what_is_accepted),
-        cmocka_unit_test(test_what_is_malformed),
-        cmocka_unit_test(test_broken_bytes),
-        cmocka_unit_test(test_both_readers_agree),
+        cmocka_unit_test(test_a_call),           cmocka_unit_test(test_what_is_handled_once),
+        cmocka_unit_test(test_a_reply),          cmocka_unit_test(test_recalls),
+        cmocka_unit_test(test_what_is_accepted), cmocka_unit_test(test_what_is_malformed),
+        cmocka_unit_test(test_broken_bytes),     cmocka_unit_test(test_both_readers_agree),
         cmocka_unit_test(test_a_long_one),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,426 @@
+/* The last peer of each shard, suspended shards and detours: see recalls.h. */
+#include "node/recalls.h"
+
+#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/alloc.h"
+#include "base/clock.h"
+#include "node/events.h"
+#include "node/links.h"
+#include "node/membership.h"
+#include "node/requests.h"
+#include "placement/phash2.h"
+
+/* While nodes disagree about a holder, they return the same requests again and again. After so many rounds in a row,
+ * each further one begins with a pause. */
+enum { RECALL_QUICK_ROUNDS = 3, RECALL_PAUSE_MS = 10 };
+
+struct recall_detour {
+    struct recall_detour *next;
+    uint16_t peer;
+    uint32_t module_len, id_len;
+    uint8_t bytes[]; /* the module, then the id */
+};
+
+/* A shard from its first recall or detour until it has had neither for RECALL_IDLE_MS. */
+struct recall_shard {
+    struct list in; /* first: recalls->shards */
+    struct recall_capability *capability;
+    uint32_t shard;
+    bool suspended; /* its requests wait: a recall is open, or it pauses */
+    bool counted;   /* by request_count_waiting: it is suspended, or has detours */
+    uint8_t rounds; /* recalls in a row that have returned requests */
+    uint32_t open_count;
+    uint64_t open[CLUSTER_MEMBERS_MAX / 64]; /* a bit for each slot whose `recalled` is awaited */
+    uint64_t first_number;                   /* an answer with a lower number is to a recall that has expired */
+    uint64_t due_ns;
+    struct list returned; /* requests, oldest first */
+    struct recall_detour *detours;
+};
+
+struct recall_route {
+    uint16_t peer;                /* that requests without a detour went to last; 0: none that could return them */
+    struct recall_shard *changes; /* or NULL */
+};
+
+struct recall_capability {
+    struct recall_capability *next;
+    struct recall_route *routes; /* by shard */
+    uint32_t count;
+    mesh_bytes name; /* our copy */
+};
+
+void recalls_init(struct recalls *recalls)
+{
+    list_init(&recalls->shards);
+    recalls->due_ns = UINT64_MAX;
+    recalls->log_limit = (struct log_limit)LOG_LIMIT(1);
+}
+
+/* ---- capabilities and their routes ---- */
+
+static struct recall_capability **recall_capability_place(struct membership *m, mesh_bytes name)
+{
+    struct recall_capability **at = &m->recalls.capabilities[phash2_binary(name) % RECALL_BUCKETS];
+    while (*at != NULL && ((*at)->name.len != name.len || memcmp((*at)->name.data, name.data, name.len) != 0))
+        at = &(*at)->next;
+    return at;
+}
+
+/* The route of a shard; all zero if no request was sent for it. */
+static struct recall_route recall_route_of(struct membership *m, mesh_bytes capability, uint32_t shard)
+{
+    const struct recall_capability *cap = *recall_capability_place(m, capability);
+    return cap != NULL && shard < cap->count ? cap->routes[shard] : (struct recall_route){0, NULL};
+}
+
+/* The entry of a capability, with room for the route of this shard. */
+static struct recall_capability *recall_make_capability(struct membership *m, mesh_bytes name, uint32_t shard)
+{
+    struct recall_capability **at = recall_capability_place(m, name);
+    assert(shard < RING_SHARDS_MAX);
+    if (*at == NULL) {
+        *at = must_calloc(1, sizeof **at);
+        (*at)->name = (mesh_bytes){must_copy(name.data, name.len), name.len};
+    }
+    struct recall_capability *cap = *at;
+    if (shard < cap->count)
+        return cap;
+    const uint32_t count = shard < RING_SHARDS_MAX / 2 ? 2 * shard + 1 : RING_SHARDS_MAX;
+    struct recall_route *routes = must_calloc(count, sizeof *routes);
+    if (cap->count > 0)
+        memcpy(routes, cap->routes, cap->count * sizeof *routes);
+    free(cap->routes);
+    cap->routes = routes;
+    cap->count = count;
+    return cap;
+}
+
+/* ---- shards ---- */
+
+static void recall_set_due(struct membership *m, struct recall_shard *s, uint32_t after_ms)
+{
+    s->due_ns = clock_now_ns() + (uint64_t)after_ms * 1000000;
+    if (s->due_ns < m->recalls.due_ns)
+        m->recalls.due_ns = s->due_ns;
+    runner_wake_at(m, s->due_ns);
+}
+
+static struct recall_shard *recall_make_shard(struct membership *m, mesh_bytes capability, uint32_t shard)
+{
+    struct recall_capability *cap = recall_make_capability(m, capability, shard);
+    if (cap->routes[shard].changes != NULL)
+        return cap->routes[shard].changes;
+    struct recall_shard *s = cap->routes[shard].changes = must_calloc(1, sizeof *s);
+    s->capability = cap;
+    s->shard = shard;
+    s->first_number = m->last_number + 1;
+    list_init(&s->returned);
+    list_append(&m->recalls.shards, &s->in);
+    recall_set_due(m, s, RECALL_IDLE_MS);
+    return s;
+}
+
+static void recall_free_shard(struct recall_shard *s)
+{
+    assert(!s->counted && list_is_empty(&s->returned));
+    s->capability->routes[s->shard].changes = NULL;
+    list_remove(&s->in);
+    free(s);
+}
+
+/* Local senders may not reach a process directly while earlier requests for it can be at a peer. */
+static void recall_recount(struct membership *m, struct recall_shard *s)
+{
+    const bool counted = s->suspended || s->detours != NULL;
+    if (counted != s->counted)
+        request_count_waiting(m, s->shard, counted);
+    s->counted = counted;
+}
+
+static void recall_resume(struct membership *m, struct recall_shard *s)
+{
+    assert(s->suspended && s->open_count == 0);
+    s->suspended = false;
+    m->recalls.suspended--;
+    request_wake(m, s->capability->name, s->shard);
+    list_put_before(&m->runner.queue, &s->returned);
+    recall_recount(m, s);
+    recall_set_due(m, s, RECALL_IDLE_MS);
+    runner_wake(m);
+}
+
+/* ---- detours ---- */
+
+static struct recall_detour *recall_find_detour(const struct recall_shard *s, const struct request *q)
+{
+    struct recall_detour *d = s != NULL ? s->detours : NULL;
+    while (d != NULL && (d->module_len != q->module.len || d->id_len != q->id.len ||
+                         memcmp(d->bytes, q->module.data, d->module_len) != 0 ||
+                         memcmp(d->bytes + d->module_len, q->id.data, d->id_len) != 0))
+        d = d->next;
+    return d;
+}
+
+/* Gives the id of a request a detour, unless it has one. False: there are too many. */
+static bool recall_add_detour(struct membership *m, struct recall_shard *s, const struct request *q, uint16_t peer)
+{
+    if (recall_find_detour(s, q) != NULL)
+        return true;
+    if (m->recalls.detours >= m->max_requests)
+        return false;
+    struct recall_detour *d = must_calloc(1, sizeof *d + q->module.len + q->id.len);
+    *d = (struct recall_detour){s->detours, peer, (uint32_t)q->module.len, (uint32_t)q->id.len};
+    memcpy(d->bytes, q->module.data, q->module.len);
+    memcpy(d->bytes + q->module.len, q->id.data, q->id.len);
+    s->detours = d;
+    m->recalls.detours++;
+    recall_recount(m, s);
+    return true;
+}
+
+static void recall_drop_detours(struct membership *m, struct recall_shard *s, uint16_t peer)
+{
+    for (struct recall_detour **at = &s->detours; *at != NULL;) {
+        struct recall_detour *d = *at;
+        if (d->peer != peer) {
+            at = &d->next;
+            continue;
+        }
+        *at = d->next;
+        m->recalls.detours--;
+        free(d);
+    }
+    recall_recount(m, s);
+}
+
+/* ---- one recall ---- */
+
+static bool recall_is_open(const struct recall_shard *s, uint16_t peer)
+{
+    return s != NULL && (s->open[peer / 64] >> peer % 64 & 1) != 0;
+}
+
+/* Suspends a shard, drops its routes to a linked peer, and has the runner send the recall. */
+static void recall_begin(struct membership *m, struct recall_shard *s, uint16_t peer)
+{
+    struct recall_route *route = &s->capability->routes[s->shard];
+    assert(m->links[peer] != NULL);
+    m->recalls.suspended += !s->suspended;
+    s->suspended = true;
+    if (route->peer == peer)
+        route->peer = 0;
+    recall_drop_detours(m, s, peer);
+    if (recall_is_open(s, peer))
+        return;
+    s->open[peer / 64] |= UINT64_C(1) << peer % 64;
+    s->open_count++;
+    recall_set_due(m, s, RECALL_WAIT_MS);
+    m->runner.anything_new = true; /* the cached route of the shard ends */
+    event_put_shard(m->links[peer], EVENT_SEND_RECALL, s->capability->name, s->shard, ++m->last_number);
+}
+
+static void recall_end(struct membership *m, struct recall_shard *s, uint16_t peer)
+{
+    s->open[peer / 64] &= ~(UINT64_C(1) << peer % 64);
+    if (--s->open_count > 0)
+        return;
+    s->rounds = list_is_empty(&s->returned) ? 0 : (uint8_t)(s->rounds + (s->rounds <= RECALL_QUICK_ROUNDS));
+    if (s->rounds > RECALL_QUICK_ROUNDS)
+        recall_set_due(m, s, RECALL_PAUSE_MS);
+    else
+        recall_resume(m, s);
+}
+
+/* ---- routing ---- */
+
+static bool recall_is_sent(enum cluster_way way)
+{
+    return way == CLUSTER_TO || way == CLUSTER_FOLLOW;
+}
+
+static bool recall_is_known_to(struct membership *m, uint16_t peer)
+{
+    return m->links[peer] != NULL && cluster_knows(m->cluster, peer, CLUSTER_RECALLS);
+}
+
+/* A detour holds while the process is at another node, and its peer has not left the capability. */
+static enum cluster_way recall_route_detour(struct membership *m, struct recall_shard *s, uint16_t to,
+                                            enum cluster_way way, uint16_t *peer)
+{
+    if (way == CLUSTER_FOLLOW && *peer == to)
+        return way;
+    if (recall_is_sent(way) && cluster_lists(m->cluster, s->capability->name, to)) {
+        *peer = to;
+        return CLUSTER_TO;
+    }
+    recall_begin(m, s, to);
+    return CLUSTER_WAIT;
+}
+
+enum cluster_way recalls_route(struct membership *m, const struct request *q, enum cluster_way way, uint16_t *peer,
+                               bool *alike)
+{
+    const struct recall_route route = recall_route_of(m, q->capability, q->shard);
+    const struct recall_detour *detour = recall_find_detour(route.changes, q);
+    const uint16_t to = recall_is_sent(way) ? *peer : 0;
+    *alike = route.changes == NULL || !route.changes->counted;
+    if (route.changes != NULL && route.changes->suspended)
+        return CLUSTER_WAIT;
+    if (way == CLUSTER_REFUSED)
+        return way;
+    if (detour != NULL)
+        return recall_route_detour(m, route.changes, detour->peer, way, peer);
+    /* Until the release has closed all mailboxes, the sender's next request could still enter one. */
+    if (way == CLUSTER_WAIT || (way == CLUSTER_TO && cluster_releases(m->cluster, q->capability, q->shard)))
+        return CLUSTER_WAIT;
+    /* A process that has stayed here gets all its requests here, wherever its shard has gone. */
+    if (way == CLUSTER_SERVE && cluster_epoch(m->cluster, q->capability, q->shard) == 0)
+        return way;
+    if (way == CLUSTER_FOLLOW &&
+        !(recall_is_known_to(m, to) && recall_add_detour(m, recall_make_shard(m, q->capability, q->shard), q, to)))
+        return way;
+    if (route.peer != 0 && route.peer != to) {
+        recall_begin(m, recall_make_shard(m, q->capability, q->shard), route.peer);
+        return CLUSTER_WAIT;
+    }
+    if (way == CLUSTER_TO && route.peer == 0 && recall_is_known_to(m, to))
+        recall_make_capability(m, q->capability, q->shard)->routes[q->shard].peer = to;
+    return way;
+}
+
+void recalls_on_hold(struct membership *m, mesh_bytes capability, uint32_t shard)
+{
+    const uint16_t peer = recall_route_of(m, capability, shard).peer;
+    if (peer != 0)
+        recall_begin(m, recall_make_shard(m, capability, shard), peer);
+}
+
+/* ---- messages of peers ---- */
+
+void recalls_on_redirect(struct node_link *link, const struct envelope *e)
+{
+    struct membership *m = link->m;
+    const struct recall_capability *cap = *recall_capability_place(m, e->capability);
+    if (cap != NULL && e->shard < cap->count && link->slot != 0 && !m->recalls.leaving)
+        recall_begin(m, recall_make_shard(m, e->capability, e->shard), link->slot);
+}
+
+void recalls_on_recalled(struct node_link *link, const struct envelope *e)
+{
+    struct recall_shard *s = recall_route_of(link->m, e->capability, e->shard).changes;
+    if (recall_is_open(s, link->slot) && e->number >= s->first_number)
+        recall_end(link->m, s, link->slot);
+}
+
+/* Routes the id of a returned request to the node that the peer has named, unless this node knows better. */
+static void recall_follow_name(struct membership *m, struct recall_shard *s, struct request *q, mesh_bytes node)
+{
+    const struct cluster_request question = {.key = {q->capability, q->module, q->id, q->shard}};
+    uint16_t named = 0, own = 0;
+    int error;
+    if (!cluster_peer(m->cluster, node, &named)) {
+        q->relayed = s->rounds > RECALL_QUICK_ROUNDS; /* no link to that node has come up meanwhile */
+        return;
+    }
+    if (named == 0 || !recall_is_sent(cluster_route(m->cluster, &question, &own, &error)) || own == named)
+        return;
+    if (!recall_is_known_to(m, named))
+        q->hint = named;
+    else if (cluster_lists(m->cluster, q->capability, named))
+        q->relayed = !recall_add_detour(m, s, q, named);
+}
+
+bool recalls_take_back(struct node_link *link, struct request *q, mesh_bytes node)
+{
+    struct membership *m = link->m;
+    if (m->closed)
+        return false;
+    (void)request_find_shard(m, q);
+    struct recall_shard *s = recall_route_of(m, q->capability, q->shard).changes;
+    if (!recall_is_open(s, link->slot))
+        return false;
+    q->hint = 0;
+    q->hops = 0;
+    recall_follow_name(m, s, q, node);
+    request_enlist(m, q, REQUEST_QUEUED);
+    list_remove(&q->item.in);
+    list_append(&s->returned, &q->item.in);
+    return true;
+}
+
+/* ---- ends ---- */
+
+void recalls_on_link_down(struct membership *m, uint16_t slot)
+{
+    for (size_t i = 0; i < RECALL_BUCKETS; i++)
+        for (struct recall_capability *cap = m->recalls.capabilities[i]; cap != NULL; cap = cap->next)
+            for (uint32_t shard = 0; shard < cap->count; shard++)
+                if (cap->routes[shard].peer == slot)
+                    cap->routes[shard].peer = 0;
+    for (struct list *at = m->recalls.shards.next; at != &m->recalls.shards; at = at->next) {
+        struct recall_shard *s = (struct recall_shard *)at;
+        recall_drop_detours(m, s, slot);
+        if (recall_is_open(s, slot))
+            recall_end(m, s, slot);
+    }
+}
+
+/* Resumes a suspended shard without the answers that are missing. Returns their number. */
+static uint32_t recall_give_up(struct membership *m, struct recall_shard *s)
+{
+    const uint32_t missing = s->open_count;
+    memset(s->open, 0, sizeof s->open);
+    s->open_count = 0;
+    s->first_number = m->last_number + 1;
+    recall_resume(m, s);
+    return missing;
+}
+
+uint32_t recalls_run(struct membership *m, uint64_t now_ns)
+{
+    struct recalls *recalls = &m->recalls;
+    const uint64_t soonest_ns = now_ns + RECALL_PAUSE_MS * UINT64_C(1000000); /* a run visits every shard */
+    uint64_t due_ns = UINT64_MAX;
+    uint32_t missing = 0;
+    if (now_ns < recalls->due_ns)
+        return 0;
+    for (struct list *at = recalls->shards.next, *next; at != &recalls->shards; at = next) {
+        struct recall_shard *s = (struct recall_shard *)at;
+        next = at->next;
+        if (s->due_ns <= now_ns && !s->counted) {
+            recall_free_shard(s);
+            continue;
+        }
+        if (s->due_ns <= now_ns && s->suspended)
+            missing += recall_give_up(m, s);
+        const bool ends_detours = s->due_ns <= now_ns && !recalls->leaving;
+        while (ends_detours && s->detours != NULL)
+            recall_begin(m, s, s->detours->peer);
+        due_ns = s->due_ns < due_ns ? s->due_ns : due_ns;
+    }
+    recalls->due_ns = due_ns > soonest_ns ? due_ns : soonest_ns;
+    return missing;
+}
+
+void recalls_close(struct membership *m)
+{
+    for (struct list *at = m->recalls.shards.next, *next; at != &m->recalls.shards; at = next) {
+        struct recall_shard *s = (struct recall_shard *)at;
+        next = at->next;
+        if (s->suspended)
+            (void)recall_give_up(m, s);
+        while (s->detours != NULL)
+            recall_drop_detours(m, s, s->detours->peer);
+        recall_free_shard(s);
+    }
+    for (size_t i = 0; i < RECALL_BUCKETS; i++)
+        for (struct recall_capability *cap; (cap = m->recalls.capabilities[i]) != NULL;) {
+            m->recalls.capabilities[i] = cap->next;
+            free((void *)cap->name.data);
+            free(cap->routes);
+            free(cap);
+        }
+}
