@@ -65,8 +65,10 @@ static void a_stop_of_the_program_makes_no_handler_stuck(void **state)
         assert_int_equal(waitpid(child, &status, 0), child);
     }
     assert_true(WIFEXITED(status));
-    if (WEXITSTATUS(status) == 2)
+    if (WEXITSTATUS(status) == 2) {
+        print_message("skipped: the watchdog cannot replace workers here, or the machine is too slow\n");
         skip();
+    }
     assert_int_equal(WEXITSTATUS(status), 0);
 }
 
