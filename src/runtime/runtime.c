@@ -47,18 +47,6 @@ uint64_t runtime_ref(struct runtime *rt)
     return atomic_fetch_add_explicit(&rt->refs, 1, memory_order_relaxed) + 1;
 }
 
-/* A hybrid clock: milliseconds since 1970 in the upper 48 bits, a counter below, never the same and never back. */
-uint64_t runtime_epoch(struct runtime *rt)
-{
-    uint64_t last = atomic_load_explicit(&rt->epoch, memory_order_relaxed), next;
-    do {
-        uint64_t wall = clock_wall_ms() << 16;
-        next = wall > last ? wall : last + 1;
-    } while (
-        !atomic_compare_exchange_weak_explicit(&rt->epoch, &last, next, memory_order_relaxed, memory_order_relaxed));
-    return next;
-}
-
 /* What most names fit in: so many bytes are copied without a look at how many there are. */
 enum { PID_NAME_AT_ONCE = 32 };
 

@@ -258,10 +258,8 @@ void runtime_fini(struct runtime *rt);
 /* How many processes live: a number from about now, and not 0 while any does. Any thread. */
 uint64_t runtime_live(struct runtime *rt);
 
-/* A number for a reference or a timer, and an epoch for a shard: never the same twice. Epochs grow, also from one run
- * of the program to the next. Any thread. */
+/* A number for a reference or a timer: never the same twice. Any thread. */
 uint64_t runtime_ref(struct runtime *rt);
-uint64_t runtime_epoch(struct runtime *rt);
 
 /* The pid of a process of this node, and its number again: 0 for a pid of another node, or that no process can have. */
 void runtime_pid(const struct runtime *rt, uint64_t number, mesh_pid *pid);

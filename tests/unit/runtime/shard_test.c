@@ -5,6 +5,7 @@
 
 #include "node/node.h"
 #include "runtime/actor.h"
+#include "runtime/epochs.h"
 #include "runtime/shard.h"
 #include "runtime/snapshots.h"
 
@@ -137,7 +138,7 @@ static void test_move(void **state)
     assert_int_equal(keeper_add(from, "id3", NULL), MESH_ENOCAPABILITY);
     for (int i = 0; i < t.snapshots; i++) {
         mesh_store_key key = {.capability = "one", .module = "Keeper", .id = mesh_str(t.kept[i].id)};
-        const struct remains left = {.epoch = runtime_epoch(&to->runtime), .changed = 1, .snapshot = t.kept[i].term};
+        const struct remains left = {.epoch = epochs_next(&to->runtime), .changed = 1, .snapshot = t.kept[i].term};
         bool both;
         assert_int_equal(shard_adopt(&to->runtime, &key, &left, &both), MESH_OK);
         assert_false(both);
