@@ -142,8 +142,10 @@ static bool backing_release_unbacked(struct cluster *c, struct cluster_cap *cap)
         else
             incomplete = incomplete || backers <= c->met;
     }
-    if (lost.count > 0)
+    if (lost.count > 0) {
+        action_note(c, CLUSTER_NOTE_UNBACKED, 0, cap, lost.count, "");
         grants_give_up(c, cap, &lost);
+    }
     shards_fini(&lost);
     return incomplete;
 }

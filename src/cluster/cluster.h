@@ -206,8 +206,11 @@ enum cluster_note {
     CLUSTER_NOTE_VERSION,     /* peer speaks no version that this node knows */
     CLUSTER_NOTE_QUORUM_LOST,
     CLUSTER_NOTE_QUORUM,
-    CLUSTER_NOTE_SUSPECT, /* this node did not run for number ms, and asks its links */
-    CLUSTER_NOTE_SERVING, /* it has their answers */
+    CLUSTER_NOTE_SUSPECT,  /* this node did not run for number ms, and asks its links */
+    CLUSTER_NOTE_SERVING,  /* it has their answers */
+    CLUSTER_NOTE_UNBACKED, /* number shards were released because a majority no longer backs their hold */
+    CLUSTER_NOTE_PARTIAL,  /* number peers have had other links than this node for join_ms */
+    CLUSTER_NOTE_WHOLE,    /* all have the same links again */
 };
 
 /* Views of it are valid until the next call of cluster_next. */

@@ -50,6 +50,8 @@ static bool partial_has_lasted(const struct cluster *c)
 void partial_run(struct cluster *c)
 {
     const bool partitioned = c->differing > 0 && (c->partitioned || partial_has_lasted(c));
+    if (partitioned != c->partitioned)
+        action_note(c, partitioned ? CLUSTER_NOTE_PARTIAL : CLUSTER_NOTE_WHOLE, 0, NULL, c->differing, "");
     c->partitioned = partitioned;
     if (c->now_ms < c->reroute_ms || (!partitioned && partial_find_bridge(c, NOBODY) == NOBODY))
         return;

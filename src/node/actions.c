@@ -361,6 +361,9 @@ static const struct {
     [CLUSTER_NOTE_QUORUM_LOST] = {MESH_LOG_ERROR, "too few nodes are linked: nothing is served"},
     [CLUSTER_NOTE_QUORUM] = {MESH_LOG_INFO, "enough nodes are linked again"},
     [CLUSTER_NOTE_SUSPECT] = {MESH_LOG_WARN, "this node stood still; it asks its links before it serves"},
+    [CLUSTER_NOTE_UNBACKED] = {MESH_LOG_WARN, "shards lost the backing of the majority and were released"},
+    [CLUSTER_NOTE_PARTIAL] = {MESH_LOG_WARN, "the cluster is partially partitioned"},
+    [CLUSTER_NOTE_WHOLE] = {MESH_LOG_INFO, "the partial partition has ended"},
     [CLUSTER_NOTE_SERVING] = {MESH_LOG_INFO, "this node serves again"},
 };
 
