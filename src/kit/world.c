@@ -312,10 +312,16 @@ static int world_load_nothing(void *context, const mesh_store_key *key, mesh_buf
     return MESH_ENOPROCESS;
 }
 
-void world_crash(struct world *world, struct mesh_node *node)
+void world_pause(struct world *world, const struct mesh_node *node, bool paused)
 {
     for (struct world_member *m = world->members; m != NULL; m = m->next)
-        m->frozen = m->frozen || m->runtime == &node->runtime;
+        if (m->runtime == &node->runtime)
+            m->frozen = paused;
+}
+
+void world_crash(struct world *world, struct mesh_node *node)
+{
+    world_pause(world, node, true);
     node->runtime.store =
         (mesh_store){.size = sizeof(mesh_store), .save = world_save_nothing, .load = world_load_nothing};
     wires_crash(world->wires, node);

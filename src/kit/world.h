@@ -38,6 +38,9 @@ struct wires *world_wires(const struct world *world);
  * the world, when its processes end as those of other nodes do: what they hold cannot be freed otherwise. */
 void world_crash(struct world *world, struct mesh_node *node);
 
+/* Pauses a node's worker as SIGSTOP would, or lets it continue. Its links are not affected. */
+void world_pause(struct world *world, const struct mesh_node *node, bool paused);
+
 /* Steps a wall clock, so that it is skew_ms ahead of the true time (negative: behind, by 50 years at most). Timers and
  * the monotonic clocks are not affected.
  *

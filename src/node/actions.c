@@ -199,7 +199,7 @@ void action_settle(struct membership *m)
     if (left < m->actions.asking_count)
         agenda_look(m->runtime);
     m->actions.asking_count = left;
-    atomic_store_explicit(&m->runtime->asks, !cluster_serves(m->cluster), memory_order_relaxed);
+    membership_update_lease(m, true);
 }
 
 /* ---- snapshots ---- */

@@ -34,19 +34,36 @@ static bool membership_is_closed(struct membership *m)
     return closed;
 }
 
+void membership_update_lease(struct membership *m, bool settled)
+{
+    struct runtime *rt = m->runtime;
+    const uint64_t until_ns = atomic_load_explicit(&rt->lease.until_ns, memory_order_relaxed);
+    const uint64_t needed_ns = m->told_ns + m->suspect_ns;
+    if (m->closed)
+        return;
+    if (!cluster_serves(m->cluster))
+        lease_revoke(rt);
+    else if (until_ns != LEASE_FOREVER && until_ns >= needed_ns)
+        lease_renew(rt, until_ns);
+    else if (settled || until_ns != LEASE_REVOKED)
+        lease_renew(rt, needed_ns + m->suspect_ns / 8); /* a little longer, so that it is seldom written */
+}
+
 void membership_tell_clocks(struct membership *m)
 {
+    m->told_ns = clock_now_ns(); /* first: a pause after this line must be one that the cluster or the lease detects */
     const uint64_t clock = membership_clock(m);
     epochs_observe(m->runtime, clock);
-    cluster_begin(m->cluster, clock_boot_ms(), epochs_ms_at(m->runtime, clock_now_ns()));
+    cluster_begin(m->cluster, clock_boot_ms(), epochs_ms_at(m->runtime, m->told_ns));
     cluster_clock_seen(m->cluster, clock);
     cluster_clock_seen(m->cluster, epochs_latest(m->runtime));
+    membership_update_lease(m, false);
 }
 
 void membership_tell_time(struct membership *m)
 {
     membership_tell_clocks(m);
-    atomic_store_explicit(&m->fresh_until_ns, clock_now_ns() + m->fresh_ns, memory_order_relaxed);
+    atomic_store_explicit(&m->fresh_until_ns, m->told_ns + m->fresh_ns, memory_order_relaxed);
 }
 
 /* ---- joining ---- */
@@ -89,6 +106,7 @@ struct membership *membership_create(struct mesh_node *node, const struct member
     m->self_hash = membership_hash_node(rt->name, rt->creation);
     m->max_requests = options->max_requests != 0 ? options->max_requests : REQUESTS_MAX;
     uint32_t suspect_ms = options->suspect_ms != 0 ? options->suspect_ms : CLUSTER_SUSPECT_MS;
+    m->suspect_ns = suspect_ms * UINT64_C(1000000);
     m->fresh_ns = (suspect_ms < 2 * MEMBERSHIP_FRESH_MS ? suspect_ms / 2 : MEMBERSHIP_FRESH_MS) * UINT64_C(1000000);
     m->actions.adopt_limit = (struct log_limit)LOG_LIMIT(10);
     membership_init_lock(m);
@@ -269,6 +287,8 @@ void membership_close(struct membership *m)
     list_init(&events);
     list_init(&yields);
     pthread_mutex_lock(&m->lock);
+    if (!m->closed && !lease_has_expired(&m->runtime->lease, clock_now_ns()))
+        lease_renew(m->runtime, LEASE_FOREVER); /* the processes finish their queued messages while the node stops */
     m->closed = true;
     pthread_cond_broadcast(&m->changed);
     routes_close(&m->routes);

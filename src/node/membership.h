@@ -93,7 +93,8 @@ struct membership {
     struct beams *beams;
     uint64_t self_hash; /* of the name and creation of this node: see envelope.h, chain */
     uint32_t max_requests;
-    uint64_t fresh_ns; /* since the cluster was told the time; until then the node cannot have stood still for long */
+    uint64_t fresh_ns;   /* since the cluster was told the time; until then the node cannot have stood still for long */
+    uint64_t suspect_ns; /* a longer pause of the node suspends serving */
 
     /* Read without the lock. */
     struct routes routes;
@@ -109,6 +110,7 @@ struct membership {
     bool closed;                                  /* membership_close was called: nothing is taken any more */
     bool draining;                                /* the cluster was told to drain */
     _Atomic bool drained;                         /* the cluster has said that nothing is left; read without the lock */
+    uint64_t told_ns;                             /* when the cluster was last told the time */
     uint32_t syncs;                               /* links with `syncing` */
     uint64_t last_number;                         /* of traces and questions */
     struct runner runner;
@@ -166,6 +168,10 @@ void membership_tell_time(struct membership *m);
 
 /* The same, but without letting requests bypass the cluster for the next fresh_ns. With the lock. */
 void membership_tell_clocks(struct membership *m);
+
+/* Revokes the runtime's lease (runtime/lease.h) if the cluster does not serve, and else extends it. A revoked lease is
+ * granted again only when `settled`: all actions of the cluster have been carried out. With the lock. */
+void membership_update_lease(struct membership *m, bool settled);
 
 /* The hybrid clock of docs/wire.md, as it stands in all that is said about requests; these do not move it on. Any
  * thread. */

@@ -80,6 +80,7 @@ static void runner_run_cluster(struct membership *m)
     m->runner.anything_new = true;
     membership_tell_time(m);
     cluster_run(m->cluster);
+    membership_update_lease(m, false); /* before the actions, which may release shards */
     membership_clock_seen(m, cluster_clock(m->cluster));
     epochs_observe(m->runtime, membership_clock(m));
 }

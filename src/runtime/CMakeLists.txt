@@ -26,6 +26,7 @@ mesh_sources(
     idlest.c
     kept.c
     keys.c
+    lease.c
     message.c
     pids.c
     plan.c

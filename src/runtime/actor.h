@@ -38,6 +38,7 @@ struct row {
     bool held;        /* this node holds the shard: processes may start, … */
     bool asks;        /* … but only after elsewhere.take was asked: some may still run where the shard was before */
     bool paused;      /* some processes are */
+    bool stalls;      /* some processes may have ACTOR_STALLED */
     uint32_t count;   /* live processes. Written atomically, as is actors, for route_fetch */
     uint32_t capacity;
     struct actor **actors; /* in no order; actor->place says where */
@@ -75,19 +76,21 @@ struct class
 };
 
 enum actor_flags {
-    ACTOR_FRESH = 1,      /* init has not run in this life */
-    ACTOR_ENDING = 2,     /* an exit signal that is not trapped is in the inbox: calls return MESH_ESTOPPING */
-    ACTOR_TRAPS = 4,      /* exit signals become infos */
-    ACTOR_REBORN = 8,     /* fresh, but not for the first time: it is asked again whether it may start */
-    ACTOR_ENDED = 16,     /* others have been told of its end */
-    ACTOR_PAUSED = 32,    /* what comes to its id goes to elsewhere.take first: shard_pause */
-    ACTOR_DURABLE = 64,   /* each message is a step: durable.h */
-    ACTOR_SAVED = 128,    /* this life has saved a snapshot */
-    ACTOR_LEAVING = 256,  /* it was asked to leave for another, and counted out: idlest.h */
-    ACTOR_COMPARES = 512, /* before it handles anything, it looks for a later state in the store: process_compare */
-    ACTOR_MEMBER = 1024,  /* the layer above has it in lists (registered.h): it is not passivated */
-    ACTOR_CLOSED = 2048,  /* a release is in its mailbox, so requests to its id wait outside: route_admit */
-    ACTOR_AWAITED = 4096  /* … and one does: elsewhere.reopened has to be called */
+    ACTOR_FRESH = 1,         /* init has not run in this life */
+    ACTOR_ENDING = 2,        /* an exit signal that is not trapped is in the inbox: calls return MESH_ESTOPPING */
+    ACTOR_TRAPS = 4,         /* exit signals become infos */
+    ACTOR_REBORN = 8,        /* fresh, but not for the first time: it is asked again whether it may start */
+    ACTOR_ENDED = 16,        /* others have been told of its end */
+    ACTOR_PAUSED = 32,       /* what comes to its id goes to elsewhere.take first: shard_pause */
+    ACTOR_DURABLE = 64,      /* each message is a step: durable.h */
+    ACTOR_SAVED = 128,       /* this life has saved a snapshot */
+    ACTOR_LEAVING = 256,     /* it was asked to leave for another, and counted out: idlest.h */
+    ACTOR_COMPARES = 512,    /* before its next message, it looks for a later state in the store: process_compare */
+    ACTOR_MEMBER = 1024,     /* the layer above has it in lists (registered.h): it is not passivated */
+    ACTOR_CLOSED = 2048,     /* a release is in its mailbox, so requests to its id wait outside: route_admit */
+    ACTOR_AWAITED = 4096,    /* … and one does: elsewhere.reopened has to be called */
+    ACTOR_STALLED = 8192,    /* it waits for the lease, outside the run queues: lease.h */
+    ACTOR_SUPERSEDED = 16384 /* its shard was released without a lease, so it runs no more handlers */
 };
 
 struct bonds;

@@ -18,10 +18,18 @@
 #include "runtime/route_start.h"
 #include "runtime/runtime.h"
 #include "runtime/sending.h"
+#include "runtime/shard.h"
 #include "runtime/stats.h"
 #include "runtime/ticket.h"
 #include "runtime/tracing.h"
 #include "runtime/worker.h"
+
+/* When a long handler counts as having changed its process. One that a pause of the node has interrupted must not make
+ * its state look later than the changes that other nodes made meanwhile. */
+static OFF_PATH uint64_t process_changed_ns(struct runtime *rt, uint64_t began_ns, uint64_t now_ns)
+{
+    return lease_has_lapsed(&rt->lease, began_ns, now_ns) ? began_ns : now_ns;
+}
 
 /* The handler has returned rc. */
 static ON_PATH int process_end_handler(struct coroutine *c, struct actor *a, struct class_stats *stats,
@@ -32,7 +40,9 @@ static ON_PATH int process_end_handler(struct coroutine *c, struct actor *a, str
     const uint64_t now_ns = worker_clock(w), took_ns = now_ns - began_ns, turns = 1 + took_ns / TURNS_EACH_NS;
     w->turns += turns < TURNS_MOST ? (uint32_t)turns : TURNS_MOST;
     histogram_add(&stats->handler_ns, took_ns); /* the worker is the same, whichever thread has it */
-    atomic_store_explicit(&a->last_use, (uint32_t)(now_ns >> TICK_SHIFT), memory_order_relaxed);
+    const bool is_long = __builtin_expect(took_ns >> TICK_SHIFT != 0, 0);
+    const uint64_t used_ns = is_long ? process_changed_ns(w->runtime, began_ns, now_ns) : now_ns;
+    atomic_store_explicit(&a->last_use, (uint32_t)(used_ns >> TICK_SHIFT), memory_order_relaxed);
     return rc;
 }
 
@@ -140,20 +150,30 @@ __attribute__((noinline)) static bool process_too_late_for_caller(struct runtime
     return process_stays(rt, w, a);
 }
 
+static bool process_is_routable(const struct message *m)
+{
+    return (m->kind == MESSAGE_CALL || m->kind == MESSAGE_CAST) && !m->by_pid && !m->conflict;
+}
+
+/* Gives a request back to the cluster, which routes it again. */
+static void process_reroute(struct runtime *rt, struct worker *w, struct actor *a, struct message *m)
+{
+    const struct route r = {.class = a->class, .id = {actor_id(a), a->id_len}, .message = m};
+    tracing_put_off(worker_running(w));
+    int error = rt->elsewhere.take(rt->elsewhere.context, w, &r);
+    if (error != MESH_OK)
+        process_refuse(rt, w, a->class, m, error, term_nil());
+}
+
 /* The shard waits for states of another node, maybe for one of this very process. False: the message is handled even
  * so.
  */
 __attribute__((noinline, cold)) static bool process_holds_back(struct runtime *rt, struct worker *w, struct actor *a,
                                                                struct message *m)
 {
-    const struct route r = {.class = a->class, .id = {actor_id(a), a->id_len}, .message = m};
-    if ((m->kind != MESSAGE_CALL && m->kind != MESSAGE_CAST) || m->by_pid || m->conflict || m->allowed ||
-        rt->elsewhere.take == NULL)
+    if (!process_is_routable(m) || m->allowed || rt->elsewhere.take == NULL)
         return false;
-    tracing_put_off(worker_running(w));
-    int error = rt->elsewhere.take(rt->elsewhere.context, w, &r);
-    if (error != MESH_OK)
-        process_refuse(rt, w, a->class, m, error, term_nil());
+    process_reroute(rt, w, a, m);
     return true;
 }
 
@@ -166,6 +186,31 @@ static void process_put_back(struct coroutine *c, struct actor *a, struct messag
     m->post.next = (struct post *)a->pending;
     a->pending = m;
     atomic_fetch_add_explicit(&a->queued, 1, memory_order_relaxed);
+}
+
+/* Whether m would run a handler of a process that the cluster places. A process that has not started, in a shard that
+ * is not held, only passes its messages on. */
+static OFF_PATH bool process_needs_lease(const struct coroutine *c, struct actor *a, const struct message *m)
+{
+    const bool runs_handler = m->kind <= MESSAGE_INFO || m->kind == MESSAGE_DOWN || m->kind == MESSAGE_EXIT;
+    if (!runs_handler || m->conflict || c->gate != NULL || a->class->capability->supervised)
+        return false;
+    return (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_FRESH) == 0 ||
+           shard_is_held(a->class->capability, a->shard);
+}
+
+/* Stalls the process, or disposes of m if it is superseded. False: this coroutine has lost the actor. */
+static OFF_PATH bool process_handle_unleased(struct worker *w, struct coroutine *c, struct actor *a, struct message *m)
+{
+    struct runtime *rt = w->runtime;
+    if ((atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_SUPERSEDED) == 0) {
+        process_put_back(c, a, m);
+        return !lease_stall(rt, a, w->now_ns);
+    }
+    if (!process_is_routable(m))
+        return process_too_late_for_life(rt, w, a, m);
+    process_reroute(rt, w, a, m);
+    return process_stays(rt, w, a);
 }
 
 /* Another node has changed the process: this life of it ends, and the next one handles m. */
@@ -231,7 +276,7 @@ static bool process_handle_compared(struct worker *w, struct coroutine *c, struc
 }
 
 /* With one of these flags there is more to do than to run a handler. */
-enum { PROCESS_UNUSUAL = ACTOR_FRESH | ACTOR_PAUSED | ACTOR_DURABLE | ACTOR_COMPARES };
+enum { PROCESS_UNUSUAL = ACTOR_FRESH | ACTOR_PAUSED | ACTOR_DURABLE | ACTOR_COMPARES | ACTOR_SUPERSEDED };
 
 static ON_PATH bool process_is_too_late(const struct worker *w, const struct message *call)
 {
@@ -252,7 +297,7 @@ static ON_PATH void process_accept_call(struct worker *w, struct actor *a, struc
         m->local = m->home == w;
 }
 
-/* Handles a message. False: the actor is gone. */
+/* Handles a message. False: the actor is gone, or stalled. */
 static bool process_handle(struct worker *w, struct coroutine *c, struct actor *a, struct message *m)
 {
     struct runtime *rt = w->runtime;
@@ -261,6 +306,9 @@ static bool process_handle(struct worker *w, struct coroutine *c, struct actor *
     if (__builtin_expect(m->kind == MESSAGE_CALL && process_is_too_late(w, m), 0))
         return process_too_late_for_caller(rt, w, a, m);
     const uint16_t flags = atomic_load_explicit(&a->flags, memory_order_relaxed);
+    if (__builtin_expect((flags & ACTOR_SUPERSEDED) != 0 || lease_has_expired(&rt->lease, w->now_ns), 0) &&
+        process_needs_lease(c, a, m))
+        return process_handle_unleased(w, c, a, m);
     if (__builtin_expect((flags & PROCESS_UNUSUAL) != 0, 0)) {
         if ((flags & ACTOR_PAUSED) != 0 && c->gate == NULL && process_holds_back(rt, w, a, m))
             return process_stays(rt, w, a);
@@ -306,7 +354,7 @@ static ON_PATH bool process_is_plain_call(struct worker *w, struct actor *a, con
 {
     return m->kind == MESSAGE_CALL && !m->by_pid && !m->traced && !process_is_too_late(w, m) &&
            (atomic_load_explicit(&a->flags, memory_order_relaxed) & PROCESS_UNUSUAL) == 0 &&
-           !process_needs_mark(w->runtime, a);
+           !process_needs_mark(w->runtime, a) && !lease_has_expired(&w->runtime->lease, w->now_ns);
 }
 
 /* Handles a message in its trace. That ends here, and so does one that the handler has set. */

@@ -54,6 +54,8 @@ static bool process_passivate(struct runtime *rt, struct worker *w, struct corou
  * since a reply may depend on later requests. Returns whether the release m comes again later. */
 static bool process_postpones_release(struct runtime *rt, struct worker *w, struct actor *a, struct message *m)
 {
+    if ((atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_SUPERSEDED) != 0)
+        return false; /* no handler will send them */
     if (debts_await(rt, a, m)) {
         route_reopen(rt, a);
         return true;

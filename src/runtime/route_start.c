@@ -199,7 +199,7 @@ static bool route_may_start_here(struct runtime *rt, struct route *r)
 {
     if (rt->elsewhere.take == NULL)
         return true;
-    if (r->permit == 0 && atomic_load_explicit(&rt->asks, memory_order_relaxed))
+    if (r->permit == 0 && atomic_load_explicit(&rt->lease.until_ns, memory_order_relaxed) == LEASE_REVOKED)
         return false;
     struct row *row = route_row(r);
     spin_lock(&row->lock);

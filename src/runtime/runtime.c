@@ -184,6 +184,7 @@ int runtime_init(struct runtime *rt, const mesh_node_options *options)
     rt->name_size = strlen(rt->name) + 1;
     rt->started_ns = clock_now_ns();
     rt->wall_ns = clock_wall_ms() * 1000000 - rt->started_ns;
+    atomic_init(&rt->lease.until_ns, LEASE_FOREVER);
     atomic_init(&rt->round_ns, 1000000000);
     rt->log.tail = log_tail_create();
     rt->log.trace = tracing_here;

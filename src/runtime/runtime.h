@@ -37,6 +37,7 @@
 #include "runtime/crash_drain.h"
 #include "runtime/debts.h"
 #include "runtime/idlest.h"
+#include "runtime/lease.h"
 #include "runtime/message.h"
 #include "runtime/pids.h"
 #include "runtime/registered.h"
@@ -198,8 +199,8 @@ struct runtime {
     _Atomic uint32_t known;                        /* how many modules and capabilities have been added */
 
     /* Read with each call and hardly ever written: far from what is written often, below. */
-    _Atomic bool stopping;                       /* new calls are refused */
-    _Atomic bool asks;                           /* no process starts before elsewhere.take was asked */
+    _Atomic bool stopping; /* new calls are refused */
+    struct lease lease;
     _Atomic bool ending;                         /* threads leave their workers */
     _Atomic uint32_t apart;                      /* since this tick others may change what is here; 0: nobody does */
     _Atomic bool passivates;                     /* some class has an idle timeout */

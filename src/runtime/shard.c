@@ -206,10 +206,11 @@ struct shard_held {
     uint32_t count; /* of processes that live there */
 };
 
-static struct shard_held shard_stop_starting(struct row *row)
+static struct shard_held shard_stop_starting(struct runtime *rt, struct row *row)
 {
     spin_lock(&row->lock);
     row->held = false;
+    lease_end_hold(rt, row);
     const struct shard_held held = {row->epoch, row->count};
     spin_unlock(&row->lock);
     return held;
@@ -293,7 +294,7 @@ static bool shard_close_step(struct runtime *rt, struct worker *w, struct sweep_
 
 void shard_close(struct runtime *rt, struct capability *cap, uint32_t shard, struct drain *idle)
 {
-    if (shard_stop_starting(&cap->rows[shard]).count > 0)
+    if (shard_stop_starting(rt, &cap->rows[shard]).count > 0)
         shard_start_job(rt, &(struct shard_job){.capability = cap, .shard = shard, .drain = idle}, shard_close_step);
 }
 
@@ -365,7 +366,7 @@ static void shard_end_release(struct drain *d)
     drain_done(d->parent, false);
 }
 
-static bool shard_is_held(struct capability *cap, uint32_t shard)
+bool shard_is_held(struct capability *cap, uint32_t shard)
 {
     struct row *row = &cap->rows[shard];
     spin_lock(&row->lock);
@@ -456,7 +457,7 @@ static bool shard_release_step(struct runtime *rt, struct worker *w, struct swee
 void shard_release(struct runtime *rt, struct capability *cap, uint32_t shard, const struct release_ops *ops,
                    void *context)
 {
-    uint64_t epoch = shard_stop_starting(&cap->rows[shard]).epoch;
+    uint64_t epoch = shard_stop_starting(rt, &cap->rows[shard]).epoch;
     struct drain *all = shard_drain_of_release(rt, cap, shard, epoch, ops, context);
     struct drain *idle = shard_drain_of_release(rt, cap, shard, epoch, ops, context);
     idle->of_idle = true;

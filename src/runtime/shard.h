@@ -93,6 +93,9 @@ void shard_ask(struct capability *cap, uint32_t shard, bool asks);
  * without asking. Handlers that run go on. */
 void shard_pause(struct capability *cap, uint32_t shard);
 
+/* Whether this node holds it. */
+bool shard_is_held(struct capability *cap, uint32_t shard);
+
 /* How many processes live in it. */
 uint32_t shard_count(struct capability *cap, uint32_t shard);
 

@@ -1,0 +1,97 @@
+/* Stalling, resuming and superseding processes: see lease.h.
+ *
+ * A stalled actor has ACTOR_STALLED, which is set and cleared under its row's lock. The thread that clears it has the
+ * run right, and queues the actor. */
+#include "runtime/lease.h"
+
+#include "base/clock.h"
+#include "runtime/actor.h"
+#include "runtime/runtime.h"
+#include "runtime/worker.h"
+
+bool lease_has_lapsed(struct lease *lease, uint64_t since_ns, uint64_t now_ns)
+{
+    return lease_has_expired(lease, now_ns) ||
+           since_ns < atomic_load_explicit(&lease->revoked_ns, memory_order_relaxed);
+}
+
+bool lease_stall(struct runtime *rt, struct actor *a, uint64_t now_ns)
+{
+    struct row *row = actor_row(a);
+    spin_lock(&row->lock);
+    /* Sequentially consistent, like lease_renew: either this sees the new deadline, or that sees `stalls`. */
+    atomic_store_explicit(&rt->lease.stalls, true, memory_order_seq_cst);
+    const bool stalls = now_ns > atomic_load_explicit(&rt->lease.until_ns, memory_order_seq_cst) &&
+                        (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_SUPERSEDED) == 0;
+    if (stalls) {
+        atomic_fetch_or_explicit(&a->flags, ACTOR_STALLED, memory_order_relaxed);
+        row->stalls = true;
+    }
+    spin_unlock(&row->lock);
+    return stalls;
+}
+
+/* A peer's state that arrived during the stall is merged before the older messages are handled. Run right. */
+static void lease_put_conflicts_first(struct actor *a)
+{
+    struct message *conflicts = NULL, **last_conflict = &conflicts, *others = NULL, **last_other = &others;
+    uint32_t count = 0;
+    for (struct message *m; (m = actor_next(a)) != NULL; count++) {
+        struct message ***last = m->conflict ? &last_conflict : &last_other;
+        **last = m;
+        *last = (struct message **)&m->post.next;
+    }
+    *last_other = NULL;
+    *last_conflict = others;
+    a->pending = conflicts;
+    atomic_fetch_add_explicit(&a->queued, count, memory_order_relaxed);
+}
+
+/* With the row's lock. */
+static void lease_resume_row(struct runtime *rt, struct row *row)
+{
+    for (uint32_t i = 0; row->stalls && i < row->count; i++) {
+        struct actor *a = row->actors[i];
+        if ((atomic_fetch_and_explicit(&a->flags, (uint16_t)~ACTOR_STALLED, memory_order_relaxed) & ACTOR_STALLED) == 0)
+            continue;
+        lease_put_conflicts_first(a);
+        worker_queue(rt, NULL, (struct work){.actor = a});
+    }
+    row->stalls = false;
+}
+
+void lease_renew(struct runtime *rt, uint64_t until_ns)
+{
+    if (atomic_load_explicit(&rt->lease.until_ns, memory_order_relaxed) != until_ns) /* every call reads this line */
+        atomic_store_explicit(&rt->lease.until_ns, until_ns, memory_order_seq_cst);
+    if (!atomic_load_explicit(&rt->lease.stalls, memory_order_seq_cst))
+        return;
+    atomic_store_explicit(&rt->lease.stalls, false, memory_order_seq_cst);
+    pthread_mutex_lock(&rt->lock);
+    struct capability *cap = rt->capabilities; /* the list grows only at its head */
+    pthread_mutex_unlock(&rt->lock);
+    for (; cap != NULL; cap = cap->next)
+        for (uint32_t shard = 0; shard < cap->shards; shard++) {
+            struct row *row = &cap->rows[shard];
+            spin_lock(&row->lock);
+            lease_resume_row(rt, row);
+            spin_unlock(&row->lock);
+        }
+}
+
+void lease_revoke(struct runtime *rt)
+{
+    if (atomic_load_explicit(&rt->lease.until_ns, memory_order_relaxed) == LEASE_REVOKED)
+        return;
+    atomic_store_explicit(&rt->lease.revoked_ns, clock_now_ns(), memory_order_relaxed);
+    atomic_store_explicit(&rt->lease.until_ns, LEASE_REVOKED, memory_order_relaxed);
+}
+
+void lease_end_hold(struct runtime *rt, struct row *row)
+{
+    if (row->count == 0 || !lease_has_expired(&rt->lease, clock_now_ns()))
+        return;
+    for (uint32_t i = 0; i < row->count; i++)
+        atomic_fetch_or_explicit(&row->actors[i]->flags, ACTOR_SUPERSEDED, memory_order_relaxed);
+    lease_resume_row(rt, row);
+}
