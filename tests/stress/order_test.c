@@ -8,7 +8,7 @@
 
 #include "base/perturb.h"
 
-enum { SHARDS = 16, IDS = 8, SENDERS = 3, BURST = 40, ROUNDS = 12 };
+enum { SHARDS = 16, IDS = 8, SENDERS = 3, BURST = 600, ROUNDS = 12 };
 enum { KEEPS, CHANGES, SENDS, RESTARTS };
 
 static struct sender {
