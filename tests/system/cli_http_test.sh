@@ -127,7 +127,8 @@ wait "$caller"
 [ "$(sort -u "$dir/calls")" = 200 ] || fail "statuses: $(sort "$dir/calls" | uniq -c)"
 
 # More clients than half of the files that may be open are told so, and the log has it.
-prlimit --nofile=256 "$program" run --http "$b" >"$dir/few.out" 2>"$dir/few.err" &
+# Many workers would need those files themselves.
+prlimit --nofile=256 "$program" run --workers 2 --http "$b" >"$dir/few.out" 2>"$dir/few.err" &
 few=$!
 pids="$pids $few"
 await grep -q 'is ready' "$dir/few.out"
