@@ -67,7 +67,7 @@ static OFF_PATH void worker_return_surplus(struct worker *w)
     if (w->cached <= worker_cache_share(rt))
         return;
     stack_pool_stats(&rt->stacks, &stacks);
-    if (stacks.live > rt->coroutine_max / 4 * 3)
+    if (stacks.live > rt->coroutine_max - rt->coroutine_max / 4)
         coroutine_cache_trim(w, worker_cache_share(rt));
 }
 

@@ -107,8 +107,8 @@ static void pages_are_fetched_from_any_address(void **state)
 {
     static _Alignas(4096) char memory[4 * PAGE];
     (void)state;
-    pages_fetch(memory + 1, 3 * PAGE);
-    pages_fetch(memory + 4097, 3 * PAGE);
+    pages_fetch(memory + 1, sizeof memory - PAGE);
+    pages_fetch(memory + 4097, sizeof memory - PAGE);
     assert_int_equal(misaligned, 0);
 }
 
