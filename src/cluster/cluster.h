@@ -209,7 +209,7 @@ enum cluster_note {
     CLUSTER_NOTE_SUSPECT,  /* this node did not run for number ms, and asks its links */
     CLUSTER_NOTE_SERVING,  /* it has their answers */
     CLUSTER_NOTE_UNBACKED, /* number shards were released because a majority no longer backs their hold */
-    CLUSTER_NOTE_PARTIAL,  /* number peers have had other links than this node for join_ms */
+    CLUSTER_NOTE_PARTIAL,  /* number peers have had other links than this node for some time */
     CLUSTER_NOTE_WHOLE,    /* all have the same links again */
 };
 
@@ -261,6 +261,9 @@ enum {
 };
 
 enum cluster_way cluster_route(struct cluster *c, const struct cluster_request *request, uint16_t *peer, int *error);
+
+/* Whether the holder of a shard may be out of this node's reach, so that a peer has to forward requests to it. */
+bool cluster_needs_relay(const struct cluster *c, mesh_bytes capability, uint32_t shard);
 
 /* ---- looking at it ----------------------------------------------------------------------------------------------- */
 

@@ -38,11 +38,12 @@ uint16_t partial_find_bridge(const struct cluster *c, uint16_t except)
     return NOBODY;
 }
 
-/* Whether some peer's links have differed from this node's for join_ms, without a change on either side. */
+/* Whether some peer's links have differed from this node's for two thirds of join_ms, with no change on either side. */
 static bool partial_has_lasted(const struct cluster *c)
 {
-    for (uint16_t slot = 1; c->now_ms >= c->links_ms + c->config.join_ms && slot < c->member_count; slot++)
-        if (partial_differs(c, slot) && c->now_ms >= c->members[slot].digest_ms + c->config.join_ms)
+    const uint64_t lasting_ms = 2 * (uint64_t)c->config.join_ms / 3;
+    for (uint16_t slot = 1; c->now_ms >= c->links_ms + lasting_ms && slot < c->member_count; slot++)
+        if (partial_differs(c, slot) && c->now_ms >= c->members[slot].digest_ms + lasting_ms)
             return true;
     return false;
 }

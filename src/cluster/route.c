@@ -15,7 +15,8 @@
  * the forwarder. The parcel that says so runs ahead of it on the same stream, so it cannot come a second time. */
 #include "cluster/state.h"
 
-enum { ROUTE_PATIENCE_MS = 500 }; /* how long a call waits at one node during a partial partition */
+/* During a partial partition: how long a call waits at one node, and how long its origin keeps sending it again. */
+enum { ROUTE_PATIENCE_MS = 500, ROUTE_RETRIES_MS = 1000 };
 
 /* The peer to ask, SELF, or NOBODY. */
 static uint16_t cluster_route_target_of(struct cluster *c, struct cluster_cap *cap, uint32_t shard)
@@ -105,11 +106,18 @@ static enum cluster_way cluster_route_decide(struct cluster *c, const struct clu
     return cluster_route_send_on(c, r, target, peer);
 }
 
+bool cluster_needs_relay(const struct cluster *c, mesh_bytes capability, uint32_t shard)
+{
+    const struct cluster_cap *cap = partial_find_bridge(c, NOBODY) != NOBODY ? capability_find(c, capability) : NULL;
+    return cap != NULL && (shard >= cap->row_count || !linked(c, cap->rows[shard].promise));
+}
+
 enum cluster_way cluster_route(struct cluster *c, const struct cluster_request *r, uint16_t *peer, int *error)
 {
     const enum cluster_way way = cluster_route_decide(c, r, peer, error);
     /* Waking resets the hop count, so a call that is passed on after each wait could circle until its deadline. */
-    const bool circles = (way == CLUSTER_TO || way == CLUSTER_MOVED) && r->from != SELF && r->waited_ms > 0;
+    const bool circles =
+        (way == CLUSTER_TO || way == CLUSTER_MOVED) && r->waited_ms > (r->from == SELF ? ROUTE_RETRIES_MS : 0);
     const bool overdue = way == CLUSTER_WAIT && r->waited_ms >= ROUTE_PATIENCE_MS;
     return c->partitioned && (circles || overdue) ? cluster_route_refuse(MESH_ENOQUORUM, error) : way;
 }

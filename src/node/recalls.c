@@ -344,6 +344,7 @@ bool recalls_take_back(struct node_link *link, struct request *q, mesh_bytes nod
         return false;
     q->hint = 0;
     q->hops = 0;
+    q->parked_ns = q->parked_ns != 0 ? q->parked_ns : clock_now_ns(); /* it has waited at the peer */
     recall_follow_name(m, s, q, node);
     request_enlist(m, q, REQUEST_QUEUED);
     list_remove(&q->item.in);

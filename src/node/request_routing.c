@@ -50,6 +50,8 @@ static enum cluster_way request_ask_cluster(struct membership *m, struct request
     *shards = request_find_shard(m, q);
     const struct cluster_request r = request_question(q, recallable);
     const enum cluster_way where = cluster_route(m->cluster, &r, peer, error);
+    if (where == CLUSTER_TO && q->from == NULL && cluster_needs_relay(m->cluster, q->capability, q->shard))
+        q->relayed = true; /* a recall would only name a node without a link */
     q->ordered = recallable || (q->from == NULL && q->hint == 0 && q->hops == 0 && !q->relayed);
     if (cluster_wake_ms(m->cluster) <= clock_boot_ms())
         runner_wake(m);
