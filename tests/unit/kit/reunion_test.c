@@ -403,11 +403,34 @@ static void a_module_can_merge_both(void **state)
     store = NULL;
 }
 
+/* Two nodes that share a third are not apart: it forwards their calls, without retries, and no state forks. */
+static void a_third_node_bridges_a_cut(void **state)
+{
+    (void)state;
+    begin(&counter);
+    mesh_node *const all[] = {nodes[0], nodes[1], start("c@test", &counter)};
+    mesh_test_advance(MOVED_MS);
+    for (int id = 0; id < IDS; id++)
+        assert_int_equal(add(all[2], id, 1), 1);
+    cut();
+    const uint64_t began_ms = mesh_test_now_ms();
+    for (int from = 0; from < 3; from++)
+        for (int id = 0; id < IDS; id++)
+            assert_int_equal(add(all[from], id, 1), 2 + from);
+    assert_int_equal(mesh_test_now_ms(), began_ms);
+    heal();
+    for (int id = 0; id < IDS; id++)
+        assert_int_equal(add(all[id % 3], id, 1), 5);
+    assert_int_equal(logged, 0);
+    mesh_test_end();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(what_was_changed_on_one_side_is_there),
         cmocka_unit_test(a_look_is_no_change),
+        cmocka_unit_test(a_third_node_bridges_a_cut),
         cmocka_unit_test(the_later_change_stays_of_two_that_sleep),
         cmocka_unit_test(an_old_state_does_not_replace_a_later_one),
         cmocka_unit_test(a_call_waits_for_the_other_state),
