@@ -7,7 +7,7 @@
 /* ---- the table --------------------------------------------------------------------------------------------------- */
 
 /* Promises: callers notice nothing; and those of durable processes under any fault. */
-#define FLAWLESS .none_failed = true, .never_doubled = true, .linearizable = true
+#define FLAWLESS .none_failed = true, .never_doubled = true, .linearizable = true, .casts_in_order = true
 #define DURABLE .none_missing = true, .linearizable = true
 
 const struct scenario scenarios[] = {
