@@ -8,6 +8,8 @@
 #include "base/random.h"
 #include "distribution/net_io.h"
 
+enum { DIAL_YIELD_MS = 500 }; /* for the peer's dial to arrive, before this node dials again */
+
 /* ---- wants ------------------------------------------------------------------------------------------------------- */
 
 static struct net_want **dial_find_want(struct net *net, mesh_bytes name)
@@ -62,6 +64,7 @@ void dial_reconsider(struct net *net, const char *name, bool retry, enum net_why
     } else if (refusal == REFUSAL_PEER_NOK) {
         uint64_t until = net_now_ms() + HANDSHAKE_TIMEOUT_MS; /* the peer's own attempt is on its way */
         (*at)->deadline_ms = until < (*at)->deadline_ms ? until : (*at)->deadline_ms;
+        (*at)->redial_ms = net_now_ms() + DIAL_YIELD_MS;
     } else {
         dial_fail_want(net, at, why, refusal);
     }
@@ -75,10 +78,14 @@ void dial_up(struct net *net, const char *name)
 void dial_look(struct net *net, uint64_t now_ms)
 {
     for (struct net_want **at = &net->wants; *at != NULL;) {
-        if ((*at)->deadline_ms <= now_ms)
+        if ((*at)->deadline_ms <= now_ms) {
             dial_fail_want(net, at, NET_TIMEOUT, REFUSAL_NONE);
-        else
+        } else if ((*at)->redial_ms != 0 && (*at)->redial_ms <= now_ms) {
+            (*at)->redial_ms = 0;
+            dial_try_want(net, at);
+        } else {
             at = &(*at)->next;
+        }
     }
 }
 

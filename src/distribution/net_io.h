@@ -51,6 +51,7 @@ struct net_shard {
 struct net_want {
     struct net_want *next;
     uint64_t deadline_ms;
+    uint64_t redial_ms; /* after losing to a dial of the peer, which may fail; 0: none is due */
     uint32_t redials;
     bool offered; /* an attempt ended after its opening: the peer may have the link with the next number */
     uint32_t number;

@@ -21,7 +21,7 @@
  * for a new one only after the peer has proven that it knows the cookie (peers_proven).
  *
  * An attempt out that ends with REFUSAL_PEER_NOK has lost to one of the peer's, which is on its way: who waits for the
- * peer goes on waiting, and need not dial again before HANDSHAKE_TIMEOUT_MS.
+ * peer goes on waiting, and dials again after a pause, since that attempt may fail.
  *
  * Connections are numbers that the caller chooses; 0 is none. Names are full ones: names_full has to hold. Nothing here
  * is thread-safe: one thread, or one lock, for all of a node's connections. No I/O, no clock. */

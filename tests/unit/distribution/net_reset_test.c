@@ -1,8 +1,10 @@
 /* A reset at any byte of a handshake between C nodes: no dial fails, no link ends, and no message is lost.
  * The short form tries the bytes around the ends of the handshake's messages; LONG_TESTS tries every byte. */
 #include <poll.h>
+#include <unistd.h>
 
 #include "rounds.h"
+#include "system/distribution/link.h"
 #include "unit/check.h"
 #include "unit/distribution/party.h"
 #include "unit/distribution/relay.h"
@@ -119,6 +121,25 @@ static void simultaneous_dials_survive_a_reset(void **state)
             reset_first(lesser, &(struct relay_fault){.after_bytes = bytes}, true);
 }
 
+static void a_dial_that_yields_to_a_failing_one_is_repeated(void **state)
+{
+    enum { NOK_BYTES = 6 };
+    uint16_t closed_port;
+    (void)state;
+    start(lesser, PARTY_PATIENCE_MS);
+    relay_route(&relay, RELAY_BACK, 0);
+    relay_arm(&relay, &(struct relay_fault){.after_bytes = NAME_END + NOK_BYTES});
+    assert_int_equal(net_dial(listener.net, dialler.name), MESH_OK);
+    assert_int_equal(net_dial(dialler.net, listener.name), MESH_OK);
+    for (const uint64_t until_ms = party_now_ms() + PARTY_PATIENCE_MS; relay_is_armed(&relay); poll(NULL, 0, 1))
+        assert_true(party_now_ms() < until_ms);
+    close(link_listen(&closed_port));
+    relay_route(&relay, RELAY_BACK, closed_port);
+    exchange();
+    expect_one_link(&dialler);
+    stop();
+}
+
 /* The link is up at the listener alone. Either side's next dial has to complete it. */
 static void a_link_that_is_up_on_one_side_is_completed(void **state)
 {
@@ -211,6 +232,7 @@ int main(int argc, char **argv)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_first_handshake_survives_a_reset),
         cmocka_unit_test(simultaneous_dials_survive_a_reset),
+        cmocka_unit_test(a_dial_that_yields_to_a_failing_one_is_repeated),
         cmocka_unit_test(a_link_that_is_up_on_one_side_is_completed),
         cmocka_unit_test(a_resuming_handshake_survives_a_reset),
         cmocka_unit_test(a_reset_that_the_dialler_misses_is_survived),
