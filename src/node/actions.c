@@ -183,9 +183,8 @@ static void action_tell_apart(struct membership *m)
                           memory_order_relaxed);
 }
 
-void action_settle(struct membership *m)
+static void action_end_asking(struct membership *m)
 {
-    action_tell_apart(m);
     uint32_t left = 0;
     for (uint32_t i = 0; i < m->actions.asking_count; i++) {
         struct action_asking *at = &m->actions.asking[i];
@@ -199,6 +198,14 @@ void action_settle(struct membership *m)
     if (left < m->actions.asking_count)
         agenda_look(m->runtime);
     m->actions.asking_count = left;
+}
+
+void action_settle(struct membership *m)
+{
+    action_tell_apart(m);
+    if (m->actions.cluster_ran) /* else each queued request would cost a visit to every waiting shard */
+        action_end_asking(m);
+    m->actions.cluster_ran = false;
     membership_update_lease(m, true);
 }
 

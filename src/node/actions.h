@@ -27,6 +27,7 @@ struct action_state {
     uint32_t releasing;      /* shards that are being released, and whose idle processes have not all ended */
     struct action_asking *asking;
     uint32_t asking_count, asking_room;
+    bool cluster_ran; /* since action_settle, so that the answer for these shards may have changed */
     struct log_limit adopt_limit;
     uint64_t apart_ms; /* cluster_apart_ms, as the runtime was told of it */
 };

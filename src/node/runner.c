@@ -78,6 +78,7 @@ static void runner_run_cluster(struct membership *m)
 {
     m->runner.cluster_waits = false;
     m->runner.anything_new = true;
+    m->actions.cluster_ran = true;
     membership_tell_time(m);
     cluster_run(m->cluster);
     membership_update_lease(m, false); /* before the actions, which may release shards */
