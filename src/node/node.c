@@ -138,14 +138,15 @@ static bool node_await_rpc(struct mesh_node *node, uint32_t timeout_ms)
 static void node_leave_cluster(struct mesh_node *node)
 {
     uint32_t drain_ms = node->runtime.options.drain_ms;
-    if (membership_drain(node->membership, drain_ms))
-        membership_flush(node->membership, drain_ms);
-    else
+    const bool drained = membership_drain(node->membership, drain_ms);
+    if (!drained)
         log_write(&node->runtime.log, MESH_LOG_WARN, "the node stops before all is handed over",
                   log_number("drain_ms", drain_ms));
     if (!node_await_rpc(node, drain_ms))
         log_write(&node->runtime.log, MESH_LOG_WARN, "the node stops before calls by rpc have their replies",
                   log_number("drain_ms", drain_ms));
+    if (drained) /* last: from here on the node ignores redirects, which a pending call may need */
+        membership_flush(node->membership, drain_ms);
     membership_close(node->membership);
 }
 
