@@ -118,13 +118,14 @@ struct request *request_from_peer(struct node_link *from, mesh_bytes bytes, cons
     memcpy(copy->bytes, bytes.data, bytes.len);
     q->block = copy;
     q->from = link_hold(from);
-    q->from_number = e->number;
+    q->from_number = e->op == ENVELOPE_CALL ? e->number : 0;
     q->cast = e->op == ENVELOPE_CAST;
     q->once = e->once;
     q->trace = e->trace;
     q->hops = (uint8_t)e->hops;
     q->followed = e->followed;
     q->direct = e->hops == 1 && e->way == ENVELOPE_USUAL;
+    q->woken = e->way == ENVELOPE_RETURNED; /* if its recall has expired, it may still go on, also back to the peer */
     q->deadline_ns = request_deadline_ns(e, clock_now_ns());
     q->capability = request_in_copy(e->capability, bytes, copy);
     q->module = request_in_copy(e->module, bytes, copy);
