@@ -146,6 +146,8 @@ static bool backing_release_unbacked(struct cluster *c, struct cluster_cap *cap)
         action_note(c, CLUSTER_NOTE_UNBACKED, 0, cap, lost.count, "");
         grants_give_up(c, cap, &lost);
     }
+    for (uint32_t i = 0; i < lost.count; i++)
+        action_shard(c, CLUSTER_SUPERSEDE, cap, lost.at[i], 0);
     shards_fini(&lost);
     return incomplete;
 }

@@ -240,11 +240,29 @@ void busy_fetch(struct cluster *c, struct cluster_cap *cap, struct busy *b)
     action_send(c, b->at, &w);
 }
 
+void busy_supersede(struct cluster *c, struct cluster_cap *cap, uint16_t peer)
+{
+    if (cap->busy_out == 0)
+        return;
+    uint64_t *told = must_calloc((cap->row_count + 63) / 64, sizeof *told);
+    for (size_t i = 0; i < BUSY_BUCKETS; i++)
+        for (const struct busy *b = cap->busy[i]; b != NULL; b = b->next) {
+            if (!b->out || (peer != NOBODY && !bit_get(b->waiting, peer)) || cap->rows[b->shard].state == ROW_HELD ||
+                bit_get(told, b->shard))
+                continue;
+            bit_set(told, b->shard);
+            action_shard(c, CLUSTER_SUPERSEDE, cap, b->shard, 0);
+        }
+    free(told);
+}
+
 /* The link to a peer has ended: what is busy there is lost, and what was to go there stays. Those that wait for it in
  * their turn are told. */
 void busy_link_down(struct cluster *c, struct cluster_cap *cap, uint16_t peer)
 {
     bool any = false;
+    if (c->suspect || c->config.majority_of != 0)
+        busy_supersede(c, cap, peer);
     for (size_t i = 0; cap->busy != NULL && i < BUSY_BUCKETS; i++)
         for (struct busy **at = &cap->busy[i]; *at != NULL;) {
             struct busy *b = *at;

@@ -179,20 +179,22 @@ void cluster_unmet(struct cluster *c, const struct cluster_key *key, const struc
 /* ---- actions ---------------------------------------------------------------------------------------------------- */
 
 enum cluster_action_kind {
-    CLUSTER_SEND,     /* message to peer, in this order */
-    CLUSTER_HOLD,     /* shard: processes may start in it, under epoch */
-    CLUSTER_RENEW,    /* capability: the fencing tokens of its held shards rise to epoch */
-    CLUSTER_RELEASE,  /* shard: nothing starts in it any more; answered by cluster_busy, _snapshot, then _released */
-    CLUSTER_PAUSE,    /* shard: nothing is served in it for as long as cluster_asks says so */
-    CLUSTER_ADOPT,    /* a state for key, to start from: kept unless there is one that was changed later */
-    CLUSTER_CONFLICT, /* a state for key, of which this node may have one too, or a process: the one that was changed
-                         later stays, and the module's `conflict` gets the other */
-    CLUSTER_OUTDATE,  /* shard: what this node has of it, alive or asleep, counts as changed before all else */
-    CLUSTER_ABSENT,   /* key: it is inside a handler at another node; answered by cluster_lives if one lives here too */
-    CLUSTER_WAKE,     /* requests that wait in this shard (CLUSTER_ALL: of this capability) are to be routed again */
-    CLUSTER_CLOSE,    /* the link to peer: it is of no use */
-    CLUSTER_LOG,      /* note: something to tell an operator, about peer or capability or both */
-    CLUSTER_DRAINED,  /* nothing is left here; what is on its way here can still be sent on for a moment */
+    CLUSTER_SEND,      /* message to peer, in this order */
+    CLUSTER_HOLD,      /* shard: processes may start in it, under epoch */
+    CLUSTER_RENEW,     /* capability: the fencing tokens of its held shards rise to epoch */
+    CLUSTER_RELEASE,   /* shard: nothing starts in it any more; answered by cluster_busy, _snapshot, then _released */
+    CLUSTER_PAUSE,     /* shard: nothing is served in it for as long as cluster_asks says so */
+    CLUSTER_SUPERSEDE, /* shard: it is not held, and its remaining processes may run elsewhere too: they must end
+                         without running another handler */
+    CLUSTER_ADOPT,     /* a state for key, to start from: kept unless there is one that was changed later */
+    CLUSTER_CONFLICT,  /* a state for key, of which this node may have one too, or a process: the one that was changed
+                          later stays, and the module's `conflict` gets the other */
+    CLUSTER_OUTDATE,   /* shard: what this node has of it, alive or asleep, counts as changed before all else */
+    CLUSTER_ABSENT,  /* key: it is inside a handler at another node; answered by cluster_lives if one lives here too */
+    CLUSTER_WAKE,    /* requests that wait in this shard (CLUSTER_ALL: of this capability) are to be routed again */
+    CLUSTER_CLOSE,   /* the link to peer: it is of no use */
+    CLUSTER_LOG,     /* note: something to tell an operator, about peer or capability or both */
+    CLUSTER_DRAINED, /* nothing is left here; what is on its way here can still be sent on for a moment */
 };
 
 #define CLUSTER_ALL UINT32_MAX

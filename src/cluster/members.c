@@ -519,8 +519,11 @@ static void cluster_member_check_quorum(struct cluster *c)
         return;
     c->quorum = quorum;
     action_note(c, quorum ? CLUSTER_NOTE_QUORUM : CLUSTER_NOTE_QUORUM_LOST, 0, NULL, c->config.majority_of, "");
-    for (uint32_t i = 0; i < c->capability_count; i++)
+    for (uint32_t i = 0; i < c->capability_count; i++) {
         c->capabilities[i]->replan = true;
+        if (!quorum)
+            busy_supersede(c, c->capabilities[i], NOBODY);
+    }
 }
 
 int cluster_link_up(struct cluster *c, mesh_bytes name, uint32_t creation, enum cluster_kind kind, uint16_t *peer)

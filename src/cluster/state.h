@@ -576,6 +576,8 @@ void busy_redirect(struct cluster *c, struct cluster_cap *cap, uint32_t shard, u
 /* The peer has these shards, or is about to: it is told what is still busy here and was to go elsewhere, or nowhere. */
 void busy_offer(struct cluster *c, struct cluster_cap *cap, const struct shards *set, uint16_t slot);
 void busy_held(struct cluster *c, struct cluster_cap *cap, uint32_t shard);
+/* The processes that are busy here and awaited by this peer (NOBODY: by any, or none) may be started anew elsewhere. */
+void busy_supersede(struct cluster *c, struct cluster_cap *cap, uint16_t peer);
 void busy_clear(struct cluster_cap *cap);
 
 #endif

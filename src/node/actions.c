@@ -326,6 +326,13 @@ static void action_pause(struct membership *m, const struct cluster_action *a)
     action_note_asking(m, cap, a->shard);
 }
 
+static void action_supersede(struct membership *m, const struct cluster_action *a)
+{
+    struct capability *cap = action_capability(m, a->capability);
+    if (cap != NULL && a->shard < cap->shards)
+        shard_supersede(m->runtime, cap, a->shard);
+}
+
 /* An older cluster has this shard too. */
 static void action_outdate(struct membership *m, const struct cluster_action *a)
 {
@@ -404,6 +411,9 @@ void action_perform(struct membership *m, const struct cluster_action *a, struct
         break;
     case CLUSTER_PAUSE:
         action_pause(m, a);
+        break;
+    case CLUSTER_SUPERSEDE:
+        action_supersede(m, a);
         break;
     case CLUSTER_OUTDATE:
         action_outdate(m, a);

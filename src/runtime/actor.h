@@ -90,7 +90,7 @@ enum actor_flags {
     ACTOR_CLOSED = 2048,     /* a release is in its mailbox, so requests to its id wait outside: route_admit */
     ACTOR_AWAITED = 4096,    /* … and one does: elsewhere.reopened has to be called */
     ACTOR_STALLED = 8192,    /* it waits for the lease, outside the run queues: lease.h */
-    ACTOR_SUPERSEDED = 16384 /* its shard was released without a lease, so it runs no more handlers */
+    ACTOR_SUPERSEDED = 16384 /* another node may run its id, so it runs no more handlers: lease.h */
 };
 
 struct bonds;

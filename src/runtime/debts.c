@@ -179,10 +179,13 @@ struct debts_search {
     uint64_t now_ns;    /* those for whom it is late by now */
     uint64_t next_ns;   /* out: when that will be true of the next one */
     uint64_t from, ref; /* … or, if from is not 0, those of this monitor alone */
+    bool all;           /* … or every one, because the process is superseded */
 };
 
 static bool debts_given_up(const struct message *m, struct debts_search *search)
 {
+    if (search->all)
+        return true;
     if (m->waiter == WAITER_NOW)
         return search->from != 0 && m->from == search->from && m->ref == search->ref;
     if (m->deadline_ns == 0)
@@ -209,12 +212,13 @@ static void debts_end_given_up(struct runtime *rt, struct worker *w, struct acto
     }
     spin_unlock(lock);
     debts_let_leave(rt, w, a->class, actor_number(a), leaving);
-    debts_refuse(rt, w, ended, MESH_ETIMEOUT);
+    debts_refuse(rt, w, ended, search->all ? MESH_ENOREPLY : MESH_ETIMEOUT);
 }
 
 void debts_end_late(struct runtime *rt, struct worker *w, struct actor *a)
 {
     struct debts_search late = {.now_ns = w->now_ns, .next_ns = UINT64_MAX};
+    late.all = (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_SUPERSEDED) != 0;
     debts_end_given_up(rt, w, a, &late);
     if (late.next_ns < late.now_ns + DEBTS_LOOK_NS)
         late.next_ns = late.now_ns + DEBTS_LOOK_NS;

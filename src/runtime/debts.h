@@ -36,8 +36,9 @@ bool debts_await(struct runtime *rt, struct actor *a, struct message *leaving);
 /* Ends every call that a process owes an answer: MESH_ENOREPLY. w: the running worker or NULL. Run right. */
 void debts_end_all(struct runtime *rt, struct worker *w, struct actor *a);
 
-/* Ends those that nobody waits for any more (MESH_ETIMEOUT): those whose deadline has passed; and those that were made
- * under a monitor that is gone, of the process `from` and the reference ref. Run right. */
+/* Ends those that nobody waits for any more (MESH_ETIMEOUT): those whose deadline has passed, or with MESH_ENOREPLY all
+ * of a superseded process; and those that were made under a monitor that is gone, of the process `from` and the
+ * reference ref. Run right. */
 void debts_end_late(struct runtime *rt, struct worker *w, struct actor *a);
 void debts_end_to(struct runtime *rt, struct worker *w, struct actor *a, uint64_t from, uint64_t ref);
 

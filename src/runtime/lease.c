@@ -4,6 +4,8 @@
  * run right, and queues the actor. */
 #include "runtime/lease.h"
 
+#include <assert.h>
+
 #include "base/clock.h"
 #include "runtime/actor.h"
 #include "runtime/runtime.h"
@@ -21,8 +23,9 @@ bool lease_stall(struct runtime *rt, struct actor *a, uint64_t now_ns)
     spin_lock(&row->lock);
     /* Sequentially consistent, like lease_renew: either this sees the new deadline, or that sees `stalls`. */
     atomic_store_explicit(&rt->lease.stalls, true, memory_order_seq_cst);
+    const uint16_t flags = atomic_load_explicit(&a->flags, memory_order_relaxed);
     const bool stalls = now_ns > atomic_load_explicit(&rt->lease.until_ns, memory_order_seq_cst) &&
-                        (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_SUPERSEDED) == 0;
+                        (flags & ACTOR_SUPERSEDED) == 0 && (row->held || (flags & ACTOR_FRESH) == 0);
     if (stalls) {
         atomic_fetch_or_explicit(&a->flags, ACTOR_STALLED, memory_order_relaxed);
         row->stalls = true;
@@ -87,11 +90,16 @@ void lease_revoke(struct runtime *rt)
     atomic_store_explicit(&rt->lease.until_ns, LEASE_REVOKED, memory_order_relaxed);
 }
 
-void lease_end_hold(struct runtime *rt, struct row *row)
+void lease_supersede(struct runtime *rt, struct row *row)
 {
-    if (row->count == 0 || !lease_has_expired(&rt->lease, clock_now_ns()))
-        return;
-    for (uint32_t i = 0; i < row->count; i++)
-        atomic_fetch_or_explicit(&row->actors[i]->flags, ACTOR_SUPERSEDED, memory_order_relaxed);
+    assert(!row->held);
+    for (uint32_t i = 0; i < row->count; i++) {
+        /* Only a running process is sure to get a release, which ends it and so clears the flag. */
+        uint16_t flags = atomic_load_explicit(&row->actors[i]->flags, memory_order_relaxed);
+        while ((flags & ACTOR_FRESH) == 0 &&
+               !atomic_compare_exchange_weak_explicit(&row->actors[i]->flags, &flags, flags | ACTOR_SUPERSEDED,
+                                                      memory_order_relaxed, memory_order_relaxed))
+            ;
+    }
     lease_resume_row(rt, row);
 }

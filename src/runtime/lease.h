@@ -45,10 +45,10 @@ void lease_renew(struct runtime *rt, uint64_t until_ns);
 void lease_revoke(struct runtime *rt);
 
 /* Stalls a process whose next message is pending. True: the caller has lost the run right, and must not touch the actor
- * again. False: the lease was renewed or the process superseded meanwhile. */
+ * again. False: the lease was renewed or the shard released meanwhile. */
 bool lease_stall(struct runtime *rt, struct actor *a, uint64_t now_ns);
 
-/* The hold of a shard ends: supersedes its processes if the lease has expired. With the row's lock. */
-void lease_end_hold(struct runtime *rt, struct row *row);
+/* Supersedes the running processes of a shard that is not held. With the row's lock. */
+void lease_supersede(struct runtime *rt, struct row *row);
 
 #endif

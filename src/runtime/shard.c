@@ -210,7 +210,8 @@ static struct shard_held shard_stop_starting(struct runtime *rt, struct row *row
 {
     spin_lock(&row->lock);
     row->held = false;
-    lease_end_hold(rt, row);
+    if (row->count > 0 && lease_has_expired(&rt->lease, clock_now_ns()))
+        lease_supersede(rt, row);
     const struct shard_held held = {row->epoch, row->count};
     spin_unlock(&row->lock);
     return held;
@@ -296,6 +297,21 @@ void shard_close(struct runtime *rt, struct capability *cap, uint32_t shard, str
 {
     if (shard_stop_starting(rt, &cap->rows[shard]).count > 0)
         shard_start_job(rt, &(struct shard_job){.capability = cap, .shard = shard, .drain = idle}, shard_close_step);
+}
+
+void shard_supersede(struct runtime *rt, struct capability *cap, uint32_t shard)
+{
+    struct row *row = &cap->rows[shard];
+    struct shard_seen seen[SHARD_CHUNK];
+    spin_lock(&row->lock);
+    const bool held = row->held;
+    if (!held)
+        lease_supersede(rt, row);
+    spin_unlock(&row->lock);
+    for (uint32_t place = UINT32_MAX, n; !held && (n = shard_look(row, &place, seen)) > 0;)
+        for (uint32_t i = 0; i < n; i++)
+            if (seen[i].owes) /* its release waits for deferred replies, which it will not send any more */
+                (void)signal_send(rt, seen[i].number, &(struct signal){.kind = MESSAGE_DEBTS});
 }
 
 static bool shard_passivate_step(struct runtime *rt, struct worker *w, struct sweep_job *at)

@@ -81,6 +81,9 @@ struct release_ops {
 void shard_release(struct runtime *rt, struct capability *cap, uint32_t shard, const struct release_ops *ops,
                    void *context);
 
+/* The processes that are left after a release end without running another handler: lease.h. */
+void shard_supersede(struct runtime *rt, struct capability *cap, uint32_t shard);
+
 /* For process_life.c: a process has ended that was asked by d, which knows the epoch of what it leaves. If own has no
  * snapshot, the one that the node's memory may have from before counts. */
 void release_tell(struct runtime *rt, const struct drain *d, const struct class *class, mesh_bytes id,

@@ -505,8 +505,9 @@ static void act(struct sim *sim, struct node *n, const struct cluster_action *a)
         trace(sim, "%s: outdates %.*s/%u", n->name, (int)a->capability.len, (const char *)a->capability.data, a->shard);
         sim_process_outdate(sim, n, cap_number(a->capability), a->shard);
         break;
-    case CLUSTER_PAUSE: /* here every request is routed */
-    case CLUSTER_RENEW: /* the model has no fencing tokens */
+    case CLUSTER_PAUSE:     /* here every request is routed */
+    case CLUSTER_SUPERSEDE: /* the model has no deferred replies, and finishes its short queue */
+    case CLUSTER_RENEW:     /* the model has no fencing tokens */
         break;
     case CLUSTER_ABSENT:
         if (process_of(n, cap_number(a->key.capability), id_number(a->key.id))->live)

@@ -182,6 +182,42 @@ static void an_interrupted_handler_does_not_replace_the_later_state(void **state
     expect_no_replacement("{:slowly, 1000, 1}");
 }
 
+static void ignore_outcome(void *context, int error, const mesh_result *result)
+{
+    (void)context;
+    (void)error;
+    (void)result;
+}
+
+/* The processes owe a reply, and so stay behind when node 0 gives their shards away. Then it is paused. */
+static void a_process_that_stayed_behind_does_not_replace_the_later_state(void **state)
+{
+    (void)state;
+    int64_t sums[IDS];
+    mesh_buf no_reply;
+    mesh_buf_init(&no_reply);
+    assert_int_equal(mesh_build(&no_reply, ":no_reply"), MESH_OK);
+    begin(1, "{:after, 4000, 1}");
+    for (int id = 0; id < IDS; id++) {
+        const mesh_request to = {.capability = "math",
+                                 .module = "Sum",
+                                 .id = mesh_str(id_of(id)),
+                                 .payload = mesh_buf_term(&no_reply),
+                                 .timeout_ms = 12000};
+        assert_int_equal(mesh_call_async(nodes[0], &to, ignore_outcome, NULL), MESH_OK);
+    }
+    mesh_test_advance(10);
+    assert_int_equal(mesh_unregister_capabilities(nodes[0], (const char *const[]){"math"}, 1), MESH_OK);
+    mesh_test_advance(100);
+    assert_true(take_over(sums) > 0);
+    resume();
+    mesh_test_advance(3 * SETTLE_MS);
+    for (int id = 0; id < IDS; id++)
+        assert_in_range(strtol(call(1, id, "0"), NULL, 10), sums[id], sums[id] + 1);
+    mesh_test_end();
+    mesh_buf_fini(&no_reply);
+}
+
 /* The links survive, so the processes go on with every message, in order. */
 static void a_brief_pause_loses_and_reorders_nothing(void **state)
 {
@@ -222,6 +258,7 @@ int main(void)
         cmocka_unit_test(a_direct_call_waits_for_the_peers),
         cmocka_unit_test(an_overdue_timer_does_not_replace_the_later_state),
         cmocka_unit_test(an_interrupted_handler_does_not_replace_the_later_state),
+        cmocka_unit_test(a_process_that_stayed_behind_does_not_replace_the_later_state),
         cmocka_unit_test(a_brief_pause_loses_and_reorders_nothing),
         cmocka_unit_test(a_node_stops_while_it_is_unconfirmed),
     };
