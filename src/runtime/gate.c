@@ -400,8 +400,9 @@ void gate_answer(struct runtime *rt, struct worker *w, struct message *m)
         return;
     }
     /* One that was owed since an earlier step waits for what that has changed, and not for the handler that runs. */
-    struct gate_list *list = g->running && (own || m->gate_step != 0) ? &g->open : gate_behind_all(g);
     const int refused = g->refused;
+    struct gate_list *behind = refused == MESH_OK ? gate_behind_all(g) : NULL;
+    struct gate_list *list = g->running && (own || m->gate_step != 0) ? &g->open : behind;
     if (list != NULL)
         gate_append(list, &m->post, gate_answer_bytes(m));
     if (list != NULL && list != &g->open)

@@ -7,6 +7,7 @@
 #include "base/wait.h"
 #include "node/node.h"
 #include "runtime/seat.h"
+#include "unit/runtime/hold.h"
 #include "unit/store/fake.h"
 
 struct durable {
@@ -469,6 +470,50 @@ static void a_read_does_not_rely_on_a_commit_in_flight(void **state)
     durable_close(&d);
 }
 
+static int add_and_defer(struct scene *s)
+{
+    s->agent->n++;
+    *(mesh_from *)(uintptr_t)s->arg = s->from;
+    return MESH_OK;
+}
+
+static bool has_post(struct worker *w)
+{
+    return atomic_load(&w->inbound) != NULL;
+}
+
+/* A thread replies after the store has refused the step, and before a worker has learnt of that. */
+static void a_deferred_reply_does_not_pass_a_refusal(void **state)
+{
+    struct durable d;
+    struct outcome deferred = OUTCOME_INIT, other = OUTCOME_INIT;
+    struct hold holds[2] = {HOLD_INIT, HOLD_INIT};
+    mesh_from from = {0};
+    (void)state;
+    durable_open(&d, true);
+    struct worker *workers = d.node->runtime.workers;
+    fake_hold(&d.fake, true);
+    call_async(d.node, "a", add_and_defer, &from, &deferred);
+    call_async(d.node, "a", act_add, NULL, &other);
+    fake_await(&d.fake, &d.fake.begun, 1);
+    script_await(&script.saves, 2);
+    overwrite(&d, "a", 41);
+    for (int i = 0; i < 2; i++)
+        hold_begin(&holds[i], &workers[i]);
+    fake_hold(&d.fake, false);
+    for (int ms = 0; !has_post(&workers[0]) && !has_post(&workers[1]); ms++) {
+        assert_true(ms < PATIENCE_MS);
+        wait_ns(1000000);
+    }
+    assert_int_equal(reply_number(from, 1), MESH_OK);
+    for (int i = 0; i < 2; i++)
+        hold_end(&holds[i]);
+    gate_await(&deferred.gate, 1);
+    gate_await(&other.gate, 1);
+    assert_int_equal(deferred.error, MESH_ELOST);
+    durable_close(&d);
+}
+
 static void a_lost_confirmation_is_no_refusal(void **state)
 {
     struct durable d;
@@ -710,6 +755,7 @@ int main(void)
         cmocka_unit_test(a_call_that_is_discarded_twice_has_had_no_effect),
         cmocka_unit_test(a_call_that_is_saved_in_part_is_not_refused),
         cmocka_unit_test(a_read_does_not_rely_on_a_commit_in_flight),
+        cmocka_unit_test(a_deferred_reply_does_not_pass_a_refusal),
         cmocka_unit_test(a_lost_confirmation_is_no_refusal),
         cmocka_unit_test(a_state_that_cannot_be_read_starts_nothing),
         cmocka_unit_test(a_step_that_crashes_has_not_happened),
