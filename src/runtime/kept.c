@@ -186,6 +186,8 @@ static int kept_replace(struct runtime *rt, struct actor *a, const mesh_store_ke
     if (rc == MESH_OK) {
         epochs_observe_stored(rt, state->epoch);
         kept_set_note(rt, a, state->snapshot, state->epoch);
+    } else if (rc != MESH_EMOVED) { /* the store may have either state, so none counts as unchanged any more */
+        kept_set_note(rt, a, (mesh_term){0}, state->epoch);
     }
     return rc;
 }

@@ -53,6 +53,8 @@ static struct shelf {
     int64_t sum;
 } shelves[IDS];
 
+static int save_outcome; /* of a save that has taken effect */
+
 static struct shelf *shelf_of(const mesh_store_key *key)
 {
     return &shelves[*(const char *)key->id.data - '0'];
@@ -65,7 +67,8 @@ static int shelf_save(void *context, const mesh_store_key *key, uint64_t epoch, 
     if (s->epoch > epoch)
         return MESH_EMOVED;
     s->epoch = epoch;
-    return restore(NULL, &s->sum, saved);
+    assert_int_equal(restore(NULL, &s->sum, saved), MESH_OK);
+    return save_outcome;
 }
 
 static int shelf_load(void *context, const mesh_store_key *key, mesh_buf *out)
@@ -376,12 +379,35 @@ static void a_process_raises_its_token_for_its_successors_too(void **state)
     mesh_test_end();
 }
 
+/* The store reports a failure for a save that has taken effect. Then the state returns to the one that was loaded. */
+static void a_save_with_an_unknown_outcome_is_overwritten(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < sizeof own_stores / sizeof *own_stores; i++) {
+        begin(&own_stores[i]);
+        mesh_node *node = start("a@test", 0);
+        assert_int_equal(ask(node, 0, "5"), 5);
+        stop(node);
+        node = start("a@test", 0);
+        assert_int_equal(ask(node, 0, "1"), 6);
+        save_outcome = MESH_ETIMEOUT;
+        assert_int_equal(ask(node, 0, ":save"), 6);
+        mesh_test_settle();
+        save_outcome = MESH_OK;
+        assert_int_equal(ask(node, 0, "-1"), 5);
+        stop(node);
+        assert_int_equal(shelves[0].sum, 5);
+        mesh_test_end();
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_state_replaces_an_ancestor_from_a_fast_clock),
         cmocka_unit_test(a_state_replaces_such_an_ancestor_in_a_file),
         cmocka_unit_test(an_ancestor_does_not_replace_its_descendant),
+        cmocka_unit_test(a_save_with_an_unknown_outcome_is_overwritten),
         cmocka_unit_test(the_later_change_wins_whichever_clock_is_wrong),
         cmocka_unit_test(a_moved_state_that_loses_is_logged_and_counted),
         cmocka_unit_test(survivors_exceed_the_tokens_of_a_restarted_node),
