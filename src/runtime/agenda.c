@@ -57,7 +57,8 @@ struct agenda {
     uint64_t alarm_ns, look_ns; /* UINT64_MAX: never */
     uint64_t patient_ns; /* until then a look waits while many are woken: it would find them again; 0: none waits */
     bool nudged, waking, looking;
-    bool wants_posts, seeks_posts; /* agenda_seek_posts is to run; it runs */
+    bool wants_posts, seeks_posts;   /* agenda_seek_posts is to run; it runs */
+    uint64_t seek_ns, seek_pause_ms; /* it does not begin before; the pause after its last run */
 };
 
 /* ---- Items; with the lock ---- */
@@ -484,20 +485,24 @@ static int agenda_ask_for_posts(struct agenda *a, struct capability *cap)
         q.heard = 0;
         rc = store_list_dated_posts(a->runtime->durable, mesh_str(cap->name), held, q.last.due_ms != 0 ? &q.last : NULL,
                                     agenda_hear, &q);
-    } while (rc == MESH_OK && q.heard == STORE_DUE_MAX);
+    } while (rc == MESH_OK && q.heard == STORE_DUE_MAX &&
+             !atomic_load_explicit(&a->runtime->stopping, memory_order_relaxed));
     mesh_buf_fini(&q.names);
     return rc;
 }
 
 /* Does that for all capabilities, if shards have come since it was last done. It is slow in a large store, so looks do
- * not wait for it. */
+ * not wait for it. If it keeps failing, as under a statement timeout, the pauses double up to AGENDA_EVERY_MS. */
 static void agenda_seek_posts(struct agenda *a)
 {
     spin_lock(&a->lock);
-    const bool seeks = a->wants_posts && !a->seeks_posts;
+    const uint64_t seek_ns = a->seek_ns;
+    const bool due = a->wants_posts && !a->seeks_posts, seeks = due && clock_now_ns() >= seek_ns;
     a->seeks_posts = a->seeks_posts || seeks;
     a->wants_posts = a->wants_posts && !seeks;
     spin_unlock(&a->lock);
+    if (due && !seeks)
+        agenda_look_by(a, seek_ns);
     if (!seeks)
         return;
     int rc = MESH_OK;
@@ -506,6 +511,9 @@ static void agenda_seek_posts(struct agenda *a)
     spin_lock(&a->lock);
     a->seeks_posts = false;
     const bool again = a->wants_posts = a->wants_posts || rc != MESH_OK;
+    const uint64_t longer_ms = a->seek_pause_ms != 0 ? 2 * a->seek_pause_ms : AGENDA_RETRY_MS;
+    a->seek_pause_ms = rc == MESH_OK ? 0 : longer_ms < AGENDA_EVERY_MS ? longer_ms : AGENDA_EVERY_MS;
+    a->seek_ns = clock_now_ns() + a->seek_pause_ms * AGENDA_MS;
     spin_unlock(&a->lock);
     if (again)
         agenda_look_by(a, clock_now_ns() + AGENDA_RETRY_MS * AGENDA_MS);
