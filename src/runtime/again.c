@@ -21,6 +21,12 @@ void again_never(const struct coroutine *c)
     spin_unlock(&g->lock);
 }
 
+void again_note_reply(const struct coroutine *c, const struct message *m)
+{
+    if (c != NULL && c->gate != NULL && (!m->gated || m->gate != c->gate))
+        again_never(c);
+}
+
 bool again_is_harmless(const struct message *m, uint64_t acted)
 {
     return m->gate_step > acted;

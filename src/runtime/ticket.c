@@ -6,6 +6,7 @@
 #include "runtime/ticket.h"
 
 #include "base/path.h"
+#include "runtime/again.h"
 #include "runtime/call_async.h"
 #include "runtime/call_thread.h"
 #include "runtime/coroutine.h"
@@ -92,6 +93,8 @@ int ticket_answer(mesh_from from, mesh_term term)
         struct worker *mine = w != NULL && w->runtime == rt ? w : NULL;
         if (m->waiter != WAITER_OPEN)
             stats_note(rt, mine, m->class_index, COUNT_REPLIES);
+        if (__builtin_expect(owed, 0))
+            again_note_reply(coroutine_here(), m);
         ticket_write(rt, mine, m, MESH_OK, &value, owed);
     } else if (value.block != NULL) {
         block_release(value.block);

@@ -105,8 +105,10 @@ int timers_cancel(struct runtime *rt, mesh_timer timer)
         atomic_store_explicit(&at->timer_count, (uint32_t)at->timers.count, memory_order_relaxed);
     }
     spin_unlock(&at->timers_lock);
-    if (cancelled)
+    if (cancelled) {
+        again_never(coroutine_here());
         message_unref(rt, w != NULL && w->runtime == rt ? w : NULL, m);
+    }
     if (w != NULL)
         worker_leave(w);
     return cancelled ? MESH_OK : MESH_ENOPROCESS;
