@@ -12,7 +12,6 @@
 #include "node/membership.h"
 #include "node/relay.h"
 #include "placement/phash2.h"
-#include "placement/ring.h"
 #include "runtime/route.h"
 #include "runtime/runtime.h"
 #include "runtime/stats.h"
@@ -219,9 +218,10 @@ void request_on_reopened(void *context, const struct class *class, uint32_t shar
 
 uint32_t request_find_shard(struct membership *m, struct request *q)
 {
-    const struct ring *ring = cluster_ring(m->cluster, q->capability);
-    uint32_t shards = ring != NULL ? ring_shards(ring) : 1;
-    if (ring == NULL && q->message != NULL && q->class->capability->shards != 0)
+    struct cluster_sight sight; /* not the ring: a node that lacks a custom strategy has none */
+    const bool known = cluster_see(m->cluster, q->capability, &sight);
+    uint32_t shards = known ? sight.shards : 1;
+    if (!known && q->message != NULL && q->class->capability->shards != 0)
         shards = q->class->capability->shards;
     q->shard = q->hash % shards;
     return shards;
