@@ -454,9 +454,12 @@ static void wrong_clocks_do_not_decide_which_change_stays(void **state)
 {
     const mesh_store *const stores[] = {NULL, &shelves};
     (void)state;
-    for (size_t i = 0; i < sizeof stores / sizeof stores[0]; i++)
-        assert_true(play_seeds(random_seeds(6), (struct kind){.changes = CUTS, .clocks = true, .store = stores[i]}) >
-                    0);
+    for (size_t i = 0; i < sizeof stores / sizeof stores[0]; i++) {
+        const struct kind kind = {.changes = CUTS, .clocks = true, .store = stores[i]};
+        uint64_t seed = random_seeds(6);
+        for (bool met = play_seeds(seed, kind) > 0; !met; met = play(++seed, kind))
+            assert_true(seed < 50); /* a sanitizer's few seeds may have no meeting */
+    }
 }
 
 int main(void)
