@@ -211,7 +211,7 @@ static void a_process_that_stayed_behind_does_not_replace_the_later_state(void *
     mesh_test_advance(100);
     assert_true(take_over(sums) > 0);
     resume();
-    mesh_test_advance(3 * SETTLE_MS);
+    mesh_test_advance(UINT64_C(3) * SETTLE_MS);
     for (int id = 0; id < IDS; id++)
         assert_in_range(strtol(call(1, id, "0"), NULL, 10), sums[id], sums[id] + 1);
     mesh_test_end();
