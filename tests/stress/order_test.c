@@ -8,7 +8,12 @@
 
 #include "base/perturb.h"
 
-enum { SHARDS = 16, IDS = 8, SENDERS = 3, BURST = 600, ROUNDS = 12 };
+enum { SHARDS = 16, IDS = 8, SENDERS = 3 };
+#ifdef MESH_PERTURB /* a sanitizer must not make a queue of casts outlast the deadline of a recall */
+enum { BURST = 40, ROUNDS = 8 };
+#else
+enum { BURST = 600, ROUNDS = 12 };
+#endif
 enum { KEEPS, CHANGES, SENDS, RESTARTS };
 
 static struct sender {
