@@ -8,7 +8,7 @@ cd "$(dirname "$0")/.."
 scripts/deps.sh test
 seeds="${1:-1000}"
 tests="property_answered property_order property_durable property_posts property_keys property_due property_runtime_chase
-    property_runtime_rings sim_scenarios sim_seeds unit_api_rings unit_kit_reunion unit_store_damage unit_store_faults
+    property_runtime_rings sim_scenarios sim_seeds unit_api_rings unit_kit_pause unit_kit_reunion unit_store_damage unit_store_faults
     unit_store_file unit_distribution_net_reset"
 code=0
 
