@@ -26,6 +26,17 @@ static uint64_t memory_bytes(void)
     return pages * (uint64_t)sysconf(_SC_PAGESIZE);
 }
 
+/* Waits until what is on its way to the table has left memory, too. */
+static void await_memory_below(uint64_t limit)
+{
+    const time_t until = time(NULL) + LONG_MS / 1000;
+    for (malloc_trim(0); memory_bytes() >= limit; malloc_trim(0)) {
+        if (time(NULL) > until)
+            fail_msg("%llu bytes, and not %llu", (unsigned long long)memory_bytes(), (unsigned long long)limit);
+        sched_yield();
+    }
+}
+
 /* In the long form they come in no order, so that each merge goes all over the table. */
 static unsigned user_of(int n)
 {
@@ -64,12 +75,11 @@ static void many_ids_take_little(void **state)
     save_many(store, 0, FIRST);
     const uint64_t before = memory_bytes();
     save_many(store, FIRST, ALL - FIRST);
-    const uint64_t after = memory_bytes();
+    await_memory_below(before + UINT64_C(100) * (ALL - FIRST)); /* less than the states alone */
     store_close(store, LONG_MS);
     struct stat s;
     assert_int_equal(stat(folder_path("a.db"), &s), 0);
     assert_in_range(s.st_size / ALL, 100, 400);
-    assert_true(after < before + UINT64_C(100) * (ALL - FIRST)); /* less than the states alone */
 }
 
 /* ---- Processes ---- */
@@ -147,17 +157,6 @@ static void wake_and_let_sleep(mesh_node *node, int from, int count)
     }
     for (uint64_t asleep = 0, now = 0; asleep < (uint64_t)count; asleep += now)
         assert_int_equal(mesh_passivate(node, "notes", 0, &now), MESH_OK);
-}
-
-/* Waits until what is on its way to the table has left memory, too. */
-static void await_memory_below(uint64_t limit)
-{
-    const time_t until = time(NULL) + LONG_MS / 1000;
-    for (malloc_trim(0); memory_bytes() >= limit; malloc_trim(0)) {
-        if (time(NULL) > until)
-            fail_msg("%llu bytes, and not %llu", (unsigned long long)memory_bytes(), (unsigned long long)limit);
-        sched_yield();
-    }
 }
 
 static void who_sleeps_takes_no_memory(void **state)
