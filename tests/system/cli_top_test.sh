@@ -147,8 +147,10 @@ has '^b@127\.0\.0\.1 +no answer +- '
 has_error '^mesh top: b@127\.0\.0\.1 did not answer within 500 ms$'
 
 # When the one that is asked stands still another one is, and it has a row that says so. When nobody answers the first
-# line says why, and keys and the window are heard.
+# line says why, and keys and the window are heard. top can only turn to b after it has seen b, and a may have
+# dropped b while b was stopped.
 begin
+await grep -q 'b@127.0.0.1  *up' "$dir/screen"
 # shellcheck disable=SC2154 # pid_a: by eval
 kill -STOP "$pid_a"
 await grep -q 'mesh top: b@127' "$dir/screen"
