@@ -126,8 +126,9 @@ static void calls_that_wait_for_a_disk_leave_room_for_others(void **state)
     struct memnet *net = memnet_create();
     fake_init(&fake);
     struct store *store = fake_open(&fake, false);
-    mesh_node *a = memnet_node(net, 0, NULL, 0), *b = memnet_node(net, 1, "test", SHARDS);
-    b->runtime.durable = store;
+    mesh_node *a = memnet_node(net, 0, NULL, 0), *b = memnet_node(net, 1, NULL, 0);
+    b->runtime.durable = store; /* before the first capability, whose shards make the node read it */
+    memnet_register(b, "test", SHARDS);
     assert_int_equal(mesh_register_module(b, &payer), MESH_OK);
     memnet_register(b, "bank", SHARDS);
     a->membership->max_requests = b->membership->max_requests = MOST;
