@@ -189,12 +189,12 @@ enum cluster_action_kind {
     CLUSTER_ADOPT,     /* a state for key, to start from: kept unless there is one that was changed later */
     CLUSTER_CONFLICT,  /* a state for key, of which this node may have one too, or a process: the one that was changed
                           later stays, and the module's `conflict` gets the other */
-    CLUSTER_OUTDATE,   /* shard: what this node has of it, alive or asleep, counts as changed before all else */
+    CLUSTER_OUTDATE,   /* shard: its local states, active or passivated, count as older than any other */
     CLUSTER_ABSENT,  /* key: it is inside a handler at another node; answered by cluster_lives if one lives here too */
     CLUSTER_WAKE,    /* requests that wait in this shard (CLUSTER_ALL: of this capability) are to be routed again */
     CLUSTER_CLOSE,   /* the link to peer: it is of no use */
     CLUSTER_LOG,     /* note: something to tell an operator, about peer or capability or both */
-    CLUSTER_DRAINED, /* nothing is left here; what is on its way here can still be sent on for a moment */
+    CLUSTER_DRAINED, /* the drain is complete; requests in flight can still be forwarded for a moment */
 };
 
 #define CLUSTER_ALL UINT32_MAX

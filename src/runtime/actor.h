@@ -81,7 +81,7 @@ enum actor_flags {
     ACTOR_TRAPS = 4,         /* exit signals become infos */
     ACTOR_REBORN = 8,        /* fresh, but not for the first time: it is asked again whether it may start */
     ACTOR_ENDED = 16,        /* others have been told of its end */
-    ACTOR_PAUSED = 32,       /* what comes to its id goes to elsewhere.take first: shard_pause */
+    ACTOR_PAUSED = 32,       /* requests for its id go to elsewhere.take first: shard_pause */
     ACTOR_DURABLE = 64,      /* each message is a step: durable.h */
     ACTOR_SAVED = 128,       /* this life has saved a snapshot */
     ACTOR_LEAVING = 256,     /* it was asked to leave for another, and counted out: idlest.h */

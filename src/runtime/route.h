@@ -69,7 +69,7 @@ uint64_t route_number(struct runtime *rt, const struct class *class, mesh_bytes 
 
 /* ---- For route_start.c and route_pid.c ---- */
 
-/* The process stays here for now: its mailbox takes requests again, if a release had closed it. Run right. */
+/* Reopens a mailbox that a release had closed, so that the process accepts requests again. Run right. */
 void route_reopen(struct runtime *rt, struct actor *a);
 
 /* May m be pushed to a? MESH_ECYCLE, MESH_EBUSY; MESH_EMOVED: the mailbox is closed. Stripe lock. */
