@@ -100,7 +100,7 @@ endfunction()
 # -fstack-protector-strong: every thread has the same canary, so a coroutine may return on another thread than the one
 # it was entered on; it cost 0.7 ns on a copy, an encode and an enqueue of 12.3 ns together.
 # -fstack-clash-protection: a large frame touches its pages in order and so meets the guard of a coroutine stack.
-# -fcf-protection=branch: the switch between stacks has its landing pad (src/runtime/switch_x86_64.h). Not =full, and so
+# -fcf-protection=branch: the switch between stacks has its landing pad (src/containers/switch_x86_64.h). Not =full, and so
 # not what some distributions' compilers do unasked: a shadow stack does not follow a switch between stacks.
 # It, -fno-delete-null-pointer-checks and -fno-strict-overflow cost a local call nothing: 239 ns of processor time with
 # them, 245 without (least of 20 runs, interleaved).

@@ -1,6 +1,6 @@
 # One set of objects, two libraries. Tests link the static one and so reach internal functions.
 #
-# The sources are compiled as two units, each optimised once and as a whole: the path of a call goes through five folders,
+# The sources are compiled as two units, each optimised once and as a whole: the path of a call goes through many folders,
 # and compiled as one it is a sixth faster. So every name at file scope stands once in src/
 # (scripts/check_names.sh). The preset debug compiles each file by itself, as tools and people want it while they work.
 add_library(mesh_objects OBJECT)
@@ -9,7 +9,7 @@ if(CMAKE_BUILD_TYPE STREQUAL "Debug" AND PROJECT_IS_TOP_LEVEL)
     set(together OFF)
 endif()
 set_target_properties(mesh_objects PROPERTIES UNITY_BUILD ${together} UNITY_BUILD_MODE GROUP)
-set(path_of_a_call base term placement runtime abroad node api)
+set(path_of_a_call base term placement containers runtime state durable supervisor inspect abroad node api)
 
 # clang takes functions that are inline, and external by their header (base/path.h), for inline definitions of C99.
 target_compile_options(mesh_objects PRIVATE $<$<C_COMPILER_ID:Clang>:-Wno-static-in-inline>)
@@ -42,7 +42,12 @@ add_subdirectory(term)
 add_subdirectory(placement)
 add_subdirectory(store)
 add_subdirectory(trace)
+add_subdirectory(containers)
 add_subdirectory(runtime)
+add_subdirectory(state)
+add_subdirectory(durable)
+add_subdirectory(supervisor)
+add_subdirectory(inspect)
 add_subdirectory(distribution)
 add_subdirectory(otp)
 add_subdirectory(discovery)

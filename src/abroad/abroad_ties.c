@@ -1,7 +1,7 @@
 /* Ties, stand-ins and peers: the tables. See abroad_state.h.
  *
  * A tie holds its stand-in, a stand-in its peer; what nothing holds is freed at once. Hashes are keyed: pids and
- * references are chosen by other nodes. The tables are those of the runtime (runtime/table.h), which grow stripe by
+ * references are chosen by other nodes. The tables are those of the runtime (containers/table.h), which grow stripe by
  * stripe; their locks are never waited for, since all of this is under one lock already. */
 #include <stdlib.h>
 #include <string.h>

@@ -7,10 +7,10 @@
 #include "admin/jobs.h"
 #include "admin/living.h"
 #include "base/clock.h"
+#include "inspect/census.h"
 #include "runtime/actor.h"
-#include "runtime/census.h"
 #include "runtime/route.h"
-#include "runtime/snapshots_shard.h"
+#include "state/snapshots_shard.h"
 
 /* ---- find ---- */
 

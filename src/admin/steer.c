@@ -7,8 +7,8 @@
 #include "admin/view.h"
 #include "base/clock.h"
 #include "base/wait.h"
+#include "inspect/census.h"
 #include "runtime/actor.h"
-#include "runtime/census.h"
 #include "runtime/signals.h"
 
 #define STEER_END_NS UINT64_C(3000000000) /* a process has so long to end */

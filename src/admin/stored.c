@@ -53,7 +53,7 @@ struct stored_state {
 
 static int stored_take_reminder(struct stored_state *s, const struct store_row *row)
 {
-    const mesh_term value = {.data = row->value.data, .len = row->value.len}; /* runtime/reminders.c */
+    const mesh_term value = {.data = row->value.data, .len = row->value.len}; /* durable/reminders.c */
     uint64_t every_ms;
     mesh_term message;
     int rc = mesh_match(value, "{~u, ~t}", &every_ms, &message);

@@ -10,11 +10,11 @@
 
 #include "admin/tool.h"
 #include "base/alloc.h"
+#include "inspect/busiest.h"
+#include "inspect/census.h"
 #include "otp/service.h"
 #include "otp/system.h"
 #include "runtime/actor.h"
-#include "runtime/busiest.h"
-#include "runtime/census.h"
 #include "runtime/route.h"
 
 enum { TOOLS_LOOKS_MAX = 1 << 20 };

@@ -8,8 +8,8 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "inspect/census.h"
 #include "otp/system.h"
-#include "runtime/census.h"
 #include "runtime/registered.h"
 
 /* ---- nodes ------------------------------------------------------------------------------------------------------- */
@@ -159,7 +159,7 @@ static enum spawn_outcome tools_registered_names(const struct tool_question *q, 
     tool_list_begin(&r.list);
     for (size_t i = 0; i < TOOLS_SERVICES; i++)
         TOOL_ADD(&r.list, "~a", tools_services[i].name);
-    census_each_name(&q->node->runtime, tools_take_name, &r);
+    registered_each(&q->node->runtime, tools_take_name, &r);
     return outcome_of(tool_list_end(&r.list, result), result);
 }
 

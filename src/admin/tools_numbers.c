@@ -14,8 +14,8 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "containers/slab.h"
 #include "otp/service.h"
-#include "runtime/slab.h"
 #include "runtime/stats.h"
 #include "runtime/worker.h"
 

@@ -8,8 +8,8 @@
 #include "admin/tool.h"
 #include "admin/tools_feed.h"
 #include "base/clock.h"
+#include "inspect/census.h"
 #include "otp/service.h"
-#include "runtime/census.h"
 #include "runtime/signals.h"
 
 /* ---- numbers ----------------------------------------------------------------------------------------------------- */

@@ -12,10 +12,10 @@
 #include "abroad/abroad.h"
 #include "admin/living.h"
 #include "admin/tool.h"
+#include "inspect/census.h"
 #include "node/rights.h"
 #include "otp/system.h"
 #include "runtime/actor.h"
-#include "runtime/census.h"
 #include "runtime/registered.h"
 
 /* ---- who it is --------------------------------------------------------------------------------------------------- */
@@ -163,7 +163,7 @@ static const char *tool_doing(const struct census_process *p)
 static int tool_put_name(const struct tool_question *q, const struct census_process *p, mesh_buf *out)
 {
     struct tool_naming n = {.number = p->number};
-    census_each_name(&q->node->runtime, tool_take_name, &n);
+    registered_each(&q->node->runtime, tool_take_name, &n);
     return n.len > 0 ? mesh_put_atom(out, (mesh_bytes){n.name, n.len}) : mesh_put_empty(out);
 }
 

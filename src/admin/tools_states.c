@@ -10,11 +10,11 @@
 
 #include "admin/living.h"
 #include "admin/tool.h"
+#include "inspect/census.h"
 #include "node/capabilities.h"
 #include "node/rights.h"
 #include "otp/service.h"
 #include "otp/system.h"
-#include "runtime/census.h"
 #include "runtime/registered.h"
 #include "runtime/signals.h"
 #include "runtime/stats.h"

@@ -3,10 +3,10 @@
 
 #include "api/check.h"
 #include "base/path.h"
+#include "durable/keys.h"
 #include "node/node.h"
 #include "runtime/call.h"
 #include "runtime/call_async.h"
-#include "runtime/keys.h"
 #include "runtime/message.h"
 #include "runtime/queue.h"
 #include "runtime/result.h"

@@ -7,7 +7,7 @@
 #include "base/utf8.h"
 #include "node/node.h"
 #include "runtime/runtime.h"
-#include "runtime/supervisor.h"
+#include "supervisor/supervisor.h"
 #include "term/quick.h"
 
 static int api_check_text(const char *name, size_t max_chars)

@@ -2,11 +2,11 @@
 #include <mesh/durable.h>
 
 #include "api/check.h"
+#include "durable/posts.h"
+#include "durable/reminders.h"
 #include "node/node.h"
 #include "runtime/actor.h"
 #include "runtime/coroutine.h"
-#include "runtime/posts.h"
-#include "runtime/reminders.h"
 
 #define API_DURABLE_LAST_MS UINT64_C(253402300800000) /* the year 10000 */
 

@@ -5,11 +5,11 @@
 #include <string.h>
 
 #include "api/check.h"
+#include "inspect/busiest.h"
+#include "inspect/waiting.h"
 #include "node/node.h"
-#include "runtime/busiest.h"
 #include "runtime/stats.h"
 #include "runtime/task.h"
-#include "runtime/waiting.h"
 
 int mesh_stats_read(mesh_node *node, const char *capability, const char *module, mesh_stats *stats)
 {

@@ -5,7 +5,7 @@
 
 #include "api/check.h"
 #include "join/join.h"
-#include "runtime/supervisor.h"
+#include "supervisor/supervisor.h"
 
 /* The join of a node that takes part in names of the cluster, or NULL. */
 static struct join *api_supervisor_naming(const mesh_node *node)

@@ -24,5 +24,5 @@ mesh_sources(
 if(MESH_SANITIZE)
     mesh_sources(perturb.c)
 endif()
-# By itself: the tests that have memory refused put themselves before it (tests/unit/refuse.c). So is runtime/slab.c.
+# By itself: the tests that have memory refused put themselves before it (tests/unit/refuse.c). So is containers/slab.c.
 target_sources(mesh_objects PRIVATE alloc.c)

@@ -278,8 +278,8 @@ uint64_t cluster_apart_ms(const struct cluster *c);
 
 /* What a node says in its hello that it understands. A bit is only added when all that belongs to it is there. */
 enum cluster_knowledge {
-    CLUSTER_POSTS = 1,   /* runtime/posts.h */
-    CLUSTER_KEYS = 2,    /* runtime/keys.h */
+    CLUSTER_POSTS = 1,   /* durable/posts.h */
+    CLUSTER_KEYS = 2,    /* durable/keys.h */
     CLUSTER_RECALLS = 4, /* node/recalls.h */
     CLUSTER_BACKING = 8, /* it has the policy `majority`, and reports its promises: backing.c */
 };

@@ -4,10 +4,10 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "durable/gate.h"
 #include "groups/groups_state.h"
 #include "runtime/actor.h"
 #include "runtime/coroutine.h"
-#include "runtime/gate.h"
 #include "runtime/runtime.h"
 #include "runtime/signals.h"
 

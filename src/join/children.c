@@ -6,7 +6,7 @@
 #include "join/join.h"
 #include "runtime/result.h"
 #include "runtime/signals.h"
-#include "runtime/supervisor.h"
+#include "supervisor/supervisor.h"
 
 /* Whether another process has the name that this one is to get: its pid. */
 static bool children_is_taken(struct mesh_node *node, const struct child_arguments *a, mesh_pid *pid)

@@ -6,11 +6,11 @@
 
 #include "base/alloc.h"
 #include "base/simulation.h"
+#include "durable/agenda.h"
+#include "inspect/waiting.h"
 #include "kit/wires.h"
 #include "node/node.h"
-#include "runtime/agenda.h"
 #include "runtime/seat.h"
-#include "runtime/waiting.h"
 #include "runtime/worker.h"
 
 /* Nothing is ever before the beginning, not even what was an hour ago. */

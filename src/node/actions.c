@@ -6,17 +6,17 @@
 
 #include "base/alloc.h"
 #include "base/clock.h"
+#include "durable/agenda.h"
 #include "node/links.h"
 #include "node/membership.h"
 #include "placement/phash2.h"
-#include "runtime/agenda.h"
-#include "runtime/awake.h"
 #include "runtime/epochs.h"
-#include "runtime/process_meet.h"
 #include "runtime/runtime.h"
 #include "runtime/shard.h"
-#include "runtime/snapshots.h"
 #include "runtime/worker.h"
+#include "state/awake.h"
+#include "state/process_meet.h"
+#include "state/snapshots.h"
 
 /* ---- releasing ---- */
 

@@ -17,9 +17,9 @@
 #include "abroad/marks.h"
 #include "base/list.h"
 #include "base/lock.h"
+#include "containers/table.h"
 #include "node/beam.h"
 #include "node/lane.h"
-#include "runtime/table.h"
 
 struct block;
 

@@ -8,11 +8,11 @@
 
 #include "base/alloc.h"
 #include "base/log.h"
+#include "durable/agenda.h"
 #include "node/membership.h"
 #include "node/name_list.h"
 #include "node/node.h"
 #include "node/rights.h"
-#include "runtime/agenda.h"
 #include "runtime/epochs.h"
 #include "runtime/shard.h"
 

@@ -18,10 +18,10 @@
 #include <mesh/term.h>
 
 #include "base/list.h"
+#include "containers/wheel.h"
 #include "node/envelope.h"
 #include "node/runner.h"
 #include "runtime/message.h"
-#include "runtime/wheel.h"
 
 struct beam_actor;
 struct block;

@@ -1,53 +1,29 @@
-# One file a line.
 mesh_sources(
-    again.c
-    agenda.c
-    awake.c
-    backoff.c
     bonds.c
-    busiest.c
     call.c
     call_async.c
     call_thread.c
-    census.c
     chase.c
     classes.c
-    context.c
     coroutine.c
     crash.c
     crash_drain.c
     deadlock.c
     debts.c
     dispatch.c
-    durable.c
     epochs.c
-    gate.c
-    held.c
     idlest.c
-    kept.c
-    keys.c
     lease.c
     message.c
-    pids.c
-    plan.c
-    posts.c
-    posts_lanes.c
-    posts_marks.c
-    posts_receive.c
     process.c
     process_life.c
-    process_meet.c
     process_signals.c
-    process_state.c
     queue.c
     registered.c
-    reminders.c
     result.c
     route.c
     route_pid.c
     route_start.c
-    rows.c
-    runq.c
     runtime.c
     samples.c
     seat.c
@@ -55,25 +31,14 @@ mesh_sources(
     served.c
     shard.c
     signals.c
-    snapshots.c
-    snapshots_shard.c
     spread.c
-    stack.c
     stats.c
-    supervise.c
-    supervisor.c
-    supervisor_children.c
-    supervisor_start.c
     sweep.c
     sys.c
-    table.c
     task.c
     ticket.c
     timers.c
     tracing.c
-    waiting.c
     watchdog.c
-    wheel.c
     worker.c
     worker_work.c)
-target_sources(mesh_objects PRIVATE slab.c) # see base/CMakeLists.txt

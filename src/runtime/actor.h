@@ -21,8 +21,8 @@
 #include <mesh/module.h>
 
 #include "base/lock.h"
+#include "containers/table.h"
 #include "runtime/message.h"
-#include "runtime/table.h"
 
 struct runtime;
 /* A registered module: a copy of what the user gave. */

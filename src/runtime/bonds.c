@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "durable/gate.h"
 #include "runtime/actor.h"
-#include "runtime/gate.h"
 #include "term/block.h"
 
 enum { BONDS_CHAINED = 64 }; /* lists with room for so many are not searched from the start */

@@ -12,7 +12,8 @@
 #include <stddef.h>
 
 #include "base/clock.h"
-#include "runtime/again.h"
+#include "containers/wheel.h"
+#include "durable/again.h"
 #include "runtime/coroutine.h"
 #include "runtime/dispatch.h"
 #include "runtime/message.h"
@@ -22,7 +23,6 @@
 #include "runtime/stats.h"
 #include "runtime/ticket.h"
 #include "runtime/tracing.h"
-#include "runtime/wheel.h"
 #include "runtime/worker.h"
 
 static void call_async_queue(struct worker *w, struct message *m)

@@ -11,11 +11,11 @@
 #include "base/alloc.h"
 #include "base/literals.h"
 #include "base/path.h"
+#include "containers/slab.h"
 #include "runtime/actor.h"
-#include "runtime/kept.h"
 #include "runtime/runtime.h"
-#include "runtime/slab.h"
 #include "runtime/worker.h"
+#include "state/kept.h"
 #include "store/store.h"
 
 static struct module *class_find_module(struct runtime *rt, const char *name)

@@ -6,9 +6,11 @@
 
 #include "base/alloc.h"
 #include "base/path.h"
+#include "containers/context.h"
+#include "containers/stack.h"
+#include "containers/wheel.h"
 #include "runtime/actor.h"
 #include "runtime/call_async.h"
-#include "runtime/context.h"
 #include "runtime/deadlock.h"
 #include "runtime/message.h"
 #include "runtime/process.h"
@@ -16,9 +18,7 @@
 #include "runtime/samples.h"
 #include "runtime/seat.h"
 #include "runtime/sending.h"
-#include "runtime/stack.h"
 #include "runtime/task.h"
-#include "runtime/wheel.h"
 #include "runtime/worker.h"
 
 static void coroutine_main(void *arg, void *data);

@@ -11,7 +11,7 @@
 #include <mesh/bytes.h>
 
 #include "base/path.h"
-#include "runtime/context.h"
+#include "containers/context.h"
 #include "runtime/message.h"
 #include "runtime/seat.h"
 #include "runtime/worker.h"

@@ -20,12 +20,12 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "containers/stack.h"
 #include "runtime/actor.h"
 #include "runtime/coroutine.h"
 #include "runtime/crash_drain.h"
 #include "runtime/runtime.h"
 #include "runtime/seat.h"
-#include "runtime/stack.h"
 
 enum { TRACE_IDLE, TRACE_WANTED, TRACE_WRITING, TRACE_DONE };
 enum { CRASH_SIGNALS = 5, HANDLER_FRAMES = 2 }; /* our handler, and what the kernel returns through */

@@ -9,8 +9,8 @@
 #include <mesh/error.h>
 
 #include "base/clock.h"
+#include "containers/pids.h"
 #include "runtime/actor.h"
-#include "runtime/pids.h"
 #include "runtime/runtime.h"
 #include "runtime/signals.h"
 #include "runtime/worker.h"

@@ -20,7 +20,7 @@
 #include "base/copy.h"
 #include "base/lock.h"
 #include "base/path.h"
-#include "runtime/wheel.h"
+#include "containers/wheel.h"
 #include "term/block.h"
 #include "term/nil.h"
 

@@ -2,18 +2,16 @@
 #include "runtime/process.h"
 
 #include "base/path.h"
+#include "durable/durable.h"
+#include "durable/gate.h"
+#include "durable/keys.h"
+#include "durable/posts.h"
 #include "runtime/actor.h"
 #include "runtime/coroutine.h"
 #include "runtime/debts.h"
-#include "runtime/durable.h"
-#include "runtime/gate.h"
-#include "runtime/keys.h"
 #include "runtime/message.h"
-#include "runtime/posts.h"
 #include "runtime/process_life.h"
-#include "runtime/process_meet.h"
 #include "runtime/process_signals.h"
-#include "runtime/process_state.h"
 #include "runtime/route.h"
 #include "runtime/route_start.h"
 #include "runtime/runtime.h"
@@ -23,6 +21,8 @@
 #include "runtime/ticket.h"
 #include "runtime/tracing.h"
 #include "runtime/worker.h"
+#include "state/process_meet.h"
+#include "state/process_state.h"
 
 /* When a long handler counts as having changed its process. One that a pause of the node has interrupted must not make
  * its state look later than the changes that other nodes made meanwhile. */

@@ -4,18 +4,18 @@
 
 #include <string.h>
 
+#include "durable/durable.h"
+#include "durable/keys.h"
+#include "durable/posts.h"
+#include "durable/reminders.h"
 #include "runtime/actor.h"
 #include "runtime/bonds.h"
 #include "runtime/coroutine.h"
 #include "runtime/debts.h"
-#include "runtime/durable.h"
 #include "runtime/idlest.h"
-#include "runtime/keys.h"
 #include "runtime/message.h"
-#include "runtime/posts.h"
 #include "runtime/process.h"
 #include "runtime/process_life.h"
-#include "runtime/reminders.h"
 #include "runtime/route.h"
 #include "runtime/route_pid.h"
 #include "runtime/runtime.h"

@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "base/alloc.h"
-#include "runtime/census.h"
 #include "runtime/route_pid.h"
 #include "runtime/runtime.h"
 
@@ -112,7 +111,7 @@ uint64_t registered_find(struct runtime *rt, mesh_bytes name)
     return number;
 }
 
-void census_each_name(struct runtime *rt, void (*tell)(void *context, mesh_bytes name, uint64_t number), void *context)
+void registered_each(struct runtime *rt, void (*tell)(void *context, mesh_bytes name, uint64_t number), void *context)
 {
     pthread_mutex_lock(&rt->registered.lock);
     for (size_t i = 0; i < REGISTERED_BUCKETS; i++)

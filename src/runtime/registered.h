@@ -39,4 +39,8 @@ int registered_remove(struct runtime *rt, mesh_bytes name);
 /* The number of the process, or 0. Any thread; takes a lock of its own and a stripe's. */
 uint64_t registered_find(struct runtime *rt, mesh_bytes name);
 
+/* Calls tell for each registered name, including those of processes that have ended, with the lock of the names held.
+ * Any thread. */
+void registered_each(struct runtime *rt, void (*tell)(void *context, mesh_bytes name, uint64_t number), void *context);
+
 #endif

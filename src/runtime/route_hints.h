@@ -13,10 +13,10 @@
 #include <string.h>
 
 #include "base/path.h"
+#include "containers/slab.h"
+#include "containers/table.h"
 #include "runtime/actor.h"
 #include "runtime/route.h"
-#include "runtime/slab.h"
-#include "runtime/table.h"
 #include "runtime/worker.h"
 
 static ON_PATH uint64_t route_hint_hash(const struct class *class, mesh_bytes id)

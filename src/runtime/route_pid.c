@@ -4,13 +4,13 @@
 
 #include <string.h>
 
+#include "containers/pids.h"
+#include "containers/table.h"
 #include "runtime/actor.h"
 #include "runtime/coroutine.h"
 #include "runtime/message.h"
-#include "runtime/pids.h"
 #include "runtime/route.h"
 #include "runtime/runtime.h"
-#include "runtime/table.h"
 #include "runtime/worker.h"
 
 /* The stripe that the process of a number is in, locked, and the process; NULL, with nothing locked: there is none. A

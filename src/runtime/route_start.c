@@ -6,15 +6,15 @@
 
 #include "base/clock.h"
 #include "base/path.h"
+#include "containers/backoff.h"
+#include "containers/pids.h"
+#include "containers/slab.h"
 #include "runtime/actor.h"
-#include "runtime/backoff.h"
 #include "runtime/idlest.h"
 #include "runtime/message.h"
-#include "runtime/pids.h"
 #include "runtime/route.h"
 #include "runtime/route_table.h"
 #include "runtime/runtime.h"
-#include "runtime/slab.h"
 #include "runtime/worker.h"
 
 /* ---- The memory of an actor ---- */

@@ -9,11 +9,11 @@
 #include "base/load.h"
 #include "base/path.h"
 #include "base/siphash.h"
+#include "containers/table.h"
 #include "placement/phash2.h"
 #include "runtime/actor.h"
 #include "runtime/route.h"
 #include "runtime/runtime.h"
-#include "runtime/table.h"
 
 /* What route_is_wanted compares with. */
 struct route_wanted {

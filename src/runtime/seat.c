@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "base/alloc.h"
-#include "runtime/context.h"
+#include "containers/context.h"
 #include "runtime/crash.h"
 #include "runtime/runtime.h"
 #include "runtime/worker.h"

@@ -20,7 +20,7 @@
 
 #include "base/path.h"
 #include "base/perturb.h"
-#include "runtime/context.h"
+#include "containers/context.h"
 #include "runtime/crash.h"
 
 struct coroutine;

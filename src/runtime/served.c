@@ -16,11 +16,11 @@
 #include "runtime/route_pid.h"
 #include "runtime/runtime.h"
 #include "runtime/signals.h"
-#include "runtime/snapshots.h"
 #include "runtime/stats.h"
 #include "runtime/ticket.h"
 #include "runtime/tracing.h"
 #include "runtime/worker.h"
+#include "state/snapshots.h"
 
 /* ---- Answers ---- */
 

@@ -7,12 +7,12 @@
 
 #include <string.h>
 
+#include "containers/pids.h"
+#include "durable/held.h"
 #include "runtime/actor.h"
 #include "runtime/bonds.h"
 #include "runtime/coroutine.h"
-#include "runtime/held.h"
 #include "runtime/message.h"
-#include "runtime/pids.h"
 #include "runtime/route_pid.h"
 #include "runtime/runtime.h"
 #include "runtime/seat.h"

@@ -14,10 +14,10 @@
  * To be looked at is no use of a process: it passivates as if nobody had asked. */
 #include "runtime/sys.h"
 
+#include "durable/gate.h"
 #include "runtime/actor.h"
 #include "runtime/bonds.h"
 #include "runtime/coroutine.h"
-#include "runtime/gate.h"
 #include "runtime/message.h"
 #include "runtime/runtime.h"
 #include "runtime/ticket.h"

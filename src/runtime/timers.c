@@ -3,12 +3,12 @@
 #include "runtime/timers.h"
 
 #include "base/clock.h"
-#include "runtime/again.h"
+#include "containers/wheel.h"
+#include "durable/again.h"
 #include "runtime/coroutine.h"
 #include "runtime/message.h"
 #include "runtime/route_pid.h"
 #include "runtime/runtime.h"
-#include "runtime/wheel.h"
 #include "runtime/worker.h"
 
 /* The ticket of a timer: odd while it is pending. Under timers_lock. */

@@ -22,14 +22,14 @@
 #include "base/cycles.h"
 #include "base/lock.h"
 #include "base/path.h"
+#include "containers/pids.h"
+#include "containers/runq.h"
+#include "containers/slab.h"
+#include "containers/wheel.h"
 #include "runtime/classes.h"
 #include "runtime/message.h"
-#include "runtime/pids.h"
-#include "runtime/runq.h"
 #include "runtime/seat.h"
 #include "runtime/sending.h"
-#include "runtime/slab.h"
-#include "runtime/wheel.h"
 
 struct actor;
 struct capability;

@@ -29,7 +29,7 @@ enum {
     SIM_CALLS_KEPT = 1 << 14,
     SIM_SUSPECT_MS = 400, /* who stands still for longer knows it */
     SIM_SLOW_MS = 120,    /* the way of some messages in a rush */
-    SIM_CLOSE_MS = 100,   /* of changes so close to each other the epochs tell the later one: runtime/snapshots.h */
+    SIM_CLOSE_MS = 100,   /* of changes so close to each other the epochs tell the later one: state/snapshots.h */
 };
 
 /* What may go wrong in a run: bits of sim_options.faults. */

@@ -8,7 +8,7 @@
 
 #include <stdio.h>
 
-#include "runtime/supervise.h"
+#include "supervisor/supervise.h"
 #include "system/distribution/beam.h"
 #include "system/supervisor_trees.h"
 

@@ -3,7 +3,7 @@
 
 #include <stddef.h>
 
-#include "runtime/slab.h"
+#include "containers/slab.h"
 
 void *__real_malloc(size_t size);
 void *__real_calloc(size_t n, size_t size);

@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 #include "abroad/abroad.h"
-#include "runtime/pids.h"
+#include "containers/pids.h"
 
 /* A call in a thread of its own. */
 struct caller {

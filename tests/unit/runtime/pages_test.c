@@ -8,8 +8,8 @@
 #include <unistd.h>
 
 #include "base/pages.h"
-#include "runtime/slab.h"
-#include "runtime/stack.h"
+#include "containers/slab.h"
+#include "containers/stack.h"
 
 enum { PAGE = 1 << 16 };
 

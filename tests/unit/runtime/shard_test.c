@@ -7,7 +7,7 @@
 #include "runtime/actor.h"
 #include "runtime/epochs.h"
 #include "runtime/shard.h"
-#include "runtime/snapshots.h"
+#include "state/snapshots.h"
 
 enum { IDS = 20, KEPT_MAX = 64 };
 

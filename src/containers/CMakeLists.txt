@@ -1,0 +1,9 @@
+mesh_sources(
+    backoff.c
+    context.c
+    pids.c
+    runq.c
+    stack.c
+    table.c
+    wheel.c)
+target_sources(mesh_objects PRIVATE slab.c) # see base/CMakeLists.txt

@@ -1,0 +1,80 @@
+/* The rare parts of context.h: beginnings and ends. The switch itself is inline there. */
+#include "containers/context.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+#if defined(CONTEXT_TSAN) || !__has_include(<valgrind/valgrind.h>)
+#define VALGRIND_STACK_REGISTER(low, top) 0
+#define VALGRIND_STACK_DEREGISTER(id) (void)(id)
+#else
+#include <valgrind/valgrind.h>
+#endif
+
+#if !defined(CONTEXT_TSAN)
+__attribute__((weak)) void __asan_unpoison_memory_region(const volatile void *at, size_t size);
+#endif
+#if !defined(CONTEXT_ASAN)
+bool context_is_checked;
+#endif
+
+/* The first frame of every coroutine. */
+static void context_begin(void *from, void *to)
+{
+    struct context *self = to;
+    (void)from;
+    void *data = context_arrive(self);
+    self->entry(self->arg, data);
+    abort(); /* entry has returned, and there is no frame to return to */
+}
+
+void context_init(struct context *ctx, struct stack *stack, context_entry *entry, void *arg)
+{
+    *ctx = (struct context){.entry = entry, .arg = arg, .stack = stack};
+    switch_init(&ctx->point, stack->top, context_begin);
+#if defined(CONTEXT_TSAN)
+    ctx->fiber = __tsan_create_fiber(0);
+#else
+    ctx->low = stack->low;
+    ctx->size_bytes = (size_t)(stack->top - stack->low);
+    ctx->valgrind = VALGRIND_STACK_REGISTER(stack->low, stack->top);
+#endif
+}
+
+void context_init_thread(struct context *ctx)
+{
+    *ctx = (struct context){0};
+#if defined(CONTEXT_TSAN)
+    ctx->fiber = __tsan_get_current_fiber();
+#elif !defined(CONTEXT_ASAN)
+    if (__sanitizer_start_switch_fiber != NULL && !context_is_checked)
+        context_is_checked = true; /* before any switch of this thread; the others write the same */
+#endif
+}
+
+void context_fini(struct context *ctx)
+{
+    if (ctx->stack == NULL)
+        return;
+    assert(ctx->point.pc != NULL);
+#if defined(CONTEXT_TSAN)
+    __tsan_destroy_fiber(ctx->fiber);
+#else
+    /* The frames that never returned have left red zones behind, which the next user of the stack would run into. */
+    if (CONTEXT_CHECKED)
+        __asan_unpoison_memory_region(ctx->stack->low, (size_t)(ctx->stack->top - ctx->stack->low));
+    VALGRIND_STACK_DEREGISTER(ctx->valgrind);
+#endif
+    ctx->point.pc = NULL;
+}
+
+_Noreturn void context_exit(struct context *from, struct context *to, void *data)
+{
+    void *pc = to->point.pc;
+    to->point.pc = NULL;
+    to->peer = from;
+    to->data = data;
+    context_leave(from, to, true);
+    switch_stack(&from->point, &to->point, pc);
+    abort(); /* resumed after its end */
+}

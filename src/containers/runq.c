@@ -1,0 +1,69 @@
+/* Run queues: a ring that grows. */
+#include "containers/runq.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+#include "base/alloc.h"
+
+enum { QUEUE_START = 64 };
+
+void runq_push(struct runq *q, struct work work)
+{
+    spin_lock(&q->lock);
+    if (q->tail - q->head > q->mask || q->ring == NULL) {
+        uint32_t size = q->ring == NULL ? QUEUE_START : 2 * (q->mask + 1);
+        struct work *ring = must_calloc(size, sizeof *ring);
+        assert(q->ring != NULL || q->head == q->tail);
+        for (uint32_t i = q->head; i != q->tail; i++)
+            ring[i & (size - 1)] = q->ring[i & q->mask];
+        free(q->ring);
+        q->ring = ring;
+        q->mask = size - 1;
+    }
+    q->ring[q->tail++ & q->mask] = work;
+    /* Sequentially consistent with `sleeping`: see worker_work.c. */
+    atomic_store_explicit(&q->count, q->tail - q->head, memory_order_seq_cst);
+    spin_unlock(&q->lock);
+}
+
+uint32_t runq_take(struct runq *q, struct work *work, uint32_t max)
+{
+    uint32_t n = 0;
+    spin_lock(&q->lock);
+    while (n < max && q->head != q->tail)
+        work[n++] = q->ring[q->head++ & q->mask];
+    atomic_store_explicit(&q->count, q->tail - q->head, memory_order_relaxed);
+    spin_unlock(&q->lock);
+    return n;
+}
+
+uint32_t runq_mark(struct runq *q)
+{
+    spin_lock(&q->lock);
+    const uint32_t mark = q->tail;
+    spin_unlock(&q->lock);
+    return mark;
+}
+
+bool runq_has_passed(struct runq *q, uint32_t mark)
+{
+    spin_lock(&q->lock);
+    const bool passed = q->tail - mark >= q->tail - q->head;
+    spin_unlock(&q->lock);
+    return passed;
+}
+
+void runq_choose_next(struct runq *q, uint64_t any)
+{
+    spin_lock(&q->lock);
+    uint32_t count = q->tail - q->head;
+    if (count > 1) {
+        struct work *first = &q->ring[q->head & q->mask];
+        struct work *chosen = &q->ring[(q->head + (uint32_t)(any % count)) & q->mask];
+        const struct work work = *first;
+        *first = *chosen;
+        *chosen = work;
+    }
+    spin_unlock(&q->lock);
+}

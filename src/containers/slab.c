@@ -1,0 +1,341 @@
+/* Cells, chunks and regions: see slab.h.
+ *
+ *     region   4 MiB, mapped at once, aligned to its size: a row of chunks
+ *     chunk    64 KiB, or four pages if that is more: struct slab_chunk, then cells of one size, up to the end
+ *
+ * The chunk of a cell is found by its address. Cells of a chunk that were never used are not in a list: `fresh` says
+ * where they begin. Their words read as zero, like those of all free cells. */
+#include "containers/slab.h"
+
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+
+#include "base/alloc.h"
+#include "base/pages.h"
+#include "containers/context.h"
+
+#if defined(CONTEXT_ASAN)
+#include <sanitizer/asan_interface.h>
+#include <sanitizer/lsan_interface.h>
+#endif
+
+enum { BATCH_MAX = 32, BATCH_BYTES = 8192, CHUNK_HEADER = 64, EMPTY_KEPT = 16, SMALL_CHUNKS = 8 };
+enum { CHUNK_BYTES_MIN = 1 << 16, CHUNK_PAGES_MIN = 4 };
+
+struct slab_chunk {
+    struct slab_chunk *prev, *next; /* in pool->open; of a chunk without free cells undefined */
+    void *free;
+    uint32_t cell_bytes;
+    uint32_t fresh; /* offset of the first cell that was never used, or of the end */
+    uint32_t used;  /* cells that are not free; those in caches count as used */
+    bool kept;      /* counted in pool->empty */
+};
+
+struct slab_region {
+    struct slab_region *next;
+    char *base;
+};
+
+_Static_assert(sizeof(struct slab_chunk) <= CHUNK_HEADER, "the header fits");
+
+/* Above the fine sizes an index stands for 3/4 of a power of two, the next for the power itself. */
+static uint32_t slab_size_index(size_t bytes)
+{
+    enum { SLAB_FINE = SLAB_FINE_MAX_BYTES / SLAB_GRAIN_BYTES, FINE_LOG = 9 };
+    if (bytes <= SLAB_FINE_MAX_BYTES)
+        return (uint32_t)((bytes + SLAB_GRAIN_BYTES - 1) / SLAB_GRAIN_BYTES);
+    uint32_t log = 63 - (uint32_t)__builtin_clzll(bytes - 1), upper = (uint32_t)((bytes - 1) >> (log - 1)) & 1;
+    return SLAB_FINE + 1 + (log - FINE_LOG) * 2 + upper;
+}
+
+static uint32_t slab_cell_bytes(size_t bytes)
+{
+    if (bytes <= SLAB_FINE_MAX_BYTES)
+        return (uint32_t)((bytes + SLAB_GRAIN_BYTES - 1) / SLAB_GRAIN_BYTES * SLAB_GRAIN_BYTES);
+    uint32_t log = 63 - (uint32_t)__builtin_clzll(bytes - 1), upper = (uint32_t)((bytes - 1) >> (log - 1)) & 1;
+    return (3 + upper) << (log - 1);
+}
+
+static uint32_t slab_batch_of(uint32_t cell)
+{
+    return cell * BATCH_MAX <= BATCH_BYTES ? BATCH_MAX : cell >= BATCH_BYTES / 2 ? 2 : BATCH_BYTES / cell;
+}
+
+static void **slab_link_of(const struct slab_pool *pool, void *cell)
+{
+    return (void **)((char *)cell + pool->link);
+}
+
+/* ---- What the sanitizers are told: a free cell may be read where the pool says, and nowhere else ---- */
+
+static void slab_hide(const struct slab_pool *pool, void *cell, size_t bytes)
+{
+#if defined(CONTEXT_ASAN)
+    size_t kept = (pool->word > pool->link ? pool->word : pool->link) + sizeof(void *);
+    if (bytes > kept)
+        ASAN_POISON_MEMORY_REGION((char *)cell + kept, bytes - kept);
+#endif
+    (void)pool;
+    (void)cell;
+    (void)bytes;
+}
+
+static void slab_show(void *cell, size_t bytes)
+{
+#if defined(CONTEXT_ASAN)
+    ASAN_UNPOISON_MEMORY_REGION(cell, bytes);
+#endif
+    (void)cell;
+    (void)bytes;
+}
+
+/* ---- Regions and chunks; the pool's lock is held ---- */
+
+void slab_init(struct slab_pool *pool, size_t word, size_t link)
+{
+    /* An empty chunk keeps its first page, so it must have several. */
+    const size_t least = CHUNK_PAGES_MIN * pages_bytes();
+    const uint32_t chunk_bytes = least > CHUNK_BYTES_MIN ? (uint32_t)least : CHUNK_BYTES_MIN;
+    *pool = (struct slab_pool){
+        .word = word, .link = link, .chunk_bytes = chunk_bytes, .carved = SLAB_REGION_BYTES / chunk_bytes};
+}
+
+void slab_fini(struct slab_pool *pool)
+{
+    while (pool->regions != NULL) {
+        struct slab_region *region = pool->regions;
+        pool->regions = region->next;
+        slab_show(region->base, SLAB_REGION_BYTES);
+#if defined(CONTEXT_ASAN)
+        __lsan_unregister_root_region(region->base, SLAB_REGION_BYTES);
+#endif
+        munmap(region->base, SLAB_REGION_BYTES);
+        free(region);
+    }
+}
+
+/* Maps a region at a multiple of its size: twice the size, then the ends are cut off. */
+static bool slab_map_region(struct slab_pool *pool)
+{
+    size_t size = SLAB_REGION_BYTES;
+    struct slab_region *region = malloc(sizeof *region);
+    if (region == NULL)
+        return false;
+    char *mapped = mmap(NULL, 2 * size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+    if (mapped == MAP_FAILED) {
+        free(region);
+        return false;
+    }
+    size_t before = (size - (uintptr_t)mapped % size) % size;
+    if (before > 0)
+        munmap(mapped, before);
+    munmap(mapped + before + size, size - before);
+    *region = (struct slab_region){pool->regions, mapped + before};
+    /* Huge pages mean fewer faults and fewer misses of the TLB. A small node would rather have its memory. */
+    if (region->next != NULL)
+        (void)madvise(region->base, size, MADV_HUGEPAGE);
+#if defined(CONTEXT_ASAN)
+    __lsan_register_root_region(region->base, size); /* states of processes may point to what they own */
+#endif
+    pool->regions = region;
+    pool->carved = 0;
+    return true;
+}
+
+static void slab_open_chunk(struct slab_pool *pool, struct slab_chunk *chunk)
+{
+    struct slab_chunk **first = &pool->open[slab_size_index(chunk->cell_bytes)];
+    chunk->prev = NULL;
+    chunk->next = *first;
+    if (*first != NULL)
+        (*first)->prev = chunk;
+    *first = chunk;
+}
+
+static void slab_close_chunk(struct slab_pool *pool, struct slab_chunk *chunk)
+{
+    if (chunk->prev != NULL)
+        chunk->prev->next = chunk->next;
+    else
+        pool->open[slab_size_index(chunk->cell_bytes)] = chunk->next;
+    if (chunk->next != NULL)
+        chunk->next->prev = chunk->prev;
+}
+
+/* Sees to it that a chunk has free cells of this size. False: no memory. The lock is given up while the system finds
+ * the pages of a new chunk: that can take milliseconds, in which other workers go on. */
+static bool slab_have_cells(struct slab_pool *pool, size_t bytes)
+{
+    if (pool->open[slab_size_index(bytes)] != NULL)
+        return true;
+    if (pool->carved == SLAB_REGION_BYTES / pool->chunk_bytes && !slab_map_region(pool))
+        return false;
+    struct slab_chunk *chunk = (struct slab_chunk *)(pool->regions->base + (size_t)pool->carved++ * pool->chunk_bytes);
+    bool small = pool->regions->next == NULL && pool->carved <= SMALL_CHUNKS;
+    spin_unlock(&pool->lock);
+    if (!small)
+        pages_fetch(chunk, pool->chunk_bytes);
+    *chunk = (struct slab_chunk){.cell_bytes = slab_cell_bytes(bytes), .fresh = CHUNK_HEADER};
+    spin_lock(&pool->lock);
+    slab_open_chunk(pool, chunk);
+    return true;
+}
+
+static bool slab_has_fresh(const struct slab_pool *pool, const struct slab_chunk *chunk)
+{
+    return chunk->fresh + chunk->cell_bytes <= pool->chunk_bytes;
+}
+
+/* There is one: slab_have_cells. */
+static void *slab_take(struct slab_pool *pool, size_t bytes)
+{
+    struct slab_chunk *chunk = pool->open[slab_size_index(bytes)];
+    void *cell = chunk->free;
+    if (cell != NULL) {
+        chunk->free = *slab_link_of(pool, cell);
+    } else {
+        cell = (char *)chunk + chunk->fresh;
+        chunk->fresh += chunk->cell_bytes;
+    }
+    chunk->used++;
+    pool->empty -= chunk->kept;
+    chunk->kept = false;
+    if (chunk->free == NULL && !slab_has_fresh(pool, chunk))
+        slab_close_chunk(pool, chunk);
+    return cell;
+}
+
+/* All its cells are free: a few such chunks are kept as they are, others give their pages back but the first. */
+static void slab_empty_chunk(struct slab_pool *pool, struct slab_chunk *chunk)
+{
+    enum { SLAB_HUGE_PAGE = 2 << 20 };
+    chunk->kept = pool->empty < EMPTY_KEPT;
+    pool->empty += chunk->kept;
+    if (chunk->kept)
+        return;
+    slab_show(chunk, pool->chunk_bytes);
+    /* Else the kernel fills the hole again within minutes, to make a huge page of what is around it. */
+    (void)madvise((char *)chunk - (uintptr_t)chunk % SLAB_HUGE_PAGE, SLAB_HUGE_PAGE, MADV_NOHUGEPAGE);
+    const size_t page = pages_bytes();
+    /* The cells of the first page stay in place: their words are 0 as well. */
+    if (madvise((char *)chunk + page, pool->chunk_bytes - page, MADV_DONTNEED) != 0)
+        return;
+    chunk->free = NULL;
+    chunk->fresh = CHUNK_HEADER;
+}
+
+static void slab_give(struct slab_pool *pool, void *cell)
+{
+    struct slab_chunk *chunk = (struct slab_chunk *)((uintptr_t)cell & ~(uintptr_t)(pool->chunk_bytes - 1));
+    bool was_full = chunk->free == NULL && !slab_has_fresh(pool, chunk);
+    *slab_link_of(pool, cell) = chunk->free;
+    chunk->free = cell;
+    if (was_full)
+        slab_open_chunk(pool, chunk);
+    if (--chunk->used == 0)
+        slab_empty_chunk(pool, chunk);
+}
+
+/* ---- Cells ---- */
+
+static bool slab_refill(struct slab_pool *pool, struct slab_cache *cache, uint32_t index, size_t bytes)
+{
+    uint32_t batch = slab_batch_of(slab_cell_bytes(bytes));
+    spin_lock(&pool->lock);
+    bool more = slab_have_cells(pool, bytes);
+    for (uint32_t i = 0; more && i < batch; i++) {
+        void *cell = slab_take(pool, bytes);
+        *slab_link_of(pool, cell) = cache->free[index];
+        cache->free[index] = cell;
+        cache->count[index]++;
+        more = pool->open[index] != NULL;
+    }
+    spin_unlock(&pool->lock);
+    return cache->count[index] > 0;
+}
+
+void *slab_get(struct slab_pool *pool, struct slab_cache *cache, size_t bytes)
+{
+    uint32_t index = slab_size_index(bytes);
+    void *cell = NULL;
+    if (cache == NULL) {
+        spin_lock(&pool->lock);
+        cell = slab_have_cells(pool, bytes) ? slab_take(pool, bytes) : NULL;
+        spin_unlock(&pool->lock);
+    } else if (cache->count[index] > 0 || slab_refill(pool, cache, index, bytes)) {
+        cell = cache->free[index];
+        cache->free[index] = *slab_link_of(pool, cell);
+        cache->count[index]--;
+    }
+    if (cell != NULL)
+        slab_show(cell, slab_cell_bytes(bytes));
+    return cell;
+}
+
+static void slab_give_cached(struct slab_pool *pool, struct slab_cache *cache, uint32_t index, uint32_t count)
+{
+    spin_lock(&pool->lock);
+    for (uint32_t i = 0; i < count; i++) {
+        void *cell = cache->free[index];
+        cache->free[index] = *slab_link_of(pool, cell);
+        slab_give(pool, cell);
+    }
+    cache->count[index] -= count;
+    spin_unlock(&pool->lock);
+}
+
+void slab_put(struct slab_pool *pool, struct slab_cache *cache, void *cell, size_t bytes)
+{
+    uint32_t index = slab_size_index(bytes);
+    /* Relaxed: whoever still comes here by a hint sees this, or the value from before, which lets it in no more. */
+    atomic_store_explicit((_Atomic uintptr_t *)(void *)((char *)cell + pool->word), 0, memory_order_relaxed);
+    slab_hide(pool, cell, slab_cell_bytes(bytes));
+    if (cache == NULL) {
+        spin_lock(&pool->lock);
+        slab_give(pool, cell);
+        spin_unlock(&pool->lock);
+        return;
+    }
+    *slab_link_of(pool, cell) = cache->free[index];
+    cache->free[index] = cell;
+    uint32_t batch = slab_batch_of(slab_cell_bytes(bytes));
+    if (++cache->count[index] > 2 * batch)
+        slab_give_cached(pool, cache, index, batch);
+}
+
+void slab_cache_flush(struct slab_pool *pool, struct slab_cache *cache)
+{
+    for (uint32_t index = 0; index < SLAB_SIZES; index++)
+        slab_give_cached(pool, cache, index, cache->count[index]);
+}
+
+void *slab_array_get(struct slab_pool *pool, size_t bytes)
+{
+    if (bytes > SLAB_MAX_BYTES)
+        return calloc(1, bytes);
+    void *array = slab_get(pool, NULL, bytes);
+    if (array != NULL)
+        memset(array, 0, bytes);
+    return array;
+}
+
+void slab_array_put(struct slab_pool *pool, void *array, size_t bytes)
+{
+    if (bytes > SLAB_MAX_BYTES)
+        free(array);
+    else if (array != NULL)
+        slab_put(pool, NULL, array, bytes);
+}
+
+size_t slab_chunk_bytes(struct slab_pool *pool)
+{
+    size_t bytes = 0;
+    spin_lock(&pool->lock);
+    for (struct slab_region *r = pool->regions; r != NULL; r = r->next)
+        bytes += r == pool->regions ? (size_t)pool->carved * pool->chunk_bytes : SLAB_REGION_BYTES;
+    spin_unlock(&pool->lock);
+    return bytes;
+}

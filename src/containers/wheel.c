@@ -1,0 +1,275 @@
+/* A hashed timer wheel of 1,024 slots of 16 ms.
+ *
+ * Why: a call enters a deadline and takes it back microseconds later. That must cost stores, not a search, and a slot
+ * more or less of lateness is nothing to a timeout of seconds. A tick is 16 ms of absolute time; a timer of tick t is
+ * in slot t % 1024. One that is more than a round (16.4 s) away stays in its slot until its own round comes: a slot
+ * knows the lowest tick in it, so that a visit in an earlier round costs one comparison, not a walk. A bitmap of the
+ * slots in use makes the empty ones free. Which tick is the first of all is kept, and searched for anew only when it
+ * has come: a worker asks at each turn, and whoever adds a timer.
+ *
+ * Rounding: a deadline belongs to the tick at or after it, and a tick is due when time has reached its start. So never
+ * early, and less than a slot late. */
+#include "containers/wheel.h"
+
+/* A list is circular; its head is a link that is part of no timer. */
+static void wheel_list_init(struct timer_link *head)
+{
+    head->next = head->prev = head;
+}
+
+static bool wheel_list_empty(const struct timer_link *head)
+{
+    return head->next == head;
+}
+
+static void wheel_append(struct timer_link *head, struct timer_link *link)
+{
+    link->prev = head->prev;
+    link->next = head;
+    head->prev->next = link;
+    head->prev = link;
+}
+
+static void wheel_unlink_timer(struct timer_link *link)
+{
+    link->prev->next = link->next;
+    link->next->prev = link->prev;
+    link->next = link->prev = NULL;
+}
+
+static struct timer *wheel_timer_of(struct timer_link *link)
+{
+    return (struct timer *)link; /* the first member */
+}
+
+static unsigned wheel_slot_of(uint64_t tick)
+{
+    return (unsigned)(tick % WHEEL_SLOTS);
+}
+
+static void wheel_mark(struct wheel *wheel, unsigned slot, bool filled)
+{
+    uint64_t bit = UINT64_C(1) << (slot % 64);
+    if (filled)
+        wheel->filled[slot / 64] |= bit;
+    else
+        wheel->filled[slot / 64] &= ~bit;
+}
+
+/* How far from slot `from`, going round, the first slot in use is; WHEEL_SLOTS when there is none. */
+static unsigned wheel_distance(const struct wheel *wheel, unsigned from)
+{
+    unsigned word = from / 64;
+    uint64_t bits = wheel->filled[word] & (UINT64_MAX << (from % 64));
+    for (unsigned i = 0; i <= WHEEL_WORDS; i++) {
+        if (bits != 0)
+            return (word * 64 + (unsigned)__builtin_ctzll(bits) - from) % WHEEL_SLOTS;
+        word = (word + 1) % WHEEL_WORDS;
+        bits = wheel->filled[word];
+    }
+    return WHEEL_SLOTS;
+}
+
+void wheel_init(struct wheel *wheel, uint64_t now_ns)
+{
+    *wheel = (struct wheel){.tick = now_ns / WHEEL_SLOT_NS};
+    wheel_list_init(&wheel->due);
+    for (unsigned slot = 0; slot < WHEEL_SLOTS; slot++)
+        wheel_list_init(&wheel->slots[slot]);
+}
+
+void wheel_add(struct wheel *wheel, struct timer *timer, uint64_t deadline_ns)
+{
+    wheel_remove(wheel, timer);
+    uint64_t tick = deadline_ns / WHEEL_SLOT_NS + (deadline_ns % WHEEL_SLOT_NS != 0);
+    if (tick <= wheel->tick)
+        tick = wheel->tick + 1;
+    unsigned slot = wheel_slot_of(tick);
+    struct timer_link *head = &wheel->slots[slot];
+    if (wheel_list_empty(head) || tick < wheel->first[slot])
+        wheel->first[slot] = tick;
+    if (wheel->count == 0 || tick < wheel->soonest)
+        wheel->soonest = tick;
+    timer->deadline_ns = deadline_ns;
+    timer->tick = tick;
+    wheel_append(head, &timer->link);
+    wheel_mark(wheel, slot, true);
+    wheel->count++;
+}
+
+bool wheel_remove(struct wheel *wheel, struct timer *timer)
+{
+    if (!timer_pending(timer))
+        return false;
+    wheel_unlink_timer(&timer->link);
+    wheel->count--;
+    /* Right for a due timer, too: the slot it came from is marked exactly when it is in use. */
+    unsigned slot = wheel_slot_of(timer->tick);
+    if (wheel_list_empty(&wheel->slots[slot]))
+        wheel_mark(wheel, slot, false);
+    return true;
+}
+
+/* Moves the timers of a slot up to a tick to the end of a list, and finds the lowest tick of those that stay. */
+static void wheel_expire(struct wheel *wheel, unsigned slot, uint64_t tick, struct timer_link *expired)
+{
+    struct timer_link *head = &wheel->slots[slot];
+    uint64_t first = UINT64_MAX;
+    for (struct timer_link *link = head->next, *next; link != head; link = next) {
+        next = link->next;
+        uint64_t due = wheel_timer_of(link)->tick;
+        if (due <= tick) {
+            wheel_unlink_timer(link);
+            wheel_append(expired, link);
+        } else if (due < first) {
+            first = due;
+        }
+    }
+    wheel->first[slot] = first;
+    wheel_mark(wheel, slot, !wheel_list_empty(head));
+}
+
+/* Merges two chains that are linked by next and end with NULL; for equal deadlines a goes first. */
+static struct timer_link *wheel_merge(struct timer_link *a, struct timer_link *b)
+{
+    struct timer_link *chain = NULL;
+    struct timer_link **end = &chain;
+    while (a != NULL && b != NULL) {
+        struct timer_link **lower = wheel_timer_of(b)->deadline_ns < wheel_timer_of(a)->deadline_ns ? &b : &a;
+        *end = *lower;
+        end = &(*lower)->next;
+        *lower = *end;
+    }
+    *end = a != NULL ? a : b;
+    return chain;
+}
+
+/* Sorts by deadline: a merge sort that needs no memory. runs[i] is a sorted chain of 2^i timers, or NULL. */
+static void wheel_sort(struct timer_link *head)
+{
+    struct timer_link *runs[48] = {NULL};
+    head->prev->next = NULL;
+    for (struct timer_link *link = head->next, *next; link != NULL; link = next) {
+        next = link->next;
+        link->next = NULL;
+        unsigned i = 0;
+        for (; runs[i] != NULL; i++) {
+            link = wheel_merge(runs[i], link);
+            runs[i] = NULL;
+        }
+        runs[i] = link;
+    }
+    struct timer_link *sorted = NULL;
+    for (unsigned i = 0; i < sizeof runs / sizeof *runs; i++)
+        sorted = wheel_merge(runs[i], sorted);
+    wheel_list_init(head);
+    for (struct timer_link *next; sorted != NULL; sorted = next) {
+        next = sorted->next;
+        wheel_append(head, sorted);
+    }
+}
+
+/* Puts what has expired behind what is due. */
+static void wheel_add_due(struct wheel *wheel, struct timer_link *expired)
+{
+    if (wheel_list_empty(expired))
+        return;
+    wheel_sort(expired);
+    expired->next->prev = wheel->due.prev;
+    wheel->due.prev->next = expired->next;
+    expired->prev->next = &wheel->due;
+    wheel->due.prev = expired->prev;
+}
+
+/* The lowest tick of a timer that is not due, by what the slots know; UINT64_MAX: there is none. */
+static uint64_t wheel_search(const struct wheel *wheel)
+{
+    uint64_t next = UINT64_MAX;
+    for (unsigned i = 0; wheel->count > 0 && i < WHEEL_SLOTS; i++) {
+        uint64_t base = wheel->tick + 1;
+        i += wheel_distance(wheel, wheel_slot_of(base + i));
+        if (i >= WHEEL_SLOTS)
+            break;
+        uint64_t first = wheel->first[wheel_slot_of(base + i)];
+        if (first < next)
+            next = first;
+        if (next <= base + i)
+            break; /* in this round; the slots after it are later */
+    }
+    return next;
+}
+
+void wheel_advance(struct wheel *wheel, uint64_t now_ns)
+{
+    uint64_t tick = now_ns / WHEEL_SLOT_NS;
+    if (tick <= wheel->tick)
+        return;
+    if (wheel->count == 0 || tick < wheel->soonest) {
+        wheel->tick = tick;
+        return;
+    }
+    uint64_t passed = tick - wheel->tick;
+    unsigned from = wheel_slot_of(wheel->tick + 1);
+    unsigned span = passed < WHEEL_SLOTS ? (unsigned)passed : WHEEL_SLOTS;
+    struct timer_link expired;
+    wheel_list_init(&expired);
+    for (unsigned i = 0; i < span; i++) {
+        i += wheel_distance(wheel, (from + i) % WHEEL_SLOTS);
+        unsigned slot = (from + i) % WHEEL_SLOTS;
+        if (i < span && wheel->first[slot] <= tick)
+            wheel_expire(wheel, slot, tick, &expired);
+    }
+    wheel->tick = tick;
+    wheel->soonest = wheel_search(wheel);
+    wheel_add_due(wheel, &expired);
+}
+
+void wheel_advance_exactly(struct wheel *wheel, uint64_t now_ns)
+{
+    wheel_advance(wheel, now_ns);
+    /* A passed deadline that is left belongs to the next tick: those before are over. */
+    unsigned slot = wheel_slot_of(wheel->tick + 1);
+    for (struct timer_link *link = wheel->slots[slot].next; link != &wheel->slots[slot]; link = link->next)
+        if (wheel_timer_of(link)->deadline_ns <= now_ns)
+            wheel_timer_of(link)->tick = wheel->tick;
+    struct timer_link expired;
+    wheel_list_init(&expired);
+    wheel_expire(wheel, slot, wheel->tick, &expired);
+    wheel_add_due(wheel, &expired);
+}
+
+struct timer *wheel_pop(struct wheel *wheel)
+{
+    if (wheel_list_empty(&wheel->due))
+        return NULL;
+    struct timer_link *link = wheel->due.next;
+    wheel_unlink_timer(link);
+    wheel->count--;
+    return wheel_timer_of(link);
+}
+
+static uint64_t wheel_ns_of(uint64_t tick)
+{
+    return tick > UINT64_MAX / WHEEL_SLOT_NS ? UINT64_MAX : tick * WHEEL_SLOT_NS;
+}
+
+uint64_t wheel_next_ns(const struct wheel *wheel)
+{
+    if (!wheel_list_empty(&wheel->due))
+        return 0;
+    return wheel->count > 0 ? wheel_ns_of(wheel->soonest) : UINT64_MAX;
+}
+
+uint64_t wheel_first_ns(const struct wheel *wheel)
+{
+    if (!wheel_list_empty(&wheel->due))
+        return 0;
+    uint64_t next = wheel_ns_of(wheel_search(wheel));
+    if (next == UINT64_MAX)
+        return next;
+    const struct timer_link *head = &wheel->slots[wheel_slot_of(next / WHEEL_SLOT_NS)];
+    for (const struct timer_link *link = head->next; link != head; link = link->next)
+        if (((const struct timer *)link)->deadline_ns < next)
+            next = ((const struct timer *)link)->deadline_ns;
+    return next;
+}

@@ -1,0 +1,13 @@
+mesh_sources(
+    again.c
+    agenda.c
+    durable.c
+    gate.c
+    held.c
+    keys.c
+    posts.c
+    posts_lanes.c
+    posts_marks.c
+    posts_receive.c
+    reminders.c
+    rows.c)

@@ -1,0 +1,61 @@
+/* Calls that are handled a second time: see again.h.
+ *
+ * A call notes the step that handles it in message->gate_step. gate_answer sets that to 0 for a deferred reply. */
+#include "durable/again.h"
+
+#include "base/clock.h"
+#include "durable/gate.h"
+#include "runtime/coroutine.h"
+#include "runtime/message.h"
+#include "runtime/route.h"
+#include "runtime/runtime.h"
+#include "runtime/ticket.h"
+
+void again_never(const struct coroutine *c)
+{
+    struct gate *g = c != NULL ? c->gate : NULL;
+    if (g == NULL)
+        return;
+    spin_lock(&g->lock);
+    g->acted = g->step;
+    spin_unlock(&g->lock);
+}
+
+void again_note_reply(const struct coroutine *c, const struct message *m)
+{
+    if (c != NULL && c->gate != NULL && (!m->gated || m->gate != c->gate))
+        again_never(c);
+}
+
+bool again_is_harmless(const struct message *m, uint64_t acted)
+{
+    return m->gate_step > acted;
+}
+
+static bool again_may(const struct gate *g, const struct message *m)
+{
+    return m->once == MESSAGE_ONCE_NOT && !m->by_pid && g->class != NULL &&
+           (m->deadline_ns == 0 || clock_now_ns() < m->deadline_ns);
+}
+
+bool again_try(struct gate *g, struct worker *w, struct message *m)
+{
+    struct runtime *rt = g->runtime;
+    if (!again_may(g, m))
+        return false;
+    payload_drop(&m->reply);
+    m->once = MESSAGE_ONCE_AGAIN;
+    m->error = MESH_OK;
+    m->pid = 0;
+    m->local = false;
+    atomic_fetch_add_explicit(&m->refs, 1, memory_order_relaxed); /* for who handles it */
+    ticket_open(m);
+    struct route r = {.class = g->class, .id = gate_id(g).id, .message = m};
+    route_prepare(rt, w, &r);
+    if (route_to_id(rt, w, &r) == MESH_OK)
+        return true;
+    bool owed;
+    (void)ticket_close(m, ticket_value(m), &owed);
+    message_unref(rt, w, m);
+    return false;
+}

@@ -1,0 +1,588 @@
+/* Waking processes whose time has come: see agenda.h.
+ *
+ * Worker 0 has an alarm for the next item, or for the next look at the store. Whoever adds something earlier has it set
+ * anew, by a post. */
+#include "durable/agenda.h"
+
+#include <stddef.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/alloc.h"
+#include "base/clock.h"
+#include "base/simulation.h"
+#include "containers/wheel.h"
+#include "runtime/actor.h"
+#include "runtime/classes.h"
+#include "runtime/runtime.h"
+#include "runtime/served.h"
+#include "runtime/sweep.h"
+#include "runtime/task.h"
+#include "runtime/worker.h"
+#include "store/store.h"
+
+enum {
+    AGENDA_ROOM = 64,
+    AGENDA_CHUNK = 64,      /* woken in one step */
+    AGENDA_SOON_MS = 20,    /* shards come many at a time */
+    AGENDA_LATER_MS = 1000, /* for a process that cannot start now */
+    AGENDA_PATIENCE_MS = 3000,
+    AGENDA_RETRY_MS = 500,  /* after a look that has failed */
+    AGENDA_CHECK_MS = 1000, /* between two comparisons of the clocks */
+    AGENDA_STEP_MS = 1000,  /* a smaller step of the wall clock is ignored */
+};
+
+#define AGENDA_MS UINT64_C(1000000)
+
+struct agenda_item {
+    struct timer timer; /* first */
+    struct agenda_item *in_chain;
+    struct class *class;
+    uint64_t hash;
+    size_t id_len;
+    char id[];
+};
+
+struct agenda {
+    struct runtime *runtime; /* constant */
+    struct deadline alarm;   /* worker 0's */
+    struct post nudge;       /* has it set */
+    struct sweep_job job;    /* wakes those that are due */
+    int64_t offset_ms;       /* of the wall clock from the monotonic one, as of its last step; worker 0's */
+
+    struct spin lock; /* all below */
+    struct wheel wheel;
+    struct agenda_item **chains; /* room of them, a power of two */
+    size_t room, count;
+    uint64_t alarm_ns, look_ns; /* UINT64_MAX: never */
+    uint64_t patient_ns; /* until then a look waits while many are woken: it would find them again; 0: none waits */
+    bool nudged, waking, looking;
+    bool wants_posts, seeks_posts;   /* agenda_seek_posts is to run; it runs */
+    uint64_t seek_ns, seek_pause_ms; /* it does not begin before; the pause after its last run */
+};
+
+/* ---- Items; with the lock ---- */
+
+static struct agenda_item **agenda_chain(const struct agenda *a, uint64_t hash)
+{
+    return &a->chains[hash & (a->room - 1)];
+}
+
+static struct agenda_item **agenda_find(const struct agenda *a, const struct class *class, mesh_bytes id, uint64_t hash)
+{
+    struct agenda_item **at = agenda_chain(a, hash);
+    while (*at != NULL && ((*at)->class != class || (*at)->id_len != id.len || memcmp((*at)->id, id.data, id.len) != 0))
+        at = &(*at)->in_chain;
+    return at;
+}
+
+/* Takes chains with more room, and gives the old ones back to be freed. */
+static struct agenda_item **agenda_grow(struct agenda *a, struct agenda_item **chains)
+{
+    struct agenda_item **old = a->chains;
+    const size_t room = a->room;
+    a->chains = chains;
+    a->room = 2 * room;
+    for (size_t i = 0; i < room; i++)
+        for (struct agenda_item *next, *item = old[i]; item != NULL; item = next) {
+            next = item->in_chain;
+            struct agenda_item **chain = agenda_chain(a, item->hash);
+            item->in_chain = *chain;
+            *chain = item;
+        }
+    return old;
+}
+
+static struct agenda_item *agenda_pop(struct agenda *a)
+{
+    struct agenda_item *item = (struct agenda_item *)wheel_pop(&a->wheel);
+    if (item == NULL)
+        return NULL;
+    *agenda_find(a, item->class, (mesh_bytes){item->id, item->id_len}, item->hash) = item->in_chain;
+    a->count--;
+    return item;
+}
+
+/* Whether worker 0 has to be told of something at this time; then the caller does. */
+static bool agenda_is_earlier(struct agenda *a, uint64_t at_ns)
+{
+    const bool earlier = at_ns < a->alarm_ns && !a->nudged;
+    a->nudged = a->nudged || earlier;
+    return earlier;
+}
+
+/* Whether no look is to be now, though it is time. */
+static bool agenda_is_patient(struct agenda *a, uint64_t now_ns)
+{
+    if (!a->waking)
+        return false;
+    if (a->patient_ns == 0)
+        a->patient_ns = now_ns + AGENDA_PATIENCE_MS * AGENDA_MS;
+    return now_ns < a->patient_ns;
+}
+
+/* ---- The wall clock ---- */
+
+/* Sets *offset_ms, unless the thread was interrupted between the two clocks. */
+static void agenda_read_offset(int64_t *offset_ms)
+{
+    const uint64_t before_ms = clock_now_ns() / AGENDA_MS, wall_ms = clock_wall_ms();
+    if (clock_now_ns() / AGENDA_MS - before_ms < AGENDA_STEP_MS / 10)
+        *offset_ms = (int64_t)wall_ms - (int64_t)before_ms;
+}
+
+/* Whether the wall clock has stepped since the last time that this said so. Worker 0. */
+static bool agenda_clock_stepped(struct agenda *a)
+{
+    int64_t offset_ms = a->offset_ms;
+    agenda_read_offset(&offset_ms);
+    const int64_t step_ms = offset_ms - a->offset_ms;
+    if (step_ms > -AGENDA_STEP_MS && step_ms < AGENDA_STEP_MS)
+        return false;
+    a->offset_ms = offset_ms;
+    log_write(&a->runtime->log, MESH_LOG_WARN, "the wall clock has stepped; reminders and keys follow it",
+              log_number("step_ms", step_ms));
+    return true;
+}
+
+/* ---- The alarm ---- */
+
+static void agenda_turn(struct worker *w, struct agenda *a);
+
+static void agenda_rings(struct worker *w, struct deadline *d)
+{
+    agenda_turn(w, (struct agenda *)((char *)d - offsetof(struct agenda, alarm)));
+}
+
+static void agenda_nudged(struct worker *w, struct post *p)
+{
+    struct agenda *a = (struct agenda *)((char *)p - offsetof(struct agenda, nudge));
+    spin_lock(&a->lock);
+    a->nudged = false;
+    spin_unlock(&a->lock);
+    agenda_turn(w, a);
+}
+
+static void agenda_tell(struct agenda *a)
+{
+    worker_post(&a->runtime->workers[0], &a->nudge);
+}
+
+static struct agenda *agenda_create(struct runtime *rt)
+{
+    struct agenda *a = must_calloc(1, sizeof *a);
+    a->runtime = rt;
+    a->alarm.expired = agenda_rings;
+    a->nudge.deliver = agenda_nudged;
+    wheel_init(&a->wheel, clock_now_ns());
+    a->chains = must_calloc(AGENDA_ROOM, sizeof(struct agenda_item *));
+    a->room = AGENDA_ROOM;
+    a->alarm_ns = a->look_ns = UINT64_MAX;
+    a->offset_ms = (int64_t)clock_wall_ms() - (int64_t)(clock_now_ns() / AGENDA_MS);
+    return a;
+}
+
+/* NULL: the node has no store. */
+static struct agenda *agenda_of(struct runtime *rt)
+{
+    /* Acquire: pairs with the exchange, for what is in it. */
+    struct agenda *a = atomic_load_explicit(&rt->agenda, memory_order_acquire), *made;
+    if (a != NULL || rt->durable == NULL)
+        return a;
+    made = agenda_create(rt);
+    if (atomic_compare_exchange_strong_explicit(&rt->agenda, &a, made, memory_order_acq_rel, memory_order_acquire))
+        return made;
+    agenda_free(made);
+    return a;
+}
+
+void agenda_free(struct agenda *a)
+{
+    if (a == NULL)
+        return;
+    for (size_t i = 0; i < a->room; i++)
+        for (struct agenda_item *next, *item = a->chains[i]; item != NULL; item = next) {
+            next = item->in_chain;
+            free(item);
+        }
+    free((void *)a->chains);
+    free(a);
+}
+
+/* ---- Adding ---- */
+
+static struct agenda_item *agenda_make_item(struct runtime *rt, struct class *class, mesh_bytes id)
+{
+    struct agenda_item *item = malloc(sizeof *item + id.len);
+    if (item == NULL)
+        return NULL;
+    *item = (struct agenda_item){.class = class, .hash = siphash13(rt->key, id.data, id.len), .id_len = id.len};
+    memcpy(item->id, id.data, id.len);
+    return item;
+}
+
+/* Puts an item in; one that is there before stays, with the earlier of both times. With the lock. Returns the one that
+ * is of no use. */
+static struct agenda_item *agenda_insert(struct agenda *a, struct agenda_item *item, uint64_t at_ns)
+{
+    struct agenda_item **place = agenda_find(a, item->class, (mesh_bytes){item->id, item->id_len}, item->hash),
+                       *there = *place;
+    if (there != NULL) {
+        if (at_ns < there->timer.deadline_ns)
+            wheel_add(&a->wheel, &there->timer, at_ns);
+        return item;
+    }
+    *place = item;
+    a->count++;
+    wheel_add(&a->wheel, &item->timer, at_ns);
+    return NULL;
+}
+
+static void agenda_put(struct agenda *a, struct class *class, mesh_bytes id, uint64_t at_ns)
+{
+    struct agenda_item *item = agenda_make_item(a->runtime, class, id);
+    if (item == NULL)
+        return; /* the next look at the store finds it */
+    spin_lock(&a->lock);
+    const size_t room = a->count >= a->room ? 2 * a->room : 0;
+    spin_unlock(&a->lock);
+    struct agenda_item **chains = room > 0 ? must_calloc(room, sizeof(struct agenda_item *)) : NULL;
+    spin_lock(&a->lock);
+    if (chains != NULL && 2 * a->room == room)
+        chains = agenda_grow(a, chains);
+    item = agenda_insert(a, item, at_ns);
+    const bool tell = agenda_is_earlier(a, at_ns);
+    spin_unlock(&a->lock);
+    free((void *)chains);
+    free(item);
+    if (tell)
+        agenda_tell(a);
+}
+
+/* The store is asked at this time at the latest. */
+static void agenda_look_by(struct agenda *a, uint64_t at_ns)
+{
+    spin_lock(&a->lock);
+    a->look_ns = at_ns < a->look_ns ? at_ns : a->look_ns;
+    const bool tell = agenda_is_earlier(a, a->look_ns);
+    spin_unlock(&a->lock);
+    if (tell)
+        agenda_tell(a);
+}
+
+void agenda_add(struct runtime *rt, struct class *class, mesh_bytes id, uint64_t at_ms)
+{
+    struct agenda *a = agenda_of(rt);
+    const uint64_t now_ms = clock_wall_ms(), left_ms = at_ms > now_ms ? at_ms - now_ms : 0;
+    if (a == NULL)
+        return;
+    if (left_ms <= AGENDA_AHEAD_MS)
+        agenda_put(a, class, id, clock_now_ns() + left_ms * AGENDA_MS);
+    else if (left_ms < UINT64_MAX / AGENDA_MS / 2)
+        agenda_look_by(a, clock_now_ns() + (left_ms - AGENDA_EVERY_MS) * AGENDA_MS);
+}
+
+void agenda_look(struct runtime *rt)
+{
+    struct agenda *a = agenda_of(rt);
+    if (a == NULL)
+        return;
+    spin_lock(&a->lock);
+    a->wants_posts = true;
+    spin_unlock(&a->lock);
+    agenda_look_by(a, clock_now_ns() + AGENDA_SOON_MS * AGENDA_MS);
+}
+
+void agenda_check_clock(struct runtime *rt)
+{
+    struct agenda *a = atomic_load_explicit(&rt->agenda, memory_order_acquire); /* as in agenda_of */
+    if (a == NULL)
+        return;
+    spin_lock(&a->lock);
+    const bool tell = agenda_is_earlier(a, 0);
+    spin_unlock(&a->lock);
+    if (tell)
+        agenda_tell(a);
+}
+
+/* ---- Waking ---- */
+
+static void agenda_wake(struct runtime *rt, struct class *class, mesh_bytes id)
+{
+    const struct served s = {.class = class, .id = id, .signal = MESSAGE_DUE, .permit = 1};
+    const int rc = served_send(rt, NULL, &s);
+    if (rc != MESH_OK && rc != MESH_EMOVED && rc != MESH_ESTOPPING)
+        agenda_add(rt, class, id, clock_wall_ms() + AGENDA_LATER_MS);
+}
+
+static bool agenda_step(struct runtime *rt, struct worker *w, struct sweep_job *job)
+{
+    struct agenda *a = (struct agenda *)((char *)job - offsetof(struct agenda, job));
+    (void)w;
+    for (int i = 0; i < AGENDA_CHUNK; i++) {
+        const uint64_t now_ns = clock_now_ns();
+        spin_lock(&a->lock);
+        struct agenda_item *item = agenda_pop(a);
+        if (item == NULL) {
+            wheel_advance_exactly(&a->wheel, now_ns);
+            item = agenda_pop(a);
+        }
+        a->waking = item != NULL;
+        const bool tell = item == NULL && !a->nudged; /* the alarm was not set for others meanwhile */
+        a->nudged = a->nudged || tell;
+        spin_unlock(&a->lock);
+        if (tell)
+            agenda_tell(a);
+        if (item == NULL)
+            return true;
+        agenda_wake(rt, item->class, (mesh_bytes){item->id, item->id_len});
+        free(item);
+    }
+    return false;
+}
+
+/* ---- Asking the store ---- */
+
+struct agenda_question {
+    struct agenda *agenda;
+    struct capability *capability;
+    struct store_due last; /* that was heard, with its bytes in `names` */
+    uint32_t heard;
+    bool at_once;      /* the times in the store do not count */
+    uint64_t later_ms; /* when something is due that is not near yet; 0: nothing */
+    mesh_buf names;
+};
+
+static void agenda_keep_last(struct agenda_question *q, const struct store_due *due)
+{
+    mesh_buf_clear(&q->names);
+    if (mesh_buf_append(&q->names, due->of.module.data, due->of.module.len) != MESH_OK ||
+        mesh_buf_append(&q->names, due->of.id.data, due->of.id.len) != MESH_OK)
+        return; /* then it is heard again */
+    q->last = (struct store_due){.of = {mesh_str(q->capability->name),
+                                        {q->names.data, due->of.module.len},
+                                        {q->names.data + due->of.module.len, due->of.id.len}},
+                                 .due_ms = due->due_ms};
+}
+
+static void agenda_hear(void *context, const struct store_due *due)
+{
+    struct agenda_question *q = context;
+    struct runtime *rt = q->agenda->runtime;
+    char module[MESH_NAME_SIZE];
+    struct class *class;
+    q->heard++;
+    agenda_keep_last(q, due);
+    if (due->of.module.len >= sizeof module)
+        return;
+    memcpy(module, due->of.module.data, due->of.module.len);
+    module[due->of.module.len] = '\0';
+    if (runtime_class_here(rt, module, q->capability->name, &class) == MESH_OK && class->durable)
+        agenda_add(rt, class, due->of.id, q->at_once ? 0 : due->due_ms);
+}
+
+static void agenda_hear_later(void *context, const struct store_due *due)
+{
+    struct agenda_question *q = context;
+    q->later_ms = q->later_ms == 0 || due->due_ms < q->later_ms ? due->due_ms : q->later_ms;
+}
+
+/* The shards of a capability that this node holds, as the store counts them. False: none. */
+static bool agenda_shards(const struct capability *cap, uint64_t held[STORE_SHARD_WORDS])
+{
+    const uint32_t count = cap->shards > STORE_SHARDS ? cap->shards : STORE_SHARDS;
+    const bool same = count % cap->shards == 0 && count % STORE_SHARDS == 0; /* else any may be meant */
+    bool any = false;
+    memset(held, 0, STORE_SHARD_WORDS * sizeof *held);
+    for (uint32_t i = 0; i < count; i++) {
+        struct row *row = &cap->rows[i % cap->shards];
+        spin_lock(&row->lock);
+        const bool is = row->held;
+        spin_unlock(&row->lock);
+        held[i % STORE_SHARDS / 64] |= (uint64_t)is << i % 64;
+        any = any || is;
+    }
+    if (any && !same)
+        memset(held, 0xff, STORE_SHARD_WORDS * sizeof *held);
+    return any;
+}
+
+static bool agenda_puts_off(struct agenda *a)
+{
+    spin_lock(&a->lock);
+    const bool puts_off = agenda_is_patient(a, clock_now_ns());
+    spin_unlock(&a->lock);
+    return puts_off;
+}
+
+/* The capability after cap (NULL: the first) that may have durable processes, or NULL. */
+static struct capability *agenda_next_capability(struct runtime *rt, struct capability *cap)
+{
+    pthread_mutex_lock(&rt->lock);
+    cap = cap != NULL ? cap->next : rt->capabilities;
+    while (cap != NULL && cap->supervised)
+        cap = cap->next;
+    pthread_mutex_unlock(&rt->lock);
+    return cap;
+}
+
+/* One look at the store, over all capabilities. */
+struct agenda_outlook {
+    uint64_t until_ms; /* work that is due by then is scheduled */
+    uint64_t next_ms;  /* the earliest time of any other work; UINT64_MAX: there is none */
+    bool put_off;      /* the look was cut short, since many are being woken */
+    bool failed;
+};
+
+/* Schedules the work of a capability that is due soon. */
+static void agenda_ask(struct agenda *a, struct capability *cap, struct agenda_outlook *o)
+{
+    struct store *store = a->runtime->durable;
+    struct agenda_question q = {.agenda = a, .capability = cap};
+    uint64_t held[STORE_SHARD_WORDS];
+    const mesh_bytes name = mesh_str(cap->name);
+    if (!agenda_shards(cap, held))
+        return;
+    mesh_buf_init(&q.names);
+    int rc;
+    do {
+        q.heard = 0;
+        rc = store_list_due(store, name, held, o->until_ms, q.last.due_ms != 0 ? &q.last : NULL, agenda_hear, &q);
+        o->put_off = rc == MESH_OK && q.heard == STORE_DUE_MAX && agenda_puts_off(a);
+    } while (rc == MESH_OK && q.heard == STORE_DUE_MAX && !o->put_off);
+    if (q.last.due_ms != 0 || store_is_shared(store))
+        q.later_ms = o->until_ms; /* a listed process hides its later rows, and other nodes may add some */
+    else if (rc == MESH_OK)
+        rc = store_list_due(store, name, held, INT64_MAX, NULL, agenda_hear_later, &q);
+    mesh_buf_fini(&q.names);
+    o->failed = o->failed || rc != MESH_OK;
+    if (q.later_ms != 0 && q.later_ms < o->next_ms)
+        o->next_ms = q.later_ms;
+}
+
+/* When the store is to be asked again, after a look that began at began_ms. UINT64_MAX: there is no need. */
+static uint64_t agenda_next_look_ns(const struct agenda_outlook *o, uint64_t began_ms)
+{
+    const uint64_t now_ns = clock_now_ns();
+    if (o->put_off || o->next_ms <= began_ms + AGENDA_EVERY_MS)
+        return now_ns; /* agenda_turn waits until there is time for it */
+    if (o->failed)
+        return now_ns + AGENDA_RETRY_MS * AGENDA_MS;
+    const uint64_t left_ms = o->next_ms - began_ms - AGENDA_EVERY_MS;
+    return left_ms < UINT64_MAX / AGENDA_MS / 2 ? now_ns + left_ms * AGENDA_MS : UINT64_MAX;
+}
+
+/* Wakes the senders of posts that an older version has saved under the time of its clock. */
+static int agenda_ask_for_posts(struct agenda *a, struct capability *cap)
+{
+    struct agenda_question q = {.agenda = a, .capability = cap, .at_once = true};
+    uint64_t held[STORE_SHARD_WORDS];
+    if (!agenda_shards(cap, held))
+        return MESH_OK;
+    mesh_buf_init(&q.names);
+    int rc;
+    do {
+        q.heard = 0;
+        rc = store_list_dated_posts(a->runtime->durable, mesh_str(cap->name), held, q.last.due_ms != 0 ? &q.last : NULL,
+                                    agenda_hear, &q);
+    } while (rc == MESH_OK && q.heard == STORE_DUE_MAX &&
+             !atomic_load_explicit(&a->runtime->stopping, memory_order_relaxed));
+    mesh_buf_fini(&q.names);
+    return rc;
+}
+
+/* Does that for all capabilities, if shards have come since it was last done. It is slow in a large store, so looks do
+ * not wait for it. If it keeps failing, as under a statement timeout, the pauses double up to AGENDA_EVERY_MS. */
+static void agenda_seek_posts(struct agenda *a)
+{
+    spin_lock(&a->lock);
+    const uint64_t seek_ns = a->seek_ns;
+    const bool due = a->wants_posts && !a->seeks_posts, seeks = due && clock_now_ns() >= seek_ns;
+    a->seeks_posts = a->seeks_posts || seeks;
+    a->wants_posts = a->wants_posts && !seeks;
+    spin_unlock(&a->lock);
+    if (due && !seeks)
+        agenda_look_by(a, seek_ns);
+    if (!seeks)
+        return;
+    int rc = MESH_OK;
+    for (struct capability *cap = NULL; rc == MESH_OK && (cap = agenda_next_capability(a->runtime, cap)) != NULL;)
+        rc = agenda_ask_for_posts(a, cap);
+    spin_lock(&a->lock);
+    a->seeks_posts = false;
+    const bool again = a->wants_posts = a->wants_posts || rc != MESH_OK;
+    const uint64_t longer_ms = a->seek_pause_ms != 0 ? 2 * a->seek_pause_ms : AGENDA_RETRY_MS;
+    a->seek_pause_ms = rc == MESH_OK ? 0 : longer_ms < AGENDA_EVERY_MS ? longer_ms : AGENDA_EVERY_MS;
+    a->seek_ns = clock_now_ns() + a->seek_pause_ms * AGENDA_MS;
+    spin_unlock(&a->lock);
+    if (again)
+        agenda_look_by(a, clock_now_ns() + AGENDA_RETRY_MS * AGENDA_MS);
+}
+
+static void agenda_ask_all(void *arg)
+{
+    struct agenda *a = arg;
+    const uint64_t now_ms = clock_wall_ms();
+    struct agenda_outlook o = {.until_ms = now_ms + AGENDA_AHEAD_MS, .next_ms = UINT64_MAX};
+    for (struct capability *cap = NULL; !o.put_off && (cap = agenda_next_capability(a->runtime, cap)) != NULL;)
+        agenda_ask(a, cap, &o);
+    spin_lock(&a->lock);
+    a->looking = false;
+    if (!o.put_off)
+        a->patient_ns = 0;
+    spin_unlock(&a->lock);
+    agenda_look_by(a, agenda_next_look_ns(&o, now_ms));
+    if (!o.put_off && !o.failed)
+        agenda_seek_posts(a);
+}
+
+static int agenda_ask_as_task(mesh_node *node, void *arg)
+{
+    struct agenda *a = arg;
+    (void)node;
+    return task_blocking(a->runtime, agenda_ask_all, a);
+}
+
+/* Has the store asked, unless the node stops. The task is counted before that is looked at, and who stops the node
+ * looks in the other order: so none begins after it has waited for all. */
+static void agenda_begin_look(struct worker *w, struct agenda *a)
+{
+    struct runtime *rt = w->runtime;
+    atomic_fetch_add_explicit(&rt->tasks, 1, memory_order_seq_cst);
+    if (!atomic_load_explicit(&rt->stopping, memory_order_seq_cst))
+        task_start_on(rt, w, agenda_ask_as_task, a);
+    atomic_fetch_sub_explicit(&rt->tasks, 1, memory_order_release);
+}
+
+/* Does what there is to do now, and sets the alarm for the next. */
+static void agenda_turn(struct worker *w, struct agenda *a)
+{
+    const uint64_t now_ns = worker_clock(w);
+    const bool stepped = agenda_clock_stepped(a);
+    spin_lock(&a->lock);
+    if (stepped)
+        a->look_ns = now_ns;
+    wheel_advance_exactly(&a->wheel, now_ns);
+    uint64_t item_ns = a->waking ? UINT64_MAX : wheel_first_ns(&a->wheel);
+    const bool wake = item_ns <= now_ns, time_to_look = !a->looking && a->look_ns <= now_ns;
+    a->waking = a->waking || wake;
+    const bool later = time_to_look && agenda_is_patient(a, now_ns), look = time_to_look && !later;
+    a->looking = a->looking || look;
+    if (wake)
+        item_ns = UINT64_MAX; /* agenda_step has the alarm set again */
+    if (look)
+        a->look_ns = UINT64_MAX;
+    const uint64_t look_ns = a->looking ? UINT64_MAX : later ? a->patient_ns : a->look_ns;
+    const uint64_t next_ns = a->alarm_ns = item_ns < look_ns ? item_ns : look_ns;
+    spin_unlock(&a->lock);
+    wheel_remove(&w->deadlines, &a->alarm.timer);
+    const uint64_t check_ns = simulation_here() == NULL ? now_ns + AGENDA_CHECK_MS * AGENDA_MS : UINT64_MAX;
+    if (next_ns != UINT64_MAX)
+        wheel_add(&w->deadlines, &a->alarm.timer, next_ns < check_ns ? next_ns : check_ns);
+    if (wake) {
+        a->job = (struct sweep_job){.step = agenda_step};
+        sweep_start(w->runtime, &a->job);
+    }
+    if (look)
+        agenda_begin_look(w, a);
+}

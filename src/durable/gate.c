@@ -1,0 +1,602 @@
+/* What waits for a save, and the one save of a process that is under way: see gate.h.
+ *
+ * A save ends on the store's thread (gate_saved), which begins the next one, and has a worker of the process let out
+ * what may leave: one post for all of it. */
+#include "durable/gate.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include "base/alloc.h"
+#include "base/clock.h"
+#include "base/path.h"
+#include "durable/again.h"
+#include "durable/keys.h"
+#include "durable/posts.h"
+#include "durable/rows.h"
+#include "placement/phash2.h"
+#include "runtime/actor.h"
+#include "runtime/coroutine.h"
+#include "runtime/runtime.h"
+#include "runtime/ticket.h"
+#include "runtime/worker.h"
+
+/* Which state it is. A key of the node's own enters: nobody can choose two that look the same. */
+static uint64_t gate_hash(const struct gate *g, mesh_bytes state)
+{
+    return siphash13(g->runtime->key, state.data, state.len) | 1;
+}
+
+/* ---- Lists ---- */
+
+static void gate_list_init(struct gate_list *list)
+{
+    *list = (struct gate_list){.last = &list->first};
+}
+
+static void gate_append(struct gate_list *list, struct post *p, size_t bytes)
+{
+    p->next = NULL;
+    *list->last = p;
+    list->last = &p->next;
+    list->bytes += bytes;
+}
+
+/* Moves all of `from` behind `to`. */
+static void gate_move(struct gate_list *to, struct gate_list *from)
+{
+    if (from->first == NULL)
+        return;
+    *to->last = from->first;
+    to->last = from->last;
+    to->bytes += from->bytes;
+    gate_list_init(from);
+}
+
+static size_t gate_answer_bytes(const struct message *m)
+{
+    return sizeof *m + m->body.len + m->reply.len;
+}
+
+/* ---- How much waits ----
+ *
+ * Counted from when a step has ended until what it gave out leaves. A read of a state that is saved is never counted.
+ * Relaxed: a number and nothing else. */
+
+enum { GATE_UNSAVED_MAX = 1 << 30 };
+
+bool gate_is_full(const struct runtime *rt)
+{
+    const int64_t most = rt->unsaved_max != 0 ? rt->unsaved_max : GATE_UNSAVED_MAX;
+    return atomic_load_explicit(&rt->unsaved, memory_order_relaxed) >= most;
+}
+
+static void gate_count_unsaved(struct gate *g, int64_t bytes)
+{
+    if (bytes != 0)
+        atomic_fetch_add_explicit(&g->runtime->unsaved, bytes, memory_order_relaxed);
+}
+
+/* ---- Leaving ---- */
+
+static void gate_answer_leaves(struct worker *w, struct post *p)
+{
+    struct message *m = message_of_post(p);
+    ticket_deliver(m->runtime, w, m);
+}
+
+static void gate_held_leaves(struct worker *w, struct post *p)
+{
+    struct held *h = (struct held *)p;
+    h->leave(w, h, MESH_OK);
+}
+
+/* An answer that was given for nothing: its caller gets this instead. */
+static void gate_spoil(struct message *m, int error)
+{
+    payload_drop(&m->reply);
+    m->error = error;
+}
+
+/* The error for a call whose answer is void, since a save has ended with `refused`. */
+static int gate_error_for(const struct message *m, int refused, uint64_t acted)
+{
+    return refused == MESH_ENOTSAVED && again_is_harmless(m, acted) ? MESH_ENOTSAVED : MESH_ELOST;
+}
+
+/* Discards the output of steps that will never be saved. refused MESH_OK: the answers have their errors already. */
+static void gate_let_fail(struct gate *g, struct worker *w, struct gate_list *list, int refused, uint64_t acted)
+{
+    struct post *next;
+    for (struct post *p = list->first; p != NULL; p = next) {
+        next = p->next;
+        if (p->deliver == gate_answer_leaves) {
+            struct message *m = message_of_post(p);
+            const int error = refused != MESH_OK ? gate_error_for(m, refused, acted) : MESH_OK;
+            if (error == MESH_ENOTSAVED && w != NULL && again_try(g, w, m))
+                continue;
+            if (error != MESH_OK)
+                gate_spoil(m, error);
+            p->deliver(w, p);
+        } else {
+            struct held *h = (struct held *)p;
+            h->leave(w, h, MESH_ENOTSAVED);
+        }
+    }
+    gate_list_init(list);
+}
+
+static void gate_let_out(struct worker *w, struct gate_list *list)
+{
+    struct post *next;
+    for (struct post *p = list->first; p != NULL; p = next) {
+        next = p->next;
+        p->deliver(w, p);
+    }
+    gate_list_init(list);
+}
+
+/* Lets out what may leave, and what comes meanwhile behind it. by_post: there is no other post under way then. */
+static void gate_let_all_out(struct gate *g, struct worker *w, bool by_post)
+{
+    struct gate_list ready, failed;
+    gate_list_init(&ready);
+    gate_list_init(&failed);
+    for (;;) {
+        spin_lock(&g->lock);
+        gate_move(&ready, &g->ready);
+        gate_move(&failed, &g->failed);
+        const int refused = g->refused;
+        const uint64_t acted = g->acted;
+        const bool done = ready.first == NULL && failed.first == NULL;
+        if (by_post && done)
+            g->posted = false;
+        spin_unlock(&g->lock);
+        if (done)
+            return;
+        gate_count_unsaved(g, -(int64_t)(ready.bytes + failed.bytes));
+        gate_let_out(w, &ready);
+        gate_let_fail(g, w, &failed, refused, acted);
+    }
+}
+
+/* The post has a share in the gate. */
+static void gate_opens(struct worker *w, struct post *p)
+{
+    struct gate *g = (struct gate *)((char *)p - offsetof(struct gate, post));
+    path_fetch_lines(g, 5);
+    gate_let_all_out(g, w, true);
+    gate_release(g);
+}
+
+/* ---- Saving ---- */
+
+static void gate_saved(struct store_save *save, int outcome);
+
+/* Copies a state; data NULL: there is none to save. NULL: there is no memory. */
+static struct gate_saving *gate_make_saving(struct gate *g, mesh_bytes state)
+{
+    struct gate_saving *s = malloc(sizeof *s + state.len);
+    if (s == NULL)
+        return NULL;
+    *s = (struct gate_saving){.gate = g, .save = {.touches = g, .done = gate_saved}, .row.part = STORE_STATE};
+    if (state.data != NULL) {
+        memcpy(s->bytes, state.data, state.len);
+        s->row.value = (mesh_bytes){s->bytes, state.len};
+    }
+    return s;
+}
+
+/* What waits is on its way from here on; then gate_put is to be called, without the lock. Lock held. */
+static void gate_start_save(struct gate *g)
+{
+    struct gate_saving *s = g->saving = g->waiting;
+    g->waiting = NULL;
+    gate_move(&g->sent, &g->next);
+    if (g->rows != NULL)
+        rows_begin_save(g->rows);
+    s->save.of = gate_id(g);
+    s->save.shard = g->shard;
+    s->save.follows = g->last;
+    if (g->changes)
+        g->last = g->forgets ? (struct store_version){0} : g->version;
+    s->save.version = g->last;
+    s->save.rows = g->rows != NULL && !g->forgets ? NULL : &s->row; /* gate_put has the others listed */
+    /* Without a row it only asks whether that is the newest, or all goes. */
+    s->save.row_count = g->changes && !g->forgets && (s->row.value.data != NULL || g->empties);
+    s->row.due_ms = clock_wall_ms(); /* when it was saved */
+    g->changes = false;
+    gate_hold(g);
+}
+
+static void gate_put(struct gate *g)
+{
+    struct store_save *save = &g->saving->save;
+    if (save->rows == NULL)
+        save->rows = rows_list(g->rows, save->row_count > 0 ? &g->saving->row : NULL, &save->row_count);
+    store_put(g->runtime->durable, save);
+}
+
+/* On the store's thread. */
+static void gate_saved(struct store_save *save, int outcome)
+{
+    struct gate_saving *s = (struct gate_saving *)((char *)save - offsetof(struct gate_saving, save)), *lost = NULL;
+    struct gate *g = s->gate;
+    struct runtime *rt = g->runtime;
+    if (save->rows != &s->row)
+        rows_end_save(g->rows);
+    spin_lock(&g->lock);
+    g->saving = NULL;
+    if (outcome == MESH_OK) {
+        gate_move(&g->ready, &g->sent);
+    } else {
+        g->refused = outcome;
+        gate_move(&g->failed, &g->sent);
+        gate_move(&g->failed, &g->next);
+        lost = g->waiting;
+        g->waiting = NULL;
+    }
+    const bool again = g->waiting != NULL, post = !g->posted && (g->ready.first != NULL || g->failed.first != NULL);
+    if (again)
+        gate_start_save(g);
+    g->posted = g->posted || post;
+    struct worker *w = &rt->workers[g->worker];
+    spin_unlock(&g->lock);
+    free(s);
+    free(lost);
+    if (again)
+        gate_put(g);
+    if (post)
+        worker_post(w, &g->post); /* with the share of the save */
+    else
+        gate_release(g);
+}
+
+/* Where something goes that is to leave after all that waits now; NULL: nothing does. Lock held. */
+static struct gate_list *gate_behind_all(struct gate *g)
+{
+    return g->waiting != NULL ? &g->next : g->saving != NULL ? &g->sent : g->posted ? &g->ready : NULL;
+}
+
+/* s is to be saved next, with all that waits already. newer: its state counts, and not what may wait. Returns the one
+ * of the two that is not needed, or NULL. Lock held. */
+static struct gate_saving *gate_let_wait(struct gate *g, struct gate_saving *s, bool newer)
+{
+    struct gate_saving *older = g->waiting;
+    if (older != NULL && !newer)
+        return s;
+    g->waiting = s;
+    return older;
+}
+
+/* The step that runs has changed something: s has what it has come to, or no state if that is as before. Lock held.
+ * Returns as gate_let_wait. */
+static struct gate_saving *gate_take_step(struct gate *g, struct gate_saving *s, uint64_t hash, bool forgets)
+{
+    const bool newer = s->row.value.data != NULL || forgets;
+    if (newer) {
+        g->hash = hash;
+        g->forgets = forgets && rows_are_none(g->rows);
+        g->empties = forgets && !g->forgets;
+    }
+    if (g->rows != NULL)
+        rows_end_step(g->rows);
+    g->version.count++;
+    g->changes = true;
+    return gate_let_wait(g, s, newer);
+}
+
+/* Whether a read-only step needs a version check. A call needs one also if its reply is deferred, since another thread
+ * may reply with what this step has read. Lock held. */
+static bool gate_must_ask(const struct gate *g)
+{
+    return (g->open.first != NULL || g->called) && store_is_shared(g->runtime->durable);
+}
+
+int gate_save(struct gate *g, struct worker *w, const struct gate_step *step)
+{
+    struct gate_list now;
+    gate_list_init(&now);
+    const uint64_t hash = step->state.data != NULL && !step->forgets ? gate_hash(g, step->state) : 0;
+    const bool differs = hash != 0 && hash != g->hash;
+    const bool changes = differs || step->forgets || rows_are_changed(g->rows);
+    struct gate_saving *s = NULL; /* made without the lock, also if it will not be needed */
+    if (changes || store_is_shared(g->runtime->durable)) {
+        s = gate_make_saving(g, differs ? step->state : (mesh_bytes){0});
+        if (s == NULL)
+            return MESH_ENOMEM;
+    }
+    spin_lock(&g->lock);
+    const int refused = g->refused;
+    const uint64_t acted = g->acted;
+    if (refused == MESH_OK && changes)
+        s = gate_take_step(g, s, hash, step->forgets);
+    else if (refused == MESH_OK && gate_must_ask(g))
+        s = gate_let_wait(g, s, false);
+    struct gate_list *behind = refused == MESH_OK ? gate_behind_all(g) : NULL;
+    if (behind != NULL)
+        gate_count_unsaved(g, (int64_t)g->open.bytes);
+    gate_move(behind != NULL ? behind : &now, &g->open);
+    const bool start = g->waiting != NULL && g->saving == NULL;
+    if (start)
+        gate_start_save(g);
+    g->running = step->again;
+    spin_unlock(&g->lock);
+    free(s);
+    if (start)
+        gate_put(g);
+    if (refused != MESH_OK)
+        gate_let_fail(g, w, &now, refused, acted);
+    else
+        gate_let_out(w, &now);
+    return MESH_OK;
+}
+
+void gate_undo(struct gate *g, int error, mesh_term reason)
+{
+    spin_lock(&g->lock);
+    for (struct post *p = g->open.first; p != NULL; p = p->next)
+        if (p->deliver == gate_answer_leaves) {
+            struct message *m = message_of_post(p);
+            gate_spoil(m, error);
+            (void)payload_set(&m->reply, m->inline_reply, reason); /* without memory it is nil */
+        }
+    g->running = false;
+    spin_unlock(&g->lock);
+}
+
+void gate_tell_undone(struct gate *g, struct worker *w)
+{
+    struct gate_list undone;
+    gate_list_init(&undone);
+    spin_lock(&g->lock);
+    gate_move(&undone, &g->open);
+    spin_unlock(&g->lock);
+    gate_let_fail(g, w, &undone, MESH_OK, 0);
+}
+
+/* ---- Steps ---- */
+
+int gate_begin(struct gate *g, struct worker *w)
+{
+    path_fetch_lines(g, 6);
+    g->whole = g->reminds = g->called = false;
+    spin_lock(&g->lock);
+    int refused = g->refused;
+    if (refused == MESH_OK) {
+        g->running = true;
+        g->step++;
+        g->worker = w->index;
+    }
+    spin_unlock(&g->lock);
+    return refused;
+}
+
+void gate_note_call(struct gate *g, struct message *m)
+{
+    gate_hold(g);
+    g->called = true;
+    m->gated = true;
+    m->gate = g;
+    m->gate_step = g->step; /* written by whoever has the run right */
+}
+
+void gate_answer(struct runtime *rt, struct worker *w, struct message *m)
+{
+    struct gate *g = m->gate;
+    const struct seat *seat = seat_current();
+    const bool own = seat != NULL && seat->running != NULL && seat->running->gate == g;
+    m->gated = false;
+    m->post.deliver = gate_answer_leaves;
+    spin_lock(&g->lock);
+    const bool under_key = m->once == MESSAGE_ONCE_OWED && m->error == MESH_OK;
+    if (under_key || !g->running || m->gate_step != g->step)
+        m->gate_step = 0; /* deferred: the step that has handled it may be saved */
+    if (under_key && !own) {
+        spin_unlock(&g->lock);
+        keys_send(rt, w, m);
+        gate_release(g);
+        return;
+    }
+    /* One that was owed since an earlier step waits for what that has changed, and not for the handler that runs. */
+    const int refused = g->refused;
+    struct gate_list *behind = refused == MESH_OK ? gate_behind_all(g) : NULL;
+    struct gate_list *list = g->running && (own || m->gate_step != 0) ? &g->open : behind;
+    if (list != NULL)
+        gate_append(list, &m->post, gate_answer_bytes(m));
+    if (list != NULL && list != &g->open)
+        gate_count_unsaved(g, (int64_t)gate_answer_bytes(m));
+    spin_unlock(&g->lock);
+    if (list == NULL) {
+        if (refused != MESH_OK)
+            gate_spoil(m, MESH_ELOST);
+        ticket_deliver(rt, w, m);
+    }
+    if (under_key)
+        keys_answered(g, w, m);
+    gate_release(g);
+}
+
+bool gate_has_answer(struct gate *g, struct message *m)
+{
+    spin_lock(&g->lock);
+    const struct post *p = g->open.first;
+    while (p != NULL && p != &m->post)
+        p = p->next;
+    if (p == NULL)
+        m->once = MESSAGE_ONCE_OWED;
+    spin_unlock(&g->lock);
+    return p != NULL;
+}
+
+void gate_take_answer(struct gate *g, struct message *m)
+{
+    spin_lock(&g->lock);
+    gate_append(&g->open, &m->post, gate_answer_bytes(m));
+    spin_unlock(&g->lock);
+}
+
+void gate_give(struct gate *g, struct held *h, size_t bytes)
+{
+    h->post.deliver = gate_held_leaves;
+    spin_lock(&g->lock);
+    gate_append(&g->open, &h->post, bytes);
+    spin_unlock(&g->lock);
+}
+
+bool gate_has_given(struct gate *g)
+{
+    spin_lock(&g->lock);
+    bool given = g->open.first != NULL;
+    spin_unlock(&g->lock);
+    return given;
+}
+
+bool gate_is_busy(struct gate *g)
+{
+    spin_lock(&g->lock);
+    bool busy = g->saving != NULL || g->posted;
+    spin_unlock(&g->lock);
+    return busy;
+}
+
+/* ---- Waiting ---- */
+
+struct gate_waiter {
+    struct held held; /* first */
+    struct coroutine *coroutine;
+    struct worker *home;
+};
+
+static void gate_waiter_posted(struct worker *w, struct post *p)
+{
+    coroutine_resume(w, ((struct gate_waiter *)p)->coroutine, MESH_OK);
+}
+
+static void gate_waiter_leaves(struct worker *w, struct held *h, int outcome)
+{
+    struct gate_waiter *waiter = (struct gate_waiter *)h;
+    (void)outcome;
+    if (waiter->home == w) {
+        coroutine_resume(w, waiter->coroutine, MESH_OK);
+        return;
+    }
+    h->post.deliver = gate_waiter_posted;
+    worker_post(waiter->home, &h->post);
+}
+
+/* There is no other coroutine for the worker to go on with: its thread waits, and is replaced if that takes long. */
+static void gate_wait_in_thread(struct gate *g, struct worker *w, struct coroutine *c)
+{
+    const struct timespec moment = {.tv_nsec = 1000000};
+    for (;;) {
+        spin_lock(&g->lock);
+        const bool saving = g->saving != NULL;
+        spin_unlock(&g->lock);
+        if (!saving)
+            break;
+        user_begin(w);
+        nanosleep(&moment, NULL);
+        (void)user_end(c);
+    }
+    gate_let_all_out(g, w, false);
+}
+
+void gate_wait(struct gate *g, struct worker *w, struct coroutine *c)
+{
+    struct gate_waiter waiter = {.coroutine = c, .home = w};
+    waiter.held.leave = gate_waiter_leaves;
+    waiter.held.post.deliver = gate_held_leaves;
+    if (!gate_is_busy(g))
+        return;
+    if (!coroutine_reserve(w)) {
+        gate_wait_in_thread(g, w, c);
+        return;
+    }
+    spin_lock(&g->lock);
+    struct gate_list *list = gate_behind_all(g);
+    if (list != NULL)
+        gate_append(list, &waiter.held.post, 0);
+    spin_unlock(&g->lock);
+    if (list == NULL)
+        return;
+    coroutine_set_deadline(w, c, 0);
+    coroutine_suspend(w, c, WAIT_BLOCKING);
+}
+
+/* ---- Life ---- */
+
+/* The key is random, and no other program's: so is what it makes of a count. */
+static uint64_t gate_make_life(const struct runtime *rt)
+{
+    static _Atomic uint64_t lives; /* relaxed: a count and nothing else */
+    const uint64_t number = atomic_fetch_add_explicit(&lives, 1, memory_order_relaxed);
+    return siphash13(rt->key, &number, sizeof number);
+}
+
+int gate_create(struct runtime *rt, const mesh_store_key *key, struct gate **gate)
+{
+    const size_t capability = strlen(key->capability), module = strlen(key->module);
+    struct gate *g = calloc(1, sizeof *g + capability + module + key->id.len);
+    if (g == NULL)
+        return MESH_ENOMEM;
+    memcpy(g->names, key->capability, capability);
+    memcpy(g->names + capability, key->module, module);
+    memcpy(g->names + capability + module, key->id.data, key->id.len);
+    g->refs = 1;
+    g->runtime = rt;
+    g->since_ms = clock_wall_ms();
+    gate_list_init(&g->open);
+    gate_list_init(&g->next);
+    gate_list_init(&g->sent);
+    gate_list_init(&g->ready);
+    gate_list_init(&g->failed);
+    g->post.deliver = gate_opens;
+    g->version.life = gate_make_life(rt);
+    g->capability_len = (uint8_t)capability;
+    g->module_len = (uint8_t)module;
+    g->id_len = (uint16_t)key->id.len;
+    g->shard = (uint16_t)(phash2_binary(key->id) % STORE_SHARDS);
+    *gate = g;
+    return MESH_OK;
+}
+
+struct store_id gate_id(const struct gate *g)
+{
+    const char *module = g->names + g->capability_len, *id = module + g->module_len;
+    return (struct store_id){{g->names, g->capability_len}, {module, g->module_len}, {id, g->id_len}};
+}
+
+struct rows *gate_rows(struct gate *g)
+{
+    if (g->rows != NULL)
+        return g->rows;
+    struct rows *rows = rows_create(g->runtime->key);
+    spin_lock(&g->lock);
+    g->rows = rows;
+    spin_unlock(&g->lock);
+    return rows;
+}
+
+void gate_loaded(struct gate *g, struct store_version version, mesh_bytes state)
+{
+    g->last = version;
+    g->version.count = version.count;
+    g->hash = state.data != NULL ? gate_hash(g, state) : 0;
+}
+
+void gate_hold(struct gate *g)
+{
+    atomic_fetch_add_explicit(&g->refs, 1, memory_order_relaxed);
+}
+
+void gate_release(struct gate *g)
+{
+    if (atomic_fetch_sub_explicit(&g->refs, 1, memory_order_acq_rel) > 1)
+        return;
+    rows_free(g->rows);
+    posts_free(g->posts);
+    keys_free(g->keys);
+    free(g);
+}

@@ -1,0 +1,445 @@
+/* Sending posts: see posts.h. What a receiver does with them is in posts_receive.c.
+ *
+ * A post is a row: {Capability, Module, Id, Crashes, Payload, InitArg}, under its number; one that is part of a trace
+ * has the bytes of its mesh_trace as a seventh element. In memory there is an item for each, in the lane of its
+ * receiver, the lowest number first; only the first of a lane is under way. A lane that cannot go on pauses, longer
+ * each time. */
+#include "durable/posts.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/alloc.h"
+#include "base/clock.h"
+#include "durable/held.h"
+#include "durable/posts_lanes.h"
+#include "durable/posts_marks.h"
+#include "durable/rows.h"
+#include "runtime/actor.h"
+#include "runtime/classes.h"
+#include "runtime/coroutine.h"
+#include "runtime/process.h"
+#include "runtime/process_life.h"
+#include "runtime/runtime.h"
+#include "runtime/served.h"
+#include "runtime/signals.h"
+#include "runtime/timers.h"
+#include "runtime/tracing.h"
+#include "runtime/worker.h"
+#include "trace/traceparent.h"
+
+enum {
+    POSTS_SENT_MAX = 256,      /* of one process, to as many receivers */
+    POSTS_DOUBLINGS = 9,       /* of the first pause */
+    POSTS_DOUBLINGS_SHORT = 6, /* while the store may be the cause, so that posts resume soon after it */
+};
+
+#define POSTS_ANSWER_NS UINT64_C(30000000000) /* after which a post is sent again */
+#define POSTS_PAUSE_NS UINT64_C(10000000)
+
+/* What a MESSAGE_POSTS says: its `from`. `ref` is the number of a post, or of a step. */
+enum posts_news {
+    POSTS_AGAIN, /* a pause is over. 0, as timers_signal_at has it */
+    POSTS_SAVED,
+    POSTS_REFUSED, /* the receiver will never take it */
+    POSTS_NEWS_END,
+};
+#define POSTS_ANSWERED ((uint64_t)POSTS_NEWS_END) /* + the error */
+
+/* ---- Rows ---- */
+
+struct posts_view {
+    mesh_bytes capability, module, id;
+    uint32_t crashes;
+    mesh_term payload, init_arg; /* init_arg: nil if there is none */
+    const mesh_trace *trace;     /* NULL: none */
+};
+
+static int posts_read(const struct store_row *row, struct posts_view *v)
+{
+    const mesh_term term = {.data = row->value.data, .len = row->value.len};
+    mesh_bytes trace = {NULL, 0};
+    int rc = mesh_match(term, "{~b, ~b, ~b, ~u, ~t, ~t}", &v->capability, &v->module, &v->id, &v->crashes, &v->payload,
+                        &v->init_arg);
+    if (rc != MESH_OK)
+        rc = mesh_match(term, "{~b, ~b, ~b, ~u, ~t, ~t, ~b}", &v->capability, &v->module, &v->id, &v->crashes,
+                        &v->payload, &v->init_arg, &trace);
+    v->trace = traceparent_view(trace);
+    return rc;
+}
+
+static int posts_build(const struct posts_view *v, mesh_buf *value)
+{
+    if (v->trace == NULL)
+        return mesh_build(value, "{~b, ~b, ~b, ~u, ~t, ~t}", v->capability, v->module, v->id, v->crashes, v->payload,
+                          v->init_arg);
+    return mesh_build(value, "{~b, ~b, ~b, ~u, ~t, ~t, ~b}", v->capability, v->module, v->id, v->crashes, v->payload,
+                      v->init_arg, traceparent_bytes(v->trace));
+}
+
+static int posts_write(struct rows *rows, uint64_t number, const struct posts_view *v)
+{
+    uint8_t name[POSTS_NUMBER_BYTES];
+    mesh_buf value;
+    mesh_buf_init(&value);
+    int rc = posts_build(v, &value);
+    const struct store_row row = {.part = STORE_POST,
+                                  .name = posts_number_name(number, name),
+                                  .value = mesh_buf_bytes(&value),
+                                  .due_ms = STORE_DUE_AT_ONCE};
+    if (rc == MESH_OK)
+        rc = rows_put(rows, &row);
+    mesh_buf_fini(&value);
+    return rc;
+}
+
+static const struct store_row *posts_row(const struct rows *rows, uint64_t number)
+{
+    uint8_t name[POSTS_NUMBER_BYTES];
+    return rows_find(rows, STORE_POST, posts_number_name(number, name));
+}
+
+static struct posts *posts_of(struct gate *g)
+{
+    if (g->posts == NULL)
+        g->posts = posts_create();
+    return g->posts;
+}
+
+static struct posts_lane *posts_lane_of(struct runtime *rt, struct posts *p, const struct posts_view *v)
+{
+    char key[POSTS_KEY_BYTES];
+    return posts_lane_to(p, rt->key, (mesh_bytes){key, posts_key(key, v->capability, v->module, v->id)});
+}
+
+/* ---- Sending ---- */
+
+static void posts_tell(struct runtime *rt, struct worker *w, uint64_t process, uint64_t news, uint64_t ref)
+{
+    const struct signal signal = {.kind = MESSAGE_POSTS, .from = news, .ref = ref};
+    (void)signal_push(rt, w, process, &signal); /* a process that has ended does not want to know */
+}
+
+/* tags: the process, and the number of the post. */
+static void posts_answered(void *context, const uint64_t tags[2], int error, const mesh_result *result)
+{
+    const bool refused = error == MESH_OK && mesh_match(result->value, ":refused") == MESH_OK;
+    posts_tell(context, NULL, tags[0], refused ? POSTS_REFUSED : POSTS_ANSWERED + (uint64_t)error, tags[1]);
+}
+
+/* Writes a name that a row has; it may be one that no module or capability can have. */
+static int posts_copy_name(char to[MESH_NAME_SIZE], mesh_bytes name)
+{
+    if (name.len >= MESH_NAME_SIZE)
+        return MESH_EBADNAME;
+    memcpy(to, name.data, name.len);
+    to[name.len] = '\0';
+    return MESH_OK;
+}
+
+static int posts_send_view(struct worker *w, struct actor *a, uint64_t number, const struct posts_view *v)
+{
+    char module[MESH_NAME_SIZE], capability[MESH_NAME_SIZE];
+    struct runtime *rt = w->runtime;
+    struct served s = {.id = v->id,
+                       .once = MESSAGE_ONCE_POST,
+                       .trace = v->trace,
+                       .done = posts_answered,
+                       .context = rt,
+                       .deadline_ns = worker_clock(w) + POSTS_ANSWER_NS,
+                       .tags = {actor_number(a), number}};
+    mesh_buf payload;
+    int rc = posts_copy_name(module, v->module);
+    if (rc == MESH_OK)
+        rc = posts_copy_name(capability, v->capability);
+    if (rc == MESH_OK)
+        rc = runtime_class(rt, NULL, module, capability, &s.class);
+    if (rc != MESH_OK)
+        return rc;
+    mesh_buf_init(&payload);
+    rc = mesh_build(&payload, "{~s, ~s, ~b, ~u, ~o, ~t}", a->class->capability->name, a->class->module->ops.name,
+                    ((mesh_bytes){actor_id(a), a->id_len}), number, v->crashes >= POSTS_CRASHES, v->payload);
+    s.payload = mesh_buf_term(&payload);
+    if (mesh_match(v->init_arg, "nil") != MESH_OK)
+        s.init_arg = v->init_arg;
+    if (rc == MESH_OK)
+        rc = served_send(rt, w, &s);
+    mesh_buf_fini(&payload);
+    return rc;
+}
+
+static void posts_send(struct coroutine *c, struct posts_lane *lane)
+{
+    struct worker *w = c->worker;
+    struct actor *a = c->self.actor;
+    struct posts_view v;
+    const uint64_t number = lane->first->number;
+    lane->state = LANE_SENT;
+    c->gate->posts->sent++;
+    int rc = posts_read(posts_row(c->gate->rows, number), &v);
+    if (rc == MESH_OK)
+        rc = posts_send_view(w, a, number, &v);
+    if (rc != MESH_OK)
+        posts_tell(w->runtime, w, actor_number(a), POSTS_ANSWERED + (uint64_t)rc, number);
+}
+
+static void posts_flow(struct coroutine *c)
+{
+    struct posts *p = c->gate->posts;
+    while (p->ready != NULL && p->sent < POSTS_SENT_MAX) {
+        struct posts_lane *lane = p->ready;
+        p->ready = lane->next;
+        if (p->ready == NULL)
+            p->ready_last = &p->ready;
+        posts_send(c, lane);
+    }
+}
+
+/* The lane goes on, if it can. */
+static void posts_try(struct coroutine *c, struct posts_lane *lane)
+{
+    struct posts *p = c->gate->posts;
+    if (lane->first == NULL) {
+        posts_drop_lane(p, lane);
+    } else if (lane->state == LANE_IDLE && lane->first->step <= p->saved && !lane->first->returned) {
+        lane->state = LANE_READY;
+        lane->next = NULL;
+        *p->ready_last = lane;
+        p->ready_last = &lane->next;
+    }
+    posts_flow(c);
+}
+
+/* Whether an attempt has failed for a reason that no outage of the store causes. */
+static bool posts_is_lasting(uint64_t news)
+{
+    return news == POSTS_ANSWERED + MESH_ENOCAPABILITY || news == POSTS_ANSWERED + MESH_ENOMODULE ||
+           news == POSTS_ANSWERED + MESH_EDENIED || news == POSTS_ANSWERED + MESH_ECRASHED;
+}
+
+static void posts_pause(struct coroutine *c, struct posts_lane *lane, uint64_t news)
+{
+    const uint32_t most = posts_is_lasting(news) ? POSTS_DOUBLINGS : POSTS_DOUBLINGS_SHORT;
+    struct posts *p = c->gate->posts;
+    struct worker *w = c->worker;
+    lane->state = LANE_PAUSED;
+    lane->again_ns = worker_clock(w) + (POSTS_PAUSE_NS << (lane->failures < most ? lane->failures : most));
+    lane->failures += lane->failures < POSTS_DOUBLINGS;
+    lane->next = p->paused;
+    p->paused = lane;
+    (void)timers_signal_at(w, lane->again_ns, actor_number(c->self.actor), MESSAGE_POSTS);
+}
+
+static void posts_end_pauses(struct coroutine *c)
+{
+    struct posts *p = c->gate->posts;
+    struct posts_lane *next, *lane = p->paused;
+    const uint64_t now_ns = worker_clock(c->worker);
+    p->paused = NULL;
+    for (; lane != NULL; lane = next) {
+        next = lane->next;
+        if (lane->again_ns <= now_ns) {
+            lane->state = LANE_IDLE;
+            posts_try(c, lane);
+        } else {
+            lane->next = p->paused;
+            p->paused = lane;
+        }
+    }
+}
+
+/* ---- Steps ---- */
+
+struct posts_step {
+    struct held held; /* first */
+    uint64_t process, step;
+};
+
+static void posts_step_leaves(struct worker *w, struct held *h, int outcome)
+{
+    const struct posts_step *step = (struct posts_step *)h;
+    if (outcome == MESH_OK)
+        posts_tell(w->runtime, w, step->process, POSTS_SAVED, step->step);
+    free(h);
+}
+
+void posts_end_step(struct coroutine *c)
+{
+    struct posts *p = c->gate->posts;
+    if (p == NULL || !p->fresh)
+        return;
+    struct posts_step *step = must_calloc(1, sizeof *step);
+    *step = (struct posts_step){{.leave = posts_step_leaves}, actor_number(c->self.actor), p->step++};
+    p->fresh = false;
+    gate_give(c->gate, &step->held, sizeof *step);
+}
+
+static void posts_note_saved(struct coroutine *c, uint64_t step)
+{
+    struct posts *p = c->gate->posts;
+    p->saved = step;
+    while (p->steps != NULL && p->steps->step <= step) {
+        struct posts_item *item = p->steps;
+        struct posts_lane *lane = item->lane;
+        p->steps = item->next_step;
+        if (p->steps == NULL)
+            p->steps_last = &p->steps;
+        if (item->returned)
+            posts_shift(p, lane);
+        posts_try(c, lane);
+    }
+}
+
+int posts_add(struct coroutine *c, const mesh_request *request)
+{
+    struct posts *p = posts_of(c->gate);
+    struct rows *rows = gate_rows(c->gate);
+    const struct posts_view v = {.capability = mesh_str(request->capability),
+                                 .module = mesh_str(request->module),
+                                 .id = request->id,
+                                 .trace = tracing_of(c),
+                                 .payload = request->payload.data != NULL ? request->payload : term_nil(),
+                                 .init_arg = request->init_arg.data != NULL ? request->init_arg : term_nil()};
+    if (p->count >= POSTS_MAX)
+        return MESH_ELIMIT;
+    const uint64_t number = posts_mark_of(rows, (mesh_bytes){0}).number + 1;
+    struct posts_lane *lane = posts_lane_of(c->self.runtime, p, &v);
+    int rc = lane != NULL ? posts_put_mark(rows, (mesh_bytes){0}, (struct posts_mark){number, false}) : MESH_ENOMEM;
+    if (rc == MESH_OK)
+        rc = posts_write(rows, number, &v);
+    if (rc != MESH_OK)
+        return rc; /* an empty lane stays until the next post, or the end of the process */
+    posts_await_step(p, posts_append(p, lane, number));
+    return MESH_OK;
+}
+
+/* ---- Loading ---- */
+
+static int posts_compare(const void *a, const void *b)
+{
+    const uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
+    return (x > y) - (x < y);
+}
+
+void posts_resume(struct worker *w, struct coroutine *c)
+{
+    const struct rows *rows = c->gate->rows;
+    const uint32_t count = rows_count(rows, STORE_POST);
+    uint64_t *numbers = count > 0 ? calloc(count, sizeof *numbers) : NULL;
+    uint32_t n = 0;
+    if (numbers == NULL)
+        return; /* without memory the agenda has it tried again */
+    for (const struct store_row *row = NULL; (row = rows_next(rows, STORE_POST, row)) != NULL;)
+        numbers[n++] = posts_number_of(row->name);
+    qsort(numbers, count, sizeof *numbers, posts_compare);
+    struct posts *p = posts_of(c->gate);
+    for (uint32_t i = 0; i < count; i++) {
+        struct posts_view v;
+        struct posts_lane *lane = NULL;
+        if (posts_read(posts_row(rows, numbers[i]), &v) == MESH_OK)
+            lane = posts_lane_of(w->runtime, p, &v);
+        if (lane != NULL)
+            (void)posts_append(p, lane, numbers[i]);
+    }
+    for (uint32_t i = 0; i < p->room; i++)
+        for (struct posts_lane *lane = p->chains[i]; lane != NULL; lane = lane->in_chain)
+            posts_try(c, lane);
+    free(numbers);
+}
+
+/* ---- Answers ---- */
+
+/* Whether no later attempt can succeed. */
+static bool posts_is_final(uint64_t news)
+{
+    return news == POSTS_REFUSED || news == POSTS_ANSWERED + MESH_EINVAL || news == POSTS_ANSWERED + MESH_ETOOBIG ||
+           news == POSTS_ANSWERED + MESH_EBADNAME;
+}
+
+static int posts_build_return(uint64_t news, const struct posts_view *v, mesh_buf *info)
+{
+    const char *reason = news == POSTS_REFUSED                   ? "crashed"
+                         : news == POSTS_ANSWERED + MESH_ETOOBIG ? "too_big"
+                                                                 : "not_durable";
+    return mesh_build(info, "{:returned, ~a, {~b, ~b, ~b}, ~t}", reason, v->capability, v->module, v->id, v->payload);
+}
+
+/* The sender gets the first post of a lane back, as an info. */
+static bool posts_return(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m,
+                         struct posts_lane *lane, const struct posts_view *v)
+{
+    struct posts_item *item = lane->first;
+    mesh_buf info;
+    uint8_t name[POSTS_NUMBER_BYTES];
+    mesh_buf_init(&info);
+    int rc = posts_build_return(m->from, v, &info);
+    if (a->class->module->ops.handle_info == NULL)
+        process_log(rt, MESH_LOG_ERROR, "a post came back to a module without handle_info", a, mesh_buf_term(&info));
+    c->gate->whole = true;
+    if (rc == MESH_OK)
+        rc = process_run_handler(c->worker, c, a, m, mesh_buf_term(&info));
+    mesh_buf_fini(&info);
+    if (rc == MESH_OK || rc == MESH_EREPLIED)
+        rc = rows_drop(c->gate->rows, STORE_POST, posts_number_name(item->number, name));
+    if (rc != MESH_OK)
+        return !process_crash(rt, c->worker, c, a, m, rc);
+    item->returned = true;
+    posts_await_step(c->gate->posts, item);
+    return process_after_handler(rt, c, a, m, MESH_OK);
+}
+
+/* It has been tried for some seconds. */
+static void posts_log_late(struct runtime *rt, const struct posts_view *v, uint64_t news)
+{
+    log_limited(&rt->log, &rt->log_posts, clock_now_ns(), MESH_LOG_WARN, "a post waits for its receiver",
+                log_name("capability", v->capability), log_name("module", v->module), log_bytes("id", v->id),
+                log_name("error", mesh_str(mesh_error_name((int)(news - POSTS_ANSWERED)))));
+}
+
+/* It has not arrived, or nobody knows. */
+static void posts_fail(struct coroutine *c, struct posts_lane *lane, uint64_t news, struct posts_view *v)
+{
+    if (lane->failures == POSTS_DOUBLINGS - 1)
+        posts_log_late(c->self.runtime, v, news);
+    if (news == POSTS_ANSWERED + MESH_ECRASHED && v->crashes < POSTS_CRASHES) {
+        v->crashes++;
+        (void)posts_write(c->gate->rows, lane->first->number, v); /* without memory it counts as none */
+    }
+    posts_pause(c, lane, news);
+}
+
+static bool posts_hear(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m)
+{
+    struct posts *p = c->gate->posts;
+    const struct store_row *row = posts_row(c->gate->rows, m->ref);
+    struct posts_view v;
+    struct posts_lane *lane = row != NULL && posts_read(row, &v) == MESH_OK ? posts_lane_of(rt, p, &v) : NULL;
+    if (lane != NULL && lane->state == LANE_SENT && lane->first->number == m->ref) {
+        uint8_t name[POSTS_NUMBER_BYTES];
+        p->sent--;
+        lane->state = LANE_IDLE;
+        if (posts_is_final(m->from))
+            return posts_return(rt, c, a, m, lane, &v);
+        if (m->from != POSTS_ANSWERED || rows_drop(c->gate->rows, STORE_POST, posts_number_name(m->ref, name))) {
+            posts_fail(c, lane, m->from, &v);
+        } else {
+            lane->failures = 0;
+            posts_shift(p, lane);
+            posts_try(c, lane);
+        }
+    }
+    message_unref(rt, c->worker, m);
+    return true;
+}
+
+bool posts_go_on(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m)
+{
+    if (c->gate->posts != NULL && m->from >= POSTS_REFUSED)
+        return posts_hear(rt, c, a, m);
+    if (c->gate->posts != NULL && m->from == POSTS_SAVED)
+        posts_note_saved(c, m->ref);
+    else if (c->gate->posts != NULL)
+        posts_end_pauses(c);
+    message_unref(rt, c->worker, m);
+    return true;
+}

@@ -1,0 +1,107 @@
+/* What a durable process does with a post that has come: see posts.h.
+ *
+ * The message is a call, so that it finds its process and brings an answer back like any other. Its payload is
+ * {Capability, Module, Id, Number, Back, Payload}: the sender, the number, and whether the sender wants it back. The
+ * handler sees a cast. The answer leaves when the step is saved; it is :refused for a post that was not handled and
+ * never will be, else nil. */
+#include "durable/posts.h"
+
+#include "durable/durable.h"
+#include "durable/posts_marks.h"
+#include "durable/rows.h"
+#include "runtime/actor.h"
+#include "runtime/coroutine.h"
+#include "runtime/message.h"
+#include "runtime/process.h"
+#include "runtime/process_life.h"
+#include "runtime/runtime.h"
+#include "runtime/ticket.h"
+#include "runtime/tracing.h"
+#include "runtime/worker.h"
+
+uint32_t posts_marks_kept = 4096;
+
+struct posts_coming {
+    mesh_bytes sender; /* posts_key */
+    uint64_t number;
+    bool back;
+    mesh_term payload;
+};
+
+static int posts_read_coming(mesh_term term, char key[POSTS_KEY_BYTES], struct posts_coming *post)
+{
+    mesh_bytes capability, module, id;
+    int rc = mesh_match(term, "{~b, ~b, ~b, ~u, ~o, ~t}", &capability, &module, &id, &post->number, &post->back,
+                        &post->payload);
+    if (rc != MESH_OK || capability.len > 255 || module.len > 255 || id.len > MESH_ID_MAX)
+        return MESH_EBADTERM;
+    post->sender = (mesh_bytes){key, posts_key(key, capability, module, id)};
+    return MESH_OK;
+}
+
+/* Runs the handler, which sees a cast and no caller. */
+static int posts_run(struct coroutine *c, struct actor *a, struct message *m, mesh_term payload)
+{
+    c->gate->whole = true;
+    m->kind = MESSAGE_CAST;
+    const int rc = process_run_handler(c->worker, c, a, m, payload);
+    m->kind = MESSAGE_CALL;
+    return rc == MESH_EREPLIED ? MESH_OK : rc;
+}
+
+static void posts_answer(struct coroutine *c, struct message *m, bool refused)
+{
+    static const uint8_t atom[] = {119, 7, 'r', 'e', 'f', 'u', 's', 'e', 'd'};
+    const mesh_from from = {m, atomic_load_explicit(&m->ticket, memory_order_relaxed)};
+    user_begin(c->worker);
+    (void)ticket_answer(from, refused ? (mesh_term){.data = atom, .len = sizeof atom} : (mesh_term){0});
+    (void)user_end(c);
+}
+
+/* Handles a post that is new, or notes that it is refused. */
+static int posts_take(struct coroutine *c, struct actor *a, struct message *m, const struct posts_coming *post)
+{
+    int rc = post->back ? MESH_OK : posts_run(c, a, m, post->payload);
+    if (rc == MESH_OK)
+        rc = posts_put_mark(gate_rows(c->gate), post->sender, (struct posts_mark){post->number, post->back});
+    return rc;
+}
+
+/* The last number that came from a sender. A process with many senders has not all of these in memory. */
+static int posts_find_mark(struct coroutine *c, mesh_bytes sender, struct posts_mark *mark)
+{
+    struct rows *rows = c->gate->rows;
+    int rc = MESH_OK;
+    /* A post adds one at most, so that each number of them is seen. */
+    if (rows != NULL && rows_count(rows, STORE_MARK) % posts_marks_kept == 0 && store_finds(c->gate->runtime->durable))
+        rows_thin(rows, STORE_MARK);
+    if (rows != NULL && rows->others && rows_find(rows, STORE_MARK, sender) == NULL)
+        rc = durable_find(c, STORE_MARK, sender);
+    *mark = posts_mark_of(rows, sender);
+    return rc;
+}
+
+bool posts_receive(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m)
+{
+    char key[POSTS_KEY_BYTES];
+    struct posts_coming post;
+    struct posts_mark mark;
+    int rc = posts_read_coming(payload_term(&m->body), key, &post);
+    if (rc == MESH_OK)
+        rc = posts_find_mark(c, post.sender, &mark);
+    if (rc != MESH_OK) { /* nothing has been done with it: it comes again */
+        tracing_fail(c, rc, (mesh_term){0});
+        ticket_fail(rt, c->worker, m, rc, (mesh_term){0});
+        return process_after_handler(rt, c, a, m, MESH_OK);
+    }
+    if (post.number <= mark.number || post.back)
+        tracing_note_repeat(c);
+    if (post.number > mark.number) {
+        rc = posts_take(c, a, m, &post);
+        mark = (struct posts_mark){post.number, post.back};
+    }
+    if (rc != MESH_OK)
+        return !process_crash(rt, c->worker, c, a, m, rc);
+    posts_answer(c, m, mark.refused && mark.number == post.number);
+    return process_after_handler(rt, c, a, m, MESH_OK);
+}

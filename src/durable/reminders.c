@@ -1,0 +1,207 @@
+/* Reminders of a process: see reminders.h. The value of a row is {Every, Message}; its time is when the row is due. */
+#include "durable/reminders.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/alloc.h"
+#include "base/clock.h"
+#include "durable/agenda.h"
+#include "durable/gate.h"
+#include "durable/held.h"
+#include "durable/keys.h"
+#include "durable/rows.h"
+#include "runtime/actor.h"
+#include "runtime/coroutine.h"
+#include "runtime/process.h"
+#include "runtime/process_life.h"
+#include "runtime/runtime.h"
+#include "runtime/signals.h"
+#include "runtime/worker.h"
+
+enum { REMINDERS_AGAIN_MS = 1000 }; /* a process that has ended before its due work is woken so long after */
+
+/* ---- Rows ---- */
+
+static int reminders_put(struct rows *rows, mesh_bytes name, uint64_t at_ms, uint64_t every_ms, mesh_term message)
+{
+    mesh_buf value;
+    mesh_buf_init(&value);
+    int rc = mesh_build(&value, "{~u, ~t}", every_ms, message);
+    const struct store_row row = {.part = STORE_REMINDER,
+                                  .name = name,
+                                  .value = mesh_buf_bytes(&value),
+                                  .due_ms = at_ms != 0 ? at_ms : STORE_DUE_AT_ONCE};
+    if (rc == MESH_OK)
+        rc = rows_put(rows, &row);
+    mesh_buf_fini(&value);
+    return rc;
+}
+
+/* The one that is due first, or NULL. */
+static const struct store_row *reminders_next(const struct rows *rows)
+{
+    const struct store_row *next = NULL;
+    for (const struct store_row *row = NULL; (row = rows_next(rows, STORE_REMINDER, row)) != NULL;)
+        if (next == NULL || row->due_ms < next->due_ms)
+            next = row;
+    return next;
+}
+
+int reminders_set(struct coroutine *c, mesh_bytes name, uint64_t at_ms, uint64_t every_ms, mesh_term message)
+{
+    struct rows *rows = gate_rows(c->gate);
+    if (rows_count(rows, STORE_REMINDER) >= REMINDERS_MAX && rows_find(rows, STORE_REMINDER, name) == NULL)
+        return MESH_ELIMIT;
+    c->gate->reminds = true;
+    return reminders_put(rows, name, at_ms, every_ms, message.data != NULL ? message : term_nil());
+}
+
+int reminders_cancel(struct coroutine *c, mesh_bytes name)
+{
+    return rows_drop(c->gate->rows, STORE_REMINDER, name);
+}
+
+/* ---- Steps ---- */
+
+struct reminders_step {
+    struct held held; /* first */
+    uint64_t process;
+};
+
+static void reminders_step_leaves(struct worker *w, struct held *h, int outcome)
+{
+    const struct reminders_step *step = (struct reminders_step *)h;
+    const struct signal due = {.kind = MESSAGE_DUE};
+    if (outcome == MESH_OK)
+        (void)signal_push(w->runtime, w, step->process, &due); /* if it has ended, reminders_leave saw to it */
+    free(h);
+}
+
+void reminders_end_step(struct coroutine *c)
+{
+    if (!c->gate->reminds)
+        return;
+    struct reminders_step *step = must_calloc(1, sizeof *step);
+    *step = (struct reminders_step){{.leave = reminders_step_leaves}, actor_number(c->self.actor)};
+    c->gate->reminds = false;
+    gate_give(c->gate, &step->held, sizeof *step);
+}
+
+/* ---- When this life is void ----
+ *
+ * If another node has run the process meanwhile, the store refuses this life's next save or version check. No message
+ * may follow that would start the next life, so the agenda is asked to. */
+
+struct reminders_watch {
+    struct held held; /* first */
+    struct runtime *runtime;
+    struct class *class;
+    size_t id_len;
+    char id[];
+};
+
+static void reminders_watch_leaves(struct worker *w, struct held *h, int outcome)
+{
+    const struct reminders_watch *watch = (struct reminders_watch *)h;
+    (void)w;
+    if (outcome != MESH_OK)
+        agenda_add(watch->runtime, watch->class, (mesh_bytes){watch->id, watch->id_len}, 0);
+    free(h);
+}
+
+/* Wakes the process again if the running step is refused. With a shared store, this makes even an idle step check its
+ * version. */
+static void reminders_watch_step(struct runtime *rt, struct coroutine *c, struct actor *a)
+{
+    struct reminders_watch *watch = store_is_shared(rt->durable) ? malloc(sizeof *watch + a->id_len) : NULL;
+    if (watch == NULL)
+        return; /* without memory, the agenda's next look finds it */
+    *watch = (struct reminders_watch){{.leave = reminders_watch_leaves}, rt, a->class, a->id_len};
+    memcpy(watch->id, actor_id(a), a->id_len);
+    gate_give(c->gate, &watch->held, sizeof *watch);
+}
+
+/* ---- When one is due ---- */
+
+/* Writes the info, and lets the row go, or gives it its next time. */
+static int reminders_take(struct rows *rows, const struct store_row *row, uint64_t now_ms, mesh_buf *info)
+{
+    const mesh_term value = {.data = row->value.data, .len = row->value.len};
+    const uint64_t at_ms = row->due_ms;
+    uint64_t every_ms;
+    mesh_term message;
+    int rc = mesh_match(value, "{~u, ~t}", &every_ms, &message);
+    const uint64_t missed = rc == MESH_OK && every_ms > 0 ? (now_ms - at_ms) / every_ms : 0;
+    if (rc == MESH_OK)
+        rc = mesh_build(info, "{:reminder, ~b, ~u, ~u, ~t}", row->name, at_ms, missed, message);
+    if (rc != MESH_OK)
+        return rc;
+    if (every_ms == 0)
+        return rows_drop(rows, STORE_REMINDER, row->name);
+    return reminders_put(rows, row->name, at_ms + (missed + 1) * every_ms, every_ms, message);
+}
+
+static bool reminders_fire(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m,
+                           const struct store_row *row, uint64_t now_ms)
+{
+    mesh_buf info;
+    mesh_buf_init(&info);
+    int rc = reminders_take(c->gate->rows, row, now_ms, &info);
+    c->gate->whole = true;
+    if (rc == MESH_OK)
+        rc = process_run_handler(c->worker, c, a, m, mesh_buf_term(&info));
+    c->gate->reminds = rows_count(c->gate->rows, STORE_REMINDER) > 0; /* the next one comes when this is saved */
+    if (rc == MESH_OK)
+        reminders_watch_step(rt, c, a);
+    mesh_buf_fini(&info);
+    return process_after_handler(rt, c, a, m, rc);
+}
+
+/* Whether a life has begun only to see what is due, and that was nothing for its handlers. */
+static bool reminders_was_for_nothing(const struct actor *a, const struct gate *g)
+{
+    return atomic_load_explicit(&a->last_use, memory_order_relaxed) == 0 && rows_count(g->rows, STORE_POST) == 0 &&
+           !process_is_waiting(a);
+}
+
+bool reminders_go_on(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m)
+{
+    const struct store_row *next = reminders_next(c->gate->rows);
+    const uint64_t now_ms = clock_wall_ms();
+    if (next != NULL && next->due_ms <= now_ms)
+        return reminders_fire(rt, c, a, m, next, now_ms);
+    keys_drop_due(c->gate);
+    if (!m->by_pid && store_is_shared(rt->durable)) { /* the agenda knows of work that this life does not */
+        reminders_watch_step(rt, c, a);
+        (void)gate_save(c->gate, c->worker, &(struct gate_step){.again = true});
+    }
+    if (next != NULL)
+        agenda_add(rt, a->class, (mesh_bytes){actor_id(a), a->id_len}, next->due_ms);
+    message_unref(rt, c->worker, m);
+    if (!reminders_was_for_nothing(a, c->gate))
+        return true;
+    uint8_t space[MESSAGE_INLINE];
+    struct process_ending e = {.counter = COUNT_PASSIVATIONS, .started = true};
+    e.reason = process_atom_term("passivate", space);
+    return !process_end(rt, c->worker, c, a, &e);
+}
+
+void reminders_leave(struct runtime *rt, struct actor *a, const struct gate *g)
+{
+    if (g->rows == NULL || atomic_load_explicit(&rt->stopping, memory_order_relaxed))
+        return;
+    const struct store_row *next = reminders_next(g->rows);
+    uint64_t at_ms = next != NULL ? next->due_ms : UINT64_MAX;
+    /* After a step that has failed the rows are not those that the store has: the next life looks. */
+    if (rows_are_changed(g->rows) || rows_count(g->rows, STORE_POST) > 0)
+        at_ms = clock_wall_ms() + REMINDERS_AGAIN_MS;
+    if (at_ms != UINT64_MAX)
+        agenda_add(rt, a->class, (mesh_bytes){actor_id(a), a->id_len}, at_ms);
+}
+
+void reminders_missed(struct runtime *rt, struct actor *a)
+{
+    if (!atomic_load_explicit(&rt->stopping, memory_order_relaxed))
+        agenda_add(rt, a->class, (mesh_bytes){actor_id(a), a->id_len}, clock_wall_ms() + REMINDERS_AGAIN_MS);
+}

@@ -1,0 +1,4 @@
+mesh_sources(
+    busiest.c
+    census.c
+    waiting.c)

@@ -1,0 +1,273 @@
+/* Finding the busiest of millions of processes without a look at the others: see busiest.h.
+ *
+ * A process with something to do is in one of few places: at a worker, where samples find it (samples.h), at a thread
+ * of its own, since its handler has lost its worker, suspended in a handler, or in a run queue. All of these are gone
+ * through, long run queues by samples too, and give numbers; an idle process is in none and costs nothing. What there
+ * is to be said of a process is then looked up by its number, which finds nobody when it has ended meanwhile. */
+#include "inspect/busiest.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include "base/clock.h"
+#include "inspect/waiting.h"
+#include "runtime/actor.h"
+#include "runtime/route_pid.h"
+#include "runtime/runtime.h"
+#include "runtime/samples.h"
+#include "runtime/seat.h"
+#include "runtime/worker.h"
+
+enum {
+    LONGEST_MAX = MESH_BUSIEST_MAX,
+    LOOKS_MAX = 16384, /* at places of one run queue, … */
+    LOOKS_AT_ONCE = 64 /* … so many under its lock */
+};
+
+/* What one place says of a process; 0: nothing. */
+struct busiest_trace {
+    uint64_t number; /* 0: tasks */
+    uint64_t used_ns;
+    uint64_t late_since_ns;
+};
+
+struct busiest_traces {
+    struct busiest_trace *at;
+    size_t count, room;
+    bool failed; /* no memory */
+};
+
+/* The longest mailboxes seen so far. */
+struct busiest_longest {
+    struct queued at[LONGEST_MAX];
+    uint32_t count, least; /* least: the place of the shortest, once all places are taken */
+};
+
+static void busiest_add(struct busiest_traces *t, struct busiest_trace trace)
+{
+    if (t->count == t->room && !t->failed) {
+        size_t room = t->room > 0 ? 2 * t->room : 1024;
+        struct busiest_trace *at = realloc(t->at, room * sizeof *at);
+        t->failed = at == NULL;
+        t->at = at != NULL ? at : t->at;
+        t->room = at != NULL ? room : t->room;
+    }
+    if (!t->failed)
+        t->at[t->count++] = trace;
+}
+
+/* ---- Mailboxes ---- */
+
+static void busiest_note_mailbox(void *context, uint64_t number, uint32_t messages)
+{
+    struct busiest_longest *l = context;
+    if (l->count < LONGEST_MAX)
+        l->at[l->count++] = (struct queued){number, messages};
+    else if (messages > l->at[l->least].messages)
+        l->at[l->least] = (struct queued){number, messages};
+    else
+        return;
+    if (l->count < LONGEST_MAX)
+        return;
+    for (uint32_t i = 0; i < LONGEST_MAX; i++)
+        if (l->at[i].messages < l->at[l->least].messages)
+            l->least = i;
+}
+
+/* Of a queue that is longer than LOOKS_MAX every second, third … place, beginning elsewhere each time. */
+static void busiest_look_at_queue(struct worker *w, uint64_t now_ns, struct busiest_longest *longest)
+{
+    struct queued found[LOOKS_AT_ONCE];
+    uint32_t step = atomic_load_explicit(&w->queue.count, memory_order_relaxed) / LOOKS_MAX + 1;
+    uint32_t at = (uint32_t)(now_ns / 1000 % step);
+    for (bool end = false; !end; at += step * LOOKS_AT_ONCE) {
+        uint32_t n = worker_look(w, at, step, found, LOOKS_AT_ONCE, &end);
+        for (uint32_t i = 0; i < n; i++)
+            busiest_note_mailbox(longest, found[i].number, found[i].messages);
+    }
+}
+
+static int busiest_add_mailboxes(struct runtime *rt, uint64_t now_ns, struct busiest_traces *t)
+{
+    struct busiest_longest longest = {.count = 0};
+    int rc = waiting_mailboxes(rt, busiest_note_mailbox, &longest);
+    for (uint32_t i = 0; i < rt->worker_count; i++)
+        busiest_look_at_queue(&rt->workers[i], now_ns, &longest);
+    for (uint32_t i = 0; i < longest.count; i++)
+        busiest_add(t, (struct busiest_trace){.number = longest.at[i].number});
+    return rc;
+}
+
+/* ---- Processors ---- */
+
+/* When this returns there are samples of a time that is worth a look. */
+static void busiest_await_samples(struct runtime *rt)
+{
+    uint64_t now_ns = clock_now_ns(), since_ns = samples_want(&rt->samples, now_ns);
+    if (now_ns - since_ns >= SAMPLES_LEAST_NS)
+        return;
+    struct timespec left = {.tv_nsec = (long)(SAMPLES_LEAST_NS - (now_ns - since_ns))};
+    while (nanosleep(&left, &left) != 0)
+        continue;
+}
+
+static bool busiest_add_samples(struct runtime *rt, uint64_t now_ns, struct busiest_traces *t, uint64_t *since_ns)
+{
+    struct sample *samples;
+    size_t count;
+    if (!samples_read(&rt->samples, now_ns, &samples, &count, since_ns))
+        return false;
+    for (size_t i = 0; i < count; i++)
+        busiest_add(t, (struct busiest_trace){.number = samples[i].number, .used_ns = samples[i].ns});
+    free(samples);
+    return true;
+}
+
+/* Handlers that have lost their workers. One that comes back meanwhile may still be listed. */
+static void busiest_add_late(struct runtime *rt, struct busiest_traces *t)
+{
+    spin_lock(&rt->seats_lock);
+    struct seat *seat = rt->seats;
+    spin_unlock(&rt->seats_lock);
+    for (; seat != NULL; seat = seat->next) {
+        if (!atomic_load_explicit(&seat->occupied, memory_order_acquire) ||
+            atomic_load_explicit(&seat->taken, memory_order_acquire) != SEAT_TAKEN) /* pairs with the watchdog's */
+            continue;
+        busiest_add(t, (struct busiest_trace){.number = atomic_load_explicit(&seat->late_number, memory_order_relaxed),
+                                              .late_since_ns =
+                                                  atomic_load_explicit(&seat->late_since_ns, memory_order_relaxed)});
+    }
+}
+
+/* ---- Putting it together ---- */
+
+static int busiest_compare_numbers(const void *a, const void *b)
+{
+    uint64_t x = ((const struct busiest_trace *)a)->number, y = ((const struct busiest_trace *)b)->number;
+    return (x > y) - (x < y);
+}
+
+/* One trace for each number. */
+static void busiest_merge(struct busiest_traces *t)
+{
+    size_t n = 0;
+    if (t->count > 1)
+        qsort(t->at, t->count, sizeof *t->at, busiest_compare_numbers);
+    for (size_t i = 0; i < t->count; i++) {
+        const struct busiest_trace *from = &t->at[i];
+        if (n == 0 || t->at[n - 1].number != from->number) {
+            t->at[n++] = *from;
+            continue;
+        }
+        struct busiest_trace *to = &t->at[n - 1];
+        to->used_ns += from->used_ns;
+        if (to->late_since_ns == 0 || (from->late_since_ns != 0 && from->late_since_ns < to->late_since_ns))
+            to->late_since_ns = from->late_since_ns;
+    }
+    t->count = n;
+}
+
+/* Without its id, which is copied when it is known to be listed. */
+static bool busiest_describe(struct runtime *rt, const struct busiest_trace *t, uint64_t since_ns, uint64_t now_ns,
+                             mesh_busy_process *p)
+{
+    struct look look;
+    uint64_t span_ns = now_ns > since_ns ? now_ns - since_ns : 1; /* another asker may have ended a window */
+    *p = (mesh_busy_process){.core_permille = (uint32_t)(1000 * t->used_ns / span_ns)};
+    if (t->late_since_ns != 0 && now_ns > t->late_since_ns)
+        p->handler_ms = (now_ns - t->late_since_ns) / 1000000;
+    p->stuck = p->handler_ms >= rt->options.stuck_ms;
+    if (t->number == 0)
+        return true;
+    if (!route_look(rt, t->number, &look, NULL))
+        return false;
+    runtime_pid(rt, t->number, &p->pid);
+    p->capability = look.class->capability->name;
+    p->module = look.class->module->ops.name;
+    p->id.len = look.id_len;
+    p->core_permille = p->core_permille < 1000 ? p->core_permille : 1000;
+    p->mailbox = look.messages;
+    p->max_mailbox = look.class->max_mailbox;
+    return true;
+}
+
+/* In thousandths: how much of a processor or of its mailbox. */
+static uint64_t busiest_weight_of(const mesh_busy_process *p)
+{
+    uint64_t full = p->max_mailbox > 0 ? 1000 * (uint64_t)p->mailbox / p->max_mailbox : 0;
+    return full > p->core_permille ? full : p->core_permille;
+}
+
+static int busiest_compare_busy(const void *a, const void *b)
+{
+    const mesh_busy_process *x = a, *y = b;
+    uint64_t stuck_x = x->stuck ? x->handler_ms : 0, stuck_y = y->stuck ? y->handler_ms : 0;
+    if (stuck_x != stuck_y)
+        return stuck_x < stuck_y ? 1 : -1;
+    uint64_t weight_x = busiest_weight_of(x), weight_y = busiest_weight_of(y);
+    if (weight_x != weight_y)
+        return weight_x < weight_y ? 1 : -1;
+    return (x->pid.number > y->pid.number) - (x->pid.number < y->pid.number);
+}
+
+/* The list with room for the ids behind it; of those that have ended by now there is none. */
+static int busiest_write_list(struct runtime *rt, const mesh_busy_process *from, size_t count,
+                              mesh_busy_processes **busy)
+{
+    size_t size = sizeof **busy + count * sizeof *from;
+    for (size_t i = 0; i < count; i++)
+        size += from[i].id.len;
+    mesh_busy_processes *list = malloc(size);
+    if (list == NULL)
+        return MESH_ENOMEM;
+    list->count = 0;
+    list->process = (mesh_busy_process *)(list + 1);
+    char *id = (char *)&list->process[count];
+    for (size_t i = 0; i < count; i++) {
+        struct look look;
+        if (from[i].pid.number != 0 && !route_look(rt, from[i].pid.number, &look, id))
+            continue;
+        mesh_busy_process *to = &list->process[list->count++];
+        *to = from[i];
+        to->id.data = id;
+        id += to->id.len;
+    }
+    *busy = list;
+    return MESH_OK;
+}
+
+static int busiest_rank(struct runtime *rt, struct busiest_traces *t, uint64_t since_ns, uint64_t now_ns,
+                        mesh_busy_processes **busy)
+{
+    busiest_merge(t);
+    mesh_busy_process *all = malloc((t->count + 1) * sizeof *all);
+    size_t count = 0;
+    if (all == NULL)
+        return MESH_ENOMEM;
+    for (size_t i = 0; i < t->count; i++)
+        if (busiest_describe(rt, &t->at[i], since_ns, now_ns, &all[count]) &&
+            (all[count].stuck || busiest_weight_of(&all[count]) > 0))
+            count++;
+    if (count > 1)
+        qsort(all, count, sizeof *all, busiest_compare_busy);
+    int rc = busiest_write_list(rt, all, count < MESH_BUSIEST_MAX ? count : MESH_BUSIEST_MAX, busy);
+    free(all);
+    return rc;
+}
+
+int busiest_list(struct runtime *rt, mesh_busy_processes **busy)
+{
+    struct busiest_traces traces = {.at = NULL};
+    uint64_t since_ns;
+    busiest_await_samples(rt);
+    uint64_t now_ns = clock_now_ns();
+    int rc = busiest_add_samples(rt, now_ns, &traces, &since_ns) ? MESH_OK : MESH_ENOMEM;
+    if (rc == MESH_OK)
+        rc = busiest_add_mailboxes(rt, now_ns, &traces);
+    busiest_add_late(rt, &traces);
+    if (rc == MESH_OK)
+        rc = traces.failed ? MESH_ENOMEM : busiest_rank(rt, &traces, since_ns, now_ns, busy);
+    free(traces.at);
+    return rc;
+}

@@ -1,0 +1,71 @@
+/* Starting processes that were alive elsewhere: see awake.h.
+ *
+ * What such a process has left says so, in the node's memory: `awake` of struct remains. With a store of the program it
+ * is there for this alone, until the process has started. If the shard goes on before, the mark goes with it. */
+#include "state/awake.h"
+
+#include <stdlib.h>
+
+#include <mesh/term.h>
+
+#include "base/alloc.h"
+#include "runtime/actor.h"
+#include "runtime/runtime.h"
+#include "runtime/served.h"
+#include "runtime/sweep.h"
+#include "state/snapshots.h"
+#include "state/snapshots_shard.h"
+
+enum { AWAKE_CHUNK = 8 };
+
+struct awake_job {
+    struct sweep_job job; /* first */
+    mesh_buf keys;        /* of snapshots_list_awake */
+    size_t at;
+};
+
+/* Has it start, by a message that asks for nothing else. A shard that is not held any more has taken the mark along. */
+static void awake_start_one(struct runtime *rt, const mesh_store_key *key)
+{
+    struct served s = {.id = key->id, .signal = MESSAGE_WAKE, .permit = 1};
+    int rc = runtime_class_here(rt, key->module, key->capability, &s.class);
+    if (rc == MESH_OK)
+        rc = served_send(rt, NULL, &s);
+    if (rc == MESH_EMOVED)
+        return;
+    const bool stays = rc != MESH_OK || (s.class->module->ops.restore != NULL && rt->store.context == &rt->snapshots);
+    snapshots_started(&rt->snapshots, key, stays);
+}
+
+static bool awake_step(struct runtime *rt, struct worker *w, struct sweep_job *at)
+{
+    struct awake_job *job = (struct awake_job *)at;
+    mesh_store_key key;
+    (void)w;
+    for (int i = 0; i < AWAKE_CHUNK; i++) {
+        if (!snapshots_next_key(&job->keys, &job->at, &key)) {
+            mesh_buf_fini(&job->keys);
+            free(job);
+            return true;
+        }
+        awake_start_one(rt, &key);
+    }
+    return false;
+}
+
+void awake_start(struct runtime *rt, struct capability *cap, uint32_t shard)
+{
+    struct row *row = &cap->rows[shard];
+    if (atomic_load_explicit(&rt->snapshots.awake, memory_order_acquire) == 0)
+        return;
+    spin_lock(&row->lock);
+    const bool ready = row->held && !row->asks;
+    spin_unlock(&row->lock);
+    if (!ready)
+        return;
+    struct awake_job *job = must_calloc(1, sizeof *job);
+    job->job = (struct sweep_job){.urgent = true, .step = awake_step};
+    mesh_buf_init(&job->keys);
+    snapshots_list_awake(&rt->snapshots, cap->name, shard, cap->shards, &job->keys);
+    sweep_start(rt, &job->job);
+}

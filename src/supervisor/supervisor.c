@@ -1,0 +1,280 @@
+/* A supervisor is a process that traps exits. Its handlers tell supervise.c what happened and do what that says. How
+ * processes are started: supervisor_start.c; how they are watched and stopped: supervisor_children.c. */
+#include "supervisor/supervisor.h"
+
+#include <stdlib.h>
+
+#include "base/alloc.h"
+#include "base/clock.h"
+#include "runtime/actor.h"
+#include "runtime/call.h"
+#include "runtime/classes.h"
+#include "runtime/coroutine.h"
+#include "runtime/epochs.h"
+#include "runtime/message.h"
+#include "runtime/registered.h"
+#include "runtime/runtime.h"
+#include "runtime/shard.h"
+#include "runtime/signals.h"
+#include "runtime/ticket.h"
+#include "supervisor/plan.h"
+#include "supervisor/supervise.h"
+#include "supervisor/supervisor_children.h"
+#include "supervisor/supervisor_start.h"
+
+enum { SUPERVISED_SHARDS = 64 };
+
+static void supervisor_answer(mesh_from *from, mesh_term value)
+{
+    if (from->call != NULL)
+        ticket_answer(*from, value);
+    from->call = NULL;
+}
+
+static int supervisor_finish(struct mesh_process *self, struct supervisor *s)
+{
+    static const uint8_t ok[] = {119, 2, 'o', 'k'};
+    if (s->core.why == SUPERVISE_TOO_MANY) {
+        mesh_buf_clear(&s->reason);
+        log_write(&self->runtime->log, MESH_LOG_ERROR, "a supervisor gives up: too many restarts",
+                  log_bytes("id", (mesh_bytes){actor_id(self->actor), self->actor->id_len}));
+    }
+    int rc = s->reason.len == 0 ? mesh_put_atom(&s->reason, mesh_str("shutdown")) : MESH_OK;
+    if (rc == MESH_OK)
+        rc = payload_set(&self->reason, self->reason_space, mesh_buf_term(&s->reason));
+    if (rc != MESH_OK)
+        return rc;
+    supervisor_answer(&s->opener, mesh_buf_term(&s->reason)); /* anything but :ok */
+    supervisor_answer(&s->closer, (mesh_term){.data = ok, .len = sizeof ok});
+    self->stop = true;
+    return MESH_OK;
+}
+
+/* Does what is to be done now. */
+static int supervisor_go_on(struct mesh_process *self, struct supervisor *s)
+{
+    static const uint8_t ok[] = {119, 2, 'o', 'k'};
+    uint32_t child = 0;
+    int rc = MESH_OK;
+    while (rc == MESH_OK && !s->halted) {
+        switch (supervise_next(&s->core, clock_now_ns() / 1000000, &child)) {
+        case SUPERVISE_WAIT:
+            return MESH_OK;
+        case SUPERVISE_START:
+            supervisor_start_child(self, s, child);
+            break;
+        case SUPERVISE_STOP:
+            rc = supervisor_stop_child(self, s, child);
+            break;
+        case SUPERVISE_AGAIN:
+            rc = supervisor_tell_self(self, 0, "again", child, 0, NULL);
+            break;
+        case SUPERVISE_READY:
+            supervisor_answer(&s->opener, (mesh_term){.data = ok, .len = sizeof ok});
+            break;
+        case SUPERVISE_END:
+            return supervisor_finish(self, s);
+        }
+    }
+    return rc;
+}
+
+/* ---- The process ---- */
+
+static int supervisor_init(mesh_process *self, void *state, mesh_term init_arg)
+{
+    struct supervisor *s = state;
+    uint64_t number = 0;
+    mesh_reader r = mesh_reader_of(init_arg);
+    if (mesh_read_uint(&r, &number) == MESH_OK)
+        s->plan = supervisor_take_over(self->runtime, number, &s->parent);
+    if (s->plan == NULL) /* whoever started it has given up */
+        return MESH_ECRASHED;
+    mesh_trap_exits(self, true);
+    mesh_buf_init(&s->reason);
+    uint32_t count = s->plan->count;
+    s->children = must_calloc(count + 1, sizeof *s->children);
+    s->running = must_calloc(count + 1, sizeof *s->running);
+    s->times = must_calloc(s->plan->max_restarts + 1, sizeof *s->times);
+    for (uint32_t i = 0; i < count; i++)
+        s->children[i].restart = s->plan->parts[i].restart;
+    supervise_init(&s->core, s->plan->strategy, s->plan->max_restarts, s->plan->period_ms, s->children, count,
+                   s->times);
+    return MESH_OK;
+}
+
+static int supervisor_handle_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
+{
+    struct supervisor *s = state;
+    if (mesh_match(message, ":begin") == MESH_OK && !s->core.begun && s->opener.call == NULL) {
+        s->opener = from;
+        return supervisor_go_on(self, s);
+    }
+    if (mesh_match(message, ":stop") != MESH_OK || s->closer.call != NULL) {
+        ticket_drop(from);
+        return MESH_OK;
+    }
+    s->closer = from;
+    if (!s->core.ending) {
+        mesh_buf_clear(&s->reason);
+        int rc = mesh_put_atom(&s->reason, mesh_str("normal"));
+        if (rc != MESH_OK)
+            return rc;
+    }
+    supervise_stop(&s->core);
+    return supervisor_go_on(self, s);
+}
+
+static bool supervisor_is_normal(mesh_term reason)
+{
+    mesh_term any;
+    return mesh_match(reason, ":normal") == MESH_OK || mesh_match(reason, ":shutdown") == MESH_OK ||
+           mesh_match(reason, "{:shutdown, ~t}", &any) == MESH_OK;
+}
+
+static bool supervisor_is_of(const struct supervisor_running *r, const mesh_pid *pid, uint64_t number)
+{
+    return r->abroad != NULL ? mesh_pid_equal(r->abroad, pid) : r->number == number && number != 0;
+}
+
+/* A process has ended: one of its children, or its parent; of others it takes no notice. */
+static int supervisor_on_end(mesh_process *self, struct supervisor *s, const mesh_pid *pid, mesh_term reason)
+{
+    uint64_t number = runtime_number(self->runtime, pid);
+    for (uint32_t i = 0; i < s->plan->count; i++) {
+        if (!supervisor_is_of(&s->running[i], pid, number))
+            continue;
+        supervisor_forget(self->runtime, &s->running[i]);
+        supervise_exited(&s->core, i, supervisor_is_normal(reason));
+        return supervisor_go_on(self, s);
+    }
+    if (number == 0 || number != s->parent)
+        return MESH_OK;
+    if (!s->core.ending) {
+        mesh_buf_clear(&s->reason);
+        int rc = mesh_put_term(&s->reason, reason);
+        if (rc != MESH_OK)
+            return rc;
+    }
+    supervise_stop(&s->core);
+    return supervisor_go_on(self, s);
+}
+
+static int supervisor_handle_info(mesh_process *self, void *state, mesh_term message)
+{
+    struct supervisor *s = state;
+    mesh_pid pid;
+    mesh_ref ref;
+    mesh_term reason;
+    uint64_t child, number;
+    if (mesh_match(message, "{:EXIT, ~p, ~t}", &pid, &reason) == MESH_OK ||
+        mesh_match(message, "{:DOWN, ~r, :process, ~p, ~t}", &ref, &pid, &reason) == MESH_OK)
+        return supervisor_on_end(self, s, &pid, reason);
+    if (mesh_match(message, "{:late, ~u, ~u}", &child, &number) == MESH_OK && child < s->plan->count &&
+        number == s->running[child].number)
+        supervisor_kill_child(self->runtime, s, (uint32_t)child);
+    else if (mesh_match(message, "{:again, ~u, ~u}", &child, &number) == MESH_OK && child < s->plan->count)
+        supervise_again(&s->core, (uint32_t)child);
+    return supervisor_go_on(self, s);
+}
+
+/* However it ends, what it supervises ends too. */
+static void supervisor_terminate(mesh_process *self, void *state, mesh_term reason)
+{
+    struct supervisor *s = state;
+    (void)reason;
+    for (uint32_t i = s->plan->count; i > 0; i--) {
+        struct supervisor_running *r = &s->running[i - 1];
+        if (r->number != 0)
+            supervisor_shut_down(self, s, i - 1);
+        supervisor_forget(self->runtime, r);
+    }
+    mesh_buf_fini(&s->reason);
+    free(s->children);
+    free(s->running);
+    free(s->times);
+    plan_release(s->plan);
+}
+
+static const mesh_module supervisor_module = {
+    .size = sizeof(mesh_module),
+    .name = SUPERVISOR_MODULE,
+    .state_size = sizeof(struct supervisor),
+    .init = supervisor_init,
+    .handle_call = supervisor_handle_call,
+    .handle_info = supervisor_handle_info,
+    .terminate = supervisor_terminate,
+    .idle_timeout_ms = MESH_NEVER,
+    .max_mailbox = UINT32_MAX, /* it is told of ends by signals, which are not refused; its own notes may not be */
+};
+
+/* Makes the capability that supervised processes are of. It is in no list of what the node has, and its shards ask
+ * for a permit that only supervisor_start_process has. */
+static int supervisor_make_capability(struct runtime *rt)
+{
+    const mesh_module *module = &supervisor_module;
+    struct capability *cap = NULL;
+    pthread_mutex_lock(&rt->supervised_lock);
+    int rc = MESH_OK;
+    if (atomic_load_explicit(&rt->supervised, memory_order_relaxed) == NULL) {
+        rc = runtime_add_modules(rt, &module, 1, NULL);
+        if (rc == MESH_OK)
+            rc = runtime_add_capability(rt, SUPERVISED_CAPABILITY, SUPERVISED_SHARDS, &cap);
+        if (rc == MESH_OK) {
+            uint64_t epoch = epochs_next(rt);
+            for (uint32_t i = 0; i < SUPERVISED_SHARDS; i++) {
+                shard_ask(cap, i, true);
+                shard_hold(cap, i, epoch);
+            }
+            cap->supervised = true;
+            atomic_store_explicit(&rt->supervised, cap, memory_order_release);
+        }
+    }
+    pthread_mutex_unlock(&rt->supervised_lock);
+    return rc;
+}
+
+int supervisor_start(struct runtime *rt, const mesh_supervisor *options, const struct supervisor_names *names,
+                     mesh_pid *pid)
+{
+    mesh_result result = {.held = NULL};
+    int rc = supervisor_make_capability(rt);
+    if (rc != MESH_OK)
+        return rc;
+    struct plan *plan = plan_create(options, names);
+    if (plan == NULL)
+        return MESH_ENOMEM;
+    rc = supervisor_spawn(rt, "supervisor", plan, signal_running(rt), &result);
+    if (rc == MESH_OK)
+        *pid = result.pid;
+    mesh_result_release(&result);
+    plan_release(plan);
+    return rc;
+}
+
+int supervisor_start_below(struct runtime *rt, const mesh_pid *parent, const char *module, mesh_term init_arg,
+                           mesh_result *result)
+{
+    mesh_buf term;
+    int rc = supervisor_make_capability(rt);
+    mesh_buf_init(&term);
+    if (rc == MESH_OK)
+        rc = mesh_put_pid(&term, parent);
+    if (rc == MESH_OK)
+        rc = supervisor_start_process(rt, module, module, init_arg, 0, mesh_buf_term(&term), result);
+    mesh_buf_fini(&term);
+    return rc;
+}
+
+int supervisor_stop(struct runtime *rt, const mesh_pid *pid, uint32_t timeout_ms)
+{
+    static const uint8_t message[] = {119, 4, 's', 't', 'o', 'p'};
+    const struct call_server to = {
+        .number = runtime_number(rt, pid), .pid = pid, .message = {.data = message, .len = sizeof message}};
+    mesh_result result = {.held = NULL};
+    if (to.number == 0)
+        return MESH_ENOPROCESS;
+    int rc = call_server_run(rt, &to, timeout_ms != 0 ? timeout_ms : MESH_NEVER, &result);
+    mesh_result_release(&result);
+    return rc;
+}

@@ -1,0 +1,231 @@
+/* What a supervisor does to its processes: supervise.c says what.
+ *
+ * A process that is stopped is watched too: it may have taken the link back. One of another node is started by a call
+ * of a function there, of which the answer is its pid; the supervisor links itself to it then, and knows it by its pid,
+ * since a number stands for it only as long as both are tied. */
+#include "supervisor/supervisor_children.h"
+
+#include <stdlib.h>
+
+#include "base/alloc.h"
+#include "runtime/actor.h"
+#include "runtime/call.h"
+#include "runtime/coroutine.h"
+#include "runtime/message.h"
+#include "runtime/registered.h"
+#include "runtime/runtime.h"
+#include "runtime/signals.h"
+#include "runtime/timers.h"
+#include "supervisor/plan.h"
+#include "supervisor/supervisor.h"
+#include "supervisor/supervisor_start.h"
+
+/* ---- Processes of other nodes ---- */
+
+static const uint8_t supervisor_kill_atom[] = {119, 4, 'k', 'i', 'l', 'l'};
+static const uint8_t supervisor_shutdown_atom[] = {119, 8, 's', 'h', 'u', 't', 'd', 'o', 'w', 'n'};
+static const mesh_term supervisor_kill_reason = {.data = supervisor_kill_atom, .len = sizeof supervisor_kill_atom};
+static const mesh_term supervisor_shutdown_reason = {.data = supervisor_shutdown_atom,
+                                                     .len = sizeof supervisor_shutdown_atom};
+
+/* What the function returned there: MESH_EINIT, and the reason as the value, unless it is {:ok, Pid} or
+ * {:ok, Pid, _}. */
+static int supervisor_read_started(mesh_result *result)
+{
+    mesh_term reason;
+    if (mesh_match(result->value, "{:ok, ~p}", &result->pid) == MESH_OK ||
+        mesh_match(result->value, "{:ok, ~p, _}", &result->pid) == MESH_OK)
+        return MESH_OK;
+    if (mesh_match(result->value, "{:error, ~t}", &reason) == MESH_OK)
+        result->value = reason;
+    return MESH_EINIT;
+}
+
+/* By the process `rex`, as rpc does. The group leader is that of the other node: what it prints is seen there. One that
+ * cannot be linked to must not live on without anybody who knows it. */
+static int supervisor_start_abroad(struct mesh_process *self, const struct part *part, mesh_result *result)
+{
+    struct runtime *rt = self->runtime;
+    mesh_buf request;
+    mesh_buf_init(&request);
+    mesh_term args = mesh_buf_term(&part->init_arg);
+    int rc = args.len > 0 ? mesh_build(&request, "{:call, ~a, ~a, ~t, :user}", part->module, part->function, args)
+                          : mesh_build(&request, "{:call, ~a, ~a, [], :user}", part->module, part->function);
+    const struct call_server rex = {
+        .name = mesh_str("rex"), .node = mesh_str(part->node), .message = mesh_buf_term(&request)};
+    if (rc == MESH_OK)
+        rc = call_server_run(rt, &rex, MESH_NEVER, result);
+    mesh_buf_fini(&request);
+    if (rc == MESH_OK)
+        rc = supervisor_read_started(result);
+    if (rc != MESH_OK)
+        return rc;
+    rc = signal_link(self, &result->pid);
+    if (rc != MESH_OK)
+        signal_exit(rt, &result->pid, supervisor_kill_reason);
+    return rc;
+}
+
+/* ---- Starting ---- */
+
+static uint64_t supervisor_own_number(const struct mesh_process *self)
+{
+    return actor_number(self->actor);
+}
+
+/* The first start has failed: the reason with which this supervisor will end. */
+static void supervisor_note_failure(struct supervisor *s, const char *id, int rc, mesh_term why)
+{
+    mesh_buf_clear(&s->reason);
+    if (rc == MESH_EINIT && why.data != NULL)
+        rc = mesh_build(&s->reason, "{:shutdown, {:failed_to_start_child, ~s, ~t}}", id, why);
+    else
+        rc = mesh_build(&s->reason, "{:shutdown, {:failed_to_start_child, ~s, ~a}}", id, mesh_error_name(rc));
+    if (rc != MESH_OK)
+        mesh_buf_clear(&s->reason);
+}
+
+/* Of a process of this node that its init has refused the runtime has said it. */
+static void supervisor_log_failure(struct runtime *rt, const struct part *part, int rc, mesh_term why)
+{
+    char reason[512] = "";
+    if (rc == MESH_EINIT && part->function == NULL)
+        return;
+    if (rc == MESH_EINIT)
+        mesh_inspect_text(why, reason, sizeof reason);
+    log_write(&rt->log, MESH_LOG_WARN, "a supervised process did not start", log_bytes("child", mesh_str(part->id)),
+              log_name("error", mesh_str(mesh_error_name(rc))), log_bytes("reason", mesh_str(reason)));
+}
+
+static int supervisor_start_part(struct mesh_process *self, const struct supervisor *s, const struct part *part,
+                                 mesh_result *result)
+{
+    struct runtime *rt = self->runtime;
+    const struct supervisor_names *names = s->plan->names;
+    if (part->name != NULL && registered_find(rt, mesh_str(part->name)) != 0)
+        return MESH_EEXISTS;
+    if (part->global.len > 0 && names->find(rt->owner, mesh_buf_term(&part->global), &result->pid) == MESH_OK)
+        return MESH_EEXISTS;
+    if (part->below != NULL)
+        return supervisor_spawn(rt, part->id, part->below, supervisor_own_number(self), result);
+    if (part->function != NULL)
+        return supervisor_start_abroad(self, part, result);
+    return supervisor_start_process(rt, part->id, part->module, mesh_buf_term(&part->init_arg),
+                                    supervisor_own_number(self), (mesh_term){0}, result);
+}
+
+static void supervisor_note_running(struct runtime *rt, struct supervisor_running *r, const mesh_pid *pid)
+{
+    r->number = runtime_number(rt, pid);
+    if (r->number != 0)
+        return;
+    r->number = runtime_ref(rt);
+    r->abroad = must_calloc(1, sizeof *pid);
+    *r->abroad = *pid;
+}
+
+/* Its names. Somebody may have taken one meanwhile. */
+static int supervisor_take_names(struct runtime *rt, const struct supervisor *s, const struct part *part,
+                                 const mesh_pid *pid)
+{
+    int rc = MESH_OK;
+    if (part->name != NULL)
+        rc = registered_add(rt, mesh_str(part->name), runtime_number(rt, pid));
+    if (rc == MESH_OK && part->global.len > 0)
+        rc = s->plan->names->take(rt->owner, mesh_buf_term(&part->global), pid, MESH_NEVER);
+    return rc;
+}
+
+void supervisor_kill_child(struct runtime *rt, const struct supervisor *s, uint32_t child)
+{
+    const struct supervisor_running *r = &s->running[child];
+    if (r->abroad != NULL)
+        signal_exit(rt, r->abroad, supervisor_kill_reason);
+    else
+        signal_send(rt, r->number, &(struct signal){.kind = MESSAGE_EXIT, .ref = EXIT_KILL});
+}
+
+void supervisor_start_child(struct mesh_process *self, struct supervisor *s, uint32_t child)
+{
+    struct runtime *rt = self->runtime;
+    const struct part *part = &s->plan->parts[child];
+    mesh_result result = {.held = NULL};
+    int rc = supervisor_start_part(self, s, part, &result);
+    s->halted = rc == MESH_ESTOPPING;
+    if (rc == MESH_OK) {
+        supervisor_note_running(rt, &s->running[child], &result.pid);
+        supervise_started(&s->core, child);
+        rc = supervisor_take_names(rt, s, part, &result.pid);
+        if (rc != MESH_OK && rc != MESH_ENOPROCESS) /* it ends, which is a crash of its */
+            supervisor_kill_child(rt, s, child);
+    } else if (!s->halted) {
+        supervisor_log_failure(rt, part, rc, result.value);
+        supervisor_note_failure(s, part->id, rc, result.value);
+        supervise_refused(&s->core, child);
+    }
+    mesh_result_release(&result);
+}
+
+/* ---- Stopping ---- */
+
+void supervisor_shut_down(struct mesh_process *self, const struct supervisor *s, uint32_t child)
+{
+    const struct supervisor_running *r = &s->running[child];
+    bool supervisor = s->plan->parts[child].below != NULL; /* which takes time to stop what it has */
+    const struct signal signal = {.kind = MESSAGE_EXIT,
+                                  .from = supervisor_own_number(self),
+                                  .ref = supervisor ? EXIT_PLAIN : EXIT_PARENT,
+                                  .term = supervisor_shutdown_reason};
+    if (r->abroad != NULL)
+        signal_exit(self->runtime, r->abroad, supervisor_shutdown_reason);
+    else
+        signal_send(self->runtime, r->number, &signal);
+}
+
+int supervisor_tell_self(struct mesh_process *self, uint32_t delay_ms, const char *what, uint32_t child,
+                         uint64_t number, mesh_timer *timer)
+{
+    mesh_buf term;
+    mesh_buf_init(&term);
+    int rc = mesh_build(&term, "{~a, ~u, ~u}", what, (uint64_t)child, number);
+    if (rc == MESH_OK && timer != NULL)
+        rc = timers_send_after(self->runtime, delay_ms, supervisor_own_number(self), mesh_buf_term(&term), timer);
+    else if (rc == MESH_OK)
+        rc = signal_send(self->runtime, supervisor_own_number(self),
+                         &(struct signal){.kind = MESSAGE_INFO, .term = mesh_buf_term(&term)});
+    mesh_buf_fini(&term);
+    return rc;
+}
+
+int supervisor_stop_child(struct mesh_process *self, struct supervisor *s, uint32_t child)
+{
+    struct supervisor_running *r = &s->running[child];
+    uint32_t shutdown_ms = s->plan->parts[child].shutdown_ms;
+    mesh_pid pid;
+    mesh_ref ref;
+    if (r->abroad != NULL)
+        pid = *r->abroad;
+    else
+        runtime_pid(self->runtime, r->number, &pid);
+    int rc = signal_monitor(self, &pid, &ref);
+    if (rc != MESH_OK)
+        return rc;
+    if (shutdown_ms == MESH_SHUTDOWN_KILL) {
+        supervisor_kill_child(self->runtime, s, child);
+        return MESH_OK;
+    }
+    supervisor_shut_down(self, s, child);
+    if (shutdown_ms == MESH_NEVER)
+        return MESH_OK;
+    rc = supervisor_tell_self(self, shutdown_ms, "late", child, r->number, &r->timer);
+    r->timed = rc == MESH_OK;
+    return rc;
+}
+
+void supervisor_forget(struct runtime *rt, struct supervisor_running *r)
+{
+    if (r->timed)
+        timers_cancel(rt, r->timer);
+    free(r->abroad);
+    *r = (struct supervisor_running){.number = 0};
+}

@@ -1,0 +1,106 @@
+/* How supervised processes start. Each is started by a call that its init answers (call_start), under an id that no
+ * other has had, so that nothing that is said of an id (back-off, next lives) is about it. It links itself to the
+ * supervisor before it answers.
+ *
+ * A supervisor begins in two calls: its init takes its plan, and :begin starts the processes, for only a handler can
+ * wait for those that have to end again. The plan is not a term: it waits in a list, and the init_arg is its number. */
+#include "supervisor/supervisor_start.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/alloc.h"
+#include "runtime/actor.h"
+#include "runtime/call.h"
+#include "runtime/classes.h"
+#include "runtime/message.h"
+#include "runtime/runtime.h"
+#include "runtime/signals.h"
+#include "supervisor/plan.h"
+#include "supervisor/supervisor.h"
+
+enum { ID_BYTES = 300 };
+
+struct handed {
+    struct handed *next;
+    uint64_t number;
+    struct plan *plan;
+    uint64_t parent;
+};
+
+static uint64_t supervisor_hand_over(struct runtime *rt, struct plan *plan, uint64_t parent)
+{
+    struct handed *h = must_calloc(1, sizeof *h);
+    uint64_t number = runtime_ref(rt);
+    *h = (struct handed){.number = number, .plan = plan_hold(plan), .parent = parent};
+    pthread_mutex_lock(&rt->supervised_lock);
+    h->next = rt->handed;
+    rt->handed = h;
+    pthread_mutex_unlock(&rt->supervised_lock);
+    return number;
+}
+
+struct plan *supervisor_take_over(struct runtime *rt, uint64_t number, uint64_t *parent)
+{
+    pthread_mutex_lock(&rt->supervised_lock);
+    struct handed **at = &rt->handed, *h;
+    while (*at != NULL && (*at)->number != number)
+        at = &(*at)->next;
+    h = *at;
+    if (h != NULL)
+        *at = h->next;
+    pthread_mutex_unlock(&rt->supervised_lock);
+    if (h == NULL)
+        return NULL;
+    struct plan *plan = h->plan;
+    *parent = h->parent;
+    free(h);
+    return plan;
+}
+
+int supervisor_start_process(struct runtime *rt, const char *id, const char *module, mesh_term init_arg,
+                             uint64_t parent, mesh_term abroad, mesh_result *result)
+{
+    char unique[ID_BYTES];
+    int len = snprintf(unique, sizeof unique, "%s/%llu", id, (unsigned long long)runtime_ref(rt));
+    struct capability *cap = atomic_load_explicit(&rt->supervised, memory_order_acquire);
+    const mesh_request request = {.module = module,
+                                  .id = {unique, (size_t)len},
+                                  .payload = abroad,
+                                  .capability = SUPERVISED_CAPABILITY,
+                                  .init_arg = init_arg,
+                                  .timeout_ms = MESH_NEVER};
+    if (runtime_module(rt, module) == NULL) /* in a cluster others may have it, which is no help here */
+        return MESH_ENOMODULE;
+    return call_start(rt, &request, cap->rows[0].epoch, parent, result);
+}
+
+/* One more step makes it start what it supervises. */
+static int supervisor_begin(struct runtime *rt, mesh_result *result)
+{
+    static const uint8_t message[] = {119, 5, 'b', 'e', 'g', 'i', 'n'};
+    mesh_pid pid = result->pid;
+    const struct call_server to = {
+        .number = runtime_number(rt, &pid), .pid = &pid, .message = {.data = message, .len = sizeof message}};
+    mesh_result_release(result);
+    int rc = call_server_run(rt, &to, MESH_NEVER, result);
+    if ((rc == MESH_OK && mesh_match(result->value, ":ok") != MESH_OK) || rc == MESH_ECRASHED || rc == MESH_ENOPROCESS)
+        rc = MESH_EINIT;
+    else if (rc != MESH_OK) /* it would go on without anybody who knows it */
+        signal_send(rt, to.number, &(struct signal){.kind = MESSAGE_EXIT, .ref = EXIT_KILL});
+    result->pid = pid;
+    return rc;
+}
+
+int supervisor_spawn(struct runtime *rt, const char *id, struct plan *plan, uint64_t parent, mesh_result *result)
+{
+    mesh_buf arg;
+    mesh_buf_init(&arg);
+    uint64_t number = supervisor_hand_over(rt, plan, parent), ignored;
+    int rc = mesh_put_uint(&arg, number);
+    if (rc == MESH_OK)
+        rc = supervisor_start_process(rt, id, SUPERVISOR_MODULE, mesh_buf_term(&arg), parent, (mesh_term){0}, result);
+    plan_release(supervisor_take_over(rt, number, &ignored));
+    mesh_buf_fini(&arg);
+    return rc == MESH_OK ? supervisor_begin(rt, result) : rc;
+}

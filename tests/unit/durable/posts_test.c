@@ -1,0 +1,336 @@
+/* Posts on one node: each arrives once, whoever crashes, sleeps or forgets meanwhile. On the clock of the kit. */
+#include "unit/check.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include <mesh.h>
+#include <mesh_test.h>
+
+#include "durable/posts.h"
+#include "node/node.h"
+#include "unit/store/fake.h"
+
+/* ---- Accounts: a number each; casts add to it ---- */
+
+static int returned; /* infos {:returned, …}, and the reason of the last */
+static char reason[32];
+static int crashes; /* that are still to come, of whoever is told to crash */
+
+static int account_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
+{
+    int64_t *cents = state, n, times;
+    mesh_bytes to;
+    mesh_request r = {.module = "Account", .capability = "bank"};
+    if (mesh_match(message, "{:send, ~b, ~i, ~i}", &to, &n, &times) == MESH_OK) {
+        int rc = MESH_OK;
+        r.id = to;
+        for (; times > 0 && rc == MESH_OK; times--, *cents -= n)
+            rc = mesh_postf(self, &r, "~i", n);
+        return rc == MESH_OK ? mesh_replyf(from, "~i", *cents) : rc;
+    }
+    if (mesh_match(message, "{:note, ~b}", &to) == MESH_OK) { /* to a module that is not durable */
+        r.module = "Note";
+        r.id = to;
+        int rc = mesh_post(self, &r);
+        return rc == MESH_OK ? mesh_replyf(from, ":ok") : rc;
+    }
+    if (mesh_match(message, "{:stop, ~b, ~i}", &to, &n) == MESH_OK) {
+        r.id = to;
+        int rc = mesh_postf(self, &r, "~i", n);
+        if (rc == MESH_OK)
+            rc = mesh_stop(self, (mesh_term){0});
+        return rc == MESH_OK ? mesh_replyf(from, ":ok") : rc;
+    }
+    if (mesh_match(message, ":forget") == MESH_OK) {
+        int rc = mesh_forget(self);
+        return rc == MESH_OK ? mesh_replyf(from, ":ok") : rc;
+    }
+    return mesh_match(message, "~i", &n) == MESH_OK ? mesh_replyf(from, "~i", *cents += n) : MESH_EINVAL;
+}
+
+static int account_cast(mesh_process *self, void *state, mesh_term message)
+{
+    int64_t *cents = state, n;
+    (void)self;
+    if (mesh_match(message, "~i", &n) != MESH_OK)
+        return MESH_EINVAL;
+    *cents += n;
+    return crashes > 0 ? crashes--, MESH_EINVAL : MESH_OK;
+}
+
+static int account_info(mesh_process *self, void *state, mesh_term message)
+{
+    int64_t *cents = state, n;
+    mesh_bytes why;
+    mesh_term payload;
+    (void)self;
+    if (mesh_match(message, "{:returned, ~a, {_, _, _}, ~t}", &why, &payload) != MESH_OK)
+        return MESH_EINVAL;
+    returned++;
+    snprintf(reason, sizeof reason, "%.*s", (int)why.len, (const char *)why.data);
+    if (mesh_match(payload, "~i", &n) == MESH_OK)
+        *cents += n;
+    return MESH_OK;
+}
+
+static int account_snapshot(mesh_process *self, const void *state, mesh_buf *out)
+{
+    (void)self;
+    return mesh_build(out, "~i", *(const int64_t *)state);
+}
+
+static int account_restore(mesh_process *self, void *state, mesh_term saved)
+{
+    (void)self;
+    return mesh_match(saved, "~i", (int64_t *)state);
+}
+
+static const mesh_module account = {.size = sizeof account,
+                                    .name = "Account",
+                                    .state_size = sizeof(int64_t),
+                                    .handle_call = account_call,
+                                    .handle_cast = account_cast,
+                                    .handle_info = account_info,
+                                    .snapshot = account_snapshot,
+                                    .restore = account_restore,
+                                    .durable = true};
+
+static const mesh_module note = {.size = sizeof note, .name = "Note"};
+
+/* ---- A bank ---- */
+
+struct bank {
+    struct fake fake;
+    struct store *store;
+    mesh_node *node;
+};
+
+static void bank_log(void *context, const mesh_log_event *event)
+{
+    (void)context;
+    (void)event;
+}
+
+static void bank_start(struct bank *b)
+{
+    const mesh_node_options options = {.size = sizeof options, .name = "a@test", .log = bank_log};
+    assert_int_equal(mesh_node_start(&options, &b->node), MESH_OK);
+    b->node->runtime.durable = b->store;
+    mesh_test_join(b->node);
+    assert_int_equal(mesh_register_module(b->node, &account), MESH_OK);
+    assert_int_equal(mesh_register_module(b->node, &note), MESH_OK);
+    assert_int_equal(mesh_register_capability(b->node, "bank", NULL), MESH_OK);
+    mesh_test_settle();
+}
+
+static void bank_open(struct bank *b)
+{
+    returned = crashes = 0;
+    mesh_test_begin(1);
+    fake_init(&b->fake);
+    b->store = fake_open(&b->fake, false);
+    bank_start(b);
+}
+
+static void bank_close(struct bank *b)
+{
+    mesh_test_end();
+    store_close(b->store, 0);
+    fake_fini(&b->fake);
+}
+
+static const char *say(struct bank *b, const char *id, const char *message)
+{
+    return mesh_test_call(b->node, "bank", "Account", id, message);
+}
+
+static void a_post_arrives_once(void **state)
+{
+    struct bank b;
+    (void)state;
+    bank_open(&b);
+    assert_string_equal(say(&b, "a", "{:send, \"b\", 5, 1}"), "-5");
+    mesh_test_advance(100);
+    assert_string_equal(say(&b, "b", "0"), "5");
+    assert_string_equal(say(&b, "a", "{:send, \"b\", 5, 20}"), "-105");
+    assert_string_equal(say(&b, "a", "{:send, \"a\", 1, 1}"), "-106");
+    mesh_test_advance(100);
+    assert_string_equal(say(&b, "b", "0"), "105");
+    assert_string_equal(say(&b, "a", "0"), "-105");
+    bank_close(&b);
+}
+
+static void a_store_that_fails_doubles_nothing(void **state)
+{
+    struct bank b;
+    (void)state;
+    bank_open(&b);
+    for (int i = 1; i <= 20; i++) {
+        fake_set(&b.fake, i % 2 ? &b.fake.fail : &b.fake.lose, 1 + (uint32_t)i % 3);
+        say(&b, "a", "{:send, \"b\", 1, 2}");
+        mesh_test_advance((uint64_t)i);
+    }
+    mesh_test_advance(10000);
+    assert_string_equal(say(&b, "a", "0"), "-40");
+    assert_string_equal(say(&b, "b", "0"), "40");
+    bank_close(&b);
+}
+
+static void a_receiver_that_crashes_gets_it_again(void **state)
+{
+    struct bank b;
+    (void)state;
+    bank_open(&b);
+    crashes = 7;
+    say(&b, "a", "{:send, \"b\", 5, 1}");
+    mesh_test_advance(120000);
+    assert_int_equal(crashes, 0);
+    assert_string_equal(say(&b, "b", "0"), "5");
+    assert_int_equal(returned, 0);
+    bank_close(&b);
+}
+
+static void a_post_that_always_crashes_comes_back(void **state)
+{
+    struct bank b;
+    (void)state;
+    bank_open(&b);
+    crashes = 8;
+    say(&b, "a", "{:send, \"b\", 5, 3}"); /* the two behind it arrive */
+    mesh_test_advance(120000);
+    assert_int_equal(crashes, 0);
+    assert_int_equal(returned, 1);
+    assert_string_equal(reason, "crashed");
+    assert_string_equal(say(&b, "a", "0"), "-10");
+    assert_string_equal(say(&b, "b", "0"), "10");
+    bank_close(&b);
+}
+
+static void who_is_not_durable_gets_none(void **state)
+{
+    struct bank b;
+    (void)state;
+    bank_open(&b);
+    assert_string_equal(say(&b, "a", "{:note, \"x\"}"), ":ok");
+    mesh_test_advance(100);
+    assert_int_equal(returned, 1);
+    assert_string_equal(reason, "not_durable");
+    bank_close(&b);
+}
+
+static void who_forgets_keeps_its_numbers(void **state)
+{
+    struct bank b;
+    (void)state;
+    bank_open(&b);
+    for (int i = 0; i < 5; i++) {
+        say(&b, "a", "{:send, \"b\", 5, 1}");
+        mesh_test_advance(100);
+        assert_string_equal(say(&b, "a", ":forget"), ":ok");
+        assert_string_equal(say(&b, "b", "0"), "5");
+        assert_string_equal(say(&b, "b", ":forget"), ":ok");
+    }
+    bank_close(&b);
+}
+
+/* The node is killed as soon as the sender has answered. */
+static void what_was_not_sent_goes_on_after_a_kill(void **state)
+{
+    struct bank b;
+    char expected[16];
+    (void)state;
+    bank_open(&b);
+    for (int i = 1; i <= 10; i++) {
+        say(&b, "a", "{:send, \"b\", 1, 3}");
+        mesh_test_crash(b.node);
+        bank_start(&b);
+        mesh_test_advance(i % 2 ? 5000 : 0);
+    }
+    mesh_test_advance(5000);
+    snprintf(expected, sizeof expected, "%d", 30);
+    assert_string_equal(say(&b, "b", "0"), expected);
+    assert_string_equal(say(&b, "a", "0"), "-30");
+    bank_close(&b);
+}
+
+/* It loads two marks, and asks for the others when their senders post again. */
+static void who_has_many_senders_knows_them_again(void **state)
+{
+    enum { SENDERS = 12, ROUNDS = 4 };
+    struct bank b;
+    char id[16], expected[16];
+    (void)state;
+    bank_open(&b);
+    fake_set(&b.fake, &b.fake.marks, 2);
+    for (int round = 1; round <= ROUNDS; round++) {
+        for (int i = 0; i < SENDERS; i++) {
+            snprintf(id, sizeof id, "from%d", i);
+            fake_set(&b.fake, &b.fake.lose, (uint32_t)i % 3);
+            say(&b, id, "{:send, \"b\", 1, 1}");
+        }
+        mesh_test_crash(b.node); /* what was under way comes again */
+        bank_start(&b);
+        mesh_test_advance(10000);
+        assert_string_equal(say(&b, "b", ":forget"), ":ok");
+    }
+    assert_string_equal(say(&b, "b", "0"), "0"); /* no post of before has come once more */
+    for (int i = 0; i < SENDERS; i++) {
+        snprintf(id, sizeof id, "from%d", i);
+        snprintf(expected, sizeof expected, "%d", -ROUNDS);
+        assert_string_equal(say(&b, id, "0"), expected);
+    }
+    assert_true(b.fake.finds > SENDERS);
+    bank_close(&b);
+}
+
+/* Marks that are saved leave its memory when there are too many. */
+static void who_has_more_senders_than_it_keeps_forgets_none(void **state)
+{
+    enum { SENDERS = 60, ROUNDS = 3 };
+    const uint32_t usual = posts_marks_kept;
+    struct bank b;
+    char id[16];
+    (void)state;
+    posts_marks_kept = 16;
+    bank_open(&b);
+    for (int i = 0; i < ROUNDS * SENDERS; i++) {
+        snprintf(id, sizeof id, "from%d", i % SENDERS);
+        fake_set(&b.fake, &b.fake.lose, (uint32_t)i % 3);
+        say(&b, id, "{:send, \"b\", 1, 1}");
+    }
+    mesh_test_advance(10000);
+    assert_string_equal(say(&b, "b", "0"), "180");
+    assert_true(b.fake.finds > SENDERS);
+    bank_close(&b);
+    posts_marks_kept = usual;
+}
+
+/* Its sender stops right after, and nobody calls it again. */
+static void who_stops_sends_its_posts_before_long(void **state)
+{
+    struct bank b;
+    (void)state;
+    bank_open(&b);
+    assert_string_equal(say(&b, "a", "{:stop, \"b\", 5}"), ":ok");
+    mesh_test_advance(5000);
+    assert_string_equal(say(&b, "b", "0"), "5");
+    bank_close(&b);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_post_arrives_once),
+        cmocka_unit_test(a_store_that_fails_doubles_nothing),
+        cmocka_unit_test(a_receiver_that_crashes_gets_it_again),
+        cmocka_unit_test(a_post_that_always_crashes_comes_back),
+        cmocka_unit_test(who_is_not_durable_gets_none),
+        cmocka_unit_test(who_forgets_keeps_its_numbers),
+        cmocka_unit_test(what_was_not_sent_goes_on_after_a_kill),
+        cmocka_unit_test(who_has_many_senders_knows_them_again),
+        cmocka_unit_test(who_has_more_senders_than_it_keeps_forgets_none),
+        cmocka_unit_test(who_stops_sends_its_posts_before_long),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
