@@ -8,7 +8,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "cli/terminal.h"
+#include "cli/text/terminal.h"
 #include "runner.h"
 
 struct options {

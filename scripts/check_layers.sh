@@ -1,5 +1,6 @@
 #!/bin/sh
 # A folder of src/ includes only itself and folders below it; the order is the list of layers here.
+# The parts (subfolders) of src/node/ and src/cli/ are ordered in the same way, below the files of the folder itself.
 # src/http/, src/shell/ and src/cli/ are users of the library: they include public headers, and cli also what is in http
 # and shell. include/ includes nothing of src/.
 # The folders without I/O include no header that brings a socket, a thread or the clock; in discovery/ and distribution/
@@ -16,6 +17,9 @@ find src include -type f \( -name '*.[ch]' -o -name '*.cc' -o -name '*.cpp' -o -
         for (i = 1; i <= n; i++)
             level[order[i]] = i
         level["runtime"] = level["state"] = level["durable"] # these three include each other
+        n = split("node/wire node/services node cli/text cli/config cli/client cli/commands cli", order, " ")
+        for (i = 1; i <= n; i++)
+            part_level[order[i]] = i
         split("term placement otp cluster elixir", pure, " ")
         for (i in pure)
             no_io[pure[i]] = 1
@@ -26,11 +30,18 @@ find src include -type f \( -name '*.[ch]' -o -name '*.cc' -o -name '*.cpp' -o -
         printf "%s:%d: %s\n", FILENAME, FNR, why
         bad++
     }
+    function folder_of(file) {
+        sub(/\/[^\/]*$/, "", file)
+        return file
+    }
     FNR == 1 {
         split(FILENAME, path, "/")
         from = path[1] == "include" ? "include" : path[2]
         if (from != "include" && !(from in level))
             blame("src/" from " is not a layer: add it to the order in scripts/check_layers.sh")
+        part = folder_of(substr(FILENAME, length("src/") + 1))
+        if (from in part_level && !(part in part_level) && part !~ /\/templates$/)
+            blame("src/" part " is not a part: add it to the order in scripts/check_layers.sh")
     }
     /^[ \t]*#[ \t]*include[ \t]*[<"]/ {
         quoted = $0 ~ /^[ \t]*#[ \t]*include[ \t]*"/
@@ -50,6 +61,9 @@ find src include -type f \( -name '*.[ch]' -o -name '*.cc' -o -name '*.cpp' -o -
             blame(from " includes " name ", which is not public")
         else if (to in level && level[to] > level[from])
             blame(from " includes " name ", which is above it")
+        else if (to == from && part in part_level && folder_of(name) in part_level &&
+                 part_level[folder_of(name)] > part_level[part])
+            blame(part " includes " name ", which is above it")
         else if (quoted && !(to in level) && to != from)
             blame(name ": " to " is not a layer")
         if (from in no_io && name ~ io)

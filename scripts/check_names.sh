@@ -1,7 +1,7 @@
 #!/bin/sh
 # One name, one thing: every function, type, enumerator, macro and variable at file scope of the library and its programs
 # has a name that only it has. So grep, a debugger and a profile find it, and the sources compile as one unit.
-# And the static functions carry their module: their names begin with the file's name, a word of it, or its folder's, in
+# And the static functions carry their module: their names begin with the file's name, a word of it, or a folder's, in
 # the singular or the plural: lane_collect in lane.c, link_read in net_link_io.c, api_check_text in api/check.c.
 # Prints FILE:LINE for each name that breaks a rule, and fails if there is one.
 #   check_names.sh [ROOT]    ROOT holds src/ and include/ (default: this project)
@@ -23,7 +23,7 @@ find src include -name '*.[ch]' -not -path '*/templates/*' | LC_ALL=C sort |
         for (i = 1; i <= m; i++)
             if (same(first[1], words[i]))
                 return 1
-        return same(first[1], path[n - 1])
+        return same(first[1], path[n - 1]) || same(first[1], path[2])
     }
     function blame(why) {
         printf "%s:%d: %s %s %s\n", $3, $4, $2, $1, why

@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#include "cli/terminal.h"
+#include "cli/text/terminal.h"
 #include "print.h"
 #include "reader.h"
 

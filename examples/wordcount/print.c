@@ -8,7 +8,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "cli/terminal.h"
+#include "cli/text/terminal.h"
 
 const char *print_number(uint64_t number, char text[PRINT_NUMBER_SIZE])
 {

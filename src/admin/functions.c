@@ -12,7 +12,7 @@
 #include "node/capabilities.h"
 #include "node/membership.h"
 #include "node/membership_view.h"
-#include "node/past.h"
+#include "node/services/past.h"
 #include "placement/strategy.h"
 #include "runtime/route.h"
 #include "runtime/stats.h"

@@ -3,7 +3,7 @@
 #include "admin/jobs.h"
 #include "base/clock.h"
 #include "base/log_tail.h"
-#include "node/past.h"
+#include "node/services/past.h"
 #include "runtime/actor.h"
 
 static enum spawn_outcome recent_finish(struct item_list *items, mesh_buf *result)

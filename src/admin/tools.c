@@ -7,7 +7,7 @@
 
 #include "admin/tools_feed.h"
 #include "base/alloc.h"
-#include "node/exports.h"
+#include "node/services/exports.h"
 #include "otp/service.h"
 
 struct tools_entry {

@@ -15,9 +15,9 @@
  *     tools_machine.c     the machine, for that
  *     tools_observer.c    observer and etop; tools_feed.c keeps its charts going
  *
- * They only read. Of processes that a peer may not call (node/rights.h) it sees nothing. What a program exports comes
- * first: it may have functions by the same names. No atom of an answer comes from an id. What walks through processes
- * runs on a helper thread, and its answer is bounded: TOOLS_PROCESSES_MAX. */
+ * They only read. Of processes that a peer may not call (node/services/rights.h) it sees nothing. What a program
+ * exports comes first: it may have functions by the same names. No atom of an answer comes from an id. What walks
+ * through processes runs on a helper thread, and its answer is bounded: TOOLS_PROCESSES_MAX. */
 #ifndef ADMIN_TOOLS_H
 #define ADMIN_TOOLS_H
 

@@ -13,7 +13,7 @@
 #include "admin/living.h"
 #include "admin/tool.h"
 #include "inspect/census.h"
-#include "node/rights.h"
+#include "node/services/rights.h"
 #include "otp/system.h"
 #include "runtime/actor.h"
 #include "runtime/registered.h"

@@ -12,7 +12,7 @@
 #include "admin/tool.h"
 #include "inspect/census.h"
 #include "node/capabilities.h"
-#include "node/rights.h"
+#include "node/services/rights.h"
 #include "otp/service.h"
 #include "otp/system.h"
 #include "runtime/registered.h"

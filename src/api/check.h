@@ -6,7 +6,7 @@
 
 #include <mesh/call.h>
 
-#include "node/live.h"
+#include "node/services/live.h"
 
 struct runtime;
 

@@ -9,10 +9,10 @@
 #include "api/epmd_beside.h"
 #include "groups/groups.h"
 #include "join/join.h"
-#include "node/exports.h"
 #include "node/membership.h"
 #include "node/membership_view.h"
-#include "node/name_list.h"
+#include "node/services/exports.h"
+#include "node/services/name_list.h"
 #include "runtime/task.h"
 
 enum { API_CLUSTER_TICKTIME_MIN_MS = 1000 };

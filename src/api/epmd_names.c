@@ -11,7 +11,7 @@
 #include "distribution/epmd_query_io.h"
 #include "distribution/names.h"
 #include "node/capabilities.h"
-#include "node/name_list.h"
+#include "node/services/name_list.h"
 
 struct epmd_names_question {
     const char *host;

@@ -4,14 +4,14 @@ pkg_check_modules(YAML REQUIRED IMPORTED_TARGET yaml-0.1)
 pkg_check_modules(EDIT REQUIRED IMPORTED_TARGET libedit)
 
 # Terminals: also for the benchmarks and the demo.
-add_library(mesh_terminal STATIC terminal.c)
+add_library(mesh_terminal STATIC text/terminal.c)
 target_include_directories(mesh_terminal PUBLIC ${PROJECT_SOURCE_DIR}/src)
 target_link_libraries(mesh_terminal PRIVATE mesh_flags)
 
 # What `mesh new` writes.
 include(${PROJECT_SOURCE_DIR}/cmake/embed.cmake)
 set(templates ${CMAKE_CURRENT_SOURCE_DIR}/templates)
-mesh_embed(${CMAKE_CURRENT_BINARY_DIR}/templates.c cli/templates.h
+mesh_embed(${CMAKE_CURRENT_BINARY_DIR}/templates.c cli/commands/templates.h
     template_module=${templates}/module.c
     template_test=${templates}/module_test.c
     template_makefile=${templates}/Makefile
@@ -20,62 +20,62 @@ mesh_embed(${CMAKE_CURRENT_BINARY_DIR}/templates.c cli/templates.h
     template_gitignore=${templates}/gitignore)
 
 add_library(mesh_cli STATIC
-    args.c
-    ask.c
-    backup.c
-    beside.c
-    busy.c
-    call.c
-    capabilities.c
-    certificate.c
-    certificates.c
-    check_config.c
-    columns.c
-    config.c
-    dashboard.c
-    drain.c
-    editor.c
-    ending.c
-    epmd.c
-    flags.c
-    forget.c
-    forms.c
-    history.c
-    hosts.c
-    identity.c
-    ids.c
-    interrupt.c
-    items.c
-    latency.c
-    known.c
-    manual.c
-    new.c
-    nodes.c
-    notes.c
-    notify.c
-    paths.c
-    picture.c
-    ps.c
-    reach.c
-    rescue.c
-    resolve.c
-    ring.c
-    run.c
-    screen.c
-    setting_rows.c
-    settings.c
-    shell.c
-    show.c
-    signals.c
-    spelling.c
-    start.c
-    stats.c
-    tables.c
-    top.c
-    variables.c
-    verb.c
-    view.c
-    words.c
+    client/ask.c
+    client/busy.c
+    client/latency.c
+    client/picture.c
+    client/reach.c
+    client/tables.c
+    client/view.c
+    commands/backup.c
+    commands/beside.c
+    commands/call.c
+    commands/capabilities.c
+    commands/certificates.c
+    commands/check_config.c
+    commands/dashboard.c
+    commands/drain.c
+    commands/epmd.c
+    commands/forget.c
+    commands/ids.c
+    commands/interrupt.c
+    commands/known.c
+    commands/manual.c
+    commands/new.c
+    commands/nodes.c
+    commands/notify.c
+    commands/ps.c
+    commands/rescue.c
+    commands/ring.c
+    commands/run.c
+    commands/shell.c
+    commands/show.c
+    commands/start.c
+    commands/stats.c
+    commands/top.c
+    config/certificate.c
+    config/config.c
+    config/flags.c
+    config/hosts.c
+    config/identity.c
+    config/items.c
+    config/paths.c
+    config/resolve.c
+    config/setting_rows.c
+    config/settings.c
+    config/variables.c
+    config/verb.c
+    text/args.c
+    text/columns.c
+    text/editor.c
+    text/ending.c
+    text/forms.c
+    text/history.c
+    text/notes.c
+    text/screen.c
+    text/signals.c
+    text/spelling.c
+    text/words.c
     ${CMAKE_CURRENT_BINARY_DIR}/templates.c)
 mesh_unit(mesh_cli)
 target_include_directories(mesh_cli PUBLIC ${PROJECT_SOURCE_DIR}/include)

@@ -4,10 +4,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/screen.h"
-#include "cli/terminal.h"
-#include "cli/verb.h"
-#include "cli/words.h"
+#include "cli/config/verb.h"
+#include "cli/text/screen.h"
+#include "cli/text/terminal.h"
+#include "cli/text/words.h"
 
 static const struct verb *const main_verbs[] = {
     &verb_run,   &verb_shell,        &verb_nodes,  &verb_capabilities, &verb_ring,   &verb_call, &verb_cast,

@@ -9,7 +9,7 @@
 #include "base/clock.h"
 #include "distribution/frame.h"
 #include "join/join.h"
-#include "node/exports.h"
+#include "node/services/exports.h"
 #include "otp/erpc.h"
 #include "runtime/worker.h"
 

@@ -15,8 +15,8 @@
 #include "elixir/peers.h"
 #include "node/membership.h"
 #include "node/membership_view.h"
-#include "node/past.h"
-#include "node/rights.h"
+#include "node/services/past.h"
+#include "node/services/rights.h"
 
 enum {
     DIAL_LOGS_PER_SECOND = 2,

@@ -7,8 +7,8 @@
 #include "base/clock.h"
 #include "join/join.h"
 #include "node/links.h"
-#include "node/name_list.h"
-#include "node/rights.h"
+#include "node/services/name_list.h"
+#include "node/services/rights.h"
 #include "runtime/seat.h"
 #include "runtime/worker.h"
 

@@ -7,7 +7,7 @@
 #include "abroad/abroad.h"
 #include "groups/groups.h"
 #include "join/join.h"
-#include "node/rights.h"
+#include "node/services/rights.h"
 #include "runtime/seat.h"
 #include "runtime/worker.h"
 

@@ -12,8 +12,8 @@
 #include "join/children.h"
 #include "join/join.h"
 #include "join/owner.h"
-#include "node/exports.h"
-#include "node/rights.h"
+#include "node/services/exports.h"
+#include "node/services/rights.h"
 #include "runtime/seat.h"
 
 static uint64_t services_now_ms(void)

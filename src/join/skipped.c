@@ -10,8 +10,8 @@
  *   anything else                   is lost, as a message may be */
 #include "distribution/net.h"
 #include "join/join.h"
-#include "node/envelope.h"
 #include "node/relay.h"
+#include "node/wire/envelope.h"
 
 bool skipped_letter(struct join_peer *p, struct worker *w, mesh_term message)
 {

@@ -4,33 +4,33 @@ mesh_sources(
     beam.c
     beam_answer.c
     beam_known.c
-    beam_outcome.c
     beam_requests.c
     beam_write.c
-    brief.c
     capabilities.c
-    chase_message.c
     chases.c
-    envelope.c
-    envelope_any.c
     events.c
-    exports.c
     lane.c
     links.c
-    live.c
     membership.c
     membership_view.c
-    name_list.c
     node.c
-    past.c
     recalls.c
     relay.c
     relay_serve.c
     request_routing.c
     requests.c
     returns.c
-    rights.c
     routes.c
     runner.c
     trays.c
-    yields.c)
+    yields.c
+    services/exports.c
+    services/live.c
+    services/name_list.c
+    services/past.c
+    services/rights.c
+    wire/beam_outcome.c
+    wire/brief.c
+    wire/chase_message.c
+    wire/envelope.c
+    wire/envelope_any.c)

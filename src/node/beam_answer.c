@@ -9,12 +9,12 @@
 #include "base/clock.h"
 #include "distribution/control.h"
 #include "distribution/patience.h"
-#include "node/beam_outcome.h"
 #include "node/beam_state.h"
 #include "node/links.h"
 #include "node/membership.h"
 #include "node/relay.h"
 #include "node/requests.h"
+#include "node/wire/beam_outcome.h"
 #include "runtime/runtime.h"
 
 /* ---- the end of a request ---- */

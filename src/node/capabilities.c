@@ -10,9 +10,9 @@
 #include "base/log.h"
 #include "durable/agenda.h"
 #include "node/membership.h"
-#include "node/name_list.h"
 #include "node/node.h"
-#include "node/rights.h"
+#include "node/services/name_list.h"
+#include "node/services/rights.h"
 #include "runtime/epochs.h"
 #include "runtime/shard.h"
 

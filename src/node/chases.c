@@ -5,9 +5,9 @@
 #include <string.h>
 
 #include "base/alloc.h"
-#include "node/chase_message.h"
 #include "node/links.h"
 #include "node/membership.h"
+#include "node/wire/chase_message.h"
 #include "placement/phash2.h"
 #include "placement/ring.h"
 #include "runtime/actor.h"

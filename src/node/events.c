@@ -13,7 +13,7 @@
 #include "node/recalls.h"
 #include "node/relay.h"
 #include "node/returns.h"
-#include "node/rights.h"
+#include "node/services/rights.h"
 #include "runtime/runtime.h"
 
 static struct link_event *event_queue(struct node_link *link, enum event_kind kind, uint64_t number, size_t room)

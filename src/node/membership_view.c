@@ -11,7 +11,7 @@
 #include "node/lane.h"
 #include "node/links.h"
 #include "node/membership.h"
-#include "node/name_list.h"
+#include "node/services/name_list.h"
 #include "placement/ring.h"
 
 bool membership_has_changed(struct membership *m, uint64_t *seen)

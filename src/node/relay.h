@@ -14,8 +14,8 @@
 
 #include <mesh/term.h>
 
-#include "node/envelope.h"
 #include "node/lane.h"
+#include "node/wire/envelope.h"
 
 struct block;
 struct membership;

@@ -3,11 +3,11 @@
 
 #include "base/half.h"
 #include "base/path.h"
-#include "node/brief.h"
 #include "node/links.h"
 #include "node/membership.h"
 #include "node/relay.h"
 #include "node/requests.h"
+#include "node/wire/brief.h"
 #include "runtime/result.h"
 #include "runtime/route_table.h"
 #include "runtime/runtime.h"

@@ -11,7 +11,7 @@
 #include "node/relay.h"
 #include "node/requests.h"
 #include "node/returns.h"
-#include "node/rights.h"
+#include "node/services/rights.h"
 #include "placement/phash2.h"
 #include "runtime/route.h"
 #include "runtime/runtime.h"

@@ -14,8 +14,8 @@
 
 #include <mesh/bytes.h>
 
-#include "node/envelope.h"
 #include "node/lane.h"
+#include "node/wire/envelope.h"
 
 struct membership;
 struct node_link;

@@ -19,8 +19,8 @@
 
 #include "base/list.h"
 #include "containers/wheel.h"
-#include "node/envelope.h"
 #include "node/runner.h"
+#include "node/wire/envelope.h"
 #include "runtime/message.h"
 
 struct beam_actor;

@@ -22,9 +22,9 @@
 #include <unistd.h>
 
 #include "base/clock.h"
-#include "cli/args.h"
-#include "cli/columns.h"
-#include "cli/words.h"
+#include "cli/text/args.h"
+#include "cli/text/columns.h"
+#include "cli/text/words.h"
 
 #include "run.h"
 

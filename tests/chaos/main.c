@@ -17,8 +17,8 @@
 #include <sys/stat.h>
 
 #include "base/alloc.h"
-#include "cli/args.h"
-#include "cli/words.h"
+#include "cli/text/args.h"
+#include "cli/text/words.h"
 
 #include "report.h"
 #include "scenarios.h"

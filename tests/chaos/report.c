@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
-#include "cli/columns.h"
+#include "cli/text/columns.h"
 
 enum { STORY_LINES_MAX = 10000, PROMPT_MS = 2000 };
 

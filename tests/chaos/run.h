@@ -2,7 +2,7 @@
 #ifndef CHAOS_RUN_H
 #define CHAOS_RUN_H
 
-#include "cli/terminal.h"
+#include "cli/text/terminal.h"
 
 #include "database.h"
 #include "fleet.h"

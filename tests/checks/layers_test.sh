@@ -4,7 +4,8 @@ set -eu
 check="$(cd "$(dirname "$0")/../.." && pwd)/scripts/check_layers.sh"
 tree=$(mktemp -d)
 trap 'rm -rf "$tree"' EXIT
-mkdir -p "$tree/include/mesh" "$tree/src/base" "$tree/src/term" "$tree/src/runtime" "$tree/src/distribution" "$tree/src/discovery" "$tree/src/http" "$tree/src/cli"
+mkdir -p "$tree/include/mesh" "$tree/src/base" "$tree/src/term" "$tree/src/runtime" "$tree/src/distribution" "$tree/src/discovery" \
+    "$tree/src/http" "$tree/src/node/wire" "$tree/src/node/services" "$tree/src/cli/text" "$tree/src/cli/client"
 export LC_ALL=C
 
 sound() {
@@ -16,8 +17,13 @@ sound() {
     printf '#include <sys/socket.h>\n#include "frame.h"\n' >"$tree/src/distribution/link_io.c"
     printf '#include <string.h>\n#include "distribution/frame.h"\n' >"$tree/src/discovery/gossip.c"
     printf '#include <uv.h>\n#include "gossip.h"\n' >"$tree/src/discovery/gossip_io.c"
-    printf '#include <mesh.h>\n#include <mesh/admin.h>\n#include "cli/args.h"\n#include "http/server.h"\n' >"$tree/src/cli/main.c"
+    printf '#include <mesh.h>\n#include <mesh/admin.h>\n#include "cli/text/args.h"\n#include "http/server.h"\n' >"$tree/src/cli/main.c"
     printf '#include <poll.h>\n#include <mesh.h>\n#include "http/head.h"\n' >"$tree/src/http/server.c"
+    printf '#include "term/build.h"\n#include "node/wire/layout.h"\n' >"$tree/src/node/wire/codec.c"
+    printf '#include "node/wire/codec.h"\n' >"$tree/src/node/services/names.c"
+    printf '#include "node/services/names.h"\n#include "node/wire/codec.h"\n' >"$tree/src/node/node.c"
+    printf '#include "table.h"\n' >"$tree/src/cli/text/table.c"
+    printf '#include "cli/text/table.h"\n' >"$tree/src/cli/client/query.c"
 }
 
 # finds FILE LINE TEXT: a tree with TEXT as the last line of FILE is refused, with FILE:LINE and nothing else.
@@ -50,5 +56,12 @@ finds src/distribution/frame.c 3 '#include <sys/socket.h>'
 finds src/discovery/gossip.c 3 '#include <uv.h>'
 finds src/cli/main.c 5 '#include "base/log.h"'
 finds include/mesh/term.h 3 '#include "base/log.h"'
+finds src/node/wire/codec.c 3 '#include "node/services/names.h"'
+finds src/node/services/names.c 2 '#include "node/node.h"'
+finds src/cli/text/table.c 2 '#include "cli/config/flags.h"'
+finds src/cli/client/query.c 2 '#include "cli/commands/start.h"'
+mkdir "$tree/src/cli/misc"
+finds src/cli/misc/a.c 1 'int nothing;'
+rm -r "$tree/src/cli/misc"
 mkdir "$tree/src/misc"
 finds src/misc/a.c 1 'int nothing;'

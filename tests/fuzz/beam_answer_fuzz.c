@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "abroad/marks.h"
-#include "node/beam_outcome.h"
+#include "node/wire/beam_outcome.h"
 
 static void must(bool ok)
 {

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/brief.h"
+#include "node/wire/brief.h"
 
 static size_t write_again(const struct envelope *e, uint8_t *to)
 {

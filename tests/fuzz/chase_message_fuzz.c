@@ -4,7 +4,7 @@
 
 #include <stdlib.h>
 
-#include "node/chase_message.h"
+#include "node/wire/chase_message.h"
 
 static void must(bool ok)
 {

@@ -3,9 +3,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "cli/picture.h"
-#include "cli/tables.h"
-#include "cli/words.h"
+#include "cli/client/picture.h"
+#include "cli/client/tables.h"
+#include "cli/text/words.h"
 #include "fuzz/fuzz.h"
 
 enum { NODES = 2, WIDTH = 80, HEIGHT = 24 };

@@ -2,8 +2,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "cli/config.h"
-#include "cli/words.h"
+#include "cli/config/config.h"
+#include "cli/text/words.h"
 #include "fuzz/fuzz.h"
 
 /* What was accepted is accepted again, piece by piece. */

@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "node/envelope_layout.h"
+#include "node/wire/envelope_layout.h"
 
 enum { MAX_BYTES = 1 << 20 };
 

@@ -5,9 +5,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/columns.h"
-#include "cli/terminal.h"
-#include "cli/words.h"
+#include "cli/text/columns.h"
+#include "cli/text/terminal.h"
+#include "cli/text/words.h"
 
 static const char *const headings[] = {"node", "calls", "last_seen"};
 

@@ -6,8 +6,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/config.h"
-#include "cli/words.h"
+#include "cli/config/config.h"
+#include "cli/text/words.h"
 
 static const char sound[] = "# all kinds of values\n"
                             "name: game@127.0.0.1\n"

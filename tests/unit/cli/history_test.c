@@ -8,7 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cli/history.h"
+#include "cli/text/history.h"
 
 static char folder[] = "/tmp/mesh-history-XXXXXX", path[256];
 

@@ -4,7 +4,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "cli/hosts.h"
+#include "cli/config/hosts.h"
 
 static void every_address_is_there_once(void **state)
 {

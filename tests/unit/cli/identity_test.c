@@ -7,8 +7,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cli/identity.h"
-#include "cli/words.h"
+#include "cli/config/identity.h"
+#include "cli/text/words.h"
 
 static const struct host with_domain = {"box.example.org", "box"}, bare = {"", "box"}, nameless = {"", ""};
 

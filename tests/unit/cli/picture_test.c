@@ -5,10 +5,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/latency.h"
-#include "cli/picture.h"
-#include "cli/tables.h"
-#include "cli/words.h"
+#include "cli/client/latency.h"
+#include "cli/client/picture.h"
+#include "cli/client/tables.h"
+#include "cli/text/words.h"
 
 #define SECOND ((uint64_t)1000000000)
 

@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/flags.h"
-#include "cli/words.h"
+#include "cli/config/flags.h"
+#include "cli/text/words.h"
 
 /* Takes all words as flags. The reason of the first that is refused; NULL when none is. */
 static const char *take(struct settings *s, int count, char **words)

@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "cli/spelling.h"
+#include "cli/text/spelling.h"
 
 struct spelled {
     const char *text;

@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/tables.h"
-#include "cli/words.h"
+#include "cli/client/tables.h"
+#include "cli/text/words.h"
 
 static void parse(mesh_buf *out, const char *text)
 {

@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/variables.h"
-#include "cli/words.h"
+#include "cli/config/variables.h"
+#include "cli/text/words.h"
 
 static void set(const char *name, const char *value)
 {

@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/args.h"
-#include "cli/words.h"
+#include "cli/text/args.h"
+#include "cli/text/words.h"
 
 static void quotes(const char *text, size_t len, const char *wanted)
 {

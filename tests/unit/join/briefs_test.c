@@ -1,8 +1,8 @@
 /* Calls between two nodes, of sizes on both sides of what a brief holds. */
 #include "unit/join/nodes.h"
 
-#include "node/brief.h"
 #include "node/lane.h"
+#include "node/wire/brief.h"
 
 enum { LONGEST = BRIEF_MAX_BYTES + 8, SHORT_CALLS = 200 };
 

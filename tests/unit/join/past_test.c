@@ -5,7 +5,7 @@
 
 #include "base/clock.h"
 #include "node/node.h"
-#include "node/past.h"
+#include "node/services/past.h"
 #include "unit/join/nodes.h"
 
 #define EVERY_NS ((uint64_t)PAST_EVERY_MS * 1000000)

@@ -6,7 +6,7 @@
 
 #include <mesh.h>
 
-#include "node/brief.h"
+#include "node/wire/brief.h"
 
 #define BYTES(text) ((mesh_bytes){text, sizeof(text) - 1})
 

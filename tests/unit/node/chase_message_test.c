@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "node/chase_message.h"
+#include "node/wire/chase_message.h"
 
 static struct chase_message example(void)
 {

@@ -7,7 +7,7 @@
 
 #include <mesh.h>
 
-#include "node/envelope_layout.h"
+#include "node/wire/envelope_layout.h"
 
 enum { MAX_BYTES = 1 << 20 };
 

@@ -1,5 +1,5 @@
 /* Functions that a program exports: names and limits, each way a call ends, and the end of the node. */
-#include "node/exports.h"
+#include "node/services/exports.h"
 
 #include <stdio.h>
 

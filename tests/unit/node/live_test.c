@@ -1,5 +1,5 @@
 /* Which nodes live: also more than a set has places for. */
-#include "node/live.h"
+#include "node/services/live.h"
 #include "unit/check.h"
 
 enum { COUNT = 20 };

@@ -1,0 +1,190 @@
+/* Rows of the busiest: see busy.h. */
+#include "cli/client/busy.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "cli/client/tables.h"
+
+#define CLI_BUSY_COUNT(array) (sizeof(array) / sizeof(array)[0])
+
+enum {
+    SHOWN_MAX = 200,
+    SHOWN_PERMILLE = 10, /* of a processor or of a mailbox, at least */
+};
+
+/* ---- reading ----------------------------------------------------------------------------------------------------- */
+
+/* A binary, or nil: no bytes. */
+static bool cli_busy_read_name(mesh_term term, mesh_bytes *name)
+{
+    *name = (mesh_bytes){NULL, 0};
+    return mesh_match(term, "~b", name) == MESH_OK || mesh_match(term, "nil") == MESH_OK;
+}
+
+static bool cli_busy_read_row(mesh_term item, struct busy_row *row)
+{
+    mesh_term capability, module;
+    return mesh_match(item,
+                      "%{capability: ~t, module: ~t, id: ~b, core_permille: ~u, mailbox: ~u, max_mailbox: ~u, "
+                      "handler_ms: ~u, stuck: ~o}",
+                      &capability, &module, &row->id, &row->core_permille, &row->mailbox, &row->max_mailbox,
+                      &row->handler_ms, &row->stuck) == MESH_OK &&
+           cli_busy_read_name(capability, &row->capability) && cli_busy_read_name(module, &row->module);
+}
+
+static bool cli_busy_read_node(struct busy_rows *rows, const struct seen *s)
+{
+    mesh_reader at;
+    mesh_term item;
+    uint32_t left;
+    if (!table_list_begin(mesh_buf_term(&s->value), &at, &left))
+        return false;
+    struct busy_row *row = realloc(rows->row, (rows->count + left + 1) * sizeof *row);
+    if (row == NULL)
+        return false;
+    rows->row = row;
+    while (table_list_next(&at, &left, &item)) {
+        row[rows->count] = (struct busy_row){.node = s->name};
+        if (!cli_busy_read_row(item, &row[rows->count]))
+            return false;
+        rows->count++;
+    }
+    return left == 0;
+}
+
+/* In thousandths. */
+static uint64_t cli_busy_weight_of(const struct busy_row *r)
+{
+    uint64_t full = r->max_mailbox > 0 && r->mailbox < UINT64_MAX / 1000 ? 1000 * r->mailbox / r->max_mailbox : 0;
+    return full > r->core_permille ? full : r->core_permille;
+}
+
+static int cli_busy_compare_bytes(mesh_bytes a, mesh_bytes b)
+{
+    size_t len = a.len < b.len ? a.len : b.len;
+    int order = len > 0 ? memcmp(a.data, b.data, len) : 0;
+    return order != 0 ? order : (a.len > b.len) - (a.len < b.len);
+}
+
+/* By what they are. */
+static int cli_busy_compare_names(const struct busy_row *a, const struct busy_row *b)
+{
+    int order = strcmp(a->node, b->node);
+    order = order != 0 ? order : cli_busy_compare_bytes(a->module, b->module);
+    order = order != 0 ? order : cli_busy_compare_bytes(a->id, b->id);
+    return order != 0 ? order : cli_busy_compare_bytes(a->capability, b->capability);
+}
+
+static int cli_busy_compare_rows(const void *x, const void *y)
+{
+    const struct busy_row *a = x, *b = y;
+    uint64_t stuck_a = a->stuck ? a->handler_ms + 1 : 0, stuck_b = b->stuck ? b->handler_ms + 1 : 0;
+    if (stuck_a != stuck_b)
+        return stuck_a < stuck_b ? 1 : -1;
+    uint64_t weight_a = cli_busy_weight_of(a), weight_b = cli_busy_weight_of(b);
+    if (weight_a != weight_b)
+        return weight_a < weight_b ? 1 : -1;
+    return cli_busy_compare_names(a, b);
+}
+
+bool busy_read(struct busy_rows *rows, const struct view *view)
+{
+    *rows = (struct busy_rows){.row = NULL};
+    for (size_t i = 0; i < view->count; i++)
+        if (view->seen[i].answered && !cli_busy_read_node(rows, &view->seen[i]))
+            return false;
+    if (rows->count > 1)
+        qsort(rows->row, rows->count, sizeof *rows->row, cli_busy_compare_rows);
+    return true;
+}
+
+void busy_fini(struct busy_rows *rows)
+{
+    free(rows->row);
+    *rows = (struct busy_rows){.row = NULL};
+}
+
+/* ---- an order that stays ----------------------------------------------------------------------------------------- */
+
+static bool cli_busy_is_shown(const struct busy_row *r)
+{
+    return r->stuck || cli_busy_weight_of(r) >= SHOWN_PERMILLE;
+}
+
+/* By a quarter, and by more than a hundredth. */
+static bool cli_busy_is_clearly_busier(const struct busy_row *a, const struct busy_row *b)
+{
+    if (a->stuck || b->stuck)
+        return cli_busy_compare_rows(a, b) < 0;
+    return cli_busy_weight_of(a) > cli_busy_weight_of(b) + cli_busy_weight_of(b) / 4 + SHOWN_PERMILLE;
+}
+
+static void cli_busy_move(struct busy_row *row, size_t from, size_t to)
+{
+    const struct busy_row moved = row[from];
+    memmove(&row[to + 1], &row[to], (from - to) * sizeof *row);
+    row[to] = moved;
+}
+
+void busy_settle(struct busy_rows *rows, const struct busy_rows *before)
+{
+    size_t settled = 0, count = 0;
+    while (count < rows->count && count < SHOWN_MAX && cli_busy_is_shown(&rows->row[count]))
+        count++;
+    rows->count = count;
+    for (size_t i = 0; i < before->count; i++)
+        for (size_t k = settled; k < count; k++)
+            if (cli_busy_compare_names(&rows->row[k], &before->row[i]) == 0) {
+                cli_busy_move(rows->row, k, settled++);
+                break;
+            }
+    for (size_t i = 1; i < count; i++) {
+        size_t to = i;
+        while (to > 0 && cli_busy_is_clearly_busier(&rows->row[i], &rows->row[to - 1]))
+            to--;
+        cli_busy_move(rows->row, i, to);
+    }
+}
+
+/* ---- the table --------------------------------------------------------------------------------------------------- */
+
+static void cli_busy_put_name(struct columns *t, mesh_bytes name)
+{
+    if (name.data != NULL)
+        columns_text(t, name);
+    else
+        columns_none(t);
+}
+
+static void cli_busy_put_state(struct columns *t, const struct busy_row *r)
+{
+    bool full = r->max_mailbox > 0 && r->mailbox >= r->max_mailbox;
+    columns_text(t, mesh_str(r->stuck ? "stuck" : full ? "full" : "busy"));
+    if (r->stuck || full)
+        columns_alarm(t);
+}
+
+struct columns *busy_table(const struct busy_rows *rows, bool full)
+{
+    static const char *const people[] = {"node", "module", "id", "state", "core_%", "mailbox", "handler_ms"};
+    static const char *const programs[] = {"node",         "capability", "module",      "id",        "state",
+                                           "core_percent", "mailbox",    "max_mailbox", "handler_ms"};
+    struct columns *t =
+        full ? columns_create(programs, CLI_BUSY_COUNT(programs)) : columns_create(people, CLI_BUSY_COUNT(people));
+    for (size_t i = 0; i < rows->count; i++) {
+        const struct busy_row *r = &rows->row[i];
+        columns_text(t, mesh_str(r->node));
+        if (full)
+            cli_busy_put_name(t, r->capability);
+        cli_busy_put_name(t, r->module);
+        columns_text(t, r->id);
+        cli_busy_put_state(t, r);
+        columns_tenths(t, (int64_t)r->core_permille);
+        columns_number(t, (int64_t)r->mailbox);
+        if (full)
+            columns_number(t, (int64_t)r->max_mailbox);
+        columns_number(t, (int64_t)r->handler_ms);
+    }
+    return t;
+}

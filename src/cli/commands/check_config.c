@@ -1,0 +1,299 @@
+/* mesh check-config: reads settings as a node would, and shows what came out and where it is from. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "cli/config/flags.h"
+#include "cli/config/items.h"
+#include "cli/config/resolve.h"
+#include "cli/config/variables.h"
+#include "cli/config/verb.h"
+#include "cli/text/columns.h"
+#include "cli/text/terminal.h"
+#include "cli/text/words.h"
+
+static const char *const check_config_flags[] = {"json", "help", NULL};
+
+static void check_config_help(FILE *to)
+{
+    fputs("\nReads FILE (YAML), takes what flags and the environment say in place of what it says, and prints every\n"
+          "setting, its value, and where that is from. The first fault is told on stderr, with FILE:LINE and what was\n"
+          "expected, and the exit code is 2. In FILE a setting has the name of its flag; the ways to find nodes "
+          "(gossip,\n"
+          "epmd, local-epmd, erlang-hosts, kubernetes-dns, kubernetes-dns-srv, dns-poll) are true, or a mapping with "
+          "their\n"
+          "options. ${NAME} in a value is a variable. Each setting is a variable, too: MESH_MAX_MAILBOX for "
+          "max-mailbox.\n"
+          "Secrets are not shown.\n\n"
+          "  --json                             for programs\n\n",
+          to);
+    flags_help(to, true);
+}
+
+/* ---- Printing ---- */
+
+/* NAME[,OPTION=VALUE]..., as a flag has it. */
+static void check_config_put_capability(const struct capability_setting *c, FILE *to)
+{
+    fputs(c->name, to);
+    if (c->strategy == MESH_MODULO)
+        fputs(",strategy=modulo", to);
+    if (c->shards != 0)
+        fprintf(to, ",shards=%" PRIu32, c->shards);
+    if (c->weight != 0)
+        fprintf(to, ",weight=%" PRIu32, c->weight);
+}
+
+/* The same for programs: an object. */
+static void check_config_put_object(const struct capability_setting *c, FILE *to)
+{
+    fputs("{\"name\": ", to);
+    columns_json_string(to, mesh_str(c->name));
+    fprintf(to, ", \"strategy\": \"%s\"", c->strategy == MESH_MODULO ? "modulo" : "capped");
+    if (c->shards != 0)
+        fprintf(to, ", \"shards\": %" PRIu32, c->shards);
+    if (c->weight != 0)
+        fprintf(to, ", \"weight\": %" PRIu32, c->weight);
+    fputc('}', to);
+}
+
+static void check_config_put_list(const struct settings *s, enum setting which, FILE *to)
+{
+    const struct setting_value *v = &s->values[which];
+    const size_t count = setting_rows[which].kind == SETTING_KIND_CAPABILITIES ? s->capability_count : 0;
+    for (size_t i = 0; i < v->count; i++)
+        fprintf(to, "%s%s", i > 0 ? " " : "", v->list[i]);
+    for (size_t i = 0; i < count; i++) {
+        fputs(i > 0 ? " " : "", to);
+        check_config_put_capability(&s->capabilities[i], to);
+    }
+    if (v->count + count == 0)
+        fputs("none", to);
+}
+
+static void check_config_put_array(const struct settings *s, enum setting which, FILE *to)
+{
+    const struct setting_value *v = &s->values[which];
+    const size_t count = setting_rows[which].kind == SETTING_KIND_CAPABILITIES ? s->capability_count : 0;
+    fputc('[', to);
+    for (size_t i = 0; i < v->count; i++) {
+        fputs(i > 0 ? ", " : "", to);
+        columns_json_string(to, mesh_str(v->list[i]));
+    }
+    for (size_t i = 0; i < count; i++) {
+        fputs(i > 0 ? ", " : "", to);
+        check_config_put_object(&s->capabilities[i], to);
+    }
+    fputc(']', to);
+}
+
+/* Whether it is what the library or the system decides, which only words can say. */
+static bool check_config_is_in_words(const struct settings *s, enum setting which)
+{
+    const struct setting_row *row = &setting_rows[which];
+    const struct setting_value *v = &s->values[which];
+    return row->otherwise_is != NULL && (row->kind == SETTING_KIND_NUMBER ? v->number == 0 : v->text == NULL);
+}
+
+/* An address of a database may have a password: that between the first : and the last @, or that of the option
+ * `password`. */
+static void check_config_put_address(const char *text, FILE *to)
+{
+    const char *user = strstr(text, "://"), *at = strrchr(text, '@'), *option = strstr(text, "password=");
+    const char *colon = user != NULL ? strchr(user + 3, ':') : NULL;
+    if (user != NULL && colon != NULL && at != NULL && colon < at) {
+        fprintf(to, "%.*s:(not shown)", (int)(colon - text), text);
+        text = at;
+    }
+    if (user != NULL && option != NULL && option > text) {
+        fprintf(to, "%.*spassword=(not shown)", (int)(option - text), text);
+        text = option + strcspn(option, "&");
+    }
+    fputs(text, to);
+}
+
+static void check_config_put_value(const struct settings *s, enum setting which, FILE *to)
+{
+    const struct setting_row *row = &setting_rows[which];
+    const struct setting_value *v = &s->values[which];
+    if (row->kind == SETTING_KIND_LIST || row->kind == SETTING_KIND_CAPABILITIES)
+        check_config_put_list(s, which, to);
+    else if (row->kind == SETTING_KIND_SWITCH)
+        fputs(settings_on(s, which) ? "true" : "false", to);
+    else if (check_config_is_in_words(s, which))
+        fputs(row->otherwise_is, to);
+    else if (row->kind == SETTING_KIND_NUMBER)
+        fprintf(to, "%" PRIu64, settings_number(s, which));
+    else if (row->kind == SETTING_KIND_WORD)
+        fputs(row->words[settings_number(s, which) - 1], to);
+    else if (v->text && row->secret)
+        fputs("(not shown)", to);
+    else if (v->text)
+        check_config_put_address(v->text, to);
+}
+
+/* The same for programs: numbers, switches and lists are such; null is the default that people read in words. */
+static void check_config_put_json(const struct settings *s, enum setting which, const char *value, FILE *to)
+{
+    const enum setting_kind kind = setting_rows[which].kind;
+    if (kind == SETTING_KIND_LIST || kind == SETTING_KIND_CAPABILITIES)
+        check_config_put_array(s, which, to);
+    else if (check_config_is_in_words(s, which))
+        fputs("null", to);
+    else if (kind == SETTING_KIND_NUMBER || kind == SETTING_KIND_SWITCH)
+        fputs(value, to);
+    else
+        columns_json_string(to, mesh_str(value));
+}
+
+static void check_config_add_row(struct columns *table, const char *name, const char *value, const char *from)
+{
+    columns_text(table, mesh_str(name));
+    columns_text(table, mesh_str(value));
+    columns_text(table, mesh_str(from));
+}
+
+/* Where the value is from. */
+static const char *check_config_origin(const struct settings *s, enum setting which, const char *file, char *out,
+                                       size_t size)
+{
+    const struct setting_value *v = &s->values[which];
+    if (v->origin == FROM_FILE)
+        snprintf(out, size, "%s:%u", file, v->line);
+    else if (v->origin == FROM_VARIABLE)
+        variable_name(which, out, size);
+    else
+        snprintf(out, size, "%s%s", v->origin == FROM_FLAG ? "--" : "default",
+                 v->origin == FROM_FLAG ? setting_rows[which].flag : "");
+    return out;
+}
+
+static FILE *check_config_open(char **text, size_t *size)
+{
+    FILE *to = open_memstream(text, size);
+    if (to == NULL)
+        abort();
+    return to;
+}
+
+static void check_config_add_setting(struct columns *table, const struct settings *s, enum setting which,
+                                     const char *file)
+{
+    const struct setting_row *row = &setting_rows[which];
+    char name[64], from[4200], *value = NULL, *json = NULL;
+    size_t size = 0;
+    FILE *to = check_config_open(&value, &size);
+    check_config_put_value(s, which, to);
+    fclose(to);
+    to = check_config_open(&json, &size);
+    check_config_put_json(s, which, value, to);
+    fclose(to);
+    snprintf(name, sizeof name, "%s%s%s", row->section ? row->section : "", row->section ? "." : "", row->key);
+    columns_text(table, mesh_str(name));
+    columns_text(table, mesh_str(value));
+    columns_json(table, json);
+    columns_text(table, mesh_str(check_config_origin(s, which, file, from, sizeof from)));
+    free(value);
+    free(json);
+}
+
+/* Whether a row is worth showing: not the options of what is off, nor a text that is not given. */
+static bool check_config_is_shown(const struct settings *s, enum setting which)
+{
+    const struct setting_row *row = &setting_rows[which];
+    bool nothing = row->kind == SETTING_KIND_TEXT && s->values[which].text == NULL && row->otherwise_is == NULL;
+    return !nothing && (row->section == NULL || settings_on(s, setting_by_key(NULL, row->section)));
+}
+
+/* ---- Reading ---- */
+
+/* Whether the address of a store can be one; nobody connects to it. */
+static int check_config_look_at_store(const struct settings *s)
+{
+    const char *text = settings_text(s, SETTING_STORE), *address = text != NULL ? strstr(text, "://") : NULL;
+    if (address == NULL)
+        return EXIT_DONE;
+    const char *first = strchr(address, '@'), *second = first != NULL ? strchr(first + 1, '@') : NULL;
+    if (strncmp(text, "postgresql://", 13) != 0 && strncmp(text, "postgres://", 11) != 0)
+        fprintf(stderr, "mesh check-config: store: expected a path, or an address that begins with postgresql://\n");
+    else if (second != NULL)
+        fprintf(stderr, "mesh check-config: store: an @ in the password of an address is written %%40\n");
+    else
+        return EXIT_DONE;
+    return EXIT_USAGE;
+}
+
+/* What is checked, and how it is shown. */
+struct check_config_result {
+    struct resolved resolved;
+    bool json;
+};
+
+static int check_config_print(const struct check_config_result *c)
+{
+    static const char *const headings[] = {"setting", "value", "from"};
+    struct columns *table = columns_create(headings, 3);
+    const struct resolved *r = &c->resolved;
+    if (r->node[0] != '\0')
+        check_config_add_row(table, "node", r->node, settings_text(&r->settings, SETTING_NAME) ? "name" : "sname");
+    if (r->cookie_file[0] != '\0')
+        check_config_add_row(table, "cookie", "(not shown)", r->cookie_file);
+    for (enum setting i = 0; i < SETTING_COUNT; i++)
+        if (check_config_is_shown(&r->settings, i))
+            check_config_add_setting(table, &r->settings, i, r->file);
+    if (c->json)
+        columns_print_json(table, stdout);
+    else
+        columns_print(table, stdout, terminal_colours(stdout));
+    columns_destroy(table);
+    return verb_end(&verb_check_config, EXIT_DONE);
+}
+
+static int check_config_take_words(struct check_config_result *c, struct args *args)
+{
+    mesh_reason reason;
+    struct arg arg;
+    while (args_next(args, &arg)) {
+        if (arg.flag[0] == '\0') {
+            if (c->resolved.file)
+                return verb_misuse(&verb_check_config, "expected one file, got a second");
+            c->resolved.file = arg.word;
+            continue;
+        }
+        if (strcmp(arg.word, "--json") == 0) {
+            c->json = true;
+            continue;
+        }
+        switch (flags_take(&c->resolved.settings, args, &arg, &reason)) {
+        case FLAGS_TAKEN:
+            break;
+        case FLAGS_REFUSED:
+            return verb_misuse(&verb_check_config, "%s", reason.text);
+        default:
+            return verb_unknown_flag(&verb_check_config, &arg, check_config_flags, true);
+        }
+    }
+    return c->resolved.file ? EXIT_DONE : verb_misuse(&verb_check_config, "expected a file");
+}
+
+static int check_config_run(struct args *args)
+{
+    struct check_config_result c = {.json = false};
+    resolved_init(&c.resolved);
+    int code = check_config_take_words(&c, args);
+    if (code == EXIT_DONE)
+        code = resolve(&c.resolved, &verb_check_config);
+    variables_doubt(verb_check_config.name, stderr);
+    items_doubt(&c.resolved.settings, verb_check_config.name, stderr);
+    if (code == EXIT_DONE)
+        code = check_config_look_at_store(&c.resolved.settings);
+    if (code == EXIT_DONE)
+        code = check_config_print(&c);
+    resolved_fini(&c.resolved);
+    return code;
+}
+
+const struct verb verb_check_config = {"check-config", "FILE [FLAGS]",
+                                       "Show the settings that a file gives, or its faults", check_config_help,
+                                       check_config_run};

@@ -1,0 +1,118 @@
+/* mesh epmd: the port mapper of the library in the foreground. */
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include <mesh/admin.h>
+
+#include "cli/config/verb.h"
+#include "cli/text/words.h"
+
+static void cli_epmd_help(FILE *to)
+{
+    fputs(
+        "\nFor machines without Erlang's epmd, whose protocol it speaks: erl and Elixir nodes use it as theirs. Names\n"
+        "are registered from this machine only, and told to anyone. It logs to stderr who comes and goes, and ends\n"
+        "by SIGTERM, SIGINT, or `epmd -kill` while no node is registered.\n\n"
+        "  --port PORT        to listen on (default: ERL_EPMD_PORT, else 4369)\n"
+        "  --address ADDRESS  of IPv4 or IPv6, to listen on beside 127.0.0.1 (default: all of this machine's)\n"
+        "  --while-used       in the background, without a log, until 2 s after the last node has gone: so\n"
+        "                     `mesh run` starts one where none runs\n",
+        to);
+}
+
+/* ---- In the background ------------------------------------------------------------------------------------------- */
+
+enum {
+    CLI_EPMD_UNUSED_S = 2,
+    CLI_EPMD_UNMET_S = 30, /* until the first node comes, which has only begun to start */
+};
+
+/* Leaves everything that whoever started it has open, and its signals. */
+static bool cli_epmd_detach(void)
+{
+    sigset_t none;
+    sigemptyset(&none);
+    sigprocmask(SIG_SETMASK, &none, NULL);
+    signal(SIGALRM, SIG_DFL);
+    syscall(SYS_close_range, 3u, ~0u, 0u);
+    return daemon(0, 0) == 0;
+}
+
+/* Its own log tells who is there. SIGALRM ends the program. */
+static void cli_epmd_count(void *context, const mesh_log_event *event)
+{
+    unsigned *nodes = context;
+    if (strcmp(event->message, "a node has registered with epmd") == 0)
+        ++*nodes;
+    else if (strcmp(event->message, "a node has gone from epmd") == 0)
+        --*nodes;
+    else
+        return;
+    alarm(*nodes == 0 ? CLI_EPMD_UNUSED_S : 0);
+}
+
+/* ---- The verb ---------------------------------------------------------------------------------------------------- */
+
+/* 1 to 65535; 0 when the text is no such number. */
+static uint16_t cli_epmd_parse_port(const char *text)
+{
+    unsigned long port = 0;
+    if (text[strspn(text, "0123456789")] == '\0' && strlen(text) <= 5)
+        port = strtoul(text, NULL, 10);
+    return port <= 65535 ? (uint16_t)port : 0;
+}
+
+static int cli_epmd_run(struct args *args)
+{
+    static const char *const flags[] = {"port", "address", "while-used", NULL};
+    mesh_epmd_options options = {.size = sizeof options};
+    mesh_reason reason = {""};
+    const char *port = getenv("ERL_EPMD_PORT"), *from = "ERL_EPMD_PORT";
+    char quote[QUOTE_SIZE];
+    struct arg arg;
+    unsigned nodes = 0;
+    while (args_next(args, &arg)) {
+        bool is_port = strcmp(arg.flag, "port") == 0;
+        const char *value = NULL;
+        if (arg.flag[0] == '\0')
+            return verb_misuse(&verb_epmd, "expected flags, got %s",
+                               words_quote(arg.word, strlen(arg.word), quote, sizeof quote));
+        if (strcmp(arg.word, "--while-used") == 0) {
+            options.log = cli_epmd_count;
+            options.log_context = &nodes;
+            continue;
+        }
+        if (!is_port && strcmp(arg.flag, "address") != 0)
+            return verb_unknown_flag(&verb_epmd, &arg, flags, false);
+        if ((value = args_value(args, &arg)) == NULL)
+            return verb_misuse(&verb_epmd, "--%s: expected a value", arg.flag);
+        if (is_port)
+            port = value, from = "--port";
+        else
+            options.address = value;
+    }
+    if (port != NULL && port[0] != '\0' && (options.port = cli_epmd_parse_port(port)) == 0)
+        return verb_misuse(&verb_epmd, "%s: expected a number, 1 to 65535, got %s", from,
+                           words_quote(port, strlen(port), quote, sizeof quote));
+    if (options.log != NULL && !cli_epmd_detach())
+        return EXIT_FAILED;
+    if (options.log != NULL)
+        alarm(CLI_EPMD_UNMET_S);
+    switch (mesh_epmd_run(&options, &reason)) {
+    case MESH_OK:
+        return EXIT_DONE;
+    case MESH_EINVAL:
+        return verb_misuse(&verb_epmd, "--address: expected an IPv4 or IPv6 address, got %s",
+                           words_quote(options.address, strlen(options.address), quote, sizeof quote));
+    default:
+        fprintf(stderr, "mesh epmd: %s\n", reason.text);
+        return EXIT_FAILED;
+    }
+}
+
+const struct verb verb_epmd = {"epmd", "[--port PORT] [--address ADDRESS] [--while-used]", "Run an Erlang port mapper",
+                               cli_epmd_help, cli_epmd_run};

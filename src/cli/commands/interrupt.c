@@ -1,0 +1,121 @@
+/* The function runs in a task of the node, on a thread where it may block, and this thread waits for it or a signal.
+ * What the two share is freed by whoever leaves it last. A stop of the node ends tasks that nobody waits for. */
+#include "cli/commands/interrupt.h"
+
+#include <poll.h>
+#include <signal.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
+
+#include <mesh.h>
+
+#include "cli/text/signals.h"
+
+struct interrupt_attempt {
+    const struct shell_function *function;
+    mesh_node *node;
+    mesh_buf given, value;
+    struct shell_refusal refusal;
+    int error;
+    int done;              /* an eventfd, readable when the above is complete */
+    _Atomic bool complete; /* it is */
+    _Atomic bool one_left; /* of the two who share this */
+};
+
+static void interrupt_destroy(struct interrupt_attempt *a)
+{
+    mesh_buf_fini(&a->given);
+    mesh_buf_fini(&a->value);
+    close(a->done);
+    free(a);
+}
+
+static void interrupt_leave(struct interrupt_attempt *a)
+{
+    /* Both ways: who leaves last has seen what the other wrote. */
+    if (atomic_exchange_explicit(&a->one_left, true, memory_order_acq_rel))
+        interrupt_destroy(a);
+}
+
+static void interrupt_work(void *arg)
+{
+    struct interrupt_attempt *a = arg;
+    a->error = shell_function_run(a->function, a->node, &a->given, &a->value, &a->refusal);
+}
+
+static int interrupt_run_task(mesh_node *node, void *arg)
+{
+    struct interrupt_attempt *a = arg;
+    const int error = mesh_blocking(node, interrupt_work, a);
+    if (error)
+        a->error = error;
+    atomic_store_explicit(&a->complete, true, memory_order_release); /* pairs with the load in interrupt_await_done */
+    eventfd_write(a->done, 1);
+    interrupt_leave(a);
+    return MESH_OK;
+}
+
+/* False: a signal came first that asks to wait no longer. */
+static bool interrupt_await_done(const struct interrupt_attempt *a)
+{
+    struct pollfd fds[2] = {{.fd = a->done, .events = POLLIN}, {.fd = signals_fd(), .events = POLLIN}};
+    bool resized = false;
+    int number = 0;
+    while (fds[0].revents == 0 && number == 0) {
+        if (poll(fds, 2, -1) < 0)
+            continue; /* another signal than ours */
+        number = signals_next();
+        resized |= number == SIGWINCH;
+        number = number == SIGWINCH ? 0 : number;
+    }
+    if (resized) /* these are for the editor */
+        raise(SIGWINCH);
+    if (number != 0 && number != SIGINT)
+        raise(number);
+    return atomic_load_explicit(&a->complete, memory_order_acquire);
+}
+
+static struct interrupt_attempt *interrupt_create(const struct shell_function *f, mesh_node *node,
+                                                  const mesh_buf *given)
+{
+    struct interrupt_attempt *a = calloc(1, sizeof *a);
+    if (a == NULL)
+        return NULL;
+    a->function = f;
+    a->node = node;
+    a->done = eventfd(0, EFD_CLOEXEC);
+    mesh_buf_init(&a->given);
+    mesh_buf_init(&a->value);
+    if (a->done >= 0 && mesh_buf_append(&a->given, given->data, given->len) == MESH_OK)
+        return a;
+    if (a->done >= 0)
+        close(a->done);
+    free(a);
+    return NULL;
+}
+
+int interrupt_run(const struct shell_function *f, mesh_node *node, const mesh_buf *given, mesh_buf *out,
+                  struct shell_refusal *refusal)
+{
+    struct interrupt_attempt *a = interrupt_create(f, node, given);
+    if (a == NULL)
+        return MESH_ENOMEM;
+    int error = mesh_spawn(node, interrupt_run_task, a, NULL);
+    if (error) {
+        interrupt_destroy(a);
+        return error;
+    }
+    if (interrupt_await_done(a)) {
+        mesh_buf_clear(out);
+        *refusal = a->refusal;
+        error = a->error ? a->error : mesh_buf_append(out, a->value.data, a->value.len);
+    } else {
+        snprintf(refusal->why, sizeof refusal->why, "interrupted; what was called goes on");
+        error = MESH_ETIMEOUT;
+    }
+    interrupt_leave(a);
+    return error;
+}

@@ -1,0 +1,265 @@
+/* mesh new: a folder with a module, its test, and what builds and explains both.
+ *
+ * The files are those of src/cli/templates/, with names in the places of @NAME@ and @MODULE@; nothing else in them
+ * depends on anything. The folder is new, and complete or not there: what could not be written is taken away again. */
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "cli/commands/templates.h"
+#include "cli/config/verb.h"
+#include "cli/text/words.h"
+
+enum { CLI_NEW_NAME_MAX_BYTES = 48, MODULE_MAX_BYTES = 200, CLI_NEW_FILES = 5 };
+
+struct cli_new_project {
+    const char *name;
+    char module[MODULE_MAX_BYTES + 1];
+    bool elixir;
+};
+
+static void cli_new_help(FILE *to)
+{
+    fputs("\nWrites a folder NAME with a module in C, its test, a Makefile and a README.md, which build and pass as "
+          "they\n"
+          "are. NAME has lower-case letters, digits and _, and begins with a letter; it is also the capability.\n\n"
+          "  --elixir MODULE  what Elixir calls the module, such as MyApp.Pricer (default: from NAME, so that\n"
+          "                   price_list is PriceList); the README then says how it is called from there\n",
+          to);
+}
+
+/* ---- Names ------------------------------------------------------------------------------------------------------- */
+
+static bool cli_new_is_lower(char c)
+{
+    return c >= 'a' && c <= 'z';
+}
+
+static bool cli_new_is_upper(char c)
+{
+    return c >= 'A' && c <= 'Z';
+}
+
+static bool cli_new_is_digit(char c)
+{
+    return c >= '0' && c <= '9';
+}
+
+static bool cli_new_is_name(const char *text)
+{
+    size_t len = strlen(text);
+    bool good = len <= CLI_NEW_NAME_MAX_BYTES && cli_new_is_lower(text[0]);
+    for (size_t i = 0; i < len && good; i++)
+        good = cli_new_is_lower(text[i]) || cli_new_is_digit(text[i]) || text[i] == '_';
+    return good;
+}
+
+/* Parts that begin with a capital, with dots between them. */
+static bool cli_new_is_module(const char *text)
+{
+    size_t len = strlen(text);
+    bool good = len > 0 && len <= MODULE_MAX_BYTES, begins = true;
+    for (size_t i = 0; i < len && good; i++) {
+        const char c = text[i];
+        if (begins)
+            good = cli_new_is_upper(c);
+        else
+            good = cli_new_is_lower(c) || cli_new_is_upper(c) || cli_new_is_digit(c) || c == '_' || c == '.';
+        begins = c == '.';
+    }
+    return good && !begins;
+}
+
+/* As Elixir does: price_list becomes PriceList. */
+static void cli_new_camelize(const char *name, char *module)
+{
+    bool begins = true;
+    for (; *name != '\0'; name++) {
+        if (*name != '_')
+            *module++ = (char)(begins && cli_new_is_lower(*name) ? *name - 'a' + 'A' : *name);
+        begins = *name == '_';
+    }
+    *module = '\0';
+}
+
+/* ---- Files ------------------------------------------------------------------------------------------------------- */
+
+struct cli_new_file {
+    const char *before_name,
+        *after_name; /* its path: with the project's name between them, if after_name is not NULL */
+    const struct embedded *text;
+    const struct embedded *more; /* with --elixir; NULL: nothing */
+};
+
+static const struct cli_new_file cli_new_files[CLI_NEW_FILES] = {
+    {"", ".c", &template_module, NULL},
+    {"", "_test.c", &template_test, NULL},
+    {"Makefile", NULL, &template_makefile, NULL},
+    {"README.md", NULL, &template_readme, &template_elixir},
+    {".gitignore", NULL, &template_gitignore, NULL}};
+
+enum { PATH_SIZE = CLI_NEW_NAME_MAX_BYTES + 16 };
+
+static const char *cli_new_path_of(const struct cli_new_file *file, const struct cli_new_project *p, char *path)
+{
+    snprintf(path, PATH_SIZE, "%s%s%s", file->before_name, file->after_name ? p->name : "",
+             file->after_name ? file->after_name : "");
+    return path;
+}
+
+/* Writes a text with the names in it; out keeps whether that failed. */
+static void cli_new_put(FILE *out, const struct embedded *text, const struct cli_new_project *p)
+{
+    const struct {
+        const char *mark, *name;
+    } names[] = {{"@NAME@", p->name}, {"@MODULE@", p->module}};
+    for (size_t at = 0; at < text->len;) {
+        size_t skip = 0;
+        for (size_t i = 0; i < sizeof names / sizeof names[0] && skip == 0; i++) {
+            const size_t len = strlen(names[i].mark);
+            if (len <= text->len - at && memcmp(text->bytes + at, names[i].mark, len) == 0) {
+                fputs(names[i].name, out);
+                skip = len;
+            }
+        }
+        if (skip == 0)
+            fputc(text->bytes[at], out);
+        at += skip ? skip : 1;
+    }
+}
+
+/* Makes a file of a new folder; false, with errno, if it cannot. It may be there then. */
+static bool cli_new_write_file(int folder, const struct cli_new_file *file, const struct cli_new_project *p)
+{
+    char path[PATH_SIZE];
+    int fd = openat(folder, cli_new_path_of(file, p, path), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0666);
+    FILE *out = fd >= 0 ? fdopen(fd, "w") : NULL;
+    if (out == NULL) {
+        const int why = errno;
+        if (fd >= 0)
+            close(fd);
+        errno = why;
+        return false;
+    }
+    cli_new_put(out, file->text, p);
+    if (p->elixir && file->more)
+        cli_new_put(out, file->more, p);
+    errno = 0;
+    const bool written = fflush(out) == 0 && !ferror(out);
+    const int why = errno ? errno : EIO;
+    const bool closed = fclose(out) == 0;
+    if (!written)
+        errno = why;
+    return written && closed;
+}
+
+/* Takes the folder away, with those of its files that are there. */
+static void cli_new_take_back(int folder, const struct cli_new_project *p)
+{
+    char path[PATH_SIZE];
+    for (size_t i = 0; i < CLI_NEW_FILES; i++)
+        unlinkat(folder, cli_new_path_of(&cli_new_files[i], p, path), 0);
+    rmdir(p->name);
+}
+
+static int cli_new_fail(const struct cli_new_project *p, const char *path, int why)
+{
+    fprintf(stderr, "mesh new: %s%s%s: %s; nothing was written\n", p->name, path[0] != '\0' ? "/" : "", path,
+            strerror(why));
+    return EXIT_FAILED;
+}
+
+/* Fills the new folder. */
+static int cli_new_write_files(int folder, const struct cli_new_project *p)
+{
+    char path[PATH_SIZE];
+    for (size_t i = 0; i < CLI_NEW_FILES; i++) {
+        if (!cli_new_write_file(folder, &cli_new_files[i], p)) {
+            const int why = errno;
+            cli_new_take_back(folder, p);
+            return cli_new_fail(p, cli_new_path_of(&cli_new_files[i], p, path), why);
+        }
+    }
+    return EXIT_DONE;
+}
+
+static int cli_new_write_project(const struct cli_new_project *p)
+{
+    char path[PATH_SIZE];
+    if (mkdir(p->name, 0777) != 0)
+        return cli_new_fail(p, "", errno);
+    int folder = open(p->name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (folder < 0) {
+        const int why = errno;
+        rmdir(p->name);
+        return cli_new_fail(p, "", why);
+    }
+    int code = cli_new_write_files(folder, p);
+    close(folder);
+    for (size_t i = 0; i < CLI_NEW_FILES && code == EXIT_DONE; i++)
+        printf("%s/%s\n", p->name, cli_new_path_of(&cli_new_files[i], p, path));
+    if (code == EXIT_DONE)
+        printf("The module is %s. Try it: make -C %s test\n", p->module, p->name);
+    return verb_end(&verb_new, code);
+}
+
+/* ---- The command line -------------------------------------------------------------------------------------------- */
+
+/* What is wrong with a text that was given, in the words of what was expected. */
+static int cli_new_expected(const char *what, const char *got)
+{
+    char quote[QUOTE_SIZE];
+    return verb_misuse(&verb_new, "expected %s, got %s", what, words_quote(got, strlen(got), quote, sizeof quote));
+}
+
+static int cli_new_take_elixir(struct cli_new_project *p, const char *module)
+{
+    if (p->elixir)
+        return verb_misuse(&verb_new, "--elixir: given twice");
+    if (module == NULL)
+        return verb_misuse(&verb_new, "--elixir: expected a value");
+    if (!cli_new_is_module(module) || strncmp(module, "Elixir.", strlen("Elixir.")) == 0)
+        return cli_new_expected("a module as Elixir writes it, such as MyApp.Pricer, behind --elixir", module);
+    snprintf(p->module, sizeof p->module, "%s", module);
+    p->elixir = true;
+    return EXIT_DONE;
+}
+
+static int cli_new_take_name(struct cli_new_project *p, const char *name)
+{
+    if (p->name != NULL)
+        return cli_new_expected("one name", name);
+    if (!cli_new_is_name(name))
+        return cli_new_expected("a name of 1 to 48 lower-case letters, digits and _ that begins with a letter", name);
+    p->name = name;
+    return EXIT_DONE;
+}
+
+static int cli_new_run(struct args *args)
+{
+    static const char *const flags[] = {"elixir", NULL};
+    struct cli_new_project p = {0};
+    struct arg arg;
+    int code = EXIT_DONE;
+    while (code == EXIT_DONE && args_next(args, &arg)) {
+        if (arg.flag[0] == '\0')
+            code = cli_new_take_name(&p, arg.word);
+        else if (strcmp(arg.flag, "elixir") == 0)
+            code = cli_new_take_elixir(&p, args_value(args, &arg));
+        else
+            code = verb_unknown_flag(&verb_new, &arg, flags, false);
+    }
+    if (code != EXIT_DONE)
+        return code;
+    if (p.name == NULL)
+        return verb_misuse(&verb_new, "expected a name");
+    if (!p.elixir)
+        cli_new_camelize(p.name, p.module);
+    return cli_new_write_project(&p);
+}
+
+const struct verb verb_new = {"new", "NAME [--elixir MODULE]", "Write a module in C, with its test, to begin with",
+                              cli_new_help, cli_new_run};

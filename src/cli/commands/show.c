@@ -1,0 +1,156 @@
+/* mesh show: what there is of a process: where it lives, and its state. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <time.h>
+
+#include "cli/client/ask.h"
+#include "cli/client/tables.h"
+
+static void cli_show_help(FILE *to)
+{
+    fputs(
+        "\n"
+        "Prints the node that serves a process, whether it lives there, and its state as a term of Elixir. It is not\n"
+        "started for that, and does not notice.\n\n"
+        "  alive                              it has memory, and the state is that of now\n"
+        "  busy                               likewise, but it is inside a handler: the state is what was saved last\n"
+        "  asleep                             the next message starts it, with the state that is shown\n\n"
+        "SINCE and SAVED, when it was started and saved last, are known of durable processes, and only they have\n"
+        "reminders.\n",
+        to);
+    ask_help(to);
+}
+
+enum { CLI_SHOW_TIME_SIZE = 32 };
+
+/* 0: it is not known, and the text is empty. */
+static const char *cli_show_time(uint64_t ms, char text[CLI_SHOW_TIME_SIZE])
+{
+    const time_t seconds = (time_t)(ms / 1000);
+    struct tm tm;
+    if (ms == 0 || gmtime_r(&seconds, &tm) == NULL ||
+        strftime(text, CLI_SHOW_TIME_SIZE, "%Y-%m-%dT%H:%M:%SZ", &tm) == 0)
+        text[0] = '\0';
+    return text;
+}
+
+static void cli_show_put_time(struct columns *t, uint64_t ms)
+{
+    char text[CLI_SHOW_TIME_SIZE];
+    if (cli_show_time(ms, text)[0] == '\0')
+        columns_none(t);
+    else
+        columns_text(t, mesh_str(text));
+}
+
+/* "NAME TIME every N s", or without the last. */
+static int cli_show_add_reminder(mesh_buf *all, mesh_term reminder)
+{
+    char when[CLI_SHOW_TIME_SIZE], text[96];
+    mesh_bytes name;
+    uint64_t at_ms, every_ms;
+    int rc = mesh_match(reminder, "%{name: ~b, at_ms: ~u, every_ms: ~u}", &name, &at_ms, &every_ms);
+    if (rc == MESH_OK && all->len > 0)
+        rc = mesh_buf_append(all, ", ", 2);
+    if (rc == MESH_OK)
+        rc = mesh_buf_append(all, name.data, name.len);
+    if (rc != MESH_OK)
+        return rc;
+    snprintf(text, sizeof text, " %s", cli_show_time(at_ms, when));
+    if (every_ms > 0)
+        snprintf(text, sizeof text, " %s every %" PRIu64 " s", when, (every_ms + 999) / 1000);
+    return mesh_buf_append(all, text, strlen(text));
+}
+
+static int cli_show_put_reminders(struct columns *t, mesh_term reminders)
+{
+    mesh_reader at;
+    uint32_t left;
+    mesh_term item;
+    mesh_buf all;
+    mesh_buf_init(&all);
+    int rc = table_list_begin(reminders, &at, &left) ? MESH_OK : MESH_EBADTERM;
+    while (rc == MESH_OK && table_list_next(&at, &left, &item))
+        rc = cli_show_add_reminder(&all, item);
+    if (rc == MESH_OK && all.len > 0)
+        columns_text(t, mesh_buf_bytes(&all));
+    else
+        columns_none(t);
+    mesh_buf_fini(&all);
+    return rc;
+}
+
+struct cli_show_seen {
+    mesh_bytes node;
+    bool alive, busy;
+    uint64_t since_ms, saved_ms;
+    mesh_term states, reminders;
+};
+
+static int cli_show_print(const struct ask *a, const struct cli_show_seen *seen)
+{
+    static const char *const headings[] = {"node", "process", "since", "saved", "reminders", "state"};
+    mesh_term state;
+    mesh_buf text;
+    mesh_buf_init(&text);
+    const bool known = mesh_match(seen->states, "[~t]", &state) == MESH_OK;
+    int rc = known ? mesh_inspect(state, &text) : MESH_OK;
+    if (rc == MESH_OK) {
+        struct columns *t = columns_create(headings, sizeof headings / sizeof headings[0]);
+        columns_text(t, seen->node);
+        columns_text(t, mesh_str(seen->busy ? "busy" : seen->alive ? "alive" : "asleep"));
+        cli_show_put_time(t, seen->since_ms);
+        cli_show_put_time(t, seen->saved_ms);
+        rc = cli_show_put_reminders(t, seen->reminders);
+        if (known)
+            columns_text(t, mesh_buf_bytes(&text));
+        else
+            columns_none(t);
+        ask_print(a, t);
+    }
+    mesh_buf_fini(&text);
+    return rc == MESH_OK ? EXIT_DONE : ask_fail(a, mesh_strerror(rc));
+}
+
+/* answer: of the node that serves the process. */
+static int cli_show_answer(const struct ask *a, mesh_term answer)
+{
+    struct cli_show_seen seen;
+    if (mesh_match(answer,
+                   "{:ok, %{node: ~b, alive: ~o, busy: ~o, since_ms: ~u, saved_ms: ~u, states: ~t, reminders: ~t}}",
+                   &seen.node, &seen.alive, &seen.busy, &seen.since_ms, &seen.saved_ms, &seen.states,
+                   &seen.reminders) != MESH_OK)
+        return ask_strange(a, "show");
+    if (!seen.alive && mesh_match(seen.states, "[]") == MESH_OK)
+        return ask_fail(a, "this process does not live, and nothing is saved of it");
+    return cli_show_print(a, &seen);
+}
+
+static int cli_show_ask(struct ask *a, mesh_term args)
+{
+    mesh_buf answer;
+    int code = ask_serving(a, "show", args, &answer);
+    if (code == EXIT_DONE)
+        code = cli_show_answer(a, mesh_buf_term(&answer));
+    mesh_buf_fini(&answer);
+    return code;
+}
+
+static int cli_show_run(struct args *args)
+{
+    struct ask a;
+    mesh_buf process;
+    ask_init(&a, &verb_show);
+    mesh_buf_init(&process);
+    int code = ask_process(&a, args, &process);
+    if (code == EXIT_DONE)
+        code = ask_begin(&a);
+    if (code == EXIT_DONE)
+        code = cli_show_ask(&a, mesh_buf_term(&process));
+    mesh_buf_fini(&process);
+    return ask_end(&a, code);
+}
+
+const struct verb verb_show = {"show", "CAPABILITY MODULE ID [FLAGS]",
+                               "Print the state of a process, and where it lives", cli_show_help, cli_show_run};

@@ -1,0 +1,289 @@
+/* From the command line to settings, and from these to the options of a node and its cluster. */
+#include "cli/commands/start.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "cli/commands/beside.h"
+#include "cli/config/flags.h"
+#include "cli/config/items.h"
+#include "cli/config/variables.h"
+#include "cli/text/notes.h"
+#include "cli/text/words.h"
+#include "shell/functions.h"
+
+enum { STRATEGIES_MAX = 8 };
+
+int start_fail(const struct verb *verb, const char *what, const char *why)
+{
+    notes_say(MESH_LOG_ERROR, verb->name, "%s%s%s", what, what[0] ? ": " : "", why);
+    return EXIT_FAILED;
+}
+
+/* ---- From the command line to settings --------------------------------------------------------------------------- */
+
+static int cli_start_take_words(struct resolved *r, struct args *args, const struct verb *verb)
+{
+    static const char *const flags[] = {"config", "help", NULL};
+    mesh_reason reason;
+    struct arg arg;
+    char quote[QUOTE_SIZE];
+    while (args_next(args, &arg)) {
+        if (arg.flag[0] == '\0')
+            return verb_misuse(verb, "expected flags, got %s",
+                               words_quote(arg.word, strlen(arg.word), quote, sizeof quote));
+        if (strcmp(arg.flag, "config") == 0) {
+            if (r->file != NULL)
+                return verb_misuse(verb, "--config: given twice");
+            if ((r->file = args_value(args, &arg)) == NULL)
+                return verb_misuse(verb, "--config: expected a value");
+            continue;
+        }
+        switch (flags_take(&r->settings, args, &arg, &reason)) {
+        case FLAGS_TAKEN:
+            break;
+        case FLAGS_REFUSED:
+            return verb_misuse(verb, "%s", reason.text);
+        default:
+            return verb_unknown_flag(verb, &arg, flags, true);
+        }
+    }
+    return EXIT_DONE;
+}
+
+static bool cli_start_logs_json(const struct settings *s)
+{
+    return settings_number(s, SETTING_LOG_FORMAT) == SETTING_FORMAT_JSON;
+}
+
+int start_verb(struct args *args, const struct verb *verb, int (*begin)(const struct resolved *r))
+{
+    struct resolved r;
+    resolved_init(&r);
+    int code = cli_start_take_words(&r, args, verb);
+    if (code == EXIT_DONE)
+        code = resolve(&r, verb);
+    if (code == EXIT_DONE)
+        code = resolve_start(&r, verb);
+    if (cli_start_logs_json(&r.settings))
+        notes_as_json();
+    variables_doubt(verb->name, stderr);
+    items_doubt(&r.settings, verb->name, stderr);
+    if (code == EXIT_DONE)
+        code = begin(&r);
+    resolved_fini(&r);
+    return code;
+}
+
+/* ---- From settings to options ------------------------------------------------------------------------------------ */
+
+static uint32_t cli_start_number(const struct settings *s, enum setting which)
+{
+    return (uint32_t)settings_number(s, which);
+}
+
+int start_store(const struct resolved *r, const struct verb *verb, mesh_store **store)
+{
+    const char *where = settings_text(&r->settings, SETTING_STORE);
+    mesh_reason reason;
+    *store = NULL;
+    return where == NULL || mesh_store_open(where, store, &reason) == MESH_OK
+               ? EXIT_DONE
+               : start_fail(verb, "--store", reason.text);
+}
+
+int start_close_store(mesh_store *store, const struct verb *verb, int code)
+{
+    const int rc = mesh_store_close(store);
+    return rc == MESH_OK || code != EXIT_DONE ? code : start_fail(verb, "the store does not close", mesh_strerror(rc));
+}
+
+mesh_node_options start_options(const struct resolved *r, const mesh_store *store)
+{
+    const struct settings *s = &r->settings;
+    const uint32_t spin_us = cli_start_number(s, SETTING_SPIN_US);
+    return (mesh_node_options){.size = sizeof(mesh_node_options),
+                               .name = r->node[0] != '\0' ? r->node : NULL,
+                               .store = store,
+                               .workers = cli_start_number(s, SETTING_WORKERS),
+                               .stack_bytes = cli_start_number(s, SETTING_STACK_BYTES),
+                               .max_suspended = cli_start_number(s, SETTING_MAX_SUSPENDED),
+                               .max_mailbox = cli_start_number(s, SETTING_MAX_MAILBOX),
+                               .max_processes = settings_number(s, SETTING_MAX_PROCESSES),
+                               .max_snapshot_bytes = settings_number(s, SETTING_MAX_SNAPSHOT_BYTES),
+                               .max_shard = cli_start_number(s, SETTING_MAX_SHARD),
+                               .max_threads = cli_start_number(s, SETTING_MAX_THREADS),
+                               .max_message = cli_start_number(s, SETTING_MAX_MESSAGE),
+                               .idle_timeout_ms = cli_start_number(s, SETTING_IDLE_TIMEOUT_MS),
+                               .drain_ms = cli_start_number(s, SETTING_DRAIN_MS),
+                               .spin_us = spin_us,
+                               .no_spin = spin_us == 0,
+                               .stuck_ms = cli_start_number(s, SETTING_STUCK_MS),
+                               .crash_reports = settings_on(s, SETTING_CRASH_REPORTS),
+                               .log = cli_start_logs_json(s) ? mesh_log_json : NULL,
+                               .log_level = (mesh_log_level)cli_start_number(s, SETTING_LOG_LEVEL)};
+}
+
+/* What mesh_cluster_join needs beside its options, for as long as it is called. */
+struct cli_start_finding {
+    mesh_gossip_options gossip;
+    mesh_epmd_list_options connect, epmd;
+    mesh_local_epmd_options local_epmd;
+    mesh_erlang_hosts_options erlang_hosts;
+    mesh_kubernetes_dns_options kubernetes_dns;
+    mesh_kubernetes_dns_srv_options kubernetes_dns_srv;
+    char in_namespace[2 * FORM_NAME_MAX_BYTES]; /* with the domain of the cluster */
+    mesh_dns_poll_options dns_poll;
+    mesh_discovery strategies[STRATEGIES_MAX];
+    size_t count;
+};
+
+static void cli_start_find_by(struct cli_start_finding *f, const char *strategy, const void *options)
+{
+    f->strategies[f->count++] = (mesh_discovery){strategy, options};
+}
+
+static mesh_epmd_list_options cli_start_list_of(const struct settings *s, enum setting which, uint32_t timeout_ms)
+{
+    const struct setting_value *v = &s->values[which];
+    return (mesh_epmd_list_options){.hosts = (const char *const *)v->list, .count = v->count, .timeout_ms = timeout_ms};
+}
+
+static const char *cli_start_namespace(struct cli_start_finding *f, const struct settings *s)
+{
+    const char *name = settings_text(s, SETTING_KUBERNETES_DNS_SRV_NAMESPACE);
+    const char *domain = settings_text(s, SETTING_KUBERNETES_DNS_SRV_CLUSTER_DOMAIN);
+    if (name == NULL || domain == NULL)
+        return name;
+    snprintf(f->in_namespace, sizeof f->in_namespace, "%s.svc.%s", name, domain);
+    return f->in_namespace;
+}
+
+static void cli_start_fill_in_dns(struct cli_start_finding *f, const struct settings *s)
+{
+    f->kubernetes_dns = (mesh_kubernetes_dns_options){
+        .service = settings_text(s, SETTING_KUBERNETES_DNS_SERVICE),
+        .application_name = settings_text(s, SETTING_KUBERNETES_DNS_APPLICATION_NAME),
+        .polling_interval_ms = cli_start_number(s, SETTING_KUBERNETES_DNS_POLLING_INTERVAL),
+        .server = settings_text(s, SETTING_KUBERNETES_DNS_SERVER)};
+    f->kubernetes_dns_srv = (mesh_kubernetes_dns_srv_options){
+        .service = settings_text(s, SETTING_KUBERNETES_DNS_SRV_SERVICE),
+        .application_name = settings_text(s, SETTING_KUBERNETES_DNS_SRV_APPLICATION_NAME),
+        .in_namespace = cli_start_namespace(f, s),
+        .polling_interval_ms = cli_start_number(s, SETTING_KUBERNETES_DNS_SRV_POLLING_INTERVAL),
+        .server = settings_text(s, SETTING_KUBERNETES_DNS_SRV_SERVER)};
+    f->dns_poll = (mesh_dns_poll_options){.query = settings_text(s, SETTING_DNS_POLL_QUERY),
+                                          .node_basename = settings_text(s, SETTING_DNS_POLL_NODE_BASENAME),
+                                          .poll_interval_ms = cli_start_number(s, SETTING_DNS_POLL_POLL_INTERVAL),
+                                          .server = settings_text(s, SETTING_DNS_POLL_SERVER)};
+    if (settings_on(s, SETTING_KUBERNETES_DNS))
+        cli_start_find_by(f, "kubernetes_dns", &f->kubernetes_dns);
+    if (settings_on(s, SETTING_KUBERNETES_DNS_SRV))
+        cli_start_find_by(f, "kubernetes_dns_srv", &f->kubernetes_dns_srv);
+    if (settings_on(s, SETTING_DNS_POLL))
+        cli_start_find_by(f, "dns_poll", &f->dns_poll);
+}
+
+static void cli_start_fill_in(struct cli_start_finding *f, const struct settings *s)
+{
+    const uint32_t epmd_port = cli_start_number(s, SETTING_EPMD_PORT);
+    *f = (struct cli_start_finding){
+        .gossip = {.port = cli_start_number(s, SETTING_GOSSIP_PORT),
+                   .if_addr = settings_text(s, SETTING_GOSSIP_IF_ADDR),
+                   .multicast_if = settings_text(s, SETTING_GOSSIP_MULTICAST_IF),
+                   .multicast_addr = settings_text(s, SETTING_GOSSIP_MULTICAST_ADDR),
+                   .multicast_ttl = cli_start_number(s, SETTING_GOSSIP_MULTICAST_TTL),
+                   .broadcast_only = settings_on(s, SETTING_GOSSIP_BROADCAST_ONLY),
+                   .secret = settings_text(s, SETTING_GOSSIP_SECRET)},
+        .connect = cli_start_list_of(s, SETTING_CONNECT, 0),
+        .epmd = cli_start_list_of(s, SETTING_EPMD_HOSTS, cli_start_number(s, SETTING_EPMD_TIMEOUT)),
+        .local_epmd = {.timeout_ms = cli_start_number(s, SETTING_LOCAL_EPMD_TIMEOUT), .epmd_port = epmd_port},
+        .erlang_hosts = {.file = settings_text(s, SETTING_ERLANG_HOSTS_FILE),
+                         .timeout_ms = cli_start_number(s, SETTING_ERLANG_HOSTS_TIMEOUT),
+                         .epmd_port = epmd_port}};
+    if (f->connect.count > 0)
+        cli_start_find_by(f, "epmd", &f->connect);
+    if (settings_on(s, SETTING_GOSSIP))
+        cli_start_find_by(f, "gossip", &f->gossip);
+    if (settings_on(s, SETTING_EPMD))
+        cli_start_find_by(f, "epmd", &f->epmd);
+    if (settings_on(s, SETTING_LOCAL_EPMD))
+        cli_start_find_by(f, "local_epmd", &f->local_epmd);
+    if (settings_on(s, SETTING_ERLANG_HOSTS))
+        cli_start_find_by(f, "erlang_hosts", &f->erlang_hosts);
+    cli_start_fill_in_dns(f, s);
+}
+
+/* ---- The node ---- */
+
+int start_traces(mesh_node *node, const struct settings *s, const struct verb *verb)
+{
+    const char *header = settings_text(s, SETTING_OTLP_HEADER);
+    const mesh_trace_options options = {.size = sizeof options,
+                                        .url = settings_text(s, SETTING_OTLP),
+                                        .service = settings_text(s, SETTING_OTLP_SERVICE),
+                                        .headers = &header,
+                                        .header_count = header != NULL,
+                                        .one_in = cli_start_number(s, SETTING_OTLP_ONE_IN)};
+    mesh_reason reason;
+    if (options.url == NULL || mesh_trace_export(node, &options, &reason) == MESH_OK)
+        return EXIT_DONE;
+    return start_fail(verb, "--otlp", reason.text);
+}
+
+int start_modules(mesh_node *node, const struct settings *s, const struct verb *verb)
+{
+    const struct setting_value *modules = &s->values[SETTING_MODULES];
+    mesh_reason reason;
+    for (size_t i = 0; i < modules->count; i++)
+        if (mesh_load_modules(node, modules->list[i], NULL, &reason) != MESH_OK)
+            return start_fail(verb, modules->list[i], reason.text);
+    return EXIT_DONE;
+}
+
+int start_join(mesh_node *node, const struct resolved *r, const struct verb *verb)
+{
+    const struct settings *s = &r->settings;
+    struct cli_start_finding finding;
+    mesh_reason reason;
+    cli_start_fill_in(&finding, s);
+    const mesh_cluster_options options = {.size = sizeof options,
+                                          .cookie = r->cookie,
+                                          .port = (uint16_t)cli_start_number(s, SETTING_PORT),
+                                          .listen = settings_text(s, SETTING_LISTEN),
+                                          .no_epmd = settings_on(s, SETTING_NO_EPMD),
+                                          .epmd_port = (uint16_t)cli_start_number(s, SETTING_EPMD_PORT),
+                                          .net_ticktime_ms = cli_start_number(s, SETTING_NET_TICKTIME) * 1000,
+                                          .discovery = finding.strategies,
+                                          .discovery_count = finding.count,
+                                          .majority_of = cli_start_number(s, SETTING_MAJORITY_OF),
+                                          .overlapping_partitions = !settings_on(s, SETTING_PREVENT_OVERLAPPING),
+                                          .tls_cert = settings_text(s, SETTING_TLS_CERT),
+                                          .tls_key = settings_text(s, SETTING_TLS_KEY),
+                                          .tls_ca = settings_text(s, SETTING_TLS_CA),
+                                          .may_call = (const char *const *)s->values[SETTING_MAY_CALL].list,
+                                          .may_call_count = s->values[SETTING_MAY_CALL].count,
+                                          .may_serve = (const char *const *)s->values[SETTING_MAY_SERVE].list,
+                                          .may_serve_count = s->values[SETTING_MAY_SERVE].count,
+                                          .pubsub = settings_text(s, SETTING_PUBSUB)};
+    beside_start(s);
+    int rc = mesh_cluster_join(node, &options, &reason);
+    if (rc == MESH_OK)
+        return EXIT_DONE;
+    start_fail(verb, "", reason.text);
+    return rc == MESH_EINVAL ? EXIT_USAGE : EXIT_FAILED;
+}
+
+int start_capabilities(mesh_node *node, const struct settings *s, const struct verb *verb)
+{
+    for (size_t i = 0; i < s->capability_count; i++) {
+        const struct capability_setting *c = &s->capabilities[i];
+        const mesh_capability_options options = {
+            .size = sizeof options, .strategy = c->strategy, .shards = c->shards, .weight = c->weight};
+        int rc = mesh_register_capability(node, c->name, &options);
+        if (rc != MESH_OK)
+            return start_fail(verb, c->name, mesh_strerror(rc));
+        shell_await_capabilities(node, (const char *const[]){c->name}, 1);
+    }
+    return EXIT_DONE;
+}

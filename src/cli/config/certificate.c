@@ -1,0 +1,231 @@
+/* By OpenSSL: keys on the curve P-256, which all TLS 1.2 and 1.3 knows, and certificates for both sides of a
+ * connection, since each node is both. */
+#include "cli/config/certificate.h"
+
+#include <arpa/inet.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include <openssl/bn.h>
+#include <openssl/ec.h>
+#include <openssl/err.h>
+#include <openssl/pem.h>
+#include <openssl/x509v3.h>
+
+#include "cli/text/words.h"
+
+enum { CERTIFICATE_NAMES_MAX_BYTES = 1024, CERTIFICATE_SERIAL_BITS = 127, CERTIFICATE_AUTHORITY_DAYS = 3650 };
+
+static bool certificate_fail(mesh_reason *reason, const char *path, const char *why)
+{
+    ERR_clear_error();
+    return words_fail(reason, "%s: %s", path, why);
+}
+
+/* ---- files ------------------------------------------------------------------------------------------------------- */
+
+static X509 *certificate_read(const char *path)
+{
+    FILE *f = fopen(path, "re");
+    X509 *certificate = f != NULL ? PEM_read_X509(f, NULL, NULL, NULL) : NULL;
+    if (f != NULL)
+        fclose(f);
+    return certificate;
+}
+
+static EVP_PKEY *certificate_read_key(const char *path)
+{
+    static char none[] = "";
+    FILE *f = fopen(path, "re");
+    EVP_PKEY *key = f != NULL ? PEM_read_PrivateKey(f, NULL, NULL, none) : NULL;
+    if (f != NULL)
+        fclose(f);
+    return key;
+}
+
+/* Writes a certificate, or a key, to a file of its own that then takes the place of the one at path: whoever reads that
+ * meanwhile gets one of the two as a whole. */
+static bool certificate_write(const char *path, X509 *certificate, EVP_PKEY *key, mesh_reason *reason)
+{
+    char fresh[4096];
+    if (snprintf(fresh, sizeof fresh, "%s.new", path) >= (int)sizeof fresh)
+        return certificate_fail(reason, path, strerror(ENAMETOOLONG));
+    const int fd = open(fresh, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, key != NULL ? 0600 : 0644);
+    FILE *f = fd >= 0 ? fdopen(fd, "w") : NULL;
+    if (f == NULL)
+        return certificate_fail(reason, path, strerror(errno));
+    const bool written =
+        (key != NULL ? PEM_write_PrivateKey(f, key, NULL, NULL, 0, NULL, NULL) : PEM_write_X509(f, certificate)) == 1;
+    errno = 0;
+    if (fclose(f) == 0 && written && rename(fresh, path) == 0)
+        return true;
+    const char *why = strerror(errno != 0 ? errno : EIO);
+    unlink(fresh);
+    return certificate_fail(reason, path, why);
+}
+
+/* ---- making ------------------------------------------------------------------------------------------------------ */
+
+static bool certificate_extend(X509 *certificate, X509 *issuer, int which, const char *value)
+{
+    X509V3_CTX context;
+    X509V3_set_ctx(&context, issuer, certificate, NULL, NULL, 0);
+    X509_EXTENSION *extension = X509V3_EXT_conf_nid(NULL, &context, which, value);
+    const bool added = extension != NULL && X509_add_ext(certificate, extension, -1) == 1;
+    X509_EXTENSION_free(extension);
+    return added;
+}
+
+/* A number that no other certificate has. */
+static bool certificate_number(X509 *certificate)
+{
+    BIGNUM *number = BN_new();
+    const bool set = number != NULL &&
+                     BN_rand(number, CERTIFICATE_SERIAL_BITS, BN_RAND_TOP_ANY, BN_RAND_BOTTOM_ANY) == 1 &&
+                     BN_to_ASN1_INTEGER(number, X509_get_serialNumber(certificate)) != NULL;
+    BN_free(number);
+    return set;
+}
+
+/* One that is valid since yesterday, for clocks that are late, and lacks its names and a signature. */
+static X509 *certificate_begin(const char *subject, EVP_PKEY *key, int days)
+{
+    X509 *certificate = X509_new();
+    if (certificate != NULL && X509_set_version(certificate, X509_VERSION_3) == 1 && certificate_number(certificate) &&
+        X509_time_adj_ex(X509_getm_notBefore(certificate), -1, 0, NULL) != NULL &&
+        X509_time_adj_ex(X509_getm_notAfter(certificate), days, 0, NULL) != NULL &&
+        X509_set_pubkey(certificate, key) == 1 &&
+        X509_NAME_add_entry_by_txt(X509_get_subject_name(certificate), "CN", MBSTRING_UTF8,
+                                   (const unsigned char *)subject, -1, -1, 0) == 1)
+        return certificate;
+    X509_free(certificate);
+    return NULL;
+}
+
+static bool certificate_sign(X509 *certificate, X509 *issuer, EVP_PKEY *by)
+{
+    return X509_set_issuer_name(certificate, X509_get_subject_name(issuer)) == 1 &&
+           certificate_extend(certificate, issuer, NID_subject_key_identifier, "hash") &&
+           (certificate == issuer ||
+            certificate_extend(certificate, issuer, NID_authority_key_identifier, "keyid:always")) &&
+           X509_sign(certificate, by, EVP_sha256()) > 0;
+}
+
+bool certificate_make_authority(const char *cert_path, const char *key_path, mesh_reason *reason)
+{
+    EVP_PKEY *key = EVP_EC_gen("P-256");
+    X509 *certificate = key != NULL ? certificate_begin("mesh cluster", key, CERTIFICATE_AUTHORITY_DAYS) : NULL;
+    bool made = certificate != NULL &&
+                certificate_extend(certificate, certificate, NID_basic_constraints, "critical,CA:TRUE") &&
+                certificate_extend(certificate, certificate, NID_key_usage, "critical,keyCertSign,cRLSign") &&
+                certificate_sign(certificate, certificate, key);
+    if (!made)
+        certificate_fail(reason, cert_path, "OpenSSL cannot make it");
+    made = made && certificate_write(key_path, NULL, key, reason) &&
+           certificate_write(cert_path, certificate, NULL, reason);
+    X509_free(certificate);
+    EVP_PKEY_free(key);
+    return made;
+}
+
+/* "a,10.0.0.1" as OpenSSL wants it: "DNS:a,DNS:10.0.0.1,IP:10.0.0.1". An address is there twice, since OTP looks for it
+ * among the names. False: there is an empty name, or too much. */
+static bool certificate_spell_names(const char *names, char *out, size_t size)
+{
+    size_t len = 0;
+    for (const char *at = names; len < size; at++) {
+        char name[256];
+        unsigned char address[16];
+        const size_t n = strcspn(at, ",");
+        if (n == 0 || n >= sizeof name)
+            return false;
+        memcpy(name, at, n);
+        name[n] = '\0';
+        const bool is_address = inet_pton(AF_INET, name, address) == 1 || inet_pton(AF_INET6, name, address) == 1;
+        len += (size_t)snprintf(out + len, size - len, "%sDNS:%s%s%s", len > 0 ? "," : "", name,
+                                is_address ? ",IP:" : "", is_address ? name : "");
+        at += n;
+        if (*at == '\0')
+            return len < size;
+    }
+    return false;
+}
+
+static X509 *certificate_of_hosts(const struct certificate_order *order, EVP_PKEY *key, X509 *issuer, EVP_PKEY *by)
+{
+    char names[CERTIFICATE_NAMES_MAX_BYTES];
+    X509 *certificate = certificate_begin("mesh node", key, order->days);
+    if (certificate != NULL && certificate_spell_names(order->names, names, sizeof names) &&
+        certificate_extend(certificate, issuer, NID_subject_alt_name, names) &&
+        certificate_extend(certificate, issuer, NID_basic_constraints, "critical,CA:FALSE") &&
+        certificate_extend(certificate, issuer, NID_key_usage, "critical,digitalSignature") &&
+        certificate_extend(certificate, issuer, NID_ext_key_usage, "serverAuth,clientAuth") &&
+        certificate_sign(certificate, issuer, by))
+        return certificate;
+    X509_free(certificate);
+    return NULL;
+}
+
+bool certificate_make(const struct certificate_order *order, const char *cert_path, const char *key_path,
+                      mesh_reason *reason)
+{
+    X509 *issuer = certificate_read(order->authority_cert), *certificate = NULL;
+    EVP_PKEY *by = certificate_read_key(order->authority_key), *key = EVP_EC_gen("P-256");
+    bool made = false;
+    if (issuer == NULL)
+        certificate_fail(reason, order->authority_cert, "there is no certificate in it");
+    else if (by == NULL || X509_check_private_key(issuer, by) != 1)
+        certificate_fail(reason, order->authority_key, "it is not the key of the authority");
+    else if (key == NULL || (certificate = certificate_of_hosts(order, key, issuer, by)) == NULL)
+        certificate_fail(reason, order->names, "OpenSSL cannot make a certificate for it");
+    else
+        made =
+            certificate_write(key_path, NULL, key, reason) && certificate_write(cert_path, certificate, NULL, reason);
+    X509_free(certificate);
+    X509_free(issuer);
+    EVP_PKEY_free(key);
+    EVP_PKEY_free(by);
+    return made;
+}
+
+/* ---- whom it is for ---------------------------------------------------------------------------------------------- */
+
+static bool certificate_is_for(X509 *certificate, const char *host)
+{
+    return X509_check_ip_asc(certificate, host, 0) == 1 || X509_check_host(certificate, host, 0, 0, NULL) == 1;
+}
+
+/* The first name that is no pattern, or address. */
+static bool certificate_first_name(const GENERAL_NAMES *names, char *host, size_t size)
+{
+    for (int i = 0; i < sk_GENERAL_NAME_num(names); i++) {
+        const GENERAL_NAME *name = sk_GENERAL_NAME_value(names, i);
+        const unsigned char *text = ASN1_STRING_get0_data(name->d.ia5);
+        const int len = ASN1_STRING_length(name->d.ia5);
+        if (name->type == GEN_DNS && len > 0 && text[0] != '*')
+            return snprintf(host, size, "%.*s", len, (const char *)text) < (int)size;
+        if (name->type == GEN_IPADD && len == 4)
+            return snprintf(host, size, "%d.%d.%d.%d", text[0], text[1], text[2], text[3]) < (int)size;
+    }
+    return false;
+}
+
+bool certificate_read_host(const char *cert_path, const char *preferred, char *host, size_t size)
+{
+    X509 *certificate = certificate_read(cert_path);
+    bool found = certificate != NULL && certificate_is_for(certificate, preferred);
+    if (found)
+        found = snprintf(host, size, "%s", preferred) < (int)size;
+    else if (certificate != NULL) {
+        GENERAL_NAMES *names = X509_get_ext_d2i(certificate, NID_subject_alt_name, NULL, NULL);
+        found = certificate_first_name(names, host, size);
+        GENERAL_NAMES_free(names);
+    }
+    X509_free(certificate);
+    ERR_clear_error();
+    return found;
+}

@@ -1,0 +1,506 @@
+/* One pass over libyaml's events. The grammar is two levels deep, so there is one function a level and no recursion:
+ * what nests deeper is refused where it begins. */
+#include "cli/config/config.h"
+
+#include <errno.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+#include <yaml.h>
+
+#include "cli/config/items.h"
+#include "cli/config/variables.h"
+#include "cli/text/words.h"
+
+struct config_reader {
+    yaml_parser_t parser;
+    yaml_event_t event; /* the last one: owned */
+    bool has_event;
+    struct settings *s;
+    const char *name;
+    mesh_bytes text;
+    mesh_reason *reason;
+    bool failed;
+};
+
+/* ---- Faults ---- */
+
+static bool config_fail_in(struct config_reader *r, size_t line, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+
+static bool config_fail_in(struct config_reader *r, size_t line, const char *format, ...)
+{
+    char words[400];
+    va_list args;
+    va_start(args, format);
+    vsnprintf(words, sizeof words, format, args);
+    va_end(args);
+    r->failed = true;
+    return words_fail(r->reason, "%s:%zu: %s", r->name, line, words);
+}
+
+/* The line of the event, from 1. */
+static size_t config_line_of(const struct config_reader *r)
+{
+    return r->event.start_mark.line + 1;
+}
+
+/* What the event is, for "got ...". */
+static const char *config_describe(const struct config_reader *r, char *out, size_t size)
+{
+    switch (r->event.type) {
+    case YAML_SCALAR_EVENT:
+        return words_quote((const char *)r->event.data.scalar.value, r->event.data.scalar.length, out, size);
+    case YAML_MAPPING_START_EVENT:
+        return "a mapping";
+    case YAML_SEQUENCE_START_EVENT:
+        return "a list";
+    case YAML_ALIAS_EVENT:
+        return "an alias";
+    default:
+        return "nothing";
+    }
+}
+
+/* A setting's name in the file: "gossip.port". */
+static const char *config_path_of(enum setting which, char *out, size_t size)
+{
+    const struct setting_row *row = &setting_rows[which];
+    snprintf(out, size, "%s%s%s", row->section ? row->section : "", row->section ? "." : "", row->key);
+    return out;
+}
+
+static bool config_unexpected(struct config_reader *r, enum setting which, const char *expected)
+{
+    char path[64], got[QUOTE_SIZE];
+    return config_fail_in(
+        r, config_line_of(r), "%s: expected %s, got %s", config_path_of(which, path, sizeof path), expected,
+        setting_rows[which].secret && r->event.type == YAML_SCALAR_EVENT ? "another text"
+                                                                         : config_describe(r, got, sizeof got));
+}
+
+/* ---- Events ---- */
+
+/* KEY:VALUE, KEY=VALUE and -VALUE are texts to YAML, and the fault is only found behind them. */
+static bool config_fail_text(struct config_reader *r, size_t line)
+{
+    const char *at = r->text.data, *end = at + r->text.len, *next = at;
+    char got[QUOTE_SIZE];
+    for (size_t i = 0; i <= line && next < end; i++) {
+        at = next;
+        next = memchr(at, '\n', (size_t)(end - at));
+        next = next != NULL ? next + 1 : end;
+    }
+    while (next > at && (unsigned char)next[-1] <= ' ')
+        next--;
+    while (at < next && *at == ' ')
+        at++;
+    return config_fail_in(r, line + 1, "expected KEY: VALUE or - VALUE, with a blank behind the : or -, got %s",
+                          words_quote(at, (size_t)(next - at), got, sizeof got));
+}
+
+/* libyaml tells where its reader failed in bytes, and else in lines. */
+static bool config_fail_syntax(struct config_reader *r)
+{
+    const yaml_parser_t *p = &r->parser;
+    size_t line = p->problem_mark.line + 1;
+    if (p->error == YAML_SCANNER_ERROR && p->context != NULL && strcmp(p->context, "while scanning a simple key") == 0)
+        return config_fail_text(r, p->context_mark.line);
+    if (p->error == YAML_READER_ERROR && p->problem_value == 0 && p->problem_offset < 2)
+        return config_fail_in(r, 1, "expected UTF-8, got UTF-16 without a byte order mark");
+    if (p->error == YAML_READER_ERROR) {
+        line = 1;
+        const char *bytes = r->text.data;
+        for (size_t i = 0; i < p->problem_offset && i < r->text.len; i++)
+            line += bytes[i] == '\n';
+    }
+    const char *at = r->text.data, *end = at + r->text.len;
+    char got[QUOTE_SIZE] = "";
+    int width;
+    if (p->error == YAML_SCANNER_ERROR && p->problem_mark.index < r->text.len) { /* an index of characters */
+        for (size_t i = 0; i < p->problem_mark.index && at < end; i++)
+            at += words_character(at, (size_t)(end - at), &width);
+        if (at < end && (unsigned char)*at > ' ')
+            words_quote(at, words_character(at, (size_t)(end - at), &width), got, sizeof got);
+    }
+    return config_fail_in(r, line, "expected YAML: %s%s%s", p->problem ? p->problem : "out of memory",
+                          got[0] != '\0' ? ": " : "", got);
+}
+
+/* Word processors and web pages have quotes that are letters to YAML: \u2018 to \u201f. */
+static bool config_has_printed_quotes(const struct config_reader *r)
+{
+    const yaml_char_t *text = r->event.data.scalar.value;
+    return r->event.type == YAML_SCALAR_EVENT && r->event.data.scalar.style == YAML_PLAIN_SCALAR_STYLE &&
+           r->event.data.scalar.length >= 3 && text[0] == 0xE2 && text[1] == 0x80 && text[2] >= 0x98 && text[2] <= 0x9F;
+}
+
+/* The next event; false when there is none that may be used. */
+static bool config_next(struct config_reader *r)
+{
+    if (r->has_event)
+        yaml_event_delete(&r->event);
+    r->has_event = yaml_parser_parse(&r->parser, &r->event) == 1;
+    if (!r->has_event)
+        return config_fail_syntax(r);
+    const yaml_char_t *tag = NULL, *anchor = NULL;
+    if (r->event.type == YAML_SCALAR_EVENT)
+        tag = r->event.data.scalar.tag, anchor = r->event.data.scalar.anchor;
+    else if (r->event.type == YAML_SEQUENCE_START_EVENT)
+        tag = r->event.data.sequence_start.tag, anchor = r->event.data.sequence_start.anchor;
+    else if (r->event.type == YAML_MAPPING_START_EVENT)
+        tag = r->event.data.mapping_start.tag, anchor = r->event.data.mapping_start.anchor;
+    if (tag || anchor)
+        return config_fail_in(r, config_line_of(r), "expected a plain value, got %s", tag ? "a tag" : "an anchor");
+    return !config_has_printed_quotes(r) ||
+           config_fail_in(r, config_line_of(r), "expected \" or ' around a text, got the quotes of printed text");
+}
+
+/* Passes over the next event, to the one behind it. */
+static bool config_skip(struct config_reader *r)
+{
+    bool ok = config_next(r);
+    return ok && config_next(r);
+}
+
+static bool config_is_scalar(const struct config_reader *r)
+{
+    return r->event.type == YAML_SCALAR_EVENT;
+}
+
+static bool config_is_plain(const struct config_reader *r)
+{
+    return config_is_scalar(r) && r->event.data.scalar.style == YAML_PLAIN_SCALAR_STYLE;
+}
+
+static bool config_is_plain_word(const struct config_reader *r, const char *word)
+{
+    return config_is_plain(r) &&
+           spelling_is((const char *)r->event.data.scalar.value, r->event.data.scalar.length, word);
+}
+
+/* What YAML takes for no value at all: null, Null and NULL, too. */
+static bool config_is_null(const struct config_reader *r)
+{
+    return config_is_plain_word(r, "") || config_is_plain_word(r, "~") || config_is_plain_word(r, "null");
+}
+
+/* A text that may be a key, in out; false when it is none, and then no key that there is, either. */
+static bool config_take_key(const struct config_reader *r, char *out, size_t size)
+{
+    if (!config_is_scalar(r) || r->event.data.scalar.length >= size ||
+        strlen((const char *)r->event.data.scalar.value) != r->event.data.scalar.length)
+        return false;
+    memcpy(out, r->event.data.scalar.value, r->event.data.scalar.length + 1);
+    return true;
+}
+
+/* ---- Values ---- */
+
+/* Gives the scalar, with its variables filled in, to one of the functions that put a value. */
+static bool config_put_by(struct config_reader *r, enum setting which,
+                          bool (*put)(struct settings *, enum setting, const char *, size_t, mesh_reason *))
+{
+    mesh_reason why;
+    char path[64];
+    size_t len;
+    char *text = variables_fill((const char *)r->event.data.scalar.value, r->event.data.scalar.length, &len, &why);
+    const bool ok = text != NULL && put(r->s, which, text, len, &why);
+    free(text);
+    return ok || config_fail_in(r, config_line_of(r), "%s: %.300s", config_path_of(which, path, sizeof path), why.text);
+}
+
+static bool config_put(struct config_reader *r, enum setting which)
+{
+    return config_put_by(r, which, settings_put);
+}
+
+static bool config_read_list(struct config_reader *r, enum setting which)
+{
+    if (config_is_scalar(r))
+        return config_put_by(r, which, items_put_all);
+    if (r->event.type != YAML_SEQUENCE_START_EVENT)
+        return config_unexpected(r, which, "a list");
+    while (config_next(r) && r->event.type != YAML_SEQUENCE_END_EVENT) {
+        if (!config_is_scalar(r) || config_is_null(r))
+            return config_unexpected(r, which, "a list of texts");
+        if (!config_put(r, which))
+            return false;
+    }
+    return !r->failed;
+}
+
+/* The scalar is a value of a capability. */
+static bool config_put_option(struct config_reader *r, struct capability_setting *c, const char *key)
+{
+    mesh_reason why;
+    char got[QUOTE_SIZE];
+    size_t len;
+    if (!config_is_scalar(r) || config_is_null(r))
+        return config_fail_in(r, config_line_of(r), "capabilities: %.16s: expected a value, got %s", key,
+                              config_describe(r, got, sizeof got));
+    char *text = variables_fill((const char *)r->event.data.scalar.value, r->event.data.scalar.length, &len, &why);
+    const bool ok = text != NULL && capability_put(c, key, text, len, &why);
+    free(text);
+    return ok || config_fail_in(r, config_line_of(r), "capabilities: %.300s", why.text);
+}
+
+/* Which option of a capability the key is; CONFIG_OPTIONS: none. */
+enum { CONFIG_OPTIONS = 4 };
+static const char *const config_options[CONFIG_OPTIONS] = {"name", "strategy", "shards", "weight"};
+
+static size_t config_option(const struct config_reader *r)
+{
+    char key[16];
+    size_t i = 0;
+    const bool is_key = config_take_key(r, key, sizeof key);
+    while (i < CONFIG_OPTIONS && !(is_key && strcasecmp(key, config_options[i]) == 0))
+        i++;
+    return i;
+}
+
+/* The event is the first key of a mapping, or its end: the options of one capability, and its name if it has none. */
+static bool config_read_options(struct config_reader *r, struct capability_setting *c)
+{
+    bool given[CONFIG_OPTIONS] = {c->name != NULL};
+    for (; r->event.type != YAML_MAPPING_END_EVENT; config_next(r)) {
+        char got[QUOTE_SIZE];
+        const size_t i = config_option(r);
+        if (r->failed)
+            return false;
+        if (i == CONFIG_OPTIONS)
+            return config_fail_in(r, config_line_of(r),
+                                  "capabilities: expected name, strategy, shards or weight, got %s",
+                                  config_describe(r, got, sizeof got));
+        if (given[i])
+            return config_fail_in(r, config_line_of(r), "capabilities: %s: given twice", config_options[i]);
+        given[i] = true;
+        if (!config_next(r) || !config_put_option(r, c, config_options[i]))
+            return false;
+    }
+    return !r->failed;
+}
+
+static bool config_add_capability(struct config_reader *r, struct capability_setting *c, size_t line, bool ok)
+{
+    mesh_reason why;
+    if (ok && c->name == NULL)
+        ok = config_fail_in(r, line, "capabilities: expected a name among the options");
+    if (ok)
+        return settings_add_capability(r->s, c, &why) || config_fail_in(r, line, "capabilities: %.300s", why.text);
+    free(c->name);
+    return false;
+}
+
+/* NAME: {OPTION: VALUE}, or NAME: and nothing; the event is the name. */
+static bool config_read_named(struct config_reader *r)
+{
+    struct capability_setting c = {.name = NULL};
+    char got[QUOTE_SIZE];
+    const size_t line = config_line_of(r);
+    bool ok = config_put_option(r, &c, "name") && config_next(r);
+    if (ok && r->event.type == YAML_MAPPING_START_EVENT)
+        ok = config_next(r) && config_read_options(r, &c);
+    else if (ok && !config_is_null(r))
+        ok = config_fail_in(r, config_line_of(r), "capabilities: expected options, {weight: 2}, behind %s:, got %s",
+                            c.name, config_describe(r, got, sizeof got));
+    return config_add_capability(r, &c, line, ok);
+}
+
+/* Behind the beginning of a mapping: all capabilities, each with its options. */
+static bool config_read_all_named(struct config_reader *r)
+{
+    while (config_next(r) && r->event.type != YAML_MAPPING_END_EVENT)
+        if (!config_read_named(r))
+            return false;
+    return !r->failed;
+}
+
+/* One of a list: NAME, {name: NAME, OPTION: VALUE} or {NAME: {OPTION: VALUE}}. */
+static bool config_read_capability(struct config_reader *r)
+{
+    struct capability_setting c = {.name = NULL};
+    const size_t line = config_line_of(r);
+    char got[QUOTE_SIZE];
+    bool ok;
+    if (r->event.type == YAML_MAPPING_START_EVENT) {
+        ok = config_next(r);
+        if (ok && config_is_scalar(r) && config_option(r) == CONFIG_OPTIONS)
+            return config_read_named(r) && config_next(r) &&
+                   (r->event.type == YAML_MAPPING_END_EVENT ||
+                    config_fail_in(r, config_line_of(r), "capabilities: expected the next one behind a -, got %s",
+                                   config_describe(r, got, sizeof got)));
+        ok = ok && config_read_options(r, &c);
+    } else if (config_is_scalar(r) && !config_is_null(r))
+        ok = config_put_option(r, &c, "name");
+    else
+        ok = config_unexpected(r, SETTING_CAPABILITIES, "a name, or a mapping with name, strategy, shards, weight");
+    return config_add_capability(r, &c, line, ok);
+}
+
+static bool config_read_capabilities(struct config_reader *r)
+{
+    if (config_is_scalar(r))
+        return config_put_by(r, SETTING_CAPABILITIES, items_put_all);
+    if (r->event.type == YAML_MAPPING_START_EVENT)
+        return config_read_all_named(r);
+    if (r->event.type != YAML_SEQUENCE_START_EVENT)
+        return config_unexpected(r, SETTING_CAPABILITIES, "a list");
+    while (config_next(r) && r->event.type != YAML_SEQUENCE_END_EVENT)
+        if (!config_read_capability(r))
+            return false;
+    return !r->failed;
+}
+
+/* No value, ~ or null leave a setting as it is without the line. An empty secret is no wish for another one. */
+static bool config_leaves_default(const struct config_reader *r, enum setting which)
+{
+    return config_is_null(r) && !(setting_rows[which].secret && r->event.data.scalar.length == 0);
+}
+
+static bool config_read_value(struct config_reader *r, enum setting which)
+{
+    char expected[128];
+    if (config_leaves_default(r, which)) {
+        r->s->values[which].origin = FROM_DEFAULT;
+        return true;
+    }
+    switch (setting_rows[which].kind) {
+    case SETTING_KIND_LIST:
+        return config_read_list(r, which);
+    case SETTING_KIND_CAPABILITIES:
+        return config_read_capabilities(r);
+    default:
+        if (!config_is_scalar(r))
+            return config_unexpected(r, which, setting_expected(which, expected, sizeof expected));
+        return config_put(r, which);
+    }
+}
+
+/* ---- Keys ---- */
+
+static bool config_unknown_key(struct config_reader *r, const char *section, const char *key)
+{
+    char got[QUOTE_SIZE];
+    struct guess guess;
+    guess_begin(&guess, key);
+    for (enum setting i = 0; i < SETTING_COUNT; i++) {
+        const char *in = setting_rows[i].section;
+        if (in == section || (in && section && strcmp(in, section) == 0))
+            guess_offer(&guess, setting_rows[i].key);
+    }
+    return config_fail_in(r, config_line_of(r), "%s%sexpected a setting, got %s%s%s%s", section ? section : "",
+                          section ? ": " : "", config_describe(r, got, sizeof got), guess.best ? "; did you mean " : "",
+                          guess.best ? guess.best : "", guess.best ? "?" : "");
+}
+
+/* The event is a key: which setting it begins. */
+static bool config_begin_key(struct config_reader *r, const char *section, enum setting *which)
+{
+    char key[64] = "", path[64];
+    mesh_reason why;
+    if (!config_take_key(r, key, sizeof key) || (*which = setting_by_key(section, key)) == SETTING_COUNT)
+        return config_unknown_key(r, section, key);
+    if (!settings_begin(r->s, *which, FROM_FILE, (unsigned)config_line_of(r), &why))
+        return config_fail_in(r, config_line_of(r), "%s: %.300s", config_path_of(*which, path, sizeof path), why.text);
+    return true;
+}
+
+/* Behind the beginning of a mapping under a switch. */
+static bool config_read_section(struct config_reader *r, const char *section)
+{
+    enum setting which = SETTING_COUNT;
+    while (config_next(r) && r->event.type != YAML_MAPPING_END_EVENT)
+        if (!config_begin_key(r, section, &which) || !config_next(r) || !config_read_value(r, which))
+            return false;
+    return !r->failed;
+}
+
+static bool config_is_section(const char *key)
+{
+    bool found = false;
+    for (enum setting i = 0; i < SETTING_COUNT && !found; i++)
+        found = setting_rows[i].section && strcmp(setting_rows[i].section, key) == 0;
+    return found;
+}
+
+static bool config_read_top(struct config_reader *r)
+{
+    enum setting which = SETTING_COUNT;
+    bool on;
+    while (config_next(r) && r->event.type != YAML_MAPPING_END_EVENT) {
+        if (!config_begin_key(r, NULL, &which) || !config_next(r))
+            return false;
+        const char *key = setting_rows[which].key;
+        if (setting_rows[which].section != NULL || !config_is_section(key)) {
+            if (!config_read_value(r, which))
+                return false;
+        } else if (r->event.type == YAML_MAPPING_START_EVENT) {
+            if (!settings_put(r->s, which, "true", 4, r->reason) || !config_read_section(r, key))
+                return false;
+        } else if (!config_is_scalar(r) ||
+                   !spelling_switch((const char *)r->event.data.scalar.value, r->event.data.scalar.length, &on)) {
+            return config_unexpected(r, which, "true, false, or a mapping with its options");
+        } else if (!config_put(r, which)) {
+            return false;
+        }
+    }
+    return !r->failed;
+}
+
+static bool config_read_stream(struct config_reader *r)
+{
+    char got[QUOTE_SIZE];
+    if (!config_skip(r)) /* the stream's beginning */
+        return false;
+    if (r->event.type == YAML_STREAM_END_EVENT)
+        return true;
+    if (!config_next(r))
+        return false;
+    if (r->event.type == YAML_MAPPING_START_EVENT) {
+        if (!config_read_top(r))
+            return false;
+    } else if (!config_is_null(r)) {
+        const char *what = config_describe(r, got, sizeof got);
+        return config_fail_in(r, config_line_of(r), "expected settings, KEY: VALUE, got %s%s", what,
+                              strstr(what, "\u00a0") != NULL ? "; a no-break space is no space to YAML" : "");
+    }
+    if (!config_skip(r)) /* the document's end */
+        return false;
+    return r->event.type == YAML_STREAM_END_EVENT ||
+           config_fail_in(r, config_line_of(r), "expected one document, got a second");
+}
+
+bool config_parse(struct settings *s, const char *name, mesh_bytes text, mesh_reason *reason)
+{
+    struct config_reader r = {.s = s, .name = name, .text = text, .reason = reason};
+    if (text.len > CONFIG_MAX_BYTES)
+        return words_fail(reason, "%s: expected at most %u bytes, got %zu", name, CONFIG_MAX_BYTES, text.len);
+    if (yaml_parser_initialize(&r.parser) != 1)
+        return words_fail(reason, "%s: out of memory", name);
+    yaml_parser_set_input_string(&r.parser, text.len ? text.data : (const unsigned char *)"", text.len);
+    bool ok = config_read_stream(&r);
+    if (r.has_event)
+        yaml_event_delete(&r.event);
+    yaml_parser_delete(&r.parser);
+    return ok;
+}
+
+bool config_read(struct settings *s, const char *path, mesh_reason *reason)
+{
+    FILE *file = fopen(path, "re");
+    if (file == NULL)
+        return words_fail(reason, "%s: %s", path, strerror(errno));
+    char *text = malloc(CONFIG_MAX_BYTES + 1);
+    size_t len = text ? fread(text, 1, CONFIG_MAX_BYTES + 1, file) : 0;
+    bool ok = text && !ferror(file);
+    if (!ok)
+        words_fail(reason, "%s: %s", path, strerror(errno));
+    fclose(file);
+    ok = ok && config_parse(s, path, (mesh_bytes){text, len}, reason);
+    free(text);
+    return ok;
+}

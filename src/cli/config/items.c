@@ -1,0 +1,90 @@
+#include "cli/config/items.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "cli/text/words.h"
+
+/* How many bytes stand before the first of these, or in all. */
+static size_t items_span(const char *text, size_t len, const char *ends)
+{
+    size_t n = 0;
+    while (n < len && (text[n] == '\0' || strchr(ends, text[n]) == NULL))
+        n++;
+    return n;
+}
+
+/* OPTION=VALUE. given: which options there were before. */
+static bool items_put_option(struct capability_setting *c, const char *text, size_t len, bool given[3],
+                             mesh_reason *reason)
+{
+    static const char *const options[] = {"strategy", "shards", "weight"};
+    const size_t key_len = items_span(text, len, "="), value_at = key_len < len ? key_len + 1 : len;
+    char key[16];
+    snprintf(key, sizeof key, "%.*s", (int)(key_len < sizeof key ? key_len : sizeof key), text);
+    if (strcmp(key, "name") == 0) /* it stands first, alone */
+        return words_fail(reason, "expected NAME[,OPTION=VALUE], with strategy, shards or weight as OPTION");
+    for (int i = 0; i < 3; i++)
+        if (strcmp(key, options[i]) == 0) {
+            if (given[i])
+                return words_fail(reason, "%s: given twice", key);
+            given[i] = true;
+        }
+    return capability_put(c, key, text + value_at, len - value_at, reason);
+}
+
+bool items_put_capability(struct settings *s, const char *text, size_t len, mesh_reason *reason)
+{
+    struct capability_setting c = {.name = NULL};
+    bool given[3] = {false};
+    size_t end = items_span(text, len, ",");
+    bool ok = capability_put(&c, "name", text, end, reason);
+    while (ok && end < len) {
+        const size_t at = end + 1;
+        end = at + items_span(text + at, len - at, ",");
+        ok = items_put_option(&c, text + at, end - at, given, reason);
+    }
+    if (ok)
+        return settings_add_capability(s, &c, reason);
+    free(c.name);
+    return false;
+}
+
+/* How long the item is at the beginning of the text: a capability goes on with its options. */
+static size_t items_length(enum setting which, const char *text, size_t len)
+{
+    size_t end = items_span(text, len, " ,\t\r\n");
+    while (setting_rows[which].kind == SETTING_KIND_CAPABILITIES && end < len && text[end] == ',') {
+        const size_t next = items_span(text + end + 1, len - end - 1, " ,\t\r\n");
+        if (memchr(text + end + 1, '=', next) == NULL)
+            break;
+        end += 1 + next;
+    }
+    return end;
+}
+
+bool items_put_all(struct settings *s, enum setting which, const char *text, size_t len, mesh_reason *reason)
+{
+    if (spelling_is(text, len, setting_rows[which].otherwise_is))
+        return true;
+    for (size_t at = 0, end; at < len; at = end + 1) {
+        end = at + items_length(which, text + at, len - at);
+        if (end == at)
+            continue; /* two separators */
+        if (!(setting_rows[which].kind == SETTING_KIND_CAPABILITIES
+                  ? items_put_capability(s, text + at, end - at, reason)
+                  : settings_put(s, which, text + at, end - at, reason)))
+            return false;
+    }
+    return true;
+}
+
+void items_doubt(const struct settings *s, const char *verb, FILE *to)
+{
+    for (size_t i = 0; i < s->capability_count; i++) {
+        const char *name = s->capabilities[i].name;
+        if (name[0] == ':' && name[1] != '\0')
+            fprintf(to, "mesh %s: the colon of %s belongs to the name of this capability; Elixir's %s is %s here\n",
+                    verb, name, name, name + 1);
+    }
+}

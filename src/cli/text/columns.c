@@ -1,0 +1,374 @@
+/* Rows and columns. A cell is kept as it is to be shown, with its width; JSON is written from what was given. */
+#include "cli/text/columns.h"
+
+#include <assert.h>
+#include <ctype.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "cli/text/words.h"
+
+struct columns_cell {
+    char *text; /* as given, NUL behind it */
+    size_t len;
+    char *shown; /* safe for a terminal */
+    size_t width;
+    bool number;
+    bool none;
+    bool alarm;
+    char *json; /* NULL: the text as a string, or a number */
+};
+
+struct columns {
+    const char *const *headings;
+    size_t columns;
+    struct columns_cell *cells;
+    size_t count, room;
+};
+
+static void *columns_need(void *memory)
+{
+    if (memory == NULL) {
+        fputs("mesh: out of memory\n", stderr);
+        abort();
+    }
+    return memory;
+}
+
+struct columns *columns_create(const char *const *headings, size_t count)
+{
+    assert(count > 0);
+    struct columns *t = columns_need(calloc(1, sizeof *t));
+    t->headings = headings;
+    t->columns = count;
+    return t;
+}
+
+void columns_destroy(struct columns *t)
+{
+    if (t == NULL)
+        return;
+    for (size_t i = 0; i < t->count; i++) {
+        free(t->cells[i].text);
+        free(t->cells[i].shown);
+        free(t->cells[i].json);
+    }
+    free(t->cells);
+    free(t);
+}
+
+/* ---- Cells ---- */
+
+/* Writes the cell as a terminal may have it, and counts its places. */
+static void columns_show(struct columns_cell *cell)
+{
+    size_t used = 0, n;
+    int width;
+    cell->shown = columns_need(malloc(4 * cell->len + 1));
+    for (size_t at = 0; at < cell->len; at += n) {
+        n = words_character(cell->text + at, cell->len - at, &width);
+        for (size_t i = 0; width < 0 && i < n; i++) {
+            used += (size_t)snprintf(cell->shown + used, 5, "\\x%02x", (unsigned)(unsigned char)cell->text[at + i]);
+            cell->width += 4;
+        }
+        if (width < 0)
+            continue;
+        memcpy(cell->shown + used, cell->text + at, n);
+        used += n;
+        cell->width += (size_t)width;
+    }
+    cell->shown[used] = '\0';
+}
+
+static struct columns_cell *columns_add(struct columns *t, mesh_bytes text, bool number)
+{
+    if (t->count == t->room) {
+        t->room = t->room ? 2 * t->room : 64;
+        t->cells = columns_need(realloc(t->cells, t->room * sizeof *t->cells));
+    }
+    struct columns_cell *cell = &t->cells[t->count++];
+    *cell = (struct columns_cell){.text = columns_need(malloc(text.len + 1)), .len = text.len, .number = number};
+    if (text.len > 0)
+        memcpy(cell->text, text.data, text.len);
+    cell->text[text.len] = '\0';
+    columns_show(cell);
+    return cell;
+}
+
+void columns_text(struct columns *t, mesh_bytes text)
+{
+    columns_add(t, text, false);
+}
+
+void columns_number(struct columns *t, int64_t number)
+{
+    char digits[24];
+    snprintf(digits, sizeof digits, "%" PRId64, number);
+    columns_add(t, mesh_str(digits), true);
+}
+
+void columns_tenths(struct columns *t, int64_t tenths)
+{
+    char digits[32];
+    int64_t rest = tenths < 0 ? -(tenths % 10) : tenths % 10;
+    snprintf(digits, sizeof digits, "%s%" PRId64 ".%" PRId64, tenths < 0 && tenths > -10 ? "-" : "", tenths / 10, rest);
+    columns_add(t, mesh_str(digits), true);
+}
+
+void columns_none(struct columns *t)
+{
+    columns_add(t, mesh_str("-"), false)->none = true;
+}
+
+/* Writes into memory; *text is the caller's to free after fclose. */
+static FILE *columns_open_text(char **text, size_t *len)
+{
+    return columns_need(open_memstream(text, len));
+}
+
+void columns_texts(struct columns *t, const mesh_bytes *texts, size_t count)
+{
+    char *text = NULL, *json = NULL;
+    size_t text_len = 0, json_len = 0;
+    FILE *words = columns_open_text(&text, &text_len), *array = columns_open_text(&json, &json_len);
+    fputc('[', array);
+    for (size_t i = 0; i < count; i++) {
+        fputs(i > 0 ? ", " : "", array);
+        columns_json_string(array, texts[i]);
+        fputs(i > 0 ? " " : "", words);
+        fwrite(texts[i].data, 1, texts[i].len, words);
+    }
+    fputc(']', array);
+    fclose(words);
+    fclose(array);
+    columns_add(t, (mesh_bytes){columns_need(text), text_len}, false)->json = columns_need(json);
+    free(text);
+}
+
+void columns_json(struct columns *t, const char *json)
+{
+    assert(t->count > 0);
+    free(t->cells[t->count - 1].json);
+    t->cells[t->count - 1].json = columns_need(strdup(json));
+}
+
+void columns_alarm(struct columns *t)
+{
+    assert(t->count > 0);
+    t->cells[t->count - 1].alarm = true;
+}
+
+/* ---- For people ---- */
+
+enum { TEXT_LEAST = 12 }; /* places that a column of texts keeps, if it has them */
+
+static size_t columns_width_of(const struct columns *t, size_t column)
+{
+    size_t width = strlen(t->headings[column]);
+    for (size_t i = column; i < t->count - t->count % t->columns; i += t->columns)
+        width = t->cells[i].width > width ? t->cells[i].width : width;
+    return width;
+}
+
+static void columns_pad(FILE *to, size_t places)
+{
+    fprintf(to, "%*s", (int)places, "");
+}
+
+/* Whether the column's heading stands above numbers. */
+static bool columns_is_of_numbers(const struct columns *t, size_t column)
+{
+    bool number = false;
+    for (size_t i = column; i < t->count - t->count % t->columns && !number; i += t->columns)
+        number = t->cells[i].number;
+    return number;
+}
+
+static void columns_print_headings(const struct columns *t, FILE *to, const size_t *widths, bool colour)
+{
+    if (colour)
+        fputs("\033[1m", to);
+    for (size_t i = 0; i < t->columns; i++) {
+        bool right = columns_is_of_numbers(t, i), last = i + 1 == t->columns;
+        size_t gap = widths[i] - strlen(t->headings[i]);
+        if (right)
+            columns_pad(to, gap);
+        for (const char *c = t->headings[i]; *c; c++)
+            fputc(*c == '_' ? ' ' : toupper((unsigned char)*c), to);
+        if (!last)
+            columns_pad(to, 2 + (right ? 0 : gap));
+    }
+    fputs(colour ? "\033[0m\n" : "\n", to);
+}
+
+/* Takes places from columns of texts until a row has no more than `places`, or none can give any. */
+static void columns_narrow(const struct columns *t, size_t *widths, size_t places)
+{
+    size_t whole = 2 * (t->columns - 1), *least = columns_need(calloc(t->columns, sizeof *least));
+    for (size_t i = 0; i < t->columns; i++) {
+        size_t heading = strlen(t->headings[i]), kept = heading > TEXT_LEAST ? heading : TEXT_LEAST;
+        least[i] = widths[i] < kept || columns_is_of_numbers(t, i) ? widths[i] : kept;
+        whole += widths[i];
+    }
+    for (size_t widest = 0; whole > places && widest < t->columns; whole--) {
+        widest = t->columns;
+        for (size_t i = 0; i < t->columns; i++)
+            if (widths[i] > least[i] && (widest == t->columns || widths[i] > widths[widest]))
+                widest = i;
+        if (widest < t->columns)
+            widths[widest]--;
+    }
+    free(least);
+}
+
+/* Writes a text that is too wide, up to the last whole character that fits beside the ellipsis. */
+static void columns_print_cut(const struct columns_cell *cell, FILE *to, size_t places)
+{
+    size_t used = 0, len = strlen(cell->shown), n;
+    int width;
+    for (size_t at = 0; at < len; at += n) {
+        n = words_character(cell->shown + at, len - at, &width);
+        if (used + (size_t)width + 1 > places)
+            break;
+        fwrite(cell->shown + at, 1, n, to);
+        used += (size_t)width;
+    }
+    fputs("\342\200\246", to);
+    columns_pad(to, places - used - 1);
+}
+
+static void columns_print_cell(const struct columns_cell *cell, FILE *to, size_t places, bool colour)
+{
+    if (colour && cell->alarm)
+        fputs("\033[31m", to);
+    if (cell->width > places)
+        columns_print_cut(cell, to, places);
+    else
+        fputs(cell->shown, to);
+    if (colour && cell->alarm)
+        fputs("\033[0m", to);
+}
+
+void columns_print_within(const struct columns *t, FILE *to, bool colour, size_t places)
+{
+    size_t *widths = columns_need(calloc(t->columns, sizeof *widths));
+    for (size_t i = 0; i < t->columns; i++)
+        widths[i] = columns_width_of(t, i);
+    columns_narrow(t, widths, places);
+    columns_print_headings(t, to, widths, colour);
+    for (size_t i = 0; i < t->count - t->count % t->columns; i++) {
+        const struct columns_cell *cell = &t->cells[i];
+        const size_t width = widths[i % t->columns];
+        bool last = (i + 1) % t->columns == 0;
+        bool right = cell->number || (cell->none && columns_is_of_numbers(t, i % t->columns));
+        size_t gap = cell->width < width ? width - cell->width : 0;
+        if (right)
+            columns_pad(to, gap);
+        columns_print_cell(cell, to, width, colour);
+        if (last)
+            fputc('\n', to);
+        else
+            columns_pad(to, 2 + (right ? 0 : gap));
+    }
+    free(widths);
+}
+
+void columns_print(const struct columns *t, FILE *to, bool colour)
+{
+    columns_print_within(t, to, colour, SIZE_MAX);
+}
+
+/* ---- For programs ---- */
+
+void columns_json_string(FILE *to, mesh_bytes text)
+{
+    const char *bytes = text.data;
+    size_t n;
+    fputc('"', to);
+    for (size_t at = 0; at < text.len; at += n) {
+        unsigned char c = (unsigned char)bytes[at];
+        int width;
+        n = c < 0x80 ? 1 : words_character(bytes + at, text.len - at, &width);
+        if (c == '"' || c == '\\')
+            fprintf(to, "\\%c", c);
+        else if (c < 0x20 || c == 0x7f)
+            fprintf(to, "\\u%04x", c);
+        else if (c >= 0x80 && n == 1)
+            fputs("\\ufffd", to);
+        else if (c == 0xc2 && (unsigned char)bytes[at + 1] < 0xa0) /* the other control characters */
+            fprintf(to, "\\u%04x", (unsigned char)bytes[at + 1]);
+        else
+            fwrite(bytes + at, 1, n, to);
+    }
+    fputc('"', to);
+}
+
+void columns_print_json(const struct columns *t, FILE *to)
+{
+    fputc('[', to);
+    for (size_t i = 0; i < t->count - t->count % t->columns; i++) {
+        const struct columns_cell *cell = &t->cells[i];
+        size_t column = i % t->columns;
+        fputs(column > 0 ? ", " : i > 0 ? "},\n {" : "{", to);
+        columns_json_string(to, mesh_str(t->headings[column]));
+        fputs(": ", to);
+        if (cell->none)
+            fputs("null", to);
+        else if (cell->json != NULL)
+            fputs(cell->json, to);
+        else if (cell->number)
+            fputs(cell->text, to);
+        else
+            columns_json_string(to, (mesh_bytes){cell->text, cell->len});
+    }
+    fputs(t->count >= t->columns ? "}]\n" : "]\n", to);
+}
+
+/* ---- For narrow screens ---- */
+
+/* How many columns from `first` on fit beside the first one. */
+static size_t columns_fitting(const struct columns *t, size_t first, size_t places)
+{
+    size_t count = 0, width = columns_width_of(t, 0);
+    while (first + count < t->columns && (width += 2 + columns_width_of(t, first + count)) <= places)
+        count++;
+    return count;
+}
+
+/* The first column and `count` others; the cells remain the table's. */
+static void columns_print_part(const struct columns *t, size_t first, size_t count, FILE *to, bool colour)
+{
+    const size_t rows = t->count / t->columns;
+    const char **headings = columns_need(calloc(count + 1, sizeof *headings));
+    struct columns part = {.headings = headings, .columns = count + 1};
+    part.cells = columns_need(calloc(rows * part.columns + 1, sizeof *part.cells));
+    headings[0] = t->headings[0];
+    memcpy(headings + 1, t->headings + first, count * sizeof *headings);
+    for (size_t row = 0; row < rows; row++) {
+        const struct columns_cell *cells = t->cells + row * t->columns;
+        part.cells[part.count++] = cells[0];
+        for (size_t i = 0; i < count; i++)
+            part.cells[part.count++] = cells[first + i];
+    }
+    columns_print(&part, to, colour);
+    free(part.cells);
+    free(headings);
+}
+
+void columns_print_parts(const struct columns *t, FILE *to, bool colour, size_t places)
+{
+    bool fits = t->columns > 1;
+    for (size_t i = 1; i < t->columns && fits; i++)
+        fits = columns_fitting(t, i, places) > 0;
+    if (!fits) {
+        columns_print_within(t, to, colour, places);
+        return;
+    }
+    for (size_t first = 1, count; first < t->columns; first += count) {
+        count = columns_fitting(t, first, places);
+        if (first > 1)
+            fputc('\n', to);
+        columns_print_part(t, first, count, to, colour);
+    }
+}

@@ -1,0 +1,340 @@
+/* The exported functions and the calls of them: see exports.h.
+ *
+ * A call is freed when its function has returned and it has been answered, in whichever order that happens. */
+#include "node/services/exports.h"
+
+#include <sched.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/alloc.h"
+#include "base/clock.h"
+#include "base/list.h"
+#include "base/wait.h"
+#include "otp/spawn.h"
+#include "runtime/runtime.h"
+#include "runtime/served.h"
+#include "runtime/task.h"
+#include "runtime/ticket.h"
+
+/* A name that is exported, or was. */
+struct exports_entry {
+    struct exports *exports;
+    struct exports_entry *next;
+    char *module, *function;
+    uint32_t arity;
+    /* Under the lock. */
+    mesh_export_fn fn; /* NULL: nothing is exported under this name now */
+    void *context;
+    uint32_t running; /* calls that have not returned */
+};
+
+struct exports {
+    struct runtime *runtime;
+    struct spawn_table table;
+    pthread_mutex_t lock;    /* everything below, and part of each entry; before that of the table in the lock order */
+    pthread_cond_t returned; /* the last call of a name that was withdrawn */
+    struct exports_entry *all;
+    uint32_t count;
+    struct list open; /* calls that are not answered */
+    uint32_t open_count;
+};
+
+/* A call from another node. */
+struct exports_call {
+    struct list in; /* exports->open, until it is answered */
+    struct exports_entry *export;
+    struct spawn_asker *asker;
+    uint64_t token;
+    mesh_export_fn fn;
+    void *context;
+    mesh_from from;
+    _Atomic uint32_t refs; /* one until the function has returned, one until the call is answered */
+    size_t args_len;
+    uint8_t args[];
+};
+
+/* ---- names ---- */
+
+/* Whether a module is one whose functions the node itself offers. */
+static bool exports_is_own(const char *module)
+{
+    static const char *const own[] = {"mesh", "mesh_admin", "global", "erpc", "rpc", "Elixir.Process", "Elixir.Mesh"};
+    static const char below[] = "Elixir.Mesh.";
+    for (size_t i = 0; i < sizeof own / sizeof *own; i++)
+        if (strcmp(module, own[i]) == 0)
+            return true;
+    return strncmp(module, below, sizeof below - 1) == 0;
+}
+
+/* With the lock. */
+static struct exports_entry *exports_find(const struct exports *e, const char *module, const char *function,
+                                          uint32_t arity)
+{
+    struct exports_entry *x = e->all;
+    while (x != NULL && (x->arity != arity || strcmp(x->function, function) != 0 || strcmp(x->module, module) != 0))
+        x = x->next;
+    return x;
+}
+
+/* ---- calls ---- */
+
+static void exports_let_go(struct exports_call *o)
+{
+    /* Acquire and release: the last one frees what the other has used. */
+    if (atomic_fetch_sub_explicit(&o->refs, 1, memory_order_acq_rel) == 1)
+        free(o);
+}
+
+static void exports_put_error(mesh_buf *out, int error)
+{
+    char name[SERVICE_ERROR_SIZE];
+    mesh_buf_clear(out);
+    (void)mesh_put_atom(out, service_error(error, name)); /* it is short, and needs no memory */
+}
+
+static void exports_on_answer(void *context, const uint64_t tags[2], int error, const mesh_result *result)
+{
+    struct exports_call *o = context;
+    struct exports *e = o->export->exports;
+    const mesh_bytes no_head = {NULL, 0};
+    mesh_buf reason;
+    (void)tags;
+    mesh_buf_init(&reason);
+    if (error != MESH_OK)
+        exports_put_error(&reason, error);
+    if (error == MESH_OK)
+        o->asker->answer(o->asker, o->token, SPAWN_RETURN, no_head, result->value);
+    else
+        o->asker->answer(o->asker, o->token, error == MESH_ENOREPLY ? SPAWN_EXIT : SPAWN_ERROR, no_head,
+                         mesh_buf_term(&reason));
+    pthread_mutex_lock(&e->lock);
+    list_remove(&o->in);
+    e->open_count--;
+    pthread_mutex_unlock(&e->lock);
+    exports_let_go(o);
+}
+
+static void exports_count_returned(struct exports_entry *x)
+{
+    struct exports *e = x->exports;
+    pthread_mutex_lock(&e->lock);
+    if (--x->running == 0 && x->fn == NULL)
+        pthread_cond_broadcast(&e->returned);
+    pthread_mutex_unlock(&e->lock);
+}
+
+static int exports_run_task(mesh_node *node, void *arg)
+{
+    struct exports_call *o = arg;
+    int rc = o->fn(o->context, node, o->from, (mesh_term){o->args, o->args_len, MESH_TERM_SOUND});
+    served_returned(o->from, rc);
+    exports_count_returned(o->export);
+    exports_let_go(o);
+    return MESH_OK;
+}
+
+/* Gives a call the function that is exported at this moment, and counts it. SPAWN_LATER: the call is to run; else it
+ * has this outcome. */
+static enum spawn_outcome exports_begin(struct exports_entry *x, struct exports_call *o)
+{
+    struct exports *e = x->exports;
+    enum spawn_outcome outcome = SPAWN_LATER;
+    pthread_mutex_lock(&e->lock);
+    if (x->fn == NULL)
+        outcome = SPAWN_UNDEF;
+    else if (e->open_count >= EXPORTS_OPEN_MAX)
+        outcome = SPAWN_ERROR;
+    if (outcome == SPAWN_LATER) {
+        o->fn = x->fn;
+        o->context = x->context;
+        x->running++;
+        list_append(&e->open, &o->in);
+        e->open_count++;
+    }
+    pthread_mutex_unlock(&e->lock);
+    return outcome;
+}
+
+static struct exports_call *exports_make_call(struct exports_entry *x, const struct spawn_call *call)
+{
+    struct exports_call *o = malloc(sizeof *o + call->args.len);
+    if (o == NULL)
+        return NULL;
+    *o = (struct exports_call){.export = x, .asker = call->asker, .token = call->token, .args_len = call->args.len};
+    atomic_init(&o->refs, 2);
+    memcpy(o->args, call->args.data, call->args.len);
+    if (served_open(x->exports->runtime, call->worker, exports_on_answer, o, &o->from) == MESH_OK)
+        return o;
+    free(o);
+    return NULL;
+}
+
+static enum spawn_outcome exports_start(struct exports_entry *x, const struct spawn_call *call)
+{
+    struct exports_call *o = exports_make_call(x, call);
+    if (o == NULL)
+        return SPAWN_ERROR;
+    enum spawn_outcome outcome = exports_begin(x, o);
+    if (outcome == SPAWN_LATER) {
+        task_start_on(x->exports->runtime, call->worker, exports_run_task, o);
+    } else {
+        served_unopen(x->exports->runtime, call->worker, o->from);
+        free(o);
+    }
+    return outcome;
+}
+
+/* The `run` of a struct spawn_function: a free one. */
+static enum spawn_outcome exports_run(void *context, const struct spawn_call *call, mesh_buf *result)
+{
+    struct exports_entry *x = context;
+    struct runtime *rt = x->exports->runtime;
+    /* Sequentially consistent, as in runtime_stop: either that sees this caller and waits, or this sees `stopping`. */
+    atomic_fetch_add_explicit(&rt->callers, 1, memory_order_seq_cst);
+    bool stops = atomic_load_explicit(&rt->stopping, memory_order_seq_cst);
+    enum spawn_outcome outcome = stops ? SPAWN_EXIT : exports_start(x, call);
+    atomic_fetch_sub_explicit(&rt->callers, 1, memory_order_release);
+    if (outcome == SPAWN_ERROR)
+        (void)mesh_put_atom(result, mesh_str("system_limit"));
+    else if (outcome == SPAWN_EXIT)
+        exports_put_error(result, MESH_ESTOPPING);
+    return outcome;
+}
+
+/* ---- adding and removing ---- */
+
+/* With the lock. */
+static int exports_insert(struct exports *e, const char *module, const char *function, uint32_t arity,
+                          struct exports_entry **export)
+{
+    if (e->count >= EXPORTS_MAX)
+        return MESH_ELIMIT;
+    struct exports_entry *x = must_calloc(1, sizeof *x);
+    x->exports = e;
+    x->module = must_copy(module, strlen(module));
+    x->function = must_copy(function, strlen(function));
+    x->arity = arity;
+    const struct spawn_function f = {x->module, x->function, arity, exports_run, x};
+    int rc = spawn_table_add(&e->table, &f, 1);
+    if (rc != MESH_OK) {
+        free(x->module);
+        free(x->function);
+        free(x);
+        return rc;
+    }
+    x->next = e->all;
+    e->all = x;
+    e->count++;
+    *export = x;
+    return MESH_OK;
+}
+
+int exports_add(struct exports *e, const char *module, const char *function, uint32_t arity, mesh_export_fn fn,
+                void *context)
+{
+    if (exports_is_own(module))
+        return MESH_EEXISTS;
+    pthread_mutex_lock(&e->lock);
+    struct exports_entry *x = exports_find(e, module, function, arity);
+    int rc = MESH_OK;
+    if (x == NULL)
+        rc = exports_insert(e, module, function, arity, &x);
+    else if (x->fn != NULL)
+        rc = MESH_EEXISTS;
+    if (rc == MESH_OK) {
+        x->fn = fn;
+        x->context = context;
+    }
+    pthread_mutex_unlock(&e->lock);
+    return rc;
+}
+
+int exports_remove(struct exports *e, const char *module, const char *function, uint32_t arity, uint32_t timeout_ms)
+{
+    uint64_t until_ns = timeout_ms == MESH_NEVER ? UINT64_MAX : clock_now_ns() + (uint64_t)timeout_ms * 1000000;
+    pthread_mutex_lock(&e->lock);
+    struct exports_entry *x = exports_find(e, module, function, arity);
+    int rc = x != NULL && x->fn != NULL ? MESH_OK : MESH_ENOMODULE;
+    if (rc == MESH_OK)
+        x->fn = NULL;
+    /* If the name is exported again meanwhile, the calls of the new function are not waited for. */
+    while (rc == MESH_OK && x->fn == NULL && x->running > 0)
+        if (timeout_ms == 0 || wait_for_change(&e->returned, &e->lock, until_ns) != 0)
+            rc = MESH_ETIMEOUT;
+    pthread_mutex_unlock(&e->lock);
+    return rc;
+}
+
+static bool exports_is(const char *name, mesh_bytes text)
+{
+    return strlen(name) == text.len && memcmp(name, text.data, text.len) == 0;
+}
+
+bool exports_has(struct exports *e, mesh_bytes module, mesh_bytes function, uint32_t arity)
+{
+    pthread_mutex_lock(&e->lock);
+    const struct exports_entry *x = e->all;
+    while (x != NULL && (x->fn == NULL || !exports_is(x->module, module) ||
+                         (function.len > 0 && (x->arity != arity || !exports_is(x->function, function)))))
+        x = x->next;
+    pthread_mutex_unlock(&e->lock);
+    return x != NULL;
+}
+
+/* ---- life ---- */
+
+struct exports *exports_create(struct runtime *rt)
+{
+    struct exports *e = must_calloc(1, sizeof *e);
+    pthread_condattr_t monotonic;
+    e->runtime = rt;
+    pthread_mutex_init(&e->lock, NULL);
+    pthread_condattr_init(&monotonic);
+    pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
+    pthread_cond_init(&e->returned, &monotonic);
+    pthread_condattr_destroy(&monotonic);
+    list_init(&e->open);
+    return e;
+}
+
+struct spawn_table *exports_table(struct exports *e)
+{
+    return &e->table;
+}
+
+/* The first call that has not been answered; false: there is none. */
+static bool exports_first_open(struct exports *e, mesh_from *from)
+{
+    pthread_mutex_lock(&e->lock);
+    const bool any = !list_is_empty(&e->open);
+    if (any)
+        *from = ((struct exports_call *)e->open.next)->from;
+    pthread_mutex_unlock(&e->lock);
+    return any;
+}
+
+void exports_close(struct exports *e)
+{
+    mesh_from from;
+    while (exports_first_open(e, &from))
+        if (ticket_drop(from) == MESH_EREPLIED) /* another thread answers it, and is about to take it out of the list */
+            sched_yield();
+}
+
+void exports_destroy(struct exports *e)
+{
+    if (e == NULL)
+        return;
+    while (e->all != NULL) {
+        struct exports_entry *x = e->all;
+        e->all = x->next;
+        free(x->module);
+        free(x->function);
+        free(x);
+    }
+    spawn_table_fini(&e->table);
+    pthread_mutex_destroy(&e->lock);
+    pthread_cond_destroy(&e->returned);
+    free(e);
+}

@@ -1,0 +1,46 @@
+/* Adding and removing nodes: see live.h. */
+#include "node/services/live.h"
+
+#include <pthread.h>
+#include <string.h>
+
+struct live_set live_sets[LIVE_SETS];
+
+/* In a forked child: the threads of the nodes are in the parent. */
+static void live_forget_all(void)
+{
+    memset(live_sets, 0, sizeof live_sets);
+}
+
+static void live_watch_forks(void)
+{
+    (void)pthread_atfork(NULL, NULL, live_forget_all); /* without memory for it a child finds them living, and waits */
+}
+
+/* Replaces one address in a set by another, where NULL is a free place. False: `from` is not there. */
+static bool live_replace(struct live_set *set, const struct mesh_node *from, const struct mesh_node *to)
+{
+    for (size_t i = 0; i < LIVE_WAYS; i++) {
+        const struct mesh_node *was = from;
+        if (atomic_compare_exchange_strong_explicit(&set->nodes[i], &was, to, memory_order_relaxed,
+                                                    memory_order_relaxed))
+            return true;
+    }
+    return false;
+}
+
+void live_add(const struct mesh_node *node)
+{
+    static pthread_once_t watched = PTHREAD_ONCE_INIT;
+    (void)pthread_once(&watched, live_watch_forks);
+    struct live_set *set = live_set_of(node);
+    if (!live_replace(set, NULL, node))
+        atomic_fetch_add_explicit(&set->more, 1, memory_order_relaxed);
+}
+
+void live_remove(const struct mesh_node *node)
+{
+    struct live_set *set = live_set_of(node);
+    if (!live_replace(set, node, NULL))
+        atomic_fetch_sub_explicit(&set->more, 1, memory_order_relaxed);
+}

@@ -1,0 +1,190 @@
+/* A ring of samples: see past.h. */
+#include "node/services/past.h"
+
+#include <pthread.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "base/alloc.h"
+#include "base/clock.h"
+#include "base/histogram.h"
+#include "runtime/runtime.h"
+#include "runtime/stats.h"
+#include "store/store.h"
+
+/* Numbers alone, and as they are called. */
+#define PAST_COLUMNS(X)                                                                                                \
+    X(span_ms)                                                                                                         \
+    X(calls)                                                                                                           \
+    X(errors)                                                                                                          \
+    X(call_p50_ns)                                                                                                     \
+    X(call_p99_ns)                                                                                                     \
+    X(handler_p99_ns)                                                                                                  \
+    X(processes)                                                                                                       \
+    X(memory_bytes)                                                                                                    \
+    X(unsaved)
+
+struct past_sample {
+    uint64_t at_ns;
+#define PAST_FIELD(name) uint64_t name;
+    PAST_COLUMNS(PAST_FIELD)
+#undef PAST_FIELD
+};
+
+static const struct {
+    const char *key;
+    size_t at;
+} past_columns[] = {
+#define PAST_COLUMN(name) {#name, offsetof(struct past_sample, name)},
+    PAST_COLUMNS(PAST_COLUMN)
+#undef PAST_COLUMN
+};
+
+enum { PAST_COLUMN_COUNT = sizeof past_columns / sizeof past_columns[0] };
+
+struct past {
+    struct runtime *runtime;
+    pthread_mutex_t lock; /* below */
+    uint64_t last_ns;     /* when the last sample was taken, or when this began */
+    uint64_t calls, errors;
+    struct stats_histograms times; /* these three since the node's start, until then */
+    size_t count;                  /* samples ever taken: the next one goes to count % PAST_SAMPLES */
+    struct past_sample samples[PAST_SAMPLES];
+};
+
+/* ---- taking ------------------------------------------------------------------------------------------------------ */
+
+/* The second number of /proc/self/statm, in pages; 0 where there is none. */
+uint64_t past_read_memory(void)
+{
+    unsigned long size, resident = 0;
+    FILE *file = fopen("/proc/self/statm", "re");
+    if (file == NULL)
+        return 0;
+    if (fscanf(file, "%lu %lu", &size, &resident) != 2)
+        resident = 0;
+    fclose(file);
+    return (uint64_t)resident * (uint64_t)sysconf(_SC_PAGESIZE);
+}
+
+static uint64_t past_read_unsaved(const struct runtime *rt)
+{
+    struct store_health health = {.waiting = 0};
+    if (rt->durable != NULL)
+        store_read_health(rt->durable, &health);
+    return health.waiting;
+}
+
+/* Turns the times since the start into those since the last sample, and remembers the former. */
+static void past_subtract(struct histogram_snapshot *times, struct histogram_snapshot *last)
+{
+    times->count = 0;
+    for (size_t i = 0; i < HISTOGRAM_BUCKETS; i++) {
+        times->counts[i] -= last->counts[i];
+        last->counts[i] += times->counts[i];
+        times->count += times->counts[i];
+    }
+}
+
+static void past_read_times(struct past *p, struct past_sample *sample)
+{
+    struct stats_histograms *times = stats_read_histograms(p->runtime);
+    past_subtract(&times->calls, &p->times.calls);
+    past_subtract(&times->handlers, &p->times.handlers);
+    sample->call_p50_ns = histogram_percentile(&times->calls, 50);
+    sample->call_p99_ns = histogram_percentile(&times->calls, 99);
+    sample->handler_p99_ns = histogram_percentile(&times->handlers, 99);
+    free(times);
+}
+
+static void past_take(struct past *p, uint64_t now_ns)
+{
+    struct past_sample *sample = &p->samples[p->count % PAST_SAMPLES];
+    mesh_stats s;
+    if (stats_read(p->runtime, NULL, NULL, &s) != MESH_OK)
+        return;
+    const uint64_t errors = s.timeouts + s.busy + s.refused + s.crashes;
+    *sample = (struct past_sample){.at_ns = now_ns,
+                                   .span_ms = (now_ns - p->last_ns) / 1000000,
+                                   .calls = s.calls - p->calls,
+                                   .errors = errors - p->errors,
+                                   .processes = s.processes,
+                                   .memory_bytes = past_read_memory(),
+                                   .unsaved = past_read_unsaved(p->runtime)};
+    past_read_times(p, sample);
+    p->calls = s.calls;
+    p->errors = errors;
+    p->last_ns = now_ns;
+    p->count++;
+}
+
+/* ---- telling ----------------------------------------------------------------------------------------------------- */
+
+static const struct past_sample *past_sample_at(const struct past *p, size_t number)
+{
+    return &p->samples[number % PAST_SAMPLES];
+}
+
+/* The first sample that is not older than that; p->count if all are. */
+static size_t past_find(const struct past *p, uint64_t since_ns)
+{
+    size_t first = p->count > PAST_SAMPLES ? p->count - PAST_SAMPLES : 0;
+    while (first < p->count && past_sample_at(p, first)->at_ns < since_ns)
+        first++;
+    return first;
+}
+
+static int past_put_list(const struct past *p, size_t first, const char *key, size_t at, uint64_t plus_ms,
+                         mesh_buf *out)
+{
+    int rc = mesh_put_atom(out, mesh_str(key));
+    if (first < p->count)
+        rc = rc ? rc : mesh_put_list(out, (uint32_t)(p->count - first));
+    for (size_t i = first; i < p->count && rc == MESH_OK; i++) {
+        const uint64_t number = *(const uint64_t *)((const char *)past_sample_at(p, i) + at);
+        rc = mesh_put_uint(out, at == offsetof(struct past_sample, at_ns) ? number / 1000000 + plus_ms : number);
+    }
+    return rc ? rc : mesh_put_empty(out);
+}
+
+int past_put(struct past *p, uint32_t seconds, mesh_buf *out)
+{
+    const uint64_t now_ns = clock_now_ns(), before_ns = (uint64_t)seconds * 1000000000;
+    const uint64_t plus_ms = clock_wall_ms() - now_ns / 1000000;
+    pthread_mutex_lock(&p->lock);
+    const size_t first = past_find(p, now_ns > before_ns ? now_ns - before_ns : 0);
+    int rc = mesh_put_map(out, 2 + PAST_COLUMN_COUNT);
+    rc = rc ? rc : mesh_put_atom(out, mesh_str("now_ms"));
+    rc = rc ? rc : mesh_put_uint(out, now_ns / 1000000 + plus_ms);
+    rc = rc ? rc : past_put_list(p, first, "at_ms", offsetof(struct past_sample, at_ns), plus_ms, out);
+    for (size_t i = 0; i < PAST_COLUMN_COUNT && rc == MESH_OK; i++)
+        rc = past_put_list(p, first, past_columns[i].key, past_columns[i].at, 0, out);
+    pthread_mutex_unlock(&p->lock);
+    return rc;
+}
+
+/* ---- life -------------------------------------------------------------------------------------------------------- */
+
+struct past *past_create(struct runtime *rt)
+{
+    struct past *p = must_calloc(1, sizeof *p);
+    p->runtime = rt;
+    p->last_ns = clock_now_ns();
+    pthread_mutex_init(&p->lock, NULL);
+    return p;
+}
+
+void past_tick(struct past *p, uint64_t now_ns)
+{
+    pthread_mutex_lock(&p->lock);
+    if (now_ns >= p->last_ns + (uint64_t)(p->count == 0 ? PAST_FIRST_MS : PAST_EVERY_MS) * 1000000)
+        past_take(p, now_ns);
+    pthread_mutex_unlock(&p->lock);
+}
+
+void past_destroy(struct past *p)
+{
+    pthread_mutex_destroy(&p->lock);
+    free(p);
+}

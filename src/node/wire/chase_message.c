@@ -1,0 +1,144 @@
+/* Writes and reads the message `chase`: see chase_message.h. */
+#include "node/wire/chase_message.h"
+
+#include <string.h>
+
+/* ---- writing ---- */
+
+static int chase_message_put_wait(mesh_buf *out, const struct chase_wait *wait)
+{
+    int rc = mesh_put_tuple(out, 3);
+    rc = rc == MESH_OK ? mesh_put_uint(out, wait->pid) : rc;
+    rc = rc == MESH_OK ? mesh_put_uint(out, wait->call) : rc;
+    return rc == MESH_OK ? mesh_put_uint(out, wait->since_us) : rc;
+}
+
+static int chase_message_put_waits(mesh_buf *out, const struct chase *c)
+{
+    const struct chase_wait *waits[] = {&c->at, &c->mark, &c->victim, &c->asker};
+    int rc = mesh_put_tuple(out, 4);
+    for (int i = 0; i < 4 && rc == MESH_OK; i++)
+        rc = chase_message_put_wait(out, waits[i]);
+    return rc;
+}
+
+static int chase_message_put_ring(mesh_buf *out, const struct deadlock_question *q)
+{
+    int rc = q->named > 0 ? mesh_put_list(out, q->named) : MESH_OK;
+    for (uint32_t at = 0; rc == MESH_OK && at < q->names_len;) {
+        mesh_reader r = mesh_reader_of((mesh_term){.data = q->names + at, .len = q->names_len - at});
+        mesh_term name;
+        rc = mesh_read_term(&r, &name);
+        rc = rc == MESH_OK ? mesh_put_term(out, name) : rc;
+        at += (uint32_t)name.len;
+    }
+    return rc == MESH_OK ? mesh_put_empty(out) : rc;
+}
+
+/* Whom it is for. */
+static int chase_message_put_to(mesh_buf *out, const struct chase_message *message)
+{
+    if (message->server != 0)
+        return mesh_build(out, "{~u, ~t}", message->server, message->asked);
+    return mesh_build(out, "{~b, ~b, ~b}", message->capability, message->module, message->id);
+}
+
+int chase_message_write(const struct chase_message *message, mesh_buf *out)
+{
+    const struct deadlock_question *q = &message->question;
+    const struct chase *c = &q->chase;
+    mesh_buf to, waits, ring;
+    mesh_buf_init(&to);
+    mesh_buf_init(&waits);
+    mesh_buf_init(&ring);
+    int rc = chase_message_put_to(&to, message);
+    rc = rc == MESH_OK ? chase_message_put_waits(&waits, c) : rc;
+    rc = rc == MESH_OK ? chase_message_put_ring(&ring, q) : rc;
+    if (rc == MESH_OK)
+        rc = mesh_build(out,
+                        "{:mesh, 1, :chase, %{to: ~t, hops: ~u, stage: ~u, left: ~u, steps: ~u, span: ~u, node: ~u, "
+                        "age: ~u, sum: ~u, counted: ~u, waits: ~t, ring: ~t}}",
+                        mesh_buf_term(&to), q->hops, (uint32_t)c->stage, c->left, c->steps, c->span, c->node, c->age_us,
+                        c->sum, c->counted_sum, mesh_buf_term(&waits), mesh_buf_term(&ring));
+    mesh_buf_fini(&to);
+    mesh_buf_fini(&waits);
+    mesh_buf_fini(&ring);
+    return rc;
+}
+
+/* ---- reading ---- */
+
+static bool chase_message_is_name(mesh_bytes name)
+{
+    return name.len > 0 && name.len < MESH_NAME_SIZE && memchr(name.data, 0, name.len) == NULL;
+}
+
+static bool chase_message_read_waits(mesh_term term, struct chase *c)
+{
+    return mesh_match(term, "{{~u, ~u, ~u}, {~u, ~u, ~u}, {~u, ~u, ~u}, {~u, ~u, ~u}}", &c->at.pid, &c->at.call,
+                      &c->at.since_us, &c->mark.pid, &c->mark.call, &c->mark.since_us, &c->victim.pid, &c->victim.call,
+                      &c->victim.since_us, &c->asker.pid, &c->asker.call, &c->asker.since_us) == MESH_OK;
+}
+
+/* Keeps the names of a ring as they are: the runtime puts them into a reason. False: there are too many, or others. */
+static bool chase_message_read_ring(mesh_term ring, struct deadlock_question *q)
+{
+    mesh_reader r = mesh_reader_of(ring);
+    uint32_t count = 0;
+    if (mesh_read_list(&r, &count) != MESH_OK)
+        return false;
+    for (q->named = q->names_len = 0; q->named < count; q->named++) {
+        mesh_term name;
+        mesh_bytes module, id;
+        if (mesh_read_term(&r, &name) != MESH_OK || mesh_match(name, "{~b, ~b}", &module, &id) != MESH_OK ||
+            name.len > sizeof q->names - q->names_len)
+            return false;
+        memcpy(q->names + q->names_len, name.data, name.len);
+        q->names_len += (uint32_t)name.len;
+    }
+    return mesh_read_empty(&r) == MESH_OK;
+}
+
+static bool chase_message_read_to(mesh_term to, struct chase_message *message)
+{
+    if (mesh_match(to, "{~u, ~t}", &message->server, &message->asked) == MESH_OK)
+        return message->server != 0;
+    return mesh_match(to, "{~b, ~b, ~b}", &message->capability, &message->module, &message->id) == MESH_OK &&
+           chase_message_is_name(message->capability) && chase_message_is_name(message->module) &&
+           message->id.len > 0 && message->id.len <= MESH_ID_MAX;
+}
+
+static bool chase_message_read_all(mesh_term term, struct chase_message *message)
+{
+    struct deadlock_question *q = &message->question;
+    struct chase *c = &q->chase;
+    uint32_t stage = 0;
+    mesh_term to, waits, ring;
+    if (mesh_match(term,
+                   "{:mesh, _, _, %{to: ~t, hops: ~u, stage: ~u, left: ~u, steps: ~u, span: ~u, node: ~u, age: ~u, "
+                   "sum: ~u, counted: ~u, waits: ~t, ring: ~t}}",
+                   &to, &q->hops, &stage, &c->left, &c->steps, &c->span, &c->node, &c->age_us, &c->sum, &c->counted_sum,
+                   &waits, &ring) != MESH_OK)
+        return false;
+    c->stage = (enum chase_stage)stage;
+    return stage <= CHASE_CONFIRM && c->left <= 4 * CHASE_RING_MAX && chase_message_read_to(to, message) &&
+           chase_message_read_waits(waits, c) && chase_message_read_ring(ring, q);
+}
+
+int chase_message_read(mesh_bytes bytes, struct chase_message *message)
+{
+    uint32_t arity;
+    uint64_t version;
+    const mesh_term term = {.data = bytes.data, .len = bytes.len};
+    mesh_reader r = mesh_reader_of(term);
+    /* Nobody has checked the bytes yet, but readers never go past their end. */
+    if (mesh_read_tuple(&r, &arity) != MESH_OK || arity != 4 || mesh_read_atom_named(&r, "mesh") != MESH_OK ||
+        mesh_read_uint(&r, &version) != MESH_OK || mesh_read_atom_named(&r, "chase") != MESH_OK)
+        return MESH_ENOMATCH;
+    const mesh_limits limits = {.bytes = CHASE_MESSAGE_MAX};
+    int rc = mesh_term_check(bytes.data, bytes.len, &limits, NULL);
+    if (rc != MESH_OK)
+        return rc;
+    *message = (struct chase_message){.question.task = NULL}; /* and all else that is not in it */
+    return chase_message_read_all(term, message) ? MESH_OK : MESH_EBADTERM;
+}
