@@ -6,7 +6,6 @@ mesh_sources(
     check.c
     hash.c
     head.c
-    identity.c
     inspect.c
     literal.c
     match.c

@@ -1,4 +1,4 @@
-/* Counted blocks, and the terms that own one. */
+/* Reference-counted byte blocks, and mesh_term_keep and mesh_term_release, which give terms such a block. */
 #include "term/block.h"
 
 #include <assert.h>
@@ -31,13 +31,13 @@ struct block *block_resize(struct block *block, size_t len)
 
 bool block_is_sole(struct block *block)
 {
-    /* Acquire: pairs with the release of whoever gave a count up, so that its reads come before what we write. */
+    /* Acquire: pairs with block_release, so that earlier owners' reads happen before the caller's writes. */
     return atomic_load_explicit(&block->refs, memory_order_acquire) == 1;
 }
 
 struct block *block_hold(struct block *block)
 {
-    /* Relaxed: the caller's own count keeps the block alive, and its bytes are already visible to it. */
+    /* Relaxed: the caller's reference keeps the block alive, and the bytes are already visible to it. */
     unsigned before = atomic_fetch_add_explicit(&block->refs, 1, memory_order_relaxed);
     assert(before > 0);
     (void)before;
@@ -46,7 +46,7 @@ struct block *block_hold(struct block *block)
 
 void block_release(struct block *block)
 {
-    /* Release: this holder's reads happen before the free; acquire: the one who frees sees those of all others. */
+    /* Release orders this owner's reads before the free; acquire lets the freeing thread see all other owners'. */
     if (atomic_fetch_sub_explicit(&block->refs, 1, memory_order_acq_rel) == 1)
         free(block);
 }

@@ -1,5 +1,5 @@
-/* A counted block of bytes: payloads too long for a message, terms that outlive what they were in. The bytes do not
- * change once the block is shared, so holders on different threads only share the count. */
+/* Reference-counted byte block, for payloads too large to embed in a message and for terms that outlive their buffer. A
+ * shared block is immutable, so threads synchronize only on the count. */
 #ifndef TERM_BLOCK_H
 #define TERM_BLOCK_H
 
@@ -14,20 +14,19 @@ struct block {
     uint8_t bytes[];
 };
 
-/* A block for len bytes, not yet written, with one count. NULL when memory is refused (len may come from outside). */
+/* Allocates len uninitialized bytes with one reference. Returns NULL if out of memory (len may be untrusted). */
 struct block *block_create(size_t len);
 
-/* Gives a block that nobody else holds room for len bytes, and keeps those it has, as far as they fit. It may move: the
- * result takes the place of block. NULL when memory is refused: block is then as it was. */
+/* Resizes an unshared block like realloc. Returns NULL if out of memory, and leaves block unchanged. */
 struct block *block_resize(struct block *block, size_t len);
 
-/* Whether the caller has the only count. The answer stays true until it is shared; false may be out of date. */
+/* Whether the caller has the only reference. True stays valid until the block is shared; false may be stale. */
 bool block_is_sole(struct block *block);
 
-/* Another count, for a caller that has one. Any thread. Returns block. */
+/* Adds a reference; the caller must already have one. Thread-safe. Returns block. */
 struct block *block_hold(struct block *block);
 
-/* Gives up one count; the last one frees the block. Any thread. */
+/* Drops a reference, and frees the block with the last one. Thread-safe. */
 void block_release(struct block *block);
 
 #endif

@@ -1,4 +1,4 @@
-/* The growing buffer: the first bytes in the struct, then the heap, doubling. */
+/* Growable byte buffer (mesh_buf). It starts with inline storage, then moves to the heap and doubles. */
 #include <stdlib.h>
 
 #include <mesh/term.h>

@@ -1,8 +1,8 @@
-/* Building terms from patterns: copy the literal code up to a hole, write the argument, go on.
+/* mesh_build: encodes a term from a compiled pattern, by copying the pattern's bytes and filling each placeholder
+ * ("hole") with an argument.
  *
- * Two passes over the arguments: the first checks each against its hole and adds up the bytes, so that the second
- * writes into a buffer that is known to be large enough. Copies move 16 bytes at a time and may write a little beyond
- * their end; both sides have room for that. */
+ * The first pass validates the arguments and sums their sizes, so the second writes without bounds checks. Copies move
+ * 16 bytes at a time and may overrun their end; source and destination are padded for that. */
 #include <math.h>
 
 #include "base/utf8.h"
@@ -18,7 +18,7 @@ static inline uint8_t *build_copy(uint8_t *to, const uint8_t *from, size_t len)
     return to + len;
 }
 
-/* The bytes of an argument for ~b, ~s or ~a; false when it is of another type. */
+/* Gets the bytes of an argument for ~b, ~s or ~a. Returns false if it has another type. */
 static inline bool build_text_of(uint8_t hole, const mesh_arg *arg, mesh_bytes *out)
 {
     if (arg->type == MESH_ARG_BYTES && hole != HOLE_TEXT) {
@@ -39,7 +39,7 @@ static bool build_is_atom(mesh_bytes name)
            characters <= MESH_ATOM_MAX_CHARS;
 }
 
-/* The most bytes of a pid or a reference: tag, atom, five words and creation. */
+/* Maximum encoded size of a pid or reference: tag, atom, five words and creation. */
 #define IDENTIFIER_MAX (3 + 3 + 255 + 24)
 
 static bool build_is_node_name(const char *node, size_t size)
@@ -60,7 +60,7 @@ static bool build_fits_identifier(uint8_t hole, const mesh_arg *arg)
            build_is_node_name(ref->node, sizeof ref->node);
 }
 
-/* The bytes that the argument may need in its hole; 0 when it does not fit. */
+/* Returns an upper bound of the argument's encoded size, or 0 if it is invalid for the hole. */
 static inline size_t build_size_of(uint8_t hole, const mesh_arg *arg)
 {
     mesh_bytes text;
@@ -156,7 +156,7 @@ static inline uint8_t *build_write_hole(uint8_t *p, uint8_t hole, const mesh_arg
     }
 }
 
-/* Builds with a pattern that is ready, and of which count is the number of holes. */
+/* Encodes a term from a compiled pattern. args has one element per hole. */
 static inline int build_term(const struct mesh_pattern *p, const uint8_t *code, size_t len, size_t *column,
                              mesh_buf *buf, const mesh_arg *args)
 {
@@ -168,7 +168,7 @@ static inline int build_term(const struct mesh_pattern *p, const uint8_t *code, 
         size_t size = build_size_of(hole, &args[i]);
         if (size == 0)
             return pattern_refuse_argument(p, column, i);
-        sound = sound && hole != HOLE_TERM; /* nobody has checked that one here */
+        sound = sound && hole != HOLE_TERM; /* a ~t argument is not validated here */
         need += size;
     }
     if (need > buf->cap) {
@@ -190,7 +190,7 @@ static inline int build_term(const struct mesh_pattern *p, const uint8_t *code, 
     return MESH_OK;
 }
 
-/* A key that came from an argument may be another key once more. */
+/* Rejects duplicate map keys, which an argument in a key can create. */
 static int build_check_keys(const struct mesh_pattern *p, size_t *column, mesh_buf *buf)
 {
     const mesh_limits none = {MESH_BUF_MAX_BYTES, 0, UINT32_MAX};
@@ -221,7 +221,7 @@ static int build_general(struct mesh_pattern *site, size_t *column, mesh_buf *bu
     return error;
 }
 
-/* The commonest replies: a pattern that is one integer, a value of at most 32 bits. */
+/* Fast path for the most common reply: the pattern "~i" with a 32-bit value. */
 static inline bool build_small(const struct mesh_pattern *p, mesh_buf *buf, const mesh_arg *arg)
 {
     if (p->len != 1 || p->code[0] != HOLE_INT || arg->type != MESH_ARG_INT || arg->as.i != (int32_t)arg->as.i)

@@ -1,11 +1,11 @@
-/* Judging bytes from outside, without recursion: a stack of frames, one for each open container, and of limited depth.
- * A few frames and keys are on the thread's stack, which may be a handler's of 16 KiB; for more, which the bytes pay
- * for, it is the heap.
+/* Validation of untrusted terms in Erlang's external term format.
  *
- * The keys of open maps are remembered by place; when a map is complete its keys are sorted and compared, so that
- * finding a key twice costs n log n and not n². What all comparing together may cost is a budget that grows with the
- * length of the input: honest terms use a small part of it, and keys built to be slow to compare (maps inside the keys
- * of maps) run out of it. */
+ * There is no recursion: a depth-limited stack has a frame per open container. The first frames and keys are on the C
+ * stack, which may be a handler's 16 KiB; the rest are on the heap, in proportion to the input.
+ *
+ * When a map ends, its keys are sorted to find duplicates in O(n log n). All comparisons share a budget that is linear
+ * in the input's length. Normal terms use little of it; keys crafted to compare slowly (maps nested in keys) exhaust
+ * it. */
 #include <stdlib.h>
 
 #include "base/utf8.h"
@@ -14,13 +14,13 @@
 #include "term/wire.h"
 
 struct term_check_open {
-    uint64_t left;   /* children to come */
-    uint64_t values; /* a record: how many of them are no atoms, the last ones; else all */
+    uint64_t left;   /* children not yet read */
+    uint64_t values; /* record: number of trailing children that need not be atoms; otherwise UINT64_MAX */
     const uint8_t *start;
-    const uint8_t *fun_end; /* a fun: where its size said it ends */
-    uint32_t first_key;     /* a map: its first in check.keys */
+    const uint8_t *fun_end; /* fun: the end according to its size field */
+    uint32_t first_key;     /* map: index of its first key in term_checker.keys */
     bool map;
-    uint8_t key_maps; /* maps around this, from the outermost that is in a key; 0 outside of keys */
+    uint8_t key_maps; /* nesting depth of maps within a map key; 0 outside keys */
     bool in_key;
 };
 
@@ -33,9 +33,9 @@ struct term_checker {
     struct order order;
     uint32_t elements;
     uint32_t depth;
-    struct entry *keys; /* local_keys, or from the heap */
+    struct entry *keys; /* local_keys, or heap-allocated */
     uint32_t key_count, key_cap;
-    struct term_check_open *open; /* local_open, or from the heap */
+    struct term_check_open *open; /* local_open, or heap-allocated */
     uint32_t open_cap;
     struct entry local_keys[32];
     struct term_check_open local_open[16];
@@ -50,7 +50,7 @@ static bool term_check_good_atom(const struct head *h)
            characters <= MESH_ATOM_MAX_CHARS;
 }
 
-/* The atom at p, inside something that head_read has found whole. */
+/* Validates the atom at p, which lies within a scalar that head_read has bounds-checked. */
 static bool term_check_good_atom_at(const uint8_t *p, const uint8_t *end, const uint8_t **next)
 {
     struct head atom;
@@ -92,7 +92,7 @@ static int term_check_fail(struct term_checker *c, const uint8_t *where, int err
     return error;
 }
 
-/* An array of size bytes, local or from the heap, at twice the size; NULL: no memory. */
+/* Doubles an array of size bytes, moving it to the heap if it is `local`. Returns NULL if out of memory. */
 static void *term_check_twice(void *array, const void *local, size_t size)
 {
     if (array != local)
@@ -116,7 +116,7 @@ static int term_check_remember_key(struct term_checker *c)
     return MESH_OK;
 }
 
-/* Opens the container (or fun) whose head is at c->at. */
+/* Pushes a frame for the container or fun at c->at. */
 static int term_check_open_container(struct term_checker *c, const struct head *h, uint64_t children, bool is_key)
 {
     if (c->depth == c->limits.depth)
@@ -144,7 +144,7 @@ static int term_check_open_container(struct term_checker *c, const struct head *
     return MESH_OK;
 }
 
-/* The container on top is complete. */
+/* Pops the innermost container, which has been read completely, and checks its size or keys. */
 static int term_check_close_container(struct term_checker *c)
 {
     struct term_check_open *o = &c->open[--c->depth];
@@ -159,7 +159,7 @@ static int term_check_close_container(struct term_checker *c)
     return unique ? MESH_OK : term_check_fail(c, o->start, MESH_EBADTERM);
 }
 
-/* The types of the first terms inside a fun are fixed: module, index, uniq, pid. */
+/* The first terms inside a fun have fixed types: module, index, uniq, pid. */
 static bool term_check_fits_fun(const struct term_check_open *o, const struct head *h, uint64_t free_variables)
 {
     switch (o->left - free_variables) {
@@ -175,11 +175,10 @@ static bool term_check_fits_fun(const struct term_check_open *o, const struct he
     }
 }
 
-/* Where the number of free variables is, from the size on: after size, arity, 16 bytes and the index. */
+/* Offset of a fun's free-variable count from its size field: after size, arity, a 16-byte hash and the index. */
 #define FUN_FREE_AT 25
 
-/* Moves over what is inside a container and well-formed at a glance: most of what long terms are made of. False: it is
- * looked at as a whole. */
+/* Fast path: skips a simple, valid element of a container. Returns false if the element needs the full check. */
 static bool term_check_pass_quickly(struct term_checker *c, struct term_check_open *top)
 {
     uint32_t elements;

@@ -1,10 +1,9 @@
-/* Hashing terms: see hash.h. Maps come in any order, and lists in pieces or as strings. So the hash is the sum of those
- * of the scalars in a term, and of the sizes of its tuples: what is inside what does not enter. */
+/* Encoding-independent hash of a term. Map entries may come in any order, and lists in segments or as strings, so the
+ * hash is the sum of the hashes of all scalars and of tuple and map sizes. Nesting does not affect it. */
 #include "term/hash.h"
 
 #include "term/head.h"
 
-/* A number that stands for a scalar of some type, or a size. */
 static uint64_t hash_number(struct siphash_key key, enum mesh_type type, uint64_t number)
 {
     const uint64_t pair[2] = {(uint64_t)type, number};
@@ -25,7 +24,7 @@ static uint64_t hash_integer(struct siphash_key key, const struct head *h)
     return hash_bytes(key, MESH_TYPE_INT, i.magnitude, i.len);
 }
 
-/* As the integers that it stands for. */
+/* Hashes a STRING_EXT like the equivalent list of integers. */
 static uint64_t hash_string(struct siphash_key key, const struct head *h)
 {
     uint64_t sum = 0;
@@ -50,7 +49,7 @@ static uint64_t hash_float(struct siphash_key key, const struct head *h)
     return hash_number(key, MESH_TYPE_FLOAT, bits);
 }
 
-/* Of a pid without its node: the number tells enough. */
+/* The node is omitted: the number is selective enough. */
 static uint64_t hash_pid(struct siphash_key key, const struct head *h)
 {
     mesh_pid pid = {.number = 0};
@@ -76,7 +75,7 @@ static uint64_t hash_head(struct siphash_key key, const struct head *h)
         return hash_atom(key, h);
     case MESH_TYPE_BINARY:
         return hash_bytes(key, MESH_TYPE_BINARY, h->data, h->count);
-    case MESH_TYPE_BITS: /* the bits of the last byte that do not count may be anything */
+    case MESH_TYPE_BITS: /* the last byte's padding bits are arbitrary */
         return hash_bytes(key, MESH_TYPE_BITS, h->data, h->count - 1);
     case MESH_TYPE_PID:
     case MESH_TYPE_PORT:

@@ -1,4 +1,4 @@
-/* A hash of terms: of two that are the same value (mesh_term_equal) it is the same, however each is encoded. */
+/* Hashing of terms. Equal terms (mesh_term_equal) have equal hashes, however they are encoded. */
 #ifndef TERM_HASH_H
 #define TERM_HASH_H
 
@@ -6,7 +6,7 @@
 
 #include "base/siphash.h"
 
-/* Of a checked term. Its order does not count: {a, b} has the hash of {b, a}. */
+/* The term must be validated. Element order is ignored: {a, b} and {b, a} collide. */
 uint64_t term_hash(struct siphash_key key, mesh_term term);
 
 #endif

@@ -1,7 +1,5 @@
-/* Decoding of one scalar or one container's header; see wire.h for the bytes.
- *
- * A `struct head_span` is what is left to read. take() is the only place where it shrinks, so nothing is read that was
- * not there. */
+/* Bounds-checked decoder of one scalar or container header; wire.h has the byte formats. A `struct head_span` is the
+ * unread input, and only head_take advances it. */
 #include "term/head.h"
 
 #include <math.h>
@@ -23,7 +21,7 @@ static const uint8_t *head_take(struct head_span *s, size_t n)
     return p;
 }
 
-/* A length of 1, 2 or 4 bytes, then so many bytes more (`extra` between them is skipped). */
+/* Reads a length of `width` bytes, skips `extra` bytes, and takes that length of data. */
 static bool head_counted(struct head_span *s, unsigned width, unsigned extra, struct head *h)
 {
     const uint8_t *p = head_take(s, width + extra);
@@ -52,7 +50,7 @@ static bool head_atom_inside(struct head_span *s)
     }
 }
 
-/* A node's atom and then `n` bytes. */
+/* Reads a node name followed by n bytes. */
 static bool head_node_and(struct head_span *s, size_t n, struct head *h)
 {
     h->data = s->at;
@@ -94,7 +92,7 @@ static bool head_export_fun(struct head_span *s, struct head *h)
     return true;
 }
 
-/* A container: its count, which must be one that the bytes left can hold (at least one byte a term). */
+/* Reads a container's count, and rejects one that the remaining input cannot hold at one byte per term. */
 static bool head_container(struct head_span *s, unsigned width, enum mesh_type type, struct head *h)
 {
     const uint8_t *p = head_take(s, width);
@@ -235,7 +233,7 @@ int head_read(const uint8_t *at, const uint8_t *end, struct head *h)
     return MESH_OK;
 }
 
-/* The length of the scalars that are most frequent; 0 for all else, which head_read judges. */
+/* Returns the encoded size of a common scalar, or 0 if head_read is needed. */
 static size_t head_frequent_size(const uint8_t *p, size_t left)
 {
     size_t n = 0;
@@ -300,7 +298,7 @@ void head_integer(const struct head *h, struct integer *out)
         out->negative = false;
 }
 
-/* Sign and magnitude, if that has at most 64 bits. */
+/* Gets sign and magnitude. Returns false if the magnitude exceeds 64 bits. */
 static bool head_small_magnitude(const struct head *h, bool *negative, uint64_t *magnitude)
 {
     struct integer n;
@@ -366,7 +364,7 @@ mesh_bytes head_atom(const struct head *h, char scratch[HEAD_ATOM_SCRATCH])
     return name;
 }
 
-/* Reads the node's atom at h->data into node, which changes only on success; gives what is behind it in *rest. */
+/* Copies the node name at h->data into node, on success only, and sets *rest to the byte after it. */
 static int head_node_name(const struct head *h, char node[256], const uint8_t **rest)
 {
     struct head atom;

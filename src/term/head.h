@@ -1,5 +1,5 @@
-/* One step into a term: what stands at a place, and where it ends. Everything that walks terms does it through here,
- * so bounds are checked in one place. */
+/* Single-step decoder of encoded terms. A "head" is a whole scalar, or the header of a container without its elements.
+ * All code that iterates over terms uses it, so bounds are checked in one place. */
 #ifndef TERM_HEAD_H
 #define TERM_HEAD_H
 
@@ -10,20 +10,19 @@
 struct head {
     enum mesh_type type;
     uint8_t tag;
-    uint8_t bits; /* BITS and BINARY: how many of the last byte count (8; 0 when empty) */
+    uint8_t bits; /* BITS and BINARY: bits used in the last byte; 0 if empty */
     uint32_t
         count; /* tuple: arity; map: pairs; record: fields; list: elements without the tail; otherwise bytes of data */
-    const uint8_t *data; /* scalars: what comes after tag and length; pids, references, ports: the node's atom */
-    const uint8_t *next; /* behind the scalar; containers: the first element */
+    const uint8_t *data; /* scalar: the bytes after tag and length; pid, reference, port: the node name */
+    const uint8_t *next; /* scalar: its end; container: the first element */
 };
 
-/* Reads what stands at `at`, never at or beyond `end`. MESH_EBADTERM when it is cut off, or not a term. Scalars are
- * whole within bounds afterwards, though their content is not judged (check.c does); a container's count has been
- * held against the bytes that are left. A list that was sent as a string is one scalar here: type LIST, tag STRING.
- * A fun is skipped as a whole. */
+/* Decodes the head at `at`, reading only below `end`. Returns MESH_EBADTERM if it is truncated or not a term. A scalar
+ * is bounds-checked, but its content is not validated (check.c does that). A container's count is checked against the
+ * remaining bytes. A STRING_EXT is one scalar of type LIST, and a fun is one scalar. */
 int head_read(const uint8_t *at, const uint8_t *end, struct head *h);
 
-/* How many terms follow the head and belong to it: a list's tail, a map's keys and values. */
+/* Returns the number of terms that belong to the head, including a list's tail and a map's keys and values. */
 static inline uint64_t head_children(const struct head *h)
 {
     switch (h->type) {
@@ -32,7 +31,7 @@ static inline uint64_t head_children(const struct head *h)
     case MESH_TYPE_MAP:
         return 2 * (uint64_t)h->count;
     case MESH_TYPE_RECORD:
-        return 2 + 2 * (uint64_t)h->count; /* module, name, the names of the fields, their values */
+        return 2 + 2 * (uint64_t)h->count; /* module, name, field names, field values */
     case MESH_TYPE_LIST:
         return h->next == h->data ? (uint64_t)h->count + 1 : 0;
     default:
@@ -40,16 +39,16 @@ static inline uint64_t head_children(const struct head *h)
     }
 }
 
-/* Whether the list at h came as a string. */
+/* Whether h is a list encoded as STRING_EXT. */
 static inline bool head_is_string(const struct head *h)
 {
     return h->type == MESH_TYPE_LIST && h->next != h->data;
 }
 
-/* Moves *at over one term. MESH_EBADTERM, *at then unchanged. */
+/* Advances *at past one term. On MESH_EBADTERM, *at is unchanged. */
 int head_skip(const uint8_t **at, const uint8_t *end);
 
-/* The same, quicker for what keys and small values mostly are. */
+/* head_skip with an inline fast path for small atoms and integers. */
 static inline int head_skip_short(const uint8_t **at, const uint8_t *end)
 {
     const uint8_t *p = *at;
@@ -61,8 +60,7 @@ static inline int head_skip_short(const uint8_t **at, const uint8_t *end)
     return MESH_OK;
 }
 
-/* An integer as sign and magnitude (low byte first, no zero bytes at the high end); scratch holds that of small ones.
- */
+/* An integer as sign and little-endian magnitude without leading zeros. A small magnitude is stored in scratch. */
 struct integer {
     bool negative;
     const uint8_t *magnitude;
@@ -71,18 +69,18 @@ struct integer {
 };
 void head_integer(const struct head *h, struct integer *out);
 
-/* The integer as a number; false when it does not fit. */
+/* These return false if the integer is out of range. */
 bool head_int64(const struct head *h, int64_t *out);
 bool head_uint64(const struct head *h, uint64_t *out);
 
-/* False when the bytes are no finite number. */
+/* Returns false if the float is malformed or not finite. */
 bool head_double(const struct head *h, double *out);
 
-/* The name of an atom in UTF-8: a view of the term, or of scratch for a Latin-1 atom beyond ASCII. */
+/* Returns an atom's name in UTF-8. It points into the term, or into scratch for a non-ASCII Latin-1 atom. */
 #define HEAD_ATOM_SCRATCH 512
 mesh_bytes head_atom(const struct head *h, char scratch[HEAD_ATOM_SCRATCH]);
 
-/* A pid, reference or port of any form. Ports fill `number`. MESH_ETOOBIG: a node name over 255 bytes. */
+/* Decode any format of pid, port (with head_pid) or reference. MESH_ETOOBIG: the node name exceeds 255 bytes. */
 int head_pid(const struct head *h, mesh_pid *out);
 int head_ref(const struct head *h, mesh_ref *out);
 

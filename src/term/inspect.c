@@ -1,10 +1,8 @@
-/* Printing terms, without recursion: a stack of frames for the open containers, at most MESH_TERM_MAX_DEPTH.
+/* mesh_inspect: prints a term in Elixir syntax, using an explicit stack of at most MESH_TERM_MAX_DEPTH containers.
  *
- * A list is looked through before it is printed, since a list of printable characters prints as 'text' and one of
- * atom-and-value tuples as [key: value]; a map's entries are sorted first. Both look at all that is inside, and again
- * at each level: what that may cost together is a budget that grows with the length. Terms that are built to be costly
- * (hundreds of levels around a million elements) use it up; what is left of them prints plainly, lists as lists and
- * maps in the order of the wire. */
+ * A list is scanned first, because printable characters print as 'text' and {atom, value} pairs as [key: value]. A
+ * map's entries are sorted first. This lookahead repeats at each nesting level, so it has a budget that is linear in
+ * the term's length. If a pathological term exhausts it, the rest prints as plain lists, and maps in wire order. */
 #include <stdlib.h>
 
 #include <mesh/pattern.h>
@@ -26,13 +24,13 @@ enum inspect_frame_kind {
 
 struct inspect_frame {
     enum inspect_frame_kind kind;
-    bool keys;     /* list, map, set: in the short form `key: value` */
-    bool first;    /* nothing printed yet, so no comma */
-    bool value;    /* map: the key is printed, its value is next */
-    bool tail;     /* list: the improper tail is printed */
+    bool keys;     /* list, map, set: use keyword syntax, `key: value` */
+    bool first;    /* no element printed yet */
+    bool value;    /* map: the value is next */
+    bool tail;     /* list: the improper tail has been printed */
     uint32_t next; /* tuple: elements left; map, set: index of the next entry; plain map: pairs left */
     struct list_at list;
-    struct entries *map; /* set: its elements are the keys */
+    struct entries *map; /* set: the keys are its elements */
 };
 
 struct inspect_printer {
@@ -40,11 +38,11 @@ struct inspect_printer {
     const uint8_t *base;
     const uint8_t *at;
     const uint8_t *end;
-    struct order look; /* what looking ahead may still cost, in units of 8 bytes */
+    struct order look; /* remaining lookahead budget, in units of 8 bytes */
     struct inspect_frame *frames;
     uint32_t depth;
     size_t cap;
-    uint32_t sets; /* that are open: no list in them prints as text */
+    uint32_t sets; /* number of open sets; lists inside a set never print as text */
 };
 
 static struct inspect_frame *inspect_push(struct inspect_printer *p, enum inspect_frame_kind kind)
@@ -76,7 +74,7 @@ static void inspect_pop(struct inspect_printer *p)
     }
 }
 
-/* Whether the term at `at` is an atom that can be a key in the short form. */
+/* Whether the term at `at` is an atom that can be a key in keyword syntax. */
 static bool inspect_is_short_key(const uint8_t *at, const uint8_t *end)
 {
     struct head h;
@@ -84,7 +82,7 @@ static bool inspect_is_short_key(const uint8_t *at, const uint8_t *end)
     return head_read(at, end, &h) == MESH_OK && h.type == MESH_TYPE_ATOM && !name_is_module(head_atom(&h, scratch));
 }
 
-/* Whether the element at *at is {key, value}; moves over it in any case. */
+/* Whether the element at *at is a keyword pair, {atom, value}. If so, advances *at past it. */
 static bool inspect_is_pair(const uint8_t **at, const uint8_t *end)
 {
     struct head h;
@@ -93,7 +91,7 @@ static bool inspect_is_pair(const uint8_t **at, const uint8_t *end)
     return pair && head_skip(at, end) == MESH_OK;
 }
 
-/* Whether a list is one of atom-and-value pairs, as far as it will be printed. */
+/* Whether the part of a list that will be printed is a keyword list. */
 static bool inspect_is_keyword(struct inspect_printer *p, struct list_at list)
 {
     uint8_t c;
@@ -114,7 +112,7 @@ static bool inspect_is_keyword(struct inspect_printer *p, struct list_at list)
     return true;
 }
 
-/* The next character of a list that may be text; -1 at its end, -2 when it is something else. */
+/* Returns the list's next character, -1 at the end of the list, or -2 if the element is not a character. */
 static int64_t inspect_next_character(struct list_at *list)
 {
     struct head h;
@@ -135,7 +133,7 @@ static int64_t inspect_next_character(struct list_at *list)
     }
 }
 
-/* Whether a list is of printable ASCII, and so prints as 'text'. Only as much as will be printed is looked at. */
+/* Whether the part of a list that will be printed is printable ASCII, and so prints as 'text'. */
 static bool inspect_is_text(const struct inspect_printer *p, struct list_at list)
 {
     int64_t c = -1;
@@ -176,7 +174,7 @@ static void inspect_open_list(struct inspect_printer *p, const struct head *h)
     print_text(&p->text, "[");
 }
 
-/* Whether the value at `at` is the name of a module, which it gives then. */
+/* Whether the term at `at` is an Elixir module name, which is then stored in *name. */
 static bool inspect_read_module(const struct inspect_printer *p, const uint8_t *at, char scratch[HEAD_ATOM_SCRATCH],
                                 mesh_bytes *name)
 {
@@ -187,7 +185,7 @@ static bool inspect_read_module(const struct inspect_printer *p, const uint8_t *
     return name_is_module(*name) && name_kind_of(*name) == NAME_ALIAS;
 }
 
-/* The index of the entry that begins with these bytes, or map->count. */
+/* Returns the index of the entry that begins with these bytes, or map->count. */
 static uint32_t inspect_find_entry(const struct inspect_printer *p, const struct entries *map, const char *bytes,
                                    size_t len)
 {
@@ -206,7 +204,7 @@ static void inspect_leave_out(struct entries *map, uint32_t i)
         memmove(&map->list[i], &map->list[i + 1], (--map->count - i) * sizeof *map->list);
 }
 
-/* The entries of a map in order; NULL with MESH_ETOOBIG in look.error: it would cost too much. */
+/* Returns a map's sorted entries, or NULL with lookahead.error set (MESH_ETOOBIG: over budget). */
 static struct entries *inspect_sort_map(struct inspect_printer *p, const struct head *h)
 {
     struct entries *map = malloc(sizeof *map);
@@ -221,8 +219,7 @@ static struct entries *inspect_sort_map(struct inspect_printer *p, const struct 
     return NULL;
 }
 
-/* Whether the entries of a map are those of a set: each has the value []. *keys: all elements are pairs of a keyword
- * list. */
+/* Whether every value is [], as in a MapSet. Sets *keys if all elements are keyword pairs. */
 static bool inspect_is_set(const struct inspect_printer *p, const struct entries *map, bool *keys)
 {
     *keys = map->count > 0;
@@ -235,7 +232,7 @@ static bool inspect_is_set(const struct inspect_printer *p, const struct entries
     return true;
 }
 
-/* Turns the frame of a map into one of the set that it is. */
+/* If the map is a valid MapSet, converts its frame into a set frame and returns true. */
 static bool inspect_open_set(struct inspect_printer *p, struct inspect_frame *f, mesh_term map)
 {
     struct head h;
@@ -260,10 +257,10 @@ static bool inspect_open_set(struct inspect_printer *p, struct inspect_frame *f,
     return is;
 }
 
-/* Begins a struct, or prints it as a whole; start is where its map is. False: it is a map like others. */
+/* Prints the opening of the struct at start, or its whole literal. Returns false if the map is not a struct. */
 static bool inspect_open_struct(struct inspect_printer *p, struct inspect_frame *f, const uint8_t *start)
 {
-    static const char key[] = "w\12__struct__", exception[] = "w\15__exception__w\4true"; /* as terms */
+    static const char key[] = "w\12__struct__", exception[] = "w\15__exception__w\4true"; /* ETF */
     char scratch[HEAD_ATOM_SCRATCH];
     mesh_bytes name;
     const uint32_t at = inspect_find_entry(p, f->map, key, sizeof key - 1);
@@ -312,7 +309,7 @@ static void inspect_open_map(struct inspect_printer *p, const struct head *h, co
         print_text(&p->text, "%{");
 }
 
-/* A native record: its module and name. What is in it is nobody's business here. */
+/* Prints a native record's module and name, without its fields. */
 static void inspect_print_record(struct inspect_printer *p, const struct head *h, const uint8_t *start)
 {
     struct head module, name;
@@ -368,7 +365,7 @@ static void inspect_comma(struct inspect_printer *p, struct inspect_frame *f)
     f->first = false;
 }
 
-/* Prints the atom at p->at as a key of the short form. */
+/* Prints the atom at p->at as `key: `. */
 static void inspect_print_key_here(struct inspect_printer *p)
 {
     struct head h;
@@ -380,11 +377,11 @@ static void inspect_print_key_here(struct inspect_printer *p)
     print_key(&p->text, head_atom(&h, scratch));
 }
 
-/* What is at p->at in a list or a set; pair: a tuple, in the short form. */
+/* Prints the list or set element at p->at; with `pair`, a 2-tuple in keyword syntax. */
 static void inspect_print_element(struct inspect_printer *p, bool pair)
 {
     if (pair) {
-        p->at += 2; /* the head of a small tuple; the long form is 5 */
+        p->at += 2; /* a small tuple's header; a large tuple's has 5 bytes */
         if (p->at[-2] == TAG_LARGE_TUPLE)
             p->at += 3;
         inspect_print_key_here(p);

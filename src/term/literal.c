@@ -1,4 +1,4 @@
-/* Ranges, dates and times, regular expressions: see literal.h. */
+/* Printing and parsing of Elixir's literals for ranges, dates, times and regular expressions. */
 #include "term/literal.h"
 
 #include <stdio.h>
@@ -47,7 +47,7 @@ bool literal_is_range(const struct scan *s)
     return scan_peek(s, n) == '.' && scan_peek(s, n + 1) == '.';
 }
 
-/* Replaces the content of buf by the integer that comes next. */
+/* Parses an integer into buf, replacing its content. */
 static int literal_scan_integer(struct scan *s, mesh_buf *buf)
 {
     const char c = scan_peek(s, 0);
@@ -60,7 +60,7 @@ static int literal_scan_integer(struct scan *s, mesh_buf *buf)
     return MESH_EINVAL;
 }
 
-/* Without a step it is 1, or -1 for one that goes down: what Elixir 1.14 makes of it. */
+/* The default step is 1, or -1 for a descending range, as in Elixir 1.14. */
 static int literal_scan_steps(struct scan *s, mesh_buf *first, mesh_buf *last, mesh_buf *step)
 {
     int error = literal_scan_integer(s, first);
@@ -94,11 +94,11 @@ int literal_scan_range(struct scan *s, mesh_buf *out)
 
 /* ---- dates and times --------------------------------------------------------------------------------------------- */
 
-/* As Elixir's ISO calendar has it. */
+/* Fields of Elixir's Calendar.ISO. */
 struct literal_moment {
     int year, month, day;
     int hour, minute, second;
-    int micros, digits; /* how many of the six digits of micros count */
+    int micros, digits; /* digits: precision of micros, 0 to 6 */
 };
 
 static bool literal_is_date(const struct literal_moment *m)
@@ -183,7 +183,6 @@ static bool literal_print_naive(struct print *p, mesh_term map)
     return true;
 }
 
-/* A name of a time zone. */
 static bool literal_is_name(mesh_bytes text)
 {
     const uint8_t *bytes = text.data;
@@ -193,7 +192,7 @@ static bool literal_is_name(mesh_bytes text)
     return text.len > 0;
 }
 
-/* In UTC it is a sigil; in another zone it has no form that could be read back. */
+/* A UTC time prints as a sigil. Other zones have no parseable form. */
 static bool literal_print_datetime(struct print *p, mesh_term map)
 {
     struct literal_moment m;
@@ -225,7 +224,7 @@ static bool literal_print_datetime(struct print *p, mesh_term map)
 
 /* ---- sigils ------------------------------------------------------------------------------------------------------ */
 
-/* A number of just so many digits. */
+/* Parses exactly `digits` decimal digits. */
 static bool literal_scan_digits(struct scan *s, int digits, int *value)
 {
     *value = 0;
@@ -310,7 +309,7 @@ int literal_scan_sigil(struct scan *s, mesh_buf *out)
 
 /* ---- regular expressions ----------------------------------------------------------------------------------------- */
 
-/* The letter that stands behind a backslash for a character of white space, or 0. */
+/* Returns the escape letter of a control character, or 0. */
 static char literal_space_letter(uint32_t c)
 {
     static const char letters[] = "a\0tnvfr"; /* 7 to 13 */
@@ -330,7 +329,7 @@ static bool literal_is_source(mesh_bytes text)
     return true;
 }
 
-/* Between slashes, each of which has one backslash before it; other escapes are as they were written. */
+/* Prints the source between the slashes. Unescaped slashes get a backslash; existing escapes are preserved. */
 static void literal_print_source(struct print *p, mesh_bytes text)
 {
     const char *bytes = text.data;
@@ -349,7 +348,7 @@ static void literal_print_source(struct print *p, mesh_bytes text)
     }
 }
 
-/* What it was compiled to is not printed, and could not be read back. */
+/* The compiled pattern is omitted, so the output cannot be parsed back. */
 static bool literal_print_regex(struct print *p, mesh_term map)
 {
     mesh_bytes options = {"", 0}, source;
@@ -368,13 +367,13 @@ static bool literal_print_regex(struct print *p, mesh_term map)
     return true;
 }
 
-/* ---- all of them ------------------------------------------------------------------------------------------------- */
+/* ---- dispatch ---- */
 
 bool literal_print(struct print *p, mesh_bytes name, mesh_term map, uint32_t count)
 {
     static const struct {
         const char *name;
-        uint32_t fields; /* with __struct__ */
+        uint32_t fields; /* including __struct__ */
         bool (*print)(struct print *p, mesh_term map);
     } known[] = {{"Elixir.Range", 4, literal_print_range},        {"Elixir.Date", 5, literal_print_date},
                  {"Elixir.Time", 6, literal_print_time},          {"Elixir.NaiveDateTime", 9, literal_print_naive},

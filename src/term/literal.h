@@ -1,25 +1,24 @@
-/* Structs that Elixir writes in a form of their own: 1..10//2, ~D[2026-02-28], ~r/a+/i. Sets, which contain terms of
- * any kind, are with the containers in inspect.c and parse.c.
+/* Elixir structs that have a literal syntax: 1..10//2, ~D[2026-02-28], ~r/a+/i. MapSet contains arbitrary terms, and is
+ * handled with the containers in inspect.c and parse.c.
  *
- * A struct is printed so only if it has the fields that Elixir gives it, within their ranges; what is read back is the
- * same struct. */
+ * A struct prints as a literal only if it has exactly Elixir's fields with valid values, so parsing restores it. */
 #ifndef TERM_LITERAL_H
 #define TERM_LITERAL_H
 
 #include "term/print.h"
 #include "term/scan.h"
 
-/* How many maps and tuples are inside each other in what the functions below append, at the most. */
+/* Maximum nesting depth of the terms that the literal_scan functions append. */
 #define LITERAL_DEPTH 2
 
-/* Prints a struct: a checked map of `count` fields, with the value of __struct__. False: it has no form of its own, and
- * nothing was printed. */
+/* Prints a validated map of `count` fields whose __struct__ is `name`. Returns false, having printed nothing, if the
+ * struct has no literal syntax. */
 bool literal_print(struct print *p, mesh_bytes name, mesh_term map, uint32_t count);
 
-/* Whether a range comes next: an integer, and two dots behind it. */
+/* Whether the input continues with an integer and "..". */
 bool literal_is_range(const struct scan *s);
 
-/* Each reads one and appends its term. MESH_EINVAL leaves s at the fault. */
+/* Each parses one literal and appends its term. On MESH_EINVAL, s is at the error. */
 int literal_scan_range(struct scan *s, mesh_buf *out);
 int literal_scan_sigil(struct scan *s, mesh_buf *out); /* at ~D, ~T, ~N or ~U */
 

@@ -1,10 +1,8 @@
-/* Matching terms against patterns.
+/* mesh_match: matches a term against a compiled pattern, and extracts the values at its placeholders ("holes").
  *
- * A term that was built as its pattern reads is the pattern's code with values in the holes. So the first try goes
- * straight through both (match_try_straight); only a term that differs somewhere is matched by its structure: maps with
- * other keys or in another order, lists with a rest, `_`, the old forms of ETF (structure.c).
- *
- * Either way what the holes found is kept in `found` first, and written to the arguments when all has matched. */
+ * Usually the term equals the pattern byte for byte outside the holes, so a linear comparison is tried first. Other
+ * cases (extra or reordered map keys, list tails, `_`, legacy encodings) are matched by structure in structure.c.
+ * Captures are buffered, and written to the arguments only if the whole pattern matches. */
 #include "term/match.h"
 #include "term/block.h"
 #include "term/head.h"
@@ -19,7 +17,7 @@ static inline bool match_is_integer_target(enum mesh_arg_type type)
     return type >= MESH_ARG_TO_INT8 && type <= MESH_ARG_TO_UINT64;
 }
 
-/* Whether an argument can take what its hole finds. */
+/* Whether the argument is a valid destination for the hole. */
 static inline bool match_fits(uint8_t hole, const mesh_arg *arg)
 {
     static const uint8_t wanted[HOLE_END] = {
@@ -32,7 +30,7 @@ static inline bool match_fits(uint8_t hole, const mesh_arg *arg)
     return wanted[hole] != MESH_ARG_NONE && arg->type == (enum mesh_arg_type)wanted[hole] && arg->as.to;
 }
 
-/* Whether value is in the range of a signed type; those of MESH_ARG_TO_INT8 … are 1, 2, 4 and 8 bytes wide. */
+/* Relies on MESH_ARG_TO_INT8 to MESH_ARG_TO_INT64 being consecutive and 1, 2, 4 and 8 bytes wide. */
 static bool match_in_signed_range(int64_t value, enum mesh_arg_type type)
 {
     unsigned unused = 64 - (8u << (type - MESH_ARG_TO_INT8));
@@ -105,7 +103,7 @@ static bool match_find_identifier(struct found *f, const uint8_t *at, const stru
     return h->type == MESH_TYPE_PID ? head_pid(h, &pid) == MESH_OK : head_ref(h, &ref) == MESH_OK;
 }
 
-/* A whole number is a float, too, if one can be it: JavaScript writes 21.0 as 21. */
+/* Also accepts an integer that a double represents exactly, because JavaScript writes 21.0 as 21. */
 static bool match_find_double(struct found *f, const struct head *h)
 {
     const int64_t exact = (int64_t)1 << DBL_MANT_DIG;
@@ -144,7 +142,7 @@ static bool match_find_scalar(struct found *f, const uint8_t **t, const uint8_t 
     }
 }
 
-/* Takes the term at *t for the next hole, and moves over it. */
+/* Inline body of match_capture. */
 static inline bool match_find_here(struct match *m, uint32_t i, uint8_t hole, const uint8_t **t, const uint8_t *end)
 {
     struct found *f = &m->found[i];
@@ -165,9 +163,9 @@ bool match_find(struct match *m, uint32_t i, uint8_t hole, const uint8_t **t, co
     return match_find_here(m, i, hole, t, end);
 }
 
-/* ---- straight ---------------------------------------------------------------------------------------------------- */
+/* ---- linear comparison ---- */
 
-/* memcmp for the short stretches between holes. */
+/* Inline memcmp for the short runs between holes. */
 static inline bool match_same_bytes(const uint8_t *a, const uint8_t *b, size_t n)
 {
     uint64_t x, y;
@@ -208,7 +206,7 @@ static inline bool match_try_straight(struct match *m, const uint8_t *code, size
 
 /* ---- results ----------------------------------------------------------------------------------------------------- */
 
-/* The rest of a list as a term of its own: a new header, and the bytes as they are. */
+/* Copies the rest of a list into a new term, with a header of its own. */
 static int match_make_rest(const struct found *f, mesh_term *out)
 {
     size_t head = f->string ? 3 : 5;
@@ -281,7 +279,7 @@ static inline void match_write_found(const mesh_arg *arg, const struct found *f)
     }
 }
 
-/* Makes the rests, which may fail, before anything is written. */
+/* Writes all captures. List tails are allocated first, so that a failure changes no argument. */
 static int match_write_rests(const struct match *m)
 {
     mesh_term rests[MESH_PATTERN_MAX_HOLES];
@@ -304,7 +302,7 @@ static int match_write_rests(const struct match *m)
     return MESH_OK;
 }
 
-/* The commonest replies: a pattern that is one integer, a term that is a small one. */
+/* Fast path for the most common reply: the pattern "~i" and a 32-bit integer. */
 static inline bool match_small(const struct mesh_pattern *p, const mesh_term *term, const mesh_arg *arg)
 {
     if (p->len != 1 || p->code[0] != HOLE_INT || arg->type != MESH_ARG_TO_INT64 || !arg->as.to)

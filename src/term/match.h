@@ -1,19 +1,19 @@
-/* A match in progress: what match.c and structure.c share. */
+/* State of one mesh_match call, shared by the linear matcher (match.c) and the structural one (structure.c). */
 #ifndef TERM_MATCH_H
 #define TERM_MATCH_H
 
 #include "term/pattern.h"
 
-/* What a hole has found; written to its argument when everything has matched. */
+/* The value matched by a hole. It is written to the argument once the whole pattern has matched. */
 struct found {
     union {
-        int64_t i; /* the integer, as the target's signedness has it; a bool */
+        int64_t i; /* a bool, or an integer in the destination's signedness */
         double f;
-        mesh_bytes bytes;  /* what a view of bytes or of a term points at */
-        const uint8_t *at; /* a pid or a reference */
+        mesh_bytes bytes;  /* a binary, an atom's name or a term */
+        const uint8_t *at; /* a pid, a reference or the rest of a list */
     } as;
-    const uint8_t *end; /* behind the term */
-    bool rest;          /* the rest of a list: as.at its first element, and then */
+    const uint8_t *end; /* end of the term at as.at */
+    bool rest;          /* the rest of a list: `left` elements at as.at, untagged if `string` */
     bool string;
     uint32_t left;
 };
@@ -22,15 +22,15 @@ struct match {
     const struct mesh_pattern *pattern;
     const uint8_t *code_end;
     const mesh_arg *args;
-    uint32_t next; /* hole */
-    int error;     /* MESH_ENOMEM */
+    uint32_t next; /* index of the next hole */
+    int error;     /* MESH_OK or MESH_ENOMEM */
     struct found found[MESH_PATTERN_MAX_HOLES];
 };
 
-/* Takes the term at *t for hole number i of this kind, and moves over it. False when it does not fit. */
+/* Captures the term at *t for hole number i, and advances *t. Returns false if its type or range is wrong. */
 bool match_find(struct match *m, uint32_t i, uint8_t hole, const uint8_t **t, const uint8_t *end);
 
-/* Matches the code at *code with the term at *t by structure, and moves over both. Recurses as deep as the pattern. */
+/* Matches the term at *t against the pattern at *code by structure, and advances both. Recurses over the pattern. */
 bool match_structure(struct match *m, const uint8_t **code, const uint8_t **t, const uint8_t *end);
 
 #endif

@@ -1,4 +1,4 @@
-/* Spelling of atoms, after Elixir's Macro.inspect_atom and its tokenizer. */
+/* Lexical rules for atoms, following Elixir's Macro.inspect_atom and tokenizer. */
 #include "term/name.h"
 
 #include "base/utf8.h"
@@ -76,8 +76,8 @@ bool name_is_module(mesh_bytes name)
     return name.len >= 7 && memcmp(name.data, "Elixir.", 7) == 0;
 }
 
-/* Elixir quotes names of mixed scripts, which can look like others. Latin letters and Chinese characters are also part
- * of what Japanese and Korean are written in, but those two do not mix. */
+/* Elixir quotes names that mix scripts, because they are confusable. Latin and Chinese characters combine with Japanese
+ * or with Korean, but not with both. */
 enum {
     SCRIPT_JAPANESE = 1,
     SCRIPT_KOREAN = 2,
@@ -88,8 +88,8 @@ enum {
     SCRIPT_ANY = 15
 };
 
-/* The scripts that a character of an identifier belongs to; 0: none that is known here, or Elixir quotes it (rare and
- * obsolete letters, signs, accents that are characters of their own). */
+/* Returns the scripts that an identifier character belongs to. 0: an unknown script, or a character that Elixir quotes
+ * (rare and obsolete letters, symbols, combining accents). */
 static unsigned term_name_scripts_of(uint32_t c)
 {
     static const struct {

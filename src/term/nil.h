@@ -1,5 +1,4 @@
-/* The atom nil, which stands wherever there is nothing to say: of a payload that was not given, a reason that is not
- * known, a call that was not made. */
+/* The atom nil as a constant term: the placeholder for an absent payload, reason or call. */
 #ifndef TERM_NIL_H
 #define TERM_NIL_H
 
@@ -7,7 +6,6 @@
 
 #include <mesh/term.h>
 
-/* A view of constant bytes. */
 static inline mesh_term term_nil(void)
 {
     static const uint8_t nil[] = {119, 3, 'n', 'i', 'l'};

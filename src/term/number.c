@@ -1,7 +1,5 @@
-/* Numbers as text.
- *
- * strtod and snprintf follow the locale's decimal point. So strtod is given digits and an exponent without a point
- * ("125e-2"), and of snprintf's answer only digits and exponent are used. */
+/* Locale-independent conversion between numbers and text. strtod and snprintf use the locale's decimal point, so strtod
+ * gets digits and an exponent without a point ("125e-2"), and only those are taken from snprintf. */
 #include "term/number.h"
 
 #include <float.h>
@@ -10,8 +8,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* The digits and exponent of value, with the fewest digits that still give it back: 0.d1d2d3… × 10^place.
- * A normal double keeps any DBL_DIG digits: where fewer are enough, so many are those and zeros. */
+/* Finds the fewest digits that round-trip: value = 0.d1d2d3… × 10^place. The search starts at DBL_DIG digits, which a
+ * normal double always preserves; a shorter result appears there with trailing zeros. */
 static size_t number_shortest_digits(double value, char digits[24], int *place)
 {
     for (int precision = isnormal(value) ? DBL_DIG - 1 : 0; precision < 17; precision++) {
@@ -41,8 +39,7 @@ static size_t number_scientific(char *out, const char *digits, size_t n, int pla
                             n > 1 ? digits + 1 : "0", place - 1);
 }
 
-/* Erlang's rule (float_to_binary with `short`): plain below 10^16, and for small numbers unless the exponent form is
- * shorter. */
+/* Follows Erlang's float_to_binary(short): no exponent below 10^16, unless it shortens a small number. */
 size_t number_float_text(double value, char text[NUMBER_FLOAT_MAX])
 {
     char digits[24];
@@ -176,7 +173,7 @@ static unsigned number_digit_value(char c)
     return c <= '9' ? (unsigned)(c - '0') : (unsigned)((c | 32) - 'a') + 10;
 }
 
-/* Hexadecimal digits are bytes already; only their order is turned. */
+/* Hexadecimal digits map directly to bytes, in reverse order. */
 static int number_hex_integer(bool negative, const char *digits, size_t len, mesh_buf *out)
 {
     mesh_buf magnitude;

@@ -1,8 +1,8 @@
-/* Comparing terms without recursion over their depth.
+/* Comparison and equality of encoded terms, in Erlang's term order.
  *
- * Both terms are walked in step; a stack of frames remembers the containers that are open in both. Where a map is
- * open, its entries are sorted by key first, its keys compared, and then the values. Keys are compared by a nested
- * call: keys hold at most MESH_TERM_MAX_KEY_MAPS maps inside each other (check.c), and that bounds the nesting. */
+ * Both terms are traversed in lockstep, with an explicit stack of open containers. Maps are sorted by key, then their
+ * keys are compared, then their values. Only keys are compared recursively, and validation (check.c) limits the nesting
+ * of maps within keys to MESH_TERM_MAX_KEY_MAPS. */
 #include "term/order.h"
 
 #include <stdlib.h>
@@ -13,15 +13,15 @@ enum order_frame_kind { ORDER_FRAME_TUPLE, ORDER_FRAME_LIST, ORDER_FRAME_MAP };
 
 struct order_frame {
     enum order_frame_kind kind;
-    uint32_t left; /* tuple, map: elements or values to come */
+    uint32_t left; /* tuple, map: elements or values not yet compared */
     struct list_at list_a, list_b;
-    struct entries *maps; /* of a and b */
+    struct entries *maps; /* two: for a and for b */
 };
 
 struct order_walk {
     struct order *o;
     const uint8_t *base_a, *base_b;
-    const uint8_t *a, *b; /* what is compared next */
+    const uint8_t *a, *b; /* next terms to compare */
     const uint8_t *a_end, *b_end;
     struct order_frame *frames;
     size_t depth, cap;
@@ -56,7 +56,7 @@ static int order_compare_integers(struct order *o, const struct head *a, const s
     return x.negative ? -c : c;
 }
 
-/* Total, with -0.0 before 0.0. */
+/* A total order: -0.0 sorts before 0.0. */
 static int order_compare_floats(const struct head *a, const struct head *b)
 {
     double x = 0, y = 0;
@@ -78,7 +78,7 @@ static int order_compare_atoms(struct order *o, const struct head *a, const stru
     return order_compare_bytes(o, p.data, p.len, q.data, q.len);
 }
 
-/* Bit strings compare bit by bit, then by length; bits that do not count are zero for this. */
+/* Bit strings compare bit by bit, then by length. Padding bits are ignored. */
 static int order_compare_bits(struct order *o, const struct head *a, const struct head *b)
 {
     if ((a->bits == 8 || a->count == 0) && (b->bits == 8 || b->count == 0))
@@ -108,7 +108,7 @@ static int order_compare_nodes(const char *a, uint32_t a_creation, const char *b
     return c ? order_sign(c > 0, c < 0) : order_sign(a_creation > b_creation, a_creation < b_creation);
 }
 
-/* Numbers first, then node, then creation. Node names that are too long for a mesh_pid compare as bytes. */
+/* Compares number, node, creation. A pid whose node name is too long for mesh_pid compares as bytes. */
 static int order_compare_pids(struct order *o, const struct head *a, const struct head *b)
 {
     mesh_pid x, y;
@@ -119,17 +119,17 @@ static int order_compare_pids(struct order *o, const struct head *a, const struc
     return order_compare_nodes(x.node, x.creation, y.node, y.creation);
 }
 
-/* Of ports the node comes first. */
+/* Compares node, creation, number. */
 static int order_compare_ports(struct order *o, const struct head *a, const struct head *b)
 {
-    mesh_pid x, y; /* has all that a port has */
+    mesh_pid x, y; /* a port has the same fields */
     if (head_pid(a, &x) != MESH_OK || head_pid(b, &y) != MESH_OK)
         return order_compare_bytes(o, a->data, a->count, b->data, b->count);
     int c = order_compare_nodes(x.node, x.creation, y.node, y.creation);
     return c ? c : order_sign(x.number > y.number, x.number < y.number);
 }
 
-/* Node and creation first; then the last word is the highest, and words that are not there count as 0. */
+/* Compares node, creation, then the words from last to first. Missing words count as 0. */
 static int order_compare_refs(struct order *o, const struct head *a, const struct head *b)
 {
     mesh_ref x, y;
@@ -159,7 +159,7 @@ static int order_compare_exports(struct order *o, const struct head *a, const st
     return order_sign(a->next[-1] > b->next[-1], a->next[-1] < b->next[-1]);
 }
 
-/* The place of a type in the order. BINARY and BITS are one; records are between tuples and maps. */
+/* Returns a type's position in the term order. BINARY and BITS share one; records sort between tuples and maps. */
 static int order_rank(enum mesh_type type)
 {
     if (type == MESH_TYPE_RECORD)
@@ -223,7 +223,7 @@ static void order_pop(struct order_walk *w)
     }
 }
 
-/* Opens two maps of the same size: compares their keys, and leaves the values to come. */
+/* Compares the keys of two maps of equal size, and pushes a frame for their values. */
 static int order_open_maps(struct order_walk *w, const struct head *a, const struct head *b)
 {
     struct order_frame *f = order_push(w, ORDER_FRAME_MAP);
@@ -248,7 +248,7 @@ static int order_open_maps(struct order_walk *w, const struct head *a, const str
     return c;
 }
 
-/* Exports come after funs. A fun is what stands between its size and its first term, and then the terms. */
+/* Local funs sort before exports. They compare by their fixed header, then by the terms inside. */
 static int order_open_funs(struct order_walk *w, const struct head *a, const struct head *b)
 {
     const size_t fixed = 1 + 16 + 4 + 4;
@@ -264,7 +264,7 @@ static int order_open_funs(struct order_walk *w, const struct head *a, const str
     return c;
 }
 
-/* Records are compared as tuples of what they consist of; of two definitions of one name the shorter comes first. */
+/* Records compare like tuples of their children. With equal module and name, fewer fields sort first. */
 static int order_open_records(struct order_walk *w, const struct head *a, const struct head *b)
 {
     const uint8_t *x = a->next, *y = b->next;
@@ -282,7 +282,7 @@ static int order_open_records(struct order_walk *w, const struct head *a, const 
     return 0;
 }
 
-/* Compares what is at a and b: scalars wholly, containers as far as their heads decide it; the rest gets a frame. */
+/* Compares the heads at w->a and w->b. For containers with equal heads, pushes a frame for the elements. */
 static int order_compare_here(struct order_walk *w)
 {
     struct head a, b;
@@ -323,7 +323,7 @@ static int order_compare_here(struct order_walk *w)
     return order_compare_scalars(w->o, &a, &b);
 }
 
-/* One side of a list has a character, the other side an element at w->a or w->b: compares them. */
+/* Compares a STRING_EXT character with the element at *other, and skips that element if they are equal. */
 static int order_compare_char(struct order_walk *w, uint8_t c, const uint8_t **other, const uint8_t *end)
 {
     const uint8_t bytes[2] = {TAG_SMALL_INTEGER, c};
@@ -333,7 +333,7 @@ static int order_compare_char(struct order_walk *w, uint8_t c, const uint8_t **o
     return result;
 }
 
-/* What a list's tail counts as against something else: [] at the end, or the type that stands there. */
+/* Returns the rank of a list's remainder: [] at the end, a list, or the type of an improper tail. */
 static int order_tail_rank(enum list_step step, const uint8_t *at, const uint8_t *end)
 {
     struct head h;
@@ -344,7 +344,7 @@ static int order_tail_rank(enum list_step step, const uint8_t *at, const uint8_t
     return order_rank(head_read(at, end, &h) == MESH_OK ? h.type : MESH_TYPE_END);
 }
 
-/* The next step of two lists that are equal so far. */
+/* Compares the next elements of two lists that are equal so far. */
 static int order_compare_lists(struct order_walk *w, struct order_frame *f)
 {
     uint8_t x = 0, y = 0;
@@ -370,7 +370,7 @@ static int order_compare_lists(struct order_walk *w, struct order_frame *f)
     return sa == LIST_END ? 0 : order_compare_here(w);
 }
 
-/* Moves to the next value of two maps with the same keys. */
+/* Compares the next values of two maps with equal keys. */
 static int order_compare_values(struct order_walk *w, struct order_frame *f)
 {
     struct entries *maps = f->maps;
@@ -406,7 +406,7 @@ static int order_step(struct order_walk *w)
 
 int order_compare(struct order *o, const uint8_t *a, const uint8_t *a_end, const uint8_t *b, const uint8_t *b_end)
 {
-    struct order_walk w; /* not initialised as a whole: most terms need no frame */
+    struct order_walk w; /* `local` stays uninitialized: most terms need no frame */
     w.o = o;
     w.base_a = w.a = a;
     w.base_b = w.b = b;
@@ -441,4 +441,15 @@ bool mesh_term_equal(mesh_term a, mesh_term b)
         return false;
     struct order o = {UINT64_MAX, MESH_OK};
     return order_compare(&o, a.data, a.data + a.len, b.data, b.data + b.len) == 0 && o.error == MESH_OK;
+}
+
+bool mesh_pid_equal(const mesh_pid *a, const mesh_pid *b)
+{
+    return a->number == b->number && a->creation == b->creation && strcmp(a->node, b->node) == 0;
+}
+
+bool mesh_ref_equal(const mesh_ref *a, const mesh_ref *b)
+{
+    return a->count == b->count && a->count <= 5 && a->creation == b->creation &&
+           memcmp(a->words, b->words, a->count * sizeof *a->words) == 0 && strcmp(a->node, b->node) == 0;
 }

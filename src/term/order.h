@@ -1,16 +1,16 @@
-/* The order of terms, and maps in that order. For checked terms. */
+/* Term comparison, sorting of map entries and list iteration. All input must be validated. */
 #ifndef TERM_ORDER_H
 #define TERM_ORDER_H
 
 #include "term/head.h"
 
-/* What comparing may cost (units of a scalar or 16 bytes), and what went wrong. */
+/* Work limit and error state of a comparison. One unit of budget is a scalar or 16 bytes. */
 struct order {
     uint64_t budget;
-    int error; /* MESH_ETOOBIG when the budget ran out, MESH_ENOMEM; the results are then worthless */
+    int error; /* MESH_ETOOBIG (budget exhausted) or MESH_ENOMEM; results are then meaningless */
 };
 
-/* Takes cost from the budget; false, with an error, when it is used up. */
+/* Subtracts cost from the budget. Returns false, and sets the error, if the budget is exhausted. */
 static inline bool order_spend(struct order *o, uint64_t cost)
 {
     if (o->budget < cost) {
@@ -22,32 +22,31 @@ static inline bool order_spend(struct order *o, uint64_t cost)
     return true;
 }
 
-/* Compares the terms at a and b. */
 int order_compare(struct order *o, const uint8_t *a, const uint8_t *a_end, const uint8_t *b, const uint8_t *b_end);
 
-/* A map's entries sorted by key: offsets into the term they were found in. */
+/* A map entry, as offsets into the enclosing term. */
 struct entry {
     uint32_t key;
     uint32_t value;
 };
 
-/* Sorts n entries of a map in the term at data, and returns whether no two keys are equal. */
+/* Sorts n entries by key, with offsets from data. Returns false if a key is duplicated. */
 bool order_unique(struct order *o, const uint8_t *data, const uint8_t *end, struct entry *list, uint32_t n);
 
 struct entries {
-    struct entry *list; /* local, or from the heap */
+    struct entry *list; /* `local`, or heap-allocated */
     uint32_t count;
-    const uint8_t *end; /* behind the map */
+    const uint8_t *end; /* end of the map */
     struct entry local[8];
 };
 
-/* Fills e (by-reference use only: it may point into itself) for the map whose first key is at first; offsets count
- * from base. An error of head_skip or o->error. On failure there is nothing to free. */
+/* Fills e with the sorted entries of the map whose first key is at `first`, with offsets from base. e may point into
+ * itself, so do not copy it. Returns o->error; after a failure there is nothing to free. */
 int order_entries(struct order *o, const uint8_t *base, const uint8_t *first, const uint8_t *end, uint32_t pairs,
                   struct entries *e);
 void order_entries_free(struct entries *e);
 
-/* Lists, however they were sent: as one list, as a string, or as pieces whose tail is a list again. */
+/* Iterator over a list in any encoding: LIST_EXT, STRING_EXT, or segments whose tail is another list. */
 struct list_at {
     const uint8_t *at; /* next element, or the tail */
     const uint8_t *end;
@@ -59,8 +58,8 @@ enum list_step { LIST_ELEMENT, LIST_CHAR, LIST_TAIL, LIST_END };
 
 void list_start(struct list_at *l, const struct head *h, const uint8_t *end);
 
-/* What comes next: an element at l->at, a character (moved over, in *c), an improper tail at l->at, or the end (moved
- * over). The caller moves l->at over elements and tails. Bytes that are no term read as LIST_END. */
+/* Advances the iterator. For an element or an improper tail, l->at points to it and the caller must skip it. A
+ * character (stored in *c) and the final [] are consumed. Malformed bytes yield LIST_END. */
 enum list_step list_next(struct list_at *l, uint8_t *c);
 
 #endif

@@ -1,7 +1,7 @@
-/* The grammar of the text form, without recursion: a stack of frames for the open brackets.
+/* Parser of terms and patterns in Elixir syntax, with an explicit stack of open brackets instead of recursion.
  *
- * A container's header is written when its bracket opens, and completed when it closes, since only then its count is
- * known. Tuples of more than 255 elements need a longer header; the elements are moved when the 256th comes. */
+ * A container's header is written at its opening bracket, and its count is patched in at the closing one. A tuple's
+ * 256th element needs the longer header, so the earlier elements are then moved. */
 #include "term/parse.h"
 
 #include <stdlib.h>
@@ -16,32 +16,32 @@ enum parse_frame_kind {
     PARSE_FRAME_TUPLE,
     PARSE_FRAME_LIST,
     PARSE_FRAME_MAP,
-    PARSE_FRAME_SET /* the map in a MapSet */
+    PARSE_FRAME_SET /* the map inside a MapSet */
 };
 
 enum parse_expected {
-    EXPECT_FIRST, /* an element (or key), or the closing bracket */
-    EXPECT_NEXT,  /* an element (or key) */
-    EXPECT_VALUE, /* what belongs to a key */
-    EXPECT_TAIL,  /* what follows | */
-    EXPECT_CLOSE, /* the bracket behind a tail */
+    EXPECT_FIRST, /* an element, a key or the closing bracket */
+    EXPECT_NEXT,  /* an element or a key */
+    EXPECT_VALUE, /* a key's value */
+    EXPECT_TAIL,  /* the tail after | */
+    EXPECT_CLOSE, /* the closing bracket after a tail */
 };
 
 struct parse_frame {
     uint8_t kind;
     uint8_t expected;
-    char bracket; /* that closes it */
+    char bracket; /* the closing bracket */
     bool in_key;
-    uint8_t key_maps; /* see check.c */
+    uint8_t key_maps; /* nesting depth of maps within a map key */
     uint32_t count;
     size_t header;
 };
 
 struct term_parser {
     struct scan s;
-    struct holes *holes; /* or NULL */
+    struct holes *holes; /* NULL unless parsing a pattern */
     mesh_buf *out;
-    bool due; /* a bracket has been opened, or a key read: something must follow */
+    bool due; /* the last token was an opening bracket or a key */
     uint32_t depth, max_depth;
     struct parse_frame frames[MESH_TERM_MAX_DEPTH];
 };
@@ -51,7 +51,7 @@ static struct parse_frame *parse_top(struct term_parser *p)
     return p->depth ? &p->frames[p->depth - 1] : NULL;
 }
 
-/* Whether what is read now is the key of a map, or inside one. */
+/* Whether the current position is in a map key. */
 static bool parse_in_key(struct term_parser *p)
 {
     struct parse_frame *f = parse_top(p);
@@ -82,7 +82,7 @@ static int parse_open(struct term_parser *p, enum parse_frame_kind kind)
     }
 }
 
-/* Makes room for the long header of a tuple that gets its 256th element. */
+/* Converts a tuple's header to the long form, for its 256th element. */
 static int parse_widen_tuple(struct term_parser *p, struct parse_frame *f)
 {
     const size_t more = 3;
@@ -99,7 +99,7 @@ static int parse_widen_tuple(struct term_parser *p, struct parse_frame *f)
     return MESH_OK;
 }
 
-/* Like head_skip, over code that may have holes. */
+/* Like head_skip, for compiled patterns. Sets *hole if the term contains one. */
 static const uint8_t *parse_skip_code(const uint8_t *at, const uint8_t *end, bool *hole)
 {
     for (uint64_t left = 1; left > 0; left--) {
@@ -117,7 +117,7 @@ static const uint8_t *parse_skip_code(const uint8_t *at, const uint8_t *end, boo
     return at;
 }
 
-/* Refuses a map in which a key is there twice; keys with holes are judged when they are filled. */
+/* Rejects a map with duplicate keys. Keys that contain holes are checked by mesh_build. */
 static int parse_check_keys(struct term_parser *p, const struct parse_frame *f)
 {
     const uint8_t *data = p->out->data;
@@ -182,7 +182,6 @@ static int parse_put_alias(struct term_parser *p, size_t len)
     return error;
 }
 
-/* Text in quotes, as an atom or a binary. */
 static int parse_put_quoted(struct term_parser *p, bool atom)
 {
     mesh_buf raw;
@@ -194,7 +193,7 @@ static int parse_put_quoted(struct term_parser *p, bool atom)
     return error;
 }
 
-/* An atom behind its colon. */
+/* Parses an atom after its colon. */
 static int parse_put_atom(struct term_parser *p)
 {
     const char *text = p->s.text + p->s.at;
@@ -209,14 +208,14 @@ static int parse_put_atom(struct term_parser *p)
     return error;
 }
 
-/* Whether a key of the short form ends here: a colon, and white space behind it. */
+/* Whether a colon and white space follow, which end a key in keyword syntax. */
 static bool parse_is_key_end(const struct scan *s, size_t ahead)
 {
     char behind = scan_peek(s, ahead + 1);
     return scan_peek(s, ahead) == ':' && (behind == ' ' || behind == '\n' || behind == '\t' || behind == '\r');
 }
 
-/* The length of the key of the short form that comes next, without its colon; 0 when none does. */
+/* Returns the length of the next `key: `, without the colon, or 0 if none follows. */
 static size_t parse_key_length(struct term_parser *p)
 {
     const char *text = p->s.text + p->s.at;
@@ -232,7 +231,7 @@ static size_t parse_key_length(struct term_parser *p)
     return n > 0 && parse_is_key_end(&p->s, n) ? n : 0;
 }
 
-/* Reads `key:`; in a list or a set, the pair's tuple begins with it. */
+/* Parses `key:`. In a list or a set, it also begins the pair's tuple. */
 static int parse_put_key(struct term_parser *p, struct parse_frame *f)
 {
     int error = f->kind != PARSE_FRAME_MAP ? mesh_put_tuple(p->out, 2) : MESH_OK;
@@ -275,7 +274,7 @@ static int parse_put_any(struct term_parser *p)
     return mesh_buf_append(p->out, &byte, 1);
 }
 
-/* A set, behind `MapSet.new([`: two maps, one in the other. */
+/* Continues after `MapSet.new([` by opening two nested maps: the struct and its elements. */
 static int parse_open_set(struct term_parser *p)
 {
     int error = parse_open(p, PARSE_FRAME_MAP);
@@ -283,7 +282,7 @@ static int parse_open_set(struct term_parser *p)
         return error;
     parse_top(p)->bracket = ')';
     parse_top(p)->count = 3;
-    parse_top(p)->expected = EXPECT_TAIL; /* what comes is its last value */
+    parse_top(p)->expected = EXPECT_TAIL; /* the inner map is the last value */
     error = mesh_put_atom(p->out, mesh_str("__struct__"));
     error = error ? error : mesh_put_atom(p->out, mesh_str("Elixir.MapSet"));
     error = error ? error : mesh_put_atom(p->out, mesh_str("version"));
@@ -292,7 +291,7 @@ static int parse_open_set(struct term_parser *p)
     return error ? error : parse_open(p, PARSE_FRAME_SET);
 }
 
-/* nil, true, false, an alias, a set, or `_`. */
+/* Parses nil, true, false, an alias, a MapSet or `_`. */
 static int parse_put_word(struct term_parser *p)
 {
     if (scan_word(&p->s, "MapSet.new(["))
@@ -311,7 +310,7 @@ static int parse_put_word(struct term_parser *p)
     return mesh_put_atom(p->out, (mesh_bytes){text, n});
 }
 
-/* A map or a struct, behind its percent sign. */
+/* Opens the map or struct at a percent sign. */
 static int parse_open_map(struct term_parser *p)
 {
     size_t start = p->s.at++;
@@ -332,7 +331,7 @@ static int parse_open_map(struct term_parser *p)
     return error;
 }
 
-/* A range, a date or a time. */
+/* Parses a range, date or time. */
 static int parse_put_literal(struct term_parser *p)
 {
     if (p->depth + LITERAL_DEPTH > p->max_depth ||
@@ -341,7 +340,7 @@ static int parse_put_literal(struct term_parser *p)
     return scan_peek(&p->s, 0) == '~' ? literal_scan_sigil(&p->s, p->out) : literal_scan_range(&p->s, p->out);
 }
 
-/* What a value starts with says what it is. Containers are opened, and not yet complete afterwards. */
+/* Parses a scalar or opens a container, depending on the first character. */
 static int parse_put_value(struct term_parser *p)
 {
     char c = scan_peek(&p->s, 0);
@@ -377,7 +376,7 @@ static int parse_put_value(struct term_parser *p)
     }
 }
 
-/* What comes next: an element, a key, a value or a tail, as the brackets on top expect. */
+/* Parses the element, key, value or tail that the innermost container expects. */
 static int parse_put_element(struct term_parser *p)
 {
     struct parse_frame *f = parse_top(p);
@@ -390,8 +389,7 @@ static int parse_put_element(struct term_parser *p)
     return error ? error : parse_put_value(p);
 }
 
-/* Moves over what stands between two values: commas, arrows, bars, and closing brackets. *done: the text's value is
- * complete. */
+/* Consumes the commas, arrows, bars and closing brackets after a value. Sets *done when the outermost term ends. */
 static int parse_between(struct term_parser *p, bool *done)
 {
     for (;;) {
@@ -402,7 +400,7 @@ static int parse_between(struct term_parser *p, bool *done)
             return MESH_OK;
         }
         if (f->kind == PARSE_FRAME_SET &&
-            mesh_put_empty(p->out) != MESH_OK) /* what has been read is a key, this its value */
+            mesh_put_empty(p->out) != MESH_OK) /* a set element is a key with the value [] */
             return MESH_ENOMEM;
         bool key = f->kind == PARSE_FRAME_MAP && f->expected <= EXPECT_NEXT;
         if (key) {
@@ -430,7 +428,7 @@ static int parse_between(struct term_parser *p, bool *done)
     }
 }
 
-/* The closing bracket of an empty container. A struct may have no other keys. */
+/* Whether the closing bracket follows the opening one directly, as in [] or %Name{}. */
 static bool parse_is_closed_at_once(struct term_parser *p)
 {
     struct parse_frame *f = parse_top(p);

@@ -1,10 +1,10 @@
-/* The text form of terms, read: what mesh_parse and the compiler of patterns share. */
+/* Parser of terms in Elixir syntax, shared by mesh_parse and the pattern compiler. */
 #ifndef TERM_PARSE_H
 #define TERM_PARSE_H
 
 #include <mesh/term.h>
 
-/* The byte that stands in the code of a pattern for a hole. None is a tag of ETF. */
+/* A hole is a placeholder such as ~i. In a compiled pattern it is one of these bytes; none of them is an ETF tag. */
 enum hole {
     HOLE_INT = 1,
     HOLE_UINT,
@@ -22,18 +22,18 @@ enum hole {
 
 #define PARSE_MAX_HOLES 16
 
-/* The holes of a pattern, in order; those of `_` are not among them. Columns count from 1. */
+/* The holes of a pattern in order, excluding `_`. Columns start at 1. */
 struct holes {
     uint32_t count;
-    bool any;            /* there is a `_` */
-    uint32_t in_key;     /* column of the first hole in the key of a map; 0 if there is none */
-    uint32_t any_column; /* of the first `_` */
+    bool any;            /* the pattern contains `_` */
+    uint32_t in_key;     /* column of the first hole in a map key, or 0 */
+    uint32_t any_column; /* column of the first `_` */
     uint32_t at[PARSE_MAX_HOLES];
     uint32_t column[PARSE_MAX_HOLES];
 };
 
-/* Appends the term that text describes. holes is NULL for plain terms; otherwise it is filled, and containers may
- * nest max_depth deep (at most MESH_TERM_MAX_DEPTH). Errors and *column as mesh_parse (column is not NULL). */
+/* Parses text and appends the term, nested at most max_depth deep (up to MESH_TERM_MAX_DEPTH). holes is filled for a
+ * pattern, and NULL for a plain term. Errors and *column are as in mesh_parse, but column is required. */
 int parse_text(const char *text, size_t len, uint32_t max_depth, struct holes *holes, mesh_buf *out, size_t *column);
 
 #endif

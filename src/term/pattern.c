@@ -1,8 +1,7 @@
-/* Compiling patterns, once for each place in the program that uses one.
+/* Pattern compiler for mesh_build and mesh_match, with a cache at each call site.
  *
- * The storage of a place goes from EMPTY to FILLING to READY (or TOO_LONG) and never back, except from FILLING to
- * EMPTY when the text is malformed: then each call says so again. A thread that comes while another is filling
- * compiles for itself and goes on: nobody waits. */
+ * A site goes from EMPTY through FILLING to READY or TOO_LONG. A malformed pattern returns it to EMPTY, so every call
+ * reports the error. A thread that finds the site FILLING compiles a private copy instead of waiting. */
 #include "term/pattern.h"
 
 #include <stdatomic.h>
@@ -14,10 +13,10 @@ int pattern_refuse(size_t *column, uint32_t at)
     return MESH_EINVAL;
 }
 
-/* ---- Mistakes ---- */
+/* ---- Error reports ---- */
 
 static _Atomic(pattern_mistake_fn) pattern_listener;
-static _Atomic uintptr_t pattern_told[PATTERN_MISTAKES_MAX]; /* places with their literals, as they came */
+static _Atomic uintptr_t pattern_told[PATTERN_MISTAKES_MAX]; /* call sites already reported */
 
 void pattern_on_mistake(pattern_mistake_fn fn)
 {
@@ -26,9 +25,9 @@ void pattern_on_mistake(pattern_mistake_fn fn)
 
 void pattern_note_mistake(const struct mesh_pattern *site, const char *literal, size_t column)
 {
-    /* Compilers make one of equal literals, and inlining gives a place several. */
+    /* Compilers merge equal literals, and inlining can give one site several, so the key combines both. */
     const uintptr_t place = (uintptr_t)site + (uintptr_t)literal;
-    /* Acquire: pairs with the release in pattern_on_mistake. */
+    /* Acquire: pairs with the release in pattern_set_error_callback. */
     const pattern_mistake_fn tell = atomic_load_explicit(&pattern_listener, memory_order_acquire);
     for (uint32_t i = 0; tell != NULL && i < PATTERN_MISTAKES_MAX; i++) {
         uintptr_t none = 0;
@@ -51,7 +50,7 @@ int pattern_refuse_argument(const struct mesh_pattern *p, size_t *column, uint32
 
 /* ---- Compiling ---- */
 
-/* Compiles text into code, and what describes it into *p. */
+/* Compiles text into code, and describes its holes in *p. */
 static int pattern_compile(struct mesh_pattern *p, mesh_buf *code, const char *text, size_t *column)
 {
     struct holes holes = {.count = 0};
@@ -74,11 +73,11 @@ static int pattern_compile(struct mesh_pattern *p, mesh_buf *code, const char *t
     return MESH_OK;
 }
 
-/* Whether this thread is the one to fill site. */
+/* Returns true if this thread won the right to fill site. */
 static bool pattern_claim(struct mesh_pattern *site)
 {
     uint32_t empty = PATTERN_EMPTY;
-    /* Relaxed is enough: the thread that wins reads nothing that another wrote. */
+    /* Relaxed: the winner reads nothing that another thread wrote. */
     return site && __atomic_compare_exchange_n(&site->state, &empty, PATTERN_FILLING, false, __ATOMIC_RELAXED,
                                                __ATOMIC_RELAXED);
 }

@@ -1,4 +1,4 @@
-/* Scalars as Elixir's inspect prints them. */
+/* Formatting of scalar terms, identical to Elixir's inspect. */
 #include "term/print.h"
 
 #include <stdio.h>
@@ -19,7 +19,7 @@ void print_text(struct print *p, const char *text)
     print_bytes(p, text, strlen(text));
 }
 
-/* The letter that stands behind a backslash for c, or 0. */
+/* Returns the escape letter of a control character, or 0. */
 static char print_escape_letter(uint32_t c)
 {
     static const char letters[] = "abtnvfr"; /* 7 to 13 */
@@ -28,7 +28,7 @@ static char print_escape_letter(uint32_t c)
     return c == 27 ? 'e' : c == 127 ? 'd' : 0;
 }
 
-/* String.printable? of one character. */
+/* Elixir's String.printable? for one character. */
 static bool print_is_printable(uint32_t c)
 {
     if (c < 0xA0)
@@ -41,7 +41,7 @@ bool print_is_plain(uint32_t c)
     return print_is_printable(c) && print_escape_letter(c) == 0 && c != 0xFEFF;
 }
 
-/* Whether the text is printable as far as it is of interest, `most` bytes. */
+/* Whether the first `max` bytes of the text are printable. */
 static bool print_is_printable_text(const uint8_t *text, size_t len, size_t most)
 {
     for (size_t i = 0; i < len && i < most;) {
@@ -54,7 +54,6 @@ static bool print_is_printable_text(const uint8_t *text, size_t len, size_t most
     return true;
 }
 
-/* One character that cannot stand for itself. */
 static void print_escaped(struct print *p, uint32_t c)
 {
     char text[16];
@@ -104,7 +103,7 @@ void print_atom(struct print *p, mesh_bytes name)
 {
     switch (name_kind_of(name)) {
     case NAME_ALIAS:
-        /* Without "Elixir.", unless what is left would then read as another name. */
+        /* Omit "Elixir.", unless the remainder would parse as a different atom. */
         if (print_is_word(name, "Elixir") || print_is_word(name, "Elixir.Elixir") ||
             (name.len > 14 && memcmp(name.data, "Elixir.Elixir.", 14) == 0))
             print_bytes(p, name.data, name.len);
@@ -212,7 +211,7 @@ static void print_ref(struct print *p, const struct head *h)
     print_node_and(p, "#Reference<", ref.node, numbers);
 }
 
-/* The next scalar of a fun that has been checked. */
+/* Prints the next scalar inside a validated fun, and returns its end. */
 static const uint8_t *print_next(struct print *p, const uint8_t *at, const uint8_t *end)
 {
     struct head h;

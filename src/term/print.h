@@ -1,18 +1,17 @@
-/* Scalars as text; inspect.c prints the containers around them. */
+/* Formatting of scalar terms in Elixir syntax. inspect.c prints the containers. */
 #ifndef TERM_PRINT_H
 #define TERM_PRINT_H
 
 #include "term/head.h"
 
-/* Where text goes. The first error stays, and nothing is written after it. What is behind stop_at bytes is not of
- * interest: it may be left out, and need not be looked at. */
+/* Output of a printer. The first error is sticky, and stops all output. Text beyond stop_at bytes may be omitted. */
 struct print {
     mesh_buf *out;
     int error;
     size_t stop_at;
 };
 
-/* How many bytes are still of interest. */
+/* Returns the bytes left before stop_at. */
 static inline size_t print_room(const struct print *p)
 {
     return p->out->len < p->stop_at ? p->stop_at - p->out->len : 0;
@@ -21,17 +20,17 @@ static inline size_t print_room(const struct print *p)
 void print_bytes(struct print *p, const void *data, size_t len);
 void print_text(struct print *p, const char *text);
 
-/* Whether a character stands for itself in quoted text, quotes, backslashes and #{ apart. */
+/* Whether a character needs no escape in quoted text. The caller handles quotes, backslashes and #{. */
 bool print_is_plain(uint32_t c);
 
-/* Text between quotes, escaped as Elixir does. */
+/* Prints quoted text with Elixir's escapes. */
 void print_quoted(struct print *p, mesh_bytes text, char quote);
 
-/* An atom as a term (":ok", "Foo", "nil"), or as a key of the short form ("ok: "). */
+/* Print an atom as a term (":ok", "Foo", "nil"), or as a key in keyword syntax ("ok: "). */
 void print_atom(struct print *p, mesh_bytes name);
 void print_key(struct print *p, mesh_bytes name);
 
-/* Anything but tuples, maps and lists. */
+/* Prints any term but a tuple, map, record or non-empty list. */
 void print_scalar(struct print *p, const struct head *h);
 
 #endif

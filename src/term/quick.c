@@ -1,8 +1,5 @@
-/* The quick look: see quick.h.
- *
- * Walks the bytes once with one counter of elements still to come, so it needs no stack: containers only add their
- * elements. A map is accepted if its keys are ASCII atoms that differ, in flat maps of at most KEYS_MAX pairs: their
- * values must be scalars, so that the keys are found on the same walk. */
+/* Fast validation of small, simple terms, in a single pass. One counter of outstanding elements replaces a stack. Only
+ * flat maps are accepted: at most KEYS_MAX pairs of distinct ASCII atoms and scalar values. */
 #include "term/quick.h"
 
 #include <string.h>
@@ -13,8 +10,7 @@
 
 enum { KEYS_MAX = 8 };
 
-/* An atom whose bytes are ASCII: then it is UTF-8 and no longer in characters than in bytes. Its length with the
- * header, or 0. */
+/* Returns the encoded size of an ASCII atom, which needs no UTF-8 or length check, or 0 for anything else. */
 static ON_PATH size_t quick_ascii_atom(const uint8_t *p, size_t left)
 {
     if (left < 2 || p[0] != TAG_SMALL_ATOM_UTF8 || left - 2 < p[1])
@@ -27,7 +23,7 @@ static ON_PATH size_t quick_ascii_atom(const uint8_t *p, size_t left)
     return (any & UINT64_C(0x8080808080808080)) == 0 ? 2u + p[1] : 0;
 }
 
-/* The length of a scalar, or 0. */
+/* Returns the encoded size of a valid common scalar, or 0. */
 static ON_PATH size_t quick_scalar(const uint8_t *p, size_t left)
 {
     switch (p[0]) {
@@ -35,9 +31,9 @@ static ON_PATH size_t quick_scalar(const uint8_t *p, size_t left)
         return left >= 2 ? 2 : 0;
     case TAG_INTEGER:
         return left >= 5 ? 5 : 0;
-    case TAG_SMALL_BIG: /* times and hashes */
+    case TAG_SMALL_BIG: /* timestamps and hashes */
         return left >= 3 && left - 3 >= p[1] && p[2] <= 1 ? 3 + (size_t)p[1] : 0;
-    case TAG_NEW_FLOAT: /* not NaN, not infinite */
+    case TAG_NEW_FLOAT: /* must be finite */
         return left >= 9 && ((p[1] & 0x7f) != 0x7f || (p[2] & 0xf0) != 0xf0) ? 9 : 0;
     case TAG_NIL:
         return 1;
@@ -48,7 +44,7 @@ static ON_PATH size_t quick_scalar(const uint8_t *p, size_t left)
     }
 }
 
-/* The length of a flat map behind its header, or 0. */
+/* Returns the encoded size of a flat map's pairs, or 0. */
 static size_t quick_flat_pairs(const uint8_t *p, size_t left, uint32_t pairs)
 {
     const uint8_t *key[KEYS_MAX];
@@ -59,8 +55,7 @@ static size_t quick_flat_pairs(const uint8_t *p, size_t left, uint32_t pairs)
             return 0;
         key[i] = p + at;
         for (uint32_t k = 0; k < i; k++)
-            if (key[k][1] == key[i][1] &&
-                memcmp(key[k], key[i], len) == 0) /* both hold their length: no prefix is taken for the whole */
+            if (key[k][1] == key[i][1] && memcmp(key[k], key[i], len) == 0)
                 return 0;
         at += len;
         len = at < left ? quick_scalar(p + at, left - at) : 0;
@@ -71,7 +66,7 @@ static size_t quick_flat_pairs(const uint8_t *p, size_t left, uint32_t pairs)
     return at;
 }
 
-/* The length of a flat map, with its header; or 0. */
+/* Returns the encoded size of a flat map, or 0. */
 static size_t quick_flat_map(const uint8_t *p, size_t left)
 {
     if (p[0] != TAG_MAP || left < 5 || wire_u32(p + 1) > KEYS_MAX)

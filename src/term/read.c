@@ -1,9 +1,9 @@
-/* The reader: a place in a term that moves forward. The elements of an old-style string (STRING_EXT) have no tags;
- * while the reader is inside one, `chars` counts the bytes left, plus 1 for the [] that a list would end with. */
+/* mesh_reader: a forward cursor over an encoded term. The elements of a STRING_EXT have no tags, so inside one, `chars`
+ * counts the remaining bytes, plus 1 for the [] that ends a list. */
 #include "term/head.h"
 #include "term/wire.h"
 
-/* What comes next, unless the reader is inside a string. */
+/* Decodes the next head without advancing. MESH_ENOMATCH: another type, the end, or inside a STRING_EXT. */
 static int term_read_peek(const mesh_reader *r, enum mesh_type type, struct head *h)
 {
     if (r->chars > 0 || r->at == r->end)
@@ -22,7 +22,7 @@ enum mesh_type mesh_read_type(const mesh_reader *r)
     return head_read(r->at, r->end, &h) == MESH_OK ? h.type : MESH_TYPE_END;
 }
 
-/* The next character of a string, as one that could not be read otherwise. */
+/* Consumes the next character if the reader is inside a STRING_EXT. */
 static bool term_read_char(mesh_reader *r, uint8_t *out)
 {
     if (r->chars < 2)
@@ -204,7 +204,6 @@ int mesh_read_ref(mesh_reader *r, mesh_ref *out)
     return error;
 }
 
-/* The header of a container, whose elements come next. */
 static int term_read_header(mesh_reader *r, enum mesh_type type, uint32_t *count)
 {
     struct head h;

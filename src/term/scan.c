@@ -1,4 +1,4 @@
-/* Words of the text form. */
+/* Tokenizer for numbers, quoted text and bit strings in Elixir syntax. */
 #include "term/scan.h"
 
 #include "base/utf8.h"
@@ -32,7 +32,7 @@ static int scan_hex_value(char c)
     return lower >= 'a' && lower <= 'f' ? lower - 'a' + 10 : -1;
 }
 
-/* Appends the digits that come next to raw, without the underscores between them. MESH_EINVAL if there are none. */
+/* Appends the next digits to raw, omitting underscores. MESH_EINVAL if there are none. */
 static int scan_digits_into(struct scan *s, unsigned base, mesh_buf *raw)
 {
     size_t start = raw->len;
@@ -48,7 +48,7 @@ static int scan_digits_into(struct scan *s, unsigned base, mesh_buf *raw)
     }
 }
 
-/* The point, the digits behind it and the exponent of a float; its first digits are in raw. */
+/* Appends a float's point, fraction and exponent to the integer digits in raw. */
 static int scan_fraction(struct scan *s, mesh_buf *raw)
 {
     s->at++;
@@ -101,7 +101,7 @@ int scan_number(struct scan *s, mesh_buf *out)
     return error;
 }
 
-/* The number behind \x or \u: {1 to 6 digits}, or exactly `width` digits (0: 1 or 2). */
+/* Parses the number after \x or \u: {1 to 6 digits}, or exactly `width` digits (0: 1 or 2). */
 static bool scan_escape_number(struct scan *s, unsigned width, uint32_t *value)
 {
     bool braces = scan_word(s, "{");
@@ -115,7 +115,7 @@ static bool scan_escape_number(struct scan *s, unsigned width, uint32_t *value)
     return width ? n == width : n > 0;
 }
 
-/* What stands behind a backslash. */
+/* Parses an escape sequence after its backslash. */
 static int scan_escape(struct scan *s, bool characters, mesh_buf *raw)
 {
     static const char letters[] = "abtnvfr";
@@ -147,7 +147,6 @@ static int scan_escape(struct scan *s, bool characters, mesh_buf *raw)
     return n ? mesh_buf_append(raw, bytes, n) : MESH_EINVAL;
 }
 
-/* The next character, or what an escape stands for. */
 static int scan_character_into(struct scan *s, bool characters, mesh_buf *raw)
 {
     const char *text = s->text + s->at;
@@ -213,7 +212,6 @@ int scan_character(struct scan *s, mesh_buf *out)
     return error;
 }
 
-/* A small decimal number up to `most`. */
 static int scan_small_number(struct scan *s, unsigned most, unsigned *out)
 {
     unsigned value = 0;
@@ -226,7 +224,7 @@ static int scan_small_number(struct scan *s, unsigned most, unsigned *out)
     return MESH_OK;
 }
 
-/* One element between << and >>; *last_bits is 8 unless it was the odd last one. */
+/* Parses one element between << and >>. A partial byte, which must be the last, sets *last_bits. */
 static int scan_bits_element(struct scan *s, mesh_buf *raw, unsigned *last_bits)
 {
     unsigned value = 0;

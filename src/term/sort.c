@@ -1,10 +1,10 @@
-/* Maps in order, and lists as one sequence: what comparing, printing and matching share. */
+/* Sorting of map entries and iteration over lists, shared by comparison, printing and matching. The sort is a bottom-up
+ * merge sort, so crafted keys cannot make it worse than O(n log n). */
 #include <stdlib.h>
 
 #include "term/order.h"
 #include "term/wire.h"
 
-/* Sorting by merging runs of 1, 2, 4 … entries: never worse than n log n, whatever the keys. */
 struct term_sort {
     struct order *o;
     const uint8_t *base;
@@ -31,8 +31,7 @@ static bool term_sort_small_integer(const uint8_t *p, int64_t *value)
     return true;
 }
 
-/* The order of two keys of the most frequent forms, found without the walk of order_compare; false for others. The
- * bytes are those of checked terms. */
+/* Fast path of order_compare for validated integer, atom and binary keys. Returns false for other keys. */
 static bool term_sort_compare_frequent(struct order *o, const uint8_t *x, const uint8_t *y, int *c)
 {
     size_t x_len, y_len, head;
@@ -69,7 +68,7 @@ static int term_sort_compare_entries(const struct term_sort *s, struct entry a, 
     return term_sort_compare_frequent(s->o, x, y, &c) ? c : order_compare(s->o, x, s->end, y, s->end);
 }
 
-/* Merges two sorted runs of `from`, [first, middle) and [middle, last), into `to`. False if a key is in both. */
+/* Merges the sorted runs [first, middle) and [middle, last) of `from` into `to`. Returns false on a duplicate key. */
 static bool term_sort_merge(const struct term_sort *s, const struct entry *from, struct entry *to, size_t first,
                             size_t middle, size_t last)
 {
@@ -83,7 +82,7 @@ static bool term_sort_merge(const struct term_sort *s, const struct entry *from,
     return true;
 }
 
-/* Sorts list with the help of spare, of the same size. False when a key is there twice. */
+/* Sorts list, using spare (n entries) as scratch space. Returns false on a duplicate key. */
 static bool term_sort_merge_all(const struct term_sort *s, struct entry *list, struct entry *spare, size_t n)
 {
     struct entry *from = list;
@@ -104,7 +103,7 @@ static bool term_sort_merge_all(const struct term_sort *s, struct entry *list, s
     return true;
 }
 
-/* Maps from a BEAM mostly are in order already, or short. */
+/* Most maps from a BEAM are short or already sorted. */
 bool order_unique(struct order *o, const uint8_t *data, const uint8_t *end, struct entry *list, uint32_t n)
 {
     const struct term_sort s = {o, data, end};

@@ -1,12 +1,10 @@
-/* Matching by structure: maps by their keys, lists with a rest, `_`, and the old forms of ETF.
- *
- * Pattern and term are walked together. The walk recurses over the pattern, which nests at most PATTERN_MAX_DEPTH deep,
- * never over the term. */
+/* Structural pattern matching, the slow path of mesh_match: maps by key, list tails, `_` and legacy encodings. It
+ * recurses over the pattern, which nests at most PATTERN_MAX_DEPTH deep, and never over the term. */
 #include "term/match.h"
 #include "term/order.h"
 #include "term/wire.h"
 
-/* A character of an old-style string, as a term that stays. */
+/* Returns a static integer term for a character of a STRING_EXT. */
 static const uint8_t *structure_character_term(uint8_t c)
 {
 #define STRUCTURE_ONE(n) TAG_SMALL_INTEGER, (n)
@@ -23,7 +21,6 @@ static const uint8_t *structure_character_term(uint8_t c)
     return terms + (size_t)2 * c;
 }
 
-/* Moves l over all that is left of its list. */
 static bool structure_skip_list(struct list_at *l)
 {
     uint8_t c;
@@ -43,7 +40,7 @@ static bool structure_skip_list(struct list_at *l)
     }
 }
 
-/* The pattern's tail, at *p, against what is left of a list that still has elements. */
+/* Matches the pattern's tail, at *p, against the non-empty rest of a list. */
 static bool structure_match_rest(struct match *m, const uint8_t **p, struct list_at *l)
 {
     uint8_t hole = *(*p)++;
@@ -61,7 +58,7 @@ static bool structure_match_rest(struct match *m, const uint8_t **p, struct list
     return true;
 }
 
-/* One element of the pattern, at *p, against the next one of the list. */
+/* Matches the pattern's element at *p against the list's next element. */
 static bool structure_match_element(struct match *m, const uint8_t **p, struct list_at *l)
 {
     uint8_t c = 0;
@@ -99,7 +96,7 @@ static bool structure_match_list(struct match *m, struct head *pattern, const ui
             matches = match_structure(m, p, &after.at, end);
             break;
         default:
-            after.left++; /* the element that was only looked at */
+            after.left++; /* undo list_next */
             after.at -= after.string;
             if (**p == TAG_LIST && head_read(*p, m->code_end, pattern) == MESH_OK) {
                 *p = pattern->next;
@@ -122,7 +119,7 @@ static bool structure_is_same(struct match *m, const uint8_t *a, const uint8_t *
     return c == 0 && !o.error;
 }
 
-/* Whether the term at a, len bytes, is the one at b. Most are atoms in the same form, and differ at once. */
+/* Whether the terms at a (len bytes) and b are equal. For two small atoms, the common case, memcmp decides. */
 static bool structure_is_term(struct match *m, const uint8_t *a, size_t len, const uint8_t *b, const uint8_t *end)
 {
     if ((size_t)(end - b) >= len && memcmp(a, b, len) == 0)
@@ -130,7 +127,7 @@ static bool structure_is_term(struct match *m, const uint8_t *a, size_t len, con
     return (a[0] != TAG_SMALL_ATOM_UTF8 || b[0] != TAG_SMALL_ATOM_UTF8) && structure_is_same(m, a, a + len, b, end);
 }
 
-/* A map being searched, starting behind the entry that was found last. */
+/* Cursor of a key search in a map. Each search resumes after the previous hit, and wraps around. */
 struct structure_search {
     const uint8_t *first;
     const uint8_t *at;

@@ -1,16 +1,14 @@
-/* The tags of ETF, and big-endian numbers. The bytes of each form, after its tag (u8, u16 … are unsigned, big-endian):
+/* Tags of Erlang's external term format (ETF), and big-endian accessors. Each tag is followed by:
  *
- *   97 u8   98 i32   110 u8 n, u8 sign, n bytes low first   111 u32 n, …   70 IEEE double   99 31 characters
- *   119 u8 n, UTF-8   118 u16 n, UTF-8   115 u8 n, Latin-1   100 u16 n, Latin-1
- *   109 u32 n, bytes   77 u32 n, u8 bits used of the last byte, bytes   107 u16 n, bytes: a list of n integers
- *   104 u8 n, terms   105 u32 n, terms   106 []   108 u32 n, n terms, tail   116 u32 n, n times key and value
- *   88 atom, u32 id, u32 serial, u32 creation   103 the same with u8 creation
- *   90 u16 n, atom, u32 creation, n u32   114 u16 n, atom, u8 creation, n u32   101 atom, u32, u8 creation
- *   120 atom, u64, u32 creation   89 atom, u32, u32 creation   102 atom, u32, u8 creation
- *   113 module, function, arity   112 u32 size with itself, u8 arity, 16 bytes, u32, u32 n, module, int, int, pid, n
- * terms
- *   67 u32 n, u8 exported, module, name, n atoms, n terms: a native record, of OTP 29
- */
+ *    97 u8   98 i32   110 u8 n, u8 sign, n bytes little-endian   111 u32 n, …   70 IEEE double   99 31 characters
+ *    119 u8 n, UTF-8   118 u16 n, UTF-8   115 u8 n, Latin-1   100 u16 n, Latin-1
+ *    109 u32 n, bytes   77 u32 n, u8 bits used of the last byte, bytes   107 u16 n, bytes: a list of n integers
+ *    104 u8 n, terms   105 u32 n, terms   106 []   108 u32 n, n terms, tail   116 u32 n, n times key and value
+ *    88 atom, u32 id, u32 serial, u32 creation   103 the same with u8 creation
+ *    90 u16 n, atom, u32 creation, n u32   114 u16 n, atom, u8 creation, n u32   101 atom, u32, u8 creation
+ *    120 atom, u64, u32 creation   89 atom, u32, u32 creation   102 atom, u32, u8 creation
+ *    112 u32 size including itself, u8 arity, 16 bytes, u32, u32 n, module, int, int, pid, n terms
+ *    113 module, function, arity   67 u32 n, u8 exported, module, name, n atoms, n terms: a native record (OTP 29) */
 #ifndef TERM_WIRE_H
 #define TERM_WIRE_H
 
@@ -102,10 +100,10 @@ static inline void wire_put_double(uint8_t *p, double value)
     wire_put_u64(p, bits);
 }
 
-/* The most bytes wire_put_int and wire_put_uint write. They may write fewer, and then leave rubbish behind. */
+/* Space that wire_put_int and wire_put_uint need. They may overwrite all of it, even for a shorter result. */
 #define WIRE_INT_MAX 11
 
-/* Writes magnitude as an integer, in the shortest form; returns the place behind it. */
+/* Writes a SMALL_BIG_EXT with the fewest bytes, and returns its end. */
 static inline uint8_t *wire_put_magnitude(uint8_t *p, uint64_t magnitude, uint8_t negative)
 {
     unsigned n = magnitude == 0 ? 1 : 8 - (unsigned)__builtin_clzll(magnitude) / 8;

@@ -1,4 +1,4 @@
-/* The writer: one function per kind of term, each in the form a BEAM would send. */
+/* The mesh_put functions: each appends one type of term to a buffer, encoded as a BEAM would. */
 #include <math.h>
 
 #include "base/utf8.h"
@@ -6,7 +6,7 @@
 
 #include <mesh/term.h>
 
-/* A tag, a length of 1, 2 or 4 bytes, and so many bytes. */
+/* Appends a tag, a length of `width` bytes, and the data. */
 static int term_write_put_counted(mesh_buf *buf, uint8_t tag, unsigned width, const void *data, size_t len)
 {
     if (len > UINT32_MAX)
@@ -138,7 +138,7 @@ int mesh_put_bits(mesh_buf *buf, mesh_bytes bytes, unsigned last_bits)
     return MESH_OK;
 }
 
-/* Undoes what was appended since `len` when something behind it failed. */
+/* On an error, truncates buf back to len. */
 static int term_write_undo(mesh_buf *buf, size_t len, int error)
 {
     if (error)

@@ -1,5 +1,6 @@
-/* See collector.h. libcurl keeps the connection between two posts, checks certificates against those of the system, and
- * goes by the variables for proxies. It follows no redirection: the headers may hold a secret. */
+/* HTTP client that posts spans to an OpenTelemetry collector. libcurl reuses the connection, verifies certificates
+ * against the system's, and honors the proxy variables. Redirects are not followed, because headers may hold
+ * secrets. */
 #include "trace/collector.h"
 
 #include <stdatomic.h>
@@ -17,7 +18,7 @@ enum { COLLECTOR_HEADERS_MAX = 16 };
 struct collector {
     void *easy;
     struct curl_slist *headers;
-    _Atomic uint64_t end_ns; /* relaxed: it says nothing of other words */
+    _Atomic uint64_t end_ns; /* deadline of all posts; relaxed, as it orders no other data */
 };
 
 static int collector_refuse(mesh_reason *why, int error, const char *text)
@@ -26,7 +27,7 @@ static int collector_refuse(mesh_reason *why, int error, const char *text)
     return error;
 }
 
-/* ---- Called by libcurl ---- */
+/* ---- libcurl callbacks ---- */
 
 static size_t collector_skip_answer(const char *data, size_t size, size_t count, void *context)
 {
@@ -44,7 +45,7 @@ static int collector_is_over(void *context, int64_t to_get, int64_t got, int64_t
     return collector_has_ended(context);
 }
 
-/* ---- Setting up ---- */
+/* ---- Setup ---- */
 
 static bool collector_is_http(const char *text)
 {
@@ -69,7 +70,7 @@ static int collector_set_url(struct collector *c, const char *text, mesh_reason 
     return good ? MESH_OK : collector_refuse(why, MESH_EINVAL, "expected a URL such as http://127.0.0.1:4318");
 }
 
-/* A name, a colon and one line: libcurl would send anything. */
+/* Requires "Name: value" on one line, because libcurl does not validate headers. */
 static bool collector_is_header(const char *text)
 {
     const size_t name = strspn(text, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_");
@@ -88,7 +89,7 @@ static int collector_set_headers(struct collector *c, const char *const *headers
 {
     if (count > COLLECTOR_HEADERS_MAX)
         return collector_refuse(why, MESH_EINVAL, "expected at most 16 headers");
-    /* The second keeps libcurl from asking for leave before a large body. */
+    /* The empty Expect stops libcurl from waiting for "100 Continue" before a large body. */
     bool added = collector_add_header(c, "Content-Type: application/json") && collector_add_header(c, "Expect:");
     for (size_t i = 0; added && i < count; i++) {
         if (headers == NULL || headers[i] == NULL || !collector_is_header(headers[i]))
@@ -113,7 +114,7 @@ int collector_create(const mesh_trace_options *options, struct collector **colle
 {
     if (!libcurl_load())
         return collector_refuse(why, MESH_ESYSTEM,
-                                "traces need libcurl.so.4: install Debian's libcurl4, or what it is called elsewhere");
+                                "traces need libcurl.so.4: install Debian's libcurl4 or its equivalent");
     struct collector *c = must_calloc(1, sizeof *c);
     atomic_init(&c->end_ns, UINT64_MAX);
     c->easy = libcurl.easy_init();
@@ -149,7 +150,7 @@ bool collector_post(struct collector *collector, mesh_bytes body, mesh_reason *w
     if (code == 0)
         code = libcurl.easy_getinfo(collector->easy, CURLINFO_RESPONSE_CODE, &status);
     if (code == CURLE_ABORTED_BY_CALLBACK)
-        snprintf(why->text, sizeof why->text, "no answer before the node stopped");
+        snprintf(why->text, sizeof why->text, "no response before the node stopped");
     else if (code != 0)
         snprintf(why->text, sizeof why->text, "%s", libcurl.easy_strerror(code));
     else if (status / 100 != 2)

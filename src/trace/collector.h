@@ -1,5 +1,4 @@
-/* The connection to a collector of spans: one POST after the other. One thread at a time, unless something else is
- * said. */
+/* HTTP connection to an OpenTelemetry collector, for one POST at a time. Not thread-safe unless noted. */
 #ifndef TRACE_COLLECTOR_H
 #define TRACE_COLLECTOR_H
 
@@ -7,15 +6,15 @@
 
 struct collector;
 
-/* Checks and copies url, headers and timeout_ms of the options; connects to nothing yet. MESH_EINVAL and MESH_ESYSTEM,
- * with the reason; MESH_ENOMEM. */
+/* Validates and copies url, headers and timeout_ms, without connecting. MESH_EINVAL and MESH_ESYSTEM fill why;
+ * MESH_ENOMEM does not. */
 int collector_create(const mesh_trace_options *options, struct collector **collector, mesh_reason *why);
 void collector_destroy(struct collector *collector);
 
-/* Sends a body of JSON, and waits for the answer. False, with the reason: it has not been taken, or nobody knows. */
+/* Posts a JSON body and waits for the response. Returns false and fills why unless the status is 2xx. */
 bool collector_post(struct collector *collector, mesh_bytes body, mesh_reason *why);
 
-/* Posts fail from this time of clock_now_ns on; one that is under way notices within a second. Any thread. */
+/* Sets the clock_now_ns time at which posts fail. A post in flight notices within a second. Thread-safe. */
 void collector_end_at(struct collector *collector, uint64_t end_ns);
 bool collector_has_ended(struct collector *collector);
 

@@ -1,8 +1,5 @@
-/* See exporter.h.
- *
- * A batch is sent once. After one that was not taken the thread pauses, so that a collector which is down or overloaded
- * costs one attempt in delay_ms; what comes meanwhile waits as long as there is room. The log has a line when that
- * begins, and one when it ends. */
+/* Span exporter thread. A failed batch is dropped, not retried, and the thread then pauses, so an unavailable collector
+ * costs one attempt per delay_ms while new spans queue up. The first failure and the recovery are logged. */
 #include "trace/exporter.h"
 
 #include <stdio.h>
@@ -20,7 +17,7 @@
 enum { EXPORTER_WAITING_MAX = 1 << 20, EXPORTER_LAST_NS = 2000000000 };
 
 struct exporter {
-    /* Constant. */
+    /* Immutable. */
     char service[MESH_NAME_SIZE];
     const char *node;
     uint32_t one_in, delay_ms;
@@ -29,7 +26,7 @@ struct exporter {
     struct collector *collector;
     struct threads thread;
 
-    bool failing; /* the last batch was not taken; the thread's own */
+    bool failing; /* the last batch failed; used by the exporter thread only */
 };
 
 static void exporter_send(struct exporter *e, const struct span *batch, uint32_t count)
@@ -62,7 +59,7 @@ static void exporter_run(void *arg)
     }
 }
 
-/* Fills in the defaults. Returns what is wrong, or NULL. */
+/* Applies the defaults and validates. Returns an error text, or NULL. */
 static const char *exporter_complete(mesh_trace_options *o)
 {
     o->service = o->service != NULL ? o->service : "mesh";
@@ -74,7 +71,7 @@ static const char *exporter_complete(mesh_trace_options *o)
     return o->max_waiting > EXPORTER_WAITING_MAX ? "expected at most 1048576 as max_waiting" : NULL;
 }
 
-/* Also of one that was made in part. Waits for the thread. */
+/* Joins the thread and frees e, which may be partly initialized. */
 static void exporter_free(struct exporter *e)
 {
     if (e->thread.max != 0)

@@ -1,4 +1,4 @@
-/* The thread that takes the spans of a node to their collector, batch by batch. */
+/* Background thread that sends a node's trace spans to an OpenTelemetry collector in batches. */
 #ifndef TRACE_EXPORTER_H
 #define TRACE_EXPORTER_H
 
@@ -8,18 +8,18 @@ struct exporter;
 struct logger;
 struct spans;
 
-/* Checks the options and starts the thread. node (its name) and log outlive the exporter. MESH_EINVAL, MESH_ESYSTEM,
- * MESH_ENOMEM; why is written where there is more to say than the error does. */
+/* Validates the options and starts the thread. node (the node's name) and log must outlive the exporter. Returns
+ * MESH_EINVAL, MESH_ESYSTEM or MESH_ENOMEM, and fills why if there are details. */
 int exporter_start(const mesh_trace_options *options, const char *node, struct logger *log, struct exporter **exporter,
                    mesh_reason *why);
 
-/* Sends what is left, for 3 s at most, and frees everything. Nobody adds spans any more. NULL is allowed. */
+/* Flushes queued spans for at most 3 s, and frees the exporter (may be NULL). No thread may still add spans. */
 void exporter_stop(struct exporter *exporter);
 
-/* Where spans are to be added. Any thread. */
+/* Returns the queue to which spans are added. Thread-safe. */
 struct spans *exporter_spans(const struct exporter *exporter);
 
-/* mesh_trace_sample. Any thread. */
+/* Implements mesh_trace_sample. Thread-safe. */
 bool exporter_sample(const struct exporter *exporter, mesh_trace *trace);
 
 #endif

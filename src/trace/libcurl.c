@@ -1,4 +1,4 @@
-/* See libcurl.h. */
+/* Loads libcurl with dlopen, once per program. */
 #include "trace/libcurl.h"
 
 #include <dlfcn.h>

@@ -1,7 +1,5 @@
-/* libcurl, which speaks HTTP with collectors: loaded when the first node exports, and it stays.
- *
- * What is used of it is declared here, with the numbers of its binary interface, so that building needs nothing of it,
- * and a program without traces does not load it and the many libraries that it needs. */
+/* Run-time binding to libcurl, loaded when the first node exports traces and never unloaded. The ABI is declared here,
+ * so the build needs no libcurl, and programs without traces do not load it and its many dependencies. */
 #ifndef TRACE_LIBCURL_H
 #define TRACE_LIBCURL_H
 
@@ -28,7 +26,7 @@ enum {
     CURL_GLOBAL_DEFAULT = 3,
 };
 
-/* Its functions, as libcurl.easy_init for curl_easy_init. Those that return an int return 0 after success. */
+/* libcurl.easy_init is curl_easy_init, and so on. An int result is 0 on success. */
 struct libcurl_functions {
     int (*global_init)(long flags);
     void (*free)(void *text);
@@ -46,10 +44,10 @@ struct libcurl_functions {
     void (*url_cleanup)(void *url);
 };
 
-/* Filled by libcurl_load, and then constant. */
+/* Filled by libcurl_load, then immutable. */
 extern struct libcurl_functions libcurl;
 
-/* Any thread. False: the library is not there, or too old. */
+/* Thread-safe. Returns false if the library is missing or too old. */
 bool libcurl_load(void);
 
 #endif

@@ -1,5 +1,5 @@
-/* See otlp.h. OTLP's JSON is that of Protocol Buffers, in which integers of 64 bits are strings; but ids are
- * hexadecimal, and enumerations are numbers. */
+/* JSON encoder for OpenTelemetry spans (OTLP). As in Protocol Buffers' JSON mapping, 64-bit integers are strings;
+ * unlike it, ids are hexadecimal and enums are numbers. */
 #include "trace/otlp.h"
 
 #include <inttypes.h>
@@ -8,9 +8,9 @@
 #include "base/quote.h"
 #include "trace/traceparent.h"
 
-enum { OTLP_NAME_SIZE = 2 * MESH_NAME_SIZE + 8 }; /* of a span: the longest of all texts */
+enum { OTLP_NAME_SIZE = 2 * MESH_NAME_SIZE + 8 }; /* a span's name, the longest string */
 
-/* After an error nothing more is written. */
+/* The first error is sticky, and stops all output. */
 struct otlp_writer {
     mesh_buf *out;
     int rc;
@@ -27,7 +27,7 @@ static void otlp_put(struct otlp_writer *w, const char *json)
     otlp_put_bytes(w, mesh_str(json));
 }
 
-/* Each of the next three writes some JSON as it is, and then a value. */
+/* The next three functions append the raw JSON `before`, then a value. */
 static void otlp_put_text(struct otlp_writer *w, const char *before, mesh_bytes text)
 {
     char quoted[QUOTE_JSON_SIZE(OTLP_NAME_SIZE)];
@@ -49,7 +49,7 @@ static void otlp_put_id(struct otlp_writer *w, const char *before, const uint8_t
     otlp_put_text(w, before, quote_hex(id, len, digits));
 }
 
-/* An attribute up to its value; two braces close it. */
+/* The JSON of an attribute up to its value. Close it with "}}". */
 #define OTLP_KEY(key, type) "{\"key\":\"" key "\",\"value\":{\"" type "Value\":"
 
 static void otlp_put_attributes(struct otlp_writer *w, const struct otlp_source *source, const struct span *s)

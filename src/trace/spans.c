@@ -1,4 +1,4 @@
-/* See spans.h. The thread that sends is woken twice for a batch: by its first span, and by the one that fills it. */
+/* Ring buffer of trace spans awaiting export. The exporter is woken twice per batch: by its first and last span. */
 #include "trace/spans.h"
 
 #include <pthread.h>
@@ -11,14 +11,14 @@
 #include "base/wait.h"
 
 struct spans {
-    /* Constant. */
+    /* Immutable. */
     uint32_t room;
-    uint32_t batch; /* half of the room at most, so that the next one gathers while one is sent */
+    uint32_t batch; /* at most half the capacity, so that the next batch fills while one is sent */
     struct siphash_key key;
 
-    _Atomic uint64_t drawn; /* random numbers; relaxed: each thread needs only a count of its own */
+    _Atomic uint64_t drawn; /* input of spans_random; relaxed, as each call only needs a unique value */
 
-    pthread_mutex_t lock; /* everything below; a leaf */
+    pthread_mutex_t lock; /* guards the fields below; a leaf lock */
     pthread_cond_t changed;
     bool closed;
     uint32_t first, count;
@@ -75,7 +75,7 @@ void spans_add(struct spans *spans, const struct span *span)
         pthread_cond_signal(&spans->changed);
 }
 
-/* Waits until so many spans are there, until a time, or until it is closed. Lock held. */
+/* Waits for `count` spans, the deadline or spans_close. The lock must be held. */
 static void spans_wait_for(struct spans *s, uint32_t count, uint64_t until_ns)
 {
     while (!s->closed && s->count < count && clock_now_ns() < until_ns)
@@ -98,7 +98,7 @@ void spans_done(struct spans *spans, uint32_t count, bool sent)
 {
     pthread_mutex_lock(&spans->lock);
     spans->count -= count;
-    /* An empty ring begins anew: a node with few spans never touches most of its pages. */
+    /* Restart an empty ring at 0, so that a node with few spans never touches most of its pages. */
     spans->first = spans->count > 0 ? (spans->first + count) % spans->room : 0;
     if (sent)
         spans->sent += count;

@@ -1,7 +1,7 @@
-/* The spans of a node that wait to be sent: a ring of fixed size, which any thread adds to and one thread empties.
+/* Bounded queue of a node's trace spans awaiting export, with many producers and one consumer.
  *
- * Adding copies a span under a lock that nobody holds for longer than that; it allocates nothing, and never waits for
- * room. A batch is read where it is, and keeps its places until it is known what has become of it. */
+ * Adding a span copies it under a short lock, and never allocates or waits for space. The consumer reads a batch in
+ * place, and frees its slots once the batch has been sent or dropped. */
 #ifndef TRACE_SPANS_H
 #define TRACE_SPANS_H
 
@@ -11,48 +11,48 @@ enum { SPAN_ID_BYTES = 128, SPAN_REASON_BYTES = 128, SPANS_BATCH = 512 };
 
 enum span_kind { SPAN_CALL, SPAN_CAST, SPAN_POST };
 
-/* What a process has done with one message. */
+/* The handling of one message by a process (actor). */
 struct span {
-    const char *capability, *module; /* they live as long as the node */
-    uint64_t start_ns, end_ns;       /* since 1970 */
-    uint64_t wait_ns;                /* of the message on this node, before the start */
+    const char *capability, *module; /* valid as long as the node */
+    uint64_t start_ns, end_ns;       /* Unix time */
+    uint64_t wait_ns;                /* time the message was queued on this node */
     enum span_kind kind;
     int error;
     mesh_trace parent;
     uint8_t span_id[8];
-    bool started; /* the process had to be started for it */
-    bool repeat;  /* a post or a key that the process has had before: no handler ran */
+    bool started; /* the message started the process */
+    bool repeat;  /* a duplicate post or idempotency key: no handler ran */
     uint8_t id_len;
-    char id[SPAN_ID_BYTES];         /* of the process, or the beginning of it */
-    char reason[SPAN_REASON_BYTES]; /* of the error, with a NUL; may be empty */
+    char id[SPAN_ID_BYTES];         /* process id, possibly truncated */
+    char reason[SPAN_REASON_BYTES]; /* error text, NUL-terminated; may be empty */
 };
 
 struct spans;
 
-/* room: how many may wait, 1 or more. MESH_ENOMEM, MESH_ESYSTEM. */
+/* capacity is at least 1. May return MESH_ENOMEM or MESH_ESYSTEM. */
 int spans_create(uint32_t room, struct spans **spans);
 void spans_destroy(struct spans *spans);
 
-/* A random number other than 0, for ids and for sampling. Any thread. */
+/* Returns a nonzero random number, for ids and sampling. Thread-safe. */
 uint64_t spans_random(struct spans *spans);
 
-/* Adds a copy, or counts it as dropped. Any thread. */
+/* Enqueues a copy, or counts the span as dropped if the queue is full. Thread-safe. */
 void spans_add(struct spans *spans, const struct span *span);
 
-/* Waits for a span, and then up to delay_ms for a full batch. Returns how many of the oldest stand at *batch, until
- * spans_done; 0: it is closed and empty. */
+/* Waits for one span, then up to delay_ms for a full batch. Returns the number of spans at *batch, which stay valid
+ * until spans_done, or 0 if the queue is closed and empty. */
 uint32_t spans_await(struct spans *spans, uint32_t delay_ms, const struct span **batch);
 
-/* Frees the places of that batch, and counts its spans as sent or as dropped. */
+/* Dequeues the batch, and counts its spans as sent or dropped. */
 void spans_done(struct spans *spans, uint32_t count, bool sent);
 
-/* Lets ms pass, however many spans come. */
+/* Sleeps for ms, or until spans_close. */
 void spans_pause(struct spans *spans, uint32_t ms);
 
-/* From now on neither spans_await nor spans_pause waits. Any thread. */
+/* Stops spans_await and spans_pause from blocking. Thread-safe. */
 void spans_close(struct spans *spans);
 
-/* Any thread; the numbers belong together. */
+/* Returns a consistent set of counters. Thread-safe. */
 mesh_trace_stats spans_stats(struct spans *spans);
 
 #endif

@@ -1,9 +1,9 @@
-/* The header traceparent of W3C Trace Context. Every field has its place:
+/* Parser and formatter of the W3C Trace Context header "traceparent". Its fields have fixed offsets:
  *
- *   0       3                                  36                 53    55
- *   version - 32 digits: the id of the trace   - 16: of the span  - flags
+ *    0         3                      36                    53    55
+ *    version - trace id (32 digits) - span id (16 digits) - flags
  *
- * Version 00 ends there, a later one may go on behind another dash, and ff is no version. */
+ * Version 00 ends there, later versions may continue after another dash, and ff is invalid. */
 #include "trace/traceparent.h"
 
 #include <string.h>
@@ -25,13 +25,13 @@ static bool traceparent_has_ids(const mesh_trace *t)
     return traceparent_is_id(t->trace_id, sizeof t->trace_id) && traceparent_is_id(t->span_id, sizeof t->span_id);
 }
 
-/* -1: it is none. */
+/* Returns the value of a lowercase hexadecimal digit, or -1. */
 static int traceparent_digit(char c)
 {
     return c >= '0' && c <= '9' ? c - '0' : c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
 }
 
-/* Reads the field of len bytes at a place of the text. Behind it is a dash, or the end. */
+/* Decodes len bytes of hexadecimal at offset `at`. A dash or the end of the text must follow. */
 static bool traceparent_read_field(mesh_bytes text, size_t at, uint8_t *out, size_t len)
 {
     const char *chars = text.data;
@@ -47,7 +47,7 @@ static bool traceparent_read_field(mesh_bytes text, size_t at, uint8_t *out, siz
     return true;
 }
 
-/* Without the blanks that HTTP allows around a value. */
+/* Strips the white space that HTTP allows around a header value. */
 static mesh_bytes traceparent_trim(mesh_bytes text)
 {
     const char *begin = text.data, *end = begin + text.len;

@@ -1,4 +1,4 @@
-/* A place in a trace as bytes and as text. Pure. mesh_trace_parse and mesh_trace_format are here, too. */
+/* Binary form of a trace context (trace id, span id, flags), as sent between nodes and stored with posts. */
 #ifndef TRACE_TRACEPARENT_H
 #define TRACE_TRACEPARENT_H
 
@@ -7,16 +7,15 @@
 _Static_assert(sizeof(mesh_trace) == 25 && _Alignof(mesh_trace) == 1,
                "its bytes are sent to other nodes and stored with posts, and read where they are");
 
-/* Whether an id has a byte that is not zero. */
+/* Whether an id is valid: not all zeros. */
 bool traceparent_is_id(const uint8_t *id, size_t len);
 
-/* The bytes of a trace. */
 static inline mesh_bytes traceparent_bytes(const mesh_trace *trace)
 {
     return (mesh_bytes){trace, sizeof *trace};
 }
 
-/* A view of such bytes; NULL: they are none. */
+/* Returns the bytes as a trace context without copying, or NULL if they are not a valid one. */
 static inline const mesh_trace *traceparent_view(mesh_bytes bytes)
 {
     const mesh_trace *trace = bytes.data;

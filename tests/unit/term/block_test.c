@@ -1,4 +1,4 @@
-/* Counted blocks that grow before they are shared. */
+/* Tests of reference-counted blocks: resizing and uniqueness. */
 #include "term/block.h"
 
 #include <string.h>

@@ -1,4 +1,4 @@
-/* The buffer, and terms that own their bytes. */
+/* Tests of mesh_buf, and of terms that own their bytes. */
 #include "term/block.h"
 #include "unit/term/help.h"
 

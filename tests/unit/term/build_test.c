@@ -1,4 +1,4 @@
-/* mesh_build: what it writes for every hole, and what it refuses. */
+/* Tests of mesh_build: the encoding of each kind of hole, and invalid patterns and arguments. */
 #include <math.h>
 #include <stdio.h>
 

@@ -1,4 +1,4 @@
-/* Bytes from outside: what is refused, where, and that it costs little. */
+/* Tests of term validation: malformed input, error offsets, limits and bounded cost. */
 #include <stdlib.h>
 
 #include "unit/term/help.h"

@@ -1,4 +1,4 @@
-// The headers in C++: mesh_build and mesh_match tell types apart by overloads.
+// Tests of mesh_build and mesh_match in C++, where overloads select the argument types.
 #include <cstdint>
 #include <cstdio>
 #include <cstring>

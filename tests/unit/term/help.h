@@ -1,4 +1,4 @@
-/* Short ways to make terms in tests. */
+/* Helpers that construct terms in tests. */
 #ifndef TESTS_UNIT_TERM_HELP_H
 #define TESTS_UNIT_TERM_HELP_H
 

@@ -1,4 +1,4 @@
-/* mesh_match: what matches what, and that nothing is written unless all does. */
+/* Tests of mesh_match: matching rules, and that a failed match writes no output. */
 #include "unit/term/help.h"
 
 static mesh_buf held;

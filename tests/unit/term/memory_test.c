@@ -1,5 +1,5 @@
-/* Memory that is refused: each allocation of each operation fails once, and the operation says so and leaks nothing
- * (the leak sanitizer looks). See unit/refuse.h. */
+/* Allocation failure tests. Each allocation of each term operation fails once; the operation must report it, and
+ * LeakSanitizer checks that nothing leaks. */
 #include <stdlib.h>
 
 #include "unit/refuse.h"

@@ -1,4 +1,4 @@
-/* The reader and the writer, piece by piece, and the order of terms. */
+/* Tests of the term reader, the term writer and term comparison. */
 #include <math.h>
 #include <stdlib.h>
 

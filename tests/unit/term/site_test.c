@@ -1,4 +1,4 @@
-/* Patterns are compiled once per place, whichever thread comes first, and many may come at once. */
+/* Tests of the pattern cache at each call site, including concurrent first use. */
 #include <pthread.h>
 #include <stdatomic.h>
 

@@ -1,4 +1,4 @@
-/* Printing and parsing. What Elixir prints for the same terms is compared in property/term. */
+/* Tests of printing and parsing terms. tests/property compares the output with Elixir's. */
 #include "unit/term/help.h"
 
 /* Texts that print as they parse. */

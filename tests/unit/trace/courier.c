@@ -1,4 +1,4 @@
-/* See courier.h. Also a shared object for `mesh run`. */
+/* Test modules that forward traced messages (see courier.h). Also built as a shared object for `mesh run`. */
 #include "unit/trace/courier.h"
 
 #include <stdio.h>

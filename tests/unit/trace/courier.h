@@ -1,10 +1,9 @@
-/* Two modules that pass a message on in any way there is, for tests of traces: Courier, and Keeper, which is durable.
+/* Two test modules that forward a message, for tracing tests: Courier, and the durable Keeper.
  *
- * [How, Capability, Module, Id, Rest] has Rest sent to that process. How is :call, :cast or :post; :task or
- * :blocking for a cast from there; :untraced for one outside of the trace; :gen_call or :gen_cast for Id as a
- * name that is registered on the node Capability. :register makes the id such a name, :log writes to the log, :crash
- * crashes, and all else does nothing. A call is answered with the handler's traceparent, or "". A process with the id
- * "unwilling" does not start. */
+ * [How, Capability, Module, Id, Rest] sends Rest to that process. How is :call, :cast or :post; :task or :blocking to
+ * cast from there; :untraced to cast outside the trace; or :gen_call or :gen_cast to the registered name Id on the node
+ * Capability. :register registers the id as a name, :log logs, :crash crashes, and other messages are ignored. A call
+ * returns the handler's traceparent, or "". The process "unwilling" fails to start. */
 #ifndef TESTS_UNIT_TRACE_COURIER_H
 #define TESTS_UNIT_TRACE_COURIER_H
 

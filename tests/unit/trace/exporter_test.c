@@ -1,5 +1,5 @@
-/* mesh_trace_export: what it refuses, how often it samples, and collectors that are not there or say nothing. What a
- * collector gets is checked by tests/system/cli_traces_test.py. */
+/* Tests of mesh_trace_export: invalid options, sampling, and unreachable or silent collectors.
+ * tests/system/cli_traces_test.py checks the data that a collector receives. */
 #include "unit/port.h"
 
 #include <stdio.h>

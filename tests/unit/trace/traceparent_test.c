@@ -1,4 +1,4 @@
-/* The header traceparent: what is read, what is refused, and what is written. */
+/* Tests of parsing and formatting the traceparent header. */
 #include "unit/check.h"
 
 #include <mesh.h>
