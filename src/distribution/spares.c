@@ -28,7 +28,7 @@ struct block *spares_take(struct spares *s, size_t len)
 void spares_leave(struct spares *s, struct block *block)
 {
     const size_t size = s != NULL && block->len >= SPARES_LEAST_BYTES ? spares_room_of(block) : 0;
-    if (size == 0 || s->count == SPARES_MAX || size > SPARES_BYTES - s->bytes || !block_is_sole(block)) {
+    if (size == 0 || s->count == SPARES_MAX || size > SPARES_BYTES - s->bytes || !block_is_unique(block)) {
         block_release(block);
         return;
     }

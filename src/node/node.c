@@ -63,7 +63,7 @@ int node_create(const mesh_node_options *options, struct mesh_node **node)
         return rc == MESH_ENOMEM ? MESH_ESYSTEM : rc;
     }
     live_add(n);
-    pattern_on_mistake(node_tell_mistake);
+    pattern_set_error_callback(node_tell_mistake);
     *node = n;
     return MESH_OK;
 }

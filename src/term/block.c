@@ -20,7 +20,7 @@ struct block *block_create(size_t len)
 
 struct block *block_resize(struct block *block, size_t len)
 {
-    assert(block_is_sole(block));
+    assert(block_is_unique(block));
     if (len > SIZE_MAX - sizeof *block)
         return NULL;
     struct block *moved = realloc(block, sizeof *block + len);
@@ -29,7 +29,7 @@ struct block *block_resize(struct block *block, size_t len)
     return moved;
 }
 
-bool block_is_sole(struct block *block)
+bool block_is_unique(struct block *block)
 {
     /* Acquire: pairs with block_release, so that earlier owners' reads happen before the caller's writes. */
     return atomic_load_explicit(&block->refs, memory_order_acquire) == 1;

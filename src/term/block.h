@@ -21,7 +21,7 @@ struct block *block_create(size_t len);
 struct block *block_resize(struct block *block, size_t len);
 
 /* Whether the caller has the only reference. True stays valid until the block is shared; false may be stale. */
-bool block_is_sole(struct block *block);
+bool block_is_unique(struct block *block);
 
 /* Adds a reference; the caller must already have one. Thread-safe. Returns block. */
 struct block *block_hold(struct block *block);

@@ -167,7 +167,7 @@ static inline int build_term(const struct mesh_pattern *p, const uint8_t *code, 
         uint8_t hole = code[p->hole[i].at];
         size_t size = build_size_of(hole, &args[i]);
         if (size == 0)
-            return pattern_refuse_argument(p, column, i);
+            return pattern_reject_argument(p, column, i);
         sound = sound && hole != HOLE_TERM; /* a ~t argument is not validated here */
         need += size;
     }
@@ -195,7 +195,7 @@ static int build_check_keys(const struct mesh_pattern *p, size_t *column, mesh_b
 {
     const mesh_limits none = {MESH_BUF_MAX_BYTES, 0, UINT32_MAX};
     int error = mesh_term_check(buf->data, buf->len, &none, NULL);
-    return error == MESH_EBADTERM ? pattern_refuse(column, p->flag_column) : error;
+    return error == MESH_EBADTERM ? pattern_reject(column, p->flag_column) : error;
 }
 
 static int build_general(struct mesh_pattern *site, size_t *column, mesh_buf *buf, const char *pattern,
@@ -206,15 +206,15 @@ static int build_general(struct mesh_pattern *site, size_t *column, mesh_buf *bu
     int error = pattern_open(&program, site, pattern, &at);
     const struct mesh_pattern *p = program.pattern;
     if (!error && p->flags & PATTERN_HAS_ANY)
-        error = pattern_refuse(&at, p->flag_column);
+        error = pattern_reject(&at, p->flag_column);
     if (!error && count != p->count)
-        error = pattern_refuse(&at, count < p->count ? p->hole[count].column : (uint32_t)strlen(pattern) + 1);
+        error = pattern_reject(&at, count < p->count ? p->hole[count].column : (uint32_t)strlen(pattern) + 1);
     if (!error)
         error = build_term(p, program.code, program.len, &at, buf, args);
     if (!error && p->flags & PATTERN_HAS_KEY_HOLE)
         error = build_check_keys(p, &at, buf);
     if (error == MESH_EINVAL)
-        pattern_refuse_call(site, pattern, column, at);
+        pattern_reject_call(site, pattern, column, at);
     if (error)
         mesh_buf_clear(buf);
     pattern_close(&program);

@@ -41,7 +41,7 @@ struct term_checker {
     struct term_check_open local_open[16];
 };
 
-static bool term_check_good_atom(const struct head *h)
+static bool term_check_atom(const struct head *h)
 {
     size_t characters;
     if (h->tag == TAG_ATOM || h->tag == TAG_SMALL_ATOM)
@@ -51,16 +51,16 @@ static bool term_check_good_atom(const struct head *h)
 }
 
 /* Validates the atom at p, which lies within a scalar that head_read has bounds-checked. */
-static bool term_check_good_atom_at(const uint8_t *p, const uint8_t *end, const uint8_t **next)
+static bool term_check_atom_at(const uint8_t *p, const uint8_t *end, const uint8_t **next)
 {
     struct head atom;
-    if (head_read(p, end, &atom) != MESH_OK || !term_check_good_atom(&atom))
+    if (head_read(p, end, &atom) != MESH_OK || !term_check_atom(&atom))
         return false;
     *next = atom.next;
     return true;
 }
 
-static bool term_check_good_scalar(const struct head *h)
+static bool term_check_scalar(const struct head *h)
 {
     const uint8_t *next;
     double value;
@@ -70,17 +70,17 @@ static bool term_check_good_scalar(const struct head *h)
     case MESH_TYPE_FLOAT:
         return head_double(h, &value);
     case MESH_TYPE_ATOM:
-        return term_check_good_atom(h);
+        return term_check_atom(h);
     case MESH_TYPE_BINARY:
     case MESH_TYPE_BITS:
         return h->tag == TAG_BINARY || (h->bits >= 1 && h->bits <= 8 && h->count > 0);
     case MESH_TYPE_PID:
     case MESH_TYPE_REF:
     case MESH_TYPE_PORT:
-        return term_check_good_atom_at(h->data, h->next, &next);
+        return term_check_atom_at(h->data, h->next, &next);
     case MESH_TYPE_FUN:
         return h->tag == TAG_NEW_FUN ||
-               (term_check_good_atom_at(h->data, h->next, &next) && term_check_good_atom_at(next, h->next, &next));
+               (term_check_atom_at(h->data, h->next, &next) && term_check_atom_at(next, h->next, &next));
     default:
         return true;
     }
@@ -93,7 +93,7 @@ static int term_check_fail(struct term_checker *c, const uint8_t *where, int err
 }
 
 /* Doubles an array of size bytes, moving it to the heap if it is `local`. Returns NULL if out of memory. */
-static void *term_check_twice(void *array, const void *local, size_t size)
+static void *term_check_grow(void *array, const void *local, size_t size)
 {
     if (array != local)
         return realloc(array, 2 * size);
@@ -103,10 +103,10 @@ static void *term_check_twice(void *array, const void *local, size_t size)
     return larger;
 }
 
-static int term_check_remember_key(struct term_checker *c)
+static int term_check_push_key(struct term_checker *c)
 {
     if (c->key_count == c->key_cap) {
-        struct entry *keys = term_check_twice(c->keys, c->local_keys, c->key_cap * sizeof *keys);
+        struct entry *keys = term_check_grow(c->keys, c->local_keys, c->key_cap * sizeof *keys);
         if (!keys)
             return term_check_fail(c, c->at, MESH_ENOMEM);
         c->keys = keys;
@@ -122,13 +122,13 @@ static int term_check_open_container(struct term_checker *c, const struct head *
     if (c->depth == c->limits.depth)
         return term_check_fail(c, c->at, MESH_ETOOBIG);
     if (c->depth == c->open_cap) {
-        struct term_check_open *open = term_check_twice(c->open, c->local_open, c->open_cap * sizeof *open);
+        struct term_check_open *open = term_check_grow(c->open, c->local_open, c->open_cap * sizeof *open);
         if (!open)
             return term_check_fail(c, c->at, MESH_ENOMEM);
         c->open = open;
         c->open_cap *= 2;
     }
-    const struct term_check_open *around = c->depth ? &c->open[c->depth - 1] : NULL;
+    const struct term_check_open *parent = c->depth ? &c->open[c->depth - 1] : NULL;
     struct term_check_open *o = &c->open[c->depth];
     o->left = children;
     o->values = h->type == MESH_TYPE_RECORD ? h->count : UINT64_MAX;
@@ -136,8 +136,8 @@ static int term_check_open_container(struct term_checker *c, const struct head *
     o->fun_end = h->tag == TAG_NEW_FUN ? h->next : NULL;
     o->map = h->type == MESH_TYPE_MAP;
     o->first_key = c->key_count;
-    o->in_key = is_key || (around && around->in_key);
-    o->key_maps = around ? around->key_maps : 0;
+    o->in_key = is_key || (parent && parent->in_key);
+    o->key_maps = parent ? parent->key_maps : 0;
     if (o->in_key && o->map && ++o->key_maps > MESH_TERM_MAX_KEY_MAPS)
         return term_check_fail(c, c->at, MESH_ETOOBIG);
     c->depth++;
@@ -179,7 +179,7 @@ static bool term_check_fits_fun(const struct term_check_open *o, const struct he
 #define FUN_FREE_AT 25
 
 /* Fast path: skips a simple, valid element of a container. Returns false if the element needs the full check. */
-static bool term_check_pass_quickly(struct term_checker *c, struct term_check_open *top)
+static bool term_check_skip_simple(struct term_checker *c, struct term_check_open *top)
 {
     uint32_t elements;
     if (top->fun_end || top->in_key || top->left > top->values || c->depth == c->limits.depth)
@@ -198,11 +198,11 @@ static int term_check_one(struct term_checker *c)
     struct head h;
     struct term_check_open *top = c->depth ? &c->open[c->depth - 1] : NULL;
     bool is_key = top && top->map && top->left % 2 == 0;
-    if (top && !is_key && term_check_pass_quickly(c, top))
+    if (top && !is_key && term_check_skip_simple(c, top))
         return MESH_OK;
     if (c->elements++ == c->limits.elements)
         return term_check_fail(c, c->at, MESH_ETOOBIG);
-    if (head_read(c->at, c->end, &h) != MESH_OK || !term_check_good_scalar(&h))
+    if (head_read(c->at, c->end, &h) != MESH_OK || !term_check_scalar(&h))
         return term_check_fail(c, c->at, MESH_EBADTERM);
     if (top && top->left > top->values && h.type != MESH_TYPE_ATOM)
         return term_check_fail(c, c->at, MESH_EBADTERM);
@@ -211,7 +211,7 @@ static int term_check_one(struct term_checker *c)
         if (h.next > top->fun_end || !term_check_fits_fun(top, &h, free_variables))
             return term_check_fail(c, c->at, MESH_EBADTERM);
     }
-    int error = is_key ? term_check_remember_key(c) : MESH_OK;
+    int error = is_key ? term_check_push_key(c) : MESH_OK;
     if (error)
         return error;
     uint64_t children = head_children(&h);
@@ -245,10 +245,10 @@ static int term_check_all(struct term_checker *c)
     return c->at == c->end ? MESH_OK : term_check_fail(c, c->at, MESH_EBADTERM);
 }
 
-static uint32_t term_check_limit_or(uint32_t value, uint32_t otherwise, uint32_t most)
+static uint32_t term_check_limit_or(uint32_t value, uint32_t otherwise, uint32_t max)
 {
     value = value ? value : otherwise;
-    return value < most ? value : most;
+    return value < max ? value : max;
 }
 
 int mesh_term_check(const void *data, size_t len, const mesh_limits *limits, size_t *offset)

@@ -51,7 +51,7 @@ static bool head_atom_inside(struct head_span *s)
 }
 
 /* Reads a node name followed by n bytes. */
-static bool head_node_and(struct head_span *s, size_t n, struct head *h)
+static bool head_node_with_suffix(struct head_span *s, size_t n, struct head *h)
 {
     h->data = s->at;
     if (!head_atom_inside(s) || !head_take(s, n))
@@ -65,7 +65,7 @@ static bool head_reference(struct head_span *s, size_t creation, struct head *h)
     const uint8_t *words = head_take(s, 2);
     if (!words || wire_u16(words) < 1 || wire_u16(words) > 5)
         return false;
-    return head_node_and(s, creation + (size_t)4 * wire_u16(words), h);
+    return head_node_with_suffix(s, creation + (size_t)4 * wire_u16(words), h);
 }
 
 static bool head_fun(struct head_span *s, struct head *h)
@@ -196,21 +196,21 @@ static bool head_body(struct head_span *s, struct head *h)
     case TAG_RECORD:
         return head_record(s, h);
     case TAG_NEW_PID:
-        return head_scalar_of(h, MESH_TYPE_PID, head_node_and(s, 12, h));
+        return head_scalar_of(h, MESH_TYPE_PID, head_node_with_suffix(s, 12, h));
     case TAG_PID:
-        return head_scalar_of(h, MESH_TYPE_PID, head_node_and(s, 9, h));
+        return head_scalar_of(h, MESH_TYPE_PID, head_node_with_suffix(s, 9, h));
     case TAG_NEWER_REFERENCE:
         return head_scalar_of(h, MESH_TYPE_REF, head_reference(s, 4, h));
     case TAG_NEW_REFERENCE:
         return head_scalar_of(h, MESH_TYPE_REF, head_reference(s, 1, h));
     case TAG_REFERENCE:
-        return head_scalar_of(h, MESH_TYPE_REF, head_node_and(s, 5, h));
+        return head_scalar_of(h, MESH_TYPE_REF, head_node_with_suffix(s, 5, h));
     case TAG_V4_PORT:
-        return head_scalar_of(h, MESH_TYPE_PORT, head_node_and(s, 12, h));
+        return head_scalar_of(h, MESH_TYPE_PORT, head_node_with_suffix(s, 12, h));
     case TAG_NEW_PORT:
-        return head_scalar_of(h, MESH_TYPE_PORT, head_node_and(s, 8, h));
+        return head_scalar_of(h, MESH_TYPE_PORT, head_node_with_suffix(s, 8, h));
     case TAG_PORT:
-        return head_scalar_of(h, MESH_TYPE_PORT, head_node_and(s, 5, h));
+        return head_scalar_of(h, MESH_TYPE_PORT, head_node_with_suffix(s, 5, h));
     case TAG_NEW_FUN:
         return head_scalar_of(h, MESH_TYPE_FUN, head_fun(s, h));
     case TAG_EXPORT:
@@ -234,7 +234,7 @@ int head_read(const uint8_t *at, const uint8_t *end, struct head *h)
 }
 
 /* Returns the encoded size of a common scalar, or 0 if head_read is needed. */
-static size_t head_frequent_size(const uint8_t *p, size_t left)
+static size_t head_common_size(const uint8_t *p, size_t left)
 {
     size_t n = 0;
     if (left < 5)
@@ -263,7 +263,7 @@ int head_skip(const uint8_t **at, const uint8_t *end)
     const uint8_t *p = *at;
     for (uint64_t left = 1; left > 0; left--) {
         struct head h;
-        size_t n = head_frequent_size(p, (size_t)(end - p));
+        size_t n = head_common_size(p, (size_t)(end - p));
         if (n > 0) {
             p += n;
             continue;

@@ -18,7 +18,7 @@ enum inspect_frame_kind {
     INSPECT_FRAME_TUPLE,
     INSPECT_FRAME_LIST,
     INSPECT_FRAME_MAP,
-    FRAME_PLAIN_MAP,
+    INSPECT_FRAME_PLAIN_MAP,
     INSPECT_FRAME_SET
 };
 
@@ -29,7 +29,7 @@ struct inspect_frame {
     bool value;    /* map: the value is next */
     bool tail;     /* list: the improper tail has been printed */
     uint32_t next; /* tuple: elements left; map, set: index of the next entry; plain map: pairs left */
-    struct list_at list;
+    struct list_iterator list;
     struct entries *map; /* set: the keys are its elements */
 };
 
@@ -38,7 +38,7 @@ struct inspect_printer {
     const uint8_t *base;
     const uint8_t *at;
     const uint8_t *end;
-    struct order look; /* remaining lookahead budget, in units of 8 bytes */
+    struct order lookahead; /* remaining lookahead budget, in units of 8 bytes */
     struct inspect_frame *frames;
     uint32_t depth;
     size_t cap;
@@ -75,7 +75,7 @@ static void inspect_pop(struct inspect_printer *p)
 }
 
 /* Whether the term at `at` is an atom that can be a key in keyword syntax. */
-static bool inspect_is_short_key(const uint8_t *at, const uint8_t *end)
+static bool inspect_is_keyword_key(const uint8_t *at, const uint8_t *end)
 {
     struct head h;
     char scratch[HEAD_ATOM_SCRATCH];
@@ -87,21 +87,21 @@ static bool inspect_is_pair(const uint8_t **at, const uint8_t *end)
 {
     struct head h;
     bool pair = head_read(*at, end, &h) == MESH_OK && h.type == MESH_TYPE_TUPLE && h.count == 2 &&
-                inspect_is_short_key(h.next, end);
+                inspect_is_keyword_key(h.next, end);
     return pair && head_skip(at, end) == MESH_OK;
 }
 
 /* Whether the part of a list that will be printed is a keyword list. */
-static bool inspect_is_keyword(struct inspect_printer *p, struct list_at list)
+static bool inspect_is_keyword(struct inspect_printer *p, struct list_iterator list)
 {
     uint8_t c;
     for (size_t room = print_room(&p->text); room > 0; room--) {
         const uint8_t *before = list.at;
         switch (list_next(&list, &c)) {
         case LIST_ELEMENT:
-            if (p->look.budget == 0 || !inspect_is_pair(&list.at, list.end))
+            if (p->lookahead.budget == 0 || !inspect_is_pair(&list.at, list.end))
                 return false;
-            order_spend(&p->look, 1 + (uint64_t)(list.at - before) / 8);
+            order_spend(&p->lookahead, 1 + (uint64_t)(list.at - before) / 8);
             break;
         case LIST_END:
             return true;
@@ -113,7 +113,7 @@ static bool inspect_is_keyword(struct inspect_printer *p, struct list_at list)
 }
 
 /* Returns the list's next character, -1 at the end of the list, or -2 if the element is not a character. */
-static int64_t inspect_next_character(struct list_at *list)
+static int64_t inspect_next_character(struct list_iterator *list)
 {
     struct head h;
     int64_t value;
@@ -134,7 +134,7 @@ static int64_t inspect_next_character(struct list_at *list)
 }
 
 /* Whether the part of a list that will be printed is printable ASCII, and so prints as 'text'. */
-static bool inspect_is_text(const struct inspect_printer *p, struct list_at list)
+static bool inspect_is_text(const struct inspect_printer *p, struct list_iterator list)
 {
     int64_t c = -1;
     for (size_t room = print_room(&p->text); room > 0 && (c = inspect_next_character(&list)) >= 0; room--)
@@ -143,7 +143,7 @@ static bool inspect_is_text(const struct inspect_printer *p, struct list_at list
     return c != -2;
 }
 
-static void inspect_print_characters(struct inspect_printer *p, struct list_at list)
+static void inspect_print_characters(struct inspect_printer *p, struct list_iterator list)
 {
     mesh_buf text;
     mesh_buf_init(&text);
@@ -158,7 +158,7 @@ static void inspect_print_characters(struct inspect_printer *p, struct list_at l
 
 static void inspect_open_list(struct inspect_printer *p, const struct head *h)
 {
-    struct list_at list;
+    struct list_iterator list;
     list_start(&list, h, p->end);
     if (p->sets == 0 && inspect_is_text(p, list)) {
         inspect_print_characters(p, list);
@@ -198,7 +198,7 @@ static uint32_t inspect_find_entry(const struct inspect_printer *p, const struct
     return i;
 }
 
-static void inspect_leave_out(struct entries *map, uint32_t i)
+static void inspect_remove_entry(struct entries *map, uint32_t i)
 {
     if (i < map->count)
         memmove(&map->list[i], &map->list[i + 1], (--map->count - i) * sizeof *map->list);
@@ -208,12 +208,12 @@ static void inspect_leave_out(struct entries *map, uint32_t i)
 static struct entries *inspect_sort_map(struct inspect_printer *p, const struct head *h)
 {
     struct entries *map = malloc(sizeof *map);
-    p->look.error = MESH_OK;
+    p->lookahead.error = MESH_OK;
     if (!map)
-        p->look.error = MESH_ENOMEM;
-    else if (p->look.budget == 0)
-        p->look.error = MESH_ETOOBIG;
-    else if (order_entries(&p->look, p->base, h->next, p->end, h->count, map) == MESH_OK)
+        p->lookahead.error = MESH_ENOMEM;
+    else if (p->lookahead.budget == 0)
+        p->lookahead.error = MESH_ETOOBIG;
+    else if (order_entries(&p->lookahead, p->base, h->next, p->end, h->count, map) == MESH_OK)
         return map;
     free(map);
     return NULL;
@@ -267,7 +267,7 @@ static bool inspect_open_struct(struct inspect_printer *p, struct inspect_frame 
     if (at == f->map->count || !inspect_read_module(p, p->base + f->map->list[at].value, scratch, &name))
         return false;
     const mesh_term map = {start, (size_t)(f->map->end - start), NULL};
-    if (order_spend(&p->look, 1 + map.len / 8)) {
+    if (order_spend(&p->lookahead, 1 + map.len / 8)) {
         if (literal_print(&p->text, name, map, f->map->count)) {
             p->at = f->map->end;
             inspect_pop(p);
@@ -277,8 +277,8 @@ static bool inspect_open_struct(struct inspect_printer *p, struct inspect_frame 
             return true;
     }
     f->keys = true;
-    inspect_leave_out(f->map, at);
-    inspect_leave_out(f->map, inspect_find_entry(p, f->map, exception, sizeof exception - 1));
+    inspect_remove_entry(f->map, at);
+    inspect_remove_entry(f->map, inspect_find_entry(p, f->map, exception, sizeof exception - 1));
     print_text(&p->text, "%");
     print_atom(&p->text, name);
     print_text(&p->text, "{");
@@ -291,20 +291,20 @@ static void inspect_open_map(struct inspect_printer *p, const struct head *h, co
     if (!f)
         return;
     struct entries *map = inspect_sort_map(p, h);
-    if (!map && p->look.error == MESH_ETOOBIG) {
-        f->kind = FRAME_PLAIN_MAP;
+    if (!map && p->lookahead.error == MESH_ETOOBIG) {
+        f->kind = INSPECT_FRAME_PLAIN_MAP;
         f->next = h->count;
         print_text(&p->text, "%{");
         return;
     }
     if (!map) {
-        p->text.error = p->look.error;
+        p->text.error = p->lookahead.error;
         return;
     }
     f->map = map;
     f->keys = true;
     for (uint32_t i = 0; i < map->count && f->keys; i++)
-        f->keys = inspect_is_short_key(p->base + map->list[i].key, p->end);
+        f->keys = inspect_is_keyword_key(p->base + map->list[i].key, p->end);
     if (!f->keys || !inspect_open_struct(p, f, start))
         print_text(&p->text, "%{");
 }
@@ -486,7 +486,7 @@ static void inspect_step(struct inspect_printer *p)
         inspect_step_list(p, f);
     } else if (f->kind == INSPECT_FRAME_MAP) {
         inspect_step_map(p, f);
-    } else if (f->kind == FRAME_PLAIN_MAP) {
+    } else if (f->kind == INSPECT_FRAME_PLAIN_MAP) {
         inspect_step_plain_map(p, f);
     } else if (f->kind == INSPECT_FRAME_SET) {
         inspect_step_set(p, f);
@@ -502,7 +502,7 @@ static void inspect_step(struct inspect_printer *p)
 static int inspect_term(mesh_term term, mesh_buf *out, size_t stop_at)
 {
     struct inspect_printer p = {.text = {out, MESH_OK, stop_at}, .base = term.data, .at = term.data};
-    p.look.budget = (UINT64_C(1) << 20) + 4 * (uint64_t)term.len;
+    p.lookahead.budget = (UINT64_C(1) << 20) + 4 * (uint64_t)term.len;
     mesh_buf_clear(out);
     if (term.len == 0)
         return MESH_EINVAL;

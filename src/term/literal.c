@@ -95,18 +95,18 @@ int literal_scan_range(struct scan *s, mesh_buf *out)
 /* ---- dates and times --------------------------------------------------------------------------------------------- */
 
 /* Fields of Elixir's Calendar.ISO. */
-struct literal_moment {
+struct literal_datetime {
     int year, month, day;
     int hour, minute, second;
     int micros, digits; /* digits: precision of micros, 0 to 6 */
 };
 
-static bool literal_is_date(const struct literal_moment *m)
+static bool literal_is_date(const struct literal_datetime *m)
 {
     return m->year >= -9999 && m->year <= 9999 && m->month >= 1 && m->month <= 12 && m->day >= 1 && m->day <= 31;
 }
 
-static bool literal_is_time(const struct literal_moment *m)
+static bool literal_is_time(const struct literal_datetime *m)
 {
     static const int unit[] = {1000000, 100000, 10000, 1000, 100, 10, 1};
     return m->hour >= 0 && m->hour <= 23 && m->minute >= 0 && m->minute <= 59 && m->second >= 0 && m->second <= 59 &&
@@ -114,21 +114,21 @@ static bool literal_is_time(const struct literal_moment *m)
            m->micros % unit[m->digits] == 0;
 }
 
-static bool literal_match_date(mesh_term map, struct literal_moment *m)
+static bool literal_match_date(mesh_term map, struct literal_datetime *m)
 {
     return mesh_match(map, "%{calendar: Calendar.ISO, day: ~i, month: ~i, year: ~i}", &m->day, &m->month, &m->year) ==
                MESH_OK &&
            literal_is_date(m);
 }
 
-static bool literal_match_time(mesh_term map, struct literal_moment *m)
+static bool literal_match_time(mesh_term map, struct literal_datetime *m)
 {
     return mesh_match(map, "%{calendar: Calendar.ISO, hour: ~i, microsecond: {~i, ~i}, minute: ~i, second: ~i}",
                       &m->hour, &m->micros, &m->digits, &m->minute, &m->second) == MESH_OK &&
            literal_is_time(m);
 }
 
-static void literal_put_date(struct print *p, const struct literal_moment *m)
+static void literal_put_date(struct print *p, const struct literal_datetime *m)
 {
     char text[40];
     const unsigned year = (unsigned)(m->year < 0 ? -m->year : m->year);
@@ -136,7 +136,7 @@ static void literal_put_date(struct print *p, const struct literal_moment *m)
     print_text(p, text);
 }
 
-static void literal_put_time(struct print *p, const struct literal_moment *m)
+static void literal_put_time(struct print *p, const struct literal_datetime *m)
 {
     char text[60];
     const int len = snprintf(text, sizeof text, "%02d:%02d:%02d.%06d", m->hour, m->minute, m->second, m->micros);
@@ -145,7 +145,7 @@ static void literal_put_time(struct print *p, const struct literal_moment *m)
 
 static bool literal_print_date(struct print *p, mesh_term map)
 {
-    struct literal_moment m;
+    struct literal_datetime m;
     if (!literal_match_date(map, &m))
         return false;
     print_text(p, "~D[");
@@ -156,7 +156,7 @@ static bool literal_print_date(struct print *p, mesh_term map)
 
 static bool literal_print_time(struct print *p, mesh_term map)
 {
-    struct literal_moment m;
+    struct literal_datetime m;
     if (!literal_match_time(map, &m))
         return false;
     print_text(p, "~T[");
@@ -165,7 +165,7 @@ static bool literal_print_time(struct print *p, mesh_term map)
     return true;
 }
 
-static void literal_put_both(struct print *p, const char *before, const struct literal_moment *m)
+static void literal_put_datetime(struct print *p, const char *before, const struct literal_datetime *m)
 {
     print_text(p, before);
     literal_put_date(p, m);
@@ -175,15 +175,15 @@ static void literal_put_both(struct print *p, const char *before, const struct l
 
 static bool literal_print_naive(struct print *p, mesh_term map)
 {
-    struct literal_moment m;
+    struct literal_datetime m;
     if (!literal_match_date(map, &m) || !literal_match_time(map, &m))
         return false;
-    literal_put_both(p, "~N[", &m);
+    literal_put_datetime(p, "~N[", &m);
     print_text(p, "]");
     return true;
 }
 
-static bool literal_is_name(mesh_bytes text)
+static bool literal_is_zone_name(mesh_bytes text)
 {
     const uint8_t *bytes = text.data;
     for (size_t i = 0; i < text.len; i++)
@@ -195,24 +195,24 @@ static bool literal_is_name(mesh_bytes text)
 /* A UTC time prints as a sigil. Other zones have no parseable form. */
 static bool literal_print_datetime(struct print *p, mesh_term map)
 {
-    struct literal_moment m;
+    struct literal_datetime m;
     mesh_bytes zone, abbreviation;
-    int offset, summer;
+    int offset, dst_offset;
     char text[16];
     if (!literal_match_date(map, &m) || !literal_match_time(map, &m))
         return false;
     if (mesh_match(map, "%{std_offset: 0, time_zone: \"Etc/UTC\", utc_offset: 0, zone_abbr: \"UTC\"}") == MESH_OK) {
-        literal_put_both(p, "~U[", &m);
+        literal_put_datetime(p, "~U[", &m);
         print_text(p, "Z]");
         return true;
     }
-    if (mesh_match(map, "%{std_offset: ~i, time_zone: ~b, utc_offset: ~i, zone_abbr: ~b}", &summer, &zone, &offset,
+    if (mesh_match(map, "%{std_offset: ~i, time_zone: ~b, utc_offset: ~i, zone_abbr: ~b}", &dst_offset, &zone, &offset,
                    &abbreviation) != MESH_OK ||
-        abs(summer) > 86400 || abs(offset) > 86400 || !literal_is_name(zone) || !literal_is_name(abbreviation) ||
-        (zone.len == 7 && memcmp(zone.data, "Etc/UTC", 7) == 0))
+        abs(dst_offset) > 86400 || abs(offset) > 86400 || !literal_is_zone_name(zone) ||
+        !literal_is_zone_name(abbreviation) || (zone.len == 7 && memcmp(zone.data, "Etc/UTC", 7) == 0))
         return false;
-    literal_put_both(p, "#DateTime<", &m);
-    offset += summer;
+    literal_put_datetime(p, "#DateTime<", &m);
+    offset += dst_offset;
     snprintf(text, sizeof text, "%c%02d:%02d ", offset < 0 ? '-' : '+', abs(offset) / 3600, abs(offset) / 60 % 60);
     print_text(p, text);
     print_bytes(p, abbreviation.data, abbreviation.len);
@@ -237,7 +237,7 @@ static bool literal_scan_digits(struct scan *s, int digits, int *value)
     return true;
 }
 
-static bool literal_scan_date(struct scan *s, struct literal_moment *m)
+static bool literal_scan_date(struct scan *s, struct literal_datetime *m)
 {
     const bool before = scan_word(s, "-");
     if (!literal_scan_digits(s, 4, &m->year) || !scan_word(s, "-") || !literal_scan_digits(s, 2, &m->month) ||
@@ -247,7 +247,7 @@ static bool literal_scan_date(struct scan *s, struct literal_moment *m)
     return literal_is_date(m);
 }
 
-static bool literal_scan_time(struct scan *s, struct literal_moment *m)
+static bool literal_scan_time(struct scan *s, struct literal_datetime *m)
 {
     if (!literal_scan_digits(s, 2, &m->hour) || !scan_word(s, ":") || !literal_scan_digits(s, 2, &m->minute) ||
         !scan_word(s, ":") || !literal_scan_digits(s, 2, &m->second))
@@ -264,7 +264,7 @@ static bool literal_scan_time(struct scan *s, struct literal_moment *m)
     return literal_is_time(m);
 }
 
-static int literal_build_sigil(char letter, const struct literal_moment *m, mesh_buf *out)
+static int literal_build_sigil(char letter, const struct literal_datetime *m, mesh_buf *out)
 {
     switch (letter) {
     case 'D':
@@ -291,7 +291,7 @@ static int literal_build_sigil(char letter, const struct literal_moment *m, mesh
 
 int literal_scan_sigil(struct scan *s, mesh_buf *out)
 {
-    struct literal_moment m = {0};
+    struct literal_datetime m = {0};
     const char letter = scan_peek(s, 1);
     mesh_buf term;
     s->at += 2;

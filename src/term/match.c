@@ -20,22 +20,22 @@ static inline bool match_is_integer_target(enum mesh_arg_type type)
 /* Whether the argument is a valid destination for the hole. */
 static inline bool match_fits(uint8_t hole, const mesh_arg *arg)
 {
-    static const uint8_t wanted[HOLE_END] = {
+    static const uint8_t expected[HOLE_END] = {
         [HOLE_FLOAT] = MESH_ARG_TO_DOUBLE, [HOLE_BINARY] = MESH_ARG_TO_BYTES, [HOLE_ATOM] = MESH_ARG_TO_BYTES,
         [HOLE_BOOL] = MESH_ARG_TO_BOOL,    [HOLE_TERM] = MESH_ARG_TO_TERM,    [HOLE_PID] = MESH_ARG_TO_PID,
         [HOLE_REF] = MESH_ARG_TO_REF,
     };
     if (hole <= HOLE_UINT)
         return match_is_integer_target(arg->type) && arg->as.to;
-    return wanted[hole] != MESH_ARG_NONE && arg->type == (enum mesh_arg_type)wanted[hole] && arg->as.to;
+    return expected[hole] != MESH_ARG_NONE && arg->type == (enum mesh_arg_type)expected[hole] && arg->as.to;
 }
 
 /* Relies on MESH_ARG_TO_INT8 to MESH_ARG_TO_INT64 being consecutive and 1, 2, 4 and 8 bytes wide. */
 static bool match_in_signed_range(int64_t value, enum mesh_arg_type type)
 {
     unsigned unused = 64 - (8u << (type - MESH_ARG_TO_INT8));
-    int64_t most = INT64_MAX >> unused;
-    return value >= -most - 1 && value <= most;
+    int64_t max = INT64_MAX >> unused;
+    return value >= -max - 1 && value <= max;
 }
 
 static bool match_in_unsigned_range(uint64_t value, enum mesh_arg_type type)
@@ -43,7 +43,7 @@ static bool match_in_unsigned_range(uint64_t value, enum mesh_arg_type type)
     return value <= UINT64_MAX >> (64 - (8u << (type - MESH_ARG_TO_UINT8)));
 }
 
-static bool match_find_big(struct found *f, const struct head *h, uint8_t hole, enum mesh_arg_type type)
+static bool match_capture_big(struct capture *f, const struct head *h, uint8_t hole, enum mesh_arg_type type)
 {
     uint64_t u;
     int64_t i;
@@ -59,8 +59,8 @@ static bool match_find_big(struct found *f, const struct head *h, uint8_t hole, 
     return true;
 }
 
-static inline bool match_find_integer(struct found *f, const uint8_t **t, const uint8_t *end, uint8_t hole,
-                                      enum mesh_arg_type type)
+static inline bool match_capture_integer(struct capture *f, const uint8_t **t, const uint8_t *end, uint8_t hole,
+                                         enum mesh_arg_type type)
 {
     const uint8_t *at = *t;
     struct head h;
@@ -77,10 +77,10 @@ static inline bool match_find_integer(struct found *f, const uint8_t **t, const 
     if (head_read(at, end, &h) != MESH_OK || h.type != MESH_TYPE_INT)
         return false;
     *t = h.next;
-    return match_find_big(f, &h, hole, type);
+    return match_capture_big(f, &h, hole, type);
 }
 
-static bool match_find_atom(struct found *f, const struct head *h)
+static bool match_capture_atom(struct capture *f, const struct head *h)
 {
     char scratch[HEAD_ATOM_SCRATCH];
     mesh_bytes name = head_atom(h, scratch);
@@ -88,13 +88,13 @@ static bool match_find_atom(struct found *f, const struct head *h)
     return name.data != scratch;
 }
 
-static bool match_find_bool(struct found *f, const struct head *h)
+static bool match_capture_bool(struct capture *f, const struct head *h)
 {
     f->as.i = h->count == 4 && memcmp(h->data, "true", 4) == 0;
     return f->as.i || (h->count == 5 && memcmp(h->data, "false", 5) == 0);
 }
 
-static bool match_find_identifier(struct found *f, const uint8_t *at, const struct head *h)
+static bool match_capture_identifier(struct capture *f, const uint8_t *at, const struct head *h)
 {
     mesh_pid pid;
     mesh_ref ref;
@@ -104,7 +104,7 @@ static bool match_find_identifier(struct found *f, const uint8_t *at, const stru
 }
 
 /* Also accepts an integer that a double represents exactly, because JavaScript writes 21.0 as 21. */
-static bool match_find_double(struct found *f, const struct head *h)
+static bool match_capture_double(struct capture *f, const struct head *h)
 {
     const int64_t exact = (int64_t)1 << DBL_MANT_DIG;
     int64_t number;
@@ -116,41 +116,41 @@ static bool match_find_double(struct found *f, const struct head *h)
     return true;
 }
 
-static bool match_find_scalar(struct found *f, const uint8_t **t, const uint8_t *end, uint8_t hole)
+static bool match_capture_scalar(struct capture *f, const uint8_t **t, const uint8_t *end, uint8_t hole)
 {
-    static const uint8_t wanted[HOLE_END] = {
+    static const uint8_t expected[HOLE_END] = {
         [HOLE_FLOAT] = MESH_TYPE_FLOAT, [HOLE_BINARY] = MESH_TYPE_BINARY, [HOLE_ATOM] = MESH_TYPE_ATOM,
         [HOLE_BOOL] = MESH_TYPE_ATOM,   [HOLE_PID] = MESH_TYPE_PID,       [HOLE_REF] = MESH_TYPE_REF,
     };
     struct head h;
     const uint8_t *at = *t;
-    if (head_read(at, end, &h) != MESH_OK || (h.type != (enum mesh_type)wanted[hole] && hole != HOLE_FLOAT))
+    if (head_read(at, end, &h) != MESH_OK || (h.type != (enum mesh_type)expected[hole] && hole != HOLE_FLOAT))
         return false;
     *t = h.next;
     switch (hole) {
     case HOLE_FLOAT:
-        return match_find_double(f, &h);
+        return match_capture_double(f, &h);
     case HOLE_BINARY:
         f->as.bytes = (mesh_bytes){h.data, h.count};
         return true;
     case HOLE_ATOM:
-        return match_find_atom(f, &h);
+        return match_capture_atom(f, &h);
     case HOLE_BOOL:
-        return match_find_bool(f, &h);
+        return match_capture_bool(f, &h);
     default:
-        return match_find_identifier(f, at, &h);
+        return match_capture_identifier(f, at, &h);
     }
 }
 
 /* Inline body of match_capture. */
-static inline bool match_find_here(struct match *m, uint32_t i, uint8_t hole, const uint8_t **t, const uint8_t *end)
+static inline bool match_capture_here(struct match *m, uint32_t i, uint8_t hole, const uint8_t **t, const uint8_t *end)
 {
-    struct found *f = &m->found[i];
+    struct capture *f = &m->capture[i];
     f->rest = false;
     if (hole <= HOLE_UINT)
-        return match_find_integer(f, t, end, hole, m->args[i].type);
+        return match_capture_integer(f, t, end, hole, m->args[i].type);
     if (hole != HOLE_TERM)
-        return match_find_scalar(f, t, end, hole);
+        return match_capture_scalar(f, t, end, hole);
     const uint8_t *at = *t;
     if (head_skip(t, end) != MESH_OK)
         return false;
@@ -158,9 +158,9 @@ static inline bool match_find_here(struct match *m, uint32_t i, uint8_t hole, co
     return true;
 }
 
-bool match_find(struct match *m, uint32_t i, uint8_t hole, const uint8_t **t, const uint8_t *end)
+bool match_capture(struct match *m, uint32_t i, uint8_t hole, const uint8_t **t, const uint8_t *end)
 {
-    return match_find_here(m, i, hole, t, end);
+    return match_capture_here(m, i, hole, t, end);
 }
 
 /* ---- linear comparison ---- */
@@ -186,7 +186,7 @@ static inline bool match_same_bytes(const uint8_t *a, const uint8_t *b, size_t n
     return true;
 }
 
-static inline bool match_try_straight(struct match *m, const uint8_t *code, size_t len, const mesh_term *term)
+static inline bool match_try_linear(struct match *m, const uint8_t *code, size_t len, const mesh_term *term)
 {
     const struct mesh_pattern *p = m->pattern;
     const uint8_t *t = term->data;
@@ -197,7 +197,7 @@ static inline bool match_try_straight(struct match *m, const uint8_t *code, size
         if ((size_t)(end - t) < at - from || !match_same_bytes(code + from, t, at - from))
             return false;
         t += at - from;
-        if (!match_find_here(m, i, code[at], &t, end))
+        if (!match_capture_here(m, i, code[at], &t, end))
             return false;
         from = at + 1;
     }
@@ -207,7 +207,7 @@ static inline bool match_try_straight(struct match *m, const uint8_t *code, size
 /* ---- results ----------------------------------------------------------------------------------------------------- */
 
 /* Copies the rest of a list into a new term, with a header of its own. */
-static int match_make_rest(const struct found *f, mesh_term *out)
+static int match_make_rest(const struct capture *f, mesh_term *out)
 {
     size_t head = f->string ? 3 : 5;
     size_t len = (size_t)(f->end - f->as.at);
@@ -244,7 +244,7 @@ static inline void match_write_integer(const mesh_arg *arg, int64_t value)
     }
 }
 
-static void match_write_identifier(const mesh_arg *arg, const struct found *f)
+static void match_write_identifier(const mesh_arg *arg, const struct capture *f)
 {
     struct head h;
     if (head_read(f->as.at, f->end, &h) != MESH_OK)
@@ -255,7 +255,7 @@ static void match_write_identifier(const mesh_arg *arg, const struct found *f)
         head_ref(&h, arg->as.to);
 }
 
-static inline void match_write_found(const mesh_arg *arg, const struct found *f)
+static inline void match_write_capture(const mesh_arg *arg, const struct capture *f)
 {
     switch (arg->type) {
     case MESH_ARG_TO_DOUBLE:
@@ -286,7 +286,7 @@ static int match_write_rests(const struct match *m)
     uint32_t count = m->pattern->count;
     for (uint32_t i = 0; i < count; i++) {
         rests[i] = (mesh_term){NULL, 0, NULL};
-        int error = m->found[i].rest ? match_make_rest(&m->found[i], &rests[i]) : MESH_OK;
+        int error = m->capture[i].rest ? match_make_rest(&m->capture[i], &rests[i]) : MESH_OK;
         if (error) {
             while (i-- > 0)
                 mesh_term_release(&rests[i]);
@@ -294,10 +294,10 @@ static int match_write_rests(const struct match *m)
         }
     }
     for (uint32_t i = 0; i < count; i++) {
-        if (m->found[i].rest)
+        if (m->capture[i].rest)
             *(mesh_term *)m->args[i].as.to = rests[i];
         else
-            match_write_found(&m->args[i], &m->found[i]);
+            match_write_capture(&m->args[i], &m->capture[i]);
     }
     return MESH_OK;
 }
@@ -325,12 +325,12 @@ static int match_pattern(const struct mesh_pattern *p, const uint8_t *code, size
     m.args = args;
     for (uint32_t i = 0; i < p->count; i++)
         if (!match_fits(code[p->hole[i].at], &args[i]))
-            return pattern_refuse_argument(p, column, i);
+            return pattern_reject_argument(p, column, i);
     if (term->len == 0)
         return MESH_ENOMATCH;
-    if (p->flags == 0 && match_try_straight(&m, code, len, term)) {
+    if (p->flags == 0 && match_try_linear(&m, code, len, term)) {
         for (uint32_t i = 0; i < p->count; i++)
-            match_write_found(&args[i], &m.found[i]);
+            match_write_capture(&args[i], &m.capture[i]);
         return MESH_OK;
     }
     const uint8_t *t = term->data;
@@ -350,13 +350,13 @@ static int match_general(struct mesh_pattern *site, size_t *column, const mesh_t
     int error = pattern_open(&program, site, pattern, &at);
     const struct mesh_pattern *p = program.pattern;
     if (!error && p->flags & PATTERN_HAS_KEY_HOLE)
-        error = pattern_refuse(&at, p->flag_column);
+        error = pattern_reject(&at, p->flag_column);
     if (!error && count != p->count)
-        error = pattern_refuse(&at, count < p->count ? p->hole[count].column : (uint32_t)strlen(pattern) + 1);
+        error = pattern_reject(&at, count < p->count ? p->hole[count].column : (uint32_t)strlen(pattern) + 1);
     if (!error)
         error = match_pattern(p, program.code, program.len, &at, term, args);
     if (error == MESH_EINVAL)
-        pattern_refuse_call(site, pattern, column, at);
+        pattern_reject_call(site, pattern, column, at);
     pattern_close(&program);
     return error;
 }

@@ -5,7 +5,7 @@
 #include "term/pattern.h"
 
 /* The value matched by a hole. It is written to the argument once the whole pattern has matched. */
-struct found {
+struct capture {
     union {
         int64_t i; /* a bool, or an integer in the destination's signedness */
         double f;
@@ -24,11 +24,11 @@ struct match {
     const mesh_arg *args;
     uint32_t next; /* index of the next hole */
     int error;     /* MESH_OK or MESH_ENOMEM */
-    struct found found[MESH_PATTERN_MAX_HOLES];
+    struct capture capture[MESH_PATTERN_MAX_HOLES];
 };
 
 /* Captures the term at *t for hole number i, and advances *t. Returns false if its type or range is wrong. */
-bool match_find(struct match *m, uint32_t i, uint8_t hole, const uint8_t **t, const uint8_t *end);
+bool match_capture(struct match *m, uint32_t i, uint8_t hole, const uint8_t **t, const uint8_t *end);
 
 /* Matches the term at *t against the pattern at *code by structure, and advances both. Recurses over the pattern. */
 bool match_structure(struct match *m, const uint8_t **code, const uint8_t **t, const uint8_t *end);

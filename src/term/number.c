@@ -73,7 +73,7 @@ bool number_float(const char *text, size_t len, double *out)
     char plain[400];
     size_t n = 0;
     size_t i = 0;
-    long behind_point = 0;
+    long fraction_digits = 0;
     bool point = false;
     if (i < len && (text[i] == '-' || text[i] == '+'))
         plain[n++] = text[i++];
@@ -85,9 +85,9 @@ bool number_float(const char *text, size_t len, double *out)
             continue;
         }
         plain[n++] = text[i];
-        behind_point += point;
+        fraction_digits += point;
     }
-    if (n == first || !point || behind_point == 0)
+    if (n == first || !point || fraction_digits == 0)
         return false;
     long exponent = 0;
     if (i < len && (text[i] == 'e' || text[i] == 'E')) {
@@ -103,7 +103,7 @@ bool number_float(const char *text, size_t len, double *out)
     }
     if (i != len)
         return false;
-    snprintf(plain + n, sizeof plain - n, "e%ld", exponent - behind_point);
+    snprintf(plain + n, sizeof plain - n, "e%ld", exponent - fraction_digits);
     double value = strtod(plain, NULL);
     if (!isfinite(value))
         return false;

@@ -14,7 +14,7 @@ enum order_frame_kind { ORDER_FRAME_TUPLE, ORDER_FRAME_LIST, ORDER_FRAME_MAP };
 struct order_frame {
     enum order_frame_kind kind;
     uint32_t left; /* tuple, map: elements or values not yet compared */
-    struct list_at list_a, list_b;
+    struct list_iterator list_a, list_b;
     struct entries *maps; /* two: for a and for b */
 };
 

@@ -47,7 +47,7 @@ int order_entries(struct order *o, const uint8_t *base, const uint8_t *first, co
 void order_entries_free(struct entries *e);
 
 /* Iterator over a list in any encoding: LIST_EXT, STRING_EXT, or segments whose tail is another list. */
-struct list_at {
+struct list_iterator {
     const uint8_t *at; /* next element, or the tail */
     const uint8_t *end;
     uint32_t left;
@@ -56,10 +56,10 @@ struct list_at {
 
 enum list_step { LIST_ELEMENT, LIST_CHAR, LIST_TAIL, LIST_END };
 
-void list_start(struct list_at *l, const struct head *h, const uint8_t *end);
+void list_start(struct list_iterator *l, const struct head *h, const uint8_t *end);
 
 /* Advances the iterator. For an element or an improper tail, l->at points to it and the caller must skip it. A
  * character (stored in *c) and the final [] are consumed. Malformed bytes yield LIST_END. */
-enum list_step list_next(struct list_at *l, uint8_t *c);
+enum list_step list_next(struct list_iterator *l, uint8_t *c);
 
 #endif

@@ -41,7 +41,7 @@ struct term_parser {
     struct scan s;
     struct holes *holes; /* NULL unless parsing a pattern */
     mesh_buf *out;
-    bool due; /* the last token was an opening bracket or a key */
+    bool needs_value; /* the last token was an opening bracket or a key */
     uint32_t depth, max_depth;
     struct parse_frame frames[MESH_TERM_MAX_DEPTH];
 };
@@ -62,16 +62,16 @@ static int parse_open(struct term_parser *p, enum parse_frame_kind kind)
 {
     if (p->depth == p->max_depth)
         return MESH_ETOOBIG;
-    struct parse_frame *around = parse_top(p);
+    struct parse_frame *parent = parse_top(p);
     struct parse_frame *f = &p->frames[p->depth];
     *f = (struct parse_frame){
         .kind = (uint8_t)kind, .expected = EXPECT_FIRST, .in_key = parse_in_key(p), .header = p->out->len};
     f->bracket = kind == PARSE_FRAME_LIST || kind == PARSE_FRAME_SET ? ']' : '}';
-    f->key_maps = around ? around->key_maps : 0;
+    f->key_maps = parent ? parent->key_maps : 0;
     if (f->in_key && kind >= PARSE_FRAME_MAP && ++f->key_maps > MESH_TERM_MAX_KEY_MAPS)
         return MESH_ETOOBIG;
     p->depth++;
-    p->due = true;
+    p->needs_value = true;
     switch (kind) {
     case PARSE_FRAME_TUPLE:
         return mesh_put_tuple(p->out, 0);
@@ -211,8 +211,8 @@ static int parse_put_atom(struct term_parser *p)
 /* Whether a colon and white space follow, which end a key in keyword syntax. */
 static bool parse_is_key_end(const struct scan *s, size_t ahead)
 {
-    char behind = scan_peek(s, ahead + 1);
-    return scan_peek(s, ahead) == ':' && (behind == ' ' || behind == '\n' || behind == '\t' || behind == '\r');
+    char next = scan_peek(s, ahead + 1);
+    return scan_peek(s, ahead) == ':' && (next == ' ' || next == '\n' || next == '\t' || next == '\r');
 }
 
 /* Returns the length of the next `key: `, without the colon, or 0 if none follows. */
@@ -240,7 +240,7 @@ static int parse_put_key(struct term_parser *p, struct parse_frame *f)
     if (!error) {
         p->s.at++;
         f->expected = EXPECT_VALUE;
-        p->due = true;
+        p->needs_value = true;
     }
     return error;
 }
@@ -390,7 +390,7 @@ static int parse_put_element(struct term_parser *p)
 }
 
 /* Consumes the commas, arrows, bars and closing brackets after a value. Sets *done when the outermost term ends. */
-static int parse_between(struct term_parser *p, bool *done)
+static int parse_separators(struct term_parser *p, bool *done)
 {
     for (;;) {
         struct parse_frame *f = parse_top(p);
@@ -429,7 +429,7 @@ static int parse_between(struct term_parser *p, bool *done)
 }
 
 /* Whether the closing bracket follows the opening one directly, as in [] or %Name{}. */
-static bool parse_is_closed_at_once(struct term_parser *p)
+static bool parse_is_empty_container(struct term_parser *p)
 {
     struct parse_frame *f = parse_top(p);
     return f && f->expected == EXPECT_FIRST && scan_peek(&p->s, 0) == f->bracket;
@@ -441,15 +441,15 @@ static int parse_term(struct term_parser *p)
     while (!done) {
         int error;
         scan_space(&p->s);
-        p->due = false;
-        if (parse_is_closed_at_once(p)) {
+        p->needs_value = false;
+        if (parse_is_empty_container(p)) {
             p->s.at++;
             error = parse_close(p);
         } else {
             error = parse_put_element(p);
         }
-        if (!error && !p->due)
-            error = parse_between(p, &done);
+        if (!error && !p->needs_value)
+            error = parse_separators(p, &done);
         if (error)
             return error;
     }

@@ -6,7 +6,7 @@
 
 #include <stdatomic.h>
 
-int pattern_refuse(size_t *column, uint32_t at)
+int pattern_reject(size_t *column, uint32_t at)
 {
     if (column)
         *column = at;
@@ -15,37 +15,37 @@ int pattern_refuse(size_t *column, uint32_t at)
 
 /* ---- Error reports ---- */
 
-static _Atomic(pattern_mistake_fn) pattern_listener;
-static _Atomic uintptr_t pattern_told[PATTERN_MISTAKES_MAX]; /* call sites already reported */
+static _Atomic(pattern_error_fn) pattern_callback;
+static _Atomic uintptr_t pattern_reported[PATTERN_ERRORS_MAX]; /* call sites already reported */
 
-void pattern_on_mistake(pattern_mistake_fn fn)
+void pattern_set_error_callback(pattern_error_fn fn)
 {
-    atomic_store_explicit(&pattern_listener, fn, memory_order_release);
+    atomic_store_explicit(&pattern_callback, fn, memory_order_release);
 }
 
-void pattern_note_mistake(const struct mesh_pattern *site, const char *literal, size_t column)
+void pattern_report_error(const struct mesh_pattern *site, const char *literal, size_t column)
 {
     /* Compilers merge equal literals, and inlining can give one site several, so the key combines both. */
-    const uintptr_t place = (uintptr_t)site + (uintptr_t)literal;
+    const uintptr_t key = (uintptr_t)site + (uintptr_t)literal;
     /* Acquire: pairs with the release in pattern_set_error_callback. */
-    const pattern_mistake_fn tell = atomic_load_explicit(&pattern_listener, memory_order_acquire);
-    for (uint32_t i = 0; tell != NULL && i < PATTERN_MISTAKES_MAX; i++) {
+    const pattern_error_fn callback = atomic_load_explicit(&pattern_callback, memory_order_acquire);
+    for (uint32_t i = 0; callback != NULL && i < PATTERN_ERRORS_MAX; i++) {
         uintptr_t none = 0;
-        if (atomic_compare_exchange_strong_explicit(&pattern_told[i], &none, place, memory_order_relaxed,
+        if (atomic_compare_exchange_strong_explicit(&pattern_reported[i], &none, key, memory_order_relaxed,
                                                     memory_order_relaxed)) {
-            tell(literal, column);
+            callback(literal, column);
             return;
         }
-        if (none == place)
+        if (none == key)
             return;
     }
 }
 
-int pattern_refuse_argument(const struct mesh_pattern *p, size_t *column, uint32_t hole)
+int pattern_reject_argument(const struct mesh_pattern *p, size_t *column, uint32_t hole)
 {
     if (p->state == PATTERN_READY)
-        pattern_note_mistake(p, p->text, p->hole[hole].column);
-    return pattern_refuse(column, p->hole[hole].column);
+        pattern_report_error(p, p->text, p->hole[hole].column);
+    return pattern_reject(column, p->hole[hole].column);
 }
 
 /* ---- Compiling ---- */
@@ -59,7 +59,7 @@ static int pattern_compile(struct mesh_pattern *p, mesh_buf *code, const char *t
     if (!error)
         error = mesh_buf_reserve(code, 16);
     if (error == MESH_EINVAL)
-        return pattern_refuse(column, (uint32_t)fault);
+        return pattern_reject(column, (uint32_t)fault);
     if (error)
         return error;
     p->text = text;
@@ -97,14 +97,14 @@ int pattern_open(struct program *program, struct mesh_pattern *site, const char 
         program->len = site->len;
         return MESH_OK;
     }
-    bool mine = pattern_claim(site);
-    struct mesh_pattern *p = mine ? site : &program->local;
+    bool claimed = pattern_claim(site);
+    struct mesh_pattern *p = claimed ? site : &program->local;
     program->local.state = PATTERN_EMPTY;
     int error = pattern_compile(p, &program->long_code, text, column);
     program->pattern = p;
     program->code = program->long_code.data;
     program->len = program->long_code.len;
-    if (!mine)
+    if (!claimed)
         return error;
     if (error) {
         pattern_publish(site, PATTERN_EMPTY);

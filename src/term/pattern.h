@@ -39,25 +39,25 @@ int pattern_open(struct program *program, struct mesh_pattern *site, const char 
 void pattern_close(struct program *program);
 
 /* Stores `at` in *column (may be NULL), and returns MESH_EINVAL. */
-int pattern_refuse(size_t *column, uint32_t at);
+int pattern_reject(size_t *column, uint32_t at);
 
 /* Reports an argument that is invalid for its hole. Returns MESH_EINVAL. */
-int pattern_refuse_argument(const struct mesh_pattern *p, size_t *column, uint32_t hole);
+int pattern_reject_argument(const struct mesh_pattern *p, size_t *column, uint32_t hole);
 
 /* A malformed pattern or wrong argument is a bug that would look like a failed match, so it is reported to a callback:
  * once per call site, for up to PATTERN_ERRORS_MAX sites. */
-enum { PATTERN_MISTAKES_MAX = 64 };
-void pattern_note_mistake(const struct mesh_pattern *site, const char *literal, size_t column);
+enum { PATTERN_ERRORS_MAX = 64 };
+void pattern_report_error(const struct mesh_pattern *site, const char *literal, size_t column);
 
 /* The callback may run on any thread, and inside a handler. */
-typedef void (*pattern_mistake_fn)(const char *literal, size_t column);
-void pattern_on_mistake(pattern_mistake_fn fn);
+typedef void (*pattern_error_fn)(const char *literal, size_t column);
+void pattern_set_error_callback(pattern_error_fn fn);
 
 /* Reports a malformed pattern or a wrong argument count at column `at`. site and column may be NULL. */
-static inline void pattern_refuse_call(const struct mesh_pattern *site, const char *text, size_t *column, size_t at)
+static inline void pattern_reject_call(const struct mesh_pattern *site, const char *text, size_t *column, size_t at)
 {
     if (site != NULL) /* without a site, the text is run-time input */
-        pattern_note_mistake(site, text, at);
+        pattern_report_error(site, text, at);
     if (column != NULL)
         *column = at;
 }

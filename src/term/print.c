@@ -42,9 +42,9 @@ bool print_is_plain(uint32_t c)
 }
 
 /* Whether the first `max` bytes of the text are printable. */
-static bool print_is_printable_text(const uint8_t *text, size_t len, size_t most)
+static bool print_is_printable_text(const uint8_t *text, size_t len, size_t max)
 {
-    for (size_t i = 0; i < len && i < most;) {
+    for (size_t i = 0; i < len && i < max;) {
         uint32_t c;
         size_t n = utf8_read(text + i, len - i, &c);
         if (n == 0 || !print_is_printable(c))
@@ -174,9 +174,9 @@ static void print_bits(struct print *p, const struct head *h)
     print_text(p, ">>");
 }
 
-static void print_node_and(struct print *p, const char *what, const char *node, const char *numbers)
+static void print_identifier(struct print *p, const char *prefix, const char *node, const char *numbers)
 {
-    print_text(p, what);
+    print_text(p, prefix);
     print_text(p, node);
     print_text(p, numbers);
     print_text(p, ">");
@@ -194,7 +194,7 @@ static void print_pid_or_port(struct print *p, const struct head *h)
         snprintf(numbers, sizeof numbers, ".%u.%u", (unsigned)pid.number, (unsigned)(pid.number >> 32));
     else
         snprintf(numbers, sizeof numbers, ".%llu", (unsigned long long)pid.number);
-    print_node_and(p, h->type == MESH_TYPE_PID ? "#PID<" : "#Port<", pid.node, numbers);
+    print_identifier(p, h->type == MESH_TYPE_PID ? "#PID<" : "#Port<", pid.node, numbers);
 }
 
 static void print_ref(struct print *p, const struct head *h)
@@ -208,7 +208,7 @@ static void print_ref(struct print *p, const struct head *h)
     int at = 0;
     for (uint32_t i = ref.count; i > 0; i--)
         at += snprintf(numbers + at, sizeof numbers - (size_t)at, ".%u", (unsigned)ref.words[i - 1]);
-    print_node_and(p, "#Reference<", ref.node, numbers);
+    print_identifier(p, "#Reference<", ref.node, numbers);
 }
 
 /* Prints the next scalar inside a validated fun, and returns its end. */

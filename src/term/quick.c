@@ -88,21 +88,21 @@ size_t quick_step(const uint8_t *data, size_t left, uint32_t *elements)
 size_t quick_length(const uint8_t *data, size_t len)
 {
     size_t at = 0;
-    uint32_t wanted = 1;
-    for (int elements = 0; wanted > 0; elements++) {
+    uint32_t remaining = 1;
+    for (int elements = 0; remaining > 0; elements++) {
         if (at >= len || elements == QUICK_ELEMENTS_MAX)
             return 0;
         const uint8_t *p = data + at;
         size_t left = len - at, step = quick_scalar(p, left);
-        wanted--;
+        remaining--;
         if (step == 0 && p[0] == TAG_MAP) {
             step = quick_flat_map(p, left);
         } else if (step == 0 && p[0] == TAG_SMALL_TUPLE && left >= 2) {
             step = 2;
-            wanted += p[1];
+            remaining += p[1];
         } else if (step == 0 && p[0] == TAG_LIST && left >= 5 && wire_u32(p + 1) - 1 < QUICK_ELEMENTS_MAX) {
             step = 5;
-            wanted += wire_u32(p + 1) + 1;
+            remaining += wire_u32(p + 1) + 1;
         }
         if (step == 0)
             return 0;

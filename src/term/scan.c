@@ -105,10 +105,10 @@ int scan_number(struct scan *s, mesh_buf *out)
 static bool scan_escape_number(struct scan *s, unsigned width, uint32_t *value)
 {
     bool braces = scan_word(s, "{");
-    unsigned most = braces ? 6 : width ? width : 2;
+    unsigned max = braces ? 6 : width ? width : 2;
     unsigned n = 0;
     *value = 0;
-    for (; n < most && scan_hex_value(scan_peek(s, 0)) >= 0; n++, s->at++)
+    for (; n < max && scan_hex_value(scan_peek(s, 0)) >= 0; n++, s->at++)
         *value = *value << 4 | (uint32_t)scan_hex_value(scan_peek(s, 0));
     if (braces)
         return n > 0 && scan_word(s, "}");
@@ -212,13 +212,13 @@ int scan_character(struct scan *s, mesh_buf *out)
     return error;
 }
 
-static int scan_small_number(struct scan *s, unsigned most, unsigned *out)
+static int scan_small_number(struct scan *s, unsigned max, unsigned *out)
 {
     unsigned value = 0;
     size_t start = s->at;
-    for (; scan_is_digit(scan_peek(s, 0)) && value <= most; s->at++)
+    for (; scan_is_digit(scan_peek(s, 0)) && value <= max; s->at++)
         value = value * 10 + (unsigned)(scan_peek(s, 0) - '0');
-    if (s->at == start || value > most)
+    if (s->at == start || value > max)
         return MESH_EINVAL;
     *out = value;
     return MESH_OK;

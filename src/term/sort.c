@@ -32,7 +32,7 @@ static bool term_sort_small_integer(const uint8_t *p, int64_t *value)
 }
 
 /* Fast path of order_compare for validated integer, atom and binary keys. Returns false for other keys. */
-static bool term_sort_compare_frequent(struct order *o, const uint8_t *x, const uint8_t *y, int *c)
+static bool term_sort_compare_common(struct order *o, const uint8_t *x, const uint8_t *y, int *c)
 {
     size_t x_len, y_len, head;
     int64_t i, j;
@@ -65,7 +65,7 @@ static int term_sort_compare_entries(const struct term_sort *s, struct entry a, 
     const uint8_t *x = s->base + a.key;
     const uint8_t *y = s->base + b.key;
     int c;
-    return term_sort_compare_frequent(s->o, x, y, &c) ? c : order_compare(s->o, x, s->end, y, s->end);
+    return term_sort_compare_common(s->o, x, y, &c) ? c : order_compare(s->o, x, s->end, y, s->end);
 }
 
 /* Merges the sorted runs [first, middle) and [middle, last) of `from` into `to`. Returns false on a duplicate key. */
@@ -160,7 +160,7 @@ void order_entries_free(struct entries *e)
     e->list = e->local;
 }
 
-void list_start(struct list_at *l, const struct head *h, const uint8_t *end)
+void list_start(struct list_iterator *l, const struct head *h, const uint8_t *end)
 {
     l->at = h->data;
     l->end = end;
@@ -168,7 +168,7 @@ void list_start(struct list_at *l, const struct head *h, const uint8_t *end)
     l->string = head_is_string(h);
 }
 
-enum list_step list_next(struct list_at *l, uint8_t *c)
+enum list_step list_next(struct list_iterator *l, uint8_t *c)
 {
     struct head h;
     for (;;) {

@@ -21,7 +21,7 @@ static const uint8_t *structure_character_term(uint8_t c)
     return terms + (size_t)2 * c;
 }
 
-static bool structure_skip_list(struct list_at *l)
+static bool structure_skip_list(struct list_iterator *l)
 {
     uint8_t c;
     for (;;) {
@@ -41,14 +41,14 @@ static bool structure_skip_list(struct list_at *l)
 }
 
 /* Matches the pattern's tail, at *p, against the non-empty rest of a list. */
-static bool structure_match_rest(struct match *m, const uint8_t **p, struct list_at *l)
+static bool structure_match_rest(struct match *m, const uint8_t **p, struct list_iterator *l)
 {
     uint8_t hole = *(*p)++;
-    const struct list_at start = *l;
+    const struct list_iterator start = *l;
     if ((hole != HOLE_ANY && hole != HOLE_TERM) || !structure_skip_list(l))
         return false;
     if (hole == HOLE_TERM) {
-        struct found *f = &m->found[m->next++];
+        struct capture *f = &m->capture[m->next++];
         f->rest = true;
         f->as.at = start.at;
         f->end = l->at;
@@ -59,7 +59,7 @@ static bool structure_match_rest(struct match *m, const uint8_t **p, struct list
 }
 
 /* Matches the pattern's element at *p against the list's next element. */
-static bool structure_match_element(struct match *m, const uint8_t **p, struct list_at *l)
+static bool structure_match_element(struct match *m, const uint8_t **p, struct list_iterator *l)
 {
     uint8_t c = 0;
     switch (list_next(l, &c)) {
@@ -78,14 +78,14 @@ static bool structure_match_list(struct match *m, struct head *pattern, const ui
                                  const uint8_t **t, const uint8_t *end)
 {
     static const uint8_t empty[] = {TAG_NIL};
-    struct list_at l;
+    struct list_iterator l;
     uint8_t c;
     list_start(&l, h, end);
     for (;;) {
         for (uint32_t i = 0; i < pattern->count; i++)
             if (!structure_match_element(m, p, &l))
                 return false;
-        struct list_at after = l;
+        struct list_iterator after = l;
         const uint8_t *nothing = empty;
         bool matches;
         switch (list_next(&after, &c)) {
@@ -184,7 +184,7 @@ bool match_structure(struct match *m, const uint8_t **p, const uint8_t **t, cons
     uint8_t hole = **p;
     if (hole < HOLE_END) {
         ++*p;
-        return hole == HOLE_ANY ? head_skip(t, end) == MESH_OK : match_find(m, m->next++, hole, t, end);
+        return hole == HOLE_ANY ? head_skip(t, end) == MESH_OK : match_capture(m, m->next++, hole, t, end);
     }
     if (hole == TAG_SMALL_ATOM_UTF8 && *t < end && **t == TAG_SMALL_ATOM_UTF8) {
         size_t len = 2 + (size_t)(*p)[1];

@@ -18,10 +18,10 @@ enum { COLLECTOR_HEADERS_MAX = 16 };
 struct collector {
     void *easy;
     struct curl_slist *headers;
-    _Atomic uint64_t end_ns; /* deadline of all posts; relaxed, as it orders no other data */
+    _Atomic uint64_t deadline_ns; /* deadline of all posts; relaxed, as it orders no other data */
 };
 
-static int collector_refuse(mesh_reason *why, int error, const char *text)
+static int collector_fail(mesh_reason *why, int error, const char *text)
 {
     snprintf(why->text, sizeof why->text, "%s", text);
     return error;
@@ -29,20 +29,20 @@ static int collector_refuse(mesh_reason *why, int error, const char *text)
 
 /* ---- libcurl callbacks ---- */
 
-static size_t collector_skip_answer(const char *data, size_t size, size_t count, void *context)
+static size_t collector_discard_response(const char *data, size_t size, size_t count, void *context)
 {
     (void)data;
     (void)context;
     return size * count;
 }
 
-static int collector_is_over(void *context, int64_t to_get, int64_t got, int64_t to_send, int64_t sent)
+static int collector_on_progress(void *context, int64_t to_get, int64_t got, int64_t to_send, int64_t sent)
 {
     (void)to_get;
     (void)got;
     (void)to_send;
     (void)sent;
-    return collector_has_ended(context);
+    return collector_is_expired(context);
 }
 
 /* ---- Setup ---- */
@@ -67,7 +67,7 @@ static int collector_set_url(struct collector *c, const char *text, mesh_reason 
     libcurl.free(whole);
     libcurl.free(path);
     libcurl.url_cleanup(url);
-    return good ? MESH_OK : collector_refuse(why, MESH_EINVAL, "expected a URL such as http://127.0.0.1:4318");
+    return good ? MESH_OK : collector_fail(why, MESH_EINVAL, "expected a URL such as http://127.0.0.1:4318");
 }
 
 /* Requires "Name: value" on one line, because libcurl does not validate headers. */
@@ -88,24 +88,24 @@ static bool collector_add_header(struct collector *c, const char *text)
 static int collector_set_headers(struct collector *c, const char *const *headers, size_t count, mesh_reason *why)
 {
     if (count > COLLECTOR_HEADERS_MAX)
-        return collector_refuse(why, MESH_EINVAL, "expected at most 16 headers");
+        return collector_fail(why, MESH_EINVAL, "expected at most 16 headers");
     /* The empty Expect stops libcurl from waiting for "100 Continue" before a large body. */
     bool added = collector_add_header(c, "Content-Type: application/json") && collector_add_header(c, "Expect:");
     for (size_t i = 0; added && i < count; i++) {
         if (headers == NULL || headers[i] == NULL || !collector_is_header(headers[i]))
-            return collector_refuse(why, MESH_EINVAL, "expected each header as NAME: VALUE, on one line");
+            return collector_fail(why, MESH_EINVAL, "expected each header as NAME: VALUE, on one line");
         added = collector_add_header(c, headers[i]);
     }
     return added && libcurl.easy_setopt(c->easy, CURLOPT_HTTPHEADER, c->headers) == 0 ? MESH_OK : MESH_ENOMEM;
 }
 
-static bool collector_set_manners(struct collector *c, uint32_t timeout_ms)
+static bool collector_set_options(struct collector *c, uint32_t timeout_ms)
 {
     return libcurl.easy_setopt(c->easy, CURLOPT_USERAGENT, "mesh/" MESH_VERSION) == 0 &&
            libcurl.easy_setopt(c->easy, CURLOPT_NOSIGNAL, 1L) == 0 &&
            libcurl.easy_setopt(c->easy, CURLOPT_TIMEOUT_MS, (long)timeout_ms) == 0 &&
-           libcurl.easy_setopt(c->easy, CURLOPT_WRITEFUNCTION, collector_skip_answer) == 0 &&
-           libcurl.easy_setopt(c->easy, CURLOPT_XFERINFOFUNCTION, collector_is_over) == 0 &&
+           libcurl.easy_setopt(c->easy, CURLOPT_WRITEFUNCTION, collector_discard_response) == 0 &&
+           libcurl.easy_setopt(c->easy, CURLOPT_XFERINFOFUNCTION, collector_on_progress) == 0 &&
            libcurl.easy_setopt(c->easy, CURLOPT_XFERINFODATA, c) == 0 &&
            libcurl.easy_setopt(c->easy, CURLOPT_NOPROGRESS, 0L) == 0;
 }
@@ -113,12 +113,12 @@ static bool collector_set_manners(struct collector *c, uint32_t timeout_ms)
 int collector_create(const mesh_trace_options *options, struct collector **collector, mesh_reason *why)
 {
     if (!libcurl_load())
-        return collector_refuse(why, MESH_ESYSTEM,
-                                "traces need libcurl.so.4: install Debian's libcurl4 or its equivalent");
+        return collector_fail(why, MESH_ESYSTEM,
+                              "traces need libcurl.so.4: install Debian's libcurl4 or its equivalent");
     struct collector *c = must_calloc(1, sizeof *c);
-    atomic_init(&c->end_ns, UINT64_MAX);
+    atomic_init(&c->deadline_ns, UINT64_MAX);
     c->easy = libcurl.easy_init();
-    int rc = c->easy != NULL && collector_set_manners(c, options->timeout_ms) ? MESH_OK : MESH_ENOMEM;
+    int rc = c->easy != NULL && collector_set_options(c, options->timeout_ms) ? MESH_OK : MESH_ENOMEM;
     if (rc == MESH_OK)
         rc = collector_set_url(c, options->url, why);
     if (rc == MESH_OK)
@@ -158,12 +158,12 @@ bool collector_post(struct collector *collector, mesh_bytes body, mesh_reason *w
     return status / 100 == 2;
 }
 
-void collector_end_at(struct collector *collector, uint64_t end_ns)
+void collector_set_deadline(struct collector *collector, uint64_t deadline_ns)
 {
-    atomic_store_explicit(&collector->end_ns, end_ns, memory_order_relaxed);
+    atomic_store_explicit(&collector->deadline_ns, deadline_ns, memory_order_relaxed);
 }
 
-bool collector_has_ended(struct collector *collector)
+bool collector_is_expired(struct collector *collector)
 {
-    return clock_now_ns() >= atomic_load_explicit(&collector->end_ns, memory_order_relaxed);
+    return clock_now_ns() >= atomic_load_explicit(&collector->deadline_ns, memory_order_relaxed);
 }

@@ -15,7 +15,7 @@ void collector_destroy(struct collector *collector);
 bool collector_post(struct collector *collector, mesh_bytes body, mesh_reason *why);
 
 /* Sets the clock_now_ns time at which posts fail. A post in flight notices within a second. Thread-safe. */
-void collector_end_at(struct collector *collector, uint64_t end_ns);
-bool collector_has_ended(struct collector *collector);
+void collector_set_deadline(struct collector *collector, uint64_t deadline_ns);
+bool collector_is_expired(struct collector *collector);
 
 #endif

@@ -14,7 +14,7 @@
 #include "trace/otlp.h"
 #include "trace/spans.h"
 
-enum { EXPORTER_WAITING_MAX = 1 << 20, EXPORTER_LAST_NS = 2000000000 };
+enum { EXPORTER_WAITING_MAX = 1 << 20, EXPORTER_FLUSH_NS = 2000000000 };
 
 struct exporter {
     /* Immutable. */
@@ -52,7 +52,7 @@ static void exporter_run(void *arg)
     struct exporter *e = arg;
     const struct span *batch;
     uint32_t count;
-    while (!collector_has_ended(e->collector) && (count = spans_await(e->spans, e->delay_ms, &batch)) > 0) {
+    while (!collector_is_expired(e->collector) && (count = spans_await(e->spans, e->delay_ms, &batch)) > 0) {
         exporter_send(e, batch, count);
         if (e->failing)
             spans_pause(e->spans, e->delay_ms);
@@ -60,7 +60,7 @@ static void exporter_run(void *arg)
 }
 
 /* Applies the defaults and validates. Returns an error text, or NULL. */
-static const char *exporter_complete(mesh_trace_options *o)
+static const char *exporter_prepare_options(mesh_trace_options *o)
 {
     o->service = o->service != NULL ? o->service : "mesh";
     o->max_waiting = o->max_waiting != 0 ? o->max_waiting : 8192;
@@ -87,7 +87,7 @@ int exporter_start(const mesh_trace_options *options, const char *node, struct l
                    mesh_reason *why)
 {
     mesh_trace_options o = *options;
-    const char *wrong = exporter_complete(&o);
+    const char *wrong = exporter_prepare_options(&o);
     if (wrong != NULL) {
         snprintf(why->text, sizeof why->text, "%s", wrong);
         return MESH_EINVAL;
@@ -113,7 +113,7 @@ void exporter_stop(struct exporter *exporter)
 {
     if (exporter == NULL)
         return;
-    collector_end_at(exporter->collector, clock_now_ns() + EXPORTER_LAST_NS);
+    collector_set_deadline(exporter->collector, clock_now_ns() + EXPORTER_FLUSH_NS);
     spans_close(exporter->spans);
     exporter_free(exporter);
 }

@@ -12,11 +12,11 @@
 
 struct spans {
     /* Immutable. */
-    uint32_t room;
+    uint32_t capacity;
     uint32_t batch; /* at most half the capacity, so that the next batch fills while one is sent */
     struct siphash_key key;
 
-    _Atomic uint64_t drawn; /* input of spans_random; relaxed, as each call only needs a unique value */
+    _Atomic uint64_t counter; /* input of spans_random; relaxed, as each call only needs a unique value */
 
     pthread_mutex_t lock; /* guards the fields below; a leaf lock */
     pthread_cond_t changed;
@@ -26,17 +26,17 @@ struct spans {
     struct span ring[];
 };
 
-int spans_create(uint32_t room, struct spans **spans)
+int spans_create(uint32_t capacity, struct spans **spans)
 {
     unsigned char key[SIPHASH_KEY_BYTES];
     pthread_condattr_t monotonic;
     if (random_bytes(key, sizeof key) != MESH_OK)
         return MESH_ESYSTEM;
-    struct spans *s = calloc(1, sizeof *s + room * sizeof *s->ring);
+    struct spans *s = calloc(1, sizeof *s + capacity * sizeof *s->ring);
     if (s == NULL)
         return MESH_ENOMEM;
-    s->room = room;
-    s->batch = room < 2 * SPANS_BATCH ? (room + 1) / 2 : SPANS_BATCH;
+    s->capacity = capacity;
+    s->batch = capacity < 2 * SPANS_BATCH ? (capacity + 1) / 2 : SPANS_BATCH;
     s->key = siphash_key_of(key);
     pthread_mutex_init(&s->lock, NULL);
     pthread_condattr_init(&monotonic);
@@ -56,17 +56,17 @@ void spans_destroy(struct spans *spans)
 
 uint64_t spans_random(struct spans *spans)
 {
-    const uint64_t drawn = atomic_fetch_add_explicit(&spans->drawn, 1, memory_order_relaxed);
-    const uint64_t number = siphash24(spans->key, &drawn, sizeof drawn);
+    const uint64_t counter = atomic_fetch_add_explicit(&spans->counter, 1, memory_order_relaxed);
+    const uint64_t number = siphash24(spans->key, &counter, sizeof counter);
     return number != 0 ? number : 1;
 }
 
 void spans_add(struct spans *spans, const struct span *span)
 {
     pthread_mutex_lock(&spans->lock);
-    const bool fits = spans->count < spans->room;
+    const bool fits = spans->count < spans->capacity;
     if (fits)
-        spans->ring[(spans->first + spans->count++) % spans->room] = *span;
+        spans->ring[(spans->first + spans->count++) % spans->capacity] = *span;
     else
         spans->dropped++;
     const bool wakes = fits && (spans->count == 1 || spans->count == spans->batch);
@@ -88,10 +88,10 @@ uint32_t spans_await(struct spans *spans, uint32_t delay_ms, const struct span *
     spans_wait_for(spans, 1, UINT64_MAX);
     spans_wait_for(spans, spans->batch, clock_now_ns() + (uint64_t)delay_ms * 1000000);
     const uint32_t count = spans->count < spans->batch ? spans->count : spans->batch;
-    const uint32_t in_a_row = spans->room - spans->first;
+    const uint32_t contiguous = spans->capacity - spans->first;
     *batch = &spans->ring[spans->first];
     pthread_mutex_unlock(&spans->lock);
-    return count < in_a_row ? count : in_a_row;
+    return count < contiguous ? count : contiguous;
 }
 
 void spans_done(struct spans *spans, uint32_t count, bool sent)
@@ -99,7 +99,7 @@ void spans_done(struct spans *spans, uint32_t count, bool sent)
     pthread_mutex_lock(&spans->lock);
     spans->count -= count;
     /* Restart an empty ring at 0, so that a node with few spans never touches most of its pages. */
-    spans->first = spans->count > 0 ? (spans->first + count) % spans->room : 0;
+    spans->first = spans->count > 0 ? (spans->first + count) % spans->capacity : 0;
     if (sent)
         spans->sent += count;
     else

@@ -30,7 +30,7 @@ struct span {
 struct spans;
 
 /* capacity is at least 1. May return MESH_ENOMEM or MESH_ESYSTEM. */
-int spans_create(uint32_t room, struct spans **spans);
+int spans_create(uint32_t capacity, struct spans **spans);
 void spans_destroy(struct spans *spans);
 
 /* Returns a nonzero random number, for ids and sampling. Thread-safe. */

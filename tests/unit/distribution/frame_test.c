@@ -46,7 +46,7 @@ static void feed(struct reading *r, mesh_bytes in)
             r->messages++;
             mesh_buf_clear(&r->body);
             assert_int_equal(mesh_buf_append(&r->body, f.body.data, f.body.len), MESH_OK);
-            assert_true(!f.block || (f.body.data >= (void *)f.block->bytes && block_is_sole(f.block)));
+            assert_true(!f.block || (f.body.data >= (void *)f.block->bytes && block_is_unique(f.block)));
             break;
         case FRAME_SKIPPED:
             r->skipped++;

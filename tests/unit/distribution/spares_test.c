@@ -42,7 +42,7 @@ static void not_everything_is_kept(void **state)
     spares_leave(&s, block_hold(held));
     spares_leave(&s, block_of(SPARES_BYTES + 1));
     assert_int_equal(s.count, 0);
-    assert_true(block_is_sole(held));
+    assert_true(block_is_unique(held));
     for (uint32_t i = 0; i < SPARES_MAX + 3; i++)
         spares_leave(&s, block_of(LARGE));
     assert_int_equal(s.count, SPARES_MAX);

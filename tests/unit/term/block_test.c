@@ -23,16 +23,16 @@ static void a_block_grows_and_keeps_its_bytes(void **state)
     block_release(block);
 }
 
-static void whoever_shares_a_block_is_not_alone(void **state)
+static void a_shared_block_is_not_unique(void **state)
 {
     (void)state;
     struct block *block = block_create(1);
     assert_non_null(block);
-    assert_true(block_is_sole(block));
+    assert_true(block_is_unique(block));
     block_hold(block);
-    assert_false(block_is_sole(block));
+    assert_false(block_is_unique(block));
     block_release(block);
-    assert_true(block_is_sole(block));
+    assert_true(block_is_unique(block));
     block_release(block);
 }
 
@@ -40,7 +40,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_block_grows_and_keeps_its_bytes),
-        cmocka_unit_test(whoever_shares_a_block_is_not_alone),
+        cmocka_unit_test(a_shared_block_is_not_unique),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

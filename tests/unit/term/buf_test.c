@@ -2,7 +2,7 @@
 #include "term/block.h"
 #include "unit/term/help.h"
 
-static void a_buffer_grows_beyond_its_own_bytes(void **state)
+static void a_buffer_grows_beyond_its_inline_storage(void **state)
 {
     (void)state;
     mesh_buf b;
@@ -26,7 +26,7 @@ static void a_buffer_grows_beyond_its_own_bytes(void **state)
     mesh_buf_fini(&b);
 }
 
-static void a_buffer_has_an_end(void **state)
+static void a_buffer_has_a_maximum_size(void **state)
 {
     (void)state;
     mesh_buf b;
@@ -69,7 +69,7 @@ static void releasing_a_view_only_empties_it(void **state)
     assert_int_equal(view.len, 0);
 }
 
-static void a_block_counts_its_holders(void **state)
+static void a_block_counts_its_references(void **state)
 {
     (void)state;
     struct block *block = block_create(10);
@@ -102,9 +102,12 @@ static void encode_puts_the_version_first(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_buffer_grows_beyond_its_own_bytes), cmocka_unit_test(a_buffer_has_an_end),
-        cmocka_unit_test(a_kept_term_outlives_its_bytes),      cmocka_unit_test(releasing_a_view_only_empties_it),
-        cmocka_unit_test(a_block_counts_its_holders),          cmocka_unit_test(encode_puts_the_version_first),
+        cmocka_unit_test(a_buffer_grows_beyond_its_inline_storage),
+        cmocka_unit_test(a_buffer_has_a_maximum_size),
+        cmocka_unit_test(a_kept_term_outlives_its_bytes),
+        cmocka_unit_test(releasing_a_view_only_empties_it),
+        cmocka_unit_test(a_block_counts_its_references),
+        cmocka_unit_test(encode_puts_the_version_first),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -108,7 +108,7 @@ static void sixteen_holes_and_no_more(void **state)
     mesh_buf_fini(&b);
 }
 
-static void what_does_not_fit_is_refused_with_its_column(void **state)
+static void invalid_arguments_are_rejected_with_their_column(void **state)
 {
     (void)state;
     mesh_buf b;
@@ -178,7 +178,7 @@ static void malformed_patterns_are_refused_with_their_column(void **state)
     mesh_buf_fini(&b);
 }
 
-static void patterns_that_are_no_literals_are_read_again_each_time(void **state)
+static void run_time_patterns_are_compiled_on_each_call(void **state)
 {
     (void)state;
     mesh_buf b;
@@ -235,9 +235,9 @@ int main(void)
         cmocka_unit_test(every_hole_takes_its_types),
         cmocka_unit_test(integers_have_their_shortest_form),
         cmocka_unit_test(sixteen_holes_and_no_more),
-        cmocka_unit_test(what_does_not_fit_is_refused_with_its_column),
+        cmocka_unit_test(invalid_arguments_are_rejected_with_their_column),
         cmocka_unit_test(malformed_patterns_are_refused_with_their_column),
-        cmocka_unit_test(patterns_that_are_no_literals_are_read_again_each_time),
+        cmocka_unit_test(run_time_patterns_are_compiled_on_each_call),
         cmocka_unit_test(long_patterns_work_too),
         cmocka_unit_test(large_arguments_grow_the_buffer),
     };

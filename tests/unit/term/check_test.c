@@ -64,7 +64,7 @@ static const struct bad malformed[] = {
     BAD("fun of nothing", 0, 112, 0, 0, 0, 29, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0),
 };
 
-static void malformed_bytes_are_refused_with_their_place(void **state)
+static void malformed_bytes_are_rejected_with_their_offset(void **state)
 {
     (void)state;
     for (size_t i = 0; i < sizeof malformed / sizeof *malformed; i++) {
@@ -128,7 +128,7 @@ static const struct {
     GOOD(67, 0, 0, 0, 0, 0, 119, 1, 'm', 119, 1, 'e'),
 };
 
-static void every_form_is_known_and_no_part_of_it_is_enough(void **state)
+static void every_encoding_is_accepted_and_its_prefixes_rejected(void **state)
 {
     (void)state;
     for (size_t i = 0; i < sizeof good / sizeof *good; i++) {
@@ -168,7 +168,7 @@ static void funs_are_checked_inside(void **state)
     assert_int_equal(mesh_term_check(copy, sizeof copy, NULL, NULL), MESH_EBADTERM);
 }
 
-static void limits_are_kept(void **state)
+static void limits_are_enforced(void **state)
 {
     (void)state;
     const uint8_t nested[] = {104, 1, 104, 1, 104, 1, 97, 1};
@@ -300,7 +300,7 @@ static void maps_inside_keys_are_limited(void **state)
     mesh_buf_fini(&b);
 }
 
-static void decode_wants_the_version(void **state)
+static void decode_requires_the_version_byte(void **state)
 {
     (void)state;
     mesh_term t = {NULL, 0, NULL};
@@ -319,16 +319,16 @@ static void decode_wants_the_version(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(malformed_bytes_are_refused_with_their_place),
-        cmocka_unit_test(every_form_is_known_and_no_part_of_it_is_enough),
+        cmocka_unit_test(malformed_bytes_are_rejected_with_their_offset),
+        cmocka_unit_test(every_encoding_is_accepted_and_its_prefixes_rejected),
         cmocka_unit_test(funs_are_checked_inside),
-        cmocka_unit_test(limits_are_kept),
+        cmocka_unit_test(limits_are_enforced),
         cmocka_unit_test(maps_in_a_list_are_checked_like_others),
         cmocka_unit_test(depth_bombs_end_at_the_limit),
         cmocka_unit_test(atoms_count_characters),
         cmocka_unit_test(keys_of_large_maps_are_compared_in_bounded_time),
         cmocka_unit_test(maps_inside_keys_are_limited),
-        cmocka_unit_test(decode_wants_the_version),
+        cmocka_unit_test(decode_requires_the_version_byte),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -127,7 +127,7 @@ static void nothing_is_written_unless_all_matches(void **state)
     assert_null(rest.data);
 }
 
-static void lists_have_a_rest(void **state)
+static void list_tails_are_captured(void **state)
 {
     (void)state;
     int a = 0, b = 0;
@@ -156,7 +156,7 @@ static void lists_have_a_rest(void **state)
     assert_int_equal(mesh_match(given("[]"), "[_ | _]"), MESH_ENOMATCH);
 }
 
-static void lists_match_however_they_were_sent(void **state)
+static void lists_match_in_any_encoding(void **state)
 {
     (void)state;
     const mesh_term string = TERM(107, 0, 3, 1, 2, 200);
@@ -218,7 +218,7 @@ static void literals_match_in_any_form(void **state)
     assert_int_equal(mesh_match(nothing, "_"), MESH_ENOMATCH);
 }
 
-static void what_does_not_fit_is_refused_with_its_column(void **state)
+static void invalid_arguments_are_rejected_with_their_column(void **state)
 {
     (void)state;
     int n = 0;
@@ -280,11 +280,11 @@ int main(void)
         cmocka_unit_test(pids_and_references_are_copied),
         cmocka_unit_test(numbers_out_of_range_do_not_match),
         cmocka_unit_test(nothing_is_written_unless_all_matches),
-        cmocka_unit_test(lists_have_a_rest),
-        cmocka_unit_test(lists_match_however_they_were_sent),
+        cmocka_unit_test(list_tails_are_captured),
+        cmocka_unit_test(lists_match_in_any_encoding),
         cmocka_unit_test(maps_match_by_the_keys_that_are_listed),
         cmocka_unit_test(literals_match_in_any_form),
-        cmocka_unit_test(what_does_not_fit_is_refused_with_its_column),
+        cmocka_unit_test(invalid_arguments_are_rejected_with_their_column),
     };
     return cmocka_run_group_tests(tests, set_up, tear_down);
 }

@@ -97,7 +97,7 @@ static int equal(struct work *w)
     return same ? MESH_OK : MESH_ENOMEM;
 }
 
-static void every_refused_allocation_is_reported(void **state)
+static void every_failed_allocation_is_reported(void **state)
 {
     (void)state;
     int (*const works[])(struct work *) = {check, keep, inspect, parse, build, match, equal};
@@ -132,6 +132,6 @@ static void every_refused_allocation_is_reported(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(every_refused_allocation_is_reported)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(every_failed_allocation_is_reported)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

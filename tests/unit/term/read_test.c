@@ -4,7 +4,7 @@
 
 #include "unit/term/help.h"
 
-static void what_is_written_is_read(void **state)
+static void written_terms_read_back(void **state)
 {
     (void)state;
     mesh_buf b;
@@ -120,7 +120,7 @@ static void strings_read_as_lists(void **state)
     assert_int_equal(i, 9);
 }
 
-static void the_writer_refuses_what_no_term_can_be(void **state)
+static void the_writer_rejects_invalid_values(void **state)
 {
     (void)state;
     mesh_buf b;
@@ -234,9 +234,9 @@ static void equality_does_not_depend_on_the_encoding(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(what_is_written_is_read),
+        cmocka_unit_test(written_terms_read_back),
         cmocka_unit_test(strings_read_as_lists),
-        cmocka_unit_test(the_writer_refuses_what_no_term_can_be),
+        cmocka_unit_test(the_writer_rejects_invalid_values),
         cmocka_unit_test(reading_stops_at_the_end_of_bad_bytes),
         cmocka_unit_test(terms_are_ordered),
         cmocka_unit_test(equality_does_not_depend_on_the_encoding),

@@ -32,7 +32,7 @@ static void *many_turns(void *arg)
     return arg;
 }
 
-static void threads_share_a_place(void **state)
+static void threads_share_a_call_site(void **state)
 {
     (void)state;
     pthread_t threads[THREADS];
@@ -55,19 +55,19 @@ static void count_mistake(const char *literal, size_t column)
 }
 
 /* Each says it once, though their literals are one. */
-static void places_with_the_same_mistake_are_two(void **state)
+static void equal_errors_are_reported_for_each_call_site(void **state)
 {
     (void)state;
     mesh_buf b;
     mesh_buf_init(&b);
-    pattern_on_mistake(count_mistake);
+    pattern_set_error_callback(count_mistake);
     for (int i = 1; i <= 3; i++) {
         assert_int_equal(mesh_build(&b, "{:wrong, ~i}", 1.5), MESH_EINVAL);
         assert_int_equal(atomic_load(&told), i > 1 ? 2 : 1);
         assert_int_equal(mesh_build(&b, "{:wrong, ~i}"), MESH_EINVAL);
         assert_int_equal(atomic_load(&told), 2);
     }
-    pattern_on_mistake(NULL);
+    pattern_set_error_callback(NULL);
     mesh_buf_fini(&b);
 }
 
@@ -77,7 +77,7 @@ static inline __attribute__((always_inline)) int build_inlined(mesh_buf *b, cons
     return mesh_build(b, pattern);
 }
 
-static void a_place_may_see_several_literals(void **state)
+static void a_call_site_may_have_several_literals(void **state)
 {
     (void)state;
     mesh_buf b;
@@ -94,9 +94,9 @@ static void a_place_may_see_several_literals(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(threads_share_a_place),
-        cmocka_unit_test(places_with_the_same_mistake_are_two),
-        cmocka_unit_test(a_place_may_see_several_literals),
+        cmocka_unit_test(threads_share_a_call_site),
+        cmocka_unit_test(equal_errors_are_reported_for_each_call_site),
+        cmocka_unit_test(a_call_site_may_have_several_literals),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

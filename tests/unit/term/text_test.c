@@ -125,7 +125,7 @@ static const char *const same[] = {
     "%MapSet{map: %{}}",
 };
 
-static void what_prints_parses(void **state)
+static void printed_terms_parse_back(void **state)
 {
     (void)state;
     mesh_buf b;
@@ -186,7 +186,7 @@ static void other_spellings_parse_too(void **state)
     mesh_buf_fini(&b);
 }
 
-static void what_is_no_term_is_refused_with_its_column(void **state)
+static void syntax_errors_are_reported_with_their_column(void **state)
 {
     (void)state;
     const struct {
@@ -295,7 +295,7 @@ static void depth_is_limited_both_ways(void **state)
     mesh_buf_fini(&out);
 }
 
-static void long_texts_cost_what_they_are_long(void **state)
+static void long_texts_take_linear_time(void **state)
 {
     (void)state;
     mesh_buf b, out, again;
@@ -325,7 +325,7 @@ static void long_texts_cost_what_they_are_long(void **state)
     mesh_buf_fini(&again);
 }
 
-static void what_has_no_text_form_still_prints(void **state)
+static void terms_without_a_literal_still_print(void **state)
 {
     (void)state;
     assert_inspects(TERM(88, 119, 3, 'n', '@', 'h', 0, 0, 0, 5, 0, 0, 0, 1, 0, 0, 0, 9), "#PID<n@h.5.1>");
@@ -345,7 +345,7 @@ static void what_has_no_text_form_still_prints(void **state)
 }
 
 /* Structs that print as Elixir writes them, without all that is in them. */
-static void structs_that_only_print(void **state)
+static void some_structs_print_but_do_not_parse(void **state)
 {
     const char *const pairs[][2] = {
         {"%Regex{opts: \"iu\", re_pattern: {:re_pattern, 0, 0, 0, \"ERCP\"}, re_version: \"8\", source: "
@@ -376,7 +376,7 @@ static void structs_that_only_print(void **state)
 }
 
 /* What is not shown is not looked at: so it takes as long as what is shown, and a text is one by its beginning. */
-static void short_texts_of_large_terms_are_those_of_their_beginning(void **state)
+static void truncated_output_is_a_prefix_of_the_full_output(void **state)
 {
     (void)state;
     enum { LEN = 100000 };
@@ -398,7 +398,7 @@ static void short_texts_of_large_terms_are_those_of_their_beginning(void **state
 }
 
 /* Native records, of OTP 29, are passed on as they are. They come between tuples and maps, by module and name. */
-static void records_are_carried(void **state)
+static void native_records_are_supported(void **state)
 {
     (void)state;
     const mesh_term pair = TERM(104, 1, 106), map = TERM(116, 0, 0, 0, 0);
@@ -424,7 +424,7 @@ static void records_are_carried(void **state)
     mesh_buf_fini(&all);
 }
 
-static void short_texts_are_cut_at_a_character(void **state)
+static void truncation_respects_character_boundaries(void **state)
 {
     (void)state;
     char text[16];
@@ -489,16 +489,16 @@ static void costly_terms_print_plainly(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(what_prints_parses),
+        cmocka_unit_test(printed_terms_parse_back),
         cmocka_unit_test(other_spellings_parse_too),
-        cmocka_unit_test(what_is_no_term_is_refused_with_its_column),
+        cmocka_unit_test(syntax_errors_are_reported_with_their_column),
         cmocka_unit_test(depth_is_limited_both_ways),
-        cmocka_unit_test(long_texts_cost_what_they_are_long),
-        cmocka_unit_test(what_has_no_text_form_still_prints),
-        cmocka_unit_test(structs_that_only_print),
-        cmocka_unit_test(records_are_carried),
-        cmocka_unit_test(short_texts_are_cut_at_a_character),
-        cmocka_unit_test(short_texts_of_large_terms_are_those_of_their_beginning),
+        cmocka_unit_test(long_texts_take_linear_time),
+        cmocka_unit_test(terms_without_a_literal_still_print),
+        cmocka_unit_test(some_structs_print_but_do_not_parse),
+        cmocka_unit_test(native_records_are_supported),
+        cmocka_unit_test(truncation_respects_character_boundaries),
+        cmocka_unit_test(truncated_output_is_a_prefix_of_the_full_output),
         cmocka_unit_test(costly_terms_print_plainly),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -84,7 +84,7 @@ static void bad_options_are_refused_with_a_reason(void **state)
     assert_int_equal(begin_export((mesh_trace_options){.url = url}, NULL), MESH_EEXISTS);
 }
 
-static void one_in_so_many_is_sampled(void **state)
+static void one_trace_in_n_is_sampled(void **state)
 {
     mesh_trace trace, last = {.flags = 0};
     int count = 0;
@@ -109,7 +109,7 @@ static void without_a_collector_all_are_dropped_and_counted(void **state)
     assert_int_equal(await_dropped(100).waiting, 0);
 }
 
-static void a_silent_collector_holds_up_neither_handlers_nor_the_stop(void **state)
+static void a_silent_collector_blocks_neither_handlers_nor_shutdown(void **state)
 {
     const struct sockaddr_in at = {
         .sin_family = AF_INET, .sin_port = htons(port), .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
@@ -153,9 +153,9 @@ int main(void)
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
         TEST(bad_options_are_refused_with_a_reason),
-        TEST(one_in_so_many_is_sampled),
+        TEST(one_trace_in_n_is_sampled),
         TEST(without_a_collector_all_are_dropped_and_counted),
-        TEST(a_silent_collector_holds_up_neither_handlers_nor_the_stop),
+        TEST(a_silent_collector_blocks_neither_handlers_nor_shutdown),
         cmocka_unit_test(batches_keep_the_order_around_the_ring),
     };
     setenv("no_proxy", "127.0.0.1", 1);

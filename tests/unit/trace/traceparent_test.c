@@ -16,7 +16,7 @@ static const char *again(const char *text)
     return written;
 }
 
-static void what_is_read_is_written_as_version_0(void **state)
+static void parsed_headers_are_formatted_as_version_0(void **state)
 {
     (void)state;
     assert_string_equal(again("00-" TRACE "-" SPAN "-03"), "00-" TRACE "-" SPAN "-03");
@@ -56,7 +56,7 @@ static void other_forms_are_refused(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(what_is_read_is_written_as_version_0),
+        cmocka_unit_test(parsed_headers_are_formatted_as_version_0),
         cmocka_unit_test(other_forms_are_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
