@@ -1,4 +1,5 @@
-/* Processes of other nodes: life, and what comes from there. See abroad.h and abroad_state.h. */
+/* Incoming signals from processes on other nodes: dispatches messages, monitors, links and exits to local processes,
+ * and fires a peer's monitors and links when its connection ends. Runs on the thread that delivers them. */
 #include "abroad/abroad.h"
 
 #include <stdlib.h>
@@ -18,8 +19,6 @@ static const uint8_t abroad_system_limit[] = {119, 12, 's', 'y', 's', 't', 'e', 
 
 static const mesh_term abroad_no_connection = {abroad_noconnection, sizeof abroad_noconnection, MESH_TERM_SOUND};
 static const mesh_term abroad_limit_reached = {abroad_system_limit, sizeof abroad_system_limit, MESH_TERM_SOUND};
-
-/* ---- life ---- */
 
 struct abroad *abroad_create(struct runtime *rt, const struct abroad_ops *ops, void *context,
                              const struct abroad_limits *limits)
@@ -71,9 +70,9 @@ void abroad_count(struct abroad *f, struct abroad_counts *counts)
     pthread_mutex_unlock(&f->lock);
 }
 
-/* ---- who is meant ---- */
+/* ---- resolving addresses ---- */
 
-/* The number of a process of this node, or 0. */
+/* Returns the number of a local pid, or 0 for any other term. */
 static uint64_t abroad_own_number(const struct abroad *f, mesh_term term)
 {
     mesh_reader r = mesh_reader_of(term);
@@ -87,7 +86,6 @@ static bool abroad_is_mesh(mesh_term name)
     return mesh_read_atom_named(&r, "mesh") == MESH_OK;
 }
 
-/* The process of this node that has a registered name, or 0. */
 static uint64_t abroad_named_number(struct abroad *f, mesh_term name)
 {
     mesh_reader r = mesh_reader_of(name);
@@ -95,7 +93,7 @@ static uint64_t abroad_named_number(struct abroad *f, mesh_term name)
     return mesh_read_atom(&r, &text) == MESH_OK ? registered_find(f->runtime, text) : 0;
 }
 
-/* The stand-in of a process of the peer, if it has one. */
+/* Returns the proxy of a pid that belongs to `peer`, or NULL. */
 static struct stand_in *abroad_stand_in_of(struct abroad *f, mesh_bytes peer, mesh_term term)
 {
     mesh_reader r = mesh_reader_of(term);
@@ -105,9 +103,10 @@ static struct stand_in *abroad_stand_in_of(struct abroad *f, mesh_bytes peer, me
     return stand_in_find(f, &pid);
 }
 
-/* ---- signals by a link; with the lock ----
+/* ---- monitors and links; with the lock ----
  *
- * The stand-in stays until the signal has been handled: as long as the receiver has not heard, it may unlink. */
+ * A link signal keeps a reference to the proxy until it is handled, because the receiver may still unlink before
+ * then. */
 
 static void abroad_push_by_link(struct abroad *f, struct worker *w, const struct tie *tie, enum message_kind kind,
                                 mesh_term reason)
@@ -117,7 +116,7 @@ static void abroad_push_by_link(struct abroad *f, struct worker *w, const struct
         .kind = kind, .from = s->number, .by_link = kind == MESSAGE_EXIT, .who = s->pid, .term = reason};
     s->holds++;
     if (signal_push_surely(f->runtime, w, tie->local, signal) != MESH_OK)
-        stand_in_release(f, s); /* not the last hold: the tie has one */
+        stand_in_release(f, s); /* not the last reference: the relation has one */
 }
 
 static void abroad_push_down(struct abroad *f, struct worker *w, const struct tie *tie, mesh_term reason)
@@ -129,8 +128,6 @@ static void abroad_push_down(struct abroad *f, struct worker *w, const struct ti
                                   .term = reason};
     signal_push_surely(f->runtime, w, tie->local, signal);
 }
-
-/* ---- monitors; with the lock ---- */
 
 static int abroad_add_watcher(struct abroad *f, struct worker *w, struct stand_in *s, uint64_t local, mesh_term ref,
                               mesh_term name)
@@ -149,7 +146,7 @@ static int abroad_add_watcher(struct abroad *f, struct worker *w, struct stand_i
     return rc;
 }
 
-/* If a link is there already, both have linked at once, or an unlink of ours is on its way there. */
+/* The link may exist already: both sides linked at once, or this node's unlink is in flight. */
 static int abroad_add_link(struct abroad *f, struct worker *w, struct stand_in *s, uint64_t local)
 {
     const struct tie like = {.kind = TIE_LINK, .active = true, .local = local, .stand_in = s};
@@ -166,7 +163,7 @@ static int abroad_add_link(struct abroad *f, struct worker *w, struct stand_in *
     return rc;
 }
 
-/* A monitor or a link of a process there. */
+/* Handles an incoming MONITOR or LINK. Takes the lock. */
 static bool abroad_on_tie(struct abroad *f, struct worker *w, mesh_bytes peer, const struct control *c)
 {
     mesh_reader r = mesh_reader_of(c->from);
@@ -174,7 +171,7 @@ static bool abroad_on_tie(struct abroad *f, struct worker *w, mesh_bytes peer, c
     uint64_t local = abroad_own_number(f, c->to);
     if (local == PIDS_MESH || local == PIDS_REQUESTS || local == PIDS_ASKING ||
         (c->kind == CONTROL_MONITOR && abroad_is_mesh(c->to)))
-        return true; /* it lives as long as the node, whose end the other one sees by its link */
+        return true; /* these live as long as the node, and the peer sees its link end */
     mesh_term name = {NULL, 0, NULL};
     if (local == 0 && c->kind == CONTROL_MONITOR) {
         local = abroad_named_number(f, c->to);
@@ -273,8 +270,6 @@ static void abroad_on_down(struct abroad *f, struct worker *w, mesh_bytes peer, 
     tie_remove(f, tie);
 }
 
-/* ---- links; with the lock ---- */
-
 static struct tie *abroad_find_link(struct abroad *f, mesh_bytes peer, const struct control *c)
 {
     struct stand_in *s = abroad_stand_in_of(f, peer, c->from);
@@ -283,8 +278,7 @@ static struct tie *abroad_find_link(struct abroad *f, mesh_bytes peer, const str
     return tie_find(f, &(struct tie){.kind = TIE_LINK, .local = abroad_own_number(f, c->to), .stand_in = s});
 }
 
-/* The other side has ended, or has taken the link back. While an unlink of ours is on its way, neither means anything.
- */
+/* Handles EXIT or UNLINK. Both are ignored while this node's own unlink is in flight. */
 static void abroad_on_link_gone(struct abroad *f, struct worker *w, mesh_bytes peer, const struct control *c)
 {
     struct tie *tie = abroad_find_link(f, peer, c);
@@ -333,7 +327,7 @@ static bool abroad_on_exit_signal(struct abroad *f, struct worker *w, const stru
     return rc == MESH_OK || number == PIDS_MESH;
 }
 
-/* ---- everything that comes ---- */
+/* ---- dispatch ---- */
 
 static void abroad_on_signal(struct abroad *f, struct worker *w, mesh_bytes peer, const struct control *c)
 {
@@ -359,7 +353,7 @@ static void abroad_on_signal(struct abroad *f, struct worker *w, mesh_bytes peer
     pthread_mutex_unlock(&f->lock);
 }
 
-/* What is meant is a process of a capability that the peer may not call: to the peer there is none. */
+/* Whether the target belongs to a capability that the peer may not call. Such a process appears not to exist. */
 static bool abroad_keeps_out(struct abroad *f, mesh_bytes peer, const struct control *c)
 {
     const bool is_signal = c->kind == CONTROL_SEND || c->kind == CONTROL_SEND_NAME || c->kind == CONTROL_EXIT2 ||
@@ -402,11 +396,11 @@ bool abroad_deliver(struct abroad *f, struct worker *w, mesh_bytes peer, const s
         abroad_on_signal(f, w, peer, message);
         return true;
     default:
-        return false; /* this node has no aliases, and has started nothing elsewhere */
+        return false; /* this node has no aliases and sends no spawn requests */
     }
 }
 
-/* ---- links between nodes ---- */
+/* ---- node links ---- */
 
 void abroad_peer_up(struct abroad *f, struct worker *w, mesh_bytes peer)
 {
@@ -420,7 +414,7 @@ void abroad_peer_up(struct abroad *f, struct worker *w, mesh_bytes peer)
     pthread_mutex_unlock(&f->lock);
 }
 
-/* One side of a tie is out of reach: the other is told as if it had ended. */
+/* Removes a relation whose remote side is unreachable, and signals the local side as if the remote one had exited. */
 static void abroad_cut(struct abroad *f, struct worker *w, struct tie *tie)
 {
     switch (tie->kind) {
@@ -445,10 +439,10 @@ void abroad_peer_down(struct abroad *f, struct worker *w, mesh_bytes peer)
 {
     pthread_mutex_lock(&f->lock);
     struct abroad_peer *p = abroad_peer_find(f, peer);
-    /* Before anybody hears of it: who calls again then waits for the next link, and not in vain. */
+    /* Take the calls before signalling any process, so that a retry waits for the next link and is not failed here. */
     struct abroad_question *lost = abroad_ask_take(f, peer);
     if (p != NULL) {
-        p->connecting = true; /* keeps it until all is done */
+        p->connecting = true; /* keeps p allocated during the loop */
         for (struct list *at = p->stand_ins.next, *next; at != &p->stand_ins; at = next) {
             struct stand_in *s = (struct stand_in *)((char *)at - offsetof(struct stand_in, in));
             s->holds++;
@@ -464,7 +458,7 @@ void abroad_peer_down(struct abroad *f, struct worker *w, mesh_bytes peer)
     abroad_ask_fail(f, w, lost, MESH_ELOST);
 }
 
-/* ---- processes of this node ---- */
+/* ---- local processes ---- */
 
 bool abroad_alive(struct abroad *f, uint64_t number)
 {

@@ -1,101 +1,88 @@
-/* What processes of this node and processes of other nodes, BEAMs or C nodes, have to do with each other: they write to
- * each other, monitor and link each other, and are called as gen_servers.
+/* Messages, monitors, links and gen_server calls between local processes (actors) and pids on other nodes, BEAM or C.
+ * Incoming control messages (distribution/control.h) become signals of the runtime, and the runtime's signals to remote
+ * pids become control messages.
  *
- *     from there   a control message (distribution/control.h) becomes a message or a signal of the runtime
- *     to there     what the runtime has for a process abroad (struct abroad_hooks of runtime.h) becomes a control
- * message
+ * Each monitor or link that crosses nodes is recorded as a *relation*. While a remote pid has a relation it has a
+ * *proxy*, a local number by which the runtime addresses it. When either process or the node link ends, the surviving
+ * side is notified exactly once.
  *
- * Between the two stands a list of *ties*: who here watches whom there under which reference, who there watches whom
- * here, who is linked to whom. A process abroad has a *stand-in* as long as it has a tie: the number by which the
- * runtime knows it. So whatever ends, a process here, a process there or the link between the nodes, the other side
- * learns it, once.
+ * Incoming: {'$gen_call', {Pid, Tag}, Request} is a call, whose reply goes to Pid or to the alias in Tag. {'$gen_cast',
+ * Request} is a cast, {system, {Pid, Tag}, Request} is a sys request (runtime/system.c), and anything else is an info.
+ * A failed call gets no reply: the caller has a monitor or a timeout. The registered name `mesh` serves the requests of
+ * docs/elixir.md. Outgoing calls (mesh_gen_call) are in remote_client.c.
  *
- * Messages. {'$gen_call', {Pid, Tag}, Request} to a process is a call, whose reply goes to Pid or to the alias in Tag;
- * {'$gen_cast', Request} is a cast; {system, {Pid, Tag}, Request}, which sys sends, is answered by the runtime
- * (runtime/system.c); anything else is an info. A call that fails is not answered: whoever called has a monitor, or a
- * timeout. The registered name `mesh` takes the requests of docs/elixir.md.
+ * A message, monitor or link for an unconnected node requests a connection and waits in a bounded FIFO queue. If the
+ * connection fails, messages are dropped, as on a BEAM, and monitors and links fire with :noconnection. Replies, DOWN
+ * and EXIT never request a connection, because the peer has already lost its side.
  *
- * The other way round, a program here calls a server there (mesh_gen_call): a monitor, and {'$gen_call', {Pid, Mark},
- * Request} behind it on the same ordered stream (marks.h; Pid is the calling process). Whatever comes first with the
- * mark, the reply or the end, ends the call; what comes later finds nobody.
- *
- * Nodes without a link. What a program here begins (a message, a monitor, a link) asks for a connection and waits for
- * it, in order and bounded. If none comes, messages are dropped, as on a BEAM, and monitors and links are answered with
- * :noconnection. What only answers (replies, DOWN, EXIT) asks for nothing: the other node has lost its side as well.
- *
- * One lock guards the ties; messages that go to a node with a link take none. Functions may be called on any thread; w
- * is the running worker, entered, and NULL in any other place. */
+ * All functions are thread-safe. One lock guards the relations; sending to a connected node takes none. `w` is the
+ * current worker if the caller has entered the runtime, and otherwise NULL. */
 #ifndef ABROAD_ABROAD_H
 #define ABROAD_ABROAD_H
 
 #include "distribution/control.h"
 #include "runtime/runtime.h"
 
-/* How messages get to other nodes. Called on any thread, sometimes with the lock of the ties held: none of these
- * functions calls back, waits, or takes a lock that its owner holds while it calls a function below. */
+/* Transport callbacks. They run on any thread, possibly under remote->lock, so they must not block, call this module,
+ * or take a lock that their owner holds while calling this module. */
 struct abroad_ops {
-    /* Sends a message after all that the same sender (0: none in particular) has sent to the peer. Its terms are views
-     * that end with the call. It is not refused for want of room; a link without memory for it ends.
-     * MESH_ENOPROCESS: there is no link to the peer; or there is a new one, before abroad_peer_down of the one before
-     * it has returned. */
+    /* Sends a message, ordered after earlier ones from the same sender (0: none) to the peer. Its terms are valid only
+     * during the call. There is no backpressure: a link that runs out of memory ends. Returns MESH_ENOPROCESS if there
+     * is no link, or if remote_peer_down for the previous link has not returned yet. */
     int (*send)(void *context, mesh_bytes peer, const struct control *message, uint64_t sender);
-    /* Somebody here wants to reach a node without a link: abroad_peer_up follows, or abroad_peer_down if it fails. */
+    /* Requests a connection. remote_peer_up follows, or remote_peer_down on failure. */
     void (*connect)(void *context, mesh_bytes peer);
-    /* A process that abroad_watch was given has ended. Without a lock: it may take one of its own. NULL: it is never
-     * used. */
+    /* Reports the exit of a process passed to remote_watch. Called without the lock. NULL if remote_watch is unused. */
     void (*gone)(void *context, uint64_t number);
-    /* Whether a peer may call a capability; one without data: all of them. NULL: it may. */
+    /* Whether a peer may call a capability, or all capabilities if its data is NULL. A NULL callback allows all. */
     bool (*may_call)(void *context, mesh_bytes peer, mesh_bytes capability);
 };
 
-/* Zeros stand for the defaults. */
+/* Zero selects the default. */
 struct abroad_limits {
-    uint32_t ties;    /* monitors and links, and processes watched by abroad_watch: 1,048,576; stand-ins: twice that */
-    uint32_t calls;   /* of other nodes that have not been answered, and as many of this node: 65,536 */
-    uint32_t waiting; /* messages that wait for connections: 16,384 */
-    size_t waiting_bytes; /* what they take: 64 MiB */
+    uint32_t ties;        /* monitors, links and remote_watch entries: 1,048,576; proxies: twice as many */
+    uint32_t calls;       /* calls in flight, in each direction: 65,536 */
+    uint32_t waiting;     /* messages queued for connections: 16,384 */
+    size_t waiting_bytes; /* their total size: 64 MiB */
 };
 
 struct abroad_counts {
     uint32_t ties, stand_ins, calls, asks, waiting;
-    uint64_t dropped; /* messages to nodes that could not be reached, and those that a full mailbox or limit refused */
+    uint64_t dropped; /* messages to unreachable nodes, or rejected by a full mailbox or a limit */
 };
 
 struct abroad;
 
-/* Takes its place as the runtime's `abroad`: before the runtime's first process. ops and limits (NULL: the defaults)
- * are copied. Ends with the program where there is no memory. */
+/* Installs the runtime's hooks for remote pids; call it before the first process starts. Copies ops and limits (NULL:
+ * the defaults). Aborts if out of memory. */
 struct abroad *abroad_create(struct runtime *rt, const struct abroad_ops *ops, void *context,
                              const struct abroad_limits *limits);
 
-/* After runtime_stop has returned MESH_OK and before runtime_fini; nobody else uses it any more. NULL is allowed. A
- * node does it for what is its `abroad` (node.h). */
+/* Call between a successful runtime_stop and runtime_fini, once no other thread uses f. NULL is allowed. */
 void abroad_destroy(struct abroad *f);
 
-/* The node stops: calls of servers abroad end with MESH_ESTOPPING, and no more begin. In a plain thread; NULL and more
- * than once are allowed. */
+/* Fails pending and future outgoing calls with MESH_ESTOPPING. Call from a plain thread. Idempotent; NULL is
+ * allowed. */
 void abroad_close(struct abroad *f);
 
-/* A control message as control_read gave it, from a peer with a link: `deliver` of struct system_config. True: there is
- * such a process, and it has been told; or its answer has been sent. Unlinks are acknowledged by the caller.
- * A link or monitor over the limit is answered with the reason :system_limit. */
+/* Delivers a control message from a connected peer (`deliver` of struct system_config). Returns false if the target
+ * does not exist. The caller acknowledges unlinks. A link or monitor over the limit fires with :system_limit. */
 bool abroad_deliver(struct abroad *f, struct worker *w, mesh_bytes peer, const struct control *message);
 
-/* A link is up, before anything that came over it is delivered; what waited for it is sent. */
+/* Sends the messages queued for a peer. Call before delivering anything from its new link. */
 void abroad_peer_up(struct abroad *f, struct worker *w, mesh_bytes peer);
 
-/* A link is down, after all that came over it; or a connection has failed. Monitors give DOWN, links EXIT, both with
- * :noconnection. */
+/* Fires a peer's monitors and links with :noconnection. Call after its link's last message, or if connecting fails. */
 void abroad_peer_down(struct abroad *f, struct worker *w, mesh_bytes peer);
 
-/* Whether a process of this node has that number and lives. */
+/* Whether the local process with this number is alive. */
 bool abroad_alive(struct abroad *f, uint64_t number);
 
-/* The process abroad that a number stands for (struct abroad_hooks). False: it stands for none any more. */
+/* Looks up the pid behind a proxy's number. Returns false if the proxy is gone. */
 bool abroad_pid_of(struct abroad *f, uint64_t number, mesh_pid *pid);
 
-/* Has ops.gone called when the process ends: once, however often it is asked for. False: there is no such process, or
- * the limit is reached. */
+/* Arranges for one call of ops.on_exit when a local process exits. Idempotent. Returns false if the process does not
+ * exist or the limit is reached. */
 bool abroad_watch(struct abroad *f, struct worker *w, uint64_t number);
 
 void abroad_count(struct abroad *f, struct abroad_counts *counts);

@@ -1,11 +1,11 @@
-/* Calls of servers of other nodes: see abroad.h.
+/* Outgoing gen_server calls and casts to other nodes (mesh_gen_call). Numbers are control message types:
  *
- *     here    19 monitor Server, 22 or 6 to it   {'$gen_call', {Pid, Mark}, Request}
- *     there   2 or 22 to Pid                     {Mark, Reply}, then from here 20, the end of the monitor
- *     or      28 DOWN                            why not
+ *      out     19 monitor Server, then 22 or 6    {'$gen_call', {Pid, Tag}, Request}
+ *      in      2 or 22 to Pid                     {Tag, Reply}; this node then sends 20, demonitor
+ *      or in   28 DOWN                            the reason for the failure
  *
- * A call stands under its number from before it is sent until somebody takes it out: the answer, the DOWN, the end of
- * the link, or whoever waits and gives up. Whoever has it ends it, once. */
+ * A call enters the handle table before it is sent. The reply, the DOWN, the end of the link and the caller's timeout
+ * race to remove it, on any thread, and the winner completes it. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -18,19 +18,17 @@
 #include "runtime/worker.h"
 
 struct abroad_question {
-    struct abroad_question *next; /* of those that abroad_ask_take gives */
-    struct message *message;      /* the taker's share of the call */
-    uint64_t from;                /* the process that calls; 0: none, and PIDS_ASKING is who the server sees */
+    struct abroad_question *next; /* list returned by remote_client_take */
+    struct message *message;      /* the callee's reference to the call */
+    uint64_t from;                /* calling process; if 0, the server sees PIDS_ASKING */
     uint64_t number;
     size_t peer_len, to_len;
-    uint8_t bytes[]; /* name of the node; the server, a pid or an atom */
+    uint8_t bytes[]; /* node name, then the server's pid or atom */
 };
 
-enum { ABROAD_ASK_INDEX_BITS = 24 }; /* of a mark; above it is the serial */
+enum { ABROAD_ASK_INDEX_BITS = 24 }; /* low bits of a tag's number; the serial is above them */
 
-/* ---- numbers ---- */
-
-/* Numbers have their index in 32 bits, of which few are used; a mark has room for fewer. */
+/* A handle reserves 32 bits for its index but uses few. Compress it to fit a tagged reference. */
 static uint64_t abroad_ask_mark_of(uint64_t number)
 {
     return (number >> 32) << ABROAD_ASK_INDEX_BITS | (number & ((1U << ABROAD_ASK_INDEX_BITS) - 1));
@@ -51,7 +49,7 @@ static mesh_term abroad_ask_server_of(const struct abroad_question *a)
     return (mesh_term){a->bytes + a->peer_len, a->to_len, MESH_TERM_SOUND};
 }
 
-/* The number it stands under from here on: somebody may take it out, and free it, at any moment. */
+/* Registers a call. From here on another thread may remove and free it at any moment. */
 static int abroad_ask_add(struct abroad *f, struct abroad_question *a, uint64_t *number)
 {
     int rc = MESH_OK;
@@ -69,7 +67,7 @@ static int abroad_ask_add(struct abroad *f, struct abroad_question *a, uint64_t 
     return rc;
 }
 
-/* The call, the taker's now; NULL: there is none any more. peer: whose it has to be; empty: anybody's. */
+/* Removes a call and returns it, or NULL if it has ended. Unless `peer` is empty, the call must be to that peer. */
 static struct abroad_question *abroad_ask_take_out(struct abroad *f, uint64_t number, mesh_bytes peer)
 {
     spin_lock(&f->asks.lock);
@@ -84,9 +82,9 @@ static struct abroad_question *abroad_ask_take_out(struct abroad *f, uint64_t nu
     return a;
 }
 
-/* ---- the end of a call ---- */
+/* ---- completing a call ---- */
 
-/* The server as whoever called it wants to know it, if it was called by pid. */
+/* Returns the server's node and sets *number, for the result's pid. NULL if the server was called by name. */
 static struct block *abroad_ask_place_of(const struct abroad_question *a, uint64_t *number)
 {
     mesh_reader r = mesh_reader_of(abroad_ask_server_of(a));
@@ -105,7 +103,7 @@ static void abroad_ask_end(struct abroad *f, struct worker *w, struct abroad_que
     free(a);
 }
 
-/* What a control message of a call has besides its kind and message. MESH_OK, or errors of buffers. */
+/* Encodes the caller's pid and the call's tagged reference. */
 static int abroad_ask_put_names(struct abroad *f, const struct abroad_question *a, mesh_buf *from, mesh_buf *mark)
 {
     mesh_pid pid;
@@ -114,7 +112,6 @@ static int abroad_ask_put_names(struct abroad *f, const struct abroad_question *
     return rc == MESH_OK ? mark_put(mark, f->runtime, MARK_ASK, abroad_ask_mark_of(a->number)) : rc;
 }
 
-/* Nobody wants to know of the server's end any more. */
 static void abroad_ask_demonitor(struct abroad *f, const struct abroad_question *a)
 {
     mesh_buf from, mark;
@@ -125,7 +122,7 @@ static void abroad_ask_demonitor(struct abroad *f, const struct abroad_question 
                               .from = mesh_buf_term(&from),
                               .to = abroad_ask_server_of(a),
                               .ref = mesh_buf_term(&mark)};
-    if (put) /* else its DOWN will find nobody */
+    if (put) /* otherwise the DOWN is ignored when it arrives */
         abroad_send_end(f, abroad_ask_peer_of(a), &c, a->from);
     mesh_buf_fini(&from);
     mesh_buf_fini(&mark);
@@ -142,7 +139,7 @@ bool abroad_ask_answered(struct abroad *f, struct worker *w, mesh_bytes peer, co
         return false;
     struct abroad_question *a = abroad_ask_take_out(f, abroad_ask_number_of(mark), peer);
     if (a == NULL) {
-        count_dropped(f); /* too late */
+        count_dropped(f); /* late reply */
         return true;
     }
     abroad_ask_demonitor(f, a);
@@ -161,7 +158,7 @@ bool abroad_ask_down(struct abroad *f, struct worker *w, mesh_bytes peer, const 
         return true;
     mesh_term ring;
     if (mesh_match(c->message, "{:mesh_cycle, ~t}", &ring) == MESH_OK) {
-        abroad_ask_demonitor(f, a); /* the server lives: its node has taken the call back */
+        abroad_ask_demonitor(f, a); /* the server is alive: its node cancelled the call */
         abroad_ask_end(f, w, a, MESH_ECYCLE, ring);
     } else if (mesh_match(c->message, ":noproc") == MESH_OK)
         abroad_ask_end(f, w, a, MESH_ENOPROCESS, (mesh_term){0});
@@ -201,7 +198,7 @@ void abroad_ask_fail(struct abroad *f, struct worker *w, struct abroad_question 
     }
 }
 
-/* ---- the beginning ---- */
+/* ---- starting a call ---- */
 
 static mesh_bytes abroad_ask_node_of(const struct call_server *to)
 {
@@ -224,8 +221,8 @@ static int abroad_ask_build_call(const struct abroad_question *a, mesh_term from
     return mesh_build(out, "{:\"$gen_call\", {~t, ~t}, ~t}", from, mark, payload_term(&a->message->body));
 }
 
-/* The monitor and the call behind it. The call may end at any moment, but its message stays: the caller does not wait
- * yet. */
+/* Sends the monitor, then the call. The call may complete meanwhile, but a->message stays valid because the caller has
+ * not begun to wait. */
 static int abroad_ask_send_call(struct abroad *f, const struct abroad_question *a)
 {
     mesh_buf from, mark, message;
@@ -275,7 +272,7 @@ static int abroad_ask_send_cast(struct abroad *f, const struct call_server *to, 
     return rc;
 }
 
-/* Sends a call that is `a` in the list; sent is the same, for this function. */
+/* Registers `a` and sends the call from `sent`, a private copy, because another thread may free `a`. */
 static int abroad_ask_for(struct abroad *f, struct abroad_question *a, struct abroad_question *sent, uint64_t *number)
 {
     int rc = abroad_ask_add(f, a, &sent->number);
@@ -289,7 +286,7 @@ static int abroad_ask_for(struct abroad *f, struct abroad_question *a, struct ab
         return MESH_OK;
     }
     a = abroad_ask_take_out(f, sent->number, (mesh_bytes){NULL, 0});
-    if (a == NULL) /* somebody has ended it */
+    if (a == NULL) /* already completed */
         return MESH_OK;
     free(a);
     return rc;
@@ -335,7 +332,7 @@ static void abroad_ask_abroad_leave(void *context, struct worker *w, uint64_t nu
     abroad_ask_end(f, w, a, MESH_ETIMEOUT, (mesh_term){0});
 }
 
-/* {Pid, Mark}, as in the call. */
+/* Encodes the {Pid, Tag} that identifies a call on the server's node. */
 static int abroad_ask_put_asked(void *context, uint64_t number, mesh_buf *out)
 {
     struct abroad *f = context;
@@ -355,8 +352,6 @@ static int abroad_ask_put_asked(void *context, uint64_t number, mesh_buf *out)
     mesh_buf_fini(&mark);
     return rc;
 }
-
-/* ---- life ---- */
 
 void abroad_ask_init(struct abroad *f)
 {

@@ -1,14 +1,11 @@
-/* Requests of other nodes in the form of gen_server and of sys: to processes, and to the name `mesh`. See
- * abroad_state.h.
+/* Incoming gen_server and sys requests from other nodes, to local processes and to the registered name `mesh`.
  *
- * A call is one of the runtime, whose answer is sent at once: a process that answers and ends has answered first. What
- * cannot be answered with a value is not answered by a process, as in OTP: there the caller's monitor tells of the end
- * of the process. The name `mesh` answers everything, sys with an error:
+ * A reply is sent by the thread that produces it, so it precedes the DOWN of a process that replies and exits. As in
+ * OTP, a failed call to a process gets no reply: the caller's monitor reports the exit. The name `mesh` replies to
+ * every call, and to sys requests with an error:
  *
- *     {call, Capability, Module, Id, Payload}            {ok, Pid, Reply} | {error, Reason}
- *     {call, Capability, Module, Id, Payload, InitArg}
- *     {cast, Capability, Module, Id, Payload}            as a cast: nothing
- *     {cast, Capability, Module, Id, Payload, InitArg} */
+ *      {call, Capability, Module, Id, Payload [, InitArg]}    {ok, Pid, Reply} | {error, Reason}
+ *      {cast, Capability, Module, Id, Payload [, InitArg]}    sent as a cast; no reply */
 #include <stdlib.h>
 #include <string.h>
 
@@ -24,25 +21,23 @@
 #include "runtime/signals.h"
 #include "runtime/worker.h"
 
-/* A call that is being handled. */
+/* An incoming call in flight. */
 struct abroad_call_asked {
     struct abroad *abroad;
-    uint64_t number;  /* of the process that answers */
-    bool plain_state; /* it is sys of an older OTP that asks */
-    bool durable;     /* the process is */
+    uint64_t number;  /* the process that replies */
+    bool plain_state; /* reply with the bare state, for sys before OTP 26.1 */
+    bool durable;     /* the process is durable */
     size_t from_len, tag_len;
     uint8_t bytes[]; /* from and tag */
 };
 
-/* ---- replies ---- */
-
 static void abroad_call_on_disconnect(void *context, mesh_bytes peer)
 {
-    (void)peer; /* memory was refused: the caller waits in vain, which its timeout is for */
+    (void)peer; /* out of memory: the caller will time out */
     count_dropped(context);
 }
 
-/* service_reply gives what it has made to this. A caller may be of this node, when a request was passed on. */
+/* Sends a reply built by service_reply. The caller can be local, if its request was forwarded. */
 static void abroad_call_on_send(void *context, mesh_bytes peer, const struct control *message)
 {
     struct abroad *f = context;
@@ -82,7 +77,7 @@ static void abroad_call_count_out(struct abroad *f, bool durable)
         half_leave(&f->durable);
 }
 
-/* durable: it is to such a process. NULL: no memory, or too many are being handled. */
+/* Returns NULL if out of memory, or if too many calls are in flight. */
 static struct abroad_call_asked *abroad_call_asked_create(struct abroad *f, uint64_t number, bool durable,
                                                           const struct service_call *call)
 {
@@ -114,18 +109,18 @@ static struct service_call abroad_call_of(const struct abroad_call_asked *a)
                                  .tag = {a->bytes + a->from_len, a->tag_len, NULL}};
 }
 
-/* ---- to a process ---- */
+/* ---- requests to a process ---- */
 
-/* sys:get_state awaits {ok, State} from OTP 26.1 on, and State itself before. Nothing in the request tells, but the
- * reference in it does: an alias of the newer ones has five words, one of the older ones three. */
+/* sys:get_state expects {ok, State} since OTP 26.1, and the bare State before. Only the request's alias reveals the
+ * version: it has five words in newer releases and three in older ones. */
 static bool abroad_call_asks_for_plain_state(const struct service_call *call)
 {
     mesh_ref alias;
     return mesh_match(call->tag, "[:alias | ~r]", &alias) != MESH_OK || alias.count <= 3;
 }
 
-/* The call closed a ring of calls, and was taken back. Its caller is a node that knows this reason: others are not
- * asked about rings. */
+/* Reports a call that was cancelled because it closed a deadlock cycle. Only C nodes take part in deadlock probes, so
+ * the caller understands this reason. */
 static void abroad_call_taken_back(const struct abroad_call_asked *a, mesh_term ring)
 {
     struct abroad *f = a->abroad;
@@ -141,13 +136,13 @@ static void abroad_call_taken_back(const struct abroad_call_asked *a, mesh_term 
                                      .to = call.from,
                                      .ref = call.tag,
                                      .message = mesh_buf_term(&reason)};
-        abroad_send_answer(f, service_node(call.from), &down, a->number); /* else the caller's time ends it */
+        abroad_send_answer(f, service_node(call.from), &down, a->number); /* if lost, the caller times out */
     }
     mesh_buf_fini(&from);
     mesh_buf_fini(&reason);
 }
 
-/* In whatever thread answers, in the runtime. */
+/* Runs inside the runtime, on the thread that replies. */
 static void abroad_call_process_answered(void *context, int error, const mesh_result *result)
 {
     struct abroad_call_asked *a = context;
@@ -164,7 +159,6 @@ static void abroad_call_process_answered(void *context, int error, const mesh_re
     abroad_call_asked_free(a);
 }
 
-/* Whether the answer of a process waits for a store. */
 static bool abroad_call_is_durable(struct abroad *f, uint64_t number)
 {
     struct look look;
@@ -212,9 +206,9 @@ bool abroad_call_process(struct abroad *f, struct worker *w, uint64_t number, me
     return rc != MESH_ENOPROCESS;
 }
 
-/* ---- to the name `mesh` ---- */
+/* ---- requests to the name `mesh` ---- */
 
-/* What a request says. */
+/* A parsed request, with storage for its names. */
 struct abroad_call_wanted {
     char module[MESH_NAME_SIZE], capability[MESH_NAME_SIZE];
     mesh_request request;
@@ -229,7 +223,7 @@ static int abroad_call_copy_name(mesh_bytes name, char text[MESH_NAME_SIZE])
     return MESH_OK;
 }
 
-/* A module of Elixir is an atom with a prefix that no program writes. */
+/* Strips the "Elixir." that Elixir adds to the atom of a module's name. */
 static mesh_bytes abroad_call_without_prefix(mesh_bytes module)
 {
     const mesh_bytes prefix = mesh_str("Elixir.");
@@ -238,7 +232,7 @@ static mesh_bytes abroad_call_without_prefix(mesh_bytes module)
     return module;
 }
 
-/* MESH_ENOMATCH: another request. */
+/* Returns MESH_ENOMATCH unless the request is a well-formed `op`. */
 static int abroad_call_read_wanted(mesh_term request, const char *op, struct abroad_call_wanted *want)
 {
     mesh_bytes name, capability, module;
@@ -256,7 +250,7 @@ static int abroad_call_read_wanted(mesh_term request, const char *op, struct abr
     return rc == MESH_OK ? abroad_call_copy_name(abroad_call_without_prefix(module), want->module) : rc;
 }
 
-/* An error in the words of a BEAM: its name in lower case, with the reason where there is one. */
+/* Encodes {error, Name} with the error's name in lower case, or {error, {Name, Reason}} if it has a reason. */
 static int abroad_call_put_error(mesh_buf *out, int error, mesh_term reason)
 {
     char name[SERVICE_ERROR_SIZE];

@@ -1,7 +1,8 @@
-/* To other nodes: what the runtime has for processes abroad, and what waits for connections. See abroad_state.h.
+/* Outgoing signals to processes on other nodes: the runtime's hooks for remote pids, and the queues of messages that
+ * wait for a connection. Runs on the sender's thread.
  *
- * A message to a node that has a link takes no lock. It may do so only while nothing waits anywhere: else it could
- * overtake what its own sender has waiting. Whoever reads 0 in abroad->waiting finds what has waited sent before. */
+ * A message to a connected node skips the lock, but only while all queues are empty. Otherwise it could overtake a
+ * queued message from the same sender. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -28,7 +29,7 @@ static int abroad_send_put_own_ref(const struct abroad *f, mesh_buf *out, uint64
     return mesh_put_ref(out, &ref);
 }
 
-/* ---- waiting ---- */
+/* ---- queueing until connected ---- */
 
 static mesh_term abroad_send_keep(struct waiting *w, mesh_term term)
 {
@@ -40,7 +41,7 @@ static mesh_term abroad_send_keep(struct waiting *w, mesh_term term)
     return (mesh_term){at, term.len, NULL};
 }
 
-/* must: it follows on something that waits already, so that it is bounded by that. */
+/* force: ignore the limits. Used for follow-ups, whose number is bounded by the signals that they follow. */
 static int abroad_send_wait_for(struct abroad *f, struct abroad_peer *peer, const struct control *c, uint64_t sender,
                                 bool must)
 {
@@ -71,7 +72,7 @@ static bool abroad_send_is_message(enum control_kind kind)
     return kind == CONTROL_SEND || kind == CONTROL_EXIT2;
 }
 
-/* The connection was awaited; what waits is sent, or not. */
+/* Ends a connection attempt: sends or drops the queued messages. */
 static void abroad_send_end_waiting(struct abroad *f, struct abroad_peer *peer, bool send)
 {
     uint32_t waiting = atomic_load_explicit(&f->waiting, memory_order_relaxed);
@@ -88,7 +89,7 @@ static void abroad_send_end_waiting(struct abroad *f, struct abroad_peer *peer, 
     peer->waiting = NULL;
     peer->tail = &peer->waiting;
     peer->connecting = false;
-    /* Release: pairs with the acquire in abroad_send_term. */
+    /* Release: pairs with the acquire in remote_send_or_connect. */
     atomic_store_explicit(&f->waiting, waiting, memory_order_release);
 }
 
@@ -102,14 +103,14 @@ void abroad_drop_waiting(struct abroad *f, struct abroad_peer *peer)
     abroad_send_end_waiting(f, peer, false);
 }
 
-/* Sends what begins something; asks for a connection if there is none, and lets it wait for that. */
+/* Sends c, or queues it and requests a connection. */
 static int abroad_send_or_connect(struct abroad *f, mesh_bytes name, const struct control *c, uint64_t sender)
 {
     struct abroad_peer *peer = abroad_peer_find(f, name);
     if (peer != NULL && peer->connecting)
         return abroad_send_wait_for(f, peer, c, sender, false);
     if (f->ops.send(f->context, name, c, sender) != MESH_ENOPROCESS)
-        return MESH_OK; /* if anything was wrong, the link ends, and that will be told */
+        return MESH_OK; /* any other error ends the link, which is reported separately */
     peer = abroad_peer_get(f, name);
     if (peer == NULL)
         return MESH_ENOMEM;
@@ -122,8 +123,8 @@ static int abroad_send_or_connect(struct abroad *f, mesh_bytes name, const struc
     return rc;
 }
 
-/* Sends what follows on something that may wait. Where there is no memory to let it wait, the other side will have a
- * tie that is none here any more, until it ends. */
+/* Sends a follow-up such as DEMONITOR behind any queued messages, and never connects. If queueing runs out of memory,
+ * the peer keeps a stale relation until its process exits. */
 static void abroad_send_behind(struct abroad *f, mesh_bytes name, const struct control *c, uint64_t sender)
 {
     struct abroad_peer *peer = abroad_peer_find(f, name);
@@ -132,8 +133,6 @@ static void abroad_send_behind(struct abroad *f, mesh_bytes name, const struct c
     else
         f->ops.send(f->context, name, c, sender);
 }
-
-/* ---- answers ---- */
 
 void abroad_send_answer(struct abroad *f, mesh_bytes peer, const struct control *message, uint64_t sender)
 {
@@ -155,14 +154,12 @@ void abroad_send_ended(struct abroad *f, mesh_bytes peer, const struct ended *e)
     mesh_buf_fini(&from);
 }
 
-/* ---- struct abroad_hooks: messages ---- */
+/* ---- runtime hooks: messages ---- */
 
-/* The lock is taken only if something waits, or has to. */
 static int abroad_send_message(struct abroad *f, mesh_bytes name, const struct control *c, uint64_t sender)
 {
     int rc = MESH_ENOPROCESS;
-    /* Acquire: pairs with the release in abroad_send_end_waiting. What this sender has let wait was counted before, by
-     * itself. */
+    /* Acquire: pairs with the release in remote_empty_queue, so 0 means that this sender's queued messages are sent. */
     if (atomic_load_explicit(&f->waiting, memory_order_acquire) == 0)
         rc = f->ops.send(f->context, name, c, sender);
     if (rc != MESH_ENOPROCESS)
@@ -210,7 +207,7 @@ static int abroad_send_term(void *context, const mesh_pid *pid, const struct sig
     return rc;
 }
 
-/* ---- struct abroad_hooks: ties ---- */
+/* ---- runtime hooks: monitors and links ---- */
 
 static uint64_t abroad_send_abroad_find(void *context, const mesh_pid *pid)
 {
@@ -222,7 +219,7 @@ static uint64_t abroad_send_abroad_find(void *context, const mesh_pid *pid)
     return number;
 }
 
-/* Says what concerns a tie to the other node. begin: it may ask for a connection, and fail. */
+/* Sends a control message about a relation. With `begin`, it may request a connection, and may fail. */
 static int abroad_send_say(struct abroad *f, enum control_kind kind, const struct tie *tie, bool begin)
 {
     mesh_buf from, ref;
@@ -257,8 +254,8 @@ static int abroad_send_begin_monitor(struct abroad *f, struct stand_in *s, const
     return rc;
 }
 
-/* One that is there and not active: an unlink of ours is not acknowledged yet. The link holds all the same. One that
- * is active came from the other side, and has not been handled here. */
+/* An existing inactive link awaits the acknowledgement of an unlink, and is reactivated. An existing active link was
+ * made by the peer, and its signal is not handled yet. */
 static int abroad_send_begin_link(struct abroad *f, struct stand_in *s, const struct signal *signal)
 {
     const struct tie like = {.kind = TIE_LINK, .active = true, .local = signal->from, .stand_in = s};
@@ -313,7 +310,7 @@ static void abroad_send_on_unlink(struct abroad *f, struct stand_in *s, const st
     abroad_send_say(f, CONTROL_UNLINK, tie, false);
 }
 
-/* A process of this node has ended that somebody there watches. */
+/* A local process that the remote process monitors has exited. */
 static void abroad_send_on_down(struct abroad *f, struct stand_in *s, const struct signal *signal)
 {
     struct tie *tie = tie_by_ref(f, signal->ref);
@@ -325,7 +322,7 @@ static void abroad_send_on_down(struct abroad *f, struct stand_in *s, const stru
     tie_remove(f, tie);
 }
 
-/* … that is linked to somebody there. */
+/* A local process that is linked to the remote process has exited. */
 static void abroad_send_on_exit_of(struct abroad *f, struct stand_in *s, const struct signal *signal)
 {
     struct tie *tie = tie_find(f, &(struct tie){.kind = TIE_LINK, .local = signal->from, .stand_in = s});
@@ -357,7 +354,7 @@ static void abroad_send_to_stand_in(struct abroad *f, struct stand_in *s, const 
     }
 }
 
-/* The number that no stand-in has is this node's own: a process that abroad_watch was given has ended. */
+/* Handles the DOWN of a process passed to remote_watch. Those monitors use a reserved number that no proxy has. */
 static void abroad_send_tell_gone(struct abroad *f, const struct signal *signal)
 {
     pthread_mutex_lock(&f->lock);

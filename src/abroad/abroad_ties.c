@@ -1,15 +1,15 @@
-/* Ties, stand-ins and peers: the tables. See abroad_state.h.
+/* Tables of remote monitors and links (relations), of proxies for remote pids, and of their peer nodes.
  *
- * A tie holds its stand-in, a stand-in its peer; what nothing holds is freed at once. Hashes are keyed: pids and
- * references are chosen by other nodes. The tables are those of the runtime (containers/table.h), which grow stripe by
- * stripe; their locks are never waited for, since all of this is under one lock already. */
+ * A relation references its proxy, and a proxy its peer; unreferenced entries are freed at once. Hashes are keyed
+ * because peers choose the pids and references. The striped table is used for its incremental growth. Its locks are
+ * never contended, since all access is under remote->lock. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "abroad/abroad_state.h"
 #include "base/alloc.h"
 
-/* ---- numbers ---- */
+/* ---- handles ---- */
 
 uint64_t abroad_numbered_add(struct numbered *n, void *thing)
 {
@@ -46,8 +46,6 @@ void abroad_numbered_remove(struct numbered *n, uint64_t number)
     n->slots[index].next = n->free;
     n->free = index;
 }
-
-/* ---- tables ---- */
 
 static int abroad_ties_insert(struct table *table, uint64_t hash, struct table_entry *entry)
 {
@@ -132,7 +130,7 @@ void abroad_peer_let_go(struct abroad *f, struct abroad_peer *peer)
     free(peer);
 }
 
-/* ---- stand-ins ---- */
+/* ---- proxies ---- */
 
 static bool abroad_ties_is_stand_in_of(const struct table_entry *entry, const void *pid)
 {
@@ -156,7 +154,7 @@ struct stand_in *stand_in_find(struct abroad *f, const mesh_pid *pid)
     return s;
 }
 
-/* What a new one needs; what is there after a failure is freed by the caller. */
+/* On failure, the caller frees the partly initialized proxy. */
 static int abroad_ties_fill(struct abroad *f, struct stand_in *s, mesh_term pid, const char *node)
 {
     s->pid = block_of_term(pid);
@@ -180,7 +178,7 @@ static void abroad_ties_free_stand_in(struct abroad *f, struct stand_in *s)
 static int abroad_ties_make_stand_in(struct abroad *f, mesh_term pid, const char *node, uint64_t hash,
                                      struct stand_in **stand_in)
 {
-    /* More than there may be ties: some wait for their last signal to be handled. */
+    /* Proxies can outnumber relations, because some only wait for their last signal to be handled. */
     if (f->stand_in_count / 2 >= f->limits.ties)
         return MESH_ELIMIT;
     struct stand_in *s = calloc(1, sizeof *s);
@@ -232,7 +230,7 @@ void stand_in_release(struct abroad *f, struct stand_in *s)
     abroad_ties_free_stand_in(f, s);
 }
 
-/* ---- ties ---- */
+/* ---- relations ---- */
 
 static uint64_t abroad_ties_hash_of(const struct abroad *f, const struct tie *like)
 {
@@ -334,8 +332,6 @@ void tie_remove(struct abroad *f, struct tie *tie)
     free(tie);
 }
 
-/* ---- life ---- */
-
 void abroad_ties_init(struct abroad *f)
 {
     if (table_init(&f->stand_ins, TIE_STRIPES, &f->runtime->arrays) != MESH_OK ||
@@ -356,7 +352,7 @@ static void abroad_ties_free(struct abroad *f)
 void abroad_ties_fini(struct abroad *f)
 {
     abroad_ties_free(f);
-    for (size_t i = 0; i < f->stand_ins.stripe_count; i++) { /* those that only a signal that was lost had held */
+    for (size_t i = 0; i < f->stand_ins.stripe_count; i++) { /* proxies referenced only by lost signals */
         struct table_stripe *stripe = &f->stand_ins.stripes[i];
         uint32_t cursor = 0;
         for (struct stand_in *s; (s = (struct stand_in *)table_next(stripe, &cursor)) != NULL; cursor = 0) {

@@ -1,4 +1,4 @@
-/* Packing: see marks.h. */
+/* Encoding and decoding of the tagged references that match responses from other nodes to requests. */
 #include "abroad/marks.h"
 
 #include <string.h>

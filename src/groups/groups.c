@@ -1,4 +1,5 @@
-/* Scopes of groups, and what other nodes say to them: see groups.h. */
+/* Process groups compatible with Erlang's pg: creates scopes, passes peers' messages and link events to them, and
+ * implements join, leave and member queries. Thread-safe, under groups->lock. */
 #include "groups/groups_state.h"
 
 #include <stdlib.h>
@@ -13,15 +14,14 @@
 #include "runtime/runtime.h"
 #include "runtime/task.h"
 
-enum { GROUPS_REF_WORD = 2 }; /* the third word of references: join.h and marks.h have the others */
-
-/* ---- the service of all scopes ----------------------------------------------------------------------------------- */
+enum { GROUPS_REF_WORD = 2 }; /* third word of this service's references; see join.h and ref_tag.h */
 
 static void groups_on_send(void *context, mesh_bytes peer, const struct control *message)
 {
     const struct groups *g = context;
     if (g->line.send != NULL)
-        (void)g->line.send(g->line.context, peer, message, PIDS_GROUPS); /* who is not there learns all when it comes */
+        /* a peer that reconnects gets the full state */
+        (void)g->line.send(g->line.context, peer, message, PIDS_GROUPS);
 }
 
 static void groups_on_connect(void *context, mesh_bytes peer)
@@ -38,8 +38,6 @@ static void groups_on_disconnect(void *context, mesh_bytes peer)
 }
 
 static const struct service_actions groups_actions = {groups_on_send, groups_on_connect, groups_on_disconnect};
-
-/* ---- life -------------------------------------------------------------------------------------------------------- */
 
 static void groups_on_gone(void *context, struct worker *w, uint64_t number)
 {
@@ -103,7 +101,7 @@ void groups_connect(struct groups *g, const struct groups_line *line, const char
     publish_connect(g, pubsub);
 }
 
-/* ---- scopes; with the lock --------------------------------------------------------------------------------------- */
+/* ---- scopes; with the lock ---- */
 
 static struct scope *groups_make_scope(struct groups *g, const char *name)
 {
@@ -124,7 +122,6 @@ static struct scope *groups_make_scope(struct groups *g, const char *name)
     return s;
 }
 
-/* NULL: it has not begun. */
 static struct scope *groups_find_scope(const struct groups *g, mesh_bytes name)
 {
     struct scope *s = g->scopes;
@@ -139,7 +136,7 @@ struct scope *scope_get(struct groups *g, const char *name)
     return s != NULL || g->scope_count == GROUPS_SCOPES_MAX ? s : groups_make_scope(g, name);
 }
 
-/* ---- peers ------------------------------------------------------------------------------------------------------- */
+/* ---- peers ---- */
 
 void groups_peer_up(struct groups *g, mesh_bytes peer, uint32_t creation, bool kin)
 {
@@ -176,14 +173,14 @@ void groups_peer_down(struct groups *g, mesh_bytes peer)
     free(p);
 }
 
-/* ---- what comes -------------------------------------------------------------------------------------------------- */
+/* ---- incoming messages ---- */
 
 static bool groups_is_message(const struct control *c)
 {
     return c->kind == CONTROL_SEND || c->kind == CONTROL_SEND_NAME;
 }
 
-/* The scope that is meant; NULL: none. */
+/* Finds a scope by its pid's number or, if that is 0, by name. */
 static struct scope *groups_find_meant(const struct groups *g, uint64_t number, mesh_bytes name)
 {
     struct scope *s = g->scopes;
@@ -194,7 +191,7 @@ static struct scope *groups_find_meant(const struct groups *g, uint64_t number, 
     return s;
 }
 
-/* Scopes and topics live as long as the node: who watches them, or is linked to them, need not be remembered. */
+/* Scopes and the topics pid live as long as the node, so monitors and links to them need no record. */
 bool groups_take(struct groups *g, struct worker *w, mesh_bytes peer, uint64_t number, const struct control *c)
 {
     mesh_bytes name = {NULL, 0};
@@ -220,9 +217,9 @@ bool groups_take(struct groups *g, struct worker *w, mesh_bytes peer, uint64_t n
     return s != NULL;
 }
 
-/* ---- what processes of this node do ------------------------------------------------------------------------------ */
+/* ---- local processes ---- */
 
-/* Notes whether a process is in anything, after it has joined or left. */
+/* Sets ACTOR_MEMBER if the process is in any group or topic, and otherwise clears it. */
 static void groups_mark(struct groups *g, struct mesh_process *self)
 {
     const uint64_t number = actor_number(self->actor);
@@ -272,7 +269,7 @@ void groups_unsubscribe(struct groups *g, struct mesh_process *self, mesh_bytes 
     groups_mark(g, self);
 }
 
-/* ---- questions --------------------------------------------------------------------------------------------------- */
+/* ---- queries ---- */
 
 struct groups_first_question {
     struct groups *groups;

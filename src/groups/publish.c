@@ -1,4 +1,5 @@
-/* What is published, on its way to other nodes and from them: see groups.h and groups_state.h. */
+/* Publishing to topics across nodes, compatible with Phoenix.PubSub: sends one copy of a message to each subscribing
+ * node, and hands received copies to the local subscribers. Runs on the publisher's thread or the link's worker. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -16,8 +17,6 @@
 
 enum { PUBLISH_NAME_MAX = 255, PUBLISH_POOL_MAX = 1024 };
 
-/* ---- the name ---------------------------------------------------------------------------------------------------- */
-
 bool groups_is_pubsub(const char *name)
 {
     name += name[0] == ':';
@@ -25,7 +24,7 @@ bool groups_is_pubsub(const char *name)
     return len > 0 && len <= GROUPS_PUBSUB_MAX && name[len] == '\0';
 }
 
-/* As Module.concat(PubSub, "Adapter") makes it. */
+/* Builds the same name as Module.concat(PubSub, "Adapter"). */
 static void publish_name(struct groups *g, const char *pubsub)
 {
     char name[2 * PUBLISH_NAME_MAX];
@@ -35,7 +34,7 @@ static void publish_name(struct groups *g, const char *pubsub)
     snprintf(name, sizeof name, PUBLISH_PREFIX "%s.Adapter", pubsub);
     mesh_buf_clear(&g->adapter);
     if (mesh_put_atom(&g->adapter, mesh_str(name)) != MESH_OK)
-        abort(); /* groups_is_pubsub has looked at it */
+        abort(); /* validated by groups_is_pubsub */
 }
 
 static mesh_bytes publish_text(const struct groups *g)
@@ -61,11 +60,11 @@ bool publish_is_name(const struct groups *g, mesh_bytes name)
     return i == name.len;
 }
 
-/* ---- who is told ------------------------------------------------------------------------------------------------- */
+/* ---- subscriber nodes ---- */
 
 static void publish_release(struct audience *a)
 {
-    /* Acquire and release: whoever frees it comes after those who have read it. */
+    /* Acquire-release: all reads by other holders happen before the free. */
     if (a != NULL && atomic_fetch_sub_explicit(&a->refs, 1, memory_order_acq_rel) == 1)
         free(a);
 }
@@ -80,7 +79,7 @@ static struct audience *publish_hold_audience(struct groups *g)
     return a;
 }
 
-/* With the lock of the groups. */
+/* Requires groups->lock. */
 static void publish_set_audience(struct groups *g)
 {
     uint32_t count = 0;
@@ -100,7 +99,7 @@ static void publish_set_audience(struct groups *g)
     publish_release(old);
 }
 
-/* The group of the pool with that number, if there is one; then the topics enter it. */
+/* Joins the pool's group Adapter_<number> if it exists, and returns whether it was joined. */
 static bool publish_enter(struct groups *g, uint32_t number)
 {
     char name[2 * PUBLISH_NAME_MAX];
@@ -125,8 +124,6 @@ void publish_look(struct groups *g)
     publish_set_audience(g);
 }
 
-/* ---- life -------------------------------------------------------------------------------------------------------- */
-
 void publish_init(struct groups *g)
 {
     mesh_buf_init(&g->adapter);
@@ -148,7 +145,7 @@ void publish_connect(struct groups *g, const char *pubsub)
 
 void publish_begin(struct groups *g)
 {
-    /* Relaxed: what it stands for is read under the lock. */
+    /* Relaxed: the state that the flag stands for is read under the lock. */
     if (g->line.send == NULL || atomic_load_explicit(&g->publishes, memory_order_relaxed))
         return;
     pthread_mutex_lock(&g->lock);
@@ -161,7 +158,7 @@ void publish_begin(struct groups *g)
     pthread_mutex_unlock(&g->lock);
 }
 
-/* ---- publishing -------------------------------------------------------------------------------------------------- */
+/* ---- publishing ---- */
 
 static int publish_to_peer(const struct groups *g, const mesh_pid *topics, bool kin, struct control *c, uint64_t sender)
 {
@@ -172,13 +169,13 @@ static int publish_to_peer(const struct groups *g, const mesh_pid *topics, bool 
         rc = mesh_put_pid(&to, topics);
     c->kind = kin ? CONTROL_SEND : CONTROL_SEND_NAME;
     c->to = kin ? mesh_buf_term(&to) : mesh_buf_term(&g->adapter);
-    if (rc == MESH_OK) /* one whose link has just ended does not count */
+    if (rc == MESH_OK) /* a peer whose link has just ended is skipped */
         (void)g->line.send(g->line.context, mesh_str(topics->node), c, sender);
     mesh_buf_fini(&to);
     return rc;
 }
 
-/* sender: the process that publishes, or 0. */
+/* sender: the publishing process, or 0. */
 static int publish_to_peers(struct groups *g, uint64_t sender, mesh_bytes topic, mesh_term message)
 {
     struct audience *a = g->line.send != NULL ? publish_hold_audience(g) : NULL;
@@ -192,7 +189,7 @@ static int publish_to_peers(struct groups *g, uint64_t sender, mesh_bytes topic,
         rc = service_put_pid(&g->service, &from, sender != 0 ? sender : PIDS_NOBODY);
         rc = rc ? rc
                 : mesh_build(&body, "{:forward_to_local, ~b, ~t, ~a}", topic, message,
-                             mesh_str(GROUPS_PUBSUB)); /* who is to tell the subscribers there */
+                             mesh_str(GROUPS_PUBSUB)); /* Phoenix's default dispatcher */
     }
     struct control c = {.from = mesh_buf_term(&from), .message = mesh_buf_term(&body)};
     for (uint32_t i = 0; rc == MESH_OK && i < a->count; i++)
@@ -203,9 +200,9 @@ static int publish_to_peers(struct groups *g, uint64_t sender, mesh_bytes topic,
     return rc;
 }
 
-/* What a durable process publishes waits until its state is saved. */
+/* A durable process's message, pending until its step is committed. */
 struct publish_held {
-    struct held held; /* first */
+    struct held held; /* must be first */
     struct groups *groups;
     uint64_t sender;
     size_t topic_len, message_len;

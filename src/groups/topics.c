@@ -1,6 +1,5 @@
-/* Two hash tables in parts, each under a lock: topics with their subscribers, subscribers with their topics. See
- * topics.h. A topic is there as long as somebody has subscribed to it, so that those of a process may be known by their
- * addresses. */
+/* Local topic subscriptions, in two lock-striped hash tables: topic to subscribers, and subscriber to topics. A topic
+ * exists as long as it has a subscriber, so subscribers can refer to their topics by address. */
 #include "groups/topics.h"
 
 #include <pthread.h>
@@ -24,19 +23,19 @@ struct topics_part {
 };
 
 struct topic {
-    struct bin bin; /* first */
+    struct bin bin; /* must be first */
     struct crowd subscribers;
     size_t len;
     char name[];
 };
 
 struct subscriber {
-    struct bin bin; /* first */
+    struct bin bin; /* must be first */
     uint64_t number;
-    struct crowd topics; /* their addresses. Changed by the process alone */
+    struct crowd topics; /* addresses of struct topic; changed only by the process */
 };
 
-/* A message that the task is to send. */
+/* A message queued for the fan-out task. */
 struct late {
     struct late *next;
     uint64_t *to;
@@ -49,14 +48,12 @@ struct topics {
     struct runtime *rt;
     struct topics_part topics[TOPICS_PARTS], subscribers[TOPICS_PARTS];
 
-    pthread_mutex_t late_lock; /* the rest */
+    pthread_mutex_t late_lock; /* guards the fields below */
     struct late *first, **last;
     uint32_t waiting;
-    bool runs; /* the task */
+    bool runs; /* the fan-out task is running */
     struct log_limit log;
 };
-
-/* ---- life -------------------------------------------------------------------------------------------------------- */
 
 struct topics *topics_create(struct runtime *rt)
 {
@@ -96,15 +93,13 @@ void topics_destroy(struct topics *t)
     free(t);
 }
 
-/* ---- topics ------------------------------------------------------------------------------------------------------ */
-
-/* The bins use the lowest bits. */
+/* Uses the hash's high bits, because the hash table uses the low ones. */
 static struct topics_part *topics_part_of(struct topics_part parts[TOPICS_PARTS], uint64_t hash)
 {
     return &parts[hash >> 58];
 }
 
-/* With the lock of its part. */
+/* Requires the stripe's lock. */
 static struct topic *topics_find(const struct topics_part *part, uint64_t hash, mesh_bytes name)
 {
     struct bin *b = bins_first(&part->bins, hash);
@@ -136,7 +131,7 @@ static void topics_trim(struct topics_part *part, struct topic *topic)
     free(topic);
 }
 
-/* Adds a process to a topic. MESH_EEXISTS: it is there. */
+/* Adds a process to a topic. Returns MESH_EEXISTS if it is already subscribed. */
 static int topics_enter(struct topics *t, mesh_bytes name, uint64_t number, struct topic **entered)
 {
     const uint64_t hash = siphash13(t->rt->key, name.data, name.len);
@@ -159,7 +154,6 @@ static int topics_enter(struct topics *t, mesh_bytes name, uint64_t number, stru
     return rc;
 }
 
-/* Takes a process out of a topic that it is in. */
 static void topics_leave(struct topics *t, struct topic *topic, uint64_t number)
 {
     struct topics_part *part = topics_part_of(t->topics, topic->bin.hash);
@@ -169,9 +163,9 @@ static void topics_leave(struct topics *t, struct topic *topic, uint64_t number)
     pthread_mutex_unlock(&part->lock);
 }
 
-/* ---- subscribers ------------------------------------------------------------------------------------------------- */
+/* ---- subscribers ---- */
 
-/* The part that a process is in, locked; and what is known of it, or NULL. */
+/* Locks and returns a process's stripe, and sets *found to its entry or NULL. */
 static struct topics_part *topics_lock_subscriber(struct topics *t, uint64_t number, struct subscriber **found)
 {
     const uint64_t hash = siphash13(t->rt->key, &number, sizeof number);
@@ -184,7 +178,7 @@ static struct topics_part *topics_lock_subscriber(struct topics *t, uint64_t num
     return part;
 }
 
-/* With the lock. */
+/* Requires the stripe's lock. */
 static struct subscriber *topics_make_subscriber(struct topics *t, struct topics_part *part, uint64_t number)
 {
     struct subscriber *s = calloc(1, sizeof *s);
@@ -265,9 +259,9 @@ bool topics_knows(struct topics *t, uint64_t number)
     return s != NULL;
 }
 
-/* ---- telling ----------------------------------------------------------------------------------------------------- */
+/* ---- delivery ---- */
 
-/* The numbers of who has subscribed: in few, or in memory that is the caller's. NULL: there is none. */
+/* Copies a topic's subscribers into `few`, or into a new array that the caller frees. NULL if out of memory. */
 static uint64_t *topics_copy(struct topics *t, mesh_bytes name, uint64_t few[TOPICS_FEW], uint32_t *count)
 {
     const uint64_t hash = siphash13(t->rt->key, name.data, name.len);
@@ -316,7 +310,7 @@ static struct late *topics_take_late(struct topics *t)
     return l;
 }
 
-/* The task. It ends when nothing waits, and only then may others send past it. */
+/* The fan-out task. It ends when the queue is empty, and only then may other messages bypass the queue. */
 static int topics_run_late(mesh_node *node, void *arg)
 {
     struct topics *t = arg;
@@ -329,7 +323,7 @@ static int topics_run_late(mesh_node *node, void *arg)
     return MESH_OK;
 }
 
-/* Gives a message to the task, and begins that if need be. `to` is the task's. */
+/* Queues a message for the task, and starts the task if necessary. Takes ownership of `to`. */
 static void topics_put_late(struct topics *t, struct worker *w, uint64_t *to, uint32_t count, mesh_term message)
 {
     struct late *l = malloc(sizeof *l + message.len);

@@ -1,8 +1,8 @@
-/* Which processes of this node hear what is published to a topic, and telling them.
+/* Topic subscriptions of local processes, and delivery of published messages to them.
  *
- * Joining and leaving takes the lock of a part of the tables, and the same time however many there are. Telling copies
- * the numbers of the subscribers under such a lock, and sends without it. What other nodes publish to many is sent by a
- * task, one message after the other, so that the worker that reads their links goes on meanwhile. */
+ * Subscribing and unsubscribing take constant time, under a stripe's lock. Delivery copies the subscriber list under
+ * that lock and sends without it. A large fan-out from another node is queued for a task, which sends in order, so that
+ * the link's worker keeps reading. */
 #ifndef GROUPS_TOPICS_H
 #define GROUPS_TOPICS_H
 
@@ -16,30 +16,27 @@ struct topics;
 struct worker;
 
 enum {
-    TOPICS_AT_ONCE = 512,   /* to more subscribers a task sends what comes from other nodes */
-    TOPICS_LATE_MAX = 65536 /* messages that wait for it; more are dropped, and logged */
+    TOPICS_AT_ONCE = 512,   /* a larger fan-out from another node goes to the task */
+    TOPICS_LATE_MAX = 65536 /* messages queued for the task; more are dropped and logged */
 };
 
-/* key: of the runtime, or any. */
 struct topics *topics_create(struct runtime *rt);
 
-/* No process and no task runs any more. */
+/* Call after all processes and tasks have ended. */
 void topics_destroy(struct topics *t);
 
-/* A process subscribes, once, and ends that. MESH_ENOMEM. By the process itself. */
+/* Subscribe and unsubscribe. Idempotent; only the process itself may call them. Errors: MESH_ENOMEM. */
 int topics_add(struct topics *t, mesh_bytes topic, uint64_t number);
 void topics_remove(struct topics *t, mesh_bytes topic, uint64_t number);
 
-/* It has ended. */
 void topics_gone(struct topics *t, uint64_t number);
 
-/* Whether it has subscribed to any. */
 bool topics_knows(struct topics *t, uint64_t number);
 
-/* Sends an info to all subscribers on this node. In user code of any place. MESH_ENOMEM. */
+/* Sends an info to all local subscribers. Call from user code, on any thread. Errors: MESH_ENOMEM. */
 int topics_tell(struct topics *t, mesh_bytes topic, mesh_term message);
 
-/* The same for what has come from another node, or waited at a gate: by the running worker, entered. */
+/* Like topics_send, but from inside the runtime on worker w: for messages from peers or released by a gate. */
 void topics_hear(struct topics *t, struct worker *w, mesh_bytes topic, mesh_term message);
 
 #endif

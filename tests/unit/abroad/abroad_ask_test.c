@@ -1,4 +1,4 @@
-/* Calls of servers on other nodes, by pid and by name, and of this node's own processes: mesh_gen_call. */
+/* Tests of mesh_gen_call: outgoing calls to gen_servers on other nodes, by pid and by name, and to local processes. */
 #include "unit/abroad/others.h"
 
 #include <stdio.h>

@@ -1,4 +1,4 @@
-/* Processes and the name `mesh`, called by other nodes as gen_servers. */
+/* Tests of incoming gen_server calls and casts from other nodes, to processes and to the registered name `mesh`. */
 #include "abroad/abroad.h"
 #include "runtime/worker.h"
 #include "unit/abroad/others.h"

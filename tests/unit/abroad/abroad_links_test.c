@@ -1,6 +1,5 @@
-/* Processes of other nodes when links of nodes come and go: connections that are awaited, bounds, and everything at
- * once.
- */
+/* Tests of remote messages, monitors and links while node links go up and down: queueing until connected, limits, and a
+ * concurrent mix of all operations. */
 #include "unit/abroad/others.h"
 
 #include <stdio.h>

@@ -1,6 +1,5 @@
-/* Memory that is refused to processes abroad: each allocation fails once, in what comes from other nodes and in what
- * processes do with them. Somebody may not be told, but nothing stays behind when the link is down, and nothing leaks
- * (the leak sanitizer looks). See unit/refuse.h. */
+/* Out-of-memory tests for remote messages, monitors and links: each allocation fails once (unit/refuse.h). A
+ * notification may be lost, but no state remains after the node link ends, and the leak sanitizer finds no leak. */
 #include "unit/abroad/others.h"
 
 #include "abroad/abroad.h"

@@ -1,4 +1,4 @@
-/* What sys asks of processes, and of the name `mesh`. */
+/* Tests of requests from Erlang's sys module, to processes and to the registered name `mesh`. */
 #include "abroad/abroad.h"
 #include "unit/abroad/others.h"
 

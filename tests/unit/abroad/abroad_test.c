@@ -1,4 +1,4 @@
-/* Processes here and processes of other nodes: messages, monitors, links, exit signals. */
+/* Tests of messages, monitors, links and exit signals between local processes and processes on other nodes. */
 #include "unit/abroad/others.h"
 
 #include <stdio.h>

@@ -1,4 +1,5 @@
-/* See abroad.h. */
+/* Fake peer nodes for the tests of src/remote: records the node's outgoing control messages and injects incoming
+ * ones. */
 #include "unit/abroad/others.h"
 
 #include <stdio.h>

@@ -1,7 +1,7 @@
-/* What the tests of processes abroad share: a node whose other nodes are the test itself.
+/* Fixture for the tests of src/remote: one real node, whose peers are simulated by the test.
  *
- * What the node sends is written down as text, line by line, and taken by expect(); what other nodes send is said by
- * the functions come_…. Pids are printed by the names they were given with label(). */
+ * Outgoing control messages are recorded as lines of text and checked with expect(). The come_ functions inject
+ * incoming ones. Pids are printed with the names given to label(). */
 #ifndef TESTS_UNIT_ABROAD_OTHERS_H
 #define TESTS_UNIT_ABROAD_OTHERS_H
 
