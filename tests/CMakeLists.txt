@@ -22,7 +22,7 @@ set(MESH_TEST_ENVIRONMENT
 set(MESH_TEST_ENVIRONMENT ${MESH_TEST_ENVIRONMENT} PARENT_SCOPE) # for the tests of examples/, bench/ and tests/chaos/
 
 # In a fresh build ctest knows no times, and would begin these too late: beside others they wait for a minute or two.
-set(MESH_TESTS_FIRST unit.abroad_links unit.distribution_atoms stress.cluster system.discovery_beam)
+set(MESH_TESTS_FIRST unit.remote_links unit.distribution_atoms stress.cluster system.discovery_beam)
 
 # mesh_add_test(LABEL NAME TIMEOUT COMMAND…): any command as a test. The timeout is for what hangs: half an hour, however
 # little a test takes when nothing else runs.

@@ -9,12 +9,12 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "abroad/abroad.h"
 #include "admin/living.h"
 #include "admin/tool.h"
 #include "inspect/census.h"
 #include "node/services/rights.h"
 #include "otp/system.h"
+#include "remote/remote.h"
 #include "runtime/actor.h"
 #include "runtime/registered.h"
 
@@ -125,7 +125,7 @@ static int tool_put_tied(const struct tool_question *q, mesh_term numbers, bool 
     for (uint32_t i = 0; i < count && mesh_read_uint(&r, &number) == MESH_OK; i++) {
         if (!pids_is_abroad(number))
             runtime_pid(&q->node->runtime, number, &pid);
-        else if (!abroad_pid_of(q->node->abroad, number, &pid))
+        else if (!remote_pid_of(q->node->remote, number, &pid))
             continue;
         if (number != 0)
             tool_list_add(&list, monitors ? mesh_build(&list.item, "{:process, ~p}", &pid)

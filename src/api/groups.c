@@ -80,7 +80,7 @@ int mesh_group_members(mesh_node *node, const char *scope, mesh_term group, mesh
     if (node == NULL || count == NULL || (pids == NULL && max > 0))
         return MESH_EINVAL;
     int rc = api_groups_check(&node->runtime, "mesh_group_members", &scope, group);
-    rc = rc ? rc : groups_look(node->groups, scope, group, &view);
+    rc = rc ? rc : groups_members(node->groups, scope, group, &view);
     if (rc != MESH_OK)
         return rc;
     size_t n = 0;
@@ -106,7 +106,7 @@ int mesh_group_send(mesh_node *node, const char *scope, mesh_term group, mesh_te
         return MESH_EINVAL;
     int rc = api_groups_check(&node->runtime, "mesh_group_send", &scope, group);
     rc = rc ? rc : check_given(&node->runtime, "mesh_group_send", "message", message);
-    rc = rc ? rc : groups_look(node->groups, scope, group, &view);
+    rc = rc ? rc : groups_members(node->groups, scope, group, &view);
     if (rc != MESH_OK)
         return rc;
     for (uint32_t i = 0; i < view->count; i++) {

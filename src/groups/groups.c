@@ -19,9 +19,9 @@ enum { GROUPS_REF_WORD = 2 }; /* third word of this service's references; see jo
 static void groups_on_send(void *context, mesh_bytes peer, const struct control *message)
 {
     const struct groups *g = context;
-    if (g->line.send != NULL)
+    if (g->transport.send != NULL)
         /* a peer that reconnects gets the full state */
-        (void)g->line.send(g->line.context, peer, message, PIDS_GROUPS);
+        (void)g->transport.send(g->transport.context, peer, message, PIDS_GROUPS);
 }
 
 static void groups_on_connect(void *context, mesh_bytes peer)
@@ -33,24 +33,24 @@ static void groups_on_connect(void *context, mesh_bytes peer)
 static void groups_on_disconnect(void *context, mesh_bytes peer)
 {
     const struct groups *g = context;
-    if (g->line.disconnect != NULL)
-        g->line.disconnect(g->line.context, peer);
+    if (g->transport.disconnect != NULL)
+        g->transport.disconnect(g->transport.context, peer);
 }
 
 static const struct service_actions groups_actions = {groups_on_send, groups_on_connect, groups_on_disconnect};
 
-static void groups_on_gone(void *context, struct worker *w, uint64_t number)
+static void groups_on_exit(void *context, struct worker *w, uint64_t number)
 {
     struct groups *g = context;
     (void)w;
-    topics_gone(g->topics, number);
+    topics_remove_all(g->topics, number);
     pthread_mutex_lock(&g->lock);
     for (struct scope *s = g->scopes; s != NULL; s = s->next)
         pg_gone(s->pg, number);
     pthread_mutex_unlock(&g->lock);
 }
 
-static void groups_name_service(struct groups *g)
+static void groups_init_service(struct groups *g)
 {
     g->service = (struct service){.actions = &groups_actions, .context = g, .creation = g->rt->creation};
     memcpy(g->service.self, g->rt->name, g->rt->name_size);
@@ -63,14 +63,14 @@ struct groups *groups_create(struct runtime *rt)
     g->rt = rt;
     g->topics = topics_create(rt);
     g->key = rt->key;
-    groups_name_service(g);
+    groups_init_service(g);
     publish_init(g);
     pthread_mutex_init(&g->lock, NULL);
     pthread_condattr_init(&attr);
     pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
     pthread_cond_init(&g->changed, &attr);
     pthread_condattr_destroy(&attr);
-    rt->registered.watcher = (struct registered_watcher){groups_on_gone, g};
+    rt->registered.watcher = (struct registered_watcher){groups_on_exit, g};
     return g;
 }
 
@@ -94,16 +94,16 @@ void groups_destroy(struct groups *g)
     free(g);
 }
 
-void groups_connect(struct groups *g, const struct groups_line *line, const char *pubsub)
+void groups_connect(struct groups *g, const struct groups_transport *transport, const char *pubsub)
 {
-    groups_name_service(g);
-    g->line = *line;
+    groups_init_service(g);
+    g->transport = *transport;
     publish_connect(g, pubsub);
 }
 
 /* ---- scopes; with the lock ---- */
 
-static struct scope *groups_make_scope(struct groups *g, const char *name)
+static struct scope *groups_create_scope(struct groups *g, const char *name)
 {
     const size_t size = strlen(name) + 1;
     struct scope *s = must_calloc(1, sizeof *s + size);
@@ -118,7 +118,7 @@ static struct scope *groups_make_scope(struct groups *g, const char *name)
     s->next = g->scopes;
     g->scopes = s;
     for (const struct groups_peer *p = g->peers; p != NULL; p = p->next)
-        pg_peer_up(s->pg, mesh_str(p->topics.node), p->kin);
+        pg_peer_up(s->pg, mesh_str(p->topics.node), p->is_c_node);
     return s;
 }
 
@@ -133,25 +133,25 @@ static struct scope *groups_find_scope(const struct groups *g, mesh_bytes name)
 struct scope *scope_get(struct groups *g, const char *name)
 {
     struct scope *s = groups_find_scope(g, mesh_str(name));
-    return s != NULL || g->scope_count == GROUPS_SCOPES_MAX ? s : groups_make_scope(g, name);
+    return s != NULL || g->scope_count == GROUPS_SCOPES_MAX ? s : groups_create_scope(g, name);
 }
 
 /* ---- peers ---- */
 
-void groups_peer_up(struct groups *g, mesh_bytes peer, uint32_t creation, bool kin)
+void groups_peer_up(struct groups *g, mesh_bytes peer, uint32_t creation, bool is_c_node)
 {
-    if (g->line.send == NULL || peer.len > NAME_MAX_BYTES)
+    if (g->transport.send == NULL || peer.len > NAME_MAX_BYTES)
         return;
     struct groups_peer *p = must_calloc(1, sizeof *p);
-    p->kin = kin;
+    p->is_c_node = is_c_node;
     p->topics = (mesh_pid){.number = PIDS_TOPICS, .creation = creation};
     memcpy(p->topics.node, peer.data, peer.len);
     pthread_mutex_lock(&g->lock);
     p->next = g->peers;
     g->peers = p;
     for (struct scope *s = g->scopes; s != NULL; s = s->next)
-        pg_peer_up(s->pg, peer, kin);
-    publish_look(g);
+        pg_peer_up(s->pg, peer, is_c_node);
+    publish_refresh(g);
     pthread_mutex_unlock(&g->lock);
 }
 
@@ -166,7 +166,7 @@ void groups_peer_down(struct groups *g, mesh_bytes peer)
         *at = p->next;
         for (struct scope *s = g->scopes; s != NULL; s = s->next)
             pg_peer_down(s->pg, peer);
-        publish_look(g);
+        publish_refresh(g);
         pthread_cond_broadcast(&g->changed);
     }
     pthread_mutex_unlock(&g->lock);
@@ -181,7 +181,7 @@ static bool groups_is_message(const struct control *c)
 }
 
 /* Finds a scope by its pid's number or, if that is 0, by name. */
-static struct scope *groups_find_meant(const struct groups *g, uint64_t number, mesh_bytes name)
+static struct scope *groups_find_target(const struct groups *g, uint64_t number, mesh_bytes name)
 {
     struct scope *s = g->scopes;
     if (number == 0)
@@ -192,25 +192,25 @@ static struct scope *groups_find_meant(const struct groups *g, uint64_t number, 
 }
 
 /* Scopes and the topics pid live as long as the node, so monitors and links to them need no record. */
-bool groups_take(struct groups *g, struct worker *w, mesh_bytes peer, uint64_t number, const struct control *c)
+bool groups_deliver(struct groups *g, struct worker *w, mesh_bytes peer, uint64_t number, const struct control *c)
 {
     mesh_bytes name = {NULL, 0};
     mesh_reader r = mesh_reader_of(c->to);
     if (number == 0 && mesh_read_atom(&r, &name) != MESH_OK)
         return false;
-    if (number == PIDS_TOPICS || (number == 0 && publish_is_name(g, name))) {
+    if (number == PIDS_TOPICS || (number == 0 && publish_is_adapter(g, name))) {
         if (groups_is_message(c))
-            publish_take(g, w, c->message);
+            publish_deliver(g, w, c->message);
         return true;
     }
     pthread_mutex_lock(&g->lock);
-    const struct scope *s = groups_find_meant(g, number, name);
+    const struct scope *s = groups_find_target(g, number, name);
     if (s != NULL && groups_is_message(c))
         pg_message(s->pg, peer, c->message);
     else if (s != NULL && c->kind == CONTROL_DOWN)
         pg_down(s->pg, peer, c);
     if (s != NULL && s == g->pubsub)
-        publish_look(g);
+        publish_refresh(g);
     if (s != NULL)
         pthread_cond_broadcast(&g->changed);
     pthread_mutex_unlock(&g->lock);
@@ -220,15 +220,15 @@ bool groups_take(struct groups *g, struct worker *w, mesh_bytes peer, uint64_t n
 /* ---- local processes ---- */
 
 /* Sets ACTOR_MEMBER if the process is in any group or topic, and otherwise clears it. */
-static void groups_mark(struct groups *g, struct mesh_process *self)
+static void groups_update_member_flag(struct groups *g, struct mesh_process *self)
 {
     const uint64_t number = actor_number(self->actor);
-    bool is = topics_knows(g->topics, number);
+    bool member = topics_has_subscriber(g->topics, number);
     pthread_mutex_lock(&g->lock);
-    for (const struct scope *s = g->scopes; !is && s != NULL; s = s->next)
-        is = pg_knows(s->pg, number);
+    for (const struct scope *s = g->scopes; !member && s != NULL; s = s->next)
+        member = pg_knows(s->pg, number);
     pthread_mutex_unlock(&g->lock);
-    if (is)
+    if (member)
         atomic_fetch_or_explicit(&self->actor->flags, ACTOR_MEMBER, memory_order_relaxed);
     else
         atomic_fetch_and_explicit(&self->actor->flags, (uint16_t)~ACTOR_MEMBER, memory_order_relaxed);
@@ -240,7 +240,7 @@ int groups_join(struct groups *g, struct mesh_process *self, const char *scope, 
     const struct scope *s = scope_get(g, scope);
     const int rc = s != NULL ? pg_join(s->pg, group, actor_number(self->actor)) : MESH_ELIMIT;
     pthread_mutex_unlock(&g->lock);
-    groups_mark(g, self);
+    groups_update_member_flag(g, self);
     return rc;
 }
 
@@ -251,53 +251,53 @@ int groups_leave(struct groups *g, struct mesh_process *self, const char *scope,
     if (s != NULL)
         pg_leave(s->pg, group, actor_number(self->actor));
     pthread_mutex_unlock(&g->lock);
-    groups_mark(g, self);
+    groups_update_member_flag(g, self);
     return MESH_OK;
 }
 
 int groups_subscribe(struct groups *g, struct mesh_process *self, mesh_bytes topic)
 {
-    publish_begin(g);
+    publish_start(g);
     const int rc = topics_add(g->topics, topic, actor_number(self->actor));
-    groups_mark(g, self);
+    groups_update_member_flag(g, self);
     return rc;
 }
 
 void groups_unsubscribe(struct groups *g, struct mesh_process *self, mesh_bytes topic)
 {
     topics_remove(g->topics, topic, actor_number(self->actor));
-    groups_mark(g, self);
+    groups_update_member_flag(g, self);
 }
 
 /* ---- queries ---- */
 
-struct groups_first_question {
+struct groups_first_query {
     struct groups *groups;
     struct scope *scope;
 };
 
 static void groups_settle(void *arg)
 {
-    const struct groups_first_question *q = arg;
+    const struct groups_first_query *q = arg;
     struct groups *g = q->groups;
     const uint64_t until_ns = clock_now_ns() + (uint64_t)GROUPS_SETTLE_MS * 1000000;
     pthread_mutex_lock(&g->lock);
-    while (!q->scope->asked)
-        q->scope->asked = pg_is_settled(q->scope->pg) || clock_now_ns() >= until_ns ||
-                          (wait_for_change(&g->changed, &g->lock, until_ns) != 0 && clock_now_ns() >= until_ns);
+    while (!q->scope->settled)
+        q->scope->settled = pg_is_settled(q->scope->pg) || clock_now_ns() >= until_ns ||
+                            (wait_for_change(&g->changed, &g->lock, until_ns) != 0 && clock_now_ns() >= until_ns);
     pthread_mutex_unlock(&g->lock);
 }
 
-int groups_look(struct groups *g, const char *scope, mesh_term group, struct pg_view **view)
+int groups_members(struct groups *g, const char *scope, mesh_term group, struct pg_view **view)
 {
     pthread_mutex_lock(&g->lock);
     struct scope *s = scope_get(g, scope);
-    const bool waits = s != NULL && !s->asked && !pg_is_settled(s->pg);
+    const bool waits = s != NULL && !s->settled && !pg_is_settled(s->pg);
     pthread_mutex_unlock(&g->lock);
     if (s == NULL)
         return MESH_ELIMIT;
     if (waits) {
-        struct groups_first_question q = {g, s};
+        struct groups_first_query q = {g, s};
         const int rc = task_blocking(g->rt, groups_settle, &q);
         if (rc != MESH_OK)
             return rc;

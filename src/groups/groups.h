@@ -36,7 +36,7 @@ struct groups *groups_create(struct runtime *rt);
 void groups_destroy(struct groups *g);
 
 /* Transport callbacks. They may run under groups->lock, and must not call this module. */
-struct groups_line {
+struct groups_transport {
     /* As in struct remote_ops. */
     int (*send)(void *context, mesh_bytes peer, const struct control *message, uint64_t sender);
     /* Ends the link asynchronously. May be NULL. */
@@ -50,15 +50,15 @@ bool groups_is_pubsub(const char *name);
 
 /* Attaches the transport, before the node's first link as a visible cluster member. pubsub names the PubSub that the
  * topics belong to, and is joined at once. If NULL, Mesh.PubSub is joined on first use. */
-void groups_connect(struct groups *g, const struct groups_line *line, const char *pubsub);
+void groups_connect(struct groups *g, const struct groups_transport *transport, const char *pubsub);
 
 /* Report that the link to a visible node is up or down. */
-void groups_peer_up(struct groups *g, mesh_bytes peer, uint32_t creation, bool kin);
+void groups_peer_up(struct groups *g, mesh_bytes peer, uint32_t creation, bool is_c_node);
 void groups_peer_down(struct groups *g, mesh_bytes peer);
 
 /* Handles a peer's control message if it is for a scope or the topics, and returns whether it was. `number` is that of
  * the local target pid, or 0. */
-bool groups_take(struct groups *g, struct worker *w, mesh_bytes peer, uint64_t number, const struct control *c);
+bool groups_deliver(struct groups *g, struct worker *w, mesh_bytes peer, uint64_t number, const struct control *c);
 
 /* ---- Groups. `scope` is an atom's text. Errors: MESH_ELIMIT (GROUPS_SCOPES_MAX), MESH_ENOMEM. ---- */
 
@@ -67,7 +67,7 @@ int groups_leave(struct groups *g, struct mesh_process *self, const char *scope,
 
 /* Returns a group's members in *view, which the caller frees. A scope's first query waits up to GROUPS_SETTLE_MS for
  * the peers to report their members; a handler suspends meanwhile. Also returns the errors of task_blocking. */
-int groups_look(struct groups *g, const char *scope, mesh_term group, struct pg_view **view);
+int groups_members(struct groups *g, const char *scope, mesh_term group, struct pg_view **view);
 
 /* ---- Topics ---- */
 

@@ -11,17 +11,17 @@
 /* A connected visible node. */
 struct groups_peer {
     struct groups_peer *next;
-    bool kin;
-    bool deaf; /* a BEAM node that does not run this PubSub */
+    bool is_c_node;
+    bool no_pubsub; /* a BEAM node that does not run this PubSub */
     mesh_pid topics;
 };
 
 /* The peers that receive published messages. Immutable and reference-counted; replaced on every change. */
-struct audience {
+struct subscriber_nodes {
     _Atomic uint32_t refs;
     uint32_t count;
     struct {
-        bool kin;
+        bool is_c_node;
         mesh_pid topics; /* for a BEAM node, only the node name is used */
     } peers[];
 };
@@ -30,7 +30,7 @@ struct scope {
     struct scope *next;
     struct pg *pg;
     uint32_t index;
-    bool asked; /* the first query has finished waiting */
+    bool settled; /* the first query has finished waiting */
     char name[];
 };
 
@@ -42,8 +42,8 @@ struct groups {
 
     /* Immutable after groups_connect. */
     struct service service;
-    struct groups_line line; /* send is NULL on a standalone node */
-    mesh_buf adapter;        /* registered name of the topics pid, an atom */
+    struct groups_transport transport; /* send is NULL on a standalone node */
+    mesh_buf adapter;                  /* registered name of the topics pid, an atom */
 
     pthread_mutex_t lock; /* guards the fields below and the scopes */
     pthread_cond_t changed;
@@ -53,9 +53,9 @@ struct groups {
     struct scope *pubsub; /* Phoenix.PubSub; NULL until the topics are first used */
     uint32_t pool;        /* number of adapter groups that the topics pid has joined */
 
-    _Atomic bool publishes;    /* the pubsub scope exists, or cannot be created */
-    struct spin audience_lock; /* leaf lock; writers also hold `lock` */
-    struct audience *audience;
+    _Atomic bool started;   /* the pubsub scope exists, or cannot be created */
+    struct spin nodes_lock; /* leaf lock; writers also hold `lock` */
+    struct subscriber_nodes *subscriber_nodes;
 };
 
 #define GROUPS_PUBSUB "Elixir.Phoenix.PubSub"
@@ -70,14 +70,14 @@ void publish_fini(struct groups *g);
 void publish_connect(struct groups *g, const char *pubsub);
 
 /* Joins the topics pid to its adapter group. Idempotent. Call without the lock. */
-void publish_begin(struct groups *g);
+void publish_start(struct groups *g);
 
 /* Updates the pool and the subscriber nodes after a change of the pubsub scope or the peers. Requires the lock. */
-void publish_look(struct groups *g);
+void publish_refresh(struct groups *g);
 
-bool publish_is_name(const struct groups *g, mesh_bytes name);
+bool publish_is_adapter(const struct groups *g, mesh_bytes name);
 
 /* Handles a message addressed to the topics pid. */
-void publish_take(struct groups *g, struct worker *w, mesh_term message);
+void publish_deliver(struct groups *g, struct worker *w, mesh_term message);
 
 #endif

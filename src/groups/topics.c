@@ -15,9 +15,9 @@
 #include "runtime/spread.h"
 #include "runtime/task.h"
 
-enum { TOPICS_PARTS = 64, TOPICS_FEW = 64 };
+enum { TOPICS_STRIPES = 64, TOPICS_FEW = 64 };
 
-struct topics_part {
+struct topics_stripe {
     pthread_mutex_t lock;
     struct bins bins;
 };
@@ -36,8 +36,8 @@ struct subscriber {
 };
 
 /* A message queued for the fan-out task. */
-struct late {
-    struct late *next;
+struct fanout {
+    struct fanout *next;
     uint64_t *to;
     uint32_t count;
     size_t len;
@@ -46,12 +46,12 @@ struct late {
 
 struct topics {
     struct runtime *rt;
-    struct topics_part topics[TOPICS_PARTS], subscribers[TOPICS_PARTS];
+    struct topics_stripe topics[TOPICS_STRIPES], subscribers[TOPICS_STRIPES];
 
-    pthread_mutex_t late_lock; /* guards the fields below */
-    struct late *first, **last;
+    pthread_mutex_t queue_lock; /* guards the fields below */
+    struct fanout *first, **last;
     uint32_t waiting;
-    bool runs; /* the fan-out task is running */
+    bool running; /* the fan-out task is running */
     struct log_limit log;
 };
 
@@ -61,8 +61,8 @@ struct topics *topics_create(struct runtime *rt)
     t->rt = rt;
     t->last = &t->first;
     t->log = (struct log_limit)LOG_LIMIT(1);
-    pthread_mutex_init(&t->late_lock, NULL);
-    for (size_t i = 0; i < TOPICS_PARTS; i++) {
+    pthread_mutex_init(&t->queue_lock, NULL);
+    for (size_t i = 0; i < TOPICS_STRIPES; i++) {
         pthread_mutex_init(&t->topics[i].lock, NULL);
         pthread_mutex_init(&t->subscribers[i].lock, NULL);
     }
@@ -83,33 +83,33 @@ static void topics_drop_subscriber(struct bin *b)
 
 void topics_destroy(struct topics *t)
 {
-    for (size_t i = 0; i < TOPICS_PARTS; i++) {
+    for (size_t i = 0; i < TOPICS_STRIPES; i++) {
         bins_fini(&t->topics[i].bins, topics_drop);
         bins_fini(&t->subscribers[i].bins, topics_drop_subscriber);
         pthread_mutex_destroy(&t->topics[i].lock);
         pthread_mutex_destroy(&t->subscribers[i].lock);
     }
-    pthread_mutex_destroy(&t->late_lock);
+    pthread_mutex_destroy(&t->queue_lock);
     free(t);
 }
 
 /* Uses the hash's high bits, because the hash table uses the low ones. */
-static struct topics_part *topics_part_of(struct topics_part parts[TOPICS_PARTS], uint64_t hash)
+static struct topics_stripe *topics_stripe_of(struct topics_stripe stripes[TOPICS_STRIPES], uint64_t hash)
 {
-    return &parts[hash >> 58];
+    return &stripes[hash >> 58];
 }
 
 /* Requires the stripe's lock. */
-static struct topic *topics_find(const struct topics_part *part, uint64_t hash, mesh_bytes name)
+static struct topic *topics_find(const struct topics_stripe *stripe, uint64_t hash, mesh_bytes name)
 {
-    struct bin *b = bins_first(&part->bins, hash);
+    struct bin *b = bins_first(&stripe->bins, hash);
     while (b != NULL && (((struct topic *)b)->len != name.len ||
                          (name.len > 0 && memcmp(((struct topic *)b)->name, name.data, name.len) != 0)))
         b = bins_next(b);
     return (struct topic *)b;
 }
 
-static struct topic *topics_make(struct topics_part *part, uint64_t hash, mesh_bytes name)
+static struct topic *topics_insert(struct topics_stripe *stripe, uint64_t hash, mesh_bytes name)
 {
     struct topic *topic = malloc(sizeof *topic + name.len);
     if (topic == NULL)
@@ -117,17 +117,17 @@ static struct topic *topics_make(struct topics_part *part, uint64_t hash, mesh_b
     *topic = (struct topic){.bin = {.hash = hash}, .len = name.len};
     if (name.len > 0)
         memcpy(topic->name, name.data, name.len);
-    if (bins_add(&part->bins, &topic->bin))
+    if (bins_add(&stripe->bins, &topic->bin))
         return topic;
     free(topic);
     return NULL;
 }
 
-static void topics_trim(struct topics_part *part, struct topic *topic)
+static void topics_trim(struct topics_stripe *stripe, struct topic *topic)
 {
     if (topic->subscribers.count > 0)
         return;
-    bins_remove(&part->bins, &topic->bin);
+    bins_remove(&stripe->bins, &topic->bin);
     free(topic);
 }
 
@@ -135,68 +135,68 @@ static void topics_trim(struct topics_part *part, struct topic *topic)
 static int topics_enter(struct topics *t, mesh_bytes name, uint64_t number, struct topic **entered)
 {
     const uint64_t hash = siphash13(t->rt->key, name.data, name.len);
-    struct topics_part *part = topics_part_of(t->topics, hash);
+    struct topics_stripe *stripe = topics_stripe_of(t->topics, hash);
     int rc = MESH_ENOMEM;
-    pthread_mutex_lock(&part->lock);
-    struct topic *topic = topics_find(part, hash, name);
+    pthread_mutex_lock(&stripe->lock);
+    struct topic *topic = topics_find(stripe, hash, name);
     if (topic == NULL)
-        topic = topics_make(part, hash, name);
+        topic = topics_insert(stripe, hash, name);
     if (topic != NULL) {
         if (crowd_has(&topic->subscribers, number))
             rc = MESH_EEXISTS;
         else if (crowd_add(&topic->subscribers, number))
             rc = MESH_OK;
         if (rc != MESH_OK)
-            topics_trim(part, topic);
+            topics_trim(stripe, topic);
     }
     *entered = topic;
-    pthread_mutex_unlock(&part->lock);
+    pthread_mutex_unlock(&stripe->lock);
     return rc;
 }
 
 static void topics_leave(struct topics *t, struct topic *topic, uint64_t number)
 {
-    struct topics_part *part = topics_part_of(t->topics, topic->bin.hash);
-    pthread_mutex_lock(&part->lock);
+    struct topics_stripe *stripe = topics_stripe_of(t->topics, topic->bin.hash);
+    pthread_mutex_lock(&stripe->lock);
     crowd_remove(&topic->subscribers, number);
-    topics_trim(part, topic);
-    pthread_mutex_unlock(&part->lock);
+    topics_trim(stripe, topic);
+    pthread_mutex_unlock(&stripe->lock);
 }
 
 /* ---- subscribers ---- */
 
 /* Locks and returns a process's stripe, and sets *found to its entry or NULL. */
-static struct topics_part *topics_lock_subscriber(struct topics *t, uint64_t number, struct subscriber **found)
+static struct topics_stripe *topics_lock_subscriber(struct topics *t, uint64_t number, struct subscriber **found)
 {
     const uint64_t hash = siphash13(t->rt->key, &number, sizeof number);
-    struct topics_part *part = topics_part_of(t->subscribers, hash);
-    pthread_mutex_lock(&part->lock);
-    struct bin *b = bins_first(&part->bins, hash);
+    struct topics_stripe *stripe = topics_stripe_of(t->subscribers, hash);
+    pthread_mutex_lock(&stripe->lock);
+    struct bin *b = bins_first(&stripe->bins, hash);
     while (b != NULL && ((struct subscriber *)b)->number != number)
         b = bins_next(b);
     *found = (struct subscriber *)b;
-    return part;
+    return stripe;
 }
 
 /* Requires the stripe's lock. */
-static struct subscriber *topics_make_subscriber(struct topics *t, struct topics_part *part, uint64_t number)
+static struct subscriber *topics_insert_subscriber(struct topics *t, struct topics_stripe *stripe, uint64_t number)
 {
     struct subscriber *s = calloc(1, sizeof *s);
     if (s == NULL)
         return NULL;
     s->bin.hash = siphash13(t->rt->key, &number, sizeof number);
     s->number = number;
-    if (bins_add(&part->bins, &s->bin))
+    if (bins_add(&stripe->bins, &s->bin))
         return s;
     free(s);
     return NULL;
 }
 
-static void topics_trim_subscriber(struct topics_part *part, struct subscriber *s)
+static void topics_trim_subscriber(struct topics_stripe *stripe, struct subscriber *s)
 {
     if (s->topics.count > 0)
         return;
-    bins_remove(&part->bins, &s->bin);
+    bins_remove(&stripe->bins, &s->bin);
     free(s);
 }
 
@@ -207,43 +207,43 @@ int topics_add(struct topics *t, mesh_bytes topic, uint64_t number)
     int rc = topics_enter(t, topic, number, &entered);
     if (rc != MESH_OK)
         return rc == MESH_EEXISTS ? MESH_OK : rc;
-    struct topics_part *part = topics_lock_subscriber(t, number, &s);
+    struct topics_stripe *stripe = topics_lock_subscriber(t, number, &s);
     if (s == NULL)
-        s = topics_make_subscriber(t, part, number);
-    const bool noted = s != NULL && crowd_add(&s->topics, (uintptr_t)entered);
+        s = topics_insert_subscriber(t, stripe, number);
+    const bool recorded = s != NULL && crowd_add(&s->topics, (uintptr_t)entered);
     if (s != NULL)
-        topics_trim_subscriber(part, s);
-    pthread_mutex_unlock(&part->lock);
-    if (!noted)
+        topics_trim_subscriber(stripe, s);
+    pthread_mutex_unlock(&stripe->lock);
+    if (!recorded)
         topics_leave(t, entered, number);
-    return noted ? MESH_OK : MESH_ENOMEM;
+    return recorded ? MESH_OK : MESH_ENOMEM;
 }
 
 void topics_remove(struct topics *t, mesh_bytes topic, uint64_t number)
 {
     const uint64_t hash = siphash13(t->rt->key, topic.data, topic.len);
-    struct topics_part *part = topics_part_of(t->topics, hash);
+    struct topics_stripe *stripe = topics_stripe_of(t->topics, hash);
     struct subscriber *s;
-    pthread_mutex_lock(&part->lock);
-    struct topic *left = topics_find(part, hash, topic);
-    const bool was = left != NULL && crowd_has(&left->subscribers, number);
-    pthread_mutex_unlock(&part->lock);
-    if (!was)
+    pthread_mutex_lock(&stripe->lock);
+    struct topic *found = topics_find(stripe, hash, topic);
+    const bool subscribed = found != NULL && crowd_has(&found->subscribers, number);
+    pthread_mutex_unlock(&stripe->lock);
+    if (!subscribed)
         return;
-    part = topics_lock_subscriber(t, number, &s);
-    if (s != NULL && crowd_remove(&s->topics, (uintptr_t)left))
-        topics_trim_subscriber(part, s);
-    pthread_mutex_unlock(&part->lock);
-    topics_leave(t, left, number);
+    stripe = topics_lock_subscriber(t, number, &s);
+    if (s != NULL && crowd_remove(&s->topics, (uintptr_t)found))
+        topics_trim_subscriber(stripe, s);
+    pthread_mutex_unlock(&stripe->lock);
+    topics_leave(t, found, number);
 }
 
-void topics_gone(struct topics *t, uint64_t number)
+void topics_remove_all(struct topics *t, uint64_t number)
 {
     struct subscriber *s;
-    struct topics_part *part = topics_lock_subscriber(t, number, &s);
+    struct topics_stripe *stripe = topics_lock_subscriber(t, number, &s);
     if (s != NULL)
-        bins_remove(&part->bins, &s->bin);
-    pthread_mutex_unlock(&part->lock);
+        bins_remove(&stripe->bins, &s->bin);
+    pthread_mutex_unlock(&stripe->lock);
     if (s == NULL)
         return;
     for (uint32_t i = 0; i < s->topics.count; i++)
@@ -251,11 +251,11 @@ void topics_gone(struct topics *t, uint64_t number)
     topics_drop_subscriber(&s->bin);
 }
 
-bool topics_knows(struct topics *t, uint64_t number)
+bool topics_has_subscriber(struct topics *t, uint64_t number)
 {
     struct subscriber *s;
-    struct topics_part *part = topics_lock_subscriber(t, number, &s);
-    pthread_mutex_unlock(&part->lock);
+    struct topics_stripe *stripe = topics_lock_subscriber(t, number, &s);
+    pthread_mutex_unlock(&stripe->lock);
     return s != NULL;
 }
 
@@ -265,11 +265,11 @@ bool topics_knows(struct topics *t, uint64_t number)
 static uint64_t *topics_copy(struct topics *t, mesh_bytes name, uint64_t few[TOPICS_FEW], uint32_t *count)
 {
     const uint64_t hash = siphash13(t->rt->key, name.data, name.len);
-    struct topics_part *part = topics_part_of(t->topics, hash);
+    struct topics_stripe *stripe = topics_stripe_of(t->topics, hash);
     uint64_t *to = few;
     *count = 0;
-    pthread_mutex_lock(&part->lock);
-    const struct topic *topic = topics_find(part, hash, name);
+    pthread_mutex_lock(&stripe->lock);
+    const struct topic *topic = topics_find(stripe, hash, name);
     if (topic != NULL) {
         *count = topic->subscribers.count;
         if (*count > TOPICS_FEW)
@@ -277,11 +277,11 @@ static uint64_t *topics_copy(struct topics *t, mesh_bytes name, uint64_t few[TOP
         if (to != NULL)
             memcpy(to, topic->subscribers.numbers, *count * sizeof *to);
     }
-    pthread_mutex_unlock(&part->lock);
+    pthread_mutex_unlock(&stripe->lock);
     return to;
 }
 
-int topics_tell(struct topics *t, mesh_bytes topic, mesh_term message)
+int topics_send(struct topics *t, mesh_bytes topic, mesh_term message)
 {
     uint64_t few[TOPICS_FEW];
     uint32_t count;
@@ -294,28 +294,28 @@ int topics_tell(struct topics *t, mesh_bytes topic, mesh_term message)
     return rc;
 }
 
-static struct late *topics_take_late(struct topics *t)
+static struct fanout *topics_dequeue(struct topics *t)
 {
-    pthread_mutex_lock(&t->late_lock);
-    struct late *l = t->first;
+    pthread_mutex_lock(&t->queue_lock);
+    struct fanout *l = t->first;
     if (l != NULL) {
         t->first = l->next;
         t->waiting--;
     } else {
-        t->runs = false;
+        t->running = false;
     }
     if (t->first == NULL)
         t->last = &t->first;
-    pthread_mutex_unlock(&t->late_lock);
+    pthread_mutex_unlock(&t->queue_lock);
     return l;
 }
 
 /* The fan-out task. It ends when the queue is empty, and only then may other messages bypass the queue. */
-static int topics_run_late(mesh_node *node, void *arg)
+static int topics_run_fanout(mesh_node *node, void *arg)
 {
     struct topics *t = arg;
     (void)node;
-    for (struct late *l; (l = topics_take_late(t)) != NULL;) {
+    for (struct fanout *l; (l = topics_dequeue(t)) != NULL;) {
         (void)spread_send(t->rt, l->to, l->count, (mesh_term){l->message, l->len, MESH_TERM_SOUND});
         free(l->to);
         free(l);
@@ -324,24 +324,24 @@ static int topics_run_late(mesh_node *node, void *arg)
 }
 
 /* Queues a message for the task, and starts the task if necessary. Takes ownership of `to`. */
-static void topics_put_late(struct topics *t, struct worker *w, uint64_t *to, uint32_t count, mesh_term message)
+static void topics_enqueue(struct topics *t, struct worker *w, uint64_t *to, uint32_t count, mesh_term message)
 {
-    struct late *l = malloc(sizeof *l + message.len);
+    struct fanout *l = malloc(sizeof *l + message.len);
     bool begin = false;
-    pthread_mutex_lock(&t->late_lock);
-    const bool full = l == NULL || t->waiting == TOPICS_LATE_MAX;
+    pthread_mutex_lock(&t->queue_lock);
+    const bool full = l == NULL || t->waiting == TOPICS_QUEUE_MAX;
     if (!full) {
-        *l = (struct late){.to = to, .count = count, .len = message.len};
+        *l = (struct fanout){.to = to, .count = count, .len = message.len};
         memcpy(l->message, message.data, message.len);
         *t->last = l;
         t->last = &l->next;
         t->waiting++;
-        begin = !t->runs;
-        t->runs = true;
+        begin = !t->running;
+        t->running = true;
     }
-    pthread_mutex_unlock(&t->late_lock);
+    pthread_mutex_unlock(&t->queue_lock);
     if (begin)
-        task_start_on(t->rt, w, topics_run_late, t);
+        task_start_on(t->rt, w, topics_run_fanout, t);
     if (!full)
         return;
     log_limited(&t->rt->log, &t->log, clock_now_ns(), MESH_LOG_WARN, "a published message is dropped: too many wait",
@@ -350,22 +350,22 @@ static void topics_put_late(struct topics *t, struct worker *w, uint64_t *to, ui
     free(l);
 }
 
-static bool topics_has_late(struct topics *t)
+static bool topics_is_fanout_running(struct topics *t)
 {
-    pthread_mutex_lock(&t->late_lock);
-    const bool runs = t->runs;
-    pthread_mutex_unlock(&t->late_lock);
-    return runs;
+    pthread_mutex_lock(&t->queue_lock);
+    const bool running = t->running;
+    pthread_mutex_unlock(&t->queue_lock);
+    return running;
 }
 
-void topics_hear(struct topics *t, struct worker *w, mesh_bytes topic, mesh_term message)
+void topics_deliver(struct topics *t, struct worker *w, mesh_bytes topic, mesh_term message)
 {
     uint64_t few[TOPICS_FEW];
     uint32_t count;
     uint64_t *to = topics_copy(t, topic, few, &count);
     if (to == NULL || count == 0)
         return;
-    if (count <= TOPICS_AT_ONCE && !topics_has_late(t)) {
+    if (count <= TOPICS_INLINE_MAX && !topics_is_fanout_running(t)) {
         (void)spread_push(t->rt, w, to, count, message);
         if (to != few)
             free(to);
@@ -377,5 +377,5 @@ void topics_hear(struct topics *t, struct worker *w, mesh_bytes topic, mesh_term
             return;
         memcpy(to, few, count * sizeof *to);
     }
-    topics_put_late(t, w, to, count, message);
+    topics_enqueue(t, w, to, count, message);
 }

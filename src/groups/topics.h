@@ -16,8 +16,8 @@ struct topics;
 struct worker;
 
 enum {
-    TOPICS_AT_ONCE = 512,   /* a larger fan-out from another node goes to the task */
-    TOPICS_LATE_MAX = 65536 /* messages queued for the task; more are dropped and logged */
+    TOPICS_INLINE_MAX = 512, /* a larger fan-out from another node goes to the task */
+    TOPICS_QUEUE_MAX = 65536 /* messages queued for the task; more are dropped and logged */
 };
 
 struct topics *topics_create(struct runtime *rt);
@@ -29,14 +29,14 @@ void topics_destroy(struct topics *t);
 int topics_add(struct topics *t, mesh_bytes topic, uint64_t number);
 void topics_remove(struct topics *t, mesh_bytes topic, uint64_t number);
 
-void topics_gone(struct topics *t, uint64_t number);
+void topics_remove_all(struct topics *t, uint64_t number);
 
-bool topics_knows(struct topics *t, uint64_t number);
+bool topics_has_subscriber(struct topics *t, uint64_t number);
 
 /* Sends an info to all local subscribers. Call from user code, on any thread. Errors: MESH_ENOMEM. */
-int topics_tell(struct topics *t, mesh_bytes topic, mesh_term message);
+int topics_send(struct topics *t, mesh_bytes topic, mesh_term message);
 
 /* Like topics_send, but from inside the runtime on worker w: for messages from peers or released by a gate. */
-void topics_hear(struct topics *t, struct worker *w, mesh_bytes topic, mesh_term message);
+void topics_deliver(struct topics *t, struct worker *w, mesh_bytes topic, mesh_term message);
 
 #endif

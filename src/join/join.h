@@ -3,7 +3,7 @@
  *
  *   net (distribution/net.h)         links that come up, say something, and go down, each on its worker
  *   membership (node/)       gets the links to members, and what they say to the name `mesh`
- *   processes (abroad/abroad.h) get what is for pids of processes, and the rest that is not for a service
+ *   processes (remote/remote.h) get what is for pids of processes, and the rest that is not for a service
  *   services (otp/system.h) get everything else, and who is up
  *   discovery                says whom to dial
  *

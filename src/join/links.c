@@ -2,13 +2,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "abroad/abroad.h"
 #include "base/alloc.h"
 #include "base/clock.h"
 #include "join/join.h"
 #include "node/links.h"
 #include "node/services/name_list.h"
 #include "node/services/rights.h"
+#include "remote/remote.h"
 #include "runtime/seat.h"
 #include "runtime/worker.h"
 
@@ -81,7 +81,7 @@ static void join_link_on_up(void *context, struct net_link *link)
               log_name("peer", mesh_str(net_link_peer(link))));
     rights_peer_up(j->node->rights, mesh_str(net_link_peer(link)), join_link_is_named, link);
     services_up(p);
-    abroad_peer_up(j->node->abroad, join_link_running_worker(), mesh_str(net_link_peer(link)));
+    remote_peer_up(j->node->remote, join_link_running_worker(), mesh_str(net_link_peer(link)));
     if (p->visible && !j->hidden) {
         node_link_up(j->node, mesh_str(net_link_peer(link)), net_link_creation(link), p->kind, peer_hold(p),
                      &p->member);
@@ -179,7 +179,7 @@ static void join_link_on_down(void *context, struct net_link *link, const struct
     asks_close(p);
     if (p->member != NULL)
         node_link_down(p->member, join_link_running_worker());
-    abroad_peer_down(j->node->abroad, join_link_running_worker(), mesh_str(net_link_peer(link)));
+    remote_peer_down(j->node->remote, join_link_running_worker(), mesh_str(net_link_peer(link)));
     rpc_fail(j, net_link_peer(link), MESH_ELOST);
     rights_peer_down(j->node->rights, mesh_str(net_link_peer(link)));
     peer_release(p);
@@ -193,7 +193,7 @@ static void join_link_on_dial_failed(void *context, const char *name, const stru
                     log_name("peer", mesh_str(name)), log_bytes("why", mesh_str(net_reason_text(reason))));
     finding_failed(j, name);
     services_down(j, name);
-    abroad_peer_down(j->node->abroad, join_link_running_worker(), mesh_str(name));
+    remote_peer_down(j->node->remote, join_link_running_worker(), mesh_str(name));
     pthread_mutex_lock(&j->lock);
     join_link_tell_waiters(j, name, false);
     pthread_mutex_unlock(&j->lock);

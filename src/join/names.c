@@ -3,9 +3,9 @@
  *
  * Who waits is noted in join->namings, by the token of the request. One who gives up withdraws it: either nothing has
  * happened then, or the name is given here already, and the rest goes on without it. */
-#include "abroad/abroad.h"
 #include "base/clock.h"
 #include "join/join.h"
+#include "remote/remote.h"
 #include "runtime/task.h"
 
 /* On the stack of whoever waits. */
@@ -90,7 +90,7 @@ static bool join_names_find(struct join *j, mesh_term name, mesh_pid *pid)
     if (mesh_read_pid(&r, pid) != MESH_OK)
         return false;
     const uint64_t number = runtime_number(&j->node->runtime, pid);
-    if (number == 0 || abroad_alive(j->node->abroad, number))
+    if (number == 0 || remote_is_alive(j->node->remote, number))
         return true;
     global_process_gone(j->system.global, number);
     return false;
@@ -155,7 +155,7 @@ int join_register(struct join *j, mesh_term name, const mesh_pid *pid, uint32_t 
 {
     const struct runtime *rt = &j->node->runtime;
     mesh_buf term;
-    if (strcmp(pid->node, rt->name) == 0 && !abroad_alive(j->node->abroad, runtime_number(rt, pid)))
+    if (strcmp(pid->node, rt->name) == 0 && !remote_is_alive(j->node->remote, runtime_number(rt, pid)))
         return MESH_ENOPROCESS;
     mesh_buf_init(&term);
     int rc = mesh_put_pid(&term, pid);

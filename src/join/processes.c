@@ -1,13 +1,13 @@
-/* Processes of other nodes: abroad/abroad.h on the links of the net. See join.h.
+/* Processes of other nodes: remote/remote.h on the links of the net. See join.h.
  *
  * A message to the pid of a process needs none of the services, and takes none of their locks. What may have to be
  * answered with noproc, or is for a name, goes by the services, which know all that has a name. */
 #include <string.h>
 
-#include "abroad/abroad.h"
 #include "groups/groups.h"
 #include "join/join.h"
 #include "node/services/rights.h"
+#include "remote/remote.h"
 #include "runtime/seat.h"
 #include "runtime/worker.h"
 
@@ -35,11 +35,11 @@ static bool processes_on_may_call(void *context, mesh_bytes peer, mesh_bytes cap
 
 void processes_begin(struct join *j)
 {
-    const struct abroad_ops ops = {.send = processes_on_send,
+    const struct remote_ops ops = {.send = processes_on_send,
                                    .connect = processes_on_connect,
-                                   .gone = processes_on_gone,
+                                   .on_exit = processes_on_gone,
                                    .may_call = processes_on_may_call};
-    j->node->abroad = abroad_create(&j->node->runtime, &ops, j, NULL);
+    j->node->remote = remote_create(&j->node->runtime, &ops, j, NULL);
 }
 
 static struct worker *processes_running_worker(void)
@@ -56,7 +56,7 @@ static void processes_on_disconnect(void *context, mesh_bytes peer)
 
 void processes_become_visible(struct join *j, const char *pubsub)
 {
-    const struct groups_line line = {processes_on_send, processes_on_disconnect, j};
+    const struct groups_transport line = {processes_on_send, processes_on_disconnect, j};
     groups_connect(j->node->groups, &line, pubsub);
 }
 
@@ -65,7 +65,7 @@ bool processes_deliver(struct join *j, mesh_bytes peer, const struct control *me
     uint64_t number = 0;
     const bool is_own = service_is_own(&j->system.service, message->to, &number);
     if ((!is_own || (uint32_t)number == PIDS_GROUPS || number == PIDS_TOPICS) &&
-        groups_take(j->node->groups, processes_running_worker(), peer, is_own ? number : 0, message))
+        groups_deliver(j->node->groups, processes_running_worker(), peer, is_own ? number : 0, message))
         return true;
     if (message->kind == CONTROL_SEND && is_own) {
         if ((uint32_t)number == PIDS_CALLERS)
@@ -75,7 +75,7 @@ bool processes_deliver(struct join *j, mesh_bytes peer, const struct control *me
         if ((uint32_t)number == PIDS_CALLERS || (uint32_t)number == PIDS_ELIXIR)
             return true;
     }
-    return abroad_deliver(j->node->abroad, processes_running_worker(), peer, message);
+    return remote_deliver(j->node->remote, processes_running_worker(), peer, message);
 }
 
 bool processes_take(struct join *j, mesh_bytes peer, const struct control *message)

@@ -2,7 +2,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "abroad/abroad.h"
 #include "admin/functions.h"
 #include "admin/jobs.h"
 #include "admin/tools.h"
@@ -14,6 +13,7 @@
 #include "join/owner.h"
 #include "node/services/exports.h"
 #include "node/services/rights.h"
+#include "remote/remote.h"
 #include "runtime/seat.h"
 
 static uint64_t services_now_ms(void)
@@ -76,7 +76,7 @@ static bool services_on_alive(void *context, uint64_t number)
 {
     const struct join *j = context;
     const struct seat *seat = seat_current();
-    return abroad_watch(j->node->abroad, seat != NULL ? seat->worker : NULL, number);
+    return remote_watch(j->node->remote, seat != NULL ? seat->worker : NULL, number);
 }
 
 static void services_on_done(void *context, uint64_t token, bool yes)

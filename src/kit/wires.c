@@ -4,7 +4,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "abroad/abroad.h"
 #include "base/alloc.h"
 #include "base/clock.h"
 #include "distribution/flags.h"
@@ -12,6 +11,7 @@
 #include "node/membership.h"
 #include "node/node.h"
 #include "otp/service.h"
+#include "remote/remote.h"
 
 #define SILENCE_NS (UINT64_C(1000000) * WIRES_SILENCE_MS)
 
@@ -264,7 +264,7 @@ static void wires_deliver_control(struct wires_node *at, mesh_bytes peer, mesh_b
     if (!service_is_own(&at->service, c.to, &number))
         number = 0;
     bool there =
-        groups_take(at->node->groups, NULL, peer, number, &c) || abroad_deliver(at->node->abroad, NULL, peer, &c);
+        groups_deliver(at->node->groups, NULL, peer, number, &c) || remote_deliver(at->node->remote, NULL, peer, &c);
     if (c.kind == CONTROL_UNLINK) {
         const struct control ack = {.kind = CONTROL_UNLINK_ACK, .id = c.id, .from = c.to, .to = c.from};
         wires_on_answer(at, peer, &ack);
@@ -280,7 +280,7 @@ static void wires_tell_down(struct wire_end *e)
     if (!e->up)
         return;
     node_link_down(e->link, NULL);
-    abroad_peer_down(at->node->abroad, NULL, service_self(&e->other->at->service));
+    remote_peer_down(at->node->remote, NULL, service_self(&e->other->at->service));
 }
 
 static void wires_deliver(struct wire_end *e, const struct wire_packet *p)
@@ -292,7 +292,7 @@ static void wires_deliver(struct wire_end *e, const struct wire_packet *p)
     switch (p->kind) {
     case PACKET_UP:
         e->up = true;
-        abroad_peer_up(at->node->abroad, NULL, peer);
+        remote_peer_up(at->node->remote, NULL, peer);
         node_link_up(at->node, peer, other->creation, CLUSTER_C, e, &e->link);
         break;
     case PACKET_LETTER:
@@ -359,7 +359,7 @@ static void wires_answer_want(struct wires *wires)
     struct wires_want *want = wires->wants;
     wires->wants = want->next;
     if (!wires_is_gone(want->at) && !wires_is_coming(want->at, mesh_str(want->peer)))
-        abroad_peer_down(want->at->node->abroad, NULL, mesh_str(want->peer));
+        remote_peer_down(want->at->node->remote, NULL, mesh_str(want->peer));
     free(want);
 }
 
@@ -451,7 +451,7 @@ static void wires_on_stop(void *context)
 
 static const struct transport_ops wires_transport_ops = {
     .send = wires_on_letter, .close = wires_on_close, .release = wires_on_release, .stop = wires_on_stop};
-static const struct abroad_ops wires_abroad_ops = {.send = wires_on_control, .connect = wires_on_connect};
+static const struct remote_ops wires_remote_ops = {.send = wires_on_control, .connect = wires_on_connect};
 static const struct service_actions wires_answers = {.send = wires_on_answer};
 
 bool wires_join(struct wires *wires, struct mesh_node *node)
@@ -465,9 +465,9 @@ bool wires_join(struct wires *wires, struct mesh_node *node)
     memcpy(m->service.self, rt->name, rt->name_size);
     const struct transport transport = {&wires_transport_ops, m};
     const struct membership_options options = {.discovery = false};
-    node->abroad = abroad_create(&node->runtime, &wires_abroad_ops, m, NULL);
+    node->remote = remote_create(&node->runtime, &wires_remote_ops, m, NULL);
     node_join_cluster(node, &options, &transport);
-    groups_connect(node->groups, &(struct groups_line){.send = wires_on_control, .context = m}, NULL);
+    groups_connect(node->groups, &(struct groups_transport){.send = wires_on_control, .context = m}, NULL);
     wires->members = m;
     wires->look = true;
     return true;

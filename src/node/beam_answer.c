@@ -261,13 +261,13 @@ static void beam_on_down(struct node_link *link, struct worker *w, const struct 
 {
     mesh_reader r = mesh_reader_of(c->ref);
     uint64_t number = 0;
-    enum mark_kind kind = mark_read(&r, link->m->runtime, &number);
-    struct request *q = kind == MARK_REQUEST ? beam_take_request(link, number) : NULL;
+    enum ref_tag_kind kind = ref_tag_read(&r, link->m->runtime, &number);
+    struct request *q = kind == REF_TAG_REQUEST ? beam_take_request(link, number) : NULL;
     if (q != NULL)
         beam_on_owner(link, w, q, c->message);
-    else if (kind == MARK_MONITOR)
+    else if (kind == REF_TAG_MONITOR)
         beam_on_end(link, w, number, c->message);
-    else if (kind == MARK_CHECK)
+    else if (kind == REF_TAG_CHECK)
         beam_on_check(link, w, number, mesh_match(c->message, "{_, :return, :true}") == MESH_OK);
 }
 
@@ -278,11 +278,11 @@ static void beam_on_spawned(struct node_link *link, struct worker *w, const stru
     uint64_t number = 0;
     if (mesh_read_type(&result) == MESH_TYPE_PID)
         return;
-    enum mark_kind kind = mark_read(&r, link->m->runtime, &number);
-    struct request *q = kind == MARK_REQUEST ? beam_take_request(link, number) : NULL;
+    enum ref_tag_kind kind = ref_tag_read(&r, link->m->runtime, &number);
+    struct request *q = kind == REF_TAG_REQUEST ? beam_take_request(link, number) : NULL;
     if (q != NULL)
         request_end(link->m, w, q, MESH_EBUSY); /* system_limit: the node has no room for another process */
-    else if (kind == MARK_CHECK)
+    else if (kind == REF_TAG_CHECK)
         beam_on_check(link, w, number, false);
 }
 

@@ -16,7 +16,7 @@ static uint64_t beam_slot_number(uint32_t serial, uint32_t index)
     return (uint64_t)serial << BEAM_INDEX_BITS | index;
 }
 
-_Static_assert(32 + BEAM_INDEX_BITS <= MARK_BITS, "a mark has room for the number of a monitor");
+_Static_assert(32 + BEAM_INDEX_BITS <= REF_TAG_BITS, "a mark has room for the number of a monitor");
 
 /* With beams->lock, as the next two. Slot 0 is never used, since 0 means that there is no monitor. */
 static bool beam_slot_make_more(struct beams *b)

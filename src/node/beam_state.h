@@ -14,12 +14,12 @@
 
 #include <mesh/term.h>
 
-#include "abroad/marks.h"
 #include "base/list.h"
 #include "base/lock.h"
 #include "containers/table.h"
 #include "node/beam.h"
 #include "node/lane.h"
+#include "remote/ref_tag.h"
 
 struct block;
 

@@ -35,7 +35,7 @@ int beam_write_direct(const struct beams *b, const struct request *q, uint64_t n
 /* The reference by which the owner's answer finds a request. */
 static int beam_put_mark(const struct beams *b, uint64_t number, mesh_buf *out)
 {
-    return mark_put(out, b->m->runtime, MARK_REQUEST, beam_short_number(number));
+    return ref_tag_put(out, b->m->runtime, REF_TAG_REQUEST, beam_short_number(number));
 }
 
 static mesh_bytes beam_module_atom(mesh_bytes module, char space[MESH_NAME_SIZE])
@@ -109,7 +109,7 @@ int beam_send_check(const struct beam_actor *a, mesh_term pid, uint64_t number)
     mesh_buf mark, arguments;
     mesh_buf_init(&mark);
     mesh_buf_init(&arguments);
-    int rc = mark_put(&mark, a->beams->m->runtime, MARK_CHECK, number);
+    int rc = ref_tag_put(&mark, a->beams->m->runtime, REF_TAG_CHECK, number);
     if (rc == MESH_OK)
         rc = mesh_build(&arguments, "[~t, :erlang, :is_process_alive, [~t]]", mesh_buf_term(&mark), pid);
     if (rc == MESH_OK)
@@ -123,7 +123,7 @@ void beam_send_monitor(const struct beam_actor *a, mesh_term pid, uint64_t numbe
 {
     mesh_buf mark;
     mesh_buf_init(&mark);
-    int rc = mark_put(&mark, a->beams->m->runtime, MARK_MONITOR, number);
+    int rc = ref_tag_put(&mark, a->beams->m->runtime, REF_TAG_MONITOR, number);
     const struct control c = {.kind = end ? CONTROL_DEMONITOR : CONTROL_MONITOR,
                               .from = mesh_buf_term(&a->beams->self),
                               .to = pid,

@@ -91,16 +91,16 @@ static struct node_link *chases_find_node(struct membership *m, const char *name
 void chases_send_to_server(void *context, const struct route *r, const struct deadlock_question *q)
 {
     struct membership *m = context;
-    const struct abroad_hooks *abroad = &m->runtime->abroad;
+    const struct abroad_hooks *remote = &m->runtime->abroad;
     const mesh_pid *pid = r->server->pid;
-    struct node_link *to = pid != NULL && abroad->put_asked != NULL ? chases_find_node(m, pid->node) : NULL;
+    struct node_link *to = pid != NULL && remote->put_asked != NULL ? chases_find_node(m, pid->node) : NULL;
     if (to == NULL)
         return;
     struct chase_message message = {.server = pid->number};
     mesh_buf asked;
     mesh_buf_init(&asked);
     message.question = *q;
-    if (abroad->put_asked(abroad->context, r->asked, &asked) == MESH_OK) {
+    if (remote->put_asked(remote->context, r->asked, &asked) == MESH_OK) {
         message.asked = mesh_buf_term(&asked);
         chases_write_and_send(to, &message);
     }
@@ -116,9 +116,9 @@ static void chases_copy_name(char out[MESH_NAME_SIZE], mesh_bytes name)
 
 static void chases_follow_to_server(struct runtime *rt, const struct chase_message *message)
 {
-    const struct abroad_hooks *abroad = &rt->abroad;
+    const struct abroad_hooks *remote = &rt->abroad;
     uint64_t from = 0, ref = 0;
-    if (abroad->find_asked == NULL || !abroad->find_asked(abroad->context, message->asked, &from, &ref))
+    if (remote->find_asked == NULL || !remote->find_asked(remote->context, message->asked, &from, &ref))
         return;
     struct deadlock_question *q = must_calloc(1, sizeof *q);
     *q = message->question;

@@ -3,7 +3,6 @@
 
 #include <stdlib.h>
 
-#include "abroad/abroad.h"
 #include "base/alloc.h"
 #include "base/clock.h"
 #include "base/log.h"
@@ -14,6 +13,7 @@
 #include "node/services/live.h"
 #include "node/services/past.h"
 #include "node/services/rights.h"
+#include "remote/remote.h"
 #include "runtime/seat.h"
 #include "runtime/worker.h"
 #include "term/pattern.h"
@@ -21,7 +21,7 @@
 
 static void node_free(struct mesh_node *node)
 {
-    abroad_destroy(node->abroad);
+    remote_destroy(node->remote);
     groups_destroy(node->groups);
     rights_destroy(node->rights);
     exports_destroy(node->exports);
@@ -157,7 +157,7 @@ int node_destroy(struct mesh_node *node)
         node_leave_cluster(node);
         node->left = true;
     }
-    abroad_close(node->abroad);
+    remote_close(node->remote);
     int rc = runtime_stop(&node->runtime);
     if (rc != MESH_OK)
         return rc;

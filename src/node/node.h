@@ -12,7 +12,7 @@
 
 struct exporter;
 struct exports;
-struct abroad;
+struct remote;
 struct groups;
 struct membership;
 struct membership_options;
@@ -23,7 +23,7 @@ struct mesh_node {
     struct capabilities capabilities;
     struct transport transport;    /* stopped and destroyed with the node */
     struct membership *membership; /* NULL: the node is in no cluster. Constant from the first call on */
-    struct abroad *abroad;         /* NULL: nothing is known of other nodes' processes. Set by whoever made it, before
+    struct remote *remote;         /* NULL: nothing is known of other nodes' processes. Set by whoever made it, before
                                         the first process; the node destroys it, when nobody delivers to it any more */
     struct groups *groups;         /* processes that others reach together */
     struct exports *exports;       /* functions that other nodes may call */

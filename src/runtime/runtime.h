@@ -2,7 +2,7 @@
  *
  * Lock order, outermost first. A thread that holds a lock takes only those below it.
  *   0 of the layers above: capabilities->lock (node/capabilities.h), then membership->lock (node/membership.h); or the
- *     lock of the ties to processes of other nodes (abroad/abroad_state.h)
+ *     lock of the ties to processes of other nodes (remote/remote_state.h)
  *   1 registered.lock (registered.h), supervised_lock
  *   2 runtime->lock
  *   3 a stripe of the id table (table.h)

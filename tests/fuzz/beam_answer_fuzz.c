@@ -4,8 +4,8 @@
 
 #include <stdlib.h>
 
-#include "abroad/marks.h"
 #include "node/wire/beam_outcome.h"
+#include "remote/ref_tag.h"
 
 static void must(bool ok)
 {
@@ -25,16 +25,16 @@ static void read_mark(mesh_term bytes)
 {
     mesh_reader r = mesh_reader_of(bytes);
     uint64_t number = 0, again = 0;
-    enum mark_kind kind = mark_read(&r, &runtime, &number);
-    if (kind == MARK_NONE) {
+    enum ref_tag_kind kind = ref_tag_read(&r, &runtime, &number);
+    if (kind == REF_TAG_NONE) {
         must(r.at == bytes.data);
         return;
     }
     mesh_buf buf;
     mesh_buf_init(&buf);
-    must(number >> MARK_BITS == 0 && mark_put(&buf, &runtime, kind, number) == MESH_OK);
+    must(number >> REF_TAG_BITS == 0 && ref_tag_put(&buf, &runtime, kind, number) == MESH_OK);
     r = mesh_reader_of(mesh_buf_term(&buf));
-    must(mark_read(&r, &runtime, &again) == kind && again == number);
+    must(ref_tag_read(&r, &runtime, &again) == kind && again == number);
     mesh_buf_fini(&buf);
 }
 

@@ -17,8 +17,8 @@
 #include <sys/prctl.h>
 #include <unistd.h>
 
-#include "abroad/abroad.h"
 #include "node/node.h"
+#include "remote/remote.h"
 #include "system/distribution/beam.h"
 #include "unit/join/nodes.h"
 
@@ -85,9 +85,9 @@ static unsigned descriptors(void)
 
 static void print_counts(mesh_node *node)
 {
-    struct abroad_counts c;
-    abroad_count(node->abroad, &c);
-    printf(BEAM_MARK "%u %u %u %u %u %u %zu\n", c.calls, c.ties, c.stand_ins, c.waiting, atomic_load(&downs),
+    struct remote_counts c;
+    remote_count(node->remote, &c);
+    printf(BEAM_MARK "%u %u %u %u %u %u %zu\n", c.calls, c.relations, c.proxies, c.waiting, atomic_load(&downs),
            descriptors(), mallinfo2().uordblks);
 }
 
@@ -192,7 +192,7 @@ static struct pair *pair_of(void **state)
 
 /* What the C node says that it has. */
 struct counts {
-    unsigned calls, ties, stand_ins, waiting, downs, descriptors;
+    unsigned calls, relations, proxies, waiting, downs, descriptors;
     size_t heap;
 };
 
@@ -202,22 +202,22 @@ static struct counts counts_of(const struct pair *p)
     char line[200];
     beam_tell(&p->c, "counts");
     beam_hear(&p->c, line, sizeof line);
-    assert_int_equal(sscanf(line, "%u %u %u %u %u %u %zu", &c.calls, &c.ties, &c.stand_ins, &c.waiting, &c.downs,
+    assert_int_equal(sscanf(line, "%u %u %u %u %u %u %zu", &c.calls, &c.relations, &c.proxies, &c.waiting, &c.downs,
                             &c.descriptors, &c.heap),
                      7);
     return c;
 }
 
-static struct counts await_counts(const struct pair *p, unsigned calls, unsigned ties, unsigned stand_ins)
+static struct counts await_counts(const struct pair *p, unsigned calls, unsigned relations, unsigned proxies)
 {
     const uint64_t deadline = beam_now_ms() + BEAM_DEADLINE_MS;
     for (;;) {
         struct counts c = counts_of(p);
-        if (c.calls == calls && c.ties == ties && c.stand_ins == stand_ins && c.waiting == 0)
+        if (c.calls == calls && c.relations == relations && c.proxies == proxies && c.waiting == 0)
             return c;
         if (beam_now_ms() > deadline)
-            fail_msg("%u calls, %u ties, %u stand-ins, %u waiting; wanted are %u, %u, %u, 0", c.calls, c.ties,
-                     c.stand_ins, c.waiting, calls, ties, stand_ins);
+            fail_msg("%u calls, %u ties, %u stand-ins, %u waiting; wanted are %u, %u, %u, 0", c.calls, c.relations,
+                     c.proxies, c.waiting, calls, relations, proxies);
         poll(NULL, 0, 5);
     }
 }

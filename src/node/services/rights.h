@@ -4,7 +4,7 @@
  *     C nodes        calls and casts are refused where they come in (request_routing.c). A node that says it serves
  *                    what it may not is of no use as a member: its link ends (events.c)
  *     all others     calls by the owner of Mesh 0.1.4 (join/owner.c) and by the name `mesh` are refused; for what goes
- * to a pid there is no such process (abroad/abroad.c) mesh_admin     is for nodes that may call everything
+ * to a pid there is no such process (remote/remote.c) mesh_admin     is for nodes that may call everything
  * (join/services.c)
  *
  * Only peers that are kept out of something are known here: all others cost nothing. Any thread. */

@@ -73,7 +73,7 @@ static void ask(mesh_node *node, const char *id, const char *what)
 
 /* ---- Nodes ---- */
 
-static struct groups_line line; /* of all: they differ by their contexts */
+static struct groups_transport line; /* of all: they differ by their contexts */
 
 /* Counts what is published. */
 static int count_crossings(void *context, mesh_bytes peer, const struct control *c, uint64_t sender)
@@ -92,8 +92,8 @@ static int set_up(void **state)
         const mesh_node_options options = {.size = sizeof options, .name = name, .log_level = MESH_LOG_ERROR};
         assert_int_equal(mesh_node_start(&options, &nodes[i]), MESH_OK);
         mesh_test_join(nodes[i]);
-        line.send = nodes[i]->groups->line.send;
-        nodes[i]->groups->line.send = count_crossings;
+        line.send = nodes[i]->groups->transport.send;
+        nodes[i]->groups->transport.send = count_crossings;
         assert_int_equal(mesh_register_module(nodes[i], &listener), MESH_OK);
         assert_int_equal(mesh_register_capability(nodes[i], "listeners", NULL), MESH_OK);
     }

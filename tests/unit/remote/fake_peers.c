@@ -1,16 +1,16 @@
 /* Fake peer nodes for the tests of src/remote: records the node's outgoing control messages and injects incoming
  * ones. */
-#include "unit/abroad/others.h"
+#include "unit/remote/fake_peers.h"
 
 #include <stdio.h>
 
-#include "abroad/abroad.h"
 #include "otp/service.h"
+#include "remote/remote.h"
 
 enum { LINES_MAX = 4096, LINE_MAX_BYTES = 400, LABELS_MAX = 64 };
 
 mesh_node *node;
-struct abroad *abroad;
+struct remote *remote;
 
 static struct {
     mesh_pid pid;
@@ -216,58 +216,58 @@ uint64_t last_id(void)
 
 /* ---- The node ---- */
 
-static const struct abroad_ops ops = {.send = on_send, .connect = on_connect, .gone = on_gone};
+static const struct remote_ops ops = {.send = on_send, .connect = on_connect, .on_exit = on_gone};
 
-static void start(const struct abroad_limits *limits)
+static void start(const struct remote_limits *limits)
 {
     label_count = 0;
     wire.count = wire.expected = wire.connects = wire.gone = 0;
     wire.beam_up = true;
     wire.far_up = false;
     node = agent_node(&(mesh_node_options){.name = "c@host"});
-    abroad = node->abroad = abroad_create(&node->runtime, &ops, NULL, limits);
+    remote = node->remote = remote_create(&node->runtime, &ops, NULL, limits);
 }
 
 /* Ties of processes that a test leaves behind end with them, and what answers that may still be on its way there. */
 static void stop(void)
 {
-    struct abroad_counts counts;
-    if (abroad == NULL) {
+    struct remote_counts counts;
+    if (remote == NULL) {
         agent_stop(node);
         return;
     }
     assert_int_equal(runtime_stop(&node->runtime), MESH_OK);
-    abroad_peer_down(abroad, NULL, mesh_str("beam@host"));
-    abroad_peer_down(abroad, NULL, mesh_str("far@host"));
-    abroad_count(abroad, &counts);
-    assert_int_equal(counts.ties, 0);
-    assert_int_equal(counts.stand_ins, 0);
+    remote_peer_down(remote, NULL, mesh_str("beam@host"));
+    remote_peer_down(remote, NULL, mesh_str("far@host"));
+    remote_count(remote, &counts);
+    assert_int_equal(counts.relations, 0);
+    assert_int_equal(counts.proxies, 0);
     assert_int_equal(counts.calls, 0);
     assert_int_equal(counts.waiting, 0);
     agent_stop(node);
 }
 
-int abroad_set_up(void **state)
+int remote_set_up(void **state)
 {
     (void)state;
     start(NULL);
     return 0;
 }
 
-int abroad_tear_down(void **state)
+int remote_tear_down(void **state)
 {
     (void)state;
     stop();
     return 0;
 }
 
-void abroad_restart(const struct abroad_limits *limits)
+void remote_restart(const struct remote_limits *limits)
 {
     stop();
     start(limits);
 }
 
-static mesh_pid remote(const char *name, uint64_t number)
+static mesh_pid pid_on(const char *name, uint64_t number)
 {
     mesh_pid pid = {.number = number, .creation = 77};
     snprintf(pid.node, sizeof pid.node, "%s", name);
@@ -276,12 +276,12 @@ static mesh_pid remote(const char *name, uint64_t number)
 
 mesh_pid beam(uint64_t number)
 {
-    return remote("beam@host", number);
+    return pid_on("beam@host", number);
 }
 
 mesh_pid far(uint64_t number)
 {
-    return remote("far@host", number);
+    return pid_on("far@host", number);
 }
 
 static void set_up_flag(bool *flag, bool up)
@@ -294,25 +294,25 @@ static void set_up_flag(bool *flag, bool up)
 void far_up(void)
 {
     set_up_flag(&wire.far_up, true);
-    abroad_peer_up(abroad, NULL, mesh_str("far@host"));
+    remote_peer_up(remote, NULL, mesh_str("far@host"));
 }
 
 void far_down(void)
 {
     set_up_flag(&wire.far_up, false);
-    abroad_peer_down(abroad, NULL, mesh_str("far@host"));
+    remote_peer_down(remote, NULL, mesh_str("far@host"));
 }
 
 void beam_down(void)
 {
     set_up_flag(&wire.beam_up, false);
-    abroad_peer_down(abroad, NULL, mesh_str("beam@host"));
+    remote_peer_down(remote, NULL, mesh_str("beam@host"));
 }
 
 void beam_up(void)
 {
     set_up_flag(&wire.beam_up, true);
-    abroad_peer_up(abroad, NULL, mesh_str("beam@host"));
+    remote_peer_up(remote, NULL, mesh_str("beam@host"));
 }
 
 mesh_pid pid_of(const char *id)
@@ -359,7 +359,7 @@ static bool come(struct control c, const mesh_pid *from, const mesh_pid *to, con
     if (to != NULL)
         c.to = mesh_buf_term(&t.to);
     c.ref = mesh_buf_term(&t.ref);
-    bool there = abroad_deliver(abroad, NULL, mesh_str("beam@host"), &c);
+    bool there = remote_deliver(remote, NULL, mesh_str("beam@host"), &c);
     mesh_buf_fini(&t.from);
     mesh_buf_fini(&t.to);
     mesh_buf_fini(&t.ref);
@@ -457,28 +457,28 @@ void act_on(const char *id, act_fn fn, void *arg)
 
 int act_monitor(struct scene *s)
 {
-    struct tie_act *t = s->arg;
+    struct relation_act *t = s->arg;
     t->rc = mesh_monitor(s->self, &t->pid, &t->ref);
     return act_ok(s);
 }
 
 int act_demonitor(struct scene *s)
 {
-    struct tie_act *t = s->arg;
+    struct relation_act *t = s->arg;
     t->rc = mesh_demonitor(s->self, &t->ref);
     return act_ok(s);
 }
 
 int act_link(struct scene *s)
 {
-    struct tie_act *t = s->arg;
+    struct relation_act *t = s->arg;
     t->rc = mesh_link(s->self, &t->pid);
     return act_ok(s);
 }
 
 int act_unlink(struct scene *s)
 {
-    struct tie_act *t = s->arg;
+    struct relation_act *t = s->arg;
     t->rc = mesh_unlink(s->self, &t->pid);
     return act_ok(s);
 }
@@ -491,14 +491,14 @@ int act_trap(struct scene *s)
 
 int act_write(struct scene *s)
 {
-    struct tie_act *t = s->arg;
+    struct relation_act *t = s->arg;
     t->rc = mesh_send(s->node, &t->pid, (mesh_term){.data = hello, .len = sizeof hello});
     return act_ok(s);
 }
 
 int act_exit_pid(struct scene *s)
 {
-    struct tie_act *t = s->arg;
+    struct relation_act *t = s->arg;
     t->rc = mesh_exit(s->node, &t->pid, (mesh_term){.data = boom, .len = sizeof boom});
     return act_ok(s);
 }
@@ -548,13 +548,13 @@ void expect_exit(int i, const mesh_pid *pid, const char *reason)
     expect_reason(&from, pid, why, reason);
 }
 
-void expect_counts(uint32_t ties, uint32_t stand_ins)
+void expect_counts(uint32_t relations, uint32_t proxies)
 {
-    struct abroad_counts counts;
+    struct remote_counts counts;
     uint64_t until = now_ms() + PATIENCE_MS;
     do
-        abroad_count(abroad, &counts);
-    while ((counts.ties != ties || counts.stand_ins != stand_ins) && now_ms() < until);
-    assert_int_equal(counts.ties, ties);
-    assert_int_equal(counts.stand_ins, stand_ins);
+        remote_count(remote, &counts);
+    while ((counts.relations != relations || counts.proxies != proxies) && now_ms() < until);
+    assert_int_equal(counts.relations, relations);
+    assert_int_equal(counts.proxies, proxies);
 }

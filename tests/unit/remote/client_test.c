@@ -1,10 +1,10 @@
 /* Tests of mesh_gen_call: outgoing calls to gen_servers on other nodes, by pid and by name, and to local processes. */
-#include "unit/abroad/others.h"
+#include "unit/remote/fake_peers.h"
 
 #include <stdio.h>
 
-#include "abroad/abroad.h"
 #include "containers/pids.h"
+#include "remote/remote.h"
 
 /* A call in a thread of its own. */
 struct caller {
@@ -39,12 +39,12 @@ static void call(struct caller *c, mesh_server to)
 
 static void expect_outcome(struct caller *c, int error, const char *value)
 {
-    struct abroad_counts counts;
+    struct remote_counts counts;
     pthread_join(c->thread, NULL);
     assert_int_equal(c->rc, error);
     assert_string_equal(c->value, value);
-    abroad_count(abroad, &counts);
-    assert_int_equal(counts.asks, 0);
+    remote_count(remote, &counts);
+    assert_int_equal(counts.outgoing, 0);
 }
 
 /* The pid that threads call by. */
@@ -85,8 +85,8 @@ static bool come_reply(const mesh_pid *to, const mesh_ref *ref, const char *valu
 
 static uint64_t dropped(void)
 {
-    struct abroad_counts counts;
-    abroad_count(abroad, &counts);
+    struct remote_counts counts;
+    remote_count(remote, &counts);
     return counts.dropped;
 }
 
@@ -100,7 +100,7 @@ static mesh_ref begin(struct caller *c, const mesh_pid *b, const mesh_pid *from)
     return ref;
 }
 
-static void test_a_reply_ends_it(void **state)
+static void test_reply_completes_call(void **state)
 {
     (void)state;
     struct caller c;
@@ -120,7 +120,7 @@ static void test_a_reply_ends_it(void **state)
     expect_nothing();
 }
 
-static void test_an_end_says_why(void **state)
+static void test_down_reason_maps_to_error(void **state)
 {
     (void)state;
     const struct {
@@ -142,7 +142,7 @@ static void test_an_end_says_why(void **state)
     }
 }
 
-static void test_late_and_lost(void **state)
+static void test_late_reply_and_lost_link(void **state)
 {
     (void)state;
     const mesh_pid b = beam(1), from = asking();
@@ -161,7 +161,7 @@ static void test_late_and_lost(void **state)
     beam_up();
     /* The node stops. */
     (void)begin(&c, &b, &from);
-    abroad_close(abroad);
+    remote_close(remote);
     expect_outcome(&c, MESH_ESTOPPING, "nil");
     assert_int_equal(mesh_gen_call(node, &to, inc(), 0, &result), MESH_ESTOPPING);
 }
@@ -170,8 +170,8 @@ static void test_late_and_lost(void **state)
 static void await_waiting(void)
 {
     const uint64_t until_ms = now_ms() + PATIENCE_MS;
-    struct abroad_counts counts;
-    for (abroad_count(abroad, &counts); counts.waiting < 2; abroad_count(abroad, &counts))
+    struct remote_counts counts;
+    for (remote_count(remote, &counts); counts.waiting < 2; remote_count(remote, &counts))
         assert_true(now_ms() < until_ms);
 }
 
@@ -241,7 +241,7 @@ static void test_a_handler_calls_as_its_process(void **state)
 }
 
 /* A process of the same node, and itself. */
-static void test_own_processes(void **state)
+static void test_local_processes(void **state)
 {
     (void)state;
     static struct called c = {.done = GATE_INIT};
@@ -286,7 +286,7 @@ static void test_casts(void **state)
     expect("beam@host send_name asking :reg {:\"$gen_cast\", :inc}");
 }
 
-static void test_wrong_servers(void **state)
+static void test_invalid_servers(void **state)
 {
     (void)state;
     const mesh_pid b = beam(1);
@@ -316,19 +316,19 @@ static void test_wrong_servers(void **state)
     expect_nothing();
 }
 
-#define ABROAD(test) cmocka_unit_test_setup_teardown(test, abroad_set_up, abroad_tear_down)
+#define ABROAD(test) cmocka_unit_test_setup_teardown(test, remote_set_up, remote_tear_down)
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        ABROAD(test_a_reply_ends_it),
-        ABROAD(test_an_end_says_why),
-        ABROAD(test_late_and_lost),
+        ABROAD(test_reply_completes_call),
+        ABROAD(test_down_reason_maps_to_error),
+        ABROAD(test_late_reply_and_lost_link),
         ABROAD(test_without_a_link),
         ABROAD(test_a_handler_calls_as_its_process),
-        ABROAD(test_own_processes),
+        ABROAD(test_local_processes),
         ABROAD(test_casts),
-        ABROAD(test_wrong_servers),
+        ABROAD(test_invalid_servers),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

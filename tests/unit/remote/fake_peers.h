@@ -2,23 +2,23 @@
  *
  * Outgoing control messages are recorded as lines of text and checked with expect(). The come_ functions inject
  * incoming ones. Pids are printed with the names given to label(). */
-#ifndef TESTS_UNIT_ABROAD_OTHERS_H
-#define TESTS_UNIT_ABROAD_OTHERS_H
+#ifndef TESTS_UNIT_REMOTE_FAKE_PEERS_H
+#define TESTS_UNIT_REMOTE_FAKE_PEERS_H
 
 #include "unit/api/agent.h"
 
-#include "abroad/abroad.h"
 #include "node/node.h"
+#include "remote/remote.h"
 
 extern mesh_node *node;
-extern struct abroad *abroad;
+extern struct remote *remote;
 
 /* For cmocka_unit_test_setup_teardown. Afterwards nothing may be left: no tie, no stand-in, no call. */
-int abroad_set_up(void **state);
-int abroad_tear_down(void **state);
+int remote_set_up(void **state);
+int remote_tear_down(void **state);
 
 /* A node with other limits in place of the one that was set up. */
-void abroad_restart(const struct abroad_limits *limits);
+void remote_restart(const struct remote_limits *limits);
 
 /* A process of the node beam@host, which is linked; of far@host, which is not before far_up. */
 mesh_pid beam(uint64_t number);
@@ -71,7 +71,7 @@ mesh_ref beam_ref(uint32_t word);
 /* Has the process of an id run an act, which must succeed. */
 void act_on(const char *id, act_fn fn, void *arg);
 
-struct tie_act {
+struct relation_act {
     mesh_pid pid;
     mesh_ref ref;
     int rc; /* what the function gave */
@@ -90,6 +90,6 @@ int act_hold(struct scene *s); /* arg: two gates. Opens the first, and stays in 
 void expect_down(int i, const mesh_ref *ref, const mesh_pid *pid, const char *reason);
 void expect_exit(int i, const mesh_pid *pid, const char *reason);
 
-void expect_counts(uint32_t ties, uint32_t stand_ins);
+void expect_counts(uint32_t relations, uint32_t proxies);
 
 #endif

@@ -1,8 +1,8 @@
 /* Out-of-memory tests for remote messages, monitors and links: each allocation fails once (unit/refuse.h). A
  * notification may be lost, but no state remains after the node link ends, and the leak sanitizer finds no leak. */
-#include "unit/abroad/others.h"
+#include "unit/remote/fake_peers.h"
 
-#include "abroad/abroad.h"
+#include "remote/remote.h"
 #include "unit/refuse.h"
 
 enum { TRIES_MAX = 1000, STEPS_MAX = 16 };
@@ -72,11 +72,11 @@ static void unmake(struct coming *c)
 
 static void await_nothing(void)
 {
-    struct abroad_counts counts;
+    struct remote_counts counts;
     uint64_t until = now_ms() + PATIENCE_MS;
     expect_counts(0, 0);
     do
-        abroad_count(abroad, &counts);
+        remote_count(remote, &counts);
     while (counts.calls > 0 && now_ms() < until);
     assert_int_equal(counts.calls, 0);
 }
@@ -89,7 +89,7 @@ static mesh_pid trapping(const char *id)
     return pid;
 }
 
-static void test_what_comes(void **state)
+static void test_incoming_signals(void **state)
 {
     (void)state;
     int n = 0;
@@ -100,7 +100,7 @@ static void test_what_comes(void **state)
         make(&c, &x);
         refuse_after(n);
         for (int i = 0; i < c.count; i++)
-            abroad_deliver(abroad, NULL, mesh_str("beam@host"), &c.control[i]);
+            remote_deliver(remote, NULL, mesh_str("beam@host"), &c.control[i]);
         refused = !refuse_end();
         beam_down();
         beam_up();
@@ -136,7 +136,7 @@ static int act_all(struct scene *s)
     return act_ok(s);
 }
 
-static void test_what_goes(void **state)
+static void test_outgoing_signals(void **state)
 {
     (void)state;
     const mesh_pid pids[] = {beam(1), far(1)};
@@ -160,8 +160,8 @@ static void test_alone(void **state)
 {
     (void)state;
     struct going g = {.refused = true, .pid = beam(1)};
-    abroad_destroy(abroad);
-    abroad = node->abroad = NULL;
+    remote_destroy(remote);
+    remote = node->remote = NULL;
     for (; g.refused; g.n++) {
         assert_true(g.n < TRIES_MAX);
         trapping("x");
@@ -173,9 +173,9 @@ static void test_alone(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, abroad_set_up, abroad_tear_down)
-        TEST(test_what_comes),
-        TEST(test_what_goes),
+#define TEST(name) cmocka_unit_test_setup_teardown(name, remote_set_up, remote_tear_down)
+        TEST(test_incoming_signals),
+        TEST(test_outgoing_signals),
         TEST(test_alone),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

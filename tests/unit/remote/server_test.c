@@ -1,7 +1,7 @@
 /* Tests of incoming gen_server calls and casts from other nodes, to processes and to the registered name `mesh`. */
-#include "abroad/abroad.h"
+#include "remote/remote.h"
 #include "runtime/worker.h"
-#include "unit/abroad/others.h"
+#include "unit/remote/fake_peers.h"
 #include "unit/store/fake.h"
 
 #include <stdio.h>
@@ -64,15 +64,15 @@ static mesh_pid caller(void)
 
 static uint32_t calls_open(void)
 {
-    struct abroad_counts counts;
-    abroad_count(abroad, &counts);
+    struct remote_counts counts;
+    remote_count(remote, &counts);
     return counts.calls;
 }
 
 static uint64_t dropped(void)
 {
-    struct abroad_counts counts;
-    abroad_count(abroad, &counts);
+    struct remote_counts counts;
+    remote_count(remote, &counts);
     return counts.dropped;
 }
 
@@ -93,7 +93,7 @@ static void test_call(void **state)
 }
 
 /* GenServer.call takes its monitor back when its time is up; what is not answered by then never has to be. */
-static void test_callers_give_up(void **state)
+static void test_callers_time_out(void **state)
 {
     (void)state;
     static struct parked parked = PARKED_INIT;
@@ -113,7 +113,7 @@ static void test_callers_give_up(void **state)
 }
 
 /* A long answer is sent as a block: whoever sends it need not copy it. */
-static void test_long_answer(void **state)
+static void test_large_reply(void **state)
 {
     (void)state;
     mesh_pid x = pid_of("x"), b = caller();
@@ -191,7 +191,7 @@ static void test_cast_and_info(void **state)
     expect_nothing();
 }
 
-static void test_crash_is_told_by_the_monitor(void **state)
+static void test_monitor_reports_crash(void **state)
 {
     (void)state;
     mesh_pid x = pid_of("x"), b = caller();
@@ -205,7 +205,7 @@ static void test_crash_is_told_by_the_monitor(void **state)
     expect_nothing();
 }
 
-static void test_answers_late(void **state)
+static void test_deferred_reply(void **state)
 {
     (void)state;
     struct parked parked = PARKED_INIT;
@@ -231,7 +231,7 @@ static void test_answers_late(void **state)
 }
 
 /* {:stop, :normal, reply, state}: the caller must not see the end before the reply. */
-static void test_answers_before_it_ends(void **state)
+static void test_reply_precedes_down(void **state)
 {
     (void)state;
     mesh_pid b = caller();
@@ -249,7 +249,7 @@ static void test_answers_before_it_ends(void **state)
 }
 
 /* A process that owes answers and ends pays them, without a word to callers abroad. */
-static void test_ends_without_an_answer(void **state)
+static void test_exit_without_reply(void **state)
 {
     (void)state;
     struct parked parked = PARKED_INIT;
@@ -267,7 +267,7 @@ static void test_ends_without_an_answer(void **state)
 static void test_bounds(void **state)
 {
     (void)state;
-    abroad_restart(&(struct abroad_limits){.calls = 2});
+    remote_restart(&(struct remote_limits){.calls = 2});
     struct parked parked = PARKED_INIT;
     mesh_pid x = pid_of("x"), b = caller();
     for (int i = 0; i < 3; i++)
@@ -286,14 +286,14 @@ static void test_bounds(void **state)
 
 /* Half of the calls may wait for a disk that stands still. Whoever makes one more learns it at once, by the monitor
  * under which gen_server calls; who needs no disk is answered. */
-static void test_calls_that_wait_for_a_disk(void **state)
+static void test_durable_call_limit(void **state)
 {
     enum { MOST = 4 };
     struct fake fake;
     mesh_buf message;
     mesh_result result;
     (void)state;
-    abroad_restart(&(struct abroad_limits){.calls = MOST});
+    remote_restart(&(struct remote_limits){.calls = MOST});
     mesh_pid b = caller(), x = {0};
     mesh_module keeper = agent_module(true);
     keeper.name = "Keeper";
@@ -336,7 +336,7 @@ static void test_calls_that_wait_for_a_disk(void **state)
     assert_true(come_act_call(&b, &x, act_add, NULL));
     expect(answer("keeper", 1, "3"));
     expect_nothing();
-    abroad_restart(NULL); /* the store's node has stopped */
+    remote_restart(NULL); /* the store's node has stopped */
     store_close(store, PATIENCE_MS);
     fake_fini(&fake);
 }
@@ -374,7 +374,7 @@ static void test_full_mailbox(void **state)
 }
 
 /* A caller of this very node, whose request another node has passed on. */
-static void test_caller_of_this_node(void **state)
+static void test_local_caller(void **state)
 {
     (void)state;
     mesh_pid x = pid_of("x"), y = pid_of("y");
@@ -538,18 +538,18 @@ static void deliver_here(struct worker *w, struct errand *e)
     mesh_put_pid(&to, &o->to);
     c.to = mesh_buf_term(&to);
     c.message = mesh_buf_term(&message);
-    o->there[0] = abroad_deliver(abroad, w, mesh_str("beam@host"), &c);
+    o->there[0] = remote_deliver(remote, w, mesh_str("beam@host"), &c);
     mesh_buf_fini(&message);
     put_call(&message, &b, TAG_PLAIN, 7, request_term(&request, "Agent", "x", &act));
     mesh_buf_clear(&to);
     mesh_put_atom(&to, mesh_str("mesh"));
     c = (struct control){.kind = CONTROL_SEND_NAME, .to = mesh_buf_term(&to), .message = mesh_buf_term(&message)};
-    o->there[1] = abroad_deliver(abroad, w, mesh_str("beam@host"), &c);
+    o->there[1] = remote_deliver(remote, w, mesh_str("beam@host"), &c);
     mesh_buf_fini(&message);
     mesh_buf_fini(&request);
     mesh_buf_fini(&act);
     mesh_buf_fini(&to);
-    o->there[2] = abroad_watch(abroad, w, o->to.number);
+    o->there[2] = remote_watch(remote, w, o->to.number);
     gate_add(&o->done);
 }
 
@@ -569,25 +569,13 @@ static void test_on_a_worker(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, abroad_set_up, abroad_tear_down)
-        TEST(test_call),
-        TEST(test_callers_give_up),
-        TEST(test_long_answer),
-        TEST(test_aliases),
-        TEST(test_cast_and_info),
-        TEST(test_crash_is_told_by_the_monitor),
-        TEST(test_answers_late),
-        TEST(test_answers_before_it_ends),
-        TEST(test_ends_without_an_answer),
-        TEST(test_bounds),
-        TEST(test_calls_that_wait_for_a_disk),
-        TEST(test_full_mailbox),
-        TEST(test_caller_of_this_node),
-        TEST(test_mesh_calls),
-        TEST(test_mesh_starts),
-        TEST(test_mesh_casts),
-        TEST(test_mesh_is_a_process),
-        TEST(test_on_a_worker),
+#define TEST(name) cmocka_unit_test_setup_teardown(name, remote_set_up, remote_tear_down)
+        TEST(test_call),           TEST(test_callers_time_out),    TEST(test_large_reply),
+        TEST(test_aliases),        TEST(test_cast_and_info),       TEST(test_monitor_reports_crash),
+        TEST(test_deferred_reply), TEST(test_reply_precedes_down), TEST(test_exit_without_reply),
+        TEST(test_bounds),         TEST(test_durable_call_limit),  TEST(test_full_mailbox),
+        TEST(test_local_caller),   TEST(test_mesh_calls),          TEST(test_mesh_starts),
+        TEST(test_mesh_casts),     TEST(test_mesh_is_a_process),   TEST(test_on_a_worker),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

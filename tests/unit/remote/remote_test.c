@@ -1,14 +1,14 @@
 /* Tests of messages, monitors, links and exit signals between local processes and processes on other nodes. */
-#include "unit/abroad/others.h"
+#include "unit/remote/fake_peers.h"
 
 #include <stdio.h>
 
 /* ---- Messages ---- */
 
-static void test_writes(void **state)
+static void test_sends(void **state)
 {
     (void)state;
-    struct tie_act t = {.pid = beam(1)};
+    struct relation_act t = {.pid = beam(1)};
     static const uint8_t kill[] = {119, 4, 'k', 'i', 'l', 'l'};
     mesh_pid b = beam(1);
     label(&b, "b");
@@ -53,10 +53,10 @@ static void test_infos_arrive(void **state)
 
 /* ---- Monitors ---- */
 
-static void test_watches(void **state)
+static void test_monitors(void **state)
 {
     (void)state;
-    struct tie_act t = {.pid = beam(1)};
+    struct relation_act t = {.pid = beam(1)};
     mesh_pid x = pid_of("x"), b = beam(1), other = beam(2);
     label(&b, "b");
     act_on("x", act_monitor, &t);
@@ -75,10 +75,10 @@ static void test_watches(void **state)
     expect_nothing();
 }
 
-static void test_watches_no_more(void **state)
+static void test_demonitors(void **state)
 {
     (void)state;
-    struct tie_act t = {.pid = beam(1)}, other = t;
+    struct relation_act t = {.pid = beam(1)}, other = t;
     mesh_pid x = pid_of("x"), b = beam(1);
     label(&b, "b");
     act_on("x", act_monitor, &t);
@@ -98,7 +98,7 @@ static void test_watches_no_more(void **state)
     expect_counts(0, 0);
 }
 
-static void test_is_watched(void **state)
+static void test_is_monitored(void **state)
 {
     (void)state;
     mesh_pid x = pid_of("x"), b = beam(1);
@@ -121,7 +121,7 @@ static void test_is_watched(void **state)
 }
 
 /* What is told to have ended is what was watched. */
-static void test_is_watched_by_its_name(void **state)
+static void test_is_monitored_by_name(void **state)
 {
     (void)state;
     mesh_pid x = pid_of("x"), b = beam(1);
@@ -158,7 +158,7 @@ static void test_reasons(void **state)
 static void test_links(void **state)
 {
     (void)state;
-    struct tie_act t = {.pid = beam(1)};
+    struct relation_act t = {.pid = beam(1)};
     mesh_pid x = pid_of("x"), b = beam(1);
     label(&b, "b");
     act_on("x", act_link, &t);
@@ -182,7 +182,7 @@ static void test_links(void **state)
 static void test_traps_exits(void **state)
 {
     (void)state;
-    struct tie_act t = {.pid = beam(1)};
+    struct relation_act t = {.pid = beam(1)};
     mesh_pid x = pid_of("x"), b = beam(1);
     label(&b, "b");
     act_on("x", act_trap, NULL);
@@ -205,7 +205,7 @@ static void test_traps_exits(void **state)
 static void test_unlinks(void **state)
 {
     (void)state;
-    struct tie_act t = {.pid = beam(1)};
+    struct relation_act t = {.pid = beam(1)};
     mesh_pid x = pid_of("x"), b = beam(1);
     label(&b, "b");
     act_on("x", act_link, &t);
@@ -232,7 +232,7 @@ static void test_unlinks(void **state)
 static void test_links_again(void **state)
 {
     (void)state;
-    struct tie_act t = {.pid = beam(1)};
+    struct relation_act t = {.pid = beam(1)};
     mesh_pid x = pid_of("x"), b = beam(1);
     label(&b, "b");
     act_on("x", act_link, &t);
@@ -278,7 +278,7 @@ static void test_is_linked(void **state)
 
 struct held {
     struct gate inside, go;
-    struct tie_act tie;
+    struct relation_act tie;
     bool link_too;
 };
 
@@ -297,7 +297,7 @@ static int act_hold_and_unlink(struct scene *s)
     return act_ok(s);
 }
 
-static void test_unlinks_from_one_that_has_ended(void **state)
+static void test_unlinks_from_exited_process(void **state)
 {
     (void)state;
     struct held h = {.inside = GATE_INIT, .go = GATE_INIT, .tie.pid = beam(1)};
@@ -317,7 +317,7 @@ static void test_unlinks_from_one_that_has_ended(void **state)
 }
 
 /* Everything at once in the mailbox: linked, unlinked, linked and ended, while the process links and unlinks itself. */
-static void test_hears_late(void **state)
+static void test_signal_handled_late(void **state)
 {
     (void)state;
     struct held h = {.inside = GATE_INIT, .go = GATE_INIT, .tie.pid = beam(1), .link_too = true};
@@ -343,21 +343,21 @@ static void test_hears_late(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, abroad_set_up, abroad_tear_down)
-        TEST(test_writes),
+#define TEST(name) cmocka_unit_test_setup_teardown(name, remote_set_up, remote_tear_down)
+        TEST(test_sends),
         TEST(test_infos_arrive),
-        TEST(test_watches),
-        TEST(test_watches_no_more),
-        TEST(test_is_watched),
-        TEST(test_is_watched_by_its_name),
+        TEST(test_monitors),
+        TEST(test_demonitors),
+        TEST(test_is_monitored),
+        TEST(test_is_monitored_by_name),
         TEST(test_reasons),
         TEST(test_links),
         TEST(test_traps_exits),
         TEST(test_unlinks),
         TEST(test_links_again),
         TEST(test_is_linked),
-        TEST(test_unlinks_from_one_that_has_ended),
-        TEST(test_hears_late),
+        TEST(test_unlinks_from_exited_process),
+        TEST(test_signal_handled_late),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -5,25 +5,25 @@
  *      bits 0-17 of the number | bits 18-49 | kind (8 bits) and bits 50-57
  *
  * The third word is 0 in references made by processes and below 256 in those of services (join.h), so none collide. */
-#ifndef ABROAD_MARKS_H
-#define ABROAD_MARKS_H
+#ifndef REMOTE_REF_TAG_H
+#define REMOTE_REF_TAG_H
 
 #include "runtime/runtime.h"
 
-enum mark_kind {
-    MARK_NONE,
-    MARK_REQUEST, /* a request to a BEAM node (beam.h) */
-    MARK_MONITOR, /* a monitor of a process on that node */
-    MARK_CHECK,   /* a liveness check of that process; has its monitor's number */
-    MARK_ASK,     /* an outgoing gen_server call (remote_client.c) */
+enum ref_tag_kind {
+    REF_TAG_NONE,
+    REF_TAG_REQUEST, /* a request to a BEAM node (beam.h) */
+    REF_TAG_MONITOR, /* a monitor of a process on that node */
+    REF_TAG_CHECK,   /* a liveness check of that process; has its monitor's number */
+    REF_TAG_CALL,    /* an outgoing gen_server call (remote_client.c) */
 };
 
-enum { MARK_BITS = 58 };
+enum { REF_TAG_BITS = 58 };
 
 /* Appends a tagged reference. number must be below 2^REF_TAG_BITS. Returns the errors of mesh_put_ref. */
-int mark_put(mesh_buf *out, const struct runtime *rt, enum mark_kind kind, uint64_t number);
+int ref_tag_put(mesh_buf *out, const struct runtime *rt, enum ref_tag_kind kind, uint64_t number);
 
 /* Reads a tagged reference of this node. For any other term, returns REF_TAG_NONE and leaves *r unchanged. */
-enum mark_kind mark_read(mesh_reader *r, const struct runtime *rt, uint64_t *number);
+enum ref_tag_kind ref_tag_read(mesh_reader *r, const struct runtime *rt, uint64_t *number);
 
 #endif

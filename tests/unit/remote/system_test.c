@@ -1,6 +1,6 @@
 /* Tests of requests from Erlang's sys module, to processes and to the registered name `mesh`. */
-#include "abroad/abroad.h"
-#include "unit/abroad/others.h"
+#include "remote/remote.h"
+#include "unit/remote/fake_peers.h"
 
 #include <stdio.h>
 
@@ -209,13 +209,13 @@ static void test_terminate(void **state)
 }
 
 /* To a life that ends before its turn: the monitor of the caller tells. */
-static void test_end_before_its_turn(void **state)
+static void test_exit_with_request_queued(void **state)
 {
     (void)state;
     static struct gate inside = GATE_INIT, go = GATE_INIT;
     static struct gate *gates[] = {&inside, &go};
     mesh_pid x = pid_of("x"), b = caller();
-    struct abroad_counts counts;
+    struct remote_counts counts;
     assert_true(come_monitor(&b, &x, 1));
     assert_int_equal(act_send(node, &x, act_hold, gates), MESH_OK);
     gate_await(&inside, 1);
@@ -225,12 +225,12 @@ static void test_end_before_its_turn(void **state)
     expect("beam@host down x b ref1 :boom");
     script_await(&script.terminates, 1);
     pid_of("x"); /* once that answers, the life before it is over */
-    abroad_count(abroad, &counts);
+    remote_count(remote, &counts);
     assert_int_equal(counts.calls, 0);
     expect_nothing();
 }
 
-#define TEST(fn) cmocka_unit_test_setup_teardown(fn, abroad_set_up, abroad_tear_down)
+#define TEST(fn) cmocka_unit_test_setup_teardown(fn, remote_set_up, remote_tear_down)
 
 int main(void)
 {
@@ -242,7 +242,7 @@ int main(void)
         TEST(test_status),
         TEST(test_unknown),
         TEST(test_terminate),
-        TEST(test_end_before_its_turn),
+        TEST(test_exit_with_request_queued),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,11 +1,11 @@
 /* Encoding and decoding of the tagged references that match responses from other nodes to requests. */
-#include "abroad/marks.h"
+#include "remote/ref_tag.h"
 
 #include <string.h>
 
 enum { FIRST_BITS = 18, SECOND_BITS = 32, LAST_BITS = 8 };
 
-int mark_put(mesh_buf *out, const struct runtime *rt, enum mark_kind kind, uint64_t number)
+int ref_tag_put(mesh_buf *out, const struct runtime *rt, enum ref_tag_kind kind, uint64_t number)
 {
     mesh_ref ref = {.creation = rt->creation, .count = 3};
     ref.words[0] = (uint32_t)(number & ((1U << FIRST_BITS) - 1));
@@ -15,19 +15,19 @@ int mark_put(mesh_buf *out, const struct runtime *rt, enum mark_kind kind, uint6
     return mesh_put_ref(out, &ref);
 }
 
-enum mark_kind mark_read(mesh_reader *r, const struct runtime *rt, uint64_t *number)
+enum ref_tag_kind ref_tag_read(mesh_reader *r, const struct runtime *rt, uint64_t *number)
 {
     const mesh_reader before = *r;
     mesh_ref ref;
     if (mesh_read_ref(r, &ref) != MESH_OK)
-        return MARK_NONE;
+        return REF_TAG_NONE;
     uint32_t kind = ref.words[2] >> LAST_BITS;
-    if (ref.count != 3 || ref.creation != rt->creation || kind == MARK_NONE || kind > MARK_ASK ||
+    if (ref.count != 3 || ref.creation != rt->creation || kind == REF_TAG_NONE || kind > REF_TAG_CALL ||
         ref.words[0] >> FIRST_BITS != 0 || strcmp(ref.node, rt->name) != 0) {
         *r = before;
-        return MARK_NONE;
+        return REF_TAG_NONE;
     }
     *number = ref.words[0] | (uint64_t)ref.words[1] << FIRST_BITS |
               (uint64_t)(ref.words[2] & ((1U << LAST_BITS) - 1)) << (FIRST_BITS + SECOND_BITS);
-    return (enum mark_kind)kind;
+    return (enum ref_tag_kind)kind;
 }

@@ -1,18 +1,18 @@
 /* Tests of remote messages, monitors and links while node links go up and down: queueing until connected, limits, and a
  * concurrent mix of all operations. */
-#include "unit/abroad/others.h"
+#include "unit/remote/fake_peers.h"
 
 #include <stdio.h>
 
-#include "abroad/abroad.h"
 #include "base/perturb.h"
+#include "remote/remote.h"
 
 /* ---- Nodes without a link ---- */
 
 static void test_link_breaks(void **state)
 {
     (void)state;
-    struct tie_act t = {.pid = beam(1)}, l = {.pid = beam(2)}, l3 = {.pid = beam(3)}, l4 = {.pid = beam(4)};
+    struct relation_act t = {.pid = beam(1)}, l = {.pid = beam(2)}, l3 = {.pid = beam(3)}, l4 = {.pid = beam(4)};
     mesh_pid x = pid_of("x"), y = pid_of("y"), b1 = beam(1), b2 = beam(2), b4 = beam(4);
     act_on("x", act_trap, NULL);
     act_on("x", act_monitor, &t);
@@ -45,7 +45,7 @@ static void test_link_breaks(void **state)
 static void test_connects(void **state)
 {
     (void)state;
-    struct tie_act t = {.pid = far(1)}, u = {.pid = far(2)};
+    struct relation_act t = {.pid = far(1)}, u = {.pid = far(2)};
     mesh_pid one = far(1), two = far(2);
     pid_of("x");
     label(&one, "one");
@@ -80,21 +80,21 @@ static void test_connects(void **state)
 static void test_cannot_connect(void **state)
 {
     (void)state;
-    struct tie_act t = {.pid = far(1)};
-    struct abroad_counts counts;
+    struct relation_act t = {.pid = far(1)};
+    struct remote_counts counts;
     mesh_pid one = far(1);
     pid_of("x");
     act_on("x", act_trap, NULL);
     act_on("x", act_monitor, &t);
     act_on("x", act_link, &t);
     act_on("x", act_write, &t);
-    abroad_count(abroad, &counts);
+    remote_count(remote, &counts);
     assert_int_equal(counts.waiting, 3);
     far_down();
     script_await(&script.infos, 2);
     expect_down(0, &t.ref, &one, ":noconnection");
     expect_exit(1, &one, ":noconnection");
-    abroad_count(abroad, &counts);
+    remote_count(remote, &counts);
     assert_int_equal(counts.waiting, 0);
     assert_int_equal(counts.dropped, 1);
     expect_counts(0, 0);
@@ -104,13 +104,13 @@ static void test_cannot_connect(void **state)
 }
 
 /* Without anything that knows of other nodes. */
-static void test_alone(void **state)
+static void test_standalone_node(void **state)
 {
     (void)state;
-    struct tie_act t = {.pid = beam(1)};
+    struct relation_act t = {.pid = beam(1)};
     mesh_pid b = beam(1);
-    abroad_destroy(abroad);
-    abroad = node->abroad = NULL;
+    remote_destroy(remote);
+    remote = node->remote = NULL;
     act_on("x", act_trap, NULL);
     act_on("x", act_monitor, &t);
     expect_down(0, &t.ref, &b, ":noconnection");
@@ -126,8 +126,8 @@ static void test_alone(void **state)
 static void test_bounds(void **state)
 {
     (void)state;
-    abroad_restart(&(struct abroad_limits){.ties = 3, .waiting = 2, .waiting_bytes = 1000});
-    struct tie_act t = {.pid = beam(1)}, f = {.pid = far(1)};
+    remote_restart(&(struct remote_limits){.relations = 3, .waiting = 2, .waiting_bytes = 1000});
+    struct relation_act t = {.pid = beam(1)}, f = {.pid = far(1)};
     mesh_pid x = pid_of("x"), b = beam(1);
     label(&b, "b");
     act_on("x", act_monitor, &t);
@@ -145,7 +145,7 @@ static void test_bounds(void **state)
     t.pid = c;
     act_on("x", act_link, &t);
     assert_int_equal(t.rc, MESH_ELIMIT);
-    assert_false(abroad_watch(abroad, NULL, x.number));
+    assert_false(remote_watch(remote, NULL, x.number));
     expect_counts(3, 1);
     assert_true(come_demonitor(&b, &x, 1));
 
@@ -167,10 +167,10 @@ static void test_bounds(void **state)
 }
 
 /* Links that are taken back at once, by more and more processes, while the one here does not listen. */
-static void test_stand_ins_are_bounded(void **state)
+static void test_proxies_are_bounded(void **state)
 {
     (void)state;
-    abroad_restart(&(struct abroad_limits){.ties = 2});
+    remote_restart(&(struct remote_limits){.relations = 2});
     struct gate inside = GATE_INIT, go = GATE_INIT;
     struct gate *gates[] = {&inside, &go};
     mesh_pid x = pid_of("x");
@@ -195,13 +195,13 @@ static void test_stand_ins_are_bounded(void **state)
 
 /* ---- The ends of processes, for global names ---- */
 
-static void test_gone(void **state)
+static void test_watch_reports_exit(void **state)
 {
     (void)state;
     mesh_pid x = pid_of("x");
-    assert_true(abroad_alive(abroad, x.number));
-    assert_true(abroad_watch(abroad, NULL, x.number));
-    assert_true(abroad_watch(abroad, NULL, x.number));
+    assert_true(remote_is_alive(remote, x.number));
+    assert_true(remote_watch(remote, NULL, x.number));
+    assert_true(remote_watch(remote, NULL, x.number));
     expect_counts(1, 0);
     act_on("x", act_stop, NULL);
     script_await(&script.terminates, 1);
@@ -209,11 +209,11 @@ static void test_gone(void **state)
     pid_of("x");
     assert_int_equal(gone_count(), 1);
     assert_true(gone_last() == x.number);
-    assert_false(abroad_alive(abroad, x.number));
-    assert_false(abroad_watch(abroad, NULL, x.number));
-    assert_false(abroad_watch(abroad, NULL, PIDS_ABROAD));
-    assert_false(abroad_alive(abroad, 0));
-    assert_false(abroad_alive(abroad, UINT64_MAX));
+    assert_false(remote_is_alive(remote, x.number));
+    assert_false(remote_watch(remote, NULL, x.number));
+    assert_false(remote_watch(remote, NULL, PIDS_ABROAD));
+    assert_false(remote_is_alive(remote, 0));
+    assert_false(remote_is_alive(remote, UINT64_MAX));
     expect_counts(0, 0);
 }
 
@@ -262,7 +262,7 @@ static void mix_step(const mesh_pid *x, uint64_t r)
         break;
     case 8:
         if (r % 640 == 8)
-            abroad_peer_down(abroad, NULL, mesh_str("beam@host"));
+            remote_peer_down(remote, NULL, mesh_str("beam@host"));
         break;
     default:
         come_send(x, "{:\"$gen_call\", {:no, :pid}, 1}");
@@ -274,13 +274,13 @@ static void *mix_run(void *arg)
 {
     struct mix *m = arg;
     static const act_fn acts[] = {act_monitor, act_link, act_unlink, act_demonitor, act_stop, act_trap, act_ok};
-    static struct tie_act ties[MIX_THREADS][MIX_IDS];
-    struct tie_act *mine = ties[m->seed % MIX_THREADS];
+    static struct relation_act relations[MIX_THREADS][MIX_IDS];
+    struct relation_act *mine = relations[m->seed % MIX_THREADS];
     for (int i = 0; i < MIX_STEPS; i++) {
         uint64_t r = next_random(&m->seed);
         char id[8];
         mesh_pid x = {0};
-        struct tie_act *t = &mine[r % MIX_IDS];
+        struct relation_act *t = &mine[r % MIX_IDS];
         snprintf(id, sizeof id, "mix%d", (int)(r % MIX_IDS));
         if (act_call(node, id, act_self, &x, NULL) != MESH_OK)
             continue;
@@ -312,10 +312,10 @@ static void test_mix(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, abroad_set_up, abroad_tear_down)
-        TEST(test_link_breaks), TEST(test_connects), TEST(test_cannot_connect),
-        TEST(test_alone),       TEST(test_bounds),   TEST(test_stand_ins_are_bounded),
-        TEST(test_gone),        TEST(test_mix),
+#define TEST(name) cmocka_unit_test_setup_teardown(name, remote_set_up, remote_tear_down)
+        TEST(test_link_breaks),        TEST(test_connects), TEST(test_cannot_connect),
+        TEST(test_standalone_node),    TEST(test_bounds),   TEST(test_proxies_are_bounded),
+        TEST(test_watch_reports_exit), TEST(test_mix),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -17,15 +17,15 @@
  *
  * All functions are thread-safe. One lock guards the relations; sending to a connected node takes none. `w` is the
  * current worker if the caller has entered the runtime, and otherwise NULL. */
-#ifndef ABROAD_ABROAD_H
-#define ABROAD_ABROAD_H
+#ifndef REMOTE_REMOTE_H
+#define REMOTE_REMOTE_H
 
 #include "distribution/control.h"
 #include "runtime/runtime.h"
 
 /* Transport callbacks. They run on any thread, possibly under remote->lock, so they must not block, call this module,
  * or take a lock that their owner holds while calling this module. */
-struct abroad_ops {
+struct remote_ops {
     /* Sends a message, ordered after earlier ones from the same sender (0: none) to the peer. Its terms are valid only
      * during the call. There is no backpressure: a link that runs out of memory ends. Returns MESH_ENOPROCESS if there
      * is no link, or if remote_peer_down for the previous link has not returned yet. */
@@ -33,58 +33,58 @@ struct abroad_ops {
     /* Requests a connection. remote_peer_up follows, or remote_peer_down on failure. */
     void (*connect)(void *context, mesh_bytes peer);
     /* Reports the exit of a process passed to remote_watch. Called without the lock. NULL if remote_watch is unused. */
-    void (*gone)(void *context, uint64_t number);
+    void (*on_exit)(void *context, uint64_t number);
     /* Whether a peer may call a capability, or all capabilities if its data is NULL. A NULL callback allows all. */
     bool (*may_call)(void *context, mesh_bytes peer, mesh_bytes capability);
 };
 
 /* Zero selects the default. */
-struct abroad_limits {
-    uint32_t ties;        /* monitors, links and remote_watch entries: 1,048,576; proxies: twice as many */
+struct remote_limits {
+    uint32_t relations;   /* monitors, links and remote_watch entries: 1,048,576; proxies: twice as many */
     uint32_t calls;       /* calls in flight, in each direction: 65,536 */
     uint32_t waiting;     /* messages queued for connections: 16,384 */
     size_t waiting_bytes; /* their total size: 64 MiB */
 };
 
-struct abroad_counts {
-    uint32_t ties, stand_ins, calls, asks, waiting;
+struct remote_counts {
+    uint32_t relations, proxies, calls, outgoing, waiting;
     uint64_t dropped; /* messages to unreachable nodes, or rejected by a full mailbox or a limit */
 };
 
-struct abroad;
+struct remote;
 
 /* Installs the runtime's hooks for remote pids; call it before the first process starts. Copies ops and limits (NULL:
  * the defaults). Aborts if out of memory. */
-struct abroad *abroad_create(struct runtime *rt, const struct abroad_ops *ops, void *context,
-                             const struct abroad_limits *limits);
+struct remote *remote_create(struct runtime *rt, const struct remote_ops *ops, void *context,
+                             const struct remote_limits *limits);
 
 /* Call between a successful runtime_stop and runtime_fini, once no other thread uses f. NULL is allowed. */
-void abroad_destroy(struct abroad *f);
+void remote_destroy(struct remote *f);
 
 /* Fails pending and future outgoing calls with MESH_ESTOPPING. Call from a plain thread. Idempotent; NULL is
  * allowed. */
-void abroad_close(struct abroad *f);
+void remote_close(struct remote *f);
 
 /* Delivers a control message from a connected peer (`deliver` of struct system_config). Returns false if the target
  * does not exist. The caller acknowledges unlinks. A link or monitor over the limit fires with :system_limit. */
-bool abroad_deliver(struct abroad *f, struct worker *w, mesh_bytes peer, const struct control *message);
+bool remote_deliver(struct remote *f, struct worker *w, mesh_bytes peer, const struct control *message);
 
 /* Sends the messages queued for a peer. Call before delivering anything from its new link. */
-void abroad_peer_up(struct abroad *f, struct worker *w, mesh_bytes peer);
+void remote_peer_up(struct remote *f, struct worker *w, mesh_bytes peer);
 
 /* Fires a peer's monitors and links with :noconnection. Call after its link's last message, or if connecting fails. */
-void abroad_peer_down(struct abroad *f, struct worker *w, mesh_bytes peer);
+void remote_peer_down(struct remote *f, struct worker *w, mesh_bytes peer);
 
 /* Whether the local process with this number is alive. */
-bool abroad_alive(struct abroad *f, uint64_t number);
+bool remote_is_alive(struct remote *f, uint64_t number);
 
 /* Looks up the pid behind a proxy's number. Returns false if the proxy is gone. */
-bool abroad_pid_of(struct abroad *f, uint64_t number, mesh_pid *pid);
+bool remote_pid_of(struct remote *f, uint64_t number, mesh_pid *pid);
 
 /* Arranges for one call of ops.on_exit when a local process exits. Idempotent. Returns false if the process does not
  * exist or the limit is reached. */
-bool abroad_watch(struct abroad *f, struct worker *w, uint64_t number);
+bool remote_watch(struct remote *f, struct worker *w, uint64_t number);
 
-void abroad_count(struct abroad *f, struct abroad_counts *counts);
+void remote_count(struct remote *f, struct remote_counts *counts);
 
 #endif

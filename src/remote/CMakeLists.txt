@@ -1,0 +1,8 @@
+# One file a line.
+mesh_sources(
+    ref_tag.c
+    remote.c
+    remote_client.c
+    remote_relations.c
+    remote_send.c
+    remote_server.c)
