@@ -5,7 +5,6 @@
 
 #include <pthread.h>
 #include <stdlib.h>
-#include <time.h>
 
 #include "base/alloc.h"
 #include "base/clock.h"
@@ -37,11 +36,7 @@ struct living_question {
 static struct living_question *living_question_create(size_t weights)
 {
     struct living_question *q = must_calloc(1, sizeof *q + weights * sizeof q->weights[0]);
-    pthread_condattr_t monotonic;
-    pthread_condattr_init(&monotonic);
-    pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
-    pthread_cond_init(&q->answered, &monotonic);
-    pthread_condattr_destroy(&monotonic);
+    wait_init_cond(&q->answered);
     pthread_mutex_init(&q->lock, NULL);
     mesh_buf_init(&q->answer);
     q->shares = 2;

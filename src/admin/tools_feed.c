@@ -3,7 +3,6 @@
 
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "base/alloc.h"
 #include "base/clock.h"
@@ -22,12 +21,8 @@ struct feed {
 
 void feeds_init(struct feeds *feeds)
 {
-    pthread_condattr_t monotonic;
     *feeds = (struct feeds){.first = NULL};
-    pthread_condattr_init(&monotonic);
-    pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
-    pthread_cond_init(&feeds->ended, &monotonic);
-    pthread_condattr_destroy(&monotonic);
+    wait_init_cond(&feeds->ended);
     pthread_mutex_init(&feeds->lock, NULL);
 }
 

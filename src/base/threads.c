@@ -9,11 +9,12 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include <mesh/error.h>
 
+#include "base/clock.h"
 #include "base/simulation.h"
+#include "base/wait.h"
 
 struct threads_thread {
     struct threads *pool;
@@ -40,9 +41,7 @@ int threads_init(struct threads *pool, const struct threads_options *options)
     }
     if (options->name != NULL)
         memcpy(pool->name, options->name, strnlen(options->name, sizeof pool->name - 1));
-    pthread_condattr_init(&pool->monotonic);
-    pthread_condattr_setclock(&pool->monotonic, CLOCK_MONOTONIC);
-    pthread_cond_init(&pool->none, &pool->monotonic);
+    wait_init_cond(&pool->none);
     pthread_mutex_init(&pool->lock, NULL);
     return MESH_OK;
 }
@@ -71,21 +70,7 @@ void threads_fini(struct threads *pool)
     threads_join(last);
     pthread_mutex_destroy(&pool->lock);
     pthread_cond_destroy(&pool->none);
-    pthread_condattr_destroy(&pool->monotonic);
     pthread_attr_destroy(&pool->attr);
-}
-
-static struct timespec threads_deadline_after(unsigned ms)
-{
-    struct timespec at;
-    clock_gettime(CLOCK_MONOTONIC, &at);
-    at.tv_sec += (time_t)(ms / 1000);
-    at.tv_nsec += (long)(ms % 1000) * 1000000;
-    if (at.tv_nsec >= 1000000000) {
-        at.tv_sec++;
-        at.tv_nsec -= 1000000000;
-    }
-    return at;
 }
 
 static void threads_remove_idle(struct threads *pool, const struct threads_thread *thread)
@@ -103,13 +88,14 @@ static bool threads_park(struct threads *pool, struct threads_thread *self)
     self->next = pool->idle;
     pool->idle = self;
     pool->idle_count++;
-    struct timespec until = threads_deadline_after(pool->idle_ms);
+    const uint64_t idle_ns = (uint64_t)pool->idle_ms * 1000000;
+    uint64_t until_ns = clock_now_ns() + idle_ns;
     while (self->fn == NULL && !pool->stopping) {
-        if (pthread_cond_timedwait(&self->wake, &pool->lock, &until) != ETIMEDOUT)
+        if (wait_for_change(&self->wake, &pool->lock, until_ns) != ETIMEDOUT)
             continue;
         if (self->fn == NULL && pool->count > pool->keep)
             break;
-        until = threads_deadline_after(pool->idle_ms);
+        until_ns = clock_now_ns() + idle_ns;
     }
     if (self->fn != NULL)
         return true; /* whoever gave the job has taken self off the list */
@@ -163,7 +149,7 @@ static int threads_run_on_new(struct threads *pool, void (*fn)(void *arg), void 
     struct threads_thread *thread = malloc(sizeof *thread);
     if (thread != NULL) {
         *thread = (struct threads_thread){.pool = pool, .fn = fn, .arg = arg};
-        pthread_cond_init(&thread->wake, &pool->monotonic);
+        wait_init_cond(&thread->wake);
         pthread_t id; /* thread->id is the new thread's: it may be joined before pthread_create has returned here */
         if (threads_start(&id, &pool->attr, threads_main, thread))
             return MESH_OK;

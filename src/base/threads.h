@@ -34,7 +34,6 @@ struct threads {
     size_t keep;
     unsigned idle_ms;
     pthread_attr_t attr;
-    pthread_condattr_t monotonic;
 
     pthread_mutex_t lock; /* everything below; a leaf: jobs run and threads are made without it */
     pthread_cond_t none;  /* count has become 0 */

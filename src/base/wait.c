@@ -27,6 +27,15 @@ void wait_on_word(_Atomic uint32_t *word, uint32_t value, uint64_t until_ns)
             FUTEX_BITSET_MATCH_ANY);
 }
 
+void wait_init_cond(pthread_cond_t *cond)
+{
+    pthread_condattr_t monotonic;
+    pthread_condattr_init(&monotonic);
+    pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
+    pthread_cond_init(cond, &monotonic);
+    pthread_condattr_destroy(&monotonic);
+}
+
 int wait_for_change(pthread_cond_t *changed, pthread_mutex_t *lock, uint64_t until_ns)
 {
     struct simulation *s = simulation_here();

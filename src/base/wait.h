@@ -12,6 +12,9 @@
  * again. */
 void wait_on_word(_Atomic uint32_t *word, uint32_t value, uint64_t until_ns);
 
+/* Initializes a condition variable for wait_for_change. Destroy it with pthread_cond_destroy. */
+void wait_init_cond(pthread_cond_t *cond);
+
 /* As pthread_cond_timedwait, of a condition on CLOCK_MONOTONIC: 0, maybe too early, or ETIMEDOUT. */
 int wait_for_change(pthread_cond_t *changed, pthread_mutex_t *lock, uint64_t until_ns);
 

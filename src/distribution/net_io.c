@@ -10,6 +10,7 @@
 #include <stdlib.h>
 
 #include "base/alloc.h"
+#include "base/container_of.h"
 #include "base/descriptors.h"
 #include "base/random.h"
 #include "distribution/flags.h"
@@ -173,7 +174,7 @@ static uint32_t net_random_creation(void)
 
 static void net_run_start(struct worker *w, struct errand *e)
 {
-    struct net *net = (struct net *)((char *)e - offsetof(struct net, start));
+    struct net *net = container_of(e, struct net, start);
     const struct net_options *o = &net->options;
     uv_timer_init(&w->loop, &net->look);
     uv_timer_init(&w->loop, &net->renewal);
@@ -209,7 +210,7 @@ static void net_on_timer_closed(uv_handle_t *handle)
 
 static void net_run_stop(struct worker *w, struct errand *e)
 {
-    struct net *net = (struct net *)((char *)e - offsetof(struct net, stop));
+    struct net *net = container_of(e, struct net, stop);
     (void)w;
     if (net->listener >= 0)
         socket_close(net->listener);
@@ -241,7 +242,7 @@ void net_part_closed(struct net *net)
 
 void net_link_over(struct worker *w, struct errand *e)
 {
-    struct net_link *link = (struct net_link *)((char *)e - offsetof(struct net_link, over));
+    struct net_link *link = container_of(e, struct net_link, over);
     struct net *net = link->net;
     (void)w;
     pthread_mutex_lock(&net->lock);

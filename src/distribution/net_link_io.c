@@ -11,11 +11,12 @@
 #include <assert.h>
 #include <errno.h>
 #include <stdlib.h>
-#include <time.h>
 
 #include "base/alloc.h"
 #include "base/clock.h"
+#include "base/container_of.h"
 #include "base/path.h"
+#include "base/wait.h"
 #include "distribution/flags.h"
 #include "distribution/net_io.h"
 #include "distribution/stump.h"
@@ -40,7 +41,6 @@ struct net_link *link_create(struct net *net, struct line line, const struct han
                              mesh_bytes early, mesh_bytes late)
 {
     struct net_link *link = must_align(_Alignof(struct net_link), sizeof *link);
-    pthread_condattr_t monotonic;
     const mesh_bytes name = mesh_str(h->peer);
     atomic_init(&link->refs, 1);
     link->net = net;
@@ -52,10 +52,7 @@ struct net_link *link_create(struct net *net, struct line line, const struct han
     link->shard = &net->shards[link->hash % net->shard_count];
     memcpy(link->peer, name.data, name.len);
     pthread_mutex_init(&link->room_lock, NULL);
-    pthread_condattr_init(&monotonic);
-    pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
-    pthread_cond_init(&link->room, &monotonic);
-    pthread_condattr_destroy(&monotonic);
+    wait_init_cond(&link->room);
     outbox_init(&link->outbox, &net->options.send);
     if (link->lasts)
         outbox_keep(&link->outbox);
@@ -327,14 +324,9 @@ void link_flush(struct net_link *link)
     net_link_set_polled(link, UV_READABLE | UV_WRITABLE);
 }
 
-static struct net_link *net_link_of(struct errand *e, size_t offset)
-{
-    return (struct net_link *)((char *)e - offset);
-}
-
 static void net_link_flush_errand(struct worker *w, struct errand *e)
 {
-    struct net_link *link = net_link_of(e, offsetof(struct net_link, flush));
+    struct net_link *link = container_of(e, struct net_link, flush);
     (void)w;
     spin_lock(&link->lock);
     link->flush_given = false;
@@ -366,7 +358,7 @@ static void net_link_leave(struct net_link *link)
 
 static void net_link_end_errand(struct worker *w, struct errand *e)
 {
-    struct net_link *link = net_link_of(e, offsetof(struct net_link, end));
+    struct net_link *link = container_of(e, struct net_link, end);
     (void)w;
     if (!link->ended && link->end_why != NET_REPLACED)
         link_flush(link);
@@ -573,7 +565,7 @@ static void net_link_read(struct net_link *link)
 
 static void net_link_read_stream(struct stream *s)
 {
-    struct net_link *link = (struct net_link *)((char *)s - offsetof(struct net_link, stream));
+    struct net_link *link = container_of(s, struct net_link, stream);
     net_link_read(link);
 }
 
@@ -598,7 +590,7 @@ static void net_link_on_ready(uv_poll_t *poll, int status, int events)
 /* The link comes up: that is told first, then reading starts, with what has come behind the handshake. */
 static void net_link_start(struct worker *w, struct errand *e)
 {
-    struct net_link *link = net_link_of(e, offsetof(struct net_link, start));
+    struct net_link *link = container_of(e, struct net_link, start);
     struct net *net = link->net;
     uv_update_time(&w->loop);
     link->heard_ms = link->ticked_ms = uv_now(&w->loop);

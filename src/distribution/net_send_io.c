@@ -2,10 +2,11 @@
  *
  * Those who send put messages into the outbox under the link's lock, or into a pack of their worker's, which goes there
  * as a whole, and give the link's worker one errand if it has none yet. */
-#include <time.h>
 
 #include "base/clock.h"
+#include "base/container_of.h"
 #include "base/path.h"
+#include "base/wait.h"
 #include "distribution/net_io.h"
 #include "runtime/task.h"
 #include "runtime/worker.h"
@@ -89,7 +90,7 @@ static void net_link_put_pack(struct net_link *link, struct outbox_pack *pack)
 
 void link_take_pack(struct worker *w, struct errand *e)
 {
-    struct net_pack *p = (struct net_pack *)((char *)e - offsetof(struct net_pack, errand));
+    struct net_pack *p = container_of(e, struct net_pack, errand);
     struct net_link *link = p->link;
     (void)w;
     p->given = false;
@@ -122,7 +123,7 @@ int net_send_packed(struct net_link *link, struct worker *w, const struct outbox
 struct net_link_waiter {
     struct net_link *link;
     size_t body_bytes;
-    struct timespec until;
+    uint64_t until_ns;
 };
 
 bool net_has_room(struct net_link *link, size_t body_bytes)
@@ -142,7 +143,7 @@ static void net_link_await_room(void *arg)
     pthread_mutex_lock(&link->room_lock);
     atomic_fetch_add_explicit(&link->awaiting, 1, memory_order_relaxed); /* the spin lock makes it visible */
     while (error == 0 && !net_has_room(link, a->body_bytes))
-        error = pthread_cond_timedwait(&link->room, &link->room_lock, &a->until);
+        error = wait_for_change(&link->room, &link->room_lock, a->until_ns);
     atomic_fetch_sub_explicit(&link->awaiting, 1, memory_order_relaxed);
     pthread_mutex_unlock(&link->room_lock);
 }
@@ -151,9 +152,7 @@ static OFF_PATH int net_send_when_room(struct net_link *link, const struct outbo
 {
     int error;
     const uint64_t until_ns = clock_now_ns() + (uint64_t)wait_ms * 1000000;
-    struct net_link_waiter a = {.link = link,
-                                .body_bytes = m->control.len + m->message.len,
-                                .until = {(time_t)(until_ns / 1000000000), (long)(until_ns % 1000000000)}};
+    struct net_link_waiter a = {.link = link, .body_bytes = m->control.len + m->message.len, .until_ns = until_ns};
     do { /* whoever is woken may find that another one was quicker */
         error = task_blocking(link->net->runtime, net_link_await_room, &a);
         if (error == MESH_OK)

@@ -7,6 +7,7 @@
 
 #include "base/alloc.h"
 #include "base/clock.h"
+#include "base/container_of.h"
 #include "distribution/flags.h"
 #include "distribution/net_io.h"
 #include "runtime/worker.h"
@@ -127,7 +128,7 @@ void net_shard_leave(struct net_link *link)
 
 static void net_shard_open(struct worker *w, struct errand *e)
 {
-    struct net_shard *shard = (struct net_shard *)((char *)e - offsetof(struct net_shard, open));
+    struct net_shard *shard = container_of(e, struct net_shard, open);
     uv_timer_init(&w->loop, &shard->tick);
     uv_timer_init(&w->loop, &shard->pause);
     shard->tick.data = shard->pause.data = shard;
@@ -154,7 +155,7 @@ static void net_shard_on_pause_closed(uv_handle_t *handle)
 
 static void net_shard_close(struct worker *w, struct errand *e)
 {
-    struct net_shard *shard = (struct net_shard *)((char *)e - offsetof(struct net_shard, close));
+    struct net_shard *shard = container_of(e, struct net_shard, close);
     (void)w;
     assert(shard->links == NULL);
     uv_close((uv_handle_t *)&shard->pause, net_shard_on_pause_closed);

@@ -4,6 +4,7 @@
 
 #include <assert.h>
 
+#include "base/container_of.h"
 #include "distribution/outbox.h"
 
 struct outbox_item {
@@ -57,7 +58,7 @@ static inline struct outbox_item *outbox_list_last(const struct outbox_list *lis
 {
     if (list->first == NULL)
         return NULL;
-    return (struct outbox_item *)((char *)list->tail - offsetof(struct outbox_item, next));
+    return container_of(list->tail, struct outbox_item, next);
 }
 
 /* Moves everything of `from` behind what `to` has. */

@@ -59,17 +59,13 @@ static void groups_init_service(struct groups *g)
 struct groups *groups_create(struct runtime *rt)
 {
     struct groups *g = must_calloc(1, sizeof *g);
-    pthread_condattr_t attr;
     g->rt = rt;
     g->topics = topics_create(rt);
     g->key = rt->key;
     groups_init_service(g);
     publish_init(g);
     pthread_mutex_init(&g->lock, NULL);
-    pthread_condattr_init(&attr);
-    pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
-    pthread_cond_init(&g->changed, &attr);
-    pthread_condattr_destroy(&attr);
+    wait_init_cond(&g->changed);
     rt->registered.watcher = (struct registered_watcher){groups_on_exit, g};
     return g;
 }

@@ -131,11 +131,7 @@ static void waiting_asked(struct worker *w, struct post *p)
 static struct waiting_gather *waiting_ask(struct runtime *rt)
 {
     struct waiting_gather *g = must_calloc(1, sizeof *g + rt->worker_count * sizeof g->part[0]);
-    pthread_condattr_t monotonic;
-    pthread_condattr_init(&monotonic);
-    pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
-    pthread_cond_init(&g->answered, &monotonic);
-    pthread_condattr_destroy(&monotonic);
+    wait_init_cond(&g->answered);
     pthread_mutex_init(&g->lock, NULL);
     g->count = g->pending = rt->worker_count;
     g->refs = rt->worker_count + 1;

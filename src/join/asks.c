@@ -7,6 +7,7 @@
 
 #include "base/alloc.h"
 #include "base/clock.h"
+#include "base/container_of.h"
 #include "distribution/frame.h"
 #include "join/join.h"
 #include "node/services/exports.h"
@@ -56,7 +57,7 @@ struct asks_outcome {
 
 static struct join_peer *asks_peer_of(struct asks *asks)
 {
-    return (struct join_peer *)((char *)asks - offsetof(struct join_peer, asks));
+    return container_of(asks, struct join_peer, asks);
 }
 
 /* With the lock. False: there are as many as may be. */
@@ -250,7 +251,7 @@ static void asks_end(struct join_peer *p, uint64_t token, const struct asks_outc
 static void asks_on_answer(struct spawn_asker *asker, uint64_t token, enum spawn_outcome outcome, mesh_bytes head,
                            mesh_term result)
 {
-    struct join_peer *p = asks_peer_of((struct asks *)((char *)asker - offsetof(struct asks, asker)));
+    struct join_peer *p = asks_peer_of(container_of(asker, struct asks, asker));
     if (token != 0) /* else it is a cast */
         asks_end(p, token, &(struct asks_outcome){.kind = outcome, .head = head, .result = result});
     peer_release(p);
@@ -281,7 +282,7 @@ static struct asks_call *asks_make(const struct control *request, const struct e
 /* Timeouts are all of one length: who comes later is due later, or about as soon. */
 static void asks_on_limit(struct spawn_asker *asker, uint64_t token, uint64_t due_ns)
 {
-    struct asks *asks = (struct asks *)((char *)asker - offsetof(struct asks, asker));
+    struct asks *asks = container_of(asker, struct asks, asker);
     spin_lock(&asks->lock);
     struct asks_call *a = asks_find(asks, token);
     if (a != NULL) {

@@ -7,10 +7,11 @@
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <time.h>
 
 #include "base/alloc.h"
 #include "base/clock.h"
+#include "base/container_of.h"
+#include "base/wait.h"
 #include "distribution/socket_io.h"
 #include "elixir/peers.h"
 #include "node/membership.h"
@@ -36,23 +37,17 @@ struct join_beginning {
 int join_wait(struct join *j, uint64_t until_ns)
 {
     const uint64_t now_ns = clock_now_ns(), look_ns = now_ns + (uint64_t)JOIN_LOOK_MS * 1000000;
-    const uint64_t end_ns = look_ns < until_ns ? look_ns : until_ns;
-    const struct timespec end = {(time_t)(end_ns / 1000000000), (long)(end_ns % 1000000000)};
     if (j->stopping || atomic_load_explicit(&j->node->runtime.stopping, memory_order_relaxed))
         return MESH_ESTOPPING;
     if (now_ns >= until_ns)
         return MESH_ETIMEOUT;
-    pthread_cond_timedwait(&j->changed, &j->lock, &end);
+    (void)wait_for_change(&j->changed, &j->lock, look_ns < until_ns ? look_ns : until_ns);
     return MESH_OK;
 }
 
 static void join_init_lock(struct join *j)
 {
-    pthread_condattr_t attr;
-    pthread_condattr_init(&attr);
-    pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
-    pthread_cond_init(&j->changed, &attr);
-    pthread_condattr_destroy(&attr);
+    wait_init_cond(&j->changed);
     pthread_mutex_init(&j->lock, NULL);
     pthread_mutex_init(&j->services_lock, NULL);
 }
@@ -87,7 +82,7 @@ static void join_on_tick_closed(uv_handle_t *handle)
 
 static void join_run_close(struct worker *w, struct errand *e)
 {
-    struct join *j = (struct join *)((char *)e - offsetof(struct join, close));
+    struct join *j = container_of(e, struct join, close);
     (void)w;
     finding_stop(j);
     uv_close((uv_handle_t *)&j->tick, join_on_tick_closed);

@@ -10,6 +10,7 @@
  * stands in the decision. */
 #include <stdlib.h>
 
+#include "base/container_of.h"
 #include "node/beam_state.h"
 #include "node/links.h"
 #include "node/membership.h"
@@ -23,7 +24,7 @@
  * the lock. */
 static struct request *beam_take_first(const struct beam_actor *a, const struct list *list)
 {
-    struct request *q = (struct request *)((char *)list->next - offsetof(struct request, of_actor));
+    struct request *q = container_of(list->next, struct request, of_actor);
     const uint64_t number = q->number;
     list_remove(&q->of_actor);
     return lane_take(link_lane(a->link), number);

@@ -70,11 +70,7 @@ void membership_tell_time(struct membership *m)
 
 static void membership_init_lock(struct membership *m)
 {
-    pthread_condattr_t attr;
-    pthread_condattr_init(&attr);
-    pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
-    pthread_cond_init(&m->changed, &attr);
-    pthread_condattr_destroy(&attr);
+    wait_init_cond(&m->changed);
     pthread_mutex_init(&m->lock, NULL);
 }
 

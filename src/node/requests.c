@@ -6,6 +6,7 @@
 
 #include "base/alloc.h"
 #include "base/clock.h"
+#include "base/container_of.h"
 #include "node/beam.h"
 #include "node/lane.h"
 #include "node/links.h"
@@ -373,7 +374,7 @@ void request_collect_late(struct membership *m, uint64_t now_ns, struct list *ou
         lane_collect_late(lane, now_ns, out);
     wheel_advance(&m->requests.deadlines, now_ns);
     for (struct timer *t; (t = wheel_pop(&m->requests.deadlines)) != NULL;) {
-        struct request *q = (struct request *)((char *)t - offsetof(struct request, timer));
+        struct request *q = container_of(t, struct request, timer);
         request_delist(m, q);
         list_append(out, &q->item.in);
     }

@@ -5,6 +5,7 @@
 #include "node/runner.h"
 
 #include "base/clock.h"
+#include "base/container_of.h"
 #include "node/actions.h"
 #include "node/beam.h"
 #include "node/events.h"
@@ -208,7 +209,7 @@ void runner_wake_for_cluster(struct membership *m)
 
 static void runner_on_post(struct worker *w, struct post *p)
 {
-    struct membership *m = (struct membership *)((char *)p - offsetof(struct membership, runner.post));
+    struct membership *m = container_of(p, struct membership, runner.post);
     pthread_mutex_lock(&m->lock);
     m->runner.posted = false;
     if (!m->closed)
@@ -218,7 +219,7 @@ static void runner_on_post(struct worker *w, struct post *p)
 
 static void runner_on_tick(struct worker *w, struct deadline *d)
 {
-    struct membership *m = (struct membership *)((char *)d - offsetof(struct membership, runner.tick));
+    struct membership *m = container_of(d, struct membership, runner.tick);
     (void)w;
     pthread_mutex_lock(&m->lock);
     m->runner.tick_ns = UINT64_MAX;

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/container_of.h"
 #include "node/links.h"
 #include "node/membership.h"
 #include "runtime/runtime.h"
@@ -55,7 +56,7 @@ static void tray_deliver(struct tray *tray, struct worker *w, bool by_post)
 
 static void tray_on_post(struct worker *w, struct post *p)
 {
-    tray_deliver((struct tray *)((char *)p - offsetof(struct tray, post)), w, true);
+    tray_deliver(container_of(p, struct tray, post), w, true);
 }
 
 void trays_init(struct trays *trays, uint32_t workers)

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/alloc.h"
+#include "base/container_of.h"
 
 enum {
     PG_AT_ONCE = 4096,        /* processes in one message */
@@ -81,7 +82,7 @@ static void pg_tell(const struct pg *pg, const struct pg_peer *p, int built, con
 static void pg_tell_peers(const struct pg *pg, int built, mesh_buf *message)
 {
     for (struct list *at = pg->peers.next; at != &pg->peers; at = at->next) {
-        const struct pg_peer *p = (struct pg_peer *)((char *)at - offsetof(struct pg_peer, in));
+        const struct pg_peer *p = container_of(at, struct pg_peer, in);
         if (p->told)
             pg_tell(pg, p, built, message);
     }
@@ -434,7 +435,7 @@ void pg_gone(struct pg *pg, uint64_t number)
 bool pg_is_settled(const struct pg *pg)
 {
     for (struct list *at = pg->peers.next; at != &pg->peers; at = at->next)
-        if (!((struct pg_peer *)((char *)at - offsetof(struct pg_peer, in)))->settled)
+        if (!container_of(at, struct pg_peer, in)->settled)
             return false;
     return true;
 }

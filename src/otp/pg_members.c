@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "base/container_of.h"
 #include "term/hash.h"
 
 struct pg_group *pg_group_find(const struct pg *pg, mesh_term name)
@@ -208,7 +209,7 @@ static void pg_members_drop_group(struct bin *b)
 void pg_members_fini(struct pg *pg)
 {
     for (struct list *at = pg->peers.next; at != &pg->peers; at = at->next)
-        pg_clear(pg, (struct pg_peer *)((char *)at - offsetof(struct pg_peer, in)));
+        pg_clear(pg, container_of(at, struct pg_peer, in));
     pg_clear(pg, &pg->self);
     bins_fini(&pg->own, pg_members_drop_own);
     bins_fini(&pg->groups, pg_members_drop_group);

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/container_of.h"
 #include "remote/remote_state.h"
 #include "runtime/actor.h"
 #include "runtime/route_pid.h"
@@ -448,11 +449,10 @@ void remote_peer_down(struct remote *f, struct worker *w, mesh_bytes peer)
     if (p != NULL) {
         p->connecting = true; /* keeps p allocated during the loop */
         for (struct list *at = p->proxies.next, *next; at != &p->proxies; at = next) {
-            struct proxy *s = (struct proxy *)((char *)at - offsetof(struct proxy, in));
+            struct proxy *s = container_of(at, struct proxy, in);
             s->refs++;
             while (!list_is_empty(&s->relations))
-                remote_break_relation(
-                    f, w, (struct remote_relation *)((char *)s->relations.next - offsetof(struct remote_relation, in)));
+                remote_break_relation(f, w, container_of(s->relations.next, struct remote_relation, in));
             next = at->next;
             remote_proxy_release(f, s);
         }

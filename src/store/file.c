@@ -45,11 +45,11 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <time.h>
 
 #include "base/alloc.h"
 #include "base/clock.h"
 #include "base/random.h"
+#include "base/wait.h"
 #include "store/engine.h"
 #include "store/record.h"
 #include "store/sqlite.h"
@@ -273,11 +273,7 @@ static struct file *file_create(void)
     const struct threads_options two = {.name = "mesh-merge", .max = 2}; /* one may be about to end */
     threads_init(&f->threads, &two);
     pthread_mutex_init(&f->lock, NULL);
-    pthread_condattr_t monotonic;
-    pthread_condattr_init(&monotonic);
-    pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
-    pthread_cond_init(&f->changed, &monotonic);
-    pthread_condattr_destroy(&monotonic);
+    wait_init_cond(&f->changed);
     random_bytes(&f->key, sizeof f->key);
     latest_init(&f->latest);
     f->now = file_new_recent(f);

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/random.h"
+#include "base/wait.h"
 #include "store/engine.h"
 #include "store/sqlite.h"
 
@@ -97,11 +98,7 @@ int states_open(struct states *s, const char *path, mesh_reason *why)
     *s = (struct states){0};
     pthread_mutex_init(&s->lock, NULL);
     pthread_cond_init(&s->freed, NULL);
-    pthread_condattr_t monotonic;
-    pthread_condattr_init(&monotonic);
-    pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
-    pthread_cond_init(&s->renewed, &monotonic);
-    pthread_condattr_destroy(&monotonic);
+    wait_init_cond(&s->renewed);
     snprintf(s->path, sizeof s->path, "%s", path);
     uint32_t format = STATES_FORMAT;
     int error = sqlite_check_wal(path, why);

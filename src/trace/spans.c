@@ -29,7 +29,6 @@ struct spans {
 int spans_create(uint32_t capacity, struct spans **spans)
 {
     unsigned char key[SIPHASH_KEY_BYTES];
-    pthread_condattr_t monotonic;
     if (random_bytes(key, sizeof key) != MESH_OK)
         return MESH_ESYSTEM;
     struct spans *s = calloc(1, sizeof *s + capacity * sizeof *s->ring);
@@ -39,10 +38,7 @@ int spans_create(uint32_t capacity, struct spans **spans)
     s->batch = capacity < 2 * SPANS_BATCH ? (capacity + 1) / 2 : SPANS_BATCH;
     s->key = siphash_key_of(key);
     pthread_mutex_init(&s->lock, NULL);
-    pthread_condattr_init(&monotonic);
-    pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
-    pthread_cond_init(&s->changed, &monotonic);
-    pthread_condattr_destroy(&monotonic);
+    wait_init_cond(&s->changed);
     *spans = s;
     return MESH_OK;
 }

@@ -287,13 +287,9 @@ bool exports_has(struct exports *e, mesh_bytes module, mesh_bytes function, uint
 struct exports *exports_create(struct runtime *rt)
 {
     struct exports *e = must_calloc(1, sizeof *e);
-    pthread_condattr_t monotonic;
     e->runtime = rt;
     pthread_mutex_init(&e->lock, NULL);
-    pthread_condattr_init(&monotonic);
-    pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
-    pthread_cond_init(&e->returned, &monotonic);
-    pthread_condattr_destroy(&monotonic);
+    wait_init_cond(&e->returned);
     list_init(&e->open);
     return e;
 }
