@@ -1,4 +1,4 @@
-/* See directory.h. */
+/* Crash-safe creation, removal and renaming of a file store's files. */
 #include "store/directory.h"
 
 #include <errno.h>
@@ -17,11 +17,11 @@ int directory_sync(const char *path, mesh_reason *why)
     const char *slash = strrchr(path, '/');
     snprintf(name, sizeof name, "%.*s", slash != NULL ? (int)(slash - path + 1) : 1, slash != NULL ? path : ".");
     const int fd = open(name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (fd < 0 && errno == EACCES) { /* a directory without read permission cannot be synced alone */
+    if (fd < 0 && errno == EACCES) { /* an unreadable directory cannot be synced on its own */
         sync();
         return MESH_OK;
     }
-    const bool synced = fd >= 0 && (fsync(fd) == 0 || errno == EINVAL); /* some file systems have no such sync */
+    const bool synced = fd >= 0 && (fsync(fd) == 0 || errno == EINVAL); /* EINVAL: the file system lacks it */
     const int error = synced ? MESH_OK : store_explain(why, "%s cannot be synced: %s", name, strerror(errno));
     if (fd >= 0)
         close(fd);
@@ -30,14 +30,14 @@ int directory_sync(const char *path, mesh_reason *why)
 
 int directory_create_file(const char *path, mesh_reason *why)
 {
-    const int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600); /* SQLite gives it the mode of its database */
+    const int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600); /* SQLite later copies the database's mode */
     if (fd < 0)
         return store_explain(why, "%s cannot be created: %s", path, strerror(errno));
     close(fd);
     return directory_sync(path, why);
 }
 
-/* Removes the files that SQLite would apply to a database of this name. Returns whether there were any. */
+/* Removes the log files that SQLite would replay into a database of this name. Returns whether there were any. */
 static bool directory_remove_logs(const char *path)
 {
     static const char *const ends[] = {"-wal", "-shm", "-journal"};
@@ -56,7 +56,7 @@ void directory_remove_database(const char *path)
     directory_remove_logs(path);
 }
 
-/* Replaces nothing. NFS lacks RENAME_NOREPLACE, and FAT lacks hard links. */
+/* Renames without replacing. Tries both methods: NFS lacks RENAME_NOREPLACE, and FAT lacks hard links. */
 static bool directory_rename(const char *from, const char *to)
 {
     if (renameat2(AT_FDCWD, from, AT_FDCWD, to, RENAME_NOREPLACE) == 0)

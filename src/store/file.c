@@ -1,43 +1,41 @@
-/* A store in a file, by SQLite.
+/* The file store: process state in two SQLite databases, a journal and a table. This file opens, recovers and closes
+ * it.
  *
- * A table that is changed in place writes a page for each state, which is too much to wait for. So a commit is one row
- * of a journal, and that is all that answers wait for. The table follows in large merges by another thread, sorted as
- * it is, in which many saves of one process have become one. What the journal has and the table has not is in memory,
- * and found there; after a restart it is read from the journal again. If the table cannot follow, commits wait for it.
+ * Updating a table in place writes a page per state, which is too slow for replies to wait for. So a commit appends one
+ * row to the journal. A background thread later merges the journal into the table in large sorted batches, in which
+ * many saves of a process collapse into one. Unmerged commits are indexed in memory (recent.h), and replayed from the
+ * journal after a restart. If merging falls behind, commits wait.
  *
- * For a store "bank.db" there are two databases of SQLite, each with its -wal file while it is in use:
+ * Stored format of a store "bank.db". Each database also has a -wal file while it is open.
  *
- * bank.db           application_id "Mesh", user_version 2 (the format)
- *   store           one row:
- *     id            a random number
- *     merged        the last commit that is in the table; the first number is random, too, so that the journals of
- *                   two stores are told apart
- *     open          1: the journal may have more
- *   states          a row for each part of a process:
- *     capability, module, id, part, name   the key, as struct store_id and struct store_row have them
- *     count, life   the version of the process, in its first row (part 0, name empty), which all have; else 0
- *     value         NULL in a first row without a state
- *     due, shard    when the row is due, and the shard of its process; 0, 0: never
- *     sum           a checksum of all these (states_sum)
+ *  bank.db           application_id "Mesh", user_version 2 (the format)
+ *    store           one row:
+ *      id            a random number
+ *      merged        number of the last merged commit; it starts at random, so that two stores' journals differ
+ *      open          1: the journal may have unmerged commits
+ *    states          the rows of all processes:
+ *      capability, module, id, part, name   the key, as in struct store_id and struct store_row
+ *      count, life   the process's version in its state row (part 0, empty name), which always exists; otherwise 0
+ *      value         NULL in a state row without a state
+ *      due, shard    when the row is due, and the shard of its process; 0, 0: never
+ *      sum           checksum of the other columns (states_checksum)
  *
- * bank.db.journal   application_id "MesJ", user_version 2
- *   store           one row: id, the same number
- *   commits         a row for each: n, one more with each; saves, whose bytes are in record.h
+ *  bank.db.journal   application_id "MesJ", user_version 2
+ *    store           one row: id, as above
+ *    commits         n, consecutive commit numbers; saves, encoded as in record.h
  *
- * A store is opened in this order, so that a crash at any step leaves one that opens:
+ * Every page also has a checksum (vfs.h). Format 1 had no due rows, and is upgraded on open. A new format takes the
+ * next number, and must read this one.
  *
- *   1. The journal is locked. If it is new, that writes a page without any table.
- *   2. The table is created, if necessary, in one transaction.
- *   3. The journal gets its tables and the table's id, likewise. From here on it is refused without the table.
- *   4. `open` is set. From here on the table is refused without the journal.
+ * Opening follows this order, so that a crash at any step leaves a store that opens:
  *
- * Each database is synced as soon as it has its tables, also if it had them before. Commits that a killed program did
- * not sync are still read from the page cache. Without the sync, answers and the removal of merged commits from the
- * journal would depend on them.
+ * 1. Lock the journal. For a new one, this writes a page without tables.
+ * 2. Create the table if necessary, in one transaction.
+ * 3. Create the journal's tables with the table's id, likewise. From now on the journal requires the table.
+ * 4. Set `open`. From now on the table requires the journal.
  *
- * Format 1 had no rows that are due, and becomes format 2 when it is opened.
- *
- * Each page of both has a checksum of its own (vfs.h). A newer format gets the next number, and reads this one. */
+ * Each database is synced once it has its tables, even if they already existed. A killed program's unsynced commits are
+ * still readable from the page cache; without the sync, replies and journal trimming would depend on them. */
 #include "store/file.h"
 
 #include <errno.h>
@@ -54,14 +52,14 @@
 #include "store/record.h"
 #include "store/sqlite.h"
 
-/* ---- What is on the disk ---- */
+/* ---- Paths ---- */
 
 enum {
     FILE_LINKS_MAX = 40,
-    FILE_END_BYTES = 16, /* what SQLite and the journal add to a name: ".journal-journal" */
+    FILE_END_BYTES = 16, /* longest suffix added to a name: ".journal-journal" */
 };
 
-/* If name is a link, what it names takes its place. */
+/* If name is a symbolic link, replaces it with the link's target. */
 static bool file_follow_link(char name[PATH_MAX])
 {
     char to[PATH_MAX], whole[2 * PATH_MAX];
@@ -77,7 +75,7 @@ static bool file_follow_link(char name[PATH_MAX])
     return true;
 }
 
-/* The path of a file that is not there yet, in a folder that is; else errno says what is wrong. */
+/* Resolves the path of a missing file in an existing directory. Sets errno on failure. */
 static bool file_resolve_new(const char *name, char path[PATH_MAX])
 {
     const char *slash = strrchr(name, '/'), *last = slash != NULL ? slash + 1 : name;
@@ -89,7 +87,7 @@ static bool file_resolve_new(const char *name, char path[PATH_MAX])
     return snprintf(path, PATH_MAX, "%s/%s", found, last) < PATH_MAX;
 }
 
-/* The path without links, so that one file has one journal; the file itself may not be there yet. */
+/* Resolves symbolic links, so that a file has only one journal name. The file need not exist. */
 static int file_resolve(const char *where, char path[PATH_MAX], mesh_reason *why)
 {
     char name[PATH_MAX];
@@ -139,8 +137,8 @@ static int file_refuse_without_journal(const char *path, const char *missing, me
                          path, missing);
 }
 
-/* Refuses a store that has lost a file, before opening the journal would create an empty one in its place. A journal
- * that is not in WAL mode may be one whose creation was interrupted: file_open_table decides about that. */
+/* Rejects a store that has lost a file, before opening the journal would create an empty replacement. A journal that is
+ * not in WAL mode may be half created, which file_open_table decides. */
 static int file_check_all_there(struct file *f, const char *path, const char *journal, mesh_reason *why)
 {
     char wal[PATH_MAX + 24];
@@ -159,9 +157,9 @@ static int file_check_all_there(struct file *f, const char *path, const char *jo
     return error;
 }
 
-/* ---- What the journal has ---- */
+/* ---- Recovery ---- */
 
-/* A commit that the table lacks. */
+/* Validates an unmerged commit from the journal, and adds it to the in-memory index. */
 static int file_take_commit(void *context, uint64_t number, mesh_bytes commit, mesh_reason *why)
 {
     struct file *f = context;
@@ -182,7 +180,7 @@ static int file_take_commit(void *context, uint64_t number, mesh_bytes commit, m
     return MESH_OK;
 }
 
-/* The journal is open, and belongs to the store with this number, or is new. */
+/* Opens the table and replays the journal, which is open and has the store id `store` (0 if it is new). */
 static int file_open_table(struct file *f, const char *path, uint64_t store, mesh_reason *why)
 {
     if (store != 0 && !file_is_there(path))
@@ -215,10 +213,10 @@ static int file_open_table(struct file *f, const char *path, uint64_t store, mes
     return error;
 }
 
-/* ---- Files that go while they are open ----
+/* ---- Files deleted or moved while open ----
  *
- * The system goes on to write to them, and says nothing; with the program all is gone. So they must still be where the
- * next program looks for them. */
+ * Writes to an unlinked file succeed, but are lost when the program exits. So commits verify that the files are still
+ * where the next open will look for them. */
 
 uint32_t file_look_ms = 100;
 
@@ -253,7 +251,7 @@ int file_check_places(struct file *f, mesh_reason *why)
     return MESH_OK;
 }
 
-/* ---- The engine ---- */
+/* ---- Opening and closing ---- */
 
 static void file_free(struct file *f)
 {
@@ -270,7 +268,7 @@ static void file_free(struct file *f)
 static struct file *file_create(void)
 {
     struct file *f = must_calloc(1, sizeof *f);
-    const struct threads_options two = {.name = "mesh-merge", .max = 2}; /* one may be about to end */
+    const struct threads_options two = {.name = "mesh-merge", .max = 2}; /* one may be exiting */
     threads_init(&f->threads, &two);
     pthread_mutex_init(&f->lock, NULL);
     wait_init_cond(&f->changed);
@@ -313,7 +311,7 @@ static void file_close(void *context)
 {
     struct file *f = context;
     mesh_reason why;
-    /* If that fails the journal has it, and the next one to open it goes on. */
+    /* If the final merge fails, the next open replays the journal. */
     const bool in_order = file_end_merge(f, &why) == MESH_OK && states_mark(&f->states, false, &why) == MESH_OK;
     states_close(&f->states);
     journal_close(&f->journal, in_order);

@@ -1,5 +1,4 @@
-/* A store in a file: what its parts share. file.c says how it works, opens and closes it; file_commit.c has the saves
- * and the merges, file_load.c the loads, file_list.c the lists, file_copy.c copies. */
+/* Internal state of the file store, shared by the file_*.c sources. file.c describes the design and stored format. */
 #ifndef STORE_FILE_H
 #define STORE_FILE_H
 
@@ -16,45 +15,45 @@
 enum { FILE_PLACES = 4 }; /* the table, the journal, and the -wal file of each */
 
 struct file {
-    struct journal journal; /* who commits */
-    uint64_t next;          /* the number of the next commit; likewise */
-    struct latest latest;   /* likewise */
-    uint64_t *hashes;       /* of the saves in a commit; likewise */
+    struct journal journal; /* commit thread only, like the next four fields */
+    uint64_t next;          /* number of the next commit */
+    struct latest latest;
+    uint64_t *hashes; /* process hash of each save in the current commit */
     size_t hash_room;
     struct states states;
-    struct siphash_key key;          /* constant */
-    struct threads threads;          /* has the one that merges */
-    struct stat places[FILE_PLACES]; /* which files are open; constant */
+    struct siphash_key key;          /* immutable */
+    struct threads threads;          /* runs the merges */
+    struct stat places[FILE_PLACES]; /* identity of the open files; immutable */
     bool has_place[FILE_PLACES];
-    uint64_t looked_ns; /* when they were there; who commits */
+    uint64_t looked_ns; /* time of the last file_verify_paths; commit thread only */
 
-    pthread_mutex_t lock;   /* everything below; a leaf */
-    pthread_cond_t changed; /* a merge has ended, or `closing` is set */
-    struct recent *now;     /* what is committed goes there */
-    struct recent *merging; /* what is being brought into the table; NULL: nothing */
-    uint64_t merged;        /* the last commit that is there */
-    bool busy;              /* a thread merges, or is about to */
+    pthread_mutex_t lock;   /* guards the fields below; a leaf lock */
+    pthread_cond_t changed; /* signaled when a merge ends or `closing` is set */
+    struct recent *now;     /* receives new commits */
+    struct recent *merging; /* the older commits that are being merged, or NULL */
+    uint64_t merged;        /* number of the last merged commit */
+    bool busy;              /* the merge thread is running or starting */
     bool closing;
-    mesh_reason why; /* a merge has failed; "" if the last one has not */
+    mesh_reason why; /* error of the last merge, or "" */
 };
 
-/* What the table lacked at a moment: the newer part first. It stays until file_release. */
+/* References to the unmerged changes at one moment, from file_pin until file_unpin. */
 struct file_held {
-    struct recent *of[2]; /* NULL: there is none */
+    struct recent *of[2]; /* newest first; the second may be NULL */
     struct recent_lists lists[2];
 };
 
 void file_hold(struct file *f, struct file_held *held);
 void file_release(struct file *f, struct file_held *held);
 
-/* What the held parts know of a row: the newest one, which may say that it goes, or, if the process has begun anew
- * since, one without anything. NULL: nothing. The lock is held. */
+/* Returns the newest unmerged version of a row, or NULL if the table has the current one. A deleted row, or a row of a
+ * deleted process, has no value. file->lock must be held. */
 const struct store_row *file_find_held(const struct file_held *held, const struct store_id *of, uint8_t part,
                                        mesh_bytes name);
 
 extern size_t file_merge_bytes;
 
-/* What the engine does: engine.h. */
+/* Operations of struct store_engine. */
 int file_commit(void *context, struct store_save *batch, bool again, mesh_reason *why);
 int file_load(void *context, const struct store_id *of, struct store_version *version, store_row_fn row,
               void *row_context, mesh_reason *why);
@@ -68,22 +67,20 @@ int file_list_ids(void *context, const struct store_ids_query *query, store_id_f
                   mesh_reason *why);
 int file_copy(void *context, const char *to, mesh_reason *why);
 
-/* Whether all files of the store are still where they were when it was opened: MESH_ESYSTEM. It is looked at once in so
- * many ms, by whoever commits: a file that was moved still gets what is written to it. Tests look each time. */
+/* Returns MESH_ESYSTEM if a file of the store was deleted or replaced. The commit thread checks at most once per
+ * file_verify_ms (0 in tests), which is safe for a moved file because it still receives the writes. */
 extern uint32_t file_look_ms;
 int file_check_places(struct file *f, mesh_reason *why);
 
-/* One that is empty, with one share. */
+/* Returns an empty set of changes with one reference. */
 struct recent *file_new_recent(const struct file *f);
 
-/* Gives a share up. The lock is held, and whoever has it gives the result to recent_free without it: NULL while there
- * are others. r may be NULL. */
 struct recent *file_let_go(struct recent *r);
 
-/* Has a thread merge if it is time. */
+/* Starts the merge thread if enough commits have accumulated. */
 void file_begin_merge(struct file *f);
 
-/* Ends that thread, and merges all that is left: MESH_ESYSTEM if that cannot be. Nobody commits any more. */
+/* After the last commit: stops the merge thread and merges the rest. May return MESH_ESYSTEM. */
 int file_end_merge(struct file *f, mesh_reason *why);
 
 #endif

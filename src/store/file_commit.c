@@ -1,4 +1,5 @@
-/* Saves to a store in a file, and the merges into its table: see file.c. */
+/* Write path of the file store. The store thread checks the versions of a batch, appends it to the journal and indexes
+ * it in memory. The merge thread moves accumulated commits into the table. */
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -9,16 +10,16 @@
 #include "store/file.h"
 #include "store/record.h"
 
-/* So many bytes of commits are merged at once, if the table can follow. Tests of merges have less. */
+/* Bytes of commits that trigger a merge. Tests lower it. */
 size_t file_merge_bytes = 64 << 20;
 
 enum {
-    FILE_FULL_BYTES = 256 << 20, /* beyond that commits wait for the table, */
-    FILE_WAIT_MS = 1000,         /* … which is a failure after so long */
-    FILE_AGAIN_MS = 1000,        /* a merge that has failed is tried again */
+    FILE_FULL_BYTES = 256 << 20, /* commits wait while this much is unmerged */
+    FILE_WAIT_MS = 1000,         /* a commit fails after waiting this long */
+    FILE_AGAIN_MS = 1000,        /* delay before a failed merge is retried */
 };
 
-/* ---- What is not in the table yet ---- */
+/* ---- Unmerged changes ---- */
 
 struct recent *file_new_recent(const struct file *f)
 {
@@ -70,7 +71,7 @@ const struct store_row *file_find_held(const struct file_held *held, const struc
     return NULL;
 }
 
-/* Merges what has collected, again and again while that is enough to be worth it. */
+/* The merge thread. It merges until less than file_merge_bytes remain, and retries after failures. */
 static void file_merge(void *arg)
 {
     struct file *f = arg;
@@ -114,7 +115,7 @@ void file_begin_merge(struct file *f)
     pthread_mutex_unlock(&f->lock);
     if (!begin || threads_run(&f->threads, file_merge, f) == MESH_OK)
         return;
-    pthread_mutex_lock(&f->lock); /* there is no thread at the moment: the next commit tries again */
+    pthread_mutex_lock(&f->lock); /* no thread is available: the next commit retries */
     f->busy = false;
     pthread_mutex_unlock(&f->lock);
 }
@@ -137,7 +138,7 @@ int file_end_merge(struct file *f, mesh_reason *why)
 
 /* ---- Commits ---- */
 
-/* Waits while there is too much that the table lacks. */
+/* Back-pressure: waits while too much is unmerged. */
 static int file_wait_for_room(struct file *f, mesh_reason *why)
 {
     const uint64_t until = clock_now_ns() + (uint64_t)FILE_WAIT_MS * 1000000;
@@ -153,7 +154,7 @@ static int file_wait_for_room(struct file *f, mesh_reason *why)
     return full ? MESH_ESYSTEM : MESH_OK;
 }
 
-/* The version that the store has of a process. */
+/* Looks up the stored version of a process, in the unmerged changes and then in the table. */
 static int file_find_version(struct file *f, const struct store_id *of, struct store_version *version, mesh_reason *why)
 {
     pthread_mutex_lock(&f->lock);
@@ -166,7 +167,7 @@ static int file_find_version(struct file *f, const struct store_id *of, struct s
     return p != NULL ? MESH_OK : states_version(&f->states, of, version, why);
 }
 
-/* Says of each save whether it follows what the store has. */
+/* Sets the outcome of each save by comparing its expected version with the stored one, and fills f->hashes. */
 static int file_judge(struct file *f, struct store_save *batch, mesh_reason *why)
 {
     size_t n = 0;
@@ -195,13 +196,13 @@ static int file_judge(struct file *f, struct store_save *batch, mesh_reason *why
     return MESH_OK;
 }
 
-/* Whether a save is in the commit: not if it only asks. */
+/* Whether a save goes into the journal: it was accepted, and is more than a version check. */
 static bool file_takes(const struct store_save *save)
 {
     return save->outcome == MESH_OK && (save->row_count > 0 || !store_version_same(save->version, save->follows));
 }
 
-/* The saves that are taken, as bytes from malloc, and their hashes. *len 0: there are none. */
+/* Encodes the accepted saves into a malloc'ed commit, and compacts f->hashes to match. *len is 0 if there are none. */
 static int file_write(struct file *f, const struct store_save *batch, uint8_t **commit, size_t *len, mesh_reason *why)
 {
     size_t size = RECORD_HEAD_BYTES;
@@ -227,7 +228,7 @@ static int file_write(struct file *f, const struct store_save *batch, uint8_t **
 
 int file_commit(void *context, struct store_save *batch, bool again, mesh_reason *why)
 {
-    (void)again; /* a commit that has failed is not there, and this takes its place */
+    (void)again; /* a retry reuses the commit number, and so replaces the failed attempt */
     struct file *f = context;
     uint8_t *commit = NULL;
     size_t len = 0;

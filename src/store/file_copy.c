@@ -1,7 +1,5 @@
-/* Copies of a store in a file that is in use.
- *
- * First what the journal has and the table lacks is held, and then the table is copied. By then the table may have some
- * of that, or all of it and more, but nothing in between is missing; the rest is merged into the copy. So it needs no
+/* Online backup of a file store. The unmerged commits are pinned first, then the table is copied. Merges may advance
+ * the table meanwhile, but never leave a gap. The pinned commits that the copy lacks are merged into it, so it needs no
  * journal. */
 #include <limits.h>
 #include <stdio.h>
@@ -13,7 +11,7 @@
 #include "store/engine.h"
 #include "store/file.h"
 
-/* Adds the commits after a number to r, the oldest first; the list begins with the newest. */
+/* Copies the commits numbered above `after` from a newest-first list into r, oldest first. */
 static bool file_add_after(struct recent *r, const struct recent_commit *newest, uint64_t after)
 {
     size_t count = 0;
@@ -34,7 +32,7 @@ static bool file_add_after(struct recent *r, const struct recent_commit *newest,
     return ok;
 }
 
-/* Brings into the copy what it lacks. */
+/* Merges the pinned commits into the copied table, and marks it as cleanly closed. */
 static int file_complete(const struct file *f, const struct file_held *h, const char *path, mesh_reason *why)
 {
     struct states copy;
@@ -64,7 +62,7 @@ int file_copy(void *context, const char *to, mesh_reason *why)
         store_explain(why, "%s is there already, or its name is too long: name a new file", to);
         return MESH_EINVAL;
     }
-    directory_remove_database(part); /* of a copy that was cut short */
+    directory_remove_database(part); /* left by an interrupted backup */
     struct file_held held;
     file_hold(f, &held);
     int error = states_copy(&f->states, part, why);

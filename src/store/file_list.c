@@ -1,7 +1,7 @@
-/* Lists of a store in a file: which processes have something that is due, and which ids there are.
+/* Listing queries of the file store: processes with due work, and process ids.
  *
- * What the table lacks is looked through first, and then the table in the order of the list, where a row does not count
- * if there is a newer one. The lock is held for one row at a time, so that no commit waits for a list. */
+ * The unmerged changes are scanned first, then the table in result order, skipping rows that have a newer unmerged
+ * version. The lock is held for one row at a time, so that a listing never stalls commits. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -13,8 +13,8 @@ struct file_list {
     struct file *file;
     struct file_held held;
     struct picks picks;
-    const struct store_due_query *due; /* what is looked for: this */
-    const struct store_id *like;       /* … or this */
+    const struct store_due_query *due; /* the query: either this */
+    const struct store_id *like;       /* or this */
 };
 
 static void file_list_begin(struct file_list *list, size_t most, const struct store_due *after)
@@ -23,7 +23,7 @@ static void file_list_begin(struct file_list *list, size_t most, const struct st
     picks_init(&list->picks, most, after);
 }
 
-/* error: what has become of it so far. Then picks has the list, until file_list_end. */
+/* Sorts the results. Returns `error`, the status so far, or MESH_ESYSTEM if an allocation failed. */
 static int file_list_order(struct file_list *list, int error, mesh_reason *why)
 {
     picks_end(&list->picks);
@@ -38,7 +38,7 @@ static void file_list_end(struct file_list *list)
     file_release(list->file, &list->held);
 }
 
-/* ---- What is due ---- */
+/* ---- Due work ---- */
 
 static bool file_is_due(const struct file_list *list, const struct recent_due *due)
 {
@@ -96,7 +96,7 @@ static bool file_is_like(mesh_bytes id, mesh_bytes begin)
     return id.len >= begin.len && store_compare((mesh_bytes){id.data, begin.len}, begin) == 0;
 }
 
-/* Whether the parts that are held have a state of a process; *known: or know that there is none. */
+/* Whether the unmerged changes have a state for the process. Sets *known if they override the table. */
 static bool file_has_state(const struct file_list *list, const struct store_id *of, bool *known)
 {
     pthread_mutex_lock(&list->file->lock);
@@ -119,7 +119,7 @@ static bool file_take_id(void *context, const struct store_id *of)
     return true;
 }
 
-/* Goes through the modules of the table. */
+/* Scans the table, one module at a time. */
 static int file_list_table(struct file_list *list, const struct store_id *after, mesh_reason *why)
 {
     const struct store_id *like = list->like;

@@ -1,4 +1,4 @@
-/* Loads from a store in a file: what the table has of a process, and before that what it has not yet. */
+/* Read path of the file store: loads a process's rows from the table, overlaid with its unmerged changes. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -6,14 +6,14 @@
 #include "store/engine.h"
 #include "store/file.h"
 
-/* What is not in the table of one process. */
+/* The unmerged rows of one process. */
 struct file_view {
-    struct file_held held; /* what the rows point to */
+    struct file_held held; /* keeps the rows' memory alive */
     bool found;
     struct store_version version;
-    struct store_row *rows; /* in order */
+    struct store_row *rows; /* sorted */
     size_t row_count, room;
-    bool whole; /* the table has no more */
+    bool whole; /* the process was deleted since the last merge: ignore the table */
     store_row_fn give;
     void *context;
 };
@@ -23,7 +23,7 @@ static int file_compare_rows(const void *a, const void *b)
     return recent_compare_rows(a, b);
 }
 
-/* Adds the rows of a process, but for those that the newer part has. With the lock. False: there is no memory. */
+/* Adds the rows of p that newer_p does not override. file->lock must be held. Returns false if out of memory. */
 static bool file_view_add(struct file_view *view, const struct recent_process *p, const struct recent *newer,
                           const struct recent_process *newer_p)
 {
@@ -63,7 +63,7 @@ static bool file_view_begin(struct file *f, const struct store_id *of, struct fi
     return ok;
 }
 
-/* A row of the table, which a newer one may stand before. */
+/* Delivers a row of the table, unless an unmerged row overrides it. */
 static void file_give(void *context, const struct store_row *row)
 {
     const struct file_view *view = context;

@@ -1,4 +1,4 @@
-/* See journal.h; file.c has the form. */
+/* The file store's journal: appending, trimming and replaying commits. file.c describes the stored format. */
 #include "store/journal.h"
 
 #include <stdio.h>
@@ -11,15 +11,13 @@
 enum {
     JOURNAL_APPLICATION = 0x4d65734a, /* "MesJ" */
     JOURNAL_FORMAT = 2,
-    JOURNAL_DROPS =
-        4, /* rows that go with each new one, at most: so it becomes no longer, and no commit waits for long */
+    JOURNAL_DROPS = 4, /* maximum rows trimmed per commit: the journal shrinks, and no commit is slow */
 };
 
-/* As Debian builds it, SQLite would write zeros over each commit that is dropped, just before the next ones go there.
- */
+/* Debian's SQLite defaults to secure_delete, which would zero each trimmed commit just before its space is reused. */
 #define JOURNAL_SETTINGS "PRAGMA locking_mode=EXCLUSIVE; PRAGMA synchronous=FULL; PRAGMA secure_delete=FAST;"
 
-/* Says what is wrong, and closes. */
+/* Fills why from SQLite's last error, and closes the journal. */
 static int journal_refuse(struct journal *j, mesh_reason *why)
 {
     const int code = sql.extended_errcode(j->db) & 0xff;
@@ -32,7 +30,7 @@ static int journal_refuse(struct journal *j, mesh_reason *why)
     return MESH_ESYSTEM;
 }
 
-/* The first number that a query gives; 0 if there is none. */
+/* Reads the first integer of a query's result, or 0 if it has no rows. */
 static int journal_ask(struct journal *j, const char *query, uint64_t *number)
 {
     sqlite3_stmt *statement = NULL;
@@ -44,11 +42,11 @@ static int journal_ask(struct journal *j, const char *query, uint64_t *number)
     return rc == SQLITE_ROW || rc == SQLITE_DONE ? SQLITE_OK : rc;
 }
 
-/* As much as SQLite writes before it begins at the front again: 1,000 pages with their heads. */
+/* SQLite's checkpoint threshold, after which it reuses the file: 1,000 pages with their headers. */
 size_t journal_ahead_bytes = 32 + 1000 * (24 + VFS_PAGE_BYTES);
 
-/* Extends the -wal file to that length with zeros, which SQLite ignores. Without room on the disk it stays as it was.
- * A truncation is synced first: if a power cut undid it, the zeros would land in the middle of old commits. */
+/* Preallocates the -wal file with zeros, which SQLite ignores. On a full disk the file keeps its size. An earlier
+ * truncation is synced first: if a power cut undid it, the zeros would land in the middle of old commits. */
 static void journal_reserve(const struct journal *j)
 {
     static const char zeros[65536];
@@ -65,14 +63,14 @@ static void journal_reserve(const struct journal *j)
         wal->pMethods->xTruncate(wal, size);
 }
 
-/* The remains of an interrupted commit must go: behind those of a second one, they would look like damage (wal.h). */
+/* Discards the frames of an interrupted commit. After those of a second one, they would look like damage (wal.h). */
 void journal_reset_wal(struct journal *j)
 {
     sqlite_empty_wal(j->db);
     journal_reserve(j);
 }
 
-/* The journal has its tables. format: that of its file. */
+/* Syncs a journal whose tables exist, upgrades it from `format`, and prepares the statements. */
 static int journal_prepare(struct journal *j, uint32_t format, mesh_reason *why)
 {
     if (sqlite_make_durable(j->db, j->path, why) != MESH_OK) {
@@ -97,7 +95,7 @@ int journal_open(struct journal *j, const char *path, uint64_t *store, mesh_reas
     uint32_t format = JOURNAL_FORMAT;
     error = sqlite_identify(j->db, j->path, JOURNAL_APPLICATION, &format, why);
     uint64_t tables = 0;
-    /* The lock stays from the first transaction on. What is in the -wal file stays there, too, until journal_close. */
+    /* The first transaction takes the lock for good. Only journal_close decides whether the -wal file is removed. */
     if (error == MESH_OK && (sql.db_config(j->db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL) != SQLITE_OK ||
                              sqlite_run(j->db, JOURNAL_SETTINGS "BEGIN EXCLUSIVE; COMMIT") != SQLITE_OK ||
                              journal_ask(j, "SELECT count(*) FROM sqlite_schema", &tables) != SQLITE_OK))
@@ -160,8 +158,8 @@ int journal_read(struct journal *j, uint64_t after, journal_commit_fn commit, vo
     return error;
 }
 
-/* After a failure nobody knows what the disk has of the -wal file: when a sync fails, Linux takes the pages for
- * written. So all that is in there is brought into the database, and the file begins anew. The result is SQLite's. */
+/* After a failed commit the -wal file's content on disk is unknown, because Linux marks pages clean when a sync fails.
+ * So it is checkpointed and truncated before the next commit. Returns an SQLite code. */
 static int journal_begin_anew(struct journal *j)
 {
     const int rc = j->failed ? sqlite_empty_wal(j->db) : SQLITE_OK;
@@ -169,7 +167,7 @@ static int journal_begin_anew(struct journal *j)
     return rc;
 }
 
-/* The transaction; the result is SQLite's. */
+/* Appends a commit and trims old ones in one transaction. Returns an SQLite code. */
 static int journal_write(struct journal *j, uint64_t number, mesh_bytes commit, uint64_t drop_below)
 {
     int rc = drop_below > j->first ? sqlite_run(j->db, "BEGIN") : SQLITE_OK;
@@ -194,7 +192,7 @@ int journal_put(struct journal *j, uint64_t number, mesh_bytes commit, uint64_t 
     if (journal_begin_anew(j) != SQLITE_OK || journal_write(j, number, commit, drop_below) != SQLITE_OK) {
         j->failed = true;
         sqlite_explain(j->db, j->path, why);
-        sqlite_run(j->db, "ROLLBACK"); /* an error if SQLite has done so already */
+        sqlite_run(j->db, "ROLLBACK"); /* fails harmlessly if SQLite has rolled back */
         return MESH_ESYSTEM;
     }
     if (j->first == 0)

@@ -1,4 +1,4 @@
-/* See latest.h. The newest of a set stands first, and the oldest leaves. */
+/* Set-associative cache of stored process versions. Each set is ordered by last write, and evicts its oldest entry. */
 #include "store/latest.h"
 
 #include <stdlib.h>
@@ -10,7 +10,7 @@
 enum { LATEST_SETS = 65536, LATEST_WAYS = 4 };
 
 struct latest_version {
-    uint64_t hash; /* 0: none */
+    uint64_t hash; /* 0: unused */
     struct store_version version;
 };
 
@@ -20,7 +20,7 @@ struct latest_set {
 
 void latest_init(struct latest *k)
 {
-    k->sets = must_calloc(LATEST_SETS, sizeof *k->sets); /* the system gives the pages when they are used */
+    k->sets = must_calloc(LATEST_SETS, sizeof *k->sets); /* pages are faulted in on first use */
 }
 
 void latest_fini(struct latest *k)

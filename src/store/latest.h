@@ -1,5 +1,5 @@
-/* Which version processes have in a store, for those that were saved lately: most saves can so be judged without a look
- * at the table. It has a fixed size, and forgets who was not saved for long. One thread at a time. */
+/* Fixed-size cache of the stored versions of recently saved processes, so that the file store can check most saves
+ * without reading its table. Not thread-safe. */
 #ifndef STORE_LATEST_H
 #define STORE_LATEST_H
 
@@ -17,10 +17,9 @@ struct latest {
 void latest_init(struct latest *k);
 void latest_fini(struct latest *k);
 
-/* Asks for the memory that the next two will need for a hash. */
 void latest_fetch(const struct latest *k, uint64_t hash);
 
-/* hash: a keyed one of the names of the process, in which two never meet. False: it is not known. */
+/* hash is a keyed hash of the process's names, and assumed to be collision-free. Returns false on a miss. */
 bool latest_find(const struct latest *k, uint64_t hash, struct store_version *version);
 
 void latest_put(struct latest *k, uint64_t hash, struct store_version version);

@@ -1,6 +1,5 @@
-/* See params.h. An array is its dimensions (1), whether it has nulls, the type of its elements, their count, the number
- * of the first (1), and the elements, each after its length, which is -1 for null; numbers have the highest byte first.
- */
+/* Encoder of PostgreSQL's binary parameter format. All numbers are big-endian. An array is: dimensions (1), has-nulls
+ * flag, element type, element count, lower bound (1), then each element's length (-1 for NULL) and bytes. */
 #include "store/params.h"
 
 #include <limits.h>
@@ -46,7 +45,7 @@ void params_fini(struct params *p)
         free(p->bytes[i]);
 }
 
-/* So many more bytes of the last parameter, or NULL. */
+/* Extends the last parameter by len bytes and returns them, or NULL on failure. */
 static char *params_get(struct params *p, size_t len)
 {
     const int i = p->count - 1;
@@ -107,7 +106,7 @@ void params_array(struct params *p, enum params_type type)
         params_write_be32(to + 4 * i, head[i]);
 }
 
-/* The place of an element, behind its length. */
+/* Appends an element's length field, and returns the space for its len bytes. */
 static char *params_add(struct params *p, size_t len, uint32_t length)
 {
     char *to = params_get(p, 4 + len);

@@ -1,7 +1,5 @@
-/* The parameters of a statement for PostgreSQL, in its binary form: so any bytes are data, and never part of the
- * statement.
- *
- * Each parameter is an array with one element a save or row; a single number is one, too. */
+/* Builder of PostgreSQL statement parameters in binary format, so that data is never interpreted as SQL. A parameter is
+ * a single number, or an array with one element per save or row. */
 #ifndef STORE_PARAMS_H
 #define STORE_PARAMS_H
 
@@ -11,7 +9,7 @@
 
 #include <mesh/bytes.h>
 
-enum params_type { PARAMS_BYTES = 17, PARAMS_INT8 = 20 }; /* as PostgreSQL numbers them */
+enum params_type { PARAMS_BYTES = 17, PARAMS_INT8 = 20 }; /* PostgreSQL's type OIDs */
 
 enum { PARAMS_MAX = 23 };
 
@@ -20,25 +18,24 @@ struct params {
     unsigned types[PARAMS_MAX];
     const char *values[PARAMS_MAX];
     int lengths[PARAMS_MAX], formats[PARAMS_MAX];
-    char *bytes[PARAMS_MAX]; /* to be freed */
-    size_t used, room;       /* of the last one */
-    uint32_t elements;       /* of the last array */
-    bool failed;             /* there was no memory, or an array is too long for PostgreSQL */
+    char *bytes[PARAMS_MAX]; /* owned buffers */
+    size_t used, room;       /* of the last parameter */
+    uint32_t elements;       /* in the last array */
+    bool failed;             /* out of memory, or an array is too large for PostgreSQL */
 };
 
 void params_init(struct params *p);
 void params_fini(struct params *p);
 
-/* Adds a number, or begins an array; its elements come next. */
+/* Add a number parameter, or begin an array parameter to which the params_add functions append. */
 void params_number(struct params *p, uint64_t number);
 void params_array(struct params *p, enum params_type type);
 void params_add_number(struct params *p, uint64_t number);
-void params_add_bytes(struct params *p, mesh_bytes bytes); /* data NULL: null */
+void params_add_bytes(struct params *p, mesh_bytes bytes); /* data NULL: SQL NULL */
 
-/* Ends the last array, before the statement is run. */
+/* Completes the last parameter. Required before the statement is sent. */
 void params_end(struct params *p);
 
-/* A number in a result. */
 uint64_t params_read_number(const char *value);
 
 #endif

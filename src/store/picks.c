@@ -1,4 +1,3 @@
-/* See picks.h. */
 #include "store/picks.h"
 
 #include <stdlib.h>
@@ -28,7 +27,7 @@ void picks_init(struct picks *p, size_t most, const struct store_due *after)
         p->after = *after;
 }
 
-/* A copy whose names are one piece of memory; data NULL: there is none. */
+/* Copies an entry's names into one allocation. capability.data is NULL if out of memory. */
 static struct store_due picks_keep(const struct store_due *due)
 {
     const mesh_bytes names[] = {due->of.capability, due->of.module, due->of.id};

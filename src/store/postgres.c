@@ -1,8 +1,8 @@
-/* A store in PostgreSQL, which the nodes of a cluster share.
+/* The PostgreSQL store, which the nodes of a cluster share: connections, statements, keys, opening and closing.
  *
- * A commit is one statement, and so one way there and back (postgres_commit.c). Nothing is kept in a connection between
- * two of them, so that pools like pgbouncer may stand in between. Loads have connections of their own
- * (postgres_load.c). What the database has of it is in postgres_schema.c. */
+ * A commit is one statement and one round trip (postgres_commit.c). Connections carry no state between statements, so a
+ * pooler such as pgbouncer can be used. Loads use separate connections (postgres_load.c). postgres_schema.c has the
+ * stored format. */
 #include "store/postgres.h"
 
 #include <openssl/evp.h>
@@ -18,7 +18,7 @@
 
 /* ---- Connections ---- */
 
-/* Notices of the server, which libpq would write to stderr. */
+/* Discards server notices, which libpq would print to stderr. */
 static void postgres_ignore(void *arg, const char *text)
 {
     (void)arg;
@@ -27,9 +27,8 @@ static void postgres_ignore(void *arg, const char *text)
 
 int postgres_connect(const struct postgres *p, PGconn **conn, mesh_reason *why)
 {
-    /* What the address says itself counts more. A server that says nothing is given up after some ten seconds. Of
-     * several servers in an address the one counts that takes saves, and so, after a failure, the one that has taken
-     * over. */
+    /* Defaults, which the URL overrides. A silent server times out after about ten seconds. Among several hosts the
+     * writable one is chosen, which after a failover is the new primary. */
     static const char *const keys[] = {"application_name",     "connect_timeout",  "keepalives_idle",
                                        "keepalives_interval",  "keepalives_count", "tcp_user_timeout",
                                        "target_session_attrs", "dbname",           NULL};
@@ -60,7 +59,7 @@ int postgres_begin_run(const struct postgres *p, PGconn *conn, const char *state
     return error;
 }
 
-/* Whether the connection is gone, and another one may do. Not so if a pool had none to give for a long time. */
+/* Whether the connection is lost and a new one may succeed. A pooler's queue timeout does not count. */
 static bool postgres_is_gone(PGconn *conn, const PGresult *result)
 {
     return pq.status(conn) != PQ_CONNECTION_OK &&
@@ -73,8 +72,8 @@ static bool postgres_is_success(const PGresult *result)
     return status == PQ_TUPLES_OK || status == PQ_COMMAND_OK;
 }
 
-/* The server sends the rows of a statement before it commits, and then may fail or end. So the first error counts,
- * also behind rows; what follows it only says that the server went. */
+/* Returns the first error among a statement's results, or else its first result. The server sends rows before it
+ * commits, so an error can follow them; later errors only report the disconnect. */
 static PGresult *postgres_last_word(PGconn *conn)
 {
     PGresult *result = pq.getResult(conn), *next;
@@ -123,7 +122,7 @@ void postgres_key(const struct store_id *of, uint8_t key[POSTGRES_KEY_BYTES])
         ok = EVP_DigestUpdate(hash, len, sizeof len) == 1 && EVP_DigestUpdate(hash, names[i].data, names[i].len) == 1;
     }
     if (!ok || EVP_DigestFinal_ex(hash, key, NULL) != 1)
-        abort(); /* SHA-256 of libcrypto fails for want of memory alone */
+        abort(); /* libcrypto's SHA-256 fails only if out of memory */
     EVP_MD_CTX_free(hash);
 }
 
@@ -140,10 +139,10 @@ uint64_t postgres_home(mesh_bytes capability)
     return siphash24(key, capability.data, capability.len) & INT64_MAX;
 }
 
-/* ---- Beginning and end ---- */
+/* ---- Opening and closing ---- */
 
-/* Notes why the server may lose what it has confirmed. Each save is committed with synchronous_commit on, whatever the
- * server is set to; what else matters is fsync, and whether standbys, which may take over, are waited for. */
+/* Records server settings that can lose acknowledged saves: fsync off, or asynchronous standbys that may be promoted.
+ * synchronous_commit does not matter, because every commit turns it on. */
 static int postgres_find_risk(struct postgres *p, mesh_reason *why)
 {
     struct params none;
@@ -178,7 +177,7 @@ static const char *postgres_warning(const void *context)
     return ((const struct postgres *)context)->risk.text;
 }
 
-/* Ends the connection of a writer, and what the database knows of it. */
+/* Deletes a writer's session from the database, and disconnects. */
 static void postgres_end_writer(struct postgres *p, struct postgres_writer *w)
 {
     struct params params;

@@ -1,5 +1,4 @@
-/* A store in PostgreSQL: what its parts share. postgres.c says how it works, and connects; postgres_commit.c has the
- * saves, postgres_load.c the loads and lists. */
+/* Internal state of the PostgreSQL store, shared by the postgres_*.c sources. postgres.c describes the design. */
 #ifndef STORE_POSTGRES_H
 #define STORE_POSTGRES_H
 
@@ -14,69 +13,69 @@
 
 enum { POSTGRES_KEY_BYTES = 32, POSTGRES_WRITERS = 2, POSTGRES_READERS = 8 };
 
-/* A connection that commits, and what is known of it there: postgres_commit.c. */
+/* A connection that commits, and its fencing state (see postgres_commit.c). Used by the store thread only. */
 struct postgres_writer {
-    PGconn *conn;     /* NULL: there is none */
-    uint64_t number;  /* a random one */
-    uint64_t session; /* 0: there is none */
-    uint64_t batch;   /* the last one that is known to be there */
-    bool unsure;      /* the one after it was sent, and maybe committed */
-    bool done;        /* its share of the list that is being committed has its outcomes */
+    PGconn *conn;     /* NULL if disconnected */
+    uint64_t number;  /* random; its key in mesh_writers */
+    uint64_t session; /* 0 if none is open */
+    uint64_t batch;   /* number of the last batch known to be committed */
+    bool unsure;      /* batch + 1 was sent, and may have been committed */
+    bool done;        /* its part of the current commit has its outcomes */
 };
 
 struct postgres {
     char *where;
-    char name[200];   /* of the server and its database, for people */
-    uint64_t id;      /* a random number of that database */
-    mesh_reason risk; /* why confirmed saves may get lost; "": they may not */
+    char name[200];   /* server and database, for messages */
+    uint64_t id;      /* random number that identifies the database */
+    mesh_reason risk; /* why acknowledged saves can be lost, or "" */
 
     struct postgres_writer writers[POSTGRES_WRITERS]; /* the first connects when the store is opened */
 
-    pthread_mutex_t lock; /* everything below; a leaf */
+    pthread_mutex_t lock; /* guards the fields below; a leaf lock */
     pthread_cond_t freed;
-    PGconn *readers[POSTGRES_READERS]; /* those that nobody uses, first */
+    PGconn *readers[POSTGRES_READERS]; /* the first free_count are idle connections */
     unsigned free_count, used_count;
-    struct postgres_wish *wishes, **last_wish; /* loads that nobody has asked the server for yet */
-    unsigned asking;                           /* threads that do */
+    struct postgres_wish *wishes, **last_wish; /* queue of loads not yet sent */
+    unsigned asking;                           /* load queries in flight */
     pthread_cond_t answered;
 };
 
-/* Looks at the address, and names the server by it, without a password. MESH_EINVAL. */
+/* Validates the URL, and sets p->name without the password. May return MESH_EINVAL. */
 int postgres_read_address(struct postgres *p, mesh_reason *why);
 
-/* Writes what the server or libpq says on one line, with the way out if there is one. state: the code of the error, or
- * "". says "": the connection broke. Returns MESH_ESYSTEM. */
+/* Formats a server or libpq message on one line, with a remedy if one is known. state is the SQLSTATE or "". An empty
+ * message means that the connection broke. Returns MESH_ESYSTEM. */
 int postgres_explain(const struct postgres *p, const char *state, const char *says, mesh_reason *why);
 
-/* Connects. MESH_ESYSTEM, and *conn is NULL. */
+/* On MESH_ESYSTEM, *conn is NULL. */
 int postgres_connect(const struct postgres *p, PGconn **conn, mesh_reason *why);
 
-/* Runs a statement with parameters, which are freed. The result is binary, and the caller's; NULL: it has failed.
- * state: gets the five characters of the error, "" if the connection is gone; may be NULL. */
+/* Runs a statement, and frees params. Returns a binary result that the caller owns, or NULL on failure. state (may be
+ * NULL) receives the SQLSTATE, or "" if the connection is lost. */
 PGresult *postgres_run(const struct postgres *p, PGconn *conn, const char *statement, struct params *params,
                        char state[6], mesh_reason *why);
 
-/* The two halves of that: the second waits for the answer. MESH_ESYSTEM: there will be none. */
+/* The two halves of postgres_run: send, and wait for the result. After MESH_ESYSTEM, skip the second. */
 int postgres_begin_run(const struct postgres *p, PGconn *conn, const char *statement, struct params *params,
                        mesh_reason *why);
 PGresult *postgres_end_run(const struct postgres *p, PGconn *conn, char state[6], mesh_reason *why);
 
-/* Finds the tables, or makes them, or brings those of an older version to today's: postgres_schema.c. */
+/* Creates or upgrades the schema if necessary. */
 int postgres_prepare_tables(struct postgres *p, mesh_reason *why);
 
-/* What a process, or a row of it, is found by: its names may be too long for an index. */
+/* SHA-256 keys of a process and of a row. The names themselves may be too long for an index. */
 void postgres_key(const struct store_id *of, uint8_t key[POSTGRES_KEY_BYTES]);
 void postgres_row_key(const uint8_t process[POSTGRES_KEY_BYTES], const struct store_row *row,
                       uint8_t key[POSTGRES_KEY_BYTES]);
 
-/* A number of a capability, below 2^63, which others hardly have. */
+/* Returns a 63-bit hash of a capability, for the column `home`. */
 uint64_t postgres_home(mesh_bytes capability);
 
-/* What an index has of an id, which may be too long for one: the expression of mesh_states_names. */
+/* The prefix of an id that the index mesh_states_names contains. */
 #define POSTGRES_ID_BEGIN "substr(id, 1, 1000)"
 enum { POSTGRES_ID_BEGIN_BYTES = 1000 };
 
-/* What the engine does: engine.h. */
+/* Operations of struct store_engine. */
 int postgres_commit(void *context, struct store_save *batch, bool again, mesh_reason *why);
 int postgres_load(void *context, const struct store_id *of, struct store_version *version, store_row_fn row,
                   void *row_context, mesh_reason *why);

@@ -1,12 +1,12 @@
-/* Saves to a store in PostgreSQL: see postgres.c for the tables.
+/* Write path of the PostgreSQL store, run by the store thread.
  *
- * Asking again must be harmless, and by itself it is not: a commit can land while its answer is lost, and an old
- * attempt can land late. So each opened store has a session, and each batch carries it and its own number, which is
- * committed with it. After a lost connection a new session is opened: no older batch can land any more, and the server
- * says which was the last one, and which of its saves were not taken.
+ * Retries must be idempotent, although a commit can succeed while its response is lost, and an old attempt can arrive
+ * late. So each writer has a session, and each batch carries the session and a sequence number that is committed with
+ * it. After a lost connection the writer opens a new session. That fences off all older batches, and the server reports
+ * the last committed batch and which of its saves were rejected.
  *
- * The work of the server is what a batch costs, and one connection has one processor there. So a large batch is shared
- * out over several, each with a session of its own: each save is taken or refused by itself. */
+ * A batch is limited by server CPU, and a connection uses one core there. So a large commit is split over several
+ * writers, which is safe because each save is accepted or rejected on its own. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -16,7 +16,7 @@
 static const char postgres_take_batch[] =
     "SELECT * FROM mesh_commit($1,$2,$3,$4,$5,$6,$7,$8,$9,$10,$11,$12,$13,$14,$15,$16,$17,$18,$19,$20,$21,$22,$23)";
 
-/* What one connection commits, and the keys of its processes. */
+/* The saves that one writer commits, and the keys of their processes. */
 struct postgres_batch {
     struct store_save **saves;
     uint32_t count;
@@ -25,7 +25,7 @@ struct postgres_batch {
 
 /* ---- The session ---- */
 
-/* The first column has the numbers of the saves that were not taken; all others were. */
+/* Rejects the saves whose 1-based positions are in the result's first column, and accepts all others. */
 static void postgres_set_outcomes(const PGresult *result, const struct postgres_batch *batch)
 {
     for (uint32_t i = 0; i < batch->count; i++)
@@ -37,7 +37,6 @@ static void postgres_set_outcomes(const PGresult *result, const struct postgres_
     }
 }
 
-/* Gives up the connection, and with it the session. */
 static void postgres_drop(struct postgres_writer *w)
 {
     if (w->conn != NULL)
@@ -46,7 +45,7 @@ static void postgres_drop(struct postgres_writer *w)
     w->session = 0;
 }
 
-/* Opens a new session, after which nothing of the older ones can land. */
+/* Opens a new session, which fences off the batches of older ones. */
 static int postgres_begin(const struct postgres *p, struct postgres_writer *w, mesh_reason *why)
 {
     int error = w->conn != NULL ? MESH_OK : postgres_connect(p, &w->conn, why);
@@ -68,7 +67,7 @@ static int postgres_begin(const struct postgres *p, struct postgres_writer *w, m
     return MESH_OK;
 }
 
-/* The batch that was sent last has landed: what has become of its saves. */
+/* Reads the outcomes of a batch that was committed although its response was lost. */
 static int postgres_recall(const struct postgres *p, struct postgres_writer *w, const struct postgres_batch *batch,
                            mesh_reason *why)
 {
@@ -85,7 +84,7 @@ static int postgres_recall(const struct postgres *p, struct postgres_writer *w, 
     return MESH_OK;
 }
 
-/* Opens a session. w->done: the batch that is given again was committed, and has its outcomes. */
+/* Opens a session, and sets w->done if the retried batch turns out to be committed. */
 static int postgres_resume(const struct postgres *p, struct postgres_writer *w, const struct postgres_batch *batch,
                            bool again, mesh_reason *why)
 {
@@ -106,7 +105,6 @@ static int postgres_resume(const struct postgres *p, struct postgres_writer *w, 
 
 /* ---- The batch ---- */
 
-/* The state among the rows of a save, or NULL. */
 static const struct store_row *postgres_state_of(const struct store_save *save)
 {
     for (uint32_t i = 0; i < save->row_count; i++)
@@ -139,13 +137,13 @@ static void postgres_put_versions(struct params *params, const struct postgres_b
     }
 }
 
-/* data of an empty text may be NULL, which would be null. */
+/* Appends bytes that are never SQL NULL, even if empty with data NULL. */
 static void postgres_put_bytes(struct params *params, mesh_bytes bytes)
 {
     params_add_bytes(params, (mesh_bytes){bytes.len > 0 ? bytes.data : "", bytes.len});
 }
 
-/* Those of processes that are new. */
+/* Names are sent only for new processes. */
 static void postgres_put_names(struct params *params, const struct postgres_batch *batch)
 {
     for (int which = 0; which < 3; which++) {
@@ -161,7 +159,7 @@ static void postgres_put_names(struct params *params, const struct postgres_batc
     }
 }
 
-/* What becomes of each state (0: it stays; 1: it is replaced; 2: the save only asks), the state, and its note. */
+/* Appends each save's kind (0: keep the state; 1: replace it; 2: version check), the state and its note. */
 static void postgres_put_states(struct params *params, const struct postgres_batch *batch)
 {
     params_array(params, PARAMS_INT8);
@@ -179,21 +177,21 @@ static void postgres_put_states(struct params *params, const struct postgres_bat
     }
 }
 
-/* The columns of the rows that are no states, as the function has them. */
+/* The parameters of mesh_commit that describe the other rows, in order. */
 enum postgres_column {
-    POSTGRES_SAVE, /* the number of the save that it belongs to */
+    POSTGRES_SAVE, /* 1-based position of the row's save */
     POSTGRES_PART,
     POSTGRES_NAME,
     POSTGRES_VALUE,
-    POSTGRES_ROW, /* its key */
+    POSTGRES_ROW, /* the row's key */
     POSTGRES_DUE,
     POSTGRES_HOME,
     POSTGRES_SHARD,
-    POSTGRES_PROCESS, /* the key of its process */
+    POSTGRES_PROCESS, /* the process's key */
     POSTGRES_COLUMNS
 };
 
-/* One of them of one row. process: the key of its process. */
+/* Appends one column of one row, which belongs to save number n. */
 static void postgres_put_field(struct params *params, enum postgres_column column, uint64_t n,
                                const struct store_save *save, const struct store_row *row,
                                const uint8_t process[POSTGRES_KEY_BYTES])
@@ -246,7 +244,7 @@ static void postgres_put_column(struct params *params, const struct postgres_bat
     }
 }
 
-/* All but the writer, its session and the number of the batch. */
+/* Appends all parameters after writer, session and batch number. */
 static void postgres_put_batch(struct params *params, const struct postgres_batch *batch)
 {
     for (uint32_t i = 0; i < batch->count; i++)
@@ -267,17 +265,17 @@ static bool postgres_writes(const struct postgres_batch *batch)
     return i < batch->count;
 }
 
-/* ---- Sending it ---- */
+/* ---- Sending ---- */
 
-/* Whether an error says that the batch is not there: the server has undone it, and the connection goes on. Classes 08
- * and 57 are connections that break and servers that end, which pools tell of, too. */
+/* Whether an error proves that the batch was rolled back. SQLSTATE classes 08 (connection) and 57 (shutdown), which
+ * poolers also report, and 40003 leave the outcome unknown. */
 static bool postgres_is_undone(const struct postgres_writer *w, const char state[6])
 {
     return pq.status(w->conn) == PQ_CONNECTION_OK && state[0] != '\0' && strncmp(state, "08", 2) != 0 &&
            strncmp(state, "57", 2) != 0 && strcmp(state, "40003") != 0;
 }
 
-/* Sends a batch, unless it has landed before. */
+/* Sends a batch, unless an earlier attempt committed it. */
 static int postgres_send(const struct postgres *p, struct postgres_writer *w, const struct postgres_batch *batch,
                          bool again, mesh_reason *why)
 {
@@ -298,7 +296,7 @@ static int postgres_send(const struct postgres *p, struct postgres_writer *w, co
     return error;
 }
 
-/* Waits for what becomes of it. MESH_EMOVED: it is surely not there, and is to be sent again. */
+/* Waits for the batch's result. MESH_EMOVED: it was certainly not committed, and should be sent again at once. */
 static int postgres_receive(const struct postgres *p, struct postgres_writer *w, const struct postgres_batch *batch,
                             mesh_reason *why)
 {
@@ -306,8 +304,8 @@ static int postgres_receive(const struct postgres *p, struct postgres_writer *w,
     PGresult *result = postgres_end_run(p, w->conn, state, why);
     if (result == NULL && postgres_is_undone(w, state)) {
         if (strcmp(state, "25006") == 0)
-            postgres_drop(w); /* another server has taken over, and this one has kept its connections */
-        return strncmp(state, "40", 2) == 0 ? MESH_EMOVED : MESH_ESYSTEM; /* a deadlock, or a failed serialization */
+            postgres_drop(w); /* read-only: the server was demoted in a failover */
+        return strncmp(state, "40", 2) == 0 ? MESH_EMOVED : MESH_ESYSTEM; /* deadlock or serialization failure */
     }
     if (result == NULL) {
         postgres_drop(w);
@@ -319,13 +317,13 @@ static int postgres_receive(const struct postgres *p, struct postgres_writer *w,
         postgres_set_outcomes(result, batch);
         w->batch += postgres_writes(batch);
     } else {
-        w->session = 0; /* somebody has cleared the tables */
+        w->session = 0; /* the session's row was deleted */
     }
     pq.clear(result);
     return w->done ? MESH_OK : MESH_EMOVED;
 }
 
-/* Each writer commits its share, all at once. */
+/* Makes one attempt, in which all writers commit their parts in parallel. */
 static int postgres_try(struct postgres *p, const struct postgres_batch *shares, bool again, mesh_reason *why)
 {
     int errors[POSTGRES_WRITERS] = {MESH_OK}, worst = MESH_OK;
@@ -359,7 +357,7 @@ int postgres_commit(void *context, struct store_save *batch, bool again, mesh_re
     for (struct store_save *save = batch; save != NULL; save = save->next)
         saves[taken++] = save;
 
-    /* A list that is given again is shared out in the same way. */
+    /* The split is deterministic, so a retry gives each writer the same saves. */
     const uint32_t most = count / POSTGRES_SHARE < POSTGRES_WRITERS ? count / POSTGRES_SHARE : POSTGRES_WRITERS;
     const uint32_t parts = most > 0 ? most : 1;
     for (uint32_t i = 0; i < POSTGRES_WRITERS; i++) {

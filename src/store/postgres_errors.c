@@ -1,13 +1,10 @@
-/* What is wrong with a store in PostgreSQL, for people: the server, what it says, and the way out. Never a password. */
+/* Error messages of the PostgreSQL store. They name the server, its message and a remedy, and never a password. */
 #include <stdio.h>
 #include <string.h>
 
 #include "store/engine.h"
 #include "store/postgres.h"
 
-/* ---- Addresses ---- */
-
-/* "" if the address does not say it. */
 static const char *postgres_option(const PQconninfoOption *options, const char *keyword)
 {
     for (; options->keyword != NULL; options++)
@@ -16,8 +13,7 @@ static const char *postgres_option(const PQconninfoOption *options, const char *
     return "";
 }
 
-/* When somebody has not escaped a password, libpq takes a part of it for a host, a port or a database, and names that
- * in its messages. */
+/* Detects an unescaped password. libpq would parse part of it as host, port or database, and print it in errors. */
 static bool postgres_is_meant(const PQconninfoOption *options)
 {
     const char *port = postgres_option(options, "port");
@@ -49,13 +45,11 @@ int postgres_read_address(struct postgres *p, mesh_reason *why)
     return ok ? MESH_OK : MESH_EINVAL;
 }
 
-/* ---- Errors ---- */
-
 #define POSTGRES_CROWDED                                                                                               \
     "raise max_connections there, or put a pool such as pgbouncer in between: a node has up to ten connections"
 
-/* What to do, by the code of an error or by words of it: when a connection fails, there is no code, and a pool has one
- * for all that is wrong. */
+/* Remedies, matched by SQLSTATE or by message text: connection failures have no SQLSTATE, and poolers use 08P01 for
+ * everything. */
 static const struct postgres_advice {
     const char *state, *words, *todo;
 } postgres_advices[] = {
@@ -91,7 +85,7 @@ int postgres_explain(const struct postgres *p, const char *state, const char *sa
 {
     char line[250];
     size_t len = 0;
-    const char *statement = says != NULL ? strstr(says, "\nLINE ") : NULL; /* a part of it, which helps nobody */
+    const char *statement = says != NULL ? strstr(says, "\nLINE ") : NULL; /* omit the SQL excerpt */
     for (; says != NULL && *says != '\0' && says != statement && len + 1 < sizeof line; says++)
         if (*says != '\n' && *says != '\t')
             line[len++] = *says;

@@ -1,5 +1,5 @@
-/* Loads from a store in PostgreSQL, and lists: see postgres.c for the tables. Each is one statement, on a connection of
- * its own, which is kept for the next. */
+/* Read path of the PostgreSQL store: loads and listings. Each query runs on the caller's thread, with a connection from
+ * a small pool. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -8,7 +8,7 @@
 
 /* ---- Connections ---- */
 
-/* One for a question; waits while all are in use. */
+/* Takes a connection from the pool, waiting while all are in use. postgres_put_reader must follow, even on failure. */
 static int postgres_get_reader(struct postgres *p, PGconn **conn, mesh_reason *why)
 {
     pthread_mutex_lock(&p->lock);
@@ -20,7 +20,7 @@ static int postgres_get_reader(struct postgres *p, PGconn **conn, mesh_reason *w
     return *conn != NULL ? MESH_OK : postgres_connect(p, conn, why);
 }
 
-/* conn NULL: it is of no use any more. */
+/* conn is NULL if the connection was closed. */
 static void postgres_put_reader(struct postgres *p, PGconn *conn)
 {
     pthread_mutex_lock(&p->lock);
@@ -31,7 +31,7 @@ static void postgres_put_reader(struct postgres *p, PGconn *conn)
     pthread_mutex_unlock(&p->lock);
 }
 
-/* Runs a query whose parameters `fill` writes, maybe more than once. The result is the caller's; NULL: MESH_ESYSTEM. */
+/* Runs a query, calling `fill` for its parameters on each attempt. The caller owns the result; NULL on failure. */
 typedef void (*postgres_fill_fn)(struct params *params, const void *context);
 static PGresult *postgres_ask(struct postgres *p, const char *query, postgres_fill_fn fill, const void *context,
                               mesh_reason *why)
@@ -39,7 +39,7 @@ static PGresult *postgres_ask(struct postgres *p, const char *query, postgres_fi
     PGconn *conn;
     char state[6] = "";
     PGresult *result = NULL;
-    /* One that was idle may have been cut meanwhile: then all are tried, and a new one last. */
+    /* Idle connections may have been cut, so retry through the whole pool and then with a new one. */
     for (int i = 0; i <= POSTGRES_READERS && result == NULL && state[0] == '\0'; i++) {
         if (postgres_get_reader(p, &conn, why) == MESH_OK) {
             struct params params;
@@ -70,15 +70,16 @@ static uint64_t postgres_number(const PGresult *result, int row, int column)
     return params_read_number(pq.getvalue(result, row, column));
 }
 
-/* ---- The rows of a process ----
+/* ---- Loads ----
  *
- * A question costs the server more than what it finds. So who loads while some ask waits, and then asks for all that
- * have come; each takes its own from the answer. */
+ * A query costs the server more than its rows do, so loads are batched. They queue while POSTGRES_QUERIES_MAX queries
+ * are in flight. The next free caller queries for the queued loads, and each load reads its rows from the shared
+ * result. */
 
 enum { POSTGRES_ASKING = 4, POSTGRES_WISHES = 64 };
 
 struct postgres_answer {
-    PGresult *result; /* NULL: why says what is wrong */
+    PGresult *result; /* NULL on failure, with why */
     mesh_reason why;
     unsigned refs;
 };
@@ -86,7 +87,7 @@ struct postgres_answer {
 struct postgres_wish {
     struct postgres_wish *next;
     const struct store_id *of;
-    uint64_t n; /* its place in the question, from 1 */
+    uint64_t n; /* 1-based position in the query */
     struct postgres_answer *answer;
 };
 
@@ -100,7 +101,7 @@ static void postgres_fill_wishes(struct params *params, const void *context)
     }
 }
 
-/* Each process is looked up by its key, whatever the planner thinks of the size of the tables. */
+/* The lateral joins force a lookup by key, regardless of the planner's size estimates. */
 static const char postgres_rows[] =
     "SELECT k.n, s.count, s.life, 0::int8, ''::bytea, s.state, s.note FROM unnest($1::bytea[]) WITH ORDINALITY k(key, "
     "n)"
@@ -108,7 +109,7 @@ static const char postgres_rows[] =
     " UNION ALL SELECT k.n, 0, 0, r.part, r.name, r.value, r.due FROM unnest($1::bytea[]) WITH ORDINALITY k(key, n)"
     " CROSS JOIN LATERAL (SELECT * FROM mesh_rows WHERE key=k.key OFFSET 0) r ORDER BY 1";
 
-/* Takes the first wishes off the list. Under lock. */
+/* Dequeues up to POSTGRES_LOADS_MAX loads, and numbers them. The lock must be held. */
 static struct postgres_wish *postgres_take_wishes(struct postgres *p)
 {
     struct postgres_wish *first = p->wishes, *end = first;
@@ -121,7 +122,7 @@ static struct postgres_wish *postgres_take_wishes(struct postgres *p)
     return first;
 }
 
-/* Asks for some wishes, and gives each a share of the answer. With the lock, but for the question. */
+/* Runs one query for queued loads, and attaches the result to each. Releases the held lock during the query. */
 static void postgres_answer_some(struct postgres *p)
 {
     struct postgres_wish *wishes = postgres_take_wishes(p);
@@ -160,7 +161,7 @@ static void postgres_release(struct postgres *p, struct postgres_answer *answer)
     free(answer);
 }
 
-/* The first row of an answer that belongs to wish n, or to one behind it. */
+/* Returns the index of the first result row whose load number is at least n. */
 static int postgres_find_rows(const PGresult *result, uint64_t n)
 {
     int low = 0, high = pq.ntuples(result);
@@ -201,7 +202,7 @@ int postgres_load(void *context, const struct store_id *of, struct store_version
     return error;
 }
 
-/* ---- What is due ---- */
+/* ---- Due work ---- */
 
 static void postgres_fill_due(struct params *params, const void *context)
 {
@@ -221,8 +222,8 @@ static void postgres_fill_due(struct params *params, const void *context)
     params_add_bytes(params, (mesh_bytes){shards, sizeof shards});
 }
 
-/* Those of one time are in the order of their keys. Of a process only the earliest row counts; the LIMIT in that
- * question keeps PostgreSQL from looking at the rows of all others first. */
+/* Only the earliest row of a process counts, and ties are ordered by key. The subquery's LIMIT stops PostgreSQL from
+ * scanning all other processes' rows first. */
 static const char postgres_due[] =
     "SELECT d.due, s.module, s.id FROM (SELECT r.due, r.key FROM mesh_rows r"
     "  WHERE r.home=$1 AND r.due>0 AND (r.due, r.key)>($2, ($5::bytea[])[1]) AND r.due<=$3"
@@ -231,7 +232,7 @@ static const char postgres_due[] =
     "  GROUP BY r.due, r.key ORDER BY r.due, r.key LIMIT $4) d"
     " JOIN mesh_states s ON s.key=d.key ORDER BY d.due, d.key";
 
-/* The same for posts (part 1). */
+/* Like postgres_due, for posts (part 1) only. */
 static const char postgres_posts[] =
     "SELECT d.due, s.module, s.id FROM (SELECT min(r.due) AS due, r.key FROM mesh_rows r"
     "  WHERE r.home=$1 AND r.due>0 AND (r.due, r.key)>($2, ($5::bytea[])[1]) AND r.due<=$3"
@@ -255,7 +256,7 @@ int postgres_list_due(void *context, const struct store_due_query *query, store_
 
 /* ---- Ids ---- */
 
-/* The first module of a capability behind this one; data NULL: the first of all. */
+/* Parameters of the query for a capability's next module. With module.data NULL, it finds the first. */
 static void postgres_fill_module(struct params *params, const void *context)
 {
     const struct store_id *of = context;
@@ -265,8 +266,8 @@ static void postgres_fill_module(struct params *params, const void *context)
 }
 
 struct postgres_ids {
-    struct store_id from; /* its id is the first that may come */
-    mesh_bytes begin;     /* of all ids */
+    struct store_id from; /* from.id is the inclusive lower bound */
+    mesh_bytes begin;     /* required prefix of the ids */
     uint32_t most;
 };
 
@@ -286,7 +287,7 @@ static void postgres_fill_ids(struct params *params, const void *context)
     params_number(params, ids->most);
 }
 
-/* The index decides alone, but for what is longer than its part of an id. */
+/* The index suffices, unless the bounds are longer than its prefix of an id. */
 #define POSTGRES_IDS(longer)                                                                                           \
     "SELECT id FROM mesh_states WHERE capability=($1::bytea[])[1] AND module=($1::bytea[])[2]"                         \
     " AND " POSTGRES_ID_BEGIN " BETWEEN substr(($1::bytea[])[3], 1, 1000) AND ($1::bytea[])[4]"                        \
@@ -296,7 +297,7 @@ static const char postgres_all_ids[] = POSTGRES_IDS("");
 static const char postgres_long_ids[] =
     POSTGRES_IDS(" AND id>=($1::bytea[])[3] AND substr(id, 1, length(($1::bytea[])[5]))=($1::bytea[])[5]");
 
-/* Gives the ids of one module; *most: how many are left to be given. */
+/* Lists the ids of one module, at most *max, and subtracts their number from *max. */
 static int postgres_list_module(struct postgres *p, const struct store_ids_query *query, mesh_bytes module,
                                 uint32_t *most, store_id_fn id, void *id_context, mesh_reason *why)
 {
@@ -307,7 +308,7 @@ static int postgres_list_module(struct postgres *p, const struct store_ids_query
     if (order < 0)
         return MESH_OK;
     if (order == 0 && store_compare(after->id, like->id) >= 0) {
-        next = must_copy(after->id.data, after->id.len); /* the one behind it has a NUL more */
+        next = must_copy(after->id.data, after->id.len); /* the next possible id has a NUL appended */
         ids.from.id = (mesh_bytes){next, after->id.len + 1};
     }
     const bool is_long = ids.from.id.len > POSTGRES_ID_BEGIN_BYTES || ids.begin.len > POSTGRES_ID_BEGIN_BYTES;

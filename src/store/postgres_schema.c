@@ -1,18 +1,17 @@
-/* What a store in PostgreSQL has there: its tables, and the function that commits.
+/* Stored format of the PostgreSQL store: its tables and commit function, and their creation and upgrade.
  *
- * - mesh_store has one row: format, which is 2, and id, a random number;
- * - mesh_states a row for each process: key, a hash of the three names that follow; count and life of its version; its
- *   state, or null; note, its due_ms;
- * - mesh_rows its other rows: row, a hash of all that names it; key, that of the process; part, name, value; due, when
- *   somebody must look at it, and with that home, a number of its capability, and shard; else all three are 0;
- * - mesh_writers each connection that commits: its session, and the last batch that it has committed;
- * - mesh_refused which saves of a writer's last batch were not taken, for who has lost the answer;
- * - mesh_commit() takes a batch. A function's statements are planned once for each connection of the server, whoever
- *   uses that: planning them costs more than a small batch, and what a client prepares is gone behind a pool that gives
- *   it another connection for each transaction.
+ * - mesh_store: one row with the format (2) and a random id.
+ * - mesh_states: a row per process. key is a hash of capability, module and id; count and life are its version; state
+ *   may be NULL; note is the state row's due_ms.
+ * - mesh_rows: all other rows. row is a hash of key, part and name. due is when the row needs processing, home a hash
+ *   of the capability, and shard the process's; all three are 0 if the row is never due.
+ * - mesh_writers: each committing connection's session and last committed batch.
+ * - mesh_refused: the rejected saves of a writer's last batch, in case the response is lost.
+ * - mesh_commit(): commits a batch. Planning costs more than a small batch. A function's plans are cached per server
+ *   connection, whereas a client's prepared statements are lost behind a transaction pooler.
  *
- * Format 1 had no rows that are due. Its tables become those of format 2 when a store is opened; nodes of older
- * versions that have it open go on, and cannot open it again. */
+ * Format 1 had no due rows, and is upgraded on open. Older nodes that have it open keep working, but cannot reopen
+ * it. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -35,7 +34,7 @@ static const char postgres_tables[] =
     "CREATE TABLE IF NOT EXISTS mesh_refused(writer int8, batch int8, save int8, PRIMARY KEY(writer, batch, save));"
     "INSERT INTO mesh_store SELECT 1, (random() * 9e18)::int8 WHERE NOT EXISTS(SELECT FROM mesh_store);"
     "ALTER TABLE mesh_states ADD COLUMN IF NOT EXISTS note int8 NOT NULL DEFAULT 0;"
-    "ALTER TABLE mesh_states SET (fillfactor=70);" /* so that a changed row stays on its page */
+    "ALTER TABLE mesh_states SET (fillfactor=70);" /* keeps an updated row on its page */
     "ALTER TABLE mesh_rows ADD COLUMN IF NOT EXISTS due int8 NOT NULL DEFAULT 0,"
     " ADD COLUMN IF NOT EXISTS home int8 NOT NULL DEFAULT 0, ADD COLUMN IF NOT EXISTS shard int4 NOT NULL DEFAULT 0;"
     "CREATE INDEX IF NOT EXISTS mesh_rows_due ON mesh_rows(home, due, key) INCLUDE(shard) WHERE due>0;"
@@ -44,9 +43,7 @@ static const char postgres_tables[] =
     "DROP INDEX IF EXISTS mesh_rows_key;"
     "UPDATE mesh_store SET format=2 WHERE format<2;";
 
-/* The rows of a batch that are no states, but for those of saves that were not taken. A value that is null: the row
- * goes.
- */
+/* Writes the non-state rows of a batch's accepted saves. A NULL value deletes the row. */
 static const char postgres_function_of_rows[] =
     "CREATE OR REPLACE FUNCTION mesh_commit_rows(refused int8[], saves int8[], parts int8[], names bytea[],"
     " contents bytea[], row_keys bytea[], dues int8[], homes int8[], shards int8[], owners bytea[]) RETURNS void"
@@ -62,18 +59,16 @@ static const char postgres_function_of_rows[] =
     "  WHERE r.value IS NULL AND r.n<>ALL(refused) AND m.row=ANY(ARRAY[r.row]);\n"
     "END $$;";
 
-/* The arrays have an element for each save, and then one for each row that is no state. kinds: 0, the state stays; 1,
- * it is replaced; 2, the save only asks. Names are given of processes that are new, else null.
+/* The arrays up to `notes` have an element per save, and the rest one per non-state row. kinds: 0 keeps the state, 1
+ * replaces it, 2 only checks the version. Names are NULL except for new processes. Returns 0 and then the positions of
+ * the rejected saves in order, or nothing if the batch is not the next one of its session.
  *
- * Rows that are there are changed in the order of their keys, so that two nodes do not wait for each other, and
- * compared as they are when they are locked; processes that go are locked before for that. New ones follow, in that
- * order, too. Who only asks locks nothing, and a batch that only asks writes nothing.
+ * Existing rows are updated in key order, so that two nodes cannot deadlock, and their versions are compared under the
+ * row lock. If the batch deletes processes, it first locks all rows in that order. Inserts follow, also in key order.
+ * Version checks lock nothing, and a batch of only checks writes nothing.
  *
- * Gives the number 0, if the batch is the next one of its session, and those of the saves that were not taken, in
- * order.
- *
- * Nodes of several versions use it at once: one that does something else gets a new name. "=ANY(ARRAY[…])" is an
- * equality for which the planner, which does not know how long the arrays are, can only look up each key. */
+ * Nodes of different versions share the function, so changed behavior needs a new name. "=ANY(ARRAY[…])" is an equality
+ * that forces a lookup per key, because the planner does not know the arrays' lengths. */
 static const char postgres_function[] =
     "CREATE OR REPLACE FUNCTION mesh_commit(by_writer int8, in_session int8, number int8, keys bytea[],"
     " old_counts int8[], old_lives int8[], new_counts int8[], new_lives int8[],"
@@ -138,8 +133,8 @@ static const char postgres_function[] =
     " RETURN QUERY SELECT unnest(refused);\n"
     "END $$; COMMIT";
 
-/* Makes what is not there, and brings the tables of format 1 to format 2; one program at a time. It is one transaction
- * in one message, so that the server never holds its locks while it waits for a node that has lost power. */
+/* Creates or upgrades the schema under an advisory lock. It is one transaction in one message, so that the server never
+ * holds locks while waiting for a node that has lost power. */
 static int postgres_create(struct postgres *p, bool is_new, mesh_reason *why)
 {
     const size_t size = sizeof postgres_tables + sizeof postgres_function_of_rows + sizeof postgres_function;
@@ -160,7 +155,7 @@ static int postgres_create(struct postgres *p, bool is_new, mesh_reason *why)
     return ok ? MESH_OK : MESH_ESYSTEM;
 }
 
-/* What is there. *is_new: no tables; *is_today: all that this version needs. */
+/* Reads the format and id. Sets *is_new if there are no tables, and *is_current if the schema is up to date. */
 static int postgres_look(struct postgres *p, bool *is_new, bool *is_today, mesh_reason *why)
 {
     struct params none;

@@ -1,4 +1,4 @@
-/* See pq.h. */
+/* Loads libpq with dlopen, once per program. */
 #include "store/pq.h"
 
 #include <dlfcn.h>
@@ -10,7 +10,7 @@
 struct pq_functions pq;
 
 static pthread_once_t pq_once = PTHREAD_ONCE_INIT;
-static mesh_reason pq_missing; /* "" if it is there */
+static mesh_reason pq_missing; /* "" if loading succeeded */
 
 static void pq_find(void)
 {

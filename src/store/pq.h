@@ -1,7 +1,5 @@
-/* libpq, for stores in PostgreSQL: loaded when the first of them is opened, and it stays.
- *
- * What is used of it is declared here. Its binary interface has been the same since PostgreSQL 8, so that building
- * needs nothing of it. */
+/* Run-time binding to libpq, loaded when the first PostgreSQL store is opened and never unloaded. Its ABI has been
+ * stable since PostgreSQL 8 and is declared here, so the build needs no libpq. */
 #ifndef STORE_PQ_H
 #define STORE_PQ_H
 
@@ -10,7 +8,7 @@
 typedef struct pg_conn PGconn;
 typedef struct pg_result PGresult;
 
-/* As libpq-fe.h has it. */
+/* Layout from libpq-fe.h. */
 typedef struct pq_option {
     char *keyword, *envvar, *compiled, *val, *label, *dispchar;
     int dispsize;
@@ -60,17 +58,17 @@ void PQclear(PGresult *result);
     X(getisnull)                                                                                                       \
     X(clear)
 
-/* Its functions, as pq.exec for PQexec. */
+/* pq.exec is PQexec, and so on. */
 struct pq_functions {
 #define PQ_MEMBER(name) __typeof__(PQ##name) *(name);
     PQ_FUNCTIONS(PQ_MEMBER)
 #undef PQ_MEMBER
 };
 
-/* Filled by pq_load, and then constant. */
+/* Filled by pq_load, then immutable. */
 extern struct pq_functions pq;
 
-/* Any thread. MESH_ESYSTEM: the library is not there. */
+/* Thread-safe. MESH_ESYSTEM: the library is missing. */
 int pq_load(mesh_reason *why);
 
 #endif

@@ -1,4 +1,5 @@
-/* See recent.h. */
+/* In-memory index of the file store's unmerged commits: hash tables of processes and of their rows, allocated from an
+ * arena that is freed as a whole. */
 #include "store/recent.h"
 
 #include <stdlib.h>
@@ -19,15 +20,15 @@ struct recent_chunk {
 };
 
 struct recent_named {
-    struct recent_row base;          /* first */
-    struct recent_named *next;       /* with the same place */
-    const struct recent_process *of; /* NULL: it has gone with what the process was before */
+    struct recent_row base;          /* must be first */
+    struct recent_named *next;       /* in the same bucket */
+    const struct recent_process *of; /* NULL once the process was deleted */
     uint64_t hash;
 };
 
 /* ---- Memory ---- */
 
-/* For something small. */
+/* Allocates a small object from the arena. */
 static void *recent_get(struct recent *r, size_t size)
 {
     size = (size + sizeof(max_align_t) - 1) / sizeof(max_align_t) * sizeof(max_align_t);
@@ -93,7 +94,7 @@ struct recent_process *recent_find(const struct recent *r, const struct store_id
     return r->process_count > 0 ? recent_find_hashed(r, of, recent_hash(r->key, of)) : NULL;
 }
 
-/* A place leads to a process, and that to its names: each step for all saves, so that they wait for memory together. */
+/* Prefetches buckets, then processes, then names. Each stage covers all saves, so that the cache misses overlap. */
 void recent_fetch(const struct recent *r, const uint64_t *hashes, size_t count)
 {
     const size_t mask = r->place_count - 1;
@@ -200,7 +201,6 @@ static struct recent_row *recent_add_named(struct recent *r, const struct recent
     return &row->base;
 }
 
-/* The place for a row of a process, which is among its rows from here on. */
 static struct recent_row *recent_find_or_add_row(struct recent *r, struct recent_process *p,
                                                  const struct store_row *row)
 {
@@ -237,7 +237,7 @@ static void recent_put_row(struct recent *r, struct recent_process *p, struct st
     kept->row = row;
 }
 
-/* All that a process had goes. */
+/* Deletes all rows of a process. */
 static void recent_clear(struct recent_process *p)
 {
     for (struct recent_row *row = p->rows; row != NULL; row = row->next) {
@@ -272,7 +272,7 @@ void recent_add(struct recent *r, void *commit, size_t len, uint64_t number, con
     }
 }
 
-/* ---- Order ---- */
+/* ---- Sorting ---- */
 
 int recent_compare_ids(const struct store_id *a, const struct store_id *b)
 {
@@ -287,10 +287,10 @@ int recent_compare_rows(const struct store_row *a, const struct store_row *b)
     return a->part != b->part ? a->part - b->part : store_compare(a->name, b->name);
 }
 
-/* What mostly decides the order of two processes, so that sorting need not follow their pointers. */
+/* Sort key that orders most processes without following their pointers. */
 struct recent_rank {
-    uint64_t names;    /* a hash of the capability and the module */
-    uint8_t start[16]; /* of the id, with zeros behind a short one */
+    uint64_t names;    /* hash of capability and module */
+    uint8_t start[16]; /* prefix of the id, zero-padded */
     struct recent_process *process;
 };
 

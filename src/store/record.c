@@ -1,4 +1,4 @@
-/* See record.h. */
+/* Encoder and bounds-checked decoder of the file store's journal records. record.h has the byte format. */
 #include "store/record.h"
 
 #include <string.h>
@@ -8,7 +8,7 @@
 
 enum { RECORD_DUE = 128 };
 
-/* ---- Writing ---- */
+/* ---- Encoding ---- */
 
 static uint64_t record_due_of(const struct store_row *row)
 {
@@ -92,14 +92,14 @@ void record_seal(uint8_t *commit, size_t len, uint64_t number)
     store_le64(commit, record_sum((mesh_bytes){commit, len}, number));
 }
 
-/* ---- Reading ---- */
+/* ---- Decoding ---- */
 
 bool record_is_whole(mesh_bytes commit, uint64_t number)
 {
     return commit.len >= RECORD_HEAD_BYTES && load_le64(commit.data) == record_sum(commit, number);
 }
 
-/* The next len bytes, or NULL. */
+/* Consumes len bytes. Returns NULL, and marks the reader bad, if fewer remain. */
 static const uint8_t *record_get(struct record_reader *r, uint64_t len)
 {
     if (r->bad || len > (size_t)(r->end - r->at)) {

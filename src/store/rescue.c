@@ -1,9 +1,8 @@
-/* What is whole in a damaged store.
+/* `mesh rescue`: recovers the intact data of a damaged file store into a new one.
  *
- * SQLite gives up at a page that is damaged, and a store serves nothing of it. But most of such a page is as it was
- * written, and each row and each commit has a sum of its own. So copies of the files are read without looking at the
- * sums of pages, the table from both its ends, and what has the right sum is saved in a new store. That
- * gets its name when it is complete. */
+ * A store refuses to read a page with a bad checksum, but most of such a page is usually intact, and each row and
+ * commit has its own checksum. So copies of the files are read without page checksums, the table from both ends, and
+ * every row and commit that verifies is saved. The new store is renamed into place when it is complete. */
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -23,12 +22,12 @@ enum { RESCUE_MERGE_BYTES = 16 << 20 };
 
 struct rescue {
     struct states to;
-    struct recent *rows; /* on their way there */
-    uint64_t number;     /* of the last commit there */
+    struct recent *rows; /* recovered, and not yet merged into `to` */
+    uint64_t number;     /* last commit number used in `rows` */
     struct store_rescued *found;
 };
 
-/* The row `store` of the table; zeros if it cannot be read. */
+/* The table's `store` row; zeros if it is unreadable. */
 struct rescue_about {
     uint64_t merged;
     bool was_open;
@@ -47,7 +46,7 @@ static void rescue_remove(const char *path)
     directory_remove_database(journal);
 }
 
-/* Whether the journal is missing, or its -wal file. Opening the journal creates that. */
+/* Whether the journal or its -wal file is missing. Call it before opening the journal, which creates the latter. */
 static bool rescue_lacks_journal(const char *path)
 {
     char journal[PATH_MAX + 16], wal[PATH_MAX + 32];
@@ -67,7 +66,7 @@ static bool rescue_copy_bytes(FILE *from, FILE *to)
     return ok && ferror(from) == 0;
 }
 
-/* Copies one of the files, if it is there; a -wal file that is damaged becomes one that SQLite reads. */
+/* Copies one file if it exists, repairing the checksums of a damaged -wal file. */
 static bool rescue_copy_file(const char *from, const char *to, const char *end)
 {
     char source[PATH_MAX + 32], target[PATH_MAX + 32];
@@ -98,7 +97,7 @@ static int rescue_merge(struct rescue *r, mesh_reason *why)
     return error;
 }
 
-/* Takes a commit, whose memory is from malloc; NULL: there was none. */
+/* Adds a malloc'ed commit, and takes ownership. NULL reports a failed allocation. */
 static int rescue_take(struct rescue *r, void *commit, size_t len, mesh_reason *why)
 {
     if (commit == NULL)
@@ -107,8 +106,7 @@ static int rescue_take(struct rescue *r, void *commit, size_t len, mesh_reason *
     return MESH_OK;
 }
 
-/* Takes a row. Only the first of a process has its version: another one takes that, or gives one until the first comes.
- */
+/* Adds one row. Only a state row has a version: other rows reuse their process's, or a placeholder. */
 static int rescue_put(struct rescue *r, struct store_save *save, mesh_reason *why)
 {
     const bool first = store_is_state(save->rows);
@@ -129,12 +127,12 @@ static int rescue_put(struct rescue *r, struct store_save *save, mesh_reason *wh
 
 /* ---- The table ---- */
 
-/* Reads the rows in this order until SQLite cannot go on. *whole: it came to the end. */
+/* Reads rows in the given order until SQLite fails. Sets *whole if it reached the end. */
 static int rescue_rows(struct rescue *r, sqlite3 *db, const char *order, bool *whole, mesh_reason *why)
 {
     char query[256];
     sqlite3_stmt *rows = NULL;
-    static const char *const dues[] = {"due, shard", "0, 0"}; /* format 1 has none */
+    static const char *const dues[] = {"due, shard", "0, 0"}; /* format 1 lacks these columns */
     int error = MESH_OK, rc = SQLITE_ERROR;
     for (int i = 0; i < 2 && rc != SQLITE_OK; i++) {
         snprintf(query, sizeof query,
@@ -159,7 +157,7 @@ static int rescue_rows(struct rescue *r, sqlite3 *db, const char *order, bool *w
     return error;
 }
 
-/* A copy of a file of the store, for SQLite without the sums of pages. NULL: it cannot be opened. */
+/* Opens a copied database without page checksums. Returns NULL on failure. */
 static sqlite3 *rescue_open(const char *path, const char *end)
 {
     char name[PATH_MAX + 32];
@@ -186,14 +184,14 @@ static int rescue_table(struct rescue *r, const char *path, struct rescue_about 
     int error = rescue_rows(r, db, "ORDER BY capability, module, id, part, name", &whole, why);
     if (error == MESH_OK && !whole)
         error = rescue_rows(r, db, "ORDER BY capability DESC, module DESC, id DESC, part DESC, name DESC", &whole, why);
-    r->found->damaged_rows += !whole; /* one at least */
+    r->found->damaged_rows += !whole; /* at least one */
     sql.close(db);
     return error;
 }
 
 /* ---- The journal ---- */
 
-/* Whether the journal ends before the last commit of the table, so that it has lost its end. */
+/* Whether the journal ends before the table's last merged commit, and so has lost its tail. */
 static bool rescue_is_behind(sqlite3 *db, uint64_t merged)
 {
     sqlite3_stmt *newest = NULL;
@@ -204,14 +202,14 @@ static bool rescue_is_behind(sqlite3 *db, uint64_t merged)
     return number != 0 && number < merged;
 }
 
-/* Takes the commits that the table lacks. Each missing one counts as damaged, and a lost end of the journal as one. */
+/* Recovers the unmerged commits. Each missing commit counts as damaged, and a lost tail counts as one. */
 static int rescue_journal(struct rescue *r, const char *path, struct rescue_about table, mesh_reason *why)
 {
     const bool incomplete = rescue_lacks_journal(path);
     sqlite3 *db = rescue_open(path, JOURNAL_END);
     sqlite3_stmt *rows = NULL;
     int error = MESH_OK, rc = SQLITE_ERROR;
-    uint64_t last = table.merged; /* 0: not known */
+    uint64_t last = table.merged; /* 0 if unknown */
     r->found->damaged_commits += table.was_open && (incomplete || db == NULL || rescue_is_behind(db, table.merged));
     if (db == NULL)
         return MESH_OK;
@@ -238,8 +236,6 @@ static int rescue_journal(struct rescue *r, const char *path, struct rescue_abou
     return error;
 }
 
-/* ---- All of it ---- */
-
 static int rescue_run(struct rescue *r, const char *copies, mesh_reason *why)
 {
     struct rescue_about about;
@@ -264,7 +260,7 @@ int store_rescue(const char *from, const char *to, struct store_rescued *found, 
         return MESH_EINVAL;
     }
     int error = sqlite_load(why);
-    rescue_remove(copies); /* of a rescue that was cut short */
+    rescue_remove(copies); /* left by an interrupted rescue */
     directory_remove_database(part);
     for (size_t i = 0; i < sizeof rescue_ends / sizeof *rescue_ends && error == MESH_OK; i++)
         if (!rescue_copy_file(from, copies, rescue_ends[i]))

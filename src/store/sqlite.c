@@ -1,4 +1,5 @@
-/* See sqlite.h. */
+/* SQLite support for the file store: loading the library, error messages, header checks, and making an opened database
+ * durable. */
 #include "store/sqlite.h"
 
 #include <dlfcn.h>
@@ -17,13 +18,13 @@
 #define SQLITE_RESCUE "; `mesh rescue` makes a new store of what is whole"
 #define SQLITE_NO_RIGHTS "it may not be written: see to the rights of the file and its folder"
 
-/* SQLITE_FCNTL_RESERVE_BYTES came with 3.33, 3.34 is what Debian 11 has. */
+/* SQLITE_FCNTL_RESERVE_BYTES needs 3.33; Debian 11 has 3.34. */
 enum { SQLITE_OLDEST = 3034000 };
 
 struct sqlite sql;
 
 static pthread_once_t sqlite_once = PTHREAD_ONCE_INIT;
-static mesh_reason sqlite_missing; /* "" if it is there */
+static mesh_reason sqlite_missing; /* "" if loading succeeded */
 
 static void sqlite_find(void)
 {
@@ -63,7 +64,7 @@ int sqlite_load(mesh_reason *why)
     return MESH_ESYSTEM;
 }
 
-/* code: SQLite's, with its text. error: errno, or 0. */
+/* Fills why from SQLite's code and text, and from errno (`error`, or 0). */
 static int sqlite_describe(const char *path, int code, int error, const char *text, mesh_reason *why)
 {
     const char *says = NULL;
@@ -141,7 +142,7 @@ static uint32_t sqlite_read_be32(const uint8_t *p)
     return (uint32_t)p[0] << 24 | (uint32_t)p[1] << 16 | (uint32_t)p[2] << 8 | p[3];
 }
 
-/* Reads without a lock, and without recovery. The part that the file lacks is zeros. */
+/* Reads the header without locking or recovery. A short file is padded with zeros. */
 static bool sqlite_read_head(sqlite3 *db, uint8_t head[SQLITE_HEAD_BYTES])
 {
     sqlite3_file *file = NULL;
@@ -191,7 +192,7 @@ bool sqlite_uses_wal(const char *path)
     return !read || head[SQLITE_HEAD_LOG] > 1;
 }
 
-/* The -wal file exists before the header says so: a store that is in use is refused without it. */
+/* Creates the -wal file durably before the header refers to it, because an open store without one is rejected. */
 static int sqlite_enter_wal_mode(sqlite3 *db, const char *path, mesh_reason *why)
 {
     uint8_t head[SQLITE_HEAD_BYTES] = {0};
@@ -205,8 +206,8 @@ static int sqlite_enter_wal_mode(sqlite3 *db, const char *path, mesh_reason *why
     return sqlite_run(db, "PRAGMA journal_mode=WAL") == SQLITE_OK ? MESH_OK : sqlite_explain(db, path, why);
 }
 
-/* Writes each byte of a file again. After a failed sync, Linux keeps the pages in its cache as if they were saved, and
- * the next sync skips them, even in another program. The result is SQLite's. */
+/* Rewrites every byte of a file. After a failed sync, Linux marks the cached pages clean, and later syncs skip them,
+ * even in another program. Returns an SQLite code. */
 static int sqlite_rewrite(sqlite3_file *file)
 {
     uint8_t bytes[4 * VFS_PAGE_BYTES];
@@ -221,8 +222,8 @@ static int sqlite_rewrite(sqlite3_file *file)
     return rc;
 }
 
-/* The database needs no rewrite: until a checkpoint has been synced, its pages are in the -wal file. The caller holds
- * the write lock. The result is SQLite's. */
+/* Only the -wal file needs rewriting: it keeps the database's pages until a checkpoint is synced. The caller holds the
+ * write lock. Returns an SQLite code. */
 static int sqlite_sync_files(sqlite3 *db)
 {
     sqlite3_file *file = NULL, *wal = NULL;

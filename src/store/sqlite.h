@@ -1,5 +1,6 @@
-/* SQLite, for stores in files. The library is loaded when the first of them is opened, so that programs without one
- * need none, and it stays. */
+/* Run-time binding to SQLite, and helpers for the file store. The library is loaded when the first file store is opened
+ * and never unloaded, so other programs do not need it. Functions with `why` return MESH_OK or MESH_ESYSTEM; the others
+ * return SQLite codes. */
 #ifndef STORE_SQLITE_H
 #define STORE_SQLITE_H
 
@@ -44,60 +45,57 @@
     X(vfs_register)                                                                                                    \
     X(wal_checkpoint_v2)
 
-/* Its functions, as sql.open_v2 for sqlite3_open_v2. */
+/* sql.open_v2 is sqlite3_open_v2, and so on. */
 struct sqlite {
 #define SQLITE_MEMBER(name) __typeof__(sqlite3_##name) *(name);
     SQLITE_FUNCTIONS(SQLITE_MEMBER)
 #undef SQLITE_MEMBER
 };
 
-/* Filled by sqlite_load, and then constant. */
+/* Filled by sqlite_load, then immutable. */
 extern struct sqlite sql;
 
-/* Any thread. MESH_ESYSTEM: the library is not there, or too old. */
+/* Thread-safe. Fails if the library is missing or too old. */
 int sqlite_load(mesh_reason *why);
 
-/* Opens a database, with the way of reading and writing pages that vfs.h has. flags: SQLITE_OPEN_READWRITE, … why names
- * the path. MESH_ESYSTEM. */
+/* Opens a database for writing, with page checksums (vfs.h). flags are those of sqlite3_open_v2. */
 int sqlite_open(const char *path, int flags, sqlite3 **db, mesh_reason *why);
 
-/* Whether a database that sqlite_open has opened is of this kind and not newer than *format, which becomes what older
- * versions of Mesh take it for; one without anything in it is of any format. Nothing is written, nor locked.
- * MESH_ESYSTEM: it is not, and why says what it is. */
+/* Checks the application id in the main file's header, and that its format is at most *format. Stores that format in
+ * *format. A blank database passes unchanged. Neither writes nor locks. */
 int sqlite_identify(sqlite3 *db, const char *path, uint32_t application, uint32_t *format, mesh_reason *why);
 
-/* Whether the header of the database at this path says that it has a -wal file while it is open. True as well if the
- * header cannot be read. Changes no file, and keeps the locks that this program holds on it. */
+/* Whether the database's header says WAL mode, or is unreadable. Changes no file, and preserves this program's
+ * locks. */
 bool sqlite_uses_wal(const char *path);
 
-/* Puts a database in WAL mode, and syncs its contents and the names of its files. A program that was killed leaves
- * commits that can be read and that a power cut would undo, so this precedes any use of what was read. MESH_ESYSTEM. */
+/* Puts a database in WAL mode, and syncs its files and directory. A killed program leaves commits that are readable but
+ * not durable, so call this before relying on anything read. */
 int sqlite_make_durable(sqlite3 *db, const char *path, mesh_reason *why);
 
-/* Moves the contents of the -wal file into the database, syncs that, and truncates the -wal file without a sync. Waits
- * for readers as long as the connection's busy_timeout. The result is SQLite's. */
+/* Checkpoints and syncs the database, then truncates the -wal file without a sync. Waits up to busy_timeout for
+ * readers. */
 int sqlite_empty_wal(sqlite3 *db);
 
-/* Brings a database whose file says that it is older to the format `to`, by these statements; what it has in the -wal
- * file comes into the file, since that is what older versions of Mesh look at. The result is SQLite's. */
+/* Upgrades a database to format `to` with these statements, unless that is already committed. It then checkpoints,
+ * because older versions of Mesh read the format from the main file only. */
 int sqlite_migrate(sqlite3 *db, uint32_t to, const char *statements);
 
-/* Whether the -wal file of a database is damaged in its middle: MESH_ESYSTEM, and why says where. */
+/* Fails if the database's -wal file has damage that would lose acknowledged commits (wal.h). */
 int sqlite_check_wal(const char *path, mesh_reason *why);
 
-/* Runs statements without results; the result is SQLite's. */
 int sqlite_run(sqlite3 *db, const char *statements);
 
 int sqlite_prepare(sqlite3 *db, const char *statement, sqlite3_stmt **prepared);
 
-/* Runs a statement that gives no rows, and makes it ready for the next time. SQLITE_OK or an error. */
+/* Executes a statement that returns no rows, and resets it. */
 int sqlite_finish(sqlite3_stmt *statement);
 
-/* Any bytes, which stay valid until the statement has run; none are an empty blob and not NULL. */
+/* Binds a blob without copying it. Empty bytes are an empty blob, not NULL. */
 int sqlite_bind(sqlite3_stmt *statement, int index, mesh_bytes bytes);
 mesh_bytes sqlite_bytes(sqlite3_stmt *statement, int column);
 
-/* Writes what went wrong last with db, whose path is given, as a sentence with the way out. Returns MESH_ESYSTEM. */
+/* Fills why with db's last error and a remedy. Returns MESH_ESYSTEM. */
 int sqlite_explain(sqlite3 *db, const char *path, mesh_reason *why);
 
 #endif

@@ -1,4 +1,4 @@
-/* See states.h; file.c has the form. This opens the table, makes it, and copies it. */
+/* The file store's table: creating, upgrading, opening and copying it. file.c describes the stored format. */
 #include "store/states.h"
 
 #include <stdio.h>
@@ -13,10 +13,10 @@ enum {
     STATES_FORMAT = 2,
 };
 
-/* Below this the numbers of commits begin. */
+/* The first commit number is random, and below this. */
 #define STATES_NUMBERS (INT64_C(1) << 40)
 
-/* Finds what is due, without the rows that are not. */
+/* Partial index of the due rows. */
 #define STATES_DUE "CREATE INDEX states_due ON states(capability, due, module, id, shard) WHERE due>0 AND part>0;"
 
 static int states_create(struct states *s)
@@ -54,7 +54,7 @@ static int states_create_if_blank(struct states *s)
     return is_blank ? states_create(s) : rc == SQLITE_ROW ? SQLITE_OK : rc;
 }
 
-/* Reads the one row about the store. format: that of its file. */
+/* Upgrades from `format` if necessary, and reads the `store` row. */
 static int states_read_store(struct states *s, uint32_t format)
 {
     sqlite3_stmt *about = NULL;
@@ -154,7 +154,7 @@ int states_copy(struct states *s, const char *to, mesh_reason *why)
     sqlite3 *copy = NULL;
     int error = sqlite_open(to, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE, &copy, why);
     if (error == MESH_OK) {
-        struct states_reader *from = states_get_reader(s); /* works also when the files have been deleted */
+        struct states_reader *from = states_get_reader(s); /* works even if the files were deleted */
         sqlite3_backup *backup = sql.backup_init(copy, "main", from->db, "main");
         const int rc = backup != NULL ? sql.backup_step(backup, -1) : SQLITE_ERROR;
         if ((backup != NULL && sql.backup_finish(backup) != SQLITE_OK) || rc != SQLITE_DONE)

@@ -1,8 +1,7 @@
-/* The table of a store in a file: a database with the rows of every process, which follows the journal.
+/* The file store's table "states": an SQLite database with the rows of every process, as of the last merge.
  *
- * One thread at a time merges; any may load meanwhile, each with a connection of its own, which is kept for the next.
- * Such a connection goes on reading the table as it was after the last merge, without the locks of the file that each
- * look would take anew; after a merge it begins again. */
+ * One thread merges, while any thread may load through a pool of reader connections. A reader keeps its transaction
+ * open between loads, which avoids file locking per load, and restarts it after each merge. */
 #ifndef STORE_STATES_H
 #define STORE_STATES_H
 
@@ -17,90 +16,86 @@ struct recent;
 struct sqlite3;
 struct sqlite3_stmt;
 
-enum { STATES_READERS = 4 }; /* connections for loads */
+enum { STATES_READERS = 4 };
 
 struct states_reader {
     struct states_reader *next;
-    uint64_t merges; /* it sees what these have left, or newer */
+    uint64_t merges; /* states.merges when its transaction began */
     struct sqlite3 *db;
     struct sqlite3_stmt *load, *behind_marks, *find, *version;
 };
 
 struct states {
     char path[PATH_MAX];
-    uint64_t store;  /* the number of this store, which its journal has, too */
-    uint64_t merged; /* the last commit that is in the table; who merges writes it */
-    bool was_open;   /* the store was not closed in order: it needs its journal */
+    uint64_t store;  /* store id, shared with the journal */
+    uint64_t merged; /* number of the last merged commit; written by the merge thread */
+    bool was_open;   /* not closed cleanly, so the journal is required */
 
-    struct sqlite3 *db; /* of who merges, with its statements */
+    struct sqlite3 *db; /* the merge thread's connection and statements */
     struct sqlite3_stmt *put, *drop, *drop_all, *find, *note;
 
-    pthread_mutex_t lock; /* everything below; a leaf */
+    pthread_mutex_t lock; /* guards the fields below; a leaf lock */
     pthread_cond_t freed;
-    pthread_cond_t renewed;        /* `stale_readers` has become 0 */
-    struct states_reader *readers; /* that nobody uses */
+    pthread_cond_t renewed;        /* signaled when stale_readers reaches 0 */
+    struct states_reader *readers; /* idle readers */
     uint64_t merges;
-    unsigned stale_readers; /* in use since before the last states_renew_readers */
+    unsigned stale_readers; /* readers not yet returned since the last states_renew_readers */
 };
 
-/* Opens and syncs the table at this path, which is made if there is none or its creation was interrupted. MESH_ESYSTEM:
- * it is not open. */
+/* Opens and syncs the table, creating it if it is missing or half created. After MESH_ESYSTEM it is closed. */
 int states_open(struct states *s, const char *path, mesh_reason *why);
 void states_close(struct states *s);
 
-/* Notes whether the store is open, that is, whether the journal may have what the table lacks. */
+/* Persists the `open` flag: whether the journal may have unmerged commits. */
 int states_mark(struct states *s, bool is_open, mesh_reason *why);
 
-/* Moves all changes from the -wal file into the table's own file, which can then be used alone. No load is running.
- * MESH_ESYSTEM. */
+/* Checkpoints fully, so that the main file is usable alone. No load may be running. May return MESH_ESYSTEM. */
 int states_flush(struct states *s, mesh_reason *why);
 
-/* Copies the table as it is at this moment to a file that is not there, as that of another store; merges go on
- * meanwhile. Any thread. MESH_ESYSTEM: something of the file may be there. */
+/* Copies a snapshot of the table to a new file with a new store id, while merges continue. Thread-safe. MESH_ESYSTEM
+ * may leave a partial file. */
 int states_copy(struct states *s, const char *to, mesh_reason *why);
 
-/* The version of a process, {0, 0} if it has none. Any thread. MESH_ESYSTEM. */
+/* Gets the version of a process, or {0, 0} if it has none. Thread-safe. May return MESH_ESYSTEM. */
 int states_version(struct states *s, const struct store_id *of, struct store_version *version, mesh_reason *why);
 
-/* As store_load. */
+/* Like store_load and store_find, for the table alone. */
 int states_load(struct states *s, const struct store_id *of, struct store_version *version, store_row_fn row,
                 void *context, mesh_reason *why);
 
-/* As store_find. */
 int states_find(struct states *s, const struct store_id *of, enum store_part part, mesh_bytes name, store_row_fn row,
                 void *context, mesh_reason *why);
 
-/* Gives the rows that are due from a time on, from a process on at that time, and until another time, soonest first;
- * `row` returns whether it wants more. As store_load. */
+/* Visits the due rows in order, from `from` (time, then process) up to until_ms, until `row` returns false. */
 typedef bool (*states_due_fn)(void *context, const struct store_due *due, const struct store_row *row, uint16_t shard);
 int states_list_due(struct states *s, const struct store_due *from, uint64_t until_ms, states_due_fn row, void *context,
                     mesh_reason *why);
 
-/* Gives the processes of a module that have a state, from an id on; `id` returns whether it wants more. */
+/* Visits a module's processes that have a state, starting at from->id, until `id` returns false. */
 typedef bool (*states_id_fn)(void *context, const struct store_id *of);
 int states_list_ids(struct states *s, const struct store_id *from, states_id_fn id, void *context, mesh_reason *why);
 
-/* The first module of a capability behind another one, or, if module->data is NULL, the first; data NULL: there is
- * none. The caller frees it. */
+/* Replaces *module with the capability's next module, or its first if module->data is NULL. The caller frees the
+ * result, whose data is NULL at the end. */
 int states_next_module(struct states *s, mesh_bytes capability, mesh_bytes *module, mesh_reason *why);
 
-/* Moves the contents of the -wal file into the table's own file, and empties it. If a reader or a failure prevents
- * that, the next merge tries again. Only the thread that merges. */
+/* Checkpoints and empties the -wal file. If a reader or an error prevents that, the next merge retries. Merge thread
+ * only. */
 void states_checkpoint(struct states *s);
 
-/* Brings all that is in r into the table, or nothing: MESH_ESYSTEM. */
+/* Merges all changes in r in one transaction. After MESH_ESYSTEM, retry. */
 int states_merge(struct states *s, const struct recent *r, mesh_reason *why);
 
-/* ---- For states.c, states_load.c and states_merge.c alone, and for who rescues a table ---- */
+/* ---- Internal to states*.c and rescue.c ---- */
 
 #define STATES_OF "capability=?1 AND module=?2 AND id=?3"
 
-/* Reads the columns part, name, value, count, life, sum, due and shard of a row, which is that of a process; its
- * version is {0, 0} but for the first. What it points to stays until the next step. False: it is damaged. */
+/* Decodes the columns part, name, value, count, life, sum, due and shard, which stay valid until the next step. Only a
+ * state row has a nonzero version. Returns false if the checksum is wrong. */
 bool states_read_row(struct sqlite3_stmt *rows, const struct store_id *of, struct store_version *version,
                      struct store_row *row, uint16_t *shard);
 
-/* The checksum of a row. version: {0, 0} if it is not the first of its process. */
+/* version is {0, 0} except for a state row. */
 int64_t states_sum(const struct store_id *of, struct store_version version, const struct store_row *row,
                    uint16_t shard);
 
@@ -108,15 +103,14 @@ void states_bind_id(struct sqlite3_stmt *statement, const struct store_id *of);
 
 int states_say_damaged(const struct states *s, mesh_reason *why);
 
-/* Connections for loads. */
 int states_add_reader(struct states *s, mesh_reason *why);
 
-/* One of them, for a look; waits while all are in use, which is for microseconds, or a read of the disk. */
+/* Takes a reader from the pool. If all are in use, it waits for about one disk read. */
 struct states_reader *states_get_reader(struct states *s);
 void states_put_reader(struct states *s, struct states_reader *reader);
 
-/* Makes later loads see the table as it is now. Waits briefly for running loads, and returns whether they have ended,
- * so that no connection holds an older version. */
+/* Makes later loads see the current table. Waits briefly for running loads, and returns true if no reader still has an
+ * older snapshot. */
 bool states_renew_readers(struct states *s);
 void states_free_reader(struct states_reader *reader);
 

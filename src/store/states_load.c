@@ -1,4 +1,4 @@
-/* Reads the table of a store in a file: the rows of a process, and which processes there are. See states.h. */
+/* Queries on the file store's table, with row checksums and the pool of reader connections. Thread-safe. */
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,7 +11,7 @@
 #include "store/sqlite.h"
 #include "store/states.h"
 
-enum { STATES_RENEW_MS = 100 }; /* far longer than a load takes; a backup may take longer */
+enum { STATES_RENEW_MS = 100 }; /* far longer than a load; a backup may exceed it */
 
 /* ---- Rows ---- */
 
@@ -78,8 +78,8 @@ void states_free_reader(struct states_reader *reader)
 
 static void states_renew(struct states_reader *reader, uint64_t merges)
 {
-    sqlite_run(reader->db, "ROLLBACK"); /* an error if there was a fault, and SQLite has done so */
-    sqlite_run(reader->db, "BEGIN");    /* without it each look begins anew */
+    sqlite_run(reader->db, "ROLLBACK"); /* fails harmlessly if SQLite has rolled back */
+    sqlite_run(reader->db, "BEGIN");    /* otherwise every query locks the file */
     reader->merges = merges;
 }
 
@@ -123,7 +123,7 @@ void states_put_reader(struct states *s, struct states_reader *reader)
 {
     pthread_mutex_lock(&s->lock);
     const bool was_stale = reader->merges != s->merges;
-    while (reader->merges != s->merges) { /* it would hold up who brings the -wal file into the table */
+    while (reader->merges != s->merges) { /* an old snapshot would block checkpoints */
         const uint64_t merges = s->merges;
         pthread_mutex_unlock(&s->lock);
         states_renew(reader, merges);
@@ -180,12 +180,12 @@ struct states_question {
     struct states_reader *reader;
     const struct store_id *of;
     struct store_version version;
-    uint32_t marks; /* that were given */
+    uint32_t marks; /* delivered so far */
     store_row_fn row;
     void *context;
 };
 
-/* Gives the rows of a statement, whose names are bound, until there are too many marks. */
+/* Delivers the rows of a bound statement, stopping after more than STORE_MARKS_LOADED marks. */
 static int states_give_rows(struct states_question *q, sqlite3_stmt *rows, mesh_reason *why)
 {
     int rc = SQLITE_OK, error = MESH_OK;

@@ -1,4 +1,5 @@
-/* Brings what is in the journal of a store in a file into its table: see states.h. */
+/* Merge of recent commits into the file store's table, in key order and in one transaction. Runs on the merge
+ * thread. */
 #include <stdlib.h>
 
 #include "base/path.h"
@@ -35,7 +36,7 @@ static int states_drop_row(struct states *s, const struct store_id *of, const st
     return sqlite_finish(s->drop);
 }
 
-/* Gives the first row of a process another version; what it has stays. */
+/* Updates the version in a process's state row, and keeps the state. */
 static int states_put_version(struct states *s, const struct recent_process *p)
 {
     struct store_row row = {.part = STORE_STATE};
@@ -72,9 +73,9 @@ static int states_merge_process(struct states *s, const struct recent_process *p
     return rc == SQLITE_OK && !has_first ? states_put_version(s, p) : rc;
 }
 
-/* A stale reader would cut the checkpoint short. SQLite does not sync such a part, and does not write it again if the
- * sync of the rest fails, so it is all or nothing here. The -wal file is then truncated, because a torn write over an
- * older version of the same page can look like a flipped bit (wal.h). */
+/* A stale reader would cause a partial checkpoint. SQLite neither syncs that part nor rewrites it if the sync of the
+ * rest fails, so the checkpoint is all or nothing. The -wal file is then truncated, because a torn write over an older
+ * version of the same page can look like a flipped bit (wal.h). */
 void states_checkpoint(struct states *s)
 {
     int frames = 0, moved = 0;
@@ -84,7 +85,7 @@ void states_checkpoint(struct states *s)
         sqlite_empty_wal(s->db);
 }
 
-/* Sorted, the processes are all over the memory: asks for the bytes of the next, and for the one after it. */
+/* Sorted order is random in memory, so prefetch the next process's bytes and the process after it. */
 static void states_fetch(const struct recent_process *next, const struct recent_process *after)
 {
     path_fetch_lines(next->of.capability.data, 2);
@@ -119,6 +120,6 @@ int states_merge(struct states *s, const struct recent *r, mesh_reason *why)
         states_say_damaged(s, why);
     else
         sqlite_explain(s->db, s->path, why);
-    sqlite_run(s->db, "ROLLBACK"); /* an error if SQLite has done so already */
+    sqlite_run(s->db, "ROLLBACK"); /* fails harmlessly if SQLite has rolled back */
     return MESH_ESYSTEM;
 }

@@ -1,10 +1,10 @@
-/* Where durable processes keep their states: a file, or a database that nodes share.
+/* Persistent storage for process (actor) state: a local file, or a PostgreSQL database that nodes share.
  *
- * A process gives what a step has changed to store_put, and learns by `done` that it is there for good. A thread of
- * the store commits: what waits when a commit ends is the next one, and no timer collects. It waits for no handler.
+ * store_put enqueues a save, and its callback reports when the save is durable. A dedicated thread commits all queued
+ * saves together, and never waits for a handler.
  *
- * A save names the version that it follows, and is taken only if that is what the store has: versions decide, not
- * clocks. So of two nodes that both believe to own a process, one learns that it does not. */
+ * Every save is a compare-and-swap on the version of its process, and clocks play no part. If two nodes both believe
+ * that they own a process, the saves of one are rejected. */
 #ifndef STORE_STORE_H
 #define STORE_STORE_H
 
@@ -18,10 +18,10 @@
 struct logger;
 struct store;
 
-/* Which state of a process one is. {0, 0}: there is none. */
+/* Identifies one saved state of a process. {0, 0}: no state. */
 struct store_version {
-    uint64_t count; /* one more with each save */
-    uint64_t life;  /* a random number of the life that made it: two nodes that both write "1" are told apart */
+    uint64_t count; /* increases with each save */
+    uint64_t life;  /* random per activation; distinguishes two nodes that write the same count */
 };
 
 static inline bool store_version_same(struct store_version a, struct store_version b)
@@ -29,30 +29,30 @@ static inline bool store_version_same(struct store_version a, struct store_versi
     return a.count == b.count && a.life == b.life;
 }
 
-/* Whose state it is. All are any bytes. */
+/* Identifies a process. Each name may contain any bytes. */
 struct store_id {
     mesh_bytes capability, module, id;
 };
 
-/* What a process has in the store is kept by parts, each in rows of its own. */
+/* The kinds of rows that a process has in a store. */
 enum store_part {
-    STORE_STATE,    /* one row, without a name */
-    STORE_POST,     /* a message on its way to another process */
-    STORE_MARK,     /* the highest number that a sender's posts have reached here */
-    STORE_REMINDER, /* a message to itself, later */
-    STORE_KEY,      /* a call with a key, and its answer */
+    STORE_STATE,    /* the state: one row with an empty name */
+    STORE_POST,     /* an outgoing post (exactly-once cast) that is not yet acknowledged */
+    STORE_MARK,     /* a sender's high-water mark: its highest post number received */
+    STORE_REMINDER, /* a scheduled message to the process itself */
+    STORE_KEY,      /* an idempotency key and its reply */
     STORE_PART_MAX = 127,
-    STORE_MORE_MARKS, /* no row, but said by store_load: there are marks that only store_find gives */
+    STORE_MORE_MARKS, /* pseudo-row from store_load: further marks exist, which store_find can fetch */
 };
 
-enum { STORE_MARKS_LOADED = 1000 }; /* of a process, at least; those with the lowest names, the empty one among them */
+enum { STORE_MARKS_LOADED = 1000 }; /* minimum loaded per process, in order of their names */
 
 struct store_row {
     uint8_t part;     /* enum store_part */
-    mesh_bytes name;  /* tells the rows of a part apart */
-    mesh_bytes value; /* data NULL: the row goes */
-    /* Since 1970, below 2^63: when somebody must look at it; 0: never by itself. A state is never due, and keeps this
-     * as a note, such as when it was saved. */
+    mesh_bytes name;  /* unique within the part */
+    mesh_bytes value; /* data NULL deletes the row */
+    /* Unix time, below 2^63, at which the row needs processing; 0: never. A state row is never due, and only stores
+     * this value, such as the time of its save. */
     uint64_t due_ms;
 };
 
@@ -60,63 +60,57 @@ enum { STORE_DUE_AT_ONCE = 1 }; /* a due_ms that has passed on every clock */
 
 enum { STORE_SHARDS = 4096 };
 
-/* What a step has changed: all of it is taken, or nothing. It belongs to the store, with what it points to, from
- * store_put until `done` is called; of one process there is one at a time.
+/* An atomic change to one process. The store owns it, and all it points to, from store_put until `done` is called. A
+ * process may have only one save in flight.
  *
- * Rows that are not named stay as they are. So a process that is forgotten while marks or posts of it stay has a next
- * version, in which the state and each reminder go; with {0, 0} everything goes. */
+ * Rows that are not listed are unchanged. To forget a process but keep its marks or posts, save a new version that
+ * deletes the state and each reminder. */
 struct store_save {
-    struct store_save *next; /* the store's */
+    struct store_save *next; /* private to the store */
     struct store_id of;
-    struct store_version follows; /* what the process went on from */
-    struct store_version version; /* {0, 0}: the process goes, with all its rows; row_count is 0 */
+    struct store_version follows; /* the save is accepted only if this is the stored version */
+    struct store_version version; /* the new version; {0, 0} with row_count 0 deletes the process and all its rows */
     uint16_t shard;               /* of the process, below STORE_SHARDS */
-    const struct store_row
-        *rows; /* row_count 0: asks only whether `follows` is still the newest; version is the same */
+    const struct store_row *rows; /* with no rows and an unchanged version, the save is only a version check */
     uint32_t row_count;
-    const void *touches; /* where done will write, within 256 bytes: that is fetched ahead. Or NULL */
-    int outcome;         /* the store's; then as given to done */
-    /* MESH_OK: it is there for good. MESH_ENOTSAVED: surely not, since the store has another version. MESH_ELOST: the
-     * store was closed before that was known. On the store's thread, which commits nothing meanwhile: it may call
-     * store_put, and must not block. */
+    const void *touches; /* 256 bytes that `done` will write, to prefetch; or NULL */
+    int outcome;         /* set by the store */
+    /* Completion callback. MESH_OK: the save is durable. MESH_ENOTSAVED: it was rejected, because the stored version
+     * differs. MESH_ELOST: the store gave up, and the outcome is unknown. It runs on the store thread and delays the
+     * next commit, so it must not block. It may call store_put. */
     void (*done)(struct store_save *save, int outcome);
 };
 
-/* Opens what `where` names: a path, or the address of a database. why: for people, what is wrong and the way out.
- * MESH_EINVAL, MESH_ESYSTEM. */
+/* Opens a file path or a PostgreSQL URL. MESH_EINVAL and MESH_ESYSTEM fill why with the problem and a remedy. */
 int store_open(const char *where, struct store **store, mesh_reason *why);
 
-/* Commits what waits, for timeout_ms at most, and closes; what has no outcome then is MESH_ELOST. `done` of each save
- * has returned when this does, and nobody uses the store any more. NULL is allowed. */
+/* Flushes the store as below, and frees it. No other thread may still use it. store may be NULL. */
 void store_close(struct store *store, uint32_t timeout_ms);
 
-/* The same, and the store goes on: for a node that stops. One thread at a time. */
+/* Waits until the callbacks of all saves have returned. After timeout_ms no commit is started, and the remaining saves
+ * get MESH_ELOST. Used by a stopping node; one thread at a time. */
 void store_settle(struct store *store, uint32_t timeout_ms);
 
-/* Any thread, also with locks: it does not block. */
+/* Enqueues a save. Thread-safe, non-blocking, and callable with locks held. */
 void store_put(struct store *store, struct store_save *save);
 
-/* Gives the rows of a process to `row`, whose arguments are valid during the call, and says of which version they are.
- * Blocks; any thread. What waits to be saved is not seen. MESH_OK, also if there is none: then version is {0, 0};
- * MESH_ESYSTEM: it cannot be read (the store has logged why). */
+/* Calls `row` for each committed row of a process, and sets *version, which is {0, 0} if the process has none. A row is
+ * valid during the callback only. Thread-safe and blocking. MESH_ESYSTEM: a read error, which has been logged. */
 typedef void (*store_row_fn)(void *context, const struct store_row *row);
 int store_load(struct store *store, const struct store_id *of, struct store_version *version, store_row_fn row,
                void *context);
 
-/* Gives one row of a process, if there is one; all else as store_load. A process that a million others have posted to
- * does not load a million marks. */
+/* Like store_load, for one row. It spares a process with a million senders from loading a million marks. */
 int store_find(struct store *store, const struct store_id *of, enum store_part part, mesh_bytes name, store_row_fn row,
                void *context);
 
-/* Whether store_find can be asked; else store_load gives all marks. */
+/* Whether store_find is supported. If not, store_load delivers all marks. */
 bool store_finds(const struct store *store);
 
-/* Gives the processes of a capability that have a row which is due until a time, soonest first, each once in a call, up
- * to STORE_DUE_MAX. shards: which ones count, a bit each, the lowest of the first word first; NULL: all. after: the
- * last one that was heard, to go on from there; NULL: from the beginning, as whoever looks anew must, since what is
- * saved later may be due sooner. All that is confirmed is seen. Blocks, and `due` must not use the store; else as
- * store_load.
- */
+/* Lists up to STORE_DUE_MAX processes of a capability that have a row due by until_ms, soonest first, each once per
+ * call. shards is a bitmap filter, lowest bit first, or NULL for all. `after` continues a listing from its last result.
+ * A new scan must start with NULL, because later saves may be due sooner. All acknowledged saves are visible. `due`
+ * must not call into the store. Threads and errors are as for store_load. */
 struct store_due {
     struct store_id of;
     uint64_t due_ms; /* of its earliest row */
@@ -128,69 +122,64 @@ typedef void (*store_due_fn)(void *context, const struct store_due *due);
 int store_list_due(struct store *store, mesh_bytes capability, const uint64_t shards[STORE_SHARD_WORDS],
                    uint64_t until_ms, const struct store_due *after, store_due_fn due, void *context);
 
-/* As store_list_due, but only posts count that have a later time than STORE_DUE_AT_ONCE. Older versions save a post
- * under the time of their own clock, which may be far ahead. It reads all rows that are due later, so it is slow. */
+/* Like store_list_due, for posts that are due later than STORE_DUE_AT_ONCE. Older versions saved a post with the time
+ * of their own clock, which may be far ahead. Slow: it reads all rows that are due in the future. */
 int store_list_dated_posts(struct store *store, mesh_bytes capability, const uint64_t shards[STORE_SHARD_WORDS],
                            const struct store_due *after, store_due_fn due, void *context);
 
-/* Gives the processes that have a state, up to `limit`, in the order of their modules and ids, by the bytes. like:
- * their capability, their module, or data NULL for any, and what their ids begin with. after: the last one that was
- * heard; NULL: from the beginning. All that is confirmed is seen. Blocks, and `id` must not use the store; else as
- * store_load.
- */
+/* Lists up to `limit` processes that have a state, in byte order of module and id. `like` has the capability, the
+ * module (data NULL for any) and an id prefix. `after`, visibility, threads and errors are as for store_list_due. */
 typedef void (*store_id_fn)(void *context, const struct store_id *of);
 int store_list_ids(struct store *store, const struct store_id *like, const struct store_id *after, uint32_t limit,
                    store_id_fn id, void *context);
 
-/* Copies a store that is in use to a new file, which opens by itself and has the states of one moment: each save that
- * was confirmed before, and after any that is there all before it. Blocks; any thread, several at once. MESH_EINVAL:
- * there is such a file already, or the store is a database with tools of its own; MESH_ESYSTEM: then there is no file.
- */
+/* Backs up an open store to a new, self-contained file: a consistent snapshot that includes every save acknowledged
+ * before the call. Thread-safe and blocking. MESH_EINVAL: the file exists, or the store is not a file store. After
+ * MESH_ESYSTEM no file is left. */
 int store_copy(struct store *store, const char *to, mesh_reason *why);
 
-/* What was found in a damaged store. */
+/* Counts of intact and damaged data found by store_rescue. */
 struct store_rescued {
-    uint64_t rows, damaged_rows;       /* of its table */
-    uint64_t commits, damaged_commits; /* of its journal, that the table lacked */
+    uint64_t rows, damaged_rows;       /* in the table */
+    uint64_t commits, damaged_commits; /* unmerged, in the journal */
 };
 
-/* Makes a new store of all that is whole in one that is damaged, and changes nothing there. A process whose newest save
- * is damaged has the one before. Nobody may have the damaged store open. MESH_EINVAL: there is something at `to`
- * already, or it is no store; MESH_ESYSTEM. */
+/* Copies the intact data of a damaged file store, which must not be open, to a new store. The source is unchanged. A
+ * process whose newest save is damaged gets its previous one. MESH_EINVAL: `from` is unreadable, or `to` exists. May
+ * also return MESH_ESYSTEM. */
 int store_rescue(const char *from, const char *to, struct store_rescued *found, mesh_reason *why);
 
-/* A node uses the store from here on, until store_leave: a store that is used is not closed. The logger of each is
- * told if the store may lose what it has confirmed; that of the node that came last also that nothing is saved, that it
- * is again, and what cannot be read; when store_leave returns it is not used any more. Several nodes of one program may
- * use a store; then each may find a state that another has changed. */
+/* Attach and detach a node. A store in use must not be closed. Several nodes of one program may attach, which makes the
+ * store shared. Each node's logger gets any durability warning, and the last one attached also gets commit and read
+ * errors. After detaching, the logger is not used again. */
 void store_use(struct store *store, struct logger *logger);
 void store_leave(struct store *store, struct logger *logger);
 bool store_is_used(struct store *store);
 
-/* The store that mesh_store_open has made this of; NULL: it is a program's own, or NULL. */
+/* Returns the store behind a mesh_store from mesh_store_open, or NULL for a user-defined store or NULL. */
 struct store *store_of(const mesh_store *given);
 
-/* `restored` of such a struct: a state stays until the next one is saved. */
+/* The `restored` callback of such a mesh_store. It does nothing: a state stays until it is overwritten. */
 void store_restored(void *context, const mesh_store_key *key);
 
 struct store_health {
-    uint64_t waiting;           /* saves whose outcome is not known yet */
+    uint64_t waiting;           /* saves that are queued or in flight */
     uint64_t saved, not_saved;  /* since the store was opened */
-    uint64_t commits, failures; /* a failed commit is repeated, and each time counts */
-    uint64_t failing_since_ms;  /* since 1970: when the commit that is being repeated failed first; 0: none is */
-    mesh_reason why;            /* of the last failure; "" if none is being repeated */
+    uint64_t commits, failures; /* every failed attempt counts */
+    uint64_t failing_since_ms;  /* Unix time of the current commit's first failure, or 0 */
+    mesh_reason why;            /* the current commit's last error, or "" */
 };
 
-/* Any thread; the numbers belong together. */
+/* Reads a consistent set of counters. Thread-safe. */
 void store_read_health(struct store *store, struct store_health *health);
 
-/* Which store it is, never 0: the same number for all that have one database open, and another one for each file. */
+/* Returns a nonzero number that is equal for all users of one database, and unique for each open file. */
 uint64_t store_identity(const struct store *store);
 
-/* How people know it: its path, or its server and database without a password. As long as the store. */
+/* Returns the path, or the server and database without a password. Valid as long as the store. */
 const char *store_name(const struct store *store);
 
-/* Whether other nodes may write to it, too. Then a read is no answer before the store was asked for its version. */
+/* Whether other nodes may write to the store. If so, a reply to a read must wait for a version check. */
 bool store_is_shared(const struct store *store);
 
 #endif

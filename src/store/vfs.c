@@ -1,5 +1,5 @@
-/* See vfs.h. Databases are opened as a vfs_file, which passes everything on to the file that SQLite would use without
- * it, and looks at whole pages. Other files (-wal, -journal) are opened as they are: what is in them has checksums. */
+/* SQLite VFS shim that adds and verifies page checksums (see vfs.h), and forwards all else to the default VFS. Only
+ * main database files are wrapped, because -wal and -journal files have their own checksums. */
 #include "store/vfs.h"
 
 #include <stdbool.h>
@@ -10,8 +10,8 @@
 #include "store/sqlite.h"
 
 struct vfs_file {
-    sqlite3_file base;  /* first */
-    sqlite3_file *real; /* behind this struct */
+    sqlite3_file base;  /* must be first */
+    sqlite3_file *real; /* stored after this struct */
 };
 
 static sqlite3_vfs vfs;
@@ -40,8 +40,8 @@ static bool vfs_is_page(int len, sqlite3_int64 offset)
     return len == VFS_PAGE_BYTES && offset % VFS_PAGE_BYTES == 0;
 }
 
-/* The place of the checksum is emptied for SQLite: it writes what is there into its -wal file, which others may read.
- */
+/* Clears the checksum after verifying it. SQLite would otherwise copy it into the -wal file, which other programs may
+ * checkpoint. */
 static int vfs_read(sqlite3_file *file, void *to, int len, sqlite3_int64 offset)
 {
     sqlite3_file *real = vfs_real(file);
@@ -65,7 +65,7 @@ static int vfs_write(sqlite3_file *file, const void *from, int len, sqlite3_int6
     return real->pMethods->xWrite(real, page, len, offset);
 }
 
-/* ---- What is passed on ---- */
+/* ---- Forwarded operations ---- */
 
 static int vfs_close(sqlite3_file *file)
 {
@@ -155,7 +155,7 @@ static int vfs_shm_unmap(sqlite3_file *file, int delete)
 
 static int vfs_open(sqlite3_vfs *self, const char *name, sqlite3_file *file, int flags, int *out_flags)
 {
-    /* Version 2: without reading by mmap, which would go past vfs_read. */
+    /* Version 2 has no mmap, which would bypass vfs_read. */
     static const sqlite3_io_methods methods = {
         2,          vfs_close,   vfs_read,     vfs_write,       vfs_truncate,  vfs_sync,
         vfs_size,   vfs_lock,    vfs_unlock,   vfs_is_reserved, vfs_control,   vfs_sector,
@@ -169,7 +169,7 @@ static int vfs_open(sqlite3_vfs *self, const char *name, sqlite3_file *file, int
     own->real = (sqlite3_file *)(own + 1);
     const int rc = below->xOpen(below, name, own->real, flags, out_flags);
     if (own->real->pMethods != NULL)
-        own->base.pMethods = &methods; /* then SQLite closes it, also after an error */
+        own->base.pMethods = &methods; /* SQLite then closes it, even after an error */
     return rc;
 }
 

@@ -1,15 +1,13 @@
-/* How SQLite reads and writes the pages of a store: each has a checksum behind it, in bytes that SQLite leaves free.
+/* Page checksums for the file store's SQLite databases, stored in each page's reserved bytes.
  *
- * SQLite itself notices damage only where it breaks the form of a page. One bit of a key, and a state is not found, as
- * if there had never been any; one of a value, and it is served. With the checksum such a page cannot be read:
- * SQLITE_IOERR_DATA.
+ * SQLite only detects damage that breaks a page's structure. A flipped bit in a key would hide a state, and one in a
+ * value would be served. With the checksum, reading such a page fails with SQLITE_IOERR_DATA.
  *
- *    0  4088  what SQLite has written
- * 4088  8     SipHash-1-3 of that, with the number of the page as its key, the lowest byte first; 0: none
+ *     0  4088  SQLite's page
+ *  4088  8     SipHash-1-3 of those bytes, keyed with the page's offset, little-endian; 0: no checksum
  *
- * A page has none when another program has written it, which happens when one looks at a store that was not closed in
- * order with sqlite3: that brings pages over from the -wal file. Those are the only ones that SQLite's own tools may
- * write. */
+ * A page has no checksum if another program checkpointed it, as sqlite3 does when it opens a store that was not closed
+ * cleanly. That is the only write that SQLite's own tools may make. */
 #ifndef STORE_VFS_H
 #define STORE_VFS_H
 
@@ -17,7 +15,7 @@
 
 enum { VFS_PAGE_BYTES = 4096, VFS_SUM_BYTES = 8 };
 
-/* Makes it known to SQLite, above what that uses by itself. The result is SQLite's. Once. */
+/* Registers the VFS on top of SQLite's default. Call it once. Returns an SQLite code. */
 int vfs_add(void);
 
 #endif

@@ -1,8 +1,7 @@
-/* See wal.h.
+/* Detection and repair of damage in SQLite's write-ahead log (see wal.h).
  *
- * Each frame has the sum of all before it and itself, so that none after a damaged one fits. But the sum that stands in
- * a frame is the beginning of the next one's: with that, those behind it can be told from what an earlier use of the
- * file has left there, and from the rest of a commit that was being written. */
+ * Frame checksums are cumulative, so SQLite rejects every frame after a damaged one. But each frame's stored checksum
+ * seeds the next, so later frames can still be verified, and distinguished from stale frames and a torn commit. */
 #include "store/wal.h"
 
 #include <stdlib.h>
@@ -23,8 +22,8 @@ struct wal_walk {
     uint32_t page_bytes;
     bool big_endian;
     uint8_t salts[8];
-    struct wal_sum sum; /* as it stands in the frame before */
-    struct wal_sum own; /* … and as it should */
+    struct wal_sum sum; /* stored in the last frame read */
+    struct wal_sum own; /* computed for that frame */
     uint8_t frame[WAL_FRAME_BYTES + WAL_PAGE_MAX_BYTES];
 };
 
@@ -38,7 +37,7 @@ static uint32_t wal_read_le32(const uint8_t *p)
     return (uint32_t)p[3] << 24 | (uint32_t)p[2] << 16 | (uint32_t)p[1] << 8 | p[0];
 }
 
-/* Goes on with a sum over len bytes, a multiple of 8. */
+/* Extends a checksum over len bytes, a multiple of 8. */
 static struct wal_sum wal_add(struct wal_sum sum, bool big_endian, const uint8_t *p, size_t len)
 {
     for (const uint8_t *end = p + len; p < end; p += 8) {
@@ -58,7 +57,7 @@ static bool wal_same(struct wal_sum a, struct wal_sum b)
     return a.a == b.a && a.b == b.b;
 }
 
-/* False: SQLite would take nothing of this file. */
+/* Reads the header. Returns false if it is invalid, in which case SQLite ignores the whole file. */
 static bool wal_begin(struct wal_walk *w)
 {
     const uint8_t *head = w->head;
@@ -76,12 +75,12 @@ static bool wal_begin(struct wal_walk *w)
 
 enum wal_kind {
     WAL_END,
-    WAL_OTHER, /* damaged, or of an earlier use of the file */
+    WAL_OTHER, /* damaged, or stale from an earlier use of the file */
     WAL_PAGE,
-    WAL_COMMIT, /* the last page of one */
+    WAL_COMMIT, /* the last frame of a commit */
 };
 
-/* The next frame. *ours: it has salts of this use, or one of them. */
+/* Reads the next frame. Sets *ours if at least one of its salts matches the header. */
 static enum wal_kind wal_next(struct wal_walk *w, bool *ours)
 {
     if (fread(w->frame, WAL_FRAME_BYTES + w->page_bytes, 1, w->file) != 1)
@@ -97,8 +96,7 @@ static enum wal_kind wal_next(struct wal_walk *w, bool *ours)
     return wal_read_be32(w->frame + 4) != 0 ? WAL_COMMIT : WAL_PAGE;
 }
 
-/* Goes to the first frame that does not fit, and says where it is; *ends: whether it was the last of a commit. False:
- * there is none. */
+/* Finds the first invalid frame, and sets *ends if it ends a commit. Returns false if all frames are valid. */
 static bool wal_find_damage(struct wal_walk *w, uint64_t *offset, bool *ends)
 {
     bool ours = false;
@@ -119,10 +117,10 @@ static void wal_write_be32(uint8_t *to, uint32_t n)
         to[i] = (uint8_t)(n >> (24 - 8 * i));
 }
 
-/* ---- The head ---- */
+/* ---- The header ---- */
 
-/* After wal_begin has failed: whether there was one. It is on the disk before the first frame is written, and then
- * written anew in one piece; before, there is nothing or zeros. */
+/* After wal_begin failed: whether the file ever had a header. The header is synced before the first frame and rewritten
+ * atomically, so an unused file is empty or all zeros. */
 static bool wal_has_lost_head(struct wal_walk *w)
 {
     bool any = false;
@@ -135,7 +133,7 @@ static bool wal_has_lost_head(struct wal_walk *w)
     return any;
 }
 
-/* Makes one for the frames that are there, of which the first has just been looked at. */
+/* Rebuilds the header from the salts of the first frame, which has just been read. */
 static void wal_make_head(struct wal_walk *w)
 {
     static const uint32_t words[] = {0x377f0682, 3007000, VFS_PAGE_BYTES, 0};
@@ -151,9 +149,9 @@ static void wal_make_head(struct wal_walk *w)
     w->sum = sum;
 }
 
-/* ---- One bit ---- */
+/* ---- Single-bit errors ---- */
 
-/* Whether the difference is that of one bit, in a word that counts so much in the sum. */
+/* Whether flipping one bit of a word with this weight in the checksum produces the difference. */
 static bool wal_is_bit(struct wal_sum difference, struct wal_sum weight)
 {
     for (uint32_t bit = 1; bit != 0; bit <<= 1)
@@ -163,20 +161,20 @@ static bool wal_is_bit(struct wal_sum difference, struct wal_sum weight)
     return false;
 }
 
-/* What a word counts that stands eight bytes earlier. */
+/* Returns the checksum weight of the word eight bytes earlier. */
 static struct wal_sum wal_weigh_earlier(struct wal_sum weight)
 {
     return (struct wal_sum){weight.a + weight.b, weight.a + 2 * weight.b};
 }
 
-/* Whether one wrong bit explains why the frame that was just read does not fit. *in_mark: that bit may be in the word
- * that marks the end of a commit. */
+/* Whether a single flipped bit explains why the last frame read is invalid. Sets *in_mark if the bit may be in the
+ * field that marks the end of a commit. */
 static bool wal_has_one_wrong_bit(const struct wal_walk *w, bool *in_mark)
 {
     const struct wal_sum difference = {w->own.a - w->sum.a, w->own.b - w->sum.b};
-    struct wal_sum first = {1, 1}, second = {0, 1}; /* of the last two words */
+    struct wal_sum first = {1, 1}, second = {0, 1}; /* weights of the last two words */
     bool found =
-        wal_same(w->own, w->sum) || wal_is_bit(difference, (struct wal_sum){1, 0}); /* in the salts, or the sum */
+        wal_same(w->own, w->sum) || wal_is_bit(difference, (struct wal_sum){1, 0}); /* in the salts or the checksum */
     for (uint32_t i = 0; i < w->page_bytes / 8; i++) {
         found = found || wal_is_bit(difference, first) || wal_is_bit(difference, second);
         first = wal_weigh_earlier(first);
@@ -186,9 +184,9 @@ static bool wal_has_one_wrong_bit(const struct wal_walk *w, bool *in_mark)
     return found || *in_mark || wal_is_bit(difference, first);
 }
 
-/* The commit that was being written when the power failed may have lost any of its frames, so one commit that ends at
- * or behind the damage says nothing. Two do; or one, if a single bit is wrong. A single bit without the end of a commit
- * says nothing either: a kill may have left the head of a frame before an older page that is nearly the same. */
+/* A commit interrupted by a power cut may lack any of its frames, so one commit that ends at or after the invalid frame
+ * is no evidence of damage. Two are, and so is one with a single flipped bit. A flipped bit without a commit is not: a
+ * kill can leave a new frame header in front of an older, nearly identical page. */
 bool wal_is_damaged(FILE *file, uint64_t *offset)
 {
     struct wal_walk *w = must_calloc(1, sizeof *w);

@@ -1,11 +1,10 @@
-/* The -wal file of SQLite, after a crash: whether something in it is damaged.
+/* Damage check of an SQLite write-ahead log (-wal file), run before SQLite opens it.
  *
- * SQLite goes on from the last commit that is whole, and says nothing of what follows it. That is right when the power
- * failed while the last commit was written, since nobody was told of that one. But when a bit has changed, that
- * commit and those behind it are lost, although they were confirmed, or all if it was in the head; and pages that are
- * newer in the database get older ones from here. So this is looked at before SQLite does.
+ * SQLite recovers up to the last valid commit and silently drops the rest. That is correct for a commit torn by a power
+ * cut, which was never acknowledged. But a flipped bit would drop acknowledged commits (all of them, if it is in the
+ * header), and replace newer database pages with older ones.
  *
- * The form of the file is SQLite's (https://www.sqlite.org/fileformat2.html#the_write_ahead_log). */
+ * File format: https://www.sqlite.org/fileformat2.html#the_write_ahead_log */
 #ifndef STORE_WAL_H
 #define STORE_WAL_H
 
@@ -13,14 +12,13 @@
 #include <stdint.h>
 #include <stdio.h>
 
-/* Reads a file from its beginning. True: its head is damaged, or a frame, at *offset, and that is not what an
- * interrupted write leaves: one bit of a complete commit is wrong, or behind it stand commits that are whole, and so
- * were there before the last one was written. A last commit that lacks only a write of one changed bit cannot be told
- * from a damaged one, and counts as that. */
+/* Reads the file from its start. Returns true if the header or the frame at *offset is invalid in a way that an
+ * interrupted write cannot explain: a complete commit has one flipped bit, or complete commits follow it. A last commit
+ * that lacks only a one-bit write is indistinguishable from damage, and counts as damage. */
 bool wal_is_damaged(FILE *file, uint64_t *offset);
 
-/* Writes a damaged file anew, with sums that fit all its frames, so that SQLite reads what stands behind the damage,
- * and what is damaged, too: whoever uses it has sums of its own. False: it cannot be written. */
+/* Copies a damaged file with recomputed checksums, so that SQLite reads all its frames, including the damaged ones. The
+ * caller must verify the data by other means. Returns false on failure. */
 bool wal_mend(FILE *file, FILE *to);
 
 #endif

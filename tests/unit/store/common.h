@@ -1,4 +1,4 @@
-/* What holds for every kind of store. A test program gives the kind, and takes the tests into its list. */
+/* Conformance tests that every store engine must pass. A test program sets common_open, and adds them to its list. */
 #ifndef TESTS_UNIT_STORE_COMMON_H
 #define TESTS_UNIT_STORE_COMMON_H
 

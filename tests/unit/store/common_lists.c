@@ -1,4 +1,4 @@
-/* What holds for the lists of every kind of store. */
+/* Conformance tests of the listing queries, for every store engine. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

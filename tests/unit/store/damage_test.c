@@ -1,4 +1,4 @@
-/* Stores in files that somebody has damaged: what is wrong is named, and never served. */
+/* Tests of damaged file stores: damage is reported and never served, and `mesh rescue` recovers the rest. */
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>

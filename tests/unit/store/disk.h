@@ -1,9 +1,8 @@
-/* A disk that fails, between SQLite and the files of a test: it is full, a sync fails, the program is killed, or the
- * power is cut.
+/* Fault-injecting disk between SQLite and a test's files: disk full, failed sync, kill and power cut.
  *
- * The files are real ones, in the test's folder (folder.h). The disk records the history (history.h) of those whose
- * names begin with "a". It sees writes and syncs as SQLite's VFS, names by listing the folder, and syncs of the folder
- * by replacing fsync and fdatasync. */
+ * The files are real, in the test's directory (folder.h). Changes to those whose names begin with "a" are recorded
+ * (history.h). The disk observes writes and syncs as SQLite's VFS, names by listing the directory, and directory syncs
+ * by interposing fsync and fdatasync. */
 #ifndef TESTS_UNIT_STORE_DISK_H
 #define TESTS_UNIT_STORE_DISK_H
 

@@ -1,5 +1,5 @@
-/* A store in memory that does what a test wants: it answers late, it fails, it loses a confirmation, and another node
- * writes to it. Versions are compared as every store does. */
+/* In-memory store engine for tests. It checks versions like a real engine, and can delay or fail commits, lose
+ * acknowledgements, and simulate writes by another node. */
 #ifndef TESTS_UNIT_STORE_FAKE_H
 #define TESTS_UNIT_STORE_FAKE_H
 

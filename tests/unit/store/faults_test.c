@@ -1,4 +1,4 @@
-/* A store in a file on a disk that fails: nothing that was confirmed is missing afterwards. */
+/* Tests of the file store on a failing disk: no acknowledged save is lost. */
 #include <sched.h>
 #include <stdio.h>
 #include <string.h>

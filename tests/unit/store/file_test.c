@@ -1,5 +1,4 @@
-/* A store in a file: what becomes of it when its program is killed, when it is opened where it cannot be, and when
- * somebody has damaged it. */
+/* Tests of the file store: recovery after kills, backups, invalid paths, deleted files and locking. */
 #include <pthread.h>
 #include <sched.h>
 #include <signal.h>

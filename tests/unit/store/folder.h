@@ -1,4 +1,4 @@
-/* A folder of a test's own, which goes with all that is in it. */
+/* A temporary directory for one test, removed with its contents afterwards. */
 #ifndef TESTS_UNIT_STORE_FOLDER_H
 #define TESTS_UNIT_STORE_FOLDER_H
 

@@ -1,7 +1,6 @@
-/* Files that this version and earlier ones have written: every later one opens them.
- *
- * tests/vectors/store has them, by their format. After a change of the format, `unit_store_kept write` makes those of
- * the new one in the working directory; the older ones stay as they are. */
+/* Compatibility tests: file stores written in each stored format (tests/vectors/store) must still open. After a format
+ * change, `unit_store_formats write` creates the new format's files in the working directory. Never change the older
+ * files. */
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>

@@ -1,5 +1,4 @@
-/* Stores in a real PostgreSQL: several nodes, connections that are cut, a server that is restarted, a pool in between.
- */
+/* Tests of the PostgreSQL store against a real server: concurrent nodes, cut connections, restarts and a pooler. */
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* The PostgreSQL server of a test: one, of which everything else fails the test. */
+/* Controls a test's single PostgreSQL server. Any error fails the test. */
 #ifndef TESTS_UNIT_STORE_SERVER_H
 #define TESTS_UNIT_STORE_SERVER_H
 

@@ -1,4 +1,4 @@
-/* What a store in a file takes of the disk and of memory when there are many ids. */
+/* Tests of the file store's disk and memory use with many ids. */
 #include <malloc.h>
 #include <sched.h>
 #include <stdio.h>

@@ -1,4 +1,4 @@
-/* What a process does with a store, for tests: it saves a state, waits for the outcome, and loads it. */
+/* Test helpers that use a store as a process does: save a state, wait for the outcome, and load it. */
 #ifndef TESTS_UNIT_STORE_STEPS_H
 #define TESTS_UNIT_STORE_STEPS_H
 

@@ -1,4 +1,4 @@
-/* The thread of a store: what is in one commit, what is repeated, what is told to whom, and the end. */
+/* Tests of the store's front end: group commit, retries, completion callbacks and closing. */
 #include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
