@@ -7,7 +7,7 @@ mesh_sources(
     file_list.c
     file_load.c
     journal.c
-    latest.c
+    version_cache.c
     params.c
     picks.c
     postgres.c

@@ -40,11 +40,11 @@ int directory_create_file(const char *path, mesh_reason *why)
 /* Removes the log files that SQLite would replay into a database of this name. Returns whether there were any. */
 static bool directory_remove_logs(const char *path)
 {
-    static const char *const ends[] = {"-wal", "-shm", "-journal"};
+    static const char *const suffixes[] = {"-wal", "-shm", "-journal"};
     char name[PATH_MAX + 32];
     bool any = false;
-    for (size_t i = 0; i < sizeof ends / sizeof *ends; i++) {
-        snprintf(name, sizeof name, "%s%s", path, ends[i]);
+    for (size_t i = 0; i < sizeof suffixes / sizeof *suffixes; i++) {
+        snprintf(name, sizeof name, "%s%s", path, suffixes[i]);
         any = unlink(name) == 0 || any;
     }
     return any;

@@ -25,7 +25,7 @@ struct store_due_query {
     bool posts; /* match only STORE_POST rows */
 };
 
-static inline bool store_asks_for_part(const struct store_due_query *query, uint8_t part)
+static inline bool store_query_has_part(const struct store_due_query *query, uint8_t part)
 {
     return !query->posts || part == STORE_POST;
 }
@@ -61,7 +61,7 @@ struct store_engine {
      * error (full disk, lost connection) all outcomes are unknown, and why is filled. The same list is then passed with
      * `retry` until it succeeds, which must be idempotent: a save that an earlier attempt committed is MESH_OK. A call
      * without `retry` abandons the previous list. Called by one thread at a time. */
-    int (*commit)(void *context, struct store_save *batch, bool again, mesh_reason *why);
+    int (*commit)(void *context, struct store_save *batch, bool retry, mesh_reason *why);
 
     /* Implements store_load. Thread-safe, also during a commit. After an error, discard the rows delivered. */
     int (*load)(void *context, const struct store_id *of, struct store_version *version, store_row_fn row,
@@ -87,8 +87,8 @@ int store_explain(mesh_reason *why, const char *format, ...) __attribute__((form
 
 /* Bracket file writes by the calling thread and the threads it starts. They block SIGXFSZ, so that exceeding `ulimit
  * -f` is an error like a full disk and does not kill the program. */
-void store_begin_writing(sigset_t *before);
-void store_end_writing(const sigset_t *before);
+void store_block_sigxfsz(sigset_t *before);
+void store_restore_sigxfsz(const sigset_t *before);
 
 /* store_open with a given engine. */
 int store_open_as(const struct store_engine *engine, const char *where, struct store **result, mesh_reason *why);

@@ -56,7 +56,7 @@
 
 enum {
     FILE_LINKS_MAX = 40,
-    FILE_END_BYTES = 16, /* longest suffix added to a name: ".journal-journal" */
+    FILE_SUFFIX_BYTES = 16, /* longest suffix added to a name: ".journal-journal" */
 };
 
 /* If name is a symbolic link, replaces it with the link's target. */
@@ -105,8 +105,8 @@ static int file_resolve(const char *where, char path[PATH_MAX], mesh_reason *why
         store_explain(why, S_ISDIR(s.st_mode) ? "%s is a folder: name a file in it" : "%s is no file: name one", where);
         return MESH_EINVAL;
     }
-    if (found && (strlen(strrchr(path, '/') + 1) + FILE_END_BYTES > NAME_MAX ||
-                  strlen(path) + FILE_END_BYTES >= (size_t)sql.vfs_find(NULL)->mxPathname)) {
+    if (found && (strlen(strrchr(path, '/') + 1) + FILE_SUFFIX_BYTES > NAME_MAX ||
+                  strlen(path) + FILE_SUFFIX_BYTES >= (size_t)sql.vfs_find(NULL)->mxPathname)) {
         found = false;
         errno = ENAMETOOLONG;
     }
@@ -117,19 +117,19 @@ static int file_resolve(const char *where, char path[PATH_MAX], mesh_reason *why
     return MESH_EINVAL;
 }
 
-static bool file_is_there(const char *path)
+static bool file_exists(const char *path)
 {
     struct stat s;
     return stat(path, &s) == 0 && s.st_size > 0;
 }
 
-static int file_refuse_without_table(const char *path, const char *journal, mesh_reason *why)
+static int file_report_missing_table(const char *path, const char *journal, mesh_reason *why)
 {
     return store_explain(why, "%s is missing, and its journal %s is there: put it back, or take the journal away", path,
                          journal);
 }
 
-static int file_refuse_without_journal(const char *path, const char *missing, mesh_reason *why)
+static int file_report_missing_journal(const char *path, const char *missing, mesh_reason *why)
 {
     return store_explain(why,
                          "%s was not closed in order, and %s is missing: put it back, or have `mesh rescue` make a new "
@@ -139,20 +139,20 @@ static int file_refuse_without_journal(const char *path, const char *missing, me
 
 /* Rejects a store that has lost a file, before opening the journal would create an empty replacement. A journal that is
  * not in WAL mode may be half created, which file_open_table decides. */
-static int file_check_all_there(struct file *f, const char *path, const char *journal, mesh_reason *why)
+static int file_require_both(struct file *f, const char *path, const char *journal, mesh_reason *why)
 {
     char wal[PATH_MAX + 24];
     snprintf(wal, sizeof wal, "%s-wal", journal);
-    const bool has_journal = file_is_there(journal), needs_wal = has_journal && sqlite_uses_wal(journal);
-    if (!file_is_there(path))
-        return needs_wal ? file_refuse_without_table(path, journal, why) : MESH_OK;
+    const bool has_journal = file_exists(journal), needs_wal = has_journal && sqlite_uses_wal(journal);
+    if (!file_exists(path))
+        return needs_wal ? file_report_missing_table(path, journal, why) : MESH_OK;
     if (has_journal && (!needs_wal || access(wal, F_OK) == 0))
         return MESH_OK;
     int error = states_open(&f->states, path, why);
     if (error)
         return error;
     if (f->states.was_open)
-        error = file_refuse_without_journal(path, has_journal ? wal : journal, why);
+        error = file_report_missing_journal(path, has_journal ? wal : journal, why);
     states_close(&f->states);
     return error;
 }
@@ -160,13 +160,13 @@ static int file_check_all_there(struct file *f, const char *path, const char *jo
 /* ---- Recovery ---- */
 
 /* Validates an unmerged commit from the journal, and adds it to the in-memory index. */
-static int file_take_commit(void *context, uint64_t number, mesh_bytes commit, mesh_reason *why)
+static int file_replay_commit(void *context, uint64_t number, mesh_bytes commit, mesh_reason *why)
 {
     struct file *f = context;
     const char *wrong = NULL;
     if (number != f->next)
         wrong = "is missing";
-    else if (!record_is_whole(commit, number) || !record_check(commit))
+    else if (!record_verify_checksum(commit, number) || !record_check(commit))
         wrong = "is damaged";
     if (wrong != NULL)
         return store_explain(why, "%s: commit %llu %s; `mesh rescue` makes a new store of what is whole",
@@ -175,7 +175,7 @@ static int file_take_commit(void *context, uint64_t number, mesh_bytes commit, m
     if (own == NULL)
         return store_explain(why, "%s: there is no memory to read it", f->journal.path);
     memcpy(own, commit.data, commit.len);
-    recent_add(f->now, own, commit.len, number, NULL);
+    recent_add(f->active, own, commit.len, number, NULL);
     f->next++;
     return MESH_OK;
 }
@@ -183,14 +183,14 @@ static int file_take_commit(void *context, uint64_t number, mesh_bytes commit, m
 /* Opens the table and replays the journal, which is open and has the store id `store` (0 if it is new). */
 static int file_open_table(struct file *f, const char *path, uint64_t store, mesh_reason *why)
 {
-    if (store != 0 && !file_is_there(path))
-        return file_refuse_without_table(path, f->journal.path, why);
+    if (store != 0 && !file_exists(path))
+        return file_report_missing_table(path, f->journal.path, why);
     int error = states_open(&f->states, path, why);
     if (error)
         return error;
     if (store == 0)
-        error = f->states.was_open ? file_refuse_without_journal(path, f->journal.path, why)
-                                   : journal_begin(&f->journal, f->states.store, why);
+        error = f->states.was_open ? file_report_missing_journal(path, f->journal.path, why)
+                                   : journal_create(&f->journal, f->states.store, why);
     if (error == MESH_OK && store != 0 && store != f->states.store)
         error = store_explain(why, "%s is the journal of another store, not of %s: put the right one there",
                               f->journal.path, path);
@@ -205,9 +205,9 @@ static int file_open_table(struct file *f, const char *path, uint64_t store, mes
                               "have `mesh rescue` make a new store without them",
                               f->journal.path, path);
     if (error == MESH_OK)
-        error = journal_read(&f->journal, f->merged, file_take_commit, f, why);
+        error = journal_read(&f->journal, f->merged, file_replay_commit, f, why);
     if (error == MESH_OK)
-        error = states_mark(&f->states, true, why);
+        error = states_set_open(&f->states, true, why);
     if (error)
         states_close(&f->states);
     return error;
@@ -218,36 +218,35 @@ static int file_open_table(struct file *f, const char *path, uint64_t store, mes
  * Writes to an unlinked file succeed, but are lost when the program exits. So commits verify that the files are still
  * where the next open will look for them. */
 
-uint32_t file_look_ms = 100;
+uint32_t file_verify_ms = 100;
 
-static const char *const file_ends[FILE_PLACES] = {"", "-wal", JOURNAL_END, JOURNAL_END "-wal"};
+static const char *const file_suffixes[FILE_PATHS] = {"", "-wal", JOURNAL_SUFFIX, JOURNAL_SUFFIX "-wal"};
 
-static void file_note_places(struct file *f)
+static void file_record_paths(struct file *f)
 {
     char path[PATH_MAX + 16];
-    for (int i = 0; i < FILE_PLACES; i++) {
-        snprintf(path, sizeof path, "%s%s", f->states.path, file_ends[i]);
-        f->has_place[i] = stat(path, &f->places[i]) == 0;
+    for (int i = 0; i < FILE_PATHS; i++) {
+        snprintf(path, sizeof path, "%s%s", f->states.path, file_suffixes[i]);
+        f->has_path[i] = stat(path, &f->paths[i]) == 0;
     }
 }
 
-int file_check_places(struct file *f, mesh_reason *why)
+int file_verify_paths(struct file *f, mesh_reason *why)
 {
     const uint64_t now_ns = clock_now_ns();
-    if (now_ns - f->looked_ns < file_look_ms * UINT64_C(1000000))
+    if (now_ns - f->verified_ns < file_verify_ms * UINT64_C(1000000))
         return MESH_OK;
     char path[PATH_MAX + 16];
     struct stat s;
-    for (int i = 0; i < FILE_PLACES; i++) {
-        snprintf(path, sizeof path, "%s%s", f->states.path, file_ends[i]);
-        if (f->has_place[i] &&
-            (stat(path, &s) != 0 || s.st_ino != f->places[i].st_ino || s.st_dev != f->places[i].st_dev))
+    for (int i = 0; i < FILE_PATHS; i++) {
+        snprintf(path, sizeof path, "%s%s", f->states.path, file_suffixes[i]);
+        if (f->has_path[i] && (stat(path, &s) != 0 || s.st_ino != f->paths[i].st_ino || s.st_dev != f->paths[i].st_dev))
             return store_explain(why,
                                  "%s was taken away while the store is open: put it back, or have `mesh backup` save "
                                  "what this node has before it is stopped",
                                  path);
     }
-    f->looked_ns = now_ns;
+    f->verified_ns = now_ns;
     return MESH_OK;
 }
 
@@ -257,8 +256,8 @@ static void file_free(struct file *f)
 {
     threads_fini(&f->threads);
     recent_free(f->merging);
-    recent_free(f->now);
-    latest_fini(&f->latest);
+    recent_free(f->active);
+    version_cache_fini(&f->version_cache);
     free(f->hashes);
     pthread_mutex_destroy(&f->lock);
     pthread_cond_destroy(&f->changed);
@@ -273,8 +272,8 @@ static struct file *file_create(void)
     pthread_mutex_init(&f->lock, NULL);
     wait_init_cond(&f->changed);
     random_bytes(&f->key, sizeof f->key);
-    latest_init(&f->latest);
-    f->now = file_new_recent(f);
+    version_cache_init(&f->version_cache);
+    f->active = file_new_recent(f);
     return f;
 }
 
@@ -286,10 +285,10 @@ static int file_open(const char *where, void **context, mesh_reason *why)
         error = file_resolve(where, path, why);
     if (error)
         return error;
-    snprintf(journal, sizeof journal, "%s" JOURNAL_END, path);
+    snprintf(journal, sizeof journal, "%s" JOURNAL_SUFFIX, path);
     struct file *f = file_create();
     uint64_t store = 0;
-    error = file_check_all_there(f, path, journal, why);
+    error = file_require_both(f, path, journal, why);
     if (error == MESH_OK)
         error = journal_open(&f->journal, path, &store, why);
     if (error == MESH_OK)
@@ -301,7 +300,7 @@ static int file_open(const char *where, void **context, mesh_reason *why)
     }
     journal_reset_wal(&f->journal);
     states_checkpoint(&f->states);
-    file_note_places(f);
+    file_record_paths(f);
     file_begin_merge(f);
     *context = f;
     return MESH_OK;
@@ -312,9 +311,9 @@ static void file_close(void *context)
     struct file *f = context;
     mesh_reason why;
     /* If the final merge fails, the next open replays the journal. */
-    const bool in_order = file_end_merge(f, &why) == MESH_OK && states_mark(&f->states, false, &why) == MESH_OK;
+    const bool clean = file_end_merge(f, &why) == MESH_OK && states_set_open(&f->states, false, &why) == MESH_OK;
     states_close(&f->states);
-    journal_close(&f->journal, in_order);
+    journal_close(&f->journal, clean);
     file_free(f);
 }
 

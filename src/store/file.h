@@ -8,28 +8,28 @@
 #include "base/threads.h"
 #include "store/engine.h"
 #include "store/journal.h"
-#include "store/latest.h"
 #include "store/recent.h"
 #include "store/states.h"
+#include "store/version_cache.h"
 
-enum { FILE_PLACES = 4 }; /* the table, the journal, and the -wal file of each */
+enum { FILE_PATHS = 4 }; /* the table, the journal, and the -wal file of each */
 
 struct file {
     struct journal journal; /* commit thread only, like the next four fields */
     uint64_t next;          /* number of the next commit */
-    struct latest latest;
+    struct version_cache version_cache;
     uint64_t *hashes; /* process hash of each save in the current commit */
-    size_t hash_room;
+    size_t hash_capacity;
     struct states states;
-    struct siphash_key key;          /* immutable */
-    struct threads threads;          /* runs the merges */
-    struct stat places[FILE_PLACES]; /* identity of the open files; immutable */
-    bool has_place[FILE_PLACES];
-    uint64_t looked_ns; /* time of the last file_verify_paths; commit thread only */
+    struct siphash_key key;        /* immutable */
+    struct threads threads;        /* runs the merges */
+    struct stat paths[FILE_PATHS]; /* identity of the open files; immutable */
+    bool has_path[FILE_PATHS];
+    uint64_t verified_ns; /* time of the last file_verify_paths; commit thread only */
 
     pthread_mutex_t lock;   /* guards the fields below; a leaf lock */
     pthread_cond_t changed; /* signaled when a merge ends or `closing` is set */
-    struct recent *now;     /* receives new commits */
+    struct recent *active;  /* receives new commits */
     struct recent *merging; /* the older commits that are being merged, or NULL */
     uint64_t merged;        /* number of the last merged commit */
     bool busy;              /* the merge thread is running or starting */
@@ -38,23 +38,23 @@ struct file {
 };
 
 /* References to the unmerged changes at one moment, from file_pin until file_unpin. */
-struct file_held {
+struct file_pinned {
     struct recent *of[2]; /* newest first; the second may be NULL */
     struct recent_lists lists[2];
 };
 
-void file_hold(struct file *f, struct file_held *held);
-void file_release(struct file *f, struct file_held *held);
+void file_pin(struct file *f, struct file_pinned *pinned);
+void file_unpin(struct file *f, struct file_pinned *pinned);
 
 /* Returns the newest unmerged version of a row, or NULL if the table has the current one. A deleted row, or a row of a
  * deleted process, has no value. file->lock must be held. */
-const struct store_row *file_find_held(const struct file_held *held, const struct store_id *of, uint8_t part,
-                                       mesh_bytes name);
+const struct store_row *file_find_pinned(const struct file_pinned *pinned, const struct store_id *of, uint8_t part,
+                                         mesh_bytes name);
 
 extern size_t file_merge_bytes;
 
 /* Operations of struct store_engine. */
-int file_commit(void *context, struct store_save *batch, bool again, mesh_reason *why);
+int file_commit(void *context, struct store_save *batch, bool retry, mesh_reason *why);
 int file_load(void *context, const struct store_id *of, struct store_version *version, store_row_fn row,
               void *row_context, mesh_reason *why);
 
@@ -69,13 +69,13 @@ int file_copy(void *context, const char *to, mesh_reason *why);
 
 /* Returns MESH_ESYSTEM if a file of the store was deleted or replaced. The commit thread checks at most once per
  * file_verify_ms (0 in tests), which is safe for a moved file because it still receives the writes. */
-extern uint32_t file_look_ms;
-int file_check_places(struct file *f, mesh_reason *why);
+extern uint32_t file_verify_ms;
+int file_verify_paths(struct file *f, mesh_reason *why);
 
 /* Returns an empty set of changes with one reference. */
 struct recent *file_new_recent(const struct file *f);
 
-struct recent *file_let_go(struct recent *r);
+struct recent *file_unref(struct recent *r);
 
 /* Starts the merge thread if enough commits have accumulated. */
 void file_begin_merge(struct file *f);

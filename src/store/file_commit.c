@@ -16,7 +16,7 @@ size_t file_merge_bytes = 64 << 20;
 enum {
     FILE_FULL_BYTES = 256 << 20, /* commits wait while this much is unmerged */
     FILE_WAIT_MS = 1000,         /* a commit fails after waiting this long */
-    FILE_AGAIN_MS = 1000,        /* delay before a failed merge is retried */
+    FILE_RETRY_MS = 1000,        /* delay before a failed merge is retried */
 };
 
 /* ---- Unmerged changes ---- */
@@ -28,45 +28,45 @@ struct recent *file_new_recent(const struct file *f)
     return r;
 }
 
-struct recent *file_let_go(struct recent *r)
+struct recent *file_unref(struct recent *r)
 {
     return r != NULL && --r->refs == 0 ? r : NULL;
 }
 
-void file_hold(struct file *f, struct file_held *held)
+void file_pin(struct file *f, struct file_pinned *pinned)
 {
     pthread_mutex_lock(&f->lock);
-    *held = (struct file_held){.of = {f->now, f->merging}};
+    *pinned = (struct file_pinned){.of = {f->active, f->merging}};
     for (int i = 0; i < 2; i++)
-        if (held->of[i] != NULL) {
-            held->lists[i] = held->of[i]->lists;
-            held->of[i]->refs++;
+        if (pinned->of[i] != NULL) {
+            pinned->lists[i] = pinned->of[i]->lists;
+            pinned->of[i]->refs++;
         }
     pthread_mutex_unlock(&f->lock);
 }
 
-void file_release(struct file *f, struct file_held *held)
+void file_unpin(struct file *f, struct file_pinned *pinned)
 {
     struct recent *old[2];
     pthread_mutex_lock(&f->lock);
     for (int i = 0; i < 2; i++)
-        old[i] = file_let_go(held->of[i]);
+        old[i] = file_unref(pinned->of[i]);
     pthread_mutex_unlock(&f->lock);
     for (int i = 0; i < 2; i++)
         recent_free(old[i]);
 }
 
-const struct store_row *file_find_held(const struct file_held *held, const struct store_id *of, uint8_t part,
-                                       mesh_bytes name)
+const struct store_row *file_find_pinned(const struct file_pinned *pinned, const struct store_id *of, uint8_t part,
+                                         mesh_bytes name)
 {
-    static const struct store_row gone = {0};
+    static const struct store_row deleted = {0};
     for (int i = 0; i < 2; i++) {
-        const struct recent_process *p = held->of[i] != NULL ? recent_find(held->of[i], of) : NULL;
-        const struct recent_row *row = p != NULL ? recent_row_of(held->of[i], p, part, name) : NULL;
+        const struct recent_process *p = pinned->of[i] != NULL ? recent_find(pinned->of[i], of) : NULL;
+        const struct recent_row *row = p != NULL ? recent_row_of(pinned->of[i], p, part, name) : NULL;
         if (row != NULL)
             return &row->row;
-        if (p != NULL && p->fresh)
-            return &gone;
+        if (p != NULL && p->deleted)
+            return &deleted;
     }
     return NULL;
 }
@@ -76,10 +76,10 @@ static void file_merge(void *arg)
 {
     struct file *f = arg;
     pthread_mutex_lock(&f->lock);
-    while (!f->closing && (f->merging != NULL || f->now->bytes >= file_merge_bytes)) {
+    while (!f->closing && (f->merging != NULL || f->active->bytes >= file_merge_bytes)) {
         if (f->merging == NULL) {
-            f->merging = f->now;
-            f->now = file_new_recent(f);
+            f->merging = f->active;
+            f->active = file_new_recent(f);
         }
         struct recent *merging = f->merging, *old = NULL;
         pthread_mutex_unlock(&f->lock);
@@ -92,12 +92,12 @@ static void file_merge(void *arg)
         if (error == MESH_OK) {
             f->merged = merging->last;
             f->merging = NULL;
-            old = file_let_go(merging);
+            old = file_unref(merging);
         }
         pthread_cond_broadcast(&f->changed);
-        const uint64_t again = clock_now_ns() + (uint64_t)FILE_AGAIN_MS * 1000000;
-        while (error && !f->closing && clock_now_ns() < again)
-            wait_for_change(&f->changed, &f->lock, again);
+        const uint64_t retry = clock_now_ns() + (uint64_t)FILE_RETRY_MS * 1000000;
+        while (error && !f->closing && clock_now_ns() < retry)
+            wait_for_change(&f->changed, &f->lock, retry);
         pthread_mutex_unlock(&f->lock);
         recent_free(old);
         pthread_mutex_lock(&f->lock);
@@ -110,7 +110,7 @@ static void file_merge(void *arg)
 void file_begin_merge(struct file *f)
 {
     pthread_mutex_lock(&f->lock);
-    const bool begin = !f->busy && f->now->bytes >= file_merge_bytes;
+    const bool begin = !f->busy && f->active->bytes >= file_merge_bytes;
     f->busy = f->busy || begin;
     pthread_mutex_unlock(&f->lock);
     if (!begin || threads_run(&f->threads, file_merge, f) == MESH_OK)
@@ -128,7 +128,7 @@ int file_end_merge(struct file *f, mesh_reason *why)
     while (f->busy)
         wait_for_change(&f->changed, &f->lock, UINT64_MAX);
     pthread_mutex_unlock(&f->lock);
-    struct recent *const left[] = {f->merging, f->now};
+    struct recent *const left[] = {f->merging, f->active};
     int error = MESH_OK;
     for (int i = 0; i < 2 && error == MESH_OK; i++)
         if (left[i] != NULL && left[i]->last != 0)
@@ -139,13 +139,13 @@ int file_end_merge(struct file *f, mesh_reason *why)
 /* ---- Commits ---- */
 
 /* Back-pressure: waits while too much is unmerged. */
-static int file_wait_for_room(struct file *f, mesh_reason *why)
+static int file_throttle(struct file *f, mesh_reason *why)
 {
     const uint64_t until = clock_now_ns() + (uint64_t)FILE_WAIT_MS * 1000000;
     pthread_mutex_lock(&f->lock);
-    while (f->merging != NULL && f->now->bytes + f->merging->bytes >= FILE_FULL_BYTES && clock_now_ns() < until)
+    while (f->merging != NULL && f->active->bytes + f->merging->bytes >= FILE_FULL_BYTES && clock_now_ns() < until)
         wait_for_change(&f->changed, &f->lock, until);
-    const bool full = f->merging != NULL && f->now->bytes + f->merging->bytes >= FILE_FULL_BYTES;
+    const bool full = f->merging != NULL && f->active->bytes + f->merging->bytes >= FILE_FULL_BYTES;
     if (full && f->why.text[0] != '\0')
         *why = f->why;
     else if (full)
@@ -158,7 +158,7 @@ static int file_wait_for_room(struct file *f, mesh_reason *why)
 static int file_find_version(struct file *f, const struct store_id *of, struct store_version *version, mesh_reason *why)
 {
     pthread_mutex_lock(&f->lock);
-    const struct recent_process *p = recent_find(f->now, of);
+    const struct recent_process *p = recent_find(f->active, of);
     if (p == NULL && f->merging != NULL)
         p = recent_find(f->merging, of);
     if (p != NULL)
@@ -168,28 +168,28 @@ static int file_find_version(struct file *f, const struct store_id *of, struct s
 }
 
 /* Sets the outcome of each save by comparing its expected version with the stored one, and fills f->hashes. */
-static int file_judge(struct file *f, struct store_save *batch, mesh_reason *why)
+static int file_check_versions(struct file *f, struct store_save *batch, mesh_reason *why)
 {
     size_t n = 0;
     for (struct store_save *save = batch; save != NULL; save = save->next, n++) {
-        if (n == f->hash_room) {
-            uint64_t *hashes = alloc_grow(f->hashes, &f->hash_room, 64, sizeof *hashes);
+        if (n == f->hash_capacity) {
+            uint64_t *hashes = alloc_grow(f->hashes, &f->hash_capacity, 64, sizeof *hashes);
             if (hashes == NULL)
                 return store_explain(why, "%s: there is no memory for a commit", f->states.path);
             f->hashes = hashes;
         }
         f->hashes[n] = recent_hash(f->key, &save->of);
-        latest_fetch(&f->latest, f->hashes[n]);
+        version_cache_prefetch(&f->version_cache, f->hashes[n]);
     }
     n = 0;
     for (struct store_save *save = batch; save != NULL; save = save->next, n++) {
         const uint64_t hash = f->hashes[n];
         struct store_version version;
-        if (!latest_find(&f->latest, hash, &version)) {
+        if (!version_cache_find(&f->version_cache, hash, &version)) {
             const int error = file_find_version(f, &save->of, &version, why);
             if (error)
                 return error;
-            latest_put(&f->latest, hash, version);
+            version_cache_put(&f->version_cache, hash, version);
         }
         save->outcome = store_version_same(version, save->follows) ? MESH_OK : MESH_ENOTSAVED;
     }
@@ -197,17 +197,17 @@ static int file_judge(struct file *f, struct store_save *batch, mesh_reason *why
 }
 
 /* Whether a save goes into the journal: it was accepted, and is more than a version check. */
-static bool file_takes(const struct store_save *save)
+static bool file_is_written(const struct store_save *save)
 {
     return save->outcome == MESH_OK && (save->row_count > 0 || !store_version_same(save->version, save->follows));
 }
 
 /* Encodes the accepted saves into a malloc'ed commit, and compacts f->hashes to match. *len is 0 if there are none. */
-static int file_write(struct file *f, const struct store_save *batch, uint8_t **commit, size_t *len, mesh_reason *why)
+static int file_encode(struct file *f, const struct store_save *batch, uint8_t **commit, size_t *len, mesh_reason *why)
 {
     size_t size = RECORD_HEAD_BYTES;
     for (const struct store_save *save = batch; save != NULL; save = save->next)
-        size += file_takes(save) ? record_size(save) : 0;
+        size += file_is_written(save) ? record_size(save) : 0;
     *len = 0;
     if (size == RECORD_HEAD_BYTES)
         return MESH_OK;
@@ -217,7 +217,7 @@ static int file_write(struct file *f, const struct store_save *batch, uint8_t **
     uint8_t *end = *commit + RECORD_HEAD_BYTES;
     size_t n = 0, taken = 0;
     for (const struct store_save *save = batch; save != NULL; save = save->next, n++)
-        if (file_takes(save)) {
+        if (file_is_written(save)) {
             end = record_write(end, save);
             f->hashes[taken++] = f->hashes[n];
         }
@@ -226,17 +226,17 @@ static int file_write(struct file *f, const struct store_save *batch, uint8_t **
     return MESH_OK;
 }
 
-int file_commit(void *context, struct store_save *batch, bool again, mesh_reason *why)
+int file_commit(void *context, struct store_save *batch, bool retry, mesh_reason *why)
 {
-    (void)again; /* a retry reuses the commit number, and so replaces the failed attempt */
+    (void)retry; /* a retry reuses the commit number, and so replaces the failed attempt */
     struct file *f = context;
     uint8_t *commit = NULL;
     size_t len = 0;
-    int error = file_judge(f, batch, why);
+    int error = file_check_versions(f, batch, why);
     if (error == MESH_OK)
-        error = file_wait_for_room(f, why);
+        error = file_throttle(f, why);
     if (error == MESH_OK)
-        error = file_write(f, batch, &commit, &len, why);
+        error = file_encode(f, batch, &commit, &len, why);
     if (error || len == 0)
         return error;
     pthread_mutex_lock(&f->lock);
@@ -244,18 +244,18 @@ int file_commit(void *context, struct store_save *batch, bool again, mesh_reason
     pthread_mutex_unlock(&f->lock);
     error = journal_put(&f->journal, f->next, (mesh_bytes){commit, len}, merged, why);
     if (error == MESH_OK)
-        error = file_check_places(f, why);
+        error = file_verify_paths(f, why);
     if (error) {
         free(commit);
         return error;
     }
     size_t taken = 0;
     for (const struct store_save *save = batch; save != NULL; save = save->next)
-        if (file_takes(save))
-            latest_put(&f->latest, f->hashes[taken++], save->version);
+        if (file_is_written(save))
+            version_cache_put(&f->version_cache, f->hashes[taken++], save->version);
     pthread_mutex_lock(&f->lock);
-    recent_fetch(f->now, f->hashes, taken);
-    recent_add(f->now, commit, len, f->next, f->hashes);
+    recent_prefetch(f->active, f->hashes, taken);
+    recent_add(f->active, commit, len, f->next, f->hashes);
     pthread_mutex_unlock(&f->lock);
     f->next++;
     file_begin_merge(f);

@@ -33,7 +33,7 @@ static bool file_add_after(struct recent *r, const struct recent_commit *newest,
 }
 
 /* Merges the pinned commits into the copied table, and marks it as cleanly closed. */
-static int file_complete(const struct file *f, const struct file_held *h, const char *path, mesh_reason *why)
+static int file_complete(const struct file *f, const struct file_pinned *h, const char *path, mesh_reason *why)
 {
     struct states copy;
     int error = states_open(&copy, path, why);
@@ -46,7 +46,7 @@ static int file_complete(const struct file *f, const struct file_held *h, const 
     if (error == MESH_OK && rest->last != 0)
         error = states_merge(&copy, rest, why);
     if (error == MESH_OK)
-        error = states_mark(&copy, false, why);
+        error = states_set_open(&copy, false, why);
     if (error == MESH_OK)
         error = states_flush(&copy, why);
     recent_free(rest);
@@ -63,12 +63,12 @@ int file_copy(void *context, const char *to, mesh_reason *why)
         return MESH_EINVAL;
     }
     directory_remove_database(part); /* left by an interrupted backup */
-    struct file_held held;
-    file_hold(f, &held);
+    struct file_pinned pinned;
+    file_pin(f, &pinned);
     int error = states_copy(&f->states, part, why);
     if (error == MESH_OK)
-        error = file_complete(f, &held, part, why);
-    file_release(f, &held);
+        error = file_complete(f, &pinned, part, why);
+    file_unpin(f, &pinned);
     if (error == MESH_OK)
         error = directory_publish_database(part, to, why);
     directory_remove_database(part);

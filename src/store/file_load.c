@@ -8,13 +8,13 @@
 
 /* The unmerged rows of one process. */
 struct file_view {
-    struct file_held held; /* keeps the rows' memory alive */
+    struct file_pinned pinned; /* keeps the rows' memory alive */
     bool found;
     struct store_version version;
     struct store_row *rows; /* sorted */
-    size_t row_count, room;
-    bool whole; /* the process was deleted since the last merge: ignore the table */
-    store_row_fn give;
+    size_t row_count, capacity;
+    bool replaces_table; /* the process was deleted since the last merge: ignore the table */
+    store_row_fn callback;
     void *context;
 };
 
@@ -30,12 +30,12 @@ static bool file_view_add(struct file_view *view, const struct recent_process *p
     if (!view->found)
         view->version = p->version;
     view->found = true;
-    view->whole = p->fresh;
+    view->replaces_table = p->deleted;
     for (const struct recent_row *row = p->rows; row != NULL; row = row->next) {
         if (newer_p != NULL && recent_row_of(newer, newer_p, row->row.part, row->row.name) != NULL)
             continue;
-        if (view->row_count == view->room) {
-            struct store_row *rows = alloc_grow(view->rows, &view->room, 8, sizeof *rows);
+        if (view->row_count == view->capacity) {
+            struct store_row *rows = alloc_grow(view->rows, &view->capacity, 8, sizeof *rows);
             if (rows == NULL)
                 return false;
             view->rows = rows;
@@ -49,12 +49,12 @@ static bool file_view_begin(struct file *f, const struct store_id *of, struct fi
 {
     const struct recent_process *newer = NULL;
     bool ok = true;
-    file_hold(f, &view->held);
+    file_pin(f, &view->pinned);
     pthread_mutex_lock(&f->lock);
-    for (int i = 0; i < 2 && ok && !view->whole; i++) {
-        const struct recent *r = view->held.of[i];
+    for (int i = 0; i < 2 && ok && !view->replaces_table; i++) {
+        const struct recent *r = view->pinned.of[i];
         const struct recent_process *p = r != NULL ? recent_find(r, of) : NULL;
-        ok = p == NULL || file_view_add(view, p, view->held.of[0], newer);
+        ok = p == NULL || file_view_add(view, p, view->pinned.of[0], newer);
         newer = p;
     }
     pthread_mutex_unlock(&f->lock);
@@ -64,31 +64,31 @@ static bool file_view_begin(struct file *f, const struct store_id *of, struct fi
 }
 
 /* Delivers a row of the table, unless an unmerged row overrides it. */
-static void file_give(void *context, const struct store_row *row)
+static void file_deliver_row(void *context, const struct store_row *row)
 {
     const struct file_view *view = context;
     if (view->row_count == 0 ||
         bsearch(row, view->rows, view->row_count, sizeof *view->rows, file_compare_rows) == NULL)
-        view->give(view->context, row);
+        view->callback(view->context, row);
 }
 
 int file_load(void *context, const struct store_id *of, struct store_version *version, store_row_fn row,
               void *row_context, mesh_reason *why)
 {
     struct file *f = context;
-    struct file_view view = {.give = row, .context = row_context};
+    struct file_view view = {.callback = row, .context = row_context};
     int error = MESH_OK;
     if (!file_view_begin(f, of, &view))
         error = store_explain(why, "%s: there is no memory for a state", f->states.path);
     *version = (struct store_version){0};
-    if (error == MESH_OK && !view.whole)
-        error = states_load(&f->states, of, version, file_give, &view, why);
+    if (error == MESH_OK && !view.replaces_table)
+        error = states_load(&f->states, of, version, file_deliver_row, &view, why);
     for (size_t i = 0; i < view.row_count && error == MESH_OK; i++)
         if (view.rows[i].value.data != NULL)
             row(row_context, &view.rows[i]);
     if (view.found)
         *version = view.version;
-    file_release(f, &view.held);
+    file_unpin(f, &view.pinned);
     free(view.rows);
     return error;
 }
@@ -97,11 +97,11 @@ int file_find(void *context, const struct store_id *of, enum store_part part, me
               void *row_context, mesh_reason *why)
 {
     struct file *f = context;
-    struct file_held held;
+    struct file_pinned pinned;
     struct store_row found = {0};
-    file_hold(f, &held);
+    file_pin(f, &pinned);
     pthread_mutex_lock(&f->lock);
-    const struct store_row *newer = file_find_held(&held, of, (uint8_t)part, name);
+    const struct store_row *newer = file_find_pinned(&pinned, of, (uint8_t)part, name);
     if (newer != NULL)
         found = *newer;
     pthread_mutex_unlock(&f->lock);
@@ -110,6 +110,6 @@ int file_find(void *context, const struct store_id *of, enum store_part part, me
         error = states_find(&f->states, of, part, name, row, row_context, why);
     else if (found.value.data != NULL)
         row(row_context, &found);
-    file_release(f, &held);
+    file_unpin(f, &pinned);
     return error;
 }

@@ -11,19 +11,19 @@
 enum {
     JOURNAL_APPLICATION = 0x4d65734a, /* "MesJ" */
     JOURNAL_FORMAT = 2,
-    JOURNAL_DROPS = 4, /* maximum rows trimmed per commit: the journal shrinks, and no commit is slow */
+    JOURNAL_TRIM_MAX = 4, /* maximum rows trimmed per commit: the journal shrinks, and no commit is slow */
 };
 
 /* Debian's SQLite defaults to secure_delete, which would zero each trimmed commit just before its space is reused. */
 #define JOURNAL_SETTINGS "PRAGMA locking_mode=EXCLUSIVE; PRAGMA synchronous=FULL; PRAGMA secure_delete=FAST;"
 
 /* Fills why from SQLite's last error, and closes the journal. */
-static int journal_refuse(struct journal *j, mesh_reason *why)
+static int journal_fail(struct journal *j, mesh_reason *why)
 {
     const int code = sql.extended_errcode(j->db) & 0xff;
     if (code == SQLITE_BUSY || code == SQLITE_LOCKED)
         store_explain(why, "%.*s is open already: one program at a time can have a store in a file",
-                      (int)(strlen(j->path) - strlen(JOURNAL_END)), j->path);
+                      (int)(strlen(j->path) - strlen(JOURNAL_SUFFIX)), j->path);
     else
         sqlite_explain(j->db, j->path, why);
     journal_close(j, false);
@@ -31,7 +31,7 @@ static int journal_refuse(struct journal *j, mesh_reason *why)
 }
 
 /* Reads the first integer of a query's result, or 0 if it has no rows. */
-static int journal_ask(struct journal *j, const char *query, uint64_t *number)
+static int journal_query_number(struct journal *j, const char *query, uint64_t *number)
 {
     sqlite3_stmt *statement = NULL;
     int rc = sqlite_prepare(j->db, query, &statement);
@@ -43,11 +43,11 @@ static int journal_ask(struct journal *j, const char *query, uint64_t *number)
 }
 
 /* SQLite's checkpoint threshold, after which it reuses the file: 1,000 pages with their headers. */
-size_t journal_ahead_bytes = 32 + 1000 * (24 + VFS_PAGE_BYTES);
+size_t journal_preallocate_bytes = 32 + 1000 * (24 + VFS_PAGE_BYTES);
 
 /* Preallocates the -wal file with zeros, which SQLite ignores. On a full disk the file keeps its size. An earlier
  * truncation is synced first: if a power cut undid it, the zeros would land in the middle of old commits. */
-static void journal_reserve(const struct journal *j)
+static void journal_preallocate(const struct journal *j)
 {
     static const char zeros[65536];
     sqlite3_file *wal = NULL;
@@ -56,7 +56,7 @@ static void journal_reserve(const struct journal *j)
         wal->pMethods->xFileSize(wal, &size) != SQLITE_OK || wal->pMethods->xSync(wal, SQLITE_SYNC_NORMAL) != SQLITE_OK)
         return;
     int rc = SQLITE_OK;
-    for (sqlite3_int64 at = size; rc == SQLITE_OK && at < (sqlite3_int64)journal_ahead_bytes;
+    for (sqlite3_int64 at = size; rc == SQLITE_OK && at < (sqlite3_int64)journal_preallocate_bytes;
          at += (sqlite3_int64)sizeof zeros)
         rc = wal->pMethods->xWrite(wal, zeros, sizeof zeros, at);
     if (rc != SQLITE_OK || wal->pMethods->xSync(wal, SQLITE_SYNC_NORMAL) != SQLITE_OK)
@@ -67,7 +67,7 @@ static void journal_reserve(const struct journal *j)
 void journal_reset_wal(struct journal *j)
 {
     sqlite_empty_wal(j->db);
-    journal_reserve(j);
+    journal_preallocate(j);
 }
 
 /* Syncs a journal whose tables exist, upgrades it from `format`, and prepares the statements. */
@@ -78,17 +78,17 @@ static int journal_prepare(struct journal *j, uint32_t format, mesh_reason *why)
         return MESH_ESYSTEM;
     }
     if ((format < JOURNAL_FORMAT && sqlite_migrate(j->db, JOURNAL_FORMAT, "") != SQLITE_OK) ||
-        journal_ask(j, "SELECT n FROM commits ORDER BY n LIMIT 1", &j->first) != SQLITE_OK ||
+        journal_query_number(j, "SELECT n FROM commits ORDER BY n LIMIT 1", &j->first) != SQLITE_OK ||
         sqlite_prepare(j->db, "INSERT OR REPLACE INTO commits VALUES(?,?)", &j->put) != SQLITE_OK ||
         sqlite_prepare(j->db, "DELETE FROM commits WHERE n<?", &j->drop) != SQLITE_OK)
-        return journal_refuse(j, why);
+        return journal_fail(j, why);
     return MESH_OK;
 }
 
 int journal_open(struct journal *j, const char *path, uint64_t *store, mesh_reason *why)
 {
     *j = (struct journal){0};
-    snprintf(j->path, sizeof j->path, "%s" JOURNAL_END, path);
+    snprintf(j->path, sizeof j->path, "%s" JOURNAL_SUFFIX, path);
     int error = sqlite_open(j->path, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE, &j->db, why);
     if (error)
         return error;
@@ -98,8 +98,8 @@ int journal_open(struct journal *j, const char *path, uint64_t *store, mesh_reas
     /* The first transaction takes the lock for good. Only journal_close decides whether the -wal file is removed. */
     if (error == MESH_OK && (sql.db_config(j->db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL) != SQLITE_OK ||
                              sqlite_run(j->db, JOURNAL_SETTINGS "BEGIN EXCLUSIVE; COMMIT") != SQLITE_OK ||
-                             journal_ask(j, "SELECT count(*) FROM sqlite_schema", &tables) != SQLITE_OK))
-        return journal_refuse(j, why);
+                             journal_query_number(j, "SELECT count(*) FROM sqlite_schema", &tables) != SQLITE_OK))
+        return journal_fail(j, why);
     if (error == MESH_OK)
         error = sqlite_check_wal(j->path, why);
     if (error) {
@@ -109,11 +109,11 @@ int journal_open(struct journal *j, const char *path, uint64_t *store, mesh_reas
     *store = 0;
     if (tables == 0)
         return MESH_OK;
-    return journal_ask(j, "SELECT id FROM store", store) == SQLITE_OK ? journal_prepare(j, format, why)
-                                                                      : journal_refuse(j, why);
+    return journal_query_number(j, "SELECT id FROM store", store) == SQLITE_OK ? journal_prepare(j, format, why)
+                                                                               : journal_fail(j, why);
 }
 
-int journal_begin(struct journal *j, uint64_t store, mesh_reason *why)
+int journal_create(struct journal *j, uint64_t store, mesh_reason *why)
 {
     char schema[512];
     snprintf(schema, sizeof schema,
@@ -122,14 +122,14 @@ int journal_begin(struct journal *j, uint64_t store, mesh_reason *why)
              "CREATE TABLE commits(n INTEGER PRIMARY KEY, saves BLOB NOT NULL);"
              "INSERT INTO store VALUES(%lld); COMMIT",
              JOURNAL_APPLICATION, JOURNAL_FORMAT, (long long)store);
-    return sqlite_run(j->db, schema) == SQLITE_OK ? journal_prepare(j, JOURNAL_FORMAT, why) : journal_refuse(j, why);
+    return sqlite_run(j->db, schema) == SQLITE_OK ? journal_prepare(j, JOURNAL_FORMAT, why) : journal_fail(j, why);
 }
 
-void journal_close(struct journal *j, bool in_order)
+void journal_close(struct journal *j, bool clean)
 {
     if (j->db == NULL)
         return;
-    sql.db_config(j->db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, !in_order, NULL);
+    sql.db_config(j->db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, !clean, NULL);
     sql.finalize(j->put);
     sql.finalize(j->drop);
     sql.close(j->db);
@@ -138,8 +138,9 @@ void journal_close(struct journal *j, bool in_order)
 
 int journal_last(struct journal *j, uint64_t *number, mesh_reason *why)
 {
-    return journal_ask(j, "SELECT max(n) FROM commits", number) == SQLITE_OK ? MESH_OK
-                                                                             : sqlite_explain(j->db, j->path, why);
+    return journal_query_number(j, "SELECT max(n) FROM commits", number) == SQLITE_OK
+               ? MESH_OK
+               : sqlite_explain(j->db, j->path, why);
 }
 
 int journal_read(struct journal *j, uint64_t after, journal_commit_fn commit, void *context, mesh_reason *why)
@@ -160,7 +161,7 @@ int journal_read(struct journal *j, uint64_t after, journal_commit_fn commit, vo
 
 /* After a failed commit the -wal file's content on disk is unknown, because Linux marks pages clean when a sync fails.
  * So it is checkpointed and truncated before the next commit. Returns an SQLite code. */
-static int journal_begin_anew(struct journal *j)
+static int journal_recover_wal(struct journal *j)
 {
     const int rc = j->failed ? sqlite_empty_wal(j->db) : SQLITE_OK;
     j->failed = rc != SQLITE_OK;
@@ -188,8 +189,8 @@ static int journal_write(struct journal *j, uint64_t number, mesh_bytes commit, 
 
 int journal_put(struct journal *j, uint64_t number, mesh_bytes commit, uint64_t merged, mesh_reason *why)
 {
-    const uint64_t some = j->first + JOURNAL_DROPS, drop_below = merged < some ? merged : some;
-    if (journal_begin_anew(j) != SQLITE_OK || journal_write(j, number, commit, drop_below) != SQLITE_OK) {
+    const uint64_t some = j->first + JOURNAL_TRIM_MAX, drop_below = merged < some ? merged : some;
+    if (journal_recover_wal(j) != SQLITE_OK || journal_write(j, number, commit, drop_below) != SQLITE_OK) {
         j->failed = true;
         sqlite_explain(j->db, j->path, why);
         sqlite_run(j->db, "ROLLBACK"); /* fails harmlessly if SQLite has rolled back */

@@ -11,7 +11,7 @@
 #include <mesh/bytes.h>
 #include <mesh/error.h>
 
-#define JOURNAL_END ".journal" /* appended to the store's path */
+#define JOURNAL_SUFFIX ".journal" /* appended to the store's path */
 
 struct sqlite3;
 struct sqlite3_stmt;
@@ -25,12 +25,12 @@ struct journal {
 };
 
 /* Bytes preallocated in the -wal file. A sync is twice as fast if the file does not grow. Tests lower it. */
-extern size_t journal_ahead_bytes;
+extern size_t journal_preallocate_bytes;
 
 /* Opens, locks and syncs the journal of the store at path, and sets *store to its store id. If that is 0, the journal
  * is new or half created, and journal_create must follow. After MESH_ESYSTEM from either, it is closed. */
 int journal_open(struct journal *j, const char *path, uint64_t *store, mesh_reason *why);
-int journal_begin(struct journal *j, uint64_t store, mesh_reason *why);
+int journal_create(struct journal *j, uint64_t store, mesh_reason *why);
 
 /* Empties and preallocates the -wal file, once the journal is known to match the table. After a failure, such as a full
  * disk, the file is still usable. */
@@ -38,7 +38,7 @@ void journal_reset_wal(struct journal *j);
 
 /* clean: all commits are merged. Otherwise the -wal file is kept, so that the next open can tell that it was not
  * lost. */
-void journal_close(struct journal *j, bool in_order);
+void journal_close(struct journal *j, bool clean);
 
 /* Gets the number of the newest commit, or 0 if there is none. May return MESH_ESYSTEM. */
 int journal_last(struct journal *j, uint64_t *number, mesh_reason *why);

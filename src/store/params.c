@@ -46,22 +46,22 @@ void params_fini(struct params *p)
 }
 
 /* Extends the last parameter by len bytes and returns them, or NULL on failure. */
-static char *params_get(struct params *p, size_t len)
+static char *params_extend(struct params *p, size_t len)
 {
     const int i = p->count - 1;
     if (p->failed || len > INT_MAX - p->used) {
         p->failed = true;
         return NULL;
     }
-    if (p->used + len > p->room) {
-        const size_t room = 2 * (p->used + len) + PARAMS_FIRST_BYTES;
-        char *bytes = realloc(p->bytes[i], room);
+    if (p->used + len > p->capacity) {
+        const size_t capacity = 2 * (p->used + len) + PARAMS_FIRST_BYTES;
+        char *bytes = realloc(p->bytes[i], capacity);
         if (bytes == NULL) {
             p->failed = true;
             return NULL;
         }
         p->bytes[i] = bytes;
-        p->room = room;
+        p->capacity = capacity;
     }
     char *found = p->bytes[i] + p->used;
     p->used += len;
@@ -74,7 +74,7 @@ static void params_begin(struct params *p, unsigned type)
     p->types[p->count] = type;
     p->formats[p->count] = 1;
     p->count++;
-    p->used = p->room = 0;
+    p->used = p->capacity = 0;
     p->elements = 0;
 }
 
@@ -92,7 +92,7 @@ void params_end(struct params *p)
 void params_number(struct params *p, uint64_t number)
 {
     params_begin(p, PARAMS_INT8);
-    char *to = params_get(p, 8);
+    char *to = params_extend(p, 8);
     if (to != NULL)
         params_write_be64(to, number);
 }
@@ -100,7 +100,7 @@ void params_number(struct params *p, uint64_t number)
 void params_array(struct params *p, enum params_type type)
 {
     params_begin(p, type == PARAMS_INT8 ? PARAMS_INT8_ARRAY : PARAMS_BYTES_ARRAY);
-    char *to = params_get(p, PARAMS_HEAD_BYTES);
+    char *to = params_extend(p, PARAMS_HEAD_BYTES);
     const uint32_t head[] = {1, 1, type, 0, 1};
     for (size_t i = 0; i < 5 && to != NULL; i++)
         params_write_be32(to + 4 * i, head[i]);
@@ -109,7 +109,7 @@ void params_array(struct params *p, enum params_type type)
 /* Appends an element's length field, and returns the space for its len bytes. */
 static char *params_add(struct params *p, size_t len, uint32_t length)
 {
-    char *to = params_get(p, 4 + len);
+    char *to = params_extend(p, 4 + len);
     if (to == NULL)
         return NULL;
     params_write_be32(to, length);

@@ -19,7 +19,7 @@ struct params {
     const char *values[PARAMS_MAX];
     int lengths[PARAMS_MAX], formats[PARAMS_MAX];
     char *bytes[PARAMS_MAX]; /* owned buffers */
-    size_t used, room;       /* of the last parameter */
+    size_t used, capacity;   /* of the last parameter */
     uint32_t elements;       /* in the last array */
     bool failed;             /* out of memory, or an array is too large for PostgreSQL */
 };

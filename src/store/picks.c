@@ -20,15 +20,15 @@ static int picks_compare_ids(const void *a, const void *b)
     return order != 0 ? order : picks_compare(a, b);
 }
 
-void picks_init(struct picks *p, size_t most, const struct store_due *after)
+void picks_init(struct picks *p, size_t max, const struct store_due *after)
 {
-    *p = (struct picks){.most = most, .has_after = after != NULL};
+    *p = (struct picks){.max = max, .has_after = after != NULL};
     if (after != NULL)
         p->after = *after;
 }
 
 /* Copies an entry's names into one allocation. capability.data is NULL if out of memory. */
-static struct store_due picks_keep(const struct store_due *due)
+static struct store_due picks_copy(const struct store_due *due)
 {
     const mesh_bytes names[] = {due->of.capability, due->of.module, due->of.id};
     char *own = malloc(names[0].len + names[1].len + names[2].len + 1), *to = own;
@@ -54,7 +54,7 @@ void picks_fini(struct picks *p)
     free(p->all);
 }
 
-void picks_end(struct picks *p)
+void picks_sort(struct picks *p)
 {
     size_t kept = 0;
     if (p->count == 0)
@@ -66,30 +66,30 @@ void picks_end(struct picks *p)
         else
             p->all[kept++] = p->all[i];
     qsort(p->all, kept, sizeof *p->all, picks_compare);
-    for (; kept > p->most; kept--)
+    for (; kept > p->max; kept--)
         picks_free(&p->all[kept - 1]);
     p->count = kept;
-    p->full = kept == p->most;
+    p->full = kept == p->max;
 }
 
 bool picks_ends_before(const struct picks *p, const struct store_due *due)
 {
-    return p->most == 0 || p->failed || (p->full && picks_compare(due, &p->all[p->most - 1]) >= 0);
+    return p->max == 0 || p->failed || (p->full && picks_compare(due, &p->all[p->max - 1]) >= 0);
 }
 
-bool picks_wants(const struct picks *p, const struct store_due *due)
+bool picks_accepts(const struct picks *p, const struct store_due *due)
 {
     return !picks_ends_before(p, due) && (!p->has_after || picks_compare(due, &p->after) > 0);
 }
 
 void picks_add(struct picks *p, const struct store_due *due)
 {
-    if (p->count == 2 * p->most)
-        picks_end(p);
-    struct store_due *all = p->count < p->room ? p->all : alloc_grow(p->all, &p->room, 64, sizeof *all);
+    if (p->count == 2 * p->max)
+        picks_sort(p);
+    struct store_due *all = p->count < p->capacity ? p->all : alloc_grow(p->all, &p->capacity, 64, sizeof *all);
     if (all != NULL) {
         p->all = all;
-        all[p->count] = picks_keep(due);
+        all[p->count] = picks_copy(due);
     }
     p->failed = all == NULL || all[p->count].of.capability.data == NULL;
     p->count += !p->failed;

@@ -60,7 +60,7 @@ int postgres_begin_run(const struct postgres *p, PGconn *conn, const char *state
 }
 
 /* Whether the connection is lost and a new one may succeed. A pooler's queue timeout does not count. */
-static bool postgres_is_gone(PGconn *conn, const PGresult *result)
+static bool postgres_is_disconnected(PGconn *conn, const PGresult *result)
 {
     return pq.status(conn) != PQ_CONNECTION_OK &&
            (result == NULL || strstr(pq.resultErrorMessage(result), "query_wait_timeout") == NULL);
@@ -74,7 +74,7 @@ static bool postgres_is_success(const PGresult *result)
 
 /* Returns the first error among a statement's results, or else its first result. The server sends rows before it
  * commits, so an error can follow them; later errors only report the disconnect. */
-static PGresult *postgres_last_word(PGconn *conn)
+static PGresult *postgres_final_result(PGconn *conn)
 {
     PGresult *result = pq.getResult(conn), *next;
     while (result != NULL && (next = pq.getResult(conn)) != NULL) {
@@ -87,10 +87,10 @@ static PGresult *postgres_last_word(PGconn *conn)
 
 PGresult *postgres_end_run(const struct postgres *p, PGconn *conn, char state[6], mesh_reason *why)
 {
-    PGresult *result = postgres_last_word(conn);
+    PGresult *result = postgres_final_result(conn);
     const char *code = result != NULL ? pq.resultErrorField(result, PQ_SQLSTATE) : NULL;
     if (state != NULL)
-        snprintf(state, 6, "%s", code != NULL && !postgres_is_gone(conn, result) ? code : "");
+        snprintf(state, 6, "%s", code != NULL && !postgres_is_disconnected(conn, result) ? code : "");
     if (postgres_is_success(result))
         return result;
     postgres_explain(p, code != NULL ? code : "",
@@ -204,7 +204,7 @@ static void postgres_close(void *context)
         pq.finish(p->readers[i]);
     pthread_mutex_destroy(&p->lock);
     pthread_cond_destroy(&p->freed);
-    pthread_cond_destroy(&p->answered);
+    pthread_cond_destroy(&p->query_done);
     free(p->where);
     free(p);
 }
@@ -217,8 +217,8 @@ static int postgres_open(const char *where, void **context, mesh_reason *why)
     p->where = must_copy(where, strlen(where));
     pthread_mutex_init(&p->lock, NULL);
     pthread_cond_init(&p->freed, NULL);
-    pthread_cond_init(&p->answered, NULL);
-    p->last_wish = &p->wishes;
+    pthread_cond_init(&p->query_done, NULL);
+    p->loads_tail = &p->loads;
     int error = postgres_read_address(p, why);
     for (int i = 0; i < POSTGRES_WRITERS && error == MESH_OK; i++)
         error = random_bytes(&p->writers[i].number, sizeof p->writers[i].number);

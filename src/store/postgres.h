@@ -19,7 +19,7 @@ struct postgres_writer {
     uint64_t number;  /* random; its key in mesh_writers */
     uint64_t session; /* 0 if none is open */
     uint64_t batch;   /* number of the last batch known to be committed */
-    bool unsure;      /* batch + 1 was sent, and may have been committed */
+    bool in_doubt;    /* batch + 1 was sent, and may have been committed */
     bool done;        /* its part of the current commit has its outcomes */
 };
 
@@ -35,9 +35,9 @@ struct postgres {
     pthread_cond_t freed;
     PGconn *readers[POSTGRES_READERS]; /* the first free_count are idle connections */
     unsigned free_count, used_count;
-    struct postgres_wish *wishes, **last_wish; /* queue of loads not yet sent */
-    unsigned asking;                           /* load queries in flight */
-    pthread_cond_t answered;
+    struct postgres_load_request *loads, **loads_tail; /* queue of loads not yet sent */
+    unsigned queries;                                  /* load queries in flight */
+    pthread_cond_t query_done;
 };
 
 /* Validates the URL, and sets p->name without the password. May return MESH_EINVAL. */
@@ -45,7 +45,7 @@ int postgres_read_address(struct postgres *p, mesh_reason *why);
 
 /* Formats a server or libpq message on one line, with a remedy if one is known. state is the SQLSTATE or "". An empty
  * message means that the connection broke. Returns MESH_ESYSTEM. */
-int postgres_explain(const struct postgres *p, const char *state, const char *says, mesh_reason *why);
+int postgres_explain(const struct postgres *p, const char *state, const char *message, mesh_reason *why);
 
 /* On MESH_ESYSTEM, *conn is NULL. */
 int postgres_connect(const struct postgres *p, PGconn **conn, mesh_reason *why);
@@ -72,11 +72,11 @@ void postgres_row_key(const uint8_t process[POSTGRES_KEY_BYTES], const struct st
 uint64_t postgres_home(mesh_bytes capability);
 
 /* The prefix of an id that the index mesh_states_names contains. */
-#define POSTGRES_ID_BEGIN "substr(id, 1, 1000)"
-enum { POSTGRES_ID_BEGIN_BYTES = 1000 };
+#define POSTGRES_ID_PREFIX "substr(id, 1, 1000)"
+enum { POSTGRES_ID_PREFIX_BYTES = 1000 };
 
 /* Operations of struct store_engine. */
-int postgres_commit(void *context, struct store_save *batch, bool again, mesh_reason *why);
+int postgres_commit(void *context, struct store_save *batch, bool retry, mesh_reason *why);
 int postgres_load(void *context, const struct store_id *of, struct store_version *version, store_row_fn row,
                   void *row_context, mesh_reason *why);
 int postgres_list_due(void *context, const struct store_due_query *query, store_due_fn due, void *due_context,

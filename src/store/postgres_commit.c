@@ -13,7 +13,7 @@
 #include "base/alloc.h"
 #include "store/postgres.h"
 
-static const char postgres_take_batch[] =
+static const char postgres_commit_sql[] =
     "SELECT * FROM mesh_commit($1,$2,$3,$4,$5,$6,$7,$8,$9,$10,$11,$12,$13,$14,$15,$16,$17,$18,$19,$20,$21,$22,$23)";
 
 /* The saves that one writer commits, and the keys of their processes. */
@@ -37,7 +37,7 @@ static void postgres_set_outcomes(const PGresult *result, const struct postgres_
     }
 }
 
-static void postgres_drop(struct postgres_writer *w)
+static void postgres_disconnect(struct postgres_writer *w)
 {
     if (w->conn != NULL)
         pq.finish(w->conn);
@@ -46,7 +46,7 @@ static void postgres_drop(struct postgres_writer *w)
 }
 
 /* Opens a new session, which fences off the batches of older ones. */
-static int postgres_begin(const struct postgres *p, struct postgres_writer *w, mesh_reason *why)
+static int postgres_open_session(const struct postgres *p, struct postgres_writer *w, mesh_reason *why)
 {
     int error = w->conn != NULL ? MESH_OK : postgres_connect(p, &w->conn, why);
     if (error)
@@ -68,8 +68,8 @@ static int postgres_begin(const struct postgres *p, struct postgres_writer *w, m
 }
 
 /* Reads the outcomes of a batch that was committed although its response was lost. */
-static int postgres_recall(const struct postgres *p, struct postgres_writer *w, const struct postgres_batch *batch,
-                           mesh_reason *why)
+static int postgres_fetch_outcomes(const struct postgres *p, struct postgres_writer *w,
+                                   const struct postgres_batch *batch, mesh_reason *why)
 {
     struct params params;
     params_init(&params);
@@ -86,19 +86,19 @@ static int postgres_recall(const struct postgres *p, struct postgres_writer *w, 
 
 /* Opens a session, and sets w->done if the retried batch turns out to be committed. */
 static int postgres_resume(const struct postgres *p, struct postgres_writer *w, const struct postgres_batch *batch,
-                           bool again, mesh_reason *why)
+                           bool retry, mesh_reason *why)
 {
     const uint64_t before = w->batch;
-    int error = postgres_begin(p, w, why);
-    const bool landed = error == MESH_OK && again && w->unsure && w->batch == before + 1;
-    if (landed)
-        error = postgres_recall(p, w, batch, why);
+    int error = postgres_open_session(p, w, why);
+    const bool committed = error == MESH_OK && retry && w->in_doubt && w->batch == before + 1;
+    if (committed)
+        error = postgres_fetch_outcomes(p, w, batch, why);
     if (error == MESH_OK) {
-        w->unsure = false;
-        w->done = landed;
+        w->in_doubt = false;
+        w->done = committed;
         return MESH_OK;
     }
-    postgres_drop(w);
+    postgres_disconnect(w);
     w->batch = before;
     return error;
 }
@@ -113,7 +113,7 @@ static const struct store_row *postgres_state_of(const struct store_save *save)
     return NULL;
 }
 
-static bool postgres_only_asks(const struct store_save *save)
+static bool postgres_is_version_check(const struct store_save *save)
 {
     return save->row_count == 0 && store_version_same(save->follows, save->version);
 }
@@ -164,7 +164,8 @@ static void postgres_put_states(struct params *params, const struct postgres_bat
 {
     params_array(params, PARAMS_INT8);
     for (uint32_t i = 0; i < batch->count; i++)
-        params_add_number(params, postgres_only_asks(batch->saves[i]) ? 2 : postgres_state_of(batch->saves[i]) != NULL);
+        params_add_number(params,
+                          postgres_is_version_check(batch->saves[i]) ? 2 : postgres_state_of(batch->saves[i]) != NULL);
     params_array(params, PARAMS_BYTES);
     for (uint32_t i = 0; i < batch->count; i++) {
         const struct store_row *row = postgres_state_of(batch->saves[i]);
@@ -260,7 +261,7 @@ static void postgres_put_batch(struct params *params, const struct postgres_batc
 static bool postgres_writes(const struct postgres_batch *batch)
 {
     uint32_t i = 0;
-    while (i < batch->count && postgres_only_asks(batch->saves[i]))
+    while (i < batch->count && postgres_is_version_check(batch->saves[i]))
         i++;
     return i < batch->count;
 }
@@ -269,7 +270,7 @@ static bool postgres_writes(const struct postgres_batch *batch)
 
 /* Whether an error proves that the batch was rolled back. SQLSTATE classes 08 (connection) and 57 (shutdown), which
  * poolers also report, and 40003 leave the outcome unknown. */
-static bool postgres_is_undone(const struct postgres_writer *w, const char state[6])
+static bool postgres_is_rolled_back(const struct postgres_writer *w, const char state[6])
 {
     return pq.status(w->conn) == PQ_CONNECTION_OK && state[0] != '\0' && strncmp(state, "08", 2) != 0 &&
            strncmp(state, "57", 2) != 0 && strcmp(state, "40003") != 0;
@@ -277,10 +278,10 @@ static bool postgres_is_undone(const struct postgres_writer *w, const char state
 
 /* Sends a batch, unless an earlier attempt committed it. */
 static int postgres_send(const struct postgres *p, struct postgres_writer *w, const struct postgres_batch *batch,
-                         bool again, mesh_reason *why)
+                         bool retry, mesh_reason *why)
 {
     struct params params;
-    int error = w->session == 0 ? postgres_resume(p, w, batch, again, why) : MESH_OK;
+    int error = w->session == 0 ? postgres_resume(p, w, batch, retry, why) : MESH_OK;
     if (error || w->done)
         return error;
     params_init(&params);
@@ -288,10 +289,10 @@ static int postgres_send(const struct postgres *p, struct postgres_writer *w, co
     params_number(&params, w->session);
     params_number(&params, w->batch + 1);
     postgres_put_batch(&params, batch);
-    error = postgres_begin_run(p, w->conn, postgres_take_batch, &params, why);
+    error = postgres_begin_run(p, w->conn, postgres_commit_sql, &params, why);
     if (error) {
-        postgres_drop(w);
-        w->unsure = true;
+        postgres_disconnect(w);
+        w->in_doubt = true;
     }
     return error;
 }
@@ -302,14 +303,14 @@ static int postgres_receive(const struct postgres *p, struct postgres_writer *w,
 {
     char state[6];
     PGresult *result = postgres_end_run(p, w->conn, state, why);
-    if (result == NULL && postgres_is_undone(w, state)) {
+    if (result == NULL && postgres_is_rolled_back(w, state)) {
         if (strcmp(state, "25006") == 0)
-            postgres_drop(w); /* read-only: the server was demoted in a failover */
+            postgres_disconnect(w); /* read-only: the server was demoted in a failover */
         return strncmp(state, "40", 2) == 0 ? MESH_EMOVED : MESH_ESYSTEM; /* deadlock or serialization failure */
     }
     if (result == NULL) {
-        postgres_drop(w);
-        w->unsure = true;
+        postgres_disconnect(w);
+        w->in_doubt = true;
         return MESH_ESYSTEM;
     }
     w->done = pq.ntuples(result) > 0;
@@ -324,31 +325,31 @@ static int postgres_receive(const struct postgres *p, struct postgres_writer *w,
 }
 
 /* Makes one attempt, in which all writers commit their parts in parallel. */
-static int postgres_try(struct postgres *p, const struct postgres_batch *shares, bool again, mesh_reason *why)
+static int postgres_try(struct postgres *p, const struct postgres_batch *batches, bool retry, mesh_reason *why)
 {
     int errors[POSTGRES_WRITERS] = {MESH_OK}, worst = MESH_OK;
     bool sent[POSTGRES_WRITERS] = {false};
     for (int i = 0; i < POSTGRES_WRITERS; i++) {
         struct postgres_writer *w = &p->writers[i];
-        if (shares[i].count == 0 || w->done)
+        if (batches[i].count == 0 || w->done)
             continue;
-        errors[i] = postgres_send(p, w, &shares[i], again, why);
+        errors[i] = postgres_send(p, w, &batches[i], retry, why);
         sent[i] = errors[i] == MESH_OK && !w->done;
     }
     for (int i = 0; i < POSTGRES_WRITERS; i++) {
         if (sent[i])
-            errors[i] = postgres_receive(p, &p->writers[i], &shares[i], why);
+            errors[i] = postgres_receive(p, &p->writers[i], &batches[i], why);
         if (errors[i] != MESH_OK && worst != MESH_ESYSTEM)
             worst = errors[i];
     }
     return worst;
 }
 
-int postgres_commit(void *context, struct store_save *batch, bool again, mesh_reason *why)
+int postgres_commit(void *context, struct store_save *batch, bool retry, mesh_reason *why)
 {
-    enum { POSTGRES_ATTEMPTS = 20, POSTGRES_SHARE = 32 }; /* fewer saves are not worth another statement */
+    enum { POSTGRES_ATTEMPTS = 20, POSTGRES_SPLIT_SAVES = 32 }; /* fewer saves are not worth another statement */
     struct postgres *p = context;
-    struct postgres_batch shares[POSTGRES_WRITERS] = {{NULL, 0, NULL}};
+    struct postgres_batch batches[POSTGRES_WRITERS] = {{NULL, 0, NULL}};
     uint32_t count = 0, taken = 0;
     for (const struct store_save *save = batch; save != NULL; save = save->next)
         count++;
@@ -358,16 +359,17 @@ int postgres_commit(void *context, struct store_save *batch, bool again, mesh_re
         saves[taken++] = save;
 
     /* The split is deterministic, so a retry gives each writer the same saves. */
-    const uint32_t most = count / POSTGRES_SHARE < POSTGRES_WRITERS ? count / POSTGRES_SHARE : POSTGRES_WRITERS;
-    const uint32_t parts = most > 0 ? most : 1;
+    const uint32_t max =
+        count / POSTGRES_SPLIT_SAVES < POSTGRES_WRITERS ? count / POSTGRES_SPLIT_SAVES : POSTGRES_WRITERS;
+    const uint32_t parts = max > 0 ? max : 1;
     for (uint32_t i = 0; i < POSTGRES_WRITERS; i++) {
         const uint32_t from = i < parts ? count * i / parts : 0, to = i < parts ? count * (i + 1) / parts : 0;
-        shares[i] = (struct postgres_batch){saves + from, to - from, keys + from};
-        p->writers[i].done &= again;
+        batches[i] = (struct postgres_batch){saves + from, to - from, keys + from};
+        p->writers[i].done &= retry;
     }
     int error = MESH_EMOVED;
     for (int i = 0; i < POSTGRES_ATTEMPTS && error == MESH_EMOVED; i++)
-        error = postgres_try(p, shares, again, why);
+        error = postgres_try(p, batches, retry, why);
     free(keys);
     free(saves);
     return error;

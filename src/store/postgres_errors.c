@@ -14,7 +14,7 @@ static const char *postgres_option(const PQconninfoOption *options, const char *
 }
 
 /* Detects an unescaped password. libpq would parse part of it as host, port or database, and print it in errors. */
-static bool postgres_is_meant(const PQconninfoOption *options)
+static bool postgres_is_well_formed(const PQconninfoOption *options)
 {
     const char *port = postgres_option(options, "port");
     return strchr(postgres_option(options, "host"), '@') == NULL &&
@@ -25,7 +25,7 @@ int postgres_read_address(struct postgres *p, mesh_reason *why)
 {
     char *wrong = NULL;
     PQconninfoOption *options = pq.conninfoParse(p->where, &wrong);
-    const bool ok = options != NULL && postgres_is_meant(options);
+    const bool ok = options != NULL && postgres_is_well_formed(options);
     if (ok) {
         const char *host = postgres_option(options, "host"), *port = postgres_option(options, "port");
         const char *database = postgres_option(options, "dbname");
@@ -45,13 +45,13 @@ int postgres_read_address(struct postgres *p, mesh_reason *why)
     return ok ? MESH_OK : MESH_EINVAL;
 }
 
-#define POSTGRES_CROWDED                                                                                               \
+#define POSTGRES_TOO_MANY                                                                                              \
     "raise max_connections there, or put a pool such as pgbouncer in between: a node has up to ten connections"
 
 /* Remedies, matched by SQLSTATE or by message text: connection failures have no SQLSTATE, and poolers use 08P01 for
  * everything. */
 static const struct postgres_advice {
-    const char *state, *words, *todo;
+    const char *state, *words, *remedy;
 } postgres_advices[] = {
     {"42501", "permission denied",
      "give the role of this node all rights on the tables whose names begin with mesh_, and, if there are none yet, "
@@ -59,8 +59,8 @@ static const struct postgres_advice {
     {"25006", "read-only",
      "this server takes no changes, as a standby: give the address of the one that does, or of all of them"},
     {"53100", "No space left", "make room on the disk of the server"},
-    {"53300", "too many clients", POSTGRES_CROWDED},
-    {"53300", "connection slots", POSTGRES_CROWDED},
+    {"53300", "too many clients", POSTGRES_TOO_MANY},
+    {"53300", "connection slots", POSTGRES_TOO_MANY},
     {"08P01", "query_wait_timeout",
      "the pool has no connection left: by sessions a node needs ten, by transactions (pool_mode) one is enough"},
     {"08P01", "statement pooling", "set pool_mode to transaction"},
@@ -76,23 +76,23 @@ static const char *postgres_advise(const char *state, const char *line)
     for (size_t i = 0; i < sizeof postgres_advices / sizeof *postgres_advices; i++) {
         const struct postgres_advice *a = &postgres_advices[i];
         if (by_words ? strstr(line, a->words) != NULL : strcmp(state, a->state) == 0)
-            return a->todo;
+            return a->remedy;
     }
     return NULL;
 }
 
-int postgres_explain(const struct postgres *p, const char *state, const char *says, mesh_reason *why)
+int postgres_explain(const struct postgres *p, const char *state, const char *message, mesh_reason *why)
 {
     char line[250];
     size_t len = 0;
-    const char *statement = says != NULL ? strstr(says, "\nLINE ") : NULL; /* omit the SQL excerpt */
-    for (; says != NULL && *says != '\0' && says != statement && len + 1 < sizeof line; says++)
-        if (*says != '\n' && *says != '\t')
-            line[len++] = *says;
-        else if (says[1] != '\0' && says[1] != '\t')
+    const char *statement = message != NULL ? strstr(message, "\nLINE ") : NULL; /* omit the SQL excerpt */
+    for (; message != NULL && *message != '\0' && message != statement && len + 1 < sizeof line; message++)
+        if (*message != '\n' && *message != '\t')
+            line[len++] = *message;
+        else if (message[1] != '\0' && message[1] != '\t')
             line[len++] = ' ';
     line[len] = '\0';
-    const char *todo = postgres_advise(state, line);
-    return store_explain(why, "%s: %s%s%s", p->name, len > 0 ? line : "the connection broke", todo != NULL ? ": " : "",
-                         todo != NULL ? todo : "");
+    const char *remedy = postgres_advise(state, line);
+    return store_explain(why, "%s: %s%s%s", p->name, len > 0 ? line : "the connection broke",
+                         remedy != NULL ? ": " : "", remedy != NULL ? remedy : "");
 }

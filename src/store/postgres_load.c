@@ -33,8 +33,8 @@ static void postgres_put_reader(struct postgres *p, PGconn *conn)
 
 /* Runs a query, calling `fill` for its parameters on each attempt. The caller owns the result; NULL on failure. */
 typedef void (*postgres_fill_fn)(struct params *params, const void *context);
-static PGresult *postgres_ask(struct postgres *p, const char *query, postgres_fill_fn fill, const void *context,
-                              mesh_reason *why)
+static PGresult *postgres_query(struct postgres *p, const char *query, postgres_fill_fn fill, const void *context,
+                                mesh_reason *why)
 {
     PGconn *conn;
     char state[6] = "";
@@ -76,27 +76,27 @@ static uint64_t postgres_number(const PGresult *result, int row, int column)
  * are in flight. The next free caller queries for the queued loads, and each load reads its rows from the shared
  * result. */
 
-enum { POSTGRES_ASKING = 4, POSTGRES_WISHES = 64 };
+enum { POSTGRES_QUERIES_MAX = 4, POSTGRES_LOADS_MAX = 64 };
 
-struct postgres_answer {
+struct postgres_load_result {
     PGresult *result; /* NULL on failure, with why */
     mesh_reason why;
     unsigned refs;
 };
 
-struct postgres_wish {
-    struct postgres_wish *next;
+struct postgres_load_request {
+    struct postgres_load_request *next;
     const struct store_id *of;
     uint64_t n; /* 1-based position in the query */
-    struct postgres_answer *answer;
+    struct postgres_load_result *shared;
 };
 
-static void postgres_fill_wishes(struct params *params, const void *context)
+static void postgres_fill_loads(struct params *params, const void *context)
 {
     params_array(params, PARAMS_BYTES);
-    for (const struct postgres_wish *wish = context; wish != NULL; wish = wish->next) {
+    for (const struct postgres_load_request *load = context; load != NULL; load = load->next) {
         uint8_t key[POSTGRES_KEY_BYTES];
-        postgres_key(wish->of, key);
+        postgres_key(load->of, key);
         params_add_bytes(params, (mesh_bytes){key, sizeof key});
     }
 }
@@ -110,55 +110,55 @@ static const char postgres_rows[] =
     " CROSS JOIN LATERAL (SELECT * FROM mesh_rows WHERE key=k.key OFFSET 0) r ORDER BY 1";
 
 /* Dequeues up to POSTGRES_LOADS_MAX loads, and numbers them. The lock must be held. */
-static struct postgres_wish *postgres_take_wishes(struct postgres *p)
+static struct postgres_load_request *postgres_dequeue_loads(struct postgres *p)
 {
-    struct postgres_wish *first = p->wishes, *end = first;
-    for (end->n = 1; end->next != NULL && end->n < POSTGRES_WISHES; end = end->next)
+    struct postgres_load_request *first = p->loads, *end = first;
+    for (end->n = 1; end->next != NULL && end->n < POSTGRES_LOADS_MAX; end = end->next)
         end->next->n = end->n + 1;
-    p->wishes = end->next;
-    if (p->wishes == NULL)
-        p->last_wish = &p->wishes;
+    p->loads = end->next;
+    if (p->loads == NULL)
+        p->loads_tail = &p->loads;
     end->next = NULL;
     return first;
 }
 
 /* Runs one query for queued loads, and attaches the result to each. Releases the held lock during the query. */
-static void postgres_answer_some(struct postgres *p)
+static void postgres_run_loads(struct postgres *p)
 {
-    struct postgres_wish *wishes = postgres_take_wishes(p);
-    p->asking++;
+    struct postgres_load_request *loads = postgres_dequeue_loads(p);
+    p->queries++;
     pthread_mutex_unlock(&p->lock);
-    struct postgres_answer *answer = must_calloc(1, sizeof *answer);
-    answer->result = postgres_ask(p, postgres_rows, postgres_fill_wishes, wishes, &answer->why);
+    struct postgres_load_result *shared = must_calloc(1, sizeof *shared);
+    shared->result = postgres_query(p, postgres_rows, postgres_fill_loads, loads, &shared->why);
     pthread_mutex_lock(&p->lock);
-    for (; wishes != NULL; wishes = wishes->next, answer->refs++)
-        wishes->answer = answer;
-    p->asking--;
-    pthread_cond_broadcast(&p->answered);
+    for (; loads != NULL; loads = loads->next, shared->refs++)
+        loads->shared = shared;
+    p->queries--;
+    pthread_cond_broadcast(&p->query_done);
 }
 
-static void postgres_await(struct postgres *p, struct postgres_wish *wish)
+static void postgres_await(struct postgres *p, struct postgres_load_request *load)
 {
     pthread_mutex_lock(&p->lock);
-    *p->last_wish = wish;
-    p->last_wish = &wish->next;
-    while (wish->answer == NULL)
-        if (p->wishes != NULL && p->asking < POSTGRES_ASKING)
-            postgres_answer_some(p);
+    *p->loads_tail = load;
+    p->loads_tail = &load->next;
+    while (load->shared == NULL)
+        if (p->loads != NULL && p->queries < POSTGRES_QUERIES_MAX)
+            postgres_run_loads(p);
         else
-            pthread_cond_wait(&p->answered, &p->lock);
+            pthread_cond_wait(&p->query_done, &p->lock);
     pthread_mutex_unlock(&p->lock);
 }
 
-static void postgres_release(struct postgres *p, struct postgres_answer *answer)
+static void postgres_release(struct postgres *p, struct postgres_load_result *shared)
 {
     pthread_mutex_lock(&p->lock);
-    const bool last = --answer->refs == 0;
+    const bool last = --shared->refs == 0;
     pthread_mutex_unlock(&p->lock);
     if (!last)
         return;
-    pq.clear(answer->result);
-    free(answer);
+    pq.clear(shared->result);
+    free(shared);
 }
 
 /* Returns the index of the first result row whose load number is at least n. */
@@ -178,16 +178,16 @@ static int postgres_find_rows(const PGresult *result, uint64_t n)
 int postgres_load(void *context, const struct store_id *of, struct store_version *version, store_row_fn row,
                   void *row_context, mesh_reason *why)
 {
-    struct postgres_wish wish = {.of = of};
-    postgres_await(context, &wish);
-    const PGresult *result = wish.answer->result;
+    struct postgres_load_request load = {.of = of};
+    postgres_await(context, &load);
+    const PGresult *result = load.shared->result;
     const int error = result != NULL ? MESH_OK : MESH_ESYSTEM;
     if (error)
-        *why = wish.answer->why;
+        *why = load.shared->why;
     else
         *version = (struct store_version){0};
     const int count = error ? 0 : pq.ntuples(result);
-    for (int i = error ? 0 : postgres_find_rows(result, wish.n); i < count && postgres_number(result, i, 0) == wish.n;
+    for (int i = error ? 0 : postgres_find_rows(result, load.n); i < count && postgres_number(result, i, 0) == load.n;
          i++) {
         const struct store_row found = {.part = (uint8_t)postgres_number(result, i, 3),
                                         .name = postgres_bytes(result, i, 4),
@@ -198,7 +198,7 @@ int postgres_load(void *context, const struct store_id *of, struct store_version
         if (found.value.data != NULL)
             row(row_context, &found);
     }
-    postgres_release(context, wish.answer);
+    postgres_release(context, load.shared);
     return error;
 }
 
@@ -243,7 +243,7 @@ int postgres_list_due(void *context, const struct store_due_query *query, store_
                       mesh_reason *why)
 {
     PGresult *result =
-        postgres_ask(context, query->posts ? postgres_posts : postgres_due, postgres_fill_due, query, why);
+        postgres_query(context, query->posts ? postgres_posts : postgres_due, postgres_fill_due, query, why);
     if (result == NULL)
         return MESH_ESYSTEM;
     for (int i = 0; i < pq.ntuples(result); i++)
@@ -267,31 +267,31 @@ static void postgres_fill_module(struct params *params, const void *context)
 
 struct postgres_ids {
     struct store_id from; /* from.id is the inclusive lower bound */
-    mesh_bytes begin;     /* required prefix of the ids */
-    uint32_t most;
+    mesh_bytes prefix;    /* required prefix of the ids */
+    uint32_t max;
 };
 
 static void postgres_fill_ids(struct params *params, const void *context)
 {
     const struct postgres_ids *ids = context;
-    uint8_t last[POSTGRES_ID_BEGIN_BYTES];
+    uint8_t last[POSTGRES_ID_PREFIX_BYTES];
     memset(last, 0xff, sizeof last);
-    if (ids->begin.len > 0)
-        memcpy(last, ids->begin.data, ids->begin.len < sizeof last ? ids->begin.len : sizeof last);
+    if (ids->prefix.len > 0)
+        memcpy(last, ids->prefix.data, ids->prefix.len < sizeof last ? ids->prefix.len : sizeof last);
     params_array(params, PARAMS_BYTES);
     params_add_bytes(params, ids->from.capability);
     params_add_bytes(params, ids->from.module);
     params_add_bytes(params, (mesh_bytes){ids->from.id.len > 0 ? ids->from.id.data : "", ids->from.id.len});
     params_add_bytes(params, (mesh_bytes){last, sizeof last});
-    params_add_bytes(params, (mesh_bytes){ids->begin.len > 0 ? ids->begin.data : "", ids->begin.len});
-    params_number(params, ids->most);
+    params_add_bytes(params, (mesh_bytes){ids->prefix.len > 0 ? ids->prefix.data : "", ids->prefix.len});
+    params_number(params, ids->max);
 }
 
 /* The index suffices, unless the bounds are longer than its prefix of an id. */
 #define POSTGRES_IDS(longer)                                                                                           \
     "SELECT id FROM mesh_states WHERE capability=($1::bytea[])[1] AND module=($1::bytea[])[2]"                         \
-    " AND " POSTGRES_ID_BEGIN " BETWEEN substr(($1::bytea[])[3], 1, 1000) AND ($1::bytea[])[4]"                        \
-    " AND state IS NOT NULL" longer " ORDER BY " POSTGRES_ID_BEGIN ", id LIMIT $2"
+    " AND " POSTGRES_ID_PREFIX " BETWEEN substr(($1::bytea[])[3], 1, 1000) AND ($1::bytea[])[4]"                       \
+    " AND state IS NOT NULL" longer " ORDER BY " POSTGRES_ID_PREFIX ", id LIMIT $2"
 
 static const char postgres_all_ids[] = POSTGRES_IDS("");
 static const char postgres_long_ids[] =
@@ -299,10 +299,10 @@ static const char postgres_long_ids[] =
 
 /* Lists the ids of one module, at most *max, and subtracts their number from *max. */
 static int postgres_list_module(struct postgres *p, const struct store_ids_query *query, mesh_bytes module,
-                                uint32_t *most, store_id_fn id, void *id_context, mesh_reason *why)
+                                uint32_t *max, store_id_fn id, void *id_context, mesh_reason *why)
 {
     const struct store_id *like = query->like, *after = query->after;
-    struct postgres_ids ids = {{like->capability, module, like->id}, like->id, *most};
+    struct postgres_ids ids = {{like->capability, module, like->id}, like->id, *max};
     const int order = after != NULL ? store_compare(module, after->module) : 1;
     char *next = NULL;
     if (order < 0)
@@ -311,14 +311,14 @@ static int postgres_list_module(struct postgres *p, const struct store_ids_query
         next = must_copy(after->id.data, after->id.len); /* the next possible id has a NUL appended */
         ids.from.id = (mesh_bytes){next, after->id.len + 1};
     }
-    const bool is_long = ids.from.id.len > POSTGRES_ID_BEGIN_BYTES || ids.begin.len > POSTGRES_ID_BEGIN_BYTES;
-    PGresult *result = postgres_ask(p, is_long ? postgres_long_ids : postgres_all_ids, postgres_fill_ids, &ids, why);
+    const bool is_long = ids.from.id.len > POSTGRES_ID_PREFIX_BYTES || ids.prefix.len > POSTGRES_ID_PREFIX_BYTES;
+    PGresult *result = postgres_query(p, is_long ? postgres_long_ids : postgres_all_ids, postgres_fill_ids, &ids, why);
     free(next);
     if (result == NULL)
         return MESH_ESYSTEM;
     for (int i = 0; i < pq.ntuples(result); i++)
         id(id_context, &(struct store_id){like->capability, module, postgres_bytes(result, i, 0)});
-    *most -= (uint32_t)pq.ntuples(result);
+    *max -= (uint32_t)pq.ntuples(result);
     pq.clear(result);
     return MESH_OK;
 }
@@ -328,23 +328,23 @@ int postgres_list_ids(void *context, const struct store_ids_query *query, store_
 {
     struct store_id at = {.capability = query->like->capability};
     PGresult *result = NULL;
-    uint32_t most = query->limit;
+    uint32_t max = query->limit;
     int error = MESH_OK;
     if (query->like->module.data != NULL)
-        return postgres_list_module(context, query, query->like->module, &most, id, id_context, why);
-    for (bool more = true; more && most > 0 && error == MESH_OK;) {
+        return postgres_list_module(context, query, query->like->module, &max, id, id_context, why);
+    for (bool more = true; more && max > 0 && error == MESH_OK;) {
         PGresult *next =
-            postgres_ask(context,
-                         "SELECT module FROM mesh_states WHERE capability=($1::bytea[])[1]"
-                         " AND (($1::bytea[])[2] IS NULL OR module>($1::bytea[])[2]) ORDER BY module LIMIT 1",
-                         postgres_fill_module, &at, why);
+            postgres_query(context,
+                           "SELECT module FROM mesh_states WHERE capability=($1::bytea[])[1]"
+                           " AND (($1::bytea[])[2] IS NULL OR module>($1::bytea[])[2]) ORDER BY module LIMIT 1",
+                           postgres_fill_module, &at, why);
         pq.clear(result);
         result = next;
         more = result != NULL && pq.ntuples(result) > 0;
         if (more)
             at.module = postgres_bytes(result, 0, 0);
         error = result == NULL ? MESH_ESYSTEM
-                : more         ? postgres_list_module(context, query, at.module, &most, id, id_context, why)
+                : more         ? postgres_list_module(context, query, at.module, &max, id, id_context, why)
                                : MESH_OK;
     }
     pq.clear(result);

@@ -39,7 +39,7 @@ static const char postgres_tables[] =
     " ADD COLUMN IF NOT EXISTS home int8 NOT NULL DEFAULT 0, ADD COLUMN IF NOT EXISTS shard int4 NOT NULL DEFAULT 0;"
     "CREATE INDEX IF NOT EXISTS mesh_rows_due ON mesh_rows(home, due, key) INCLUDE(shard) WHERE due>0;"
     "CREATE INDEX IF NOT EXISTS mesh_rows_process ON mesh_rows(key, due);"
-    "CREATE INDEX IF NOT EXISTS mesh_states_names ON mesh_states(capability, module, " POSTGRES_ID_BEGIN ");"
+    "CREATE INDEX IF NOT EXISTS mesh_states_names ON mesh_states(capability, module, " POSTGRES_ID_PREFIX ");"
     "DROP INDEX IF EXISTS mesh_rows_key;"
     "UPDATE mesh_store SET format=2 WHERE format<2;";
 
@@ -143,20 +143,20 @@ static int postgres_create(struct postgres *p, bool is_new, mesh_reason *why)
     PGresult *result = pq.exec(p->writers[0].conn, statements);
     free(statements);
     const bool ok = pq.resultStatus(result) == PQ_COMMAND_OK;
-    const char *state = pq.resultErrorField(result, PQ_SQLSTATE), *says = pq.resultErrorMessage(result);
+    const char *state = pq.resultErrorField(result, PQ_SQLSTATE), *message = pq.resultErrorMessage(result);
     if (!ok && !is_new && state != NULL && strcmp(state, "42501") == 0)
         store_explain(why,
                       "%s: an older version of Mesh has made the tables there, and this role cannot bring them to this "
                       "one: start a node once as the role that owns them (%.*s)",
-                      p->name, (int)strcspn(says, "\n"), says);
+                      p->name, (int)strcspn(message, "\n"), message);
     else if (!ok)
-        postgres_explain(p, state != NULL ? state : "", says, why);
+        postgres_explain(p, state != NULL ? state : "", message, why);
     pq.clear(result);
     return ok ? MESH_OK : MESH_ESYSTEM;
 }
 
 /* Reads the format and id. Sets *is_new if there are no tables, and *is_current if the schema is up to date. */
-static int postgres_look(struct postgres *p, bool *is_new, bool *is_today, mesh_reason *why)
+static int postgres_read_format(struct postgres *p, bool *is_new, bool *is_current, mesh_reason *why)
 {
     struct params none;
     char state[6];
@@ -165,14 +165,14 @@ static int postgres_look(struct postgres *p, bool *is_new, bool *is_today, mesh_
         p, p->writers[0].conn, "SELECT format, id, (to_regproc('mesh_commit') IS NOT NULL)::int::int8 FROM mesh_store",
         &none, state, why);
     *is_new = strcmp(state, "42P01") == 0 || (result != NULL && pq.ntuples(result) == 0);
-    *is_today = false;
+    *is_current = false;
     if (result == NULL)
         return *is_new ? MESH_OK : MESH_ESYSTEM;
     uint64_t format = 0;
     if (!*is_new) {
         format = params_read_number(pq.getvalue(result, 0, 0));
         p->id = params_read_number(pq.getvalue(result, 0, 1));
-        *is_today = format == POSTGRES_FORMAT && params_read_number(pq.getvalue(result, 0, 2)) != 0;
+        *is_current = format == POSTGRES_FORMAT && params_read_number(pq.getvalue(result, 0, 2)) != 0;
     }
     pq.clear(result);
     if (format <= POSTGRES_FORMAT)
@@ -185,10 +185,10 @@ static int postgres_look(struct postgres *p, bool *is_new, bool *is_today, mesh_
 
 int postgres_prepare_tables(struct postgres *p, mesh_reason *why)
 {
-    bool is_new, is_today;
-    int error = postgres_look(p, &is_new, &is_today, why);
-    if (error != MESH_OK || is_today)
+    bool is_new, is_current;
+    int error = postgres_read_format(p, &is_new, &is_current, why);
+    if (error != MESH_OK || is_current)
         return error;
     error = postgres_create(p, is_new, why);
-    return error ? error : postgres_look(p, &is_new, &is_today, why);
+    return error ? error : postgres_read_format(p, &is_new, &is_current, why);
 }

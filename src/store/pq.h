@@ -23,7 +23,7 @@ PGconn *PQconnectdbParams(const char *const *keys, const char *const *values, in
 int PQstatus(const PGconn *conn);
 void PQfinish(PGconn *conn);
 char *PQerrorMessage(const PGconn *conn);
-void *PQsetNoticeProcessor(PGconn *conn, void (*tell)(void *arg, const char *text), void *arg);
+void *PQsetNoticeProcessor(PGconn *conn, void (*callback)(void *arg, const char *text), void *arg);
 PGresult *PQexec(PGconn *conn, const char *statements);
 int PQsendQueryParams(PGconn *conn, const char *statement, int count, const unsigned *types, const char *const *values,
                       const int *lengths, const int *formats, int result_format);

@@ -11,7 +11,7 @@
 #include "store/engine.h"
 #include "store/record.h"
 
-enum { RECENT_CHUNK_BYTES = 65536, RECENT_FIRST_PLACES = 1024 };
+enum { RECENT_CHUNK_BYTES = 65536, RECENT_MIN_BUCKETS = 1024 };
 
 struct recent_chunk {
     struct recent_chunk *next;
@@ -29,7 +29,7 @@ struct recent_named {
 /* ---- Memory ---- */
 
 /* Allocates a small object from the arena. */
-static void *recent_get(struct recent *r, size_t size)
+static void *recent_alloc(struct recent *r, size_t size)
 {
     size = (size + sizeof(max_align_t) - 1) / sizeof(max_align_t) * sizeof(max_align_t);
     struct recent_chunk *chunk = r->chunks;
@@ -60,7 +60,7 @@ void recent_free(struct recent *r)
         next = chunk->next;
         free(chunk);
     }
-    free(r->places);
+    free(r->buckets);
     free(r->named);
     free(r);
 }
@@ -82,7 +82,7 @@ uint64_t recent_hash(struct siphash_key key, const struct store_id *of)
 
 static struct recent_process *recent_find_hashed(const struct recent *r, const struct store_id *of, uint64_t hash)
 {
-    struct recent_process *p = r->place_count > 0 ? r->places[hash & (r->place_count - 1)] : NULL;
+    struct recent_process *p = r->bucket_count > 0 ? r->buckets[hash & (r->bucket_count - 1)] : NULL;
     while (p != NULL && !(p->hash == hash && recent_same(p->of.id, of->id) && recent_same(p->of.module, of->module) &&
                           recent_same(p->of.capability, of->capability)))
         p = p->next;
@@ -95,18 +95,18 @@ struct recent_process *recent_find(const struct recent *r, const struct store_id
 }
 
 /* Prefetches buckets, then processes, then names. Each stage covers all saves, so that the cache misses overlap. */
-void recent_fetch(const struct recent *r, const uint64_t *hashes, size_t count)
+void recent_prefetch(const struct recent *r, const uint64_t *hashes, size_t count)
 {
-    const size_t mask = r->place_count - 1;
-    if (r->place_count == 0)
+    const size_t mask = r->bucket_count - 1;
+    if (r->bucket_count == 0)
         return;
     for (size_t i = 0; i < count; i++)
-        path_fetch(&r->places[hashes[i] & mask]);
+        path_fetch(&r->buckets[hashes[i] & mask]);
     for (size_t i = 0; i < count; i++)
-        if (r->places[hashes[i] & mask] != NULL)
-            path_fetch_lines(r->places[hashes[i] & mask], 3);
+        if (r->buckets[hashes[i] & mask] != NULL)
+            path_fetch_lines(r->buckets[hashes[i] & mask], 3);
     for (size_t i = 0; i < count; i++) {
-        const struct recent_process *p = r->places[hashes[i] & mask];
+        const struct recent_process *p = r->buckets[hashes[i] & mask];
         if (p != NULL && p->hash == hashes[i])
             __builtin_prefetch(p->of.id.data);
         else if (p != NULL && p->next != NULL)
@@ -116,17 +116,17 @@ void recent_fetch(const struct recent *r, const uint64_t *hashes, size_t count)
 
 static void recent_grow(struct recent *r)
 {
-    const size_t count = r->place_count > 0 ? 2 * r->place_count : RECENT_FIRST_PLACES;
-    struct recent_process **places = must_calloc(count, sizeof(struct recent_process *));
-    for (size_t i = 0; i < r->place_count; i++)
-        for (struct recent_process *p = r->places[i], *next; p != NULL; p = next) {
+    const size_t count = r->bucket_count > 0 ? 2 * r->bucket_count : RECENT_MIN_BUCKETS;
+    struct recent_process **buckets = must_calloc(count, sizeof(struct recent_process *));
+    for (size_t i = 0; i < r->bucket_count; i++)
+        for (struct recent_process *p = r->buckets[i], *next; p != NULL; p = next) {
             next = p->next;
-            p->next = places[p->hash & (count - 1)];
-            places[p->hash & (count - 1)] = p;
+            p->next = buckets[p->hash & (count - 1)];
+            buckets[p->hash & (count - 1)] = p;
         }
-    free(r->places);
-    r->places = places;
-    r->place_count = count;
+    free(r->buckets);
+    r->buckets = buckets;
+    r->bucket_count = count;
 }
 
 static struct recent_process *recent_find_or_add(struct recent *r, const struct store_id *of, uint64_t hash)
@@ -134,14 +134,14 @@ static struct recent_process *recent_find_or_add(struct recent *r, const struct 
     struct recent_process *p = recent_find_hashed(r, of, hash);
     if (p != NULL)
         return p;
-    if (r->process_count >= r->place_count)
+    if (r->process_count >= r->bucket_count)
         recent_grow(r);
-    struct recent_process **place = &r->places[hash & (r->place_count - 1)];
-    p = recent_get(r, sizeof *p);
-    *p = (struct recent_process){.next = *place, .before = r->lists.processes, .hash = hash, .of = *of};
+    struct recent_process **bucket = &r->buckets[hash & (r->bucket_count - 1)];
+    p = recent_alloc(r, sizeof *p);
+    *p = (struct recent_process){.next = *bucket, .older = r->lists.processes, .hash = hash, .of = *of};
     r->lists.processes = p;
     r->process_count++;
-    return *place = p;
+    return *bucket = p;
 }
 
 /* ---- Rows ---- */
@@ -154,30 +154,30 @@ static uint64_t recent_hash_row(const struct recent *r, const struct recent_proc
 
 static void recent_grow_named(struct recent *r)
 {
-    const size_t count = r->named_places > 0 ? 2 * r->named_places : RECENT_FIRST_PLACES;
-    struct recent_named **places = must_calloc(count, sizeof(struct recent_named *));
-    for (size_t i = 0; i < r->named_places; i++)
+    const size_t count = r->named_buckets > 0 ? 2 * r->named_buckets : RECENT_MIN_BUCKETS;
+    struct recent_named **buckets = must_calloc(count, sizeof(struct recent_named *));
+    for (size_t i = 0; i < r->named_buckets; i++)
         for (struct recent_named *row = r->named[i], *next; row != NULL; row = next) {
             next = row->next;
-            row->next = places[row->hash & (count - 1)];
-            places[row->hash & (count - 1)] = row;
+            row->next = buckets[row->hash & (count - 1)];
+            buckets[row->hash & (count - 1)] = row;
         }
     free(r->named);
-    r->named = places;
-    r->named_places = count;
+    r->named = buckets;
+    r->named_buckets = count;
 }
 
 static struct recent_row *recent_find_named(const struct recent *r, const struct recent_process *p, uint8_t part,
                                             mesh_bytes name, uint64_t hash)
 {
-    struct recent_named *row = r->named_places > 0 ? r->named[hash & (r->named_places - 1)] : NULL;
+    struct recent_named *row = r->named_buckets > 0 ? r->named[hash & (r->named_buckets - 1)] : NULL;
     while (row != NULL &&
            !(row->hash == hash && row->of == p && row->base.row.part == part && recent_same(row->base.row.name, name)))
         row = row->next;
     return row != NULL ? &row->base : NULL;
 }
 
-static bool recent_is_first(uint8_t part, mesh_bytes name)
+static bool recent_is_state(uint8_t part, mesh_bytes name)
 {
     return part == STORE_STATE && name.len == 0;
 }
@@ -185,56 +185,56 @@ static bool recent_is_first(uint8_t part, mesh_bytes name)
 const struct recent_row *recent_row_of(const struct recent *r, const struct recent_process *p, uint8_t part,
                                        mesh_bytes name)
 {
-    if (recent_is_first(part, name))
-        return p->has_first ? &p->first : NULL;
+    if (recent_is_state(part, name))
+        return p->has_state_row ? &p->state_row : NULL;
     return r->named_count > 0 ? recent_find_named(r, p, part, name, recent_hash_row(r, p, part, name)) : NULL;
 }
 
 static struct recent_row *recent_add_named(struct recent *r, const struct recent_process *p, uint64_t hash)
 {
-    if (r->named_count >= r->named_places)
+    if (r->named_count >= r->named_buckets)
         recent_grow_named(r);
-    struct recent_named **place = &r->named[hash & (r->named_places - 1)], *row = recent_get(r, sizeof *row);
-    *row = (struct recent_named){.next = *place, .of = p, .hash = hash};
+    struct recent_named **bucket = &r->named[hash & (r->named_buckets - 1)], *row = recent_alloc(r, sizeof *row);
+    *row = (struct recent_named){.next = *bucket, .of = p, .hash = hash};
     r->named_count++;
-    *place = row;
+    *bucket = row;
     return &row->base;
 }
 
 static struct recent_row *recent_find_or_add_row(struct recent *r, struct recent_process *p,
                                                  const struct store_row *row)
 {
-    struct recent_row *kept = &p->first;
-    bool is_new = !p->has_first;
-    if (recent_is_first(row->part, row->name)) {
-        p->has_first = true;
+    struct recent_row *entry = &p->state_row;
+    bool is_new = !p->has_state_row;
+    if (recent_is_state(row->part, row->name)) {
+        p->has_state_row = true;
     } else {
         const uint64_t hash = recent_hash_row(r, p, row->part, row->name);
-        kept = recent_find_named(r, p, row->part, row->name, hash);
-        is_new = kept == NULL;
+        entry = recent_find_named(r, p, row->part, row->name, hash);
+        is_new = entry == NULL;
         if (is_new)
-            kept = recent_add_named(r, p, hash);
+            entry = recent_add_named(r, p, hash);
     }
     if (is_new) {
-        kept->row = (struct store_row){0};
-        kept->next = p->rows;
-        p->rows = kept;
+        entry->row = (struct store_row){0};
+        entry->next = p->rows;
+        p->rows = entry;
     }
-    return kept;
+    return entry;
 }
 
 static void recent_put_row(struct recent *r, struct recent_process *p, struct store_row row, uint16_t shard)
 {
-    struct recent_row *kept = recent_find_or_add_row(r, p, &row);
+    struct recent_row *entry = recent_find_or_add_row(r, p, &row);
     if (row.due_ms != 0) {
         p->shard = shard;
-        if (kept != &p->first && kept->row.due_ms != row.due_ms) {
-            struct recent_due *due = recent_get(r, sizeof *due);
-            *due = (struct recent_due){r->lists.dues, row.due_ms, p, kept};
+        if (entry != &p->state_row && entry->row.due_ms != row.due_ms) {
+            struct recent_due *due = recent_alloc(r, sizeof *due);
+            *due = (struct recent_due){r->lists.dues, row.due_ms, p, entry};
             r->lists.dues = due;
         }
     }
-    kept->row = row;
+    entry->row = row;
 }
 
 /* Deletes all rows of a process. */
@@ -242,19 +242,19 @@ static void recent_clear(struct recent_process *p)
 {
     for (struct recent_row *row = p->rows; row != NULL; row = row->next) {
         row->row.due_ms = 0;
-        if (row != &p->first)
+        if (row != &p->state_row)
             ((struct recent_named *)row)->of = NULL;
     }
     p->rows = NULL;
-    p->has_first = false;
-    p->fresh = true;
+    p->has_state_row = false;
+    p->deleted = true;
 }
 
 void recent_add(struct recent *r, void *commit, size_t len, uint64_t number, const uint64_t *hashes)
 {
-    struct recent_commit *kept = recent_get(r, sizeof *kept);
-    *kept = (struct recent_commit){r->lists.commits, commit, len, number};
-    r->lists.commits = kept;
+    struct recent_commit *entry = recent_alloc(r, sizeof *entry);
+    *entry = (struct recent_commit){r->lists.commits, commit, len, number};
+    r->lists.commits = entry;
     r->bytes += len;
     r->last = number;
     struct record_reader reader = record_begin((mesh_bytes){commit, len});
@@ -315,7 +315,7 @@ struct recent_process **recent_sort(const struct recent *r)
     if (ranks == NULL)
         return NULL;
     size_t count = 0;
-    for (struct recent_process *p = r->lists.processes; p != NULL; p = p->before)
+    for (struct recent_process *p = r->lists.processes; p != NULL; p = p->older)
         ranks[count++] = recent_rank_of(r, p);
     qsort(ranks, count, sizeof *ranks, recent_compare);
     struct recent_process **sorted = malloc((count + 1) * sizeof *sorted);

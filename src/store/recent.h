@@ -17,16 +17,16 @@ struct recent_row {
 };
 
 struct recent_process {
-    struct recent_process *next;   /* in the same bucket */
-    struct recent_process *before; /* in recent_lists.processes */
+    struct recent_process *next;  /* in the same bucket */
+    struct recent_process *older; /* in recent_lists.processes */
     uint64_t hash;
     struct store_id of;
     struct store_version version;
     uint16_t shard;          /* valid if a row is due */
-    bool fresh;              /* the process was deleted: ignore its rows in the table */
-    bool has_first;          /* state_row is in `rows` */
+    bool deleted;            /* the process was deleted: ignore its rows in the table */
+    bool has_state_row;      /* state_row is in `rows` */
     struct recent_row *rows; /* the newest row for each part and name */
-    struct recent_row first;
+    struct recent_row state_row;
 };
 
 struct recent_commit {
@@ -57,10 +57,10 @@ struct recent_chunk;
 
 struct recent {
     struct siphash_key key;
-    struct recent_process **places;
-    size_t place_count, process_count; /* bucket_count is 0 or a power of two */
-    struct recent_named **named;       /* hash table of all rows but state rows */
-    size_t named_places, named_count;
+    struct recent_process **buckets;
+    size_t bucket_count, process_count; /* bucket_count is 0 or a power of two */
+    struct recent_named **named;        /* hash table of all rows but state rows */
+    size_t named_buckets, named_count;
     struct recent_chunk *chunks; /* the arena */
     struct recent_lists lists;
     size_t bytes;  /* total size of the commits */
@@ -74,7 +74,7 @@ void recent_free(struct recent *r);
 uint64_t recent_hash(struct siphash_key key, const struct store_id *of);
 
 /* Prefetches the memory that recent_add needs for saves with these hashes. */
-void recent_fetch(const struct recent *r, const uint64_t *hashes, size_t count);
+void recent_prefetch(const struct recent *r, const uint64_t *hashes, size_t count);
 
 /* Adds a well-formed commit, and takes ownership of its malloc'ed bytes. hashes has the recent_hash of each save, or is
  * NULL. */

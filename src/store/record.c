@@ -81,7 +81,7 @@ uint8_t *record_write(uint8_t *to, const struct store_save *save)
     return to;
 }
 
-static uint64_t record_sum(mesh_bytes commit, uint64_t number)
+static uint64_t record_checksum(mesh_bytes commit, uint64_t number)
 {
     const struct siphash_key key = {number, 0x6d6573682d6a6f75};
     return siphash13(key, (const uint8_t *)commit.data + RECORD_HEAD_BYTES, commit.len - RECORD_HEAD_BYTES);
@@ -89,14 +89,14 @@ static uint64_t record_sum(mesh_bytes commit, uint64_t number)
 
 void record_seal(uint8_t *commit, size_t len, uint64_t number)
 {
-    store_le64(commit, record_sum((mesh_bytes){commit, len}, number));
+    store_le64(commit, record_checksum((mesh_bytes){commit, len}, number));
 }
 
 /* ---- Decoding ---- */
 
-bool record_is_whole(mesh_bytes commit, uint64_t number)
+bool record_verify_checksum(mesh_bytes commit, uint64_t number)
 {
-    return commit.len >= RECORD_HEAD_BYTES && load_le64(commit.data) == record_sum(commit, number);
+    return commit.len >= RECORD_HEAD_BYTES && load_le64(commit.data) == record_checksum(commit, number);
 }
 
 /* Consumes len bytes. Returns NULL, and marks the reader bad, if fewer remain. */

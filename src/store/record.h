@@ -27,7 +27,7 @@ uint8_t *record_write(uint8_t *to, const struct store_save *save);
 /* Writes the checksum into the first RECORD_HEAD_BYTES of a complete commit. */
 void record_seal(uint8_t *commit, size_t len, uint64_t number);
 
-bool record_is_whole(mesh_bytes commit, uint64_t number);
+bool record_verify_checksum(mesh_bytes commit, uint64_t number);
 
 struct record_reader {
     const uint8_t *at, *end;

@@ -28,20 +28,20 @@ struct rescue {
 };
 
 /* The table's `store` row; zeros if it is unreadable. */
-struct rescue_about {
+struct rescue_header {
     uint64_t merged;
     bool was_open;
 };
 
 /* ---- Files ---- */
 
-static const char *const rescue_ends[] = {
-    "", "-wal", "-journal", JOURNAL_END, JOURNAL_END "-wal", JOURNAL_END "-journal"};
+static const char *const rescue_suffixes[] = {
+    "", "-wal", "-journal", JOURNAL_SUFFIX, JOURNAL_SUFFIX "-wal", JOURNAL_SUFFIX "-journal"};
 
 static void rescue_remove(const char *path)
 {
     char journal[PATH_MAX + 16];
-    snprintf(journal, sizeof journal, "%s" JOURNAL_END, path);
+    snprintf(journal, sizeof journal, "%s" JOURNAL_SUFFIX, path);
     directory_remove_database(path);
     directory_remove_database(journal);
 }
@@ -50,7 +50,7 @@ static void rescue_remove(const char *path)
 static bool rescue_lacks_journal(const char *path)
 {
     char journal[PATH_MAX + 16], wal[PATH_MAX + 32];
-    snprintf(journal, sizeof journal, "%s" JOURNAL_END, path);
+    snprintf(journal, sizeof journal, "%s" JOURNAL_SUFFIX, path);
     snprintf(wal, sizeof wal, "%s-wal", journal);
     return access(journal, F_OK) != 0 || (sqlite_uses_wal(journal) && access(wal, F_OK) != 0);
 }
@@ -77,9 +77,9 @@ static bool rescue_copy_file(const char *from, const char *to, const char *end)
         return access(source, F_OK) != 0;
     FILE *out = fopen(target, "we");
     uint64_t offset;
-    const bool mend = strstr(end, "-wal") != NULL && wal_is_damaged(in, &offset);
+    const bool repair = strstr(end, "-wal") != NULL && wal_is_damaged(in, &offset);
     rewind(in);
-    bool ok = out != NULL && (mend ? wal_mend(in, out) : rescue_copy_bytes(in, out));
+    bool ok = out != NULL && (repair ? wal_repair(in, out) : rescue_copy_bytes(in, out));
     if (out != NULL)
         ok = fclose(out) == 0 && ok;
     fclose(in);
@@ -98,7 +98,7 @@ static int rescue_merge(struct rescue *r, mesh_reason *why)
 }
 
 /* Adds a malloc'ed commit, and takes ownership. NULL reports a failed allocation. */
-static int rescue_take(struct rescue *r, void *commit, size_t len, mesh_reason *why)
+static int rescue_add_commit(struct rescue *r, void *commit, size_t len, mesh_reason *why)
 {
     if (commit == NULL)
         return store_explain(why, "%s: there is no memory for a state", r->to.path);
@@ -122,7 +122,7 @@ static int rescue_put(struct rescue *r, struct store_save *save, mesh_reason *wh
     uint8_t *commit = malloc(len);
     if (commit != NULL)
         record_write(commit + RECORD_HEAD_BYTES, save);
-    return rescue_take(r, commit, len, why);
+    return rescue_add_commit(r, commit, len, why);
 }
 
 /* ---- The table ---- */
@@ -170,15 +170,15 @@ static sqlite3 *rescue_open(const char *path, const char *end)
     return NULL;
 }
 
-static int rescue_table(struct rescue *r, const char *path, struct rescue_about *about, mesh_reason *why)
+static int rescue_table(struct rescue *r, const char *path, struct rescue_header *header, mesh_reason *why)
 {
     sqlite3 *db = rescue_open(path, "");
     sqlite3_stmt *row = NULL;
-    *about = (struct rescue_about){0};
+    *header = (struct rescue_header){0};
     if (db == NULL)
         return MESH_OK;
     if (sqlite_prepare(db, "SELECT merged, open FROM store", &row) == SQLITE_OK && sql.step(row) == SQLITE_ROW)
-        *about = (struct rescue_about){(uint64_t)sql.column_int64(row, 0), sql.column_int64(row, 1) != 0};
+        *header = (struct rescue_header){(uint64_t)sql.column_int64(row, 0), sql.column_int64(row, 1) != 0};
     sql.finalize(row);
     bool whole = false;
     int error = rescue_rows(r, db, "ORDER BY capability, module, id, part, name", &whole, why);
@@ -203,10 +203,10 @@ static bool rescue_is_behind(sqlite3 *db, uint64_t merged)
 }
 
 /* Recovers the unmerged commits. Each missing commit counts as damaged, and a lost tail counts as one. */
-static int rescue_journal(struct rescue *r, const char *path, struct rescue_about table, mesh_reason *why)
+static int rescue_journal(struct rescue *r, const char *path, struct rescue_header table, mesh_reason *why)
 {
     const bool incomplete = rescue_lacks_journal(path);
-    sqlite3 *db = rescue_open(path, JOURNAL_END);
+    sqlite3 *db = rescue_open(path, JOURNAL_SUFFIX);
     sqlite3_stmt *rows = NULL;
     int error = MESH_OK, rc = SQLITE_ERROR;
     uint64_t last = table.merged; /* 0 if unknown */
@@ -218,12 +218,12 @@ static int rescue_journal(struct rescue *r, const char *path, struct rescue_abou
     while (rc == SQLITE_OK && error == MESH_OK && (rc = sql.step(rows)) == SQLITE_ROW) {
         const mesh_bytes commit = sqlite_bytes(rows, 1);
         const uint64_t number = (uint64_t)sql.column_int64(rows, 0);
-        if (record_is_whole(commit, number) && record_check(commit)) {
+        if (record_verify_checksum(commit, number) && record_check(commit)) {
             r->found->damaged_commits += last != 0 && number > last ? number - last - 1 : 0;
             last = number;
             void *own = malloc(commit.len);
             r->found->commits++;
-            error = rescue_take(r, own != NULL ? memcpy(own, commit.data, commit.len) : NULL, commit.len, why);
+            error = rescue_add_commit(r, own != NULL ? memcpy(own, commit.data, commit.len) : NULL, commit.len, why);
         } else {
             r->found->damaged_commits++;
             last += last != 0;
@@ -238,12 +238,12 @@ static int rescue_journal(struct rescue *r, const char *path, struct rescue_abou
 
 static int rescue_run(struct rescue *r, const char *copies, mesh_reason *why)
 {
-    struct rescue_about about;
-    int error = rescue_table(r, copies, &about, why);
+    struct rescue_header header;
+    int error = rescue_table(r, copies, &header, why);
     if (error == MESH_OK)
         error = rescue_merge(r, why);
     if (error == MESH_OK)
-        error = rescue_journal(r, copies, about, why);
+        error = rescue_journal(r, copies, header, why);
     if (error == MESH_OK)
         error = rescue_merge(r, why);
     return error == MESH_OK ? states_flush(&r->to, why) : error;
@@ -262,10 +262,10 @@ int store_rescue(const char *from, const char *to, struct store_rescued *found, 
     int error = sqlite_load(why);
     rescue_remove(copies); /* left by an interrupted rescue */
     directory_remove_database(part);
-    for (size_t i = 0; i < sizeof rescue_ends / sizeof *rescue_ends && error == MESH_OK; i++)
-        if (!rescue_copy_file(from, copies, rescue_ends[i]))
+    for (size_t i = 0; i < sizeof rescue_suffixes / sizeof *rescue_suffixes && error == MESH_OK; i++)
+        if (!rescue_copy_file(from, copies, rescue_suffixes[i]))
             error = store_explain(why, "%s%s cannot be copied: see that it can be read, and that there is room", from,
-                                  rescue_ends[i]);
+                                  rescue_suffixes[i]);
     struct rescue r = {.found = found};
     if (error == MESH_OK)
         error = states_open(&r.to, part, why);

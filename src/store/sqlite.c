@@ -16,7 +16,7 @@
 
 #define SQLITE_MAGIC "SQLite format 3"
 #define SQLITE_RESCUE "; `mesh rescue` makes a new store of what is whole"
-#define SQLITE_NO_RIGHTS "it may not be written: see to the rights of the file and its folder"
+#define SQLITE_NOT_WRITABLE "it may not be written: see to the rights of the file and its folder"
 
 /* SQLITE_FCNTL_RESERVE_BYTES needs 3.33; Debian 11 has 3.34. */
 enum { SQLITE_OLDEST = 3034000 };
@@ -28,11 +28,11 @@ static mesh_reason sqlite_missing; /* "" if loading succeeded */
 
 static void sqlite_find(void)
 {
-    static const char way_out[] = "install Debian's libsqlite3-0, or what it is called elsewhere";
+    static const char remedy[] = "install Debian's libsqlite3-0, or what it is called elsewhere";
     void *library = dlopen("libsqlite3.so.0", RTLD_NOW | RTLD_LOCAL);
     if (library == NULL) {
         const char *why = dlerror();
-        store_explain(&sqlite_missing, "a store in a file needs SQLite (%s): %s", why != NULL ? why : "", way_out);
+        store_explain(&sqlite_missing, "a store in a file needs SQLite (%s): %s", why != NULL ? why : "", remedy);
         return;
     }
 #define SQLITE_FIND(name) {"sqlite3_" #name, &sql.name},
@@ -45,13 +45,13 @@ static void sqlite_find(void)
         void *function = dlsym(library, functions[i].name);
         memcpy(functions[i].place, &function, sizeof function);
         if (function == NULL) {
-            store_explain(&sqlite_missing, "the library of SQLite lacks %s: %s", functions[i].name, way_out);
+            store_explain(&sqlite_missing, "the library of SQLite lacks %s: %s", functions[i].name, remedy);
             return;
         }
     }
     if (sql.libversion_number() < SQLITE_OLDEST)
-        store_explain(&sqlite_missing, "SQLite is %s, and a store needs 3.34 or newer: %s", sql.libversion(), way_out);
-    else if (vfs_add() != SQLITE_OK)
+        store_explain(&sqlite_missing, "SQLite is %s, and a store needs 3.34 or newer: %s", sql.libversion(), remedy);
+    else if (vfs_register_checksums() != SQLITE_OK)
         store_explain(&sqlite_missing, "SQLite has no way to files of this system");
 }
 
@@ -67,37 +67,37 @@ int sqlite_load(mesh_reason *why)
 /* Fills why from SQLite's code and text, and from errno (`error`, or 0). */
 static int sqlite_describe(const char *path, int code, int error, const char *text, mesh_reason *why)
 {
-    const char *says = NULL;
+    const char *message = NULL;
     switch (code & 0xff) {
     case SQLITE_FULL:
-        says = "its disk is full: make room there";
+        message = "its disk is full: make room there";
         break;
     case SQLITE_READONLY:
     case SQLITE_PERM:
-        says = SQLITE_NO_RIGHTS;
+        message = SQLITE_NOT_WRITABLE;
         break;
     case SQLITE_CANTOPEN:
-        says = "it cannot be opened or made: see that its folder is there and may be written";
+        message = "it cannot be opened or made: see that its folder is there and may be written";
         break;
     case SQLITE_BUSY:
     case SQLITE_LOCKED:
-        says = "another program has it open: stop that one, or name another file";
+        message = "another program has it open: stop that one, or name another file";
         break;
     case SQLITE_NOTADB:
     case SQLITE_CORRUPT:
-        says = "it is damaged" SQLITE_RESCUE;
+        message = "it is damaged" SQLITE_RESCUE;
         break;
     default:
         break;
     }
     if (error == EFBIG)
-        says = "files may not be so long here: raise `ulimit -f`";
+        message = "files may not be so long here: raise `ulimit -f`";
     if (error == EDQUOT)
-        says = "its owner may not use more of the disk: make room there";
+        message = "its owner may not use more of the disk: make room there";
     if (code == SQLITE_IOERR_DATA)
-        says = "it is damaged: a page of it is not as it was written" SQLITE_RESCUE;
-    if (says != NULL)
-        return store_explain(why, "%s: %s", path, says);
+        message = "it is damaged: a page of it is not as it was written" SQLITE_RESCUE;
+    if (message != NULL)
+        return store_explain(why, "%s: %s", path, message);
     return store_explain(why, "%s: %s%s%s%s", path, text, error != 0 ? ", " : "", error != 0 ? strerror(error) : "",
                          (code & 0xff) == SQLITE_IOERR ? ": see what the system's log says of this disk" : "");
 }
@@ -119,7 +119,7 @@ int sqlite_open(const char *path, int flags, sqlite3 **db, mesh_reason *why)
     if (rc == SQLITE_OK && !read_only)
         return MESH_OK;
     if (read_only)
-        store_explain(why, "%s: " SQLITE_NO_RIGHTS, path);
+        store_explain(why, "%s: " SQLITE_NOT_WRITABLE, path);
     else
         sqlite_explain(*db, path, why);
     sql.close(*db);

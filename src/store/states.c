@@ -57,17 +57,17 @@ static int states_create_if_blank(struct states *s)
 /* Upgrades from `format` if necessary, and reads the `store` row. */
 static int states_read_store(struct states *s, uint32_t format)
 {
-    sqlite3_stmt *about = NULL;
+    sqlite3_stmt *header = NULL;
     int rc = format < STATES_FORMAT ? states_migrate(s) : SQLITE_OK;
     if (rc == SQLITE_OK)
-        rc = sqlite_prepare(s->db, "SELECT id, merged, open FROM store", &about);
-    rc = rc == SQLITE_OK ? sql.step(about) : rc;
+        rc = sqlite_prepare(s->db, "SELECT id, merged, open FROM store", &header);
+    rc = rc == SQLITE_OK ? sql.step(header) : rc;
     if (rc == SQLITE_ROW) {
-        s->store = (uint64_t)sql.column_int64(about, 0);
-        s->merged = (uint64_t)sql.column_int64(about, 1);
-        s->was_open = sql.column_int64(about, 2) != 0;
+        s->store = (uint64_t)sql.column_int64(header, 0);
+        s->merged = (uint64_t)sql.column_int64(header, 1);
+        s->was_open = sql.column_int64(header, 2) != 0;
     }
-    sql.finalize(about);
+    sql.finalize(header);
     return rc == SQLITE_ROW ? SQLITE_OK : rc == SQLITE_DONE ? SQLITE_CORRUPT : rc;
 }
 
@@ -85,7 +85,7 @@ static int states_prepare(struct states *s)
         {&s->drop_all, "DELETE FROM states WHERE " STATES_OF},
         {&s->find, "SELECT part, name, value, count, life, sum, due, shard FROM states WHERE " STATES_OF
                    " AND part=0 AND name=x''"},
-        {&s->note, "UPDATE store SET merged=?1"},
+        {&s->set_merged, "UPDATE store SET merged=?1"},
     };
     int rc = SQLITE_OK;
     for (size_t i = 0; i < sizeof all / sizeof *all && rc == SQLITE_OK; i++)
@@ -123,7 +123,7 @@ int states_open(struct states *s, const char *path, mesh_reason *why)
     return error;
 }
 
-int states_mark(struct states *s, bool is_open, mesh_reason *why)
+int states_set_open(struct states *s, bool is_open, mesh_reason *why)
 {
     const char *statement = is_open ? "UPDATE store SET open=1" : "UPDATE store SET open=0";
     return sqlite_run(s->db, statement) == SQLITE_OK ? MESH_OK : sqlite_explain(s->db, s->path, why);
@@ -140,7 +140,7 @@ void states_close(struct states *s)
         next = reader->next;
         states_free_reader(reader);
     }
-    sqlite3_stmt *const statements[] = {s->put, s->drop, s->drop_all, s->find, s->note};
+    sqlite3_stmt *const statements[] = {s->put, s->drop, s->drop_all, s->find, s->set_merged};
     for (size_t i = 0; i < sizeof statements / sizeof *statements; i++)
         sql.finalize(statements[i]);
     sql.close(s->db);

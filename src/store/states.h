@@ -22,7 +22,7 @@ struct states_reader {
     struct states_reader *next;
     uint64_t merges; /* states.merges when its transaction began */
     struct sqlite3 *db;
-    struct sqlite3_stmt *load, *behind_marks, *find, *version;
+    struct sqlite3_stmt *load, *after_marks, *find, *version;
 };
 
 struct states {
@@ -32,7 +32,7 @@ struct states {
     bool was_open;   /* not closed cleanly, so the journal is required */
 
     struct sqlite3 *db; /* the merge thread's connection and statements */
-    struct sqlite3_stmt *put, *drop, *drop_all, *find, *note;
+    struct sqlite3_stmt *put, *drop, *drop_all, *find, *set_merged;
 
     pthread_mutex_t lock; /* guards the fields below; a leaf lock */
     pthread_cond_t freed;
@@ -47,7 +47,7 @@ int states_open(struct states *s, const char *path, mesh_reason *why);
 void states_close(struct states *s);
 
 /* Persists the `open` flag: whether the journal may have unmerged commits. */
-int states_mark(struct states *s, bool is_open, mesh_reason *why);
+int states_set_open(struct states *s, bool is_open, mesh_reason *why);
 
 /* Checkpoints fully, so that the main file is usable alone. No load may be running. May return MESH_ESYSTEM. */
 int states_flush(struct states *s, mesh_reason *why);
@@ -96,12 +96,12 @@ bool states_read_row(struct sqlite3_stmt *rows, const struct store_id *of, struc
                      struct store_row *row, uint16_t *shard);
 
 /* version is {0, 0} except for a state row. */
-int64_t states_sum(const struct store_id *of, struct store_version version, const struct store_row *row,
-                   uint16_t shard);
+int64_t states_checksum(const struct store_id *of, struct store_version version, const struct store_row *row,
+                        uint16_t shard);
 
 void states_bind_id(struct sqlite3_stmt *statement, const struct store_id *of);
 
-int states_say_damaged(const struct states *s, mesh_reason *why);
+int states_report_damage(const struct states *s, mesh_reason *why);
 
 int states_add_reader(struct states *s, mesh_reason *why);
 

@@ -15,20 +15,21 @@ enum { STATES_RENEW_MS = 100 }; /* far longer than a load; a backup may exceed i
 
 /* ---- Rows ---- */
 
-static uint64_t states_sum_add(uint64_t sum, mesh_bytes bytes)
+static uint64_t states_checksum_add(uint64_t sum, mesh_bytes bytes)
 {
     const struct siphash_key key = {sum, bytes.len};
     return siphash13(key, bytes.data, bytes.len);
 }
 
-int64_t states_sum(const struct store_id *of, struct store_version version, const struct store_row *row, uint16_t shard)
+int64_t states_checksum(const struct store_id *of, struct store_version version, const struct store_row *row,
+                        uint16_t shard)
 {
     uint64_t sum = version.count ^ (uint64_t)row->part << 56;
-    sum = states_sum_add(sum, of->capability);
-    sum = states_sum_add(sum ^ version.life, of->module);
-    sum = states_sum_add(sum, of->id);
-    sum = states_sum_add(sum, row->name);
-    sum = row->value.data != NULL ? states_sum_add(sum, row->value) : ~sum;
+    sum = states_checksum_add(sum, of->capability);
+    sum = states_checksum_add(sum ^ version.life, of->module);
+    sum = states_checksum_add(sum, of->id);
+    sum = states_checksum_add(sum, row->name);
+    sum = row->value.data != NULL ? states_checksum_add(sum, row->value) : ~sum;
     if (row->due_ms != 0) {
         const struct siphash_key key = {sum, row->due_ms};
         const uint8_t bytes[] = {(uint8_t)shard, (uint8_t)(shard >> 8)};
@@ -54,10 +55,10 @@ bool states_read_row(sqlite3_stmt *rows, const struct store_id *of, struct store
     if (sql.column_type(rows, 2) != SQLITE_NULL)
         row->value = sqlite_bytes(rows, 2);
     *version = (struct store_version){(uint64_t)sql.column_int64(rows, 3), (uint64_t)sql.column_int64(rows, 4)};
-    return sql.column_int64(rows, 5) == states_sum(of, *version, row, *shard);
+    return sql.column_int64(rows, 5) == states_checksum(of, *version, row, *shard);
 }
 
-int states_say_damaged(const struct states *s, mesh_reason *why)
+int states_report_damage(const struct states *s, mesh_reason *why)
 {
     return store_explain(
         why, "%s: the state is damaged: it is not as it was written; `mesh rescue` makes a new store of what is whole",
@@ -69,7 +70,7 @@ int states_say_damaged(const struct states *s, mesh_reason *why)
 void states_free_reader(struct states_reader *reader)
 {
     sql.finalize(reader->load);
-    sql.finalize(reader->behind_marks);
+    sql.finalize(reader->after_marks);
     sql.finalize(reader->find);
     sql.finalize(reader->version);
     sql.close(reader->db);
@@ -92,7 +93,7 @@ int states_add_reader(struct states *s, mesh_reason *why)
     if (error == MESH_OK &&
         (sqlite_run(reader->db, "PRAGMA busy_timeout=10000") != SQLITE_OK ||
          sqlite_prepare(reader->db, STATES_ROWS, &reader->load) != SQLITE_OK ||
-         sqlite_prepare(reader->db, STATES_ROWS " AND part>2", &reader->behind_marks) != SQLITE_OK ||
+         sqlite_prepare(reader->db, STATES_ROWS " AND part>2", &reader->after_marks) != SQLITE_OK ||
          sqlite_prepare(reader->db, STATES_ROWS " AND part=?4 AND name=?5", &reader->find) != SQLITE_OK ||
          sqlite_prepare(reader->db, "SELECT count, life FROM states WHERE " STATES_OF " AND part=0 AND name=x''",
                         &reader->version) != SQLITE_OK))
@@ -175,7 +176,7 @@ int states_version(struct states *s, const struct store_id *of, struct store_ver
     return error;
 }
 
-struct states_question {
+struct states_query {
     struct states *states;
     struct states_reader *reader;
     const struct store_id *of;
@@ -186,7 +187,7 @@ struct states_question {
 };
 
 /* Delivers the rows of a bound statement, stopping after more than STORE_MARKS_LOADED marks. */
-static int states_give_rows(struct states_question *q, sqlite3_stmt *rows, mesh_reason *why)
+static int states_deliver_rows(struct states_query *q, sqlite3_stmt *rows, mesh_reason *why)
 {
     int rc = SQLITE_OK, error = MESH_OK;
     while (error == MESH_OK && q->marks <= STORE_MARKS_LOADED && (rc = sql.step(rows)) == SQLITE_ROW) {
@@ -194,7 +195,7 @@ static int states_give_rows(struct states_question *q, sqlite3_stmt *rows, mesh_
         struct store_version its;
         uint16_t shard;
         if (!states_read_row(rows, q->of, &its, &found, &shard)) {
-            error = states_say_damaged(q->states, why);
+            error = states_report_damage(q->states, why);
             break;
         }
         if (store_is_state(&found))
@@ -212,14 +213,14 @@ static int states_give_rows(struct states_question *q, sqlite3_stmt *rows, mesh_
 int states_load(struct states *s, const struct store_id *of, struct store_version *version, store_row_fn row,
                 void *context, mesh_reason *why)
 {
-    struct states_question q = {s, states_get_reader(s), of, {0}, 0, row, context};
+    struct states_query q = {s, states_get_reader(s), of, {0}, 0, row, context};
     states_bind_id(q.reader->load, of);
-    int error = states_give_rows(&q, q.reader->load, why);
+    int error = states_deliver_rows(&q, q.reader->load, why);
     if (error == MESH_OK && q.marks > STORE_MARKS_LOADED) {
         q.marks = 0;
         row(context, &(struct store_row){.part = STORE_MORE_MARKS, .value = {"", 0}});
-        states_bind_id(q.reader->behind_marks, of);
-        error = states_give_rows(&q, q.reader->behind_marks, why);
+        states_bind_id(q.reader->after_marks, of);
+        error = states_deliver_rows(&q, q.reader->after_marks, why);
     }
     *version = q.version;
     states_put_reader(s, q.reader);
@@ -229,11 +230,11 @@ int states_load(struct states *s, const struct store_id *of, struct store_versio
 int states_find(struct states *s, const struct store_id *of, enum store_part part, mesh_bytes name, store_row_fn row,
                 void *context, mesh_reason *why)
 {
-    struct states_question q = {s, states_get_reader(s), of, {0}, 0, row, context};
+    struct states_query q = {s, states_get_reader(s), of, {0}, 0, row, context};
     states_bind_id(q.reader->find, of);
     sql.bind_int64(q.reader->find, 4, part);
     sqlite_bind(q.reader->find, 5, name);
-    const int error = states_give_rows(&q, q.reader->find, why);
+    const int error = states_deliver_rows(&q, q.reader->find, why);
     states_put_reader(s, q.reader);
     return error;
 }

@@ -22,7 +22,7 @@ static int states_put_row(struct states *s, const struct recent_process *p, stru
         sqlite_bind(put, 8, row->value);
     else
         sql.bind_null(put, 8);
-    sql.bind_int64(put, 9, states_sum(&p->of, version, row, shard));
+    sql.bind_int64(put, 9, states_checksum(&p->of, version, row, shard));
     sql.bind_int64(put, 10, (sqlite3_int64)row->due_ms);
     sql.bind_int64(put, 11, shard);
     return sqlite_finish(put);
@@ -43,7 +43,7 @@ static int states_put_version(struct states *s, const struct recent_process *p)
     struct store_version before;
     uint16_t shard;
     states_bind_id(s->find, &p->of);
-    int rc = p->fresh ? SQLITE_DONE : sql.step(s->find);
+    int rc = p->deleted ? SQLITE_DONE : sql.step(s->find);
     if (rc == SQLITE_ROW && !states_read_row(s->find, &p->of, &before, &row, &shard))
         rc = SQLITE_CORRUPT;
     if (rc == SQLITE_ROW || rc == SQLITE_DONE)
@@ -55,22 +55,22 @@ static int states_put_version(struct states *s, const struct recent_process *p)
 static int states_merge_process(struct states *s, const struct recent_process *p)
 {
     int rc = SQLITE_OK;
-    if (p->fresh) {
+    if (p->deleted) {
         states_bind_id(s->drop_all, &p->of);
         rc = sqlite_finish(s->drop_all);
     }
     if (rc != SQLITE_OK || store_version_same(p->version, (struct store_version){0, 0}))
         return rc;
-    bool has_first = false;
+    bool has_state_row = false;
     for (const struct recent_row *r = p->rows; r != NULL && rc == SQLITE_OK; r = r->next) {
-        const bool first = store_is_state(&r->row);
-        has_first = has_first || first;
-        if (first || r->row.value.data != NULL)
-            rc = states_put_row(s, p, first ? p->version : (struct store_version){0, 0}, &r->row);
+        const bool state_row = store_is_state(&r->row);
+        has_state_row = has_state_row || state_row;
+        if (state_row || r->row.value.data != NULL)
+            rc = states_put_row(s, p, state_row ? p->version : (struct store_version){0, 0}, &r->row);
         else
             rc = states_drop_row(s, &p->of, &r->row);
     }
-    return rc == SQLITE_OK && !has_first ? states_put_version(s, p) : rc;
+    return rc == SQLITE_OK && !has_state_row ? states_put_version(s, p) : rc;
 }
 
 /* A stale reader would cause a partial checkpoint. SQLite neither syncs that part nor rewrites it if the sync of the
@@ -86,10 +86,10 @@ void states_checkpoint(struct states *s)
 }
 
 /* Sorted order is random in memory, so prefetch the next process's bytes and the process after it. */
-static void states_fetch(const struct recent_process *next, const struct recent_process *after)
+static void states_prefetch(const struct recent_process *next, const struct recent_process *after)
 {
     path_fetch_lines(next->of.capability.data, 2);
-    path_fetch_lines(next->first.row.value.data, 3);
+    path_fetch_lines(next->state_row.row.value.data, 3);
     path_fetch_lines(after, 4);
 }
 
@@ -101,13 +101,13 @@ int states_merge(struct states *s, const struct recent *r, mesh_reason *why)
     int rc = sqlite_run(s->db, "BEGIN IMMEDIATE");
     for (size_t i = 0; i < r->process_count && rc == SQLITE_OK; i++) {
         if (i + 2 < r->process_count)
-            states_fetch(sorted[i + 1], sorted[i + 2]);
+            states_prefetch(sorted[i + 1], sorted[i + 2]);
         rc = states_merge_process(s, sorted[i]);
     }
     free(sorted);
     if (rc == SQLITE_OK) {
-        sql.bind_int64(s->note, 1, (sqlite3_int64)r->last);
-        rc = sqlite_finish(s->note);
+        sql.bind_int64(s->set_merged, 1, (sqlite3_int64)r->last);
+        rc = sqlite_finish(s->set_merged);
     }
     if (rc == SQLITE_OK)
         rc = sqlite_run(s->db, "COMMIT");
@@ -117,7 +117,7 @@ int states_merge(struct states *s, const struct recent *r, mesh_reason *why)
         return MESH_OK;
     }
     if (rc == SQLITE_CORRUPT)
-        states_say_damaged(s, why);
+        states_report_damage(s, why);
     else
         sqlite_explain(s->db, s->path, why);
     sqlite_run(s->db, "ROLLBACK"); /* fails harmlessly if SQLite has rolled back */

@@ -215,7 +215,7 @@ static int vfs_last_error(sqlite3_vfs *self, int size, char *text)
     return below->xGetLastError != NULL ? below->xGetLastError(below, size, text) : 0;
 }
 
-int vfs_add(void)
+int vfs_register_checksums(void)
 {
     sqlite3_vfs *below = sql.vfs_find(NULL);
     if (below == NULL)

@@ -16,6 +16,6 @@
 enum { VFS_PAGE_BYTES = 4096, VFS_SUM_BYTES = 8 };
 
 /* Registers the VFS on top of SQLite's default. Call it once. Returns an SQLite code. */
-int vfs_add(void);
+int vfs_register_checksums(void);
 
 #endif

@@ -22,8 +22,8 @@ struct wal_walk {
     uint32_t page_bytes;
     bool big_endian;
     uint8_t salts[8];
-    struct wal_sum sum; /* stored in the last frame read */
-    struct wal_sum own; /* computed for that frame */
+    struct wal_sum sum;      /* stored in the last frame read */
+    struct wal_sum computed; /* computed for that frame */
     uint8_t frame[WAL_FRAME_BYTES + WAL_PAGE_MAX_BYTES];
 };
 
@@ -88,7 +88,7 @@ static enum wal_kind wal_next(struct wal_walk *w, bool *ours)
     const bool first = memcmp(w->frame + 8, w->salts, 4) == 0, second = memcmp(w->frame + 12, w->salts + 4, 4) == 0;
     struct wal_sum sum = wal_add(w->sum, w->big_endian, w->frame, 8);
     sum = wal_add(sum, w->big_endian, w->frame + WAL_FRAME_BYTES, w->page_bytes);
-    w->own = sum;
+    w->computed = sum;
     w->sum = wal_read_sum(w->frame + 16);
     *ours = first || second;
     if (!first || !second || !wal_same(sum, w->sum))
@@ -171,10 +171,10 @@ static struct wal_sum wal_weigh_earlier(struct wal_sum weight)
  * field that marks the end of a commit. */
 static bool wal_has_one_wrong_bit(const struct wal_walk *w, bool *in_mark)
 {
-    const struct wal_sum difference = {w->own.a - w->sum.a, w->own.b - w->sum.b};
+    const struct wal_sum difference = {w->computed.a - w->sum.a, w->computed.b - w->sum.b};
     struct wal_sum first = {1, 1}, second = {0, 1}; /* weights of the last two words */
-    bool found =
-        wal_same(w->own, w->sum) || wal_is_bit(difference, (struct wal_sum){1, 0}); /* in the salts or the checksum */
+    bool found = wal_same(w->computed, w->sum) ||
+                 wal_is_bit(difference, (struct wal_sum){1, 0}); /* in the salts or the checksum */
     for (uint32_t i = 0; i < w->page_bytes / 8; i++) {
         found = found || wal_is_bit(difference, first) || wal_is_bit(difference, second);
         first = wal_weigh_earlier(first);
@@ -206,7 +206,7 @@ bool wal_is_damaged(FILE *file, uint64_t *offset)
     return commits >= needed;
 }
 
-bool wal_mend(FILE *file, FILE *to)
+bool wal_repair(FILE *file, FILE *to)
 {
     struct wal_walk *w = must_calloc(1, sizeof *w);
     w->file = file;

@@ -19,6 +19,6 @@ bool wal_is_damaged(FILE *file, uint64_t *offset);
 
 /* Copies a damaged file with recomputed checksums, so that SQLite reads all its frames, including the damaged ones. The
  * caller must verify the data by other means. Returns false on failure. */
-bool wal_mend(FILE *file, FILE *to);
+bool wal_repair(FILE *file, FILE *to);
 
 #endif

@@ -28,7 +28,7 @@ static void write_again(const struct record_save *save, uint16_t shard, const st
     must(record_write(commit + RECORD_HEAD_BYTES, &given) == commit + len);
     record_seal(commit, len, 7);
     const mesh_bytes written = {commit, len};
-    must(record_is_whole(written, 7) && !record_is_whole(written, 8) && record_check(written));
+    must(record_verify_checksum(written, 7) && !record_verify_checksum(written, 8) && record_check(written));
     struct record_reader reader = record_begin(written);
     struct record_save again;
     must(record_next(&reader, &again) && again.row_count == save->row_count);

@@ -3,7 +3,7 @@ mesh_test(unit store_file file_test.c common.c common_lists.c folder.c steps.c)
 mesh_test(unit store_size size_test.c folder.c steps.c RELEASE_ONLY) # sanitizers have memory of their own
 mesh_test(unit store_damage damage_test.c folder.c steps.c NOT_UNDER thread)
 mesh_test(unit store_postgres postgres_test.c common.c common_lists.c server.c ../../database.c steps.c NOT_UNDER address)
-mesh_test(unit store_kept kept_test.c folder.c steps.c)
+mesh_test(unit store_formats formats_test.c folder.c steps.c)
 
 # Their disk stands between SQLite and the files.
 pkg_check_modules(SQLITE3 REQUIRED IMPORTED_TARGET sqlite3)

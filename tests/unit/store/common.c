@@ -47,7 +47,7 @@ void common_versions_decide(void **state)
     store_close(store, LONG_MS);
 }
 
-void common_asks_without_saving(void **state)
+void common_version_checks_write_nothing(void **state)
 {
     (void)state;
     struct store *store = common_open();
@@ -180,7 +180,7 @@ void common_parts_of_a_process(void **state)
     store_close(store, LONG_MS);
 }
 
-void common_a_process_that_goes(void **state)
+void common_deleting_a_process(void **state)
 {
     (void)state;
     const struct store_row rows[] = {{STORE_STATE, {0}, mesh_str("s"), 0}, {7, mesh_str("x"), mesh_str("x"), 0}};

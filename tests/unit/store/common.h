@@ -10,13 +10,13 @@ extern struct store *(*common_open)(void);
 
 void common_saves_and_loads(void **state);
 void common_versions_decide(void **state);
-void common_asks_without_saving(void **state);
+void common_version_checks_write_nothing(void **state);
 void common_any_bytes(void **state);
 void common_parts_of_a_process(void **state);
-void common_a_process_that_goes(void **state);
-void common_what_is_due(void **state);
-void common_what_is_due_after_a_restart(void **state);
-void common_more_is_due_than_a_call_gives(void **state);
+void common_deleting_a_process(void **state);
+void common_due_rows_are_listed(void **state);
+void common_due_rows_survive_a_restart(void **state);
+void common_due_listings_are_paginated(void **state);
 void common_ids_in_order(void **state);
 void common_large_states(void **state);
 void common_many_in_one_commit(void **state);
@@ -24,18 +24,18 @@ void common_many_in_one_commit(void **state);
 #define COMMON_TESTS(setup, teardown)                                                                                  \
     cmocka_unit_test_setup_teardown(common_saves_and_loads, setup, teardown),                                          \
         cmocka_unit_test_setup_teardown(common_versions_decide, setup, teardown),                                      \
-        cmocka_unit_test_setup_teardown(common_asks_without_saving, setup, teardown),                                  \
+        cmocka_unit_test_setup_teardown(common_version_checks_write_nothing, setup, teardown),                         \
         cmocka_unit_test_setup_teardown(common_any_bytes, setup, teardown),                                            \
         cmocka_unit_test_setup_teardown(common_parts_of_a_process, setup, teardown),                                   \
-        cmocka_unit_test_setup_teardown(common_a_process_that_goes, setup, teardown),                                  \
+        cmocka_unit_test_setup_teardown(common_deleting_a_process, setup, teardown),                                   \
         cmocka_unit_test_setup_teardown(common_large_states, setup, teardown),                                         \
         cmocka_unit_test_setup_teardown(common_many_in_one_commit, setup, teardown)
 
 /* Those of lists. */
 #define COMMON_LIST_TESTS(setup, teardown)                                                                             \
-    cmocka_unit_test_setup_teardown(common_what_is_due, setup, teardown),                                              \
-        cmocka_unit_test_setup_teardown(common_what_is_due_after_a_restart, setup, teardown),                          \
-        cmocka_unit_test_setup_teardown(common_more_is_due_than_a_call_gives, setup, teardown),                        \
+    cmocka_unit_test_setup_teardown(common_due_rows_are_listed, setup, teardown),                                      \
+        cmocka_unit_test_setup_teardown(common_due_rows_survive_a_restart, setup, teardown),                           \
+        cmocka_unit_test_setup_teardown(common_due_listings_are_paginated, setup, teardown),                           \
         cmocka_unit_test_setup_teardown(common_ids_in_order, setup, teardown)
 
 #endif

@@ -135,20 +135,20 @@ static void what_is_due(bool closes)
     store_close(store, LONG_MS);
 }
 
-void common_what_is_due(void **state)
+void common_due_rows_are_listed(void **state)
 {
     (void)state;
     what_is_due(false);
 }
 
-void common_what_is_due_after_a_restart(void **state)
+void common_due_rows_survive_a_restart(void **state)
 {
     (void)state;
     what_is_due(true);
 }
 
 /* Many are due at the same time, and each is heard. */
-void common_more_is_due_than_a_call_gives(void **state)
+void common_due_listings_are_paginated(void **state)
 {
     (void)state;
     enum { MANY = STORE_DUE_MAX + 500 };

@@ -28,7 +28,7 @@ static bool has_old_saves; /* the store began as the one of format 1 in tests/ve
 static int set_up(void **state)
 {
     file_merge_bytes = (size_t)SAVES_PER_MERGE * VALUE_BYTES;
-    journal_ahead_bytes = 1; /* one write */
+    journal_preallocate_bytes = 1; /* one write */
     const char *given = getenv("SEED");
     seed = given != NULL ? strtoull(given, NULL, 10) : 1;
     story[0] = '\0';
@@ -276,7 +276,7 @@ static struct history save_large(const char *id, uint8_t byte, size_t len)
     static uint8_t value[LARGE_BYTES];
     const struct store_row row = {.part = STORE_STATE, .value = {memset(value, byte, len), len}};
     struct store_save save = {.of = step_id(id), .version = {1, 1}, .rows = &row, .row_count = 1};
-    file_merge_bytes = journal_ahead_bytes = 2 * sizeof value;
+    file_merge_bytes = journal_preallocate_bytes = 2 * sizeof value;
     struct file *f = open_store("a.db");
     save_nth(f, count_saves(f, 0));
     assert_int_equal(file_commit(f, &save, false, &(mesh_reason){""}), MESH_OK);

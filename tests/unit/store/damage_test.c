@@ -164,7 +164,7 @@ static void a_bit_in_the_journal_is_found(void **state)
 }
 
 /* Some end of the journal is missing, as after a crash: so is some end of what was saved, and nothing else. */
-static void a_journal_that_was_cut_opens(void **state)
+static void a_truncated_journal_opens(void **state)
 {
     (void)state;
     make_store(0);
@@ -235,14 +235,14 @@ static void rescue_after_flips(const char *name, int times)
     }
 }
 
-static void what_is_whole_of_a_journal_is_taken_out(void **state)
+static void rescue_recovers_intact_commits(void **state)
 {
     (void)state;
     make_store(0);
     rescue_after_flips("a.db.journal-wal", rounds_of(6, 100));
 }
 
-static void what_is_whole_of_a_table_is_taken_out(void **state)
+static void rescue_recovers_intact_rows(void **state)
 {
     (void)state;
     make_store(SAVES);
@@ -410,14 +410,14 @@ static void a_newer_format_is_refused(void **state)
 
 int main(void)
 {
-    journal_ahead_bytes = 0; /* a bit there says nothing */
+    journal_preallocate_bytes = 0; /* a bit there says nothing */
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_bit_in_the_table_is_found, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(a_bit_in_the_journal_is_found, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(a_bit_at_either_end_of_the_journal_is_found, folder_make, folder_remove),
-        cmocka_unit_test_setup_teardown(a_journal_that_was_cut_opens, folder_make, folder_remove),
-        cmocka_unit_test_setup_teardown(what_is_whole_of_a_journal_is_taken_out, folder_make, folder_remove),
-        cmocka_unit_test_setup_teardown(what_is_whole_of_a_table_is_taken_out, folder_make, folder_remove),
+        cmocka_unit_test_setup_teardown(a_truncated_journal_opens, folder_make, folder_remove),
+        cmocka_unit_test_setup_teardown(rescue_recovers_intact_commits, folder_make, folder_remove),
+        cmocka_unit_test_setup_teardown(rescue_recovers_intact_rows, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(one_file_without_the_other_is_refused, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(a_journal_of_two_stores_is_refused, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(rescue_counts_missing_commits, folder_make, folder_remove),

@@ -113,7 +113,7 @@ static uint64_t fake_due_of(const struct fake_state *s, const struct store_due_q
     const uint64_t before_ms = query->posts ? STORE_DUE_AT_ONCE : 0;
     uint64_t due_ms = 0;
     for (const struct fake_row *row = s->rows; row != NULL; row = row->next)
-        if (row->row.part != STORE_STATE && store_asks_for_part(query, row->row.part) && row->row.due_ms > before_ms &&
+        if (row->row.part != STORE_STATE && store_query_has_part(query, row->row.part) && row->row.due_ms > before_ms &&
             (due_ms == 0 || row->row.due_ms < due_ms))
             due_ms = row->row.due_ms;
     return due_ms;

@@ -14,8 +14,8 @@ enum { LONG_MS = 60000, IDS = 20 };
 
 static int make_disk(void **state)
 {
-    file_merge_bytes = 2000;      /* some fifty saves */
-    journal_ahead_bytes = 100000; /* less than `large` */
+    file_merge_bytes = 2000;            /* some fifty saves */
+    journal_preallocate_bytes = 100000; /* less than `large` */
     const int error = folder_make(state);
     disk_reset();
     return error;
@@ -74,7 +74,7 @@ static int count_saves(const char *name)
     return all;
 }
 
-static void after_a_power_cut_what_was_confirmed_is_there(void **state)
+static void acknowledged_saves_survive_a_power_cut(void **state)
 {
     (void)state;
     struct store *store = open_at("a.db");
@@ -110,7 +110,7 @@ static const char *await_failures(struct store *store, uint64_t failures)
     return health.why.text;
 }
 
-static void a_full_disk_only_takes_time(void **state)
+static void a_full_disk_only_delays_saves(void **state)
 {
     (void)state;
     struct store *store = open_at("a.db");
@@ -139,7 +139,7 @@ static void a_full_disk_only_takes_time(void **state)
     store_close(store, LONG_MS);
 }
 
-static void the_reason_names_file_and_way_out(void **state)
+static void the_error_names_the_file_and_a_remedy(void **state)
 {
     (void)state;
     struct store *store = open_at("a.db");
@@ -158,7 +158,7 @@ static void the_reason_names_file_and_way_out(void **state)
     store_close(store, LONG_MS);
 }
 
-static void on_a_full_disk_none_is_made(void **state)
+static void creation_fails_on_a_full_disk(void **state)
 {
     (void)state;
     struct store *store = NULL;
@@ -172,7 +172,7 @@ static void on_a_full_disk_none_is_made(void **state)
 }
 
 /* Linux tells of an error once, and counts the pages as written from then on. */
-static void a_sync_that_fails_is_no_confirmation(void **state)
+static void a_failed_sync_is_not_acknowledged(void **state)
 {
     (void)state;
     struct store *store = open_at("a.db");
@@ -187,7 +187,7 @@ static void a_sync_that_fails_is_no_confirmation(void **state)
     store_close(store, LONG_MS);
 }
 
-static void what_cannot_be_written_is_not_opened(void **state)
+static void an_unwritable_store_does_not_open(void **state)
 {
     (void)state;
     struct store *store = NULL;
@@ -210,12 +210,12 @@ int main(void)
 {
     disk_install();
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(after_a_power_cut_what_was_confirmed_is_there, make_disk, folder_remove),
-        cmocka_unit_test_setup_teardown(a_full_disk_only_takes_time, make_disk, folder_remove),
-        cmocka_unit_test_setup_teardown(the_reason_names_file_and_way_out, make_disk, folder_remove),
-        cmocka_unit_test_setup_teardown(on_a_full_disk_none_is_made, make_disk, folder_remove),
-        cmocka_unit_test_setup_teardown(a_sync_that_fails_is_no_confirmation, make_disk, folder_remove),
-        cmocka_unit_test_setup_teardown(what_cannot_be_written_is_not_opened, make_disk, folder_remove),
+        cmocka_unit_test_setup_teardown(acknowledged_saves_survive_a_power_cut, make_disk, folder_remove),
+        cmocka_unit_test_setup_teardown(a_full_disk_only_delays_saves, make_disk, folder_remove),
+        cmocka_unit_test_setup_teardown(the_error_names_the_file_and_a_remedy, make_disk, folder_remove),
+        cmocka_unit_test_setup_teardown(creation_fails_on_a_full_disk, make_disk, folder_remove),
+        cmocka_unit_test_setup_teardown(a_failed_sync_is_not_acknowledged, make_disk, folder_remove),
+        cmocka_unit_test_setup_teardown(an_unwritable_store_does_not_open, make_disk, folder_remove),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -66,7 +66,7 @@ static void save_ten_ids(struct store *store)
     }
 }
 
-static void what_was_confirmed_is_there_after_a_kill(void **state)
+static void acknowledged_saves_survive_a_kill(void **state)
 {
     (void)state;
     for (saves_before_kill = 0; saves_before_kill < 500; saves_before_kill += 100) {
@@ -225,7 +225,7 @@ static uint64_t count_in_order(const char *path)
     return all;
 }
 
-static void a_copy_is_of_one_moment(void **state)
+static void a_backup_is_a_consistent_snapshot(void **state)
 {
     (void)state;
     const size_t usual = file_merge_bytes;
@@ -327,7 +327,7 @@ static void write_file(const char *path, const char *text)
     fclose(file);
 }
 
-static void a_file_of_something_else_is_left_alone(void **state)
+static void a_foreign_file_is_not_modified(void **state)
 {
     (void)state;
     static const char text[] = "name,amount\nada,12\n";
@@ -373,7 +373,7 @@ static bool is_refused_to_others(const char *path, const char *words)
     return status == 0;
 }
 
-static void what_may_not_be_written_is_named(void **state)
+static void missing_write_permission_is_reported(void **state)
 {
     (void)state;
     assert_refused(folder_path("none/a.db"), "none/a.db: there can be no store: its folder is not there: make it");
@@ -388,7 +388,7 @@ static void what_may_not_be_written_is_named(void **state)
     assert_int_equal(chmod(folder_path(""), 0755), 0);
 }
 
-static void what_is_no_file_is_refused(void **state)
+static void a_path_that_is_not_a_file_is_rejected(void **state)
 {
     (void)state;
     char name[300];
@@ -407,7 +407,7 @@ static void what_is_no_file_is_refused(void **state)
 }
 
 /* A link to a file that the first program makes: both names are of one store. */
-static void a_link_names_the_file_behind_it(void **state)
+static void symbolic_links_are_resolved(void **state)
 {
     (void)state;
     struct stat s;
@@ -445,7 +445,7 @@ static void assert_says(const char *text, const char *words)
         fail_msg("\"%s\" lacks \"%s\"", text, words);
 }
 
-static void what_is_taken_away_confirms_nothing(void **state)
+static void saves_fail_while_a_file_is_missing(void **state)
 {
     (void)state;
     static const char *const names[] = {"a.db", "a.db-wal", "a.db.journal", "a.db.journal-wal"};
@@ -469,7 +469,7 @@ static void what_is_taken_away_confirms_nothing(void **state)
 }
 
 /* What cannot be put back can be copied. */
-static void what_was_deleted_can_be_copied(void **state)
+static void a_deleted_store_can_be_backed_up(void **state)
 {
     (void)state;
     static const char *const names[] = {"a.db", "a.db-wal", "a.db-shm", "a.db.journal", "a.db.journal-wal"};
@@ -495,7 +495,7 @@ static void what_was_deleted_can_be_copied(void **state)
 }
 
 /* The system would end the program by a signal. */
-static void a_limit_for_files_is_like_a_full_disk(void **state)
+static void a_file_size_limit_acts_like_a_full_disk(void **state)
 {
     (void)state;
     const pid_t pid = fork();
@@ -518,7 +518,7 @@ static void a_limit_for_files_is_like_a_full_disk(void **state)
     assert_int_equal(status, 0);
 }
 
-static void one_at_a_time_has_it_open(void **state)
+static void a_store_cannot_be_opened_twice(void **state)
 {
     (void)state;
     struct store *store = open_file();
@@ -543,24 +543,24 @@ static void one_at_a_time_has_it_open(void **state)
 
 int main(void)
 {
-    file_look_ms = 0;
+    file_verify_ms = 0;
     common_open = open_file;
     const struct CMUnitTest tests[] = {
         COMMON_TESTS(folder_make, folder_remove),
         COMMON_LIST_TESTS(folder_make, folder_remove),
-        cmocka_unit_test_setup_teardown(what_was_confirmed_is_there_after_a_kill, folder_make, folder_remove),
+        cmocka_unit_test_setup_teardown(acknowledged_saves_survive_a_kill, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(a_kill_at_any_moment_loses_nothing, folder_make, folder_remove),
-        cmocka_unit_test_setup_teardown(a_copy_is_of_one_moment, folder_make, folder_remove),
+        cmocka_unit_test_setup_teardown(a_backup_is_a_consistent_snapshot, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(not_all_marks_are_loaded_and_each_is_found, folder_make, folder_remove),
-        cmocka_unit_test_setup_teardown(a_file_of_something_else_is_left_alone, folder_make, folder_remove),
+        cmocka_unit_test_setup_teardown(a_foreign_file_is_not_modified, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(a_database_of_another_program_is_left_alone, folder_make, folder_remove),
-        cmocka_unit_test_setup_teardown(what_may_not_be_written_is_named, folder_make, folder_remove),
-        cmocka_unit_test_setup_teardown(what_is_no_file_is_refused, folder_make, folder_remove),
-        cmocka_unit_test_setup_teardown(a_link_names_the_file_behind_it, folder_make, folder_remove),
-        cmocka_unit_test_setup_teardown(what_is_taken_away_confirms_nothing, folder_make, folder_remove),
-        cmocka_unit_test_setup_teardown(what_was_deleted_can_be_copied, folder_make, folder_remove),
-        cmocka_unit_test_setup_teardown(a_limit_for_files_is_like_a_full_disk, folder_make, folder_remove),
-        cmocka_unit_test_setup_teardown(one_at_a_time_has_it_open, folder_make, folder_remove),
+        cmocka_unit_test_setup_teardown(missing_write_permission_is_reported, folder_make, folder_remove),
+        cmocka_unit_test_setup_teardown(a_path_that_is_not_a_file_is_rejected, folder_make, folder_remove),
+        cmocka_unit_test_setup_teardown(symbolic_links_are_resolved, folder_make, folder_remove),
+        cmocka_unit_test_setup_teardown(saves_fail_while_a_file_is_missing, folder_make, folder_remove),
+        cmocka_unit_test_setup_teardown(a_deleted_store_can_be_backed_up, folder_make, folder_remove),
+        cmocka_unit_test_setup_teardown(a_file_size_limit_acts_like_a_full_disk, folder_make, folder_remove),
+        cmocka_unit_test_setup_teardown(a_store_cannot_be_opened_twice, folder_make, folder_remove),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

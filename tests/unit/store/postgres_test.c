@@ -52,7 +52,7 @@ static void assert_refused(const char *where, int error, const char *words)
 }
 
 /* So nodes tell whether they share it. */
-static void all_know_which_store_it_is(void **state)
+static void all_nodes_see_the_same_identity(void **state)
 {
     (void)state;
     struct store *one = open_server(), *other = open_server();
@@ -80,7 +80,7 @@ static const char postgres_format_1[] =
     "'Mod'"
     " || '\\x0100000000000000'::bytea || 'a'), 'cap', 'Mod', 'a', 1, 1, 'old')";
 
-static void a_database_of_format_1_goes_on(void **state)
+static void a_database_of_format_1_is_upgraded(void **state)
 {
     (void)state;
     server_ask(postgres_format_1);
@@ -93,7 +93,7 @@ static void a_database_of_format_1_goes_on(void **state)
     store_close(other, LONG_MS);
     assert_string_equal(server_ask("SELECT format FROM mesh_store"), "2");
     server_ask("DELETE FROM mesh_states");
-    common_what_is_due(NULL);
+    common_due_rows_are_listed(NULL);
 }
 
 /* Who may use the tables, and does not own them, can go on with those of today only. */
@@ -223,7 +223,7 @@ static void of_two_nodes_each_change_counts_once(void **state)
 }
 
 /* The server has sent the rows of its answer when the first commit fails, and then ends the second. */
-static void a_commit_that_fails_behind_its_answer_is_made_again(void **state)
+static void a_commit_that_fails_after_its_rows_is_retried(void **state)
 {
     (void)state;
     struct store *store = open_server();
@@ -270,7 +270,7 @@ static void *load_many(void *arg)
     return NULL;
 }
 
-static void many_load_at_once(void **state)
+static void concurrent_loads_get_their_own_rows(void **state)
 {
     (void)state;
     struct store *store = open_server();
@@ -334,7 +334,7 @@ static void one_of_several_servers_is_enough(void **state)
     store_close(store, LONG_MS);
 }
 
-static void cut_connections_are_made_again(void **state)
+static void cut_connections_are_reopened(void **state)
 {
     (void)state;
     save_while(open_server(), cut_connections);
@@ -358,10 +358,10 @@ static struct store *open_by_transaction(void)
 }
 
 /* One that gives a connection for as long as a client has one, and one that gives it for a transaction. */
-static void a_pool_may_stand_in_between(void **state)
+static void the_store_works_through_a_pooler(void **state)
 {
-    void (*const common[])(void **state) = {common_a_process_that_goes, common_many_in_one_commit, common_what_is_due,
-                                            common_ids_in_order};
+    void (*const common[])(void **state) = {common_deleting_a_process, common_many_in_one_commit,
+                                            common_due_rows_are_listed, common_ids_in_order};
     if (!database_can_pool())
         skip();
     save_while(open_by(DATABASE_BY_SESSION), cut_connections);
@@ -391,7 +391,7 @@ static void a_database_may_have_any_encoding(void **state)
 
 /* A batch lands and its answer is lost; before it is given again, another node has changed one of its processes. What
  * was saved stays saved, and what was refused refused: whoever repeated a change that was saved would do it twice. */
-static void a_lost_answer_is_asked_for(void **state)
+static void a_lost_response_is_recovered(void **state)
 {
     (void)state;
     struct postgres *p = NULL;
@@ -410,7 +410,7 @@ static void a_lost_answer_is_asked_for(void **state)
     w->conn = NULL;
     w->session = 0;
     w->batch--;
-    w->unsure = true;
+    w->in_doubt = true;
     w->done = false;
     taken.outcome = refused.outcome = -1;
     assert_int_equal(postgres_engine.commit(p, &taken, true, &why), MESH_OK);
@@ -430,7 +430,7 @@ static void a_lost_answer_is_asked_for(void **state)
 
 /* ---- Where it cannot be opened ---- */
 
-static void what_is_wrong_is_said(void **state)
+static void errors_name_their_cause(void **state)
 {
     (void)state;
     assert_refused(address_of("nobody", "postgres"), MESH_ESYSTEM, "role \"nobody\" does not exist");
@@ -446,7 +446,7 @@ static void what_is_wrong_is_said(void **state)
 }
 
 /* Who may not make tables, and who may not use those that are there. */
-static void rights_that_are_missing_are_named(void **state)
+static void missing_privileges_are_reported(void **state)
 {
     (void)state;
     server_ask("DROP ROLE IF EXISTS guest; CREATE ROLE guest LOGIN; REVOKE CREATE ON SCHEMA public FROM public");
@@ -458,7 +458,7 @@ static void rights_that_are_missing_are_named(void **state)
 }
 
 /* However wrong an address is, its password is in no message. Nothing is asked for these. */
-static void a_password_is_never_told(void **state)
+static void errors_never_contain_the_password(void **state)
 {
     (void)state;
     static const char *const addresses[] = {
@@ -491,7 +491,7 @@ static void await_why(struct store *store, const char *words)
 }
 
 /* A server that is no longer the one that takes saves keeps its connections. */
-static void one_that_takes_no_changes_is_left(void **state)
+static void a_read_only_server_is_abandoned(void **state)
 {
     (void)state;
     struct store *store = open_server();
@@ -534,7 +534,7 @@ static const char *hear_warning(void)
     return text;
 }
 
-static void a_server_that_may_lose_saves_is_named(void **state)
+static void unsafe_server_settings_cause_a_warning(void **state)
 {
     (void)state;
     assert_non_null(strstr(hear_warning(), "fsync is off")); /* so are those of tests */
@@ -552,26 +552,26 @@ int main(void)
         return 0;
     }
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup(all_know_which_store_it_is, clear),
+        cmocka_unit_test_setup(all_nodes_see_the_same_identity, clear),
         COMMON_TESTS(clear, NULL),
         COMMON_LIST_TESTS(clear, NULL),
-        cmocka_unit_test_setup(a_database_of_format_1_goes_on, clear),
+        cmocka_unit_test_setup(a_database_of_format_1_is_upgraded, clear),
         cmocka_unit_test_setup(tables_of_another_role_are_left_alone, clear),
         cmocka_unit_test_setup(creation_and_migration_are_atomic, clear),
         cmocka_unit_test_setup(of_two_nodes_each_change_counts_once, clear),
-        cmocka_unit_test_setup(a_commit_that_fails_behind_its_answer_is_made_again, clear),
-        cmocka_unit_test_setup(many_load_at_once, clear),
+        cmocka_unit_test_setup(a_commit_that_fails_after_its_rows_is_retried, clear),
+        cmocka_unit_test_setup(concurrent_loads_get_their_own_rows, clear),
         cmocka_unit_test_setup(one_of_several_servers_is_enough, clear),
-        cmocka_unit_test_setup(cut_connections_are_made_again, clear),
+        cmocka_unit_test_setup(cut_connections_are_reopened, clear),
         cmocka_unit_test_setup(a_server_may_be_restarted, clear),
-        cmocka_unit_test_setup(a_pool_may_stand_in_between, clear),
+        cmocka_unit_test_setup(the_store_works_through_a_pooler, clear),
         cmocka_unit_test_setup(a_database_may_have_any_encoding, clear),
-        cmocka_unit_test_setup(a_lost_answer_is_asked_for, clear),
-        cmocka_unit_test_setup(what_is_wrong_is_said, clear),
-        cmocka_unit_test_setup(rights_that_are_missing_are_named, clear),
-        cmocka_unit_test_setup(a_password_is_never_told, clear),
-        cmocka_unit_test_setup(one_that_takes_no_changes_is_left, clear),
-        cmocka_unit_test_setup(a_server_that_may_lose_saves_is_named, clear),
+        cmocka_unit_test_setup(a_lost_response_is_recovered, clear),
+        cmocka_unit_test_setup(errors_name_their_cause, clear),
+        cmocka_unit_test_setup(missing_privileges_are_reported, clear),
+        cmocka_unit_test_setup(errors_never_contain_the_password, clear),
+        cmocka_unit_test_setup(a_read_only_server_is_abandoned, clear),
+        cmocka_unit_test_setup(unsafe_server_settings_cause_a_warning, clear),
     };
     const int failed = cmocka_run_group_tests(tests, NULL, NULL);
     server_remove();

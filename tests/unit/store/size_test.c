@@ -63,7 +63,7 @@ static void save_many(struct store *store, int from, int count)
     }
 }
 
-static void many_ids_take_little(void **state)
+static void many_ids_use_little_space(void **state)
 {
     (void)state;
     enum { FIRST = 120000, ALL = 240000 };
@@ -159,7 +159,7 @@ static void wake_and_let_sleep(mesh_node *node, int from, int count)
         assert_int_equal(mesh_passivate(node, "notes", 0, &now), MESH_OK);
 }
 
-static void who_sleeps_takes_no_memory(void **state)
+static void passivated_processes_use_no_memory(void **state)
 {
     (void)state;
     enum { COUNT = 30000, ROUNDS = 10 };
@@ -184,8 +184,8 @@ static void who_sleeps_takes_no_memory(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(many_ids_take_little, folder_make, folder_remove),
-        cmocka_unit_test_setup_teardown(who_sleeps_takes_no_memory, folder_make, folder_remove),
+        cmocka_unit_test_setup_teardown(many_ids_use_little_space, folder_make, folder_remove),
+        cmocka_unit_test_setup_teardown(passivated_processes_use_no_memory, folder_make, folder_remove),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -19,7 +19,7 @@ static void assert_state(struct fake *f, const char *id, uint64_t count, const c
     assert_int_equal(version.count, count);
 }
 
-static void what_waits_is_the_next_commit(void **state)
+static void queued_saves_form_the_next_commit(void **state)
 {
     (void)state;
     struct fake f;
@@ -48,7 +48,7 @@ static void what_waits_is_the_next_commit(void **state)
     fake_fini(&f);
 }
 
-static void each_save_is_taken_or_refused_by_itself(void **state)
+static void saves_are_accepted_or_rejected_individually(void **state)
 {
     (void)state;
     struct fake f;
@@ -89,7 +89,7 @@ static void keep_line(void *context, const mesh_log_event *event)
     pthread_mutex_unlock(&lines->lock);
 }
 
-static void a_commit_that_fails_is_repeated_and_told(void **state)
+static void a_failed_commit_is_retried_and_logged(void **state)
 {
     (void)state;
     struct fake f;
@@ -125,7 +125,7 @@ static void a_commit_that_fails_is_repeated_and_told(void **state)
 }
 
 /* It was saved, and the confirmation was lost: it is still saved once, and nobody is told otherwise. */
-static void a_lost_confirmation_is_asked_for_again(void **state)
+static void a_lost_acknowledgement_is_retried(void **state)
 {
     (void)state;
     struct fake f;
@@ -141,7 +141,7 @@ static void a_lost_confirmation_is_asked_for_again(void **state)
     fake_fini(&f);
 }
 
-static void what_cannot_be_saved_in_time_is_unknown(void **state)
+static void saves_past_the_deadline_are_reported_lost(void **state)
 {
     (void)state;
     struct fake f;
@@ -164,7 +164,7 @@ static void what_cannot_be_saved_in_time_is_unknown(void **state)
     fake_fini(&f);
 }
 
-static void the_end_waits_for_what_is_under_way(void **state)
+static void close_waits_for_saves_in_flight(void **state)
 {
     (void)state;
     struct fake f;
@@ -236,7 +236,7 @@ static void *save_again_and_again(void *arg)
     return NULL;
 }
 
-static void threads_save_side_by_side(void **state)
+static void threads_save_concurrently(void **state)
 {
     (void)state;
     struct fake f;
@@ -261,7 +261,7 @@ static void threads_save_side_by_side(void **state)
 
 /* ---- In a simulation ---- */
 
-static void a_simulation_commits_by_itself(void **state)
+static void a_simulation_commits_without_a_thread(void **state)
 {
     (void)state;
     struct fake f;
@@ -312,15 +312,15 @@ int main(void)
 {
     common_open = open_fake;
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(what_waits_is_the_next_commit),
-        cmocka_unit_test(each_save_is_taken_or_refused_by_itself),
-        cmocka_unit_test(a_commit_that_fails_is_repeated_and_told),
-        cmocka_unit_test(a_lost_confirmation_is_asked_for_again),
-        cmocka_unit_test(what_cannot_be_saved_in_time_is_unknown),
-        cmocka_unit_test(the_end_waits_for_what_is_under_way),
+        cmocka_unit_test(queued_saves_form_the_next_commit),
+        cmocka_unit_test(saves_are_accepted_or_rejected_individually),
+        cmocka_unit_test(a_failed_commit_is_retried_and_logged),
+        cmocka_unit_test(a_lost_acknowledgement_is_retried),
+        cmocka_unit_test(saves_past_the_deadline_are_reported_lost),
+        cmocka_unit_test(close_waits_for_saves_in_flight),
         cmocka_unit_test(a_state_is_loaded_with_its_version),
-        cmocka_unit_test(threads_save_side_by_side),
-        cmocka_unit_test(a_simulation_commits_by_itself),
+        cmocka_unit_test(threads_save_concurrently),
+        cmocka_unit_test(a_simulation_commits_without_a_thread),
         COMMON_TESTS(make_fake, end_fake),
         COMMON_LIST_TESTS(make_fake, end_fake),
     };

@@ -152,7 +152,7 @@ static void a_store_of_format_2_opens(void **state)
     open_kept(2);
 }
 
-static void so_does_one_of_today(void **state)
+static void a_newly_written_store_opens(void **state)
 {
     (void)state;
     write_files(folder_path("a.db"));
@@ -190,7 +190,7 @@ int main(int argc, char **argv)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_store_of_format_1_opens, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(a_store_of_format_2_opens, folder_make, folder_remove),
-        cmocka_unit_test_setup_teardown(so_does_one_of_today, folder_make, folder_remove),
+        cmocka_unit_test_setup_teardown(a_newly_written_store_opens, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(copies_have_every_row, folder_make, folder_remove),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
