@@ -1,14 +1,14 @@
-# The `mesh` program. It is made of the library's objects and exports the public functions, so that the modules that it
-# loads find them; only it needs libyaml and libedit. Everything but main.c is a library of its own, for the tests.
+# The `mesh` program. It links the library's objects and exports the public functions for the modules that it loads.
+# Only this program needs libyaml and libedit. Everything except main.c is a static library, so that tests can link it.
 pkg_check_modules(YAML REQUIRED IMPORTED_TARGET yaml-0.1)
 pkg_check_modules(EDIT REQUIRED IMPORTED_TARGET libedit)
 
-# Terminals: also for the benchmarks and the demo.
+# Terminal support, also used by the benchmarks and the demo.
 add_library(mesh_terminal STATIC text/terminal.c)
 target_include_directories(mesh_terminal PUBLIC ${PROJECT_SOURCE_DIR}/src)
 target_link_libraries(mesh_terminal PRIVATE mesh_flags)
 
-# What `mesh new` writes.
+# The templates for `mesh new`.
 include(${PROJECT_SOURCE_DIR}/cmake/embed.cmake)
 set(templates ${CMAKE_CURRENT_SOURCE_DIR}/templates)
 mesh_embed(${CMAKE_CURRENT_BINARY_DIR}/templates.c cli/commands/templates.h
@@ -20,15 +20,13 @@ mesh_embed(${CMAKE_CURRENT_BINARY_DIR}/templates.c cli/commands/templates.h
     template_gitignore=${templates}/gitignore)
 
 add_library(mesh_cli STATIC
-    client/ask.c
     client/busy.c
+    client/client.c
     client/latency.c
-    client/picture.c
-    client/reach.c
     client/tables.c
+    client/top_render.c
     client/view.c
     commands/backup.c
-    commands/beside.c
     commands/call.c
     commands/capabilities.c
     commands/certificates.c
@@ -38,44 +36,42 @@ add_library(mesh_cli STATIC
     commands/epmd.c
     commands/forget.c
     commands/ids.c
-    commands/interrupt.c
-    commands/known.c
-    commands/manual.c
     commands/new.c
     commands/nodes.c
-    commands/notify.c
     commands/ps.c
     commands/rescue.c
     commands/ring.c
     commands/run.c
     commands/shell.c
+    commands/shell_completer.c
+    commands/shell_help.c
+    commands/shell_interrupt.c
     commands/show.c
     commands/start.c
     commands/stats.c
     commands/top.c
     config/certificate.c
+    config/command.c
     config/config.c
+    config/env.c
     config/flags.c
     config/hosts.c
     config/identity.c
     config/items.c
-    config/paths.c
     config/resolve.c
-    config/setting_rows.c
+    config/setting_defs.c
     config/settings.c
-    config/variables.c
-    config/verb.c
     text/args.c
     text/columns.c
     text/editor.c
-    text/ending.c
-    text/forms.c
     text/history.c
-    text/notes.c
+    text/notice.c
+    text/scalar.c
     text/screen.c
+    text/shutdown.c
     text/signals.c
-    text/spelling.c
-    text/words.c
+    text/syntax.c
+    text/text.c
     ${CMAKE_CURRENT_BINARY_DIR}/templates.c)
 mesh_unit(mesh_cli)
 target_include_directories(mesh_cli PUBLIC ${PROJECT_SOURCE_DIR}/include)

@@ -1,4 +1,4 @@
-# The language of `mesh shell`. Like the program, a user of the library.
+# The expression language of `mesh shell`. Uses only the public API of the library.
 add_library(mesh_shell STATIC
     complete.c
     eval.c

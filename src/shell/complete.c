@@ -1,4 +1,4 @@
-/* Candidates are offered one by one, and kept when they begin like the word. */
+/* Tab completion for the shell: classifies the cursor position, then collects the names that match the word. */
 #include "shell/complete.h"
 
 #include <stdio.h>
@@ -7,13 +7,13 @@
 
 #include "shell/functions.h"
 
-#define COMPLETE_REQUEST "%Mesh.Request{"
+#define COMPLETE_REQUEST_TEXT "%Mesh.Request{"
 
-/* What a place is for. */
-enum complete_place {
+/* The kind of token that the grammar expects at a position. */
+enum complete_context {
     COMPLETE_NOTHING,
     COMPLETE_VALUE,
-    REQUEST_HERE,
+    COMPLETE_REQUEST,
     COMPLETE_CAPABILITY,
     COMPLETE_NODE,
     COMPLETE_MODULE,
@@ -28,30 +28,30 @@ struct complete_search {
 
 /* ---- Candidates ---- */
 
-/* The text may take the place of the word; shown: NULL: as it is. */
-static void complete_keep(struct complete_search *s, const char *text, const char *shown)
+/* Adds a candidate. `shown` is its label in the list; NULL to use `text`. */
+static void complete_add(struct complete_search *s, const char *text, const char *label)
 {
     struct shell_candidates *out = s->out;
     struct shell_candidate *list = realloc(out->list, (out->count + 1) * sizeof *list);
     if (list == NULL)
         return;
     out->list = list;
-    list[out->count] = (struct shell_candidate){strdup(text), strdup(shown != NULL ? shown : text)};
-    if (list[out->count].text != NULL && list[out->count].shown != NULL) {
+    list[out->count] = (struct shell_candidate){strdup(text), strdup(label != NULL ? label : text)};
+    if (list[out->count].text != NULL && list[out->count].label != NULL) {
         out->count++;
     } else {
         free(list[out->count].text);
-        free(list[out->count].shown);
+        free(list[out->count].label);
     }
 }
 
-static void complete_offer(struct complete_search *s, const char *text, const char *shown)
+static void complete_offer(struct complete_search *s, const char *text, const char *label)
 {
     if (strncmp(text, s->word, s->len) == 0)
-        complete_keep(s, text, shown);
+        complete_add(s, text, label);
 }
 
-/* An atom is found with and without the quotes that it needs. */
+/* Matches an atom whether or not the user typed its opening quote. */
 static void complete_offer_atom(struct complete_search *s, const char *name)
 {
     mesh_buf term, text;
@@ -61,7 +61,7 @@ static void complete_offer_atom(struct complete_search *s, const char *name)
     mesh_buf_init(&term);
     mesh_buf_init(&text);
     if (mesh_put_atom(&term, mesh_str(name)) == MESH_OK && mesh_inspect(mesh_buf_term(&term), &text) == MESH_OK)
-        complete_keep(s, (const char *)text.data, NULL);
+        complete_add(s, (const char *)text.data, NULL);
     mesh_buf_fini(&text);
     mesh_buf_fini(&term);
 }
@@ -72,17 +72,17 @@ static void complete_offer_atoms(struct complete_search *s, const mesh_names *na
         complete_offer_atom(s, names->name[i]);
 }
 
-/* Modules with functions, or the functions of the one that the word names. call: as they are called. */
+/* Offers module names, or the functions of the module in the word. `call`: append the parentheses. */
 static void complete_offer_functions(struct complete_search *s, bool call)
 {
-    char text[80], shown[80];
+    char text[80], label[80];
     for (size_t i = 0; i < shell_function_count; i++) {
         const struct shell_function *f = &shell_functions[i];
         const size_t n = strlen(f->module);
         if (s->len > n && strncmp(s->word, f->module, n) == 0 && s->word[n] == '.') {
             snprintf(text, sizeof text, "%s.%s%s", f->module, f->name, !call ? "" : f->arity > 0 ? "(" : "()");
-            snprintf(shown, sizeof shown, "%s/%u", f->name, (unsigned)f->arity);
-            complete_offer(s, text, shown);
+            snprintf(label, sizeof label, "%s/%u", f->name, (unsigned)f->arity);
+            complete_offer(s, text, label);
         } else if (i == 0 || strcmp(f->module, f[-1].module) != 0) {
             snprintf(text, sizeof text, "%s.", f->module);
             complete_offer(s, text, f->module);
@@ -93,10 +93,10 @@ static void complete_offer_functions(struct complete_search *s, bool call)
 static int complete_compare(const void *a, const void *b)
 {
     const struct shell_candidate *x = a, *y = b;
-    return strcmp(x->shown, y->shown);
+    return strcmp(x->label, y->label);
 }
 
-/* Sorts them, and finds what they have in common. */
+/* Sorts the candidates and computes their common prefix. */
 static void complete_finish(struct shell_candidates *out)
 {
     if (out->count == 0)
@@ -114,7 +114,7 @@ static void complete_finish(struct shell_candidates *out)
         out->common--;
 }
 
-/* ---- Places ---- */
+/* ---- Cursor context ---- */
 
 static bool complete_is_key(const struct shell_tree *tree, uint32_t index, const char *name)
 {
@@ -122,7 +122,7 @@ static bool complete_is_key(const struct shell_tree *tree, uint32_t index, const
     return tree->nodes[index].kind == SHELL_LITERAL && mesh_read_atom_named(&r, name) == MESH_OK;
 }
 
-/* The last child of a node; 0: it has none. */
+/* Returns 0 if the node has no children. */
 static uint32_t complete_last_child(const struct shell_tree *tree, const struct shell_node *parent)
 {
     uint32_t last = parent->first;
@@ -131,10 +131,10 @@ static uint32_t complete_last_child(const struct shell_tree *tree, const struct 
     return last;
 }
 
-static enum complete_place complete_place_in_call(const struct shell_tree *tree, const struct shell_node *call)
+static enum complete_context complete_context_in_call(const struct shell_tree *tree, const struct shell_node *call)
 {
     const mesh_bytes name = {tree->text + call->at, call->len};
-    const uint32_t argument = call->count - 1; /* behind the module */
+    const uint32_t argument = call->count - 1; /* the first child is the module */
     mesh_reader r = mesh_reader_of(shell_literal(tree, &tree->nodes[call->first]));
     const struct shell_function *f = NULL;
     mesh_bytes module;
@@ -142,9 +142,9 @@ static enum complete_place complete_place_in_call(const struct shell_tree *tree,
         return COMPLETE_VALUE;
     for (uint32_t arity = argument + 1; arity <= SHELL_MAX_ARITY && f == NULL; arity++)
         f = shell_function_find(module, name, arity);
-    switch (f != NULL ? f->takes[argument] : '-') {
+    switch (f != NULL ? f->arg_kinds[argument] : '-') {
     case 'r':
-        return REQUEST_HERE;
+        return COMPLETE_REQUEST;
     case 'c':
         return COMPLETE_CAPABILITY;
     case 'n':
@@ -154,7 +154,7 @@ static enum complete_place complete_place_in_call(const struct shell_tree *tree,
     }
 }
 
-static enum complete_place complete_place_in_map(const struct shell_tree *tree, const struct shell_node *map)
+static enum complete_context complete_context_in_map(const struct shell_tree *tree, const struct shell_node *map)
 {
     const struct shell_node *first = &tree->nodes[map->first];
     mesh_bytes name;
@@ -170,17 +170,17 @@ static enum complete_place complete_place_in_map(const struct shell_tree *tree, 
                                                       : COMPLETE_VALUE;
 }
 
-/* What may begin behind the first len bytes of a text. The tree is of them, until shell_tree_fini. */
-static enum complete_place complete_place_at(struct shell_tree *tree, const char *text, size_t len)
+/* Parses the first len bytes and classifies the position after them. The caller calls shell_tree_fini. */
+static enum complete_context complete_context_at(struct shell_tree *tree, const char *text, size_t len)
 {
-    struct shell_fault fault;
-    const int error = shell_parse(tree, text, len, &fault);
-    if (error == MESH_OK ? tree->value != 0 : !tree->wants_value)
+    struct shell_diagnostic diag;
+    const int error = shell_parse(tree, text, len, &diag);
+    if (error == MESH_OK ? tree->value != 0 : !tree->expects_value)
         return COMPLETE_NOTHING;
     const struct shell_node *open = &tree->nodes[tree->open];
     if (tree->open != 0 && open->kind == SHELL_CALL)
-        return complete_place_in_call(tree, open);
-    return tree->open != 0 && open->kind == SHELL_MAP ? complete_place_in_map(tree, open) : COMPLETE_VALUE;
+        return complete_context_in_call(tree, open);
+    return tree->open != 0 && open->kind == SHELL_MAP ? complete_context_in_map(tree, open) : COMPLETE_VALUE;
 }
 
 static bool complete_in_word(char c)
@@ -189,7 +189,7 @@ static bool complete_in_word(char c)
            (c != '\0' && strchr("_.@?!:%", c) != NULL);
 }
 
-/* ---- All of it ---- */
+/* ---- Completion ---- */
 
 static void complete_offer_keys(struct complete_search *s, const struct shell_tree *tree)
 {
@@ -207,24 +207,23 @@ static void complete_offer_keys(struct complete_search *s, const struct shell_tr
 }
 
 static void complete_offer_values(struct complete_search *s, const struct shell_session *session,
-                                  const struct shell_known *known, enum complete_place place)
+                                  const struct shell_names *names, enum complete_context context)
 {
-    const bool any = place == COMPLETE_VALUE, atom = s->len > 0 && s->word[0] == ':';
-    if (place == COMPLETE_CAPABILITY || (any && atom))
-        complete_offer_atoms(s, known->capabilities);
-    if (place == COMPLETE_NODE || (any && atom))
-        complete_offer_atoms(s, known->nodes);
-    if (place == REQUEST_HERE || (s->len > 0 && s->word[0] == '%'))
-        complete_offer(s, COMPLETE_REQUEST, "%Mesh.Request{}");
-    for (size_t i = 0; i < known->module_count && (any || place == COMPLETE_MODULE); i++)
-        complete_offer(s, known->modules[i], NULL);
+    const bool any = context == COMPLETE_VALUE, atom = s->len > 0 && s->word[0] == ':';
+    if (context == COMPLETE_CAPABILITY || (any && atom))
+        complete_offer_atoms(s, names->capabilities);
+    if (context == COMPLETE_NODE || (any && atom))
+        complete_offer_atoms(s, names->nodes);
+    if (context == COMPLETE_REQUEST || (s->len > 0 && s->word[0] == '%'))
+        complete_offer(s, COMPLETE_REQUEST_TEXT, "%Mesh.Request{}");
+    for (size_t i = 0; i < names->module_count && (any || context == COMPLETE_MODULE); i++)
+        complete_offer(s, names->modules[i], NULL);
     for (size_t i = 0; i < session->count; i++)
         complete_offer(s, session->variables[i].name, NULL);
-    if (place != COMPLETE_MODULE && (any || s->len > 0))
+    if (context != COMPLETE_MODULE && (any || s->len > 0))
         complete_offer_functions(s, true);
 }
 
-/* What stands alone on a line. */
 static void complete_offer_commands(struct complete_search *s)
 {
     complete_offer(s, "help", NULL);
@@ -232,36 +231,36 @@ static void complete_offer_commands(struct complete_search *s)
     complete_offer(s, "exit", NULL);
 }
 
-/* Where the text's last word begins, and what its place is for. The tree is of what stands before it. */
-static enum complete_place complete_find_word(struct shell_tree *tree, const char *text, size_t len, size_t *at)
+/* Stores the offset of the last word in *at and returns its context. The text before it is parsed into tree. */
+static enum complete_context complete_find_word(struct shell_tree *tree, const char *text, size_t len, size_t *at)
 {
     size_t quote = len;
     while (quote > 0 && text[quote - 1] != '"' && text[quote - 1] != '\n')
         quote--;
     if (quote > 1 && text[quote - 1] == '"' && text[quote - 2] == ':') { /* :"b@my-host */
-        enum complete_place place = complete_place_at(tree, text, *at = quote - 2);
-        if (place != COMPLETE_NOTHING)
-            return place;
+        enum complete_context context = complete_context_at(tree, text, *at = quote - 2);
+        if (context != COMPLETE_NOTHING)
+            return context;
         shell_tree_fini(tree);
     }
     for (*at = len; *at > 0 && complete_in_word(text[*at - 1]);)
         (*at)--;
-    return complete_place_at(tree, text, *at);
+    return complete_context_at(tree, text, *at);
 }
 
-void shell_complete(const struct shell_session *session, const struct shell_known *known, struct shell_tree *tree,
+void shell_complete(const struct shell_session *session, const struct shell_names *names, struct shell_tree *tree,
                     const char *text, size_t len, struct shell_candidates *out)
 {
     *out = (struct shell_candidates){.at = 2};
     if (len >= 2 && memcmp(text, "h ", 2) == 0 && memchr(text + 2, ' ', len - 2) == NULL) {
         complete_offer_functions(&(struct complete_search){text + 2, len - 2, out}, false);
     } else {
-        enum complete_place place = complete_find_word(tree, text, len, &out->at);
+        enum complete_context context = complete_find_word(tree, text, len, &out->at);
         struct complete_search s = {text + out->at, len - out->at, out};
-        if (place == COMPLETE_KEY)
+        if (context == COMPLETE_KEY)
             complete_offer_keys(&s, tree);
-        else if (place != COMPLETE_NOTHING)
-            complete_offer_values(&s, session, known, place);
+        else if (context != COMPLETE_NOTHING)
+            complete_offer_values(&s, session, names, context);
         if (out->at == 0)
             complete_offer_commands(&s);
         shell_tree_fini(tree);
@@ -273,7 +272,7 @@ void shell_candidates_fini(struct shell_candidates *candidates)
 {
     for (size_t i = 0; i < candidates->count; i++) {
         free(candidates->list[i].text);
-        free(candidates->list[i].shown);
+        free(candidates->list[i].label);
     }
     free(candidates->list);
 }

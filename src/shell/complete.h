@@ -1,36 +1,34 @@
-/* What could stand where somebody has stopped to type: functions, modules, capabilities, nodes, variables, and the keys
- * of a request.
+/* Tab completion for `mesh shell`: functions, modules, capabilities, nodes, variables and request keys.
  *
- * The parser says what the place is for, so that an argument that is a node is offered nodes. Pure: text and names go
- * in, words come out. */
+ * The parser determines what the cursor position expects, so a node argument completes to node names. Does no I/O. */
 #ifndef SHELL_COMPLETE_H
 #define SHELL_COMPLETE_H
 
 #include "shell/eval.h"
 
-/* Names from outside of the session; each may be NULL or empty. */
-struct shell_known {
+/* Completion names that do not come from the session. Each may be NULL or empty. */
+struct shell_names {
     const mesh_names *capabilities, *nodes;
-    const char *const *modules; /* those that a request can name */
+    const char *const *modules; /* modules that a request can name */
     size_t module_count;
 };
 
 struct shell_candidate {
-    char *text;  /* what the word would be */
-    char *shown; /* in a list of them */
+    char *text;  /* replacement for the word */
+    char *label; /* label in the candidate list */
 };
 
 struct shell_candidates {
-    size_t at;     /* where in the text the word begins: it ends with the text */
-    size_t common; /* the bytes with which all their texts begin: whole characters */
+    size_t at;     /* offset of the word, which extends to the end of the text */
+    size_t common; /* length of the common prefix in bytes; ends on a character boundary */
     size_t count;
-    struct shell_candidate *list; /* sorted by what is shown */
+    struct shell_candidate *list; /* sorted by label */
 };
 
-/* Finds all that may take the place of the text's last word; none is no error. text: an expression up to the cursor, at
- * most SHELL_MAX_TEXT bytes. tree: room to work in. out needs no initialisation; shell_candidates_fini frees it.
- * Where memory is short there are fewer. */
-void shell_complete(const struct shell_session *session, const struct shell_known *known, struct shell_tree *tree,
+/* Collects the completions of the last word of `text`, an expression up to the cursor of at most SHELL_MAX_TEXT bytes.
+ * `tree` is scratch space. Initializes `out`; free it with shell_candidates_fini. Omits candidates if allocation
+ * fails. */
+void shell_complete(const struct shell_session *session, const struct shell_names *names, struct shell_tree *tree,
                     const char *text, size_t len, struct shell_candidates *out);
 
 void shell_candidates_fini(struct shell_candidates *candidates);

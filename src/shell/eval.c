@@ -1,5 +1,5 @@
-/* Evaluation follows the tree, which the parser keeps shallow. Values are appended to one buffer, in the order of the
- * wire; a match reads them back, and binds its variables only when all of it has matched. */
+/* Recursive evaluator for the shell's syntax tree, whose depth the parser limits. Values are encoded into one buffer in
+ * wire order. A match decodes them again and binds its variables only if the whole pattern matches. */
 #include "shell/eval.h"
 
 #include <stdarg.h>
@@ -12,8 +12,8 @@
 struct evaluation {
     struct shell_session *session;
     const struct shell_tree *tree;
-    struct shell_fault *fault;
-    size_t bound; /* variables of the pattern so far, in matched */
+    struct shell_diagnostic *diag;
+    size_t bound; /* number of entries in matched */
     struct shell_variable *matched;
 };
 
@@ -38,14 +38,14 @@ static int eval_fail(struct evaluation *e, int error, size_t at, const char *for
 {
     va_list args;
     va_start(args, format);
-    vsnprintf(e->fault->why, sizeof e->fault->why, format, args);
+    vsnprintf(e->diag->why, sizeof e->diag->why, format, args);
     va_end(args);
-    e->fault->at = at;
-    e->fault->incomplete = false;
+    e->diag->at = at;
+    e->diag->incomplete = false;
     return error;
 }
 
-/* Errors of the library's writers, which no text of the user can cause but by its size. */
+/* Reports an error from a term encoder. User input can cause one only by being too large. */
 static int eval_check(struct evaluation *e, int error, const struct shell_node *node)
 {
     return error ? eval_fail(e, error, node->at, "%s", mesh_strerror(error)) : MESH_OK;
@@ -116,7 +116,7 @@ static int eval_no_function(struct evaluation *e, const struct shell_node *node,
     mesh_bytes atom = {NULL, 0};
     uint32_t arity = node->count - 1;
     mesh_inspect_text(module, text, sizeof text);
-    bool others = mesh_read_atom(&r, &atom) == MESH_OK && shell_function_named(atom, name);
+    bool others = mesh_read_atom(&r, &atom) == MESH_OK && shell_function_exists(atom, name);
     return eval_fail(e, MESH_EINVAL, node->at, "function %s.%.*s/%u is undefined%s", text, (int)name.len,
                      (const char *)name.data, arity, others ? ": it takes another count of arguments" : "");
 }
@@ -124,18 +124,18 @@ static int eval_no_function(struct evaluation *e, const struct shell_node *node,
 static int eval_call_with(struct evaluation *e, const struct shell_node *node, const struct shell_function *f,
                           const mesh_buf *given, mesh_buf *out)
 {
-    struct shell_refusal refusal = {0, ""};
+    struct shell_call_error call_error = {0, ""};
     mesh_buf result;
     mesh_buf_init(&result);
-    int error = e->session->run(f, e->session->node, given, &result, &refusal);
+    int error = e->session->run(f, e->session->node, given, &result, &call_error);
     if (error) {
         const struct shell_node *at = node;
         uint32_t index = e->tree->nodes[node->first].next;
-        for (unsigned i = 1; i < refusal.argument && index != 0; i++)
+        for (unsigned i = 1; i < call_error.argument && index != 0; i++)
             index = e->tree->nodes[index].next;
-        if (refusal.argument > 0 && index != 0)
+        if (call_error.argument > 0 && index != 0)
             at = &e->tree->nodes[index];
-        eval_fail(e, error, at->at, "%s", refusal.why[0] ? refusal.why : mesh_strerror(error));
+        eval_fail(e, error, at->at, "%s", call_error.why[0] ? call_error.why : mesh_strerror(error));
     } else {
         error = eval_check(e, mesh_put_term(out, mesh_buf_term(&result)), node);
     }
@@ -186,11 +186,11 @@ static int eval_value(struct evaluation *e, uint32_t index, mesh_buf *out)
 
 /* ---- Matches ---- */
 
-/* MESH_OK, MESH_ENOMATCH, or an error with its fault. */
+/* Returns MESH_OK, MESH_ENOMATCH, or another error after setting the diagnostic. */
 static int eval_match(struct evaluation *e, uint32_t index, mesh_term term);
 
-/* The next element, also of an old-style string, which has no terms to view. */
-static int eval_take(mesh_reader *r, mesh_buf *out)
+/* Copies the next list element. Also handles STRING_EXT, whose elements are bytes rather than terms. */
+static int eval_copy_element(mesh_reader *r, mesh_buf *out)
 {
     mesh_term t;
     int64_t n;
@@ -203,7 +203,7 @@ static int eval_match_next(struct evaluation *e, uint32_t index, mesh_reader *r)
 {
     mesh_buf element;
     mesh_buf_init(&element);
-    int error = eval_check(e, eval_take(r, &element), &e->tree->nodes[index]);
+    int error = eval_check(e, eval_copy_element(r, &element), &e->tree->nodes[index]);
     if (!error)
         error = eval_match(e, index, mesh_buf_term(&element));
     mesh_buf_fini(&element);
@@ -242,14 +242,14 @@ static int eval_match_tuple(struct evaluation *e, const struct shell_node *node,
     return error;
 }
 
-/* What is left of a list with `left` elements. */
+/* Matches the remaining `left` elements and the tail of a list. */
 static int eval_match_tail(struct evaluation *e, uint32_t index, mesh_reader *r, uint32_t left)
 {
     mesh_buf rest;
     mesh_buf_init(&rest);
     int error = mesh_put_list(&rest, left);
     for (uint32_t i = 0; i <= left && !error; i++)
-        error = eval_take(r, &rest);
+        error = eval_copy_element(r, &rest);
     error = eval_check(e, error, &e->tree->nodes[index]);
     if (!error)
         error = eval_match(e, index, mesh_buf_term(&rest));
@@ -273,7 +273,7 @@ static int eval_match_list(struct evaluation *e, const struct shell_node *node, 
     return mesh_read_empty(&r) == MESH_OK ? MESH_OK : MESH_ENOMATCH;
 }
 
-/* The value of a key in a map of `pairs`; false: it has none. */
+/* Looks up a key in a map with `pairs` entries. Returns false if it is missing. */
 static bool eval_look_up(mesh_reader r, uint32_t pairs, mesh_term key, mesh_term *out)
 {
     mesh_term k;
@@ -325,7 +325,7 @@ static int eval_match(struct evaluation *e, uint32_t index, mesh_term term)
     }
 }
 
-/* Moves the variables of a pattern to the session; those that do not fit are why it fails, and then none is moved. */
+/* Moves the matched variables into the session. Moves none if they would exceed SHELL_MAX_VARIABLES. */
 static int eval_bind(struct evaluation *e)
 {
     struct shell_session *s = e->session;
@@ -365,9 +365,10 @@ static int eval_match_all(struct evaluation *e, mesh_term term)
     return error;
 }
 
-int shell_eval(struct shell_session *session, const struct shell_tree *tree, mesh_buf *out, struct shell_fault *fault)
+int shell_eval(struct shell_session *session, const struct shell_tree *tree, mesh_buf *out,
+               struct shell_diagnostic *diag)
 {
-    struct evaluation e = {.session = session, .tree = tree, .fault = fault};
+    struct evaluation e = {.session = session, .tree = tree, .diag = diag};
     mesh_buf_clear(out);
     int error = eval_value(&e, tree->value, out);
     if (!error && tree->pattern != 0)

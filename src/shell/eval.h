@@ -1,6 +1,6 @@
-/* Lines of the shell, evaluated: variables, matches, and calls of the functions in functions.h.
+/* Evaluator for `mesh shell` expressions: variables, pattern matches and calls to the built-in functions.
  *
- * One thread per session; a call may block it for as long as the call takes. */
+ * A session belongs to one thread, which blocks for the duration of a call. */
 #ifndef SHELL_EVAL_H
 #define SHELL_EVAL_H
 
@@ -18,19 +18,20 @@ struct shell_variable {
 
 struct shell_session {
     mesh_node *node;
-    /* How functions are called: shell_function_run, unless the user of the session has set another. */
+    /* Hook that invokes a built-in function. Defaults to shell_function_run. */
     int (*run)(const struct shell_function *f, mesh_node *node, const mesh_buf *given, mesh_buf *out,
-               struct shell_refusal *refusal);
+               struct shell_call_error *call_error);
     size_t count;
     struct shell_variable variables[SHELL_MAX_VARIABLES];
 };
 
-/* node needs to outlive the session. */
+/* The node must outlive the session. */
 void shell_session_init(struct shell_session *session, mesh_node *node);
 void shell_session_fini(struct shell_session *session);
 
-/* Evaluates what shell_parse read, and replaces the content of out by its value. On MESH_OK the variables of its
- * pattern are bound; else none is, out is empty, and fault says what is wrong, and where. The tree is not empty. */
-int shell_eval(struct shell_session *session, const struct shell_tree *tree, mesh_buf *out, struct shell_fault *fault);
+/* Evaluates a non-empty tree and replaces the contents of `out` with its value. On MESH_OK the pattern's variables are
+ * bound. On error none is bound, `out` is empty, and `diag` has the message and position. */
+int shell_eval(struct shell_session *session, const struct shell_tree *tree, mesh_buf *out,
+               struct shell_diagnostic *diag);
 
 #endif

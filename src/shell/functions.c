@@ -1,4 +1,4 @@
-/* Functions of the shell: arguments from terms, and results as the original has them. */
+/* Built-in functions of the shell. Arguments are decoded from terms; results have the shapes of Elixir Mesh. */
 #include "shell/functions.h"
 
 #include <ctype.h>
@@ -9,12 +9,12 @@
 
 #include <mesh.h>
 
-enum { PING_MS = 5000, SEEN_MS = 1000, NAMES_MAX = 256 };
+enum { PING_MS = 5000, REGISTER_WAIT_MS = 1000, NAMES_MAX = 256 };
 
-static int shell_function_refuse(struct shell_refusal *r, unsigned argument, const char *format, ...)
+static int shell_function_reject(struct shell_call_error *r, unsigned argument, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
-static int shell_function_refuse(struct shell_refusal *r, unsigned argument, const char *format, ...)
+static int shell_function_reject(struct shell_call_error *r, unsigned argument, const char *format, ...)
 {
     va_list args;
     va_start(args, format);
@@ -24,8 +24,8 @@ static int shell_function_refuse(struct shell_refusal *r, unsigned argument, con
     return MESH_EINVAL;
 }
 
-/* An error of the library that is no value in Elixir either. */
-static int shell_function_report(struct shell_refusal *r, int error)
+/* Records the text of a library error for which Elixir Mesh has no return value. Returns `error`. */
+static int shell_function_report(struct shell_call_error *r, int error)
 {
     if (error)
         snprintf(r->why, sizeof r->why, "%s", mesh_strerror(error));
@@ -34,7 +34,7 @@ static int shell_function_report(struct shell_refusal *r, int error)
 
 /* ---- Arguments ---- */
 
-/* An atom as a C string. */
+/* Copies an atom to a C string. Returns false for any other term. */
 static bool shell_function_read_name(mesh_term term, char name[MESH_NAME_SIZE])
 {
     mesh_reader r = mesh_reader_of(term);
@@ -46,29 +46,29 @@ static bool shell_function_read_name(mesh_term term, char name[MESH_NAME_SIZE])
     return true;
 }
 
-static int shell_function_take_name(mesh_term term, unsigned argument, const char *what, char name[MESH_NAME_SIZE],
-                                    struct shell_refusal *r)
+static int shell_function_parse_name(mesh_term term, unsigned argument, const char *what, char name[MESH_NAME_SIZE],
+                                     struct shell_call_error *r)
 {
     char text[64];
     if (shell_function_read_name(term, name))
         return MESH_OK;
-    return shell_function_refuse(r, argument, "expected %s as an atom, got %s", what,
+    return shell_function_reject(r, argument, "expected %s as an atom, got %s", what,
                                  mesh_inspect_text(term, text, sizeof text));
 }
 
-static int shell_function_take_id(mesh_term term, mesh_bytes *id, struct shell_refusal *r)
+static int shell_function_parse_id(mesh_term term, mesh_bytes *id, struct shell_call_error *r)
 {
     char text[64];
     mesh_reader reader = mesh_reader_of(term);
     if (mesh_read_binary(&reader, id) == MESH_OK && id->len > 0 && id->len <= MESH_ID_MAX)
         return MESH_OK;
-    return shell_function_refuse(r, 1, "expected an id of 1 to %d bytes, got %s", MESH_ID_MAX,
+    return shell_function_reject(r, 1, "expected an id of 1 to %d bytes, got %s", MESH_ID_MAX,
                                  mesh_inspect_text(term, text, sizeof text));
 }
 
 /* ---- Results ---- */
 
-/* The name of an error as the nodes tell it to BEAM nodes: busy, nocapability. */
+/* Converts an error to the atom that BEAM nodes see, such as busy or nocapability. */
 static const char *shell_function_reason_of(int error, char name[32])
 {
     const char *text = mesh_error_name(error) + strlen("MESH_E");
@@ -79,7 +79,6 @@ static const char *shell_function_reason_of(int error, char name[32])
     return name;
 }
 
-/* A list of atoms. */
 static int shell_function_put_names(mesh_buf *out, const mesh_names *names)
 {
     mesh_buf_clear(out);
@@ -89,7 +88,7 @@ static int shell_function_put_names(mesh_buf *out, const mesh_names *names)
     return error ? error : mesh_put_empty(out);
 }
 
-static int shell_function_give_names(int error, mesh_names *names, mesh_buf *out, struct shell_refusal *r)
+static int shell_function_return_names(int error, mesh_names *names, mesh_buf *out, struct shell_call_error *r)
 {
     if (!error)
         error = shell_function_put_names(out, names);
@@ -104,12 +103,13 @@ struct shell_request {
     mesh_request request;
 };
 
-static int shell_function_take_field(struct shell_request *q, mesh_bytes key, mesh_term value, struct shell_refusal *r)
+static int shell_function_parse_field(struct shell_request *q, mesh_bytes key, mesh_term value,
+                                      struct shell_call_error *r)
 {
     mesh_reader reader = mesh_reader_of(value);
     const char *name = key.data;
     if (key.len == 6 && memcmp(name, "module", 6) == 0) {
-        int error = shell_function_take_name(value, 1, "the module", q->module, r);
+        int error = shell_function_parse_name(value, 1, "the module", q->module, r);
         if (!error && strncmp(q->module, "Elixir.", 7) == 0)
             memmove(q->module, q->module + 7, strlen(q->module + 7) + 1);
         return error;
@@ -117,52 +117,51 @@ static int shell_function_take_field(struct shell_request *q, mesh_bytes key, me
     if (key.len == 2 && memcmp(name, "id", 2) == 0)
         return mesh_read_binary(&reader, &q->request.id) == MESH_OK
                    ? MESH_OK
-                   : shell_function_refuse(r, 1, "expected the id as a binary");
+                   : shell_function_reject(r, 1, "expected the id as a binary");
     if (key.len == 10 && memcmp(name, "capability", 10) == 0)
-        return shell_function_take_name(value, 1, "the capability", q->capability, r);
+        return shell_function_parse_name(value, 1, "the capability", q->capability, r);
     if (key.len == 7 && memcmp(name, "payload", 7) == 0)
         q->request.payload = value;
     else if (key.len == 8 && memcmp(name, "init_arg", 8) == 0)
         q->request.init_arg = value;
     else if (key.len != 10 || memcmp(name, "__struct__", 10) != 0)
-        return shell_function_refuse(r, 1, "%%Mesh.Request{} has no key %.*s", (int)(key.len < 64 ? key.len : 64),
+        return shell_function_reject(r, 1, "%%Mesh.Request{} has no key %.*s", (int)(key.len < 64 ? key.len : 64),
                                      name);
     return MESH_OK;
 }
 
-static int shell_function_take_request(mesh_term term, struct shell_request *q, struct shell_refusal *r)
+static int shell_function_parse_request(mesh_term term, struct shell_request *q, struct shell_call_error *r)
 {
     mesh_reader reader = mesh_reader_of(term);
     uint32_t pairs = 0;
     *q = (struct shell_request){.request = {.module = q->module, .capability = q->capability}};
     if (mesh_match(term, "%Mesh.Request{}") != MESH_OK || mesh_read_map(&reader, &pairs) != MESH_OK)
-        return shell_function_refuse(r, 1, "expected %%Mesh.Request{module: M, id: ID, payload: TERM, capability: C}");
+        return shell_function_reject(r, 1, "expected %%Mesh.Request{module: M, id: ID, payload: TERM, capability: C}");
     for (uint32_t i = 0; i < pairs; i++) {
         mesh_bytes key;
         mesh_term value;
         if (mesh_read_atom(&reader, &key) != MESH_OK || mesh_read_term(&reader, &value) != MESH_OK)
-            return shell_function_refuse(r, 1, "expected atoms as keys of %%Mesh.Request{}");
-        int error = shell_function_take_field(q, key, value, r);
+            return shell_function_reject(r, 1, "expected atoms as keys of %%Mesh.Request{}");
+        int error = shell_function_parse_field(q, key, value, r);
         if (error)
             return error;
     }
     if (q->module[0] == '\0' || q->capability[0] == '\0' || q->request.id.len == 0)
-        return shell_function_refuse(r, 1, "%%Mesh.Request{} lacks its %s",
+        return shell_function_reject(r, 1, "%%Mesh.Request{} lacks its %s",
                                      q->module[0] == '\0'       ? "module"
                                      : q->capability[0] == '\0' ? "capability"
                                                                 : "id");
     return MESH_OK;
 }
 
-/* A term of a request: one that was not given is nil. */
 static mesh_term shell_function_or_nil(mesh_term term)
 {
     static const uint8_t nil[] = {119, 3, 'n', 'i', 'l'};
     return term.data != NULL ? term : (mesh_term){.data = nil, .len = sizeof nil};
 }
 
-/* In the shapes of Mesh 0.1.4, where a process is asked by its owner, and both are GenServers; what does not happen
- * there is an error by its name. why: of MESH_ECRASHED and MESH_EINIT. */
+/* Encodes an error as Elixir Mesh 0.1.4 returns it, where a shard owner calls the process and both are GenServers.
+ * Errors without an equivalent become {:error, name}. `why` is read for MESH_ECRASHED and MESH_EINIT. */
 static int shell_function_put_failure(mesh_buf *out, const struct shell_request *q, int error, const mesh_result *why)
 {
     const mesh_request *to = &q->request;
@@ -190,11 +189,11 @@ static int shell_function_put_failure(mesh_buf *out, const struct shell_request 
     }
 }
 
-static int shell_function_call(mesh_node *node, const mesh_term *args, mesh_buf *out, struct shell_refusal *r)
+static int shell_function_call(mesh_node *node, const mesh_term *args, mesh_buf *out, struct shell_call_error *r)
 {
     struct shell_request q;
     mesh_result result = {.fault_at = 0};
-    int error = shell_function_take_request(args[0], &q, r);
+    int error = shell_function_parse_request(args[0], &q, r);
     if (error)
         return error;
     error = mesh_call(node, &q.request, &result);
@@ -204,14 +203,14 @@ static int shell_function_call(mesh_node *node, const mesh_term *args, mesh_buf 
     return shell_function_report(r, built);
 }
 
-static int shell_function_cast(mesh_node *node, const mesh_term *args, mesh_buf *out, struct shell_refusal *r)
+static int shell_function_cast(mesh_node *node, const mesh_term *args, mesh_buf *out, struct shell_call_error *r)
 {
     struct shell_request q;
-    int error = shell_function_take_request(args[0], &q, r);
+    int error = shell_function_parse_request(args[0], &q, r);
     if (error)
         return error;
     error = mesh_cast(node, &q.request);
-    const mesh_result none = {0}; /* nobody crashes while it is sent */
+    const mesh_result none = {0}; /* a cast never returns a crash reason */
     return shell_function_report(r, error ? shell_function_put_failure(out, &q, error, &none) : mesh_build(out, ":ok"));
 }
 
@@ -229,7 +228,7 @@ static bool shell_function_has_capability(mesh_node *node, const char *name)
 void shell_await_capabilities(mesh_node *node, const char *const *names, size_t count)
 {
     const struct timespec nap = {.tv_nsec = 1000000};
-    for (size_t i = 0, naps = 0; i < count && naps < SEEN_MS;)
+    for (size_t i = 0, naps = 0; i < count && naps < REGISTER_WAIT_MS;)
         if (shell_function_has_capability(node, names[i]))
             i++;
         else if (nanosleep(&nap, NULL) == 0)
@@ -237,7 +236,7 @@ void shell_await_capabilities(mesh_node *node, const char *const *names, size_t 
 }
 
 static int shell_function_register_capabilities(mesh_node *node, const mesh_term *args, mesh_buf *out,
-                                                struct shell_refusal *r)
+                                                struct shell_call_error *r)
 {
     char names[NAMES_MAX][MESH_NAME_SIZE];
     const char *given[NAMES_MAX];
@@ -245,77 +244,77 @@ static int shell_function_register_capabilities(mesh_node *node, const mesh_term
     mesh_term name;
     uint32_t count = 0;
     if (mesh_read_list(&reader, &count) != MESH_OK || count > NAMES_MAX)
-        return shell_function_refuse(r, 1, "expected a list of at most %d capabilities", NAMES_MAX);
+        return shell_function_reject(r, 1, "expected a list of at most %d capabilities", NAMES_MAX);
     for (uint32_t i = 0; i < count; i++) {
         given[i] = names[i];
         if (mesh_read_term(&reader, &name) != MESH_OK || !shell_function_read_name(name, names[i]))
-            return shell_function_refuse(r, 1, "expected a list of atoms, such as [:game, :chat]");
+            return shell_function_reject(r, 1, "expected a list of atoms, such as [:game, :chat]");
     }
     if (mesh_read_empty(&reader) != MESH_OK)
-        return shell_function_refuse(r, 1, "expected a list without a tail");
+        return shell_function_reject(r, 1, "expected a list without a tail");
     int error = count > 0 ? mesh_register_capabilities(node, given, count) : MESH_OK;
     if (error == MESH_OK)
         shell_await_capabilities(node, given, count);
     return shell_function_report(r, error ? error : mesh_build(out, ":ok"));
 }
 
-static int shell_function_nodes_for(mesh_node *node, const mesh_term *args, mesh_buf *out, struct shell_refusal *r)
+static int shell_function_nodes_for(mesh_node *node, const mesh_term *args, mesh_buf *out, struct shell_call_error *r)
 {
     char name[MESH_NAME_SIZE];
     mesh_names *names = NULL;
-    int error = shell_function_take_name(args[0], 1, "a capability", name, r);
+    int error = shell_function_parse_name(args[0], 1, "a capability", name, r);
     if (error)
         return error;
     error = mesh_nodes_for(node, name, &names);
-    return shell_function_give_names(error, names, out, r);
+    return shell_function_return_names(error, names, out, r);
 }
 
 static int shell_function_all_capabilities(mesh_node *node, const mesh_term *args, mesh_buf *out,
-                                           struct shell_refusal *r)
+                                           struct shell_call_error *r)
 {
     mesh_names *names = NULL;
     (void)args;
     int error = mesh_all_capabilities(node, &names);
-    return shell_function_give_names(error, names, out, r);
+    return shell_function_return_names(error, names, out, r);
 }
 
-static int shell_function_shard_for(mesh_node *node, const mesh_term *args, mesh_buf *out, struct shell_refusal *r)
+static int shell_function_shard_for(mesh_node *node, const mesh_term *args, mesh_buf *out, struct shell_call_error *r)
 {
     mesh_bytes id;
     (void)node;
-    int error = shell_function_take_id(args[0], &id, r);
+    int error = shell_function_parse_id(args[0], &id, r);
     return error ? error : shell_function_report(r, mesh_build(out, "~u", mesh_shard_for(id)));
 }
 
 static int shell_function_shard_for_capability(mesh_node *node, const mesh_term *args, mesh_buf *out,
-                                               struct shell_refusal *r)
+                                               struct shell_call_error *r)
 {
     mesh_bytes id;
     char name[MESH_NAME_SIZE];
     uint32_t shard = 0;
-    int error = shell_function_take_id(args[0], &id, r);
+    int error = shell_function_parse_id(args[0], &id, r);
     if (!error)
-        error = shell_function_take_name(args[1], 2, "a capability", name, r);
+        error = shell_function_parse_name(args[1], 2, "a capability", name, r);
     if (error)
         return error;
     error = mesh_shard_for_capability(node, name, id, &shard);
     return shell_function_report(r, error ? error : mesh_build(out, "~u", shard));
 }
 
-static int shell_function_owner_node(mesh_node *node, const mesh_term *args, mesh_buf *out, struct shell_refusal *r)
+static int shell_function_owner_node(mesh_node *node, const mesh_term *args, mesh_buf *out, struct shell_call_error *r)
 {
     char capability[MESH_NAME_SIZE], name[MESH_NAME_SIZE], text[64];
     mesh_reader reader = mesh_reader_of(args[0]);
     uint64_t shard = 0;
     if (mesh_read_uint(&reader, &shard) != MESH_OK || shard > UINT32_MAX)
-        return shell_function_refuse(r, 1, "expected the number of a shard, got %s",
+        return shell_function_reject(r, 1, "expected the number of a shard, got %s",
                                      mesh_inspect_text(args[0], text, sizeof text));
-    int error = shell_function_take_name(args[1], 2, "a capability", capability, r);
+    int error = shell_function_parse_name(args[1], 2, "a capability", capability, r);
     if (error)
         return error;
     error = mesh_owner_node(node, (uint32_t)shard, capability, name, sizeof name);
     if (error == MESH_EINVAL)
-        return shell_function_refuse(r, 1, "%s has no shard %u", capability, (unsigned)shard);
+        return shell_function_reject(r, 1, "%s has no shard %u", capability, (unsigned)shard);
     if (error == MESH_ENOCAPABILITY)
         return shell_function_report(r, mesh_build(out, "{:error, :no_nodes}"));
     return shell_function_report(r, error ? error : mesh_build(out, "{:ok, ~a}", (const char *)name));
@@ -323,60 +322,60 @@ static int shell_function_owner_node(mesh_node *node, const mesh_term *args, mes
 
 /* ---- Node, :rpc ---- */
 
-static int shell_function_self(mesh_node *node, const mesh_term *args, mesh_buf *out, struct shell_refusal *r)
+static int shell_function_self(mesh_node *node, const mesh_term *args, mesh_buf *out, struct shell_call_error *r)
 {
     (void)args;
     return shell_function_report(r, mesh_build(out, "~a", mesh_node_name(node)));
 }
 
-static int shell_function_list(mesh_node *node, const mesh_term *args, mesh_buf *out, struct shell_refusal *r)
+static int shell_function_list(mesh_node *node, const mesh_term *args, mesh_buf *out, struct shell_call_error *r)
 {
     mesh_names *names = NULL;
     (void)args;
     int error = mesh_nodes(node, false, &names);
-    return shell_function_give_names(error, names, out, r);
+    return shell_function_return_names(error, names, out, r);
 }
 
-static int shell_function_ping(mesh_node *node, const mesh_term *args, mesh_buf *out, struct shell_refusal *r)
+static int shell_function_ping(mesh_node *node, const mesh_term *args, mesh_buf *out, struct shell_call_error *r)
 {
     char name[MESH_NAME_SIZE];
-    int error = shell_function_take_name(args[0], 1, "the name of a node", name, r);
+    int error = shell_function_parse_name(args[0], 1, "the name of a node", name, r);
     if (error)
         return error;
-    bool there = strcmp(name, mesh_node_name(node)) == 0 || mesh_connect(node, name, PING_MS) == MESH_OK;
-    return shell_function_report(r, mesh_build(out, "~a", there ? "pong" : "pang"));
+    bool reachable = strcmp(name, mesh_node_name(node)) == 0 || mesh_connect(node, name, PING_MS) == MESH_OK;
+    return shell_function_report(r, mesh_build(out, "~a", reachable ? "pong" : "pang"));
 }
 
-static int shell_function_connect_to(mesh_node *node, const mesh_term *args, mesh_buf *out, struct shell_refusal *r)
+static int shell_function_connect_to(mesh_node *node, const mesh_term *args, mesh_buf *out, struct shell_call_error *r)
 {
     char name[MESH_NAME_SIZE];
-    int error = shell_function_take_name(args[0], 1, "the name of a node", name, r);
+    int error = shell_function_parse_name(args[0], 1, "the name of a node", name, r);
     if (error)
         return error;
-    bool there = strcmp(name, mesh_node_name(node)) == 0 || mesh_connect(node, name, PING_MS) == MESH_OK;
-    return shell_function_report(r, mesh_build(out, "~o", there));
+    bool reachable = strcmp(name, mesh_node_name(node)) == 0 || mesh_connect(node, name, PING_MS) == MESH_OK;
+    return shell_function_report(r, mesh_build(out, "~o", reachable));
 }
 
-static int shell_function_rpc(mesh_node *node, const mesh_term *args, mesh_buf *out, struct shell_refusal *r)
+static int shell_function_rpc(mesh_node *node, const mesh_term *args, mesh_buf *out, struct shell_call_error *r)
 {
     char target[MESH_NAME_SIZE], module[MESH_NAME_SIZE], function[MESH_NAME_SIZE], name[32];
     mesh_reader reader = mesh_reader_of(args[3]);
     mesh_buf value;
     uint32_t count;
-    int error = shell_function_take_name(args[0], 1, "the name of a node", target, r);
+    int error = shell_function_parse_name(args[0], 1, "the name of a node", target, r);
     if (!error)
-        error = shell_function_take_name(args[1], 2, "a module", module, r);
+        error = shell_function_parse_name(args[1], 2, "a module", module, r);
     if (!error)
-        error = shell_function_take_name(args[2], 3, "a function", function, r);
+        error = shell_function_parse_name(args[2], 3, "a function", function, r);
     if (!error && mesh_read_list(&reader, &count) != MESH_OK)
-        error = shell_function_refuse(r, 4, "expected the arguments as a list");
+        error = shell_function_reject(r, 4, "expected the arguments as a list");
     if (error)
         return error;
     mesh_buf_init(&value);
     error = mesh_rpc(node, target, module, function, args[3], MESH_DEFAULT_TIMEOUT_MS, &value);
     if (error == MESH_EINVAL && strcmp(target, mesh_node_name(node)) == 0) {
         mesh_buf_fini(&value);
-        return shell_function_refuse(r, 1, "this node can be called once it has a name: mesh shell --name NAME");
+        return shell_function_reject(r, 1, "this node can be called once it has a name: mesh shell --name NAME");
     }
     int built;
     if (error == MESH_OK)
@@ -392,7 +391,7 @@ static int shell_function_rpc(mesh_node *node, const mesh_term *args, mesh_buf *
     return shell_function_report(r, built);
 }
 
-/* ---- All of them ---- */
+/* ---- Function table ---- */
 
 const struct shell_function shell_functions[] = {
     {"Mesh", "call", 1, "r", "Mesh.call(%Mesh.Request{module: M, id: ID, payload: TERM, capability: C})",
@@ -427,7 +426,7 @@ const struct shell_function shell_functions[] = {
 };
 const size_t shell_function_count = sizeof shell_functions / sizeof shell_functions[0];
 
-/* Whether the text of a module in the table means this atom. */
+/* Compares a module name in shell syntax ("Mesh", ":rpc") with an atom's text. */
 static bool shell_function_is_module(const char *text, mesh_bytes atom)
 {
     const char *prefix = text[0] == ':' ? "" : "Elixir.";
@@ -451,16 +450,16 @@ const struct shell_function *shell_function_find(mesh_bytes module, mesh_bytes n
 }
 
 int shell_function_run(const struct shell_function *f, mesh_node *node, const mesh_buf *given, mesh_buf *out,
-                       struct shell_refusal *refusal)
+                       struct shell_call_error *call_error)
 {
     mesh_term args[SHELL_MAX_ARITY] = {{NULL, 0, NULL}};
     mesh_reader r = mesh_reader_of(mesh_buf_term(given));
     for (uint32_t i = 0; i < f->arity; i++)
         mesh_read_term(&r, &args[i]);
-    return f->run(node, args, out, refusal);
+    return f->run(node, args, out, call_error);
 }
 
-bool shell_function_named(mesh_bytes module, mesh_bytes name)
+bool shell_function_exists(mesh_bytes module, mesh_bytes name)
 {
     for (size_t i = 0; i < shell_function_count; i++)
         if (shell_function_is_named(&shell_functions[i], module, name))

@@ -1,25 +1,25 @@
-/* The functions that lines of the shell can call: those of Mesh 0.1.4, and a few of Elixir's Node and Erlang's rpc. */
+/* Built-in functions of `mesh shell`: the API of Elixir Mesh 0.1.4, part of Elixir's Node, and :rpc.call. */
 #ifndef SHELL_FUNCTIONS_H
 #define SHELL_FUNCTIONS_H
 
 #include <mesh/node.h>
 
-/* Why a call has no value. */
-struct shell_refusal {
-    unsigned argument; /* the one at fault, from 1; 0: the call */
+/* Describes a failed function call. */
+struct shell_call_error {
+    unsigned argument; /* the invalid argument, from 1; 0 for the call as a whole */
     char why[256];
 };
 
 struct shell_function {
-    const char *module; /* as the shell writes it: "Mesh", ":rpc" */
+    const char *module; /* in shell syntax: "Mesh", ":rpc" */
     const char *name;
     uint32_t arity;
-    const char *takes;   /* a letter for each argument: r: a request, c: a capability, n: a node, -: anything else */
-    const char *usage;   /* "Mesh.shard_for(id)" */
-    const char *summary; /* one sentence or more, with full stops */
+    const char *arg_kinds; /* one letter per argument: r request, c capability, n node, - other */
+    const char *usage;     /* "Mesh.shard_for(id)" */
+    const char *summary;   /* complete sentences */
 
-    /* Replaces the content of out by the value. MESH_OK, or an error with the refusal. May block. */
-    int (*run)(mesh_node *node, const mesh_term *args, mesh_buf *out, struct shell_refusal *refusal);
+    /* Replaces the contents of `out` with the result. On error, fills in `call_error`. May block. */
+    int (*run)(mesh_node *node, const mesh_term *args, mesh_buf *out, struct shell_call_error *call_error);
 };
 
 enum { SHELL_MAX_ARITY = 5 };
@@ -27,18 +27,18 @@ enum { SHELL_MAX_ARITY = 5 };
 extern const struct shell_function shell_functions[];
 extern const size_t shell_function_count;
 
-/* The function of a module's atom (Elixir.Mesh, rpc), or NULL. */
+/* Looks up a function by module atom (Elixir.Mesh, rpc), name and arity. Returns NULL if there is none. */
 const struct shell_function *shell_function_find(mesh_bytes module, mesh_bytes name, uint32_t arity);
 
-/* Runs f as its run does, with the arguments that stand one after the other in given. */
+/* Calls f->run with the arguments that are encoded consecutively in `given`. */
 int shell_function_run(const struct shell_function *f, mesh_node *node, const mesh_buf *given, mesh_buf *out,
-                       struct shell_refusal *refusal);
+                       struct shell_call_error *call_error);
 
-/* Waits until the node counts as one that has these capabilities: in a cluster that is a moment after it has registered
- * them, and what comes next should see it. For about a second at most. */
+/* Waits up to about a second until the node is listed for these capabilities. In a cluster, registration takes effect
+ * asynchronously, and the next expression should see it. */
 void shell_await_capabilities(mesh_node *node, const char *const *names, size_t count);
 
-/* Whether there is one with another count of arguments. */
-bool shell_function_named(mesh_bytes module, mesh_bytes name);
+/* Returns true if a function of this name exists with any arity. */
+bool shell_function_exists(mesh_bytes module, mesh_bytes name);
 
 #endif

@@ -1,10 +1,10 @@
-/* Three small modules. A message that they do not know crashes their process, as a GenServer without the clause would.
+/* Demo modules for the shell. An unknown message crashes the process, like a GenServer without a matching clause.
  *
- *   Counter  %{action: :increment, by: 5}  %{action: :increment}  %{}  nil  %{action: :get}  %{action: :reset}
- *   Game     %{action: :join, player: "Ada"}  %{action: :score, points: 3}  %{action: :state}
- *   Chat     %{action: :say, text: "hello"}  %{action: :last}
+ *    Counter  %{action: :increment, by: 5}  %{action: :increment}  %{}  nil  %{action: :get}  %{action: :reset}
+ *    Game     %{action: :join, player: "Ada"}  %{action: :score, points: 3}  %{action: :state}
+ *    Chat     %{action: :say, text: "hello"}  %{action: :last}
  *
- * What they count outlives a move to another node: each has a snapshot. */
+ * Each module has a snapshot, so its state survives migration to another node. */
 #include "shell/modules.h"
 
 #include <string.h>
@@ -13,7 +13,7 @@
 
 enum { TEXT_MAX = 1024 };
 
-static int shell_module_answer(mesh_from from, mesh_buf *reply, int error)
+static int shell_module_reply(mesh_from from, mesh_buf *reply, int error)
 {
     if (!error)
         error = mesh_reply(from, mesh_buf_term(reply));
@@ -23,7 +23,7 @@ static int shell_module_answer(mesh_from from, mesh_buf *reply, int error)
 
 /* ---- Counter ---- */
 
-static bool shell_module_count(int64_t *value, mesh_term message)
+static bool shell_module_counter_apply(int64_t *value, mesh_term message)
 {
     int64_t by = 1;
     mesh_reader r = mesh_reader_of(message);
@@ -44,15 +44,15 @@ static int shell_module_counter_call(mesh_process *self, void *state, mesh_from 
 {
     int64_t *value = state;
     mesh_buf reply;
-    if (!shell_module_count(value, message))
+    if (!shell_module_counter_apply(value, message))
         return mesh_crash(self, message);
     mesh_buf_init(&reply);
-    return shell_module_answer(from, &reply, mesh_build(&reply, "{:ok, ~i}", *value));
+    return shell_module_reply(from, &reply, mesh_build(&reply, "{:ok, ~i}", *value));
 }
 
 static int shell_module_counter_cast(mesh_process *self, void *state, mesh_term message)
 {
-    return shell_module_count(state, message) ? MESH_OK : mesh_crash(self, message);
+    return shell_module_counter_apply(state, message) ? MESH_OK : mesh_crash(self, message);
 }
 
 static int shell_module_counter_snapshot(mesh_process *self, const void *state, mesh_buf *out)
@@ -75,7 +75,7 @@ struct shell_game {
     int64_t players, points;
 };
 
-static bool shell_module_play(struct shell_game *g, mesh_term message)
+static bool shell_module_game_apply(struct shell_game *g, mesh_term message)
 {
     mesh_bytes player;
     int64_t points;
@@ -96,15 +96,15 @@ static int shell_module_put_game(const struct shell_game *g, mesh_buf *out)
 static int shell_module_game_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
     mesh_buf reply;
-    if (!shell_module_play(state, message))
+    if (!shell_module_game_apply(state, message))
         return mesh_crash(self, message);
     mesh_buf_init(&reply);
-    return shell_module_answer(from, &reply, shell_module_put_game(state, &reply));
+    return shell_module_reply(from, &reply, shell_module_put_game(state, &reply));
 }
 
 static int shell_module_game_cast(mesh_process *self, void *state, mesh_term message)
 {
-    return shell_module_play(state, message) ? MESH_OK : mesh_crash(self, message);
+    return shell_module_game_apply(state, message) ? MESH_OK : mesh_crash(self, message);
 }
 
 static int shell_module_game_snapshot(mesh_process *self, const void *state, mesh_buf *out)
@@ -127,7 +127,7 @@ struct shell_chat {
     char last[TEXT_MAX];
 };
 
-static bool shell_module_say(struct shell_chat *c, mesh_term message)
+static bool shell_module_chat_apply(struct shell_chat *c, mesh_term message)
 {
     mesh_bytes text;
     if (mesh_match(message, "%{action: :say, text: ~b}", &text) != MESH_OK)
@@ -149,15 +149,15 @@ static int shell_module_put_chat(const struct shell_chat *c, mesh_buf *out)
 static int shell_module_chat_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
     mesh_buf reply;
-    if (!shell_module_say(state, message))
+    if (!shell_module_chat_apply(state, message))
         return mesh_crash(self, message);
     mesh_buf_init(&reply);
-    return shell_module_answer(from, &reply, shell_module_put_chat(state, &reply));
+    return shell_module_reply(from, &reply, shell_module_put_chat(state, &reply));
 }
 
 static int shell_module_chat_cast(mesh_process *self, void *state, mesh_term message)
 {
-    return shell_module_say(state, message) ? MESH_OK : mesh_crash(self, message);
+    return shell_module_chat_apply(state, message) ? MESH_OK : mesh_crash(self, message);
 }
 
 static int shell_module_chat_snapshot(mesh_process *self, const void *state, mesh_buf *out)

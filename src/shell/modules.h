@@ -1,14 +1,13 @@
-/* Modules to play with in the shell: Counter, Game and Chat; and MyApp.Counter, the name in the README of Mesh 0.1.4.
- */
+/* Demo modules of `mesh shell`: Counter, Game, Chat, and MyApp.Counter (the name in Elixir Mesh's README). */
 #ifndef SHELL_MODULES_H
 #define SHELL_MODULES_H
 
 #include <mesh/node.h>
 
 enum { SHELL_MODULES = 4 };
-extern const char *const shell_modules[SHELL_MODULES]; /* their names */
+extern const char *const shell_modules[SHELL_MODULES]; /* module names */
 
-/* Registers them. Errors of mesh_register_module. */
+/* Returns the errors of mesh_register_module. */
 int shell_modules_register(mesh_node *node);
 
 #endif

@@ -1,4 +1,4 @@
-/* A recursive descent of at most SHELL_MAX_DEPTH levels. Words are cut here; what is in them is for mesh_parse. */
+/* Recursive-descent parser, limited to SHELL_MAX_DEPTH levels. It finds where a literal ends; mesh_parse decodes it. */
 #include "shell/parse.h"
 
 #include <stdarg.h>
@@ -7,7 +7,7 @@
 
 struct shell_parser {
     struct shell_tree *tree;
-    struct shell_fault *fault;
+    struct shell_diagnostic *diag;
     size_t at;
     unsigned depth;
 };
@@ -26,22 +26,22 @@ static int shell_parse_fail(struct shell_parser *p, int error, size_t at, const 
 {
     va_list args;
     va_start(args, format);
-    vsnprintf(p->fault->why, sizeof p->fault->why, format, args);
+    vsnprintf(p->diag->why, sizeof p->diag->why, format, args);
     va_end(args);
-    p->fault->at = at;
-    p->fault->incomplete = false;
+    p->diag->at = at;
+    p->diag->incomplete = false;
     return error;
 }
 
-/* What stands here is not what was expected. */
+/* Reports "expected X, got Y" at the current position. */
 static int shell_parse_expected(struct shell_parser *p, const char *what)
 {
     if (p->at >= p->tree->len) {
-        size_t at = p->tree->len; /* behind what is there, not behind the line end */
+        size_t at = p->tree->len; /* point after the last token, not after the newline */
         while (at > 0 && strchr(" \t\r\n", p->tree->text[at - 1]) && p->tree->text[at - 1] != '\0')
             at--;
         shell_parse_fail(p, MESH_EINVAL, at, "expected %s, got the end of the line", what);
-        p->fault->incomplete = true;
+        p->diag->incomplete = true;
         return MESH_EINVAL;
     }
     unsigned char c = (unsigned char)shell_parse_peek(p, 0);
@@ -64,8 +64,8 @@ static void shell_parse_space(struct shell_parser *p)
     }
 }
 
-/* Moves over white space, and over word if it follows. */
-static bool shell_parse_take(struct shell_parser *p, const char *word)
+/* Skips white space, then consumes `word` if it follows. */
+static bool shell_parse_accept(struct shell_parser *p, const char *word)
 {
     size_t n = strlen(word);
     shell_parse_space(p);
@@ -85,8 +85,8 @@ static int shell_parse_add(struct shell_parser *p, enum shell_kind kind, size_t 
     return MESH_OK;
 }
 
-/* Hangs child behind *last, the last child of parent so far (0: none). */
-static void shell_parse_hang(struct shell_parser *p, uint32_t parent, uint32_t *last, uint32_t child)
+/* Appends a child to parent. *last tracks the last child, 0 if there is none yet. */
+static void shell_parse_link(struct shell_parser *p, uint32_t parent, uint32_t *last, uint32_t child)
 {
     struct shell_node *nodes = p->tree->nodes;
     if (*last == 0)
@@ -97,7 +97,7 @@ static void shell_parse_hang(struct shell_parser *p, uint32_t parent, uint32_t *
     *last = child;
 }
 
-/* ---- Words ---- */
+/* ---- Tokens. Each scanner returns a length in bytes, or 0 if the token is absent or unterminated. ---- */
 
 static bool shell_parse_is_letter(char c)
 {
@@ -109,7 +109,6 @@ static bool shell_parse_is_digit(char c)
     return c >= '0' && c <= '9';
 }
 
-/* The length of the identifier at a distance; 0: there is none. */
 static size_t shell_parse_identifier(const struct shell_parser *p, size_t ahead)
 {
     size_t n = 0;
@@ -122,7 +121,7 @@ static size_t shell_parse_identifier(const struct shell_parser *p, size_t ahead)
     return n + (end == '?' || end == '!');
 }
 
-/* Of names with dots between them: "MyApp.Counter", without a function behind the last dot. */
+/* Scans an alias such as "MyApp.Counter", excluding a trailing function name. */
 static size_t shell_parse_alias(const struct shell_parser *p)
 {
     size_t n = shell_parse_identifier(p, 0);
@@ -131,7 +130,7 @@ static size_t shell_parse_alias(const struct shell_parser *p)
     return n;
 }
 
-/* Of text between quotes, the quotes included; 0: it does not end. */
+/* Scans a quoted string, including the quotes. */
 static size_t shell_parse_quoted(const struct shell_parser *p, size_t ahead)
 {
     char quote = shell_parse_peek(p, ahead);
@@ -156,7 +155,7 @@ static size_t shell_parse_number(const struct shell_parser *p, size_t ahead)
     return n - ahead;
 }
 
-/* Of a number, or a range: 1..10, 1..10//2. */
+/* Scans a number or a range: 1..10, 1..10//2. */
 static size_t shell_parse_number_or_range(const struct shell_parser *p)
 {
     size_t n = shell_parse_number(p, 0);
@@ -167,7 +166,7 @@ static size_t shell_parse_number_or_range(const struct shell_parser *p)
     return n;
 }
 
-/* Of ?a or ?\n, and what else belongs to it. */
+/* Scans a character literal: ?a, ?\n. */
 static size_t shell_parse_character(const struct shell_parser *p)
 {
     size_t n = shell_parse_peek(p, 1) == '\\' ? 3 : 2;
@@ -176,7 +175,7 @@ static size_t shell_parse_character(const struct shell_parser *p)
     return p->at + n <= p->tree->len ? n : p->tree->len - p->at;
 }
 
-/* Of ~c"text", ~D[2026-02-28] and their like; 0: it does not end. */
+/* Scans a sigil: ~c"text", ~D[2026-02-28]. */
 static size_t shell_parse_sigil(const struct shell_parser *p)
 {
     if (shell_parse_peek(p, 2) == '"') {
@@ -189,7 +188,7 @@ static size_t shell_parse_sigil(const struct shell_parser *p)
     return 0;
 }
 
-/* Of <<…>>; 0: it does not end. */
+/* Scans a bitstring: <<…>>. */
 static size_t shell_parse_bits(const struct shell_parser *p)
 {
     for (size_t n = 2; p->at + n < p->tree->len; n++) {
@@ -205,7 +204,7 @@ static size_t shell_parse_bits(const struct shell_parser *p)
     return 0;
 }
 
-/* A literal: what mesh_parse makes of the next len bytes, behind a colon if it is the key of the short form. */
+/* Decodes the next len bytes with mesh_parse. `key`: they are a keyword key, so prepend a colon to get an atom. */
 static int shell_parse_literal(struct shell_parser *p, size_t len, bool key, uint32_t *out)
 {
     struct shell_tree *t = p->tree;
@@ -248,7 +247,7 @@ static int shell_parse_literal(struct shell_parser *p, size_t len, bool key, uin
     return error;
 }
 
-static int shell_parse_unended(struct shell_parser *p, const char *what)
+static int shell_parse_unterminated(struct shell_parser *p, const char *what)
 {
     p->at = p->tree->len;
     return shell_parse_expected(p, what);
@@ -256,72 +255,72 @@ static int shell_parse_unended(struct shell_parser *p, const char *what)
 
 /* ---- Containers ---- */
 
-/* The length of the key of the short form ("key: ") that comes next, without its colon; 0: none does. */
-static size_t shell_parse_short_key(const struct shell_parser *p)
+/* Returns the length of the keyword key ("key: ") at the cursor, without its colon; 0 if there is none. */
+static size_t shell_parse_keyword_len(const struct shell_parser *p)
 {
     size_t n = shell_parse_peek(p, 0) == '"' ? shell_parse_quoted(p, 0) : shell_parse_identifier(p, 0);
-    char behind = shell_parse_peek(p, n + 1);
-    bool ends = behind == ' ' || behind == '\n' || behind == '\t' || behind == '\r' || p->at + n + 1 >= p->tree->len;
+    char after = shell_parse_peek(p, n + 1);
+    bool ends = after == ' ' || after == '\n' || after == '\t' || after == '\r' || p->at + n + 1 >= p->tree->len;
     return n > 0 && shell_parse_peek(p, n) == ':' && ends ? n : 0;
 }
 
-static int shell_parse_take_short_key(struct shell_parser *p, size_t len, uint32_t *out)
+static int shell_parse_keyword_key(struct shell_parser *p, size_t len, uint32_t *out)
 {
     int error = shell_parse_literal(p, len, true, out);
     p->at += !error;
     return error;
 }
 
-/* An element of a list, {key, value} if it is written in the short form. */
+/* Parses a list element. A keyword pair becomes {key, value}. */
 static int shell_parse_list_element(struct shell_parser *p, uint32_t *out)
 {
     uint32_t key = 0, given = 0, last = 0;
     shell_parse_space(p);
-    size_t n = shell_parse_short_key(p);
+    size_t n = shell_parse_keyword_len(p);
     if (n == 0)
         return shell_parse_value(p, out);
     int error = shell_parse_add(p, SHELL_TUPLE, p->at, out);
     if (!error)
-        error = shell_parse_take_short_key(p, n, &key);
+        error = shell_parse_keyword_key(p, n, &key);
     if (!error)
         error = shell_parse_value(p, &given);
     if (!error) {
-        shell_parse_hang(p, *out, &last, key);
-        shell_parse_hang(p, *out, &last, given);
+        shell_parse_link(p, *out, &last, key);
+        shell_parse_link(p, *out, &last, given);
     }
     return error;
 }
 
-/* Children up to a closing bracket, which is taken: those of a tuple, a list or a call. */
+/* Parses the elements of a tuple, list or call, and consumes the closing bracket. */
 static int shell_parse_elements(struct shell_parser *p, uint32_t parent, uint32_t last, const char *close)
 {
     bool is_list = close[0] == ']';
-    if (shell_parse_take(p, close))
+    if (shell_parse_accept(p, close))
         return MESH_OK;
     for (;;) {
         uint32_t child = 0;
         int error = is_list ? shell_parse_list_element(p, &child) : shell_parse_value(p, &child);
         if (error)
             return error;
-        shell_parse_hang(p, parent, &last, child);
-        if (shell_parse_take(p, close))
+        shell_parse_link(p, parent, &last, child);
+        if (shell_parse_accept(p, close))
             return MESH_OK;
-        if (is_list && !p->tree->nodes[parent].has_tail && shell_parse_take(p, "|")) {
+        if (is_list && !p->tree->nodes[parent].has_tail && shell_parse_accept(p, "|")) {
             p->tree->nodes[parent].has_tail = true;
             error = shell_parse_value(p, &child);
             if (error)
                 return error;
-            shell_parse_hang(p, parent, &last, child);
-            return shell_parse_take(p, close) ? MESH_OK : shell_parse_expected(p, "\"]\"");
+            shell_parse_link(p, parent, &last, child);
+            return shell_parse_accept(p, close) ? MESH_OK : shell_parse_expected(p, "\"]\"");
         }
-        if (!shell_parse_take(p, ","))
+        if (!shell_parse_accept(p, ","))
             return shell_parse_expected(p, is_list         ? "\",\", \"|\" or \"]\""
                                            : *close == '}' ? "\",\" or \"}\""
                                                            : "\",\" or \")\"");
     }
 }
 
-/* Likewise; meanwhile the parent is what is open, and stays so when the text ends in it. */
+/* Calls shell_parse_elements with tree->open set to parent. On error it stays set, for completion. */
 static int shell_parse_inside(struct shell_parser *p, uint32_t parent, uint32_t last, const char *close)
 {
     const uint32_t outer = p->tree->open;
@@ -336,20 +335,20 @@ static int shell_parse_pair(struct shell_parser *p, uint32_t map, uint32_t *last
 {
     uint32_t child = 0;
     shell_parse_space(p);
-    size_t n = shell_parse_short_key(p);
-    int error = n > 0 ? shell_parse_take_short_key(p, n, &child) : shell_parse_value(p, &child);
+    size_t n = shell_parse_keyword_len(p);
+    int error = n > 0 ? shell_parse_keyword_key(p, n, &child) : shell_parse_value(p, &child);
     if (error)
         return error;
-    shell_parse_hang(p, map, last, child);
-    if (n == 0 && !shell_parse_take(p, "=>"))
+    shell_parse_link(p, map, last, child);
+    if (n == 0 && !shell_parse_accept(p, "=>"))
         return shell_parse_expected(p, "\"=>\"");
     error = shell_parse_value(p, &child);
     if (!error)
-        shell_parse_hang(p, map, last, child);
+        shell_parse_link(p, map, last, child);
     return error;
 }
 
-/* A literal of a text that is not part of the line. */
+/* Adds the implicit key :__struct__ as a literal. */
 static int shell_parse_struct_key(struct shell_parser *p, uint32_t *out)
 {
     struct shell_tree *t = p->tree;
@@ -362,24 +361,24 @@ static int shell_parse_struct_key(struct shell_parser *p, uint32_t *out)
     return error;
 }
 
-/* The pairs of a map up to its end, which is taken; the map is open meanwhile. */
+/* Parses a map's pairs and its closing brace, with tree->open set to the map. */
 static int shell_parse_pairs(struct shell_parser *p, uint32_t map, uint32_t last)
 {
     const uint32_t outer = p->tree->open;
     p->tree->open = map;
-    for (bool end = shell_parse_take(p, "}"); !end;) {
+    for (bool end = shell_parse_accept(p, "}"); !end;) {
         int error = shell_parse_pair(p, map, &last);
         if (error)
             return error;
-        end = shell_parse_take(p, "}");
-        if (!end && !shell_parse_take(p, ","))
+        end = shell_parse_accept(p, "}");
+        if (!end && !shell_parse_accept(p, ","))
             return shell_parse_expected(p, "\",\" or \"}\"");
     }
     p->tree->open = outer;
     return MESH_OK;
 }
 
-/* %{…} or %Name{…}, behind the percent sign. */
+/* Parses %{…} or %Name{…}. The percent sign is already consumed. */
 static int shell_parse_map(struct shell_parser *p, uint32_t *out)
 {
     uint32_t child = 0, last = 0;
@@ -387,11 +386,11 @@ static int shell_parse_map(struct shell_parser *p, uint32_t *out)
     if (!error && shell_parse_peek(p, 0) >= 'A' && shell_parse_peek(p, 0) <= 'Z') {
         error = shell_parse_struct_key(p, &child);
         if (!error) {
-            shell_parse_hang(p, *out, &last, child);
+            shell_parse_link(p, *out, &last, child);
             error = shell_parse_literal(p, shell_parse_alias(p), false, &child);
         }
         if (!error)
-            shell_parse_hang(p, *out, &last, child);
+            shell_parse_link(p, *out, &last, child);
     }
     if (error)
         return error;
@@ -403,7 +402,7 @@ static int shell_parse_map(struct shell_parser *p, uint32_t *out)
 
 /* ---- Values ---- */
 
-/* What stands behind a module, if it is a call of one of its functions. */
+/* If ".function" follows the module in *out, replaces *out with the call. */
 static int shell_parse_maybe_call(struct shell_parser *p, uint32_t *out)
 {
     uint32_t module = *out, last = 0;
@@ -417,10 +416,10 @@ static int shell_parse_maybe_call(struct shell_parser *p, uint32_t *out)
     if (error)
         return error;
     p->tree->nodes[*out].len = (uint32_t)n;
-    shell_parse_hang(p, *out, &last, module);
+    shell_parse_link(p, *out, &last, module);
     p->at += n;
     if (shell_parse_peek(p, 0) != '(')
-        return MESH_OK; /* Node.list, as Elixir has it */
+        return MESH_OK; /* Elixir allows Node.list without parentheses */
     p->at++;
     return shell_parse_inside(p, *out, last, ")");
 }
@@ -431,12 +430,12 @@ static int shell_parse_atom(struct shell_parser *p, uint32_t *out)
     if (shell_parse_peek(p, 1) == '"') {
         n = shell_parse_quoted(p, 1);
         if (n == 0)
-            return shell_parse_unended(p, "a closing quote");
+            return shell_parse_unterminated(p, "a closing quote");
     } else {
         n = shell_parse_identifier(p, 1);
         while (n > 0 && shell_parse_peek(p, n + 1) == '@' &&
                (shell_parse_is_letter(shell_parse_peek(p, n + 2)) || shell_parse_is_digit(shell_parse_peek(p, n + 2))))
-            n += 1 + shell_parse_identifier(p, n + 2); /* :b@host, as Elixir has it */
+            n += 1 + shell_parse_identifier(p, n + 2); /* Elixir allows :b@host without quotes */
     }
     if (n == 0) {
         p->at++;
@@ -483,19 +482,19 @@ static int shell_parse_value_here(struct shell_parser *p, uint32_t *out)
         return shell_parse_word(p, out);
     if (c == '<' && shell_parse_peek(p, 1) == '<') {
         size_t n = shell_parse_bits(p);
-        return n > 0 ? shell_parse_literal(p, n, false, out) : shell_parse_unended(p, "\">>\"");
+        return n > 0 ? shell_parse_literal(p, n, false, out) : shell_parse_unterminated(p, "\">>\"");
     }
     switch (c) {
     case '"':
     case '\'': {
         size_t n = shell_parse_quoted(p, 0);
-        return n > 0 ? shell_parse_literal(p, n, false, out) : shell_parse_unended(p, "a closing quote");
+        return n > 0 ? shell_parse_literal(p, n, false, out) : shell_parse_unterminated(p, "a closing quote");
     }
     case '?':
         return shell_parse_literal(p, shell_parse_character(p), false, out);
     case '~': {
         size_t n = shell_parse_sigil(p);
-        return n > 0 ? shell_parse_literal(p, n, false, out) : shell_parse_unended(p, "the end of the sigil");
+        return n > 0 ? shell_parse_literal(p, n, false, out) : shell_parse_unterminated(p, "the end of the sigil");
     }
     case ':':
         return shell_parse_atom(p, out);
@@ -507,7 +506,7 @@ static int shell_parse_value_here(struct shell_parser *p, uint32_t *out)
         p->at++;
         return shell_parse_map(p, out);
     default:
-        p->tree->wants_value = p->at == p->tree->len;
+        p->tree->expects_value = p->at == p->tree->len;
         return shell_parse_expected(p, "a value");
     }
 }
@@ -531,7 +530,7 @@ static int shell_parse_line(struct shell_parser *p)
     if (p->at == t->len)
         return MESH_OK;
     int error = shell_parse_value(p, &t->value);
-    if (!error && shell_parse_take(p, "=")) {
+    if (!error && shell_parse_accept(p, "=")) {
         t->pattern = t->value;
         error = shell_parse_value(p, &t->value);
         shell_parse_space(p);
@@ -544,15 +543,15 @@ static int shell_parse_line(struct shell_parser *p)
     return error;
 }
 
-int shell_parse(struct shell_tree *tree, const char *text, size_t len, struct shell_fault *fault)
+int shell_parse(struct shell_tree *tree, const char *text, size_t len, struct shell_diagnostic *diag)
 {
-    struct shell_parser p = {.tree = tree, .fault = fault};
+    struct shell_parser p = {.tree = tree, .diag = diag};
     tree->text = text;
     tree->len = len;
     tree->value = tree->pattern = 0;
     tree->count = 1;
     tree->open = 0;
-    tree->wants_value = false;
+    tree->expects_value = false;
     mesh_buf_init(&tree->terms);
     if (len > SHELL_MAX_TEXT)
         return shell_parse_fail(&p, MESH_ETOOBIG, SHELL_MAX_TEXT, "expected at most %d bytes", SHELL_MAX_TEXT);

@@ -17,7 +17,7 @@
 #include "base/clock.h"
 #include "cli/text/args.h"
 #include "cli/text/columns.h"
-#include "cli/text/words.h"
+#include "cli/text/text.h"
 
 #include "run.h"
 
@@ -242,7 +242,7 @@ int main(int argc, char **argv)
 {
     struct run_options options = {.program = NULL};
     bool json = false;
-    words_use_utf8();
+    text_use_utf8();
     if (!read_words(&options, &json, argc, argv)) {
         fputs("usage: mesh_demo_cluster --mesh PROGRAM --module FILE --out FOLDER [--json]\n", stderr);
         return 2;

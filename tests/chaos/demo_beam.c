@@ -24,7 +24,7 @@
 #include "base/clock.h"
 #include "cli/text/args.h"
 #include "cli/text/columns.h"
-#include "cli/text/words.h"
+#include "cli/text/text.h"
 
 #include "run.h"
 
@@ -521,7 +521,7 @@ int main(int argc, char **argv)
     static struct phase phases[PHASES];
     struct run_options options = {.program = NULL};
     bool json = false;
-    words_use_utf8();
+    text_use_utf8();
     if (!read_words(&options, &d, &json, argc, argv)) {
         fputs("usage: mesh_demo_beam --mesh PROGRAM --module FILE --script FILE --out FOLDER [--json] [--brief]\n",
               stderr);

@@ -18,7 +18,7 @@
 
 #include "base/alloc.h"
 #include "cli/text/args.h"
-#include "cli/text/words.h"
+#include "cli/text/text.h"
 
 #include "report.h"
 #include "scenarios.h"
@@ -150,7 +150,7 @@ int main(int argc, char **argv)
     struct wishes w = {.count = 0};
     struct report reports[SCENARIOS_MAX];
     char path[RUN_FOLDER_SIZE + 16];
-    words_use_utf8();
+    text_use_utf8();
     if (!read_words(&w, argc, argv))
         return 2;
     signal(SIGPIPE, SIG_IGN);

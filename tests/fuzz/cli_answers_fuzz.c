@@ -3,9 +3,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "cli/client/picture.h"
 #include "cli/client/tables.h"
-#include "cli/text/words.h"
+#include "cli/client/top_render.h"
+#include "cli/text/text.h"
 #include "fuzz/fuzz.h"
 
 enum { NODES = 2, WIDTH = 80, HEIGHT = 24 };
@@ -36,7 +36,7 @@ static void check_window(const char *text, size_t len)
     size_t lines = 0, places = 0, n;
     int width;
     for (size_t at = 0; at < len; at += n) {
-        n = words_character(text + at, len - at, &width);
+        n = text_next_char(text + at, len - at, &width);
         if (text[at] == '\n') {
             lines++;
             places = 0;
@@ -71,10 +71,10 @@ static void check_table(struct columns *t)
 /* All nodes give the same answer. */
 static void answer(struct view *view, mesh_term term, uint64_t at_ns)
 {
-    *view = (struct view){.seen = calloc(NODES, sizeof *view->seen), .count = NODES};
-    must(view->seen != NULL);
+    *view = (struct view){.nodes = calloc(NODES, sizeof *view->nodes), .count = NODES};
+    must(view->nodes != NULL);
     for (size_t i = 0; i < NODES; i++) {
-        struct seen *s = &view->seen[i];
+        struct view_node *s = &view->nodes[i];
         snprintf(s->name, sizeof s->name, "%c@h", (char)('a' + i));
         s->answered = true;
         s->at_ns = at_ns;
@@ -83,26 +83,26 @@ static void answer(struct view *view, mesh_term term, uint64_t at_ns)
     }
 }
 
-static void answer_all(struct answers *answers, mesh_term term, uint64_t at_ns)
+static void answer_all(struct top_sample *sample, mesh_term term, uint64_t at_ns)
 {
-    struct view *const views[] = {&answers->info, &answers->stats, &answers->waits, &answers->busy, &answers->moves};
-    answers_init(answers);
+    struct view *const views[] = {&sample->info, &sample->stats, &sample->waits, &sample->busy, &sample->moves};
+    top_sample_init(sample);
     for (size_t i = 0; i < sizeof views / sizeof *views; i++)
         answer(views[i], term, at_ns);
-    must(mesh_buf_append(&answers->capabilities, term.data, term.len) == MESH_OK);
+    must(mesh_buf_append(&sample->capabilities, term.data, term.len) == MESH_OK);
 }
 
-static void check_picture(const struct answers *before, const struct answers *now)
+static void check_picture(const struct top_sample *before, const struct top_sample *now)
 {
     char *text = NULL;
     size_t len = 0;
     FILE *to = open_memstream(&text, &len);
     must(to != NULL);
-    picture_print(before, now, (struct size){WIDTH, HEIGHT}, false, to);
+    render_text(before, now, (struct size){WIDTH, HEIGHT}, false, to);
     fflush(to);
     check_window(text, len);
-    picture_print_sum(before, now, to);
-    picture_print_json(before, now, to);
+    render_summary(before, now, to);
+    render_json(before, now, to);
     fclose(to);
     check_text(text, len);
     free(text);
@@ -126,18 +126,18 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     const mesh_term term = {data, size, NULL};
     mesh_term first = term, second = term;
-    struct answers before, now;
+    struct top_sample before, now;
     if (mesh_term_check(data, size, NULL, NULL) != MESH_OK)
         return 0;
-    words_use_utf8();
+    text_use_utf8();
     (void)mesh_match(term, "{~t, ~t}", &first, &second);
     answer_all(&before, first, 1000000000);
     answer_all(&now, second, 3000000000);
-    answers_settle(&before, &now);
-    answers_settle(&now, &before);
+    top_sample_finish(&before, &now);
+    top_sample_finish(&now, &before);
     check_picture(&before, &now);
     check_tables(&now.info, second);
-    answers_fini(&before);
-    answers_fini(&now);
+    top_sample_fini(&before);
+    top_sample_fini(&now);
     return 0;
 }

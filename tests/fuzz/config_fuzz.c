@@ -3,20 +3,20 @@
 #include <stdlib.h>
 
 #include "cli/config/config.h"
-#include "cli/text/words.h"
+#include "cli/text/text.h"
 #include "fuzz/fuzz.h"
 
 /* What was accepted is accepted again, piece by piece. */
 static void check_value(const struct settings *s, enum setting which)
 {
-    const struct setting_row *row = &setting_rows[which];
+    const struct setting_def *row = &setting_defs[which];
     const struct setting_value *v = &s->values[which];
     struct settings again;
     mesh_reason reason;
     settings_init(&again);
     if (v->origin != FROM_FILE || v->line == 0 || !settings_begin(&again, which, FROM_FILE, v->line, &reason))
         abort();
-    const bool otherwise = row->otherwise_is != NULL && v->text == NULL && v->number == row->otherwise; /* "never" */
+    const bool otherwise = row->default_text != NULL && v->text == NULL && v->number == row->otherwise; /* "never" */
     if (row->kind == SETTING_KIND_TEXT && !otherwise &&
         (!v->text || !settings_put(&again, which, v->text, strlen(v->text), &reason)))
         abort();
@@ -45,7 +45,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct settings s;
     mesh_reason reason = {""};
     size_t lines = 2, line = 0;
-    words_use_utf8();
+    text_use_utf8();
     settings_init(&s);
     for (size_t i = 0; i < size; i++)
         lines += data[i] == '\n' || data[i] == '\r' || data[i] == 0x85 || data[i] >= 0xa8; /* NEL, LS, PS */

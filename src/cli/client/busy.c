@@ -1,4 +1,4 @@
-/* Rows of the busiest: see busy.h. */
+/* Decoding, sorting and formatting of the busiest processes. */
 #include "cli/client/busy.h"
 
 #include <stdlib.h>
@@ -10,12 +10,10 @@
 
 enum {
     SHOWN_MAX = 200,
-    SHOWN_PERMILLE = 10, /* of a processor or of a mailbox, at least */
+    SHOWN_PERMILLE = 10, /* minimum CPU share or mailbox fill level */
 };
 
-/* ---- reading ----------------------------------------------------------------------------------------------------- */
-
-/* A binary, or nil: no bytes. */
+/* Decodes a binary, or nil as NULL data. */
 static bool cli_busy_read_name(mesh_term term, mesh_bytes *name)
 {
     *name = (mesh_bytes){NULL, 0};
@@ -33,7 +31,7 @@ static bool cli_busy_read_row(mesh_term item, struct busy_row *row)
            cli_busy_read_name(capability, &row->capability) && cli_busy_read_name(module, &row->module);
 }
 
-static bool cli_busy_read_node(struct busy_rows *rows, const struct seen *s)
+static bool cli_busy_read_node(struct busy_rows *rows, const struct view_node *s)
 {
     mesh_reader at;
     mesh_term item;
@@ -53,7 +51,7 @@ static bool cli_busy_read_node(struct busy_rows *rows, const struct seen *s)
     return left == 0;
 }
 
-/* In thousandths. */
+/* Returns the larger of CPU share and mailbox fill level, in thousandths. */
 static uint64_t cli_busy_weight_of(const struct busy_row *r)
 {
     uint64_t full = r->max_mailbox > 0 && r->mailbox < UINT64_MAX / 1000 ? 1000 * r->mailbox / r->max_mailbox : 0;
@@ -67,7 +65,6 @@ static int cli_busy_compare_bytes(mesh_bytes a, mesh_bytes b)
     return order != 0 ? order : (a.len > b.len) - (a.len < b.len);
 }
 
-/* By what they are. */
 static int cli_busy_compare_names(const struct busy_row *a, const struct busy_row *b)
 {
     int order = strcmp(a->node, b->node);
@@ -92,7 +89,7 @@ bool busy_read(struct busy_rows *rows, const struct view *view)
 {
     *rows = (struct busy_rows){.row = NULL};
     for (size_t i = 0; i < view->count; i++)
-        if (view->seen[i].answered && !cli_busy_read_node(rows, &view->seen[i]))
+        if (view->nodes[i].answered && !cli_busy_read_node(rows, &view->nodes[i]))
             return false;
     if (rows->count > 1)
         qsort(rows->row, rows->count, sizeof *rows->row, cli_busy_compare_rows);
@@ -105,14 +102,12 @@ void busy_fini(struct busy_rows *rows)
     *rows = (struct busy_rows){.row = NULL};
 }
 
-/* ---- an order that stays ----------------------------------------------------------------------------------------- */
-
 static bool cli_busy_is_shown(const struct busy_row *r)
 {
     return r->stuck || cli_busy_weight_of(r) >= SHOWN_PERMILLE;
 }
 
-/* By a quarter, and by more than a hundredth. */
+/* The margin is 25 % plus one percentage point. */
 static bool cli_busy_is_clearly_busier(const struct busy_row *a, const struct busy_row *b)
 {
     if (a->stuck || b->stuck)
@@ -127,7 +122,7 @@ static void cli_busy_move(struct busy_row *row, size_t from, size_t to)
     row[to] = moved;
 }
 
-void busy_settle(struct busy_rows *rows, const struct busy_rows *before)
+void busy_stabilize(struct busy_rows *rows, const struct busy_rows *before)
 {
     size_t settled = 0, count = 0;
     while (count < rows->count && count < SHOWN_MAX && cli_busy_is_shown(&rows->row[count]))
@@ -147,8 +142,6 @@ void busy_settle(struct busy_rows *rows, const struct busy_rows *before)
     }
 }
 
-/* ---- the table --------------------------------------------------------------------------------------------------- */
-
 static void cli_busy_put_name(struct columns *t, mesh_bytes name)
 {
     if (name.data != NULL)
@@ -162,7 +155,7 @@ static void cli_busy_put_state(struct columns *t, const struct busy_row *r)
     bool full = r->max_mailbox > 0 && r->mailbox >= r->max_mailbox;
     columns_text(t, mesh_str(r->stuck ? "stuck" : full ? "full" : "busy"));
     if (r->stuck || full)
-        columns_alarm(t);
+        columns_highlight(t);
 }
 
 struct columns *busy_table(const struct busy_rows *rows, bool full)

@@ -1,35 +1,35 @@
-/* The busiest processes of all nodes: from the answers to `busy` to rows in an order, and to a table. Pure. */
+/* Table of the busiest processes in a cluster, built from each node's reply to mesh_admin:busy. Does no I/O. */
 #ifndef CLI_CLIENT_BUSY_H
 #define CLI_CLIENT_BUSY_H
 
 #include "cli/client/view.h"
 #include "cli/text/columns.h"
 
-/* A process, or all tasks of a node. Views of the answer. */
+/* One process, or all tasks of a node. The fields point into the reply. */
 struct busy_row {
     const char *node;
-    mesh_bytes capability, module; /* no bytes: tasks */
+    mesh_bytes capability, module; /* NULL data for tasks */
     mesh_bytes id;
     uint64_t core_permille, mailbox, max_mailbox, handler_ms;
     bool stuck;
 };
 
-/* All zero: none. */
+/* A zeroed struct is an empty list. */
 struct busy_rows {
     struct busy_row *row;
     size_t count;
 };
 
-/* All rows, first those that are stuck, the longest first, then by the share of a processor or of the mailbox that is
- * used. False: an answer is not understood. The caller ends them by busy_fini, in any case. */
+/* Decodes and sorts all rows: stuck processes first, longest first, then by CPU share or mailbox fill level. Returns
+ * false if a reply is malformed. Call busy_fini even on failure. */
 bool busy_read(struct busy_rows *rows, const struct view *view);
 void busy_fini(struct busy_rows *rows);
 
-/* Leaves of them what is worth a place on a screen, and puts those that were there before into the order of then: a row
- * passes another only if it is clearly busier. So rows do not change places all the time. */
-void busy_settle(struct busy_rows *rows, const struct busy_rows *before);
+/* Drops insignificant rows and keeps the order of `before`, so that the display does not flicker: a row overtakes
+ * another only if it is clearly busier. */
+void busy_stabilize(struct busy_rows *rows, const struct busy_rows *before);
 
-/* full: everything, for programs. */
+/* `full`: include all columns, for JSON. */
 struct columns *busy_table(const struct busy_rows *rows, bool full);
 
 #endif

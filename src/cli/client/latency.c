@@ -1,17 +1,17 @@
-/* Percentiles of the difference of two histograms: see latency.h. */
+/* Percentiles of the difference between two histograms. */
 #include "cli/client/latency.h"
 
 #include <stdbool.h>
 #include <stddef.h>
 
-enum { TIMES_MAX = 256 }; /* different ones in a list; what is more is not read */
+enum { TIMES_MAX = 256 }; /* maximum number of buckets; the rest is ignored */
 
 struct latency_times {
     uint64_t ns[TIMES_MAX], count[TIMES_MAX];
     size_t len;
 };
 
-/* Up to the first item that is none. */
+/* Stops at the first malformed bucket. */
 static void latency_read_times(mesh_term list, struct latency_times *t)
 {
     mesh_reader r = mesh_reader_of(list);

@@ -1,4 +1,4 @@
-/* Latencies of the calls between two answers of a node. Pure. */
+/* Latency percentiles for the interval between two samples of a node's cumulative histogram. */
 #ifndef CLI_CLIENT_LATENCY_H
 #define CLI_CLIENT_LATENCY_H
 
@@ -8,8 +8,8 @@
 
 #define LATENCY_NONE UINT64_MAX
 
-/* The time that so many percent (1 to 99) of those calls were not above, in ns; LATENCY_NONE if there were none. Both
- * are call_times of src/admin/functions.h, and an empty term is one without calls. What is no such list has none. */
+/* Returns the given percentile (1 to 99) in ns, or LATENCY_NONE if the interval had no calls. Both terms are the
+ * call_times of src/admin/functions.h; an empty or malformed term counts as no calls. */
 uint64_t latency_between(mesh_term before, mesh_term now, unsigned percent);
 
 #endif

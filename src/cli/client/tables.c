@@ -1,4 +1,4 @@
-/* Rows of answers: see tables.h. */
+/* Decoding of admin replies into table rows. */
 #include "cli/client/tables.h"
 
 #include <inttypes.h>
@@ -19,7 +19,7 @@ bool table_list_next(mesh_reader *at, uint32_t *left, mesh_term *item)
     return *left > 0 && mesh_read_term(at, item) == MESH_OK && (*left)-- > 0;
 }
 
-static struct columns *cli_table_strange(struct columns *t)
+static struct columns *cli_table_discard(struct columns *t)
 {
     columns_destroy(t);
     return NULL;
@@ -31,16 +31,16 @@ static void cli_table_put_rest(struct columns *t, size_t cells)
         columns_none(t);
 }
 
-/* ---- nodes ------------------------------------------------------------------------------------------------------- */
+/* ---- Nodes ---- */
 
 static const char *cli_table_state_of(bool draining, bool drained)
 {
     return drained ? "drained" : draining ? "draining" : "up";
 }
 
-enum { TEXTS_MAX = 256 }; /* capabilities of one node, at most */
+enum { TEXTS_MAX = 256 }; /* maximum number of capabilities per node */
 
-/* A list of binaries. False: it is none. */
+/* Appends a list of binaries as one cell. Returns false for any other term. */
 static bool cli_table_put_texts(struct columns *t, mesh_term list)
 {
     mesh_bytes texts[TEXTS_MAX];
@@ -85,11 +85,11 @@ struct columns *table_nodes(const struct view *view)
                                            "uptime_s", "processes", "links", "capabilities"};
     struct columns *t = columns_create(headings, CLI_TABLE_COUNT(headings));
     for (size_t i = 0; i < view->count; i++) {
-        const struct seen *s = &view->seen[i];
+        const struct view_node *s = &view->nodes[i];
         columns_text(t, mesh_str(s->name));
         columns_text(t, mesh_str(s->beam ? "beam" : "c"));
         if (s->answered && !cli_table_put_info(t, mesh_buf_term(&s->value)))
-            return cli_table_strange(t);
+            return cli_table_discard(t);
         if (s->answered)
             continue;
         columns_text(t, mesh_str(s->beam ? "connected" : "no answer"));
@@ -98,7 +98,7 @@ struct columns *table_nodes(const struct view *view)
     return t;
 }
 
-/* ---- capabilities and rings -------------------------------------------------------------------------------------- */
+/* ---- Capabilities and rings ---- */
 
 struct columns *table_capabilities(mesh_term capabilities)
 {
@@ -110,18 +110,18 @@ struct columns *table_capabilities(mesh_term capabilities)
     mesh_bytes name, strategy;
     bool disagree;
     if (!table_list_begin(capabilities, &at, &left))
-        return cli_table_strange(t);
+        return cli_table_discard(t);
     while (table_list_next(&at, &left, &item)) {
         if (mesh_match(item, "%{name: ~b, shards: ~u, strategy: ~a, nodes: ~u, disagree: ~o}", &name, &shards,
                        &strategy, &nodes, &disagree) != MESH_OK)
-            return cli_table_strange(t);
+            return cli_table_discard(t);
         columns_text(t, name);
         columns_number(t, nodes);
         columns_number(t, shards);
         columns_text(t, strategy);
         columns_text(t, mesh_str(disagree ? "nodes disagree" : nodes == 0 ? "leaving" : "ok"));
     }
-    return left == 0 ? t : cli_table_strange(t);
+    return left == 0 ? t : cli_table_discard(t);
 }
 
 struct columns *table_ring(mesh_term ring, const int64_t *if_left, size_t count)
@@ -134,10 +134,10 @@ struct columns *table_ring(mesh_term ring, const int64_t *if_left, size_t count)
     uint32_t left, shards, weight, owned;
     if (mesh_match(ring, "%{shards: ~u, nodes: ~t}", &shards, &nodes) != MESH_OK ||
         !table_list_begin(nodes, &at, &left))
-        return cli_table_strange(t);
+        return cli_table_discard(t);
     for (size_t i = 0; table_list_next(&at, &left, &item); i++) {
         if (mesh_match(item, "%{name: ~b, weight: ~u, owned: ~u}", &name, &weight, &owned) != MESH_OK)
-            return cli_table_strange(t);
+            return cli_table_discard(t);
         columns_text(t, name);
         columns_number(t, weight);
         columns_number(t, owned);
@@ -147,7 +147,7 @@ struct columns *table_ring(mesh_term ring, const int64_t *if_left, size_t count)
         else if (if_left != NULL)
             columns_none(t);
     }
-    return left == 0 ? t : cli_table_strange(t);
+    return left == 0 ? t : cli_table_discard(t);
 }
 
 bool ring_nodes_begin(struct table_ring_nodes *nodes, mesh_term ring)
@@ -171,21 +171,21 @@ struct columns *table_leave(mesh_term leave)
     mesh_bytes name;
     uint32_t left, owned, after, gains;
     if (mesh_match(leave, "%{nodes: ~t}", &nodes) != MESH_OK || !table_list_begin(nodes, &at, &left))
-        return cli_table_strange(t);
+        return cli_table_discard(t);
     while (table_list_next(&at, &left, &item)) {
         if (mesh_match(item, "%{name: ~b, owned: ~u, after: ~u, gains: ~u}", &name, &owned, &after, &gains) != MESH_OK)
-            return cli_table_strange(t);
+            return cli_table_discard(t);
         columns_text(t, name);
         columns_number(t, owned);
         columns_number(t, after);
         columns_number(t, gains);
     }
-    return left == 0 ? t : cli_table_strange(t);
+    return left == 0 ? t : cli_table_discard(t);
 }
 
-/* ---- numbers ----------------------------------------------------------------------------------------------------- */
+/* ---- Statistics ---- */
 
-/* A number of stats. heading: above the column for people, who get it divided by `per`; NULL: for programs only. */
+/* A statistics column. Text output divides the value by `per`. A NULL heading means JSON only. */
 struct cli_table_number {
     const char *key;
     const char *heading;
@@ -226,7 +226,6 @@ static const struct cli_table_number cli_table_numbers[] = {
     {"snapshots_dropped", NULL, 1},
 };
 
-/* The number of a key in a map; false: it is not there. */
 static bool cli_table_find_number(mesh_term map, const char *key, uint64_t *number)
 {
     mesh_reader r = mesh_reader_of(map);
@@ -243,7 +242,7 @@ static bool cli_table_find_number(mesh_term map, const char *key, uint64_t *numb
     return false;
 }
 
-static void cli_table_put_numbers(struct columns *t, const struct seen *s, bool full)
+static void cli_table_put_numbers(struct columns *t, const struct view_node *s, bool full)
 {
     const mesh_term stats = mesh_buf_term(&s->value);
     for (size_t i = 0; i < CLI_TABLE_COUNT(cli_table_numbers); i++) {
@@ -258,8 +257,8 @@ static void cli_table_put_numbers(struct columns *t, const struct seen *s, bool 
     }
 }
 
-/* The node's part in the cluster: those of a capability have none. */
-static void cli_table_put_held(struct columns *t, const struct seen *s)
+/* Appends the number of held shards, which per-capability statistics lack. */
+static void cli_table_put_held(struct columns *t, const struct view_node *s)
 {
     uint64_t held;
     if (s->answered && mesh_match(mesh_buf_term(&s->value), "%{cluster: %{held: ~u}}", &held) == MESH_OK)
@@ -277,8 +276,8 @@ struct columns *table_stats(const struct view *view, bool full)
             headings[full][count++] = full ? cli_table_numbers[i].key : cli_table_numbers[i].heading;
     struct columns *t = columns_create(headings[full], count);
     for (size_t i = 0; i < view->count; i++) {
-        const struct seen *s = &view->seen[i];
-        if (s->beam || seen_lacks(s))
+        const struct view_node *s = &view->nodes[i];
+        if (s->beam || view_lacks_capability(s))
             continue;
         columns_text(t, mesh_str(s->name));
         cli_table_put_held(t, s);
@@ -287,9 +286,9 @@ struct columns *table_stats(const struct view *view, bool full)
     return t;
 }
 
-/* ---- waits ------------------------------------------------------------------------------------------------------- */
+/* ---- Waits ---- */
 
-/* A binary, or nil. */
+/* Appends a binary, or "-" for nil. */
 static bool cli_table_put_text(struct columns *t, mesh_term term)
 {
     mesh_bytes text;
@@ -304,11 +303,11 @@ static bool cli_table_put_text(struct columns *t, mesh_term term)
 
 enum {
     TOGETHER_MS = 50,
-    CLI_TABLE_ON_ID_MAX = 64, /* bytes of whom somebody waits for: nodes cut it there */
+    CLI_TABLE_ON_ID_MAX = 64, /* nodes truncate the callee's id to this many bytes */
 };
 
-/* An id without the part of a character that a cut may have left at its end. */
-static mesh_bytes cli_table_whole(mesh_bytes id)
+/* Removes an incomplete UTF-8 sequence from the end of a truncated id. */
+static mesh_bytes cli_table_trim_utf8(mesh_bytes id)
 {
     const uint8_t *bytes = id.data;
     size_t rest = 1;
@@ -321,39 +320,39 @@ static mesh_bytes cli_table_whole(mesh_bytes id)
     return (mesh_bytes){id.data, rest < wanted ? id.len - rest : id.len};
 }
 
-/* What one node says in a list. */
-struct cli_table_told {
+/* One list item from a node's reply. */
+struct cli_table_item {
     const char *node;
     mesh_term item;
 
-    /* Of waits. */
+    /* Waits only: */
     mesh_bytes id;
     uint64_t since_ms;
-    double began_ms; /* on the clock of this program; since_ms may be any number */
+    double began_ms; /* on the local clock; a double because since_ms is untrusted */
 };
 
-struct told_list {
-    struct cli_table_told *at;
+struct cli_table_items {
+    struct cli_table_item *at;
     size_t count;
 };
 
-/* Adds the items of a list. False: it is none, or there is no memory. */
-static bool cli_table_add_told(struct told_list *all, const char *node, mesh_term list)
+/* Appends the items of a list. Returns false if it is malformed or allocation fails. */
+static bool cli_table_add_items(struct cli_table_items *all, const char *node, mesh_term list)
 {
     mesh_reader at;
     uint32_t left;
     if (!table_list_begin(list, &at, &left))
         return false;
-    struct cli_table_told *more = realloc(all->at, (all->count + left + 1) * sizeof *more);
+    struct cli_table_item *more = realloc(all->at, (all->count + left + 1) * sizeof *more);
     if (more == NULL)
         return false;
     all->at = more;
-    for (struct cli_table_told told = {.node = node}; table_list_next(&at, &left, &told.item); all->count++)
-        all->at[all->count] = told;
+    for (struct cli_table_item entry = {.node = node}; table_list_next(&at, &left, &entry.item); all->count++)
+        all->at[all->count] = entry;
     return left == 0;
 }
 
-static bool cli_table_put_wait(struct columns *t, const struct cli_table_told *wait)
+static bool cli_table_put_wait(struct columns *t, const struct cli_table_item *wait)
 {
     mesh_term module, on_module;
     mesh_bytes id, on, on_id;
@@ -368,28 +367,28 @@ static bool cli_table_put_wait(struct columns *t, const struct cli_table_told *w
     columns_text(t, on);
     if (!cli_table_put_text(t, on_module))
         return false;
-    columns_text(t, cli_table_whole(on_id));
+    columns_text(t, cli_table_trim_utf8(on_id));
     return true;
 }
 
 static int cli_table_compare_begins(const void *a, const void *b)
 {
-    const struct cli_table_told *x = a, *y = b;
+    const struct cli_table_item *x = a, *y = b;
     return (x->began_ms > y->began_ms) - (x->began_ms < y->began_ms);
 }
 
 static int cli_table_compare_ids(const void *a, const void *b)
 {
-    const struct cli_table_told *x = a, *y = b;
+    const struct cli_table_item *x = a, *y = b;
     size_t len = x->id.len < y->id.len ? x->id.len : y->id.len;
     int order = strcmp(x->node, y->node);
     order = order != 0 || len == 0 ? order : memcmp(x->id.data, y->id.data, len);
     return order != 0 ? order : (x->id.len > y->id.len) - (x->id.len < y->id.len);
 }
 
-/* The longest first. When a wait began is known but to some ms, since nodes answer sooner or later: those that began
- * together are put in order by who waits, so that they keep their places. */
-static void cli_table_sort_waits(struct told_list *all)
+/* Sorts longest first. Start times jitter with reply latency, so waits that started within TOGETHER_MS are ordered by
+ * node and id to keep the display stable. */
+static void cli_table_sort_waits(struct cli_table_items *all)
 {
     if (all->count > 1)
         qsort(all->at, all->count, sizeof *all->at, cli_table_compare_begins);
@@ -400,21 +399,21 @@ static void cli_table_sort_waits(struct told_list *all)
     }
 }
 
-static bool cli_table_gather_waits(const struct view *view, struct told_list *all, uint64_t *left_out)
+static bool cli_table_gather_waits(const struct view *view, struct cli_table_items *all, uint64_t *omitted)
 {
     for (size_t i = 0; i < view->count; i++) {
-        const struct seen *s = &view->seen[i];
+        const struct view_node *s = &view->nodes[i];
         mesh_term list;
         uint64_t count;
         const size_t before = all->count;
         if (!s->answered)
             continue;
         if (mesh_match(mesh_buf_term(&s->value), "%{count: ~u, waits: ~t}", &count, &list) != MESH_OK ||
-            !cli_table_add_told(all, s->name, list))
+            !cli_table_add_items(all, s->name, list))
             return false;
-        *left_out += count > all->count - before ? count - (all->count - before) : 0;
+        *omitted += count > all->count - before ? count - (all->count - before) : 0;
         for (size_t k = before; k < all->count; k++) {
-            struct cli_table_told *wait = &all->at[k];
+            struct cli_table_item *wait = &all->at[k];
             const uint64_t at_ms = s->at_ns / 1000000;
             if (mesh_match(wait->item, "%{id: ~b, since_ms: ~u}", &wait->id, &wait->since_ms) != MESH_OK)
                 return false;
@@ -425,41 +424,40 @@ static bool cli_table_gather_waits(const struct view *view, struct told_list *al
     return true;
 }
 
-struct columns *table_waits(const struct view *view, uint64_t least_ms, uint64_t *left_out)
+struct columns *table_waits(const struct view *view, uint64_t min_ms, uint64_t *omitted)
 {
     static const char *const headings[] = {"node", "module", "id", "since_ms", "waits_for", "of_module", "of_id"};
     struct columns *t = columns_create(headings, CLI_TABLE_COUNT(headings));
-    struct told_list all = {.at = NULL};
-    *left_out = 0;
-    bool understood = cli_table_gather_waits(view, &all, left_out);
+    struct cli_table_items all = {.at = NULL};
+    *omitted = 0;
+    bool understood = cli_table_gather_waits(view, &all, omitted);
     for (size_t i = 0; i < all.count && understood; i++)
-        understood = all.at[i].since_ms < least_ms || cli_table_put_wait(t, &all.at[i]);
+        understood = all.at[i].since_ms < min_ms || cli_table_put_wait(t, &all.at[i]);
     free(all.at);
-    return understood ? t : cli_table_strange(t);
+    return understood ? t : cli_table_discard(t);
 }
 
-/* ---- moves ------------------------------------------------------------------------------------------------------- */
+/* ---- Moves ---- */
 
-/* Whether a node has answered. */
 static bool cli_table_has_answered(const struct view *view, mesh_bytes node)
 {
     for (size_t i = 0; i < view->count; i++)
-        if (strlen(view->seen[i].name) == node.len && memcmp(view->seen[i].name, node.data, node.len) == 0)
-            return view->seen[i].answered;
+        if (strlen(view->nodes[i].name) == node.len && memcmp(view->nodes[i].name, node.data, node.len) == 0)
+            return view->nodes[i].answered;
     return false;
 }
 
-/* Both ends tell of a move. What the giver says counts, if it says anything. */
-static bool cli_table_put_move(struct columns *t, const struct view *view, const struct cli_table_told *move)
+/* Both nodes report a move. Uses the source node's report if that node responded. */
+static bool cli_table_put_move(struct columns *t, const struct view *view, const struct cli_table_item *move)
 {
-    mesh_bytes capability, giver;
+    mesh_bytes capability, source;
     mesh_term from, to;
     uint32_t shards;
     if (mesh_match(move->item, "%{capability: ~b, from: ~t, to: ~t, shards: ~u}", &capability, &from, &to, &shards) !=
         MESH_OK)
         return false;
-    if (mesh_match(from, "~b", &giver) == MESH_OK && cli_table_has_answered(view, giver) &&
-        (strlen(move->node) != giver.len || memcmp(move->node, giver.data, giver.len) != 0))
+    if (mesh_match(from, "~b", &source) == MESH_OK && cli_table_has_answered(view, source) &&
+        (strlen(move->node) != source.len || memcmp(move->node, source.data, source.len) != 0))
         return true;
     columns_text(t, capability);
     if (!cli_table_put_text(t, from) || !cli_table_put_text(t, to))
@@ -472,13 +470,13 @@ struct columns *table_moves(const struct view *view)
 {
     static const char *const headings[] = {"capability", "from", "to", "shards_under_way"};
     struct columns *t = columns_create(headings, CLI_TABLE_COUNT(headings));
-    struct told_list all = {.at = NULL};
+    struct cli_table_items all = {.at = NULL};
     bool understood = true;
     for (size_t i = 0; i < view->count && understood; i++)
-        if (view->seen[i].answered)
-            understood = cli_table_add_told(&all, view->seen[i].name, mesh_buf_term(&view->seen[i].value));
+        if (view->nodes[i].answered)
+            understood = cli_table_add_items(&all, view->nodes[i].name, mesh_buf_term(&view->nodes[i].value));
     for (size_t i = 0; i < all.count && understood; i++)
         understood = cli_table_put_move(t, view, &all.at[i]);
     free(all.at);
-    return understood ? t : cli_table_strange(t);
+    return understood ? t : cli_table_discard(t);
 }

@@ -1,27 +1,26 @@
-/* From the answers of nodes to tables. Pure: terms in, rows out.
+/* Converts replies of mesh_admin functions (src/admin/functions.h) to displayable tables. Does no I/O.
  *
- * Terms are those of src/admin/functions.h. NULL: one is not understood. Tables are the caller's to destroy. */
+ * The caller destroys each table. Functions return NULL if a reply is malformed. */
 #ifndef CLI_CLIENT_TABLES_H
 #define CLI_CLIENT_TABLES_H
 
 #include "cli/client/view.h"
 #include "cli/text/columns.h"
 
-/* A list, item by item. False: it is none; or at its end, or where it is broken: then *left is not 0. */
+/* List iterator. begin returns false for a non-list. next returns false at the end, or with *left > 0 if malformed. */
 bool table_list_begin(mesh_term list, mesh_reader *at, uint32_t *left);
 bool table_list_next(mesh_reader *at, uint32_t *left, mesh_term *item);
 
-/* Of info: a row a node, also for those that have not answered. */
+/* Formats `info` replies: one row per node, including unresponsive nodes. */
 struct columns *table_nodes(const struct view *view);
 
-/* Of capabilities. */
 struct columns *table_capabilities(mesh_term capabilities);
 
-/* Of ring. if_left: for each node how many shards would move if it left, -1: unknown; NULL: no such column. count: how
- * many there are, at most. */
+/* Formats a `ring` reply. if_left[i], for i < count, is the number of shards that would move if node i left, or -1 if
+ * unknown. NULL omits that column. */
 struct columns *table_ring(mesh_term ring, const int64_t *if_left, size_t count);
 
-/* The name of each node in the ring, a view of it. False at the end. */
+/* Iterator over the node names in a `ring` reply. The names point into the reply. */
 struct table_ring_nodes {
     mesh_reader at;
     uint32_t left;
@@ -29,16 +28,16 @@ struct table_ring_nodes {
 bool ring_nodes_begin(struct table_ring_nodes *nodes, mesh_term ring);
 bool ring_nodes_next(struct table_ring_nodes *nodes, mesh_bytes *name);
 
-/* Of leave. */
 struct columns *table_leave(mesh_term leave);
 
-/* Of stats, a row a node; those that lack the capability have none. full: every number there is, for programs. */
+/* Formats `stats` replies: one row per node that has the capability. `full`: include all columns, for JSON. */
 struct columns *table_stats(const struct view *view, bool full);
 
-/* Of waits, of all nodes, the longest first, and none shorter than least_ms. *left_out: how many more there are. */
-struct columns *table_waits(const struct view *view, uint64_t least_ms, uint64_t *left_out);
+/* Formats `waits` replies, longest first, omitting waits below min_ms. *omitted counts those that nodes did not
+ * send. */
+struct columns *table_waits(const struct view *view, uint64_t min_ms, uint64_t *omitted);
 
-/* Of moves, of all nodes: once where both ends tell of it. */
+/* Formats `moves` replies. A move reported by both of its nodes appears once. */
 struct columns *table_moves(const struct view *view);
 
 #endif

@@ -1,4 +1,4 @@
-/* All nodes of a cluster at once: tasks of our own node take one after the other. */
+/* Cluster-wide queries. A pool of tasks on the hidden node works through the node list. */
 #include "cli/client/view.h"
 
 #include <stdatomic.h>
@@ -6,24 +6,22 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/config/verb.h"
+#include "cli/config/command.h"
 #include "cli/text/terminal.h"
-#include "cli/text/words.h"
+#include "cli/text/text.h"
 
-enum { AT_A_TIME = 64 };
+enum { VIEW_CONCURRENCY = 64 };
 
-#define VIEW_REMEMBERS_NS (UINT64_C(60) * 1000000000)
+#define VIEW_KEEP_DEPARTED_NS (UINT64_C(60) * 1000000000)
 
-/* ---- who ---- */
-
-static int view_compare_seen(const void *a, const void *b)
+static int view_compare_nodes(const void *a, const void *b)
 {
-    return strcmp(((const struct seen *)a)->name, ((const struct seen *)b)->name);
+    return strcmp(((const struct view_node *)a)->name, ((const struct view_node *)b)->name);
 }
 
 static void view_add(struct view *view, mesh_bytes name, bool beam)
 {
-    struct seen *s = &view->seen[view->count++];
+    struct view_node *s = &view->nodes[view->count++];
     size_t len = name.len < sizeof s->name ? name.len : sizeof s->name - 1;
     memcpy(s->name, name.data, len);
     s->name[len] = '\0';
@@ -35,80 +33,80 @@ bool view_read(struct view *view, mesh_term info)
     mesh_term links, link;
     mesh_bytes name, kind;
     uint32_t count;
-    *view = (struct view){.seen = NULL};
+    *view = (struct view){.nodes = NULL};
     if (mesh_match(info, "%{name: ~b, links: ~t}", &name, &links) != MESH_OK)
         return false;
     mesh_reader r = mesh_reader_of(links);
-    if (mesh_read_list(&r, &count) != MESH_OK || (view->seen = calloc((size_t)count + 1, sizeof *view->seen)) == NULL)
+    if (mesh_read_list(&r, &count) != MESH_OK || (view->nodes = calloc((size_t)count + 1, sizeof *view->nodes)) == NULL)
         return false;
     for (uint32_t i = 0; i <= count; i++)
-        mesh_buf_init(&view->seen[i].value);
+        mesh_buf_init(&view->nodes[i].value);
     view_add(view, name, false);
     for (uint32_t i = 0; i < count; i++) {
         if (mesh_read_term(&r, &link) != MESH_OK || mesh_match(link, "%{name: ~b, kind: ~a}", &name, &kind) != MESH_OK)
             return false;
         view_add(view, name, kind.len != 1 || memcmp(kind.data, "c", 1) != 0);
     }
-    qsort(view->seen, view->count, sizeof *view->seen, view_compare_seen);
+    qsort(view->nodes, view->count, sizeof *view->nodes, view_compare_nodes);
     for (size_t i = 0; i < view->count; i++)
-        mesh_buf_init(&view->seen[i].value); /* they have moved */
+        mesh_buf_init(&view->nodes[i].value); /* qsort moved the buffers */
     return true;
 }
 
-int view_begin(struct view *view, struct ask *a)
+int view_begin(struct view *view, struct client *c)
 {
     mesh_buf info;
-    *view = (struct view){.seen = NULL};
-    int code = ask_call(a, "info", ask_nothing(), a->timeout_ms, &info);
+    *view = (struct view){.nodes = NULL};
+    int code = client_call(c, "info", client_no_args(), c->timeout_ms, &info);
     if (code == EXIT_DONE && !view_read(view, mesh_buf_term(&info)))
-        code = ask_strange(a, "info");
+        code = client_bad_reply(c, "info");
     mesh_buf_fini(&info);
     return code;
 }
 
-static struct seen *view_find(const struct view *view, const char *name)
+static struct view_node *view_find(const struct view *view, const char *name)
 {
     for (size_t i = 0; i < view->count; i++)
-        if (strcmp(view->seen[i].name, name) == 0)
-            return &view->seen[i];
+        if (strcmp(view->nodes[i].name, name) == 0)
+            return &view->nodes[i];
     return NULL;
 }
 
-void view_remember(struct view *view, const struct view *before)
+void view_keep_departed(struct view *view, const struct view *before)
 {
     const uint64_t now = terminal_now_ns();
-    struct seen *all = realloc(view->seen, (view->count + before->count + 1) * sizeof *all);
+    struct view_node *all = realloc(view->nodes, (view->count + before->count + 1) * sizeof *all);
     if (all == NULL)
-        return; /* then they are not shown */
-    view->seen = all;
+        return; /* departed nodes are then not shown */
+    view->nodes = all;
     for (size_t i = 0; i < before->count; i++) {
-        const struct seen *old = &before->seen[i];
-        struct seen *s = view_find(view, old->name);
+        const struct view_node *old = &before->nodes[i];
+        struct view_node *s = view_find(view, old->name);
         const uint64_t last = old->answered ? old->at_ns : old->last_ns;
-        if (s == NULL && last != 0 && now - last < VIEW_REMEMBERS_NS) {
-            s = &view->seen[view->count++];
-            *s = (struct seen){.gone = true, .silent = true};
+        if (s == NULL && last != 0 && now - last < VIEW_KEEP_DEPARTED_NS) {
+            s = &view->nodes[view->count++];
+            *s = (struct view_node){.gone = true, .silent = true};
             memcpy(s->name, old->name, sizeof s->name);
-            words_fail(&s->why, "%s has gone", s->name);
+            text_fail(&s->why, "%s has gone", s->name);
         }
         if (s != NULL)
             s->last_ns = last;
     }
-    qsort(view->seen, view->count, sizeof *view->seen, view_compare_seen);
+    qsort(view->nodes, view->count, sizeof *view->nodes, view_compare_nodes);
     for (size_t i = 0; i < view->count; i++)
-        mesh_buf_init(&view->seen[i].value); /* they have moved */
+        mesh_buf_init(&view->nodes[i].value); /* qsort moved the buffers */
 }
 
-void view_again(struct view *view, const struct view *asked)
+void view_copy_nodes(struct view *view, const struct view *previous)
 {
-    *view = (struct view){.seen = calloc(asked->count, sizeof *view->seen), .count = asked->count};
-    if (view->seen == NULL)
+    *view = (struct view){.nodes = calloc(previous->count, sizeof *view->nodes), .count = previous->count};
+    if (view->nodes == NULL)
         view->count = 0;
     for (size_t i = 0; i < view->count; i++) {
-        struct seen *s = &view->seen[i];
-        memcpy(s->name, asked->seen[i].name, sizeof s->name);
-        s->beam = asked->seen[i].beam;
-        s->silent = !s->beam && !asked->seen[i].answered;
+        struct view_node *s = &view->nodes[i];
+        memcpy(s->name, previous->nodes[i].name, sizeof s->name);
+        s->beam = previous->nodes[i].beam;
+        s->silent = !s->beam && !previous->nodes[i].answered;
         mesh_buf_init(&s->value);
     }
 }
@@ -116,62 +114,62 @@ void view_again(struct view *view, const struct view *asked)
 void view_fini(struct view *view)
 {
     for (size_t i = 0; i < view->count; i++)
-        mesh_buf_fini(&view->seen[i].value);
-    free(view->seen);
+        mesh_buf_fini(&view->nodes[i].value);
+    free(view->nodes);
 }
 
-/* ---- what they say ---- */
-
-struct view_round {
+struct view_job {
     struct view *view;
-    struct ask *ask;
+    struct client *client;
     const char *function;
     mesh_term args;
-    atomic_size_t next; /* relaxed: who takes a node; mesh_await brings what the tasks have written */
+    atomic_size_t next; /* next node index; relaxed, because mesh_await publishes the results */
 };
 
 static int view_work(mesh_node *node, void *arg)
 {
-    struct view_round *r = arg;
+    struct view_job *r = arg;
     (void)node;
     for (;;) {
         size_t i = atomic_fetch_add_explicit(&r->next, 1, memory_order_relaxed);
         if (i >= r->view->count)
             return MESH_OK;
-        struct seen *s = &r->view->seen[i];
+        struct view_node *s = &r->view->nodes[i];
         if (s->beam || s->silent)
             continue;
-        s->answered = ask_try(r->ask, s->name, r->function, r->args, r->ask->timeout_ms, &s->value, &s->why);
+        s->answered =
+            client_try_call(r->client, s->name, r->function, r->args, r->client->timeout_ms, &s->value, &s->why);
         s->at_ns = terminal_now_ns();
     }
 }
 
-void view_ask(struct view *view, struct ask *a, const char *function, mesh_term args)
+void view_query(struct view *view, struct client *c, const char *function, mesh_term args)
 {
-    struct view_round round = {.view = view, .ask = a, .function = function, .args = args};
-    mesh_task *tasks[AT_A_TIME];
+    struct view_job job = {.view = view, .client = c, .function = function, .args = args};
+    mesh_task *tasks[VIEW_CONCURRENCY];
     size_t count = 0;
-    while (count < AT_A_TIME && count < view->count && mesh_spawn(a->node, view_work, &round, &tasks[count]) == MESH_OK)
+    while (count < VIEW_CONCURRENCY && count < view->count &&
+           mesh_spawn(c->node, view_work, &job, &tasks[count]) == MESH_OK)
         count++;
     if (count == 0)
-        (void)view_work(a->node, &round);
+        (void)view_work(c->node, &job);
     while (count > 0)
         (void)mesh_await(tasks[--count], 0, NULL);
 }
 
-bool seen_lacks(const struct seen *seen)
+bool view_lacks_capability(const struct view_node *node)
 {
-    return seen->value.len > 0 &&
-           mesh_match(mesh_buf_term(&seen->value), "{:error, %{error: :MESH_ENOCAPABILITY}}") == MESH_OK;
+    return node->value.len > 0 &&
+           mesh_match(mesh_buf_term(&node->value), "{:error, %{error: :MESH_ENOCAPABILITY}}") == MESH_OK;
 }
 
-int view_tell_missing(const struct view *view, const struct ask *a)
+int view_report_failures(const struct view *view, const struct client *c)
 {
     int code = EXIT_DONE;
     for (size_t i = 0; i < view->count; i++) {
-        const struct seen *s = &view->seen[i];
-        if (!s->beam && !s->answered && !seen_lacks(s))
-            code = ask_fail(a, s->why.text);
+        const struct view_node *s = &view->nodes[i];
+        if (!s->beam && !s->answered && !view_lacks_capability(s))
+            code = client_fail(c, s->why.text);
     }
     return code;
 }

@@ -1,48 +1,48 @@
-/* Every node of a cluster, as the target is connected to them, and what each answers. */
+/* Cluster-wide queries: lists the target node and its peers, calls a function on all of them, and stores the
+ * replies. */
 #ifndef CLI_CLIENT_VIEW_H
 #define CLI_CLIENT_VIEW_H
 
-#include "cli/client/ask.h"
+#include "cli/client/client.h"
 
-struct seen {
+struct view_node {
     char name[MESH_NAME_SIZE];
-    bool beam;        /* a BEAM node, which is not asked */
-    bool silent;      /* it has not answered something else, and is not asked: view_again */
-    bool gone;        /* the others are not connected to it any more: view_remember */
-    uint64_t last_ns; /* when it answered last, if view_remember has been told; 0: never */
-    bool answered;    /* set by view_ask, as the next three */
-    uint64_t at_ns;   /* when, on the clock that only goes forward */
-    mesh_buf value;   /* what it answered; if it refused with {:error, ...} that, and answered is false */
-    mesh_reason why;  /* not answered: in words */
+    bool beam;        /* a BEAM node, which is never queried */
+    bool silent;      /* skipped because an earlier query failed; see view_copy_nodes */
+    bool gone;        /* has left the cluster; see view_keep_departed */
+    uint64_t last_ns; /* time of the last reply, or 0; set by view_keep_departed */
+    bool answered;    /* view_query sets this and the next three fields */
+    uint64_t at_ns;   /* monotonic time of the reply */
+    mesh_buf value;   /* the reply; an {:error, ...} reply is stored with answered false */
+    mesh_reason why;  /* the error if answered is false */
 };
 
 struct view {
-    struct seen *seen; /* sorted by name; the target is among them */
+    struct view_node *nodes; /* sorted by name; includes the target */
     size_t count;
 };
 
-/* The target and the nodes that it is connected to. The caller ends it by view_fini, in any case. */
-int view_begin(struct view *view, struct ask *a);
+/* Lists the target and its peers. Returns an exit code. Call view_fini even on failure. */
+int view_begin(struct view *view, struct client *c);
 void view_fini(struct view *view);
 
-/* The same of a term that info gave. False: it is not understood. */
+/* Builds the list from a reply of mesh_admin:info. Returns false if it is malformed. */
 bool view_read(struct view *view, mesh_term info);
 
-/* Adds those that were there a minute ago and have gone since, so that whoever looks sees it. before: what was seen
- * until now. Before view_ask. */
-void view_remember(struct view *view, const struct view *before);
+/* Adds the nodes of `before` that left within the last minute, so that they stay visible. Call before view_query. */
+void view_keep_departed(struct view *view, const struct view *before);
 
-/* The same nodes in the same order (none without memory), for another question: those that have not answered the first
- * one are not asked again, so that they hold an asker up once. */
-void view_again(struct view *view, const struct view *asked);
+/* Copies the node list (empty if allocation fails) for another query. Nodes that failed the previous query are skipped,
+ * so that each costs only one timeout. */
+void view_copy_nodes(struct view *view, const struct view *previous);
 
-/* Calls a function with a list of arguments at each node that is no BEAM, many at a time, and waits for all. */
-void view_ask(struct view *view, struct ask *a, const char *function, mesh_term args);
+/* Calls a function concurrently on all C nodes and waits for the results. */
+void view_query(struct view *view, struct client *c, const char *function, mesh_term args);
 
-/* Tells who has not answered, and why; then the exit code is EXIT_FAILED. */
-int view_tell_missing(const struct view *view, const struct ask *a);
+/* Prints the error of each node that did not respond. Returns EXIT_FAILED if there is one. */
+int view_report_failures(const struct view *view, const struct client *c);
 
-/* Whether a node said that it does not know the capability. */
-bool seen_lacks(const struct seen *seen);
+/* Returns true if the node replied MESH_ENOCAPABILITY. */
+bool view_lacks_capability(const struct view_node *node);
 
 #endif

@@ -1,19 +1,19 @@
-/* mesh call and mesh cast: a message to a process of the cluster, through any of its nodes. */
+/* mesh call and mesh cast: send a message to a process through any node of the cluster. */
 #include <stdio.h>
 #include <string.h>
 
-#include "cli/client/ask.h"
-#include "cli/text/words.h"
+#include "cli/client/client.h"
+#include "cli/text/text.h"
 
 enum { CLI_CALL_CAPABILITY, CLI_CALL_MODULE, CLI_CALL_ID, CLI_CALL_PAYLOAD, INIT_ARG, CLI_CALL_WORDS };
 
-/* What the command line gives: terms are parsed before anything is connected. */
-struct cli_call_words {
+/* The parsed arguments. Terms are parsed before connecting, so that syntax errors are reported at once. */
+struct cli_call_args {
     const char *words[CLI_CALL_WORDS];
     mesh_buf payload, init_arg;
 };
 
-static void cli_call_help_words(FILE *to)
+static void cli_call_help_args(FILE *to)
 {
     fputs("\nThe process ID of MODULE is started where CAPABILITY has it live, if it is not running. PAYLOAD and "
           "INIT-ARG\n"
@@ -25,24 +25,24 @@ static void cli_call_help_words(FILE *to)
 
 static void cli_call_help(FILE *to)
 {
-    cli_call_help_words(to);
+    cli_call_help_args(to);
     fputs(
         "The reply is printed in the same form; the exit code is 1 if there is none, with the reason on stderr. The\n"
         "call ends after --timeout-ms.\n\n"
         "  --key KEY   a durable process handles calls with this key once, and answers each of them the same: a call\n"
         "              that had no answer can so be made again. 1 to 255 bytes\n",
         to);
-    ask_help(to);
+    client_help(to);
 }
 
 static void cli_call_help_cast(FILE *to)
 {
-    cli_call_help_words(to);
+    cli_call_help_args(to);
     fputs("Nobody waits for an answer: that it was sent does not say that it has been handled.\n", to);
-    ask_help(to);
+    client_help(to);
 }
 
-static int cli_call_parse(const struct ask *a, const char *text, const char *what, mesh_buf *out)
+static int cli_call_parse(const struct client *c, const char *text, const char *what, mesh_buf *out)
 {
     size_t column = 0;
     char quote[QUOTE_SIZE];
@@ -51,46 +51,44 @@ static int cli_call_parse(const struct ask *a, const char *text, const char *wha
     int rc = mesh_parse(text, strlen(text), out, &column);
     if (rc == MESH_OK)
         return EXIT_DONE;
-    words_quote(text, strlen(text), quote, sizeof quote);
+    text_quote(text, strlen(text), quote, sizeof quote);
     if (rc == MESH_EINVAL)
-        return verb_misuse(a->verb,
-                           "%s: expected a term, got %s: fault in column %zu\n"
-                           "Terms are written as in Elixir: :look, \"text\", {:bid, 3}, %%{qty: 3}",
-                           what, quote, column);
-    return verb_misuse(a->verb, "%s: %s", what, mesh_strerror(rc));
+        return command_usage_error(c->command,
+                                   "%s: expected a term, got %s: fault in column %zu\n"
+                                   "Terms are written as in Elixir: :look, \"text\", {:bid, 3}, %%{qty: 3}",
+                                   what, quote, column);
+    return command_usage_error(c->command, "%s: %s", what, mesh_strerror(rc));
 }
 
-static int cli_call_take_words(struct ask *a, struct args *args, struct cli_call_words *m)
+static int cli_call_parse_args(struct client *c, struct args *args, struct cli_call_args *m)
 {
     static const char *const named[] = {"a capability", "a module", "an id"};
-    int code = ask_words(a, args, m->words, 3, CLI_CALL_WORDS, named);
-    if (code == EXIT_DONE && a->value != NULL && (a->value[0] == '\0' || strlen(a->value) > MESH_KEY_MAX))
-        code = verb_misuse(a->verb, "--key: expected 1 to %d bytes", MESH_KEY_MAX);
+    int code = client_parse_args(c, args, m->words, 3, CLI_CALL_WORDS, named);
+    if (code == EXIT_DONE && c->value != NULL && (c->value[0] == '\0' || strlen(c->value) > MESH_KEY_MAX))
+        code = command_usage_error(c->command, "--key: expected 1 to %d bytes", MESH_KEY_MAX);
     if (code == EXIT_DONE)
-        code = cli_call_parse(a, m->words[CLI_CALL_PAYLOAD], "PAYLOAD", &m->payload);
+        code = cli_call_parse(c, m->words[CLI_CALL_PAYLOAD], "PAYLOAD", &m->payload);
     if (code == EXIT_DONE)
-        code = cli_call_parse(a, m->words[INIT_ARG], "INIT-ARG", &m->init_arg);
+        code = cli_call_parse(c, m->words[INIT_ARG], "INIT-ARG", &m->init_arg);
     if (code == EXIT_DONE && (m->words[CLI_CALL_ID][0] == '\0' || strlen(m->words[CLI_CALL_ID]) > MESH_ID_MAX))
-        code = verb_misuse(a->verb, "%s", mesh_strerror(MESH_EBADID));
+        code = command_usage_error(c->command, "%s", mesh_strerror(MESH_EBADID));
     for (size_t i = CLI_CALL_CAPABILITY; i <= CLI_CALL_MODULE && code == EXIT_DONE; i++)
-        code = ask_name(a, m->words[i]);
+        code = client_check_name(c, m->words[i]);
     return code;
 }
 
-/* ---- call ---- */
-
-static int cli_call_print_reply(const struct ask *a, mesh_term answer)
+static int cli_call_print_reply(const struct client *c, mesh_term reply)
 {
     mesh_bytes node;
     mesh_term value;
     mesh_buf text;
-    if (mesh_match(answer, "{:ok, %{node: ~b, value: ~t}}", &node, &value) != MESH_OK)
-        return ask_strange(a, "call");
+    if (mesh_match(reply, "{:ok, %{node: ~b, value: ~t}}", &node, &value) != MESH_OK)
+        return client_bad_reply(c, "call");
     mesh_buf_init(&text);
     int rc = mesh_inspect(value, &text);
     if (rc != MESH_OK) {
-        ask_fail(a, mesh_strerror(rc));
-    } else if (a->json) {
+        client_fail(c, mesh_strerror(rc));
+    } else if (c->json) {
         fputs("{\"node\": ", stdout);
         columns_json_string(stdout, node);
         fputs(", \"reply\": ", stdout);
@@ -103,88 +101,87 @@ static int cli_call_print_reply(const struct ask *a, mesh_term answer)
     return rc == MESH_OK ? EXIT_DONE : EXIT_FAILED;
 }
 
-/* Names the usual cause of an error whose own text does not. */
-static void cli_call_advise(const struct ask *a, mesh_term answer)
+/* Prints a hint for errors whose text does not name the usual cause. */
+static void cli_call_print_hint(const struct client *c, mesh_term reply)
 {
-    if (a->value != NULL && mesh_match(answer, "{:error, %{error: :MESH_EINVAL}}") == MESH_OK)
+    if (c->value != NULL && mesh_match(reply, "{:error, %{error: :MESH_EINVAL}}") == MESH_OK)
         fputs("A key cannot be used again with another payload.\n", stderr);
-    else if (mesh_match(answer, "{:error, %{error: :MESH_ENOCAPABILITY}}") == MESH_OK)
+    else if (mesh_match(reply, "{:error, %{error: :MESH_ENOCAPABILITY}}") == MESH_OK)
         fputs("See mesh capabilities. A node has none while it waits for its peers (--wait-for).\n", stderr);
-    else if (mesh_match(answer, "{:error, %{error: :MESH_ENOMODULE}}") == MESH_OK)
+    else if (mesh_match(reply, "{:error, %{error: :MESH_ENOMODULE}}") == MESH_OK)
         fputs("A module is called by the .name in its source, with the same capitals.\n", stderr);
 }
 
-static int cli_call(struct ask *a, const struct cli_call_words *m)
+static int cli_call(struct client *c, const struct cli_call_args *m)
 {
     mesh_buf args, value;
     mesh_buf_init(&args);
     int rc = mesh_build(&args, "[~s, ~s, ~s, ~t, ~t, ~u]", m->words[CLI_CALL_CAPABILITY], m->words[CLI_CALL_MODULE],
-                        m->words[CLI_CALL_ID], mesh_buf_term(&m->payload), mesh_buf_term(&m->init_arg), a->timeout_ms);
-    if (rc == MESH_OK && a->value != NULL) /* a function of its own: nodes that lack keys lack it */
+                        m->words[CLI_CALL_ID], mesh_buf_term(&m->payload), mesh_buf_term(&m->init_arg), c->timeout_ms);
+    if (rc == MESH_OK && c->value != NULL) /* a separate arity, which nodes without key support lack */
         rc = mesh_build(&args, "[~s, ~s, ~s, ~t, ~t, ~u, ~s]", m->words[CLI_CALL_CAPABILITY], m->words[CLI_CALL_MODULE],
-                        m->words[CLI_CALL_ID], mesh_buf_term(&m->payload), mesh_buf_term(&m->init_arg), a->timeout_ms,
-                        a->value);
+                        m->words[CLI_CALL_ID], mesh_buf_term(&m->payload), mesh_buf_term(&m->init_arg), c->timeout_ms,
+                        c->value);
     if (rc != MESH_OK)
-        return ask_fail(a, mesh_strerror(rc));
-    /* The node that makes the call ends it in time, and says how. */
-    int code = ask_call(a, "call", mesh_buf_term(&args), a->timeout_ms + 1000, &value);
+        return client_fail(c, mesh_strerror(rc));
+    /* The target enforces the timeout; the extra second lets its error arrive. */
+    int code = client_call(c, "call", mesh_buf_term(&args), c->timeout_ms + 1000, &value);
     if (code == EXIT_DONE)
-        code = cli_call_print_reply(a, mesh_buf_term(&value));
+        code = cli_call_print_reply(c, mesh_buf_term(&value));
     else
-        cli_call_advise(a, mesh_buf_term(&value));
+        cli_call_print_hint(c, mesh_buf_term(&value));
     mesh_buf_fini(&value);
     mesh_buf_fini(&args);
     return code;
 }
 
-/* ---- cast ---- */
-
-static int cli_call_cast(struct ask *a, const struct cli_call_words *m)
+static int cli_call_cast(struct client *c, const struct cli_call_args *m)
 {
     mesh_buf args, value;
     mesh_buf_init(&args);
     int rc = mesh_build(&args, "[~s, ~s, ~s, ~t, ~t]", m->words[CLI_CALL_CAPABILITY], m->words[CLI_CALL_MODULE],
                         m->words[CLI_CALL_ID], mesh_buf_term(&m->payload), mesh_buf_term(&m->init_arg));
     if (rc != MESH_OK)
-        return ask_fail(a, mesh_strerror(rc));
-    int code = ask_call(a, "cast", mesh_buf_term(&args), a->timeout_ms, &value);
-    if (code == EXIT_DONE && a->json)
+        return client_fail(c, mesh_strerror(rc));
+    int code = client_call(c, "cast", mesh_buf_term(&args), c->timeout_ms, &value);
+    if (code == EXIT_DONE && c->json)
         puts("{\"sent\": true}");
     mesh_buf_fini(&value);
     mesh_buf_fini(&args);
     return code;
 }
 
-static int cli_call_verb(struct args *args, const struct verb *verb,
-                         int (*send)(struct ask *a, const struct cli_call_words *m))
+static int cli_call_command(struct args *args, const struct command *command,
+                            int (*send)(struct client *c, const struct cli_call_args *m))
 {
-    struct ask a;
-    struct cli_call_words m;
-    ask_init(&a, verb);
-    a.flag = verb == &verb_call ? "key" : NULL;
+    struct client c;
+    struct cli_call_args m;
+    client_init(&c, command);
+    c.flag = command == &command_call ? "key" : NULL;
     mesh_buf_init(&m.payload);
     mesh_buf_init(&m.init_arg);
-    int code = cli_call_take_words(&a, args, &m);
+    int code = cli_call_parse_args(&c, args, &m);
     if (code == EXIT_DONE)
-        code = ask_begin(&a);
+        code = client_connect(&c);
     if (code == EXIT_DONE)
-        code = send(&a, &m);
+        code = send(&c, &m);
     mesh_buf_fini(&m.payload);
     mesh_buf_fini(&m.init_arg);
-    return ask_end(&a, code);
+    return client_finish(&c, code);
 }
 
 static int cli_call_run(struct args *args)
 {
-    return cli_call_verb(args, &verb_call, cli_call);
+    return cli_call_command(args, &command_call, cli_call);
 }
 
 static int cli_call_run_cast(struct args *args)
 {
-    return cli_call_verb(args, &verb_cast, cli_call_cast);
+    return cli_call_command(args, &command_cast, cli_call_cast);
 }
 
-const struct verb verb_call = {"call", "CAPABILITY MODULE ID [PAYLOAD [INIT-ARG]] [FLAGS]",
-                               "Call a process of the cluster and print its reply", cli_call_help, cli_call_run};
-const struct verb verb_cast = {"cast", "CAPABILITY MODULE ID [PAYLOAD [INIT-ARG]] [FLAGS]",
-                               "Send a message to a process of the cluster", cli_call_help_cast, cli_call_run_cast};
+const struct command command_call = {"call", "CAPABILITY MODULE ID [PAYLOAD [INIT-ARG]] [FLAGS]",
+                                     "Call a process of the cluster and print its reply", cli_call_help, cli_call_run};
+const struct command command_cast = {"cast", "CAPABILITY MODULE ID [PAYLOAD [INIT-ARG]] [FLAGS]",
+                                     "Send a message to a process of the cluster", cli_call_help_cast,
+                                     cli_call_run_cast};

@@ -1,4 +1,4 @@
-/* mesh capabilities: what the nodes of the cluster can do. */
+/* mesh capabilities: lists the capabilities registered in a cluster. */
 #include <stdio.h>
 
 #include "cli/client/tables.h"
@@ -10,33 +10,33 @@ static void cli_capabilities_help(FILE *to)
         "when all nodes are giving it up; or nodes disagree, when some have another strategy or shard count, and are\n"
         "left out: their logs say what to set.\n",
         to);
-    ask_help(to);
+    client_help(to);
 }
 
-static int cli_capabilities_show(struct ask *a)
+static int cli_capabilities_show(struct client *c)
 {
     mesh_buf value;
     struct columns *t = NULL;
-    int code = ask_call(a, "capabilities", ask_nothing(), a->timeout_ms, &value);
+    int code = client_call(c, "capabilities", client_no_args(), c->timeout_ms, &value);
     if (code == EXIT_DONE && (t = table_capabilities(mesh_buf_term(&value))) == NULL)
-        code = ask_strange(a, "capabilities");
+        code = client_bad_reply(c, "capabilities");
     if (t != NULL)
-        ask_print(a, t);
+        client_print(c, t);
     mesh_buf_fini(&value);
     return code;
 }
 
 static int cli_capabilities_run(struct args *args)
 {
-    struct ask a;
-    ask_init(&a, &verb_capabilities);
-    int code = ask_words(&a, args, NULL, 0, 0, NULL);
+    struct client c;
+    client_init(&c, &command_capabilities);
+    int code = client_parse_args(&c, args, NULL, 0, 0, NULL);
     if (code == EXIT_DONE)
-        code = ask_begin(&a);
+        code = client_connect(&c);
     if (code == EXIT_DONE)
-        code = cli_capabilities_show(&a);
-    return ask_end(&a, code);
+        code = cli_capabilities_show(&c);
+    return client_finish(&c, code);
 }
 
-const struct verb verb_capabilities = {"capabilities", "[FLAGS]", "List what the nodes of a cluster can do",
-                                       cli_capabilities_help, cli_capabilities_run};
+const struct command command_capabilities = {"capabilities", "[FLAGS]", "List what the nodes of a cluster can do",
+                                             cli_capabilities_help, cli_capabilities_run};

@@ -1,6 +1,5 @@
-/* mesh certificates: what a first cluster with TLS needs. An authority, if there is none in the folder, and for each
- * host a certificate, its key, and the file that BEAM nodes there are started with. Whoever has an authority of their
- * own needs none of it. */
+/* mesh certificates: sets up TLS for users without their own certificate authority (CA). Creates a CA unless the
+ * directory has one and, for each host, a certificate, a key and a TLS options file for BEAM nodes. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -8,8 +7,8 @@
 #include <unistd.h>
 
 #include "cli/config/certificate.h"
-#include "cli/config/verb.h"
-#include "cli/text/words.h"
+#include "cli/config/command.h"
+#include "cli/text/text.h"
 
 enum {
     CLI_CERTIFICATES_PATH = 4096,
@@ -19,7 +18,7 @@ enum {
 };
 
 struct cli_certificates {
-    char folder[CLI_CERTIFICATES_PATH - 512]; /* absolute: BEAM nodes are started anywhere */
+    char folder[CLI_CERTIFICATES_PATH - 512]; /* absolute, because the .conf files refer to it */
     int days;
     const char *hosts[CLI_CERTIFICATES_HOSTS];
     size_t count;
@@ -41,12 +40,10 @@ static void cli_certificates_help(FILE *to)
           to);
 }
 
-/* ---- files ------------------------------------------------------------------------------------------------------- */
-
-static const char *cli_certificates_path(const struct cli_certificates *c, const char *name, const char *ending,
+static const char *cli_certificates_path(const struct cli_certificates *c, const char *name, const char *suffix,
                                          char path[CLI_CERTIFICATES_PATH])
 {
-    snprintf(path, CLI_CERTIFICATES_PATH, "%s/%.*s%s", c->folder, (int)strcspn(name, ","), name, ending);
+    snprintf(path, CLI_CERTIFICATES_PATH, "%s/%.*s%s", c->folder, (int)strcspn(name, ","), name, suffix);
     return path;
 }
 
@@ -56,7 +53,7 @@ static int cli_certificates_fail(const char *why)
     return EXIT_FAILED;
 }
 
-/* What erl takes as -ssl_dist_optfile. */
+/* Writes the file for erl's -ssl_dist_optfile. */
 static bool cli_certificates_write_conf(const char *path, const char *cert, const char *key, const char *ca)
 {
     FILE *f = fopen(path, "we");
@@ -93,15 +90,15 @@ static int cli_certificates_make(const struct cli_certificates *c, const char *h
 {
     char ca[CLI_CERTIFICATES_PATH], ca_key[CLI_CERTIFICATES_PATH], cert[CLI_CERTIFICATES_PATH],
         key[CLI_CERTIFICATES_PATH], conf[CLI_CERTIFICATES_PATH];
-    const struct certificate_order order = {.names = host,
-                                            .days = c->days,
-                                            .authority_cert = cli_certificates_path(c, "ca", ".pem", ca),
-                                            .authority_key = cli_certificates_path(c, "ca", ".key", ca_key)};
+    const struct certificate_request request = {.names = host,
+                                                .days = c->days,
+                                                .authority_cert = cli_certificates_path(c, "ca", ".pem", ca),
+                                                .authority_key = cli_certificates_path(c, "ca", ".key", ca_key)};
     mesh_reason reason;
     cli_certificates_path(c, host, ".pem", cert);
     cli_certificates_path(c, host, ".key", key);
     cli_certificates_path(c, host, ".conf", conf);
-    if (!certificate_make(&order, cert, key, &reason))
+    if (!certificate_make(&request, cert, key, &reason))
         return cli_certificates_fail(reason.text);
     if (!cli_certificates_write_conf(conf, cert, key, ca)) {
         snprintf(reason.text, sizeof reason.text, "%.200s: %s", conf, strerror(errno));
@@ -111,82 +108,84 @@ static int cli_certificates_make(const struct cli_certificates *c, const char *h
     return EXIT_DONE;
 }
 
-/* ---- the command line -------------------------------------------------------------------------------------------- */
+/* ---- Command line ---- */
 
-static int cli_certificates_take_host(struct cli_certificates *c, const char *host)
+static int cli_certificates_parse_host(struct cli_certificates *c, const char *host)
 {
     char quote[QUOTE_SIZE];
-    /* They become names of files, beside those of the authority, and stand in texts that Erlang reads. */
+    /* The host becomes a file name next to the CA's files, and appears unescaped in Erlang strings. */
     if (strcmp(host, "ca") == 0 || strncmp(host, "ca,", 3) == 0 || strchr(".,*", host[0]) != NULL ||
         host[strspn(host, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
                           "0123456789.-_:,*")] != '\0' ||
         strcspn(host, ",") > 255)
-        return verb_misuse(&verb_certificates, "expected names or addresses of a host, got %s",
-                           words_quote(host, strlen(host), quote, sizeof quote));
+        return command_usage_error(&command_certificates, "expected names or addresses of a host, got %s",
+                                   text_quote(host, strlen(host), quote, sizeof quote));
     if (c->count == CLI_CERTIFICATES_HOSTS)
-        return verb_misuse(&verb_certificates, "expected at most %d hosts", CLI_CERTIFICATES_HOSTS);
+        return command_usage_error(&command_certificates, "expected at most %d hosts", CLI_CERTIFICATES_HOSTS);
     c->hosts[c->count++] = host;
     return EXIT_DONE;
 }
 
-static int cli_certificates_take_days(struct cli_certificates *c, const char *value)
+static int cli_certificates_parse_days(struct cli_certificates *c, const char *value)
 {
     char *end;
     const long days = value != NULL ? strtol(value, &end, 10) : 0;
     if (days < 1 || days > CLI_CERTIFICATES_DAYS_MAX || *end != '\0')
-        return verb_misuse(&verb_certificates, "--days: expected a number, 1 to %d", CLI_CERTIFICATES_DAYS_MAX);
+        return command_usage_error(&command_certificates, "--days: expected a number, 1 to %d",
+                                   CLI_CERTIFICATES_DAYS_MAX);
     c->days = (int)days;
     return EXIT_DONE;
 }
 
-static int cli_certificates_take_folder(struct cli_certificates *c, const char *value)
+static int cli_certificates_parse_folder(struct cli_certificates *c, const char *value)
 {
     char path[CLI_CERTIFICATES_PATH];
     if (value == NULL)
-        return verb_misuse(&verb_certificates, "--folder: expected a value");
+        return command_usage_error(&command_certificates, "--folder: expected a value");
     if (realpath(value, path) == NULL) {
         fprintf(stderr, "mesh certificates: --folder: %s: %s\n", value, strerror(errno));
         return EXIT_FAILED;
     }
     if (strlen(path) >= sizeof c->folder || strpbrk(path, "\"\\") != NULL)
-        return verb_misuse(&verb_certificates, "--folder: expected a shorter path, without quotation marks");
+        return command_usage_error(&command_certificates, "--folder: expected a shorter path, without quotation marks");
     memcpy(c->folder, path, strlen(path) + 1);
     return EXIT_DONE;
 }
 
-static int cli_certificates_take(struct cli_certificates *c, struct args *args)
+static int cli_certificates_parse_args(struct cli_certificates *c, struct args *args)
 {
     static const char *const flags[] = {"folder", "days", NULL};
     struct arg arg;
-    int code = cli_certificates_take_folder(c, ".");
+    int code = cli_certificates_parse_folder(c, ".");
     while (code == EXIT_DONE && args_next(args, &arg)) {
         if (arg.flag[0] == '\0')
-            code = cli_certificates_take_host(c, arg.word);
+            code = cli_certificates_parse_host(c, arg.word);
         else if (strcmp(arg.flag, "folder") == 0)
-            code = cli_certificates_take_folder(c, args_value(args, &arg));
+            code = cli_certificates_parse_folder(c, args_value(args, &arg));
         else if (strcmp(arg.flag, "days") == 0)
-            code = cli_certificates_take_days(c, args_value(args, &arg));
+            code = cli_certificates_parse_days(c, args_value(args, &arg));
         else
-            code = verb_unknown_flag(&verb_certificates, &arg, flags, false);
+            code = command_unknown_flag(&command_certificates, &arg, flags, false);
     }
     if (code == EXIT_DONE && c->count == 0)
-        return verb_misuse(&verb_certificates, "expected a host");
+        return command_usage_error(&command_certificates, "expected a host");
     return code;
 }
 
 static int cli_certificates_run(struct args *args)
 {
     struct cli_certificates c = {.days = CLI_CERTIFICATES_DAYS};
-    int code = cli_certificates_take(&c, args);
+    int code = cli_certificates_parse_args(&c, args);
     if (code == EXIT_DONE)
         code = cli_certificates_make_authority(&c);
     for (size_t i = 0; i < c.count && code == EXIT_DONE; i++)
         code = cli_certificates_make(&c, c.hosts[i]);
-    return verb_end(&verb_certificates, code);
+    return command_finish(&command_certificates, code);
 }
 
-const struct verb verb_certificates = {.name = "certificates",
-                                       .words = "HOST[,NAME]... [--folder FOLDER] [--days N]",
-                                       .summary = "Make the certificates that the nodes of a cluster show each other",
-                                       .help = cli_certificates_help,
-                                       .run = cli_certificates_run};
+const struct command command_certificates = {.name = "certificates",
+                                             .words = "HOST[,NAME]... [--folder FOLDER] [--days N]",
+                                             .summary =
+                                                 "Make the certificates that the nodes of a cluster show each other",
+                                             .help = cli_certificates_help,
+                                             .run = cli_certificates_run};

@@ -1,17 +1,17 @@
-/* mesh check-config: reads settings as a node would, and shows what came out and where it is from. */
+/* mesh check-config: resolves the settings as a node would, and prints each value and its source. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/config/command.h"
+#include "cli/config/env.h"
 #include "cli/config/flags.h"
 #include "cli/config/items.h"
 #include "cli/config/resolve.h"
-#include "cli/config/variables.h"
-#include "cli/config/verb.h"
 #include "cli/text/columns.h"
 #include "cli/text/terminal.h"
-#include "cli/text/words.h"
+#include "cli/text/text.h"
 
 static const char *const check_config_flags[] = {"json", "help", NULL};
 
@@ -33,7 +33,7 @@ static void check_config_help(FILE *to)
 
 /* ---- Printing ---- */
 
-/* NAME[,OPTION=VALUE]..., as a flag has it. */
+/* Prints a capability in flag syntax: NAME[,OPTION=VALUE]... */
 static void check_config_put_capability(const struct capability_setting *c, FILE *to)
 {
     fputs(c->name, to);
@@ -45,7 +45,7 @@ static void check_config_put_capability(const struct capability_setting *c, FILE
         fprintf(to, ",weight=%" PRIu32, c->weight);
 }
 
-/* The same for programs: an object. */
+/* Prints a capability as a JSON object. */
 static void check_config_put_object(const struct capability_setting *c, FILE *to)
 {
     fputs("{\"name\": ", to);
@@ -61,7 +61,7 @@ static void check_config_put_object(const struct capability_setting *c, FILE *to
 static void check_config_put_list(const struct settings *s, enum setting which, FILE *to)
 {
     const struct setting_value *v = &s->values[which];
-    const size_t count = setting_rows[which].kind == SETTING_KIND_CAPABILITIES ? s->capability_count : 0;
+    const size_t count = setting_defs[which].kind == SETTING_KIND_CAPABILITIES ? s->capability_count : 0;
     for (size_t i = 0; i < v->count; i++)
         fprintf(to, "%s%s", i > 0 ? " " : "", v->list[i]);
     for (size_t i = 0; i < count; i++) {
@@ -75,7 +75,7 @@ static void check_config_put_list(const struct settings *s, enum setting which, 
 static void check_config_put_array(const struct settings *s, enum setting which, FILE *to)
 {
     const struct setting_value *v = &s->values[which];
-    const size_t count = setting_rows[which].kind == SETTING_KIND_CAPABILITIES ? s->capability_count : 0;
+    const size_t count = setting_defs[which].kind == SETTING_KIND_CAPABILITIES ? s->capability_count : 0;
     fputc('[', to);
     for (size_t i = 0; i < v->count; i++) {
         fputs(i > 0 ? ", " : "", to);
@@ -88,17 +88,16 @@ static void check_config_put_array(const struct settings *s, enum setting which,
     fputc(']', to);
 }
 
-/* Whether it is what the library or the system decides, which only words can say. */
-static bool check_config_is_in_words(const struct settings *s, enum setting which)
+/* Returns true if the library or the system chooses the value, so that only a description can be printed. */
+static bool check_config_is_automatic(const struct settings *s, enum setting which)
 {
-    const struct setting_row *row = &setting_rows[which];
+    const struct setting_def *def = &setting_defs[which];
     const struct setting_value *v = &s->values[which];
-    return row->otherwise_is != NULL && (row->kind == SETTING_KIND_NUMBER ? v->number == 0 : v->text == NULL);
+    return def->default_text != NULL && (def->kind == SETTING_KIND_NUMBER ? v->number == 0 : v->text == NULL);
 }
 
-/* An address of a database may have a password: that between the first : and the last @, or that of the option
- * `password`. */
-static void check_config_put_address(const char *text, FILE *to)
+/* Prints a value, hiding a database URL's password: between the first : and the last @, or in `password=`. */
+static void check_config_put_redacted(const char *text, FILE *to)
 {
     const char *user = strstr(text, "://"), *at = strrchr(text, '@'), *option = strstr(text, "password=");
     const char *colon = user != NULL ? strchr(user + 3, ':') : NULL;
@@ -115,31 +114,31 @@ static void check_config_put_address(const char *text, FILE *to)
 
 static void check_config_put_value(const struct settings *s, enum setting which, FILE *to)
 {
-    const struct setting_row *row = &setting_rows[which];
+    const struct setting_def *def = &setting_defs[which];
     const struct setting_value *v = &s->values[which];
-    if (row->kind == SETTING_KIND_LIST || row->kind == SETTING_KIND_CAPABILITIES)
+    if (def->kind == SETTING_KIND_LIST || def->kind == SETTING_KIND_CAPABILITIES)
         check_config_put_list(s, which, to);
-    else if (row->kind == SETTING_KIND_SWITCH)
+    else if (def->kind == SETTING_KIND_SWITCH)
         fputs(settings_on(s, which) ? "true" : "false", to);
-    else if (check_config_is_in_words(s, which))
-        fputs(row->otherwise_is, to);
-    else if (row->kind == SETTING_KIND_NUMBER)
+    else if (check_config_is_automatic(s, which))
+        fputs(def->default_text, to);
+    else if (def->kind == SETTING_KIND_NUMBER)
         fprintf(to, "%" PRIu64, settings_number(s, which));
-    else if (row->kind == SETTING_KIND_WORD)
-        fputs(row->words[settings_number(s, which) - 1], to);
-    else if (v->text && row->secret)
+    else if (def->kind == SETTING_KIND_WORD)
+        fputs(def->words[settings_number(s, which) - 1], to);
+    else if (v->text && def->secret)
         fputs("(not shown)", to);
     else if (v->text)
-        check_config_put_address(v->text, to);
+        check_config_put_redacted(v->text, to);
 }
 
-/* The same for programs: numbers, switches and lists are such; null is the default that people read in words. */
+/* Prints a value with its JSON type. A default that has only a description becomes null. */
 static void check_config_put_json(const struct settings *s, enum setting which, const char *value, FILE *to)
 {
-    const enum setting_kind kind = setting_rows[which].kind;
+    const enum setting_kind kind = setting_defs[which].kind;
     if (kind == SETTING_KIND_LIST || kind == SETTING_KIND_CAPABILITIES)
         check_config_put_array(s, which, to);
-    else if (check_config_is_in_words(s, which))
+    else if (check_config_is_automatic(s, which))
         fputs("null", to);
     else if (kind == SETTING_KIND_NUMBER || kind == SETTING_KIND_SWITCH)
         fputs(value, to);
@@ -154,7 +153,6 @@ static void check_config_add_row(struct columns *table, const char *name, const 
     columns_text(table, mesh_str(from));
 }
 
-/* Where the value is from. */
 static const char *check_config_origin(const struct settings *s, enum setting which, const char *file, char *out,
                                        size_t size)
 {
@@ -162,10 +160,10 @@ static const char *check_config_origin(const struct settings *s, enum setting wh
     if (v->origin == FROM_FILE)
         snprintf(out, size, "%s:%u", file, v->line);
     else if (v->origin == FROM_VARIABLE)
-        variable_name(which, out, size);
+        env_name(which, out, size);
     else
         snprintf(out, size, "%s%s", v->origin == FROM_FLAG ? "--" : "default",
-                 v->origin == FROM_FLAG ? setting_rows[which].flag : "");
+                 v->origin == FROM_FLAG ? setting_defs[which].flag : "");
     return out;
 }
 
@@ -180,7 +178,7 @@ static FILE *check_config_open(char **text, size_t *size)
 static void check_config_add_setting(struct columns *table, const struct settings *s, enum setting which,
                                      const char *file)
 {
-    const struct setting_row *row = &setting_rows[which];
+    const struct setting_def *def = &setting_defs[which];
     char name[64], from[4200], *value = NULL, *json = NULL;
     size_t size = 0;
     FILE *to = check_config_open(&value, &size);
@@ -189,7 +187,7 @@ static void check_config_add_setting(struct columns *table, const struct setting
     to = check_config_open(&json, &size);
     check_config_put_json(s, which, value, to);
     fclose(to);
-    snprintf(name, sizeof name, "%s%s%s", row->section ? row->section : "", row->section ? "." : "", row->key);
+    snprintf(name, sizeof name, "%s%s%s", def->section ? def->section : "", def->section ? "." : "", def->key);
     columns_text(table, mesh_str(name));
     columns_text(table, mesh_str(value));
     columns_json(table, json);
@@ -198,18 +196,18 @@ static void check_config_add_setting(struct columns *table, const struct setting
     free(json);
 }
 
-/* Whether a row is worth showing: not the options of what is off, nor a text that is not given. */
+/* Hides unset strings and the options of disabled sections. */
 static bool check_config_is_shown(const struct settings *s, enum setting which)
 {
-    const struct setting_row *row = &setting_rows[which];
-    bool nothing = row->kind == SETTING_KIND_TEXT && s->values[which].text == NULL && row->otherwise_is == NULL;
-    return !nothing && (row->section == NULL || settings_on(s, setting_by_key(NULL, row->section)));
+    const struct setting_def *def = &setting_defs[which];
+    bool nothing = def->kind == SETTING_KIND_TEXT && s->values[which].text == NULL && def->default_text == NULL;
+    return !nothing && (def->section == NULL || settings_on(s, setting_by_key(NULL, def->section)));
 }
 
 /* ---- Reading ---- */
 
-/* Whether the address of a store can be one; nobody connects to it. */
-static int check_config_look_at_store(const struct settings *s)
+/* Checks the syntax of a store URL without connecting. */
+static int check_config_validate_store(const struct settings *s)
 {
     const char *text = settings_text(s, SETTING_STORE), *address = text != NULL ? strstr(text, "://") : NULL;
     if (address == NULL)
@@ -224,7 +222,6 @@ static int check_config_look_at_store(const struct settings *s)
     return EXIT_USAGE;
 }
 
-/* What is checked, and how it is shown. */
 struct check_config_result {
     struct resolved resolved;
     bool json;
@@ -247,17 +244,17 @@ static int check_config_print(const struct check_config_result *c)
     else
         columns_print(table, stdout, terminal_colours(stdout));
     columns_destroy(table);
-    return verb_end(&verb_check_config, EXIT_DONE);
+    return command_finish(&command_check_config, EXIT_DONE);
 }
 
-static int check_config_take_words(struct check_config_result *c, struct args *args)
+static int check_config_parse_args(struct check_config_result *c, struct args *args)
 {
     mesh_reason reason;
     struct arg arg;
     while (args_next(args, &arg)) {
         if (arg.flag[0] == '\0') {
             if (c->resolved.file)
-                return verb_misuse(&verb_check_config, "expected one file, got a second");
+                return command_usage_error(&command_check_config, "expected one file, got a second");
             c->resolved.file = arg.word;
             continue;
         }
@@ -265,35 +262,35 @@ static int check_config_take_words(struct check_config_result *c, struct args *a
             c->json = true;
             continue;
         }
-        switch (flags_take(&c->resolved.settings, args, &arg, &reason)) {
-        case FLAGS_TAKEN:
+        switch (flags_parse(&c->resolved.settings, args, &arg, &reason)) {
+        case FLAGS_OK:
             break;
-        case FLAGS_REFUSED:
-            return verb_misuse(&verb_check_config, "%s", reason.text);
+        case FLAGS_INVALID:
+            return command_usage_error(&command_check_config, "%s", reason.text);
         default:
-            return verb_unknown_flag(&verb_check_config, &arg, check_config_flags, true);
+            return command_unknown_flag(&command_check_config, &arg, check_config_flags, true);
         }
     }
-    return c->resolved.file ? EXIT_DONE : verb_misuse(&verb_check_config, "expected a file");
+    return c->resolved.file ? EXIT_DONE : command_usage_error(&command_check_config, "expected a file");
 }
 
 static int check_config_run(struct args *args)
 {
     struct check_config_result c = {.json = false};
     resolved_init(&c.resolved);
-    int code = check_config_take_words(&c, args);
+    int code = check_config_parse_args(&c, args);
     if (code == EXIT_DONE)
-        code = resolve(&c.resolved, &verb_check_config);
-    variables_doubt(verb_check_config.name, stderr);
-    items_doubt(&c.resolved.settings, verb_check_config.name, stderr);
+        code = resolve(&c.resolved, &command_check_config);
+    env_warn_typos(command_check_config.name, stderr);
+    items_warn_atoms(&c.resolved.settings, command_check_config.name, stderr);
     if (code == EXIT_DONE)
-        code = check_config_look_at_store(&c.resolved.settings);
+        code = check_config_validate_store(&c.resolved.settings);
     if (code == EXIT_DONE)
         code = check_config_print(&c);
     resolved_fini(&c.resolved);
     return code;
 }
 
-const struct verb verb_check_config = {"check-config", "FILE [FLAGS]",
-                                       "Show the settings that a file gives, or its faults", check_config_help,
-                                       check_config_run};
+const struct command command_check_config = {"check-config", "FILE [FLAGS]",
+                                             "Show the settings that a file gives, or its faults", check_config_help,
+                                             check_config_run};

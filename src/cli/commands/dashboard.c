@@ -1,17 +1,18 @@
-/* mesh dashboard: the page that `mesh run --http` has, for a cluster whose nodes have none. Whoever opens it asks in
- * the name of who started this, with a cookie that others of this machine need not know: so it takes a token, which is
- * in the address that is printed, in the part that browsers keep to themselves. */
+/* mesh dashboard: serves the web dashboard for a cluster whose nodes run without --http.
+ *
+ * Requests use the invoking user's cookie, which other local users may not have, so they require a random token. The
+ * token is in the fragment of the printed URL, which browsers never send. */
 #include <arpa/inet.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/random.h>
 
-#include "cli/client/ask.h"
-#include "cli/text/ending.h"
+#include "cli/client/client.h"
+#include "cli/text/shutdown.h"
 #include "http/server.h"
 
-enum { CLI_DASHBOARD_SWEEP_MS = 1000, CLI_DASHBOARD_ANSWERS_MS = 2000, CLI_DASHBOARD_TOKEN_BYTES = 16 };
+enum { CLI_DASHBOARD_SWEEP_MS = 1000, CLI_DASHBOARD_STOP_MS = 2000, CLI_DASHBOARD_TOKEN_BYTES = 16 };
 
 static void cli_dashboard_help(FILE *to)
 {
@@ -19,7 +20,7 @@ static void cli_dashboard_help(FILE *to)
           "browsers of this machine reach it, and only with the whole address. Ctrl-C ends it.\n\n"
           "  --http ADDRESS:PORT                where, a loopback address (default: 127.0.0.1 and any free port)\n",
           to);
-    ask_help(to);
+    client_help(to);
 }
 
 static bool cli_dashboard_make_token(char token[2 * CLI_DASHBOARD_TOKEN_BYTES + 1])
@@ -32,62 +33,63 @@ static bool cli_dashboard_make_token(char token[2 * CLI_DASHBOARD_TOKEN_BYTES + 
     return true;
 }
 
-static void cli_dashboard_say(const struct ask *a, const struct http_server *server, const char *token)
+static void cli_dashboard_print_url(const struct client *c, const struct http_server *server, const char *token)
 {
     static const char *const headings[] = {"node", "address"};
     char where[64], address[256];
     snprintf(where, sizeof where, "127.0.0.1:%u", (unsigned)http_port(server));
-    snprintf(address, sizeof address, "http://%s/#token=%s", a->value != NULL ? a->value : where, token);
-    if (a->json) {
+    snprintf(address, sizeof address, "http://%s/#token=%s", c->value != NULL ? c->value : where, token);
+    if (c->json) {
         struct columns *table = columns_create(headings, 2);
-        columns_text(table, mesh_str(a->target));
+        columns_text(table, mesh_str(c->target));
         columns_text(table, mesh_str(address));
-        ask_print(a, table);
+        client_print(c, table);
     } else {
-        printf("%s: %s\n", a->target, address);
+        printf("%s: %s\n", c->target, address);
     }
     fflush(stdout);
 }
 
-static int cli_dashboard_serve(struct ask *a, const struct endpoint *at)
+static int cli_dashboard_serve(struct client *c, const struct endpoint *at)
 {
     char token[2 * CLI_DASHBOARD_TOKEN_BYTES + 1];
-    const struct http_options options = {.endpoint = *at, .token = token, .dashboard_of = a->target};
+    const struct http_options options = {.endpoint = *at, .token = token, .dashboard_of = c->target};
     struct http_server *server;
     mesh_reason reason;
     if (!cli_dashboard_make_token(token))
-        return ask_fail(a, "the system has no random bytes");
-    if (http_start(&options, a->node, &server, &reason) != MESH_OK)
-        return ask_fail(a, reason.text);
+        return client_fail(c, "the system has no random bytes");
+    if (http_start(&options, c->node, &server, &reason) != MESH_OK)
+        return client_fail(c, reason.text);
     http_ready(server);
-    cli_dashboard_say(a, server, token);
-    while (!ending_await(CLI_DASHBOARD_SWEEP_MS))
+    cli_dashboard_print_url(c, server, token);
+    while (!shutdown_await(CLI_DASHBOARD_SWEEP_MS))
         http_sweep(server);
-    ending_release();
+    shutdown_unblock_signals();
     http_close(server);
-    if (mesh_node_stop(a->node) != MESH_OK)
-        return ask_fail(a, "a question does not end");
-    a->node = NULL;
-    return http_stop(server, CLI_DASHBOARD_ANSWERS_MS) ? EXIT_DONE : ask_fail(a, "a question does not end");
+    if (mesh_node_stop(c->node) != MESH_OK)
+        return client_fail(c, "a question does not end");
+    c->node = NULL;
+    return http_stop(server, CLI_DASHBOARD_STOP_MS) ? EXIT_DONE : client_fail(c, "a question does not end");
 }
 
 static int cli_dashboard_run(struct args *args)
 {
-    struct ask a;
+    struct client c;
     struct endpoint at = {.address.v4 = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)}};
-    ask_init(&a, &verb_dashboard);
-    a.flag = "http";
-    int code = ask_words(&a, args, NULL, 0, 0, NULL);
-    if (code == EXIT_DONE && a.value != NULL && (!endpoint_parse(a.value, strlen(a.value), &at) || !at.loopback))
-        code = verb_misuse(&verb_dashboard, "--http: expected a loopback address and a port, as 127.0.0.1:8080");
-    ending_hold();
-    signal(SIGPIPE, SIG_IGN); /* stdout may be a pipe whose reader has gone */
+    client_init(&c, &command_dashboard);
+    c.flag = "http";
+    int code = client_parse_args(&c, args, NULL, 0, 0, NULL);
+    if (code == EXIT_DONE && c.value != NULL && (!endpoint_parse(c.value, strlen(c.value), &at) || !at.loopback))
+        code = command_usage_error(&command_dashboard,
+                                   "--http: expected a loopback address and a port, as 127.0.0.1:8080");
+    shutdown_block_signals();
+    signal(SIGPIPE, SIG_IGN); /* stdout may be a closed pipe */
     if (code == EXIT_DONE)
-        code = ask_begin(&a);
+        code = client_connect(&c);
     if (code == EXIT_DONE)
-        code = cli_dashboard_serve(&a, &at);
-    return ask_end(&a, code);
+        code = cli_dashboard_serve(&c, &at);
+    return client_finish(&c, code);
 }
 
-const struct verb verb_dashboard = {"dashboard", "[--http ADDRESS:PORT] [FLAGS]", "Show a cluster in the browser",
-                                    cli_dashboard_help, cli_dashboard_run};
+const struct command command_dashboard = {"dashboard", "[--http ADDRESS:PORT] [FLAGS]", "Show a cluster in the browser",
+                                          cli_dashboard_help, cli_dashboard_run};

@@ -1,4 +1,4 @@
-/* mesh epmd: the port mapper of the library in the foreground. */
+/* mesh epmd: runs the library's Erlang port mapper as a standalone program. */
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -8,8 +8,8 @@
 
 #include <mesh/admin.h>
 
-#include "cli/config/verb.h"
-#include "cli/text/words.h"
+#include "cli/config/command.h"
+#include "cli/text/text.h"
 
 static void cli_epmd_help(FILE *to)
 {
@@ -24,14 +24,12 @@ static void cli_epmd_help(FILE *to)
         to);
 }
 
-/* ---- In the background ------------------------------------------------------------------------------------------- */
-
 enum {
     CLI_EPMD_UNUSED_S = 2,
-    CLI_EPMD_UNMET_S = 30, /* until the first node comes, which has only begun to start */
+    CLI_EPMD_STARTUP_S = 30, /* timeout for the first node, which is still starting */
 };
 
-/* Leaves everything that whoever started it has open, and its signals. */
+/* Daemonizes, dropping the inherited descriptors and signal mask. */
 static bool cli_epmd_detach(void)
 {
     sigset_t none;
@@ -42,7 +40,7 @@ static bool cli_epmd_detach(void)
     return daemon(0, 0) == 0;
 }
 
-/* Its own log tells who is there. SIGALRM ends the program. */
+/* Log callback that counts registered nodes. At zero it arms SIGALRM, which terminates the program. */
 static void cli_epmd_count(void *context, const mesh_log_event *event)
 {
     unsigned *nodes = context;
@@ -55,9 +53,7 @@ static void cli_epmd_count(void *context, const mesh_log_event *event)
     alarm(*nodes == 0 ? CLI_EPMD_UNUSED_S : 0);
 }
 
-/* ---- The verb ---------------------------------------------------------------------------------------------------- */
-
-/* 1 to 65535; 0 when the text is no such number. */
+/* Returns 0 unless the text is a number from 1 to 65535. */
 static uint16_t cli_epmd_parse_port(const char *text)
 {
     unsigned long port = 0;
@@ -79,40 +75,40 @@ static int cli_epmd_run(struct args *args)
         bool is_port = strcmp(arg.flag, "port") == 0;
         const char *value = NULL;
         if (arg.flag[0] == '\0')
-            return verb_misuse(&verb_epmd, "expected flags, got %s",
-                               words_quote(arg.word, strlen(arg.word), quote, sizeof quote));
+            return command_usage_error(&command_epmd, "expected flags, got %s",
+                                       text_quote(arg.word, strlen(arg.word), quote, sizeof quote));
         if (strcmp(arg.word, "--while-used") == 0) {
             options.log = cli_epmd_count;
             options.log_context = &nodes;
             continue;
         }
         if (!is_port && strcmp(arg.flag, "address") != 0)
-            return verb_unknown_flag(&verb_epmd, &arg, flags, false);
+            return command_unknown_flag(&command_epmd, &arg, flags, false);
         if ((value = args_value(args, &arg)) == NULL)
-            return verb_misuse(&verb_epmd, "--%s: expected a value", arg.flag);
+            return command_usage_error(&command_epmd, "--%s: expected a value", arg.flag);
         if (is_port)
             port = value, from = "--port";
         else
             options.address = value;
     }
     if (port != NULL && port[0] != '\0' && (options.port = cli_epmd_parse_port(port)) == 0)
-        return verb_misuse(&verb_epmd, "%s: expected a number, 1 to 65535, got %s", from,
-                           words_quote(port, strlen(port), quote, sizeof quote));
+        return command_usage_error(&command_epmd, "%s: expected a number, 1 to 65535, got %s", from,
+                                   text_quote(port, strlen(port), quote, sizeof quote));
     if (options.log != NULL && !cli_epmd_detach())
         return EXIT_FAILED;
     if (options.log != NULL)
-        alarm(CLI_EPMD_UNMET_S);
+        alarm(CLI_EPMD_STARTUP_S);
     switch (mesh_epmd_run(&options, &reason)) {
     case MESH_OK:
         return EXIT_DONE;
     case MESH_EINVAL:
-        return verb_misuse(&verb_epmd, "--address: expected an IPv4 or IPv6 address, got %s",
-                           words_quote(options.address, strlen(options.address), quote, sizeof quote));
+        return command_usage_error(&command_epmd, "--address: expected an IPv4 or IPv6 address, got %s",
+                                   text_quote(options.address, strlen(options.address), quote, sizeof quote));
     default:
         fprintf(stderr, "mesh epmd: %s\n", reason.text);
         return EXIT_FAILED;
     }
 }
 
-const struct verb verb_epmd = {"epmd", "[--port PORT] [--address ADDRESS] [--while-used]", "Run an Erlang port mapper",
-                               cli_epmd_help, cli_epmd_run};
+const struct command command_epmd = {"epmd", "[--port PORT] [--address ADDRESS] [--while-used]",
+                                     "Run an Erlang port mapper", cli_epmd_help, cli_epmd_run};

@@ -1,7 +1,7 @@
-/* mesh forget: ends a process, with what is kept of it. */
+/* mesh forget: stops a process and deletes its saved state. */
 #include <stdio.h>
 
-#include "cli/client/ask.h"
+#include "cli/client/client.h"
 
 static void cli_forget_help(FILE *to)
 {
@@ -15,51 +15,51 @@ static void cli_forget_help(FILE *to)
         "and\n"
         "calls with a key apart. It is no error if there is nothing to forget.\n",
         to);
-    ask_help(to);
+    client_help(to);
 }
 
-static int cli_forget_ask(struct ask *a, mesh_term process)
+static int cli_forget_request(struct client *c, mesh_term process)
 {
     mesh_term capability, module, id;
     mesh_bytes node;
-    mesh_buf args, answer;
+    mesh_buf args, reply;
     mesh_buf_init(&args);
-    mesh_buf_init(&answer);
+    mesh_buf_init(&reply);
     int code = EXIT_DONE;
     if (mesh_match(process, "[~t, ~t, ~t]", &capability, &module, &id) != MESH_OK ||
-        mesh_build(&args, "[~t, ~t, ~t, ~u]", capability, module, id, a->timeout_ms - a->timeout_ms / 10) != MESH_OK)
-        code = ask_fail(a, mesh_strerror(MESH_ENOMEM));
+        mesh_build(&args, "[~t, ~t, ~t, ~u]", capability, module, id, c->timeout_ms - c->timeout_ms / 10) != MESH_OK)
+        code = client_fail(c, mesh_strerror(MESH_ENOMEM));
     if (code == EXIT_DONE)
-        code = ask_serving(a, "forget", mesh_buf_term(&args), &answer);
-    if (code == EXIT_DONE && mesh_match(mesh_buf_term(&answer), "{:ok, %{node: ~b}}", &node) != MESH_OK)
-        code = ask_strange(a, "forget");
-    if (code == EXIT_DONE && a->json) {
+        code = client_call_holder(c, "forget", mesh_buf_term(&args), &reply);
+    if (code == EXIT_DONE && mesh_match(mesh_buf_term(&reply), "{:ok, %{node: ~b}}", &node) != MESH_OK)
+        code = client_bad_reply(c, "forget");
+    if (code == EXIT_DONE && c->json) {
         fputs("{\"node\": ", stdout);
         columns_json_string(stdout, node);
         puts("}");
     } else if (code == EXIT_DONE) {
-        ask_write(stdout, node);
+        client_write(stdout, node);
         puts(" has forgotten it");
     }
-    mesh_buf_fini(&answer);
+    mesh_buf_fini(&reply);
     mesh_buf_fini(&args);
     return code;
 }
 
 static int cli_forget_run(struct args *args)
 {
-    struct ask a;
+    struct client c;
     mesh_buf process;
-    ask_init(&a, &verb_forget);
+    client_init(&c, &command_forget);
     mesh_buf_init(&process);
-    int code = ask_process(&a, args, &process);
+    int code = client_parse_process(&c, args, &process);
     if (code == EXIT_DONE)
-        code = ask_begin(&a);
+        code = client_connect(&c);
     if (code == EXIT_DONE)
-        code = cli_forget_ask(&a, mesh_buf_term(&process));
+        code = cli_forget_request(&c, mesh_buf_term(&process));
     mesh_buf_fini(&process);
-    return ask_end(&a, code);
+    return client_finish(&c, code);
 }
 
-const struct verb verb_forget = {"forget", "CAPABILITY MODULE ID [FLAGS]", "Delete the state of a process",
-                                 cli_forget_help, cli_forget_run};
+const struct command command_forget = {"forget", "CAPABILITY MODULE ID [FLAGS]", "Delete the state of a process",
+                                       cli_forget_help, cli_forget_run};

@@ -1,8 +1,8 @@
-/* mesh ids: the processes that have a state in the store, page by page, so that any number can be listed. */
+/* mesh ids: lists the processes that have saved state. Fetches and prints page by page, so memory use is bounded. */
 #include <stdio.h>
 #include <string.h>
 
-#include "cli/client/ask.h"
+#include "cli/client/client.h"
 #include "cli/client/tables.h"
 
 static void cli_ids_help(FILE *to)
@@ -13,17 +13,17 @@ static void cli_ids_help(FILE *to)
         "a durable module each that was ever answered and is not forgotten; of others, those that have ended with a\n"
         "snapshot. With PREFIX only those whose ids begin with it.\n",
         to);
-    ask_help(to);
+    client_help(to);
 }
 
-/* What is printed, and where the next page begins. */
+/* Output and pagination state. */
 struct cli_ids {
-    const struct ask *ask;
-    size_t width;   /* of the column with the modules; 0: nothing is printed */
-    mesh_buf after; /* {Module, Id}: the last one; or nil */
+    const struct client *client;
+    size_t width;   /* width of the module column; 0 until the first row is printed */
+    mesh_buf after; /* cursor: the last {Module, Id}, or nil */
 };
 
-/* Both forms are those of columns.h, which has all rows before it prints the first. */
+/* Both formats imitate columns.h, which cannot be used here because it buffers all rows. */
 static void cli_ids_print_json(struct cli_ids *ids, mesh_bytes module, mesh_bytes id)
 {
     fputs(ids->width == 0 ? "[{\"module\": " : ",\n {\"module\": ", stdout);
@@ -40,60 +40,60 @@ static void cli_ids_print(struct cli_ids *ids, mesh_bytes module, mesh_bytes id)
         ids->width = module.len > strlen("MODULE") ? module.len : strlen("MODULE");
         printf("%-*s  ID\n", (int)ids->width, "MODULE");
     }
-    ask_write(stdout, module);
+    client_write(stdout, module);
     printf("%*s", (int)(module.len < ids->width ? ids->width - module.len + 2 : 2), "");
-    ask_write(stdout, id);
+    client_write(stdout, id);
     fputc('\n', stdout);
 }
 
 static void cli_ids_end(const struct cli_ids *ids)
 {
-    if (ids->ask->json)
+    if (ids->client->json)
         puts(ids->width == 0 ? "[]" : "]");
     else if (ids->width == 0)
         puts("MODULE  ID");
 }
 
-/* Prints a page; *more: there may be another one. */
-static int cli_ids_page(struct cli_ids *ids, mesh_term answer, bool *more)
+/* Prints one page. Sets *more if another page may follow. */
+static int cli_ids_page(struct cli_ids *ids, mesh_term reply, bool *more)
 {
     mesh_term list, item;
     mesh_bytes module, id;
     mesh_reader at;
     uint32_t left;
-    if (mesh_match(answer, "{:ok, %{ids: ~t}}", &list) != MESH_OK || !table_list_begin(list, &at, &left))
-        return ask_strange(ids->ask, "ids");
+    if (mesh_match(reply, "{:ok, %{ids: ~t}}", &list) != MESH_OK || !table_list_begin(list, &at, &left))
+        return client_bad_reply(ids->client, "ids");
     *more = left > 0;
     while (table_list_next(&at, &left, &item)) {
         if (mesh_match(item, "{~b, ~b}", &module, &id) != MESH_OK)
-            return ask_strange(ids->ask, "ids");
-        (ids->ask->json ? cli_ids_print_json : cli_ids_print)(ids, module, id);
+            return client_bad_reply(ids->client, "ids");
+        (ids->client->json ? cli_ids_print_json : cli_ids_print)(ids, module, id);
         if (left > 0)
             continue;
         mesh_buf_clear(&ids->after);
         if (mesh_put_term(&ids->after, item) != MESH_OK)
-            return ask_fail(ids->ask, mesh_strerror(MESH_ENOMEM));
+            return client_fail(ids->client, mesh_strerror(MESH_ENOMEM));
     }
-    return left == 0 ? EXIT_DONE : ask_strange(ids->ask, "ids");
+    return left == 0 ? EXIT_DONE : client_bad_reply(ids->client, "ids");
 }
 
-static int cli_ids_list(struct ask *a, const char *capability, const char *prefix)
+static int cli_ids_list(struct client *c, const char *capability, const char *prefix)
 {
-    struct cli_ids ids = {.ask = a};
-    mesh_buf args, answer;
+    struct cli_ids ids = {.client = c};
+    mesh_buf args, reply;
     bool more = true;
     mesh_buf_init(&ids.after);
     mesh_buf_init(&args);
-    int code = mesh_put_nil(&ids.after) == MESH_OK ? EXIT_DONE : ask_fail(a, mesh_strerror(MESH_ENOMEM));
+    int code = mesh_put_nil(&ids.after) == MESH_OK ? EXIT_DONE : client_fail(c, mesh_strerror(MESH_ENOMEM));
     while (code == EXIT_DONE && more && !ferror(stdout)) {
         if (mesh_build(&args, "[~s, ~s, ~t]", capability, prefix, mesh_buf_term(&ids.after)) != MESH_OK) {
-            code = ask_fail(a, mesh_strerror(MESH_ENOMEM));
+            code = client_fail(c, mesh_strerror(MESH_ENOMEM));
             break;
         }
-        code = ask_serving(a, "ids", mesh_buf_term(&args), &answer);
+        code = client_call_holder(c, "ids", mesh_buf_term(&args), &reply);
         if (code == EXIT_DONE)
-            code = cli_ids_page(&ids, mesh_buf_term(&answer), &more);
-        mesh_buf_fini(&answer);
+            code = cli_ids_page(&ids, mesh_buf_term(&reply), &more);
+        mesh_buf_fini(&reply);
     }
     if (code == EXIT_DONE)
         cli_ids_end(&ids);
@@ -106,19 +106,19 @@ static int cli_ids_run(struct args *args)
 {
     static const char *const named[] = {"a capability"};
     const char *words[2];
-    struct ask a;
-    ask_init(&a, &verb_ids);
-    int code = ask_words(&a, args, words, 1, 2, named);
+    struct client c;
+    client_init(&c, &command_ids);
+    int code = client_parse_args(&c, args, words, 1, 2, named);
     if (code == EXIT_DONE)
-        code = ask_name(&a, words[0]);
+        code = client_check_name(&c, words[0]);
     if (code == EXIT_DONE && words[1] != NULL && strlen(words[1]) > MESH_ID_MAX)
-        code = verb_misuse(&verb_ids, "%s", mesh_strerror(MESH_EBADID));
+        code = command_usage_error(&command_ids, "%s", mesh_strerror(MESH_EBADID));
     if (code == EXIT_DONE)
-        code = ask_begin(&a);
+        code = client_connect(&c);
     if (code == EXIT_DONE)
-        code = cli_ids_list(&a, words[0], words[1] != NULL ? words[1] : "");
-    return ask_end(&a, code);
+        code = cli_ids_list(&c, words[0], words[1] != NULL ? words[1] : "");
+    return client_finish(&c, code);
 }
 
-const struct verb verb_ids = {"ids", "CAPABILITY [PREFIX] [FLAGS]", "List the processes whose state is saved",
-                              cli_ids_help, cli_ids_run};
+const struct command command_ids = {"ids", "CAPABILITY [PREFIX] [FLAGS]", "List the processes whose state is saved",
+                                    cli_ids_help, cli_ids_run};

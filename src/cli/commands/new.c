@@ -1,7 +1,7 @@
-/* mesh new: a folder with a module, its test, and what builds and explains both.
+/* mesh new: creates a project directory with a module, its test, a Makefile and a README.
  *
- * The files are those of src/cli/templates/, with names in the places of @NAME@ and @MODULE@; nothing else in them
- * depends on anything. The folder is new, and complete or not there: what could not be written is taken away again. */
+ * The files are the embedded templates with @NAME@ and @MODULE@ substituted. The directory must not exist, and is
+ * removed again if any write fails. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -10,8 +10,8 @@
 #include <unistd.h>
 
 #include "cli/commands/templates.h"
-#include "cli/config/verb.h"
-#include "cli/text/words.h"
+#include "cli/config/command.h"
+#include "cli/text/text.h"
 
 enum { CLI_NEW_NAME_MAX_BYTES = 48, MODULE_MAX_BYTES = 200, CLI_NEW_FILES = 5 };
 
@@ -31,7 +31,7 @@ static void cli_new_help(FILE *to)
           to);
 }
 
-/* ---- Names ------------------------------------------------------------------------------------------------------- */
+/* ---- Names ---- */
 
 static bool cli_new_is_lower(char c)
 {
@@ -57,7 +57,7 @@ static bool cli_new_is_name(const char *text)
     return good;
 }
 
-/* Parts that begin with a capital, with dots between them. */
+/* Validates an Elixir alias: capitalized segments separated by dots. */
 static bool cli_new_is_module(const char *text)
 {
     size_t len = strlen(text);
@@ -73,7 +73,7 @@ static bool cli_new_is_module(const char *text)
     return good && !begins;
 }
 
-/* As Elixir does: price_list becomes PriceList. */
+/* Converts price_list to PriceList, as Elixir does. */
 static void cli_new_camelize(const char *name, char *module)
 {
     bool begins = true;
@@ -85,13 +85,12 @@ static void cli_new_camelize(const char *name, char *module)
     *module = '\0';
 }
 
-/* ---- Files ------------------------------------------------------------------------------------------------------- */
+/* ---- Files ---- */
 
 struct cli_new_file {
-    const char *before_name,
-        *after_name; /* its path: with the project's name between them, if after_name is not NULL */
+    const char *before_name, *after_name; /* if not NULL, the path is before_name + project name + after_name */
     const struct embedded *text;
-    const struct embedded *more; /* with --elixir; NULL: nothing */
+    const struct embedded *more; /* appended with --elixir; may be NULL */
 };
 
 static const struct cli_new_file cli_new_files[CLI_NEW_FILES] = {
@@ -110,17 +109,17 @@ static const char *cli_new_path_of(const struct cli_new_file *file, const struct
     return path;
 }
 
-/* Writes a text with the names in it; out keeps whether that failed. */
+/* Writes a template with the names substituted. The caller checks ferror(out). */
 static void cli_new_put(FILE *out, const struct embedded *text, const struct cli_new_project *p)
 {
     const struct {
-        const char *mark, *name;
+        const char *placeholder, *name;
     } names[] = {{"@NAME@", p->name}, {"@MODULE@", p->module}};
     for (size_t at = 0; at < text->len;) {
         size_t skip = 0;
         for (size_t i = 0; i < sizeof names / sizeof names[0] && skip == 0; i++) {
-            const size_t len = strlen(names[i].mark);
-            if (len <= text->len - at && memcmp(text->bytes + at, names[i].mark, len) == 0) {
+            const size_t len = strlen(names[i].placeholder);
+            if (len <= text->len - at && memcmp(text->bytes + at, names[i].placeholder, len) == 0) {
                 fputs(names[i].name, out);
                 skip = len;
             }
@@ -131,7 +130,7 @@ static void cli_new_put(FILE *out, const struct embedded *text, const struct cli
     }
 }
 
-/* Makes a file of a new folder; false, with errno, if it cannot. It may be there then. */
+/* Returns false with errno set on failure, and may leave a partial file. */
 static bool cli_new_write_file(int folder, const struct cli_new_file *file, const struct cli_new_project *p)
 {
     char path[PATH_SIZE];
@@ -156,8 +155,7 @@ static bool cli_new_write_file(int folder, const struct cli_new_file *file, cons
     return written && closed;
 }
 
-/* Takes the folder away, with those of its files that are there. */
-static void cli_new_take_back(int folder, const struct cli_new_project *p)
+static void cli_new_remove(int folder, const struct cli_new_project *p)
 {
     char path[PATH_SIZE];
     for (size_t i = 0; i < CLI_NEW_FILES; i++)
@@ -172,14 +170,13 @@ static int cli_new_fail(const struct cli_new_project *p, const char *path, int w
     return EXIT_FAILED;
 }
 
-/* Fills the new folder. */
 static int cli_new_write_files(int folder, const struct cli_new_project *p)
 {
     char path[PATH_SIZE];
     for (size_t i = 0; i < CLI_NEW_FILES; i++) {
         if (!cli_new_write_file(folder, &cli_new_files[i], p)) {
             const int why = errno;
-            cli_new_take_back(folder, p);
+            cli_new_remove(folder, p);
             return cli_new_fail(p, cli_new_path_of(&cli_new_files[i], p, path), why);
         }
     }
@@ -203,24 +200,24 @@ static int cli_new_write_project(const struct cli_new_project *p)
         printf("%s/%s\n", p->name, cli_new_path_of(&cli_new_files[i], p, path));
     if (code == EXIT_DONE)
         printf("The module is %s. Try it: make -C %s test\n", p->module, p->name);
-    return verb_end(&verb_new, code);
+    return command_finish(&command_new, code);
 }
 
-/* ---- The command line -------------------------------------------------------------------------------------------- */
+/* ---- Command line ---- */
 
-/* What is wrong with a text that was given, in the words of what was expected. */
 static int cli_new_expected(const char *what, const char *got)
 {
     char quote[QUOTE_SIZE];
-    return verb_misuse(&verb_new, "expected %s, got %s", what, words_quote(got, strlen(got), quote, sizeof quote));
+    return command_usage_error(&command_new, "expected %s, got %s", what,
+                               text_quote(got, strlen(got), quote, sizeof quote));
 }
 
-static int cli_new_take_elixir(struct cli_new_project *p, const char *module)
+static int cli_new_parse_elixir(struct cli_new_project *p, const char *module)
 {
     if (p->elixir)
-        return verb_misuse(&verb_new, "--elixir: given twice");
+        return command_usage_error(&command_new, "--elixir: given twice");
     if (module == NULL)
-        return verb_misuse(&verb_new, "--elixir: expected a value");
+        return command_usage_error(&command_new, "--elixir: expected a value");
     if (!cli_new_is_module(module) || strncmp(module, "Elixir.", strlen("Elixir.")) == 0)
         return cli_new_expected("a module as Elixir writes it, such as MyApp.Pricer, behind --elixir", module);
     snprintf(p->module, sizeof p->module, "%s", module);
@@ -228,7 +225,7 @@ static int cli_new_take_elixir(struct cli_new_project *p, const char *module)
     return EXIT_DONE;
 }
 
-static int cli_new_take_name(struct cli_new_project *p, const char *name)
+static int cli_new_parse_name(struct cli_new_project *p, const char *name)
 {
     if (p->name != NULL)
         return cli_new_expected("one name", name);
@@ -246,20 +243,20 @@ static int cli_new_run(struct args *args)
     int code = EXIT_DONE;
     while (code == EXIT_DONE && args_next(args, &arg)) {
         if (arg.flag[0] == '\0')
-            code = cli_new_take_name(&p, arg.word);
+            code = cli_new_parse_name(&p, arg.word);
         else if (strcmp(arg.flag, "elixir") == 0)
-            code = cli_new_take_elixir(&p, args_value(args, &arg));
+            code = cli_new_parse_elixir(&p, args_value(args, &arg));
         else
-            code = verb_unknown_flag(&verb_new, &arg, flags, false);
+            code = command_unknown_flag(&command_new, &arg, flags, false);
     }
     if (code != EXIT_DONE)
         return code;
     if (p.name == NULL)
-        return verb_misuse(&verb_new, "expected a name");
+        return command_usage_error(&command_new, "expected a name");
     if (!p.elixir)
         cli_new_camelize(p.name, p.module);
     return cli_new_write_project(&p);
 }
 
-const struct verb verb_new = {"new", "NAME [--elixir MODULE]", "Write a module in C, with its test, to begin with",
-                              cli_new_help, cli_new_run};
+const struct command command_new = {"new", "NAME [--elixir MODULE]",
+                                    "Write a module in C, with its test, to begin with", cli_new_help, cli_new_run};

@@ -1,4 +1,4 @@
-/* mesh nodes: who is in the cluster, and in what state. */
+/* mesh nodes: lists the nodes of a cluster and their states. */
 #include <stdio.h>
 
 #include "cli/client/tables.h"
@@ -9,19 +9,19 @@ static void cli_nodes_help(FILE *to)
         "\nA row for each node that the one asked is connected to, and for itself: every one is asked. BEAM nodes are\n"
         "shown as connected. A node that does not answer is shown so, and the exit code is 1.\n",
         to);
-    ask_help(to);
+    client_help(to);
 }
 
-static int cli_nodes_show(struct ask *a)
+static int cli_nodes_show(struct client *c)
 {
     struct view view;
-    int code = view_begin(&view, a);
+    int code = view_begin(&view, c);
     if (code == EXIT_DONE) {
-        view_ask(&view, a, "info", ask_nothing());
+        view_query(&view, c, "info", client_no_args());
         struct columns *t = table_nodes(&view);
         if (t != NULL)
-            ask_print(a, t);
-        code = t != NULL ? view_tell_missing(&view, a) : ask_strange(a, "info");
+            client_print(c, t);
+        code = t != NULL ? view_report_failures(&view, c) : client_bad_reply(c, "info");
     }
     view_fini(&view);
     return code;
@@ -29,14 +29,14 @@ static int cli_nodes_show(struct ask *a)
 
 static int cli_nodes_run(struct args *args)
 {
-    struct ask a;
-    ask_init(&a, &verb_nodes);
-    int code = ask_words(&a, args, NULL, 0, 0, NULL);
+    struct client c;
+    client_init(&c, &command_nodes);
+    int code = client_parse_args(&c, args, NULL, 0, 0, NULL);
     if (code == EXIT_DONE)
-        code = ask_begin(&a);
+        code = client_connect(&c);
     if (code == EXIT_DONE)
-        code = cli_nodes_show(&a);
-    return ask_end(&a, code);
+        code = cli_nodes_show(&c);
+    return client_finish(&c, code);
 }
 
-const struct verb verb_nodes = {"nodes", "[FLAGS]", "List the nodes of a cluster", cli_nodes_help, cli_nodes_run};
+const struct command command_nodes = {"nodes", "[FLAGS]", "List the nodes of a cluster", cli_nodes_help, cli_nodes_run};

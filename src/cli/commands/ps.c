@@ -1,11 +1,11 @@
-/* mesh ps: the processes that wait, and for whom; or those that have most to do. On every node. */
+/* mesh ps: lists the waiting or the busiest processes on all nodes. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "cli/client/busy.h"
 #include "cli/client/tables.h"
-#include "cli/text/words.h"
+#include "cli/text/text.h"
 
 static void cli_ps_help(FILE *to)
 {
@@ -20,7 +20,7 @@ static void cli_ps_help(FILE *to)
         "                                     what the columns are\n\n"
         "Rows without a module are tasks. Idle processes are not listed.\n",
         to);
-    ask_help(to);
+    client_help(to);
 }
 
 static struct columns *cli_ps_table_busy(struct view *view, bool full)
@@ -31,20 +31,20 @@ static struct columns *cli_ps_table_busy(struct view *view, bool full)
     return t;
 }
 
-static int cli_ps_show(struct ask *a, bool busy)
+static int cli_ps_show(struct client *c, bool busy)
 {
     const char *function = busy ? "busy" : "waits";
     struct view view;
-    uint64_t left_out = 0;
-    int code = view_begin(&view, a);
+    uint64_t omitted = 0;
+    int code = view_begin(&view, c);
     if (code == EXIT_DONE) {
-        view_ask(&view, a, function, ask_nothing());
-        struct columns *t = busy ? cli_ps_table_busy(&view, a->json) : table_waits(&view, 0, &left_out);
+        view_query(&view, c, function, client_no_args());
+        struct columns *t = busy ? cli_ps_table_busy(&view, c->json) : table_waits(&view, 0, &omitted);
         if (t != NULL)
-            ask_print(a, t);
-        code = t != NULL ? view_tell_missing(&view, a) : ask_strange(a, function);
-        if (t != NULL && left_out > 0)
-            fprintf(stderr, "mesh ps: %" PRIu64 " more wait\n", left_out);
+            client_print(c, t);
+        code = t != NULL ? view_report_failures(&view, c) : client_bad_reply(c, function);
+        if (t != NULL && omitted > 0)
+            fprintf(stderr, "mesh ps: %" PRIu64 " more wait\n", omitted);
     }
     view_fini(&view);
     return code;
@@ -52,32 +52,32 @@ static int cli_ps_show(struct ask *a, bool busy)
 
 static int cli_ps_run(struct args *args)
 {
-    static const char *const flags[] = {"busy", "waiting", ASK_FLAGS, NULL};
-    struct ask a;
+    static const char *const flags[] = {"busy", "waiting", CLIENT_FLAGS, NULL};
+    struct client c;
     struct arg arg;
     bool waiting = false, busy = false;
     int code = EXIT_DONE;
     char quote[QUOTE_SIZE];
-    ask_init(&a, &verb_ps);
+    client_init(&c, &command_ps);
     while (code == EXIT_DONE && args_next(args, &arg)) {
         if (strcmp(arg.word, "--waiting") == 0)
             waiting = true;
         else if (strcmp(arg.word, "--busy") == 0)
             busy = true;
         else if (arg.flag[0] == '\0')
-            code = verb_misuse(&verb_ps, "expected flags, got %s",
-                               words_quote(arg.word, strlen(arg.word), quote, sizeof quote));
-        else if (!ask_take(&a, args, &arg, &code))
-            code = verb_unknown_flag(&verb_ps, &arg, flags, false);
+            code = command_usage_error(&command_ps, "expected flags, got %s",
+                                       text_quote(arg.word, strlen(arg.word), quote, sizeof quote));
+        else if (!client_parse_flag(&c, args, &arg, &code))
+            code = command_unknown_flag(&command_ps, &arg, flags, false);
     }
     if (code == EXIT_DONE && waiting == busy)
-        code = verb_misuse(&verb_ps, "expected --waiting or --busy%s", busy ? ", not both" : "");
+        code = command_usage_error(&command_ps, "expected --waiting or --busy%s", busy ? ", not both" : "");
     if (code == EXIT_DONE)
-        code = ask_begin(&a);
+        code = client_connect(&c);
     if (code == EXIT_DONE)
-        code = cli_ps_show(&a, busy);
-    return ask_end(&a, code);
+        code = cli_ps_show(&c, busy);
+    return client_finish(&c, code);
 }
 
-const struct verb verb_ps = {"ps", "--waiting | --busy [FLAGS]", "List the processes that wait, or that are busiest",
-                             cli_ps_help, cli_ps_run};
+const struct command command_ps = {"ps", "--waiting | --busy [FLAGS]",
+                                   "List the processes that wait, or that are busiest", cli_ps_help, cli_ps_run};

@@ -1,10 +1,10 @@
-/* mesh rescue: a new store of all that is whole in a damaged one. */
+/* mesh rescue: copies the intact records of a damaged store to a new store. */
 #include <inttypes.h>
 #include <stdio.h>
 
 #include <mesh/store.h>
 
-#include "cli/config/verb.h"
+#include "cli/config/command.h"
 
 static void cli_rescue_help(FILE *to)
 {
@@ -24,13 +24,13 @@ static int cli_rescue_run(struct args *args)
     int count = 0;
     while (args_next(args, &arg)) {
         if (arg.flag[0] != '\0')
-            return verb_unknown_flag(&verb_rescue, &arg, (const char *const[]){"help", NULL}, false);
+            return command_unknown_flag(&command_rescue, &arg, (const char *const[]){"help", NULL}, false);
         if (count == 2)
-            return verb_misuse(&verb_rescue, "expected two files, got a third");
+            return command_usage_error(&command_rescue, "expected two files, got a third");
         files[count++] = arg.word;
     }
     if (count < 2)
-        return verb_misuse(&verb_rescue, "expected a store and the name of a new one");
+        return command_usage_error(&command_rescue, "expected a store and the name of a new one");
     uint64_t whole, damaged;
     mesh_reason why = {""};
     const int rc = mesh_store_rescue(files[0], files[1], &whole, &damaged, &why);
@@ -39,8 +39,8 @@ static int cli_rescue_run(struct args *args)
         return EXIT_FAILED;
     }
     printf("%" PRIu64 " whole, %" PRIu64 " damaged: %s\n", whole, damaged, files[1]);
-    return verb_end(&verb_rescue, EXIT_DONE);
+    return command_finish(&command_rescue, EXIT_DONE);
 }
 
-const struct verb verb_rescue = {"rescue", "FILE NEW", "Make a new store of what is whole in a damaged one",
-                                 cli_rescue_help, cli_rescue_run};
+const struct command command_rescue = {"rescue", "FILE NEW", "Make a new store of what is whole in a damaged one",
+                                       cli_rescue_help, cli_rescue_run};

@@ -1,4 +1,4 @@
-/* mesh ring: how the shards of a capability are shared out, and what would move if a node left. */
+/* mesh ring: shows how a capability's shards are distributed, and how many would move if a node left. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -6,7 +6,7 @@
 
 #include "cli/client/tables.h"
 
-/* For more nodes the column is left out: each costs the target a ring. */
+/* Larger clusters omit the "moved" column, because the target computes one ring per node for it. */
 enum { MOVED_NODES_MAX = 64 };
 
 static void cli_ring_help(FILE *to)
@@ -15,11 +15,11 @@ static void cli_ring_help(FILE *to)
         "\nA row for each node that has CAPABILITY: its weight, how many shards the ring gives it, and how many would\n"
         "move if it left (with up to 64 nodes). With NODE, what each of the others would get if that one left.\n",
         to);
-    ask_help(to);
+    client_help(to);
 }
 
-/* How many shards would move if a node left; -1: the target cannot tell, as for the only one. */
-static int64_t cli_ring_moved_without(struct ask *a, const char *capability, mesh_bytes node)
+/* Returns the number of shards that would move if `node` left, or -1 if unknown, as for the only node. */
+static int64_t cli_ring_moved_without(struct client *c, const char *capability, mesh_bytes node)
 {
     mesh_buf args, value;
     mesh_reason reason;
@@ -27,14 +27,14 @@ static int64_t cli_ring_moved_without(struct ask *a, const char *capability, mes
     mesh_buf_init(&args);
     mesh_buf_init(&value);
     if (mesh_build(&args, "[~s, ~b]", capability, node) == MESH_OK &&
-        ask_try(a, a->target, "leave", mesh_buf_term(&args), a->timeout_ms, &value, &reason))
+        client_try_call(c, c->target, "leave", mesh_buf_term(&args), c->timeout_ms, &value, &reason))
         (void)mesh_match(mesh_buf_term(&value), "%{moved: ~i}", &moved);
     mesh_buf_fini(&value);
     mesh_buf_fini(&args);
     return moved;
 }
 
-static struct columns *cli_ring_with_moved(struct ask *a, const char *capability, mesh_term ring)
+static struct columns *cli_ring_with_moved(struct client *c, const char *capability, mesh_term ring)
 {
     int64_t moved[MOVED_NODES_MAX];
     size_t count = 0;
@@ -43,44 +43,45 @@ static struct columns *cli_ring_with_moved(struct ask *a, const char *capability
     if (!ring_nodes_begin(&nodes, ring) || nodes.left > MOVED_NODES_MAX)
         return table_ring(ring, NULL, 0);
     while (count < MOVED_NODES_MAX && ring_nodes_next(&nodes, &name))
-        moved[count++] = cli_ring_moved_without(a, capability, name);
+        moved[count++] = cli_ring_moved_without(c, capability, name);
     return table_ring(ring, moved, count);
 }
 
-/* Behind the table, for people. */
-static void cli_ring_sum_up(const struct ask *a, mesh_term leave)
+/* Prints the totals below the table, except in JSON. */
+static void cli_ring_print_summary(const struct client *c, mesh_term leave)
 {
     uint32_t moved, least;
-    if (!a->json && mesh_match(leave, "%{moved: ~u, least: ~u}", &moved, &least) == MESH_OK)
+    if (!c->json && mesh_match(leave, "%{moved: ~u, least: ~u}", &moved, &least) == MESH_OK)
         printf("\n%" PRIu32 " shards would move; the least possible is %" PRIu32 "\n", moved, least);
 }
 
-/* A name without a host is of the target's. */
-static void cli_ring_complete_name(const struct ask *a, const char *given, char name[MESH_NAME_SIZE])
+/* Appends the target's host to a name without one. */
+static void cli_ring_complete_name(const struct client *c, const char *given, char name[MESH_NAME_SIZE])
 {
-    const char *host = strchr(given, '@') == NULL ? strchr(a->target, '@') : NULL;
+    const char *host = strchr(given, '@') == NULL ? strchr(c->target, '@') : NULL;
     snprintf(name, MESH_NAME_SIZE, "%s%s", given, host != NULL ? host : "");
 }
 
-static int cli_ring_show(struct ask *a, const char *capability, const char *leaver)
+static int cli_ring_show(struct client *c, const char *capability, const char *leaving_node)
 {
-    const char *function = leaver != NULL ? "leave" : "ring";
+    const char *function = leaving_node != NULL ? "leave" : "ring";
     mesh_buf args, value;
     struct columns *t = NULL;
     mesh_buf_init(&args);
-    int rc = leaver != NULL ? mesh_build(&args, "[~s, ~s]", capability, leaver) : mesh_build(&args, "[~s]", capability);
+    int rc = leaving_node != NULL ? mesh_build(&args, "[~s, ~s]", capability, leaving_node)
+                                  : mesh_build(&args, "[~s]", capability);
     if (rc != MESH_OK)
-        return ask_fail(a, mesh_strerror(rc));
-    int code = ask_call(a, function, mesh_buf_term(&args), a->timeout_ms, &value);
+        return client_fail(c, mesh_strerror(rc));
+    int code = client_call(c, function, mesh_buf_term(&args), c->timeout_ms, &value);
     if (code == EXIT_DONE) {
-        t = leaver != NULL ? table_leave(mesh_buf_term(&value))
-                           : cli_ring_with_moved(a, capability, mesh_buf_term(&value));
-        code = t != NULL ? EXIT_DONE : ask_strange(a, function);
+        t = leaving_node != NULL ? table_leave(mesh_buf_term(&value))
+                                 : cli_ring_with_moved(c, capability, mesh_buf_term(&value));
+        code = t != NULL ? EXIT_DONE : client_bad_reply(c, function);
     }
     if (t != NULL)
-        ask_print(a, t);
-    if (t != NULL && leaver != NULL)
-        cli_ring_sum_up(a, mesh_buf_term(&value));
+        client_print(c, t);
+    if (t != NULL && leaving_node != NULL)
+        cli_ring_print_summary(c, mesh_buf_term(&value));
     mesh_buf_fini(&value);
     mesh_buf_fini(&args);
     return code;
@@ -90,21 +91,21 @@ static int cli_ring_run(struct args *args)
 {
     static const char *const named[] = {"a capability"};
     const char *words[2];
-    char leaver[MESH_NAME_SIZE];
-    struct ask a;
-    ask_init(&a, &verb_ring);
-    int code = ask_words(&a, args, words, 1, 2, named);
+    char leaving_node[MESH_NAME_SIZE];
+    struct client c;
+    client_init(&c, &command_ring);
+    int code = client_parse_args(&c, args, words, 1, 2, named);
     if (code == EXIT_DONE)
-        code = ask_name(&a, words[0]);
+        code = client_check_name(&c, words[0]);
     if (code == EXIT_DONE)
-        code = ask_begin(&a);
+        code = client_connect(&c);
     if (code == EXIT_DONE && words[1] != NULL)
-        cli_ring_complete_name(&a, words[1], leaver);
+        cli_ring_complete_name(&c, words[1], leaving_node);
     if (code == EXIT_DONE)
-        code = cli_ring_show(&a, words[0], words[1] != NULL ? leaver : NULL);
-    return ask_end(&a, code);
+        code = cli_ring_show(&c, words[0], words[1] != NULL ? leaving_node : NULL);
+    return client_finish(&c, code);
 }
 
-const struct verb verb_ring = {"ring", "CAPABILITY [NODE] [FLAGS]",
-                               "Show how shards are shared out, and what would move if a node left", cli_ring_help,
-                               cli_ring_run};
+const struct command command_ring = {"ring", "CAPABILITY [NODE] [FLAGS]",
+                                     "Show how shards are shared out, and what would move if a node left",
+                                     cli_ring_help, cli_ring_run};

@@ -1,21 +1,32 @@
-/* mesh run: a node in the foreground, until a signal has it hand everything over. */
+/* mesh run: runs a node in the foreground until a signal starts a graceful shutdown. */
 #include <inttypes.h>
+#include <netdb.h>
+#include <pthread.h>
 #include <signal.h>
+#include <stddef.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+#include <unistd.h>
 
 #include <mesh.h>
 
-#include "cli/client/reach.h"
-#include "cli/commands/notify.h"
 #include "cli/commands/start.h"
 #include "cli/config/flags.h"
-#include "cli/text/ending.h"
-#include "cli/text/notes.h"
+#include "cli/text/notice.h"
+#include "cli/text/shutdown.h"
 #include "http/server.h"
 
-enum { CLI_RUN_LOOK_MS = 100, FOREVER_MS = 60000, CLI_RUN_SWEEP_MS = 1000, CLI_RUN_QUIET_S = 60, ANSWERS_MS = 2000 };
+enum {
+    CLI_RUN_POLL_MS = 100,
+    FOREVER_MS = 60000,
+    CLI_RUN_SWEEP_MS = 1000,
+    CLI_RUN_QUIET_S = 60,
+    CLI_RUN_HTTP_STOP_MS = 2000
+};
 
 static void cli_run_help(FILE *to)
 {
@@ -30,7 +41,7 @@ static void cli_run_help(FILE *to)
 
 static int cli_run_fail(const char *what, const char *why)
 {
-    return start_fail(&verb_run, what, why);
+    return start_fail(&command_run, what, why);
 }
 
 static uint32_t cli_run_number(const struct settings *s, enum setting which)
@@ -38,16 +49,14 @@ static uint32_t cli_run_number(const struct settings *s, enum setting which)
     return (uint32_t)settings_number(s, which);
 }
 
-/* ---- The node ---------------------------------------------------------------------------------------------------- */
-
-/* Waits for others; false when a signal came first. Says so, since the log of a node that nobody dials says nothing. */
-static bool cli_run_await_others(mesh_node *node, uint32_t others, struct http_server *http)
+/* Waits for `others` peers, with a notice because the log stays silent meanwhile. Returns false on a signal. */
+static bool cli_run_await_peers(mesh_node *node, uint32_t others, struct http_server *http)
 {
-    if (others > 0 && mesh_wait_for(node, others + 1, CLI_RUN_LOOK_MS) == MESH_ETIMEOUT)
-        notes_say(MESH_LOG_INFO, verb_run.name, "serves when it is connected to %" PRIu32 " nodes (--wait-for)",
-                  others);
-    while (others > 0 && mesh_wait_for(node, others + 1, CLI_RUN_LOOK_MS) == MESH_ETIMEOUT) {
-        if (ending_await(0))
+    if (others > 0 && mesh_wait_for(node, others + 1, CLI_RUN_POLL_MS) == MESH_ETIMEOUT)
+        notice_print(MESH_LOG_INFO, command_run.name, "serves when it is connected to %" PRIu32 " nodes (--wait-for)",
+                     others);
+    while (others > 0 && mesh_wait_for(node, others + 1, CLI_RUN_POLL_MS) == MESH_ETIMEOUT) {
+        if (shutdown_await(0))
             return false;
         if (http != NULL)
             http_sweep(http);
@@ -55,11 +64,11 @@ static bool cli_run_await_others(mesh_node *node, uint32_t others, struct http_s
     return true;
 }
 
-/* Waits until calls are served: a node that does not know yet whether it is alone serves none. False: a signal came. */
+/* Waits until the node serves calls, which requires knowing whether it has peers. Returns false on a signal. */
 static bool cli_run_await_shards(mesh_node *node, struct http_server *http)
 {
-    while (mesh_wait_for(node, 1, CLI_RUN_LOOK_MS) == MESH_ETIMEOUT) {
-        if (ending_await(0))
+    while (mesh_wait_for(node, 1, CLI_RUN_POLL_MS) == MESH_ETIMEOUT) {
+        if (shutdown_await(0))
             return false;
         if (http != NULL)
             http_sweep(http);
@@ -67,7 +76,70 @@ static bool cli_run_await_shards(mesh_node *node, struct http_server *http)
     return true;
 }
 
-static void cli_run_say_ready(mesh_node *node)
+/* An address is local if a socket can be bound to it. */
+static bool cli_run_is_local_address(const struct addrinfo *a)
+{
+    const int fd = socket(a->ai_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    const bool local = fd >= 0 && bind(fd, a->ai_addr, a->ai_addrlen) == 0;
+    if (fd >= 0)
+        close(fd);
+    return local;
+}
+
+static void *cli_run_resolve_host(void *arg)
+{
+    char *node = arg;
+    const char *host = strchr(node, '@') + 1;
+    const struct addrinfo hints = {.ai_socktype = SOCK_DGRAM};
+    struct addrinfo *all = NULL;
+    const int rc = getaddrinfo(host, NULL, &hints, &all);
+    bool local = false;
+    for (const struct addrinfo *a = all; a != NULL && !local; a = a->ai_next)
+        local = cli_run_is_local_address(a);
+    if (rc != 0)
+        notice_print(MESH_LOG_WARN, "run", "nodes of other machines cannot find %s: its host is not known here (%s)",
+                     node, gai_strerror(rc));
+    else if (!local)
+        notice_print(MESH_LOG_WARN, "run", "other nodes may not find %s: its host is no address of this machine", node);
+    if (all != NULL)
+        freeaddrinfo(all);
+    free(node);
+    return NULL;
+}
+
+/* Warns if the host in the node's name does not resolve to this machine. That can be intended, as with port forwarding.
+ * Runs on a separate thread, because DNS can take seconds. */
+static void cli_run_check_host(const char *node)
+{
+    pthread_t thread;
+    char *copy = strchr(node, '@') != NULL ? strdup(node) : NULL;
+    if (copy == NULL || pthread_create(&thread, NULL, cli_run_resolve_host, copy) != 0)
+        free(copy);
+    else
+        pthread_detach(thread);
+}
+
+/* Sends a state such as "READY=1" to systemd (sd_notify(3)). Does nothing without NOTIFY_SOCKET. */
+static void cli_run_notify_systemd(const char *state)
+{
+    const char *path = getenv("NOTIFY_SOCKET");
+    struct sockaddr_un to = {.sun_family = AF_UNIX};
+    const size_t len = path != NULL ? strlen(path) : 0;
+    if (len < 2 || len >= sizeof to.sun_path || (path[0] != '/' && path[0] != '@'))
+        return;
+    memcpy(to.sun_path, path, len);
+    if (path[0] == '@')
+        to.sun_path[0] = '\0'; /* abstract socket */
+    const int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    if (fd < 0)
+        return;
+    /* Best effort. */
+    (void)!sendto(fd, state, strlen(state), MSG_NOSIGNAL, (const struct sockaddr *)&to,
+                  (socklen_t)(offsetof(struct sockaddr_un, sun_path) + len));
+    close(fd);
+}
+
+static void cli_run_print_ready(mesh_node *node)
 {
     mesh_names *capabilities = NULL, *nodes = NULL;
     if (mesh_nodes(node, false, &nodes) == MESH_OK && mesh_all_capabilities(node, &capabilities) == MESH_OK)
@@ -78,7 +150,7 @@ static void cli_run_say_ready(mesh_node *node)
     mesh_names_free(capabilities);
 }
 
-static int cli_run_listen_by_http(mesh_node *node, const struct resolved *r, struct http_server **http)
+static int cli_run_start_http(mesh_node *node, const struct resolved *r, struct http_server **http)
 {
     const char *at = settings_text(&r->settings, SETTING_HTTP);
     const struct setting_value *hosts = &r->settings.values[SETTING_HTTP_HOSTS];
@@ -93,21 +165,21 @@ static int cli_run_listen_by_http(mesh_node *node, const struct resolved *r, str
     return http_start(&options, node, http, &reason) == MESH_OK ? EXIT_DONE : cli_run_fail(at, reason.text);
 }
 
-/* Says now and then that clients are turned away, since they may not tell anybody. */
-static void cli_run_report(const struct http_server *http, uint64_t *told, unsigned *quiet_s)
+/* Periodically reports rejected HTTP connections, which the operator might not notice otherwise. */
+static void cli_run_report_rejected(const struct http_server *http, uint64_t *reported, unsigned *quiet_s)
 {
     const uint64_t now = http_turned_away(http);
     if (*quiet_s > 0)
         --*quiet_s;
-    if (now == *told || *quiet_s > 0)
+    if (now == *reported || *quiet_s > 0)
         return;
-    notes_say(MESH_LOG_WARN, verb_run.name, "%" PRIu64 " connections by HTTP were turned away: too many are open",
-              now - *told);
-    *told = now;
+    notice_print(MESH_LOG_WARN, command_run.name, "%" PRIu64 " connections by HTTP were turned away: too many are open",
+                 now - *reported);
+    *reported = now;
     *quiet_s = CLI_RUN_QUIET_S;
 }
 
-/* The same when no connection can be accepted. */
+/* Periodically reports that accept() is failing for lack of resources. */
 static void cli_run_report_shortage(struct http_server *http, unsigned *quiet_s)
 {
     const int error = http_take_shortage(http);
@@ -117,26 +189,27 @@ static void cli_run_report_shortage(struct http_server *http, unsigned *quiet_s)
     if (error == 0 || *quiet_s > 0)
         return;
     (void)getrlimit(RLIMIT_NOFILE, &files);
-    notes_say(MESH_LOG_ERROR, verb_run.name,
-              "HTTP accepts no connections for a moment: %s; for open files the limit is %ju (ulimit -n, LimitNOFILE)",
-              strerror(error), (uintmax_t)files.rlim_cur);
+    notice_print(
+        MESH_LOG_ERROR, command_run.name,
+        "HTTP accepts no connections for a moment: %s; for open files the limit is %ju (ulimit -n, LimitNOFILE)",
+        strerror(error), (uintmax_t)files.rlim_cur);
     *quiet_s = CLI_RUN_QUIET_S;
 }
 
 static void cli_run_await_end(struct http_server *http)
 {
-    uint64_t told = 0;
+    uint64_t reported = 0;
     unsigned quiet_s = 0, shortage_quiet_s = 0;
-    while (!ending_await(http != NULL ? CLI_RUN_SWEEP_MS : FOREVER_MS))
+    while (!shutdown_await(http != NULL ? CLI_RUN_SWEEP_MS : FOREVER_MS))
         if (http != NULL) {
             http_sweep(http);
-            cli_run_report(http, &told, &quiet_s);
+            cli_run_report_rejected(http, &reported, &quiet_s);
             cli_run_report_shortage(http, &shortage_quiet_s);
         }
 }
 
-/* As many as may be open: the limit that a shell or a container gives is for programs of another time. */
-static void cli_run_allow_files(void)
+/* Raises the soft limit on open files to the hard limit. The usual default is too low for a server. */
+static void cli_run_raise_file_limit(void)
 {
     struct rlimit files;
     if (getrlimit(RLIMIT_NOFILE, &files) == 0 && files.rlim_cur < files.rlim_max) {
@@ -145,37 +218,36 @@ static void cli_run_allow_files(void)
     }
 }
 
-/* Serves until a signal comes. */
 static int cli_run_serve(mesh_node *node, const struct resolved *r, struct http_server **http)
 {
     const struct settings *s = &r->settings;
-    int code = start_modules(node, s, &verb_run);
+    int code = start_modules(node, s, &command_run);
     if (code == EXIT_DONE)
-        code = start_traces(node, s, &verb_run);
+        code = start_traces(node, s, &command_run);
     if (code == EXIT_DONE)
-        code = cli_run_listen_by_http(node, r, http);
+        code = cli_run_start_http(node, r, http);
     if (code == EXIT_DONE && r->node[0] != '\0')
-        code = start_join(node, r, &verb_run);
+        code = start_join(node, r, &command_run);
     if (code == EXIT_DONE && r->node[0] != '\0')
-        reach_check(r->node);
+        cli_run_check_host(r->node);
     if (code != EXIT_DONE)
         return code;
-    if (r->node[0] != '\0' && !cli_run_await_others(node, cli_run_number(s, SETTING_WAIT_FOR), *http))
+    if (r->node[0] != '\0' && !cli_run_await_peers(node, cli_run_number(s, SETTING_WAIT_FOR), *http))
         return EXIT_DONE;
-    code = start_capabilities(node, s, &verb_run);
+    code = start_capabilities(node, s, &command_run);
     if (code != EXIT_DONE)
         return code;
     if (r->node[0] != '\0' && !cli_run_await_shards(node, *http))
         return EXIT_DONE;
     if (*http != NULL)
         http_ready(*http);
-    cli_run_say_ready(node);
-    notify_systemd("READY=1");
+    cli_run_print_ready(node);
+    cli_run_notify_systemd("READY=1");
     cli_run_await_end(*http);
     return EXIT_DONE;
 }
 
-/* Serves HTTP clients while the processes leave, then refuses new calls and waits for the pending ones. */
+/* Keeps serving HTTP during the drain, then rejects new calls and waits for the pending ones. */
 static void cli_run_end_http(mesh_node *node, const struct resolved *r, struct http_server *http, int code)
 {
     const uint32_t drain_ms = cli_run_number(&r->settings, SETTING_DRAIN_MS);
@@ -185,18 +257,18 @@ static void cli_run_end_http(mesh_node *node, const struct resolved *r, struct h
     http_close(http);
     const size_t pending = http_await_calls(http, drain_ms);
     if (pending > 0)
-        notes_say(MESH_LOG_WARN, verb_run.name, "%zu HTTP calls have no reply after %" PRIu32 " ms (--drain-ms)",
-                  pending, drain_ms);
+        notice_print(MESH_LOG_WARN, command_run.name, "%zu HTTP calls have no reply after %" PRIu32 " ms (--drain-ms)",
+                     pending, drain_ms);
 }
 
 static int cli_run_stop(mesh_node *node, const struct resolved *r, struct http_server *http, int code)
 {
-    notify_systemd("STOPPING=1");
-    ending_release();
+    cli_run_notify_systemd("STOPPING=1");
+    shutdown_unblock_signals();
     if (http != NULL)
         cli_run_end_http(node, r, http, code);
     int rc = mesh_node_stop(node);
-    if (http != NULL && !http_stop(http, ANSWERS_MS) && rc == MESH_OK)
+    if (http != NULL && !http_stop(http, CLI_RUN_HTTP_STOP_MS) && rc == MESH_OK)
         rc = MESH_ESTUCK;
     return rc == MESH_OK ? code : cli_run_fail("the node does not stop", mesh_strerror(rc));
 }
@@ -206,23 +278,23 @@ static int cli_run_node(const struct resolved *r)
     struct http_server *http = NULL;
     mesh_node *node;
     mesh_store *store;
-    cli_run_allow_files();
-    ending_hold();
-    signal(SIGPIPE, SIG_IGN); /* stdout may be a pipe whose reader has gone */
-    int code = start_store(r, &verb_run, &store);
+    cli_run_raise_file_limit();
+    shutdown_block_signals();
+    signal(SIGPIPE, SIG_IGN); /* stdout may be a closed pipe */
+    int code = start_store(r, &command_run, &store);
     if (code != EXIT_DONE)
         return code;
     const mesh_node_options options = start_options(r, store);
     int rc = mesh_node_start(&options, &node);
     if (rc != MESH_OK)
-        return start_close_store(store, &verb_run, cli_run_fail("the node does not start", mesh_strerror(rc)));
+        return start_close_store(store, &command_run, cli_run_fail("the node does not start", mesh_strerror(rc)));
     code = cli_run_serve(node, r, &http);
-    return start_close_store(store, &verb_run, cli_run_stop(node, r, http, code));
+    return start_close_store(store, &command_run, cli_run_stop(node, r, http, code));
 }
 
 static int cli_run(struct args *args)
 {
-    return start_verb(args, &verb_run, cli_run_node);
+    return start_command(args, &command_run, cli_run_node);
 }
 
-const struct verb verb_run = {"run", "[FLAGS]", "Run a node until SIGTERM or SIGINT", cli_run_help, cli_run};
+const struct command command_run = {"run", "[FLAGS]", "Run a node until SIGTERM or SIGINT", cli_run_help, cli_run};

@@ -1,7 +1,7 @@
-/* mesh shell: expressions of Elixir, evaluated in a node of this program: the IEx of this world.
+/* mesh shell: an IEx-like read-eval-print loop for Elixir expressions, running on a node in this program.
  *
- * Each expression is a line, or several while brackets are open. Its value is printed as inspect prints it; what is
- * wrong goes to stderr, with the place. A person has a prompt, an editor and a history. */
+ * An expression spans several lines while brackets are open. Values are printed as by inspect, and errors go to stderr
+ * with their position. On a terminal there is a prompt, line editing and history. */
 #include <ctype.h>
 #include <errno.h>
 #include <signal.h>
@@ -9,16 +9,16 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/commands/interrupt.h"
-#include "cli/commands/known.h"
-#include "cli/commands/manual.h"
+#include "cli/commands/shell_completer.h"
+#include "cli/commands/shell_help.h"
+#include "cli/commands/shell_interrupt.h"
 #include "cli/commands/start.h"
 #include "cli/config/flags.h"
 #include "cli/text/editor.h"
 #include "cli/text/history.h"
 #include "cli/text/screen.h"
 #include "cli/text/terminal.h"
-#include "cli/text/words.h"
+#include "cli/text/text.h"
 #include "shell/eval.h"
 #include "shell/modules.h"
 
@@ -44,35 +44,35 @@ static void cli_shell_help(FILE *to)
 struct cli_shell {
     struct shell_session session;
     struct shell_tree *tree;
-    bool person;                      /* a person types, and watches */
-    bool named;                       /* the node can be part of a cluster */
-    struct editor *editor;            /* what they type with; NULL: nothing but the terminal */
-    char history[4096];               /* the file; "": none is kept */
-    const char *cookie;               /* of the node; "": it has none */
-    struct known known;               /* names for completion */
-    bool failed;                      /* an expression has */
-    unsigned line, expression, first; /* the lines that were read, expressions that were, where this one began */
-    bool copied;                      /* its first line has a prompt before it */
+    bool interactive;                 /* stdin and stdout are terminals */
+    bool named;                       /* the node has a name and can join a cluster */
+    struct editor *editor;            /* NULL without line editing */
+    char history[4096];               /* path of the history file; "" to disable it */
+    const char *cookie;               /* the node's cookie, or "" */
+    struct completer completer;       /* names for completion */
+    bool failed;                      /* an expression has failed */
+    unsigned line, expression, first; /* lines read, expressions evaluated, first line of this expression */
+    bool pasted;                      /* the expression was pasted with its prompts */
     char text[SHELL_MAX_TEXT + 1];    /* the expression so far */
     size_t len;
-    size_t prompt; /* places that it took */
-    char *read;    /* what getline has read */
-    size_t room;
+    size_t prompt; /* width of the prompt */
+    char *read;    /* getline's buffer */
+    size_t capacity;
 };
 
 static int cli_shell_fail(const char *what, const char *why)
 {
-    return start_fail(&verb_shell, what, why);
+    return start_fail(&command_shell, what, why);
 }
 
-/* ---- What is printed --------------------------------------------------------------------------------------------- */
+/* ---- Output ---- */
 
-/* One line, as it may be written to a terminal. */
+/* Writes text to stderr, replacing control characters. */
 static void cli_shell_put_line(const char *text, size_t len)
 {
     for (size_t i = 0; i < len;) {
         int width;
-        size_t n = words_character(text + i, len - i, &width);
+        size_t n = text_next_char(text + i, len - i, &width);
         if (width >= 0)
             fwrite(text + i, 1, n, stderr);
         else
@@ -81,35 +81,35 @@ static void cli_shell_put_line(const char *text, size_t len)
     }
 }
 
-static size_t cli_shell_places_of(const char *text, size_t len)
+static size_t cli_shell_width_of(const char *text, size_t len)
 {
-    size_t places = 0;
+    size_t cells = 0;
     for (size_t i = 0; i < len;) {
         int width;
-        i += words_character(text + i, len - i, &width);
-        places += width >= 0 ? (size_t)width : 1;
+        i += text_next_char(text + i, len - i, &width);
+        cells += width >= 0 ? (size_t)width : 1;
     }
-    return places;
+    return cells;
 }
 
-/* Whether a byte is one of a character that has begun before. */
-static bool cli_shell_is_inside(char c)
+static bool cli_shell_is_continuation(char c)
 {
     return (c & 0xC0) == 0x80;
 }
 
-/* The part of a line, from *from to *to, that fits into so many columns with the byte at in it; *from is not 0 and *to
- * not len where something is left out, and a column for a mark is. */
+/* Selects the byte range [*from, *to) of a line that contains offset `at` and fits in `columns`, leaving room for an
+ * ellipsis at each truncated end. */
 static void cli_shell_cut_around(const char *line, size_t len, size_t at, size_t columns, size_t *from, size_t *to)
 {
     *from = 0;
     *to = len;
-    if (cli_shell_places_of(line, len) <= columns)
+    if (cli_shell_width_of(line, len) <= columns)
         return;
     while (*from < at &&
-           (cli_shell_is_inside(line[*from]) || cli_shell_places_of(line + *from, at - *from) > columns * 2 / 3))
+           (cli_shell_is_continuation(line[*from]) || cli_shell_width_of(line + *from, at - *from) > columns * 2 / 3))
         ++*from;
-    while (*to > at && (cli_shell_is_inside(line[*to]) || cli_shell_places_of(line + *from, *to - *from) + 2 > columns))
+    while (*to > at &&
+           (cli_shell_is_continuation(line[*to]) || cli_shell_width_of(line + *from, *to - *from) + 2 > columns))
         --*to;
 }
 
@@ -117,15 +117,15 @@ static size_t cli_shell_characters_of(const char *text, size_t len)
 {
     size_t count = 0;
     for (size_t i = 0; i < len; i++)
-        count += !cli_shell_is_inside(text[i]);
+        count += !cli_shell_is_continuation(text[i]);
     return count;
 }
 
-/* Where a fault is, and what: a mark under the place, and for programs the numbers of line and column. Somebody who has
- * just typed the line sees it above, unless it took more than a row. */
-static void cli_shell_tell(struct cli_shell *s, const struct shell_fault *fault)
+/* Prints an error with a caret under its position; for scripts, also the line and column numbers. The source line is
+ * repeated unless it was just typed and fits on one row. */
+static void cli_shell_print_error(struct cli_shell *s, const struct shell_diagnostic *diag)
 {
-    size_t at = fault->at < s->len ? fault->at : s->len, begin = at, indent = 4, screen, height;
+    size_t at = diag->at < s->len ? diag->at : s->len, begin = at, indent = 4, screen, height;
     unsigned line = s->first;
     while (begin > 0 && s->text[begin - 1] != '\n')
         begin--;
@@ -134,18 +134,18 @@ static void cli_shell_tell(struct cli_shell *s, const struct shell_fault *fault)
     const size_t len = strcspn(s->text + begin, "\n");
     screen_size(&screen, &height);
     const bool above =
-        s->person && begin + len + 1 >= s->len && s->prompt + cli_shell_places_of(s->text + begin, len) < screen;
+        s->interactive && begin + len + 1 >= s->len && s->prompt + cli_shell_width_of(s->text + begin, len) < screen;
     fflush(stdout);
-    if (!s->person) {
+    if (!s->interactive) {
         fprintf(stderr, "shell:%u:%zu: ", line, cli_shell_characters_of(s->text + begin, at - begin) + 1);
-        cli_shell_put_line(fault->why, strlen(fault->why));
+        cli_shell_put_line(diag->why, strlen(diag->why));
         fputc('\n', stderr);
     }
     size_t from = 0, to = len;
     if (above) {
         indent = s->prompt;
     } else {
-        if (s->person)
+        if (s->interactive)
             cli_shell_cut_around(s->text + begin, len, at - begin, screen > 2 * indent ? screen - indent : indent,
                                  &from, &to);
         fprintf(stderr, "%*s%s", (int)indent, "", from > 0 ? "…" : "");
@@ -153,15 +153,15 @@ static void cli_shell_tell(struct cli_shell *s, const struct shell_fault *fault)
         fputs(to < len ? "…\n" : "\n", stderr);
         indent += from > 0;
     }
-    fprintf(stderr, "%*s^\n", (int)(indent + cli_shell_places_of(s->text + begin + from, at - begin - from)), "");
-    if (s->person) {
-        cli_shell_put_line(fault->why, strlen(fault->why));
+    fprintf(stderr, "%*s^\n", (int)(indent + cli_shell_width_of(s->text + begin + from, at - begin - from)), "");
+    if (s->interactive) {
+        cli_shell_put_line(diag->why, strlen(diag->why));
         fputc('\n', stderr);
     }
     s->failed = true;
 }
 
-/* Somebody who watches gets the beginning of what would take more than their terminal. */
+/* Prints a value. On a terminal, truncates it to SHOWN_BYTES. */
 static void cli_shell_print(struct cli_shell *s, const mesh_buf *value)
 {
     mesh_buf text;
@@ -170,9 +170,9 @@ static void cli_shell_print(struct cli_shell *s, const mesh_buf *value)
     if (error) {
         fprintf(stderr, "shell:%u: %s\n", s->first, mesh_strerror(error));
         s->failed = true;
-    } else if (s->person && text.len > SHOWN_BYTES) {
+    } else if (s->interactive && text.len > SHOWN_BYTES) {
         size_t len = SHOWN_BYTES;
-        while (cli_shell_is_inside((char)text.data[len]))
+        while (cli_shell_is_continuation((char)text.data[len]))
             len--;
         printf("%.*s…\n(%zu bytes more; all of it is printed where the output is no terminal)\n", (int)len,
                (const char *)text.data, text.len - len);
@@ -183,20 +183,20 @@ static void cli_shell_print(struct cli_shell *s, const mesh_buf *value)
     mesh_buf_fini(&text);
 }
 
-/* ---- Expressions ------------------------------------------------------------------------------------------------- */
+/* ---- Expressions ---- */
 
-/* h NAME */
+/* Handles "h NAME". */
 static void cli_shell_explain(struct cli_shell *s, const char *name)
 {
-    struct shell_fault fault = {.at = 2};
-    if (manual_explain(name))
+    struct shell_diagnostic diag = {.at = 2};
+    if (help_explain(name))
         return;
-    snprintf(fault.why, sizeof fault.why, "there is no function %s", name);
-    cli_shell_tell(s, &fault);
+    snprintf(diag.why, sizeof diag.why, "there is no function %s", name);
+    cli_shell_print_error(s, &diag);
 }
 
-/* Whether a line asks for help, and on what ("": on what there is): help, h, h Mesh.call, h(Mesh.call) */
-static bool cli_shell_asks_help(const char *line, char topic[80])
+/* Recognizes help, h, h Mesh.call and h(Mesh.call). Stores the topic, or "" for the overview. */
+static bool cli_shell_parse_help(const char *line, char topic[80])
 {
     char word[80] = "", rest[2];
     int end = 0;
@@ -209,50 +209,49 @@ static bool cli_shell_asks_help(const char *line, char topic[80])
     return end > 0 && line[end] == '\0';
 }
 
-/* A line that is no expression; *end: it is the last. */
-static bool cli_shell_command(struct cli_shell *s, bool *end)
+/* Handles help and exit (which sets *end). Returns false if the line is neither. */
+static bool cli_shell_handle_builtin(struct cli_shell *s, bool *end)
 {
     char word[8] = "", topic[80], rest[2];
     *end = s->first == s->line && sscanf(s->text, "%7s %1s", word, rest) == 1 && strcmp(word, "exit") == 0;
-    if (*end || s->first != s->line || !cli_shell_asks_help(s->text, topic))
+    if (*end || s->first != s->line || !cli_shell_parse_help(s->text, topic))
         return *end;
     if (topic[0] == '\0')
-        manual_list();
+        help_list();
     else
         cli_shell_explain(s, topic);
     fflush(stdout);
     return true;
 }
 
-/* Evaluates the text; false: it needs a further line. last: there is none. */
+/* Evaluates the buffered text. Returns false if it needs another line. `last`: the input has ended. */
 static bool cli_shell_evaluate(struct cli_shell *s, bool last)
 {
-    struct shell_fault fault = {.at = 0};
+    struct shell_diagnostic diag = {.at = 0};
     mesh_buf value;
     mesh_buf_init(&value);
-    int error = shell_parse(s->tree, s->text, s->len, &fault);
-    bool more = error == MESH_EINVAL && fault.incomplete && !last;
+    int error = shell_parse(s->tree, s->text, s->len, &diag);
+    bool more = error == MESH_EINVAL && diag.incomplete && !last;
     if (error == MESH_ENOMEM)
-        snprintf(fault.why, sizeof fault.why, "%s", mesh_strerror(error));
+        snprintf(diag.why, sizeof diag.why, "%s", mesh_strerror(error));
     if (!error && s->tree->value != 0) {
         s->expression++;
-        error = shell_eval(&s->session, s->tree, &value, &fault);
+        error = shell_eval(&s->session, s->tree, &value, &diag);
         if (!error)
             cli_shell_print(s, &value);
     }
     if (error == MESH_ETIMEOUT) {
-        fprintf(stderr, "\n%s\n", fault.why); /* behind the ^C of the terminal; nothing is wrong with the line */
+        fprintf(stderr, "\n%s\n", diag.why); /* an interrupt, not a syntax error; the newline follows ^C */
         s->failed = true;
     } else if (error && !more) {
-        cli_shell_tell(s, &fault);
+        cli_shell_print_error(s, &diag);
     }
     shell_tree_fini(s->tree);
     mesh_buf_fini(&value);
     return !more;
 }
 
-/* The length of a prompt that a line begins with, which documents have and what is copied from a session:
- * "iex> ", "mesh(a@host)2> ", "...(2)> ". 0: there is none. */
+/* Returns the length of a pasted prompt at the start of a line ("iex> ", "mesh(a@host)2> ", "...(2)> "), or 0. */
 static size_t cli_shell_prompt_of(const char *line)
 {
     static const char *const words[] = {"iex", "mesh", "..."};
@@ -270,7 +269,7 @@ static size_t cli_shell_prompt_of(const char *line)
     return 0;
 }
 
-/* Adds a line to the text; false: it is too long, which is told, and the text dropped. */
+/* Appends a line to the expression. If it is too long, prints an error, discards the expression and returns false. */
 static bool cli_shell_append(struct cli_shell *s, const char *line, size_t len)
 {
     if (s->len == 0)
@@ -284,18 +283,18 @@ static bool cli_shell_append(struct cli_shell *s, const char *line, size_t len)
     char *added = s->text + s->len;
     memcpy(added, line, len);
     added[len] = '\0';
-    if (s->len == 0 || s->copied) { /* else it could be in a string */
+    if (s->len == 0 || s->pasted) { /* otherwise the line could be inside a string */
         const size_t prompt = cli_shell_prompt_of(added);
-        memset(added, ' ', prompt); /* so that a fault is marked where it was typed */
-        s->copied = prompt > 0;
+        memset(added, ' ', prompt); /* keeps error columns correct */
+        s->pasted = prompt > 0;
     }
     s->len += len;
     return true;
 }
 
-/* ---- Lines ------------------------------------------------------------------------------------------------------- */
+/* ---- Input ---- */
 
-/* Whether a word is in a text, and not a part of another. */
+/* Searches for a whole word. */
 static bool cli_shell_has_word(const char *text, const char *word)
 {
     const size_t len = strlen(word);
@@ -305,14 +304,14 @@ static bool cli_shell_has_word(const char *text, const char *word)
     return false;
 }
 
-/* Keeps an expression for the keys that bring it back, and for later sessions unless a cookie may be in it. */
-static void cli_shell_remember(struct cli_shell *s)
+/* Adds the expression to the editor's history, and to the history file unless it may contain a cookie. */
+static void cli_shell_save_history(struct cli_shell *s)
 {
     mesh_reason reason;
     const size_t blank = strspn(s->text, " ");
     char *line = s->editor != NULL ? malloc(2 * s->len + 1) : NULL;
-    if (line != NULL && history_fold(s->text + blank, s->len - blank, line) > 0) {
-        editor_remember(s->editor, line);
+    if (line != NULL && history_join_lines(s->text + blank, s->len - blank, line) > 0) {
+        editor_add_history(s->editor, line);
         if (s->history[0] != '\0' && strstr(line, "cookie") == NULL && !cli_shell_has_word(line, s->cookie) &&
             !history_add(s->history, line, &reason)) {
             cli_shell_fail("history", reason.text);
@@ -322,23 +321,22 @@ static void cli_shell_remember(struct cli_shell *s)
     free(line);
 }
 
-/* A line of an earlier session. */
-static void cli_shell_bring_back(void *editor, const char *line)
+static void cli_shell_on_history_line(void *editor, const char *line)
 {
-    editor_remember(editor, line);
+    editor_add_history(editor, line);
 }
 
-/* What could stand before the cursor. The lines of the expression that have been read count, too. */
+/* Completion callback. Includes the earlier lines of the current expression. */
 static void cli_shell_complete(void *context, const char *text, size_t len, struct shell_candidates *out)
 {
     struct cli_shell *s = context;
     len = len < SHELL_MAX_TEXT - s->len ? len : SHELL_MAX_TEXT - s->len;
     memcpy(s->text + s->len, text, len);
-    known_complete(&s->known, &s->session, s->tree, s->text, s->len + len, out);
+    completer_complete(&s->completer, &s->session, s->tree, s->text, s->len + len, out);
     out->at -= s->len;
 }
 
-/* The next line, with its end: its length; 0: what was typed is dropped; -1: there is none any more. */
+/* Reads a line with its newline. Returns its length, 0 if Ctrl-C discarded it, or -1 at the end of input. */
 static ssize_t cli_shell_next_line(struct cli_shell *s, const char **line)
 {
     char prompt[MESH_NAME_SIZE + 32], count[16];
@@ -352,17 +350,17 @@ static ssize_t cli_shell_next_line(struct cli_shell *s, const char **line)
         const enum editor_event event = editor_read(s->editor, prompt, line);
         return event == EDITOR_LINE ? (ssize_t)strlen(*line) : event == EDITOR_DROPPED ? 0 : -1;
     }
-    if (s->person) {
+    if (s->interactive) {
         fputs(prompt, stdout);
         fflush(stdout);
     }
-    const ssize_t n = getline(&s->read, &s->room, stdin);
+    const ssize_t n = getline(&s->read, &s->capacity, stdin);
     *line = s->read;
     return n;
 }
 
-/* Until the input ends, or somebody says so. */
-static int cli_shell_converse(struct cli_shell *s)
+/* Runs until `exit` or the end of input. */
+static int cli_shell_loop(struct cli_shell *s)
 {
     const char *line;
     ssize_t n;
@@ -372,39 +370,39 @@ static int cli_shell_converse(struct cli_shell *s)
         if (n == 0) {
             s->len = 0;
         } else if (cli_shell_append(s, line, (size_t)n) &&
-                   (cli_shell_command(s, &end) || cli_shell_evaluate(s, false))) {
-            cli_shell_remember(s);
+                   (cli_shell_handle_builtin(s, &end) || cli_shell_evaluate(s, false))) {
+            cli_shell_save_history(s);
             s->len = 0;
         }
     }
     const int error = ferror(stdin) ? errno : 0;
-    if (s->person && !end)
+    if (s->interactive && !end)
         putchar('\n');
-    if (s->len > 0 && !s->person) /* somebody who leaves knows that it has not ended */
+    if (s->len > 0 && !s->interactive) /* report an unfinished expression to scripts only */
         cli_shell_evaluate(s, true);
     if (error)
         return cli_shell_fail("standard input", strerror(error));
-    return s->failed && !s->person ? EXIT_FAILED : EXIT_DONE;
+    return s->failed && !s->interactive ? EXIT_FAILED : EXIT_DONE;
 }
 
-/* ---- The node ---------------------------------------------------------------------------------------------------- */
+/* ---- Setup ---- */
 
-/* What a person types with, and what they have typed before. */
+/* Creates the line editor and loads the history. */
 static void cli_shell_begin_editing(struct cli_shell *s)
 {
     mesh_reason reason;
     s->editor = editor_create(cli_shell_complete, s);
-    if (s->editor != NULL) /* which has the signals */
+    if (s->editor != NULL) /* the editor has set up the signal pipe */
         s->session.run = interrupt_run;
     if (s->editor == NULL || !history_path(s->history, sizeof s->history)) {
         s->history[0] = '\0';
-    } else if (!history_load(s->history, cli_shell_bring_back, s->editor, &reason)) {
+    } else if (!history_load(s->history, cli_shell_on_history_line, s->editor, &reason)) {
         cli_shell_fail("history", reason.text);
         s->history[0] = '\0';
     }
 }
 
-static int cli_shell_talk(mesh_node *node, const struct resolved *r)
+static int cli_shell_run_session(mesh_node *node, const struct resolved *r)
 {
     struct cli_shell *s = calloc(1, sizeof *s);
     int code = EXIT_FAILED;
@@ -416,16 +414,16 @@ static int cli_shell_talk(mesh_node *node, const struct resolved *r)
         shell_session_init(&s->session, node);
         s->cookie = r->cookie;
         s->named = r->node[0] != '\0';
-        s->person = terminal_is(stdin) && terminal_is(stdout);
-        known_init(&s->known, node, r);
-        if (s->person) {
+        s->interactive = terminal_is(stdin) && terminal_is(stdout);
+        completer_init(&s->completer, node, r);
+        if (s->interactive) {
             puts("Expressions of Elixir; help lists functions, Ctrl-D leaves");
             cli_shell_begin_editing(s);
         }
-        code = cli_shell_converse(s);
+        code = cli_shell_loop(s);
         editor_destroy(s->editor);
         shell_session_fini(&s->session);
-        known_fini(&s->known);
+        completer_fini(&s->completer);
         free(s->read);
         free(s->tree);
     }
@@ -437,55 +435,55 @@ static int cli_shell_serve(mesh_node *node, const struct resolved *r)
 {
     const struct settings *s = &r->settings;
     int rc = shell_modules_register(node);
-    int code = rc == MESH_OK ? start_modules(node, s, &verb_shell) : cli_shell_fail("modules", mesh_strerror(rc));
+    int code = rc == MESH_OK ? start_modules(node, s, &command_shell) : cli_shell_fail("modules", mesh_strerror(rc));
     if (code == EXIT_DONE)
-        code = start_traces(node, s, &verb_shell);
+        code = start_traces(node, s, &command_shell);
     if (code == EXIT_DONE && r->node[0] != '\0')
-        code = start_join(node, r, &verb_shell);
+        code = start_join(node, r, &command_shell);
     if (code == EXIT_DONE && r->node[0] != '\0') {
         uint32_t others = (uint32_t)settings_number(s, SETTING_WAIT_FOR);
         if (others > 0)
             mesh_wait_for(node, others + 1, MESH_NEVER);
     }
     if (code == EXIT_DONE)
-        code = start_capabilities(node, s, &verb_shell);
-    return code == EXIT_DONE ? cli_shell_talk(node, r) : code;
+        code = start_capabilities(node, s, &command_shell);
+    return code == EXIT_DONE ? cli_shell_run_session(node, r) : code;
 }
 
-/* In a file the store is for mesh run, which may have it open. */
+/* Ignores a store from the file or the environment, because `mesh run` may have it open. */
 static int cli_shell_open_store(const struct resolved *r, mesh_store **store)
 {
     *store = NULL;
-    return r->settings.values[SETTING_STORE].origin == FROM_FLAG ? start_store(r, &verb_shell, store) : EXIT_DONE;
+    return r->settings.values[SETTING_STORE].origin == FROM_FLAG ? start_store(r, &command_shell, store) : EXIT_DONE;
 }
 
 static int cli_shell_run(const struct resolved *r)
 {
     mesh_node *node;
     mesh_store *store;
-    if (r->settings.values[SETTING_HTTP].origin == FROM_FLAG) /* in a file it is for mesh run, which may share it */
-        return verb_misuse(&verb_shell, "--http: only mesh run answers by HTTP");
+    if (r->settings.values[SETTING_HTTP].origin == FROM_FLAG) /* a file may be shared with `mesh run` */
+        return command_usage_error(&command_shell, "--http: only mesh run answers by HTTP");
     int code = cli_shell_open_store(r, &store);
     if (code != EXIT_DONE)
-        return verb_end(&verb_shell, code);
+        return command_finish(&command_shell, code);
     mesh_node_options options = start_options(r, store);
     if (r->settings.values[SETTING_LOG_LEVEL].origin == FROM_DEFAULT)
-        options.log_level = (mesh_log_level)LEVEL_ERROR; /* what the shell answers is not to be drowned */
-    signal(SIGPIPE, SIG_IGN);                            /* stdout may be a pipe whose reader has gone */
+        options.log_level = (mesh_log_level)LEVEL_ERROR; /* keep the log from burying the results */
+    signal(SIGPIPE, SIG_IGN);                            /* stdout may be a closed pipe */
     int rc = mesh_node_start(&options, &node);
     if (rc != MESH_OK)
-        return start_close_store(store, &verb_shell, cli_shell_fail("the node does not start", mesh_strerror(rc)));
+        return start_close_store(store, &command_shell, cli_shell_fail("the node does not start", mesh_strerror(rc)));
     code = cli_shell_serve(node, r);
     rc = mesh_node_stop(node);
     if (rc != MESH_OK)
         code = cli_shell_fail("the node does not stop", mesh_strerror(rc));
-    return verb_end(&verb_shell, start_close_store(store, &verb_shell, code));
+    return command_finish(&command_shell, start_close_store(store, &command_shell, code));
 }
 
-static int cli_shell_verb(struct args *args)
+static int cli_shell_command(struct args *args)
 {
-    return start_verb(args, &verb_shell, cli_shell_run);
+    return start_command(args, &command_shell, cli_shell_run);
 }
 
-const struct verb verb_shell = {"shell", "[FLAGS]", "Evaluate expressions of Elixir in a node", cli_shell_help,
-                                cli_shell_verb};
+const struct command command_shell = {"shell", "[FLAGS]", "Evaluate expressions of Elixir in a node", cli_shell_help,
+                                      cli_shell_command};

@@ -1,10 +1,10 @@
-/* mesh show: what there is of a process: where it lives, and its state. */
+/* mesh show: prints the node, status, reminders and state of one process. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
 
-#include "cli/client/ask.h"
+#include "cli/client/client.h"
 #include "cli/client/tables.h"
 
 static void cli_show_help(FILE *to)
@@ -19,12 +19,12 @@ static void cli_show_help(FILE *to)
         "SINCE and SAVED, when it was started and saved last, are known of durable processes, and only they have\n"
         "reminders.\n",
         to);
-    ask_help(to);
+    client_help(to);
 }
 
 enum { CLI_SHOW_TIME_SIZE = 32 };
 
-/* 0: it is not known, and the text is empty. */
+/* Formats an ISO 8601 time. An unknown time (0) gives "". */
 static const char *cli_show_time(uint64_t ms, char text[CLI_SHOW_TIME_SIZE])
 {
     const time_t seconds = (time_t)(ms / 1000);
@@ -44,7 +44,7 @@ static void cli_show_put_time(struct columns *t, uint64_t ms)
         columns_text(t, mesh_str(text));
 }
 
-/* "NAME TIME every N s", or without the last. */
+/* Appends "NAME TIME", followed by "every N s" for a repeating reminder. */
 static int cli_show_add_reminder(mesh_buf *all, mesh_term reminder)
 {
     char when[CLI_SHOW_TIME_SIZE], text[96];
@@ -81,76 +81,75 @@ static int cli_show_put_reminders(struct columns *t, mesh_term reminders)
     return rc;
 }
 
-struct cli_show_seen {
+struct cli_show_process {
     mesh_bytes node;
     bool alive, busy;
     uint64_t since_ms, saved_ms;
     mesh_term states, reminders;
 };
 
-static int cli_show_print(const struct ask *a, const struct cli_show_seen *seen)
+static int cli_show_print(const struct client *c, const struct cli_show_process *process)
 {
     static const char *const headings[] = {"node", "process", "since", "saved", "reminders", "state"};
     mesh_term state;
     mesh_buf text;
     mesh_buf_init(&text);
-    const bool known = mesh_match(seen->states, "[~t]", &state) == MESH_OK;
+    const bool known = mesh_match(process->states, "[~t]", &state) == MESH_OK;
     int rc = known ? mesh_inspect(state, &text) : MESH_OK;
     if (rc == MESH_OK) {
         struct columns *t = columns_create(headings, sizeof headings / sizeof headings[0]);
-        columns_text(t, seen->node);
-        columns_text(t, mesh_str(seen->busy ? "busy" : seen->alive ? "alive" : "asleep"));
-        cli_show_put_time(t, seen->since_ms);
-        cli_show_put_time(t, seen->saved_ms);
-        rc = cli_show_put_reminders(t, seen->reminders);
+        columns_text(t, process->node);
+        columns_text(t, mesh_str(process->busy ? "busy" : process->alive ? "alive" : "asleep"));
+        cli_show_put_time(t, process->since_ms);
+        cli_show_put_time(t, process->saved_ms);
+        rc = cli_show_put_reminders(t, process->reminders);
         if (known)
             columns_text(t, mesh_buf_bytes(&text));
         else
             columns_none(t);
-        ask_print(a, t);
+        client_print(c, t);
     }
     mesh_buf_fini(&text);
-    return rc == MESH_OK ? EXIT_DONE : ask_fail(a, mesh_strerror(rc));
+    return rc == MESH_OK ? EXIT_DONE : client_fail(c, mesh_strerror(rc));
 }
 
-/* answer: of the node that serves the process. */
-static int cli_show_answer(const struct ask *a, mesh_term answer)
+static int cli_show_handle_reply(const struct client *c, mesh_term reply)
 {
-    struct cli_show_seen seen;
-    if (mesh_match(answer,
+    struct cli_show_process process;
+    if (mesh_match(reply,
                    "{:ok, %{node: ~b, alive: ~o, busy: ~o, since_ms: ~u, saved_ms: ~u, states: ~t, reminders: ~t}}",
-                   &seen.node, &seen.alive, &seen.busy, &seen.since_ms, &seen.saved_ms, &seen.states,
-                   &seen.reminders) != MESH_OK)
-        return ask_strange(a, "show");
-    if (!seen.alive && mesh_match(seen.states, "[]") == MESH_OK)
-        return ask_fail(a, "this process does not live, and nothing is saved of it");
-    return cli_show_print(a, &seen);
+                   &process.node, &process.alive, &process.busy, &process.since_ms, &process.saved_ms, &process.states,
+                   &process.reminders) != MESH_OK)
+        return client_bad_reply(c, "show");
+    if (!process.alive && mesh_match(process.states, "[]") == MESH_OK)
+        return client_fail(c, "this process does not live, and nothing is saved of it");
+    return cli_show_print(c, &process);
 }
 
-static int cli_show_ask(struct ask *a, mesh_term args)
+static int cli_show_request(struct client *c, mesh_term args)
 {
-    mesh_buf answer;
-    int code = ask_serving(a, "show", args, &answer);
+    mesh_buf reply;
+    int code = client_call_holder(c, "show", args, &reply);
     if (code == EXIT_DONE)
-        code = cli_show_answer(a, mesh_buf_term(&answer));
-    mesh_buf_fini(&answer);
+        code = cli_show_handle_reply(c, mesh_buf_term(&reply));
+    mesh_buf_fini(&reply);
     return code;
 }
 
 static int cli_show_run(struct args *args)
 {
-    struct ask a;
+    struct client c;
     mesh_buf process;
-    ask_init(&a, &verb_show);
+    client_init(&c, &command_show);
     mesh_buf_init(&process);
-    int code = ask_process(&a, args, &process);
+    int code = client_parse_process(&c, args, &process);
     if (code == EXIT_DONE)
-        code = ask_begin(&a);
+        code = client_connect(&c);
     if (code == EXIT_DONE)
-        code = cli_show_ask(&a, mesh_buf_term(&process));
+        code = cli_show_request(&c, mesh_buf_term(&process));
     mesh_buf_fini(&process);
-    return ask_end(&a, code);
+    return client_finish(&c, code);
 }
 
-const struct verb verb_show = {"show", "CAPABILITY MODULE ID [FLAGS]",
-                               "Print the state of a process, and where it lives", cli_show_help, cli_show_run};
+const struct command command_show = {"show", "CAPABILITY MODULE ID [FLAGS]",
+                                     "Print the state of a process, and where it lives", cli_show_help, cli_show_run};

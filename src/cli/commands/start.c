@@ -1,28 +1,33 @@
-/* From the command line to settings, and from these to the options of a node and its cluster. */
+/* Node startup: converts the command line to settings, and the settings to node and cluster options. */
 #include "cli/commands/start.h"
 
+#include <inttypes.h>
+#include <spawn.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/wait.h>
+#include <time.h>
+#include <unistd.h>
 
-#include "cli/commands/beside.h"
+#include "cli/config/env.h"
 #include "cli/config/flags.h"
 #include "cli/config/items.h"
-#include "cli/config/variables.h"
-#include "cli/text/notes.h"
-#include "cli/text/words.h"
+#include "cli/text/notice.h"
+#include "cli/text/text.h"
 #include "shell/functions.h"
 
 enum { STRATEGIES_MAX = 8 };
 
-int start_fail(const struct verb *verb, const char *what, const char *why)
+int start_fail(const struct command *command, const char *what, const char *why)
 {
-    notes_say(MESH_LOG_ERROR, verb->name, "%s%s%s", what, what[0] ? ": " : "", why);
+    notice_print(MESH_LOG_ERROR, command->name, "%s%s%s", what, what[0] ? ": " : "", why);
     return EXIT_FAILED;
 }
 
-/* ---- From the command line to settings --------------------------------------------------------------------------- */
+/* ---- Command line ---- */
 
-static int cli_start_take_words(struct resolved *r, struct args *args, const struct verb *verb)
+static int cli_start_parse_args(struct resolved *r, struct args *args, const struct command *command)
 {
     static const char *const flags[] = {"config", "help", NULL};
     mesh_reason reason;
@@ -30,22 +35,22 @@ static int cli_start_take_words(struct resolved *r, struct args *args, const str
     char quote[QUOTE_SIZE];
     while (args_next(args, &arg)) {
         if (arg.flag[0] == '\0')
-            return verb_misuse(verb, "expected flags, got %s",
-                               words_quote(arg.word, strlen(arg.word), quote, sizeof quote));
+            return command_usage_error(command, "expected flags, got %s",
+                                       text_quote(arg.word, strlen(arg.word), quote, sizeof quote));
         if (strcmp(arg.flag, "config") == 0) {
             if (r->file != NULL)
-                return verb_misuse(verb, "--config: given twice");
+                return command_usage_error(command, "--config: given twice");
             if ((r->file = args_value(args, &arg)) == NULL)
-                return verb_misuse(verb, "--config: expected a value");
+                return command_usage_error(command, "--config: expected a value");
             continue;
         }
-        switch (flags_take(&r->settings, args, &arg, &reason)) {
-        case FLAGS_TAKEN:
+        switch (flags_parse(&r->settings, args, &arg, &reason)) {
+        case FLAGS_OK:
             break;
-        case FLAGS_REFUSED:
-            return verb_misuse(verb, "%s", reason.text);
+        case FLAGS_INVALID:
+            return command_usage_error(command, "%s", reason.text);
         default:
-            return verb_unknown_flag(verb, &arg, flags, true);
+            return command_unknown_flag(command, &arg, flags, true);
         }
     }
     return EXIT_DONE;
@@ -56,46 +61,47 @@ static bool cli_start_logs_json(const struct settings *s)
     return settings_number(s, SETTING_LOG_FORMAT) == SETTING_FORMAT_JSON;
 }
 
-int start_verb(struct args *args, const struct verb *verb, int (*begin)(const struct resolved *r))
+int start_command(struct args *args, const struct command *command, int (*begin)(const struct resolved *r))
 {
     struct resolved r;
     resolved_init(&r);
-    int code = cli_start_take_words(&r, args, verb);
+    int code = cli_start_parse_args(&r, args, command);
     if (code == EXIT_DONE)
-        code = resolve(&r, verb);
+        code = resolve(&r, command);
     if (code == EXIT_DONE)
-        code = resolve_start(&r, verb);
+        code = resolve_start(&r, command);
     if (cli_start_logs_json(&r.settings))
-        notes_as_json();
-    variables_doubt(verb->name, stderr);
-    items_doubt(&r.settings, verb->name, stderr);
+        notice_use_json();
+    env_warn_typos(command->name, stderr);
+    items_warn_atoms(&r.settings, command->name, stderr);
     if (code == EXIT_DONE)
         code = begin(&r);
     resolved_fini(&r);
     return code;
 }
 
-/* ---- From settings to options ------------------------------------------------------------------------------------ */
+/* ---- Options ---- */
 
 static uint32_t cli_start_number(const struct settings *s, enum setting which)
 {
     return (uint32_t)settings_number(s, which);
 }
 
-int start_store(const struct resolved *r, const struct verb *verb, mesh_store **store)
+int start_store(const struct resolved *r, const struct command *command, mesh_store **store)
 {
     const char *where = settings_text(&r->settings, SETTING_STORE);
     mesh_reason reason;
     *store = NULL;
     return where == NULL || mesh_store_open(where, store, &reason) == MESH_OK
                ? EXIT_DONE
-               : start_fail(verb, "--store", reason.text);
+               : start_fail(command, "--store", reason.text);
 }
 
-int start_close_store(mesh_store *store, const struct verb *verb, int code)
+int start_close_store(mesh_store *store, const struct command *command, int code)
 {
     const int rc = mesh_store_close(store);
-    return rc == MESH_OK || code != EXIT_DONE ? code : start_fail(verb, "the store does not close", mesh_strerror(rc));
+    return rc == MESH_OK || code != EXIT_DONE ? code
+                                              : start_fail(command, "the store does not close", mesh_strerror(rc));
 }
 
 mesh_node_options start_options(const struct resolved *r, const mesh_store *store)
@@ -124,21 +130,21 @@ mesh_node_options start_options(const struct resolved *r, const mesh_store *stor
                                .log_level = (mesh_log_level)cli_start_number(s, SETTING_LOG_LEVEL)};
 }
 
-/* What mesh_cluster_join needs beside its options, for as long as it is called. */
-struct cli_start_finding {
+/* Discovery options, which must stay valid during mesh_cluster_join. */
+struct cli_start_discovery {
     mesh_gossip_options gossip;
     mesh_epmd_list_options connect, epmd;
     mesh_local_epmd_options local_epmd;
     mesh_erlang_hosts_options erlang_hosts;
     mesh_kubernetes_dns_options kubernetes_dns;
     mesh_kubernetes_dns_srv_options kubernetes_dns_srv;
-    char in_namespace[2 * FORM_NAME_MAX_BYTES]; /* with the domain of the cluster */
+    char in_namespace[2 * SYNTAX_NAME_MAX_BYTES]; /* includes the cluster domain */
     mesh_dns_poll_options dns_poll;
     mesh_discovery strategies[STRATEGIES_MAX];
     size_t count;
 };
 
-static void cli_start_find_by(struct cli_start_finding *f, const char *strategy, const void *options)
+static void cli_start_add_strategy(struct cli_start_discovery *f, const char *strategy, const void *options)
 {
     f->strategies[f->count++] = (mesh_discovery){strategy, options};
 }
@@ -149,7 +155,7 @@ static mesh_epmd_list_options cli_start_list_of(const struct settings *s, enum s
     return (mesh_epmd_list_options){.hosts = (const char *const *)v->list, .count = v->count, .timeout_ms = timeout_ms};
 }
 
-static const char *cli_start_namespace(struct cli_start_finding *f, const struct settings *s)
+static const char *cli_start_namespace(struct cli_start_discovery *f, const struct settings *s)
 {
     const char *name = settings_text(s, SETTING_KUBERNETES_DNS_SRV_NAMESPACE);
     const char *domain = settings_text(s, SETTING_KUBERNETES_DNS_SRV_CLUSTER_DOMAIN);
@@ -159,7 +165,7 @@ static const char *cli_start_namespace(struct cli_start_finding *f, const struct
     return f->in_namespace;
 }
 
-static void cli_start_fill_in_dns(struct cli_start_finding *f, const struct settings *s)
+static void cli_start_init_dns(struct cli_start_discovery *f, const struct settings *s)
 {
     f->kubernetes_dns = (mesh_kubernetes_dns_options){
         .service = settings_text(s, SETTING_KUBERNETES_DNS_SERVICE),
@@ -177,17 +183,17 @@ static void cli_start_fill_in_dns(struct cli_start_finding *f, const struct sett
                                           .poll_interval_ms = cli_start_number(s, SETTING_DNS_POLL_POLL_INTERVAL),
                                           .server = settings_text(s, SETTING_DNS_POLL_SERVER)};
     if (settings_on(s, SETTING_KUBERNETES_DNS))
-        cli_start_find_by(f, "kubernetes_dns", &f->kubernetes_dns);
+        cli_start_add_strategy(f, "kubernetes_dns", &f->kubernetes_dns);
     if (settings_on(s, SETTING_KUBERNETES_DNS_SRV))
-        cli_start_find_by(f, "kubernetes_dns_srv", &f->kubernetes_dns_srv);
+        cli_start_add_strategy(f, "kubernetes_dns_srv", &f->kubernetes_dns_srv);
     if (settings_on(s, SETTING_DNS_POLL))
-        cli_start_find_by(f, "dns_poll", &f->dns_poll);
+        cli_start_add_strategy(f, "dns_poll", &f->dns_poll);
 }
 
-static void cli_start_fill_in(struct cli_start_finding *f, const struct settings *s)
+static void cli_start_init_discovery(struct cli_start_discovery *f, const struct settings *s)
 {
     const uint32_t epmd_port = cli_start_number(s, SETTING_EPMD_PORT);
-    *f = (struct cli_start_finding){
+    *f = (struct cli_start_discovery){
         .gossip = {.port = cli_start_number(s, SETTING_GOSSIP_PORT),
                    .if_addr = settings_text(s, SETTING_GOSSIP_IF_ADDR),
                    .multicast_if = settings_text(s, SETTING_GOSSIP_MULTICAST_IF),
@@ -202,21 +208,21 @@ static void cli_start_fill_in(struct cli_start_finding *f, const struct settings
                          .timeout_ms = cli_start_number(s, SETTING_ERLANG_HOSTS_TIMEOUT),
                          .epmd_port = epmd_port}};
     if (f->connect.count > 0)
-        cli_start_find_by(f, "epmd", &f->connect);
+        cli_start_add_strategy(f, "epmd", &f->connect);
     if (settings_on(s, SETTING_GOSSIP))
-        cli_start_find_by(f, "gossip", &f->gossip);
+        cli_start_add_strategy(f, "gossip", &f->gossip);
     if (settings_on(s, SETTING_EPMD))
-        cli_start_find_by(f, "epmd", &f->epmd);
+        cli_start_add_strategy(f, "epmd", &f->epmd);
     if (settings_on(s, SETTING_LOCAL_EPMD))
-        cli_start_find_by(f, "local_epmd", &f->local_epmd);
+        cli_start_add_strategy(f, "local_epmd", &f->local_epmd);
     if (settings_on(s, SETTING_ERLANG_HOSTS))
-        cli_start_find_by(f, "erlang_hosts", &f->erlang_hosts);
-    cli_start_fill_in_dns(f, s);
+        cli_start_add_strategy(f, "erlang_hosts", &f->erlang_hosts);
+    cli_start_init_dns(f, s);
 }
 
-/* ---- The node ---- */
+/* ---- Startup ---- */
 
-int start_traces(mesh_node *node, const struct settings *s, const struct verb *verb)
+int start_traces(mesh_node *node, const struct settings *s, const struct command *command)
 {
     const char *header = settings_text(s, SETTING_OTLP_HEADER);
     const mesh_trace_options options = {.size = sizeof options,
@@ -228,25 +234,68 @@ int start_traces(mesh_node *node, const struct settings *s, const struct verb *v
     mesh_reason reason;
     if (options.url == NULL || mesh_trace_export(node, &options, &reason) == MESH_OK)
         return EXIT_DONE;
-    return start_fail(verb, "--otlp", reason.text);
+    return start_fail(command, "--otlp", reason.text);
 }
 
-int start_modules(mesh_node *node, const struct settings *s, const struct verb *verb)
+int start_modules(mesh_node *node, const struct settings *s, const struct command *command)
 {
     const struct setting_value *modules = &s->values[SETTING_MODULES];
     mesh_reason reason;
     for (size_t i = 0; i < modules->count; i++)
         if (mesh_load_modules(node, modules->list[i], NULL, &reason) != MESH_OK)
-            return start_fail(verb, modules->list[i], reason.text);
+            return start_fail(command, modules->list[i], reason.text);
     return EXIT_DONE;
 }
 
-int start_join(mesh_node *node, const struct resolved *r, const struct verb *verb)
+enum { EPMD_START_POLLS = 200, EPMD_START_POLL_NS = 10000000 }; /* two seconds in total */
+
+static bool cli_start_epmd_is_missing(uint16_t port)
+{
+    mesh_names *names = NULL;
+    mesh_reason reason = {""};
+    const int rc = mesh_epmd_names(NULL, port, &names, &reason);
+    mesh_names_free(names);
+    return rc == MESH_ESYSTEM && strstr(reason.text, "refused") != NULL;
+}
+
+static bool cli_start_spawn_epmd(uint16_t port)
+{
+    const char *address = getenv("ERL_EPMD_ADDRESS");
+    char *words[8] = {"mesh", "epmd", "--while-used"}, at[16], where[512];
+    size_t count = 3;
+    int status;
+    pid_t pid;
+    if (port != 0) {
+        snprintf(at, sizeof at, "--port=%u", (unsigned)port);
+        words[count++] = at;
+    }
+    if (address != NULL && address[0] != '\0') {
+        if ((size_t)snprintf(where, sizeof where, "--address=%s", address) >= sizeof where)
+            return false;
+        words[count++] = where;
+    }
+    return posix_spawn(&pid, "/proc/self/exe", NULL, NULL, words, environ) == 0 && waitpid(pid, &status, 0) == pid &&
+           status == 0;
+}
+
+/* Starts a detached `mesh epmd` if none is running, and waits until it responds. The node could host epmd itself, and
+ * does if this fails, but the registrations would then end with the node, and BEAM nodes before OTP 29 do not register
+ * again. The child daemonizes, so waitpid returns at once; the daemon exits after its last node leaves. */
+static void cli_start_epmd(const struct settings *s)
+{
+    const uint16_t port = (uint16_t)settings_number(s, SETTING_EPMD_PORT);
+    if (settings_on(s, SETTING_NO_EPMD) || !cli_start_epmd_is_missing(port) || !cli_start_spawn_epmd(port))
+        return;
+    for (int i = 0; i < EPMD_START_POLLS && cli_start_epmd_is_missing(port); i++)
+        nanosleep(&(struct timespec){.tv_nsec = EPMD_START_POLL_NS}, NULL);
+}
+
+int start_join(mesh_node *node, const struct resolved *r, const struct command *command)
 {
     const struct settings *s = &r->settings;
-    struct cli_start_finding finding;
+    struct cli_start_discovery discovery;
     mesh_reason reason;
-    cli_start_fill_in(&finding, s);
+    cli_start_init_discovery(&discovery, s);
     const mesh_cluster_options options = {.size = sizeof options,
                                           .cookie = r->cookie,
                                           .port = (uint16_t)cli_start_number(s, SETTING_PORT),
@@ -254,8 +303,8 @@ int start_join(mesh_node *node, const struct resolved *r, const struct verb *ver
                                           .no_epmd = settings_on(s, SETTING_NO_EPMD),
                                           .epmd_port = (uint16_t)cli_start_number(s, SETTING_EPMD_PORT),
                                           .net_ticktime_ms = cli_start_number(s, SETTING_NET_TICKTIME) * 1000,
-                                          .discovery = finding.strategies,
-                                          .discovery_count = finding.count,
+                                          .discovery = discovery.strategies,
+                                          .discovery_count = discovery.count,
                                           .majority_of = cli_start_number(s, SETTING_MAJORITY_OF),
                                           .overlapping_partitions = !settings_on(s, SETTING_PREVENT_OVERLAPPING),
                                           .tls_cert = settings_text(s, SETTING_TLS_CERT),
@@ -266,15 +315,15 @@ int start_join(mesh_node *node, const struct resolved *r, const struct verb *ver
                                           .may_serve = (const char *const *)s->values[SETTING_MAY_SERVE].list,
                                           .may_serve_count = s->values[SETTING_MAY_SERVE].count,
                                           .pubsub = settings_text(s, SETTING_PUBSUB)};
-    beside_start(s);
+    cli_start_epmd(s);
     int rc = mesh_cluster_join(node, &options, &reason);
     if (rc == MESH_OK)
         return EXIT_DONE;
-    start_fail(verb, "", reason.text);
+    start_fail(command, "", reason.text);
     return rc == MESH_EINVAL ? EXIT_USAGE : EXIT_FAILED;
 }
 
-int start_capabilities(mesh_node *node, const struct settings *s, const struct verb *verb)
+int start_capabilities(mesh_node *node, const struct settings *s, const struct command *command)
 {
     for (size_t i = 0; i < s->capability_count; i++) {
         const struct capability_setting *c = &s->capabilities[i];
@@ -282,7 +331,7 @@ int start_capabilities(mesh_node *node, const struct settings *s, const struct v
             .size = sizeof options, .strategy = c->strategy, .shards = c->shards, .weight = c->weight};
         int rc = mesh_register_capability(node, c->name, &options);
         if (rc != MESH_OK)
-            return start_fail(verb, c->name, mesh_strerror(rc));
+            return start_fail(command, c->name, mesh_strerror(rc));
         shell_await_capabilities(node, (const char *const[]){c->name}, 1);
     }
     return EXIT_DONE;

@@ -1,4 +1,4 @@
-/* mesh stats: the numbers of every node. */
+/* mesh stats: prints the counters and latencies of every node. */
 #include <stdio.h>
 
 #include "cli/client/tables.h"
@@ -11,34 +11,34 @@ static void cli_stats_help(FILE *to)
           "people; --json has every number, with times in nanoseconds. mesh/stats.h says what is counted as what. A\n"
           "node that does not answer is told on stderr, and the exit code is 1.\n",
           to);
-    ask_help(to);
+    client_help(to);
 }
 
-/* Whether anybody has the capability, or has not answered. */
+/* Returns true if any node has the capability or failed to respond. */
 static bool cli_stats_any_has(const struct view *view)
 {
     bool any = false;
     for (size_t i = 0; i < view->count && !any; i++)
-        any = !view->seen[i].beam && !seen_lacks(&view->seen[i]);
+        any = !view->nodes[i].beam && !view_lacks_capability(&view->nodes[i]);
     return any;
 }
 
-static int cli_stats_show(struct ask *a, const char *capability)
+static int cli_stats_show(struct client *c, const char *capability)
 {
     struct view view;
     mesh_buf args;
     mesh_buf_init(&args);
-    int code = view_begin(&view, a);
+    int code = view_begin(&view, c);
     int rc = capability != NULL ? mesh_build(&args, "[~s]", capability) : mesh_put_empty(&args);
     if (code == EXIT_DONE && rc != MESH_OK)
-        code = ask_fail(a, mesh_strerror(rc));
+        code = client_fail(c, mesh_strerror(rc));
     if (code == EXIT_DONE) {
-        view_ask(&view, a, "stats", mesh_buf_term(&args));
+        view_query(&view, c, "stats", mesh_buf_term(&args));
         if (cli_stats_any_has(&view)) {
-            ask_print(a, table_stats(&view, a->json));
-            code = view_tell_missing(&view, a);
+            client_print(c, table_stats(&view, c->json));
+            code = view_report_failures(&view, c);
         } else {
-            code = ask_fail(a, mesh_strerror(MESH_ENOCAPABILITY));
+            code = client_fail(c, mesh_strerror(MESH_ENOCAPABILITY));
         }
     }
     mesh_buf_fini(&args);
@@ -49,17 +49,17 @@ static int cli_stats_show(struct ask *a, const char *capability)
 static int cli_stats_run(struct args *args)
 {
     const char *words[1];
-    struct ask a;
-    ask_init(&a, &verb_stats);
-    int code = ask_words(&a, args, words, 0, 1, NULL);
+    struct client c;
+    client_init(&c, &command_stats);
+    int code = client_parse_args(&c, args, words, 0, 1, NULL);
     if (code == EXIT_DONE && words[0] != NULL)
-        code = ask_name(&a, words[0]);
+        code = client_check_name(&c, words[0]);
     if (code == EXIT_DONE)
-        code = ask_begin(&a);
+        code = client_connect(&c);
     if (code == EXIT_DONE)
-        code = cli_stats_show(&a, words[0]);
-    return ask_end(&a, code);
+        code = cli_stats_show(&c, words[0]);
+    return client_finish(&c, code);
 }
 
-const struct verb verb_stats = {"stats", "[CAPABILITY] [FLAGS]", "Show the numbers of all nodes", cli_stats_help,
-                                cli_stats_run};
+const struct command command_stats = {"stats", "[CAPABILITY] [FLAGS]", "Show the numbers of all nodes", cli_stats_help,
+                                      cli_stats_run};

@@ -1,4 +1,4 @@
-/* The files that `mesh new` writes, as they are in src/cli/templates/; the build makes them part of the program. */
+/* The project templates for `mesh new`. The build embeds the files of the templates/ directory in the program. */
 #ifndef CLI_COMMANDS_TEMPLATES_H
 #define CLI_COMMANDS_TEMPLATES_H
 

@@ -1,4 +1,4 @@
-/* mesh top: what a cluster does, as it does it. */
+/* mesh top: a live view of cluster activity. A background thread polls the nodes while the main thread draws. */
 #include <inttypes.h>
 #include <pthread.h>
 #include <stdio.h>
@@ -7,26 +7,26 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "cli/client/picture.h"
+#include "cli/client/top_render.h"
 #include "cli/text/screen.h"
 #include "cli/text/terminal.h"
-#include "cli/text/words.h"
+#include "cli/text/text.h"
 
-enum { INTERVAL_MAX_S = 3600, ANSWER_MS = 1000 };
+enum { INTERVAL_MAX_S = 3600, TOP_TIMEOUT_MS = 1000 };
 
 #define SECOND_NS ((uint64_t)1000000000)
 
 struct cli_top {
-    struct ask ask;
+    struct client client;
     uint64_t interval_s;
     bool once;
-    struct answers rounds[3];
-    struct answers *before, *now, *next; /* those: next is empty but while it is asked for */
-    mesh_reason why;                     /* the target has not answered; "": it has */
+    struct top_sample samples[3];
+    struct top_sample *before, *now, *next; /* point into samples; next is empty between polls */
+    mesh_reason why;                        /* why the target did not respond, or "" */
 
-    /* A round under way, which has next and why; the thread writes a byte to the pipe when it is done. */
-    pthread_t asker;
-    bool asking, answered;
+    /* The polling thread owns `next` and `why` while it runs, and writes a byte to the pipe when it is done. */
+    pthread_t poller;
+    bool polling, answered;
     int pipe[2];
 };
 
@@ -49,83 +49,83 @@ static void cli_top_help(FILE *to)
         "  --once                             one picture, after two answers, for pipes and scripts; exit code 1 if\n"
         "                                     a node has not answered; with --json an object, with everything\n",
         to);
-    ask_help(to);
+    client_help(to);
 }
 
-/* ---- asking ------------------------------------------------------------------------------------------------------ */
+/* ---- Polling ---- */
 
-static void cli_top_ask_next(struct cli_top *top, struct view *view, const struct view *before, const char *function)
+static void cli_top_query(struct cli_top *top, struct view *view, const struct view *before, const char *function)
 {
-    view_again(view, before);
-    view_ask(view, &top->ask, function, ask_nothing());
+    view_copy_nodes(view, before);
+    view_query(view, &top->client, function, client_no_args());
 }
 
-/* The target does not answer: one of the others does, and is asked from now on. */
-static bool cli_top_ask_another(struct cli_top *top, mesh_buf *info)
+/* Makes the first other node that responds the new target. */
+static bool cli_top_fail_over(struct cli_top *top, mesh_buf *info)
 {
     const struct view *known = &top->now->info;
-    struct ask *a = &top->ask;
+    struct client *c = &top->client;
     mesh_reason reason;
     for (size_t i = 0; i < known->count; i++) {
-        const struct seen *s = &known->seen[i];
-        if (s->beam || !s->answered || strcmp(s->name, a->target) == 0)
+        const struct view_node *s = &known->nodes[i];
+        if (s->beam || !s->answered || strcmp(s->name, c->target) == 0)
             continue;
         mesh_buf_clear(info);
-        if (ask_try(a, s->name, "info", ask_nothing(), a->timeout_ms, info, &reason)) {
-            memcpy(a->target, s->name, sizeof a->target);
+        if (client_try_call(c, s->name, "info", client_no_args(), c->timeout_ms, info, &reason)) {
+            memcpy(c->target, s->name, sizeof c->target);
             return true;
         }
     }
     return false;
 }
 
-/* Asks all, into next. False: nobody answers. */
-static bool cli_top_ask_all(struct cli_top *top)
+/* Polls all nodes into top->next. Returns false if no node responds. */
+static bool cli_top_poll(struct cli_top *top)
 {
-    struct ask *a = &top->ask;
-    struct answers *next = top->next;
+    struct client *c = &top->client;
+    struct top_sample *next = top->next;
     mesh_buf info;
     mesh_buf_init(&info);
     top->why.text[0] = '\0';
-    bool ok = ask_try(a, a->target, "info", ask_nothing(), a->timeout_ms, &info, &top->why) ||
-              cli_top_ask_another(top, &info);
+    bool ok = client_try_call(c, c->target, "info", client_no_args(), c->timeout_ms, &info, &top->why) ||
+              cli_top_fail_over(top, &info);
     if (ok && !view_read(&next->info, mesh_buf_term(&info)))
-        ok = words_fail(&top->why, "%s: its answer is not understood: it is of another version", a->target);
+        ok = text_fail(&top->why, "%s: its answer is not understood: it is of another version", c->target);
     mesh_buf_fini(&info);
     if (!ok)
         return false;
     top->why.text[0] = '\0';
-    view_remember(&next->info, &top->now->info);
-    view_ask(&next->info, a, "info", ask_nothing());
-    cli_top_ask_next(top, &next->stats, &next->info, "stats");
-    cli_top_ask_next(top, &next->waits, &next->stats, "waits");
-    cli_top_ask_next(top, &next->busy, &next->stats, "busy");
-    cli_top_ask_next(top, &next->moves, &next->stats, "moves");
-    mesh_reason reason; /* that of a target which has answered until now: its row says so next time */
-    if (!ask_try(a, a->target, "capabilities", ask_nothing(), a->timeout_ms, &next->capabilities, &reason)) {
+    view_keep_departed(&next->info, &top->now->info);
+    view_query(&next->info, c, "info", client_no_args());
+    cli_top_query(top, &next->stats, &next->info, "stats");
+    cli_top_query(top, &next->waits, &next->stats, "waits");
+    cli_top_query(top, &next->busy, &next->stats, "busy");
+    cli_top_query(top, &next->moves, &next->stats, "moves");
+    mesh_reason reason; /* ignored: the target's row shows the failure after the next poll */
+    if (!client_try_call(c, c->target, "capabilities", client_no_args(), c->timeout_ms, &next->capabilities, &reason)) {
         mesh_buf_fini(&next->capabilities);
         mesh_buf_init(&next->capabilities);
     }
     return true;
 }
 
-/* What was asked for is now what is known, and what was known what was there before; if the target has answered. */
-static bool cli_top_take_answers(struct cli_top *top, bool answered)
+/* Rotates the samples if the poll succeeded, and clears `next`. Returns `answered`. */
+static bool cli_top_rotate_samples(struct cli_top *top, bool answered)
 {
-    struct answers *last = top->next;
+    struct top_sample *last = top->next;
     if (answered) {
-        answers_settle(top->next, top->now);
+        top_sample_finish(top->next, top->now);
         last = top->before;
         top->before = top->now;
         top->now = top->next;
         top->next = last;
     }
-    answers_fini(last);
-    answers_init(last);
+    top_sample_fini(last);
+    top_sample_init(last);
     return answered;
 }
 
-/* ---- once -------------------------------------------------------------------------------------------------------- */
+/* ---- --once ---- */
 
 static void cli_top_pause_s(uint64_t seconds)
 {
@@ -136,67 +136,67 @@ static void cli_top_pause_s(uint64_t seconds)
 
 static int cli_top_show_once(struct cli_top *top)
 {
-    if (!cli_top_take_answers(top, cli_top_ask_all(top)))
-        return ask_fail(&top->ask, top->why.text);
+    if (!cli_top_rotate_samples(top, cli_top_poll(top)))
+        return client_fail(&top->client, top->why.text);
     cli_top_pause_s(top->interval_s);
-    if (!cli_top_take_answers(top, cli_top_ask_all(top)))
-        return ask_fail(&top->ask, top->why.text);
-    if (top->ask.json)
-        picture_print_json(top->before, top->now, stdout);
+    if (!cli_top_rotate_samples(top, cli_top_poll(top)))
+        return client_fail(&top->client, top->why.text);
+    if (top->client.json)
+        render_json(top->before, top->now, stdout);
     else
-        picture_print(top->before, top->now, (struct size){0, 0}, terminal_colours(stdout), stdout);
-    return view_tell_missing(&top->now->info, &top->ask);
+        render_text(top->before, top->now, (struct size){0, 0}, terminal_colours(stdout), stdout);
+    return view_report_failures(&top->now->info, &top->client);
 }
 
-/* ---- in place ---------------------------------------------------------------------------------------------------- */
+/* ---- Full-screen mode ---- */
 
-/* Keys are heard while nodes are asked: one that stands still takes a second. */
-static void *cli_top_ask_aside(void *arg)
+/* Polls on a separate thread, because an unresponsive node would block key handling for a second. */
+static void *cli_top_poll_thread(void *arg)
 {
     struct cli_top *top = arg;
-    top->answered = cli_top_ask_all(top);
-    ssize_t written = write(top->pipe[1], "", 1); /* an empty pipe takes it */
+    top->answered = cli_top_poll(top);
+    ssize_t written = write(top->pipe[1], "", 1); /* cannot fail: the pipe is empty */
     (void)written;
     return NULL;
 }
 
-/* Without a thread there is another chance at the next time. */
-static void cli_top_begin_round(struct cli_top *top)
+/* If the thread cannot be created, the next interval retries. */
+static void cli_top_begin_poll(struct cli_top *top)
 {
-    top->asking = pthread_create(&top->asker, NULL, cli_top_ask_aside, top) == 0;
+    top->polling = pthread_create(&top->poller, NULL, cli_top_poll_thread, top) == 0;
 }
 
-static void cli_top_end_round(struct cli_top *top)
+static void cli_top_end_poll(struct cli_top *top)
 {
     char byte;
     ssize_t n = read(top->pipe[0], &byte, 1);
     (void)n;
-    pthread_join(top->asker, NULL);
-    top->asking = false;
-    cli_top_take_answers(top, top->answered);
+    pthread_join(top->poller, NULL);
+    top->polling = false;
+    cli_top_rotate_samples(top, top->answered);
 }
 
-/* The first line: whom it asked and what there is in all, or why that is what was. */
-static void cli_top_put_title(const struct cli_top *top, const char *trouble, size_t width, FILE *to)
+/* Prints the title line: the target and cluster totals, or the error that makes the data stale. */
+static void cli_top_put_title(const struct cli_top *top, const char *error, size_t width, FILE *to)
 {
     char *line = NULL;
-    size_t len = 0, places = 0;
+    size_t len = 0, cells = 0;
     FILE *text = open_memstream(&line, &len);
     if (text == NULL)
         return;
-    if (trouble[0] != '\0') {
-        fputs(trouble, text);
+    if (error[0] != '\0') {
+        fputs(error, text);
     } else {
-        fprintf(text, "mesh top: %s, ", top->ask.target);
-        picture_print_sum(top->before, top->now, text);
+        fprintf(text, "mesh top: %s, ", top->client.target);
+        render_summary(top->before, top->now, text);
         fputs("; q leaves", text);
     }
     fclose(text);
     for (size_t at = 0, n; at < len; at += n) {
         int wide;
-        n = words_character(line + at, len - at, &wide);
-        places += wide < 0 ? 1 : (size_t)wide;
-        if (places > width)
+        n = text_next_char(line + at, len - at, &wide);
+        cells += wide < 0 ? 1 : (size_t)wide;
+        if (cells > width)
             break;
         fwrite(wide < 0 ? "?" : line + at, 1, wide < 0 ? 1 : n, to);
     }
@@ -204,7 +204,7 @@ static void cli_top_put_title(const struct cli_top *top, const char *trouble, si
     fputc('\n', to);
 }
 
-static bool cli_top_draw(const struct cli_top *top, const char *trouble)
+static bool cli_top_draw(const struct cli_top *top, const char *error)
 {
     struct size size;
     char *text = NULL;
@@ -213,11 +213,11 @@ static bool cli_top_draw(const struct cli_top *top, const char *trouble)
     FILE *to = open_memstream(&text, &len);
     if (to == NULL)
         return false;
-    cli_top_put_title(top, trouble, size.width, to);
+    cli_top_put_title(top, error, size.width, to);
     if (size.height > 2) {
         fputc('\n', to);
         size.height -= 2;
-        picture_print(top->before, top->now, size, terminal_colours(stdout), to);
+        render_text(top->before, top->now, size, terminal_colours(stdout), to);
     }
     bool shown = fclose(to) == 0 && screen_show(text);
     free(text);
@@ -226,38 +226,38 @@ static bool cli_top_draw(const struct cli_top *top, const char *trouble)
 
 static void cli_top_watch_screen(struct cli_top *top)
 {
-    mesh_reason trouble = {.text = ""};
+    mesh_reason error = {.text = ""};
     uint64_t due_ns = terminal_now_ns() + top->interval_s * SECOND_NS;
-    for (enum screen_event event = SCREEN_RESIZE; event != SCREEN_LEAVE;) {
-        if (event == SCREEN_TIME) {
+    for (enum screen_event event = SCREEN_RESIZE; event != SCREEN_QUIT;) {
+        if (event == SCREEN_TIMEOUT) {
             due_ns = terminal_now_ns() + top->interval_s * SECOND_NS;
-            cli_top_begin_round(top);
+            cli_top_begin_poll(top);
         } else {
-            if (event == SCREEN_NEWS) {
-                cli_top_end_round(top);
-                trouble = top->why;
+            if (event == SCREEN_READABLE) {
+                cli_top_end_poll(top);
+                error = top->why;
             }
-            if (!cli_top_draw(top, trouble.text))
+            if (!cli_top_draw(top, error.text))
                 return;
         }
-        event = screen_wait(top->asking ? UINT64_MAX : due_ns, top->pipe[0]);
+        event = screen_wait(top->polling ? UINT64_MAX : due_ns, top->pipe[0]);
     }
 }
 
 static int cli_top_watch(struct cli_top *top)
 {
-    if (!cli_top_take_answers(top, cli_top_ask_all(top)))
-        return ask_fail(&top->ask, top->why.text);
+    if (!cli_top_rotate_samples(top, cli_top_poll(top)))
+        return client_fail(&top->client, top->why.text);
     if (pipe(top->pipe) != 0)
-        return ask_fail(&top->ask, "no descriptors are left");
+        return client_fail(&top->client, "no descriptors are left");
     if (!screen_begin()) {
         fputs("mesh top: standard input is no terminal; --once shows one picture\n", stderr);
         return EXIT_USAGE;
     }
     cli_top_watch_screen(top);
     screen_end();
-    if (top->asking) { /* nobody waits for the answers: the end of the program ends its node too */
-        pthread_detach(top->asker);
+    if (top->polling) { /* do not wait for the poll; exiting also ends the hidden node */
+        pthread_detach(top->poller);
         _exit(EXIT_DONE);
     }
     close(top->pipe[0]);
@@ -265,26 +265,26 @@ static int cli_top_watch(struct cli_top *top)
     return EXIT_DONE;
 }
 
-/* ---- the command line -------------------------------------------------------------------------------------------- */
+/* ---- Command line ---- */
 
-static int cli_top_take_interval(struct cli_top *top, const char *text)
+static int cli_top_parse_interval(struct cli_top *top, const char *text)
 {
     char quote[QUOTE_SIZE];
     unsigned long n = 0;
     if (text == NULL)
-        return verb_misuse(&verb_top, "--interval: expected a value");
+        return command_usage_error(&command_top, "--interval: expected a value");
     if (text[0] != '\0' && text[strspn(text, "0123456789")] == '\0' && strlen(text) <= 4)
         n = strtoul(text, NULL, 10);
     if (n == 0 || n > INTERVAL_MAX_S)
-        return verb_misuse(&verb_top, "--interval: expected seconds, 1 to %d, got %s", INTERVAL_MAX_S,
-                           words_quote(text, strlen(text), quote, sizeof quote));
+        return command_usage_error(&command_top, "--interval: expected seconds, 1 to %d, got %s", INTERVAL_MAX_S,
+                                   text_quote(text, strlen(text), quote, sizeof quote));
     top->interval_s = n;
     return EXIT_DONE;
 }
 
-static int cli_top_take_all(struct cli_top *top, struct args *args)
+static int cli_top_parse_args(struct cli_top *top, struct args *args)
 {
-    static const char *const flags[] = {"interval", "once", ASK_FLAGS, NULL};
+    static const char *const flags[] = {"interval", "once", CLIENT_FLAGS, NULL};
     struct arg arg;
     int code = EXIT_DONE;
     char quote[QUOTE_SIZE];
@@ -292,40 +292,40 @@ static int cli_top_take_all(struct cli_top *top, struct args *args)
         if (strcmp(arg.word, "--once") == 0)
             top->once = true;
         else if (strcmp(arg.flag, "interval") == 0)
-            code = cli_top_take_interval(top, args_value(args, &arg));
+            code = cli_top_parse_interval(top, args_value(args, &arg));
         else if (arg.flag[0] == '\0')
-            code = verb_misuse(&verb_top, "expected flags, got %s",
-                               words_quote(arg.word, strlen(arg.word), quote, sizeof quote));
-        else if (!ask_take(&top->ask, args, &arg, &code))
-            code = verb_unknown_flag(&verb_top, &arg, flags, false);
+            code = command_usage_error(&command_top, "expected flags, got %s",
+                                       text_quote(arg.word, strlen(arg.word), quote, sizeof quote));
+        else if (!client_parse_flag(&top->client, args, &arg, &code))
+            code = command_unknown_flag(&command_top, &arg, flags, false);
     }
-    if (code == EXIT_DONE && top->ask.json && !top->once)
-        code = verb_misuse(&verb_top, "--json goes with --once");
+    if (code == EXIT_DONE && top->client.json && !top->once)
+        code = command_usage_error(&command_top, "--json goes with --once");
     if (code == EXIT_DONE && !top->once && (!terminal_is(stdin) || !terminal_is(stdout)))
-        code = verb_misuse(&verb_top, "this is no terminal; --once shows one picture");
+        code = command_usage_error(&command_top, "this is no terminal; --once shows one picture");
     return code;
 }
 
 static int cli_top_run(struct args *args)
 {
     struct cli_top top = {.interval_s = 1};
-    ask_init(&top.ask, &verb_top);
+    client_init(&top.client, &command_top);
     for (size_t i = 0; i < 3; i++)
-        answers_init(&top.rounds[i]);
-    top.before = &top.rounds[0];
-    top.now = &top.rounds[1];
-    top.next = &top.rounds[2];
-    int code = cli_top_take_all(&top, args);
+        top_sample_init(&top.samples[i]);
+    top.before = &top.samples[0];
+    top.now = &top.samples[1];
+    top.next = &top.samples[2];
+    int code = cli_top_parse_args(&top, args);
     if (code == EXIT_DONE)
-        code = ask_begin(&top.ask);
-    if (top.ask.timeout_ms > ANSWER_MS)
-        top.ask.timeout_ms = ANSWER_MS;
+        code = client_connect(&top.client);
+    if (top.client.timeout_ms > TOP_TIMEOUT_MS)
+        top.client.timeout_ms = TOP_TIMEOUT_MS;
     if (code == EXIT_DONE)
         code = top.once ? cli_top_show_once(&top) : cli_top_watch(&top);
     for (size_t i = 0; i < 3; i++)
-        answers_fini(&top.rounds[i]);
-    return ask_end(&top.ask, code);
+        top_sample_fini(&top.samples[i]);
+    return client_finish(&top.client, code);
 }
 
-const struct verb verb_top = {"top", "[--interval SECONDS] [--once] [FLAGS]", "Watch a cluster at work", cli_top_help,
-                              cli_top_run};
+const struct command command_top = {"top", "[--interval SECONDS] [--once] [FLAGS]", "Watch a cluster at work",
+                                    cli_top_help, cli_top_run};

@@ -1,5 +1,5 @@
-/* By OpenSSL: keys on the curve P-256, which all TLS 1.2 and 1.3 knows, and certificates for both sides of a
- * connection, since each node is both. */
+/* Certificate generation with OpenSSL. Keys use P-256, which every TLS 1.2 and 1.3 peer supports. A certificate is
+ * valid for both server and client authentication, because each node acts as both. */
 #include "cli/config/certificate.h"
 
 #include <arpa/inet.h>
@@ -16,17 +16,17 @@
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
 
-#include "cli/text/words.h"
+#include "cli/text/text.h"
 
 enum { CERTIFICATE_NAMES_MAX_BYTES = 1024, CERTIFICATE_SERIAL_BITS = 127, CERTIFICATE_AUTHORITY_DAYS = 3650 };
 
 static bool certificate_fail(mesh_reason *reason, const char *path, const char *why)
 {
     ERR_clear_error();
-    return words_fail(reason, "%s: %s", path, why);
+    return text_fail(reason, "%s: %s", path, why);
 }
 
-/* ---- files ------------------------------------------------------------------------------------------------------- */
+/* ---- Files ---- */
 
 static X509 *certificate_read(const char *path)
 {
@@ -47,30 +47,29 @@ static EVP_PKEY *certificate_read_key(const char *path)
     return key;
 }
 
-/* Writes a certificate, or a key, to a file of its own that then takes the place of the one at path: whoever reads that
- * meanwhile gets one of the two as a whole. */
+/* Writes a certificate or key to a temporary file and renames it, so that readers never see a partial file. */
 static bool certificate_write(const char *path, X509 *certificate, EVP_PKEY *key, mesh_reason *reason)
 {
-    char fresh[4096];
-    if (snprintf(fresh, sizeof fresh, "%s.new", path) >= (int)sizeof fresh)
+    char temporary[4096];
+    if (snprintf(temporary, sizeof temporary, "%s.new", path) >= (int)sizeof temporary)
         return certificate_fail(reason, path, strerror(ENAMETOOLONG));
-    const int fd = open(fresh, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, key != NULL ? 0600 : 0644);
+    const int fd = open(temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, key != NULL ? 0600 : 0644);
     FILE *f = fd >= 0 ? fdopen(fd, "w") : NULL;
     if (f == NULL)
         return certificate_fail(reason, path, strerror(errno));
     const bool written =
         (key != NULL ? PEM_write_PrivateKey(f, key, NULL, NULL, 0, NULL, NULL) : PEM_write_X509(f, certificate)) == 1;
     errno = 0;
-    if (fclose(f) == 0 && written && rename(fresh, path) == 0)
+    if (fclose(f) == 0 && written && rename(temporary, path) == 0)
         return true;
     const char *why = strerror(errno != 0 ? errno : EIO);
-    unlink(fresh);
+    unlink(temporary);
     return certificate_fail(reason, path, why);
 }
 
-/* ---- making ------------------------------------------------------------------------------------------------------ */
+/* ---- Generation ---- */
 
-static bool certificate_extend(X509 *certificate, X509 *issuer, int which, const char *value)
+static bool certificate_add_extension(X509 *certificate, X509 *issuer, int which, const char *value)
 {
     X509V3_CTX context;
     X509V3_set_ctx(&context, issuer, certificate, NULL, NULL, 0);
@@ -80,8 +79,7 @@ static bool certificate_extend(X509 *certificate, X509 *issuer, int which, const
     return added;
 }
 
-/* A number that no other certificate has. */
-static bool certificate_number(X509 *certificate)
+static bool certificate_set_serial(X509 *certificate)
 {
     BIGNUM *number = BN_new();
     const bool set = number != NULL &&
@@ -91,11 +89,12 @@ static bool certificate_number(X509 *certificate)
     return set;
 }
 
-/* One that is valid since yesterday, for clocks that are late, and lacks its names and a signature. */
+/* Creates an unsigned certificate without extensions. It is backdated by a day to tolerate clock skew. */
 static X509 *certificate_begin(const char *subject, EVP_PKEY *key, int days)
 {
     X509 *certificate = X509_new();
-    if (certificate != NULL && X509_set_version(certificate, X509_VERSION_3) == 1 && certificate_number(certificate) &&
+    if (certificate != NULL && X509_set_version(certificate, X509_VERSION_3) == 1 &&
+        certificate_set_serial(certificate) &&
         X509_time_adj_ex(X509_getm_notBefore(certificate), -1, 0, NULL) != NULL &&
         X509_time_adj_ex(X509_getm_notAfter(certificate), days, 0, NULL) != NULL &&
         X509_set_pubkey(certificate, key) == 1 &&
@@ -106,13 +105,13 @@ static X509 *certificate_begin(const char *subject, EVP_PKEY *key, int days)
     return NULL;
 }
 
-static bool certificate_sign(X509 *certificate, X509 *issuer, EVP_PKEY *by)
+static bool certificate_sign(X509 *certificate, X509 *issuer, EVP_PKEY *issuer_key)
 {
     return X509_set_issuer_name(certificate, X509_get_subject_name(issuer)) == 1 &&
-           certificate_extend(certificate, issuer, NID_subject_key_identifier, "hash") &&
+           certificate_add_extension(certificate, issuer, NID_subject_key_identifier, "hash") &&
            (certificate == issuer ||
-            certificate_extend(certificate, issuer, NID_authority_key_identifier, "keyid:always")) &&
-           X509_sign(certificate, by, EVP_sha256()) > 0;
+            certificate_add_extension(certificate, issuer, NID_authority_key_identifier, "keyid:always")) &&
+           X509_sign(certificate, issuer_key, EVP_sha256()) > 0;
 }
 
 bool certificate_make_authority(const char *cert_path, const char *key_path, mesh_reason *reason)
@@ -120,8 +119,8 @@ bool certificate_make_authority(const char *cert_path, const char *key_path, mes
     EVP_PKEY *key = EVP_EC_gen("P-256");
     X509 *certificate = key != NULL ? certificate_begin("mesh cluster", key, CERTIFICATE_AUTHORITY_DAYS) : NULL;
     bool made = certificate != NULL &&
-                certificate_extend(certificate, certificate, NID_basic_constraints, "critical,CA:TRUE") &&
-                certificate_extend(certificate, certificate, NID_key_usage, "critical,keyCertSign,cRLSign") &&
+                certificate_add_extension(certificate, certificate, NID_basic_constraints, "critical,CA:TRUE") &&
+                certificate_add_extension(certificate, certificate, NID_key_usage, "critical,keyCertSign,cRLSign") &&
                 certificate_sign(certificate, certificate, key);
     if (!made)
         certificate_fail(reason, cert_path, "OpenSSL cannot make it");
@@ -132,9 +131,9 @@ bool certificate_make_authority(const char *cert_path, const char *key_path, mes
     return made;
 }
 
-/* "a,10.0.0.1" as OpenSSL wants it: "DNS:a,DNS:10.0.0.1,IP:10.0.0.1". An address is there twice, since OTP looks for it
- * among the names. False: there is an empty name, or too much. */
-static bool certificate_spell_names(const char *names, char *out, size_t size)
+/* Converts "a,10.0.0.1" to OpenSSL's "DNS:a,DNS:10.0.0.1,IP:10.0.0.1". An address appears twice because OTP looks for
+ * it among the DNS names. Returns false if a name is empty or the result is too long. */
+static bool certificate_format_names(const char *names, char *out, size_t size)
 {
     size_t len = 0;
     for (const char *at = names; len < size; at++) {
@@ -155,51 +154,52 @@ static bool certificate_spell_names(const char *names, char *out, size_t size)
     return false;
 }
 
-static X509 *certificate_of_hosts(const struct certificate_order *order, EVP_PKEY *key, X509 *issuer, EVP_PKEY *by)
+static X509 *certificate_of_hosts(const struct certificate_request *request, EVP_PKEY *key, X509 *issuer,
+                                  EVP_PKEY *issuer_key)
 {
     char names[CERTIFICATE_NAMES_MAX_BYTES];
-    X509 *certificate = certificate_begin("mesh node", key, order->days);
-    if (certificate != NULL && certificate_spell_names(order->names, names, sizeof names) &&
-        certificate_extend(certificate, issuer, NID_subject_alt_name, names) &&
-        certificate_extend(certificate, issuer, NID_basic_constraints, "critical,CA:FALSE") &&
-        certificate_extend(certificate, issuer, NID_key_usage, "critical,digitalSignature") &&
-        certificate_extend(certificate, issuer, NID_ext_key_usage, "serverAuth,clientAuth") &&
-        certificate_sign(certificate, issuer, by))
+    X509 *certificate = certificate_begin("mesh node", key, request->days);
+    if (certificate != NULL && certificate_format_names(request->names, names, sizeof names) &&
+        certificate_add_extension(certificate, issuer, NID_subject_alt_name, names) &&
+        certificate_add_extension(certificate, issuer, NID_basic_constraints, "critical,CA:FALSE") &&
+        certificate_add_extension(certificate, issuer, NID_key_usage, "critical,digitalSignature") &&
+        certificate_add_extension(certificate, issuer, NID_ext_key_usage, "serverAuth,clientAuth") &&
+        certificate_sign(certificate, issuer, issuer_key))
         return certificate;
     X509_free(certificate);
     return NULL;
 }
 
-bool certificate_make(const struct certificate_order *order, const char *cert_path, const char *key_path,
+bool certificate_make(const struct certificate_request *request, const char *cert_path, const char *key_path,
                       mesh_reason *reason)
 {
-    X509 *issuer = certificate_read(order->authority_cert), *certificate = NULL;
-    EVP_PKEY *by = certificate_read_key(order->authority_key), *key = EVP_EC_gen("P-256");
+    X509 *issuer = certificate_read(request->authority_cert), *certificate = NULL;
+    EVP_PKEY *issuer_key = certificate_read_key(request->authority_key), *key = EVP_EC_gen("P-256");
     bool made = false;
     if (issuer == NULL)
-        certificate_fail(reason, order->authority_cert, "there is no certificate in it");
-    else if (by == NULL || X509_check_private_key(issuer, by) != 1)
-        certificate_fail(reason, order->authority_key, "it is not the key of the authority");
-    else if (key == NULL || (certificate = certificate_of_hosts(order, key, issuer, by)) == NULL)
-        certificate_fail(reason, order->names, "OpenSSL cannot make a certificate for it");
+        certificate_fail(reason, request->authority_cert, "there is no certificate in it");
+    else if (issuer_key == NULL || X509_check_private_key(issuer, issuer_key) != 1)
+        certificate_fail(reason, request->authority_key, "it is not the key of the authority");
+    else if (key == NULL || (certificate = certificate_of_hosts(request, key, issuer, issuer_key)) == NULL)
+        certificate_fail(reason, request->names, "OpenSSL cannot make a certificate for it");
     else
         made =
             certificate_write(key_path, NULL, key, reason) && certificate_write(cert_path, certificate, NULL, reason);
     X509_free(certificate);
     X509_free(issuer);
     EVP_PKEY_free(key);
-    EVP_PKEY_free(by);
+    EVP_PKEY_free(issuer_key);
     return made;
 }
 
-/* ---- whom it is for ---------------------------------------------------------------------------------------------- */
+/* ---- Host names ---- */
 
 static bool certificate_is_for(X509 *certificate, const char *host)
 {
     return X509_check_ip_asc(certificate, host, 0) == 1 || X509_check_host(certificate, host, 0, 0, NULL) == 1;
 }
 
-/* The first name that is no pattern, or address. */
+/* Finds the first IPv4 address or DNS name that is not a wildcard. */
 static bool certificate_first_name(const GENERAL_NAMES *names, char *host, size_t size)
 {
     for (int i = 0; i < sk_GENERAL_NAME_num(names); i++) {

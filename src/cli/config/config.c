@@ -1,5 +1,5 @@
-/* One pass over libyaml's events. The grammar is two levels deep, so there is one function a level and no recursion:
- * what nests deeper is refused where it begins. */
+/* Single-pass parser over libyaml's events. The grammar has a fixed depth, so each level has its own function and
+ * nothing recurses. Deeper nesting is rejected where it starts. */
 #include "cli/config/config.h"
 
 #include <errno.h>
@@ -11,13 +11,13 @@
 
 #include <yaml.h>
 
+#include "cli/config/env.h"
 #include "cli/config/items.h"
-#include "cli/config/variables.h"
-#include "cli/text/words.h"
+#include "cli/text/text.h"
 
 struct config_reader {
     yaml_parser_t parser;
-    yaml_event_t event; /* the last one: owned */
+    yaml_event_t event; /* the current event; owned */
     bool has_event;
     struct settings *s;
     const char *name;
@@ -26,7 +26,7 @@ struct config_reader {
     bool failed;
 };
 
-/* ---- Faults ---- */
+/* ---- Errors ---- */
 
 static bool config_fail_in(struct config_reader *r, size_t line, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
@@ -39,21 +39,20 @@ static bool config_fail_in(struct config_reader *r, size_t line, const char *for
     vsnprintf(words, sizeof words, format, args);
     va_end(args);
     r->failed = true;
-    return words_fail(r->reason, "%s:%zu: %s", r->name, line, words);
+    return text_fail(r->reason, "%s:%zu: %s", r->name, line, words);
 }
 
-/* The line of the event, from 1. */
 static size_t config_line_of(const struct config_reader *r)
 {
     return r->event.start_mark.line + 1;
 }
 
-/* What the event is, for "got ...". */
+/* Describes the current event for "got ..." in an error message. */
 static const char *config_describe(const struct config_reader *r, char *out, size_t size)
 {
     switch (r->event.type) {
     case YAML_SCALAR_EVENT:
-        return words_quote((const char *)r->event.data.scalar.value, r->event.data.scalar.length, out, size);
+        return text_quote((const char *)r->event.data.scalar.value, r->event.data.scalar.length, out, size);
     case YAML_MAPPING_START_EVENT:
         return "a mapping";
     case YAML_SEQUENCE_START_EVENT:
@@ -65,11 +64,11 @@ static const char *config_describe(const struct config_reader *r, char *out, siz
     }
 }
 
-/* A setting's name in the file: "gossip.port". */
+/* Formats a setting's qualified key, such as "gossip.port". */
 static const char *config_path_of(enum setting which, char *out, size_t size)
 {
-    const struct setting_row *row = &setting_rows[which];
-    snprintf(out, size, "%s%s%s", row->section ? row->section : "", row->section ? "." : "", row->key);
+    const struct setting_def *def = &setting_defs[which];
+    snprintf(out, size, "%s%s%s", def->section ? def->section : "", def->section ? "." : "", def->key);
     return out;
 }
 
@@ -78,13 +77,13 @@ static bool config_unexpected(struct config_reader *r, enum setting which, const
     char path[64], got[QUOTE_SIZE];
     return config_fail_in(
         r, config_line_of(r), "%s: expected %s, got %s", config_path_of(which, path, sizeof path), expected,
-        setting_rows[which].secret && r->event.type == YAML_SCALAR_EVENT ? "another text"
+        setting_defs[which].secret && r->event.type == YAML_SCALAR_EVENT ? "another text"
                                                                          : config_describe(r, got, sizeof got));
 }
 
 /* ---- Events ---- */
 
-/* KEY:VALUE, KEY=VALUE and -VALUE are texts to YAML, and the fault is only found behind them. */
+/* Reports KEY:VALUE, KEY=VALUE or -VALUE. YAML parses these as scalars and fails only on a later line. */
 static bool config_fail_text(struct config_reader *r, size_t line)
 {
     const char *at = r->text.data, *end = at + r->text.len, *next = at;
@@ -99,10 +98,10 @@ static bool config_fail_text(struct config_reader *r, size_t line)
     while (at < next && *at == ' ')
         at++;
     return config_fail_in(r, line + 1, "expected KEY: VALUE or - VALUE, with a blank behind the : or -, got %s",
-                          words_quote(at, (size_t)(next - at), got, sizeof got));
+                          text_quote(at, (size_t)(next - at), got, sizeof got));
 }
 
-/* libyaml tells where its reader failed in bytes, and else in lines. */
+/* libyaml locates reader errors by byte offset and all other errors by line. */
 static bool config_fail_syntax(struct config_reader *r)
 {
     const yaml_parser_t *p = &r->parser;
@@ -120,25 +119,25 @@ static bool config_fail_syntax(struct config_reader *r)
     const char *at = r->text.data, *end = at + r->text.len;
     char got[QUOTE_SIZE] = "";
     int width;
-    if (p->error == YAML_SCANNER_ERROR && p->problem_mark.index < r->text.len) { /* an index of characters */
+    if (p->error == YAML_SCANNER_ERROR && p->problem_mark.index < r->text.len) { /* counts characters */
         for (size_t i = 0; i < p->problem_mark.index && at < end; i++)
-            at += words_character(at, (size_t)(end - at), &width);
+            at += text_next_char(at, (size_t)(end - at), &width);
         if (at < end && (unsigned char)*at > ' ')
-            words_quote(at, words_character(at, (size_t)(end - at), &width), got, sizeof got);
+            text_quote(at, text_next_char(at, (size_t)(end - at), &width), got, sizeof got);
     }
     return config_fail_in(r, line, "expected YAML: %s%s%s", p->problem ? p->problem : "out of memory",
                           got[0] != '\0' ? ": " : "", got);
 }
 
-/* Word processors and web pages have quotes that are letters to YAML: \u2018 to \u201f. */
-static bool config_has_printed_quotes(const struct config_reader *r)
+/* Detects typographic quotes (U+2018 to U+201F) pasted from a document. YAML treats them as ordinary characters. */
+static bool config_has_smart_quotes(const struct config_reader *r)
 {
     const yaml_char_t *text = r->event.data.scalar.value;
     return r->event.type == YAML_SCALAR_EVENT && r->event.data.scalar.style == YAML_PLAIN_SCALAR_STYLE &&
            r->event.data.scalar.length >= 3 && text[0] == 0xE2 && text[1] == 0x80 && text[2] >= 0x98 && text[2] <= 0x9F;
 }
 
-/* The next event; false when there is none that may be used. */
+/* Advances to the next event. Returns false on a syntax error or an unsupported YAML feature. */
 static bool config_next(struct config_reader *r)
 {
     if (r->has_event)
@@ -155,11 +154,11 @@ static bool config_next(struct config_reader *r)
         tag = r->event.data.mapping_start.tag, anchor = r->event.data.mapping_start.anchor;
     if (tag || anchor)
         return config_fail_in(r, config_line_of(r), "expected a plain value, got %s", tag ? "a tag" : "an anchor");
-    return !config_has_printed_quotes(r) ||
+    return !config_has_smart_quotes(r) ||
            config_fail_in(r, config_line_of(r), "expected \" or ' around a text, got the quotes of printed text");
 }
 
-/* Passes over the next event, to the one behind it. */
+/* Advances by two events. */
 static bool config_skip(struct config_reader *r)
 {
     bool ok = config_next(r);
@@ -179,17 +178,17 @@ static bool config_is_plain(const struct config_reader *r)
 static bool config_is_plain_word(const struct config_reader *r, const char *word)
 {
     return config_is_plain(r) &&
-           spelling_is((const char *)r->event.data.scalar.value, r->event.data.scalar.length, word);
+           scalar_equals((const char *)r->event.data.scalar.value, r->event.data.scalar.length, word);
 }
 
-/* What YAML takes for no value at all: null, Null and NULL, too. */
+/* Matches YAML's spellings of null: empty, ~, null, Null and NULL. */
 static bool config_is_null(const struct config_reader *r)
 {
     return config_is_plain_word(r, "") || config_is_plain_word(r, "~") || config_is_plain_word(r, "null");
 }
 
-/* A text that may be a key, in out; false when it is none, and then no key that there is, either. */
-static bool config_take_key(const struct config_reader *r, char *out, size_t size)
+/* Copies the current scalar to `out`. Returns false if the event cannot be a valid key. */
+static bool config_copy_key(const struct config_reader *r, char *out, size_t size)
 {
     if (!config_is_scalar(r) || r->event.data.scalar.length >= size ||
         strlen((const char *)r->event.data.scalar.value) != r->event.data.scalar.length)
@@ -200,14 +199,14 @@ static bool config_take_key(const struct config_reader *r, char *out, size_t siz
 
 /* ---- Values ---- */
 
-/* Gives the scalar, with its variables filled in, to one of the functions that put a value. */
+/* Expands environment variables in the current scalar and passes it to `put`. */
 static bool config_put_by(struct config_reader *r, enum setting which,
                           bool (*put)(struct settings *, enum setting, const char *, size_t, mesh_reason *))
 {
     mesh_reason why;
     char path[64];
     size_t len;
-    char *text = variables_fill((const char *)r->event.data.scalar.value, r->event.data.scalar.length, &len, &why);
+    char *text = env_expand((const char *)r->event.data.scalar.value, r->event.data.scalar.length, &len, &why);
     const bool ok = text != NULL && put(r->s, which, text, len, &why);
     free(text);
     return ok || config_fail_in(r, config_line_of(r), "%s: %.300s", config_path_of(which, path, sizeof path), why.text);
@@ -233,7 +232,7 @@ static bool config_read_list(struct config_reader *r, enum setting which)
     return !r->failed;
 }
 
-/* The scalar is a value of a capability. */
+/* Stores the current scalar as a capability option. */
 static bool config_put_option(struct config_reader *r, struct capability_setting *c, const char *key)
 {
     mesh_reason why;
@@ -242,13 +241,12 @@ static bool config_put_option(struct config_reader *r, struct capability_setting
     if (!config_is_scalar(r) || config_is_null(r))
         return config_fail_in(r, config_line_of(r), "capabilities: %.16s: expected a value, got %s", key,
                               config_describe(r, got, sizeof got));
-    char *text = variables_fill((const char *)r->event.data.scalar.value, r->event.data.scalar.length, &len, &why);
+    char *text = env_expand((const char *)r->event.data.scalar.value, r->event.data.scalar.length, &len, &why);
     const bool ok = text != NULL && capability_put(c, key, text, len, &why);
     free(text);
     return ok || config_fail_in(r, config_line_of(r), "capabilities: %.300s", why.text);
 }
 
-/* Which option of a capability the key is; CONFIG_OPTIONS: none. */
 enum { CONFIG_OPTIONS = 4 };
 static const char *const config_options[CONFIG_OPTIONS] = {"name", "strategy", "shards", "weight"};
 
@@ -256,13 +254,13 @@ static size_t config_option(const struct config_reader *r)
 {
     char key[16];
     size_t i = 0;
-    const bool is_key = config_take_key(r, key, sizeof key);
+    const bool is_key = config_copy_key(r, key, sizeof key);
     while (i < CONFIG_OPTIONS && !(is_key && strcasecmp(key, config_options[i]) == 0))
         i++;
     return i;
 }
 
-/* The event is the first key of a mapping, or its end: the options of one capability, and its name if it has none. */
+/* Parses one capability's options, and its name if unset. The current event is the mapping's first key or its end. */
 static bool config_read_options(struct config_reader *r, struct capability_setting *c)
 {
     bool given[CONFIG_OPTIONS] = {c->name != NULL};
@@ -295,7 +293,7 @@ static bool config_add_capability(struct config_reader *r, struct capability_set
     return false;
 }
 
-/* NAME: {OPTION: VALUE}, or NAME: and nothing; the event is the name. */
+/* Parses "NAME: {OPTION: VALUE}" or "NAME:". The current event is the name. */
 static bool config_read_named(struct config_reader *r)
 {
     struct capability_setting c = {.name = NULL};
@@ -310,7 +308,7 @@ static bool config_read_named(struct config_reader *r)
     return config_add_capability(r, &c, line, ok);
 }
 
-/* Behind the beginning of a mapping: all capabilities, each with its options. */
+/* Parses a mapping from capability names to options. The current event is the mapping's start. */
 static bool config_read_all_named(struct config_reader *r)
 {
     while (config_next(r) && r->event.type != YAML_MAPPING_END_EVENT)
@@ -319,7 +317,7 @@ static bool config_read_all_named(struct config_reader *r)
     return !r->failed;
 }
 
-/* One of a list: NAME, {name: NAME, OPTION: VALUE} or {NAME: {OPTION: VALUE}}. */
+/* Parses a list item: NAME, {name: NAME, OPTION: VALUE} or {NAME: {OPTION: VALUE}}. */
 static bool config_read_capability(struct config_reader *r)
 {
     struct capability_setting c = {.name = NULL};
@@ -355,20 +353,20 @@ static bool config_read_capabilities(struct config_reader *r)
     return !r->failed;
 }
 
-/* No value, ~ or null leave a setting as it is without the line. An empty secret is no wish for another one. */
-static bool config_leaves_default(const struct config_reader *r, enum setting which)
+/* A null value selects the default. An empty secret does not, so that it fails instead of using another secret. */
+static bool config_selects_default(const struct config_reader *r, enum setting which)
 {
-    return config_is_null(r) && !(setting_rows[which].secret && r->event.data.scalar.length == 0);
+    return config_is_null(r) && !(setting_defs[which].secret && r->event.data.scalar.length == 0);
 }
 
 static bool config_read_value(struct config_reader *r, enum setting which)
 {
     char expected[128];
-    if (config_leaves_default(r, which)) {
+    if (config_selects_default(r, which)) {
         r->s->values[which].origin = FROM_DEFAULT;
         return true;
     }
-    switch (setting_rows[which].kind) {
+    switch (setting_defs[which].kind) {
     case SETTING_KIND_LIST:
         return config_read_list(r, which);
     case SETTING_KIND_CAPABILITIES:
@@ -385,31 +383,32 @@ static bool config_read_value(struct config_reader *r, enum setting which)
 static bool config_unknown_key(struct config_reader *r, const char *section, const char *key)
 {
     char got[QUOTE_SIZE];
-    struct guess guess;
-    guess_begin(&guess, key);
+    struct suggestion suggestion;
+    suggestion_init(&suggestion, key);
     for (enum setting i = 0; i < SETTING_COUNT; i++) {
-        const char *in = setting_rows[i].section;
+        const char *in = setting_defs[i].section;
         if (in == section || (in && section && strcmp(in, section) == 0))
-            guess_offer(&guess, setting_rows[i].key);
+            suggestion_consider(&suggestion, setting_defs[i].key);
     }
     return config_fail_in(r, config_line_of(r), "%s%sexpected a setting, got %s%s%s%s", section ? section : "",
-                          section ? ": " : "", config_describe(r, got, sizeof got), guess.best ? "; did you mean " : "",
-                          guess.best ? guess.best : "", guess.best ? "?" : "");
+                          section ? ": " : "", config_describe(r, got, sizeof got),
+                          suggestion.best ? "; did you mean " : "", suggestion.best ? suggestion.best : "",
+                          suggestion.best ? "?" : "");
 }
 
-/* The event is a key: which setting it begins. */
+/* Looks up the setting for the current key and calls settings_begin. */
 static bool config_begin_key(struct config_reader *r, const char *section, enum setting *which)
 {
     char key[64] = "", path[64];
     mesh_reason why;
-    if (!config_take_key(r, key, sizeof key) || (*which = setting_by_key(section, key)) == SETTING_COUNT)
+    if (!config_copy_key(r, key, sizeof key) || (*which = setting_by_key(section, key)) == SETTING_COUNT)
         return config_unknown_key(r, section, key);
     if (!settings_begin(r->s, *which, FROM_FILE, (unsigned)config_line_of(r), &why))
         return config_fail_in(r, config_line_of(r), "%s: %.300s", config_path_of(*which, path, sizeof path), why.text);
     return true;
 }
 
-/* Behind the beginning of a mapping under a switch. */
+/* Parses a section's options. The current event is the mapping's start. */
 static bool config_read_section(struct config_reader *r, const char *section)
 {
     enum setting which = SETTING_COUNT;
@@ -423,7 +422,7 @@ static bool config_is_section(const char *key)
 {
     bool found = false;
     for (enum setting i = 0; i < SETTING_COUNT && !found; i++)
-        found = setting_rows[i].section && strcmp(setting_rows[i].section, key) == 0;
+        found = setting_defs[i].section && strcmp(setting_defs[i].section, key) == 0;
     return found;
 }
 
@@ -434,15 +433,15 @@ static bool config_read_top(struct config_reader *r)
     while (config_next(r) && r->event.type != YAML_MAPPING_END_EVENT) {
         if (!config_begin_key(r, NULL, &which) || !config_next(r))
             return false;
-        const char *key = setting_rows[which].key;
-        if (setting_rows[which].section != NULL || !config_is_section(key)) {
+        const char *key = setting_defs[which].key;
+        if (setting_defs[which].section != NULL || !config_is_section(key)) {
             if (!config_read_value(r, which))
                 return false;
         } else if (r->event.type == YAML_MAPPING_START_EVENT) {
             if (!settings_put(r->s, which, "true", 4, r->reason) || !config_read_section(r, key))
                 return false;
         } else if (!config_is_scalar(r) ||
-                   !spelling_switch((const char *)r->event.data.scalar.value, r->event.data.scalar.length, &on)) {
+                   !scalar_parse_bool((const char *)r->event.data.scalar.value, r->event.data.scalar.length, &on)) {
             return config_unexpected(r, which, "true, false, or a mapping with its options");
         } else if (!config_put(r, which)) {
             return false;
@@ -454,7 +453,7 @@ static bool config_read_top(struct config_reader *r)
 static bool config_read_stream(struct config_reader *r)
 {
     char got[QUOTE_SIZE];
-    if (!config_skip(r)) /* the stream's beginning */
+    if (!config_skip(r)) /* stream start */
         return false;
     if (r->event.type == YAML_STREAM_END_EVENT)
         return true;
@@ -468,7 +467,7 @@ static bool config_read_stream(struct config_reader *r)
         return config_fail_in(r, config_line_of(r), "expected settings, KEY: VALUE, got %s%s", what,
                               strstr(what, "\u00a0") != NULL ? "; a no-break space is no space to YAML" : "");
     }
-    if (!config_skip(r)) /* the document's end */
+    if (!config_skip(r)) /* document end */
         return false;
     return r->event.type == YAML_STREAM_END_EVENT ||
            config_fail_in(r, config_line_of(r), "expected one document, got a second");
@@ -478,9 +477,9 @@ bool config_parse(struct settings *s, const char *name, mesh_bytes text, mesh_re
 {
     struct config_reader r = {.s = s, .name = name, .text = text, .reason = reason};
     if (text.len > CONFIG_MAX_BYTES)
-        return words_fail(reason, "%s: expected at most %u bytes, got %zu", name, CONFIG_MAX_BYTES, text.len);
+        return text_fail(reason, "%s: expected at most %u bytes, got %zu", name, CONFIG_MAX_BYTES, text.len);
     if (yaml_parser_initialize(&r.parser) != 1)
-        return words_fail(reason, "%s: out of memory", name);
+        return text_fail(reason, "%s: out of memory", name);
     yaml_parser_set_input_string(&r.parser, text.len ? text.data : (const unsigned char *)"", text.len);
     bool ok = config_read_stream(&r);
     if (r.has_event)
@@ -493,12 +492,12 @@ bool config_read(struct settings *s, const char *path, mesh_reason *reason)
 {
     FILE *file = fopen(path, "re");
     if (file == NULL)
-        return words_fail(reason, "%s: %s", path, strerror(errno));
+        return text_fail(reason, "%s: %s", path, strerror(errno));
     char *text = malloc(CONFIG_MAX_BYTES + 1);
     size_t len = text ? fread(text, 1, CONFIG_MAX_BYTES + 1, file) : 0;
     bool ok = text && !ferror(file);
     if (!ok)
-        words_fail(reason, "%s: %s", path, strerror(errno));
+        text_fail(reason, "%s: %s", path, strerror(errno));
     fclose(file);
     ok = ok && config_parse(s, path, (mesh_bytes){text, len}, reason);
     free(text);

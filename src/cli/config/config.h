@@ -1,19 +1,17 @@
-/* Settings from a file: YAML, with the keys of setting_rows.
+/* Parser for the YAML configuration file, whose keys are defined in setting_defs.
  *
- *   name: game@127.0.0.1
- *   modules: [./game.so]
- *   capabilities:
- *     - game
- *     - name: chat
- *       weight: 2
- *   gossip:
- *     secret: s3cret
+ *    name: game@127.0.0.1
+ *    modules: [./game.so]
+ *    capabilities:
+ *      - game
+ *      - name: chat
+ *        weight: 2
+ *    gossip:
+ *      secret: s3cret
  *
- * Read from libyaml's events, not by libcyaml, which maps a file to structs in one call: it names the line of a fault
- * only in its log (and for a doubled key that of the line before), takes "80" in quotes for a number, 0x10 for 16, and
- * cuts a text at a NUL. Here every value is judged in the line where it stands, by the same functions as flags are.
- *
- * What YAML has beyond scalars, lists and mappings is refused: tags, anchors, aliases, a second document. */
+ * It uses libyaml's events, so that each value is validated with its line number by the same code as flags. libcyaml is
+ * unsuitable: it reports line numbers only in its log (the wrong line for a duplicate key), accepts "80" and 0x10 as
+ * numbers, and truncates strings at a NUL. Tags, anchors, aliases and multiple documents are rejected. */
 #ifndef CLI_CONFIG_CONFIG_H
 #define CLI_CONFIG_CONFIG_H
 
@@ -23,11 +21,11 @@
 
 #define CONFIG_MAX_BYTES (1u << 20)
 
-/* Reads a configuration into settings that have nothing given. name is what the reason calls the file. False, with the
- * reason "FILE:LINE: ...": then s is to be freed, nothing of it may be used. */
+/* Parses a configuration into empty settings. `name` is the file name for error messages. On failure, returns false
+ * with the reason "FILE:LINE: ..."; `s` may then only be freed. */
 bool config_parse(struct settings *s, const char *name, mesh_bytes text, mesh_reason *reason);
 
-/* Likewise, of a file; "FILE: ..." when it cannot be read. */
+/* Reads a file and calls config_parse. The reason for an I/O error is "FILE: ...". */
 bool config_read(struct settings *s, const char *path, mesh_reason *reason);
 
 #endif

@@ -1,59 +1,59 @@
-/* From flags to settings. */
+/* Command-line flags for node settings, driven by setting_defs. */
 #include "cli/config/flags.h"
 
 #include <inttypes.h>
 #include <string.h>
 
 #include "cli/config/items.h"
-#include "cli/text/words.h"
+#include "cli/text/text.h"
 
 static bool flags_put(struct settings *s, enum setting which, struct args *args, const struct arg *arg,
                       mesh_reason *reason)
 {
-    const struct setting_row *row = &setting_rows[which];
-    bool grows = row->kind == SETTING_KIND_LIST || row->kind == SETTING_KIND_CAPABILITIES;
+    const struct setting_def *def = &setting_defs[which];
+    bool grows = def->kind == SETTING_KIND_LIST || def->kind == SETTING_KIND_CAPABILITIES;
     bool more = grows && s->values[which].origin == FROM_FLAG;
-    const char *value = row->kind == SETTING_KIND_SWITCH && arg->value == NULL ? "true" : args_value(args, arg);
+    const char *value = def->kind == SETTING_KIND_SWITCH && arg->value == NULL ? "true" : args_value(args, arg);
     if (value == NULL)
-        return words_fail(reason, "expected a value, %s", row->value);
+        return text_fail(reason, "expected a value, %s", def->value);
     if (!more && !settings_begin(s, which, FROM_FLAG, 0, reason))
         return false;
-    if (row->kind == SETTING_KIND_CAPABILITIES)
+    if (def->kind == SETTING_KIND_CAPABILITIES)
         return items_put_capability(s, value, strlen(value), reason);
     return settings_put(s, which, value, strlen(value), reason);
 }
 
-enum flags_result flags_take(struct settings *s, struct args *args, const struct arg *arg, mesh_reason *reason)
+enum flags_result flags_parse(struct settings *s, struct args *args, const struct arg *arg, mesh_reason *reason)
 {
     mesh_reason why;
     enum setting which = setting_by_flag(arg->flag);
     if (which == SETTING_COUNT)
         return FLAGS_OTHER;
     if (flags_put(s, which, args, arg, &why))
-        return FLAGS_TAKEN;
-    words_fail(reason, "--%s: %.400s", arg->flag, why.text);
-    return FLAGS_REFUSED;
+        return FLAGS_OK;
+    text_fail(reason, "--%s: %.400s", arg->flag, why.text);
+    return FLAGS_INVALID;
 }
 
 void flags_help(FILE *to, bool http)
 {
     for (enum setting i = 0; i < SETTING_COUNT; i++) {
-        const struct setting_row *row = &setting_rows[i];
+        const struct setting_def *def = &setting_defs[i];
         char flag[64];
         if (!http && (i >= SETTING_HTTP && i <= SETTING_HTTP_IDLE))
             continue;
-        snprintf(flag, sizeof flag, "--%s%s%s", row->flag, row->value ? " " : "", row->value ? row->value : "");
-        fprintf(to, strlen(flag) > 34 ? "  %s\n%37s%s" : "  %-34s %s%s", flag, strlen(flag) > 34 ? "" : row->help,
-                strlen(flag) > 34 ? row->help : "");
-        if (row->kind == SETTING_KIND_LIST || row->kind == SETTING_KIND_CAPABILITIES)
+        snprintf(flag, sizeof flag, "--%s%s%s", def->flag, def->value ? " " : "", def->value ? def->value : "");
+        fprintf(to, strlen(flag) > 34 ? "  %s\n%37s%s" : "  %-34s %s%s", flag, strlen(flag) > 34 ? "" : def->help,
+                strlen(flag) > 34 ? def->help : "");
+        if (def->kind == SETTING_KIND_LIST || def->kind == SETTING_KIND_CAPABILITIES)
             fputs("; again for more", to);
-        else if (row->otherwise_is != NULL)
-            fprintf(to, " (default: %s)", row->otherwise_is);
-        else if (row->kind == SETTING_KIND_WORD)
-            fprintf(to, " (default: %s)", row->words[row->otherwise - 1]);
-        else if (row->kind == SETTING_KIND_NUMBER)
-            fprintf(to, " (default: %" PRIu64 ")", row->otherwise);
-        else if (row->kind == SETTING_KIND_SWITCH && row->otherwise != 0)
+        else if (def->default_text != NULL)
+            fprintf(to, " (default: %s)", def->default_text);
+        else if (def->kind == SETTING_KIND_WORD)
+            fprintf(to, " (default: %s)", def->words[def->default_value - 1]);
+        else if (def->kind == SETTING_KIND_NUMBER)
+            fprintf(to, " (default: %" PRIu64 ")", def->default_value);
+        else if (def->kind == SETTING_KIND_SWITCH && def->default_value != 0)
             fputs(" (default; =false turns it off)", to);
         fputc('\n', to);
     }

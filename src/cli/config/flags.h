@@ -1,4 +1,4 @@
-/* Settings from the command line. */
+/* Parsing of node settings from command-line flags, and their help text. */
 #ifndef CLI_CONFIG_FLAGS_H
 #define CLI_CONFIG_FLAGS_H
 
@@ -8,15 +8,15 @@
 #include "cli/text/args.h"
 
 enum flags_result {
-    FLAGS_OTHER, /* it is no setting's flag */
-    FLAGS_TAKEN,
-    FLAGS_REFUSED, /* *reason says why: "--port: expected ..." */
+    FLAGS_OTHER, /* not the flag of a setting */
+    FLAGS_OK,
+    FLAGS_INVALID, /* *reason is set: "--port: expected ..." */
 };
 
-/* Takes one flag, with the word after it if that is its value. Lists grow with each time their flag is given. */
-enum flags_result flags_take(struct settings *s, struct args *args, const struct arg *arg, mesh_reason *reason);
+/* Parses one flag, consuming the next argument if it is the value. Repeating a list's flag appends to the list. */
+enum flags_result flags_parse(struct settings *s, struct args *args, const struct arg *arg, mesh_reason *reason);
 
-/* Writes the help of all flags, each on a line; those of HTTP only if http says so. */
+/* Prints one help entry per setting. Omits the HTTP settings unless `http` is true. */
 void flags_help(FILE *to, bool http);
 
 #endif

@@ -1,3 +1,4 @@
+/* Enumeration of this machine's host names and interface addresses. */
 #include "cli/config/hosts.h"
 
 #include <ifaddrs.h>
@@ -8,9 +9,9 @@
 
 #include "cli/config/identity.h"
 
-static size_t hosts_add(char hosts[HOSTS_HERE_MAX][MESH_NAME_SIZE], size_t count, const char *host)
+static size_t hosts_add(char hosts[HOSTS_LOCAL_MAX][MESH_NAME_SIZE], size_t count, const char *host)
 {
-    if (host[0] == '\0' || count == HOSTS_HERE_MAX || strlen(host) >= MESH_NAME_SIZE)
+    if (host[0] == '\0' || count == HOSTS_LOCAL_MAX || strlen(host) >= MESH_NAME_SIZE)
         return count;
     for (size_t i = 0; i < count; i++)
         if (strcasecmp(hosts[i], host) == 0)
@@ -19,13 +20,13 @@ static size_t hosts_add(char hosts[HOSTS_HERE_MAX][MESH_NAME_SIZE], size_t count
     return count + 1;
 }
 
-size_t hosts_here(char hosts[HOSTS_HERE_MAX][MESH_NAME_SIZE])
+size_t hosts_list_local(char hosts[HOSTS_LOCAL_MAX][MESH_NAME_SIZE])
 {
     struct host host;
     struct ifaddrs *all = NULL;
     host_read(&host, false);
-    size_t count = hosts_add(hosts, 0, "127.0.0.1"); /* needs no looking up */
-    count = hosts_add(hosts, count, host.brief);
+    size_t count = hosts_add(hosts, 0, "127.0.0.1"); /* needs no DNS lookup */
+    count = hosts_add(hosts, count, host.short_name);
     count = hosts_add(hosts, count, host.full);
     count = hosts_add(hosts, count, "localhost");
     if (getifaddrs(&all) != 0)

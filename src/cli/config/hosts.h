@@ -1,4 +1,4 @@
-/* Where nodes of this machine may listen: mostly also what they have behind the @ of their names. */
+/* List of this machine's host names and addresses, used to guess the part of a local node's name after the @. */
 #ifndef CLI_CONFIG_HOSTS_H
 #define CLI_CONFIG_HOSTS_H
 
@@ -6,9 +6,9 @@
 
 #include <mesh/node.h>
 
-enum { HOSTS_HERE_MAX = 32 };
+enum { HOSTS_LOCAL_MAX = 32 };
 
-/* The machine's names, localhost, and its addresses; the likeliest first, none twice. How many there are. */
-size_t hosts_here(char hosts[HOSTS_HERE_MAX][MESH_NAME_SIZE]);
+/* Fills `hosts`, most likely first and without duplicates. Returns their number. */
+size_t hosts_list_local(char hosts[HOSTS_LOCAL_MAX][MESH_NAME_SIZE]);
 
 #endif

@@ -1,4 +1,4 @@
-/* Names and cookies. What erl does is in OTP's net_kernel.erl (create_name) and auth.erl (read_cookie). */
+/* Node names and cookies. The rules are from OTP's net_kernel.erl (create_name) and auth.erl (read_cookie). */
 #include "cli/config/identity.h"
 
 #include <errno.h>
@@ -10,7 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cli/text/words.h"
+#include "cli/text/text.h"
 
 /* ---- Names ---- */
 
@@ -19,7 +19,7 @@ static bool identity_has_dot(const char *text)
     return strchr(text, '.') != NULL;
 }
 
-/* The name of the machine with its domain, if the resolver knows one. */
+/* Replaces `full` with its fully qualified name, if the resolver has one. */
 static void identity_look_up_domain(char full[MESH_NAME_SIZE])
 {
     struct addrinfo *found = NULL;
@@ -36,7 +36,7 @@ void host_read(struct host *host, bool look_up)
     if (gethostname(host->full, sizeof host->full) != 0)
         host->full[0] = '\0';
     host->full[sizeof host->full - 1] = '\0';
-    snprintf(host->brief, sizeof host->brief, "%.*s", (int)strcspn(host->full, "."), host->full);
+    snprintf(host->short_name, sizeof host->short_name, "%.*s", (int)strcspn(host->full, "."), host->full);
     if (look_up && host->full[0] && !identity_has_dot(host->full))
         identity_look_up_domain(host->full);
     if (!identity_has_dot(host->full))
@@ -54,20 +54,20 @@ bool identity_name(const struct settings *s, const struct host *host, char name[
     name[0] = '\0';
     if (given == NULL)
         return true;
-    const char *at = strchr(given, '@'), *own = is_long ? host->full : host->brief;
+    const char *at = strchr(given, '@'), *own = is_long ? host->full : host->short_name;
     if (at && !is_long && identity_has_dot(at))
-        return words_fail(reason, "expected a host without dots, got \"%s\" (name is for those with)", at + 1);
+        return text_fail(reason, "expected a host without dots, got \"%s\" (name is for those with)", at + 1);
     if (!at && own[0] == '\0')
-        return words_fail(reason, "expected %s@HOST, since the name of this machine has no %s", given,
-                          is_long ? "domain" : "letters");
+        return text_fail(reason, "expected %s@HOST, since the name of this machine has no %s", given,
+                         is_long ? "domain" : "letters");
     int len = snprintf(name, MESH_NAME_SIZE, "%s%s%s", given, at ? "" : "@", at ? "" : own);
     return (len > 0 && len < MESH_NAME_SIZE) ||
-           words_fail(reason, "expected at most %d bytes, host included", MESH_NAME_SIZE - 1);
+           text_fail(reason, "expected at most %d bytes, host included", MESH_NAME_SIZE - 1);
 }
 
 /* ---- Cookies ---- */
 
-/* Where erl looks: in the home directory, then where XDG has settings. The length of the path, or what it would be. */
+/* Searches like erl: the home directory, then the XDG configuration directory. Returns the length like snprintf. */
 static int identity_find_cookie(const char *home, char *path, size_t size)
 {
     const char *config = getenv("XDG_CONFIG_HOME");
@@ -93,8 +93,8 @@ bool identity_cookie_file(const struct settings *s, const char *home, char *path
     else if (home != NULL && home[0] != '\0')
         len = identity_find_cookie(home, path, size);
     else
-        return words_fail(reason, "expected a cookie or a cookie-file, since HOME is not set");
-    return (size_t)len < size || words_fail(reason, "expected a shorter path of the cookie");
+        return text_fail(reason, "expected a cookie or a cookie-file, since HOME is not set");
+    return (size_t)len < size || text_fail(reason, "expected a shorter path of the cookie");
 }
 
 static bool identity_parse_secret(const char *text, size_t len, const char *what, char secret[COOKIE_SIZE],
@@ -104,16 +104,16 @@ static bool identity_parse_secret(const char *text, size_t len, const char *what
     while (n < len && text[n] >= ' ' && text[n] <= '~')
         n++;
     if (len >= 3 && memcmp(text, "\xef\xbb\xbf", 3) == 0)
-        return words_fail(reason, "expected one line of printable ASCII as the %s, got a byte order mark before it",
-                          what);
+        return text_fail(reason, "expected one line of printable ASCII as the %s, got a byte order mark before it",
+                         what);
     for (size_t i = n; i < len; i++)
         if (text[i] != '\n' && text[i] != '\r' && text[i] != ' ')
-            return words_fail(reason, "expected one line of printable ASCII as the %s, got something else in byte %zu",
-                              what, i + 1);
+            return text_fail(reason, "expected one line of printable ASCII as the %s, got something else in byte %zu",
+                             what, i + 1);
     if (n == 0)
-        return words_fail(reason, "expected a %s, got an empty line", what);
+        return text_fail(reason, "expected a %s, got an empty line", what);
     if (n >= COOKIE_SIZE)
-        return words_fail(reason, "expected a %s of at most %d characters, got %zu", what, COOKIE_SIZE - 1, n);
+        return text_fail(reason, "expected a %s of at most %d characters, got %zu", what, COOKIE_SIZE - 1, n);
     memcpy(secret, text, n);
     secret[n] = '\0';
     return true;
@@ -124,17 +124,17 @@ bool cookie_parse(const char *text, size_t len, char cookie[COOKIE_SIZE], mesh_r
     return identity_parse_secret(text, len, "cookie", cookie, reason);
 }
 
-/* Of the open file, so that what is checked is what is read. */
+/* Checks the descriptor rather than the path, so that the file cannot be swapped before it is read. */
 static bool identity_check_mode(int fd, const char *path, mesh_reason *reason)
 {
     struct stat s;
     if (fstat(fd, &s) != 0)
-        return words_fail(reason, "%s: %s", path, strerror(errno));
+        return text_fail(reason, "%s: %s", path, strerror(errno));
     if (!S_ISREG(s.st_mode))
-        return words_fail(reason, "%s: expected a regular file", path);
+        return text_fail(reason, "%s: expected a regular file", path);
     if ((s.st_mode & 077) != 0)
-        return words_fail(reason, "%s: expected a file for its owner alone, got mode %04o: chmod 400 %s", path,
-                          (unsigned)s.st_mode & 07777, path);
+        return text_fail(reason, "%s: expected a file for its owner alone, got mode %04o: chmod 400 %s", path,
+                         (unsigned)s.st_mode & 07777, path);
     return true;
 }
 
@@ -144,14 +144,14 @@ static bool identity_read_secret(const char *path, const char *what, char secret
     mesh_reason why;
     int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
     if (fd < 0)
-        return words_fail(reason, "%s: %s", path, strerror(errno));
+        return text_fail(reason, "%s: %s", path, strerror(errno));
     bool ok = identity_check_mode(fd, path, reason);
     ssize_t len = ok ? read(fd, text, sizeof text) : 0;
     if (len < 0)
-        ok = words_fail(reason, "%s: %s", path, strerror(errno));
+        ok = text_fail(reason, "%s: %s", path, strerror(errno));
     close(fd);
     if (ok && !identity_parse_secret(text, (size_t)len, what, secret, &why))
-        ok = words_fail(reason, "%.300s:1: %.200s", path, why.text);
+        ok = text_fail(reason, "%.300s:1: %.200s", path, why.text);
     explicit_bzero(text, sizeof text);
     return ok;
 }

@@ -1,11 +1,12 @@
+/* Splitting of list settings into items and capability options. */
 #include "cli/config/items.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/text/words.h"
+#include "cli/text/text.h"
 
-/* How many bytes stand before the first of these, or in all. */
+/* Like strcspn, for a string with a length. */
 static size_t items_span(const char *text, size_t len, const char *ends)
 {
     size_t n = 0;
@@ -14,7 +15,7 @@ static size_t items_span(const char *text, size_t len, const char *ends)
     return n;
 }
 
-/* OPTION=VALUE. given: which options there were before. */
+/* Parses OPTION=VALUE. `given` tracks the options seen so far. */
 static bool items_put_option(struct capability_setting *c, const char *text, size_t len, bool given[3],
                              mesh_reason *reason)
 {
@@ -22,12 +23,12 @@ static bool items_put_option(struct capability_setting *c, const char *text, siz
     const size_t key_len = items_span(text, len, "="), value_at = key_len < len ? key_len + 1 : len;
     char key[16];
     snprintf(key, sizeof key, "%.*s", (int)(key_len < sizeof key ? key_len : sizeof key), text);
-    if (strcmp(key, "name") == 0) /* it stands first, alone */
-        return words_fail(reason, "expected NAME[,OPTION=VALUE], with strategy, shards or weight as OPTION");
+    if (strcmp(key, "name") == 0) /* the name comes first, without a key */
+        return text_fail(reason, "expected NAME[,OPTION=VALUE], with strategy, shards or weight as OPTION");
     for (int i = 0; i < 3; i++)
         if (strcmp(key, options[i]) == 0) {
             if (given[i])
-                return words_fail(reason, "%s: given twice", key);
+                return text_fail(reason, "%s: given twice", key);
             given[i] = true;
         }
     return capability_put(c, key, text + value_at, len - value_at, reason);
@@ -50,11 +51,11 @@ bool items_put_capability(struct settings *s, const char *text, size_t len, mesh
     return false;
 }
 
-/* How long the item is at the beginning of the text: a capability goes on with its options. */
+/* Returns the length of the first item, including a capability's options. */
 static size_t items_length(enum setting which, const char *text, size_t len)
 {
     size_t end = items_span(text, len, " ,\t\r\n");
-    while (setting_rows[which].kind == SETTING_KIND_CAPABILITIES && end < len && text[end] == ',') {
+    while (setting_defs[which].kind == SETTING_KIND_CAPABILITIES && end < len && text[end] == ',') {
         const size_t next = items_span(text + end + 1, len - end - 1, " ,\t\r\n");
         if (memchr(text + end + 1, '=', next) == NULL)
             break;
@@ -65,13 +66,13 @@ static size_t items_length(enum setting which, const char *text, size_t len)
 
 bool items_put_all(struct settings *s, enum setting which, const char *text, size_t len, mesh_reason *reason)
 {
-    if (spelling_is(text, len, setting_rows[which].otherwise_is))
+    if (scalar_equals(text, len, setting_defs[which].default_text))
         return true;
     for (size_t at = 0, end; at < len; at = end + 1) {
         end = at + items_length(which, text + at, len - at);
         if (end == at)
-            continue; /* two separators */
-        if (!(setting_rows[which].kind == SETTING_KIND_CAPABILITIES
+            continue; /* consecutive separators */
+        if (!(setting_defs[which].kind == SETTING_KIND_CAPABILITIES
                   ? items_put_capability(s, text + at, end - at, reason)
                   : settings_put(s, which, text + at, end - at, reason)))
             return false;
@@ -79,12 +80,12 @@ bool items_put_all(struct settings *s, enum setting which, const char *text, siz
     return true;
 }
 
-void items_doubt(const struct settings *s, const char *verb, FILE *to)
+void items_warn_atoms(const struct settings *s, const char *command, FILE *to)
 {
     for (size_t i = 0; i < s->capability_count; i++) {
         const char *name = s->capabilities[i].name;
         if (name[0] == ':' && name[1] != '\0')
             fprintf(to, "mesh %s: the colon of %s belongs to the name of this capability; Elixir's %s is %s here\n",
-                    verb, name, name, name + 1);
+                    command, name, name, name + 1);
     }
 }

@@ -1,5 +1,4 @@
-/* Items of a list that are written in one text: by a flag, in the environment, or in a file that has a single value
- * where a list is expected. */
+/* Parser for list settings written as a single string: in a flag, an environment variable or a YAML scalar. */
 #ifndef CLI_CONFIG_ITEMS_H
 #define CLI_CONFIG_ITEMS_H
 
@@ -7,14 +6,14 @@
 
 #include "cli/config/settings.h"
 
-/* Adds NAME[,OPTION=VALUE]... to the capabilities, which have begun. False, with the reason. */
+/* Parses and adds NAME[,OPTION=VALUE]... Requires settings_begin. On failure, returns false and sets `reason`. */
 bool items_put_capability(struct settings *s, const char *text, size_t len, mesh_reason *reason);
 
-/* Adds all items of a text to a list that has begun, of any kind. Spaces and commas stand between them, so that what
- * check-config prints is read back; options of a capability follow it: "game,weight=2 chat". "none" is no item. */
+/* Adds all items to a list setting of any kind. Requires settings_begin. Accepts the output of check-config: items
+ * separated by spaces or commas, options after their capability ("game,weight=2 chat"), and "none" for no items. */
 bool items_put_all(struct settings *s, enum setting which, const char *text, size_t len, mesh_reason *reason);
 
-/* Says to a file that a capability has the colon of an atom in its name: nodes of Elixir would not find it. */
-void items_doubt(const struct settings *s, const char *verb, FILE *to);
+/* Warns about capabilities written as atoms (":game"). The colon becomes part of the name, unlike in Elixir. */
+void items_warn_atoms(const struct settings *s, const char *command, FILE *to);
 
 #endif

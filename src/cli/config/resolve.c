@@ -1,15 +1,16 @@
+/* Merging of flags, environment and file into a node's effective configuration. */
 #include "cli/config/resolve.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include <mesh/cluster.h>
 
 #include "cli/config/config.h"
-#include "cli/config/paths.h"
-#include "cli/config/variables.h"
-#include "cli/text/words.h"
+#include "cli/config/env.h"
+#include "cli/text/text.h"
 
 void resolved_init(struct resolved *r)
 {
@@ -25,19 +26,19 @@ void resolved_fini(struct resolved *r)
     explicit_bzero(r->http_read_token, sizeof r->http_read_token);
 }
 
-/* Tells a fault that is no value's alone, where its setting is. */
-static int resolve_blame(const struct resolved *r, const struct verb *verb, enum setting which,
-                         const mesh_reason *reason)
+/* Prints an error with the source of the setting: file and line, variable, or flag. */
+static int resolve_report(const struct resolved *r, const struct command *command, enum setting which,
+                          const mesh_reason *reason)
 {
-    const struct setting_row *row = &setting_rows[which];
+    const struct setting_def *def = &setting_defs[which];
     const struct setting_value *v = &r->settings.values[which];
     char name[64];
     if (v->origin == FROM_FILE)
-        fprintf(stderr, "%s:%u: %s: %s\n", r->file, v->line, row->key, reason->text);
+        fprintf(stderr, "%s:%u: %s: %s\n", r->file, v->line, def->key, reason->text);
     else if (v->origin == FROM_VARIABLE)
-        fprintf(stderr, "mesh %s: %s: %s\n", verb->name, variable_name(which, name, sizeof name), reason->text);
+        fprintf(stderr, "mesh %s: %s: %s\n", command->name, env_name(which, name, sizeof name), reason->text);
     else
-        fprintf(stderr, "mesh %s: --%s: %s\n", verb->name, row->flag, reason->text);
+        fprintf(stderr, "mesh %s: --%s: %s\n", command->name, def->flag, reason->text);
     return EXIT_USAGE;
 }
 
@@ -55,18 +56,63 @@ static int resolve_read_file(struct resolved *r)
     return ok ? EXIT_DONE : EXIT_USAGE;
 }
 
-static int resolve_read_variables(struct resolved *r, const struct verb *verb)
+static int resolve_read_variables(struct resolved *r, const struct command *command)
 {
     struct settings variables;
     mesh_reason reason;
     settings_init(&variables);
-    const bool ok = variables_read(&variables, &reason);
+    const bool ok = env_read(&variables, &reason);
     if (ok)
         settings_merge(&r->settings, &variables);
     else
-        fprintf(stderr, "mesh %s: %s\n", verb->name, reason.text);
+        fprintf(stderr, "mesh %s: %s\n", command->name, reason.text);
     settings_fini(&variables);
     return ok ? EXIT_DONE : EXIT_USAGE;
+}
+
+/* Concatenates two strings. The caller frees the result. */
+static char *resolve_join_path(const char *folder, size_t len, const char *name)
+{
+    char *path = malloc(len + strlen(name) + 1);
+    if (path == NULL) {
+        fputs("mesh: out of memory\n", stderr);
+        abort();
+    }
+    memcpy(path, folder, len);
+    memcpy(path + len, name, strlen(name) + 1);
+    return path;
+}
+
+static void resolve_path(char **written, const char *config)
+{
+    const char *home = getenv("HOME"), *slash = config != NULL ? strrchr(config, '/') : NULL;
+    char *path = NULL;
+    if (strncmp(*written, "~/", 2) == 0 && home != NULL)
+        path = resolve_join_path(home, strlen(home), *written + 1);
+    else if ((*written)[0] != '/' && slash != NULL)
+        path = resolve_join_path(config, (size_t)(slash - config) + 1, *written);
+    if (path == NULL || ((*written)[0] != '~' && access(path, F_OK) != 0)) {
+        free(path);
+        return;
+    }
+    free(*written);
+    *written = path;
+}
+
+/* Expands ~/ in path settings. A relative path from the configuration file (`config`, or NULL) is resolved against that
+ * file's directory if it exists there, and otherwise against the working directory. */
+static void resolve_paths(struct settings *s, const char *config)
+{
+    for (enum setting i = 0; i < SETTING_COUNT; i++) {
+        struct setting_value *v = &s->values[i];
+        const char *config_path = v->origin == FROM_FILE ? config : NULL;
+        if (setting_defs[i].syntax != SYNTAX_PATH)
+            continue;
+        if (v->text != NULL)
+            resolve_path(&v->text, config_path);
+        for (size_t j = 0; j < v->count; j++)
+            resolve_path(&v->list[j], config_path);
+    }
 }
 
 static bool resolve_find_cookie(struct resolved *r, mesh_reason *reason)
@@ -76,18 +122,18 @@ static bool resolve_find_cookie(struct resolved *r, mesh_reason *reason)
         return false;
     if (r->cookie_file[0] != '\0')
         return cookie_read(r->cookie_file, r->cookie, reason);
-    snprintf(r->cookie, sizeof r->cookie, "%s", given); /* its form has seen to the length */
+    snprintf(r->cookie, sizeof r->cookie, "%s", given); /* SYNTAX_COOKIE limits the length */
     return true;
 }
 
-int resolve_cookie(struct resolved *r, const struct verb *verb)
+int resolve_cookie(struct resolved *r, const struct command *command)
 {
     mesh_reason reason;
     if (resolve_find_cookie(r, &reason))
         return EXIT_DONE;
     if (r->settings.values[SETTING_COOKIE_FILE].origin != FROM_DEFAULT)
-        return resolve_blame(r, verb, SETTING_COOKIE_FILE, &reason);
-    fprintf(stderr, "mesh %s: without --cookie or --cookie-file: %s\n", verb->name, reason.text);
+        return resolve_report(r, command, SETTING_COOKIE_FILE, &reason);
+    fprintf(stderr, "mesh %s: without --cookie or --cookie-file: %s\n", command->name, reason.text);
     return EXIT_USAGE;
 }
 
@@ -97,38 +143,38 @@ static bool resolve_token(const struct resolved *r, enum setting which, char tok
     return path == NULL || identity_read_token(path, token, reason);
 }
 
-int resolve(struct resolved *r, const struct verb *verb)
+int resolve(struct resolved *r, const struct command *command)
 {
     struct host host = {"", ""};
     enum setting which;
     mesh_reason reason;
-    if (resolve_read_variables(r, verb) != EXIT_DONE || (r->file != NULL && resolve_read_file(r) != EXIT_DONE))
+    if (resolve_read_variables(r, command) != EXIT_DONE || (r->file != NULL && resolve_read_file(r) != EXIT_DONE))
         return EXIT_USAGE;
-    paths_resolve(&r->settings, r->file);
+    resolve_paths(&r->settings, r->file);
     const char *name = settings_text(&r->settings, SETTING_NAME);
     if (!settings_check(&r->settings, &which, &reason))
-        return resolve_blame(r, verb, which, &reason);
+        return resolve_report(r, command, which, &reason);
     if (!resolve_token(r, SETTING_HTTP_TOKEN_FILE, r->http_token, &reason))
-        return resolve_blame(r, verb, SETTING_HTTP_TOKEN_FILE, &reason);
+        return resolve_report(r, command, SETTING_HTTP_TOKEN_FILE, &reason);
     if (!resolve_token(r, SETTING_HTTP_READ_TOKEN_FILE, r->http_read_token, &reason))
-        return resolve_blame(r, verb, SETTING_HTTP_READ_TOKEN_FILE, &reason);
+        return resolve_report(r, command, SETTING_HTTP_READ_TOKEN_FILE, &reason);
     host_read(&host, name && !strchr(name, '@'));
     if (!identity_name(&r->settings, &host, r->node, &which, &reason))
-        return resolve_blame(r, verb, which, &reason);
+        return resolve_report(r, command, which, &reason);
     if (r->node[0] != '\0' && r->settings.capability_count > MESH_CLUSTER_CAPABILITIES_MAX) {
-        words_fail(&reason, "expected at most %d for a node in a cluster, got %zu", MESH_CLUSTER_CAPABILITIES_MAX,
-                   r->settings.capability_count);
-        return resolve_blame(r, verb, SETTING_CAPABILITIES, &reason);
+        text_fail(&reason, "expected at most %d for a node in a cluster, got %zu", MESH_CLUSTER_CAPABILITIES_MAX,
+                  r->settings.capability_count);
+        return resolve_report(r, command, SETTING_CAPABILITIES, &reason);
     }
-    return r->node[0] != '\0' ? resolve_cookie(r, verb) : EXIT_DONE;
+    return r->node[0] != '\0' ? resolve_cookie(r, command) : EXIT_DONE;
 }
 
-int resolve_start(const struct resolved *r, const struct verb *verb)
+int resolve_start(const struct resolved *r, const struct command *command)
 {
-    const enum setting which = r->node[0] == '\0' ? settings_of_cluster(&r->settings) : SETTING_COUNT;
+    const enum setting which = r->node[0] == '\0' ? settings_find_cluster_only(&r->settings) : SETTING_COUNT;
     mesh_reason reason;
     if (which == SETTING_COUNT)
         return EXIT_DONE;
-    words_fail(&reason, "expected name or sname as well: without one a node is in no cluster");
-    return resolve_blame(r, verb, which, &reason);
+    text_fail(&reason, "expected name or sname as well: without one a node is in no cluster");
+    return resolve_report(r, command, which, &reason);
 }

@@ -1,32 +1,31 @@
-/* From what was given to what a node needs: settings of flags and a file, its name, and its cookie. */
+/* Effective configuration of a node: merges flags, environment and file, then derives the node name and secrets. */
 #ifndef CLI_CONFIG_RESOLVE_H
 #define CLI_CONFIG_RESOLVE_H
 
+#include "cli/config/command.h"
 #include "cli/config/identity.h"
-#include "cli/config/verb.h"
 
 struct resolved {
     struct settings settings;
-    const char *file;          /* the configuration; NULL: there is none */
-    char node[MESH_NAME_SIZE]; /* the full name; "": it has none, and no cookie either */
-    char cookie_file[4096];    /* "": the settings have the cookie */
+    const char *file;          /* configuration file, or NULL */
+    char node[MESH_NAME_SIZE]; /* full name; "" for an unnamed node, which needs no cookie */
+    char cookie_file[4096];    /* "" if the cookie is set directly */
     char cookie[COOKIE_SIZE];
-    char http_token[COOKIE_SIZE], http_read_token[COOKIE_SIZE]; /* "": there is none */
+    char http_token[COOKIE_SIZE], http_read_token[COOKIE_SIZE]; /* "" if not configured */
 };
 
-/* Nothing given yet. resolved_fini frees what it holds, and forgets the cookie. */
+/* resolved_fini frees the settings and wipes the cookie and tokens. */
 void resolved_init(struct resolved *r);
 void resolved_fini(struct resolved *r);
 
-/* Reads the environment and the file, if there is one, under the settings that flags gave, and finds out name and
- * cookie. What is wrong is told on stderr in the name of the verb. Returns EXIT_DONE or EXIT_USAGE. */
-int resolve(struct resolved *r, const struct verb *verb);
+/* Merges the environment and the file into the settings from flags, validates them, and determines name, cookie and
+ * tokens. Prints errors to stderr. Returns EXIT_DONE or EXIT_USAGE. */
+int resolve(struct resolved *r, const struct command *command);
 
-/* Likewise, the cookie alone: for those that have no name of their own. */
-int resolve_cookie(struct resolved *r, const struct verb *verb);
+/* Determines only the cookie, for a client that was given no node name. */
+int resolve_cookie(struct resolved *r, const struct command *command);
 
-/* Of what is resolved, for those that start a node with it: refuses one that is to find others and has no name, which
- * would serve alone and say nothing. */
-int resolve_start(const struct resolved *r, const struct verb *verb);
+/* Rejects cluster settings on an unnamed node, which would otherwise silently run alone. */
+int resolve_start(const struct resolved *r, const struct command *command);
 
 #endif

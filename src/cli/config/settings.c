@@ -1,4 +1,4 @@
-/* Values: their forms, and which of two places counts. */
+/* Parsing, merging and cross-validation of setting values. */
 #include "cli/config/settings.h"
 
 #include <assert.h>
@@ -7,12 +7,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/text/words.h"
+#include "cli/text/text.h"
 #include "http/endpoint.h"
 
 enum { SETTINGS_SHARDS_MAX = 65536, SETTINGS_WEIGHT_MAX = 100 };
 
-static void *settings_need(void *memory)
+static void *settings_check_alloc(void *memory)
 {
     if (memory == NULL) {
         fputs("mesh: out of memory\n", stderr);
@@ -23,13 +23,11 @@ static void *settings_need(void *memory)
 
 static char *settings_copy(const char *text, size_t len)
 {
-    char *c = settings_need(malloc(len + 1));
+    char *c = settings_check_alloc(malloc(len + 1));
     memcpy(c, text, len);
     c[len] = '\0';
     return c;
 }
-
-/* ---- Life ---- */
 
 void settings_init(struct settings *s)
 {
@@ -61,63 +59,61 @@ void settings_fini(struct settings *s)
     settings_clear_capabilities(s);
 }
 
-/* ---- Forms ---- */
-
-/* What a number of the setting counts, by the word that stands for it in the help. */
-static enum spelling_unit settings_unit_of(const struct setting_row *row)
+/* Derives a numeric setting's unit from its placeholder in the help. */
+static enum scalar_unit settings_unit_of(const struct setting_def *def)
 {
     static const struct {
         const char *value;
-        enum spelling_unit unit;
-    } units[] = {{"US", SPELLING_US}, {"MS", SPELLING_MS}, {"SECONDS", SPELLING_SECONDS}, {"BYTES", SPELLING_BYTES}};
+        enum scalar_unit unit;
+    } units[] = {{"US", SCALAR_US}, {"MS", SCALAR_MS}, {"SECONDS", SCALAR_SECONDS}, {"BYTES", SCALAR_BYTES}};
     for (size_t i = 0; i < sizeof units / sizeof *units; i++)
-        if (strcmp(row->value, units[i].value) == 0)
+        if (strcmp(def->value, units[i].value) == 0)
             return units[i].unit;
-    return SPELLING_PLAIN;
+    return SCALAR_PLAIN;
 }
 
 const char *setting_expected(enum setting which, char *out, size_t size)
 {
-    static const char *const units[] = {[SPELLING_PLAIN] = "a number",
-                                        [SPELLING_US] = "a time such as 50us, or microseconds",
-                                        [SPELLING_MS] = "a time such as 30s, or milliseconds",
-                                        [SPELLING_SECONDS] = "a time such as 30s, or seconds",
-                                        [SPELLING_BYTES] = "a size such as 64MiB or 64MB, or bytes"};
-    const struct setting_row *row = &setting_rows[which];
+    static const char *const units[] = {[SCALAR_PLAIN] = "a number",
+                                        [SCALAR_US] = "a time such as 50us, or microseconds",
+                                        [SCALAR_MS] = "a time such as 30s, or milliseconds",
+                                        [SCALAR_SECONDS] = "a time such as 30s, or seconds",
+                                        [SCALAR_BYTES] = "a size such as 64MiB or 64MB, or bytes"};
+    const struct setting_def *def = &setting_defs[which];
     size_t used = 0;
-    switch (row->kind) {
+    switch (def->kind) {
     case SETTING_KIND_NUMBER:
-        snprintf(out, size, "%s, %" PRIu64 " to %" PRIu64, units[settings_unit_of(row)], row->min, row->max);
+        snprintf(out, size, "%s, %" PRIu64 " to %" PRIu64, units[settings_unit_of(def)], def->min, def->max);
         break;
     case SETTING_KIND_SWITCH:
         snprintf(out, size, "true or false");
         break;
     case SETTING_KIND_WORD:
-        for (size_t i = 0; row->words[i] != NULL && used < size; i++)
-            used += (size_t)snprintf(out + used, size - used, "%s%s", i > 0 ? row->words[i + 1] ? ", " : " or " : "",
-                                     row->words[i]);
+        for (size_t i = 0; def->words[i] != NULL && used < size; i++)
+            used += (size_t)snprintf(out + used, size - used, "%s%s", i > 0 ? def->words[i + 1] ? ", " : " or " : "",
+                                     def->words[i]);
         break;
     default:
-        snprintf(out, size, "%s", form_expected(row->form));
+        snprintf(out, size, "%s", syntax_expected(def->syntax));
     }
     return out;
 }
 
-/* ---- Putting ---- */
+/* ---- Parsing ---- */
 
 bool settings_begin(struct settings *s, enum setting which, enum setting_origin origin, unsigned line,
                     mesh_reason *reason)
 {
-    const struct setting_row *row = &setting_rows[which];
+    const struct setting_def *def = &setting_defs[which];
     const struct setting_value *v = &s->values[which];
     assert(origin != FROM_DEFAULT);
     if (v->origin != FROM_DEFAULT && v->line > 0)
-        return words_fail(reason, "given twice: it is in line %u already", v->line);
+        return text_fail(reason, "given twice: it is in line %u already", v->line);
     if (v->origin != FROM_DEFAULT)
-        return words_fail(reason, "given twice");
-    for (enum setting i = 0; row->group != 0 && i < SETTING_COUNT; i++)
-        if (setting_rows[i].group == row->group && s->values[i].origin != FROM_DEFAULT)
-            return words_fail(reason, "expected either this or %s, got both", setting_rows[i].key);
+        return text_fail(reason, "given twice");
+    for (enum setting i = 0; def->group != 0 && i < SETTING_COUNT; i++)
+        if (setting_defs[i].group == def->group && s->values[i].origin != FROM_DEFAULT)
+            return text_fail(reason, "expected either this or %s, got both", setting_defs[i].key);
     s->values[which].origin = origin;
     s->values[which].line = line;
     return true;
@@ -127,18 +123,18 @@ static bool settings_unexpected(enum setting which, const char *text, size_t len
 {
     char expected[128], quote[QUOTE_SIZE];
     setting_expected(which, expected, sizeof expected);
-    if (setting_rows[which].secret)
-        return words_fail(reason, "expected %s", expected);
-    return words_fail(reason, "expected %s, got %s", expected, words_quote(text, len, quote, sizeof quote));
+    if (setting_defs[which].secret)
+        return text_fail(reason, "expected %s", expected);
+    return text_fail(reason, "expected %s, got %s", expected, text_quote(text, len, quote, sizeof quote));
 }
 
 static bool settings_put_word(struct setting_value *v, enum setting which, const char *text, size_t len,
                               mesh_reason *reason)
 {
-    const char *const *words = setting_rows[which].words;
+    const char *const *words = setting_defs[which].words;
     size_t i = 0;
-    while (words[i] != NULL && !spelling_is(text, len, words[i]) &&
-           !(strcmp(words[i], "warn") == 0 && spelling_is(text, len, "warning")))
+    while (words[i] != NULL && !scalar_equals(text, len, words[i]) &&
+           !(strcmp(words[i], "warn") == 0 && scalar_equals(text, len, "warning")))
         i++;
     if (words[i] == NULL)
         return settings_unexpected(which, text, len, reason);
@@ -150,15 +146,15 @@ static bool settings_put_item(struct setting_value *v, enum setting which, const
                               mesh_reason *reason)
 {
     char quote[QUOTE_SIZE];
-    if (!form_fits(setting_rows[which].form, text, len))
+    if (!syntax_is_valid(setting_defs[which].syntax, text, len))
         return settings_unexpected(which, text, len, reason);
     if (v->count == SETTING_LIST_MAX)
-        return words_fail(reason, "expected at most %u", SETTING_LIST_MAX);
+        return text_fail(reason, "expected at most %u", SETTING_LIST_MAX);
     for (size_t i = 0; i < v->count; i++)
         if (strlen(v->list[i]) == len && memcmp(text, v->list[i], len) == 0)
-            return words_fail(reason, "%s is given twice", words_quote(text, len, quote, sizeof quote));
-    if ((v->count & (v->count + 1)) == 0) /* full at 0, 1, 3, 7, ... */
-        v->list = settings_need(realloc(v->list, (2 * v->count + 1) * sizeof *v->list));
+            return text_fail(reason, "%s is given twice", text_quote(text, len, quote, sizeof quote));
+    if ((v->count & (v->count + 1)) == 0) /* the capacity is 0, 1, 3, 7, ... */
+        v->list = settings_check_alloc(realloc(v->list, (2 * v->count + 1) * sizeof *v->list));
     v->list[v->count++] = settings_copy(text, len);
     return true;
 }
@@ -166,39 +162,39 @@ static bool settings_put_item(struct setting_value *v, enum setting which, const
 static bool settings_put_number(struct setting_value *v, enum setting which, const char *text, size_t len,
                                 mesh_reason *reason)
 {
-    const struct setting_row *row = &setting_rows[which];
+    const struct setting_def *def = &setting_defs[which];
     uint64_t number;
-    if (!spelling_number(text, len, settings_unit_of(row), &number) || number < row->min || number > row->max)
+    if (!scalar_parse_number(text, len, settings_unit_of(def), &number) || number < def->min || number > def->max)
         return settings_unexpected(which, text, len, reason);
     v->number = number;
     return true;
 }
 
-/* "never", "no limit": what check-config prints for a default may be said, too, and 0 where the default is no number.
- * Elixir's and systemd's word for both is infinity. A secret may have any words. */
-static bool settings_says_default(const struct setting_row *row, const char *text, size_t len)
+/* Recognizes spellings of the default: the description that check-config prints ("never", "no limit"), "infinity" for
+ * those two (as in Elixir and systemd), and 0 for a number without a numeric default. Never matches a secret. */
+static bool settings_spells_default(const struct setting_def *def, const char *text, size_t len)
 {
-    if (row->otherwise_is == NULL || row->secret)
+    if (def->default_text == NULL || def->secret)
         return false;
-    const bool endless = strcmp(row->otherwise_is, "never") == 0 || strcmp(row->otherwise_is, "no limit") == 0;
-    const bool zero = row->kind == SETTING_KIND_NUMBER && row->otherwise == 0 && spelling_is(text, len, "0");
-    return zero || spelling_is(text, len, row->otherwise_is) || (endless && spelling_is(text, len, "infinity"));
+    const bool endless = strcmp(def->default_text, "never") == 0 || strcmp(def->default_text, "no limit") == 0;
+    const bool zero = def->kind == SETTING_KIND_NUMBER && def->default_value == 0 && scalar_equals(text, len, "0");
+    return zero || scalar_equals(text, len, def->default_text) || (endless && scalar_equals(text, len, "infinity"));
 }
 
 bool settings_put(struct settings *s, enum setting which, const char *text, size_t len, mesh_reason *reason)
 {
-    const struct setting_row *row = &setting_rows[which];
+    const struct setting_def *def = &setting_defs[which];
     struct setting_value *v = &s->values[which];
     bool on;
-    if (row->kind != SETTING_KIND_LIST && settings_says_default(row, text, len)) {
-        v->number = row->otherwise;
+    if (def->kind != SETTING_KIND_LIST && settings_spells_default(def, text, len)) {
+        v->number = def->default_value;
         return true;
     }
-    switch (row->kind) {
+    switch (def->kind) {
     case SETTING_KIND_TEXT:
-        if (row->form == FORM_ADDRESS)
-            form_plain_address(&text, &len);
-        if (!form_fits(row->form, text, len))
+        if (def->syntax == SYNTAX_ADDRESS)
+            syntax_normalize_address(&text, &len);
+        if (!syntax_is_valid(def->syntax, text, len))
             return settings_unexpected(which, text, len, reason);
         free(v->text);
         v->text = settings_copy(text, len);
@@ -206,7 +202,7 @@ bool settings_put(struct settings *s, enum setting which, const char *text, size
     case SETTING_KIND_NUMBER:
         return settings_put_number(v, which, text, len, reason);
     case SETTING_KIND_SWITCH:
-        if (!spelling_switch(text, len, &on))
+        if (!scalar_parse_bool(text, len, &on))
             return settings_unexpected(which, text, len, reason);
         v->number = on;
         return true;
@@ -215,7 +211,7 @@ bool settings_put(struct settings *s, enum setting which, const char *text, size
     case SETTING_KIND_LIST:
         return settings_put_item(v, which, text, len, reason);
     default:
-        assert(row->kind != SETTING_KIND_CAPABILITIES);
+        assert(def->kind != SETTING_KIND_CAPABILITIES);
         return false;
     }
 }
@@ -227,9 +223,9 @@ static bool settings_put_count(const char *key, uint32_t max, const char *text, 
 {
     char quote[QUOTE_SIZE];
     uint64_t number;
-    if (!spelling_number(text, len, SPELLING_PLAIN, &number) || number < 1 || number > max)
-        return words_fail(reason, "%s: expected a number, 1 to %u, got %s", key, max,
-                          words_quote(text, len, quote, sizeof quote));
+    if (!scalar_parse_number(text, len, SCALAR_PLAIN, &number) || number < 1 || number > max)
+        return text_fail(reason, "%s: expected a number, 1 to %u, got %s", key, max,
+                         text_quote(text, len, quote, sizeof quote));
     *out = (uint32_t)number;
     return true;
 }
@@ -242,17 +238,17 @@ bool capability_put(struct capability_setting *c, const char *key, const char *t
     if (strcmp(key, "weight") == 0)
         return settings_put_count(key, SETTINGS_WEIGHT_MAX, text, len, &c->weight, reason);
     if (strcmp(key, "strategy") == 0) {
-        c->strategy = spelling_is(text, len, "modulo") ? MESH_MODULO : MESH_CAPPED;
-        return c->strategy == MESH_MODULO || spelling_is(text, len, "capped") ||
-               words_fail(reason, "strategy: expected capped or modulo, got %s",
-                          words_quote(text, len, quote, sizeof quote));
+        c->strategy = scalar_equals(text, len, "modulo") ? MESH_MODULO : MESH_CAPPED;
+        return c->strategy == MESH_MODULO || scalar_equals(text, len, "capped") ||
+               text_fail(reason, "strategy: expected capped or modulo, got %s",
+                         text_quote(text, len, quote, sizeof quote));
     }
     if (strcmp(key, "name") != 0)
-        return words_fail(reason, "expected name, strategy, shards or weight, got %s",
-                          words_quote(key, strlen(key), quote, sizeof quote));
-    if (!form_is_text(text, len) || len > FORM_NAME_MAX_BYTES)
-        return words_fail(reason, "name: expected 1 to 255 bytes without control characters, got %s",
-                          words_quote(text, len, quote, sizeof quote));
+        return text_fail(reason, "expected name, strategy, shards or weight, got %s",
+                         text_quote(key, strlen(key), quote, sizeof quote));
+    if (!syntax_is_text(text, len) || len > SYNTAX_NAME_MAX_BYTES)
+        return text_fail(reason, "name: expected 1 to 255 bytes without control characters, got %s",
+                         text_quote(text, len, quote, sizeof quote));
     free(c->name);
     c->name = settings_copy(text, len);
     return true;
@@ -264,28 +260,28 @@ bool settings_add_capability(struct settings *s, struct capability_setting *c, m
     bool ok = true;
     for (size_t i = 0; i < s->capability_count && ok; i++)
         if (strcmp(s->capabilities[i].name, c->name) == 0)
-            ok = words_fail(reason, "%s is given twice", words_quote(c->name, strlen(c->name), quote, sizeof quote));
+            ok = text_fail(reason, "%s is given twice", text_quote(c->name, strlen(c->name), quote, sizeof quote));
     if (ok && s->capability_count == SETTING_LIST_MAX)
-        ok = words_fail(reason, "expected at most %u", SETTING_LIST_MAX);
+        ok = text_fail(reason, "expected at most %u", SETTING_LIST_MAX);
     if (!ok) {
         free(c->name);
     } else {
         size_t n = s->capability_count++;
-        s->capabilities = settings_need(realloc(s->capabilities, (n + 1) * sizeof *s->capabilities));
+        s->capabilities = settings_check_alloc(realloc(s->capabilities, (n + 1) * sizeof *s->capabilities));
         s->capabilities[n] = *c;
     }
     c->name = NULL;
     return ok;
 }
 
-/* ---- Two places ---- */
+/* ---- Merging ---- */
 
 static bool settings_group_is_given(const struct settings *s, enum setting which)
 {
-    unsigned group = setting_rows[which].group;
+    unsigned group = setting_defs[which].group;
     bool given = s->values[which].origin != FROM_DEFAULT;
     for (enum setting i = 0; group != 0 && i < SETTING_COUNT && !given; i++)
-        given = setting_rows[i].group == group && s->values[i].origin != FROM_DEFAULT;
+        given = setting_defs[i].group == group && s->values[i].origin != FROM_DEFAULT;
     return given;
 }
 
@@ -309,42 +305,41 @@ void settings_merge(struct settings *over, struct settings *under)
     settings_fini(under);
 }
 
-/* ---- Asking ---- */
+/* ---- Queries ---- */
 
 const char *settings_text(const struct settings *s, enum setting which)
 {
-    assert(setting_rows[which].kind == SETTING_KIND_TEXT);
+    assert(setting_defs[which].kind == SETTING_KIND_TEXT);
     return s->values[which].text;
 }
 
 uint64_t settings_number(const struct settings *s, enum setting which)
 {
     const struct setting_value *v = &s->values[which];
-    return v->origin == FROM_DEFAULT ? setting_rows[which].otherwise : v->number;
+    return v->origin == FROM_DEFAULT ? setting_defs[which].default_value : v->number;
 }
 
-/* Whether anything of a section of the file is given. */
 static bool settings_section_is_given(const struct settings *s, const char *section)
 {
     bool given = false;
     for (enum setting i = 0; i < SETTING_COUNT && !given; i++)
-        given = setting_rows[i].section != NULL && strcmp(setting_rows[i].section, section) == 0 &&
+        given = setting_defs[i].section != NULL && strcmp(setting_defs[i].section, section) == 0 &&
                 s->values[i].origin != FROM_DEFAULT;
     return given;
 }
 
 bool settings_on(const struct settings *s, enum setting which)
 {
-    const struct setting_row *row = &setting_rows[which];
-    assert(row->kind == SETTING_KIND_SWITCH);
-    if (s->values[which].origin == FROM_DEFAULT && row->section == NULL && settings_section_is_given(s, row->key))
+    const struct setting_def *def = &setting_defs[which];
+    assert(def->kind == SETTING_KIND_SWITCH);
+    if (s->values[which].origin == FROM_DEFAULT && def->section == NULL && settings_section_is_given(s, def->key))
         return true;
     return settings_number(s, which) != 0;
 }
 
-static bool settings_says_something(const struct settings *s, enum setting which)
+static bool settings_is_active(const struct settings *s, enum setting which)
 {
-    switch (setting_rows[which].kind) {
+    switch (setting_defs[which].kind) {
     case SETTING_KIND_LIST:
         return s->values[which].count > 0;
     case SETTING_KIND_SWITCH:
@@ -354,19 +349,19 @@ static bool settings_says_something(const struct settings *s, enum setting which
     }
 }
 
-enum setting settings_of_cluster(const struct settings *s)
+enum setting settings_find_cluster_only(const struct settings *s)
 {
     static const enum setting all[] = {SETTING_CONNECT,      SETTING_WAIT_FOR,       SETTING_MAJORITY_OF,
                                        SETTING_GOSSIP,       SETTING_EPMD,           SETTING_LOCAL_EPMD,
                                        SETTING_ERLANG_HOSTS, SETTING_KUBERNETES_DNS, SETTING_KUBERNETES_DNS_SRV,
                                        SETTING_DNS_POLL};
     size_t i = 0;
-    while (i < sizeof all / sizeof *all && !settings_says_something(s, all[i]))
+    while (i < sizeof all / sizeof *all && !settings_is_active(s, all[i]))
         i++;
     return i < sizeof all / sizeof *all ? all[i] : SETTING_COUNT;
 }
 
-/* Who can reach an address from elsewhere has to show a token. */
+/* An HTTP address other than loopback requires a token. */
 static bool settings_check_http(const struct settings *s, enum setting *which, mesh_reason *reason)
 {
     const char *http = settings_text(s, SETTING_HTTP);
@@ -374,32 +369,32 @@ static bool settings_check_http(const struct settings *s, enum setting *which, m
     struct endpoint endpoint;
     for (*which = SETTING_HTTP_TOKEN_FILE; http == NULL && *which <= SETTING_HTTP_HOSTS; ++*which)
         if (s->values[*which].text != NULL || s->values[*which].count > 0)
-            return words_fail(reason, "expected http as well, to say where to listen");
+            return text_fail(reason, "expected http as well, to say where to listen");
     if (http == NULL)
         return true;
     *which = SETTING_HTTP_READ_TOKEN_FILE;
     if (!token && settings_text(s, *which) != NULL)
-        return words_fail(reason, "expected http-token-file as well: without it nobody has to show a token");
+        return text_fail(reason, "expected http-token-file as well: without it nobody has to show a token");
     *which = SETTING_HTTP;
     return token || (endpoint_parse(http, strlen(http), &endpoint) && endpoint.loopback) ||
-           words_fail(reason, "expected http-token-file as well, since %s is no loopback address", http);
+           text_fail(reason, "expected http-token-file as well, since %s is no loopback address", http);
 }
 
-/* TLS takes three files. */
+/* TLS requires all three files. */
 static bool settings_check_tls(const struct settings *s, enum setting *which, mesh_reason *reason)
 {
-    enum setting lacking = SETTING_COUNT, given = SETTING_COUNT;
+    enum setting missing = SETTING_COUNT, given = SETTING_COUNT;
     for (enum setting i = SETTING_TLS_CERT; i <= SETTING_TLS_CA; i++)
-        *(settings_text(s, i) != NULL ? &given : &lacking) = i;
-    if (given == SETTING_COUNT || lacking == SETTING_COUNT)
+        *(settings_text(s, i) != NULL ? &given : &missing) = i;
+    if (given == SETTING_COUNT || missing == SETTING_COUNT)
         return true;
     *which = given;
-    return words_fail(reason, "expected %s as well", setting_rows[lacking].key);
+    return text_fail(reason, "expected %s as well", setting_defs[missing].key);
 }
 
 bool settings_check(const struct settings *s, enum setting *which, mesh_reason *reason)
 {
-    /* A switch, and what it is of no use without. */
+    /* Pairs of a boolean setting and a setting that it requires. */
     static const enum setting needs[][2] = {
         {SETTING_NO_EPMD, SETTING_PORT},
         {SETTING_EPMD, SETTING_EPMD_HOSTS},
@@ -417,8 +412,8 @@ bool settings_check(const struct settings *s, enum setting *which, mesh_reason *
         if (!settings_on(s, *which) || needed->text != NULL || needed->count > 0 || needed->number > 0)
             continue;
         if (*which == SETTING_EPMD)
-            return words_fail(reason, "expected hosts, one or more names of nodes");
-        return words_fail(reason, "expected %s beside it", setting_rows[needs[i][1]].key);
+            return text_fail(reason, "expected hosts, one or more names of nodes");
+        return text_fail(reason, "expected %s beside it", setting_defs[needs[i][1]].key);
     }
     return settings_check_tls(s, which, reason) && settings_check_http(s, which, reason);
 }

@@ -1,12 +1,10 @@
-/* Every setting of a node as the `mesh` program runs it: one list gives the flags of the command line, the keys of the
- * configuration file, their forms, their defaults and their help.
+/* Node settings of the `mesh` program. One table defines each setting's flag, file key, syntax, default and help.
  *
- * A value comes from the command line, else from the environment, else from the file, else it is the default. Each
- * remembers where it is from, so that it can be shown, and blamed. A setting is given once in each place; a list from
- * one place replaces that of the next. Some settings exclude each other (name and sname): given in one place, one
- * replaces both of the next.
+ * Precedence: flag, environment, file, default. Each value records its source for check-config and error messages. A
+ * source may give a setting only once. A list replaces the list of a lower source. Of mutually exclusive settings (name
+ * and sname), either one overrides both in a lower source.
  *
- * Pure: no file, no clock, nothing of the system. One thread. */
+ * Does no I/O. Not thread-safe. */
 #ifndef CLI_CONFIG_SETTINGS_H
 #define CLI_CONFIG_SETTINGS_H
 
@@ -17,8 +15,8 @@
 #include <mesh/error.h>
 #include <mesh/placement.h>
 
-#include "cli/text/forms.h"
-#include "cli/text/spelling.h"
+#include "cli/text/scalar.h"
+#include "cli/text/syntax.h"
 
 enum setting {
     SETTING_NAME,
@@ -104,49 +102,47 @@ enum setting {
     SETTING_COUNT,
 };
 
-/* The numbers of SETTING_LOG_FORMAT. */
+/* Values of SETTING_LOG_FORMAT. */
 enum { SETTING_FORMAT_TEXT = 1, SETTING_FORMAT_JSON };
 
 enum setting_kind {
     SETTING_KIND_TEXT,
     SETTING_KIND_NUMBER,
-    SETTING_KIND_SWITCH, /* true or false; as a flag it needs no value. One that is a section of the file (gossip) is
-                    true when something in it is given and itself is not */
-    SETTING_KIND_WORD,   /* one of a few */
-    SETTING_KIND_LIST,   /* of texts, no two equal */
+    SETTING_KIND_SWITCH, /* boolean; a section (gossip) defaults to true if any of its options is set */
+    SETTING_KIND_WORD,   /* one of a fixed set of keywords */
+    SETTING_KIND_LIST,   /* distinct strings */
     SETTING_KIND_CAPABILITIES,
 };
 
 #define SETTING_LIST_MAX 1024u
 
-/* One row of the list. */
-struct setting_row {
-    const char *section; /* of the file; NULL at its top */
-    const char *key;     /* of the file, in its section */
-    const char *flag;    /* of the command line, without its dashes */
+struct setting_def {
+    const char *section; /* section in the file; NULL at the top level */
+    const char *key;     /* key within the section */
+    const char *flag;    /* without dashes */
     enum setting_kind kind;
-    enum setting_form form;
-    uint64_t min, max;        /* of a number */
-    uint64_t otherwise;       /* the number, switch (0, 1) or word when nothing is given; 0: the library's default */
-    const char *otherwise_is; /* ... in words, where the number does not say it */
-    const char *const *words; /* of SETTING_KIND_WORD, ending in NULL; number is the place in it, from 1 */
-    const char *value;        /* what stands for the value in the help: "NAME"; NULL: a switch */
+    enum setting_syntax syntax;
+    uint64_t min, max;        /* range of a number */
+    uint64_t default_value;   /* default number, boolean or keyword index; 0 for the library's default */
+    const char *default_text; /* describes the default where a number cannot */
+    const char *const *words; /* keywords, NULL-terminated; the value is the index from 1 */
+    const char *value;        /* placeholder in the help, such as "NAME"; NULL for a boolean */
     const char *help;
-    unsigned group; /* settings of one group other than 0 exclude each other */
-    bool secret;    /* never shown */
+    unsigned group; /* settings with the same nonzero group are mutually exclusive */
+    bool secret;    /* never printed */
 };
 
-extern const struct setting_row setting_rows[SETTING_COUNT];
+extern const struct setting_def setting_defs[SETTING_COUNT];
 
 enum setting_origin { FROM_DEFAULT, FROM_FILE, FROM_VARIABLE, FROM_FLAG };
 
 struct setting_value {
     enum setting_origin origin;
-    unsigned line; /* of the file, from 1; 0 when it is from elsewhere */
+    unsigned line; /* line in the file, from 1; 0 for other sources */
     uint64_t number;
     char *text;
     char **list;
-    size_t count; /* of list */
+    size_t count; /* length of list */
 };
 
 struct capability_setting {
@@ -162,49 +158,47 @@ struct settings {
     size_t capability_count;
 };
 
-/* Nothing given yet. settings_fini frees what it holds. */
 void settings_init(struct settings *s);
 void settings_fini(struct settings *s);
 
-/* The setting of a flag, or of a key of the file; SETTING_COUNT when there is none. section NULL: at its top, where the
- * names of flags are keys, too. Capitals and _ for - in a key do not matter. */
+/* Look up a setting; return SETTING_COUNT if there is none. A NULL section is the top level, where flag names are valid
+ * keys too. Keys ignore case and treat _ as -. */
 enum setting setting_by_flag(const char *flag);
 enum setting setting_by_key(const char *section, const char *key);
 
-/* Says that a setting is given here, before its value or the items of its list. False, with the reason "given twice" or
- * the like, when it was given in this place before, or another of its group was. */
+/* Records a setting's source; call it before storing the value or list items. Returns false and sets `reason` if this
+ * setting or another of its group is already set. */
 bool settings_begin(struct settings *s, enum setting which, enum setting_origin origin, unsigned line,
                     mesh_reason *reason);
 
-/* Sets the value, or adds an item to the list, of a setting that has begun (of any kind but SETTING_KIND_CAPABILITIES).
- * text is len bytes of anything. False, with a reason "expected ..., got ...", when it has not the form. */
+/* Parses len arbitrary bytes as the value or the next list item. Not for SETTING_KIND_CAPABILITIES. If the text is
+ * invalid, returns false with the reason "expected ..., got ...". */
 bool settings_put(struct settings *s, enum setting which, const char *text, size_t len, mesh_reason *reason);
 
-/* What the value has to be: "a number, 1 to 65535". Returns out. */
+/* Describes the valid values, such as "a number from 1 to 65535". Returns `out`. */
 const char *setting_expected(enum setting which, char *out, size_t size);
 
-/* Sets one option of a capability from a text: "name", "strategy", "shards" or "weight"; begin with a struct of zeros.
- * False with the reason "strategy: expected ..., got ...", or "expected one of ..." for another key; given twice is for
- * the caller to find. */
+/* Parses the option "name", "strategy", "shards" or "weight" into an initially zeroed capability. Returns false and
+ * sets `reason` for an invalid key or value. The caller detects duplicates. */
 bool capability_put(struct capability_setting *capability, const char *key, const char *text, size_t len,
                     mesh_reason *reason);
 
-/* Adds a capability that has at least a name to SETTING_CAPABILITIES, which has begun, and takes what it points at,
- * also on failure: when there is one of this name already, or too many. */
+/* Adds a named capability after settings_begin. Fails on a duplicate name or a full list. Takes ownership of
+ * capability->name even on failure. */
 bool settings_add_capability(struct settings *s, struct capability_setting *capability, mesh_reason *reason);
 
-/* Fills in what `over` does not say from `under`, which is empty after it. */
+/* Moves the settings that `over` lacks from `under`, and empties `under`. */
 void settings_merge(struct settings *over, struct settings *under);
 
-/* The value, or the default. A text is NULL when it is not given; a number 0 when the library has the default. */
+/* Return the value or its default. An unset string is NULL; a number is 0 if the library chooses the default. */
 const char *settings_text(const struct settings *s, enum setting which);
 uint64_t settings_number(const struct settings *s, enum setting which);
 bool settings_on(const struct settings *s, enum setting which);
 
-/* The first setting given that only a node with a name can follow, as one that finds others; SETTING_COUNT: none. */
-enum setting settings_of_cluster(const struct settings *s);
+/* Returns the first active setting that requires a node name, such as a discovery strategy, or SETTING_COUNT. */
+enum setting settings_find_cluster_only(const struct settings *s);
 
-/* Checks what no value shows alone. False, with the reason, and the setting that is to blame. */
+/* Checks the dependencies between settings. On failure, returns false and sets `reason` and the offending setting. */
 bool settings_check(const struct settings *s, enum setting *which, mesh_reason *reason);
 
 #endif

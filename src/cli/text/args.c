@@ -1,4 +1,4 @@
-/* Cutting a command line into flags and words. */
+/* Command-line tokenizer. */
 #include "cli/text/args.h"
 
 #include <stddef.h>

@@ -1,7 +1,7 @@
-/* The words of a command line, one after the other: flags (--name VALUE, --name=VALUE), and the rest.
+/* Command-line tokenizer. Yields flags (--name VALUE, --name=VALUE) and positional arguments in order.
  *
- * Flags are whole words: no abbreviations, which would break when a flag is added. What stands after "--" is never a
- * flag. Which flags there are, and which take a value, is for the caller to say. */
+ * Flags cannot be abbreviated, because adding a flag would break scripts. Arguments after "--" are always positional.
+ * The caller decides which flags exist and which take a value. */
 #ifndef CLI_TEXT_ARGS_H
 #define CLI_TEXT_ARGS_H
 
@@ -17,18 +17,18 @@ struct args {
 #define ARG_NAME_MAX_BYTES 63
 
 struct arg {
-    char flag[ARG_NAME_MAX_BYTES + 1]; /* without its dashes; "" when it is none. A longer one is cut */
-    const char *value;                 /* what stands behind '='; NULL when nothing does */
-    const char *word;                  /* the word as it was given */
+    char flag[ARG_NAME_MAX_BYTES + 1]; /* without dashes, truncated; "" for a positional argument */
+    const char *value;                 /* text after '=', or NULL */
+    const char *word;                  /* the original argument */
 };
 
-/* words[0..count-1], which need to outlive it. */
+/* `words` must outlive `args`. */
 void args_init(struct args *args, int count, char **words);
 
-/* The next word; false at the end. */
+/* Reads the next argument. Returns false at the end. */
 bool args_next(struct args *args, struct arg *arg);
 
-/* The value of a flag that has one: what stands behind its '=', or the word after it; NULL when there is none. */
+/* Returns a flag's value: the text after '=', or else the next argument, which it consumes. NULL if there is none. */
 const char *args_value(struct args *args, const struct arg *arg);
 
 #endif

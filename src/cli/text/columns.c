@@ -1,4 +1,4 @@
-/* Rows and columns. A cell is kept as it is to be shown, with its width; JSON is written from what was given. */
+/* Table formatter. Each cell stores its original text, for JSON, and an escaped copy with its display width. */
 #include "cli/text/columns.h"
 
 #include <assert.h>
@@ -7,27 +7,27 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/text/words.h"
+#include "cli/text/text.h"
 
 struct columns_cell {
-    char *text; /* as given, NUL behind it */
+    char *text; /* original, NUL-terminated */
     size_t len;
-    char *shown; /* safe for a terminal */
+    char *escaped; /* escaped for a terminal */
     size_t width;
     bool number;
     bool none;
-    bool alarm;
-    char *json; /* NULL: the text as a string, or a number */
+    bool highlight;
+    char *json; /* overrides `text` in JSON; may be NULL */
 };
 
 struct columns {
     const char *const *headings;
     size_t columns;
     struct columns_cell *cells;
-    size_t count, room;
+    size_t count, capacity;
 };
 
-static void *columns_need(void *memory)
+static void *columns_check_alloc(void *memory)
 {
     if (memory == NULL) {
         fputs("mesh: out of memory\n", stderr);
@@ -39,7 +39,7 @@ static void *columns_need(void *memory)
 struct columns *columns_create(const char *const *headings, size_t count)
 {
     assert(count > 0);
-    struct columns *t = columns_need(calloc(1, sizeof *t));
+    struct columns *t = columns_check_alloc(calloc(1, sizeof *t));
     t->headings = headings;
     t->columns = count;
     return t;
@@ -51,7 +51,7 @@ void columns_destroy(struct columns *t)
         return;
     for (size_t i = 0; i < t->count; i++) {
         free(t->cells[i].text);
-        free(t->cells[i].shown);
+        free(t->cells[i].escaped);
         free(t->cells[i].json);
     }
     free(t->cells);
@@ -60,39 +60,39 @@ void columns_destroy(struct columns *t)
 
 /* ---- Cells ---- */
 
-/* Writes the cell as a terminal may have it, and counts its places. */
-static void columns_show(struct columns_cell *cell)
+/* Computes the cell's escaped text and display width. */
+static void columns_escape(struct columns_cell *cell)
 {
     size_t used = 0, n;
     int width;
-    cell->shown = columns_need(malloc(4 * cell->len + 1));
+    cell->escaped = columns_check_alloc(malloc(4 * cell->len + 1));
     for (size_t at = 0; at < cell->len; at += n) {
-        n = words_character(cell->text + at, cell->len - at, &width);
+        n = text_next_char(cell->text + at, cell->len - at, &width);
         for (size_t i = 0; width < 0 && i < n; i++) {
-            used += (size_t)snprintf(cell->shown + used, 5, "\\x%02x", (unsigned)(unsigned char)cell->text[at + i]);
+            used += (size_t)snprintf(cell->escaped + used, 5, "\\x%02x", (unsigned)(unsigned char)cell->text[at + i]);
             cell->width += 4;
         }
         if (width < 0)
             continue;
-        memcpy(cell->shown + used, cell->text + at, n);
+        memcpy(cell->escaped + used, cell->text + at, n);
         used += n;
         cell->width += (size_t)width;
     }
-    cell->shown[used] = '\0';
+    cell->escaped[used] = '\0';
 }
 
 static struct columns_cell *columns_add(struct columns *t, mesh_bytes text, bool number)
 {
-    if (t->count == t->room) {
-        t->room = t->room ? 2 * t->room : 64;
-        t->cells = columns_need(realloc(t->cells, t->room * sizeof *t->cells));
+    if (t->count == t->capacity) {
+        t->capacity = t->capacity ? 2 * t->capacity : 64;
+        t->cells = columns_check_alloc(realloc(t->cells, t->capacity * sizeof *t->cells));
     }
     struct columns_cell *cell = &t->cells[t->count++];
-    *cell = (struct columns_cell){.text = columns_need(malloc(text.len + 1)), .len = text.len, .number = number};
+    *cell = (struct columns_cell){.text = columns_check_alloc(malloc(text.len + 1)), .len = text.len, .number = number};
     if (text.len > 0)
         memcpy(cell->text, text.data, text.len);
     cell->text[text.len] = '\0';
-    columns_show(cell);
+    columns_escape(cell);
     return cell;
 }
 
@@ -121,10 +121,10 @@ void columns_none(struct columns *t)
     columns_add(t, mesh_str("-"), false)->none = true;
 }
 
-/* Writes into memory; *text is the caller's to free after fclose. */
+/* Opens a memory stream. The caller frees *text after fclose. */
 static FILE *columns_open_text(char **text, size_t *len)
 {
-    return columns_need(open_memstream(text, len));
+    return columns_check_alloc(open_memstream(text, len));
 }
 
 void columns_texts(struct columns *t, const mesh_bytes *texts, size_t count)
@@ -142,7 +142,7 @@ void columns_texts(struct columns *t, const mesh_bytes *texts, size_t count)
     fputc(']', array);
     fclose(words);
     fclose(array);
-    columns_add(t, (mesh_bytes){columns_need(text), text_len}, false)->json = columns_need(json);
+    columns_add(t, (mesh_bytes){columns_check_alloc(text), text_len}, false)->json = columns_check_alloc(json);
     free(text);
 }
 
@@ -150,18 +150,18 @@ void columns_json(struct columns *t, const char *json)
 {
     assert(t->count > 0);
     free(t->cells[t->count - 1].json);
-    t->cells[t->count - 1].json = columns_need(strdup(json));
+    t->cells[t->count - 1].json = columns_check_alloc(strdup(json));
 }
 
-void columns_alarm(struct columns *t)
+void columns_highlight(struct columns *t)
 {
     assert(t->count > 0);
-    t->cells[t->count - 1].alarm = true;
+    t->cells[t->count - 1].highlight = true;
 }
 
-/* ---- For people ---- */
+/* ---- Text output ---- */
 
-enum { TEXT_LEAST = 12 }; /* places that a column of texts keeps, if it has them */
+enum { COLUMNS_MIN_TEXT_WIDTH = 12 }; /* text columns are not truncated below this width */
 
 static size_t columns_width_of(const struct columns *t, size_t column)
 {
@@ -171,13 +171,12 @@ static size_t columns_width_of(const struct columns *t, size_t column)
     return width;
 }
 
-static void columns_pad(FILE *to, size_t places)
+static void columns_pad(FILE *to, size_t max_width)
 {
-    fprintf(to, "%*s", (int)places, "");
+    fprintf(to, "%*s", (int)max_width, "");
 }
 
-/* Whether the column's heading stands above numbers. */
-static bool columns_is_of_numbers(const struct columns *t, size_t column)
+static bool columns_is_numeric(const struct columns *t, size_t column)
 {
     bool number = false;
     for (size_t i = column; i < t->count - t->count % t->columns && !number; i += t->columns)
@@ -190,7 +189,7 @@ static void columns_print_headings(const struct columns *t, FILE *to, const size
     if (colour)
         fputs("\033[1m", to);
     for (size_t i = 0; i < t->columns; i++) {
-        bool right = columns_is_of_numbers(t, i), last = i + 1 == t->columns;
+        bool right = columns_is_numeric(t, i), last = i + 1 == t->columns;
         size_t gap = widths[i] - strlen(t->headings[i]);
         if (right)
             columns_pad(to, gap);
@@ -202,66 +201,67 @@ static void columns_print_headings(const struct columns *t, FILE *to, const size
     fputs(colour ? "\033[0m\n" : "\n", to);
 }
 
-/* Takes places from columns of texts until a row has no more than `places`, or none can give any. */
-static void columns_narrow(const struct columns *t, size_t *widths, size_t places)
+/* Shrinks text columns until a row fits in `max_width` or all are at their minimum. */
+static void columns_narrow(const struct columns *t, size_t *widths, size_t max_width)
 {
-    size_t whole = 2 * (t->columns - 1), *least = columns_need(calloc(t->columns, sizeof *least));
+    size_t whole = 2 * (t->columns - 1), *min = columns_check_alloc(calloc(t->columns, sizeof *min));
     for (size_t i = 0; i < t->columns; i++) {
-        size_t heading = strlen(t->headings[i]), kept = heading > TEXT_LEAST ? heading : TEXT_LEAST;
-        least[i] = widths[i] < kept || columns_is_of_numbers(t, i) ? widths[i] : kept;
+        size_t heading = strlen(t->headings[i]),
+               kept = heading > COLUMNS_MIN_TEXT_WIDTH ? heading : COLUMNS_MIN_TEXT_WIDTH;
+        min[i] = widths[i] < kept || columns_is_numeric(t, i) ? widths[i] : kept;
         whole += widths[i];
     }
-    for (size_t widest = 0; whole > places && widest < t->columns; whole--) {
+    for (size_t widest = 0; whole > max_width && widest < t->columns; whole--) {
         widest = t->columns;
         for (size_t i = 0; i < t->columns; i++)
-            if (widths[i] > least[i] && (widest == t->columns || widths[i] > widths[widest]))
+            if (widths[i] > min[i] && (widest == t->columns || widths[i] > widths[widest]))
                 widest = i;
         if (widest < t->columns)
             widths[widest]--;
     }
-    free(least);
+    free(min);
 }
 
-/* Writes a text that is too wide, up to the last whole character that fits beside the ellipsis. */
-static void columns_print_cut(const struct columns_cell *cell, FILE *to, size_t places)
+/* Prints as many whole characters as fit, followed by an ellipsis. */
+static void columns_print_truncated(const struct columns_cell *cell, FILE *to, size_t max_width)
 {
-    size_t used = 0, len = strlen(cell->shown), n;
+    size_t used = 0, len = strlen(cell->escaped), n;
     int width;
     for (size_t at = 0; at < len; at += n) {
-        n = words_character(cell->shown + at, len - at, &width);
-        if (used + (size_t)width + 1 > places)
+        n = text_next_char(cell->escaped + at, len - at, &width);
+        if (used + (size_t)width + 1 > max_width)
             break;
-        fwrite(cell->shown + at, 1, n, to);
+        fwrite(cell->escaped + at, 1, n, to);
         used += (size_t)width;
     }
     fputs("\342\200\246", to);
-    columns_pad(to, places - used - 1);
+    columns_pad(to, max_width - used - 1);
 }
 
-static void columns_print_cell(const struct columns_cell *cell, FILE *to, size_t places, bool colour)
+static void columns_print_cell(const struct columns_cell *cell, FILE *to, size_t max_width, bool colour)
 {
-    if (colour && cell->alarm)
+    if (colour && cell->highlight)
         fputs("\033[31m", to);
-    if (cell->width > places)
-        columns_print_cut(cell, to, places);
+    if (cell->width > max_width)
+        columns_print_truncated(cell, to, max_width);
     else
-        fputs(cell->shown, to);
-    if (colour && cell->alarm)
+        fputs(cell->escaped, to);
+    if (colour && cell->highlight)
         fputs("\033[0m", to);
 }
 
-void columns_print_within(const struct columns *t, FILE *to, bool colour, size_t places)
+void columns_print_within(const struct columns *t, FILE *to, bool colour, size_t max_width)
 {
-    size_t *widths = columns_need(calloc(t->columns, sizeof *widths));
+    size_t *widths = columns_check_alloc(calloc(t->columns, sizeof *widths));
     for (size_t i = 0; i < t->columns; i++)
         widths[i] = columns_width_of(t, i);
-    columns_narrow(t, widths, places);
+    columns_narrow(t, widths, max_width);
     columns_print_headings(t, to, widths, colour);
     for (size_t i = 0; i < t->count - t->count % t->columns; i++) {
         const struct columns_cell *cell = &t->cells[i];
         const size_t width = widths[i % t->columns];
         bool last = (i + 1) % t->columns == 0;
-        bool right = cell->number || (cell->none && columns_is_of_numbers(t, i % t->columns));
+        bool right = cell->number || (cell->none && columns_is_numeric(t, i % t->columns));
         size_t gap = cell->width < width ? width - cell->width : 0;
         if (right)
             columns_pad(to, gap);
@@ -279,7 +279,7 @@ void columns_print(const struct columns *t, FILE *to, bool colour)
     columns_print_within(t, to, colour, SIZE_MAX);
 }
 
-/* ---- For programs ---- */
+/* ---- JSON output ---- */
 
 void columns_json_string(FILE *to, mesh_bytes text)
 {
@@ -289,14 +289,14 @@ void columns_json_string(FILE *to, mesh_bytes text)
     for (size_t at = 0; at < text.len; at += n) {
         unsigned char c = (unsigned char)bytes[at];
         int width;
-        n = c < 0x80 ? 1 : words_character(bytes + at, text.len - at, &width);
+        n = c < 0x80 ? 1 : text_next_char(bytes + at, text.len - at, &width);
         if (c == '"' || c == '\\')
             fprintf(to, "\\%c", c);
         else if (c < 0x20 || c == 0x7f)
             fprintf(to, "\\u%04x", c);
         else if (c >= 0x80 && n == 1)
             fputs("\\ufffd", to);
-        else if (c == 0xc2 && (unsigned char)bytes[at + 1] < 0xa0) /* the other control characters */
+        else if (c == 0xc2 && (unsigned char)bytes[at + 1] < 0xa0) /* C1 control characters */
             fprintf(to, "\\u%04x", (unsigned char)bytes[at + 1]);
         else
             fwrite(bytes + at, 1, n, to);
@@ -325,24 +325,24 @@ void columns_print_json(const struct columns *t, FILE *to)
     fputs(t->count >= t->columns ? "}]\n" : "]\n", to);
 }
 
-/* ---- For narrow screens ---- */
+/* ---- Splitting wide tables ---- */
 
-/* How many columns from `first` on fit beside the first one. */
-static size_t columns_fitting(const struct columns *t, size_t first, size_t places)
+/* Counts the columns from `first` on that fit next to column 0. */
+static size_t columns_fitting(const struct columns *t, size_t first, size_t max_width)
 {
     size_t count = 0, width = columns_width_of(t, 0);
-    while (first + count < t->columns && (width += 2 + columns_width_of(t, first + count)) <= places)
+    while (first + count < t->columns && (width += 2 + columns_width_of(t, first + count)) <= max_width)
         count++;
     return count;
 }
 
-/* The first column and `count` others; the cells remain the table's. */
+/* Prints column 0 and `count` columns from `first` on. The temporary table borrows the cells. */
 static void columns_print_part(const struct columns *t, size_t first, size_t count, FILE *to, bool colour)
 {
     const size_t rows = t->count / t->columns;
-    const char **headings = columns_need(calloc(count + 1, sizeof *headings));
+    const char **headings = columns_check_alloc(calloc(count + 1, sizeof *headings));
     struct columns part = {.headings = headings, .columns = count + 1};
-    part.cells = columns_need(calloc(rows * part.columns + 1, sizeof *part.cells));
+    part.cells = columns_check_alloc(calloc(rows * part.columns + 1, sizeof *part.cells));
     headings[0] = t->headings[0];
     memcpy(headings + 1, t->headings + first, count * sizeof *headings);
     for (size_t row = 0; row < rows; row++) {
@@ -356,17 +356,17 @@ static void columns_print_part(const struct columns *t, size_t first, size_t cou
     free(headings);
 }
 
-void columns_print_parts(const struct columns *t, FILE *to, bool colour, size_t places)
+void columns_print_parts(const struct columns *t, FILE *to, bool colour, size_t max_width)
 {
     bool fits = t->columns > 1;
     for (size_t i = 1; i < t->columns && fits; i++)
-        fits = columns_fitting(t, i, places) > 0;
+        fits = columns_fitting(t, i, max_width) > 0;
     if (!fits) {
-        columns_print_within(t, to, colour, places);
+        columns_print_within(t, to, colour, max_width);
         return;
     }
     for (size_t first = 1, count; first < t->columns; first += count) {
-        count = columns_fitting(t, first, places);
+        count = columns_fitting(t, first, max_width);
         if (first > 1)
             fputc('\n', to);
         columns_print_part(t, first, count, to, colour);

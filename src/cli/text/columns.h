@@ -1,8 +1,7 @@
-/* Rows and columns: aligned for people, JSON for programs.
+/* Table formatter that prints aligned text or JSON.
  *
- * Cells are counted in places on the screen, so that accents and wide characters do not shift a column; what could
- * steer a terminal is written as \xHH, since names come from anywhere.
- * words_use_utf8 comes first. */
+ * Widths are measured in terminal cells, so accents and wide characters stay aligned. Control characters are escaped as
+ * \xHH, because cell contents are untrusted. Call text_use_utf8 first. */
 #ifndef CLI_TEXT_COLUMNS_H
 #define CLI_TEXT_COLUMNS_H
 
@@ -15,45 +14,45 @@
 
 struct columns;
 
-/* A table without rows. headings: count of them, 1 or more, constants; they are the keys in JSON, too ("last_seen"),
- * and stand above the columns in capitals with spaces ("LAST SEEN"). */
+/* Creates an empty table with `count` (at least 1) columns. The headings must outlive it. They are the JSON keys
+ * ("last_seen"), and are printed in upper case with spaces ("LAST SEEN"). */
 struct columns *columns_create(const char *const *headings, size_t count);
 
-/* NULL is allowed. */
+/* Accepts NULL. */
 void columns_destroy(struct columns *table);
 
-/* The next cell, row by row; copied. Numbers stand to the right of their column, and are numbers in JSON. */
+/* Appends a copy of the next cell, in row order. Numbers are right-aligned, and unquoted in JSON. */
 void columns_text(struct columns *table, mesh_bytes text);
 void columns_number(struct columns *table, int64_t number);
-void columns_tenths(struct columns *table, int64_t tenths); /* 336: 33.6 */
+void columns_tenths(struct columns *table, int64_t tenths); /* 336 prints as 33.6 */
 
-/* A cell of which nothing is known: "-", and null in JSON. */
+/* Appends an unknown value: "-", or null in JSON. */
 void columns_none(struct columns *table);
 
-/* A cell with any number of texts: with spaces between, and an array in JSON. */
+/* Appends a list of strings: space-separated, or an array in JSON. */
 void columns_texts(struct columns *table, const mesh_bytes *texts, size_t count);
 
-/* What the last cell is in JSON, where that is not what people read: a value in JSON, copied. */
+/* Overrides the last cell's JSON form with a copy of `json`. */
 void columns_json(struct columns *table, const char *json);
 
-/* The last cell is a reason to worry: red, where there are colours. */
-void columns_alarm(struct columns *table);
+/* Highlights the last cell in red, if colour is enabled. */
+void columns_highlight(struct columns *table);
 
-/* Writes the complete rows. colour: the headings are bold. */
+/* Prints all complete rows. `colour` enables bold headings and highlights. */
 void columns_print(const struct columns *table, FILE *to, bool colour);
 
-/* The same within so many places, if that can be: texts are cut, those of the widest column first, and then end in an
- * ellipsis; numbers are never. */
-void columns_print_within(const struct columns *table, FILE *to, bool colour, size_t places);
+/* Like columns_print, but truncates text columns with an ellipsis, widest first, to fit in `max_width` if possible.
+ * Numbers are never truncated. */
+void columns_print_within(const struct columns *table, FILE *to, bool colour, size_t max_width);
 
-/* Writes an array with an object for each complete row, a row on a line. */
+/* Prints a JSON array with one object per complete row, each on its own line. */
 void columns_print_json(const struct columns *table, FILE *to);
 
-/* Like columns_print, for a screen with so many places: a table that is wider comes in parts below each other, each
- * with the first column; if one of its columns is too wide even so, all in one with texts that are cut. */
-void columns_print_parts(const struct columns *table, FILE *to, bool colour, size_t places);
+/* Like columns_print, but splits a table wider than `max_width` into stacked tables that each repeat the first column.
+ * Falls back to truncation if a single column is too wide. */
+void columns_print_parts(const struct columns *table, FILE *to, bool colour, size_t max_width);
 
-/* A string in JSON, with its quotes; control characters are escaped, and what is no UTF-8 becomes U+FFFD. */
+/* Prints a quoted JSON string. Escapes control characters and replaces invalid UTF-8 with U+FFFD. */
 void columns_json_string(FILE *to, mesh_bytes text);
 
 #endif

@@ -1,5 +1,5 @@
-/* libedit, with its input read here: keys and signals in one place. So Ctrl-C is a key like others, the window may
- * change, and a signal that ends programs leaves the terminal as it was. */
+/* libedit with a custom input callback that polls both keys and signals. This makes Ctrl-C an ordinary key, handles
+ * window resizing, and restores the terminal on a termination signal. */
 #include "cli/text/editor.h"
 
 #include <errno.h>
@@ -14,14 +14,14 @@
 #include "cli/text/screen.h"
 #include "cli/text/signals.h"
 #include "cli/text/terminal.h"
-#include "cli/text/words.h"
+#include "cli/text/text.h"
 
-#define PASTES_MARKED "\033[?2004h" /* what is pasted comes between two keys of its own */
-#define PASTES_PLAIN "\033[?2004l"
+#define BRACKETED_PASTE_ON "\033[?2004h" /* bracketed paste mode */
+#define BRACKETED_PASTE_OFF "\033[?2004l"
 #define EDITOR_UP "\033[%zuA"
 #define EDITOR_CLEAR_BELOW "\r\033[J"
 
-enum { EDITOR_CTRL_C = 3, EDITOR_REMEMBERED = 1000, EDITOR_LISTED = 200 };
+enum { EDITOR_CTRL_C = 3, EDITOR_HISTORY_MAX = 1000, EDITOR_LIST_MAX = 200 };
 
 struct editor {
     EditLine *line;
@@ -50,16 +50,16 @@ static char *editor_prompt_of(EditLine *line)
 
 static size_t editor_width_of(const char *text, size_t len)
 {
-    size_t places = 0;
+    size_t cells = 0;
     for (size_t at = 0; at < len;) {
         int width;
-        at += words_character(text + at, len - at, &width);
-        places += width > 0 ? (size_t)width : 0;
+        at += text_next_char(text + at, len - at, &width);
+        cells += width > 0 ? (size_t)width : 0;
     }
-    return places;
+    return cells;
 }
 
-/* The window has another size: the terminal has broken the line anew, and it is drawn again from where it begins. */
+/* Redraws the line from its start after a resize, because the terminal has rewrapped it. */
 static void editor_redraw(EditLine *line)
 {
     const char *prompt = editor_of(line)->prompt;
@@ -75,8 +75,8 @@ static void editor_redraw(EditLine *line)
     el_set(line, EL_REFRESH);
 }
 
-/* What signals ask for: a key, 0 for the end, or -1 for nothing. */
-static int editor_answer_signals(EditLine *line)
+/* Handles pending signals. Returns a key to inject, 0 to end the input, or -1 for neither. */
+static int editor_handle_signals(EditLine *line)
 {
     for (int number; (number = signals_next()) != 0;) {
         if (number == SIGINT)
@@ -88,17 +88,17 @@ static int editor_answer_signals(EditLine *line)
     return -1;
 }
 
-/* The next character that is typed: 1; 0: there is none any more. */
+/* libedit's input callback. Returns 1 with a character, or 0 at the end of input. */
 static int editor_read_key(EditLine *line, wchar_t *key)
 {
     struct pollfd fds[2] = {{.fd = STDIN_FILENO, .events = POLLIN}, {.fd = signals_fd(), .events = POLLIN}};
     char bytes[4];
     size_t have = 0;
     for (;;) {
-        const int asked = editor_answer_signals(line);
-        if (asked >= 0) {
-            *key = (wchar_t)asked; /* which has no sign on some machines */
-            return asked > 0;
+        const int injected = editor_handle_signals(line);
+        if (injected >= 0) {
+            *key = (wchar_t)injected; /* wchar_t is unsigned on some platforms */
+            return injected > 0;
         }
         if (poll(fds, 2, -1) < 0 && errno != EINTR)
             return 0;
@@ -111,32 +111,32 @@ static int editor_read_key(EditLine *line, wchar_t *key)
         if (n <= have)
             return 1;
         if (n == (size_t)-1 || have == sizeof bytes)
-            have = 0; /* no UTF-8: as if it had not been typed */
+            have = 0; /* discard invalid UTF-8 */
     }
 }
 
-/* Ctrl-C: the line is ended where it is, and not used. */
+/* Ctrl-C: ends and discards the line. */
 static unsigned char editor_drop(EditLine *line, int key)
 {
     const LineInfo *typed = el_line(line);
     (void)key;
     editor_of(line)->dropped = true;
-    el_cursor(line, (int)(typed->lastchar - typed->cursor)); /* no less than there are characters */
+    el_cursor(line, (int)(typed->lastchar - typed->cursor)); /* bytes, so at least the number of characters */
     el_insertstr(line, "^C");
     el_push(line, "\n");
     return CC_REFRESH;
 }
 
-/* Ctrl-Z: the terminal is the other programs' until this one goes on. */
-static unsigned char editor_stand_aside(EditLine *line, int key)
+/* Ctrl-Z: restores the terminal while the program is suspended. */
+static unsigned char editor_suspend(EditLine *line, int key)
 {
     (void)key;
-    fputs(PASTES_PLAIN "\n", stdout);
+    fputs(BRACKETED_PASTE_OFF "\n", stdout);
     fflush(stdout);
     el_set(line, EL_PREP_TERM, 0);
     raise(SIGTSTP);
     el_set(line, EL_PREP_TERM, 1);
-    fputs(PASTES_MARKED, stdout);
+    fputs(BRACKETED_PASTE_ON, stdout);
     return CC_REDISPLAY;
 }
 
@@ -156,20 +156,20 @@ static unsigned char editor_end_paste(EditLine *line, int key)
 
 /* ---- Completion ---- */
 
-/* Below the line, in columns that are read downwards. */
+/* Prints the candidates below the line, in column-major order. */
 static void editor_list(const struct shell_candidates *found)
 {
-    size_t screen, height, widest = 0, shown = found->count < EDITOR_LISTED ? found->count : EDITOR_LISTED;
+    size_t screen, height, widest = 0, shown = found->count < EDITOR_LIST_MAX ? found->count : EDITOR_LIST_MAX;
     screen_size(&screen, &height);
     for (size_t i = 0; i < shown; i++) {
-        const size_t width = editor_width_of(found->list[i].shown, strlen(found->list[i].shown));
+        const size_t width = editor_width_of(found->list[i].label, strlen(found->list[i].label));
         widest = width > widest ? width : widest;
     }
     const size_t columns = screen > widest + 2 ? screen / (widest + 2) : 1, rows = (shown + columns - 1) / columns;
     putchar('\n');
     for (size_t row = 0; row < rows; row++) {
         for (size_t i = row; i < shown; i += rows) {
-            const char *text = found->list[i].shown;
+            const char *text = found->list[i].label;
             fputs(text, stdout);
             if (i + rows < shown)
                 printf("%*s", (int)(widest + 2 - editor_width_of(text, strlen(text))), "");
@@ -188,7 +188,7 @@ static size_t editor_characters(const char *text, size_t len)
     return count;
 }
 
-/* Tab: as much as is certain, or else the list of what is possible. */
+/* Tab: inserts the common prefix, or lists the candidates if it adds nothing. */
 static unsigned char editor_complete(EditLine *line, int key)
 {
     struct editor *e = editor_of(line);
@@ -219,9 +219,9 @@ static unsigned char editor_complete(EditLine *line, int key)
     return result;
 }
 
-/* ---- The editor ---- */
+/* ---- Lifecycle ---- */
 
-/* By the functions for wide characters: the others copy names that nobody frees. */
+/* Uses the wide-character API, because the narrow one leaks its copies of the names. */
 static void editor_bind_keys(EditLine *line)
 {
     static const struct {
@@ -229,14 +229,14 @@ static void editor_bind_keys(EditLine *line)
         unsigned char (*function)(EditLine *, int);
     } own[] = {{L"^I", L"mesh-complete", L"Complete the word", editor_complete},
                {L"^C", L"mesh-drop", L"Drop the line", editor_drop},
-               {L"^Z", L"mesh-stand-aside", L"Suspend the program", editor_stand_aside},
+               {L"^Z", L"mesh-stand-aside", L"Suspend the program", editor_suspend},
                {L"\\e[200~", L"mesh-begin-paste", L"Take a Tab as a space", editor_begin_paste},
                {L"\\e[201~", L"mesh-end-paste", L"Take a Tab as a key", editor_end_paste}};
     static const wchar_t *const others[][2] = {{L"^R", L"em-inc-search-prev"},
                                                {L"^S", L"em-inc-search-next"},
                                                {L"\\e[1;5C", L"em-next-word"},
                                                {L"\\e[1;5D", L"ed-prev-word"},
-                                               /* Home, End and Delete of tmux and the console, whatever TERM says */
+                                               /* Home, End and Delete in tmux and the console, for any TERM */
                                                {L"\\e[1~", L"ed-move-to-beg"},
                                                {L"\\e[4~", L"ed-move-to-end"},
                                                {L"\\e[3~", L"ed-delete-next-char"}};
@@ -267,7 +267,7 @@ struct editor *editor_create(editor_complete_fn complete_fn, void *context)
         editor_destroy(e);
         return NULL;
     }
-    history(e->history, &event, H_SETSIZE, EDITOR_REMEMBERED);
+    history(e->history, &event, H_SETSIZE, EDITOR_HISTORY_MAX);
     history(e->history, &event, H_SETUNIQUE, 1);
     el_set(e->line, EL_CLIENTDATA, e);
     el_set(e->line, EL_PROMPT, editor_prompt_of);
@@ -292,7 +292,7 @@ void editor_destroy(struct editor *e)
     free(e);
 }
 
-void editor_remember(struct editor *e, const char *line)
+void editor_add_history(struct editor *e, const char *line)
 {
     HistEvent event;
     history(e->history, &event, H_ENTER, line);
@@ -303,9 +303,9 @@ enum editor_event editor_read(struct editor *e, const char *prompt, const char *
     int len;
     e->prompt = prompt;
     e->dropped = false;
-    fputs(PASTES_MARKED, stdout);
+    fputs(BRACKETED_PASTE_ON, stdout);
     const char *typed = el_gets(e->line, &len);
-    fputs(PASTES_PLAIN, stdout);
+    fputs(BRACKETED_PASTE_OFF, stdout);
     fflush(stdout);
     if (typed == NULL)
         return EDITOR_END;

@@ -1,7 +1,6 @@
-/* Lines that somebody types at a terminal: edited with the usual keys (those of emacs, or what ~/.editrc says), with
- * history, search in it by Ctrl-R, and completion by Tab.
+/* Line editor for the shell, based on libedit: Emacs keys or ~/.editrc, history, Ctrl-R search and Tab completion.
  *
- * The work is libedit's. One editor at a time, in one thread; it has the signals of cli/text/signals.h. */
+ * Only one editor may exist at a time, used by one thread. It owns the signal pipe of signals.h. */
 #ifndef CLI_TEXT_EDITOR_H
 #define CLI_TEXT_EDITOR_H
 
@@ -9,25 +8,25 @@
 
 struct editor;
 
-/* Finds what could stand before the cursor, as shell_complete does; text: the line up to there. */
+/* Computes completions like shell_complete. `text` is the line up to the cursor. */
 typedef void (*editor_complete_fn)(void *context, const char *text, size_t len, struct shell_candidates *out);
 
-/* Takes the terminal of stdin and stdout. NULL: they are none that a cursor moves on. */
+/* Takes over the terminal. Returns NULL unless stdin and stdout are a terminal with cursor movement. */
 struct editor *editor_create(editor_complete_fn complete, void *context);
 
-/* Gives the terminal back; NULL is allowed. */
+/* Restores the terminal. Accepts NULL. */
 void editor_destroy(struct editor *e);
 
-/* Adds a line, without its end, to those that the keys bring back. */
-void editor_remember(struct editor *e, const char *line);
+/* Adds a line, without its newline, to the in-memory history. */
+void editor_add_history(struct editor *e, const char *line);
 
 enum editor_event {
-    EDITOR_LINE,    /* there is one */
-    EDITOR_DROPPED, /* Ctrl-C: what was typed is not meant */
-    EDITOR_END,     /* Ctrl-D, a signal that ends programs, or the terminal is gone */
+    EDITOR_LINE,    /* a line was entered */
+    EDITOR_DROPPED, /* Ctrl-C discarded the line */
+    EDITOR_END,     /* Ctrl-D, a termination signal, or the terminal was closed */
 };
 
-/* Waits for a line. line: with its end, until the next call; set only with EDITOR_LINE. */
+/* Waits for input. On EDITOR_LINE, *line includes its newline and is valid until the next call. */
 enum editor_event editor_read(struct editor *e, const char *prompt, const char **line);
 
 #endif

@@ -1,5 +1,5 @@
-/* The file is opened, locked and closed anew each time, and changed in place, so that all who wait for its lock wait
- * for the same file. */
+/* Shell history file. Each operation opens, locks and closes it. It is modified in place and never renamed, so that all
+ * shells lock the same inode. */
 #include "cli/text/history.h"
 
 #include <errno.h>
@@ -11,27 +11,25 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cli/text/words.h"
+#include "cli/text/text.h"
 
 bool history_path(char *path, size_t size)
 {
     const char *state = getenv("XDG_STATE_HOME"), *home = getenv("HOME");
     int len = -1;
-    if (state != NULL && state[0] == '/') /* another is not valid, says the specification */
+    if (state != NULL && state[0] == '/') /* the XDG specification ignores relative paths */
         len = snprintf(path, size, "%s/mesh/shell_history", state);
     else if (home != NULL && home[0] == '/')
         len = snprintf(path, size, "%s/.local/state/mesh/shell_history", home);
     return len > 0 && (size_t)len < size;
 }
 
-/* ---- The file ---- */
-
 static bool history_fail(const char *path, mesh_reason *reason)
 {
-    return words_fail(reason, "%s: %s", path, strerror(errno));
+    return text_fail(reason, "%s: %s", path, strerror(errno));
 }
 
-/* Makes the folders that a file is in, for their owner alone. What fails shows when the file is opened. */
+/* Creates the parent directories with mode 0700. Errors surface when the file is opened. */
 static void history_make_folders(const char *path)
 {
     char *folder = strdup(path);
@@ -42,7 +40,7 @@ static void history_make_folders(const char *path)
     free(folder);
 }
 
-/* Opens and locks it: a descriptor, or -1 with errno, which is 0 when it is no file that could be kept. */
+/* Returns a locked descriptor, or -1 with errno set. errno is 0 if the path is not a regular file. */
 static int history_open_locked(const char *path, bool create)
 {
     const int flags = O_RDWR | O_CLOEXEC | O_NONBLOCK | O_NOCTTY;
@@ -63,11 +61,11 @@ static int history_open_locked(const char *path, bool create)
         (void)fchmod(fd, 0600);
     while (flock(fd, LOCK_EX) != 0)
         if (errno != EINTR)
-            break; /* a file system without locks: as good as it can be */
+            break; /* the file system has no locks; continue without one */
     return fd;
 }
 
-/* The last lines, whole, of at most max bytes: read anew into memory that the caller frees. NULL: with errno. */
+/* Reads the last complete lines, at most `max` bytes. The caller frees the result. Returns NULL with errno set. */
 static char *history_read_last(int fd, size_t max, size_t *len)
 {
     const off_t end = lseek(fd, 0, SEEK_END), begin = end > (off_t)max ? end - (off_t)max : 0;
@@ -90,7 +88,7 @@ static char *history_read_last(int fd, size_t max, size_t *len)
     return text;
 }
 
-bool history_load(const char *path, void (*take)(void *context, const char *line), void *context, mesh_reason *reason)
+bool history_load(const char *path, void (*visit)(void *context, const char *line), void *context, mesh_reason *reason)
 {
     size_t len;
     int fd = history_open_locked(path, false);
@@ -102,7 +100,7 @@ bool history_load(const char *path, void (*take)(void *context, const char *line
     for (char *line = text, *end; line != NULL && (end = strchr(line, '\n')) != NULL; line = end + 1) {
         *end = '\0';
         if (end > line && end - line <= HISTORY_MAX_LINE)
-            take(context, line);
+            visit(context, line);
     }
     free(text);
     return done;
@@ -116,7 +114,7 @@ static bool history_write_all(int fd, const char *text, size_t len, off_t at)
     return true;
 }
 
-/* Leaves the newer half. */
+/* Drops the older half of the file. */
 static bool history_shorten(int fd)
 {
     size_t len;
@@ -126,7 +124,7 @@ static bool history_shorten(int fd)
     return done;
 }
 
-/* Adds a line, whole or not at all. */
+/* Appends a line, and removes a partial write on failure. */
 static bool history_append(int fd, const char *line, size_t len)
 {
     const off_t end = lseek(fd, 0, SEEK_END);
@@ -152,10 +150,8 @@ bool history_add(const char *path, const char *line, mesh_reason *reason)
     return added;
 }
 
-/* ---- Lines ---- */
-
-/* A line end, and the white space and comments around it: a space, but none at a bracket. Returns where it ends. */
-static size_t history_fold_end(const char *text, size_t len, size_t at, char *out, size_t *n)
+/* Collapses a newline and adjacent white space and comments into a space (none at a bracket). Returns their end. */
+static size_t history_join_newline(const char *text, size_t len, size_t at, char *out, size_t *n)
 {
     while (at < len && strchr(" \t\r\n#", text[at]) != NULL && text[at] != '\0')
         at += text[at] == '#' ? strcspn(text + at, "\n") : 1;
@@ -166,14 +162,14 @@ static size_t history_fold_end(const char *text, size_t len, size_t at, char *ou
     return at;
 }
 
-size_t history_fold(const char *text, size_t len, char *out)
+size_t history_join_lines(const char *text, size_t len, char *out)
 {
     size_t n = 0;
     char quote = '\0';
     for (size_t i = 0; i < len; i++) {
         const char c = text[i];
         if (quote == '\0' && (c == '#' || c == '\n')) {
-            i = history_fold_end(text, len, i, out, &n) - 1;
+            i = history_join_newline(text, len, i, out, &n) - 1;
         } else if (c == '\n') {
             out[n++] = '\\';
             out[n++] = 'n';

@@ -1,8 +1,6 @@
-/* What was typed in a shell, kept for the next one: an expression a line, the newest last, in a file that only its
- * owner can read.
+/* Persistent shell history: one expression per line, newest last, in a file with mode 0600.
  *
- * Shells that run at the same time add to one file, under its lock; none writes over what another has added. Any
- * thread; may wait for the lock. */
+ * Concurrent shells append under a file lock, so no entry is overwritten. Thread-safe; may block on the lock. */
 #ifndef CLI_TEXT_HISTORY_H
 #define CLI_TEXT_HISTORY_H
 
@@ -12,24 +10,24 @@
 #include <mesh/error.h>
 
 enum {
-    HISTORY_MAX_BYTES = 256 * 1024, /* of the file; beyond it the older half goes */
-    HISTORY_MAX_LINE = 16 * 1024,   /* bytes; what is longer is not kept */
+    HISTORY_MAX_BYTES = 256 * 1024, /* at this file size the older half is dropped */
+    HISTORY_MAX_LINE = 16 * 1024,   /* bytes; longer lines are not saved */
 };
 
-/* Where XDG's base directories have it: $XDG_STATE_HOME/mesh/shell_history, else ~/.local/state/mesh/shell_history.
- * False: there is neither, or the path is too long. */
+/* Formats $XDG_STATE_HOME/mesh/shell_history, else ~/.local/state/mesh/shell_history. Returns false if neither
+ * XDG_STATE_HOME nor HOME is an absolute path, or the result is too long. */
 bool history_path(char *path, size_t size);
 
-/* Gives each line to take, the oldest first, as far as they are within the bounds. A file that is not there has none,
- * and neither has what is no file, such as /dev/null. False, with the reason: it cannot be read. */
-bool history_load(const char *path, void (*take)(void *context, const char *line), void *context, mesh_reason *reason);
+/* Calls `visit` for each line within the size limits, oldest first. A missing or non-regular file, such as /dev/null,
+ * counts as empty. On a read error, returns false and sets `reason`. */
+bool history_load(const char *path, void (*visit)(void *context, const char *line), void *context, mesh_reason *reason);
 
-/* Adds a line, without its end; the file is made if need be, with the folders that it is in. False, with the reason: it
- * cannot be written. */
+/* Appends a line, given without its newline. Creates the file and its directories if needed. On a write error, returns
+ * false and sets `reason`. */
 bool history_add(const char *path, const char *line, mesh_reason *reason);
 
-/* Writes an expression of one or more lines as one that means the same: without comments, \n for the line ends in
- * quotes. text: len bytes and a NUL. out: room for 2 * len + 1 bytes. Returns the length. */
-size_t history_fold(const char *text, size_t len, char *out);
+/* Joins a multi-line expression into one equivalent line: drops comments and escapes newlines in strings. `text` has
+ * len bytes plus a NUL; `out` needs 2 * len + 1 bytes. Returns the new length. */
+size_t history_join_lines(const char *text, size_t len, char *out);
 
 #endif

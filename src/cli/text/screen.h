@@ -1,7 +1,6 @@
-/* A terminal that a program has for itself: another screen than the one that was there, keys as they are typed, and
- * afterwards everything as it was.
+/* Full-screen terminal mode: switches to the alternate screen with unbuffered keys, and restores both afterwards.
  *
- * One at a time, for one thread: SIGINT, SIGTERM, SIGHUP and SIGWINCH of the process are its own meanwhile. */
+ * One user at a time, on one thread. It handles SIGINT, SIGTERM, SIGHUP and SIGWINCH while active. */
 #ifndef CLI_TEXT_SCREEN_H
 #define CLI_TEXT_SCREEN_H
 
@@ -9,25 +8,25 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* Takes the terminal of stdin and stdout. False: they are none. screen_end gives it back. */
+/* Enters full-screen mode. Returns false if stdin or stdout is not a terminal. */
 bool screen_begin(void);
 void screen_end(void);
 
-/* How many places there are; 80 and 24 where the terminal does not say. */
+/* Returns the terminal size, or 80 by 24 if it is unknown. */
 void screen_size(size_t *width, size_t *height);
 
-/* Shows the text of lines, from the top, in place of what was there. False: the terminal is gone. */
+/* Replaces the screen contents with newline-terminated lines. Returns false if the terminal was closed. */
 bool screen_show(const char *text);
 
 enum screen_event {
-    SCREEN_TIME,   /* the time is over */
-    SCREEN_RESIZE, /* the window has another size */
-    SCREEN_NEWS,   /* there is something to read */
-    SCREEN_LEAVE,  /* q, Ctrl-C, a signal that ends programs, or the terminal is gone */
+    SCREEN_TIMEOUT,  /* the deadline passed */
+    SCREEN_RESIZE,   /* the window was resized */
+    SCREEN_READABLE, /* the caller's descriptor is readable */
+    SCREEN_QUIT,     /* q, Ctrl-C, a termination signal, or the terminal was closed */
 };
 
-/* Waits until until_ns on the clock that only goes forward, UINT64_MAX: for ever, or for what comes before. news: a
- * descriptor to be read by the caller. Keys and signals come first. */
-enum screen_event screen_wait(uint64_t until_ns, int news);
+/* Waits for an event or until until_ns on the monotonic clock (UINT64_MAX: no deadline). Also polls `fd`, which the
+ * caller reads. Keys and signals take priority. */
+enum screen_event screen_wait(uint64_t until_ns, int fd);
 
 #endif

@@ -1,4 +1,4 @@
-/* A signal writes its number to a pipe. */
+/* Self-pipe for signals: the handler writes the signal number as one byte. */
 #include "cli/text/signals.h"
 
 #include <errno.h>
@@ -15,18 +15,18 @@ static struct {
     int pipe[2];
 } signals_state;
 
-static void cli_signals_note(int number)
+static void cli_signals_handler(int number)
 {
-    int kept = errno;
+    int saved_errno = errno;
     const unsigned char byte = (unsigned char)number;
-    ssize_t written = write(signals_state.pipe[1], &byte, 1); /* full: enough of them wait to be read */
+    ssize_t written = write(signals_state.pipe[1], &byte, 1); /* if the pipe is full, the reader wakes anyway */
     (void)written;
-    errno = kept;
+    errno = saved_errno;
 }
 
 bool signals_begin(void)
 {
-    struct sigaction action = {.sa_handler = cli_signals_note, .sa_flags = SA_RESTART};
+    struct sigaction action = {.sa_handler = cli_signals_handler, .sa_flags = SA_RESTART};
     if (pipe(signals_state.pipe) != 0)
         return false;
     for (int i = 0; i < 2; i++) {

@@ -1,20 +1,20 @@
-/* Signals as something to read beside the input of a program that has a terminal: none is missed, whatever thread takes
- * it, and none interrupts anything.
+/* Self-pipe for SIGINT, SIGTERM, SIGHUP and SIGWINCH, so that a terminal UI can poll signals along with its input. It
+ * works whichever thread receives the signal, and interrupted system calls restart.
  *
- * One user at a time, in one thread: SIGINT, SIGTERM, SIGHUP and SIGWINCH of the process are its own meanwhile. */
+ * One user at a time, on one thread. */
 #ifndef CLI_TEXT_SIGNALS_H
 #define CLI_TEXT_SIGNALS_H
 
 #include <stdbool.h>
 
-/* False: there is no pipe for them. signals_end puts back what was there. */
+/* Installs the handlers. Returns false if the pipe cannot be created. signals_end restores the previous handlers. */
 bool signals_begin(void);
 void signals_end(void);
 
-/* Readable when one has come. */
+/* Returns a descriptor that is readable while a signal is pending. */
 int signals_fd(void);
 
-/* The number of the next one; 0: none is left. */
+/* Returns the next pending signal, or 0. */
 int signals_next(void);
 
 #endif

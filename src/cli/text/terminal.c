@@ -1,4 +1,4 @@
-/* Terminals. */
+/* Terminal detection and the progress bar. */
 #include "cli/text/terminal.h"
 
 #include <stdarg.h>

@@ -1,6 +1,4 @@
-/* What is different when a person watches: colours, and a progress bar that is gone when the work is done.
- *
- * Nothing but the C library: the benchmarks and the demo draw with this, too. */
+/* Terminal detection, colour support and a progress bar. Needs only libc, so benchmarks and demos can use it too. */
 #ifndef CLI_TEXT_TERMINAL_H
 #define CLI_TEXT_TERMINAL_H
 
@@ -8,27 +6,26 @@
 #include <stdint.h>
 #include <stdio.h>
 
-/* Whether a stream is a terminal. */
 bool terminal_is(FILE *stream);
 
-/* Whether to write colours to a stream: a terminal that knows them, and NO_COLOR is not set. */
+/* Returns true if the stream is a terminal, TERM is set and not "dumb", and NO_COLOR is unset or empty. */
 bool terminal_colours(FILE *stream);
 
-/* A bar on the last line of a terminal; nothing at all elsewhere. */
+/* A progress bar on the terminal's last line. Prints nothing to other streams. */
 struct progress {
     FILE *to;
     bool shown; /* `to` is a terminal */
-    bool drawn; /* the line has to be cleared */
+    bool drawn; /* the line must be cleared */
 };
 
 void progress_init(struct progress *progress, FILE *to);
 
-/* Draws the line anew: "[##########....................]  33 %  " and a text, as printf makes it. total 0: the end is
- * not known, the text stands alone. How often is for the caller to bound. */
+/* Redraws "[##########....................]  33 %  " and a printf-style message. With total 0, prints only the message.
+ * The caller limits the refresh rate. */
 void progress_show(struct progress *progress, uint64_t done, uint64_t total, const char *format, ...)
     __attribute__((format(printf, 4, 5)));
 
-/* Takes the line away, so that something else can be written; a later progress_show draws it again. */
+/* Erases the bar so that other output can follow. The next progress_show redraws it. */
 void progress_clear(struct progress *progress);
 
 /* Monotonic time in nanoseconds. Thread-safe. */

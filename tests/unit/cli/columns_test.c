@@ -7,7 +7,7 @@
 
 #include "cli/text/columns.h"
 #include "cli/text/terminal.h"
-#include "cli/text/words.h"
+#include "cli/text/text.h"
 
 static const char *const headings[] = {"node", "calls", "last_seen"};
 
@@ -18,18 +18,18 @@ static void add(struct columns *t, const char *node, int64_t calls, const char *
     columns_text(t, mesh_str(seen));
 }
 
-enum form { PLAIN, COLOUR, JSON };
+enum syntax { PLAIN, COLOUR, JSON };
 
-static void expect(const struct columns *t, enum form form, const char *wanted)
+static void expect(const struct columns *t, enum syntax syntax, const char *wanted)
 {
     char *text = NULL;
     size_t len = 0;
     FILE *to = open_memstream(&text, &len);
     assert_non_null(to);
-    if (form == JSON)
+    if (syntax == JSON)
         columns_print_json(t, to);
     else
-        columns_print(t, to, form == COLOUR);
+        columns_print(t, to, syntax == COLOUR);
     fclose(to);
     assert_string_equal(text, wanted);
     free(text);
@@ -202,7 +202,7 @@ static void a_file_gets_no_progress(void **state)
 
 int main(void)
 {
-    words_use_utf8();
+    text_use_utf8();
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(columns_are_aligned_by_places),
         cmocka_unit_test(a_table_without_rows_has_headings),

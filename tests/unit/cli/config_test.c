@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "cli/config/config.h"
-#include "cli/text/words.h"
+#include "cli/text/text.h"
 
 static const char sound[] = "# all kinds of values\n"
                             "name: game@127.0.0.1\n"
@@ -361,7 +361,7 @@ static void files_that_cannot_be_read_are_told(void **state)
 
 int main(void)
 {
-    words_use_utf8();
+    text_use_utf8();
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_kind_of_value_is_read),
         cmocka_unit_test(line_ends_may_be_those_of_other_systems),

@@ -187,7 +187,7 @@ static void an_expression_becomes_one_line(void **state)
     char out[256];
     (void)state;
     for (size_t i = 0; i < sizeof folds / sizeof folds[0]; i++) {
-        assert_int_equal(history_fold(folds[i][0], strlen(folds[i][0]), out), strlen(folds[i][1]));
+        assert_int_equal(history_join_lines(folds[i][0], strlen(folds[i][0]), out), strlen(folds[i][1]));
         assert_string_equal(out, folds[i][1]);
     }
 }

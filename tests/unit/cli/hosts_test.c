@@ -9,10 +9,10 @@
 static void every_address_is_there_once(void **state)
 {
     (void)state;
-    char hosts[HOSTS_HERE_MAX][MESH_NAME_SIZE];
-    const size_t count = hosts_here(hosts);
+    char hosts[HOSTS_LOCAL_MAX][MESH_NAME_SIZE];
+    const size_t count = hosts_list_local(hosts);
     unsigned loopback = 0;
-    assert_true(count >= 2 && count <= HOSTS_HERE_MAX);
+    assert_true(count >= 2 && count <= HOSTS_LOCAL_MAX);
     for (size_t i = 0; i < count; i++) {
         loopback += strcmp(hosts[i], "127.0.0.1") == 0 || strcmp(hosts[i], "localhost") == 0;
         assert_true(hosts[i][0] != '\0' && strchr(hosts[i], '%') == NULL);

@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "cli/config/identity.h"
-#include "cli/text/words.h"
+#include "cli/text/text.h"
 
 static const struct host with_domain = {"box.example.org", "box"}, bare = {"", "box"}, nameless = {"", ""};
 
@@ -59,8 +59,8 @@ static void the_machine_has_a_name(void **state)
     (void)state;
     struct host host;
     host_read(&host, false);
-    assert_null(strchr(host.brief, '.'));
-    assert_true(host.full[0] == '\0' || strncmp(host.full, host.brief, strlen(host.brief)) == 0);
+    assert_null(strchr(host.short_name, '.'));
+    assert_true(host.full[0] == '\0' || strncmp(host.full, host.short_name, strlen(host.short_name)) == 0);
 }
 
 static void cookie(const char *text, size_t len, const char *wanted)
@@ -194,7 +194,7 @@ static void the_cookie_may_be_among_the_settings_of_erlang(void **state)
 
 int main(void)
 {
-    words_use_utf8();
+    text_use_utf8();
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(names_get_their_host),
         cmocka_unit_test(the_machine_has_a_name),

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "cli/config/flags.h"
-#include "cli/text/words.h"
+#include "cli/text/text.h"
 
 /* Takes all words as flags. The reason of the first that is refused; NULL when none is. */
 static const char *take(struct settings *s, int count, char **words)
@@ -15,9 +15,9 @@ static const char *take(struct settings *s, int count, char **words)
     struct arg arg;
     args_init(&args, count, words);
     while (args_next(&args, &arg)) {
-        enum flags_result result = flags_take(s, &args, &arg, &reason);
+        enum flags_result result = flags_parse(s, &args, &arg, &reason);
         assert_int_not_equal(result, FLAGS_OTHER);
-        if (result == FLAGS_REFUSED)
+        if (result == FLAGS_INVALID)
             return reason.text;
     }
     return NULL;
@@ -39,15 +39,15 @@ static void the_list_is_sound(void **state)
 {
     (void)state;
     for (enum setting i = 0; i < SETTING_COUNT; i++) {
-        const struct setting_row *row = &setting_rows[i];
-        assert_non_null(row->flag);
-        assert_int_equal(setting_by_flag(row->flag), i);
-        assert_int_equal(setting_by_key(row->section, row->key), i);
-        assert_true((row->value == NULL) == (row->kind == SETTING_KIND_SWITCH));
-        if (row->section) /* its switch */
-            assert_int_equal(setting_rows[setting_by_key(NULL, row->section)].kind, SETTING_KIND_SWITCH);
-        if (row->kind == SETTING_KIND_NUMBER && !row->otherwise_is)
-            assert_true(row->otherwise >= row->min && row->otherwise <= row->max);
+        const struct setting_def *def = &setting_defs[i];
+        assert_non_null(def->flag);
+        assert_int_equal(setting_by_flag(def->flag), i);
+        assert_int_equal(setting_by_key(def->section, def->key), i);
+        assert_true((def->value == NULL) == (def->kind == SETTING_KIND_SWITCH));
+        if (def->section) /* its switch */
+            assert_int_equal(setting_defs[setting_by_key(NULL, def->section)].kind, SETTING_KIND_SWITCH);
+        if (def->kind == SETTING_KIND_NUMBER && !def->default_text)
+            assert_true(def->default_value >= def->min && def->default_value <= def->max);
     }
     assert_int_equal(setting_by_flag("nonsense"), SETTING_COUNT);
     assert_int_equal(setting_by_flag(""), SETTING_COUNT);
@@ -248,12 +248,12 @@ static void what_needs_a_name_is_found(void **state)
     settings_init(&s);
     assert_null(TAKE(&s, "--wait-for", "0", "--port", "9000", "--cookie", "mesh", "--listen", "localhost"));
     assert_string_equal(settings_text(&s, SETTING_LISTEN), "127.0.0.1");
-    assert_int_equal(settings_of_cluster(&s), SETTING_COUNT);
+    assert_int_equal(settings_find_cluster_only(&s), SETTING_COUNT);
     settings_fini(&s);
     for (size_t i = 0; i < sizeof flags / sizeof *flags; i++) {
         settings_init(&s);
         assert_null(flags[i][1] ? TAKE(&s, flags[i][0], flags[i][1]) : TAKE(&s, flags[i][0]));
-        assert_int_not_equal(settings_of_cluster(&s), SETTING_COUNT);
+        assert_int_not_equal(settings_find_cluster_only(&s), SETTING_COUNT);
         settings_fini(&s);
     }
 }
@@ -349,16 +349,16 @@ static void a_collector_has_a_url(void **state)
                                       "http://[", "http://me:secret@a", "grpc://a:4317", "http://a/b c"};
     (void)state;
     for (size_t i = 0; i < sizeof good / sizeof *good; i++)
-        assert_true(form_fits(FORM_URL, good[i], strlen(good[i])));
+        assert_true(syntax_is_valid(SYNTAX_URL, good[i], strlen(good[i])));
     for (size_t i = 0; i < sizeof bad / sizeof *bad; i++)
-        assert_false(form_fits(FORM_URL, bad[i], strlen(bad[i])));
+        assert_false(syntax_is_valid(SYNTAX_URL, bad[i], strlen(bad[i])));
     REFUSED("--otlp: expected a URL without a user, such as http://127.0.0.1:4318, got \"a:4318\"", "--otlp", "a:4318");
-    assert_false(form_fits(FORM_HEADER, "key=value", 9));
+    assert_false(syntax_is_valid(SYNTAX_HEADER, "key=value", 9));
 }
 
 int main(void)
 {
-    words_use_utf8();
+    text_use_utf8();
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_list_is_sound),
         cmocka_unit_test(nothing_given_is_the_defaults),

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "cli/client/tables.h"
-#include "cli/text/words.h"
+#include "cli/text/text.h"
 
 static void parse(mesh_buf *out, const char *text)
 {
@@ -43,10 +43,10 @@ struct given {
 static void view_of(struct view *view, const struct given *given, size_t count)
 {
     view->count = count;
-    view->seen = calloc(count, sizeof *view->seen);
-    assert_non_null(view->seen);
+    view->nodes = calloc(count, sizeof *view->nodes);
+    assert_non_null(view->nodes);
     for (size_t i = 0; i < count; i++) {
-        struct seen *s = &view->seen[i];
+        struct view_node *s = &view->nodes[i];
         snprintf(s->name, sizeof s->name, "%s", given[i].name);
         s->beam = given[i].beam;
         mesh_buf_init(&s->value);
@@ -97,12 +97,12 @@ static void the_view_is_the_target_and_its_links(void **state)
     parse(&info, "%{name: \"b@h\", links: [%{name: \"c@h\", kind: :beam}, %{name: \"a@h\", kind: :c}]}");
     assert_true(view_read(&view, mesh_buf_term(&info)));
     assert_int_equal(view.count, 3);
-    assert_string_equal(view.seen[0].name, "a@h");
-    assert_false(view.seen[0].beam);
-    assert_string_equal(view.seen[1].name, "b@h");
-    assert_false(view.seen[1].beam);
-    assert_string_equal(view.seen[2].name, "c@h");
-    assert_true(view.seen[2].beam);
+    assert_string_equal(view.nodes[0].name, "a@h");
+    assert_false(view.nodes[0].beam);
+    assert_string_equal(view.nodes[1].name, "b@h");
+    assert_false(view.nodes[1].beam);
+    assert_string_equal(view.nodes[2].name, "c@h");
+    assert_true(view.nodes[2].beam);
     view_fini(&view);
     mesh_buf_fini(&info);
     parse(&info, "%{name: \"b@h\", links: [%{name: \"c@h\", kind: :beam}, 1]}");
@@ -241,10 +241,10 @@ static void cut_ids_end_in_a_character(void **state)
         uint64_t left_out;
         const struct given given = {"a@h", false, "%{count: 0, waits: []}"};
         view_of(&view, &given, 1);
-        mesh_buf_clear(&view.seen[0].value);
+        mesh_buf_clear(&view.nodes[0].value);
         snprintf(answer, sizeof answer, SIXTY_ONE "%s", ends[i][0]);
         assert_int_equal(
-            mesh_build(&view.seen[0].value,
+            mesh_build(&view.nodes[0].value,
                        "%{count: 1, waits: [%{module: \"Room\", id: \"r\", on: :call, on_module: \"User\", "
                        "on_id: ~s, since_ms: 1}]}",
                        (const char *)answer),
@@ -290,7 +290,7 @@ static void what_is_not_understood_is_no_table(void **state)
 
 int main(void)
 {
-    words_use_utf8();
+    text_use_utf8();
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(nodes_have_a_row_each),           cmocka_unit_test(the_view_is_the_target_and_its_links),
         cmocka_unit_test(capabilities_have_a_state),       cmocka_unit_test(a_ring_shows_shares_and_what_would_move),

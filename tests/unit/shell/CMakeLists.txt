@@ -1,6 +1,6 @@
-# The language of `mesh shell`.
+# Unit tests of the `mesh shell` language.
 mesh_test(unit shell shell_test.c)
 mesh_test(unit shell_complete complete_test.c)
 foreach(test unit_shell unit_shell_complete)
-    target_link_libraries(${test} PRIVATE mesh_shell mesh_tested) # in this order: it is a user of the library
+    target_link_libraries(${test} PRIVATE mesh_shell mesh_tested) # dependents first
 endforeach()

@@ -12,35 +12,35 @@ static struct shell_tree tree;
 static void begin(struct shell_session *s)
 {
     static const char line[] = "{pid, player} = {1, 2}";
-    struct shell_fault fault;
+    struct shell_diagnostic diag;
     mesh_buf value;
     mesh_buf_init(&value);
     shell_session_init(s, NULL);
-    assert_int_equal(shell_parse(&tree, line, strlen(line), &fault), MESH_OK);
-    assert_int_equal(shell_eval(s, &tree, &value, &fault), MESH_OK);
+    assert_int_equal(shell_parse(&tree, line, strlen(line), &diag), MESH_OK);
+    assert_int_equal(shell_eval(s, &tree, &value, &diag), MESH_OK);
     shell_tree_fini(&tree);
     mesh_buf_fini(&value);
 }
 
 /* Expects that behind a text these words are shown, and that its last word becomes this one. */
-static void offers(const char *text, const char *shown, const char *word)
+static void offers(const char *text, const char *label, const char *word)
 {
     static const char *capabilities[] = {"chat", "game", "größe"}, *nodes[] = {"a@127.0.0.1", "a@my-host", "b@host"};
     static const char *const modules[] = {"Counter", "Game"};
     static const mesh_names capability_names = {3, capabilities}, node_names = {3, nodes};
-    const struct shell_known known = {&capability_names, &node_names, modules, 2};
+    const struct shell_names known = {&capability_names, &node_names, modules, 2};
     struct shell_session session;
     struct shell_candidates found;
     char all[1024] = "", common[256] = "";
     begin(&session);
     shell_complete(&session, &known, &tree, text, strlen(text), &found);
     for (size_t i = 0; i < found.count; i++)
-        snprintf(all + strlen(all), sizeof all - strlen(all), "%s%s", i > 0 ? " " : "", found.list[i].shown);
+        snprintf(all + strlen(all), sizeof all - strlen(all), "%s%s", i > 0 ? " " : "", found.list[i].label);
     if (found.count > 0)
         snprintf(common, sizeof common, "%.*s%.*s", (int)found.at, text, (int)found.common, found.list[0].text);
     shell_candidates_fini(&found);
     shell_session_fini(&session);
-    if (strcmp(all, shown) != 0 || strcmp(common, word) != 0)
+    if (strcmp(all, label) != 0 || strcmp(common, word) != 0)
         fail_msg("%s: \"%s\", \"%s\"", text, all, common);
 }
 

@@ -25,14 +25,14 @@ static int end(void **state)
 }
 
 /* Evaluates a line; what it prints as is in text after MESH_OK. */
-static int evaluate(const char *line, char *text, size_t size, struct shell_fault *fault)
+static int evaluate(const char *line, char *text, size_t size, struct shell_diagnostic *diag)
 {
     mesh_buf value;
     mesh_buf_init(&value);
-    int error = shell_parse(&tree, line, strlen(line), fault);
+    int error = shell_parse(&tree, line, strlen(line), diag);
     if (!error) {
         assert_true(tree.value != 0);
-        error = shell_eval(&session, &tree, &value, fault);
+        error = shell_eval(&session, &tree, &value, diag);
     }
     if (!error)
         mesh_inspect_text(mesh_buf_term(&value), text, size);
@@ -44,20 +44,20 @@ static int evaluate(const char *line, char *text, size_t size, struct shell_faul
 static void gives(const char *line, const char *wanted)
 {
     char text[512];
-    struct shell_fault fault = {.why = ""};
-    int error = evaluate(line, text, sizeof text, &fault);
+    struct shell_diagnostic diag = {.why = ""};
+    int error = evaluate(line, text, sizeof text, &diag);
     if (error)
-        fail_msg("%s: %zu: %s", line, fault.at, fault.why);
+        fail_msg("%s: %zu: %s", line, diag.at, diag.why);
     assert_string_equal(text, wanted);
 }
 
 static void fails(const char *line, size_t at, const char *why)
 {
     char text[512];
-    struct shell_fault fault = {.why = ""};
-    assert_int_not_equal(evaluate(line, text, sizeof text, &fault), MESH_OK);
-    assert_string_equal(fault.why, why);
-    assert_int_equal(fault.at, at);
+    struct shell_diagnostic diag = {.why = ""};
+    assert_int_not_equal(evaluate(line, text, sizeof text, &diag), MESH_OK);
+    assert_string_equal(diag.why, why);
+    assert_int_equal(diag.at, at);
 }
 
 static void literals_are_those_of_elixir(void **state)
@@ -125,34 +125,34 @@ static void faults_point_at_their_place(void **state)
 static void what_is_open_is_incomplete(void **state)
 {
     static const char *const open[] = {"{", "[1,", "%{a:", "x =", "\"text", "Mesh.call(", "<<1"};
-    struct shell_fault fault;
+    struct shell_diagnostic diag;
     (void)state;
     for (size_t i = 0; i < sizeof open / sizeof open[0]; i++) {
-        assert_int_equal(shell_parse(&tree, open[i], strlen(open[i]), &fault), MESH_EINVAL);
-        assert_true(fault.incomplete);
+        assert_int_equal(shell_parse(&tree, open[i], strlen(open[i]), &diag), MESH_EINVAL);
+        assert_true(diag.incomplete);
         shell_tree_fini(&tree);
     }
-    assert_int_equal(shell_parse(&tree, "{)", 2, &fault), MESH_EINVAL);
-    assert_false(fault.incomplete);
+    assert_int_equal(shell_parse(&tree, "{)", 2, &diag), MESH_EINVAL);
+    assert_false(diag.incomplete);
     shell_tree_fini(&tree);
 }
 
 static void depth_and_length_are_bounded(void **state)
 {
-    struct shell_fault fault;
+    struct shell_diagnostic diag;
     char text[SHELL_MAX_DEPTH + 2];
     (void)state;
     memset(text, '[', sizeof text);
-    assert_int_equal(shell_parse(&tree, text, sizeof text, &fault), MESH_ETOOBIG);
-    assert_int_equal(fault.at, SHELL_MAX_DEPTH);
+    assert_int_equal(shell_parse(&tree, text, sizeof text, &diag), MESH_ETOOBIG);
+    assert_int_equal(diag.at, SHELL_MAX_DEPTH);
     shell_tree_fini(&tree);
     char *many = malloc(SHELL_MAX_TEXT + 1);
     assert_non_null(many);
     for (size_t i = 0; i <= SHELL_MAX_TEXT; i++)
         many[i] = "[1,"[i == 0 ? 0 : 1 + (i + 1) % 2];
-    assert_int_equal(shell_parse(&tree, many, SHELL_MAX_TEXT + 1, &fault), MESH_ETOOBIG);
+    assert_int_equal(shell_parse(&tree, many, SHELL_MAX_TEXT + 1, &diag), MESH_ETOOBIG);
     shell_tree_fini(&tree);
-    assert_int_equal(shell_parse(&tree, many, SHELL_MAX_TEXT, &fault), MESH_ETOOBIG);
+    assert_int_equal(shell_parse(&tree, many, SHELL_MAX_TEXT, &diag), MESH_ETOOBIG);
     shell_tree_fini(&tree);
     free(many);
 }
@@ -160,11 +160,11 @@ static void depth_and_length_are_bounded(void **state)
 static void variables_are_bounded(void **state)
 {
     char line[32], text[32];
-    struct shell_fault fault;
+    struct shell_diagnostic diag;
     (void)state;
     for (int i = 0; i < SHELL_MAX_VARIABLES; i++) {
         snprintf(line, sizeof line, "v%d = %d", i, i);
-        assert_int_equal(evaluate(line, text, sizeof text, &fault), MESH_OK);
+        assert_int_equal(evaluate(line, text, sizeof text, &diag), MESH_OK);
     }
     fails("w = 1", 0, "expected at most 256 variables");
     gives("v7 = :again", ":again");

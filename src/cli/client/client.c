@@ -1,0 +1,558 @@
+/* Admin client. The library reports the cause of a failed connection only in the log, so the client installs a log
+ * callback and builds its error messages from the captured fields. */
+#include "cli/client/client.h"
+#include "cli/config/hosts.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/random.h>
+#include <time.h>
+#include <unistd.h>
+
+#include <mesh/admin.h>
+
+#include "cli/config/certificate.h"
+#include "cli/config/flags.h"
+#include "cli/text/screen.h"
+#include "cli/text/terminal.h"
+#include "cli/text/text.h"
+
+enum {
+    TIMEOUT_MAX_MS = 3600000,
+    CANDIDATES_MAX = 64,
+    CANDIDATE_MS = 2000,
+    HOPS_MAX = 5,
+    EPMD_TRIES = 5,
+    EPMD_PAUSE_MS = 50
+};
+
+static const char client_admin[] = "mesh_admin";
+
+void client_init(struct client *c, const struct command *command)
+{
+    *c = (struct client){
+        .command = command, .timeout_ms = CLIENT_TIMEOUT_MS, .failure = {.lock = PTHREAD_MUTEX_INITIALIZER}};
+    resolved_init(&c->resolved);
+}
+
+int client_finish(struct client *c, int code)
+{
+    (void)mesh_node_stop(c->node);
+    resolved_fini(&c->resolved);
+    return command_finish(c->command, code);
+}
+
+/* ---- Command line ---- */
+
+void client_help(FILE *to)
+{
+    fputs("\nIt asks through a hidden node of its own, mesh-PID-RANDOM, which is gone when it ends.\n\n"
+          "  --node NAME[@HOST]                 whom to ask; without a host it is a short name on this machine. "
+          "Default:\n"
+          "                                     the node of --config, else the first one by name that epmd knows on "
+          "this\n"
+          "                                     machine and that has the same cookie, BEAM nodes aside\n"
+          "  --config FILE                      settings of that node: its name, its cookie, and how it is reached\n"
+          "  --cookie COOKIE                    of the cluster; others can see it in `ps`\n"
+          "  --cookie-file FILE                 holds the cookie; default ~/.erlang.cookie\n"
+          "  --epmd-port PORT                   of epmd on every machine (default: ERL_EPMD_PORT, else 4369)\n"
+          "  --no-epmd                          ask no epmd: the nodes listen on --port\n"
+          "  --port PORT                        with --no-epmd\n"
+          "  --tls-cert FILE                    where the nodes speak TLS: a certificate for a host,\n"
+          "  --tls-key FILE                     the key to it,\n"
+          "  --tls-ca FILE                      and who signs the certificates of the cluster\n"
+          "  --timeout-ms N                     to wait for an answer (default: 5000)\n"
+          "  --json                             for programs\n",
+          to);
+}
+
+int client_check_name(const struct client *c, const char *name)
+{
+    const bool good = name[0] != '\0' && strlen(name) < MESH_NAME_SIZE;
+    return good ? EXIT_DONE : command_usage_error(c->command, "%s", mesh_strerror(MESH_EBADNAME));
+}
+
+bool client_set_target(struct client *c, const char *name, mesh_reason *reason)
+{
+    const char *at = strchr(name, '@');
+    enum setting which = at != NULL && strchr(at, '.') != NULL ? SETTING_NAME : SETTING_SNAME;
+    c->targeted = true;
+    return settings_begin(&c->resolved.settings, which, FROM_FLAG, 0, reason) &&
+           settings_put(&c->resolved.settings, which, name, strlen(name), reason);
+}
+
+static bool client_read_timeout(const char *text, uint32_t *ms)
+{
+    unsigned long n = 0;
+    if (text[0] != '\0' && text[strspn(text, "0123456789")] == '\0' && strlen(text) <= 7)
+        n = strtoul(text, NULL, 10);
+    if (n == 0 || n > TIMEOUT_MAX_MS)
+        return false;
+    *ms = (uint32_t)n;
+    return true;
+}
+
+static bool client_is_own_setting(const char *flag)
+{
+    static const enum setting own[] = {SETTING_COOKIE, SETTING_COOKIE_FILE, SETTING_EPMD_PORT, SETTING_NO_EPMD,
+                                       SETTING_PORT,   SETTING_TLS_CERT,    SETTING_TLS_KEY,   SETTING_TLS_CA};
+    for (size_t i = 0; i < sizeof own / sizeof own[0]; i++)
+        if (strcmp(setting_defs[own[i]].flag, flag) == 0)
+            return true;
+    return false;
+}
+
+static int client_parse_value(struct client *c, const struct arg *arg, const char *value)
+{
+    mesh_reason reason;
+    char quote[QUOTE_SIZE];
+    if (value == NULL)
+        return command_usage_error(c->command, "--%s: expected a value", arg->flag);
+    if (c->flag != NULL && strcmp(arg->flag, c->flag) == 0) {
+        if (c->value != NULL)
+            return command_usage_error(c->command, "--%s: given twice", c->flag);
+        c->value = value;
+    } else if (strcmp(arg->flag, "config") == 0) {
+        if (c->resolved.file != NULL)
+            return command_usage_error(c->command, "--config: given twice");
+        c->resolved.file = value;
+    } else if (strcmp(arg->flag, "node") == 0) {
+        if (!client_set_target(c, value, &reason))
+            return command_usage_error(c->command, "--node: %s", reason.text);
+    } else if (!client_read_timeout(value, &c->timeout_ms)) {
+        return command_usage_error(c->command, "--timeout-ms: expected a number, 1 to %d, got %s", TIMEOUT_MAX_MS,
+                                   text_quote(value, strlen(value), quote, sizeof quote));
+    }
+    return EXIT_DONE;
+}
+
+bool client_parse_flag(struct client *c, struct args *args, const struct arg *arg, int *code)
+{
+    mesh_reason reason;
+    *code = EXIT_DONE;
+    if (strcmp(arg->word, "--json") == 0) {
+        c->json = true;
+    } else if (strcmp(arg->flag, "node") == 0 || strcmp(arg->flag, "config") == 0 ||
+               strcmp(arg->flag, "timeout-ms") == 0 || (c->flag != NULL && strcmp(arg->flag, c->flag) == 0)) {
+        *code = client_parse_value(c, arg, args_value(args, arg));
+    } else if (client_is_own_setting(arg->flag)) {
+        if (flags_parse(&c->resolved.settings, args, arg, &reason) == FLAGS_INVALID)
+            *code = command_usage_error(c->command, "%s", reason.text);
+    } else {
+        return false;
+    }
+    return true;
+}
+
+int client_parse_args(struct client *c, struct args *args, const char **words, size_t min, size_t max,
+                      const char *const *named)
+{
+    const char *const flags[] = {CLIENT_FLAGS, c->flag, NULL};
+    struct arg arg;
+    size_t count = 0;
+    int code = EXIT_DONE;
+    char quote[QUOTE_SIZE];
+    for (size_t i = 0; i < max; i++)
+        words[i] = NULL;
+    while (code == EXIT_DONE && args_next(args, &arg)) {
+        if (arg.flag[0] != '\0') {
+            if (!client_parse_flag(c, args, &arg, &code))
+                return command_unknown_flag(c->command, &arg, flags, false);
+        } else if (count == max) {
+            return command_usage_error(c->command, "%s is one word too many",
+                                       text_quote(arg.word, strlen(arg.word), quote, sizeof quote));
+        } else {
+            words[count++] = arg.word;
+        }
+    }
+    if (code == EXIT_DONE && count < min)
+        return command_usage_error(c->command, "expected %s", named[count]);
+    return code;
+}
+
+int client_parse_process(struct client *c, struct args *args, mesh_buf *process)
+{
+    static const char *const named[] = {"a capability", "a module", "an id"};
+    const char *words[3];
+    int code = client_parse_args(c, args, words, 3, 3, named);
+    if (code != EXIT_DONE || words[0] == NULL || words[1] == NULL || words[2] == NULL)
+        return code;
+    for (size_t i = 0; i < 2 && code == EXIT_DONE; i++)
+        code = client_check_name(c, words[i]);
+    if (code == EXIT_DONE && (words[2][0] == '\0' || strlen(words[2]) > MESH_ID_MAX))
+        code = command_usage_error(c->command, "%s", mesh_strerror(MESH_EBADID));
+    if (code == EXIT_DONE && mesh_build(process, "[~s, ~s, ~s]", words[0], words[1], words[2]) != MESH_OK)
+        code = client_fail(c, mesh_strerror(MESH_ENOMEM));
+    return code;
+}
+
+/* ---- Hidden node ---- */
+
+static void client_copy_truncated(char *out, size_t size, mesh_bytes from)
+{
+    size_t len = from.len < size ? from.len : size - 1;
+    memcpy(out, from.data, len);
+    out[len] = '\0';
+}
+
+static void client_on_log(void *context, const mesh_log_event *event)
+{
+    struct failure *t = context;
+    const mesh_log_field *peer = NULL, *why = NULL, *name = NULL;
+    for (size_t i = 0; i < event->count; i++) {
+        const mesh_log_field *f = &event->fields[i];
+        if (strcmp(f->key, "peer") == 0)
+            peer = f;
+        else if (strcmp(f->key, "why") == 0)
+            why = f;
+        else if (strcmp(f->key, "name") == 0)
+            name = f;
+    }
+    if (peer == NULL || (why == NULL && name == NULL))
+        return;
+    pthread_mutex_lock(&t->lock);
+    if (peer->bytes.len != strlen(t->peer) || memcmp(peer->bytes.data, t->peer, peer->bytes.len) != 0)
+        t->why[0] = t->name[0] = '\0';
+    client_copy_truncated(t->peer, sizeof t->peer, peer->bytes);
+    if (why != NULL)
+        client_copy_truncated(t->why, sizeof t->why, why->bytes);
+    if (name != NULL)
+        client_copy_truncated(t->name, sizeof t->name, name->bytes);
+    pthread_mutex_unlock(&t->lock);
+}
+
+void client_write(FILE *to, mesh_bytes text)
+{
+    const char *bytes = text.data;
+    size_t n;
+    int width;
+    for (size_t at = 0; at < text.len; at += n) {
+        n = text_next_char(bytes + at, text.len - at, &width);
+        for (size_t i = 0; width < 0 && i < n; i++)
+            fprintf(to, "\\x%02x", (unsigned)(unsigned char)bytes[at + i]);
+        if (width >= 0)
+            fwrite(bytes + at, 1, n, to);
+    }
+}
+
+int client_fail(const struct client *c, const char *text)
+{
+    fprintf(stderr, "mesh %s: ", c->command->name);
+    client_write(stderr, mesh_str(text));
+    fputc('\n', stderr);
+    return EXIT_FAILED;
+}
+
+/* Generates a unique node name whose host has the same form (short or long) as the target's. Prefers this machine's
+ * host name; with TLS, uses a host that the certificate covers. */
+static void client_make_name(const struct client *c, char name[MESH_NAME_SIZE])
+{
+    const char *at = strchr(c->target, '@');
+    const char *certificate = settings_text(&c->resolved.settings, SETTING_TLS_CERT);
+    char named[MESH_NAME_SIZE];
+    struct host host;
+    uint32_t random = 0;
+    (void)!getrandom(&random, sizeof random, 0);
+    host_read(&host, false);
+    const char *own = at != NULL && strpbrk(at, ".:") != NULL ? host.full : host.short_name;
+    if (own[0] == '\0')
+        own = at != NULL ? at + 1 : "localhost";
+    if (certificate != NULL && certificate_read_host(certificate, own, named, sizeof named))
+        own = named;
+    snprintf(name, MESH_NAME_SIZE, "mesh-%ld-%08" PRIx32 "@%.200s", (long)getpid(), random, own);
+}
+
+static int client_start_node(struct client *c)
+{
+    const struct settings *s = &c->resolved.settings;
+    char name[MESH_NAME_SIZE];
+    mesh_reason reason;
+    client_make_name(c, name);
+    const mesh_node_options options = {.size = sizeof options,
+                                       .name = name,
+                                       .workers = 1,
+                                       .log = client_on_log,
+                                       .log_context = &c->failure,
+                                       .log_level = MESH_LOG_WARN};
+    const uint16_t port = (uint16_t)settings_number(s, SETTING_PORT);
+    const mesh_cluster_options cluster = {.size = sizeof cluster,
+                                          .cookie = c->resolved.cookie,
+                                          .hidden = true,
+                                          .unregistered = true, /* otherwise nodes that poll epmd would connect to it */
+                                          .listen = "127.0.0.1",
+                                          .no_epmd = settings_on(s, SETTING_NO_EPMD),
+                                          .dial_port = port,
+                                          .epmd_port = (uint16_t)settings_number(s, SETTING_EPMD_PORT),
+                                          .tls_cert = settings_text(s, SETTING_TLS_CERT),
+                                          .tls_key = settings_text(s, SETTING_TLS_KEY),
+                                          .tls_ca = settings_text(s, SETTING_TLS_CA)};
+    int rc = mesh_node_start(&options, &c->node);
+    if (rc != MESH_OK)
+        return client_fail(c, mesh_strerror(rc));
+    rc = mesh_cluster_join(c->node, &cluster, &reason);
+    if (rc == MESH_OK)
+        return EXIT_DONE;
+    client_fail(c, reason.text);
+    return rc == MESH_EINVAL ? EXIT_USAGE : EXIT_FAILED;
+}
+
+/* ---- Calls ---- */
+
+static bool client_get_failure(struct client *c, const char *node, char *why, size_t size)
+{
+    struct failure *t = &c->failure;
+    pthread_mutex_lock(&t->lock);
+    bool known = strcmp(t->peer, node) == 0;
+    if (known)
+        snprintf(why, size, "%s", t->why);
+    pthread_mutex_unlock(&t->lock);
+    return known;
+}
+
+/* Formats the reason for a failed RPC. `value` is the exit reason for MESH_ECRASHED. */
+static bool client_explain(struct client *c, const char *node, const char *function, int rc, uint32_t timeout_ms,
+                           mesh_term value, mesh_reason *reason)
+{
+    char why[256], text[128];
+    if (rc == MESH_ELOST && client_get_failure(c, node, why, sizeof why))
+        return text_fail(reason, "cannot connect to %s: %s", node, why);
+    if (rc == MESH_ELOST)
+        return text_fail(reason, "cannot connect to %s, or the connection broke", node);
+    if (rc == MESH_ETIMEOUT)
+        return text_fail(reason, "%s did not answer within %" PRIu32 " ms", node, timeout_ms);
+    if (rc != MESH_ECRASHED)
+        return text_fail(reason, "%s: %s", node, mesh_strerror(rc));
+    if (mesh_match(value, "{:EXIT, {:undef, _}}") == MESH_OK)
+        return text_fail(reason, "%s has no function %s:%s: it is no Mesh node in C, or of another version", node,
+                         client_admin, function);
+    if (mesh_match(value, "{:EXIT, {:system_limit, _}}") == MESH_OK)
+        return text_fail(reason, "%s has too much to do at the moment", node);
+    return text_fail(reason, "%s: %s:%s failed: %s", node, client_admin, function,
+                     mesh_inspect_text(value, text, sizeof text));
+}
+
+bool client_try_call(struct client *c, const char *node, const char *function, mesh_term args, uint32_t timeout_ms,
+                     mesh_buf *value, mesh_reason *reason)
+{
+    mesh_term why;
+    mesh_bytes name, words;
+    char shown[256];
+    int rc = mesh_rpc(c->node, node, client_admin, function, args, timeout_ms, value);
+    if (rc != MESH_OK)
+        return client_explain(c, node, function, rc, timeout_ms, mesh_buf_term(value), reason);
+    if (mesh_match(mesh_buf_term(value), "{:error, %{error: ~a, text: ~b, reason: ~t}}", &name, &words, &why) !=
+        MESH_OK)
+        return true;
+    int cut = words.len < 256 ? (int)words.len : 256;
+    if (mesh_match(why, "nil") == MESH_OK)
+        return text_fail(reason, "%.*s: %.*s", (int)name.len, (const char *)name.data, cut, (const char *)words.data);
+    return text_fail(reason, "%.*s: %.*s: %s", (int)name.len, (const char *)name.data, cut, (const char *)words.data,
+                     mesh_inspect_text(why, shown, sizeof shown));
+}
+
+int client_call(struct client *c, const char *function, mesh_term args, uint32_t timeout_ms, mesh_buf *value)
+{
+    mesh_reason reason;
+    mesh_buf_init(value);
+    return client_try_call(c, c->target, function, args, timeout_ms, value, &reason) ? EXIT_DONE
+                                                                                     : client_fail(c, reason.text);
+}
+
+/* If the reply redirects to another node than `at`, stores that node in `at` and returns true. */
+static bool client_follow_redirect(mesh_term reply, char at[MESH_NAME_SIZE])
+{
+    mesh_bytes node;
+    if (mesh_match(reply, "{:ok, %{node: ~b}}", &node) != MESH_OK || node.len == 0 || node.len >= MESH_NAME_SIZE ||
+        (node.len == strlen(at) && memcmp(node.data, at, node.len) == 0))
+        return false;
+    memcpy(at, node.data, node.len);
+    at[node.len] = '\0';
+    return true;
+}
+
+int client_call_holder(struct client *c, const char *function, mesh_term args, mesh_buf *value)
+{
+    char node[MESH_NAME_SIZE];
+    mesh_reason reason;
+    memcpy(node, c->target, sizeof node);
+    mesh_buf_init(value);
+    for (int i = 0; i < HOPS_MAX; i++) {
+        mesh_buf_fini(value);
+        mesh_buf_init(value);
+        if (!client_try_call(c, node, function, args, c->timeout_ms, value, &reason))
+            return client_fail(c, reason.text);
+        if (!client_follow_redirect(mesh_buf_term(value), node))
+            return EXIT_DONE;
+    }
+    return client_fail(c, "each node says that another one serves it: its shard is on the move");
+}
+
+int client_bad_reply(const struct client *c, const char *function)
+{
+    fprintf(stderr, "mesh %s: %s: the answer of %s:%s is not understood: it is of another version\n", c->command->name,
+            c->target, client_admin, function);
+    return EXIT_FAILED;
+}
+
+mesh_term client_no_args(void)
+{
+    static const uint8_t empty[] = {106};
+    return (mesh_term){.data = empty, .len = sizeof empty};
+}
+
+/* ---- Target selection ---- */
+
+static bool client_probe_target(struct client *c, mesh_reason *reason)
+{
+    const uint32_t each_ms = c->timeout_ms < CANDIDATE_MS ? c->timeout_ms : CANDIDATE_MS;
+    mesh_buf value;
+    mesh_buf_init(&value);
+    const bool responds = client_try_call(c, c->target, "info", client_no_args(), each_ms, &value, reason);
+    mesh_buf_fini(&value);
+    return responds;
+}
+
+/* If the node at the dialed address reported another name, makes that name the target and returns true. */
+static bool client_adopt_peer_name(struct client *c)
+{
+    struct failure *t = &c->failure;
+    pthread_mutex_lock(&t->lock);
+    const bool is = t->name[0] != '\0' && strcmp(t->peer, c->target) == 0;
+    if (is)
+        memcpy(c->target, t->name, sizeof c->target);
+    pthread_mutex_unlock(&t->lock);
+    return is;
+}
+
+/* Selects the first listed node that responds. epmd lists names without hosts, so each name is tried at every local
+ * address; the handshake reveals the full name. */
+static bool client_find(struct client *c, const mesh_names *names, mesh_reason *reason)
+{
+    char hosts[HOSTS_LOCAL_MAX][MESH_NAME_SIZE];
+    bool found = false;
+    const size_t count = hosts_list_local(hosts);
+    for (size_t i = 0; i < names->count && i < CANDIDATES_MAX && !found; i++) {
+        bool renamed = false;
+        for (size_t h = 0; h < count && !found && !renamed; h++) {
+            int len = snprintf(c->target, sizeof c->target, "%s@%s", names->name[i], hosts[h]);
+            if (len >= (int)sizeof c->target)
+                continue;
+            found = client_probe_target(c, reason);
+            renamed = !found && client_adopt_peer_name(c);
+            found = found || (renamed && client_probe_target(c, reason));
+        }
+    }
+    return found;
+}
+
+/* Reports a failed epmd query. A refused connection means that no node is running. A timeout can mean that the node
+ * which hosts epmd is hung, which hides all other local nodes. */
+static int client_report_epmd_error(const struct client *c, const mesh_reason *reason)
+{
+    if (strstr(reason->text, "refused") != NULL)
+        fprintf(stderr, "mesh %s: no node runs on this machine (epmd: %s); --node names one elsewhere\n",
+                c->command->name, reason->text);
+    else
+        fprintf(stderr,
+                "mesh %s: the epmd of this machine does not answer (%s): maybe the node that serves it stands still; "
+                "--node NAME --no-epmd --port PORT asks a node without it\n",
+                c->command->name, reason->text);
+    return EXIT_FAILED;
+}
+
+static void client_pause(void)
+{
+    nanosleep(&(struct timespec){.tv_nsec = EPMD_PAUSE_MS * 1000000L}, NULL);
+}
+
+static int client_find_target(struct client *c)
+{
+    const uint16_t port = (uint16_t)settings_number(&c->resolved.settings, SETTING_EPMD_PORT);
+    mesh_names *names = NULL;
+    mesh_reason reason;
+    if (settings_on(&c->resolved.settings, SETTING_NO_EPMD))
+        return command_usage_error(c->command, "expected --node, since --no-epmd leaves nobody to be asked for names");
+    int attempts = 0;
+    while (mesh_epmd_names(NULL, port, &names, &reason) != MESH_OK) {
+        /* When the node that hosts epmd exits, another node takes over shortly afterwards. */
+        if (strstr(reason.text, "refused") == NULL || ++attempts == EPMD_TRIES)
+            return client_report_epmd_error(c, &reason);
+        client_pause();
+    }
+    int code = client_start_node(c);
+    if (code == EXIT_DONE && !client_find(c, names, &reason)) {
+        fprintf(stderr, "mesh %s: epmd knows no node on this machine that is a Mesh node in C with this cookie;",
+                c->command->name);
+        fputs(names->count > 0 ? " it knows" : " it knows none at all", stderr);
+        for (size_t i = 0; i < names->count && i < CANDIDATES_MAX; i++)
+            fprintf(stderr, " %s", names->name[i]);
+        fputs("; --node names one\n", stderr);
+        fputs(names->count > 0 ? "Check --cookie.\n" : "Start one with mesh run --name.\n", stderr);
+        code = EXIT_FAILED;
+    }
+    mesh_names_free(names);
+    return code;
+}
+
+/* Returns true if the user gave a host, in which case the node's name must match exactly. */
+static bool client_has_host(const struct client *c)
+{
+    const char *name = settings_text(&c->resolved.settings, SETTING_NAME);
+    name = name != NULL ? name : settings_text(&c->resolved.settings, SETTING_SNAME);
+    return name != NULL && strchr(name, '@') != NULL;
+}
+
+/* Returns true if a retry may succeed: after epmd restarts, the target needs a moment to register again. */
+static bool client_may_retry(struct client *c)
+{
+    char why[256] = "";
+    return client_get_failure(c, c->target, why, sizeof why) && strstr(why, "epmd") != NULL;
+}
+
+/* Verifies the connection with the cheapest admin function. */
+static int client_check_target(struct client *c)
+{
+    mesh_buf value;
+    mesh_reason reason;
+    bool responds = false;
+    int attempts = 0;
+    for (int i = 0; !responds && (i == 0 || (i == 1 && !client_has_host(c) && client_adopt_peer_name(c))); i++) {
+        mesh_buf_init(&value);
+        responds = client_try_call(c, c->target, "progress", client_no_args(), c->timeout_ms, &value, &reason);
+        mesh_buf_fini(&value);
+        if (!responds && ++attempts < EPMD_TRIES && client_may_retry(c)) {
+            client_pause();
+            i--;
+        }
+    }
+    return responds ? EXIT_DONE : client_fail(c, reason.text);
+}
+
+int client_connect(struct client *c)
+{
+    int code = resolve(&c->resolved, c->command);
+    if (code != EXIT_DONE)
+        return code;
+    memcpy(c->target, c->resolved.node, sizeof c->target);
+    if (c->target[0] == '\0') {
+        code = resolve_cookie(&c->resolved, c->command);
+        return code == EXIT_DONE ? client_find_target(c) : code;
+    }
+    code = client_start_node(c);
+    return code == EXIT_DONE ? client_check_target(c) : code;
+}
+
+void client_print(const struct client *c, struct columns *table)
+{
+    size_t width, height;
+    screen_size(&width, &height);
+    if (c->json)
+        columns_print_json(table, stdout);
+    else if (terminal_is(stdout))
+        columns_print_parts(table, stdout, terminal_colours(stdout), width);
+    else
+        columns_print(table, stdout, false);
+    columns_destroy(table);
+}

@@ -1,0 +1,103 @@
+/* Admin client for the subcommands that query a running cluster. It starts a short-lived hidden node, connects to one
+ * cluster node (the *target*), and calls the functions of the module mesh_admin by RPC.
+ *
+ *    mesh-PID-RANDOM@HOST  ->  target  ->  (cluster-wide subcommands only)  the target's peers
+ *
+ * The target is --node, else the node named in the --config file, else the first node in the local epmd that responds.
+ * Unless noted, functions print errors to stderr, prefixed with the subcommand, and return an exit code. */
+#ifndef CLI_CLIENT_CLIENT_H
+#define CLI_CLIENT_CLIENT_H
+
+#include <pthread.h>
+
+#include <mesh.h>
+
+#include "cli/config/resolve.h"
+#include "cli/text/columns.h"
+
+/* The latest connection failure, captured from the hidden node's log. Any thread may access it under `lock`. */
+struct failure {
+    pthread_mutex_t lock;
+    char peer[MESH_NAME_SIZE];
+    char why[256];
+    char name[MESH_NAME_SIZE]; /* the node that responded instead of `peer`, or "" */
+};
+
+enum { CLIENT_TIMEOUT_MS = 5000 };
+
+struct client {
+    const struct command *command;
+    struct resolved resolved;
+    bool json;
+    bool targeted;            /* --node was given */
+    const char *flag, *value; /* the subcommand's extra flag, without dashes, and its value; or NULL */
+    uint32_t timeout_ms;      /* per request */
+    char target[MESH_NAME_SIZE];
+    mesh_node *node; /* the hidden node; NULL until client_connect */
+    struct failure failure;
+};
+
+/* The flags common to all client subcommands, for "did you mean" suggestions. */
+#define CLIENT_FLAGS                                                                                                   \
+    "node", "config", "cookie", "cookie-file", "epmd-port", "no-epmd", "port", "tls-cert", "tls-key", "tls-ca",        \
+        "timeout-ms", "json", "help"
+
+void client_init(struct client *c, const struct command *command);
+
+/* Stops the hidden node and frees the client. Returns `code`, or EXIT_FAILED if writing to stdout failed. */
+int client_finish(struct client *c, int code);
+
+/* Prints the help for the common flags. */
+void client_help(FILE *to);
+
+/* Parses a common flag. Returns false for any other flag. Sets *code to EXIT_USAGE if the value is invalid. */
+bool client_parse_flag(struct client *c, struct args *args, const struct arg *arg, int *code);
+
+/* Parses a command line with the common flags, c->flag, and `min` to `max` positional arguments. These go to words[],
+ * with NULL for absent ones. named[i] describes argument i in the error if it is missing. */
+int client_parse_args(struct client *c, struct args *args, const char **words, size_t min, size_t max,
+                      const char *const *named);
+
+/* Validates a capability or module name. */
+int client_check_name(const struct client *c, const char *name);
+
+/* Parses a command line with CAPABILITY MODULE ID into the RPC argument list [Capability, Module, Id]. */
+int client_parse_process(struct client *c, struct args *args, mesh_buf *process);
+
+/* Sets the target from a --node value. On failure, returns false and sets `reason`. */
+bool client_set_target(struct client *c, const char *name, mesh_reason *reason);
+
+/* Starts the hidden node, connects to the target, and verifies that it is a Mesh node. */
+int client_connect(struct client *c);
+
+/* ---- After client_connect ---- */
+
+/* Calls mesh_admin:function on the target. An {:error, ...} result is an error. Initializes *value; free it with
+ * mesh_buf_fini even on failure. */
+int client_call(struct client *c, const char *function, mesh_term args, uint32_t timeout_ms, mesh_buf *value);
+
+/* Like client_call, for a function that only the shard's holder can execute. Other nodes return {:ok, %{node: Holder}},
+ * and the call follows these redirects. */
+int client_call_holder(struct client *c, const char *function, mesh_term args, mesh_buf *value);
+
+/* Like client_call, but to any node, with *value already initialized. Prints nothing: on failure, returns false and
+ * sets `reason`. Callable from any thread and from tasks of the hidden node. */
+bool client_try_call(struct client *c, const char *node, const char *function, mesh_term args, uint32_t timeout_ms,
+                     mesh_buf *value, mesh_reason *reason);
+
+/* Prints a table as text or JSON and destroys it. */
+void client_print(const struct client *c, struct columns *table);
+
+/* Writes untrusted text, escaping control characters as \xHH. */
+void client_write(FILE *to, mesh_bytes text);
+
+/* Returns the empty argument list. */
+mesh_term client_no_args(void);
+
+/* Prints an error, which may contain untrusted text from a peer. Returns EXIT_FAILED. */
+int client_fail(const struct client *c, const char *text);
+
+/* Reports a reply that this version cannot decode. Returns EXIT_FAILED. */
+int client_bad_reply(const struct client *c, const char *function);
+
+#endif

@@ -1,0 +1,47 @@
+/* Renderer for `mesh top`: formats two consecutive samples of a cluster as text or JSON. Does no network I/O.
+ *
+ * A rate is the difference between two replies of one node, divided by the time between them. A node has no rates if it
+ * was absent or silent in the previous sample, or has restarted since. */
+#ifndef CLI_CLIENT_TOP_RENDER_H
+#define CLI_CLIENT_TOP_RENDER_H
+
+#include <stdio.h>
+
+#include "cli/client/busy.h"
+#include "cli/client/view.h"
+
+/* The replies from one round of queries. All views list the same nodes in the same order. */
+struct top_sample {
+    struct view info, stats, waits, busy, moves;
+    mesh_buf capabilities;    /* the target's reply; empty if there was none */
+    struct busy_rows busiest; /* the significant rows of `busy`; set by top_sample_finish */
+};
+
+/* Initializes an empty sample. It contains a mesh_buf, so it must not be moved afterwards. */
+void top_sample_init(struct top_sample *sample);
+void top_sample_fini(struct top_sample *sample);
+
+/* Sorts the busy processes, staying close to the previous order. Call it once, after all replies have arrived. */
+void top_sample_finish(struct top_sample *now, const struct top_sample *before);
+
+/* Window size in terminal cells. */
+struct size {
+    size_t width, height; /* 0 for unlimited */
+};
+
+/* Prints at most size.height newline-terminated lines of at most size.width cells, omitting empty tables. To fit, it
+ * drops columns from the right, truncates long strings, and replaces rows of the longest table with a count. `colour`
+ * enables bold headings and red warnings. */
+void render_text(const struct top_sample *before, const struct top_sample *now, struct size size, bool colour,
+                 FILE *to);
+
+/* Prints the cluster's totals without a newline: nodes, unresponsive nodes, calls per second and processes. */
+void render_summary(const struct top_sample *before, const struct top_sample *now, FILE *to);
+
+/* Prints all data as {"nodes": [...], "busy": [...], "waiting": [...], "moves": [...], "capabilities": [...]}. */
+void render_json(const struct top_sample *before, const struct top_sample *now, FILE *to);
+
+/* Returns a counter's rate in tenths per second, or -1 if it decreased or grew by more than 10^14 per second. */
+int64_t render_rate(uint64_t before, uint64_t before_ns, uint64_t now, uint64_t now_ns);
+
+#endif

@@ -1,0 +1,70 @@
+/* The shell's help, generated from the table of built-in functions and wrapped to 80 columns. */
+#include "cli/commands/shell_help.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "shell/functions.h"
+
+enum { HELP_WIDTH = 80, HELP_INDENT = 4 };
+
+/* The demo modules of shell/modules.h. */
+static const struct {
+    const char *name, *payloads, *summary;
+} help_modules[] = {
+    {"Counter", "%{action: :increment, by: 5}  %{action: :get}  %{action: :reset}", "Counts. Replies {:ok, count}."},
+    {"Game", "%{action: :join, player: \"Ada\"}  %{action: :score, points: 3}",
+     "A room with players. Replies %{players: count, points: sum}."},
+    {"Chat", "%{action: :say, text: \"hello\"}  %{action: :last}", "Keeps what was said last. Replies {:ok, text}."},
+};
+enum { HELP_MODULES = sizeof help_modules / sizeof *help_modules };
+
+/* Prints indented, word-wrapped text. */
+static void help_put_text(const char *text)
+{
+    while (*text != '\0') {
+        size_t len = strlen(text);
+        if (len > HELP_WIDTH - HELP_INDENT)
+            for (len = HELP_WIDTH - HELP_INDENT; len > 1 && text[len] != ' ';)
+                len--;
+        printf("%*s%.*s\n", HELP_INDENT, "", (int)len, text);
+        text += len + (text[len] == ' ');
+    }
+}
+
+void help_list(void)
+{
+    puts("Functions; h Mesh.call says more about one:");
+    for (size_t i = 0; i < shell_function_count; i++)
+        printf("  %s\n", shell_functions[i].usage);
+    puts("Modules to play with, and payloads that they know:");
+    for (size_t i = 0; i < HELP_MODULES; i++)
+        printf("  %-8s %s\n", help_modules[i].name, help_modules[i].payloads);
+    puts("Literals, variables, and one match a line: {:ok, pid, reply} = Mesh.call(...)\n"
+         "exit ends the shell.");
+}
+
+bool help_explain(const char *name)
+{
+    const size_t len = strcspn(name, "/(");
+    bool known = false;
+    for (size_t i = 0; i < shell_function_count; i++) {
+        const struct shell_function *f = &shell_functions[i];
+        char full[64];
+        snprintf(full, sizeof full, "%s.%s", f->module, f->name);
+        if ((strlen(full) != len || memcmp(full, name, len) != 0) && strcmp(f->module, name) != 0)
+            continue;
+        puts(f->usage);
+        help_put_text(f->summary);
+        known = true;
+    }
+    for (size_t i = 0; i < HELP_MODULES; i++) {
+        if (strcmp(help_modules[i].name, name) != 0)
+            continue;
+        printf("%%Mesh.Request{module: %s, ...}\n", name);
+        help_put_text(help_modules[i].summary);
+        printf("%*sPayloads: %s\n", HELP_INDENT, "", help_modules[i].payloads);
+        known = true;
+    }
+    return known;
+}

@@ -1,0 +1,120 @@
+/* Interruptible shell calls. The function runs in a task, on a thread that may block, while the shell's thread waits
+ * for the result or a signal. The last of the two frees the shared state. Stopping the node ends abandoned tasks. */
+#include "cli/commands/shell_interrupt.h"
+
+#include <poll.h>
+#include <signal.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
+
+#include <mesh.h>
+
+#include "cli/text/signals.h"
+
+struct interrupt_call {
+    const struct shell_function *function;
+    mesh_node *node;
+    mesh_buf given, value;
+    struct shell_call_error call_error;
+    int error;
+    int done;              /* eventfd, readable once the result is complete */
+    _Atomic bool complete; /* the result is complete */
+    _Atomic bool released; /* set by the first of the two owners to release this */
+};
+
+static void interrupt_destroy(struct interrupt_call *a)
+{
+    mesh_buf_fini(&a->given);
+    mesh_buf_fini(&a->value);
+    close(a->done);
+    free(a);
+}
+
+static void interrupt_release(struct interrupt_call *a)
+{
+    /* Acquire-release, so that the last owner sees the other's writes. */
+    if (atomic_exchange_explicit(&a->released, true, memory_order_acq_rel))
+        interrupt_destroy(a);
+}
+
+static void interrupt_work(void *arg)
+{
+    struct interrupt_call *a = arg;
+    a->error = shell_function_run(a->function, a->node, &a->given, &a->value, &a->call_error);
+}
+
+static int interrupt_run_task(mesh_node *node, void *arg)
+{
+    struct interrupt_call *a = arg;
+    const int error = mesh_blocking(node, interrupt_work, a);
+    if (error)
+        a->error = error;
+    atomic_store_explicit(&a->complete, true, memory_order_release); /* pairs with the load in interrupt_await_done */
+    eventfd_write(a->done, 1);
+    interrupt_release(a);
+    return MESH_OK;
+}
+
+/* Returns false if a signal interrupted the wait. */
+static bool interrupt_await_done(const struct interrupt_call *a)
+{
+    struct pollfd fds[2] = {{.fd = a->done, .events = POLLIN}, {.fd = signals_fd(), .events = POLLIN}};
+    bool resized = false;
+    int number = 0;
+    while (fds[0].revents == 0 && number == 0) {
+        if (poll(fds, 2, -1) < 0)
+            continue; /* EINTR */
+        number = signals_next();
+        resized |= number == SIGWINCH;
+        number = number == SIGWINCH ? 0 : number;
+    }
+    if (resized) /* raise them again for the editor */
+        raise(SIGWINCH);
+    if (number != 0 && number != SIGINT)
+        raise(number);
+    return atomic_load_explicit(&a->complete, memory_order_acquire);
+}
+
+static struct interrupt_call *interrupt_create(const struct shell_function *f, mesh_node *node, const mesh_buf *given)
+{
+    struct interrupt_call *a = calloc(1, sizeof *a);
+    if (a == NULL)
+        return NULL;
+    a->function = f;
+    a->node = node;
+    a->done = eventfd(0, EFD_CLOEXEC);
+    mesh_buf_init(&a->given);
+    mesh_buf_init(&a->value);
+    if (a->done >= 0 && mesh_buf_append(&a->given, given->data, given->len) == MESH_OK)
+        return a;
+    if (a->done >= 0)
+        close(a->done);
+    free(a);
+    return NULL;
+}
+
+int interrupt_run(const struct shell_function *f, mesh_node *node, const mesh_buf *given, mesh_buf *out,
+                  struct shell_call_error *call_error)
+{
+    struct interrupt_call *a = interrupt_create(f, node, given);
+    if (a == NULL)
+        return MESH_ENOMEM;
+    int error = mesh_spawn(node, interrupt_run_task, a, NULL);
+    if (error) {
+        interrupt_destroy(a);
+        return error;
+    }
+    if (interrupt_await_done(a)) {
+        mesh_buf_clear(out);
+        *call_error = a->call_error;
+        error = a->error ? a->error : mesh_buf_append(out, a->value.data, a->value.len);
+    } else {
+        snprintf(call_error->why, sizeof call_error->why, "interrupted; what was called goes on");
+        error = MESH_ETIMEOUT;
+    }
+    interrupt_release(a);
+    return error;
+}

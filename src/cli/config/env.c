@@ -1,0 +1,138 @@
+/* Reading of MESH_* variables, and expansion of ${NAME} in configuration values. */
+#include "cli/config/env.h"
+
+#include <ctype.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "cli/config/items.h"
+#include "cli/text/text.h"
+
+const char *env_name(enum setting which, char *out, size_t size)
+{
+    const struct setting_def *def = &setting_defs[which];
+    snprintf(out, size, "MESH_%s%s%s", def->section ? def->section : "", def->section ? "_" : "", def->key);
+    for (char *c = out; *c != '\0'; c++)
+        *c = (char)(*c == '-' ? '_' : toupper((unsigned char)*c));
+    return out;
+}
+
+static bool env_parse_value(struct settings *s, enum setting which, mesh_bytes value, mesh_reason *reason)
+{
+    const enum setting_kind kind = setting_defs[which].kind;
+    if (!settings_begin(s, which, FROM_VARIABLE, 0, reason))
+        return false;
+    return kind == SETTING_KIND_LIST || kind == SETTING_KIND_CAPABILITIES
+               ? items_put_all(s, which, value.data, value.len, reason)
+               : settings_put(s, which, value.data, value.len, reason);
+}
+
+/* Trims trailing CR and LF, which env files can leave, and surrounding spaces unless the setting is a secret. */
+static mesh_bytes env_trim(enum setting which, const char *text)
+{
+    size_t len = strlen(text);
+    const char blank = setting_defs[which].secret ? '\n' : ' ';
+    while (len > 0 && (text[len - 1] == '\r' || text[len - 1] == '\n' || text[len - 1] == blank))
+        len--;
+    for (; len > 0 && text[0] == blank; text++)
+        len--;
+    return (mesh_bytes){text, len};
+}
+
+bool env_read(struct settings *s, mesh_reason *reason)
+{
+    for (enum setting which = 0; which < SETTING_COUNT; which++) {
+        char name[64];
+        mesh_reason why;
+        const char *text = getenv(env_name(which, name, sizeof name));
+        if (text == NULL)
+            continue;
+        const mesh_bytes value = env_trim(which, text);
+        if (value.len == 0 || (setting_defs[which].kind == SETTING_KIND_NUMBER && strstr(text, "://")))
+            continue;
+        if (!env_parse_value(s, which, value, &why))
+            return text_fail(reason, "%s: %.400s", name, why.text);
+    }
+    return true;
+}
+
+void env_warn_typos(const char *command, FILE *to)
+{
+    enum { ENV_NAME_BYTES = 64 };
+    char ours[SETTING_COUNT][ENV_NAME_BYTES], name[ENV_NAME_BYTES];
+    for (enum setting which = 0; which < SETTING_COUNT; which++)
+        env_name(which, ours[which], sizeof ours[which]);
+    for (char **at = environ; *at != NULL; at++) {
+        const size_t len = strcspn(*at, "=");
+        struct suggestion suggestion;
+        if (strncmp(*at, "MESH_", 5) != 0 || len >= sizeof name)
+            continue;
+        memcpy(name, *at, len);
+        name[len] = '\0';
+        suggestion_init(&suggestion, name);
+        for (enum setting which = 0; which < SETTING_COUNT; which++)
+            suggestion_consider(&suggestion, ours[which]);
+        if (suggestion.best != NULL && suggestion.distance == 1)
+            fprintf(to, "mesh %s: the variable %s is not read; did you mean %s?\n", command, name, suggestion.best);
+    }
+}
+
+/* Evaluates "NAME" or "NAME:-default". On failure, returns NULL and sets `reason`. */
+static const char *env_value_of(char *inside, mesh_reason *reason)
+{
+    char *fallback = strstr(inside, ":-"), quote[QUOTE_SIZE];
+    size_t n = 0;
+    if (fallback != NULL)
+        *fallback = '\0';
+    while (isalnum((unsigned char)inside[n]) || inside[n] == '_')
+        n++;
+    if (n == 0 || inside[n] != '\0' || isdigit((unsigned char)inside[0])) {
+        text_fail(reason, "expected the name of a variable in ${...}, got %s; $${ stands for ${",
+                  text_quote(inside, strlen(inside), quote, sizeof quote));
+        return NULL;
+    }
+    const char *value = getenv(inside);
+    if (fallback != NULL && (value == NULL || value[0] == '\0'))
+        return fallback + 2;
+    if (value == NULL)
+        text_fail(reason, "${%.200s} is not set in the environment", inside);
+    return value;
+}
+
+char *env_expand(const char *text, size_t len, size_t *filled, mesh_reason *reason)
+{
+    char *out = NULL;
+    FILE *to = open_memstream(&out, filled);
+    bool ok = to != NULL || text_fail(reason, "out of memory");
+    for (size_t at = 0; ok && at < len;) {
+        const char *end = NULL;
+        if (len - at >= 3 && memcmp(text + at, "$${", 3) == 0) {
+            fputs("${", to);
+            at += 3;
+            continue;
+        }
+        if (len - at < 2 || memcmp(text + at, "${", 2) != 0) {
+            fputc(text[at++], to);
+            continue;
+        }
+        end = memchr(text + at, '}', len - at);
+        char *inside = end != NULL ? strndup(text + at + 2, (size_t)(end - text) - at - 2) : NULL;
+        const char *value = inside != NULL ? env_value_of(inside, reason) : NULL;
+        if (inside == NULL)
+            text_fail(reason, "expected } behind ${; $${ stands for ${");
+        ok = value != NULL;
+        if (ok) {
+            fputs(value, to);
+            at = (size_t)(end - text) + 1;
+        }
+        free(inside);
+    }
+    if (to != NULL)
+        fclose(to);
+    if (ok)
+        return out;
+    free(out);
+    return NULL;
+}

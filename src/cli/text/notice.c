@@ -1,0 +1,30 @@
+/* Program notices on stderr. */
+#include "cli/text/notice.h"
+
+#include <stdarg.h>
+#include <stdbool.h>
+#include <stdio.h>
+
+#include <mesh/process.h>
+
+#include "cli/text/syntax.h"
+
+static bool notice_is_json;
+
+void notice_use_json(void)
+{
+    notice_is_json = true;
+}
+
+void notice_print(mesh_log_level level, const char *command, const char *format, ...)
+{
+    char text[2 * SYNTAX_TEXT_MAX_BYTES]; /* room for a setting's value and the error */
+    va_list args;
+    va_start(args, format);
+    vsnprintf(text, sizeof text, format, args);
+    va_end(args);
+    if (notice_is_json)
+        mesh_log_json(NULL, &(mesh_log_event){.level = level, .wall_ms = mesh_now_ms(), .message = text});
+    else
+        fprintf(stderr, "mesh %s: %s\n", command, text);
+}

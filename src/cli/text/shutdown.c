@@ -1,0 +1,66 @@
+/* Shutdown signals, received synchronously with sigtimedwait. */
+#include "cli/text/shutdown.h"
+
+#include <signal.h>
+#include <stddef.h>
+#include <time.h>
+
+enum { SHUTDOWN_DUPLICATE_MS = 1000 };
+
+static const int shutdown_signals[] = {SIGTERM, SIGINT, SIGHUP};
+
+static int64_t shutdown_first_ms; /* time of the first signal; written before the handler is installed */
+
+static int64_t shutdown_now_ms(void)
+{
+    struct timespec now;
+    clock_gettime(CLOCK_MONOTONIC, &now);
+    return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
+}
+
+static void shutdown_signal_set(sigset_t *set)
+{
+    struct sigaction hangup;
+    sigemptyset(set);
+    sigaddset(set, SIGTERM);
+    sigaddset(set, SIGINT);
+    if (sigaction(SIGHUP, NULL, &hangup) != 0 || hangup.sa_handler != SIG_IGN)
+        sigaddset(set, SIGHUP);
+}
+
+void shutdown_block_signals(void)
+{
+    sigset_t set;
+    shutdown_signal_set(&set);
+    pthread_sigmask(SIG_BLOCK, &set, NULL);
+}
+
+bool shutdown_await(uint32_t timeout_ms)
+{
+    const struct timespec timeout = {.tv_sec = timeout_ms / 1000, .tv_nsec = (long)(timeout_ms % 1000) * 1000000};
+    sigset_t set;
+    shutdown_signal_set(&set);
+    if (sigtimedwait(&set, NULL, &timeout) <= 0)
+        return false;
+    shutdown_first_ms = shutdown_now_ms();
+    return true;
+}
+
+static void shutdown_on_repeat(int number)
+{
+    if (shutdown_now_ms() - shutdown_first_ms < SHUTDOWN_DUPLICATE_MS)
+        return;
+    signal(number, SIG_DFL);
+    raise(number); /* delivered when this handler returns */
+}
+
+void shutdown_unblock_signals(void)
+{
+    const struct sigaction again = {.sa_handler = shutdown_on_repeat, .sa_flags = SA_RESTART};
+    sigset_t set;
+    shutdown_signal_set(&set);
+    for (size_t i = 0; i < sizeof shutdown_signals / sizeof *shutdown_signals; i++)
+        if (sigismember(&set, shutdown_signals[i]))
+            sigaction(shutdown_signals[i], &again, NULL);
+    pthread_sigmask(SIG_UNBLOCK, &set, NULL);
+}

@@ -1,0 +1,20 @@
+/* Shutdown signals for a foreground node: SIGTERM, SIGINT, and SIGHUP unless it is ignored (nohup).
+ *
+ * The first signal starts a graceful shutdown. Another one kills the program if it arrives at least a second later;
+ * `timeout` and terminals can deliver the first one twice. The state is global to the OS process. */
+#ifndef CLI_TEXT_SHUTDOWN_H
+#define CLI_TEXT_SHUTDOWN_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+/* Blocks the signals in this thread and in the threads that it creates afterwards. */
+void shutdown_block_signals(void);
+
+/* Waits for a shutdown signal. Returns false on timeout. */
+bool shutdown_await(uint32_t timeout_ms);
+
+/* Unblocks the signals. The next one kills the program, unless it duplicates the one that shutdown_await received. */
+void shutdown_unblock_signals(void);
+
+#endif

@@ -1,0 +1,230 @@
+/* Syntax validation for string settings. */
+#include "cli/text/syntax.h"
+
+#include <arpa/inet.h>
+#include <string.h>
+
+#include "cli/text/scalar.h"
+#include "cli/text/text.h"
+#include "http/endpoint.h"
+
+bool syntax_is_text(const char *text, size_t len)
+{
+    int width;
+    if (len == 0 || len > SYNTAX_TEXT_MAX_BYTES)
+        return false;
+    for (size_t at = 0; at < len;) {
+        at += text_next_char(text + at, len - at, &width);
+        if (width < 0)
+            return false;
+    }
+    return true;
+}
+
+static size_t syntax_alive_length(const char *text, size_t len)
+{
+    size_t n = 0;
+    while (n < len && (('0' <= text[n] && text[n] <= '9') || ('a' <= text[n] && text[n] <= 'z') ||
+                       ('A' <= text[n] && text[n] <= 'Z') || text[n] == '_' || text[n] == '-'))
+        n++;
+    return n;
+}
+
+/* Validates a numeric address. `family` is AF_INET or AF_INET6. */
+static bool syntax_is_address(int family, const char *text, size_t len)
+{
+    char address[INET6_ADDRSTRLEN];
+    struct in6_addr parsed; /* large enough for both families */
+    if (len >= sizeof address)
+        return false;
+    memcpy(address, text, len);
+    address[len] = '\0';
+    return inet_pton(family, address, &parsed) == 1;
+}
+
+static bool syntax_is_ipv4(const char *text, size_t len)
+{
+    return syntax_is_address(AF_INET, text, len);
+}
+
+static bool syntax_is_ipv6(const char *text, size_t len)
+{
+    return syntax_is_address(AF_INET6, text, len);
+}
+
+/* Follows erl: letters, digits, _ and - before the @, and no spaces after it. A host with colons must be an IPv6
+ * address, optionally with a zone; a port is not allowed. */
+static bool syntax_is_node(const char *text, size_t len, bool host_needed)
+{
+    const size_t alive = syntax_alive_length(text, len);
+    if (alive == 0 || len > SYNTAX_NAME_MAX_BYTES)
+        return false;
+    if (alive == len)
+        return !host_needed;
+    const char *host = text + alive + 1;
+    const size_t rest = len - alive - 1;
+    const char *zone = rest > 0 ? memchr(host, '%', rest) : NULL;
+    if (text[alive] != '@' || rest == 0 || memchr(host, '@', rest) != NULL || memchr(host, ' ', rest) != NULL)
+        return false;
+    return memchr(host, ':', rest) == NULL || syntax_is_ipv6(host, zone != NULL ? (size_t)(zone - host) : rest);
+}
+
+void syntax_normalize_address(const char **text, size_t *len)
+{
+    static const char loopback[] = "127.0.0.1";
+    if (scalar_equals(*text, *len, "localhost")) {
+        *text = loopback;
+        *len = sizeof loopback - 1;
+    } else if (*len > 2 && (*text)[0] == '[' && (*text)[*len - 1] == ']' && syntax_is_ipv6(*text + 1, *len - 2)) {
+        ++*text;
+        *len -= 2;
+    }
+}
+
+static bool syntax_is_label(const char *text, size_t len)
+{
+    return len > 0 && len <= 63 && syntax_alive_length(text, len) == len;
+}
+
+static bool syntax_is_domain(const char *text, size_t len)
+{
+    size_t at = 0;
+    bool good = len <= 253;
+    while (good && at < len) {
+        const char *dot = memchr(text + at, '.', len - at);
+        size_t end = dot != NULL ? (size_t)(dot - text) : len;
+        good = syntax_is_label(text + at, end - at);
+        at = end + 1;
+    }
+    return good;
+}
+
+static bool syntax_is_server(const char *text, size_t len)
+{
+    uint64_t port;
+    size_t end = len; /* end of the address, including brackets */
+    while (end > 0 && text[end - 1] != ':')
+        end--;
+    if (syntax_is_ipv4(text, len) || syntax_is_ipv6(text, len))
+        return true;
+    if (end < 2 || len - end > 5 || !scalar_parse_digits(text + end, len - end, &port) || port < 1 || port > 65535)
+        return false;
+    end--;
+    return syntax_is_ipv4(text, end) || (text[0] == '[' && text[end - 1] == ']' && syntax_is_ipv6(text + 1, end - 2));
+}
+
+static bool syntax_is_cookie(const char *text, size_t len)
+{
+    for (size_t i = 0; i < len; i++)
+        if (text[i] < ' ' || text[i] > '~')
+            return false;
+    return len <= SYNTAX_NAME_MAX_BYTES;
+}
+
+static bool syntax_is_endpoint(const char *text, size_t len)
+{
+    struct endpoint endpoint;
+    return endpoint_parse(text, len, &endpoint);
+}
+
+/* Splits at the last =, because only the capability may contain one. */
+static bool syntax_is_permission(const char *text, size_t len)
+{
+    const char *at = memrchr(text, '=', len);
+    return at != NULL && at > text && at < text + len - 1;
+}
+
+/* Validates a DNS name or address with an optional port. */
+static bool syntax_is_authority(const char *text, size_t len)
+{
+    uint64_t port = 1;
+    const char *colon = len > 0 && text[len - 1] != ']' ? memrchr(text, ':', len) : NULL;
+    const size_t host = colon != NULL ? (size_t)(colon - text) : len;
+    if (host == 0 || (colon != NULL && !scalar_parse_digits(colon + 1, len - host - 1, &port)) || port < 1 ||
+        port > 65535)
+        return false;
+    return text[0] == '[' ? text[host - 1] == ']' && syntax_is_ipv6(text + 1, host - 2) : syntax_is_domain(text, host);
+}
+
+static bool syntax_is_url(const char *text, size_t len)
+{
+    const char *slashes = memmem(text, len, "://", 3), *end = text + len;
+    if (slashes == NULL || memchr(text, ' ', len) != NULL)
+        return false;
+    const size_t scheme = (size_t)(slashes - text);
+    const char *host = slashes + 3, *path = memchr(host, '/', (size_t)(end - host));
+    return (scalar_equals(text, scheme, "http") || scalar_equals(text, scheme, "https")) &&
+           syntax_is_authority(host, (size_t)((path != NULL ? path : end) - host));
+}
+
+static bool syntax_is_header(const char *text, size_t len)
+{
+    const size_t name = syntax_alive_length(text, len);
+    return name > 0 && name + 1 < len && text[name] == ':';
+}
+
+bool syntax_is_valid(enum setting_syntax syntax, const char *text, size_t len)
+{
+    if (!syntax_is_text(text, len))
+        return false;
+    switch (syntax) {
+    case SYNTAX_NODE:
+        return syntax_is_node(text, len, false);
+    case SYNTAX_FULL_NODE:
+        return syntax_is_node(text, len, true);
+    case SYNTAX_IPV4:
+        return syntax_is_ipv4(text, len);
+    case SYNTAX_ADDRESS:
+        return syntax_is_ipv4(text, len) || syntax_is_ipv6(text, len);
+    case SYNTAX_LABEL:
+        return syntax_is_label(text, len);
+    case SYNTAX_DOMAIN:
+        return syntax_is_domain(text, len);
+    case SYNTAX_SERVER:
+        return syntax_is_server(text, len);
+    case SYNTAX_COOKIE:
+        return syntax_is_cookie(text, len);
+    case SYNTAX_ENDPOINT:
+        return syntax_is_endpoint(text, len);
+    case SYNTAX_PERMISSION:
+        return syntax_is_permission(text, len);
+    case SYNTAX_URL:
+        return syntax_is_url(text, len);
+    case SYNTAX_HEADER:
+        return syntax_is_header(text, len);
+    default:
+        return true;
+    }
+}
+
+const char *syntax_expected(enum setting_syntax syntax)
+{
+    switch (syntax) {
+    case SYNTAX_NODE:
+        return "NAME or NAME@HOST, with letters, digits, _ and - in NAME";
+    case SYNTAX_FULL_NODE:
+        return "the full name of a node, NAME@HOST";
+    case SYNTAX_IPV4:
+        return "an IPv4 address";
+    case SYNTAX_ADDRESS:
+        return "an IPv4 or IPv6 address";
+    case SYNTAX_LABEL:
+        return "1 to 63 letters, digits, - and _";
+    case SYNTAX_DOMAIN:
+        return "a name in DNS such as game.example.com";
+    case SYNTAX_SERVER:
+        return "ADDRESS, ADDRESS:PORT or [ADDRESS]:PORT";
+    case SYNTAX_COOKIE:
+        return "1 to 255 printable characters of ASCII";
+    case SYNTAX_ENDPOINT:
+        return "an address and a port, such as 127.0.0.1:8080 or [::1]:8080";
+    case SYNTAX_PERMISSION:
+        return "CAPABILITY=NAME, with a name in certificates";
+    case SYNTAX_URL:
+        return "a URL without a user, such as http://127.0.0.1:4318";
+    case SYNTAX_HEADER:
+        return "a header of HTTP, NAME: VALUE";
+    default:
+        return "a text without control characters";
+    }
+}

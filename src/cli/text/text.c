@@ -1,0 +1,178 @@
+/* Text utilities. */
+#include "cli/text/text.h"
+
+#include <locale.h>
+#include <stdarg.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <string.h>
+#include <wchar.h>
+
+bool text_fail(mesh_reason *reason, const char *format, ...)
+{
+    va_list args;
+    va_start(args, format);
+    vsnprintf(reason->text, sizeof reason->text, format, args);
+    va_end(args);
+    return false;
+}
+
+void text_use_utf8(void)
+{
+    setlocale(LC_CTYPE, "C.UTF-8"); /* in glibc since 2.35, and in Debian's long before */
+}
+
+size_t text_next_char(const char *text, size_t len, int *width)
+{
+    wchar_t c;
+    mbstate_t state = {0};
+    size_t n = mbrtowc(&c, text, len, &state);
+    if (n == (size_t)-1 || n == (size_t)-2 || n == 0) {
+        *width = -1;
+        return 1;
+    }
+    *width = wcwidth(c);
+    return n;
+}
+
+const char *text_quote(const char *text, size_t len, char *out, size_t size)
+{
+    size_t used = 0, n;
+    int width;
+    out[used++] = '"';
+    for (size_t at = 0; at < len; at += n) {
+        n = text_next_char(text + at, len - at, &width);
+        if (used + 4 * n + sizeof "...\"" > size) {
+            memcpy(out + used, "...", 3);
+            used += 3;
+            break;
+        }
+        if (width >= 0 && (text[at] == '"' || text[at] == '\\'))
+            out[used++] = '\\';
+        for (size_t i = 0; i < n; i++)
+            if (width >= 0)
+                out[used++] = text[at + i];
+            else
+                used += (size_t)snprintf(out + used, size - used, "\\x%02x", (unsigned)(unsigned char)text[at + i]);
+    }
+    out[used++] = '"';
+    out[used] = '\0';
+    return out;
+}
+
+/* ---- Suggestions ---- */
+
+enum { SUGGESTION_MAX_BYTES = 40 };
+
+static unsigned text_min(unsigned a, unsigned b)
+{
+    return a < b ? a : b;
+}
+
+/* Computes the edit distance with transpositions (optimal string alignment), keeping three rows of the matrix. */
+static unsigned text_distance(const char *a, size_t len_a, const char *b, size_t len_b)
+{
+    unsigned rows[3][SUGGESTION_MAX_BYTES + 1];
+    for (size_t j = 0; j <= len_b; j++)
+        rows[0][j] = (unsigned)j;
+    for (size_t i = 1; i <= len_a; i++) {
+        unsigned *row = rows[i % 3], *above = rows[(i - 1) % 3], *before = rows[(i + 1) % 3];
+        row[0] = (unsigned)i;
+        for (size_t j = 1; j <= len_b; j++) {
+            unsigned replaced = above[j - 1] + (a[i - 1] != b[j - 1]);
+            row[j] = text_min(replaced, text_min(above[j], row[j - 1]) + 1);
+            if (i > 1 && j > 1 && a[i - 1] == b[j - 2] && a[i - 2] == b[j - 1])
+                row[j] = text_min(row[j], before[j - 2] + 1);
+        }
+    }
+    return rows[len_a % 3][len_b];
+}
+
+void suggestion_init(struct suggestion *suggestion, const char *word)
+{
+    *suggestion = (struct suggestion){.word = word, .distance = (unsigned)(strlen(word) / 3 + 1)};
+}
+
+void suggestion_consider(struct suggestion *suggestion, const char *candidate)
+{
+    size_t len = strlen(suggestion->word), candidate_len = strlen(candidate);
+    if (len > SUGGESTION_MAX_BYTES || candidate_len > SUGGESTION_MAX_BYTES)
+        return;
+    unsigned d = text_distance(suggestion->word, len, candidate, candidate_len);
+    if (d < suggestion->distance || (d == suggestion->distance && suggestion->best == NULL && d < candidate_len)) {
+        suggestion->best = candidate;
+        suggestion->distance = d;
+    }
+}
+
+/* ---- Word wrapping ---- */
+
+static size_t text_longest_line(const char *text)
+{
+    size_t longest = 0;
+    for (size_t len; *text != '\0'; text += len + (text[len] != '\0')) {
+        len = strcspn(text, "\n");
+        longest = len > longest ? len : longest;
+    }
+    return longest;
+}
+
+/* Returns the indent for continuation lines: the start of the second column, if there is one. */
+static size_t text_hanging(const char *line, size_t len)
+{
+    const size_t begin = strspn(line, " ");
+    for (size_t i = begin; begin > 0 && i + 2 < len; i++)
+        if (line[i] == ' ' && line[i + 1] == ' ')
+            return i + strspn(line + i, " ");
+    return begin;
+}
+
+/* Appends the words of a line at output column *at, wrapping to `indent`. */
+static void text_put(const char *line, size_t len, size_t indent, size_t width, size_t *at, FILE *to)
+{
+    for (size_t i = 0, n; i < len; i += n + strspn(line + i + n, " ")) {
+        n = 0;
+        while (i + n < len && line[i + n] != ' ')
+            n++;
+        if (*at > indent && *at + 1 + n > width) {
+            fprintf(to, "\n%*s", (int)indent, "");
+            *at = indent;
+        } else if (*at > indent) {
+            fputc(' ', to);
+            ++*at;
+        }
+        fwrite(line + i, 1, n, to);
+        *at += n;
+    }
+}
+
+void text_wrap(const char *text, size_t width, FILE *to)
+{
+    enum {
+        TEXT_MIN_COLUMN = 24,
+        TEXT_NARROW_INDENT = 6
+    }; /* minimum width of the second column, and its indent if that is not available */
+    size_t column = SIZE_MAX, indent = 0, at = 0;
+    if (text_longest_line(text) <= width) {
+        fputs(text, to);
+        return;
+    }
+    bool open = false; /* the last output line has no newline yet */
+    for (size_t len; *text != '\0'; text += len + (text[len] != '\0')) {
+        len = strcspn(text, "\n");
+        const size_t begin = strspn(text, " "), second = text_hanging(text, len);
+        if (len == 0 || begin != column) {
+            size_t first = second > begin ? second : 0; /* width of the first column */
+            while (first > 0 && text[first - 1] == ' ')
+                first--;
+            column = len > 0 && (begin == 0 || second > begin) ? second : SIZE_MAX;
+            indent = second < TEXT_NARROW_INDENT || second + TEXT_MIN_COLUMN <= width ? second : TEXT_NARROW_INDENT;
+            fprintf(to, "%s%.*s%s", open ? "\n" : "", (int)first, text, first > indent || len == 0 ? "\n" : "");
+            fprintf(to, "%*s", (int)(first > indent ? indent : indent - first), "");
+            at = indent;
+            open = len > 0;
+        }
+        text_put(text + second, len - second, indent, width, &at, to);
+    }
+    fputs(open ? "\n" : "", to);
+}

@@ -1,0 +1,44 @@
+/* Text utilities for the `mesh` program: error messages, safe quoting, word wrapping and spelling suggestions. */
+#ifndef CLI_TEXT_TEXT_H
+#define CLI_TEXT_TEXT_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdio.h>
+
+#include <mesh/error.h>
+
+/* Formats `reason` like printf, truncating if necessary. Always returns false, for use in a return statement. */
+bool text_fail(mesh_reason *reason, const char *format, ...) __attribute__((format(printf, 2, 3)));
+
+/* Selects UTF-8 regardless of the user's locale. Call it before any function below. */
+void text_use_utf8(void);
+
+/* Returns the byte length of the first character of a non-empty text and stores its display width. The width is -1 for
+ * a control character or an invalid byte (length 1), which must not reach a terminal. */
+size_t text_next_char(const char *text, size_t len, int *width);
+
+/* Quotes untrusted bytes, escaping unprintable ones as \xHH and truncating with "...". Returns `out` (size >= 8). */
+const char *text_quote(const char *text, size_t len, char *out, size_t size);
+
+enum { QUOTE_SIZE = 128 }; /* enough to recognize the text */
+
+/* Prints help text unchanged if it fits in `width`, and rewraps its paragraphs otherwise. A paragraph continues on
+ * lines that are indented like its first line or its second column. Two or more spaces, as between a flag and its
+ * description, start the second column. */
+void text_wrap(const char *text, size_t width, FILE *to);
+
+/* Finds the candidate closest to a misspelled word, for "did you mean". */
+struct suggestion {
+    const char *word;
+    const char *best; /* NULL if no candidate is close enough */
+    unsigned distance;
+};
+
+/* `word` must outlive the suggestion. */
+void suggestion_init(struct suggestion *suggestion, const char *word);
+
+/* `candidate` must outlive the suggestion. */
+void suggestion_consider(struct suggestion *suggestion, const char *candidate);
+
+#endif

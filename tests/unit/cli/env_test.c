@@ -1,0 +1,136 @@
+/* Settings from the environment, and texts that name variables. */
+#include "unit/check.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "cli/config/env.h"
+#include "cli/text/text.h"
+
+static void set(const char *name, const char *value)
+{
+    assert_int_equal(setenv(name, value, 1), 0);
+}
+
+static int unset_all(void **state)
+{
+    (void)state;
+    char name[64];
+    for (enum setting i = 0; i < SETTING_COUNT; i++)
+        unsetenv(env_name(i, name, sizeof name));
+    return 0;
+}
+
+static void every_kind_is_read(void **state)
+{
+    (void)state;
+    struct settings s;
+    mesh_reason reason;
+    set("MESH_NAME", "a@b");
+    set("MESH_PORT", "tcp://10.0.0.1:4369"); /* by Kubernetes, for a service with the name mesh */
+    set("MESH_IDLE_TIMEOUT_MS", "30s");
+    set("MESH_GOSSIP_PORT", "45893");
+    set("MESH_NO_EPMD", "1");
+    set("MESH_WORKERS", " 4\r"); /* as a file of Windows leaves it */
+    set("MESH_GOSSIP_SECRET", " a b \r");
+    set("MESH_CONNECT", "c@d,e@f");
+    set("MESH_CAPABILITIES", "game,weight=2 chat,hall");
+    set("MESH_COOKIE", ""); /* as not set */
+    settings_init(&s);
+    assert_true(env_read(&s, &reason));
+    assert_string_equal(settings_text(&s, SETTING_NAME), "a@b");
+    assert_int_equal(s.values[SETTING_NAME].origin, FROM_VARIABLE);
+    assert_int_equal(s.values[SETTING_PORT].origin, FROM_DEFAULT);
+    assert_int_equal(s.values[SETTING_COOKIE].origin, FROM_DEFAULT);
+    assert_int_equal(settings_number(&s, SETTING_IDLE_TIMEOUT_MS), 30000);
+    assert_int_equal(settings_number(&s, SETTING_GOSSIP_PORT), 45893);
+    assert_true(settings_on(&s, SETTING_NO_EPMD));
+    assert_int_equal(settings_number(&s, SETTING_WORKERS), 4);
+    assert_string_equal(settings_text(&s, SETTING_GOSSIP_SECRET), " a b ");
+    assert_int_equal(s.values[SETTING_CONNECT].count, 2);
+    assert_string_equal(s.values[SETTING_CONNECT].list[1], "e@f");
+    assert_int_equal(s.capability_count, 3);
+    assert_int_equal(s.capabilities[0].weight, 2);
+    assert_string_equal(s.capabilities[2].name, "hall");
+    settings_fini(&s);
+}
+
+static void a_bad_value_names_its_variable(void **state)
+{
+    (void)state;
+    struct settings s;
+    mesh_reason reason;
+    set("MESH_PORT", "many");
+    settings_init(&s);
+    assert_false(env_read(&s, &reason));
+    assert_string_equal(reason.text, "MESH_PORT: expected a number, 1 to 65535, got \"many\"");
+    settings_fini(&s);
+}
+
+static void a_slip_of_the_pen_is_told(void **state)
+{
+    (void)state;
+    static const char *const others[] = {"MESH_COOKEI", "MESH_TESTS", "MESH_HOME", "MESH_PORT_4369_TCP",
+                                         "MESH_SERVICE_HOST"};
+    char said[256] = "";
+    FILE *to = fmemopen(said, sizeof said, "w");
+    set("MESH_COOKIE", "c"); /* right */
+    for (size_t i = 0; i < sizeof others / sizeof *others; i++)
+        set(others[i], "x");
+    env_warn_typos("run", to);
+    fclose(to);
+    for (size_t i = 0; i < sizeof others / sizeof *others; i++)
+        unsetenv(others[i]);
+    assert_string_equal(said, "mesh run: the variable MESH_COOKEI is not read; did you mean MESH_COOKIE?\n");
+}
+
+static void texts_are_filled_in(void **state)
+{
+    (void)state;
+    static const char *const all[][2] = {{"", ""},
+                                         {"plain $NAME", "plain $NAME"},
+                                         {"${MESH_NAME}@${MESH_NAME}", "a@a"},
+                                         {"${MESH_COOKIE:-x y}", "x y"},
+                                         {"$${MESH_NAME}", "${MESH_NAME}"},
+                                         {"${MESH_SNAME}", "${MESH_NAME}"}}; /* a value is not looked into */
+    set("MESH_NAME", "a");
+    set("MESH_SNAME", "${MESH_NAME}");
+    for (size_t i = 0; i < sizeof all / sizeof *all; i++) {
+        size_t len;
+        mesh_reason reason;
+        char *text = env_expand(all[i][0], strlen(all[i][0]), &len, &reason);
+        assert_non_null(text);
+        assert_string_equal(text, all[i][1]);
+        assert_int_equal(len, strlen(all[i][1]));
+        free(text);
+    }
+}
+
+static void what_cannot_be_filled_in_is_told(void **state)
+{
+    (void)state;
+    static const char *const all[][2] = {
+        {"a${MESH_COOKIE}", "${MESH_COOKIE} is not set in the environment"},
+        {"${", "expected } behind ${; $${ stands for ${"},
+        {"${}", "expected the name of a variable in ${...}, got \"\"; $${ stands for ${"},
+        {"${a b}", "expected the name of a variable in ${...}, got \"a b\"; $${ stands for ${"}};
+    for (size_t i = 0; i < sizeof all / sizeof *all; i++) {
+        size_t len;
+        mesh_reason reason;
+        assert_null(env_expand(all[i][0], strlen(all[i][0]), &len, &reason));
+        assert_string_equal(reason.text, all[i][1]);
+    }
+}
+
+int main(void)
+{
+    text_use_utf8();
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(every_kind_is_read, unset_all, unset_all),
+        cmocka_unit_test_setup_teardown(a_bad_value_names_its_variable, unset_all, unset_all),
+        cmocka_unit_test_setup_teardown(a_slip_of_the_pen_is_told, unset_all, unset_all),
+        cmocka_unit_test_setup_teardown(texts_are_filled_in, unset_all, unset_all),
+        cmocka_unit_test_setup_teardown(what_cannot_be_filled_in_is_told, unset_all, unset_all),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

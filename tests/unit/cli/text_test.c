@@ -1,0 +1,161 @@
+/* Quotations and guesses, and cutting command lines. */
+#include "unit/check.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "cli/text/args.h"
+#include "cli/text/text.h"
+
+static void quotes(const char *text, size_t len, const char *wanted)
+{
+    char out[QUOTE_SIZE];
+    assert_string_equal(text_quote(text, len, out, sizeof out), wanted);
+}
+
+static void quotations_are_safe(void **state)
+{
+    (void)state;
+    quotes("", 0, "\"\"");
+    quotes("plain", 5, "\"plain\"");
+    quotes("a\"b\\c", 5, "\"a\\\"b\\\\c\"");
+    quotes("a\0b", 3, "\"a\\x00b\"");
+    quotes("\033[1m", 4, "\"\\x1b[1m\"");
+    quotes("gr\303\274n", 5, "\"gr\303\274n\"");
+    quotes("\377x", 2, "\"\\xffx\"");
+    quotes("\302\233x", 3, "\"\\xc2\\x9bx\""); /* a C1 control */
+    quotes("\303", 1, "\"\\xc3\"");            /* cut */
+}
+
+static void long_texts_are_cut_within_any_size(void **state)
+{
+    (void)state;
+    char text[300], out[QUOTE_SIZE];
+    for (int c = 0; c < 3; c++) {
+        memset(text, "a\x01\""[c], sizeof text);
+        for (size_t size = 16; size <= sizeof out; size++) {
+            out[size - 1] = '~';
+            size_t len = strlen(text_quote(text, sizeof text, out, size));
+            assert_true(len < size);
+            assert_string_equal(out + len - 4, "...\"");
+        }
+    }
+}
+
+static const char *suggestion(const char *word)
+{
+    struct suggestion g;
+    suggestion_init(&g, word);
+    suggestion_consider(&g, "check-config");
+    suggestion_consider(&g, "epmd");
+    suggestion_consider(&g, "nodes");
+    return g.best;
+}
+
+static void guesses_are_near_misses_only(void **state)
+{
+    (void)state;
+    assert_string_equal(suggestion("epdm"), "epmd");
+    assert_string_equal(suggestion("empd"), "epmd");
+    assert_string_equal(suggestion("node"), "nodes");
+    assert_string_equal(suggestion("chek-config"), "check-config");
+    assert_string_equal(suggestion("checkconfig"), "check-config");
+    assert_null(suggestion("start"));
+    assert_null(suggestion(""));
+    char text[100];
+    memset(text, 'e', sizeof text - 1);
+    text[sizeof text - 1] = '\0';
+    assert_null(suggestion(text));
+}
+
+static void command_lines_are_cut(void **state)
+{
+    (void)state;
+    char *words[] = {"--port", "1", "file", "--json=yes", "-", "--x", "--", "--y"};
+    struct args args;
+    struct arg arg;
+    args_init(&args, 8, words);
+    assert_true(args_next(&args, &arg));
+    assert_string_equal(arg.flag, "port");
+    assert_string_equal(args_value(&args, &arg), "1");
+    assert_true(args_next(&args, &arg));
+    assert_string_equal(arg.flag, "");
+    assert_string_equal(arg.word, "file");
+    assert_true(args_next(&args, &arg));
+    assert_string_equal(arg.flag, "json");
+    assert_string_equal(args_value(&args, &arg), "yes");
+    assert_true(args_next(&args, &arg));
+    assert_string_equal(arg.flag, "");
+    assert_string_equal(arg.word, "-");
+    assert_true(args_next(&args, &arg));
+    assert_string_equal(arg.flag, "x");
+    assert_true(args_next(&args, &arg)); /* behind "--" */
+    assert_string_equal(arg.flag, "");
+    assert_string_equal(arg.word, "--y");
+    assert_false(args_next(&args, &arg));
+    assert_null(args_value(&args, &(struct arg){.word = "--z"}));
+}
+
+static void long_flags_are_cut(void **state)
+{
+    (void)state;
+    char word[200];
+    memset(word, 'a', sizeof word - 1);
+    memcpy(word, "--", 2);
+    word[sizeof word - 1] = '\0';
+    char *words[] = {word};
+    struct args args;
+    struct arg arg;
+    args_init(&args, 1, words);
+    assert_true(args_next(&args, &arg));
+    assert_int_equal(strlen(arg.flag), ARG_NAME_MAX_BYTES);
+}
+
+static void a_help_fits_a_narrow_screen(void **state)
+{
+    static const char help[] = "usage: mesh x\n\nSome words that go on for\na while.\n\n"
+                               "  --flag     what it means, and more than\n"
+                               "             fits\n"
+                               "  --a-long-one\n"
+                               "             of others\n";
+    static const struct {
+        size_t width;
+        const char *text;
+    } rows[] = {
+        {80, help},
+        {37, "usage: mesh x\n\nSome words that go on for a while.\n\n"
+             "  --flag     what it means, and more\n"
+             "             than fits\n"
+             "  --a-long-one\n"
+             "             of others\n"},
+        {24, "usage: mesh x\n\nSome words that go on\nfor a while.\n\n"
+             "  --flag\n      what it means, and\n      more than fits\n"
+             "  --a-long-one\n      of others\n"},
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        char *text = NULL;
+        size_t len = 0;
+        FILE *to = open_memstream(&text, &len);
+        assert_non_null(to);
+        text_wrap(help, rows[i].width, to);
+        fclose(to);
+        assert_string_equal(text, rows[i].text);
+        free(text);
+    }
+}
+
+int main(void)
+{
+    text_use_utf8();
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_help_fits_a_narrow_screen),
+        cmocka_unit_test(quotations_are_safe),
+        cmocka_unit_test(long_texts_are_cut_within_any_size),
+        cmocka_unit_test(guesses_are_near_misses_only),
+        cmocka_unit_test(command_lines_are_cut),
+        cmocka_unit_test(long_flags_are_cut),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
