@@ -1,4 +1,4 @@
-/* Each host has its own turn: asked, answered or given up by whoever carries the question, and asked again. */
+/* Discovery source that polls the epmd of each host, each on its own schedule. The caller performs the queries. */
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -16,7 +16,7 @@ struct discovery_ask {
     uint32_t interval_ms;
     uint64_t asked, good, bad, failed, bad_lines, bad_names;
     size_t count;
-    struct turn *turns; /* count of them, by host */
+    struct turn *turns; /* one per host */
     char *hosts[];
 };
 
@@ -97,10 +97,10 @@ static void discovery_ask_again(struct discovery_ask *a, size_t host, uint64_t n
 {
     const struct roster_options *o = &a->source.roster.options;
     turn_ends(&a->turns[host], a->interval_ms, o->random(o->context), now_ms);
-    a->turns[host].heard = true; /* also by a refusal, or by silence: then there is no epmd */
+    a->turns[host].heard = true; /* a refusal or timeout counts too: the host has no epmd */
 }
 
-/* Lists NAME@HOST, if that is a node's name. */
+/* Lists NAME@HOST, if that is a valid node name. */
 static void discovery_ask_list(struct discovery_ask *a, size_t host, mesh_bytes name, uint64_t now_ms)
 {
     char whole[NODE_NAME_MAX_BYTES + 1];

@@ -1,5 +1,4 @@
-/* The source of LocalEpmd and ErlangHosts: asks the epmd of each host for its nodes, again and again. Pure; see
- * source.h. */
+/* Discovery source (source.h) of the LocalEpmd and ErlangHosts strategies: polls each host's epmd for its nodes. */
 #ifndef DISCOVERY_ASK_H
 #define DISCOVERY_ASK_H
 
@@ -7,20 +6,18 @@
 #include "discovery/options.h"
 #include "discovery/source.h"
 
-/* A name stays listed for so many intervals when epmd does not answer any more; an answer without it ends that at once.
- */
+/* Intervals for which a name stays listed while epmd does not answer. A reply without the name unlists it at once. */
 #define ASK_KEPT_INTERVALS 3u
 
-/* A source in *out that asks count hosts (1 to HOSTS_MAX, valid, copied), all at once at first; its nodes are NAME@HOST
- * with the host as it stands here. timeout_ms and per_second are those of checked options. To be freed by
- * source_destroy. MESH_EBADNAME. */
+/* Creates a source for 1 to HOSTS_MAX valid hosts, which are copied and all due immediately. It lists NAME@HOST with
+ * the host as given. The options must be validated. Free it with source_destroy. May return MESH_EBADNAME. */
 int ask_create(const struct discovery_env *env, const mesh_bytes *hosts, size_t count, uint32_t timeout_ms,
                uint32_t per_second, struct source **out);
 
-/* A host of the source, by the index in its ACTION_ASK; lives as long as the source. */
+/* Returns the host for the index of an ACTION_QUERY. Valid as long as the source. */
 const char *ask_host(const struct source *s, size_t host);
 
-/* What became of an ACTION_ASK: exactly one of these follows each. reply is all that epmd sent, whatever it is. */
+/* Call exactly one of these for each ACTION_QUERY. reply is everything that epmd sent, unvalidated. */
 void ask_answer(struct source *s, size_t host, mesh_bytes reply, uint64_t now_ms);
 void ask_failed(struct source *s, size_t host, uint64_t now_ms);
 

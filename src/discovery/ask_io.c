@@ -1,7 +1,6 @@
-/* LocalEpmd and ErlangHosts: one source (ask.c) and one running question a host at most (distribution/epmd_query_io.h).
- *
- * LocalEpmd asks at 127.0.0.1 and gives its nodes our own host; ErlangHosts asks each host of .hosts.erlang, which is
- * read once, at the start. */
+/* I/O of the LocalEpmd and ErlangHosts discovery strategies, with at most one epmd query per host in flight. LocalEpmd
+ * queries 127.0.0.1, and names the nodes with this node's host. ErlangHosts queries each host in .hosts.erlang, which
+ * is read once at the start. */
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -23,19 +22,19 @@
 struct ask_io_slot {
     struct ask_io *io;
     size_t host;
-    struct epmd_query *query; /* the running one, or NULL */
-    bool silent;              /* the last question had no answer, and that was logged */
+    struct epmd_query *query; /* in flight, or NULL */
+    bool silent;              /* the last query failed, and that was logged */
 };
 
 struct ask_io {
     struct discovery base;
     uint16_t port;
-    bool local; /* asks LOCAL_ADDRESS, whatever the host */
+    bool local; /* query LOCAL_ADDRESS instead of the host */
     size_t count;
-    struct ask_io_slot slots[]; /* count of them, by host */
+    struct ask_io_slot slots[]; /* one per host */
 };
 
-/* Logs that a host does not answer any more, or does again: once for each change. */
+/* Logs when a host stops or resumes answering. */
 static void ask_io_note_silence(struct ask_io_slot *slot, int error)
 {
     const struct discovery *d = &slot->io->base;
@@ -92,7 +91,7 @@ static void ask_io_close_queries(struct discovery *d)
 
 static const struct drive_ops ask_io_ops = {.perform = ask_io_perform, .close = ask_io_close_queries};
 
-/* The port to ask at: that of the options, of the environment, or the usual one. */
+/* Chooses epmd's port: from the option, the environment, or the default. */
 static int ask_io_port_of(const char *strategy, uint32_t option, uint16_t *out, struct discovery_reason *reason)
 {
     const char *text;
@@ -103,7 +102,7 @@ static int ask_io_port_of(const char *strategy, uint32_t option, uint16_t *out, 
     return MESH_OK;
 }
 
-/* What both strategies have in common. */
+/* The options of both strategies. */
 struct ask_options {
     const char *strategy;
     uint32_t timeout_ms, per_second, epmd_port;
@@ -140,8 +139,7 @@ static int ask_io_start_asking(const struct discovery_env *given, const struct a
     return MESH_OK;
 }
 
-/* ---- LocalEpmd ----------------------------------------------------------------------------------------------------
- */
+/* ---- LocalEpmd ---- */
 
 static struct ask_options ask_io_local_asking(const mesh_local_epmd_options *o)
 {
@@ -167,15 +165,14 @@ static int ask_io_local_start(const struct discovery_env *env, const void *optio
     return ask_io_start_asking(env, &a, &host, 1, out, reason);
 }
 
-/* ---- ErlangHosts --------------------------------------------------------------------------------------------------
- */
+/* ---- ErlangHosts ---- */
 
 static struct ask_options ask_io_hosts_asking(const mesh_erlang_hosts_options *o)
 {
     return (struct ask_options){"erlang_hosts", o->timeout_ms, o->per_second, o->epmd_port, false};
 }
 
-/* Opens the hosts file, and writes its path to path: the given one; or the first of ./ and $HOME/ that exists. */
+/* Opens the given file, or else .hosts.erlang in the working or home directory. Stores the path that it tried last. */
 static int ask_io_open_file(const char *given, char path[PATH_MAX])
 {
     const char *home = getenv("HOME");
@@ -190,7 +187,7 @@ static int ask_io_open_file(const char *given, char path[PATH_MAX])
     return fd;
 }
 
-/* Reads up to size bytes; the number read, or -1. */
+/* Reads up to size bytes. Returns the count, or -1. */
 static ssize_t ask_io_read_all(int fd, char *out, size_t size)
 {
     size_t len = 0;
@@ -232,7 +229,7 @@ static int ask_io_hosts_start(const struct discovery_env *env, const void *optio
     int error = ask_io_check_asking(&a, reason);
     if (error != MESH_OK)
         return error;
-    char *text = must_calloc(1, HOSTS_FILE_MAX_BYTES + 1); /* one more, so that a longer file shows */
+    char *text = must_calloc(1, HOSTS_FILE_MAX_BYTES + 1); /* one extra byte detects an oversized file */
     int fd = ask_io_open_file(o->file, path);
     ssize_t len = fd < 0 ? -1 : ask_io_read_all(fd, text, HOSTS_FILE_MAX_BYTES + 1);
     if (len < 0) {

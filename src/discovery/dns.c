@@ -1,5 +1,5 @@
-/* One turn for each type of records, which is also the group of the names that it lists in the roster: an answer about
- * addresses of one kind says nothing about those of the other. */
+/* Discovery source that polls DNS, and validation of its options. Each record type has its own schedule and its own
+ * roster group, because an answer for one address family implies nothing about the other. */
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -29,7 +29,7 @@ static bool dns_is_word(char c)
     return ('0' <= c && c <= '9') || ('a' <= c && c <= 'z') || ('A' <= c && c <= 'Z') || c == '_' || c == '-';
 }
 
-/* The length of the label that text starts with. */
+/* The length of the label at the start of text. */
 static size_t dns_label(const char *text)
 {
     size_t n = 0;
@@ -72,12 +72,12 @@ static int dns_refuse(const struct dns_options *o, const char *option, const cha
     return MESH_EINVAL;
 }
 
-/* Of the Kubernetes cluster, as libcluster has it; with room for two labels and "svc" before it. */
+/* Limit on the Kubernetes cluster domain, which leaves room for two labels and "svc" before it. */
 enum { DNS_CLUSTER_MAX_BYTES = 253 - 2 * 64 - 4 };
 
 #define DNS_SERVICES ".svc."
 
-/* The domain in a namespace that is written NAMESPACE.svc.DOMAIN; else NULL. */
+/* Returns DOMAIN if the namespace has the form NAMESPACE.svc.DOMAIN, else NULL. */
 static const char *dns_given_domain(const char *cluster)
 {
     const char *rest = cluster + dns_label(cluster);
@@ -190,7 +190,7 @@ static void dns_ask_again(struct dns *d, size_t question, uint64_t now_ms)
     turn_ends(&d->turns[question], d->interval_ms, o->random(o->context), now_ms);
 }
 
-/* Lists BASE@HOST, if that is a node's name, until an answer does not have it. */
+/* Lists BASE@HOST, if that is a valid node name, until an answer omits it. */
 static void dns_list(struct dns *d, size_t question, const char *host, uint64_t now_ms)
 {
     char whole[NODE_NAME_MAX_BYTES + 1];

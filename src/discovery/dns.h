@@ -1,56 +1,53 @@
-/* The source of Kubernetes.DNS, Kubernetes.DNSSRV and DNSPoll: asks for records of one name, again and again, and lists
- * a node for each. Pure; see source.h.
- *
- * An answer replaces what the one before it listed. Anything else (an error, a timeout) leaves all as it is, for as
- * long as it lasts: what DNS does not say says nothing about the nodes. */
+/* Discovery source (source.h) of the Kubernetes.DNS, Kubernetes.DNSSRV and DNSPoll strategies. It polls the records of
+ * one DNS name, and lists a node for each. An answer replaces the previous list. Errors and timeouts leave the list
+ * unchanged indefinitely, because a DNS failure implies nothing about the nodes. */
 #ifndef DISCOVERY_DNS_H
 #define DISCOVERY_DNS_H
 
 #include "discovery/options.h"
 #include "discovery/source.h"
 
-/* Types of records, by their numbers (RFC 1035, 3596, 2782). */
+/* Record types (RFC 1035, 3596, 2782). */
 enum dns_type { DNS_A = 1, DNS_AAAA = 28, DNS_SRV = 33 };
 
-#define DNS_TYPES_MAX 2u /* in one source */
+#define DNS_TYPES_MAX 2u /* per source */
 #define DNS_NAME_MAX_BYTES 253u
-#define DNS_BASE_MAX_BYTES 63u /* of what stands before the @ of the nodes' names */
+#define DNS_BASE_MAX_BYTES 63u /* for the part of a node name before the @ */
 
-/* The options of all three, under one form. */
+/* The options of all three strategies. Each *_option field has an option's name, for error messages. */
 struct dns_options {
     const char *strategy;
-    const char *name_is, *name; /* which option says what is asked for, and what it says: service or query */
-    const char *base_is, *base; /* likewise: application_name or node_basename */
+    const char *name_is, *name; /* the name to resolve: service or query */
+    const char *base_is, *base; /* application_name or node_basename */
     const char *cluster;        /* the namespace, for Kubernetes.DNSSRV; else NULL */
-    bool srv;                   /* SRV records, for which the name is made of service and namespace */
-    bool search;                /* a name without a dot at its end is completed as the system does */
+    bool srv;                   /* query SRV records of a name built from service and namespace */
+    bool search;                /* apply the system's search list to a name without a final dot */
     const char *interval_is;
     uint32_t interval_ms;
     const char *server;
     uint32_t per_second;
 };
 
-/* What is wrong with the options, but for the server, which is not looked at; see check in strategy.h. */
+/* Validates all options except the server; see `check` in strategy.h. */
 int dns_options_check(const struct dns_options *o, struct discovery_reason *reason);
 
-/* The name to be asked for, of checked options. */
+/* Builds the name to resolve from validated options. */
 void dns_options_name(const struct dns_options *o, char out[DNS_NAME_MAX_BYTES + 2]);
 
-/* A source in *out of checked options, that asks for count types of records (1 to DNS_TYPES_MAX); its nodes are
- * BASE@HOST with the address or host name of a record. To be freed by source_destroy. MESH_EBADNAME. */
+/* Creates a source that queries 1 to DNS_TYPES_MAX record types, and lists BASE@HOST for the address or host name in
+ * each record. The options must be validated. Free it with source_destroy. May return MESH_EBADNAME. */
 int dns_create(const struct discovery_env *env, const struct dns_options *o, const enum dns_type *types, size_t count,
                struct source **out);
 
-/* What is asked, by the index in the ACTION_ASK. */
+/* Returns the record type for the index of an ACTION_QUERY. */
 enum dns_type dns_type_of(const struct source *s, size_t question);
 
-/* What became of an ACTION_ASK: exactly one of these follows each. hosts is what the records name, each ended by a NUL,
- * and may be empty. whole: these are all that there are; if not, names that are missing stay listed. */
+/* Call exactly one of these for each ACTION_QUERY. hosts has zero or more NUL-terminated strings, one per record. Names
+ * missing from it are unlisted only if the answer is `complete`. */
 void dns_answer(struct source *s, size_t question, mesh_bytes hosts, bool whole, uint64_t now_ms);
 void dns_failed(struct source *s, size_t question, uint64_t now_ms);
 
-/* Before dns_failed: it may be that there is no such name. That lists nobody out, but it is an answer for source_heard.
- */
+/* Call before dns_failed if the name may not exist. Unlists nothing, but counts as an answer for source_is_ready. */
 void dns_may_be_none(struct source *s, size_t question);
 
 #endif

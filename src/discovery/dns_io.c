@@ -1,8 +1,6 @@
-/* Kubernetes.DNS, Kubernetes.DNSSRV and DNSPoll: one source (dns.c), and one running question a type of records at most
- * (dns_query_io.h).
- *
- * Addresses are asked for by the family of our own: nodes that are named by their addresses have names of one family,
- * and a node of two families is to be found once. Only a node whose host is a name asks for both. */
+/* I/O of the Kubernetes.DNS, Kubernetes.DNSSRV and DNSPoll discovery strategies, with at most one query per record type
+ * in flight. A node named by its IP address queries only that address family, so that a dual-stack peer is found once.
+ * A node named by a host name queries both. */
 #include <string.h>
 
 #include <mesh/error.h>
@@ -20,8 +18,8 @@ struct dns_io_slot {
     struct dns_io *io;
     size_t index;
     struct dns_question question;
-    struct dns_query *query;   /* the running one, or NULL */
-    enum dns_io_health health; /* as it was logged last */
+    struct dns_query *query;   /* in flight, or NULL */
+    enum dns_io_health health; /* as last logged */
 };
 
 struct dns_io {
@@ -32,9 +30,9 @@ struct dns_io {
     struct dns_io_slot slots[DNS_TYPES_MAX];
 };
 
-/* ---- Questions ---- */
+/* ---- Queries ---- */
 
-/* Logs that DNS does not answer any more, or not all, or does again: once for each change. */
+/* Logs each change between complete answers, truncated answers and failures. */
 static void dns_io_note_health(struct dns_io_slot *slot, enum dns_io_health health, const char *why)
 {
     struct logger *logger = slot->io->base.env.logger;
@@ -94,7 +92,7 @@ static void dns_io_close_queries(struct discovery *d)
 
 static const struct drive_ops dns_io_ops = {.perform = dns_io_perform, .close = dns_io_close_queries};
 
-/* ---- What the three have in common ---- */
+/* ---- Shared by the three strategies ---- */
 
 static int dns_io_check(const struct dns_options *o, struct discovery_reason *reason)
 {
@@ -106,7 +104,7 @@ static int dns_io_check(const struct dns_options *o, struct discovery_reason *re
     return MESH_EINVAL;
 }
 
-/* Which types of records are asked for; returns how many. */
+/* Chooses the record types to query, and returns their number. */
 static size_t dns_io_types_for(const struct dns_options *o, const char *node, enum dns_type types[DNS_TYPES_MAX])
 {
     const char *host = node_name_host(node);

@@ -1,6 +1,6 @@
-/* c-ares says which sockets it waits for, and each has a poll handle here; the one timer is for its retries, and for
- * the end of all patience. c-ares calls back from inside the functions that are called here, where its channel must not
- * be destroyed: so the outcome is kept, and told when they have returned (settle). */
+/* Asynchronous DNS query with c-ares. Each c-ares socket has a poll handle, and one timer drives retries and the
+ * deadline. c-ares invokes its callbacks synchronously, where its channel must not be destroyed, so the result is
+ * stored and reported afterwards by dns_query_settle. */
 #include "discovery/dns_query_io.h"
 
 #include <assert.h>
@@ -31,15 +31,15 @@ struct dns_query {
     ares_channel channel;
     struct dns_socket *sockets;
     unsigned handles;
-    bool asked;     /* the channel is there */
-    bool done;      /* nothing more will be told */
-    bool has_reply; /* what follows is the outcome */
+    bool asked;     /* `channel` is initialized */
+    bool done;      /* no further result will be reported */
+    bool has_reply; /* the following fields are set */
     bool whole;
     const char *error;
     mesh_buf hosts;
 };
 
-/* ---- Life ---- */
+/* ---- Closing ---- */
 
 static void dns_query_release(struct dns_query *q)
 {
@@ -66,12 +66,12 @@ static void dns_query_on_poll_closed(uv_handle_t *handle)
     dns_query_release(q);
 }
 
-/* Nothing more will be told: closes all that is open. */
+/* Closes all handles. `answered` is not called by later events. */
 static void dns_query_shut(struct dns_query *q)
 {
     q->done = true;
     if (q->asked)
-        ares_destroy(q->channel); /* closes its sockets, of which dns_query_on_socket hears */
+        ares_destroy(q->channel); /* closes its sockets, and calls dns_query_on_socket for each */
     assert(q->sockets == NULL);
     uv_close((uv_handle_t *)&q->timer, dns_query_on_timer_closed);
 }
@@ -82,7 +82,7 @@ static void dns_query_finish(struct dns_query *q, const char *error)
     q->fns->answered(q->context, error, mesh_buf_bytes(&q->hosts), q->whole);
 }
 
-/* ---- What c-ares tells ---- */
+/* ---- c-ares callbacks ---- */
 
 static bool dns_query_is_completed(const struct dns_question *q)
 {
@@ -128,7 +128,7 @@ static void dns_query_on_event(uv_poll_t *poll, int status, int events);
 static struct dns_socket *dns_query_watch(struct dns_query *q, ares_socket_t fd)
 {
     struct dns_socket *s = must_calloc(1, sizeof *s);
-    if (uv_poll_init_socket(q->timer.loop, &s->poll, fd) != 0) { /* it is not watched: the question times out */
+    if (uv_poll_init_socket(q->timer.loop, &s->poll, fd) != 0) { /* the query will time out */
         free(s);
         return NULL;
     }
@@ -141,7 +141,7 @@ static struct dns_socket *dns_query_watch(struct dns_query *q, ares_socket_t fd)
     return s;
 }
 
-/* c-ares has opened a socket, waits for something else on it, or (neither) is about to close it. */
+/* Called when c-ares opens a socket, changes its events, or is about to close it (no events). */
 static void dns_query_on_socket(void *context, ares_socket_t fd, int readable, int writable)
 {
     struct dns_query *q = context;
@@ -158,11 +158,11 @@ static void dns_query_on_socket(void *context, ares_socket_t fd, int readable, i
     uv_close((uv_handle_t *)&s->poll, dns_query_on_poll_closed);
 }
 
-/* ---- What happens on the loop ---- */
+/* ---- Loop callbacks ---- */
 
 static void dns_query_on_timer(uv_timer_t *timer);
 
-/* After c-ares was called: tells the outcome, if there is one; else waits until it wants to be called at the latest. */
+/* After each call into c-ares: reports the result if there is one, or else arms the timer for the next timeout. */
 static void dns_query_settle(struct dns_query *q)
 {
     if (q->has_reply) {
@@ -179,7 +179,7 @@ static void dns_query_on_event(uv_poll_t *poll, int status, int events)
 {
     struct dns_socket *s = poll->data;
     struct dns_query *q = s->query;
-    bool readable = status != 0 || (events & UV_READABLE) != 0; /* reading tells the error */
+    bool readable = status != 0 || (events & UV_READABLE) != 0; /* the read reports any error */
     bool writable = (events & UV_WRITABLE) != 0;
     ares_process_fd(q->channel, readable ? s->fd : ARES_SOCKET_BAD, writable ? s->fd : ARES_SOCKET_BAD);
     dns_query_settle(q);
@@ -187,7 +187,7 @@ static void dns_query_on_event(uv_poll_t *poll, int status, int events)
 
 static void dns_query_initialise(void)
 {
-    ares_library_init(ARES_LIB_INIT_ALL); /* on this system it is a formality */
+    ares_library_init(ARES_LIB_INIT_ALL); /* a no-op on Linux */
 }
 
 static int dns_query_open_channel(struct dns_query *q)
@@ -196,7 +196,7 @@ static int dns_query_open_channel(struct dns_query *q)
     struct ares_options options = {.flags = ARES_FLAG_NOALIASES | ARES_FLAG_EDNS,
                                    .timeout = TRY_MS,
                                    .tries = DNS_QUERY_TRIES,
-                                   .ednspsz = 1232, /* what passes every network unfragmented (DNS flag day 2020) */
+                                   .ednspsz = 1232, /* avoids IP fragmentation (DNS flag day 2020) */
                                    .sock_state_cb = dns_query_on_socket,
                                    .sock_state_cb_data = q};
     uv_once(&once, dns_query_initialise);
@@ -209,7 +209,7 @@ static int dns_query_open_channel(struct dns_query *q)
     return status;
 }
 
-/* The first call asks; the others are for retries and for the end. */
+/* The first call sends the query; later calls handle retries and the deadline. */
 static void dns_query_on_timer(uv_timer_t *timer)
 {
     struct dns_query *q = timer->data;
@@ -257,7 +257,7 @@ void dns_query_cancel(struct dns_query *q)
         dns_query_shut(q);
 }
 
-/* ---- The server ---- */
+/* ---- Server addresses ---- */
 
 static bool dns_query_is_port(const char *text)
 {

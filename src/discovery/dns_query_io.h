@@ -1,8 +1,5 @@
-/* One question to the DNS, by c-ares on a libuv loop: by UDP, and by TCP where the answer is longer. Bounded in time
- * and in bytes. One thread: the loop's.
- *
- * Each question has a channel of its own, which reads /etc/resolv.conf: with seconds between questions that costs
- * nothing, and a change of that file counts from the next one on. */
+/* A single DNS query with c-ares on a libuv loop, over UDP with fallback to TCP. Time and size are bounded. Each query
+ * has its own channel, so a change to /etc/resolv.conf applies to the next query. Runs on the loop's thread. */
 #ifndef DISCOVERY_DNS_QUERY_IO_H
 #define DISCOVERY_DNS_QUERY_IO_H
 
@@ -10,41 +7,38 @@
 
 #include "discovery/dns.h"
 
-/* A question that takes longer is given up, however many servers there are to be asked, and domains to be tried. */
+/* Timeout for the whole query, however many servers and search domains there are. */
 #define DNS_QUERY_MS 5000u
 
 struct dns_query;
 
-/* What is asked, of whom. */
 struct dns_question {
     const char *name;
     enum dns_type type;
-    bool search;        /* a name without a dot at its end is completed by the system's search list */
-    const char *server; /* dns_server_valid; NULL: the system's */
+    bool search;        /* apply the system's search list to a name without a final dot */
+    const char *server; /* must satisfy dns_server_valid; NULL: the system's servers */
 };
 
 struct dns_query_fns {
-    /* The outcome, once, from inside uv_run. error NULL: hosts is what the records name, as dns_answer takes it (valid
-     * during the call), and whole whether these are all; that there is no such name, or no such record, is an answer
-     * without hosts, unless it is truncated. Else the reason. Not called after dns_query_cancel.
+    /* Called once from uv_run, unless cancelled. On success error is NULL, and hosts (valid during the call) and
+     * complete are as for dns_answer. A missing name or record gives an empty answer, unless the reply is truncated.
      *
-     * A name that was completed by a search list has no answer without hosts: it is an error, because c-ares does not
-     * tell a domain in which there is no such name from one whose server failed. whole says that this may be so. */
+     * With a search list, a missing name is an error with `complete` set, because c-ares cannot distinguish it from a
+     * server failure in one of the domains. */
     void (*answered)(void *context, const char *error, mesh_bytes hosts, bool whole);
 
-    /* The query has closed its handles and freed itself. Always called, last. */
+    /* Always called last, after the query has been freed. */
     void (*closed)(void *context);
 };
 
-/* Asks. question and what it points at live until `closed`; fns is constant. Neither fails nor calls back before it
- * returns: what cannot be done at once is answered with an error from the loop. */
+/* question, its strings and fns must stay valid until `closed`. Never fails or calls back synchronously. */
 struct dns_query *dns_query_start(uv_loop_t *loop, const struct dns_question *question, const struct dns_query_fns *fns,
                                   void *context);
 
-/* Gives the question up; its sockets are closed when this returns. Not after `answered`. */
+/* Closes the query's sockets immediately. Must not be called after `answered`. */
 void dns_query_cancel(struct dns_query *q);
 
-/* Whether text is the address of a server: ADDRESS, ADDRESS:PORT or, with IPv6, [ADDRESS]:PORT. */
+/* Whether text is ADDRESS, ADDRESS:PORT or, for IPv6, [ADDRESS]:PORT. */
 bool dns_server_valid(const char *text);
 
 #endif

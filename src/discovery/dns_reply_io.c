@@ -1,4 +1,4 @@
-/* The parsers of c-ares for one type each, which are in all its versions. */
+/* Parser of DNS replies. It uses the per-type parsers of c-ares, which all of its versions have. */
 #include "discovery/dns_reply_io.h"
 
 #include <limits.h>
@@ -10,9 +10,9 @@
 
 enum {
     MESSAGE_MAX_BYTES = 65535,
-    RECORD_MIN_BYTES = 16, /* of an address: a pointer to the name, type, class, ttl, length, 4 bytes of IPv4 */
+    RECORD_MIN_BYTES = 16, /* an A record: name pointer, type, class, ttl, length, address */
     RECORDS_MAX = MESSAGE_MAX_BYTES / RECORD_MIN_BYTES,
-    FLAGS_AT = 2, /* in the header */
+    FLAGS_AT = 2, /* offset in the header */
     FLAG_TRUNCATED = 2,
 };
 
@@ -76,7 +76,7 @@ enum dns_reply_kind dns_reply_read(mesh_bytes reply, enum dns_type type, mesh_bu
     bool ok = type == DNS_A      ? dns_reply_read_ipv4(reply, hosts)
               : type == DNS_AAAA ? dns_reply_read_ipv6(reply, hosts)
                                  : dns_reply_read_services(reply, hosts);
-    if (!ok || hosts->len == before) { /* of SRV, c-ares takes an answer of anything */
+    if (!ok || hosts->len == before) { /* c-ares accepts an SRV reply without SRV records */
         hosts->len = before;
         return DNS_REPLY_BAD;
     }

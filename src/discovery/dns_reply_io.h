@@ -1,5 +1,5 @@
-/* What a DNS server has answered: the addresses or host names of its records. Read by c-ares; no I/O, but its header is
- * one of sockets. Any thread. */
+/* Extracts the addresses or host names from a DNS reply. Thread-safe and without I/O; the file has the _io suffix only
+ * because c-ares includes socket headers. */
 #ifndef DISCOVERY_DNS_REPLY_IO_H
 #define DISCOVERY_DNS_REPLY_IO_H
 
@@ -9,16 +9,16 @@
 
 enum dns_reply_kind {
     DNS_REPLY_WHOLE,
-    DNS_REPLY_CUT, /* the server had more records than there is room for in a message (64 KiB, some 4,000 of them) */
-    DNS_REPLY_BAD, /* no sound message, or nothing of this type in it; or there is no memory for it */
+    DNS_REPLY_CUT, /* the records exceed one message (64 KiB, about 4,000 records) */
+    DNS_REPLY_BAD, /* malformed, without a record of this type, or out of memory */
 };
 
-/* Appends to hosts what the records of this type name, in the order of the message, each ended by a NUL: addresses as
- * numbers, host names without a dot at their end, their odd characters as \DDD. Aliases (CNAME) are followed inside the
- * message. hosts is as it was when the reply is bad. */
+/* Appends a NUL-terminated string to hosts for each record of this type, in message order: a numeric address, or a host
+ * name without the final dot and with special characters as \DDD. Follows CNAMEs within the message. Leaves hosts
+ * unchanged on DNS_REPLY_BAD. */
 enum dns_reply_kind dns_reply_read(mesh_bytes reply, enum dns_type type, mesh_buf *hosts);
 
-/* Whether the header says that the server has left records out. reply may be empty, or any bytes. */
+/* Whether the header's truncation flag is set. reply may be empty or malformed. */
 bool dns_reply_is_truncated(mesh_bytes reply);
 
 #endif

@@ -1,4 +1,4 @@
-/* The loop's time is uv_now: the source and the timer see the same milliseconds, so a timer is never a little early. */
+/* Runs a discovery source on a libuv loop. Source and timer both use uv_now, so the timer never fires early. */
 #include <assert.h>
 #include <stdlib.h>
 
@@ -48,7 +48,7 @@ static void drive_carry_out(struct discovery *d, const struct source_action *act
         d->env.gone(d->env.context, action->name);
 }
 
-/* Carries out all that is due, and sets the timer for what will be. */
+/* Performs all due actions, and arms the timer for the next. */
 static void drive_on_timer(uv_timer_t *timer)
 {
     struct discovery *d = timer->data;
@@ -77,7 +77,7 @@ void drive_open(struct discovery *d, const struct drive_ops *ops, const struct d
     d->source = source;
     d->timer.data = d;
     uv_update_time(env->loop);
-    uv_timer_init(env->loop, &d->timer); /* neither of these fails: a timer is memory */
+    uv_timer_init(env->loop, &d->timer); /* these timer calls cannot fail */
     uv_timer_start(&d->timer, drive_on_timer, 0, 0);
     drive_hold(d);
 }

@@ -1,9 +1,8 @@
-/* Carries out what a source asks for: one libuv timer, and a function for what goes to sockets. Every strategy starts
- * with a struct discovery and gives its own functions for the rest.
+/* Driver that runs a discovery source (source.h) on a libuv loop, with one timer and a callback for socket actions.
+ * Every strategy embeds a struct discovery as its first member, and starts it with driver_open.
  *
- * Life: drive_open; handles of the strategy's own are counted with drive_hold before they are opened and drive_release
- * when they have closed; drive_close closes the timer and asks the strategy to close its handles; when the last one has
- * closed, `free` frees the strategy's memory and `stopped` is called. */
+ * A strategy calls driver_hold before it opens a handle, and driver_release when that has closed. driver_close closes
+ * the timer and the strategy's handles. After the last has closed, the strategy is freed and `stopped` is called. */
 #ifndef DISCOVERY_DRIVE_IO_H
 #define DISCOVERY_DRIVE_IO_H
 
@@ -14,41 +13,40 @@
 #include "discovery/strategy.h"
 
 struct drive_ops {
-    /* Carries out ACTION_SEND or ACTION_ASK. NULL: the source has none. */
+    /* Performs ACTION_SEND or ACTION_QUERY. NULL if the source produces neither. */
     void (*perform)(struct discovery *d, const struct source_action *action);
 
-    /* Closes the handles. NULL: there are none. */
+    /* Closes the strategy's handles. NULL if it has none. */
     void (*close)(struct discovery *d);
 };
 
-/* The first member of each running strategy, which is one block from the heap. */
+/* The first member of each running strategy, which is a single heap allocation. */
 struct discovery {
     const struct drive_ops *ops;
-    struct discovery_env env; /* node is not valid here */
+    struct discovery_env env; /* env.node is NULL */
     struct source *source;
     uv_timer_t timer;
     unsigned handles; /* not closed yet */
     bool stopping;
-    bool heard; /* env's heard has been called */
+    bool heard; /* env.ready has been called */
     void (*stopped)(void *context);
     void *stopped_context;
 };
 
-/* env with a random source, whatever it had. */
+/* Returns a copy of env with the default random source filled in. */
 struct discovery_env drive_env(const struct discovery_env *env);
 
-/* The error of a source that could not be made, told in *reason: returns it. */
+/* Describes an error from creating a source in *reason, and returns it. */
 int drive_refuse(const char *strategy, const struct discovery_env *env, int error, struct discovery_reason *reason);
 
-/* Sets d up, in zeroed memory, on env's loop, and has the source looked at in the loop's next turn. d owns the source
- * from here on. Cannot fail. */
+/* Initializes a zeroed d on env's loop, and takes ownership of the source, which first runs in the next iteration. */
 void drive_open(struct discovery *d, const struct drive_ops *ops, const struct discovery_env *env,
                 struct source *source);
 
-/* The loop's time, which a source's times are in. */
+/* The loop's time, which is the source's clock. */
 uint64_t drive_now_ms(const struct discovery *d);
 
-/* Something was put into the source: has it looked at in the loop's next turn, once for all that comes until then. */
+/* Schedules the source for the next loop iteration, after it was given input. Repeated calls are coalesced. */
 void drive_soon(struct discovery *d);
 
 static inline void drive_hold(struct discovery *d)
@@ -59,7 +57,7 @@ static inline void drive_hold(struct discovery *d)
 /* May free d. */
 void drive_release(struct discovery *d);
 
-/* stop and counts of every strategy; see strategy.h. */
+/* The `stop` and `counts` functions of every strategy; see strategy.h. */
 void drive_close(struct discovery *d, void (*stopped)(void *context), void *context);
 size_t drive_counts(const struct discovery *d, struct discovery_count *out, size_t max);
 

@@ -1,4 +1,4 @@
-/* A list needs nothing but the table of names: it has neither packets nor questions. */
+/* Discovery source with a fixed list of nodes. It only fills the roster, and has no packets or queries. */
 #include <stdlib.h>
 
 #include <mesh/error.h>

@@ -1,4 +1,4 @@
-/* The epmd strategy: a list and a timer, no socket. (Its name is libcluster's: the nodes are dialled through epmd.) */
+/* The `epmd` discovery strategy, as libcluster names it: a fixed list of nodes and a timer, without sockets. */
 #include <mesh/error.h>
 
 #include "base/alloc.h"

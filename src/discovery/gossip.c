@@ -1,5 +1,5 @@
-/* Heartbeats as libcluster sends them: one at the start, then one after every 1 to 5,000 ms. A good packet lists the
- * name in it for GOSSIP_SILENCE_MS; everything else is in roster.c. */
+/* Discovery source for libcluster's Gossip protocol. It sends a heartbeat at the start and then every 1 to 5,000 ms. A
+ * valid packet lists its sender for GOSSIP_SILENCE_MS. */
 #include <stdlib.h>
 
 #include <mesh/error.h>

@@ -1,4 +1,4 @@
-/* The gossip source: when to send, what a received packet changes. Pure; see source.h. */
+/* Discovery source (source.h) of the Gossip strategy: schedules UDP heartbeats, and lists the nodes that send them. */
 #ifndef DISCOVERY_GOSSIP_H
 #define DISCOVERY_GOSSIP_H
 
@@ -10,32 +10,31 @@
 #define GOSSIP_IF_ADDR "0.0.0.0"
 #define GOSSIP_MULTICAST_ADDR "233.252.1.32"
 
-/* Between two packets of a node there are 1 to so many milliseconds, evenly distributed. */
+/* The delay between heartbeats is uniformly distributed from 1 ms to this. */
 #define GOSSIP_EVERY_MS 5000u
 
-/* A node that was not heard for so long is not listed any more. The mean gap is 2.5 s, so twelve or so in a row must
- * have been lost. */
+/* A node is unlisted after this much silence: about twelve lost heartbeats in a row. */
 #define GOSSIP_SILENCE_MS 30000u
 
-/* Options with the defaults filled in, checked, and addresses as they go into a sockaddr_in. */
+/* Validated options with defaults filled in. Addresses are in network byte order. */
 struct gossip_addresses {
     uint16_t port;
     uint8_t ttl;
     uint8_t if_addr[4], multicast_addr[4];
 };
 
-/* What is wrong with the options; see check in strategy.h. out may be NULL. */
+/* Validates the options; see `check` in strategy.h. out may be NULL. */
 int gossip_options_check(const mesh_gossip_options *options, struct gossip_addresses *out,
                          struct discovery_reason *reason);
 
-/* A gossip source in *out, whose first packet is due at once; to be freed by source_destroy. env's loop, logger, seen
- * and gone are not looked at. Errors: MESH_EBADNAME, and those of gossip_codec_init. */
+/* Creates a source whose first packet is due immediately. Free it with source_destroy. Ignores env's loop, logger, seen
+ * and gone. Errors: MESH_EBADNAME, and those of gossip_codec_init. */
 int gossip_create(const struct discovery_env *env, const mesh_gossip_options *options, struct source **out);
 
-/* A packet has come, whatever it is. data is not NULL when len is not 0. */
+/* Handles a received packet, which may be any bytes. */
 void gossip_receive(struct source *s, mesh_bytes packet, uint64_t now_ms);
 
-/* The packet of the last ACTION_SEND could not be sent: counted. The next one will be tried at its time. */
+/* Counts a failure of the last ACTION_SEND. The next heartbeat keeps its schedule. */
 void gossip_send_failed(struct source *s);
 
 #endif

@@ -1,5 +1,5 @@
-/* Plain packets go through one step over a map (head_read, which checks every bound) and two over atoms; those with a
- * secret through OpenSSL first, whose error queue, which belongs to the thread, is left as it was. */
+/* Codec for libcluster's Gossip heartbeats. Terms are parsed with the bounds-checked head_read. Encryption uses
+ * OpenSSL, and leaves the thread's error queue unchanged. */
 #include <string.h>
 
 #include <openssl/err.h>
@@ -96,7 +96,7 @@ size_t gossip_encode(struct gossip_codec *c, const char *name, const uint8_t iv[
     return done ? GOSSIP_IV_BYTES + (size_t)len + (size_t)last : 0;
 }
 
-/* The plain bytes of a sealed packet, at most as long as it is; false when there are none. */
+/* Decrypts a packet into at most its own length. Returns false if the length or the padding is invalid. */
 static bool gossip_codec_unseal(struct gossip_codec *c, mesh_bytes packet, uint8_t out[GOSSIP_PACKET_MAX_BYTES],
                                 size_t *out_len)
 {
@@ -113,7 +113,7 @@ static bool gossip_codec_unseal(struct gossip_codec *c, mesh_bytes packet, uint8
     return done;
 }
 
-/* Reads the atom at *at, in UTF-8: a view of the packet, or of scratch. */
+/* Reads the atom at *at as UTF-8: a view into the packet or scratch. */
 static bool gossip_codec_read_atom(const uint8_t **at, const uint8_t *end, char scratch[HEAD_ATOM_SCRATCH],
                                    mesh_bytes *out)
 {
@@ -153,7 +153,7 @@ static enum gossip_verdict gossip_codec_decode_plain(const uint8_t *at, size_t l
 
 enum gossip_verdict gossip_decode(struct gossip_codec *c, mesh_bytes packet, char name[NODE_NAME_MAX_BYTES + 1])
 {
-    uint8_t plain[GOSSIP_PACKET_MAX_BYTES]; /* what is inside, and the block that EVP_DecryptUpdate may add */
+    uint8_t plain[GOSSIP_PACKET_MAX_BYTES]; /* the plaintext, plus a block that EVP_DecryptUpdate may add */
     size_t len = 0;
     if (packet.len > GOSSIP_PACKET_MAX_BYTES)
         return GOSSIP_LONG;

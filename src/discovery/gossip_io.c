@@ -1,14 +1,13 @@
-/* The socket of the gossip strategy: one UDP socket that receives and sends.
+/* I/O of the Gossip discovery strategy: one UDP socket for sending and receiving.
  *
- * - SO_REUSEADDR, so that several nodes of one machine share the port, libcluster's among them.
- * - Bound to 0.0.0.0 or the group. The membership is on multicast_if, and packets leave by it; loopback of multicast is
- *   on, for the other nodes of this machine. So multicast_if 127.0.0.1 is a cluster on one machine, without a route.
- * - Only what comes to this membership is received. Linux else gives a socket the packets of every group that anybody
- * on the machine has joined, and clusters that multicast_addr or multicast_if keep apart would find each other.
- * - Broadcast is allowed, as libcluster has it, and with broadcast_only there is no membership.
+ * - SO_REUSEADDR lets several nodes on a machine share the port, including libcluster's.
+ * - The socket binds to 0.0.0.0 or the group, and joins and sends on multicast_if. Multicast loopback is on, so
+ *   multicast_if 127.0.0.1 gives a single-machine cluster that needs no route.
+ * - IP_MULTICAST_ALL is off. Otherwise Linux delivers every group joined on the machine, and clusters separated by
+ *   multicast_addr or multicast_if would find each other.
+ * - Broadcast is allowed, as in libcluster. With broadcast_only, no group is joined.
  *
- * Packets are read into one small buffer; what does not fit is too long anyway. Sending never waits and never queues:
- * a packet that the kernel does not take is counted, and the next one follows in seconds. */
+ * Sending never blocks or queues: a packet that the kernel rejects is counted, and the next follows within seconds. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -24,7 +23,7 @@ struct gossip_io {
     uv_udp_t socket;
     struct sockaddr_in target;
     bool failing;                               /* the last packet could not be sent */
-    char received[GOSSIP_PACKET_MAX_BYTES + 1]; /* one byte more than any good packet */
+    char received[GOSSIP_PACKET_MAX_BYTES + 1]; /* one extra byte detects an oversized packet */
 };
 
 static void gossip_io_give_buffer(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
@@ -38,7 +37,7 @@ static void gossip_io_on_packet(uv_udp_t *socket, ssize_t n, const uv_buf_t *buf
                                 unsigned flags)
 {
     struct gossip_io *io = socket->data;
-    (void)flags;               /* a packet that was cut fills the buffer, and so is too long */
+    (void)flags;               /* a truncated packet fills the buffer, and so counts as too long */
     if (from == NULL || n < 0) /* nothing more to read, or an error of an earlier send (ICMP) */
         return;
     gossip_receive(io->base.source, (mesh_bytes){buf->base, (size_t)n}, drive_now_ms(&io->base));
@@ -52,7 +51,7 @@ static void gossip_io_perform(struct discovery *d, const struct source_action *a
     int n = uv_udp_try_send(&io->socket, &buf, 1, (const struct sockaddr *)&io->target);
     if (n < 0)
         gossip_send_failed(d->source);
-    if (n < 0 && !io->failing && d->env.logger != NULL) /* once, until one is sent again */
+    if (n < 0 && !io->failing && d->env.logger != NULL) /* log only the first failure in a row */
         log_write(d->env.logger, MESH_LOG_WARN, "gossip cannot send", log_bytes("why", mesh_str(uv_strerror(n))));
     io->failing = n < 0;
 }
@@ -77,7 +76,7 @@ static struct sockaddr_in gossip_io_address_of(const uint8_t ip[4], uint16_t por
     return address;
 }
 
-/* One step of setting up: what it is about for people, and libuv's error. */
+/* Converts the libuv result of a setup step into an error that names the option. */
 static int gossip_io_step(int error, const char *option, const char *value, struct discovery_reason *reason)
 {
     if (error == 0)
@@ -95,8 +94,8 @@ static int gossip_io_refuse_other_groups(uv_udp_t *socket)
     return error;
 }
 
-/* No such device: no interface has the address of multicast_if, or there is no route to the group, as on a machine
- * without a network. */
+/* UV_ENODEV means that no interface has the address multicast_if, or that there is no route to the group, as on a
+ * machine without a network. */
 static int gossip_io_enter(uv_udp_t *socket, const char *group, const char *interface, struct discovery_reason *reason)
 {
     const int error = uv_udp_set_membership(socket, group, interface, UV_JOIN_GROUP);

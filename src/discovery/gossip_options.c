@@ -1,5 +1,4 @@
-/* libcluster's options, judged before anything is opened, so that a mistake is told in their words and not in those of
- * a system call. */
+/* Validation of the Gossip discovery options, before any socket is opened, so that errors name the option. */
 #include <stdio.h>
 #include <string.h>
 
@@ -7,7 +6,7 @@
 
 #include "discovery/gossip.h"
 
-/* Four numbers of 0 to 255 without leading zeros, and dots. */
+/* Parses a dotted IPv4 address without leading zeros. */
 static bool gossip_options_parse_ipv4(const char *text, uint8_t out[4])
 {
     for (int i = 0; i < 4; i++) {

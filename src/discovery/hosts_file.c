@@ -1,4 +1,4 @@
-/* A cursor over the text that counts lines. Three words follow each other until the end: space, a host, a dot. */
+/* Parser of .hosts.erlang. It alternates whitespace, a host and a dot, and counts lines for error messages. */
 #include <string.h>
 
 #include <mesh/error.h>
@@ -29,7 +29,7 @@ bool hosts_file_valid(mesh_bytes text)
     return text.len > 0 && text.len <= HOST_MAX_BYTES;
 }
 
-/* Moves over space and comments. */
+/* Skips whitespace and comments. */
 static void hosts_file_skip_space(struct hosts_file_reader *c)
 {
     bool comment = false;
@@ -39,7 +39,7 @@ static void hosts_file_skip_space(struct hosts_file_reader *c)
     }
 }
 
-/* Moves over a host, bare or in quotes. False at anything else. */
+/* Consumes a bare or quoted host. Returns false for anything else. */
 static bool hosts_file_take_host(struct hosts_file_reader *c, mesh_bytes *host)
 {
     const char quote = *c->at;
@@ -61,7 +61,7 @@ static bool hosts_file_take_host(struct hosts_file_reader *c, mesh_bytes *host)
     return hosts_file_valid(*host);
 }
 
-/* Moves over the dot that ends a term. */
+/* Consumes the dot that ends a term. */
 static bool hosts_file_take_dot(struct hosts_file_reader *c)
 {
     hosts_file_skip_space(c);
@@ -79,7 +79,7 @@ static bool hosts_file_listed(const mesh_bytes *hosts, size_t count, mesh_bytes 
     return false;
 }
 
-/* Reads on until the end; what is missing, or NULL. */
+/* Parses the whole text. Returns NULL, or a description of the expected input. */
 static const char *hosts_file_read(struct hosts_file_reader *c, mesh_bytes hosts[HOSTS_MAX], size_t *count)
 {
     mesh_bytes host;

@@ -1,11 +1,10 @@
-/* The file .hosts.erlang: hosts as Erlang terms, each ended by a dot; pure.
+/* Parser of the file .hosts.erlang, which lists hosts as Erlang terms, each ended by a dot. No I/O.
  *
- *   'db1.example.com'.      % a host in quotes, single or double
- *   localhost.              % or bare, if it is an atom of Erlang: a small letter, then letters, digits, _ and @
+ *    'db1.example.com'.      % in single or double quotes
+ *    localhost.              % or a bare atom: a lowercase letter, then letters, digits, _ and @
  *
- * Space, new lines and comments from % to the end of a line stand between words; behind a dot there is one of them, or
- * the end. Hosts are names or addresses of machines: letters, digits and - . _ : only, so escapes inside quotes, which
- * Erlang allows, are refused. */
+ * Whitespace and % comments separate tokens, and must follow a dot unless the file ends there. A host may contain only
+ * letters, digits and - . _ : so Erlang's escape sequences are rejected. */
 #ifndef DISCOVERY_HOSTS_FILE_H
 #define DISCOVERY_HOSTS_FILE_H
 
@@ -16,14 +15,14 @@
 
 #define HOSTS_FILE_MAX_BYTES 65536u
 #define HOSTS_MAX 128u
-#define HOST_MAX_BYTES 250u /* with a name and an @ before it, it still is a node's name */
+#define HOST_MAX_BYTES 250u /* leaves room for NAME@ in a node name */
 
-/* Finds the hosts in a text: *count of them, each as a view of the text, none twice, in order. MESH_OK, or MESH_EINVAL
- * for a text that is not as above, or has no host, more than HOSTS_MAX, or more than HOSTS_FILE_MAX_BYTES: then *line
- * is where, counted from 1, and *expected a constant that says what should have stood there. */
+/* Sets hosts to *count views into text, in order and without duplicates. Returns MESH_EINVAL for a syntax error, no
+ * hosts, more than HOSTS_MAX, or more than HOSTS_FILE_MAX_BYTES. *line (1-based) and the static string *expected then
+ * describe the error. */
 int hosts_file_parse(mesh_bytes text, mesh_bytes hosts[HOSTS_MAX], size_t *count, size_t *line, const char **expected);
 
-/* Whether text is a host as above, 1 to HOST_MAX_BYTES bytes. */
+/* Whether text is a valid host of 1 to HOST_MAX_BYTES bytes. */
 bool hosts_file_valid(mesh_bytes text);
 
 #endif

@@ -1,5 +1,5 @@
-/* One walk over the characters. C0, DEL and C1 are control characters; U+2028, U+2029 and U+0085 end lines for some
- * readers, so they have no place in a name that goes to logs. */
+/* Validation of discovered node names. Names are logged, so control characters (C0, DEL, C1), spaces and the Unicode
+ * line separators U+2028 and U+2029 are rejected. */
 #include <string.h>
 
 #include "base/utf8.h"

@@ -1,4 +1,4 @@
-/* Names of nodes as they come from outside: NAME@HOST. */
+/* Validation of node names (NAME@HOST) from untrusted discovery sources. */
 #ifndef DISCOVERY_NODE_NAME_H
 #define DISCOVERY_NODE_NAME_H
 
@@ -6,15 +6,14 @@
 
 #include <mesh/bytes.h>
 
-/* The longest name of a node, in bytes; with a NUL it fills what mesh_pid and the log have for one. */
+/* The longest node name that fits, with a NUL, into a mesh_pid and a log field. */
 #define NODE_NAME_MAX_BYTES 255
 
-/* Whether name may be a node's: 3 to NODE_NAME_MAX_BYTES bytes of UTF-8 without control characters and white space,
- * exactly one @, something on both sides of it. Who checks this may keep the name as a C string and print it. Any
- * thread; name.data may be NULL when name.len is 0. */
+/* Whether name is 3 to NODE_NAME_MAX_BYTES bytes of UTF-8 without control characters or whitespace, with exactly one @,
+ * which is neither first nor last. Such a name is safe to print. name.data may be NULL if len is 0. Thread-safe. */
 bool node_name_valid(mesh_bytes name);
 
-/* What stands behind the @ of a valid name; points into it. */
+/* Returns a pointer to the part of a valid name after the @. */
 const char *node_name_host(const char *name);
 
 #endif

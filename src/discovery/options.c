@@ -1,4 +1,4 @@
-/* What the options of several strategies have in common. */
+/* Option checks and error formatting shared by the discovery strategies. */
 #include <mesh/error.h>
 
 #include "discovery/options.h"

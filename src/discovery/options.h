@@ -1,5 +1,5 @@
-/* Checks that the options of several strategies (mesh/discovery.h) have in common. Strings in options are the caller's,
- * and need to live until start returns. */
+/* Option checks and error messages shared by the discovery strategies (mesh/discovery.h). The caller owns the strings
+ * in options, which must stay valid until `start` returns. */
 #ifndef DISCOVERY_OPTIONS_H
 #define DISCOVERY_OPTIONS_H
 
@@ -14,12 +14,12 @@
 
 #define EPMD_HOSTS_MAX 1024u
 
-/* Times and numbers that several strategies have. MESH_EINVAL names the option; strategy is the strategy's name, and
- * interval what it calls the time between two looks. */
+/* Validates an interval and a rate. On MESH_EINVAL, *reason names the strategy and the option; `interval` is the
+ * strategy's name for its interval option. */
 int discovery_check_timing(const char *strategy, const char *interval, uint32_t interval_ms, uint32_t per_second,
                            struct discovery_reason *reason);
 
-/* Whether a port is 0 to 65535. Likewise. */
+/* Validates that a port is at most 65535, with errors as above. */
 int discovery_check_port(const char *strategy, const char *option, uint32_t port, struct discovery_reason *reason);
 
 #endif

@@ -1,7 +1,6 @@
-/* The table is two arrays without order: with at most ROSTER_MAX names, a search over their hashes takes one or two
- * microseconds, and there is no structure that chosen names could make slow. A full table looks at a sample for the
- * name that makes way, as redis does for its keys, and a full second is not looked at again before it ends: so a flood
- * of new names costs little more than the search. */
+/* Table of discovered node names. It is an unsorted array with a parallel array of hashes: at ROSTER_MAX names a linear
+ * search takes a microsecond or two, and crafted names cannot slow it down. A full table evicts from a sample, as Redis
+ * does, and nothing is scanned once the rate limit is reached, so a flood of names costs little. */
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
@@ -16,8 +15,8 @@ struct roster_peer {
     uint64_t until_ms;
     size_t len;
     uint16_t group;
-    uint8_t attempts; /* reports since it was last connected; stays at its maximum */
-    bool trusted;     /* was connected once, or configured */
+    uint8_t attempts; /* reports since the node was last connected; saturates */
+    bool trusted;     /* has been connected, or is configured */
 };
 
 #define WINDOW_MS 1000u
@@ -46,7 +45,7 @@ static uint32_t roster_hash_of(mesh_bytes name)
     return (uint32_t)siphash13((struct siphash_key){0, 0}, name.data, name.len);
 }
 
-/* The index of name; count when it is not there. */
+/* Returns the index of name, or r->count if it is absent. */
 static size_t roster_find(const struct roster *r, mesh_bytes name, uint32_t hash)
 {
     size_t i = 0;
@@ -70,7 +69,7 @@ static bool roster_grow(struct roster *r)
     return true;
 }
 
-/* The name that makes way: of the next few that may, the one that was listed longest ago. count when there is none. */
+/* Samples untrusted entries, and returns the one whose listing expires first, or r->count if there is none. */
 static size_t roster_choose_old(struct roster *r)
 {
     size_t found = r->count;
@@ -87,7 +86,7 @@ static size_t roster_choose_old(struct roster *r)
     return found;
 }
 
-/* Where a new name goes. */
+/* Chooses the index for a new name. */
 static enum roster_outcome roster_make_place(struct roster *r, size_t *place)
 {
     if (r->count < ROSTER_MAX) {
@@ -100,7 +99,7 @@ static enum roster_outcome roster_make_place(struct roster *r, size_t *place)
     return *place == r->count ? ROSTER_FULL : ROSTER_DISPLACED;
 }
 
-/* After a trusted name has got another time. */
+/* Maintains trusted_ms after an entry's due time has changed. */
 static void roster_expect(struct roster *r, const struct roster_peer *peer)
 {
     if (peer->trusted && peer->due_ms < r->trusted_ms)
@@ -170,7 +169,7 @@ void roster_unlist(struct roster *r, uint16_t group)
             r->peer[i].until_ms = 0;
 }
 
-/* A time between half of delay_ms and all of it from now on. */
+/* Returns a random time between delay_ms / 2 and delay_ms from now. */
 static uint64_t roster_later(struct roster *r, uint64_t now_ms, uint64_t delay_ms)
 {
     return now_ms + delay_ms - r->options.random(r->options.context) % (delay_ms / 2 + 1);
@@ -182,7 +181,7 @@ static uint64_t roster_delay_of(const struct roster *r, uint8_t attempts)
     return delay_ms < r->options.most_ms ? delay_ms : r->options.most_ms;
 }
 
-/* Takes peer i out; its name lives on until the next call. */
+/* Removes entry i, and returns its name, which is valid until the next roster_next. */
 static const char *roster_take_out(struct roster *r, size_t i)
 {
     r->removed = r->peer[i].name;
@@ -192,7 +191,7 @@ static const char *roster_take_out(struct roster *r, size_t i)
     return r->removed;
 }
 
-/* What is to be said about peer i, which is due. */
+/* Returns the event for entry i, which is due, and reschedules or removes it. */
 static enum roster_news roster_judge(struct roster *r, size_t i, uint64_t now_ms, const char **name)
 {
     struct roster_peer *peer = &r->peer[i];
@@ -216,7 +215,7 @@ static enum roster_news roster_judge(struct roster *r, size_t i, uint64_t now_ms
     return ROSTER_SEEN;
 }
 
-/* The first news among those that are trusted, or among those that are not. */
+/* Returns the first event among the trusted or the untrusted entries. */
 static enum roster_news roster_look(struct roster *r, uint64_t now_ms, bool trusted, const char **name)
 {
     for (size_t left = r->count; left > 0; left--) {
@@ -231,7 +230,7 @@ static enum roster_news roster_look(struct roster *r, uint64_t now_ms, bool trus
     return ROSTER_NOTHING;
 }
 
-/* Trusted names are few, or seldom due: not all names are looked at for them whenever one of the others is. */
+/* Trusted entries are few or rarely due, so trusted_ms avoids scanning for them on every call. */
 static enum roster_news roster_look_trusted(struct roster *r, uint64_t now_ms, const char **name)
 {
     if (now_ms < r->trusted_ms)

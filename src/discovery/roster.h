@@ -1,14 +1,14 @@
-/* The names that a source lists, and when each is to be reported: pure, driven by whoever has the clock.
+/* Roster: the node names that a discovery source lists, and the schedule for reporting them. No I/O and no clock.
  *
- * A new name is due at once. When it is due and connected, nothing is said, and it is looked at again within `most_ms`,
- * with all others that are: one by one they would wake a node that is linked to many all the time.
- * When it is due and not connected, it is reported, and is due again after a time that doubles from `first_ms` to
- * `most_ms` and of which a random half is taken off: nodes that lost each other do not dial in step. When it is due,
- * not connected, and its listing has run out, it is gone.
+ * A new name is due immediately. When a name is due:
+ * - If it is connected, it is checked again within max_ms, together with all connected names, to limit wake-ups.
+ * - Otherwise, if its listing has expired, it is removed and reported as gone.
+ * - Otherwise it is reported as seen, and backs off exponentially from first_ms to max_ms. Up to half of the delay is
+ *   subtracted at random, so that nodes do not dial in step.
  *
- * Anybody can send a name to some sources, so the number of names is bounded, and so are the reports in a second. Names
- * that have been connected once, or that the configuration gives, come first and are never displaced: a flood of
- * invented names delays newcomers, but keeps no node away that was there before. */
+ * Some sources accept names from untrusted senders, so the number of names and the reports per second are bounded.
+ * *Trusted* names (configured, or connected once) have priority and are never evicted. A flood of forged names
+ * therefore delays new nodes, but cannot displace known ones. */
 #ifndef DISCOVERY_ROSTER_H
 #define DISCOVERY_ROSTER_H
 
@@ -24,7 +24,7 @@
 struct roster_peer;
 
 struct roster_options {
-    const char *own; /* our own name, which is never reported; must live as long as the roster */
+    const char *own; /* this node's name, which is never reported; must outlive the roster */
     uint32_t first_ms, most_ms;
     uint32_t per_second;
     bool (*connected)(void *context, const char *name);
@@ -34,47 +34,46 @@ struct roster_options {
 
 struct roster {
     struct roster_options options;
-    uint32_t *hashes; /* of the names, apart, so that a search reads little; hashes[i] belongs to peer[i] */
+    uint32_t *hashes; /* hashes[i] belongs to peer[i]; separate, for a compact search */
     struct roster_peer *peer;
     size_t count, cap;
-    size_t hand;         /* where the next sample for a displacement starts */
-    size_t cursor;       /* where the next look starts, so that all have their turn */
-    uint64_t trusted_ms; /* no name that is trusted is due before */
-    uint64_t round_ms;   /* when the connected ones are looked at next */
-    uint64_t window_ms;  /* when the current second began */
-    uint32_t reported;   /* in it */
-    char *removed;       /* the name that was last said to be gone */
+    size_t hand;         /* start of the next eviction sample */
+    size_t cursor;       /* start of the next scan, for fairness */
+    uint64_t trusted_ms; /* no trusted name is due before this */
+    uint64_t round_ms;   /* next check of the connected names */
+    uint64_t window_ms;  /* start of the current one-second rate window */
+    uint32_t reported;   /* names reported in that window */
+    char *removed;       /* the name last reported as gone */
 };
 
 void roster_init(struct roster *r, const struct roster_options *options);
 void roster_fini(struct roster *r);
 
 enum roster_outcome {
-    ROSTER_LISTED,    /* known already, or new */
-    ROSTER_OWN,       /* our own name: ignored */
-    ROSTER_DISPLACED, /* listed, in the place of a name that was listed long ago */
-    ROSTER_FULL,      /* not listed: the table is full of names that may not be displaced, or memory is refused */
+    ROSTER_LISTED,    /* added or refreshed */
+    ROSTER_OWN,       /* this node's name: ignored */
+    ROSTER_DISPLACED, /* added, by evicting another name */
+    ROSTER_FULL,      /* not added: no name can be evicted, or out of memory */
 };
 
-/* The source lists name (checked by node_name_valid; copied) until until_ms. group is of the source's choosing, for
- * roster_unlist. A name that is not backing off is due now. One that was known is asked about: a connected node is
- * known as such by its next packet, also while a flood keeps its turn from coming. */
+/* Lists a valid node name, which is copied, until until_ms. group is any number, for roster_unlist. A name that is not
+ * backing off becomes due now. A known name is checked with `connected`, so that a connected node becomes trusted with
+ * its next packet, even during a flood. */
 enum roster_outcome roster_list(struct roster *r, mesh_bytes name, uint16_t group, uint64_t now_ms, uint64_t until_ms);
 
-/* The same for a name that the configuration gives: listed for ever, first in the order, never displaced. */
+/* Lists a configured name, which is trusted and never expires. */
 enum roster_outcome roster_list_fixed(struct roster *r, mesh_bytes name, uint64_t now_ms);
 
-/* Ends the listing of all names of a group; those listed again before they are due do not notice. */
+/* Expires all names in a group. Names that are listed again before they are due are unaffected. */
 void roster_unlist(struct roster *r, uint16_t group);
 
 enum roster_news { ROSTER_NOTHING, ROSTER_SEEN, ROSTER_GONE };
 
-/* What is to be said now, one name at a time, in *name, which lives until the next call of any function here. Call it
- * until it is ROSTER_NOTHING. At most per_second names are seen in one second; after them nothing is said, nor is any
- * name looked at, until it ends. */
+/* Returns the next event, with *name valid until the next call on the roster. Call it until ROSTER_NOTHING. After
+ * per_second ROSTER_SEEN events, it returns ROSTER_NOTHING for the rest of that second. */
 enum roster_news roster_next(struct roster *r, uint64_t now_ms, const char **name);
 
-/* When roster_next will have to look again; ROSTER_FOREVER when no name is listed. */
+/* When roster_next is next due; ROSTER_FOREVER if the roster is empty. */
 uint64_t roster_next_ms(const struct roster *r);
 
 #endif

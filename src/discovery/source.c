@@ -1,4 +1,4 @@
-/* What all sources share: their own actions first, then the news about names. */
+/* Code shared by all discovery sources. A source's own actions come before the events of its roster. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -8,7 +8,7 @@
 #include "discovery/node_name.h"
 #include "discovery/source.h"
 
-/* A node that is not there yet is tried again this soon; then less and less often. */
+/* Initial back-off for a node that is not yet connected. */
 #define FIRST_RETRY_MS 500u
 
 int source_init(struct source *s, const struct source_ops *ops, const struct discovery_env *env, uint32_t interval_ms,

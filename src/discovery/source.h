@@ -1,10 +1,8 @@
-/* The pure part of a strategy: events and the time go in, actions come out. It has no socket, no timer and no clock;
- * the *_io.c files carry out what it asks for, and tests drive it with a logical clock.
+/* Source: the state machine of a discovery strategy. Events and the time go in, and actions come out. It has no
+ * sockets, timers or clock: the *_io.c files perform its actions, and tests drive it with a logical clock.
  *
- * A source is driven so: whenever something was put in, and when source_next_ms says, call source_next until it returns
- * false, and carry out each action.
- *
- * One thread. Times are milliseconds since any moment, never decreasing. */
+ * After each input, and at source_next_ms, call source_next and perform the actions until it returns false. Times are
+ * monotonic milliseconds. Not thread-safe. */
 #ifndef DISCOVERY_SOURCE_H
 #define DISCOVERY_SOURCE_H
 
@@ -12,36 +10,35 @@
 #include "discovery/roster.h"
 
 enum action_kind {
-    ACTION_SEEN, /* report name */
-    ACTION_GONE, /* likewise */
-    ACTION_SEND, /* send packet to all */
-    ACTION_ASK,  /* ask epmd on host for its names (ask_answer or ask_failed has the answer), or DNS (dns_answer,
-                    dns_failed) */
+    ACTION_SEEN, /* report `name` as seen */
+    ACTION_GONE, /* report `name` as gone */
+    ACTION_SEND, /* multicast or broadcast `packet` */
+    ACTION_ASK,  /* query epmd (epmd_poll.h) or DNS (dns.h), and pass the result back */
 };
 
 struct source_action {
     enum action_kind kind;
-    const char *name;  /* SEEN, GONE: valid until the next call of a function of this source */
-    mesh_bytes packet; /* SEND: likewise */
-    size_t host;       /* ASK: index of the host, or of the question */
+    const char *name;  /* SEEN, GONE: valid until the next call on this source */
+    mesh_bytes packet; /* SEND: valid as long as name */
+    size_t host;       /* QUERY: index of the host or the record type */
 };
 
 struct source;
 
 struct source_ops {
-    /* The next action that is due by the source's own schedule; false when there is none now. NULL: it has none. */
+    /* Returns the source's next due action, or false. NULL if it has no actions of its own. */
     bool (*next)(struct source *s, uint64_t now_ms, struct source_action *out);
 
-    /* When it will have the next; ROSTER_FOREVER: never by itself. NULL: never. */
+    /* When the next action is due, or ROSTER_FOREVER. May be NULL. */
     uint64_t (*next_ms)(const struct source *s);
 
-    /* Whether each of its questions has been answered once. NULL: it asks nothing. */
+    /* Whether each query has been answered at least once. NULL if the source has no queries. */
     bool (*heard)(const struct source *s);
 
-    /* Its counters, beside those of every source, as in discovery_strategy. NULL: none. */
+    /* Writes the source's own counters, like discovery_strategy.counts. May be NULL. */
     size_t (*counts)(const struct source *s, struct discovery_count *out, size_t max);
 
-    /* Frees what the source owns, itself included. NULL: nothing but itself. */
+    /* Frees the source and its resources. If NULL, free() is used. */
     void (*destroy)(struct source *s);
 };
 
@@ -50,34 +47,34 @@ struct source {
     const struct source_ops *ops;
     struct roster roster;
     char *own;
-    uint64_t seen, gone;      /* reports */
-    uint64_t displaced, full; /* what became of names for which there was no room */
+    uint64_t seen, gone;      /* reports made */
+    uint64_t displaced, full; /* names evicted, and names rejected for lack of room */
 };
 
-/* Sets up s, which lives in zeroed memory from the heap, for env's node, functions and random source (not NULL here).
- * MESH_EBADNAME: env->node is no node's name; s then still is to be freed by the caller, and by nothing else. */
+/* Initializes a zeroed, heap-allocated s. env->random must not be NULL. Returns MESH_EBADNAME if env->node is invalid;
+ * the caller then frees s with free(), not source_destroy. */
 int source_init(struct source *s, const struct source_ops *ops, const struct discovery_env *env, uint32_t interval_ms,
                 uint32_t per_second);
 
-/* Frees a source that was set up. NULL is allowed. */
+/* Frees an initialized source. Accepts NULL. */
 void source_destroy(struct source *s);
 
-/* Lists a name until until_ms (roster_list), and counts what becomes of it. */
+/* Calls roster_list, and counts the outcome. */
 enum roster_outcome source_list(struct source *s, mesh_bytes name, uint16_t group, uint64_t now_ms, uint64_t until_ms);
 
-/* The next action; false when nothing is to be done now. */
+/* Returns the next due action, or false. */
 bool source_next(struct source *s, uint64_t now_ms, struct source_action *out);
 
-/* Whether it has been told once who is there. When source_next has nothing more, they have been reported. */
+/* Whether the first round of queries is answered. Its nodes have been reported once source_next returns false. */
 bool source_heard(const struct source *s);
 
-/* When source_next has to be called again, if nothing is put in before. */
+/* When source_next is next due, unless input arrives earlier. */
 uint64_t source_next_ms(const struct source *s);
 
-/* Writes up to max counters to out; returns how many there are. */
+/* Writes up to max counters to out, and returns their total number. */
 size_t source_counts(const struct source *s, struct discovery_count *out, size_t max);
 
-/* Appends a counter at place n of out, if there is room; returns n + 1. */
+/* Stores a counter in out[n] if n < max. Returns n + 1. */
 size_t source_count(struct discovery_count *out, size_t max, size_t n, const char *name, uint64_t value);
 
 #endif

@@ -1,4 +1,4 @@
-/* The table of strategies, by name. */
+/* Registry of the discovery strategies, with lookup by name. */
 #include <string.h>
 
 #include "discovery/strategy.h"

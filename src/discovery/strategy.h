@@ -1,16 +1,15 @@
-/* What a discovery strategy is: a source that says which nodes should be dialled, behind one table of functions.
+/* Interface of a discovery strategy, which finds the names of nodes to connect to.
  *
- * A strategy never dials. It reports names, and whoever uses it connects to them; it asks `connected` before, and goes
- * on reporting a name that is not connected, so that a node that went away and came back is found without help. How
- * often is bounded: a name backs off, and all names of one strategy together have a number per second (roster.h).
+ * A strategy never dials; its owner does. It keeps reporting a name while that is not `connected`, so a node that
+ * returns is found again. Each name backs off, and each strategy has a rate limit (roster.h).
  *
- *   const struct discovery_strategy *gossip = discovery_strategy_of("gossip");
- *   mesh_gossip_options options = {.secret = "s3cret"};
- *   int error = gossip->start(&env, &options, &d, &reason);
- *   ...
- *   gossip->stop(d, stopped, context);
+ *    const struct discovery_strategy *gossip = discovery_strategy_of("gossip");
+ *    mesh_gossip_options options = {.secret = "s3cret"};
+ *    int error = gossip->start(&env, &options, &d, &reason);
+ *    ...
+ *    gossip->stop(d, stopped, context);
  *
- * One thread: that of the loop. Several strategies, and several of one kind, can run on one loop. */
+ * All calls are on the loop's thread. Several strategies, also of the same kind, can share a loop. */
 #ifndef DISCOVERY_STRATEGY_H
 #define DISCOVERY_STRATEGY_H
 
@@ -20,26 +19,24 @@
 struct discovery;
 
 struct discovery_strategy {
-    const char *name; /* as configuration writes it: "gossip", "epmd", ... */
+    const char *name; /* as in the configuration: "gossip", "epmd", ... */
 
-    /* Checks options, which point at the strategy's own struct (options.h). Looks at nothing else: no file, no socket,
-     * no environment. MESH_EINVAL, with the option and what was expected in *reason (may be NULL). */
+    /* Validates the strategy's options struct (mesh/discovery.h) without opening files or sockets. On MESH_EINVAL,
+     * *reason (may be NULL) names the option and the expected value. */
     int (*check)(const void *options, struct discovery_reason *reason);
 
-    /* Starts: checks, opens what has to be open, and gives a running strategy in *out. options and what they point at
-     * need not live on. Nothing is reported before the loop runs. *reason may be NULL.
-     * MESH_EINVAL: an option; MESH_EBADNAME: env->node is no node's name; MESH_ESYSTEM: a socket or a file, the
-     * system's words in *reason; MESH_ENOMEM. After an error nothing is left but handles that close in the loop's next
-     * turn. */
+    /* Validates the options, which are not retained, and starts the strategy. Nothing is reported before the loop runs.
+     * Errors, described in *reason (may be NULL): MESH_EINVAL (an option), MESH_EBADNAME (env->node), MESH_ESYSTEM (a
+     * socket or file), MESH_ENOMEM. After an error, any remaining handles close in the next loop iteration. */
     int (*start)(const struct discovery_env *env, const void *options, struct discovery **out,
                  struct discovery_reason *reason);
 
-    /* Stops: no function of env is called from here on, and sockets are closed when it returns. The memory goes when
-     * the loop has closed the handles, usually in its next turn (a host name that is being resolved is waited for);
-     * then stopped(context) is called, last. stopped may be NULL. Exactly once for each start. */
+    /* Closes the sockets immediately, and ends all callbacks to env. The strategy is freed when its handles have
+     * closed, usually in the next loop iteration or after a pending host lookup; then stopped (may be NULL) is called.
+     * Call exactly once per successful start. */
     void (*stop)(struct discovery *d, void (*stopped)(void *context), void *context);
 
-    /* Writes up to max counters to out and returns how many there are. Each only grows. */
+    /* Writes up to max counters to out, and returns their total number. Counters never decrease. */
     size_t (*counts)(const struct discovery *d, struct discovery_count *out, size_t max);
 };
 
@@ -49,7 +46,7 @@ extern const struct discovery_strategy discovery_gossip, discovery_epmd, discove
 /* All strategies, in the order of the documentation, ending in NULL. */
 extern const struct discovery_strategy *const discovery_strategies[];
 
-/* The strategy with this name; NULL when there is none. */
+/* Returns NULL for an unknown name. */
 const struct discovery_strategy *discovery_strategy_of(const char *name);
 
 #endif

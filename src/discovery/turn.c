@@ -1,4 +1,4 @@
-/* A walk over all of them: there are few, and they have seconds between them. */
+/* Schedule of a discovery source's periodic queries. There are few, seconds apart, so searches are linear. */
 #include <assert.h>
 
 #include "discovery/turn.h"

@@ -1,5 +1,5 @@
-/* When each of several things that a source asks is asked next: all at once at first, and each again an interval after
- * its answer, less a random quarter, so that nodes that started together spread out. Pure. */
+/* Schedule of a discovery source's periodic queries. All are due at the start, and each again one interval after its
+ * answer, minus up to a quarter at random, so that nodes started together spread out. No I/O and no clock. */
 #ifndef DISCOVERY_TURN_H
 #define DISCOVERY_TURN_H
 
@@ -7,23 +7,22 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* Of zeros: to be asked at once. */
+/* The state of one periodic query. All zero means due immediately. */
 struct turn {
-    uint64_t ask_ms; /* when it is asked next, unless it is being asked */
+    uint64_t ask_ms; /* ignored while in flight */
     bool asking;
-    bool heard; /* it has been answered once: whoever asks says so */
+    bool heard; /* at least once; set by the caller */
 };
 
-/* Finds one that is to be asked now, in *which, and has it being asked until turn_ends. False: there is none. */
+/* Finds a due query, stores its index in *which, and marks it as in flight. Returns false if none is due. */
 bool turn_begins(struct turn *turns, size_t count, uint64_t now_ms, size_t *which);
 
-/* The question has had its answer, or will have none. */
+/* Reschedules a query that was answered or has failed. */
 void turn_ends(struct turn *turn, uint32_t interval_ms, uint64_t random, uint64_t now_ms);
 
-/* Whether all have been heard. */
 bool turns_heard(const struct turn *turns, size_t count);
 
-/* When turn_begins finds one next; UINT64_MAX: not before one ends. */
+/* When the next query is due; UINT64_MAX if all are in flight. */
 uint64_t turn_next_ms(const struct turn *turns, size_t count);
 
 #endif

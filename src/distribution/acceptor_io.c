@@ -1,4 +1,4 @@
-/* accept until there is nothing, but not for ever: others on the loop want their turn. */
+/* Accept loop of a listening socket. Each poll accepts a bounded number, so that other handles are not starved. */
 #include "distribution/acceptor_io.h"
 
 #include <errno.h>
@@ -43,7 +43,7 @@ static void acceptor_on_readable(uv_poll_t *poll, int status, int events)
             return;
         } else if (fd == -EAGAIN || fd == -EWOULDBLOCK) {
             return;
-        } /* else it is the error of one connection: on to the next */
+        } /* any other error concerns only that connection */
     }
 }
 

@@ -1,5 +1,5 @@
-/* A listening socket on a libuv loop. When descriptors run out it leaves connections where they are, in the kernel's
- * backlog, and tries again a little later, instead of being told of them without end. One thread: the loop's. */
+/* A listening socket on a libuv loop. When file descriptors run out, it stops polling for a moment and leaves new
+ * connections in the kernel's backlog, instead of spinning. Runs on the loop's thread. */
 #ifndef DISTRIBUTION_ACCEPTOR_IO_H
 #define DISTRIBUTION_ACCEPTOR_IO_H
 
@@ -9,10 +9,10 @@
 #define ACCEPTOR_PAUSE_MS 100u
 
 struct acceptor_fns {
-    /* A connection, which is the callee's to close. */
+    /* The callback owns fd. */
     void (*accepted)(void *context, int fd);
 
-    /* Descriptors or memory have run out: it pauses. May be NULL. */
+    /* Accepting pauses for lack of descriptors or memory; error is a positive errno. May be NULL. */
     void (*paused)(void *context, int error);
 
     /* All handles have closed. */
@@ -29,11 +29,11 @@ struct acceptor {
     bool closing;
 };
 
-/* Starts on fd, a non-blocking socket that listens, which belongs to the acceptor from here on. MESH_ESYSTEM: the loop
- * does not take it; fd is then still the caller's, and closed is not called. */
+/* Takes ownership of fd, a non-blocking listening socket, and starts accepting. On MESH_ESYSTEM (libuv rejects fd) the
+ * caller still owns fd, and `closed` is not called. */
 int acceptor_open(struct acceptor *a, uv_loop_t *loop, int fd, const struct acceptor_fns *fns, void *context);
 
-/* Closes the socket at once; the handles have closed when `closed` is called. Once. */
+/* Closes the socket immediately, and the handles asynchronously (`closed`). Call once. */
 void acceptor_close(struct acceptor *a);
 
 #endif

@@ -1,4 +1,4 @@
-/* Receiving cached atoms. An atom is kept as it stands in terms, so that it is put in by copying it. */
+/* Decoder of the Erlang distribution atom cache. Cached atoms are stored encoded, so expanding one is a plain copy. */
 #include "distribution/atoms_in.h"
 
 #include <stdlib.h>
@@ -9,7 +9,7 @@
 
 struct atoms_in_entry {
     uint32_t refs;
-    uint32_t len; /* of bytes: tag, length and text; TOKEN_SLACK_BYTES may be read in any case */
+    uint32_t len; /* of tag, length and text; at least TOKEN_SLACK_BYTES are readable */
     uint8_t bytes[];
 };
 
@@ -19,7 +19,7 @@ struct atoms_in {
 
 enum { ATOMS_IN_FLAG_NEW = 8, FLAG_SEGMENT = 7, FLAG_LONG = 1, SHORT_TEXT_BYTES = 255, CHARACTERS_MAX = 255 };
 
-/* ---- atoms and places -------------------------------------------------------------------------------------------- */
+/* ---- cache entries ----------------------------------------------------------------------------------------------- */
 
 static struct atoms_in_entry *atoms_in_atom_create(mesh_bytes text)
 {
@@ -71,9 +71,9 @@ void atoms_refs_free(struct atoms_refs *refs)
     free(refs);
 }
 
-/* ---- the header -------------------------------------------------------------------------------------------------- */
+/* ---- distribution header ----------------------------------------------------------------------------------------- */
 
-/* A text comes for the place. */
+/* Reads the text of a new atom into its cache slot. */
 static enum refusal atoms_in_define(struct atoms_in_entry **place, struct cursor *c, bool is_long)
 {
     size_t characters = 0;
@@ -130,26 +130,26 @@ enum refusal atoms_read(struct atoms_in *in, struct cursor *c, uint8_t count, st
     return REFUSAL_NONE;
 }
 
-/* ---- the terms --------------------------------------------------------------------------------------------------- */
+/* ---- expanding terms --------------------------------------------------------------------------------------------- */
 
-/* A fun has its size with it, which grows with its atoms. */
+/* An encoded fun contains its own size, which must be updated when its atoms are expanded. */
 struct atoms_in_fun {
-    const uint8_t *end; /* where it ends in what came */
-    size_t size_at;     /* where its size stands in what is made */
+    const uint8_t *end; /* in the input */
+    size_t size_at;     /* offset of the size field in the output */
 };
 
 struct atoms_in_expansion {
     const struct atoms_refs *refs;
     const uint8_t *at, *end;
-    const uint8_t *from; /* what has been passed since is still to be copied */
+    const uint8_t *from; /* the input from here to `at` is not yet copied */
     size_t most;
     struct block *block;
-    size_t len;                /* of what has been made */
-    struct atoms_in_fun *funs; /* those around `at`, the innermost last */
+    size_t len;                /* of the output */
+    struct atoms_in_fun *funs; /* the funs that enclose `at`, innermost last */
     size_t fun_count, fun_cap;
 };
 
-/* Room for n bytes and the slack. */
+/* Reserves n bytes of output, plus TOKEN_SLACK_BYTES. */
 static enum refusal atoms_in_make_room(struct atoms_in_expansion *x, size_t n)
 {
     if (n > x->most - x->len)
@@ -167,7 +167,7 @@ static enum refusal atoms_in_make_room(struct atoms_in_expansion *x, size_t n)
     return REFUSAL_NONE;
 }
 
-/* Copies what has been passed, and has room for n bytes more. */
+/* Copies the input scanned so far, and reserves n more bytes. */
 static enum refusal atoms_in_catch_up(struct atoms_in_expansion *x, size_t n)
 {
     const size_t passed = (size_t)(x->at - x->from);
@@ -180,7 +180,7 @@ static enum refusal atoms_in_catch_up(struct atoms_in_expansion *x, size_t n)
     return REFUSAL_NONE;
 }
 
-/* 82 and a number, at x->at. */
+/* Expands the cache reference (tag 82 and an index) at x->at. */
 static enum refusal atoms_in_put_atom(struct atoms_in_expansion *x)
 {
     if (x->end - x->at < 2)
@@ -198,7 +198,7 @@ static enum refusal atoms_in_put_atom(struct atoms_in_expansion *x)
     return REFUSAL_NONE;
 }
 
-/* The atom that a pid, a port or a reference has, and the bytes behind it. */
+/* Advances over the node atom of a pid, port or reference, and the `tail` bytes after it. */
 static enum refusal atoms_in_pass_node(struct atoms_in_expansion *x, size_t tail)
 {
     struct token atom;
@@ -217,7 +217,7 @@ static enum refusal atoms_in_pass_node(struct atoms_in_expansion *x, size_t tail
     return REFUSAL_NONE;
 }
 
-/* x->at is at the tag of a fun, of which the first TOKEN_FUN_BYTES are there. */
+/* x->at points to a fun's tag, and at least TOKEN_FUN_BYTES are available. */
 static enum refusal atoms_in_begin_fun(struct atoms_in_expansion *x)
 {
     const uint8_t *inside_of = x->fun_count > 0 ? x->funs[x->fun_count - 1].end : x->end;
@@ -235,7 +235,7 @@ static enum refusal atoms_in_begin_fun(struct atoms_in_expansion *x)
     return why;
 }
 
-/* Ends the funs that end at x->at. */
+/* Updates the size of each fun that ends at x->at. */
 static enum refusal atoms_in_close_funs(struct atoms_in_expansion *x)
 {
     while (x->fun_count > 0 && x->at >= x->funs[x->fun_count - 1].end) {
@@ -271,7 +271,7 @@ static enum refusal atoms_in_expand(struct atoms_in_expansion *x)
     return why == REFUSAL_NONE ? atoms_in_catch_up(x, 0) : why;
 }
 
-/* With room for what the terms will most likely become. */
+/* Initializes x, with an output block of the estimated size. */
 static bool atoms_in_begin(struct atoms_in_expansion *x, const struct atoms_refs *refs, mesh_bytes terms, size_t most,
                            struct spares *spares)
 {
@@ -305,9 +305,9 @@ struct block *atoms_expand_cut(const struct atoms_refs *refs, mesh_bytes terms)
     struct atoms_in_expansion x;
     if (!atoms_in_begin(&x, refs, terms, (ATOMS_TEXT_BYTES + 3) * terms.len, NULL))
         return NULL;
-    (void)atoms_in_expand(&x); /* it ends where they were cut */
+    (void)atoms_in_expand(&x); /* fails at the point of truncation */
     (void)atoms_in_catch_up(&x, 0);
-    if (x.fun_count > 0) /* the size of a fun that has not ended is not known */
+    if (x.fun_count > 0) /* drop an incomplete fun, whose size is unknown */
         x.len = x.funs[0].size_at - 1;
     free(x.funs);
     return spares_trim(x.block, x.len);

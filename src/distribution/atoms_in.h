@@ -1,22 +1,20 @@
-/* The atoms that a BEAM node does not write out again and again: erl_ext_dist(3), "Distribution Header".
+/* Receiving side of the atom cache, which saves a BEAM node from repeating the text of atoms: erl_ext_dist(3),
+ * "Distribution Header".
  *
- * Both ends of a connection keep, for each direction, 2,048 places for atoms. The header of a packet has the atoms
- * that stand in it: new ones with their text and the place they take, others by their place alone. In the terms an atom
- * is 82 and its number in that header.
+ * Both ends of a connection keep 2,048 cache slots per direction. A packet's header lists the atoms that the packet
+ * uses: new ones with slot and text, the others by slot alone. In the terms, an atom is tag 82 and an index into that
+ * list.
  *
- *   N, N / 2 + 1 bytes of flags, N references (nothing behind the N if it is 0)
- *   flags: a half byte for each reference, the low one first: 8 new, 7 the high bits of the place; and one more: 1 the
- *          lengths of texts are u16, else u8
- *   reference: u8 the low bits of the place; if new: length, UTF-8
+ *    N, N / 2 + 1 bytes of flags, N references (nothing follows N if it is 0)
+ *    flags: a nibble per reference, low nibble first: 8 = new, 7 = mask of the slot's high bits; then one more nibble:
+ *           1 = text lengths are u16 instead of u8
+ *    reference: u8 low bits of the slot; if new: length, UTF-8
  *
- * Here the terms of such packets are given back the texts of their atoms, before anything else looks at them: what is
- * above the reader of packets (frame.h) knows of no cache, and a term that came can be kept, or passed on, as it is.
- * One step over the bytes and one copy.
+ * References are expanded to full atoms on receipt, in one pass and one copy. Layers above frame.h therefore never see
+ * the cache, and can store or forward a received term unchanged.
  *
- * What a peer may cost: 2,048 atoms of up to 1,020 bytes, and terms of as many bytes as a message may have: the two
- * bytes of a reference may stand for 1,023.
- *
- * No I/O; one thread uses a cache and what comes of it at a time. */
+ * Memory per peer is bounded by 2,048 atoms of up to 1,020 bytes, plus the maximum message size, which applies after
+ * expansion (a two-byte reference can expand to 1,023 bytes). No I/O; not thread-safe. */
 #ifndef DISTRIBUTION_ATOMS_IN_H
 #define DISTRIBUTION_ATOMS_IN_H
 
@@ -26,39 +24,36 @@
 #include "term/block.h"
 
 #define ATOMS_PLACES 2048u
-#define ATOMS_REFERENCES 255u                           /* of a packet */
+#define ATOMS_REFERENCES 255u                           /* maximum per packet */
 #define ATOMS_TEXT_BYTES 1020u                          /* 255 characters */
-#define ATOMS_HEADER_BYTES (128u + 255u * (3u + 1020u)) /* the longest, without the N */
+#define ATOMS_HEADER_BYTES (128u + 255u * (3u + 1020u)) /* maximum, excluding N */
 
-struct atoms_in; /* the places of a connection, for what comes */
+struct atoms_in; /* a connection's cache of received atoms */
 
-/* The atoms of a packet: they stay what they are, whatever comes later. */
+/* The atoms of one packet. Later packets that overwrite their cache slots do not affect them. */
 struct atoms_refs {
     uint32_t count;
-    size_t bytes; /* of their texts */
+    size_t bytes; /* total encoded size */
     struct atoms_in_entry *list[];
 };
 
-/* An empty cache; NULL when memory is refused. */
+/* Returns NULL if out of memory. The functions that destroy or free accept NULL. */
 struct atoms_in *atoms_in_create(void);
 
-/* Also NULL. */
 void atoms_in_destroy(struct atoms_in *in);
 
-/* Reads the header behind its N, which is not 0. REFUSAL_NONE and *out, to be freed; or why the connection has to be
- * closed: the cache is then of no use any more. */
+/* Parses the header after its count N, which must not be 0. On success the caller frees *out. After a refusal the cache
+ * is unusable, and the connection must be closed. */
 enum refusal atoms_read(struct atoms_in *in, struct cursor *c, uint8_t count, struct atoms_refs **out);
 
-/* Also NULL. */
 void atoms_refs_free(struct atoms_refs *refs);
 
-/* Terms with the texts of their atoms in them, in a block of their length, from spares (or NULL) if one fits.
- * REFUSAL_TOO_BIG: more than most; REFUSAL_TERM: no terms. What is not refused may still be no terms: only what has to
- * be known has been looked at. */
+/* Expands the cache references in terms into a new block, taken from pool (may be NULL) if one fits. Returns
+ * REFUSAL_TOO_BIG if the result exceeds max, or REFUSAL_TERM. This is not a full validation of the terms. */
 enum refusal atoms_expand(const struct atoms_refs *refs, mesh_bytes terms, size_t most, struct spares *spares,
                           struct block **out);
 
-/* The same for terms that have been cut off, as far as they are whole. NULL when memory is refused. */
+/* Expands truncated terms, up to the last complete token. Returns NULL if out of memory. */
 struct block *atoms_expand_cut(const struct atoms_refs *refs, mesh_bytes terms);
 
 #endif

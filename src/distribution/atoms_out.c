@@ -1,5 +1,5 @@
-/* Sending cached atoms. Which atoms a packet has is known when its terms are made, and stands before them: so these are
- * made aside, and put behind the header. */
+/* Encoder of the Erlang distribution atom cache. A packet's header lists its atoms, which are known only after its
+ * terms are encoded. The terms are therefore encoded into a scratch buffer, then copied after the header. */
 #include "distribution/atoms_out.h"
 
 #include <stdlib.h>
@@ -7,23 +7,23 @@
 #include "distribution/atoms_in.h"
 #include "distribution/token.h"
 
-/* The atoms of a packet. They are views of its terms. */
+/* The atoms chosen for a packet's header, as pointers into its terms. */
 struct atoms_out_picks {
     uint32_t count;
-    uint8_t number[ATOMS_PLACES]; /* of the one that takes a place, from 1 on; 0: it is free */
+    uint8_t number[ATOMS_PLACES]; /* per slot: 1-based index in `atoms`; 0 if unused by this packet */
     uint16_t places[ATOMS_REFERENCES];
     const uint8_t *atoms[ATOMS_REFERENCES];
 };
 
 struct atoms_out {
-    uint8_t *texts[ATOMS_PLACES]; /* what the peer has: the length and the text; NULL: nothing */
-    struct atoms_out_picks picks; /* of the packet that is being made; else empty */
+    uint8_t *texts[ATOMS_PLACES]; /* the peer's cache: length byte and text, or NULL */
+    struct atoms_out_picks picks; /* for the packet being encoded; otherwise empty */
 };
 
-/* How far terms have been read. */
+/* Scanner state, carried across fragments. */
 struct atoms_out_walk {
-    size_t raw;    /* so many bytes more are no atom */
-    uint32_t tail; /* of these so many behind the next atom */
+    size_t raw;    /* bytes to copy before the next token */
+    uint32_t tail; /* raw bytes that follow the next atom */
 };
 
 struct atoms_cut {
@@ -31,7 +31,7 @@ struct atoms_cut {
     struct atoms_out_walk walk;
 };
 
-enum { ATOMS_OUT_FLAG_NEW = 8, ATOMS_OUT_HEAD = 2 }; /* of an atom: tag and length */
+enum { ATOMS_OUT_FLAG_NEW = 8, ATOMS_OUT_HEAD = 2 }; /* an atom's tag and length */
 
 struct atoms_out *atoms_out_create(void)
 {
@@ -57,9 +57,9 @@ void atoms_cut_destroy(struct atoms_cut *cut)
     free(cut);
 }
 
-/* ---- places ------------------------------------------------------------------------------------------------------ */
+/* ---- cache slots ------------------------------------------------------------------------------------------------- */
 
-/* Two texts of one place cost time only: nothing depends on that nobody can find such. */
+/* Collisions only cost time, so the hash needs no secret key. */
 static uint32_t atoms_out_place_of(const uint8_t *atom)
 {
     const uint64_t odd = UINT64_C(0x9E3779B97F4A7C15);
@@ -72,7 +72,7 @@ static uint32_t atoms_out_place_of(const uint8_t *atom)
     return (uint32_t)(h >> 40) % ATOMS_PLACES;
 }
 
-/* Two texts, from their lengths on. Mostly short ones: they are compared here. */
+/* Compares two length-prefixed texts. Most are short, so this avoids a call to memcmp. */
 static bool atoms_out_same_text(const uint8_t *a, const uint8_t *b)
 {
     size_t left = a[0];
@@ -89,14 +89,14 @@ static bool atoms_out_is_known(const struct atoms_out *out, uint32_t place, cons
     return out->texts[place] != NULL && atoms_out_same_text(out->texts[place], atom + 1);
 }
 
-/* The number of an atom that has been picked; 0: it has not. */
+/* Returns the atom's 1-based index in the packet's header, or 0. */
 static unsigned atoms_out_find_pick(const struct atoms_out_picks *p, uint32_t place, const uint8_t *atom)
 {
     const unsigned number = p->number[place];
     return number != 0 && atoms_out_same_text(p->atoms[number - 1] + 1, atom + 1) ? number : 0;
 }
 
-/* Which of two places an atom takes; ATOMS_PLACES: neither is free. One where it is already, or else an empty one. */
+/* Chooses between the atom's two slots, preferring one that caches it, then an empty one. ATOMS_SLOTS: both in use. */
 static uint32_t atoms_out_choose(const struct atoms_out *out, const struct atoms_out_picks *p, uint32_t place,
                                  const uint8_t *atom)
 {
@@ -109,7 +109,7 @@ static uint32_t atoms_out_choose(const struct atoms_out *out, const struct atoms
                                                                                                             : place;
 }
 
-/* The number that an atom has in the packet; 0: it stands in full. out is NULL when no more can be picked. */
+/* Returns the atom's 1-based index in the header, adding it unless out is NULL. 0: the atom must be sent in full. */
 static unsigned atoms_out_pick(const struct atoms_out *out, struct atoms_out_picks *p, const uint8_t *atom)
 {
     uint32_t place = atoms_out_place_of(atom);
@@ -134,7 +134,7 @@ static bool atoms_out_is_short_atom(const uint8_t *at, size_t left)
     return left > ATOMS_OUT_HEAD && at[0] == TAG_SMALL_ATOM_UTF8 && at[1] > 0 && at[1] <= left - ATOMS_OUT_HEAD;
 }
 
-/* Passes a token that stays as it is. What is no token, and all behind it, does. */
+/* Marks a token to be copied unchanged. After an invalid token, all remaining bytes are copied. */
 static void atoms_out_pass(struct atoms_out_walk *w, const uint8_t *at, size_t left)
 {
     struct token token = {left, 0};
@@ -144,12 +144,12 @@ static void atoms_out_pass(struct atoms_out_walk *w, const uint8_t *at, size_t l
     w->tail = token.tail;
 }
 
-/* Puts a piece of terms, behind which more may follow, and returns the place behind it. It is no longer than the piece;
- * TOKEN_SLACK_BYTES more may be written. */
+/* Encodes a piece of terms, which `following` more bytes follow, and returns the end of the output. The output is no
+ * longer than the piece, but up to TOKEN_SLACK_BYTES more may be overwritten. */
 static uint8_t *atoms_out_put_terms(const struct atoms_out *out, struct atoms_out_picks *p, struct atoms_out_walk *w,
                                     mesh_bytes piece, size_t behind, uint8_t *to)
 {
-    if (piece.len == 0) /* of no message: its data may be NULL */
+    if (piece.len == 0) /* its data may be NULL */
         return to;
     const uint8_t *at = piece.data, *from = at, *stop = at + piece.len, *end = stop + behind;
     while (at < stop) {
@@ -173,7 +173,7 @@ static uint8_t *atoms_out_put_terms(const struct atoms_out *out, struct atoms_ou
     return token_copy(to, from, (size_t)(at - from), (size_t)(end - from));
 }
 
-/* Puts what the peer has to know of a pick, and returns its flags. */
+/* Writes one header reference, with the text if the peer lacks it, and returns its flags. */
 static uint8_t atoms_out_put_reference(struct atoms_out *out, uint32_t place, const uint8_t *atom, uint8_t **to)
 {
     const size_t len = (size_t)1 + atom[1];
@@ -181,7 +181,7 @@ static uint8_t atoms_out_put_reference(struct atoms_out *out, uint32_t place, co
     if (atoms_out_is_known(out, place, atom))
         return (uint8_t)(place >> 8);
     free(out->texts[place]);
-    out->texts[place] = malloc(len); /* NULL: it is sent again next time */
+    out->texts[place] = malloc(len); /* on failure the text is sent again next time */
     if (out->texts[place] != NULL)
         memcpy(out->texts[place], atom + 1, len);
     memcpy(*to, atom + 1, len);
@@ -221,8 +221,6 @@ size_t atoms_put(struct atoms_out *out, mesh_bytes terms, uint8_t *to, uint8_t *
     p->count = 0;
     return made;
 }
-
-/* ---- fragments --------------------------------------------------------------------------------------------------- */
 
 size_t atoms_cut_first(struct atoms_out *out, struct atoms_cut *cut, mesh_bytes control, mesh_bytes piece,
                        size_t behind, uint8_t *to, uint8_t *scratch)

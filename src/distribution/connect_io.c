@@ -1,5 +1,5 @@
-/* One address at a time. `handles` counts what libuv still has; when that is nothing, it is freed. A failure found
- * while starting something waits for the timer, so that nobody is called back from inside its own call. */
+/* Asynchronous TCP connect, one address at a time. `handles` counts outstanding libuv handles and requests; the struct
+ * is freed at zero. Failures during a start are reported from a timer, so callbacks are never reentrant. */
 #include "distribution/connect_io.h"
 
 #include <assert.h>
@@ -11,7 +11,7 @@
 
 enum { ADDRESSES_MAX = 8 };
 
-/* A poll handle lives on a descriptor: each attempt has one of its own, freed when it has closed. */
+/* A poll handle is bound to one descriptor, so each attempt allocates its own. */
 struct attempt_poll {
     uv_poll_t poll;
     struct connecting *owner;
@@ -23,12 +23,12 @@ struct connecting {
     uv_loop_t *loop;
     uv_timer_t soon;
     uv_getaddrinfo_t resolve;
-    struct attempt_poll *attempt; /* the present one, or NULL */
-    int fd;                       /* of it */
+    struct attempt_poll *attempt; /* in progress, or NULL */
+    int fd;                       /* the attempt's socket */
     union socket_address addresses[ADDRESSES_MAX];
     unsigned count, tried, handles;
     uint16_t port;
-    int error; /* of the last address */
+    int error; /* from the last address tried */
     bool resolving, done, is_self;
 };
 
@@ -58,7 +58,7 @@ static void connect_on_poll_closed(uv_handle_t *handle)
     connect_release(c);
 }
 
-/* Takes the present attempt's descriptor off the loop; it stays open. */
+/* Stops polling the current attempt, and returns its descriptor, still open. */
 static int connect_detach(struct connecting *c)
 {
     uv_close((uv_handle_t *)&c->attempt->poll, connect_on_poll_closed);
@@ -70,7 +70,7 @@ static void connect_shut(struct connecting *c)
 {
     c->done = true;
     if (c->resolving)
-        uv_cancel((uv_req_t *)&c->resolve); /* fails when it runs already: its callback comes in any case */
+        uv_cancel((uv_req_t *)&c->resolve); /* may fail; the callback runs either way */
     uv_close((uv_handle_t *)&c->soon, connect_on_timer_closed);
 }
 
@@ -156,7 +156,7 @@ static void connect_on_resolved(uv_getaddrinfo_t *resolve, int error, struct add
 {
     struct connecting *c = resolve->data;
     c->resolving = false;
-    connect_take_family(c, found, AF_INET, ADDRESSES_MAX / 2); /* first: BEAM nodes listen there */
+    connect_take_family(c, found, AF_INET, ADDRESSES_MAX / 2); /* first, because BEAM nodes listen on IPv4 */
     connect_take_family(c, found, AF_INET6, ADDRESSES_MAX - 1);
     uv_freeaddrinfo(found);
     if (c->is_self && socket_parse("127.0.0.1", c->port, &c->addresses[c->count]))

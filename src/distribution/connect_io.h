@@ -1,6 +1,5 @@
-/* A TCP connection to a host by name or address, on a libuv loop: resolves it, and tries its addresses, IPv4 first,
- * until one answers. The machine's own name leads to it also where nobody knows that. Not bounded in time: whoever has
- * started it has a deadline of its own. One thread: the loop's. */
+/* Asynchronous TCP connect on a libuv loop. Resolves the host and tries its addresses, IPv4 first, until one connects.
+ * The local host name works even if it does not resolve. The caller enforces any timeout. Runs on the loop's thread. */
 #ifndef DISTRIBUTION_CONNECT_IO_H
 #define DISTRIBUTION_CONNECT_IO_H
 
@@ -11,24 +10,23 @@
 struct connecting;
 
 struct connect_fns {
-    /* The outcome, once, from inside uv_run: fd is connected, and the callee's to close; or the negative errno, or
-     * libuv's error when the host is not known. address is whom it is connected to, valid during the call. Not called
-     * after connect_cancel. */
+    /* Called once from uv_run, unless cancelled. fd is a connected socket that the callback owns, a negative errno, or
+     * libuv's error for an unknown host. address is the remote address, valid during the call. */
     void (*connected)(void *context, int fd, const union socket_address *address);
 
-    /* All handles have closed, and the memory is free. Always called, last. */
+    /* Always called last, after the connector has been freed. */
     void (*closed)(void *context);
 };
 
-/* Starts; fns is constant. Neither fails nor calls back before it returns. */
+/* Starts connecting; fns must outlive the connector. Never fails or calls back synchronously. */
 struct connecting *connect_start(uv_loop_t *loop, const char *host, uint16_t port, const struct connect_fns *fns,
                                  void *context);
 
-/* The same for one address, whose port is set. */
+/* Like connect_start, for a single address and port. */
 struct connecting *connect_start_to(uv_loop_t *loop, const union socket_address *address, const struct connect_fns *fns,
                                     void *context);
 
-/* Gives it up. Not after `connected`. */
+/* Must not be called after `connected`. */
 void connect_cancel(struct connecting *c);
 
 #endif

@@ -1,5 +1,5 @@
-/* Reading control messages, driven by one table: for each operation its kind, its elements, and whether a message
- * follows. So the shapes stand in one place, as in the documentation. */
+/* Parser of Erlang distribution control messages. One table gives each operation's kind, its tuple elements, and
+ * whether a message follows. */
 #include "distribution/control.h"
 
 #include "base/utf8.h"
@@ -8,11 +8,11 @@
 #include "term/wire.h"
 #include "trace/traceparent.h"
 
-/* What an element of the tuple is. */
+/* The type and role of a tuple element. */
 enum control_element {
     CONTROL_END,
     CONTROL_ANY,     /* unused: an old cookie, a trace token */
-    CONTROL_TOKEN,   /* any term, which may be a trace */
+    CONTROL_TOKEN,   /* any term; may carry a trace context */
     CONTROL_FROM,    /* a pid */
     FROM_PEER,       /* a pid of the peer itself */
     FROM_ANY,        /* a pid or an atom */
@@ -22,7 +22,7 @@ enum control_element {
     TO_ALIAS,        /* a reference */
     CONTROL_REF,     /* a reference */
     CONTROL_ID,      /* an integer, not 0 */
-    CONTROL_REASON,  /* any term, which stands for the message */
+    CONTROL_REASON,  /* any term; stored as the message */
     CONTROL_LEADER,  /* a pid */
     CONTROL_MFA,     /* {Module, Function, Arity} */
     CONTROL_OPTIONS, /* any term */
@@ -33,7 +33,7 @@ enum control_element {
 enum { ELEMENTS_MAX = 6, OPERATION_MAX = 37, ALTACT_SIG_SEND = 37 };
 
 struct control_shape {
-    uint8_t elements[ELEMENTS_MAX]; /* enum element; CONTROL_END behind the last */
+    uint8_t elements[ELEMENTS_MAX]; /* enum control_element; CONTROL_END after the last */
     uint8_t kind;                   /* enum control_kind */
     bool known;
     bool message;
@@ -77,12 +77,10 @@ static const struct control_shape control_shapes[OPERATION_MAX + 1] = {
     [36] = CONTROL_SHAPE(CONTROL_UNLINK_ACK, false, CONTROL_ID, FROM_PEER, CONTROL_TO),
 };
 
-/* Operation 37 has its shape from its flags. */
+/* Flags of operation 37, which determine its shape. */
 enum { ALTACT_PRIORITY = 1, ALTACT_TOKEN = 2, ALTACT_ALIAS = 4, ALTACT_NAME = 8, ALTACT_EXIT = 16, ALTACT_KNOWN = 31 };
 
-/* ---- one element ------------------------------------------------------------------------------------------------- */
-
-/* Whether what the quick look accepts is surely within the limits. */
+/* Whether every term that quick_check accepts is within the limits. */
 static bool control_quick_suffices(size_t len, const mesh_limits *limits)
 {
     static const mesh_limits defaults = {0, 0, 0};
@@ -107,23 +105,23 @@ static enum refusal control_check(mesh_term term, const mesh_limits *limits)
     }
 }
 
-/* Any term, checked as a whole. */
+/* Reads and fully validates a term of any type. */
 static enum refusal control_read_any(mesh_reader *r, const mesh_limits *limits, mesh_term *out)
 {
     return mesh_read_term(r, out) == MESH_OK ? control_check(*out, limits) : REFUSAL_TERM;
 }
 
-/* Whether an atom that is whole is one by its content, too. */
+/* Validates an atom's encoding and length. */
 static bool control_is_atom(const struct head *h)
 {
     size_t characters;
-    if (h->tag == TAG_ATOM || h->tag == TAG_SMALL_ATOM) /* Latin-1: a byte is a character */
+    if (h->tag == TAG_ATOM || h->tag == TAG_SMALL_ATOM) /* Latin-1: one byte per character */
         return h->count <= MESH_ATOM_MAX_CHARS;
     return utf8_count(h->data, h->count, &characters) && characters <= MESH_ATOM_MAX_CHARS;
 }
 
-/* An atom, a pid or a reference, of one of two types. All of them are an atom and numbers: so it takes no more than a
- * look at the atom to check them. */
+/* Reads an atom, pid or reference of type a or b. Each consists of an atom and numbers, so only the atom needs
+ * validation. */
 static enum refusal control_read_scalar(mesh_reader *r, enum mesh_type a, enum mesh_type b, mesh_term *out)
 {
     struct head h, node;
@@ -177,7 +175,7 @@ static enum refusal control_read_small(mesh_reader *r, uint32_t most, uint32_t *
     return refusal;
 }
 
-/* The names of atoms in old Latin-1 forms beyond ASCII cannot be viewed, and name no function that anybody may call. */
+/* Reads a module or function name. Non-ASCII Latin-1 atoms have no UTF-8 view, and name no callable function. */
 static enum refusal control_read_name(mesh_reader *r, mesh_bytes *out)
 {
     mesh_term atom;
@@ -251,7 +249,7 @@ static enum refusal control_read_element(mesh_reader *r, enum control_element el
     }
 }
 
-/* Whether a pid is of this node. */
+/* Whether the pid belongs to the named node. */
 static bool control_is_of(mesh_term pid, mesh_bytes node)
 {
     struct head h, atom;
@@ -262,9 +260,6 @@ static bool control_is_of(mesh_term pid, mesh_bytes node)
     return name.len == node.len && memcmp(name.data, node.data, name.len) == 0;
 }
 
-/* ---- the tuple --------------------------------------------------------------------------------------------------- */
-
-/* What a body is read with. */
 struct control_reading {
     mesh_reader r;
     mesh_bytes peer;
@@ -337,7 +332,7 @@ enum refusal control_read(mesh_bytes body, mesh_bytes peer, const mesh_limits *l
     enum refusal refusal = control_read_tuple(&in, &c, &message);
     if (refusal)
         return refusal;
-    const bool again = in.r.at < in.r.end && *in.r.at == TAG_VERSION; /* from a node without fragments: frame.h */
+    const bool again = in.r.at < in.r.end && *in.r.at == TAG_VERSION; /* sent by nodes without fragments: frame.h */
     mesh_term rest = {in.r.at + again, (size_t)(in.r.end - in.r.at) - again, NULL};
     if (message != (rest.len > 0))
         return message ? REFUSAL_NO_MESSAGE : REFUSAL_EXTRA_MESSAGE;

@@ -1,4 +1,4 @@
-/* Writing control messages. Which of the older and newer forms is right depends on the flags that were negotiated. */
+/* Encoder of Erlang distribution control messages. The negotiated flags select between older and newer forms. */
 #include "distribution/control.h"
 
 #include "distribution/flags.h"
@@ -10,7 +10,7 @@ static int control_put_op(mesh_buf *out, uint32_t arity, uint32_t op)
     return error ? error : mesh_put_uint(out, op);
 }
 
-/* The operation and up to three terms. Missing ones (of length 0) are MESH_EINVAL. */
+/* Encodes a tuple of the operation and the terms. An empty term gives MESH_EINVAL. */
 static int control_put_terms(mesh_buf *out, uint32_t op, const mesh_term *terms, uint32_t count)
 {
     int error = control_put_op(out, 1 + count, op);
@@ -19,7 +19,7 @@ static int control_put_terms(mesh_buf *out, uint32_t op, const mesh_term *terms,
     return error;
 }
 
-/* {Op, Unused, To}: unused is an atom without a name. */
+/* {Op, Unused, To}, where Unused is the empty atom. */
 static int control_put_send_old(mesh_buf *out, const struct control *c)
 {
     int error = control_put_op(out, 3, 2);
@@ -62,7 +62,7 @@ static int control_put_unlink(mesh_buf *out, const struct control *c, uint32_t o
     return error ? error : mesh_put_term(out, c->to);
 }
 
-/* A signal with a reason: as the message behind the tuple, or as its last element for peers that do not know that. */
+/* Encodes a signal whose reason follows the tuple or, for peers without DIST_EXIT_PAYLOAD, is its last element. */
 static int control_put_reason(mesh_buf *out, const struct control *c, uint64_t flags, uint32_t op, uint32_t payload_op)
 {
     mesh_term terms[4] = {c->from, c->to};
@@ -110,7 +110,7 @@ static int control_put_spawn_reply(mesh_buf *out, const struct control *c)
     return error ? error : mesh_put_term(out, c->result);
 }
 
-/* To an alias: by the operation that takes the place of 33, where the peer has it (OTP 28 and later). */
+/* Uses operation 37 instead of 33 if the peer supports it (OTP 28 and later). */
 static int control_put_send_alias(mesh_buf *out, const struct control *c, uint64_t flags)
 {
     enum { CONTROL_PUT_TO_ALIAS = 4 };
@@ -163,7 +163,6 @@ static int control_put_tuple(mesh_buf *out, const struct control *c, uint64_t fl
     }
 }
 
-/* Whether the message goes behind the tuple. */
 static bool control_put_has_message(enum control_kind kind, uint64_t flags)
 {
     switch (kind) {

@@ -1,4 +1,4 @@
-/* Each reading makes an SSL_CTX of its own, which takes the place of the one before when all of it is right. */
+/* Loading of a node's TLS files. Each load builds a new SSL_CTX, which replaces the old one only if it is valid. */
 #include "distribution/credentials_io.h"
 
 #include <errno.h>
@@ -19,7 +19,7 @@
 
 enum { CREDENTIALS_CERT, CREDENTIALS_KEY, CREDENTIALS_CA, CREDENTIALS_FILES };
 
-/* What tells one content of a file from the next, without reading it. */
+/* File metadata that reveals a change without reading the file. */
 struct credentials_stamp {
     struct timespec modified, changed;
     off_t size;
@@ -34,23 +34,19 @@ struct credentials {
     SSL_CTX *context;
 };
 
-/* ---- what is wrong ----------------------------------------------------------------------------------------------- */
-
 static int credentials_complain(struct credentials_trouble *trouble, const char *path, const char *why)
 {
     snprintf(trouble->text, sizeof trouble->text, "%s: %s", path, why);
     return MESH_EINVAL;
 }
 
-/* With what OpenSSL has said first, which is nearest to the cause. */
+/* Reports OpenSSL's first queued error, which is closest to the cause. */
 static int credentials_complain_of(struct credentials_trouble *trouble, const char *path, const char *otherwise)
 {
     const char *why = ERR_reason_error_string(ERR_peek_error());
     ERR_clear_error();
     return credentials_complain(trouble, path, why != NULL ? why : otherwise);
 }
-
-/* ---- one certificate --------------------------------------------------------------------------------------------- */
 
 bool credentials_is_for(X509 *certificate, mesh_bytes host)
 {
@@ -59,7 +55,7 @@ bool credentials_is_for(X509 *certificate, mesh_bytes host)
         return false;
     memcpy(text, host.data, host.len);
     text[host.len] = '\0';
-    /* An address is not a name: -2 says that it is none. */
+    /* Returns -2 if the text is not an IP address. */
     const int by_address = X509_check_ip_asc(certificate, text, 0);
     return by_address == 1 || (by_address == -2 && X509_check_host(certificate, text, host.len,
                                                                    X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS, NULL) == 1);
@@ -78,16 +74,14 @@ static int credentials_check(const struct credentials *c, SSL_CTX *context, stru
     return credentials_complain(trouble, path, why);
 }
 
-/* ---- reading ----------------------------------------------------------------------------------------------------- */
-
-/* Nobody is asked for the password of a key, least of all at a terminal. */
+/* Keeps OpenSSL from prompting on the terminal for a key's password. */
 static int credentials_no_password(char *into, int size, int writing, void *context) // NOLINT: OpenSSL's form
 {
     (void)into, (void)size, (void)writing, (void)context;
     return -1;
 }
 
-/* TLS 1.2 and 1.3. Nothing is resumed, so that every connection shows its certificate, and nothing renegotiated. */
+/* TLS 1.2 and 1.3, without renegotiation. Session resumption is off, so every connection presents a certificate. */
 static SSL_CTX *credentials_make_context(void)
 {
     SSL_CTX *context = SSL_CTX_new(TLS_method());
@@ -115,7 +109,7 @@ static int credentials_fill(const struct credentials *c, SSL_CTX *context, struc
     return credentials_check(c, context, trouble);
 }
 
-/* The stamps of all files; a file that cannot be opened is told as what it is, which OpenSSL does not. */
+/* Reads the stamps of all files. Also reports why a file cannot be opened, which OpenSSL does not. */
 static int credentials_read_stamps(const struct credentials *c, struct credentials_stamp *stamps,
                                    struct credentials_trouble *trouble)
 {
@@ -171,8 +165,6 @@ enum credentials_news credentials_look(struct credentials *c, struct credentials
     c->context = context;
     return CREDENTIALS_NEW;
 }
-
-/* ---- life -------------------------------------------------------------------------------------------------------- */
 
 int credentials_create(const struct credentials_files *files, mesh_bytes host, struct credentials **out,
                        struct credentials_trouble *trouble)

@@ -1,5 +1,5 @@
-/* A bounded place in bytes from outside. A read beyond the end gives 0 or NULL and marks the cursor as failed, and so
- * does every read after it: a decoder reads all its fields, and asks once whether they were there. */
+/* Bounds-checked reader for untrusted bytes. A read past the end returns 0 or NULL and sets `failed`, which is sticky,
+ * so a decoder can read all its fields and check once. */
 #ifndef DISTRIBUTION_CURSOR_H
 #define DISTRIBUTION_CURSOR_H
 
@@ -27,7 +27,7 @@ static inline size_t cursor_left(const struct cursor *c)
     return (size_t)(c->end - c->at);
 }
 
-/* The next n bytes, moved over; NULL when there are fewer. */
+/* Consumes n bytes; returns NULL if fewer remain. */
 static inline const uint8_t *cursor_take(struct cursor *c, size_t n)
 {
     if (c->failed || cursor_left(c) < n) {
@@ -63,7 +63,7 @@ static inline uint64_t cursor_u64(struct cursor *c)
     return p ? wire_u64(p) : 0;
 }
 
-/* The next n bytes as a view; empty when there are fewer. */
+/* Consumes n bytes; returns an empty view if fewer remain. */
 static inline mesh_bytes cursor_bytes(struct cursor *c, size_t n)
 {
     mesh_bytes b = {cursor_take(c, n), n};

@@ -1,4 +1,4 @@
-/* The bytes of epmd's requests and replies: the table is in epmd.h. */
+/* Codec for requests and replies of epmd, the Erlang port mapper. The formats are in epmd.h. */
 #include "distribution/epmd.h"
 
 #include <stdio.h>
@@ -14,7 +14,7 @@ enum {
     FIXED_NODE_BYTES = 8, /* port, type, protocol, highest, lowest */
 };
 
-/* The number that a text is; 0 when it is none that a port can have. */
+/* Parses a port number; returns 0 if it is invalid. */
 static uint16_t epmd_read_port(const char *text, size_t len)
 {
     uint32_t port = 0;
@@ -38,8 +38,6 @@ bool epmd_port(uint16_t option, uint16_t *port, const char **text)
         *port = number;
     return number != 0;
 }
-
-/* ---- what requests and replies share ----------------------------------------------------------------------------- */
 
 static mesh_bytes epmd_read_counted(struct cursor *c)
 {
@@ -80,7 +78,7 @@ static void epmd_put_node(uint8_t *p, const struct epmd_node *node)
     epmd_put_counted(epmd_put_counted(p + FIXED_NODE_BYTES, node->name), node->extra);
 }
 
-/* Room for len bytes, which the caller writes; NULL with *error. */
+/* Extends out by len bytes for the caller to fill. Returns NULL and sets *error on failure. */
 static uint8_t *epmd_grow(mesh_buf *out, size_t len, int *error)
 {
     *error = mesh_buf_reserve(out, len);
@@ -263,7 +261,7 @@ enum epmd_read epmd_read_names(mesh_bytes reply, mesh_bytes *text, enum refusal 
     return EPMD_COMPLETE;
 }
 
-/* One line without its end. A name has no control characters, but it may have spaces: the last " at port " counts. */
+/* Parses a line without its newline. A name may contain spaces, so the last " at port " is the separator. */
 static bool epmd_read_line(mesh_bytes line, mesh_bytes *name, uint16_t *port)
 {
     static const char head[] = "name ", middle[] = " at port ";

@@ -1,4 +1,4 @@
-/* `handles` counts what libuv still has of it; when that is nothing, it frees itself. */
+/* Asynchronous query to an epmd. `handles` counts outstanding libuv handles; the query frees itself at zero. */
 #include "distribution/epmd_query_io.h"
 
 #include <assert.h>
@@ -15,7 +15,7 @@ struct epmd_query {
     void *context;
     uv_timer_t timer;
     uv_poll_t poll;
-    struct connecting *connecting; /* while it is */
+    struct connecting *connecting; /* NULL unless connecting */
     union socket_address address;
     mesh_buf request, reply;
     unsigned handles;
@@ -46,7 +46,7 @@ static void epmd_query_on_connect_closed(void *context)
     epmd_query_release(context);
 }
 
-/* Nothing more will be told: closes all that is open. */
+/* Closes all handles. `answered` is not called by later events. */
 static void epmd_query_shut(struct epmd_query *q)
 {
     q->done = true;
@@ -71,11 +71,11 @@ static void epmd_query_on_timer(uv_timer_t *timer)
     epmd_query_finish(timer->data, -ETIMEDOUT);
 }
 
-/* Reads what there is; the end of the connection is the end of the reply. */
+/* The reply ends at EOF. */
 static void epmd_query_on_readable(uv_poll_t *poll, int status, int events)
 {
     struct epmd_query *q = poll->data;
-    (void)status; /* reading tells the error */
+    (void)status; /* the read reports any error */
     (void)events;
     for (;;) {
         if (mesh_buf_reserve(&q->reply, READ_BYTES) != MESH_OK) {
@@ -97,7 +97,7 @@ static void epmd_query_on_readable(uv_poll_t *poll, int status, int events)
     }
 }
 
-/* A new connection takes a question of some bytes at once. */
+/* The short request always fits into a new socket's send buffer. */
 static void epmd_query_on_connected(void *context, int fd, const union socket_address *address)
 {
     struct epmd_query *q = context;
@@ -136,7 +136,7 @@ struct epmd_query *epmd_query_start(uv_loop_t *loop, const char *host, uint16_t 
     int error = alive.len > 0 ? epmd_put_lookup(&q->request, alive) : epmd_put_names(&q->request);
     uv_timer_init(loop, &q->timer);
     uv_update_time(loop);
-    /* A question that could not be put is like one that had no answer. */
+    /* A request that could not be encoded fails as an immediate timeout. */
     uv_timer_start(&q->timer, epmd_query_on_timer, error == MESH_OK ? EPMD_QUERY_MS : 0, 0);
     q->handles = 2;
     q->connecting = connect_start(loop, host, port, &epmd_query_connect_fns, q);

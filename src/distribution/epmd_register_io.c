@@ -1,5 +1,5 @@
-/* Connect, register, and then read: nothing should come but the end. One timer bounds the attempt, or waits for the
- * next one. */
+/* Registration with the local epmd: connect, register, then wait for EOF. One timer serves as both the attempt's
+ * timeout and the retry delay. */
 #include "distribution/epmd_register_io.h"
 
 #include <errno.h>
@@ -10,8 +10,8 @@
 #include "distribution/epmd_query_io.h"
 #include "distribution/epmd_server_io.h"
 
-/* A node that was ended a moment ago may still be in epmd's list, and another one may be starting an epmd right now:
- * both pass. */
+/* The first registration is retried, because a node that just exited may still be listed, or another node may be
+ * starting an epmd. */
 enum { FIRST_TRIES = 4 };
 
 struct reg_conn {
@@ -27,9 +27,9 @@ struct epmd_registration {
     void *context;
     uv_loop_t *loop;
     uv_timer_t timer;
-    struct connecting *connecting; /* while it is */
-    struct reg_conn *conn;         /* once it is */
-    struct epmd_io *server;        /* ours, or NULL */
+    struct connecting *connecting; /* NULL unless connecting */
+    struct reg_conn *conn;         /* NULL unless connected */
+    struct epmd_io *server;        /* the embedded epmd, or NULL */
     mesh_buf request;
     char *addresses;
     struct logger *logger;
@@ -37,9 +37,9 @@ struct epmd_registration {
     uint32_t pause_ms;
     uint16_t epmd_port;
     bool may_serve;
-    bool ever;       /* it has been registered once */
-    bool registered; /* it is now */
-    bool over;       /* stopped, or failed for good */
+    bool ever;       /* at least once */
+    bool registered; /* currently */
+    bool over;       /* stopped, or failed permanently */
 };
 
 static void epmd_register_attempt(struct epmd_registration *r);
@@ -110,7 +110,7 @@ static void epmd_register_try_later(struct epmd_registration *r, uint32_t after_
     uv_timer_start(&r->timer, epmd_register_on_again, after_ms, 0);
 }
 
-/* This attempt, or the registration, is over. */
+/* Handles a failed attempt or a lost registration: retries with back-off, or gives up. */
 static void epmd_register_miss(struct epmd_registration *r, int error)
 {
     bool hopeless = error == -ECONNREFUSED || (error != -EEXIST && error != -EADDRINUSE && r->tries > 1);
@@ -141,7 +141,7 @@ static void epmd_register_on_readable(uv_poll_t *poll, int status, int events)
     struct epmd_registration *r = c->owner;
     uint32_t creation = 0;
     enum refusal why;
-    (void)status; /* reading tells the error */
+    (void)status; /* the read reports any error */
     (void)events;
     ssize_t n = socket_read(c->fd, c->reply + c->len, sizeof c->reply - c->len);
     if (n == -EAGAIN)
@@ -169,13 +169,13 @@ static void epmd_register_on_readable(uv_poll_t *poll, int status, int events)
     }
 }
 
-/* It has been asked to end, and this node was not registered there: whether one is wanted the next attempt shows. */
+/* Handles `epmd -kill`, which succeeds only while no node is registered. The next attempt may restart the server. */
 static void epmd_register_on_killed(void *context)
 {
     epmd_register_stop_server(context);
 }
 
-/* Nobody listens on epmd's port: then we do. 0 when it makes sense to connect again. */
+/* Starts an embedded epmd after a refused connection. Returns 0 if the caller should connect again. */
 static int epmd_register_serve(struct epmd_registration *r)
 {
     const struct epmd_io_options options = {r->addresses, r->epmd_port, r->logger, epmd_register_on_killed, r};
@@ -205,7 +205,7 @@ static void epmd_register_on_connected(void *context, int fd, const union socket
         return;
     }
     struct reg_conn *c = must_calloc(1, sizeof *c);
-    ssize_t n = socket_write(fd, &request, 1); /* a new connection takes so much at once */
+    ssize_t n = socket_write(fd, &request, 1); /* fits into a new socket's send buffer */
     int error = n < 0 ? (int)n : (size_t)n < request.len ? -EIO : uv_poll_init(r->loop, &c->poll, fd);
     if (error != 0) {
         free(c);
@@ -252,7 +252,7 @@ struct epmd_registration *epmd_register_start(uv_loop_t *loop, const struct epmd
     r->timer.data = r;
     r->handles = 1;
     if (error != MESH_OK)
-        r->tries = FIRST_TRIES; /* memory was refused: fails when it is asked to connect */
+        r->tries = FIRST_TRIES; /* out of memory: fail after the first attempt */
     epmd_register_attempt(r);
     return r;
 }

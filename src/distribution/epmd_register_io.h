@@ -1,7 +1,6 @@
-/* Keeps a node registered at the epmd of its machine: a connection that lasts as long as the node, made again, after a
- * pause that grows, whenever it ends. Where none runs it starts one in this process (epmd_server_io.h), where `erl` and
- * `mesh run` start one beside it; when that node goes, another one notices and takes the place. One thread: the loop's.
- */
+/* Keeps a node registered with the local epmd (Erlang port mapper), reconnecting with back-off. If no epmd runs, it
+ * starts one inside this process (epmd_server_io.h), whereas `erl` and `mesh run` start a separate program. When the
+ * node with the embedded epmd exits, another node takes over. Runs on the loop's thread. */
 #ifndef DISTRIBUTION_EPMD_REGISTER_IO_H
 #define DISTRIBUTION_EPMD_REGISTER_IO_H
 
@@ -16,35 +15,35 @@
 struct epmd_registration;
 
 struct epmd_register_options {
-    mesh_bytes alive; /* the part of the name before the @: names_alive holds */
-    uint16_t port;    /* where the node listens */
+    mesh_bytes alive; /* the name before the @; must satisfy names_valid_alive */
+    uint16_t port;    /* the node's listening port */
     bool hidden;
     uint16_t epmd_port;
     bool serve;            /* start an epmd if none runs */
-    const char *addresses; /* where that listens: epmd_io_options */
-    struct logger *logger; /* of that; outlives the registration */
+    const char *addresses; /* for the embedded epmd: see epmd_io_options */
+    struct logger *logger; /* for the embedded epmd; must outlive the registration */
 };
 
 struct epmd_register_fns {
-    /* The node is registered, for the first time or again. */
+    /* Called after each successful registration. */
     void (*registered)(void *context, uint32_t creation);
 
-    /* It has never been registered, and that is given up: error is the negative errno, -EEXIST when epmd has another
-     * node of this name. epmd_register_stop has still to be called. */
+    /* The first registration failed permanently. error is a negative errno: -EEXIST if another node has this name. The
+     * owner must still call epmd_register_stop. */
     void (*failed)(void *context, int error);
 
-    /* A registration has been lost, or could not be made again; it is tried again. error as above. */
+    /* The registration was lost or could not be renewed, and will be retried. error is as for `failed`. */
     void (*lost)(void *context, int error);
 
-    /* All handles have closed, and the memory is free. */
+    /* Called last, after the registration has been freed. */
     void (*closed)(void *context);
 };
 
-/* Starts; the options are copied, fns is constant. Neither fails nor calls back before it returns. */
+/* Copies the options; fns must outlive the registration. Never fails or calls back synchronously. */
 struct epmd_registration *epmd_register_start(uv_loop_t *loop, const struct epmd_register_options *options,
                                               const struct epmd_register_fns *fns, void *context);
 
-/* Ends the registration, and the epmd that was started for it. Once. */
+/* Ends the registration and stops the embedded epmd, if any. Call once. */
 void epmd_register_stop(struct epmd_registration *r);
 
 #endif

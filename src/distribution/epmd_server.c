@@ -1,4 +1,4 @@
-/* The table of names, and one connection after the other. */
+/* Logic of the embedded epmd (Erlang port mapper): the list of registered names, and request handling. */
 #include "distribution/epmd_server.h"
 
 #include <assert.h>
@@ -9,7 +9,7 @@
 
 struct epmd_entry {
     struct epmd_entry *next;
-    struct epmd_node node; /* its texts are in bytes */
+    struct epmd_node node; /* name and extra point into `bytes` */
     char bytes[];
 };
 
@@ -36,7 +36,7 @@ static struct epmd_entry *epmd_server_find(const struct epmd_server *server, mes
     return e;
 }
 
-/* The creation for one more incarnation: never one of the numbers that old nodes use, nor 0, which means any. */
+/* Skips 0, which means any creation, and 1 to 3, which old nodes use. */
 static uint32_t epmd_server_next_creation(struct epmd_server *server)
 {
     if (server->creation < 4)
@@ -113,7 +113,7 @@ static enum epmd_action epmd_server_refuse(struct epmd_conn *conn, enum refusal 
     return EPMD_CLOSE;
 }
 
-/* What a reply that could not be written ends as. */
+/* Returns action, or refuses the connection if the reply could not be encoded. */
 static enum epmd_action epmd_server_finish(struct epmd_conn *conn, int error, enum epmd_action action,
                                            enum refusal *why)
 {
@@ -148,7 +148,7 @@ static enum epmd_action epmd_server_do_names(const struct epmd_server *server, s
     return epmd_server_finish(conn, error, EPMD_CLOSE, why);
 }
 
-/* As the original: it stops only while no node is registered. */
+/* Like OTP's epmd, stops only while no node is registered. */
 static enum epmd_action epmd_server_do_kill(const struct epmd_server *server, struct epmd_conn *conn, mesh_buf *out,
                                             enum refusal *why)
 {
@@ -177,7 +177,7 @@ static enum epmd_action epmd_server_answer(struct epmd_server *server, struct ep
     }
 }
 
-/* The length of the request without its own two bytes, once they are there. */
+/* The value of the request's length field, whose two bytes must have arrived. */
 static size_t epmd_server_announced(const struct epmd_conn *conn)
 {
     return wire_u16(conn->request);
@@ -191,7 +191,7 @@ enum epmd_action epmd_conn_feed(struct epmd_server *server, struct epmd_conn *co
     *why = REFUSAL_NONE;
     if (in.len == 0)
         return EPMD_WAIT;
-    if (conn->done) /* one request a connection */
+    if (conn->done) /* one request per connection */
         return epmd_server_refuse(conn, REFUSAL_UNEXPECTED, why);
     if (epmd_conn_expired(conn, now_ms))
         return epmd_server_refuse(conn, REFUSAL_TIMEOUT, why);

@@ -1,72 +1,67 @@
-/* An epmd of our own, for machines where none runs: the table of names, and what happens on each connection.
+/* An epmd (Erlang port mapper) for machines where none runs, as a state machine without I/O. The owner of the sockets
+ * feeds in received bytes, writes the replies, and closes connections as instructed. Not thread-safe.
  *
- * It moves no bytes: whoever owns the sockets feeds what came, writes what is to be written, and closes when told to.
- * One thread uses a server and its connections at a time.
- *
- * A connection carries one request and is closed after the reply, but for a registration: that lasts as long as its
- * connection. Registering and killing are for this machine only; every connection has to be done, or be a
- * registration, by a deadline that counts from its start, so that a silent or dripping one costs little for long. */
+ * A connection carries one request and closes after the reply, except for a registration, which lasts as long as its
+ * connection. Only local clients may register or kill. Every other connection has a fixed deadline, so a silent or slow
+ * client cannot tie up resources. */
 #ifndef DISTRIBUTION_EPMD_SERVER_H
 #define DISTRIBUTION_EPMD_SERVER_H
 
 #include "distribution/epmd.h"
 
-#define EPMD_NODES_MAX 1024   /* names at a time */
-#define EPMD_WAITING_MAX 1024 /* connections at a time that are not registrations */
+#define EPMD_NODES_MAX 1024   /* registered names */
+#define EPMD_WAITING_MAX 1024 /* open connections that are not registrations */
 #define EPMD_REQUEST_TIMEOUT_MS 5000
 
-struct epmd_entry; /* a registered node: epmd_server.c */
+struct epmd_entry; /* a registered node */
 
 struct epmd_server {
-    struct epmd_entry *entries; /* a list, the newest first */
+    struct epmd_entry *entries; /* newest first */
     uint32_t count;
     uint32_t waiting;  /* connections without a registration */
-    uint32_t creation; /* of the next registration */
+    uint32_t creation; /* for the next registration */
     uint16_t port;
 };
 
 struct epmd_conn {
-    struct epmd_entry *entry; /* of a registration; else NULL */
+    struct epmd_entry *entry; /* NULL unless this is a registration */
     uint64_t deadline_ms;
     size_t len; /* bytes in request */
     bool local;
-    bool done; /* a reply or a refusal has been given */
+    bool done; /* the request was answered or refused */
     uint8_t request[2 + EPMD_REQUEST_MAX_BYTES];
 };
 
 /* What the owner of the socket does next. */
 enum epmd_action {
-    EPMD_WAIT,  /* nothing: read on */
-    EPMD_CLOSE, /* write what was added to out, then close; *why says whether it was a refusal */
-    EPMD_KEEP,  /* write what was added to out, and keep the connection open: it is a registration now */
-    EPMD_STOP,  /* write what was added to out, then stop the server: it was asked to */
+    EPMD_WAIT,  /* keep reading */
+    EPMD_CLOSE, /* write out, then close; *why is set if the request was refused */
+    EPMD_KEEP,  /* write out, and keep the connection open as a registration */
+    EPMD_STOP,  /* write out, then stop the server (kill request) */
 };
 
-/* A server without names. port is its own, which clients that ask for the names are told. first_creation is the
- * creation of the first registration, a random number: a node that restarts with its epmd, or at one that took over,
- * gets another than it had, whenever that is. */
+/* port is the server's own, which names replies include. first_creation should be random, so that a restarted node gets
+ * a new creation even if its epmd was restarted or replaced too. */
 void epmd_server_init(struct epmd_server *server, uint16_t port, uint32_t first_creation);
 
-/* Frees the names. Connections of this server need no teardown of their own, and must not be used after this. */
+/* Frees the names. The server's connections need no teardown, and must not be used afterwards. */
 void epmd_server_fini(struct epmd_server *server);
 
-/* A connection has been accepted; local says whether it came from this machine. False when too many wait already:
- * close it then, it is not counted. */
+/* Initializes an accepted connection; `local` is whether the client is on this machine. Returns false if too many are
+ * waiting: the caller then closes the socket without calling epmd_conn_closed. */
 bool epmd_conn_open(struct epmd_server *server, struct epmd_conn *conn, bool local, uint64_t now_ms);
 
-/* Bytes have come. Replies are added to out. *why becomes REFUSAL_NONE, or why the connection is to be closed. */
+/* Processes received bytes, and appends any reply to out. Sets *why to REFUSAL_NONE or the reason for closing. */
 enum epmd_action epmd_conn_feed(struct epmd_server *server, struct epmd_conn *conn, mesh_bytes in, uint64_t now_ms,
                                 mesh_buf *out, enum refusal *why);
 
-/* Whether the connection has missed its deadline: close it. Never true for a registration. */
+/* Whether the connection has missed its deadline and must be closed. Never true for a registration. */
 bool epmd_conn_expired(const struct epmd_conn *conn, uint64_t now_ms);
 
-/* Whether the connection is a registration, and of which name and port; *name is valid until the connection is closed.
- */
+/* Whether the connection is a registration. If so, sets *port, and *name, valid until the connection is closed. */
 bool epmd_conn_registered(const struct epmd_conn *conn, mesh_bytes *name, uint16_t *port);
 
-/* The connection has been closed, by whichever side: a registration ends with it. Once for each epmd_conn_open that
- * returned true. */
+/* Removes the connection and its registration. Call once for each successful epmd_conn_open. */
 void epmd_conn_closed(struct epmd_server *server, struct epmd_conn *conn);
 
 #endif

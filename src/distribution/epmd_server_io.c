@@ -1,9 +1,8 @@
-/* Moves bytes between sockets and epmd_server.c.
+/* Socket handling of the embedded epmd (Erlang port mapper); the logic is in epmd_server.c.
  *
- * Each connection is one block on a list: those that are no registration yet are held to their deadline by one timer,
- * which runs only while there are such. `handles` counts what libuv still has of the server; when that is nothing, it
- * frees itself. A connection is read only while nothing waits to be written to it. It is given one reply, and is closed
- * after it, or is a registration, which has nothing more to say: more bytes end it. */
+ * One timer enforces the deadlines of unregistered clients, and runs only while there are any. `handles` counts
+ * outstanding libuv handles; the server frees itself at zero. A client is read only while no output is pending. After
+ * its one reply it is closed, unless it has registered, in which case any further input closes it. */
 #include "distribution/epmd_server_io.h"
 
 #include <assert.h>
@@ -27,8 +26,8 @@ struct epmd_io_client {
     struct epmd_io *io;
     int fd;
     mesh_buf out;
-    size_t written; /* of out */
-    bool last;      /* closes when out is written */
+    size_t written; /* bytes of out */
+    bool last;      /* close after writing out */
     struct epmd_conn conn;
 };
 
@@ -54,7 +53,7 @@ static uint64_t epmd_io_now_ms(void)
     return clock_now_ns() / 1000000;
 }
 
-/* ---- Ending ------------------------------------------------------------------------------------------------------ */
+/* ---- Stopping ---------------------------------------------------------------------------------------------------- */
 
 static void epmd_io_release(void *context)
 {
@@ -83,7 +82,7 @@ static void epmd_io_on_link_closed(uv_handle_t *handle)
     epmd_io_release(io);
 }
 
-/* Takes the connection off the list and closes it; its name is free from here on. */
+/* Unlinks and closes the client, which frees its registered name. */
 static void epmd_io_close_link(struct epmd_io_client *link)
 {
     struct epmd_io *io = link->io;
@@ -114,7 +113,7 @@ void epmd_io_stop(struct epmd_io *io, void (*stopped)(void *context), void *cont
     epmd_io_shut(io);
 }
 
-/* ---- One connection ---------------------------------------------------------------------------------------------- */
+/* ---- Clients ----------------------------------------------------------------------------------------------------- */
 
 static void epmd_io_tell_refusal(struct epmd_io *io, enum refusal why)
 {
@@ -122,7 +121,7 @@ static void epmd_io_tell_refusal(struct epmd_io *io, enum refusal why)
                 log_bytes("reason", mesh_str(refusal_text(why))));
 }
 
-/* The name of a registration stays the connection's until it is closed. */
+/* Logs the message with the client's name and port, if it is registered. */
 static void epmd_io_tell_name(const struct epmd_io_client *link, const char *message)
 {
     mesh_bytes name;
@@ -139,7 +138,7 @@ static void epmd_io_leave(struct epmd_io_client *link)
 
 static void epmd_io_on_ready(uv_poll_t *poll, int status, int events);
 
-/* Writes what there is, as far as the socket takes it; after the last of it the connection is closed. */
+/* Writes pending output until the socket is full; then closes the client or resumes reading. */
 static void epmd_io_write_out(struct epmd_io_client *link)
 {
     while (link->written < link->out.len) {
@@ -207,7 +206,7 @@ static void epmd_io_on_ready(uv_poll_t *poll, int status, int events)
 
 /* ---- Accepting --------------------------------------------------------------------------------------------------- */
 
-/* Ends those whose time is over. Registrations have none. */
+/* Closes clients that have missed their deadline. */
 static void epmd_io_on_sweep(uv_timer_t *timer)
 {
     struct epmd_io *io = timer->data;
@@ -264,7 +263,7 @@ static const struct acceptor_fns epmd_io_acceptor_fns = {
 
 /* ---- Starting ---------------------------------------------------------------------------------------------------- */
 
-/* The addresses of a text, 127.0.0.1 or all of IPv4's first: whoever has that is the epmd of this machine. */
+/* Parses the address list. at[0] is 127.0.0.1 or 0.0.0.0: binding it decides which server is this machine's epmd. */
 static int epmd_io_parse(const char *text, union socket_address *at, unsigned *count)
 {
     char copy[TEXT_MAX_BYTES], *rest = NULL;
@@ -301,7 +300,7 @@ static int epmd_io_add(struct epmd_io_sockets *s, int fd)
     return 0;
 }
 
-/* Opens the sockets, all with the port of the first. After an error there are those that were opened before it. */
+/* Opens the listeners, all on the port of the first. After an error, s contains those already opened. */
 static int epmd_io_listen_on(const char *addresses, uint16_t port, struct epmd_io_sockets *s)
 {
     union socket_address at[EPMD_ADDRESSES_MAX];

@@ -1,4 +1,4 @@
-/* Reading and writing packets. See frame.h for the bytes. */
+/* Reader and writer of Erlang distribution packets, including fragmentation. The formats are in frame.h. */
 #include "distribution/frame.h"
 
 #include <assert.h>
@@ -23,17 +23,17 @@ enum {
     WHOLE_HEADER_BYTES = 3,
     FIRST_HEADER_BYTES = 19,
     NEXT_HEADER_BYTES = 18,
-    PACKET_FIRST_BYTES = 4096, /* room for a packet that has come in part, at first */
+    PACKET_FIRST_BYTES = 4096, /* initial buffer size for a partial packet */
 };
 
 struct frame_unfinished {
     uint64_t sequence;
-    uint64_t left;           /* the count of the fragment that came last; the next has one less */
-    size_t size;             /* that has come */
-    size_t len;              /* that is kept of it */
-    enum refusal skipped;    /* why the rest is not kept; REFUSAL_NONE: it is */
-    struct block *block;     /* with room for block->len bytes, of which len are there */
-    struct atoms_refs *refs; /* of the first fragment's header; NULL: it has none */
+    uint64_t left;           /* countdown value of the latest fragment */
+    size_t size;             /* bytes received */
+    size_t len;              /* bytes stored */
+    enum refusal skipped;    /* why the rest is discarded, or REFUSAL_NONE */
+    struct block *block;     /* block->len is the capacity */
+    struct atoms_refs *refs; /* from the first fragment's header, or NULL */
 };
 
 /* ---- reading ----------------------------------------------------------------------------------------------------- */
@@ -95,8 +95,8 @@ static enum frame_event frame_refuse(struct frame_reader *reader, enum refusal r
     return FRAME_REFUSED;
 }
 
-/* Makes room for `needed` bytes in *block, which holds `used`: twice what is needed, but no more than `most`, so that
- * appending is cheap and memory stays within twice of what has come. */
+/* Grows *block, which has `used` bytes, to at least `needed`. It allocates twice that, up to max, so that appending is
+ * cheap and memory stays within twice the bytes received. */
 static bool frame_make_room(struct block **block, size_t used, size_t needed, size_t most)
 {
     if (*block && (*block)->len >= needed)
@@ -111,9 +111,7 @@ static bool frame_make_room(struct block **block, size_t used, size_t needed, si
     return grown != NULL;
 }
 
-/* ---- atoms ------------------------------------------------------------------------------------------------------- */
-
-/* The number of references in a header, and those, if any: *refs is NULL then. */
+/* Reads a header's atom cache references. *refs is NULL if there are none. */
 static enum refusal frame_read_references(struct frame_reader *reader, struct cursor *c, struct atoms_refs **refs)
 {
     const uint8_t count = cursor_u8(c);
@@ -125,7 +123,7 @@ static enum refusal frame_read_references(struct frame_reader *reader, struct cu
     return atoms_read(reader->atoms, c, count, refs);
 }
 
-/* Gives a body in a block that the reader releases. */
+/* Returns a message in a block, which the reader releases on the next call. */
 static enum frame_event frame_deliver(struct frame_reader *reader, struct block *block, size_t len, struct frame *out)
 {
     out->block = reader->delivered = block;
@@ -133,7 +131,7 @@ static enum frame_event frame_deliver(struct frame_reader *reader, struct block 
     return FRAME_MESSAGE;
 }
 
-/* Gives what is kept of a message that is too large; frees refs. */
+/* Returns the retained prefix of an oversized message. Frees refs. */
 static enum frame_event frame_skip(struct frame_reader *reader, mesh_bytes kept, size_t size, struct atoms_refs *refs,
                                    enum refusal why, struct frame *out)
 {
@@ -151,7 +149,7 @@ static enum frame_event frame_skip(struct frame_reader *reader, mesh_bytes kept,
     return FRAME_SKIPPED;
 }
 
-/* Delivers a body with the texts of its atoms; frees refs. */
+/* Returns a message with its cached atoms expanded. Frees refs. */
 static enum frame_event frame_deliver_expanded(struct frame_reader *reader, mesh_bytes body, struct atoms_refs *refs,
                                                struct frame *out)
 {
@@ -186,7 +184,7 @@ static struct frame_unfinished *frame_add(struct frame_reader *reader, uint64_t 
     return u;
 }
 
-/* Takes the entry out; what it has is the caller's now. */
+/* Removes the entry. The caller owns its block and refs. */
 static struct frame_unfinished frame_take_out(struct frame_reader *reader, struct frame_unfinished *u)
 {
     const struct frame_unfinished taken = *u;
@@ -195,7 +193,7 @@ static struct frame_unfinished frame_take_out(struct frame_reader *reader, struc
     return taken;
 }
 
-/* The last piece of a message has come. */
+/* Delivers a message whose last fragment has arrived. */
 static enum frame_event frame_complete(struct frame_reader *reader, struct frame_unfinished *u, struct frame *out)
 {
     struct frame_unfinished whole = frame_take_out(reader, u);
@@ -207,7 +205,7 @@ static enum frame_event frame_complete(struct frame_reader *reader, struct frame
         event = frame_deliver_expanded(reader, body, whole.refs, out);
     } else {
         event = frame_skip(reader, body, whole.size, whole.refs, whole.skipped, out);
-        if (whole.refs == NULL && whole.block != NULL) { /* out->body is a view of it */
+        if (whole.refs == NULL && whole.block != NULL) { /* out->body points into the block */
             reader->delivered = whole.block;
             return event;
         }
@@ -217,7 +215,7 @@ static enum frame_event frame_complete(struct frame_reader *reader, struct frame
     return event;
 }
 
-/* Adds a piece to what is kept of its message, if there is room for it. */
+/* Appends a piece to its message, if the limits allow. */
 static enum refusal frame_keep(struct frame_reader *reader, struct frame_unfinished *u, mesh_bytes piece)
 {
     const size_t max = reader->limits.max_message;
@@ -235,8 +233,7 @@ static enum refusal frame_keep(struct frame_reader *reader, struct frame_unfinis
     return REFUSAL_NONE;
 }
 
-/* From here on nothing is kept of a message but what it began with, which is little and takes no room from others.
- * piece: what comes next. */
+/* Reduces an oversized message, including the next piece, to a short prefix that does not count toward the limits. */
 static void frame_cut(struct frame_reader *reader, struct frame_unfinished *u, mesh_bytes piece)
 {
     const size_t whole = u->len + piece.len, len = whole < FRAME_STUMP_BYTES ? whole : FRAME_STUMP_BYTES;
@@ -252,7 +249,7 @@ static void frame_cut(struct frame_reader *reader, struct frame_unfinished *u, m
     u->len = stump != NULL ? len : 0;
 }
 
-/* FRAME_MORE when it is not the last piece of its message. */
+/* Returns FRAME_MORE unless the piece completes its message. */
 static enum frame_event frame_append(struct frame_reader *reader, struct frame_unfinished *u, mesh_bytes piece,
                                      struct frame *out)
 {
@@ -272,7 +269,7 @@ static enum refusal frame_may_begin(const struct frame_reader *reader, uint64_t 
     return reader->unfinished_count >= reader->limits.unfinished ? REFUSAL_UNFINISHED : REFUSAL_NONE;
 }
 
-/* Adds the texts that a message refers to. Without room for them it has no beginning that could be read. */
+/* Stores a message's atom references. If they exceed the limit, the message is skipped without a readable prefix. */
 static void frame_keep_references(struct frame_reader *reader, struct frame_unfinished *u, struct atoms_refs *refs)
 {
     if (reader->unfinished_bytes + refs->bytes > reader->limits.unfinished_bytes) {
@@ -284,7 +281,7 @@ static void frame_keep_references(struct frame_reader *reader, struct frame_unfi
     reader->unfinished_bytes += refs->bytes;
 }
 
-/* Whether a message of so many fragments, all but the last of them full, is surely too large. */
+/* Whether `count` fragments exceed the limit, assuming that all but the last are full. */
 static bool frame_is_too_many(const struct frame_reader *reader, uint64_t count)
 {
     return count - 1 >= (reader->limits.max_message + FRAME_PIECE_BYTES - 1) / FRAME_PIECE_BYTES;
@@ -333,7 +330,7 @@ static enum frame_event frame_next_fragment(struct frame_reader *reader, struct 
 
 /* ---- packets ----------------------------------------------------------------------------------------------------- */
 
-/* Gives what follows a header, in which why and refs were found; frees refs. */
+/* Delivers the body after a header, whose parsing gave why and refs. Frees refs. */
 static enum frame_event frame_give(struct frame_reader *reader, struct cursor *c, enum refusal why,
                                    struct atoms_refs *refs, struct frame *out)
 {
@@ -366,7 +363,7 @@ static enum frame_event frame_plain(struct frame_reader *reader, struct cursor *
                       out);
 }
 
-/* What C nodes say about the link itself. */
+/* Handles the acknowledgement and end packets of a resumable link. */
 static enum frame_event frame_take_word(struct frame_reader *reader, uint8_t word, struct cursor *c, struct frame *out)
 {
     if (!reader->lasts || (word != PACKET_TAKEN && word != PACKET_END))
@@ -407,7 +404,7 @@ static mesh_bytes frame_take(mesh_bytes *in, size_t n)
     return taken;
 }
 
-/* The length of the next packet. FRAME_MORE: its body comes next, or not even the length is complete. */
+/* Reads the next packet's length. Returns FRAME_MORE if the length is incomplete or a body follows. */
 static enum frame_event frame_take_length(struct frame_reader *reader, mesh_bytes *in)
 {
     while (reader->length_len < sizeof reader->length && in->len > 0)
@@ -423,7 +420,7 @@ static enum frame_event frame_take_length(struct frame_reader *reader, mesh_byte
     return reader->packet_len > MESH_BUF_MAX_BYTES ? frame_refuse(reader, REFUSAL_TOO_BIG) : FRAME_MORE;
 }
 
-/* How much is kept of a packet: all, unless its message is surely too large. */
+/* How many bytes of the packet to store: all, or only a prefix if its message is certainly too large. */
 static size_t frame_kept_len(const struct frame_reader *reader)
 {
     const size_t headers = FRAME_OVERHEAD_BYTES + (reader->atoms ? ATOMS_HEADER_BYTES : 0);
@@ -431,7 +428,7 @@ static size_t frame_kept_len(const struct frame_reader *reader)
     return fits || reader->packet_len < headers + FRAME_STUMP_BYTES ? reader->packet_len : headers + FRAME_STUMP_BYTES;
 }
 
-/* Keeps the next part of a packet, as far as it is kept. */
+/* Appends the next part of a packet, discarding bytes beyond max. */
 static bool frame_keep_part(struct frame_reader *reader, mesh_bytes part, size_t most)
 {
     const size_t from = reader->filled < most ? reader->filled : most;
@@ -444,7 +441,7 @@ static bool frame_keep_part(struct frame_reader *reader, mesh_bytes part, size_t
     return true;
 }
 
-/* A packet that comes in parts is put together in a block; a body in it is delivered there. */
+/* Assembles a packet that spans several reads in a block, and delivers its body from there. */
 static enum frame_event frame_fill(struct frame_reader *reader, mesh_bytes *in, struct frame *out)
 {
     const size_t missing = reader->packet_len - reader->filled, kept = frame_kept_len(reader);
@@ -466,7 +463,7 @@ static enum frame_event frame_fill(struct frame_reader *reader, mesh_bytes *in, 
     return event;
 }
 
-/* One packet, or as much of it as there is. */
+/* Reads one packet, or the available part of it. */
 static enum frame_event frame_read_one(struct frame_reader *reader, mesh_bytes *in, struct frame *out)
 {
     if (reader->length_len < sizeof reader->length) {
@@ -480,7 +477,7 @@ static enum frame_event frame_read_one(struct frame_reader *reader, mesh_bytes *
     return frame_take_packet(reader, frame_take(in, reader->packet_len), out);
 }
 
-/* Takes the next packet if it is what nearly all are: a whole message that is all there and names no cached atoms. */
+/* Fast path: a complete, unfragmented message without cached atoms. */
 static ON_PATH bool frame_read_usual(struct frame_reader *reader, mesh_bytes *in, struct frame *out)
 {
     const uint8_t *p = in->data;
@@ -559,7 +556,7 @@ void frame_put_plain(uint8_t *to, mesh_bytes control, mesh_bytes message)
     }
 }
 
-/* The part of bytes, which stand at `start` of the body, that lies within [from, to) of it. */
+/* The part of `bytes`, which begin at offset `start` of the body, that lies in the body's range [from, to). */
 static mesh_bytes frame_part_of(mesh_bytes bytes, size_t start, size_t from, size_t to)
 {
     size_t end = start + bytes.len;

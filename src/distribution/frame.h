@@ -1,32 +1,30 @@
-/* Packets, as they follow the handshake: erl_dist_protocol(3), "Protocol between Connected Nodes", and erl_ext_dist(3),
- * "Distribution Header". All numbers big-endian.
+/* Packet framing after the handshake: erl_dist_protocol(3), "Protocol between Connected Nodes", and erl_ext_dist(3),
+ * "Distribution Header". All numbers are big-endian.
  *
- *   u32 0                                                         a tick: the peer lives
- *   u32 n, 131, 68, 0, body                                       a whole message
- *   u32 n, 131, 69, u64 sequence, u64 count, 0, first piece       the first of count fragments
- *   u32 n, 131, 70, u64 sequence, u64 count, piece                the next, count one less each time, down to 1
+ *    u32 0                                                         tick (keep-alive)
+ *    u32 n, 131, 68, 0, body                                       unfragmented message
+ *    u32 n, 131, 69, u64 sequence, u64 count, 0, first piece       first of count fragments
+ *    u32 n, 131, 70, u64 sequence, u64 count, piece                next fragment; count decreases to 1
  *
- * from and to a node without fragments, such as a program with OTP's library ei (flags.h), all messages being whole:
+ * With a node that lacks fragments, such as a program built on OTP's ei library (flags.h):
  *
- *   u32 n, 112, 131, control term, 131, message term              or without the last two
+ *    u32 n, 112, 131, control term, 131, message term              the last two are optional
  *
- * and between C nodes whose links outlive their connections (flags.h):
+ * On a resumable link between C nodes (DIST_RESUME):
  *
- *   u32 9, 1, u64 bytes                                           the sender has taken so many bytes of packets
- *   u32 1, 2                                                      the sender has ended the link
+ *    u32 9, 1, u64 bytes                                           acknowledges this many bytes of packets
+ *    u32 1, 2                                                      the sender has ended the link
  *
- * The body is a control term and perhaps a message term, both without 131. A body of more than FRAME_PIECE_BYTES is cut
- * into pieces of that size, without regard to terms. Fragments of different sequences, whole messages and ticks may
- * stand between each other, so nothing waits for a large message to end.
+ * A body is a control term and an optional message term, both without the version byte 131. A body longer than
+ * FRAME_PIECE_BYTES is split into pieces of that size, regardless of term boundaries. Fragments of different messages
+ * interleave with other packets, so a large message blocks nothing.
  *
- * The 0 before a body is its number of atom cache references. Another one, and the references behind it, come only
- * where the cache has been negotiated (flags.h); the reader then gives bodies with the texts of their atoms
- * (atoms_in.h).
+ * The 0 before a body is the number of atom cache references. It can be nonzero only if the cache was negotiated
+ * (flags.h); the reader then expands the references (atoms_in.h).
  *
- * The reader keeps what is incomplete. Its memory grows with the bytes that have come, never with a length that is only
- * announced. A message that is larger than may be, or has no room beside others, is skipped alone: the reader gives
- * what it began with, so that whoever waits for it can be told. No I/O, no clock; one thread uses a reader or a writer
- * at a time. */
+ * The reader buffers incomplete data. Its memory grows with the bytes received, never with an announced length. A
+ * message over a limit is skipped without closing the connection, and its prefix is returned so that a waiting caller
+ * can be notified. No I/O and no clock; not thread-safe. */
 #ifndef DISTRIBUTION_FRAME_H
 #define DISTRIBUTION_FRAME_H
 
@@ -42,110 +40,107 @@
 
 #define FRAME_PIECE_BYTES 65536u
 #define FRAME_MAX_MESSAGE (16u << 20) /* default of frame_limits.max_message */
-#define FRAME_MAX_UNFINISHED 1024u    /* default of frame_limits.unfinished: processes that send at the same time */
-#define FRAME_UNFINISHED_MESSAGES 16u /* default of frame_limits.unfinished_bytes, in messages of max_message */
-#define FRAME_OVERHEAD_BYTES 19u      /* the longest header, without the u32 and references */
-#define FRAME_WHOLE_BYTES 7u          /* before the body of a message that is not cut, without references */
-#define FRAME_TAKEN_BYTES 13u         /* of the packet that says how much was taken */
-#define FRAME_STUMP_BYTES 4096u       /* that are kept of a message that is skipped: more than a control term has */
+#define FRAME_MAX_UNFINISHED 1024u    /* default of frame_limits.unfinished: concurrent senders */
+#define FRAME_UNFINISHED_MESSAGES 16u /* default of frame_limits.unfinished_bytes, in units of max_message */
+#define FRAME_OVERHEAD_BYTES 19u      /* the longest header, without length and references */
+#define FRAME_WHOLE_BYTES 7u          /* length and header of an unfragmented message without references */
+#define FRAME_TAKEN_BYTES 13u         /* size of an acknowledgement packet */
+#define FRAME_STUMP_BYTES 4096u       /* retained prefix of a skipped message; exceeds a control term */
 
-/* What a peer may cost. Fields that are 0 stand for the defaults. */
+/* Limits on the memory used for one peer. 0 selects the default. */
 struct frame_limits {
-    size_t max_message;      /* of a body, in bytes, with the texts of its atoms; at most 1 GiB */
-    uint32_t unfinished;     /* messages of which some fragments are still to come */
-    size_t unfinished_bytes; /* all of them together, with the texts that their headers refer to */
+    size_t max_message;      /* bytes of a body after atom expansion; at most 1 GiB */
+    uint32_t unfinished;     /* number of partially received messages */
+    size_t unfinished_bytes; /* their total size, including referenced atoms */
 };
 
 /* ---- reading ----------------------------------------------------------------------------------------------------- */
 
 enum frame_event {
-    FRAME_MORE, /* bytes are needed */
+    FRAME_MORE, /* more input is needed */
     FRAME_TICK,
     FRAME_MESSAGE,
-    FRAME_SKIPPED, /* a message was too large, for the reason in *why; out->body is what it began with */
-    FRAME_TAKEN,   /* the peer has taken out->taken bytes */
+    FRAME_SKIPPED, /* a message exceeded the limit in *why; out->body is its prefix */
+    FRAME_TAKEN,   /* the peer has acknowledged out->received bytes */
     FRAME_END,     /* the peer has ended the link */
     FRAME_REFUSED, /* close the connection; the reason is in *why */
 };
 
-/* The body of a message, in which 131 may stand before the message term: a view, valid until the next call for this
- * reader, and only as long as the bytes that were fed unless block is set. Then the body is in that block, and
- * block_hold makes it last. */
+/* A message body, possibly with 131 before the message term. The view is valid until the next call on the reader. If
+ * block is set, it contains the body, and block_hold keeps that alive; otherwise the body points into the input. */
 struct frame {
     mesh_bytes body;
     struct block *block; /* or NULL */
-    uint64_t taken;      /* of FRAME_TAKEN only */
-    size_t size;         /* of FRAME_SKIPPED only: bytes of the whole body, as it came */
+    uint64_t taken;      /* FRAME_ACK only */
+    size_t size;         /* FRAME_SKIPPED only: size of the whole body on the wire */
 };
 
-struct frame_unfinished; /* a message of which fragments are still to come: frame.c */
+struct frame_unfinished; /* a partially received fragmented message */
 
 struct frame_reader {
     struct frame_limits limits;
-    uint8_t length[4]; /* of the packet that has begun */
+    uint8_t length[4]; /* length field of the current packet */
     uint8_t length_len;
     size_t packet_len;
-    size_t filled;           /* bytes of the packet that have come: in `packet`, as far as they are kept */
-    size_t dropped;          /* bytes of the packet that is being taken which were not kept */
-    struct block *packet;    /* one that has come in part; NULL until there is one */
-    struct block *delivered; /* what the last frame was in; released by the next call */
+    size_t filled;           /* bytes of the current packet received, whether stored or not */
+    size_t dropped;          /* bytes discarded from the packet being parsed */
+    struct block *packet;    /* buffer for a partial packet, or NULL */
+    struct block *delivered; /* block of the last frame; released by the next call */
     struct frame_unfinished *unfinished;
     uint32_t unfinished_count;
     size_t unfinished_cap;
     size_t unfinished_bytes;
     struct atoms_in *atoms; /* NULL: the cache is not negotiated */
-    struct spares *spares;  /* where large blocks come from and go to, set by the owner of the reader; or NULL */
-    enum refusal refused;   /* once refused, always refused */
+    struct spares *spares;  /* for large blocks; set by the owner, or NULL */
+    enum refusal refused;   /* sticky */
     enum refusal skipped;   /* why the last message was skipped */
-    bool plain;             /* the peer has no fragments: set likewise */
-    bool lasts;             /* the link outlives its connections: set by the owner before anything is read */
-    uint64_t taken;         /* bytes of the packets that were read as a whole, but for ticks and those two */
+    bool plain;             /* the peer lacks fragments; set by the owner before the first read */
+    bool lasts;             /* the link is resumable; set by the owner before the first read */
+    uint64_t taken;         /* bytes of complete packets, excluding tick, ack and end packets */
 };
 
-/* limits may be NULL: the defaults. Nothing is allocated. */
+/* limits may be NULL for the defaults. Allocates nothing. */
 void frame_reader_init(struct frame_reader *reader, const struct frame_limits *limits);
 
-/* The atom cache is negotiated: for a reader that has read nothing yet. False when memory is refused. */
+/* Enables the atom cache, before the first read. Returns false if out of memory. */
 bool frame_reader_take_atoms(struct frame_reader *reader);
 
-/* Frees what is incomplete, and the atoms. */
 void frame_reader_fini(struct frame_reader *reader);
 
-/* The connection is another one: forgets the packet that has begun, which comes again from its start. */
+/* Discards the partial packet after a reconnection; the peer sends it again from its start. */
 void frame_reader_rewind(struct frame_reader *reader);
 
-/* Takes the next packet from *in and says what it is; FRAME_MORE leaves *in empty. *out is set by FRAME_MESSAGE,
- * FRAME_SKIPPED and FRAME_TAKEN, *why by FRAME_REFUSED and FRAME_SKIPPED. Fragments that complete nothing are taken on
- * the way. A body within *in is not copied, unless its header has atoms. */
+/* Consumes input up to the next event; FRAME_MORE leaves *in empty. Sets *out for FRAME_MESSAGE, FRAME_SKIPPED and
+ * FRAME_ACK, and *why for FRAME_REFUSED and FRAME_SKIPPED. Non-final fragments cause no event. A body that lies
+ * entirely within *in is not copied, unless it uses cached atoms. */
 enum frame_event frame_read(struct frame_reader *reader, mesh_bytes *in, struct frame *out, enum refusal *why);
 
 /* ---- writing ----------------------------------------------------------------------------------------------------- */
 
-#define FRAME_TICK_BYTES "\0\0\0\0"  /* what is sent as a tick, without the NUL that C adds */
-#define FRAME_END_BYTES "\0\0\0\1\2" /* likewise when a link ends */
+#define FRAME_TICK_BYTES "\0\0\0\0"  /* sent without the literal's terminating NUL */
+#define FRAME_END_BYTES "\0\0\0\1\2" /* sent without the literal's terminating NUL */
 
 void frame_put_taken(uint8_t to[FRAME_TAKEN_BYTES], uint64_t taken);
 
-/* The packet of a message that is not cut into fragments. It has FRAME_WHOLE_BYTES more than its two parts. */
+/* Encodes an unfragmented packet, which is FRAME_WHOLE_BYTES longer than control and message together. */
 void frame_put_whole(uint8_t *to, mesh_bytes control, mesh_bytes message);
 
-/* A message for a node without fragments: how long its packet is, and the packet. */
+/* Size and encoding of a packet for a node that lacks fragments. */
 size_t frame_plain_bytes(mesh_bytes control, mesh_bytes message);
 void frame_put_plain(uint8_t *to, mesh_bytes control, mesh_bytes message);
 
-/* A message on its way out, one packet at a time: whoever writes may send other packets between two of them. control
- * and message are views, which have to last until the last packet has been written. */
+/* Iterator over the packets of an outgoing message; the caller may send other packets in between. control and message
+ * are views, and must stay valid until the last packet is written. */
 struct frame_writer {
     mesh_bytes control;
     mesh_bytes message;
     uint64_t sequence;
-    uint64_t left; /* packets to come */
-    size_t at;     /* bytes of control and message that are out */
-    bool cut;      /* into fragments */
+    uint64_t left; /* packets remaining */
+    size_t at;     /* bytes of control and message already emitted */
+    bool cut;
 };
 
-/* One packet, as three stretches of bytes for writev: the header (in this struct), and what it takes of control and
- * message, either of which may be empty. */
+/* One packet as three segments for writev: the header, and parts of control and message, which may be empty. */
 struct frame_packet {
     uint8_t header[4 + FRAME_OVERHEAD_BYTES];
     size_t header_len;
@@ -153,11 +148,11 @@ struct frame_packet {
     mesh_bytes message;
 };
 
-/* Starts a message; message may be empty. sequence tells it from the others that are being sent on the connection: a
- * counter. MESH_ETOOBIG beyond what a packet of the receiver can announce (1 GiB). */
+/* message may be empty. sequence must be unique among the connection's messages in flight. Returns MESH_ETOOBIG above 1
+ * GiB, the most that a receiver accepts. */
 int frame_writer_init(struct frame_writer *writer, mesh_bytes control, mesh_bytes message, uint64_t sequence);
 
-/* The next packet. False when all have been given. */
+/* Produces the next packet; returns false if none remains. */
 bool frame_writer_next(struct frame_writer *writer, struct frame_packet *packet);
 
 #endif

@@ -1,4 +1,4 @@
-/* The handshake: one function for each message, by the state that awaits it. */
+/* State machine of the Erlang distribution handshake, with one function per expected message. */
 #include "distribution/handshake.h"
 
 #include <assert.h>
@@ -32,7 +32,7 @@ static enum handshake_event handshake_await(struct handshake *h, enum handshake_
     return event;
 }
 
-/* MD5 of the cookie and the challenge's decimal digits. False when the library has no MD5, as in FIPS mode. */
+/* MD5 of the cookie and the challenge in decimal. Returns false if OpenSSL has no MD5, as in FIPS mode. */
 static bool handshake_make_digest(const struct handshake *h, uint32_t challenge, uint8_t digest[HANDSHAKE_DIGEST_BYTES])
 {
     char text[16];
@@ -46,7 +46,7 @@ static bool handshake_make_digest(const struct handshake *h, uint32_t challenge,
     return made && len == HANDSHAKE_DIGEST_BYTES;
 }
 
-/* Judges the peer's digest of this side's challenge; the time it takes does not tell how much of it is right. */
+/* Verifies the peer's digest of this side's challenge, in constant time. */
 static enum refusal handshake_judge_digest(const struct handshake *h, const uint8_t *theirs)
 {
     uint8_t ours[HANDSHAKE_DIGEST_BYTES];
@@ -57,13 +57,12 @@ static enum refusal handshake_judge_digest(const struct handshake *h, const uint
 
 /* ---- output ------------------------------------------------------------------------------------------------------ */
 
-/* How many bytes the length of a message has. */
 static size_t handshake_head(const struct handshake *h)
 {
     return h->config->tls ? 4 : 2;
 }
 
-/* Room for a message of len bytes behind its length. */
+/* Appends a length field to the output, and returns space for the len bytes of the message. */
 static uint8_t *handshake_put_message(struct handshake *h, size_t len)
 {
     const size_t head = handshake_head(h);
@@ -85,7 +84,7 @@ static void handshake_put_status(struct handshake *h, const char *status)
     memcpy(p + 1, text.data, text.len);
 }
 
-/* The status for a peer that is given its name. */
+/* Sends the status that assigns a name to the peer. */
 static void handshake_put_given(struct handshake *h)
 {
     static const char named[] = "snamed:";
@@ -97,7 +96,7 @@ static void handshake_put_given(struct handshake *h)
     wire_put_u32(p + word + 2 + len, h->peer_creation);
 }
 
-/* What is offered to this peer. One that asks for a name takes it only from who says that it gives names. */
+/* The flags to offer. A peer that requests a name accepts it only from a node that also sets DIST_NAME_ME. */
 static uint64_t handshake_offer(const struct handshake *h)
 {
     return h->names ? (h->config->flags & ~DIST_PUBLISHED) | DIST_NAME_ME : h->config->flags;
@@ -114,7 +113,7 @@ static void handshake_put_name(struct handshake *h)
     uint8_t *p = handshake_put_message(h, 15 + extra + name.len);
     p[0] = 'N';
     wire_put_u64(p + 1, handshake_offer(h));
-    wire_put_u32(p + 9, h->challenge); /* dialling: written over by the creation */
+    wire_put_u32(p + 9, h->challenge); /* overwritten by the creation when dialling */
     wire_put_u32(p + 9 + extra, h->config->creation);
     wire_put_u16(p + 13 + extra, (uint16_t)name.len);
     memcpy(p + 15 + extra, name.data, name.len);
@@ -127,7 +126,7 @@ mesh_bytes handshake_output(struct handshake *h)
     return b;
 }
 
-/* ---- what both roles do ------------------------------------------------------------------------------------------ */
+/* ---- both roles -------------------------------------------------------------------------------------------------- */
 
 static void handshake_start(struct handshake *h, const struct handshake_config *config, uint32_t challenge,
                             uint64_t now_ms)
@@ -161,7 +160,7 @@ static void handshake_set_flags(struct handshake *h, uint64_t flags)
     h->flags = flags_negotiate(h->config->flags, flags);
 }
 
-/* Whether the answer to the peer's challenge may be given at all. */
+/* Whether the peer's challenge is one of this node's own. Answering it would allow a reflection attack. */
 static bool handshake_reflected(const struct handshake *h, uint32_t challenge)
 {
     return challenge == h->challenge || h->config->outstanding(h->config->context, challenge);
@@ -182,14 +181,14 @@ static enum handshake_event handshake_not_allowed(struct handshake *h, enum refu
     return handshake_fail(h, why);
 }
 
-/* The name that a peer with these flags says. */
+/* Reads the peer's name, and converts a BEAM's from Latin-1. */
 static mesh_bytes handshake_read_name(struct cursor *c, uint64_t flags, char space[NAME_MAX_BYTES])
 {
     const mesh_bytes name = cursor_bytes(c, cursor_u16(c));
     return flags & DIST_MESH ? name : names_from_latin1(name, space);
 }
 
-/* Makes a name and a creation for a node on this host. */
+/* Assigns a random name and creation to a peer on `host`. */
 static enum refusal handshake_give_name(struct handshake *h, mesh_bytes host)
 {
     struct {
@@ -197,7 +196,7 @@ static enum refusal handshake_give_name(struct handshake *h, mesh_bytes host)
         uint32_t creation;
     } random = {0, 0};
     char name[2 * NAME_MAX_BYTES];
-    if (!names_alive(host)) /* no @ in it either */
+    if (!names_alive(host)) /* also rejects an @ */
         return REFUSAL_NAME;
     if (random_bytes(&random, sizeof random) != MESH_OK)
         return REFUSAL_MEMORY;
@@ -218,7 +217,7 @@ static enum handshake_event handshake_take_name(struct handshake *h, struct curs
     uint64_t flags = cursor_u64(&c);
     uint32_t creation = cursor_u32(&c);
     char space[NAME_MAX_BYTES];
-    mesh_bytes name = handshake_read_name(&c, flags, space); /* what stands behind it is for later versions */
+    mesh_bytes name = handshake_read_name(&c, flags, space); /* trailing bytes are reserved for later versions */
     if (c.failed)
         return handshake_fail(h, REFUSAL_MALFORMED);
     if (flags & DIST_NAME_ME) {
@@ -260,7 +259,7 @@ enum handshake_event handshake_answer(struct handshake *h, enum handshake_status
     }
 }
 
-/* The text of a status message; NULL data when it is none. */
+/* Returns the text of a status message, or NULL data for any other message. */
 static mesh_bytes handshake_status_text(struct cursor c)
 {
     mesh_bytes none = {NULL, 0};
@@ -344,7 +343,7 @@ enum handshake_event handshake_insist(struct handshake *h, bool still)
                  : handshake_fail(h, REFUSAL_SUPERSEDED);
 }
 
-/* Whether the node that has answered is the one to talk to. */
+/* Whether the node that answered is the dialled one or, with any_name, an allowed one. */
 static bool handshake_meets(struct handshake *h, mesh_bytes name)
 {
     if (handshake_is_peer(h, name))
@@ -395,7 +394,7 @@ static enum handshake_event handshake_take_ack(struct handshake *h, struct curso
     return why ? handshake_fail(h, why) : handshake_await(h, HANDSHAKE_AWAITS_FINISH, HANDSHAKE_PROVEN);
 }
 
-/* ---- the machine ------------------------------------------------------------------------------------------------- */
+/* ---- state machine ----------------------------------------------------------------------------------------------- */
 
 enum handshake_event handshake_finish(struct handshake *h)
 {
@@ -427,7 +426,7 @@ static enum handshake_event handshake_take_message(struct handshake *h, mesh_byt
     }
 }
 
-/* The event that a state repeats while no bytes are taken in it; HANDSHAKE_MORE where they are. */
+/* The event to repeat in a state that consumes no input; otherwise HANDSHAKE_MORE. */
 static enum handshake_event handshake_standing(const struct handshake *h)
 {
     switch (h->state) {
@@ -456,7 +455,7 @@ enum handshake_event handshake_tick(struct handshake *h, uint64_t now_ms)
     return handshake_fail(h, REFUSAL_TIMEOUT);
 }
 
-/* Copies up to `until` bytes of a message; whether it has so many now. */
+/* Buffers input until `until` bytes are stored; returns whether they are. */
 static bool handshake_fill(struct handshake *h, mesh_bytes *in, size_t until)
 {
     size_t missing = until - h->in_len;
@@ -469,7 +468,7 @@ static bool handshake_fill(struct handshake *h, mesh_bytes *in, size_t until)
     return h->in_len == until;
 }
 
-/* A record of TLS, of which no message can begin like the first two bytes: its length would be too large. */
+/* Detects a TLS record. As a message length, its first two bytes would exceed the maximum. */
 static bool handshake_hears_tls(const struct handshake *h)
 {
     return !h->config->tls && (h->in[0] == HANDSHAKE_TLS_HELLO || h->in[0] == HANDSHAKE_TLS_ALERT) &&
@@ -486,7 +485,7 @@ static enum handshake_event handshake_refuse_tls(struct handshake *h)
     return handshake_fail(h, REFUSAL_NO_OWN_TLS);
 }
 
-/* Behind the refusal that all nodes know may stand why. */
+/* A Mesh node that requires TLS adds that reason after its not_allowed status. */
 static void handshake_hear_why(struct handshake *h, mesh_bytes rest)
 {
     const mesh_bytes tls = {HANDSHAKE_WHY_TLS_BYTES, sizeof HANDSHAKE_WHY_TLS_BYTES - 1};

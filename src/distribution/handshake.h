@@ -1,33 +1,28 @@
-/* The handshake of two nodes, version 6, both roles: erl_dist_protocol(3), "Distribution Handshake".
+/* The Erlang distribution handshake, version 6, both roles: erl_dist_protocol(3), "Distribution Handshake". Each
+ * message has a u16 length prefix, and all numbers are big-endian:
  *
- * Each message is u16 length and then, all numbers big-endian:
+ *    A dials                                          B accepts
+ *    'N' u64 flags, u32 creation, u16 n, name    →
+ *                                                ←    's' status: ok, ok_simultaneous, nok, alive, not_allowed, or
+ *                                                     's' "named:" u16 n, name, u32 creation
+ *    's' true or false, after alive only         →
+ *                                                ←    'N' u64 flags, u32 challenge, u32 creation, u16 n, name
+ *    'r' u32 challenge, 16 digest                →
+ *                                                ←    'a' 16 digest
  *
- *   A dials                                          B accepts
- *   'N' u64 flags, u32 creation, u16 n, name    →
- *                                               ←    's' status: ok, ok_simultaneous, nok, alive, not_allowed, or
- *                                                    's' "named:" u16 n, name, u32 creation
- *   's' true or false, after alive only         →
- *                                               ←    'N' u64 flags, u32 challenge, u32 creation, u16 n, name
- *   'r' u32 challenge, 16 digest                →
- *                                               ←    'a' 16 digest
+ * A digest is the MD5 of the cookie and the other side's challenge in decimal, so both prove that they have the cookie.
+ * Later traffic is not authenticated: without TLS, the network must be trusted. Inside TLS (tls_io.h) the only
+ * difference is that the lengths are u32.
  *
- * A digest is the MD5 of the cookie and the other's challenge as decimal text. So both prove that they know the cookie;
- * nothing that follows is signed: without TLS the network has to be trusted. Inside TLS (tls_io.h) the lengths are u32,
- * as those of all packets, and nothing else is different.
+ * If only one node uses TLS, the first bytes reveal that, and each rejects the other in the other's protocol: with
+ * HANDSHAKE_ONLY_TLS_BYTES, or the TLS alert `protocol version`.
  *
- * A node that speaks TLS and one that does not find that out by the first bytes, and each tells the other in the words
- * that it understands: HANDSHAKE_ONLY_TLS_BYTES, or the TLS alert `protocol version`.
+ * Names are UTF-8 between Mesh nodes and Latin-1 with a BEAM. The dialler cannot know which it has reached, and always
+ * sends UTF-8. A node without a name (`erl -sname undefined`) sets NAME_ME, sends only its host, and is assigned a
+ * random name by "named:". Mesh nodes never request one.
  *
- * Names are in UTF-8 between nodes of this kind, and in Latin-1 from and to a BEAM. Who dials does not know yet whom,
- * and says its own in UTF-8.
- *
- * "named:" is for a node that has no name yet (`erl -sname undefined`). It asks by the flag NAME_ME, with its host
- * alone for a name, and is called by a random one for as long as it lives. Nodes of this kind have names, and never
- * ask.
- *
- * The machine here moves no bytes and knows no clock and no other connection. It asks where the answer depends on them:
- * which status to give (peers.h decides that), and when the connection may come up. Nothing is allocated. One thread
- * uses a handshake at a time. */
+ * The state machine has no I/O, clock or allocation, and is not thread-safe. Decisions that depend on other connections
+ * are left to the caller (peers.h): which status to send, and when the connection may come up. */
 #ifndef DISTRIBUTION_HANDSHAKE_H
 #define DISTRIBUTION_HANDSHAKE_H
 
@@ -40,64 +35,64 @@
 #include "distribution/names.h"
 #include "distribution/refusal.h"
 
-#define HANDSHAKE_TIMEOUT_MS 7000        /* for the whole of it, from the start; a BEAM gives as much to each step */
-#define HANDSHAKE_MESSAGE_MAX_BYTES 1024 /* of a message from a peer, without its length */
+#define HANDSHAKE_TIMEOUT_MS 7000        /* for the whole handshake; a BEAM allows this per step */
+#define HANDSHAKE_MESSAGE_MAX_BYTES 1024 /* for a received message, excluding its length */
 #define HANDSHAKE_OUTPUT_MAX_BYTES 640
 #define HANDSHAKE_DIGEST_BYTES 16
 
-/* What a peer is told that speaks no TLS and ought to, without the NUL that C adds: the status not_allowed, which all
- * nodes know, and one that says why to those of this kind. */
+/* The reply to a peer that lacks the required TLS, sent without the terminating NUL: the standard status not_allowed,
+ * then a status that gives Mesh nodes the reason. */
 #define HANDSHAKE_ONLY_TLS_BYTES "\0\014snot_allowed" HANDSHAKE_WHY_TLS_BYTES
 #define HANDSHAKE_WHY_TLS_BYTES "\0\004stls"
 
-/* How a record of TLS begins with which a peer opens, or refuses what is none. */
+/* First bytes of a TLS record. */
 enum { HANDSHAKE_TLS_ALERT = 21, HANDSHAKE_TLS_HELLO = 22, HANDSHAKE_TLS_VERSION = 3 };
 
-/* What is the same for all handshakes of a node. Has to outlive them. */
+/* Shared by all handshakes of a node, and must outlive them. */
 struct handshake_config {
-    mesh_bytes name; /* this node's, alive@host; names_full holds */
+    mesh_bytes name; /* this node's alive@host; must satisfy names_valid_node */
     mesh_bytes cookie;
-    uint64_t flags;    /* what is offered: DIST_OFFERED, or without DIST_PUBLISHED */
+    uint64_t flags;    /* offered to peers */
     uint32_t creation; /* of this incarnation, never 0 */
 
-    /* Whether the configuration lets this node talk to that one. */
+    /* Whether the configuration allows a connection to this peer. */
     bool (*allowed)(void *context, mesh_bytes peer);
 
-    /* Whether this number is a challenge that a handshake of this node has given out and that is still unanswered; the
-     * answer to it would serve whoever passes it on. The challenge of the handshake itself may be among them. */
+    /* Whether any handshake of this node, possibly this one, has issued this challenge and awaits its answer. Answering
+     * such a challenge would allow a reflection attack. */
     bool (*outstanding)(void *context, uint32_t challenge);
     void *context;
 
-    bool tls; /* the bytes are inside TLS */
+    bool tls; /* the handshake runs inside TLS */
 };
 
 enum handshake_status {
     HANDSHAKE_OK,
-    HANDSHAKE_OK_SIMULTANEOUS, /* this node's own attempt has been given up for this one */
-    HANDSHAKE_NOK,             /* this node's own attempt goes first */
-    HANDSHAKE_ALIVE,           /* a connection is up: does the peer still want this one? */
+    HANDSHAKE_OK_SIMULTANEOUS, /* this node abandons its own attempt in favour of the peer's */
+    HANDSHAKE_NOK,             /* this node's own attempt takes precedence */
+    HANDSHAKE_ALIVE,           /* a connection is already up; the peer must confirm the new one */
     HANDSHAKE_NOT_ALLOWED,
 };
 
 enum handshake_event {
-    HANDSHAKE_MORE,   /* bytes are needed */
-    HANDSHAKE_NAMED,  /* accepting: the peer has said who it is; call handshake_answer */
-    HANDSHAKE_ASKED,  /* dialling: the peer has a connection; call handshake_insist */
-    HANDSHAKE_PROVEN, /* the peer knows the cookie: end the old connection, if any, then call handshake_finish */
-    HANDSHAKE_DONE,   /* what comes from now on are packets: frame.h */
-    HANDSHAKE_FAILED, /* write the output, if any, and close: h->why */
+    HANDSHAKE_MORE,   /* more input is needed */
+    HANDSHAKE_NAMED,  /* accepting: the peer's name is known; call handshake_answer */
+    HANDSHAKE_ASKED,  /* dialling: the peer already has a connection; call handshake_confirm */
+    HANDSHAKE_PROVEN, /* the cookie matches: end any old connection, then call handshake_finish */
+    HANDSHAKE_DONE,   /* all further input is packets (frame.h) */
+    HANDSHAKE_FAILED, /* write any output, then close; the reason is h->why */
 };
 
 enum handshake_state {
     HANDSHAKE_AWAITS_NAME,
-    HANDSHAKE_AWAITS_ANSWER, /* of the caller */
+    HANDSHAKE_AWAITS_ANSWER, /* from the caller */
     HANDSHAKE_AWAITS_INSISTENCE,
     HANDSHAKE_AWAITS_REPLY,
     HANDSHAKE_AWAITS_STATUS,
-    HANDSHAKE_AWAITS_DECISION, /* of the caller */
+    HANDSHAKE_AWAITS_DECISION, /* from the caller */
     HANDSHAKE_AWAITS_CHALLENGE,
     HANDSHAKE_AWAITS_ACK,
-    HANDSHAKE_AWAITS_FINISH, /* of the caller */
+    HANDSHAKE_AWAITS_FINISH, /* from the caller */
     HANDSHAKE_ENDED,
     HANDSHAKE_BROKEN,
 };
@@ -107,15 +102,15 @@ struct handshake {
     enum handshake_state state;
     enum refusal why; /* after HANDSHAKE_FAILED */
     bool dialling;
-    bool names;         /* accepting: the peer is given its name */
-    bool any_name;      /* dialling: whoever answers is the peer, by the name that it says. Set after handshake_dial */
-    uint32_t challenge; /* of this side */
+    bool names;         /* accepting: this node assigns the peer's name */
+    bool any_name;      /* dialling: accept a peer with any name; set after handshake_dial */
+    uint32_t challenge; /* issued by this side */
     uint64_t deadline_ms;
 
-    /* The peer: the name from HANDSHAKE_NAMED on, or as dialled; the rest from HANDSHAKE_PROVEN on. */
+    /* The peer's name is valid after dialling or HANDSHAKE_NAMED; the other fields after HANDSHAKE_AUTHENTICATED. */
     char peer[NAME_MAX_BYTES + 1]; /* a C string */
-    uint64_t peer_flags;           /* as it sent them */
-    uint64_t flags;                /* what both have */
+    uint64_t peer_flags;           /* as received */
+    uint64_t flags;                /* negotiated */
     uint32_t peer_creation;
 
     uint8_t ack[HANDSHAKE_DIGEST_BYTES]; /* accepting: the answer to the peer's challenge */
@@ -125,31 +120,30 @@ struct handshake {
     uint8_t out[HANDSHAKE_OUTPUT_MAX_BYTES];
 };
 
-/* Starts a handshake on a connection that has been accepted, or that was dialled to reach `peer`. challenge comes from
- * the system's random source, and is counted as outstanding by the caller until the handshake has ended. Dialling gives
- * output at once, or, for a name that is none or is not allowed, HANDSHAKE_FAILED and no output. */
+/* Start a handshake on an accepted connection, or on one dialled to `peer`. challenge must come from the system's
+ * random source, and the caller treats it as outstanding until the handshake ends. Dialling produces output at once, or
+ * returns HANDSHAKE_FAILED without output if the name is invalid or not allowed. */
 void handshake_accept(struct handshake *h, const struct handshake_config *config, uint32_t challenge, uint64_t now_ms);
 enum handshake_event handshake_dial(struct handshake *h, const struct handshake_config *config, mesh_bytes peer,
                                     uint32_t challenge, uint64_t now_ms);
 
-/* Bytes have come: takes what belongs to the next message from *in, and says what it means. Call again, while *in is
- * not empty, until it gives HANDSHAKE_MORE; while the caller owes an answer nothing is taken, and the event is
- * repeated. After HANDSHAKE_DONE what is left in *in are packets. */
+/* Consumes up to one message from *in. Call it again while input remains and it returns HANDSHAKE_MORE. An event that
+ * the caller has not answered is repeated, and consumes nothing. After HANDSHAKE_DONE, the rest of *in is packets. */
 enum handshake_event handshake_feed(struct handshake *h, mesh_bytes *in, uint64_t now_ms);
 
-/* Answers HANDSHAKE_NAMED. HANDSHAKE_MORE, or HANDSHAKE_FAILED for a status that refuses. */
+/* Answers HANDSHAKE_NAMED. Returns HANDSHAKE_MORE, or HANDSHAKE_FAILED if the status rejects the peer. */
 enum handshake_event handshake_answer(struct handshake *h, enum handshake_status status);
 
-/* Answers HANDSHAKE_ASKED: whether this attempt is still the one that this node wants. HANDSHAKE_MORE or _FAILED. */
+/* Answers HANDSHAKE_MUST_CONFIRM with whether the attempt is still current. Returns HANDSHAKE_MORE or _FAILED. */
 enum handshake_event handshake_insist(struct handshake *h, bool still);
 
-/* Answers HANDSHAKE_PROVEN: the connection may come up. HANDSHAKE_DONE. */
+/* Answers HANDSHAKE_AUTHENTICATED: the connection may come up. Returns HANDSHAKE_DONE. */
 enum handshake_event handshake_finish(struct handshake *h);
 
-/* HANDSHAKE_FAILED, with REFUSAL_TIMEOUT, once the deadline is over and the handshake has not ended; else _MORE. */
+/* Returns HANDSHAKE_FAILED (REFUSAL_TIMEOUT) if an unfinished handshake is past its deadline, else HANDSHAKE_MORE. */
 enum handshake_event handshake_tick(struct handshake *h, uint64_t now_ms);
 
-/* The bytes to be sent since the last time: a view, valid until the next call of another function. */
+/* Takes the pending output. The view is valid until the next call on this handshake. */
 mesh_bytes handshake_output(struct handshake *h);
 
 #endif

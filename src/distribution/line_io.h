@@ -1,6 +1,5 @@
-/* The bytes of a connection between nodes, as the net's files read and write them: the socket's, or what TLS makes of
- * them. Results are those of socket_io.h. A line may be copied; one of the copies is used and closed, by one thread at
- * a time. */
+/* Byte stream between two nodes: a socket, optionally with TLS. Return values are as in socket_io.h. A channel may be
+ * copied by value, but only one copy may be used and closed. Not thread-safe. */
 #ifndef DISTRIBUTION_LINE_IO_H
 #define DISTRIBUTION_LINE_IO_H
 
@@ -9,7 +8,7 @@
 
 struct line {
     int fd;          /* -1: none */
-    struct tls *tls; /* NULL: without */
+    struct tls *tls; /* NULL without TLS */
 };
 
 #define LINE_NONE                                                                                                      \
@@ -35,19 +34,19 @@ static inline ssize_t line_read(const struct line *line, void *into, size_t size
     return line->tls != NULL ? tls_read(line->tls, line->fd, into, size) : socket_read(line->fd, into, size);
 }
 
-/* Whether more may have come than the read that gave n of size bytes has taken. */
+/* Whether more input may be available after a read that returned n of size bytes. */
 static inline bool line_has_more(const struct line *line, ssize_t n, size_t size)
 {
     return line->tls != NULL ? tls_has_more(line->tls) : (size_t)n == size;
 }
 
-/* What line_write has taken may still wait to be sent: 0: it does not; or the error of another attempt at it. */
+/* Sends output that TLS has buffered. Returns 0 if none remains, else a negative errno. */
 static inline int line_push(const struct line *line)
 {
     return line->tls != NULL ? tls_push(line->tls, line->fd) : 0;
 }
 
-/* Whether it does, without an attempt. */
+/* Whether TLS has buffered output. */
 static inline bool line_waits(const struct line *line)
 {
     return line->tls != NULL && tls_waits(line->tls);
@@ -58,7 +57,7 @@ static inline enum refusal line_refusal(const struct line *line)
     return line->tls != NULL ? tls_refusal(line->tls) : REFUSAL_NONE;
 }
 
-/* Closes it, if it is there; then there is none. */
+/* Idempotent. */
 static inline void line_close(struct line *line)
 {
     if (line->tls != NULL)

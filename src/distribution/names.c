@@ -1,4 +1,4 @@
-/* Judging node names. */
+/* Validation of Erlang node names, and their conversion between UTF-8 and Latin-1. */
 #include "distribution/names.h"
 
 #include <string.h>
@@ -10,7 +10,7 @@ static bool distribution_names_is_control(uint32_t c)
     return c < 0x20 || (c >= 0x7F && c < 0xA0);
 }
 
-/* Counts the @ in a text without control characters; -1 when it is something else, or too long. */
+/* Counts the @ signs. Returns -1 if the name is too long, is not UTF-8, or has control characters. */
 static int distribution_names_count_at(mesh_bytes name)
 {
     const uint8_t *text = name.data;

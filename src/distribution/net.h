@@ -1,23 +1,22 @@
-/* The connections of a node to other nodes: listening, dialling, handshakes, and the bytes of those that are up.
+/* The net: a node's connections to other nodes. It listens, dials, performs handshakes, and sends and receives.
  *
- * Worker 0 of the runtime does what concerns all connections: it accepts, dials, shakes hands, talks to epmd, and is
- * the only one that touches the table of peers (peers.h), which so needs no lock. A connection whose handshake is done
- * is a *link*, and belongs to the worker that the hash of the peer's name gives: that one reads, writes, ticks, and
- * ends it. So the worker that reads a message can run the process it is for.
+ * Worker 0 accepts, dials, runs handshakes and talks to epmd. It alone uses the peer table (peers.h), which therefore
+ * needs no lock. After its handshake a connection becomes a *link*, owned by the worker that the hash of the peer's
+ * name selects. That worker reads, writes, sends ticks and ends the link, and can directly run a message's recipient.
  *
- * For one name, in this order and each on the link's worker, between handlers: `up`; `message` or `expected`, as often
- * as messages come; `down`, once. A new link of that name comes up after the old one's `down` has returned. These
- * functions and dial_failed may call everything here but net_create, net_stop, net_destroy, and net_send with a time to
- * wait; they must not block, and run no code of the user's. No function here calls an op from inside, so that a caller
- * may hold locks that the ops take, unless it waits.
+ * For each peer, the callbacks run on the link's worker, between handlers, in this order: `up`; `message` or `expected`
+ * for each message; `down` once. A new link to the peer comes up only after the old link's `down` has returned. These
+ * callbacks and dial_failed must not block or run user code. They may call any function here except net_create,
+ * net_stop, net_destroy, and net_send with a wait. No function invokes a callback synchronously, so a caller that does
+ * not wait may hold locks that the callbacks take.
  *
- * Between C nodes (DIST_LASTS) a link outlives its connections. When one breaks, both ends dial the other's port at
- * once, and every 250 ms; on the new one what has not arrived is sent again. No op tells of it. Such a link ends when
- * the peer's port refuses, another node answers there, the peer has been silent for probe_ms, over all connections, or
- * one of the two says so: docs/wire.md, "A link and its connections".
+ * Links between C nodes are resumable (DIST_RESUME). When a connection breaks, both ends redial immediately and then
+ * every 250 ms, and resend unacknowledged data; no callback reports this. Such a link ends when the peer's port refuses
+ * the connection, another node answers there, the peer is silent for probe_ms, or either side ends it explicitly:
+ * docs/wire.md, "A link and its connections".
  *
- * Sending is for any thread. Messages of one sender arrive in their order; others go past a large one (outbox.h). What
- * has not been written when a link ends is lost, and nobody is told of each message: `down` tells it for all. */
+ * Any thread may send. Each sender's messages arrive in order, but other senders can overtake a large message
+ * (outbox.h). Messages still unwritten when a link ends are lost, and `down` is the only notification. */
 #ifndef DISTRIBUTION_NET_H
 #define DISTRIBUTION_NET_H
 
@@ -37,14 +36,14 @@ struct worker;
 /* Why a link ended, or could not be made. */
 #define NET_REASONS(X)                                                                                                 \
     X(STOPPING, "this node stops")                                                                                     \
-    /* of links */                                                                                                     \
+    /* established links */                                                                                            \
     X(DISCONNECTED, "disconnected on request")                                                                         \
     X(CLOSED, "the peer has closed the connection")                                                                    \
     X(BROKEN, "the connection broke")                                                                                  \
     X(SILENT, "nothing has come from the peer for the time of ticks")                                                  \
     X(REPLACED, "the peer has connected anew")                                                                         \
     X(REFUSED, "the peer sent what is refused")                                                                        \
-    /* of dialling */                                                                                                  \
+    /* dialling */                                                                                                     \
     X(NAME, "not the name of another node, or not an allowed one")                                                     \
     X(FULL, "too many handshakes are under way")                                                                       \
     X(DESCRIPTORS, "this node has reached its limit of open files (ulimit -n, LimitNOFILE)")                           \
@@ -62,165 +61,162 @@ enum net_why {
 
 struct net_reason {
     enum net_why why;
-    enum refusal refusal; /* of REFUSED and HANDSHAKE; else REFUSAL_NONE */
+    enum refusal refusal; /* details of NET_REFUSED and NET_HANDSHAKE; else REFUSAL_NONE */
 };
 
-/* The text of a reason: of its refusal, if it has one. A constant without a full stop. */
+/* Returns the text of the refusal, if any, or else of `why`: a static string without a full stop. */
 const char *net_reason_text(const struct net_reason *reason);
 
 struct net_ops {
-    /* The creation is known, and nobody has connected yet: the first op, once, on worker 0. Anything but MESH_OK: the
-     * net does not start, and net_create returns this. NULL: nobody wants to know. */
+    /* The first callback: runs once on worker 0, when the creation is known and before any peer connects. An error
+     * aborts the start, and net_create returns it. May be NULL. */
     int (*created)(void *context, struct net *net, uint32_t creation);
 
-    /* The link is up: from now on net_find gives it. Only afterwards anything is read from it. */
+    /* The link is up, and net_find returns it. Reading starts after this call. */
     void (*up)(void *context, struct net_link *link);
 
-    /* A message has come. What *control points to is valid during the call; if hold is not NULL it is in that block,
-     * and block_hold makes it last. */
+    /* A message has arrived. *control is valid during the call. If `hold` is not NULL it contains the terms, and
+     * block_hold keeps them alive. */
     void (*message)(void *context, struct net_link *link, const struct control *control, struct block *hold);
 
-    /* The same for one that begins as net_link_expect has said, or is a brief on such a link (DIST_BRIEFS): bytes that
-     * nobody has checked. REFUSAL_TERM: the peer breaks the protocol, and the link is refused; REFUSAL_TOO_BIG: the
-     * message is skipped. NULL: nothing is expected.
-     */
+    /* Replaces `message` for a packet that starts with the prefix given to net_link_expect, or is a compact frame on
+     * such a link. The bytes are not validated. Return REFUSAL_TERM to end the link for a protocol violation, or
+     * REFUSAL_TOO_BIG to skip the message. May be NULL if net_link_expect is not used. */
     enum refusal (*expected)(void *context, struct net_link *link, mesh_bytes message, struct block *hold);
 
-    /* A message was over a limit, and has been skipped. What it began with is in *control, with the atom `toobig` for
-     * each part that is missing: enough to tell whoever waits for it. NULL: nobody is told. */
+    /* A message exceeded a limit and was skipped. *control is its prefix, with the atom `toobig` for each missing part,
+     * which is enough to notify a waiting caller. May be NULL. */
     void (*skipped)(void *context, struct net_link *link, const struct control *control);
 
-    /* The link has ended; net_find no longer gives it, sending on it is MESH_ESTOPPED. */
+    /* The link has ended. net_find no longer returns it, and sending on it gives MESH_ESTOPPED. */
     void (*down)(void *context, struct net_link *link, const struct net_reason *reason);
 
-    /* An accepted net_dial has led to nothing; name is valid during the call. On worker 0. */
+    /* An accepted net_dial has failed. name is valid during the call. Runs on worker 0. */
     void (*dial_failed)(void *context, const char *name, const struct net_reason *reason);
 };
 
 struct net_options {
-    const char *name;   /* of this node, alive@host; the host part is where others ask for it */
+    const char *name;   /* this node's alive@host; peers look it up on that host */
     mesh_bytes cookie;  /* 1 byte or more */
-    bool hidden;        /* not among the nodes() of BEAM nodes */
+    bool hidden;        /* not listed by nodes() on BEAM nodes */
     uint16_t port;      /* to listen on; 0: any */
     const char *listen; /* an address to listen on; NULL: all, IPv6 and IPv4 */
 
-    bool no_epmd;             /* registers nowhere, and asks nobody for ports: peers are dialled at dial_port */
-    uint16_t dial_port;       /* 0: the own port */
-    bool unregistered;        /* registers nowhere, and asks epmd for the ports of others */
-    bool no_epmd_server;      /* does not start an epmd where none runs: starting fails */
+    bool no_epmd;             /* no registration and no lookups: peers are dialled at dial_port */
+    uint16_t dial_port;       /* 0: this node's port */
+    bool unregistered;        /* no registration, but peers are looked up through epmd */
+    bool no_epmd_server;      /* fail to start if no epmd runs, instead of embedding one */
     uint16_t epmd_port;       /* 0: ERL_EPMD_PORT, else 4369 */
-    const char *epmd_address; /* where an epmd of our own listens; NULL: ERL_EPMD_ADDRESS, else everywhere */
+    const char *epmd_address; /* for an embedded epmd; NULL: ERL_EPMD_ADDRESS, else all addresses */
 
-    uint32_t ticktime_ms;   /* the same on all nodes; 0: NET_TICKTIME_MS; at least 1000 */
-    uint32_t probe_ms;      /* likewise, of links to nodes of this kind (DIST_MESH); 0: NET_PROBE_MS, at most
-                               ticktime_ms */
-    uint32_t half_open_max; /* handshakes at a time; 0: PEERS_HALF_OPEN_MAX */
-    const char *tls_cert;   /* these three: with TLS, to all peers (credentials_io.h); all NULL: without */
+    uint32_t ticktime_ms;   /* silence limit, equal on all nodes; 0: NET_TICKTIME_MS; at least 1000 */
+    uint32_t probe_ms;      /* silence limit between Mesh nodes; 0: NET_PROBE_MS; at most ticktime_ms */
+    uint32_t half_open_max; /* concurrent handshakes; 0: PEERS_HALF_OPEN_MAX */
+    const char *tls_cert;   /* set all three to require TLS (credentials_io.h), or none */
     const char *tls_key;
     const char *tls_ca;
-    struct frame_limits receive; /* what a peer may cost */
-    struct outbox_limits send;   /* what may wait for a peer */
-    const mesh_limits *terms;    /* of what a peer sends; NULL: the defaults, with receive.max_message as length */
+    struct frame_limits receive; /* per peer */
+    struct outbox_limits send;   /* per peer */
+    const mesh_limits *terms;    /* for received terms; NULL: the defaults, with receive.max_message as size */
 
-    /* Whether this node talks to that one; NULL: to all. Called on worker 0, with net_ops' context. */
+    /* Whether a peer may connect or be dialled; NULL allows all. Called on worker 0, with the context of net_ops. */
     bool (*allowed)(void *context, mesh_bytes peer);
 };
 
-/* What is wrong, for people. */
+/* A human-readable error. */
 struct net_trouble {
     char text[512];
 };
 
-/* Starts: listens, registers at epmd (or starts one, see epmd_register_io.h), and waits for that, some seconds at most.
- * The runtime has been started, and outlives the net; options and what they point to are copied, ops is constant. From
- * here on nodes may connect, and the ops be called, maybe before this returns; *out is set before.
- * MESH_EBADNAME: the name; MESH_EINVAL: an option; MESH_EEXISTS: epmd knows another node of this name; MESH_ESYSTEM:
- * the port or epmd. *trouble then says more. MESH_ECONTEXT: not in a plain thread. */
+/* Starts listening, and waits a few seconds at most for the registration with epmd (epmd_register_io.h). The runtime
+ * must be running; it and ops must outlive the net. options is deep-copied. Peers may connect and callbacks may run
+ * before this returns, but after *out is set.
+ * Errors, with details in *detail: MESH_EBADNAME, MESH_EINVAL (an option), MESH_EEXISTS (the name is registered),
+ * MESH_ESYSTEM (the port or epmd). Returns MESH_ECONTEXT unless called from a plain thread. */
 int net_create(struct runtime *rt, const struct net_options *options, const struct net_ops *ops, void *context,
                struct net **out, struct net_trouble *trouble);
 
-/* Ends everything: new dials and sends are refused, attempts are given up (dial_failed), links are closed when
- * what waits has been written, after 2 s at most (down, NET_STOPPING). When it returns no op runs or will be called,
- * and every descriptor is closed; a look-up of a host that the system's resolver has begun is waited for. From a plain
- * thread (else MESH_ECONTEXT), once, before runtime_fini; threads that wait in net_send return. */
+/* Stops the net. New dials and sends are rejected, pending dials fail (dial_failed), and waiting senders return. Links
+ * close after their output is flushed, within 2 s (`down` with NET_STOPPING). On return, no callback is running or will
+ * run, and all descriptors are closed; this includes waiting for host lookups in progress. Call once, before
+ * runtime_fini, from a plain thread (else MESH_ECONTEXT). */
 int net_stop(struct net *net);
 
-/* Frees a stopped net. Links that are still held live on, but for net_send, which is MESH_ESTOPPED. */
+/* Frees a stopped net. Links that are still referenced remain valid, and net_send on them gives MESH_ESTOPPED. */
 void net_destroy(struct net *net);
 
-/* Whether net_stop has begun: then links that go down say nothing about their peers. Any thread. */
+/* Whether net_stop has begun, after which a link going down does not mean that its peer failed. Thread-safe. */
 bool net_is_stopping(const struct net *net);
 
-/* Of this incarnation: from epmd, or a random number of at least 4. */
+/* This incarnation's creation: from epmd, or a random number of at least 4. */
 uint32_t net_creation(const struct net *net);
 uint16_t net_port(const struct net *net);
 
-/* Whether the certificate of this node has a name, as that of a host. On worker 0. */
+/* Whether this node's certificate is valid for the host `name`. Call on worker 0. */
 bool net_is_named(const struct net *net, mesh_bytes name);
 
-/* Wants a link to a node. MESH_OK: it is up, or `up` or `dial_failed` will be called for it, in 15 s at most.
- * MESH_ESTOPPED. Any thread. */
+/* Requests a link to a node. After MESH_OK, the link is already up, or `up` or `dial_failed` follows within 15 s.
+ * Returns MESH_ESTOPPED after net_stop. Thread-safe. */
 int net_dial(struct net *net, const char *name);
 
-/* The link to a node that is up, held; or NULL. Any thread. Meant to be asked once and kept: it searches. */
+/* Returns a new reference to the link that is up to a node, or NULL. Thread-safe. The search is linear: cache it. */
 struct net_link *net_find(struct net *net, mesh_bytes name);
 
-/* Has a link end, soon; nothing if it has ended. What waits is written as far as the socket takes it at once. Messages
- * that have come may still be told before `down`. Any thread. */
+/* Ends a link asynchronously; idempotent and thread-safe. Pending output is written only as far as the socket accepts
+ * it immediately. Received messages may still be delivered before `down`. */
 void net_disconnect(struct net_link *link);
 
-/* What a peer's flags, creation and name are: constant. */
+/* The peer's name, creation and flags, which never change. */
 const char *net_link_peer(const struct net_link *link);
 uint32_t net_link_creation(const struct net_link *link);
-uint64_t net_link_flags(const struct net_link *link); /* negotiated: what control_put takes */
+uint64_t net_link_flags(const struct net_link *link); /* negotiated; for control_put */
 
-/* Whether the certificate by which the peer connected has a name, as that of a host. Any thread. */
+/* Whether the certificate that the peer connected with is valid for the host `name`. Thread-safe. */
 bool net_link_is_named(const struct net_link *link, mesh_bytes name);
 
-/* A place for the layer above; written by `up` at the earliest, read and written on the link's worker. */
+/* A pointer for the layer above. Access it only on the link's worker, from `up` on. */
 void net_link_set_user(struct net_link *link, void *user);
 void *net_link_user(const struct net_link *link);
 
-/* Control messages that are exactly these bytes need not be read: most of what a peer sends may begin with the very
- * same. What follows them is told to `expected`, not to `message`. From `up`, once at most; copied. MESH_ENOMEM. */
+/* Registers a frequent control tuple, which is then matched by bytes instead of parsed; its messages go to `expected`
+ * instead of `message`. Call at most once, from `up`. Copies control, and may return MESH_ENOMEM. */
 int net_link_expect(struct net_link *link, mesh_bytes control);
 
 struct net_link *net_link_hold(struct net_link *link);
 void net_link_release(struct net_link *link);
 
-/* Sends a message. control is what control_put made, and message the bytes that it gave; see struct outbox_message.
- * Nothing of *m is needed afterwards. MESH_EBUSY: as much waits for this peer as may, for wait_ms (0: do not wait);
- * MESH_ETOOBIG: over send.max_message; MESH_ENOMEM; MESH_ESTOPPED: the link has ended. Any thread; a handler that waits
- * suspends, a thread blocks. Where waiting is not possible (MESH_ECONTEXT, MESH_ESUSPENDED, MESH_ESYSTEM) nothing has
- * been sent either. */
+/* Enqueues a message, whose parts come from control_put; *m is not retained. Thread-safe. If the peer's queue is full,
+ * waits up to wait_ms (a handler suspends, a thread blocks) and then returns MESH_EBUSY. Other errors: MESH_ETOOBIG
+ * (over send.max_message), MESH_ENOMEM, MESH_ESTOPPED (the link has ended), and MESH_ECONTEXT, MESH_ESUSPENDED or
+ * MESH_ESYSTEM if waiting is impossible. After an error nothing was sent. */
 int net_send(struct net_link *link, const struct outbox_message *m, uint32_t wait_ms);
 
-/* The same without waiting, by worker w, for a sender that sends nothing more before it has been answered: the message
- * may leave with others of that worker, at its next poll. So workers that send on one link seldom meet. */
+/* Like net_send without waiting, but batches the messages of worker w (the caller) until its next poll, to reduce lock
+ * contention. The sender must send nothing else until it has the reply, or its messages could be reordered. */
 int net_send_packed(struct net_link *link, struct worker *w, const struct outbox_message *m);
 
-/* Whether a message of so many bytes would be taken now, or refused for good: not as MESH_EBUSY. Any thread. */
+/* Whether sending a body of this size now would give a result other than MESH_EBUSY. Thread-safe. */
 bool net_has_room(struct net_link *link, size_t body_bytes);
 
-/* A message that the link has brought was for somebody who had waited for it for PATIENCE_LONG_NS or longer: when that
- * is true of nearly all, it is read less often (patience.h). Any thread. */
+/* Records that a received reply took READ_DELAY_SLOW_NS or longer. If most do, the link is read less often
+ * (read_delay.h). Thread-safe. */
 void net_waited_long(struct net_link *link);
 
-/* An answer is sent on it to a caller there, by the alias of its monitor: when such callers are late to hear of it, the
- * link is read less often as well. Any thread. */
+/* Records a reply sent to a remote caller's monitor alias. If such callers consume their replies slowly, the link is
+ * read less often (read_delay.h). Thread-safe. */
 void net_answers(struct net_link *link, mesh_term alias);
 
 struct net_stats {
     uint64_t accepted, dialled;
-    uint64_t turned_away; /* more half-open connections than may be */
+    uint64_t turned_away; /* connections over the half-open limit */
     uint64_t ups, downs;
-    uint64_t agains; /* connections that took the place of a broken one */
+    uint64_t agains; /* connections that replaced a broken one */
     uint64_t bytes_in, bytes_out, messages_in;
     uint64_t skipped;                 /* messages over a limit */
-    uint64_t refusals[REFUSAL_KINDS]; /* by kind: handshakes and links */
+    uint64_t refusals[REFUSAL_KINDS]; /* by kind, in handshakes and on links */
 };
 
-/* Any thread. Each number stands for itself. */
+/* Thread-safe. The counters are read one by one, not as a consistent snapshot. */
 void net_read_stats(struct net *net, struct net_stats *out);
 
 #endif

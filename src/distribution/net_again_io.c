@@ -1,10 +1,10 @@
-/* Links between C nodes whose connection has broken, on worker 0: their peers are dialled again, where they listen,
- * until one of the two has got through or it is clear that the peer is gone.
+/* Reconnection of resumable links between C nodes, on worker 0. After a connection breaks, both sides dial the other's
+ * listening port until one succeeds or the peer is known to be down.
  *
- * A port that refuses is that of a node which has ended; but only if a dial from here has got there before, since there
- * are networks in which it never would. So the side that did not dial at first tries it once while all is well. Epmd is
- * not asked: it may have ended with the node, or have begun anew and know nobody. Without any answer it goes on
- * until the link itself ends for silence (net_shard_io.c). */
+ * A refused connection means that the peer has exited, but only if this node has reached that port before: some
+ * networks never allow it. The accepting side therefore probes the port once while the link is healthy. epmd is not
+ * queried, because it may have exited with the peer or restarted empty. Unanswered dials are repeated until the link
+ * times out (net_worker_io.c). */
 #include <errno.h>
 #include <stdlib.h>
 
@@ -15,19 +15,17 @@
 
 enum {
     AGAIN_EVERY_MS = 250,
-    AGAIN_BESIDE_MS = 40,    /* without an answer, before a second attempt begins beside the first */
-    AGAIN_CONNECT_MS = 1000, /* for a connection to stand: after so long the kernel would ask again, too */
+    AGAIN_BESIDE_MS = 40,    /* delay before an unanswered attempt gets a parallel one */
+    AGAIN_CONNECT_MS = 1000, /* connect timeout: the kernel's own SYN retransmission delay */
 };
 
-/* On its way from the link's worker. */
+/* Notice of a broken connection, from the link's worker to worker 0. */
 struct again_news {
     struct errand errand;
-    struct net_link *link; /* held */
+    struct net_link *link; /* a counted reference */
     uint64_t connection, taken;
     enum net_why why;
 };
-
-/* ---- dialling ---------------------------------------------------------------------------------------------------- */
 
 void again_meet_stranger(struct shake *s)
 {
@@ -63,8 +61,8 @@ static void again_on_connected(void *context, int fd, const union socket_address
 
 static const struct connect_fns again_connect_fns = {.connected = again_on_connected, .closed = shake_part_closed};
 
-/* A port that is being closed may drop a request without refusing it, and the kernel asks again only after a second. So
- * an attempt that has had no answer gets a second one beside it; it is not given up, since the way may be long. */
+/* A closing port may drop a SYN instead of refusing it, and the kernel retransmits only after a second. An unanswered
+ * attempt therefore gets a parallel one. The first continues, because the route may just be slow. */
 enum again_attempts { AGAIN_NONE, AGAIN_ONE_UNANSWERED, AGAIN_ENOUGH };
 
 static enum again_attempts again_attempts_of(const struct net_link *link)
@@ -97,8 +95,7 @@ void again_dial(struct net_link *link)
     s->connecting = connect_start_to(net->look.loop, &link->home, &again_connect_fns, s);
 }
 
-/* The port of a node that ends may take a last connection, and drop it. So the next attempt, which will be refused, is
- * not left to the clock; but only once. */
+/* An exiting node may accept one last connection and drop it. Retry once without delay, to see the refusal early. */
 void again_over(struct net *net, uint64_t conn)
 {
     struct net_link *link = shake_find_link(net, conn);
@@ -122,14 +119,12 @@ bool again_look(struct net *net, uint64_t now_ms)
     return any;
 }
 
-/* ---- news -------------------------------------------------------------------------------------------------------- */
-
 static void again_hear(struct worker *w, struct errand *e)
 {
     struct again_news *news = (struct again_news *)e;
     struct net_link *link = news->link;
     (void)w;
-    if (news->connection == link->carrier && shake_find_link(link->net, link->conn) != NULL) { /* it has no newer one */
+    if (news->connection == link->carrier && shake_find_link(link->net, link->conn) != NULL) { /* not a stale notice */
         link->broken = true;
         link->retried = false;
         link->broken_why = news->why;

@@ -1,6 +1,6 @@
-/* Dialling, on worker 0. A *want* is a name that somebody has dialled, from then until a link to it is up, or no
- * attempt is left. So a dial that loses to the peer's own waits for that one, and a dial during the end of a link for
- * that end. A want also outlives a few attempts that are reset, and remembers the link that they have offered. */
+/* Outgoing connections, on worker 0. A *dial request* lasts from net_dial until a link to that name is up or no attempt
+ * is left. It waits if its attempt loses to the peer's own, or if an old link is still ending. It also survives a few
+ * attempts that are reset, and remembers the link number that they offered. */
 #include <stdlib.h>
 
 #include "base/alloc.h"
@@ -8,9 +8,9 @@
 #include "base/random.h"
 #include "distribution/net_io.h"
 
-enum { DIAL_YIELD_MS = 500 }; /* for the peer's dial to arrive, before this node dials again */
+enum { DIAL_YIELD_MS = 500 }; /* time for the peer's dial to arrive before this node redials */
 
-/* ---- wants ------------------------------------------------------------------------------------------------------- */
+/* ---- dial requests ----------------------------------------------------------------------------------------------- */
 
 static struct net_want **dial_find_want(struct net *net, mesh_bytes name)
 {
@@ -56,13 +56,13 @@ void dial_reconsider(struct net *net, const char *name, bool retry, enum net_why
 {
     struct net_want **at = dial_find_want(net, mesh_str(name));
     if (*at == NULL || peers_find(&net->peers, mesh_str(name)) != NULL)
-        return; /* another attempt is on its way, and will end up here as well */
+        return; /* another attempt is in progress, and its end calls this again */
     if (net_is_stopping(net)) {
         dial_fail_want(net, at, NET_STOPPING, REFUSAL_NONE);
     } else if (retry) {
         dial_try_want(net, at);
     } else if (refusal == REFUSAL_PEER_NOK) {
-        uint64_t until = net_now_ms() + HANDSHAKE_TIMEOUT_MS; /* the peer's own attempt is on its way */
+        uint64_t until = net_now_ms() + HANDSHAKE_TIMEOUT_MS; /* the peer's own attempt is in progress */
         (*at)->deadline_ms = until < (*at)->deadline_ms ? until : (*at)->deadline_ms;
         (*at)->redial_ms = net_now_ms() + DIAL_YIELD_MS;
     } else {
@@ -114,7 +114,7 @@ static const struct connect_fns dial_connect_fns = {.connected = dial_on_connect
 static void dial_on_answered(void *context, int error, mesh_bytes reply, const union socket_address *address)
 {
     struct shake *s = context;
-    (void)address; /* the node may listen on another one of its host */
+    (void)address; /* the node may listen on another address of its host */
     struct epmd_node node;
     enum refusal why = REFUSAL_NONE;
     s->query = NULL;
@@ -183,7 +183,7 @@ static void dial_try_want(struct net *net, struct net_want **at)
     case PEERS_IS_UP:
         if (!dial_is_ending(net, name))
             dial_drop_want(net, at);
-        return; /* else its end tries again */
+        return; /* otherwise the end of the old link triggers a retry */
     case PEERS_FULL:
         dial_fail_want(net, at, NET_FULL, REFUSAL_NONE);
         return;

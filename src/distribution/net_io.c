@@ -1,7 +1,7 @@
-/* Starting, stopping, and what is asked from outside.
+/* Start, stop and accessors of the net, a node's connections to other nodes.
  *
- * Stopping goes in three steps, so that nothing runs when the last one is done: worker 0 closes what it has and has
- * every link ended; when all that is over it has each worker close its part; the last of those wakes net_stop. */
+ * Stopping has three steps: worker 0 closes its handles and ends all links; then each worker closes its own part;
+ * finally the last worker wakes net_stop. */
 #include "distribution/net_io.h"
 
 #include <assert.h>
@@ -19,8 +19,6 @@
 
 enum { LOGS_PER_SECOND = 5, NET_TICKTIME_MIN_MS = 1000, CREATION_MIN = 4 };
 
-/* ---- words ------------------------------------------------------------------------------------------------------- */
-
 const char *net_reason_text(const struct net_reason *reason)
 {
     static const char *const texts[] = {
@@ -33,7 +31,7 @@ const char *net_reason_text(const struct net_reason *reason)
 
 uint32_t net_hash(mesh_bytes name)
 {
-    uint32_t h = 2166136261u; /* FNV-1a: no secret is needed to spread a few names over a few workers */
+    uint32_t h = 2166136261u; /* FNV-1a: spreading names over workers needs no secret key */
     const uint8_t *p = name.data;
     for (size_t i = 0; i < name.len; i++)
         h = (h ^ p[i]) * 16777619u;
@@ -115,7 +113,7 @@ static void net_on_closed(void *context)
 static const struct acceptor_fns net_acceptor_fns = {
     .accepted = net_on_accepted, .paused = net_on_paused, .closed = net_on_closed};
 
-/* Tells net_create how it went; error is the negative errno. */
+/* Reports the result of the start to net_create. error is 0 or a negative errno. */
 static void net_tell_started(struct net *net, int error)
 {
     pthread_mutex_lock(&net->lock);
@@ -125,7 +123,7 @@ static void net_tell_started(struct net *net, int error)
     pthread_mutex_unlock(&net->lock);
 }
 
-/* The creation is known: nodes may come. */
+/* Starts accepting connections, once the creation is known. */
 static void net_begin(struct net *net, uint32_t creation)
 {
     uv_loop_t *loop = &net->runtime->workers[0].loop;
@@ -145,7 +143,7 @@ static void net_on_registered(void *context, uint32_t creation)
     struct net *net = context;
     if (net->config.creation == 0)
         net_begin(net, creation);
-    else /* pids with the old one are everywhere: it stays */
+    else /* keep the old creation, which existing pids contain */
         log_text(&net->runtime->log, MESH_LOG_INFO, "registered at epmd again");
 }
 
@@ -281,7 +279,7 @@ static char *net_copy_text(const char *text)
     return text != NULL ? must_copy(text, strlen(text)) : NULL;
 }
 
-/* Defaults, from the environment too. */
+/* Validates the options and fills in defaults, some from the environment. */
 static int net_fill_in(struct net_options *o, struct net_trouble *trouble)
 {
     const char *text;
@@ -340,9 +338,9 @@ static struct net *net_make(struct runtime *rt, const struct net_options *o, con
     net->options = *o;
     net->options.name = net_copy_text(o->name);
     net->options.cookie.data = must_copy(o->cookie.data, o->cookie.len);
-    net->options.listen = NULL; /* done with */
+    net->options.listen = NULL; /* not needed after the start */
     net->options.epmd_address = net_copy_text(o->epmd_address);
-    net->options.terms = NULL; /* copied as well */
+    net->options.terms = NULL; /* copied to net->terms */
     net->options.tls_cert = net->options.tls_key = net->options.tls_ca = NULL;
     net->credentials = credentials;
     if (o->terms != NULL)
@@ -437,7 +435,7 @@ int net_stop(struct net *net)
     pthread_mutex_lock(&net->lock);
     assert(!net->stopping);
     atomic_store_explicit(&net->stopping, true, memory_order_release);
-    worker_errand(&net->runtime->workers[0], &net->stop); /* behind every dial that was accepted */
+    worker_errand(&net->runtime->workers[0], &net->stop); /* runs after every accepted dial */
     while (!net->stopped)
         pthread_cond_wait(&net->changed, &net->lock);
     pthread_mutex_unlock(&net->lock);
@@ -482,7 +480,7 @@ uint16_t net_port(const struct net *net)
     return net->port;
 }
 
-/* A dial on its way to worker 0. */
+/* A call of net_dial, deferred to worker 0. */
 struct dial_errand {
     struct errand errand;
     struct net *net;
@@ -504,7 +502,7 @@ int net_dial(struct net *net, const char *name)
     d->errand.run = net_run_dial;
     d->net = net;
     memcpy(d->name, name, len);
-    pthread_mutex_lock(&net->lock); /* so that net_stop's errand comes after it, or it is refused */
+    pthread_mutex_lock(&net->lock); /* the dial is queued before net_stop's callback, or rejected */
     bool stopping = net_is_stopping(net);
     if (!stopping)
         worker_errand(&net->runtime->workers[0], &d->errand);
@@ -522,7 +520,7 @@ struct net_link *net_find(struct net *net, mesh_bytes name)
     struct net_link *link = net->links;
     while (link != NULL &&
            !(link->hash == hash && strlen(link->peer) == name.len && memcmp(link->peer, name.data, name.len) == 0 &&
-             /* Acquire: whoever is given the link sees what `up` did. */
+             /* Acquire: pairs with the release in net_link_start, so the link is initialized. */
              atomic_load_explicit(&link->up, memory_order_acquire)))
         link = link->next;
     if (link != NULL)

@@ -1,7 +1,7 @@
-/* What the files of the driver share; see net.h for the whole idea. net_io.c starts, stops and answers questions;
- * net_dial_io.c and net_shake_io.c have dials and handshakes, net_again_io.c dials for links whose connection has
- * broken, all on worker 0; net_link_io.c has links, each on its worker, net_shard_io.c what a worker has of all of
- * them, and net_send_io.c what any thread sends. */
+/* Internal types and functions of the net, a node's connections to other nodes (overview in net.h).
+ *
+ * Worker 0 runs start and stop (net_io.c), dialling (net_dial_io.c), handshakes (net_attempt_io.c) and reconnection
+ * (net_resume_io.c). Each worker runs its links (net_link_io.c, net_worker_io.c). Any thread sends (net_send_io.c). */
 #ifndef DISTRIBUTION_NET_IO_H
 #define DISTRIBUTION_NET_IO_H
 
@@ -28,42 +28,42 @@ enum {
     NET_LOOK_MS = 50,
     NET_RENEWAL_MS = 5000,
     NET_DIAL_MS = 15000,
-    NET_REDIALS_MAX = 4,       /* of a want whose attempts are reset */
-    NET_RESUME_STEP_MS = 1000, /* for each answer in a handshake that resumes a link, which must not outwait the link */
-    NET_LEAVE_MS = 2000,       /* for what a node that stops has still to say */
+    NET_REDIALS_MAX = 4,       /* per dial request, after resets */
+    NET_RESUME_STEP_MS = 1000, /* per step of a resuming handshake; shorter than the link's timeout */
+    NET_LEAVE_MS = 2000,       /* for flushing output when the node stops */
     NET_WANTS_MAX = 512
 };
 
-/* A worker's part: its links, in a list that only it touches. */
+/* A worker's part of the net. Only that worker accesses it. */
 struct net_shard {
     struct net *net;
     struct worker *worker;
     struct net_link *links;
     uv_timer_t tick;
-    uv_timer_t pause;   /* after which all links are read again */
-    uint64_t looked_ms; /* when it was looked last who is silent */
+    uv_timer_t pause;   /* resumes reading on all paused links */
+    uint64_t looked_ms; /* last run of the tick timer */
     struct errand open, close;
     struct spares spares;
-    uint8_t *buffer; /* NET_READ_BYTES: what is read stands here while it is handled; or what is made to be written */
+    uint8_t *buffer; /* scratch space for input being handled and output being encoded */
 };
 
-/* A name that somebody wants a link to. */
+/* A pending request for a link to a node. */
 struct net_want {
     struct net_want *next;
     uint64_t deadline_ms;
-    uint64_t redial_ms; /* after losing to a dial of the peer, which may fail; 0: none is due */
+    uint64_t redial_ms; /* set after losing to the peer's dial, which may fail; 0: none */
     uint32_t redials;
-    bool offered; /* an attempt ended after its opening: the peer may have the link with the next number */
+    bool offered; /* an attempt ended after its link request, so the peer may have link `number` */
     uint32_t number;
     char name[NAME_MAX_BYTES + 1];
 };
 
 enum shake_stage {
-    SHAKE_ASKS,       /* the peer's epmd */
-    SHAKE_CONNECTS,   /* to the peer */
-    SHAKE_TALKS,      /* reads and writes the handshake */
-    SHAKE_OPENS,      /* accepted, and the peer is proven: it says whether a link begins or goes on */
-    SHAKE_AWAITS_OLD, /* done, but for the end of an older link to the same peer */
+    SHAKE_ASKS, /* querying the peer's epmd */
+    SHAKE_CONNECTS,
+    SHAKE_TALKS,
+    SHAKE_OPENS,      /* accepted and authenticated; waiting for the link request */
+    SHAKE_AWAITS_OLD, /* waiting for an older link to the same peer to end */
     SHAKE_OVER,
 };
 
@@ -74,13 +74,13 @@ struct shake {
     uint64_t deadline_ms;
     enum shake_stage stage;
     bool dialling;
-    char name[NAME_MAX_BYTES + 1]; /* of the peer; empty: not told yet */
+    char name[NAME_MAX_BYTES + 1]; /* the peer's; empty if not yet known */
     uint32_t challenge;
-    uint64_t goes_on;             /* dialled for this link, which has broken; 0: for a new one */
-    uint32_t creation;            /* of that link's peer */
-    struct opening opening;       /* what the side that has dialled says */
-    bool opened;                  /* it has been said */
-    union socket_address address; /* that was dialled, or that the connection came from */
+    uint64_t goes_on;       /* `conn` of the broken link to resume; 0 for a new link */
+    uint32_t creation;      /* of that link's peer */
+    struct opening opening; /* sent by the dialler */
+    bool opened;
+    union socket_address address; /* the remote address */
     struct epmd_query *query;
     struct connecting *connecting;
     uv_poll_t poll;
@@ -88,58 +88,58 @@ struct shake {
     struct line line;
     unsigned handles;
     struct handshake handshake;
-    mesh_buf in; /* come, and not taken yet */
+    mesh_buf in; /* received, not yet consumed */
     mesh_buf out;
     size_t out_at;
 };
 
 struct net {
-    /* Constant once it has started. */
+    /* Constant after the start. */
     struct runtime *runtime;
-    struct net_options options; /* defaults filled in; texts are copies */
+    struct net_options options; /* with defaults filled in; owns its strings */
     const struct net_ops *ops;
     void *context;
-    struct net_shard *shards; /* one a worker */
+    struct net_shard *shards; /* one per worker */
     uint32_t shard_count;
     uint16_t port;
     struct handshake_config config;
     mesh_limits terms;
 
-    pthread_mutex_t lock; /* a leaf: the next seven */
+    pthread_mutex_t lock; /* a leaf lock; guards the next seven fields */
     pthread_cond_t changed;
     bool started, stopped;
-    int start_error;        /* the negative errno of the registration; ECANCELED: refused says why */
-    int refused;            /* what the op `created` returned */
-    struct net_link *links; /* from the end of the handshake to that of the link; worker 0 adds and removes */
+    int start_error;        /* a negative errno; -ECANCELED: see `refused` */
+    int refused;            /* the result of ops->created */
+    struct net_link *links; /* from handshake to end of link; only worker 0 modifies the list */
     _Atomic bool stopping;  /* written under the lock; read without it by net_is_stopping */
 
-    /* Worker 0's. */
+    /* Worker 0 only. */
     struct errand start, stop;
-    int listener; /* until the acceptor has it; -1 */
+    int listener; /* -1 once the acceptor owns it */
     struct acceptor acceptor;
     struct epmd_registration *registration;
-    uv_timer_t look;                 /* deadlines of handshakes and wants */
+    uv_timer_t look;                 /* for attempts and dial requests */
     struct credentials *credentials; /* NULL: without TLS */
-    uv_timer_t renewal;              /* looks whether they have changed */
+    uv_timer_t renewal;              /* checks the credential files for changes */
     struct peers peers;
     struct shake *shakes;
     struct net_want *wants;
     uint32_t want_count;
-    uint64_t last_conn; /* numbers of connections */
-    unsigned parts;     /* acceptor, registration, look, handles of shakes: what has still to close */
+    uint64_t last_conn; /* the last connection number assigned */
+    unsigned parts;     /* acceptor, registration, timers and attempts not yet closed */
     _Atomic uint32_t open_shards;
 
     struct log_limit log_refused, log_skipped, log_accept, log_epmd;
 
-    /* Any thread adds: relaxed, each number stands for itself. */
+    /* Independent counters: any thread, relaxed. */
     _Atomic uint64_t accepted, dialled, turned_away, ups, downs, agains, bytes_in, bytes_out, messages_in, skipped;
     _Atomic uint64_t refusals[REFUSAL_KINDS];
 };
 
-/* What a worker has sent on a link of another one's and not yet put into its outbox. */
+/* Messages that one worker has sent on another worker's link, and not yet moved into the outbox. */
 struct net_pack {
     _Alignas(64) struct outbox_pack pack;
-    struct errand errand; /* does it */
+    struct errand errand; /* moves them */
     struct net_link *link;
     bool given;
 };
@@ -149,69 +149,69 @@ struct net_link {
     _Atomic uint32_t refs;
     struct net *net;
     struct net_shard *shard;
-    uint64_t conn; /* its number, that of its first connection */
+    uint64_t conn; /* identifies the link locally: the number of its first connection */
     uint64_t flags;
     uint32_t creation;
-    uint32_t hash;   /* of the name */
-    uint32_t number; /* both ends know the link by it; if it lasts, as the next */
-    bool lasts;      /* longer than a connection */
+    uint32_t hash;   /* of the peer's name */
+    uint32_t number; /* identifies a resumable link at both ends */
+    bool lasts;
     char peer[NAME_MAX_BYTES + 1];
     struct net_link *next;    /* in net->links, under its lock */
-    struct net_pack *packs;   /* one a worker, whose they are */
-    _Atomic bool takes_packs; /* written under the lock, and read by whoever has something to send */
+    struct net_pack *packs;   /* one per worker, used only by that worker */
+    _Atomic bool takes_packs; /* written under the lock; senders read it without */
 
-    /* Worker 0's, of a link that lasts. */
-    union socket_address home; /* where the peer listens */
-    bool home_is_certain;      /* the peer has answered there; else it is a guess from the address of its connection */
-    bool reached;              /* by a dial from here, at least once: a peer that refuses there is gone */
-    bool broken;               /* it has no connection, and is dialled again */
+    /* Worker 0 only, for a resumable link. */
+    union socket_address home; /* the peer's listening address */
+    bool home_is_certain;      /* the peer has answered there; otherwise guessed from its connection */
+    bool reached;              /* a dial from here has connected, so a refusal means that the peer is down */
+    bool broken;               /* has no connection, and is being redialled */
     enum net_why broken_why;
-    uint64_t broken_at; /* how much had been taken then */
+    uint64_t broken_at; /* bytes received before the break */
     uint64_t dialled_ms;
-    bool retried;     /* since it broke, without waiting */
-    uint64_t carrier; /* the connection that it was given last */
+    bool retried;     /* the one immediate retry after this break is used */
+    uint64_t carrier; /* the connection last handed to the link's worker */
 
     /* Any thread. */
-    _Alignas(64) struct spin lock; /* a leaf: the next three */
+    _Alignas(64) struct spin lock; /* a leaf lock; guards the next three fields */
     struct outbox outbox;
     bool closed;
-    bool flush_given; /* the errand has been given and will look at the outbox */
+    bool flush_given; /* the `flush` callback is queued */
 
-    pthread_mutex_t room_lock; /* before lock */
-    pthread_cond_t room;       /* there may be, or it has ended */
-    _Atomic uint32_t awaiting; /* who waits for room: counted before they look, read after something has changed */
+    pthread_mutex_t room_lock; /* taken before `lock` */
+    pthread_cond_t room;       /* signalled when the outbox may have room, or the link ends */
+    _Atomic uint32_t awaiting; /* waiters increment it before checking for room; notifiers read it afterwards */
 
     struct patience patience;
 
-    _Atomic bool up;        /* between `up` and `down`: written by its worker, release; read by net_find, acquire */
-    _Atomic bool end_asked; /* whoever sets it gives the errand */
-    enum net_why end_why;   /* for that errand */
+    _Atomic bool up;        /* between `up` and `down`; release by the link's worker, acquire in net_find */
+    _Atomic bool end_asked; /* the thread that sets it queues the `end` callback */
+    enum net_why end_why;   /* argument of that callback */
 
-    /* Its worker's. */
+    /* The link's worker only. */
     void *user;
     struct net_link *shard_prev, *shard_next;
-    uv_poll_t *poll; /* NULL: there is no connection */
+    uv_poll_t *poll; /* NULL while there is no connection */
     struct stream stream;
     struct line line;
-    X509 *certificate; /* of the peer, when it connected; NULL: without TLS */
-    int polled;        /* events */
-    bool pauses;       /* it is not read, until shard->pause is over */
+    X509 *certificate; /* the peer's, from the first connection; NULL without TLS */
+    int polled;        /* the events being polled */
+    bool pauses;       /* not read until part->pause fires */
     bool ended;
-    bool short_of_memory; /* since link_create */
+    bool short_of_memory; /* an allocation in link_create failed */
     bool wrote;           /* since the last tick */
     uint64_t heard_ms;
-    uint64_t leaving_ms; /* since when it ends as soon as all is written; 0: it does not */
-    uint64_t ticked_ms;  /* when it was last seen to that something is written */
+    uint64_t leaving_ms; /* when the final flush began; 0 if the link is not closing */
+    uint64_t ticked_ms;  /* last check of whether a tick is due */
     struct frame_reader reader;
     struct outbox_batch batch;
-    struct atoms_out *atoms;          /* NULL: the cache is not negotiated */
-    uint64_t connection;              /* the number of the one that it has, or had last */
-    uint64_t broken_ms;               /* when that broke */
-    uint64_t told;                    /* how much the peer knows to have been taken here */
-    bool tells;                       /* it is to be told now */
-    bool awaits;                      /* it goes on when the peer has said what it has taken */
-    uint8_t first[FRAME_TAKEN_BYTES]; /* what an accepted connection goes on with */
-    mesh_buf early;                   /* packets that came with the end of the handshake */
+    struct atoms_out *atoms; /* NULL: the cache is not negotiated */
+    uint64_t connection;     /* number of the current or last connection */
+    uint64_t broken_ms;      /* when that connection broke */
+    uint64_t told;           /* bytes acknowledged to the peer */
+    bool tells;
+    bool awaits;                      /* output waits for the peer's first ack on a new connection */
+    uint8_t first[FRAME_TAKEN_BYTES]; /* sent first on an accepted resuming connection */
+    mesh_buf early;                   /* packets received with the end of the handshake */
     mesh_buf expected;                /* see net_link_expect */
 
     struct errand start, flush, end, over;
@@ -234,127 +234,123 @@ void net_refused(struct net *net, mesh_bytes peer, enum refusal refusal);
 
 /* ---- net_link_io.c ---- */
 
-/* A link on a line whose handshake is done: early are bytes that have come behind it, late such as are still to be
- * written. Held once, by the caller. On worker 0; link_start then hands it over to its worker. */
+/* Creates a link after a handshake, and returns one reference. early is input received after the handshake; unsent is
+ * its remaining output. Call on worker 0; link_start then hands the link to its worker. */
 struct net_link *link_create(struct net *net, struct line line, const struct handshake *h, uint64_t conn,
                              mesh_bytes early, mesh_bytes late);
 void link_start(struct net_link *link);
 
-/* A new connection takes the place of the one that the link has, or had. dialled: this node has; else the peer has
- * taken so many bytes. line becomes the link's; early: as above. On worker 0. */
+/* Moves the link to a new connection, and takes ownership of channel. If this node accepted it (!dialled), the peer has
+ * reported `received` bytes. early is as for link_create. Call on worker 0. */
 void link_go_on(struct net_link *link, struct line line, uint64_t conn, bool dialled, uint64_t taken, mesh_bytes early);
 
-/* Has the link's worker end it. Any thread. */
+/* Ends the link asynchronously, on its worker. Thread-safe. */
 void link_ask_end(struct net_link *link, enum net_why why);
 
-/* On the link's worker. Ends it, unless it has ended; writes what the socket takes; reads some, and says whether
- * anything had come. A link without a connection does neither of the last two. */
+/* On the link's worker. link_end is idempotent. link_flush writes until the socket is full. link_read_some returns
+ * whether it read anything. Without a connection, the last two do nothing. */
 void link_end(struct net_link *link, enum net_why why, enum refusal refusal);
 void link_flush(struct net_link *link);
 bool link_read_some(struct net_link *link);
 
 /* ---- net_send_io.c ---- */
 
-/* After what those who wait look at has changed. */
+/* Wakes senders that wait for room. Call after changing the outbox and releasing the lock. */
 void link_tell_of_room(struct net_link *link);
 
-/* With the lock: whether packs may come has changed, maybe; from now on nothing is put in. */
+/* Call both with link->lock held. The first updates takes_packs; the second rejects all further messages. */
 void link_note_packs(struct net_link *link);
 void link_close_outbox(struct net_link *link);
 
-/* Has the link's worker write soon. Any thread. */
+/* Schedules a flush on the link's worker. Thread-safe. */
 void link_ask_flush(struct net_link *link);
 
-/* The errand of a net_pack. */
+/* The deferred callback of a net_pack. */
 void link_take_pack(struct worker *w, struct errand *e);
 
 /* ---- net_shard_io.c ---- */
 
-/* How long the peer of a link may be silent. */
+/* How long the link's peer may be silent before it counts as down. */
 uint32_t net_shard_silence_ms(const struct net_link *link);
 
-/* A link begins; it has ended. On its worker. */
+/* Call on the link's worker. */
 void net_shard_enter(struct net_link *link);
 void net_shard_leave(struct net_link *link);
 
-/* Sets a worker's part up, in memory; its errands open and close its handles. The last one that has closed wakes
- * net_stop. */
+/* Initializes a worker's part. Its deferred callbacks open and close its handles; the last to close wakes net_stop. */
 void shard_init(struct net_shard *shard, struct net *net, struct worker *w);
 
-/* ---- net_shake_io.c, on worker 0 ---- */
+/* ---- net_attempt_io.c, on worker 0 ---- */
 
-/* An attempt with the number net->last_conn and this challenge, which is in the table of peers, or admitted. */
+/* Creates an attempt numbered net->last_conn, which the caller has added or admitted to the peer table. */
 struct shake *shake_create(struct net *net, uint32_t challenge);
 
-/* Ends an attempt: closes it, takes it out of the table, and has a want for its name reconsidered. May free it. */
+/* Closes an attempt, removes it from the peer table, and continues any dial request for its peer. May free s. */
 void shake_end(struct shake *s, enum net_why why, enum refusal refusal);
 
-/* The same after a failed system call. error: its negative errno. A dial that was reset is repeated at once. */
+/* Like attempt_end, after a system call failed with a negative errno. A dial that was reset is retried at once. */
 void shake_fail(struct shake *s, int error, enum net_why why, enum refusal refusal);
 
-/* Something that counted in s->handles has closed; the context is the shake. */
+/* Callback for a closed handle that s->handles counts; context is the attempt. */
 void shake_part_closed(void *context);
 
-/* The connection to the peer stands: shakes hands on it. */
+/* Starts the handshake on a dialled or accepted socket. */
 void shake_dialled(struct shake *s, int fd);
 
 void shake_accept(struct net *net, int fd);
 
-/* Ends what is late; ends everything. */
 void shake_look(struct net *net, uint64_t now_ms);
 void shake_stop(struct net *net);
 
-/* The link conn to name has ended, its `down` has returned. */
+/* Called when the link `conn` has ended and its `down` callback has returned. */
 void shake_link_over(struct net *net, const char *name, uint64_t conn);
 
-/* The link with that number; NULL: there is none, or it is about to end. */
+/* Returns NULL if there is no such link, or if it is ending. */
 struct net_link *shake_find_link(struct net *net, uint64_t conn);
 
-/* ---- net_again_io.c ---- */
+/* ---- net_resume_io.c ---- */
 
-/* The connection of a link has broken. On the link's worker; the next ones are on worker 0. */
+/* Reports a broken connection to worker 0. Called on the link's worker; the following functions run on worker 0. */
 void again_tell(struct net_link *link, enum net_why why);
 
-/* Dials the peer of a link that lasts: to go on with it if it is broken, else to learn that it can be reached. */
+/* Dials a resumable link's peer: to resume the link if it is broken, otherwise to probe reachability. */
 void again_dial(struct net_link *link);
 
-/* A node with another name has answered this dial. Ends the link, if its peer is known to have listened there. */
+/* Handles a dial answered by a different node. Ends the link if its peer is known to have listened at that address. */
 void again_meet_stranger(struct shake *s);
 
-/* An attempt for the link with that number is over. */
+/* Called when an attempt to resume the link `conn` has ended. */
 void again_over(struct net *net, uint64_t conn);
 
-/* Dials those again whose time has come; whether there are any broken links. */
+/* Redials the broken links that are due. Returns whether any link is broken. */
 bool again_look(struct net *net, uint64_t now_ms);
 
 /* ---- net_dial_io.c, on worker 0 ---- */
 
-/* A link to name is wanted. */
 void dial_want(struct net *net, const char *name);
 
-/* A link to name is up. */
+/* Removes the request for a name whose link is up. */
 void dial_up(struct net *net, const char *name);
 
-/* The want for a name; NULL: there is none. */
+/* Returns NULL if there is no request for the name. */
 struct net_want *dial_find(struct net *net, const char *name);
 
-/* An attempt, or a link, to name is over: goes on with a want for it, if there is one. retry: what ended says nothing
- * about a dial of ours. */
+/* Continues any request for name after an attempt or a link has ended. `retry` means that this end does not count as a
+ * failure of this node's dial. */
 void dial_reconsider(struct net *net, const char *name, bool retry, enum net_why why, enum refusal refusal);
 
-/* Gives up what is late; gives up everything. */
 void dial_look(struct net *net, uint64_t now_ms);
 void dial_stop(struct net *net);
 
 /* ---- net_io.c, on worker 0 ---- */
 
-/* Reads the credentials anew if their files have changed. */
+/* Reloads the credentials if their files have changed. */
 void net_look_at_credentials(struct net *net);
 
-/* There is something that has a deadline: looks at it from now on. */
+/* Idempotent. The timer stops itself when nothing has a deadline. */
 void net_look_on(struct net *net);
 
-/* Something has closed: goes on with stopping when that was the last. */
+/* Decrements open_count, and continues stopping when it reaches zero. */
 void net_part_closed(struct net *net);
 void net_link_over(struct worker *w, struct errand *e);
 

@@ -1,13 +1,11 @@
-/* Links: the bytes of connections that are up, each on the loop of its worker.
+/* Links: reading and writing established connections to other nodes, each on its worker's loop.
  *
- * The worker writes at its next poll after something has been sent (net_send_io.c), so that all that its handlers have
- * sent until then leaves in one writev; a worker that has nothing else to do polls at once. What the socket does not
- * take waits for the loop to say that it is writable. Reading never waits for writing: two nodes that send each other
- * more than fits would stop.
+ * The worker flushes at its next poll after a send (net_send_io.c), so everything sent until then shares one writev; an
+ * idle worker polls immediately. Output that the socket does not accept waits until it is writable. Reading never waits
+ * for writing, because two nodes with full buffers would deadlock.
  *
- * A link that lasts (net.h) goes on without a connection when that breaks, until worker 0 brings another one.
- *
- * A link ends in link_end, on its worker, once, whatever the reason; worker 0 is told last. */
+ * A resumable link (net.h) survives a broken connection until worker 0 supplies a new one. Every link ends exactly
+ * once, in link_end on its worker, which notifies worker 0 last. */
 #include <assert.h>
 #include <errno.h>
 #include <stdlib.h>
@@ -23,13 +21,13 @@
 #include "runtime/worker.h"
 
 enum {
-    READS_AT_ONCE = 4,         /* of NET_READ_BYTES, before others on the worker have a turn */
-    FLUSH_BYTES = 1024 * 1024, /* the same for writing */
-    TAKEN_BYTES = 64 * 1024,   /* after so many the peer is told that they were taken, … */
-    TAKEN_LARGE = 4            /* … or so many times that, while a large message comes, and when it has come */
+    READS_AT_ONCE = 4,         /* reads of NET_READ_BYTES before yielding to the worker's other work */
+    FLUSH_BYTES = 1024 * 1024, /* bytes written before yielding */
+    TAKEN_BYTES = 64 * 1024,   /* bytes received between acknowledgements */
+    TAKEN_LARGE = 4            /* multiplies that during a large message, whose end is always acknowledged */
 };
 
-/* ---- life -------------------------------------------------------------------------------------------------------- */
+/* ---- creation and accessors -------------------------------------------------------------------------------------- */
 
 static void net_link_read_stream(struct stream *s);
 static void net_link_start(struct worker *w, struct errand *e);
@@ -67,7 +65,7 @@ struct net_link *link_create(struct net *net, struct line line, const struct han
     if (link->flags & DIST_HDR_ATOM_CACHE) {
         link->atoms = atoms_out_create();
         if (link->atoms == NULL || !frame_reader_take_atoms(&link->reader))
-            link->short_of_memory = true; /* start ends it */
+            link->short_of_memory = true; /* net_link_start ends the link */
     }
     mesh_buf_init(&link->early);
     mesh_buf_init(&link->expected);
@@ -99,7 +97,7 @@ struct net_link *net_link_hold(struct net_link *link)
 
 void net_link_release(struct net_link *link)
 {
-    /* Acquire-release: whoever frees it sees what all others did before they let go. */
+    /* Acquire-release: the thread that frees the link sees the writes of all earlier owners. */
     if (atomic_fetch_sub_explicit(&link->refs, 1, memory_order_acq_rel) > 1)
         return;
     outbox_fini(&link->outbox);
@@ -156,7 +154,7 @@ static void net_link_on_poll_closed(uv_handle_t *handle)
     net_link_release(link);
 }
 
-/* Has the loop watch the line. */
+/* Adds the channel to the worker's loop. */
 static bool net_link_connect(struct net_link *link)
 {
     struct worker *w = link->shard->worker;
@@ -186,8 +184,8 @@ static void net_link_let_go(struct net_link *link)
 
 /* ---- ending ------------------------------------------------------------------------------------------------------ */
 
-/* Says that the link ends, unless the peer has said so, or a packet has been written in part. A peer that does not hear
- * it is told when it dials again. */
+/* Sends the end packet, unless the peer has replaced the link or a packet is partly written. A peer that misses it gets
+ * it when it redials. */
 static void net_link_say_end(struct net_link *link, enum net_why why)
 {
     const mesh_bytes end = {FRAME_END_BYTES, sizeof FRAME_END_BYTES - 1};
@@ -202,7 +200,7 @@ void link_end(struct net_link *link, enum net_why why, enum refusal refusal)
     if (link->ended)
         return;
     link->ended = true;
-    atomic_store_explicit(&link->end_asked, true, memory_order_relaxed); /* no need to ask any more */
+    atomic_store_explicit(&link->end_asked, true, memory_order_relaxed); /* suppresses later requests */
     atomic_store_explicit(&link->up, false, memory_order_release);
     net_link_say_end(link, why);
     spin_lock(&link->lock);
@@ -213,7 +211,7 @@ void link_end(struct net_link *link, enum net_why why, enum refusal refusal)
     link_tell_of_room(link);
     net_shard_leave(link);
     if (why == NET_SILENT && line_is_there(&link->line))
-        socket_abort(link->line.fd); /* it may hear us, but what it gets late or cannot acknowledge holds an end up */
+        socket_abort(link->line.fd); /* reset: a FIN would queue behind data that the peer may never acknowledge */
     net_link_let_go(link);
     frame_reader_fini(&link->reader);
     if (link->shard->links == NULL)
@@ -225,9 +223,8 @@ void link_end(struct net_link *link, enum net_why why, enum refusal refusal)
     worker_errand(&net->runtime->workers[0], &link->over);
 }
 
-/* The connection is gone. A link that lasts goes on without one, unless it was about to end: because this node leaves,
- * or because the peer has been silent for half of the time that it may be. Then this is most likely its own end of the
- * link: it cannot hear this node, and so cannot be asked either. */
+/* Handles a lost connection. A resumable link survives, unless this node is stopping or the peer has been silent for
+ * half its limit. In that case the peer has probably ended the link itself, and is unreachable from here. */
 static void net_link_break(struct net_link *link, enum net_why why)
 {
     const uint64_t silent_ms = uv_now(&link->shard->worker->loop) - link->heard_ms;
@@ -244,7 +241,7 @@ void link_ask_end(struct net_link *link, enum net_why why)
 {
     if (atomic_exchange_explicit(&link->end_asked, true, memory_order_relaxed))
         return;
-    link->end_why = why; /* only whoever asked first; the errand carries it over */
+    link->end_why = why; /* only the first requester writes; the deferred callback publishes it */
     net_link_hold(link);
     worker_errand(link->shard->worker, &link->end);
 }
@@ -266,7 +263,7 @@ static void net_link_set_polled(struct net_link *link, int events)
     uv_poll_start(link->poll, events, net_link_on_ready);
 }
 
-/* With the lock: tells the peer how much of what it has sent need not be kept any longer. */
+/* Enqueues an acknowledgement, so that the peer can free its sent data. Requires link->lock. */
 static void net_link_put_taken(struct net_link *link)
 {
     uint8_t packet[FRAME_TAKEN_BYTES];
@@ -276,7 +273,7 @@ static void net_link_put_taken(struct net_link *link)
     outbox_put_raw(&link->outbox, (mesh_bytes){packet, sizeof packet});
 }
 
-/* The next batch, in place of one that is written; false when nothing waits. */
+/* Replaces the written batch with the next. Returns false if nothing is pending. */
 static bool net_link_next_batch(struct net_link *link)
 {
     spin_lock(&link->lock);
@@ -302,7 +299,7 @@ void link_flush(struct net_link *link)
     for (size_t written = 0; written < FLUSH_BYTES;) {
         if (batch->at == batch->count && !net_link_next_batch(link)) {
             if (line_push(&link->line) != 0)
-                break; /* an error shows when it is read */
+                break; /* the next read reports any error */
             if (link->leaving_ms != 0)
                 link_end(link, link->end_why, REFUSAL_NONE);
             else
@@ -344,8 +341,8 @@ static bool net_link_waits(struct net_link *link)
     return any || line_waits(&link->line);
 }
 
-/* The node stops, and has still something to say, such as a large answer: nothing is added, and the end follows when
- * all is written, or after NET_LEAVE_MS. */
+/* Starts the final flush when the node stops with output pending, such as a large reply. No more messages are accepted,
+ * and the link ends when all are written or after NET_LINGER_MS. */
 static void net_link_leave(struct net_link *link)
 {
     spin_lock(&link->lock);
@@ -383,7 +380,7 @@ static bool net_link_is_expected(const struct net_link *link, mesh_bytes body)
     return e->len > 0 && body.len > e->len && memcmp(body.data, e->data, e->len) == 0;
 }
 
-/* A message is over a limit: that costs its sender the message, and not the link. */
+/* Reports a message that exceeds a limit. The message is lost, but the link stays up. */
 static void net_link_pass_over(struct net_link *link, mesh_bytes stump, size_t size, enum refusal why)
 {
     struct net *net = link->net;
@@ -431,7 +428,7 @@ static ON_PATH enum refusal net_link_tell(struct net_link *link, const struct fr
     return net_link_tell_term(link, frame);
 }
 
-/* The peer has taken so many bytes. On a new connection it says that first, and what follows them is written then. */
+/* Handles an acknowledgement. The first on a new connection sets the offset from which output is resent. */
 static enum refusal net_link_hear_taken(struct net_link *link, uint64_t taken)
 {
     const bool first = link->awaits;
@@ -450,7 +447,6 @@ static enum refusal net_link_hear_taken(struct net_link *link, uint64_t taken)
     return possible ? REFUSAL_NONE : REFUSAL_MALFORMED;
 }
 
-/* Whether the peer should hear now that it need not keep what it has sent. */
 static bool net_link_is_to_tell(const struct net_link *link, bool large)
 {
     const uint64_t news = link->reader.taken - link->told;
@@ -465,7 +461,7 @@ static void net_link_feed(struct net_link *link, mesh_bytes in)
     enum frame_event event = FRAME_TICK;
     uint64_t messages = 0;
     bool large = false;
-    worker_clock(link->shard->worker); /* once for all that has come: deadlines count from it */
+    worker_clock(link->shard->worker); /* refresh once for all this input; deadlines start from it */
     while (why == REFUSAL_NONE && event != FRAME_END) {
         event = frame_read(&link->reader, &in, &frame, &why);
         if (event == FRAME_MORE)
@@ -473,7 +469,7 @@ static void net_link_feed(struct net_link *link, mesh_bytes in)
         if (event == FRAME_TAKEN)
             why = net_link_hear_taken(link, frame.taken);
         if (event != FRAME_MESSAGE && event != FRAME_SKIPPED)
-            continue; /* a tick; or refused, which ends the loop */
+            continue; /* a tick, an ack, or an event that ends the loop */
         large |= event == FRAME_SKIPPED || frame.body.len > FRAME_PIECE_BYTES;
         if (event == FRAME_MESSAGE)
             why = net_link_tell(link, &frame);
@@ -520,7 +516,7 @@ static void net_link_on_pause_over(uv_timer_t *timer)
     }
 }
 
-/* Leaves the link alone for a moment; others that pause already go on with it, a little early. */
+/* Stops reading for a moment. Paused links share one timer, so this one may resume a little early. */
 static void net_link_pause_reading(struct net_link *link)
 {
     struct net_shard *shard = link->shard;
@@ -531,7 +527,6 @@ static void net_link_pause_reading(struct net_link *link)
         uv_timer_start(&shard->pause, net_link_on_pause_over, PATIENCE_MS, 0);
 }
 
-/* Whether anything had come. */
 bool link_read_some(struct net_link *link)
 {
     uint8_t *buffer = link->shard->buffer;
@@ -557,7 +552,7 @@ bool link_read_some(struct net_link *link)
 static void net_link_read(struct net_link *link)
 {
     link_read_some(link);
-    if (link->poll != NULL && line_waits(&link->line)) /* what TLS answers by itself, or was to be written */
+    if (link->poll != NULL && line_waits(&link->line)) /* TLS has generated or buffered output */
         net_link_set_polled(link, link->polled | UV_WRITABLE);
     if (link->poll != NULL && patience_look(&link->patience, uv_now(&link->shard->worker->loop)))
         net_link_pause_reading(link);
@@ -572,10 +567,10 @@ static void net_link_read_stream(struct stream *s)
 static void net_link_on_ready(uv_poll_t *poll, int status, int events)
 {
     struct net_link *link = poll->data;
-    if (status < 0) { /* libuv polls no longer: what has come before the error is read, and then the error */
+    if (status < 0) { /* libuv has stopped polling: read the remaining input, then the error */
         while (link_read_some(link))
             ;
-        if (link->poll != NULL) /* that has not found the end */
+        if (link->poll != NULL) /* the reads did not reach the error */
             net_link_break(link, NET_BROKEN);
         return;
     }
@@ -585,9 +580,9 @@ static void net_link_on_ready(uv_poll_t *poll, int status, int events)
         link_flush(link);
 }
 
-/* ---- beginning --------------------------------------------------------------------------------------------------- */
+/* ---- starting ---------------------------------------------------------------------------------------------------- */
 
-/* The link comes up: that is told first, then reading starts, with what has come behind the handshake. */
+/* Calls `up`, then starts reading, beginning with the input that followed the handshake. */
 static void net_link_start(struct worker *w, struct errand *e)
 {
     struct net_link *link = container_of(e, struct net_link, start);
@@ -603,18 +598,18 @@ static void net_link_start(struct worker *w, struct errand *e)
         return;
     }
     link_flush(link);
-    if (link->poll != NULL) /* else it has broken, and they come again */
+    if (link->poll != NULL) /* otherwise the connection broke, and the peer resends this input */
         net_link_feed(link, mesh_buf_bytes(&link->early));
     mesh_buf_fini(&link->early);
     mesh_buf_init(&link->early);
 }
 
-/* ---- another connection ------------------------------------------------------------------------------------------ */
+/* ---- resuming ---------------------------------------------------------------------------------------------------- */
 
-/* On its way to the link's worker. */
+/* A new connection, passed from worker 0 to the link's worker. */
 struct net_carrier {
     struct errand errand;
-    struct net_link *link; /* held */
+    struct net_link *link; /* a counted reference */
     struct line line;
     uint64_t conn;
     bool dialled;
@@ -628,7 +623,7 @@ static void net_link_go_on(struct net_link *link, const struct net_carrier *c)
     uv_loop_t *loop = &link->shard->worker->loop;
     uv_update_time(loop);
     const uint64_t now_ms = uv_now(loop), since_ms = line_is_there(&link->line) ? 0 : now_ms - link->broken_ms;
-    net_link_let_go(link); /* the peer has noticed first that it was broken */
+    net_link_let_go(link); /* the peer may have noticed the break first */
     link->line = c->line;
     link->connection = c->conn;
     link->awaits = c->dialled;
@@ -645,7 +640,7 @@ static void net_link_go_on(struct net_link *link, const struct net_carrier *c)
     net_count(&net->agains, 1);
     log_write(&net->runtime->log, MESH_LOG_INFO, "a connection broke; its link goes on over another one",
               log_name("peer", mesh_str(link->peer)), log_number("ms", (int64_t)since_ms));
-    link->told = link->reader.taken; /* by the opening, or now */
+    link->told = link->reader.taken; /* acknowledged by the link request, or below */
     if (!c->dialled) {
         frame_put_taken(link->first, link->told);
         outbox_begin(&link->batch, (mesh_bytes){link->first, sizeof link->first});
@@ -661,7 +656,7 @@ static void net_link_carrier_errand(struct worker *w, struct errand *e)
     struct net_link *link = c->link;
     (void)w;
     if (link->ended)
-        line_close(&c->line); /* the peer dials again, and is told */
+        line_close(&c->line); /* the peer redials, and gets the end packet */
     else
         net_link_go_on(link, c);
     mesh_buf_fini(&c->early);
@@ -680,7 +675,7 @@ void link_go_on(struct net_link *link, struct line line, uint64_t conn, bool dia
                               .taken = taken};
     mesh_buf_init(&c->early);
     if (mesh_buf_append(&c->early, early.data, early.len) != MESH_OK)
-        shutdown(line.fd, SHUT_RDWR); /* and it breaks again */
+        shutdown(line.fd, SHUT_RDWR); /* force another reconnection */
     link->carrier = conn;
     link->broken = false;
     worker_errand(link->shard->worker, &c->errand);

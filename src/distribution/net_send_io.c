@@ -1,7 +1,6 @@
-/* Sending on links, from any thread.
- *
- * Those who send put messages into the outbox under the link's lock, or into a pack of their worker's, which goes there
- * as a whole, and give the link's worker one errand if it has none yet. */
+/* Sending on links to other nodes, from any thread. A sender appends to the outbox under the link's lock, or to its
+ * worker's pack, which is moved there as a whole. It then schedules a flush on the link's worker, unless one is
+ * pending. */
 
 #include "base/clock.h"
 #include "base/container_of.h"
@@ -11,10 +10,8 @@
 #include "runtime/task.h"
 #include "runtime/worker.h"
 
-/* ---- what the link's worker shares ------------------------------------------------------------------------------- */
-
-/* After what those who wait look at has changed. Whoever looked before that had the spin lock before this thread, which
- * so sees that the waiting one is counted, and gets room_lock when that sleeps. */
+/* No wake-up is lost: a waiter that checked before the change held the spin lock earlier, so its count is visible here,
+ * and room_lock is available only once it sleeps. */
 void link_tell_of_room(struct net_link *link)
 {
     if (atomic_load_explicit(&link->awaiting, memory_order_relaxed) == 0)
@@ -24,7 +21,6 @@ void link_tell_of_room(struct net_link *link)
     pthread_mutex_unlock(&link->room_lock);
 }
 
-/* With the lock: whether packs may come has changed, maybe. */
 void link_note_packs(struct net_link *link)
 {
     const bool takes = !link->closed && outbox_takes_packs(&link->outbox);
@@ -32,7 +28,6 @@ void link_note_packs(struct net_link *link)
         atomic_store_explicit(&link->takes_packs, takes, memory_order_relaxed);
 }
 
-/* With the lock: from now on nothing is put in. */
 void link_close_outbox(struct net_link *link)
 {
     link->closed = true;
@@ -45,7 +40,6 @@ static void net_link_give_flush(struct net_link *link)
     worker_errand(link->shard->worker, &link->flush);
 }
 
-/* Has the worker write soon. */
 void link_ask_flush(struct net_link *link)
 {
     spin_lock(&link->lock);
@@ -83,7 +77,7 @@ static void net_link_put_pack(struct net_link *link, struct outbox_pack *pack)
         link_note_packs(link);
     }
     spin_unlock(&link->lock);
-    outbox_pack_fini(pack); /* lost, as what is in the outbox when its link ends */
+    outbox_pack_fini(pack); /* drops the messages if the link has ended */
     if (give)
         net_link_give_flush(link);
 }
@@ -101,14 +95,14 @@ void link_take_pack(struct worker *w, struct errand *e)
 int net_send_packed(struct net_link *link, struct worker *w, const struct outbox_message *m)
 {
     struct net_pack *p = &link->packs[w->index];
-    if (!atomic_load_explicit(&link->takes_packs, memory_order_relaxed)) { /* nor once the link has ended */
+    if (!atomic_load_explicit(&link->takes_packs, memory_order_relaxed)) { /* also after the link has ended */
         net_link_put_pack(link, &p->pack);
         return net_link_put(link, m);
     }
     if (w == link->shard->worker)
         return net_link_put(link, m);
     if (!outbox_pack_add(&p->pack, m)) {
-        net_link_put_pack(link, &p->pack); /* it is full; or this message goes by itself, behind those before it */
+        net_link_put_pack(link, &p->pack); /* the pack is full or the message too large; keep the order */
         if (!outbox_pack_add(&p->pack, m))
             return net_link_put(link, m);
     }
@@ -134,14 +128,14 @@ bool net_has_room(struct net_link *link, size_t body_bytes)
     return has;
 }
 
-/* In a thread that may block. */
+/* Runs on a thread that may block. */
 static void net_link_await_room(void *arg)
 {
     struct net_link_waiter *a = arg;
     struct net_link *link = a->link;
     int error = 0;
     pthread_mutex_lock(&link->room_lock);
-    atomic_fetch_add_explicit(&link->awaiting, 1, memory_order_relaxed); /* the spin lock makes it visible */
+    atomic_fetch_add_explicit(&link->awaiting, 1, memory_order_relaxed); /* published by the spin lock */
     while (error == 0 && !net_has_room(link, a->body_bytes))
         error = wait_for_change(&link->room, &link->room_lock, a->until_ns);
     atomic_fetch_sub_explicit(&link->awaiting, 1, memory_order_relaxed);
@@ -153,7 +147,7 @@ static OFF_PATH int net_send_when_room(struct net_link *link, const struct outbo
     int error;
     const uint64_t until_ns = clock_now_ns() + (uint64_t)wait_ms * 1000000;
     struct net_link_waiter a = {.link = link, .body_bytes = m->control.len + m->message.len, .until_ns = until_ns};
-    do { /* whoever is woken may find that another one was quicker */
+    do { /* another sender may take the room first */
         error = task_blocking(link->net->runtime, net_link_await_room, &a);
         if (error == MESH_OK)
             error = net_link_put(link, m);

@@ -1,10 +1,10 @@
-/* Attempts: connections until they are up. All of it is on worker 0, which alone touches the table of peers.
+/* Connection attempts, from dial or accept to the end of the handshake. Runs on worker 0, which owns the peer table.
  *
- * A *shake* is a dial, from when its peer's epmd is asked (net_dial_io.c), or an accepted connection. It ends once, in
- * shake_end with a reason, or by becoming a link.
+ * An attempt begins with the epmd query of a dial (net_dial_io.c) or with an accepted socket. It ends exactly once, in
+ * attempt_end or by handing its connection to a link.
  *
- * The listener's link is up one message before the dialler's. If the connection is reset in between, the dialler
- * keeps the number of the link that it offered, and the next connection completes that link, whichever side dials. */
+ * The listener's link is up one message before the dialler's. If the connection is reset in between, the dialler keeps
+ * the number of the link that it offered, and the next connection completes that link, whichever side dials. */
 #include <assert.h>
 #include <errno.h>
 #include <stdlib.h>
@@ -17,7 +17,7 @@
 
 enum { SHAKE_READ_BYTES = 2048 };
 
-/* ---- life of an attempt ------------------------------------------------------------------------------------------ */
+/* ---- lifecycle --------------------------------------------------------------------------------------------------- */
 
 struct shake *shake_create(struct net *net, uint32_t challenge)
 {
@@ -59,7 +59,7 @@ void shake_part_closed(void *context)
     shake_release(context);
 }
 
-/* Takes it off the list and the loop. Its descriptor stays open. */
+/* Removes the attempt from the list and the loop. Its descriptor stays open. */
 static void shake_detach(struct shake *s)
 {
     struct shake **at = &s->net->shakes;
@@ -75,7 +75,7 @@ static void shake_detach(struct shake *s)
         uv_close((uv_handle_t *)&s->poll, shake_on_poll_closed);
 }
 
-/* Says who was refused: a node, or the address of somebody who has not said its name. */
+/* Logs a refusal with the peer's name or, if that is unknown, its address. */
 static void shake_refused(struct shake *s, enum refusal refusal)
 {
     const char *name = s->name[0] != '\0' ? s->name : s->handshake.peer;
@@ -86,8 +86,8 @@ static void shake_refused(struct shake *s, enum refusal refusal)
     net_refused(s->net, mesh_str(name[0] != '\0' ? name : text), refusal);
 }
 
-/* Records in the want that the peer may have the link which this dial has offered. A dial that set out to resume a
- * link and met another creation has no want yet, and its old link is obsolete. */
+/* Records in the dial request that the peer may have the link that this attempt offered. An attempt to resume a link
+ * that found another creation has no dial request yet, and its old link is obsolete. */
 static void shake_keep_offer(struct shake *s)
 {
     struct net *net = s->net;
@@ -105,7 +105,7 @@ static void shake_keep_offer(struct shake *s)
     }
 }
 
-/* redials: a want for the peer goes on with another attempt. */
+/* If `redials` is set, a dial request for the peer continues with another attempt. */
 static void shake_close(struct shake *s, bool redials, enum net_why why, enum refusal refusal)
 {
     struct net *net = s->net;
@@ -151,8 +151,8 @@ static bool shake_lasts(const struct shake *s)
     return (s->handshake.flags & DIST_LASTS) != 0;
 }
 
-/* The side that has dialled says what for, behind the answer to the challenge: so the other side knows it before it
- * says that the connection is up. Another creation than the one of the link has no part in that. */
+/* The dialler appends its link request to the challenge reply, so the listener has it before it confirms the
+ * connection. If the peer's creation has changed, the old link cannot be resumed, and a new one is requested. */
 static int shake_put_opening(struct shake *s)
 {
     uint8_t bytes[OPENING_BYTES];
@@ -168,8 +168,8 @@ static int shake_put_opening(struct shake *s)
     return mesh_buf_append(&s->out, bytes, sizeof bytes);
 }
 
-/* Waits for what comes, and for room if something is to be written: until its handshake is done, TLS waits for the
- * peer instead. */
+/* Polls for input, and for writability if output is pending. With TLS only encrypted output counts, because the rest
+ * waits for the peer until the TLS handshake is done. */
 static int shake_poll(struct shake *s, bool writes)
 {
     const bool room = s->line.tls != NULL ? line_waits(&s->line) : writes;
@@ -206,7 +206,7 @@ struct net_link *shake_find_link(struct net *net, uint64_t conn)
     return link != NULL && !atomic_load_explicit(&link->end_asked, memory_order_relaxed) ? link : NULL;
 }
 
-/* Where the peer is to be dialled when a connection breaks. The side that was dialled has to try that once. */
+/* Records where to redial the peer. The accepting side can only guess, and must probe the address once. */
 static void shake_find_home(const struct shake *s, struct net_link *link)
 {
     link->number = s->opening.link;
@@ -216,7 +216,6 @@ static void shake_find_home(const struct shake *s, struct net_link *link)
         socket_set_port(&link->home, s->opening.port);
 }
 
-/* The handshake is done: the connection becomes a link. */
 static void shake_become_link(struct shake *s)
 {
     struct net *net = s->net;
@@ -243,7 +242,7 @@ static void shake_finish(struct shake *s)
     (void)event;
 }
 
-/* The peer resumes a link that is new to this node, and waits to hear that none of its bytes have arrived. */
+/* The peer resumes a link that is new to this node, and waits for an acknowledgement of 0 bytes. */
 static void shake_accept_resume(struct shake *s)
 {
     uint8_t taken[FRAME_TAKEN_BYTES];
@@ -257,14 +256,14 @@ static void shake_come_up(struct shake *s)
     struct net *net = s->net;
     peers_set_up(&net->peers, mesh_str(s->name), s->conn);
     shake_finish(s);
-    if (shake_write_out(s) != 0) /* the error shows again when the link reads */
+    if (shake_write_out(s) != 0) /* the link's first read reports the error */
         s->out_at = s->out.len;
     if (shake_lasts(s) && !s->opening.begins)
         shake_accept_resume(s);
     shake_become_link(s);
 }
 
-/* The connection is for a link that is there. */
+/* Hands the connection to an existing link. */
 static void shake_go_on(struct shake *s, struct net_link *link)
 {
     struct net *net = s->net;
@@ -275,7 +274,7 @@ static void shake_go_on(struct shake *s, struct net_link *link)
     shake_release(s);
 }
 
-/* The connection is for a new link. An older one ends first, completely. */
+/* Starts a new link, after any older link has ended completely. */
 static void shake_begin(struct shake *s, uint64_t old)
 {
     struct net *net = s->net;
@@ -290,14 +289,14 @@ static void shake_begin(struct shake *s, uint64_t old)
         link_ask_end(link, NET_REPLACED);
 }
 
-/* Whether the opening resumes the link that this node has offered, and that came up at the peer alone. */
+/* Whether the peer resumes a link that this node offered, and that came up only at the peer. */
 static bool shake_resumes_offer(struct shake *s)
 {
     const struct net_want *want = dial_find(s->net, s->name);
     return want != NULL && want->offered && want->number == s->opening.link && s->opening.taken == 0;
 }
 
-/* A C node that has dialled says what for. A link that it offers a second time is resumed from its first byte. */
+/* Handles a dialling C node's link request. A link that is offered a second time is resumed from its first byte. */
 static void shake_open(struct shake *s)
 {
     struct net *net = s->net;
@@ -320,7 +319,7 @@ static void shake_open(struct shake *s)
         return;
     }
     shake_finish(s);
-    if (shake_write_out(s) != 0 || s->out.len > 0) { /* a new connection takes so few bytes at once */
+    if (shake_write_out(s) != 0 || s->out.len > 0) { /* a few bytes always fit into a new socket */
         shake_end(s, NET_HANDSHAKE, REFUSAL_NONE);
         return;
     }
@@ -333,7 +332,6 @@ static void shake_open(struct shake *s)
     shake_end(s, NET_HANDSHAKE, REFUSAL_NONE);
 }
 
-/* The peer knows the cookie. */
 static void shake_proven(struct shake *s)
 {
     struct net *net = s->net;
@@ -359,7 +357,7 @@ static void shake_proven(struct shake *s)
     }
 }
 
-/* What to answer to a peer that has said its name; an attempt that loses by that ends. */
+/* Chooses the status for a peer that has sent its name, and ends any attempt that loses to this one. */
 static enum handshake_event shake_named(struct shake *s)
 {
     struct net *net = s->net;
@@ -379,8 +377,8 @@ static enum handshake_event shake_named(struct shake *s)
     return handshake_answer(&s->handshake, status);
 }
 
-/* Another node has answered than was dialled, and is talked to all the same: under its own name, which is told. False:
- * it has a connection, or one on its way. */
+/* Continues under the actual name when a different node answered the dial, and logs that. Returns false if that node
+ * already has a connection or an attempt. */
 static bool shake_meet(struct shake *s)
 {
     struct net *net = s->net;
@@ -396,7 +394,7 @@ static bool shake_meet(struct shake *s)
     return true;
 }
 
-/* Goes on with what has come. */
+/* Processes the buffered input. */
 static void shake_talk(struct shake *s)
 {
     struct net *net = s->net;
@@ -431,7 +429,7 @@ static void shake_talk(struct shake *s)
         shake_proven(s);
 }
 
-/* Nothing that the handshake could take has come; but TLS may have got on, so that what waits for it can be written. */
+/* Called after a read without payload. The TLS handshake may have advanced, so pending output is tried again. */
 static void shake_wait(struct shake *s)
 {
     const int error = s->out.len > 0 || line_waits(&s->line) ? shake_write_out(s) : 0;
@@ -443,7 +441,7 @@ static void shake_on_ready(uv_poll_t *poll, int status, int events)
 {
     struct shake *s = poll->data;
     uint8_t *buffer = s->net->shards[0].buffer;
-    (void)status; /* reading tells the error */
+    (void)status; /* the read reports any error */
     const int error = events & UV_WRITABLE ? shake_write_out(s) : 0;
     if (error != 0) {
         shake_fail(s, error, NET_HANDSHAKE, line_refusal(&s->line));
@@ -468,8 +466,7 @@ static void shake_on_ready(uv_poll_t *poll, int status, int events)
     shake_talk(s);
 }
 
-/* Takes a connection, which is now the attempt's, and has the loop watch it. host: of the node that is dialled, or
- * without data. */
+/* Takes ownership of fd and adds it to the loop. host is the dialled host, or has NULL data when accepting. */
 static bool shake_watch(struct shake *s, int fd, mesh_bytes host)
 {
     struct net *net = s->net;
@@ -487,8 +484,6 @@ static bool shake_watch(struct shake *s, int fd, mesh_bytes host)
     s->stage = SHAKE_TALKS;
     return uv_poll_start(&s->poll, UV_READABLE, shake_on_ready) == 0;
 }
-
-/* ---- accepting --------------------------------------------------------------------------------------------------- */
 
 void shake_accept(struct net *net, int fd)
 {
@@ -515,8 +510,6 @@ void shake_accept(struct net *net, int fd)
         shake_end(s, NET_HANDSHAKE, REFUSAL_NONE);
 }
 
-/* ---- dialled --------------------------------------------------------------------------------------------------- */
-
 void shake_dialled(struct shake *s, int fd)
 {
     struct net *net = s->net;
@@ -524,7 +517,7 @@ void shake_dialled(struct shake *s, int fd)
     const bool watched = shake_watch(s, fd, names_host(mesh_str(s->name)));
     enum handshake_event event =
         handshake_dial(&s->handshake, &net->config, mesh_str(s->name), s->challenge, net_now_ms());
-    s->handshake.any_name = net->options.unregistered && s->goes_on == 0; /* it only asks, and epmd knows no hosts */
+    s->handshake.any_name = net->options.unregistered && s->goes_on == 0; /* a client; epmd does not store hosts */
     if (event == HANDSHAKE_FAILED) {
         shake_end(s, NET_HANDSHAKE, s->handshake.why);
         return;
@@ -534,7 +527,7 @@ void shake_dialled(struct shake *s, int fd)
         shake_fail(s, error, NET_UNREACHED, REFUSAL_NONE);
 }
 
-/* ---- what comes from others -------------------------------------------------------------------------------------- */
+/* ---- external events --------------------------------------------------------------------------------------------- */
 
 static struct shake *shake_find_resuming(struct net *net, uint64_t conn)
 {
@@ -549,7 +542,7 @@ void shake_link_over(struct net *net, const char *name, uint64_t conn)
 {
     peers_closed(&net->peers, mesh_str(name), conn);
     struct shake *s;
-    while ((s = shake_find_resuming(net, conn)) != NULL) /* there may be two (net_again_io.c) */
+    while ((s = shake_find_resuming(net, conn)) != NULL) /* there may be two (net_resume_io.c) */
         shake_end(s, NET_HANDSHAKE, REFUSAL_NONE);
     s = net->shakes;
     while (s != NULL && (s->stage != SHAKE_AWAITS_OLD || strcmp(s->name, name) != 0))
@@ -560,11 +553,11 @@ void shake_link_over(struct net *net, const char *name, uint64_t conn)
         dial_reconsider(net, name, true, NET_BROKEN, REFUSAL_NONE);
 }
 
-/* The first attempt whose time is over; ending one can end others, so each search begins anew. */
+/* Returns the first expired attempt. Ending one can end others, so each search starts from the head. */
 static struct shake *shake_find_late(struct net *net, uint64_t now_ms)
 {
     struct shake *s = net->shakes;
-    /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): what has ended is no longer in the list */
+    /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): an attempt that has ended is not in the list */
     while (s != NULL && s->deadline_ms > now_ms)
         s = s->next;
     return s;
@@ -579,6 +572,6 @@ void shake_look(struct net *net, uint64_t now_ms)
 void shake_stop(struct net *net)
 {
     while (net->shakes != NULL)
-        /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): likewise */
+        /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): an attempt that has ended is not in the list */
         shake_end(net->shakes, NET_STOPPING, REFUSAL_NONE);
 }

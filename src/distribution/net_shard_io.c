@@ -1,8 +1,6 @@
-/* A worker's part of the net: its links in a list, and the timer that sees to it that something is written to each of
- * them, and that none is silent for too long.
- *
- * All nodes look at the same moments of the wall clock. So the ticks of all peers come together, and an idle node is
- * woken once by them, not once by each. */
+/* Per-worker state of a node's connections: the worker's list of links, and the timer that sends ticks (keep-alives)
+ * and detects silent peers. All nodes align this timer to the wall clock, so their ticks arrive together and wake an
+ * idle node once instead of once per peer. */
 #include <assert.h>
 
 #include "base/alloc.h"
@@ -12,9 +10,7 @@
 #include "distribution/net_io.h"
 #include "runtime/worker.h"
 
-/* ---- ticks ------------------------------------------------------------------------------------------------------- */
-
-/* How long a peer may be silent. A node of this kind ticks more often, since its shards wait for others to serve. */
+/* Mesh nodes have the shorter limit, because a failed node's shards are unavailable until the failure is detected. */
 uint32_t net_shard_silence_ms(const struct net_link *link)
 {
     const struct net_options *o = &link->net->options;
@@ -23,17 +19,16 @@ uint32_t net_shard_silence_ms(const struct net_link *link)
 
 static uint32_t net_shard_interval_ms(const struct net_shard *shard)
 {
-    const uint32_t ms = shard->net->options.probe_ms / 4; /* the shorter of the two times */
+    const uint32_t ms = shard->net->options.probe_ms / 4; /* probe_ms is the shorter limit */
     return ms > 0 ? ms : 1;
 }
 
-/* A tick, if nothing has been written since the last look and nothing waits to be: four times in the time of silence.
- * A link that lasts gets an acknowledgement at every look: a skipped one could leave it silent for half of that time,
- * after which the peer takes a reset for the link's end. */
+/* Four times per silence limit, sends a tick if the link is idle. A resumable link gets an acknowledgement every time:
+ * skipping one could leave it silent for half the limit, after which the peer treats a reset as the link's end. */
 static void net_shard_tick_link(struct net_link *link, uint64_t now_ms)
 {
     if (now_ms + net_shard_interval_ms(link->shard) / 2 < link->ticked_ms + net_shard_silence_ms(link) / 4)
-        return; /* the next look is not nearer */
+        return; /* the next timer run is closer to the due time */
     bool idle = !link->wrote && link->batch.at == link->batch.count;
     link->wrote = false;
     link->ticked_ms = now_ms;
@@ -46,10 +41,10 @@ static void net_shard_tick_link(struct net_link *link, uint64_t now_ms)
         outbox_put_raw(&link->outbox, (mesh_bytes){FRAME_TICK_BYTES, 4});
     spin_unlock(&link->lock);
     link_flush(link);
-    link->wrote = false; /* it counts for this look, not for the next */
+    link->wrote = false; /* the tick itself does not count as traffic */
 }
 
-/* After a time in which this process did not run, what has come meanwhile is still in the socket. */
+/* Reads once before deciding: after this process was paused, the peer's data may still be in the socket. */
 static bool net_shard_link_is_silent(struct net_link *link, uint64_t now_ms)
 {
     if (now_ms - link->heard_ms < net_shard_silence_ms(link))
@@ -59,8 +54,8 @@ static bool net_shard_link_is_silent(struct net_link *link, uint64_t now_ms)
     return !link->ended;
 }
 
-/* A look that comes late: this process did not run, and perhaps the whole machine did not, so that nobody on it could
- * say anything. That time is no silence of the peers. */
+/* A late timer means that this process was paused, perhaps with the whole machine and the peers on it. That time does
+ * not count as silence. */
 static void net_shard_excuse(struct net_shard *shard, uint64_t now_ms)
 {
     const uint64_t late_ms = now_ms - shard->looked_ms;
@@ -75,7 +70,7 @@ static void net_shard_excuse(struct net_shard *shard, uint64_t now_ms)
 
 static void net_shard_on_tick(uv_timer_t *timer);
 
-/* Until the next moment at which all look; not the one that is nearly there. */
+/* Arms the timer for the next aligned moment that is at least half an interval away. */
 static void net_shard_sleep(struct net_shard *shard)
 {
     const uint64_t interval_ms = net_shard_interval_ms(shard), left_ms = interval_ms - clock_wall_ms() % interval_ms;
@@ -87,7 +82,7 @@ static void net_shard_on_tick(uv_timer_t *timer)
     struct net_shard *shard = timer->data;
     struct net_link *next;
     const uint64_t now_ms = uv_now(&shard->worker->loop);
-    net_shard_sleep(shard); /* first: the last link that ends stops the timer */
+    net_shard_sleep(shard); /* first, because ending the last link stops the timer */
     net_shard_excuse(shard, now_ms);
     spares_look(&shard->spares);
     for (struct net_link *link = shard->links; link != NULL; link = next) {
@@ -100,8 +95,6 @@ static void net_shard_on_tick(uv_timer_t *timer)
             net_shard_tick_link(link, now_ms);
     }
 }
-
-/* ---- from the first to the last moment --------------------------------------------------------------------------- */
 
 void net_shard_enter(struct net_link *link)
 {
@@ -138,7 +131,7 @@ static void net_shard_on_closed(uv_handle_t *handle)
 {
     struct net_shard *shard = handle->data;
     struct net *net = shard->net;
-    /* Acquire-release: what each worker did with its part is over when the last one says so. */
+    /* Acquire-release: the last worker sees that all others have finished with their parts. */
     if (atomic_fetch_sub_explicit(&net->open_shards, 1, memory_order_acq_rel) > 1)
         return;
     pthread_mutex_lock(&net->lock);

@@ -1,4 +1,4 @@
-/* See opening.h for the bytes. */
+/* Codec for the link request, by which a dialling C node starts or resumes a link. The format is in link_request.h. */
 #include "distribution/opening.h"
 
 #include "distribution/cursor.h"

@@ -1,11 +1,11 @@
-/* What a connection between C nodes is for whose links outlive their connections (flags.h): a packet of the one that
- * has dialled, right behind its answer to the challenge (handshake.h):
+/* Link request: the packet by which a dialling C node starts or resumes a resumable link (DIST_RESUME). It directly
+ * follows the challenge reply (handshake.h):
  *
- *   u32 n, 3, u32 link, u64 taken, u16 port       a new link, of this number: any that the receiver had is over
- *   u32 n, 4, u32 link, u64 taken, u16 port       that link goes on
+ *    u32 n, 3, u32 link, u64 received, u16 port       start a link with this number, replacing any existing link
+ *    u32 n, 4, u32 link, u64 received, u16 port       resume this link
  *
- * taken is how many bytes of packets have come to the sender on that link, port where it listens. n is 15; what stands
- * behind that is for later versions. All numbers big-endian. No I/O; any thread. */
+ * received counts the bytes of packets that the sender has received on the link, and port is its listening port. n is
+ * 15; later versions may append fields. All numbers are big-endian. The functions are pure and thread-safe. */
 #ifndef DISTRIBUTION_OPENING_H
 #define DISTRIBUTION_OPENING_H
 
@@ -15,24 +15,24 @@
 #include <mesh/bytes.h>
 
 #define OPENING_BYTES 19u
-#define OPENING_MAX_BYTES 256u /* from a later version */
+#define OPENING_MAX_BYTES 256u /* allows for later versions */
 
 struct opening {
-    bool begins; /* a new link */
+    bool begins;
     uint32_t link;
     uint64_t taken;
     uint16_t port;
 };
 
 enum opening_state {
-    OPENING_MORE, /* bytes are needed */
+    OPENING_MORE, /* more input is needed */
     OPENING_READ,
-    OPENING_BAD, /* it is none */
+    OPENING_BAD,
 };
 
 void opening_put(uint8_t to[OPENING_BYTES], const struct opening *opening);
 
-/* Reads one from the beginning of *in, which then begins behind it. */
+/* Parses a request at the start of *in, and on success advances *in past it. */
 enum opening_state opening_read(mesh_bytes *in, struct opening *out);
 
 #endif

@@ -1,5 +1,5 @@
-/* Items are chunks or messages that are cut; what waits behind a cut message hangs from it, in order, and takes its
- * place when its last fragment has been taken into a batch. */
+/* Send queue of a link to another node. Its items are chunks of small packets, or large messages. A sender's later
+ * items are chained to its large message, and replace it when its last fragment enters a batch. */
 #include "distribution/outbox.h"
 
 #include <assert.h>
@@ -28,7 +28,7 @@ static void outbox_free_list(struct outbox_list *list)
     while (list->first != NULL) {
         struct outbox_item *item = outbox_list_take(list);
         if (item->cut) {
-            outbox_list_move(list, &item->behind); /* flat: a chain of any length needs no stack */
+            outbox_list_move(list, &item->behind); /* flatten, to avoid recursion */
             outbox_free_cut(item, NULL);
         } else {
             outbox_free_sent(item, NULL);
@@ -36,7 +36,7 @@ static void outbox_free_list(struct outbox_list *list)
     }
 }
 
-/* ---- putting ----------------------------------------------------------------------------------------------------- */
+/* ---- enqueueing -------------------------------------------------------------------------------------------------- */
 
 void outbox_init(struct outbox *o, const struct outbox_limits *limits)
 {
@@ -76,7 +76,7 @@ static struct outbox_item *outbox_find_cut(const struct outbox_list *list, uint6
     return item;
 }
 
-/* Where a sender's next message goes: behind its own message that is cut, or NULL. */
+/* Returns the list that follows the sender's pending large message, or NULL if it has none. */
 static struct outbox_list *outbox_behind(const struct outbox *o, uint64_t sender)
 {
     if (o->cut_count == 0)
@@ -87,7 +87,7 @@ static struct outbox_list *outbox_behind(const struct outbox *o, uint64_t sender
     return item != NULL ? &item->behind : NULL;
 }
 
-/* An empty chunk for len bytes at least; NULL when memory is refused. */
+/* Allocates an empty chunk for at least len bytes. Returns NULL if out of memory. */
 static OFF_PATH struct outbox_item *outbox_create_chunk(size_t len)
 {
     size_t cap = len > OUTBOX_CHUNK_BYTES ? len : OUTBOX_CHUNK_BYTES;
@@ -100,7 +100,7 @@ static OFF_PATH struct outbox_item *outbox_create_chunk(size_t len)
     return chunk;
 }
 
-/* Room for len bytes at the end of a list of chunks. NULL when memory is refused. */
+/* Reserves len bytes at the end of a list of chunks. Returns NULL if out of memory. */
 static ON_PATH uint8_t *outbox_room(struct outbox_list *list, size_t len)
 {
     struct outbox_item *last = outbox_list_last(list);
@@ -126,8 +126,8 @@ static size_t outbox_whole_bytes(const struct outbox_message *m)
     return FRAME_WHOLE_BYTES + m->control.len + m->message.len;
 }
 
-/* Whether a message that was put before this sequence number is still being cut, or waits for that. Those that wait
- * behind another are later than that one. */
+/* Whether a large message older than `sequence` is pending. Chained messages are newer than their predecessor, and need
+ * no check. */
 static bool outbox_cuts_before(const struct outbox *o, uint64_t sequence)
 {
     const struct outbox_item *const lists[] = {o->cutting.first, o->uncut.first};
@@ -226,7 +226,7 @@ static bool outbox_is_cut(size_t body_bytes)
     return body_bytes > FRAME_PIECE_BYTES;
 }
 
-/* Whether small messages have all the room that is theirs. */
+/* Whether small messages have reached their limit. */
 static bool outbox_is_full(const struct outbox *o)
 {
     const size_t late = o->sent_bytes > OUTBOX_UNDER_WAY_BYTES ? o->sent_bytes - OUTBOX_UNDER_WAY_BYTES : 0;
@@ -315,7 +315,7 @@ void outbox_put_raw(struct outbox *o, mesh_bytes bytes)
     o->put += bytes.len;
 }
 
-/* ---- taking ------------------------------------------------------------------------------------------------------ */
+/* ---- dequeueing -------------------------------------------------------------------------------------------------- */
 
 static void outbox_take_chunks(struct outbox *o, struct outbox_batch *batch)
 {
@@ -328,7 +328,7 @@ static void outbox_take_chunks(struct outbox *o, struct outbox_batch *batch)
     }
 }
 
-/* A cut message has given its last fragment: what waits behind it takes its place. */
+/* After a large message's last fragment, releases the items that waited for it. */
 static void outbox_end_cutting(struct outbox *o, struct outbox_item *item)
 {
     o->cutting_count--;
@@ -351,7 +351,7 @@ static void outbox_end_cutting(struct outbox *o, struct outbox_item *item)
     o->over = item;
 }
 
-/* One fragment of the message whose turn it is, if it may begin. */
+/* Adds one fragment of the next large message that may start, in round-robin order. */
 static void outbox_take_fragment(struct outbox *o, struct outbox_batch *batch)
 {
     for (uint32_t turn = 0; turn < o->cutting_count; turn++) {
@@ -389,7 +389,7 @@ bool outbox_fill(struct outbox *o, struct outbox_batch *batch)
 
 /* ---- cached atoms ------------------------------------------------------------------------------------------------ */
 
-/* A chunk, made anew; the same when it has to stay. */
+/* Returns the chunk encoded with cached atoms and frees the original, or returns it unchanged if that is impossible. */
 static struct outbox_item *outbox_make_chunk(struct outbox_item *chunk, struct atoms_out *atoms, uint8_t *scratch)
 {
     struct outbox_item *made = chunk->raw ? NULL : malloc(sizeof *made + ATOMS_ALL_MADE_BYTES(chunk->len));
@@ -412,7 +412,7 @@ static struct outbox_item *outbox_make_chunk(struct outbox_item *chunk, struct a
     return made;
 }
 
-/* The bytes of a fragment, made anew, but for its header; false when it has to stay as it is. */
+/* Encodes a fragment's payload with cached atoms. Returns false if it must be sent unchanged. */
 static bool outbox_make_piece(struct outbox_batch *batch, struct atoms_out *atoms, uint8_t *scratch, mesh_bytes *made)
 {
     struct outbox_item *item = batch->cut;
@@ -420,7 +420,7 @@ static bool outbox_make_piece(struct outbox_batch *batch, struct atoms_out *atom
     const size_t behind = item->len - item->writer.at;
     const bool first = item->atoms == NULL;
     if (item->raw || packet->message.len == 0)
-        return false; /* a control tuple of more than a fragment */
+        return false; /* the control tuple fills the fragment */
     if (first)
         item->atoms = atoms_cut_create();
     batch->made = malloc(ATOMS_MADE_BYTES(packet->control.len + packet->message.len));
@@ -429,7 +429,7 @@ static bool outbox_make_piece(struct outbox_batch *batch, struct atoms_out *atom
     if (first) {
         *made = (mesh_bytes){batch->made, atoms_cut_first(atoms, item->atoms, packet->control, packet->message, behind,
                                                           batch->made, scratch)};
-        packet->header_len--; /* its N is made, too */
+        packet->header_len--; /* the encoded bytes include the header's N */
     } else {
         atoms_cut_next(item->atoms, packet->message, behind, batch->made, made);
     }
@@ -441,7 +441,7 @@ static void outbox_make_fragment(struct outbox_batch *batch, struct atoms_out *a
     struct frame_packet *packet = &batch->packet;
     mesh_bytes made;
     if (!outbox_make_piece(batch, atoms, scratch, &made)) {
-        batch->cut->raw = true; /* what has been made up to here ends where a fragment does: in full from there on */
+        batch->cut->raw = true; /* send this and all later fragments with full atoms */
         return;
     }
     wire_put_u32(packet->header, (uint32_t)(packet->header_len - 4 + made.len));
@@ -464,7 +464,7 @@ void outbox_cache_atoms(struct outbox_batch *batch, struct atoms_out *atoms, uin
         outbox_make_fragment(batch, atoms, scratch);
 }
 
-/* ---- what has been written --------------------------------------------------------------------------------------- */
+/* ---- after writing ----------------------------------------------------------------------------------------------- */
 
 bool outbox_wrote(struct outbox_batch *batch, size_t n)
 {
@@ -493,7 +493,7 @@ void outbox_finish(struct outbox *o, struct outbox_batch *batch)
         o->over = item->next;
         o->cut_count--;
         if (o->keeps)
-            continue; /* its last fragment has it */
+            continue; /* its last retained fragment owns it */
         o->cut_bytes -= item->len;
         outbox_free_cut(item, o->spares);
     }

@@ -1,46 +1,42 @@
-/* What waits to be written to a peer: one ordered stream of packets for each sender, all of them on one connection.
+/* Outbox: the send queue of a link to another node. It multiplexes all senders onto one connection.
  *
- * A message that fits into one packet (64 KiB) is framed and copied into a chunk at once, behind what is there already:
- * many small messages become a few stretches of memory, and one writev. A larger one is *cut*: it stays where it is,
- * and gives a fragment for every batch of the others, so that nothing waits for it to end. At most OUTBOX_CUTTING are
- * on their way at a time, each in its turn; the receiver keeps what is unfinished, and limits it.
+ * A small message (one packet, up to 64 KiB) is framed and appended to a chunk immediately, so many of them need only a
+ * few segments and one writev. A large message stays in place and adds one fragment per batch, so it blocks nothing. At
+ * most OUTBOX_ACTIVE_MAX large messages are in flight, round-robin, because the receiver limits unfinished ones.
  *
- * Order. No sender overtakes itself: what it puts while a message of its own is being cut waits behind that one, and a
- * message that is cut begins only after every packet that was ready before it. Others go past it, except for a *fence*:
- * a small message that follows everything that was put before it. Later messages may pass a fence.
+ * Order: each sender's messages stay in order. They wait behind its own large message, and a large message starts only
+ * after all packets that were ready before it. Other senders overtake it, except with a *fence*: a small message that
+ * follows everything enqueued earlier. Later messages may overtake a fence.
  *
- * Bounds. Small messages and cut ones are bounded apart, or else one large message would shut out all small ones. A
- * bound is on what is there before: one more message always fits into what is not full.
+ * Limits: small and large messages have separate limits, so that a large one cannot shut out the small ones. A limit
+ * applies to the bytes already queued, so one more message always fits unless the queue is full.
  *
- * Atoms. Where the peer has a cache for them (atoms_out.h) a batch is made anew between filling and writing: only then
- * it is known what is written after what.
+ * If the peer has an atom cache (atoms_out.h), a batch is encoded again between filling and writing, when the wire
+ * order is known. On a resumable link, written data is retained until the peer acknowledges it (outbox_sent.c).
  *
- * Connections. Where a link outlives them (net.h), what has been written stays until the peer says that it has taken
- * it, and is written again on the next one if it does not: outbox_sent.c.
- *
- * No I/O and no locks: whoever owns an outbox guards it. A batch that has been filled can be made anew and written
- * without the guard: what it points to is no longer touched by those who put. */
+ * No I/O and no locks: the owner serializes access. A filled batch can be encoded and written without the owner's lock,
+ * because senders no longer touch its data. */
 #ifndef DISTRIBUTION_OUTBOX_H
 #define DISTRIBUTION_OUTBOX_H
 
 #include "distribution/atoms_out.h"
 #include "distribution/frame.h"
 
-#define OUTBOX_BYTES (4u << 20)      /* default of outbox_limits.bytes */
-#define OUTBOX_CUT_BYTES (64u << 20) /* default of outbox_limits.cut_bytes */
-#define OUTBOX_CUT_MAX 64u           /* messages that are cut, at a time */
-#define OUTBOX_CUTTING 8u            /* of these, with fragments under way: half of what frame.h lets a peer have */
-#define OUTBOX_STRETCHES 32u         /* of a batch */
-#define OUTBOX_UNDER_WAY_BYTES (1u << 20) /* that the peer need not have taken: what is beyond counts as waiting */
-#define OUTBOX_BATCH_BYTES 262144u        /* of small messages in a batch; one chunk more at most */
+#define OUTBOX_BYTES (4u << 20)           /* default of outbox_limits.bytes */
+#define OUTBOX_CUT_BYTES (64u << 20)      /* default of outbox_limits.large_bytes */
+#define OUTBOX_CUT_MAX 64u                /* large messages queued */
+#define OUTBOX_CUTTING 8u                 /* large messages in flight: half of FRAME_UNFINISHED_MESSAGES */
+#define OUTBOX_STRETCHES 32u              /* per batch */
+#define OUTBOX_UNDER_WAY_BYTES (1u << 20) /* unacknowledged bytes above this count as queued */
+#define OUTBOX_BATCH_BYTES 262144u        /* of small messages per batch; exceeded by one chunk at most */
 
 struct outbox_limits {
-    size_t bytes;       /* of packets that wait; 0: OUTBOX_BYTES */
-    size_t cut_bytes;   /* of messages that are cut; 0: OUTBOX_CUT_BYTES */
-    size_t max_message; /* control and message of one; 0: FRAME_MAX_MESSAGE */
+    size_t bytes;       /* of queued small messages; 0: OUTBOX_BYTES */
+    size_t cut_bytes;   /* of queued large messages; 0: OUTBOX_LARGE_BYTES */
+    size_t max_message; /* control plus message; 0: FRAME_MAX_MESSAGE */
 };
 
-struct outbox_item; /* a chunk of packets, or a message that is cut: outbox.c */
+struct outbox_item; /* a chunk of packets, or a large message: outbox_item.h */
 
 struct outbox_list {
     struct outbox_item *first;
@@ -50,83 +46,82 @@ struct outbox_list {
 struct outbox {
     struct outbox_limits limits;
     struct outbox_list ready;   /* chunks */
-    struct outbox_list cutting; /* whose turn it is first */
-    struct outbox_list uncut;   /* wait until one of those has ended */
-    struct outbox_list fences;  /* wait until the messages that were cut before them have ended */
+    struct outbox_list cutting; /* large messages in flight, in round-robin order */
+    struct outbox_list uncut;   /* large messages that wait to become active */
+    struct outbox_list fences;  /* fences that wait for earlier large messages */
     uint32_t cutting_count, cut_count;
-    uint64_t put, taken;      /* bytes that have come into ready, and that have left it */
-    size_t bytes, cut_bytes;  /* what the limits are about, batches included */
+    uint64_t put, taken;      /* total bytes that have entered and left `ready` */
+    size_t bytes, cut_bytes;  /* counted toward the limits, including the current batch */
     uint64_t sequence;        /* of the last message */
-    struct outbox_item *over; /* messages of which the last piece is in the batch */
-    struct spares *spares;    /* where blocks go that are done with; or NULL */
+    struct outbox_item *over; /* large messages whose last fragment is in the batch */
+    struct spares *spares;    /* receives released blocks; or NULL */
 
-    bool plain;              /* the peer has no fragments: nothing is cut. Set by the owner before anything is put in */
-    bool keeps;              /* what has been written, until it has arrived */
-    struct outbox_list sent; /* that: chunks and fragments, in the order on the wire */
-    struct outbox_list again; /* what stands behind it there, and is to be written again */
-    size_t sent_bytes;        /* of the chunks in both */
-    uint64_t sent_from;       /* where the first of them begins, in the bytes of all packets */
-    uint64_t arrived;         /* of these bytes, as far as the peer has said */
+    bool plain;               /* the peer lacks fragments; set by the owner before the first message */
+    bool keeps;               /* written data is retained until acknowledged */
+    struct outbox_list sent;  /* retained chunks and fragments, in wire order */
+    struct outbox_list again; /* retained items after those, to be written again */
+    size_t sent_bytes;        /* of the chunks in both lists */
+    uint64_t sent_from;       /* stream offset of the first retained item */
+    uint64_t arrived;         /* stream offset acknowledged by the peer */
 };
 
 struct outbox_message {
-    mesh_bytes control;  /* the tuple of control_put; empty before a brief */
+    mesh_bytes control;  /* from control_put; empty for a compact frame */
     mesh_bytes message;  /* may be empty */
-    struct block *block; /* which message is in, or NULL: a message that is cut is copied then */
-    uint64_t sender;     /* whose order is kept: any number; 0 is a sender like others */
-    bool must;           /* taken however much waits: its sender bounds it otherwise */
-    bool fence;          /* overtakes no message of any sender; too small to be cut */
+    struct block *block; /* contains message; if NULL, a large message is copied */
+    uint64_t sender;     /* ordering key: any number, including 0 */
+    bool must;           /* ignores the queue limits; the sender bounds it otherwise */
+    bool fence;          /* overtakes no message of any sender; must be small */
 };
 
-/* What is written next: stretches at..count-1, of which the first may be written in part. All zero: empty. */
+/* The next bytes to write: segments at..count-1, of which the first may be partly written. All zero means empty. */
 struct outbox_batch {
     mesh_bytes stretches[OUTBOX_STRETCHES];
     uint32_t at, count;
-    struct outbox_list chunks; /* which the first stretches are in, one each; where o->keeps, also the fragment */
+    struct outbox_list chunks; /* back the first segments, one each; if o->retains, also the fragment's record */
     size_t chunk_bytes;
-    struct frame_packet packet; /* of a fragment: the last stretches */
-    struct outbox_item *cut;    /* which that is of; NULL: there is none */
-    uint32_t cut_at;            /* its first stretch */
-    uint8_t *made;              /* with cached atoms: what follows its header; or NULL */
+    struct frame_packet packet; /* the fragment, in the last segments */
+    struct outbox_item *cut;    /* the fragment's message, or NULL */
+    uint32_t cut_at;            /* the fragment's first segment */
+    uint8_t *made;              /* the fragment's payload with cached atoms, or NULL */
 };
 
 #define OUTBOX_SCRATCH_BYTES (FRAME_PIECE_BYTES + 16u)
 
-/* An empty outbox; limits may be NULL. */
+/* limits may be NULL. */
 void outbox_init(struct outbox *o, const struct outbox_limits *limits);
 
-/* Frees what is in it. A batch is ended by outbox_finish before. */
+/* Frees all items. Call outbox_finish on any batch first. */
 void outbox_fini(struct outbox *o);
 
-/* Puts a message in. Nothing of *m is needed afterwards: the block is held as long as it takes. MESH_EBUSY: as much
- * waits as may; MESH_ETOOBIG: over max_message; MESH_ENOMEM. Nothing has changed then. */
+/* Enqueues a message. *m is not retained, but its block is referenced as long as needed. Errors change nothing:
+ * MESH_EBUSY (the queue is full), MESH_ETOOBIG (over max_message), MESH_ENOMEM. */
 int outbox_put(struct outbox *o, const struct outbox_message *m);
 
-/* Messages that are put together without the outbox, and go into it all at once. All zero: none. They keep their own
- * order, but what their senders put meanwhile would pass them. */
+/* Small messages collected outside the outbox and enqueued together. All zero means empty. They keep their order, but
+ * messages enqueued directly in the meantime overtake them. */
 struct outbox_pack {
     struct outbox_item *chunk;
 };
 
-/* Adds a message. False: it is large, or there is no room for it. */
+/* Returns false if the message is too large for a pack, or the pack is full. */
 bool outbox_pack_add(struct outbox_pack *pack, const struct outbox_message *m);
 
-/* Whether a pack may come: there is room, and nothing is cut that it could pass. */
+/* Whether a pack may be enqueued: there is room, and no large message that it could overtake. */
 bool outbox_takes_packs(const struct outbox *o);
 
-/* Puts all in that a pack has, which is empty then. It is not limited. */
+/* Enqueues the pack's messages regardless of the limits, and empties it. */
 void outbox_put_pack(struct outbox *o, struct outbox_pack *pack);
 
-/* Frees what a pack has. */
 void outbox_pack_fini(struct outbox_pack *pack);
 
-/* Puts bytes in that are packets, or what stands before the first packet, as they are; they are not limited. */
+/* Enqueues framed packets or handshake bytes unchanged, regardless of the limits. */
 void outbox_put_raw(struct outbox *o, mesh_bytes bytes);
 
-/* Fills an empty batch; false when there is nothing to be written. */
+/* Fills an empty batch. Returns false if there is nothing to write. */
 bool outbox_fill(struct outbox *o, struct outbox_batch *batch);
 
-/* Puts bytes into an empty batch that stand before everything else on a new connection; they last until it ends. */
+/* Fills an empty batch with the first bytes of a new connection, which must stay valid until the batch is finished. */
 static inline void outbox_begin(struct outbox_batch *batch, mesh_bytes bytes)
 {
     batch->stretches[0] = bytes;
@@ -134,34 +129,33 @@ static inline void outbox_begin(struct outbox_batch *batch, mesh_bytes bytes)
     batch->count = 1;
 }
 
-/* Makes a batch that has just been filled anew, with cached atoms: every one of the connection, in turn. scratch has
- * OUTBOX_SCRATCH_BYTES. What memory is refused for stays as it is. */
+/* Encodes a newly filled batch with cached atoms; batches must be encoded in wire order. scratch has
+ * OUTBOX_SCRATCH_BYTES. If memory runs out, the affected parts stay unchanged. */
 void outbox_cache_atoms(struct outbox_batch *batch, struct atoms_out *atoms, uint8_t *scratch);
 
-/* n bytes of a batch have been written. True: that was all, call outbox_finish. */
+/* Advances the batch by n written bytes. Returns true if it is complete; then call outbox_finish. */
 bool outbox_wrote(struct outbox_batch *batch, size_t n);
 
-/* Ends a batch, written or not, and makes room for what it had. */
+/* Ends a batch, written or not, and frees its room in the queue. */
 void outbox_finish(struct outbox *o, struct outbox_batch *batch);
 
-/* From now on, before anything is put in, what is written is kept until it has arrived. Bytes of outbox_put_raw are
- * not, nor do they count. */
+/* Retains written data until it is acknowledged. Call before the first message. Bytes from outbox_put_raw are neither
+ * retained nor counted in stream offsets. */
 void outbox_keep(struct outbox *o);
 
-/* The peer has taken so many bytes of packets since the link began. */
+/* Records that the peer has received this many bytes of packets since the link began. */
 void outbox_arrived(struct outbox *o, uint64_t bytes);
 
-/* There is a new connection, on which the peer goes on behind so many bytes: what follows them is written (again).
- * After outbox_finish. False: it cannot have got so many, or has said that it had more. */
+/* Resends from stream offset `bytes` on a new connection. Call after outbox_finish. Returns false if the offset is
+ * beyond the written data, or below an earlier acknowledgement. */
 bool outbox_rewind(struct outbox *o, uint64_t bytes);
 
-/* Whether nothing waits; what is in a batch does not count. */
+/* Ignores the current batch. */
 static inline bool outbox_is_empty(const struct outbox *o)
 {
     return o->again.first == NULL && o->ready.first == NULL && o->cutting.first == NULL && o->uncut.first == NULL;
 }
 
-/* Whether a message with a body of so many bytes would find room. */
 bool outbox_has_room(const struct outbox *o, size_t body_bytes);
 
 #endif

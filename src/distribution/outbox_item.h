@@ -1,4 +1,4 @@
-/* What outbox.c and outbox_sent.c share: the items of an outbox, and lists of them. */
+/* Items and item lists of the outbox (a link's send queue), shared by outbox.c and outbox_sent.c. */
 #ifndef DISTRIBUTION_OUTBOX_ITEM_H
 #define DISTRIBUTION_OUTBOX_ITEM_H
 
@@ -10,23 +10,22 @@
 struct outbox_item {
     struct outbox_item *next;
     bool cut;
-    bool raw;   /* not to be made anew: nothing that can; of a cut message: from now on */
-    size_t len; /* of bytes, which is in use; of a cut message: control and message together */
+    bool raw;   /* not to be encoded with cached atoms; for a large message, from now on */
+    size_t len; /* used part of `bytes`; for a large message, control plus message */
     size_t cap;
-    uint64_t sequence; /* of a cut message or a fence */
+    uint64_t sequence; /* of a large message or a fence */
 
-    /* Of a cut message. */
+    /* Large messages only. */
     uint64_t sender;
-    uint64_t after; /* it begins when so many bytes have left outbox.ready */
+    uint64_t after; /* the message starts when outbox.dequeued reaches this */
     struct frame_writer writer;
     struct block *block;
-    struct atoms_cut *atoms; /* from its first fragment on, where atoms are cached */
+    struct atoms_cut *atoms; /* created with the first fragment, if atoms are cached */
     struct outbox_list behind;
 
-    /* Of a fragment that has been written and may have to be again; writer is as it was before it, cap the bytes of the
-     * message in it. */
+    /* Record of a written fragment that may be resent: writer is the state before it, and cap is its payload size. */
     bool piece;
-    struct outbox_item *ends; /* the cut message whose last one this is; NULL: it is not the last */
+    struct outbox_item *ends; /* the large message, if this is its last fragment; else NULL */
 
     uint8_t bytes[];
 };
@@ -61,7 +60,7 @@ static inline struct outbox_item *outbox_list_last(const struct outbox_list *lis
     return container_of(list->tail, struct outbox_item, next);
 }
 
-/* Moves everything of `from` behind what `to` has. */
+/* Appends all of `from` to `to`. */
 static inline void outbox_list_move(struct outbox_list *to, struct outbox_list *from)
 {
     if (from->first == NULL)
@@ -71,12 +70,10 @@ static inline void outbox_list_move(struct outbox_list *to, struct outbox_list *
     outbox_list_init(from);
 }
 
-/* Frees a message that was cut; its block may go to the spares, which may be NULL. */
+/* Frees a large message, and returns its block to the pool (may be NULL). */
 void outbox_free_cut(struct outbox_item *item, struct spares *spares);
 
-/* ---- batches ----------------------------------------------------------------------------------------------------- */
-
-/* Whether a batch takes another chunk, with room for a fragment behind it. */
+/* Whether the batch has room for another chunk and a fragment after it. */
 static inline bool outbox_takes_more(const struct outbox_batch *batch)
 {
     enum { OF_FRAGMENT = 3 };
@@ -89,7 +86,6 @@ static inline void outbox_add_stretch(struct outbox_batch *batch, mesh_bytes byt
         batch->stretches[batch->count++] = bytes;
 }
 
-/* Adds the next packet that a writer gives. */
 static inline void outbox_add_packet(struct outbox_batch *batch, struct frame_writer *writer)
 {
     frame_writer_next(writer, &batch->packet);
@@ -100,16 +96,16 @@ static inline void outbox_add_packet(struct outbox_batch *batch, struct frame_wr
 
 /* ---- outbox_sent.c ----------------------------------------------------------------------------------------------- */
 
-/* Frees a chunk or a fragment; with the last one of a message that message, too. */
+/* Frees a chunk or a fragment record. The last fragment also frees its message. */
 void outbox_free_sent(struct outbox_item *item, struct spares *spares);
 
-/* Notes that a fragment of item, the packet of a batch, is in that batch. */
+/* Adds a record of batch->packet, a fragment of item, to the batch. */
 void outbox_sent_note(struct outbox_batch *batch, struct outbox_item *item);
 
-/* Keeps what a batch had. */
+/* Retains the batch's items. */
 void outbox_sent_keep(struct outbox *o, struct outbox_batch *batch);
 
-/* Fills a batch with what has to be written again; false when there is nothing. */
+/* Fills a batch with items to resend. Returns false if there are none. */
 bool outbox_sent_fill(struct outbox *o, struct outbox_batch *batch);
 
 #endif

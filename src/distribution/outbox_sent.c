@@ -1,9 +1,8 @@
-/* What has been written and may have to be written again. The peer counts the bytes of the packets that it has taken as
- * a whole, and tells now and then how many; when a connection breaks both go on behind the last of them.
+/* Retransmission buffer of a resumable link. The peer counts the bytes of complete packets and acknowledges them
+ * periodically. After a reconnection, both sides continue from the other's count.
  *
- * Chunks are kept as they are, and of a large message only where each fragment began. A small chunk is copied behind
- * the one before it: it is mostly one message in room for a hundred, which so is free for the next, and still in the
- * cache. */
+ * Chunks are retained as they are, and a large message with the position of each fragment. A nearly empty chunk is
+ * appended to the previous one, so that its memory can be reused while it is still in the CPU cache. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -23,8 +22,6 @@ void outbox_free_sent(struct outbox_item *item, struct spares *spares)
         outbox_free_cut(item->ends, spares);
     free(item);
 }
-
-/* ---- what is written --------------------------------------------------------------------------------------------- */
 
 void outbox_sent_note(struct outbox_batch *batch, struct outbox_item *item)
 {
@@ -55,7 +52,7 @@ static void outbox_sent_add(struct outbox *o, struct outbox_item *item)
     free(item);
 }
 
-/* Frees what has arrived as a whole. */
+/* Frees the items that are fully acknowledged. */
 static void outbox_sent_drop(struct outbox *o)
 {
     while (o->sent.first != NULL && o->sent.first->len <= o->arrived - o->sent_from) {
@@ -84,12 +81,10 @@ void outbox_sent_keep(struct outbox *o, struct outbox_batch *batch)
 void outbox_arrived(struct outbox *o, uint64_t bytes)
 {
     if (bytes <= o->arrived)
-        return; /* said before the connection broke, and written after it */
+        return; /* a stale acknowledgement, queued before the connection broke */
     o->arrived = bytes;
     outbox_sent_drop(o);
 }
-
-/* ---- what is written again --------------------------------------------------------------------------------------- */
 
 bool outbox_rewind(struct outbox *o, uint64_t bytes)
 {
@@ -99,7 +94,7 @@ bool outbox_rewind(struct outbox *o, uint64_t bytes)
     outbox_arrived(o, bytes);
     outbox_list_move(&o->again, &o->sent);
     struct outbox_item *first = o->again.first;
-    const size_t over = (size_t)(bytes - o->sent_from); /* of the first: packets of a chunk that have arrived */
+    const size_t over = (size_t)(bytes - o->sent_from); /* acknowledged bytes within the first item */
     if (over == 0)
         return true;
     if (first == NULL || first->piece)
@@ -119,7 +114,7 @@ bool outbox_sent_fill(struct outbox *o, struct outbox_batch *batch)
         if (item->piece) {
             struct frame_writer writer = item->writer;
             outbox_add_packet(batch, &writer);
-            break; /* a batch has room for one */
+            break; /* a batch has room for one fragment */
         }
         outbox_add_stretch(batch, (mesh_bytes){item->bytes, item->len});
         batch->chunk_bytes += item->len;

@@ -1,4 +1,4 @@
-/* Looks once a millisecond: what was true of the last one is taken to be true of the next. */
+/* Heuristic that delays reads on a busy link to batch messages. Each millisecond's statistics decide the next. */
 #include "distribution/patience.h"
 
 #include <stdatomic.h>
@@ -6,10 +6,10 @@
 
 #include "base/clock.h"
 
-/* One answer is followed in a millisecond, since quick ones would be seen more often than late ones. */
+/* At most one reply is sampled per millisecond; otherwise fast replies would be overrepresented. */
 enum patience_following { FOLLOWS_NEXT, FOLLOWS_NONE, FOLLOWS_SOON };
 
-/* What tells a reference from others that are under way: its first words. Tag, word count, node, creation, words. */
+/* Identifies a reference by its first two id words. The encoding is: tag, word count, node, creation, words. */
 static uint64_t patience_mark_of(mesh_term ref)
 {
     const uint8_t *bytes = ref.data;
@@ -28,7 +28,7 @@ void patience_answer(struct patience *p, mesh_term alias)
                                                  memory_order_relaxed))
         return;
     p->answered_ns = clock_now_ns();
-    atomic_store_explicit(&p->followed, patience_mark_of(alias), memory_order_release); /* with the time */
+    atomic_store_explicit(&p->followed, patience_mark_of(alias), memory_order_release); /* publishes replied_ns */
 }
 
 void patience_heard(struct patience *p, mesh_term ref)
@@ -36,7 +36,7 @@ void patience_heard(struct patience *p, mesh_term ref)
     const uint64_t followed = atomic_load_explicit(&p->followed, memory_order_acquire);
     if (followed <= FOLLOWS_SOON || followed != patience_mark_of(ref))
         return;
-    /* A millisecond of it may be the one in which the link was left alone. */
+    /* Allow for one millisecond caused by the read delay itself. */
     p->heard_late = clock_now_ns() - p->answered_ns >= PATIENCE_LONG_NS + (uint64_t)PATIENCE_MS * 1000000;
     atomic_store_explicit(&p->followed, FOLLOWS_NONE, memory_order_relaxed);
 }
@@ -57,7 +57,7 @@ bool patience_look(struct patience *p, uint64_t now_ms)
 {
     if (now_ms == p->looked_ms)
         return p->nobody_hurries;
-    /* Relaxed: a number of its own. Those who have waited on other workers count a moment later. */
+    /* Relaxed: an independent counter. Increments by other workers may count in the next millisecond. */
     const uint32_t waited = atomic_exchange_explicit(&p->waited, 0, memory_order_relaxed);
     patience_follow_next(p, now_ms);
     p->nobody_hurries = p->told >= PATIENCE_LEAST && (p->heard_late || waited >= p->told - p->told / 4);

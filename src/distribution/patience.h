@@ -1,16 +1,13 @@
-/* Whether a link may be left for a millisecond before it is read again.
+/* Read delay: decides whether a busy link is read only once per millisecond.
  *
- * A peer with more to do than it gets done, and hundreds who wait for it: each of its messages is read by itself, and
- * what is answered or asked next is sent by itself, so that the peer, too, reads and writes one message at a time. Left
- * alone for a moment, a hundred go together, both ways, and it gets more done. That is fair as long as nobody is in a
- * hurry. There are two ways to know:
+ * An overloaded peer with hundreds of waiting callers wastes time if messages are read and written one at a time. A
+ * short delay batches them in both directions, and raises its throughput. The delay is used only if latency is already
+ * high, as shown by either of two signs:
+ * - Most received replies took READ_DELAY_SLOW_NS or longer.
+ * - Remote callers take that long to consume their replies. GenServer.call demonitors when it has its reply, so one
+ *   reply at a time is sampled and timed until its demonitor arrives.
  *
- * Callers here have waited for nearly all that the link brings for PATIENCE_LONG_NS or longer.
- *
- * Callers there take as long to hear what they were answered. Who has made a GenServer.call monitors the process, and
- * takes that back with its answer in hand, so one answer at a time is followed until then.
- *
- * A single quick answer may then come a millisecond late. */
+ * The cost is that an occasional fast reply is a millisecond late. */
 #ifndef DISTRIBUTION_PATIENCE_H
 #define DISTRIBUTION_PATIENCE_H
 
@@ -22,29 +19,29 @@
 enum {
     PATIENCE_MS = 1,
     PATIENCE_LONG_NS = 2000000,
-    PATIENCE_LEAST = 32,   /* messages in a millisecond, below which it is not worth it */
-    PATIENCE_LOST_MS = 100 /* after which no sign of an answer is awaited any more */
+    PATIENCE_LEAST = 32,   /* messages per millisecond below which batching does not pay */
+    PATIENCE_LOST_MS = 100 /* timeout for a sampled reply's demonitor */
 };
 
 struct patience {
-    _Atomic uint32_t waited; /* messages for such as have waited long, since the last look; any thread adds */
-    uint32_t told;           /* all messages since then. The reader's, as are the next */
+    _Atomic uint32_t waited; /* slow replies since the last check; any thread increments it */
+    uint32_t told;           /* messages since the last check; this and the next two are the reader's */
     uint64_t looked_ms;
     bool nobody_hurries;
 
-    _Atomic uint64_t followed; /* the mark of an answer, or one of enum following (patience.c) */
-    uint64_t answered_ns;      /* by whoever has set it, before */
-    uint64_t followed_ms;      /* the reader's: since when it is the same */
-    bool heard_late;           /* the last one that was followed */
+    _Atomic uint64_t followed; /* the sampled reply's id, or an enum read_delay_sampling */
+    uint64_t answered_ns;      /* written before `sample` is published */
+    uint64_t followed_ms;      /* reader only: when the sample began */
+    bool heard_late;           /* result of the last sample */
 };
 
-/* An answer goes to a caller there, by the alias of its monitor. Any thread. */
+/* Records a reply sent to a remote caller's monitor alias. Thread-safe. */
 void patience_answer(struct patience *p, mesh_term alias);
 
-/* The caller has taken that monitor back. Only the reader. */
+/* Records a received demonitor. Reader only. */
 void patience_heard(struct patience *p, mesh_term ref);
 
-/* After reading, by the reader. True: the link may be left alone for PATIENCE_MS. */
+/* The reader calls this after reading. Returns true if reading should pause for READ_DELAY_MS. */
 bool patience_look(struct patience *p, uint64_t now_ms);
 
 #endif

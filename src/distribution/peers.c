@@ -1,4 +1,4 @@
-/* The table of peers. Entries are few and asked for once or twice a connection: a plain array, searched in order. */
+/* Table of peer nodes and their connections. It is small and rarely searched, so it is an unsorted array. */
 #include "distribution/peers.h"
 
 #include <assert.h>
@@ -35,7 +35,7 @@ const struct net_peer *peers_find(const struct peers *peers, mesh_bytes name)
     return peers_look_up(peers, name);
 }
 
-/* An entry for a name that has none. Their number is bounded by that of the connections. */
+/* Adds an entry for a new name. The number of connections bounds the number of entries. */
 static struct net_peer *peers_add(struct peers *peers, mesh_bytes name)
 {
     assert(names_full(name));
@@ -54,7 +54,6 @@ static struct net_peer *peers_add(struct peers *peers, mesh_bytes name)
     return p;
 }
 
-/* Takes the entry out if nothing is left in it. */
 static void peers_tidy(struct peers *peers, struct net_peer *p)
 {
     if (p->out.conn == 0 && p->in.conn == 0 && p->up == 0)
@@ -71,7 +70,7 @@ bool peers_outstanding(const struct peers *peers, uint32_t challenge)
     return false;
 }
 
-/* How this node's name compares to the other, by bytes: the order that every node uses. */
+/* Compares this node's name with the peer's bytewise, as all Erlang nodes do. */
 static int peers_compare_self(const struct peers *peers, mesh_bytes name)
 {
     size_t len = strlen(peers->self);
@@ -157,7 +156,7 @@ void peers_set_up(struct peers *peers, mesh_bytes name, uint64_t conn)
     struct net_peer *p = peers_look_up(peers, name);
     assert(p && p->up == 0 && (p->out.conn == conn || p->in.conn == conn));
     assert(peers->half_open > 0);
-    p->out = peers_no_attempt; /* at most one of the two was there */
+    p->out = peers_no_attempt; /* at most one of the two was set */
     p->in = peers_no_attempt;
     p->up = conn;
     peers->half_open--;

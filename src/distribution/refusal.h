@@ -1,17 +1,16 @@
-/* Why something that a peer sent was refused: one list for the whole folder, so that refusals are counted by kind and
- * logged in the same words wherever they arise. A refusal ends the connection that it came over, and nothing else;
- * a message that is over a limit is skipped. */
+/* Reasons for rejecting a peer's input. One list serves the whole distribution layer, so that refusals are counted by
+ * kind and logged consistently. A refusal closes only its own connection; a message over a limit is merely skipped. */
 #ifndef DISTRIBUTION_REFUSAL_H
 #define DISTRIBUTION_REFUSAL_H
 
 #define REFUSALS(X)                                                                                                    \
-    /* of any kind of message */                                                                                       \
+    /* any message */                                                                                                  \
     X(MEMORY, "memory was refused for what the peer sent")                                                             \
     X(TIMEOUT, "it took too long")                                                                                     \
     X(LENGTH, "a length out of range")                                                                                 \
     X(UNEXPECTED, "a message that does not belong here")                                                               \
     X(MALFORMED, "a message whose fields do not fit")                                                                  \
-    /* of the handshake */                                                                                             \
+    /* handshake */                                                                                                    \
     X(OLD_HANDSHAKE, "the handshake of OTP 22 and older")                                                              \
     X(NAME, "not a node name")                                                                                         \
     X(OTHER_NAME, "another node answered than was dialled")                                                            \
@@ -25,7 +24,7 @@
     X(REFLECTED, "the peer asks what this node has asked itself")                                                      \
     X(DIGEST, "the cookies differ")                                                                                    \
     X(NO_MD5, "OpenSSL computes no MD5 here, which the handshake needs")                                               \
-    /* of TLS before it */                                                                                             \
+    /* TLS */                                                                                                          \
     X(NO_TLS, "the peer speaks no TLS, and this node speaks nothing else")                                             \
     X(NO_OWN_TLS, "the peer speaks TLS, for which this node has no certificate")                                       \
     X(TLS, "TLS failed")                                                                                               \
@@ -36,7 +35,7 @@
     X(CERTIFICATE_TIME, "the certificate of the peer has expired, or is not valid yet")                                \
     X(CERTIFICATE_HOST, "the certificate of the peer is not for the host in its name")                                 \
     X(OWN_CERTIFICATE, "the peer refuses the certificate of this node")                                                \
-    /* of packets */                                                                                                   \
+    /* packets */                                                                                                      \
     X(HEADER, "an unknown packet header")                                                                              \
     X(ATOM_CACHE, "an atom cache that was not negotiated")                                                             \
     X(ATOM_UNKNOWN, "a reference to an atom that was never defined")                                                   \
@@ -44,7 +43,7 @@
     X(FRAGMENT, "a fragment out of order")                                                                             \
     X(TOO_BIG, "a message over max_message")                                                                           \
     X(UNFINISHED, "too many unfinished messages")                                                                      \
-    /* of control messages */                                                                                          \
+    /* control messages */                                                                                             \
     X(TERM_LIMITS, "a term with too many elements or levels")                                                          \
     X(TERM, "an undecodable term")                                                                                     \
     X(OPERATION, "an unknown operation")                                                                               \
@@ -52,7 +51,7 @@
     X(NOT_OF_PEER, "a process of another node than the peer")                                                          \
     X(NO_MESSAGE, "an operation without its message")                                                                  \
     X(EXTRA_MESSAGE, "a message behind an operation that has none")                                                    \
-    /* of epmd */                                                                                                      \
+    /* epmd */                                                                                                         \
     X(REMOTE, "a request that is allowed from this machine only")                                                      \
     X(FULL, "the table is full")
 
@@ -61,10 +60,10 @@ enum refusal {
 #define REFUSAL_ENUM(name, text) REFUSAL_##name,
     REFUSALS(REFUSAL_ENUM)
 #undef REFUSAL_ENUM
-        REFUSAL_KINDS, /* how many there are, with REFUSAL_NONE: for arrays of counters */
+        REFUSAL_KINDS, /* array size for counters, including REFUSAL_NONE */
 };
 
-/* The text of a refusal, without a full stop; "none" for REFUSAL_NONE. Any thread; the string is a constant. */
+/* Returns a static string without a full stop; "none" for REFUSAL_NONE. Thread-safe. */
 const char *refusal_text(enum refusal refusal);
 
 #endif

@@ -1,4 +1,4 @@
-/* System calls with their options. */
+/* Thin wrappers around the system calls for non-blocking TCP sockets. */
 #include "distribution/socket_io.h"
 
 #include <arpa/inet.h>
@@ -55,7 +55,7 @@ static int socket_listen_on(const union socket_address *address, bool both)
     int fd = socket(address->any.sa_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     if (fd < 0)
         return -errno;
-    socket_set(fd, SOL_SOCKET, SO_REUSEADDR, 1); /* connections of a node that was here before do not keep the port */
+    socket_set(fd, SOL_SOCKET, SO_REUSEADDR, 1); /* a previous node's connections must not block the port */
     if (address->any.sa_family == AF_INET6)
         socket_set(fd, IPPROTO_IPV6, IPV6_V6ONLY, !both);
     if (bind(fd, &address->any, socket_size_of(address)) != 0 || listen(fd, SOCKET_BACKLOG) != 0)
@@ -118,7 +118,7 @@ bool socket_peer(int fd, union socket_address *out)
     return getpeername(fd, &out->any, &len) == 0;
 }
 
-/* The IPv4 address inside an IPv6 one that stands for it, or of an IPv4 one; NULL: neither. */
+/* Returns the bytes of an IPv4 or IPv4-mapped address, or else NULL. */
 static const uint8_t *socket_ipv4_of(const union socket_address *a)
 {
     if (a->any.sa_family == AF_INET)
@@ -157,7 +157,7 @@ void socket_tune(int fd, uint32_t timeout_ms)
 void socket_abort(int fd)
 {
     const struct sockaddr none = {.sa_family = AF_UNSPEC};
-    (void)connect(fd, &none, sizeof none); /* to nobody: what was connected is reset */
+    (void)connect(fd, &none, sizeof none); /* AF_UNSPEC resets the connection */
 }
 
 void socket_close(int fd)

@@ -1,9 +1,9 @@
-/* Free blocks: see spares.h. */
+/* Pool of free blocks for large messages, which avoids page faults on fresh memory. */
 #include "distribution/spares.h"
 
 #include <malloc.h>
 
-/* What a block has room for, which may be more than its length: the allocator allows to use it all. */
+/* The block's usable size, which may exceed its length. */
 static size_t spares_room_of(struct block *block)
 {
     return malloc_usable_size(block) - sizeof *block;

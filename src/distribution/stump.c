@@ -1,18 +1,19 @@
-/* Goes down from the message to the element that was cut off, past all that is whole, and closes what is open there. */
+/* Repair of a truncated message: descends past the complete elements to the truncated one, then closes every open
+ * container. */
 #include "distribution/stump.h"
 
 #include <mesh/error.h>
 
 #include "term/head.h"
 
-enum { STUMP_LEVELS = 8, STUMP_CHILDREN = 64 }; /* what is deeper, or has more elements, is missing as a whole */
+enum { STUMP_LEVELS = 8, STUMP_CHILDREN = 64 }; /* deeper or wider terms are replaced as a whole */
 
-/* A term of which elements are missing. */
+/* A container with missing elements. */
 struct stump_level {
-    const uint8_t *at; /* where it begins */
+    const uint8_t *at; /* its first byte */
     bool is_map;
-    uint32_t count; /* of a map: its pairs */
-    uint64_t left;  /* elements that are missing; the one that was cut off counts to its own level */
+    uint32_t count; /* pairs, for a map */
+    uint64_t left;  /* missing elements, excluding a truncated child with its own level */
 };
 
 struct stump_levels {
@@ -20,7 +21,7 @@ struct stump_levels {
     size_t count;
 };
 
-/* Passes all elements that are whole, from *at on. True: the next one is open, and a level of its own. */
+/* Advances *at past complete elements. Returns true if it has entered a truncated container as a new level. */
 static bool stump_descend(struct stump_levels *levels, const uint8_t **at, const uint8_t *end)
 {
     struct head h;
@@ -40,10 +41,10 @@ static bool stump_descend(struct stump_levels *levels, const uint8_t **at, const
     return true;
 }
 
-/* Closes a level at the end of out, where its first byte stands at `start`. */
+/* Completes a container at the end of out, whose first byte is at offset `start`. */
 static int stump_close(const struct stump_level *level, size_t start, const char *atom, mesh_buf *out)
 {
-    uint64_t atoms = level->is_map ? level->left % 2 : level->left; /* a key whose value is missing gets one */
+    uint64_t atoms = level->is_map ? level->left % 2 : level->left; /* a key without its value gets a placeholder */
     int rc = MESH_OK;
     if (level->is_map)
         wire_put_u32(out->data + start + 1, level->count - (uint32_t)(level->left / 2));

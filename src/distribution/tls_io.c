@@ -1,11 +1,11 @@
-/* Where the bytes are.
+/* TLS for connections between nodes, through an OpenSSL BIO that uses memory buffers.
  *
- * Out: SSL_write encrypts a record into `out`, from where the socket takes it. Nothing more is encrypted while some of
- * that waits, so that a message can still be put before others that are not encrypted yet.
+ * Output: SSL_write encrypts records into `out`, which is then written to the socket. Nothing more is encrypted while
+ * output is pending, so that messages not yet encrypted can still be overtaken.
  *
- * In: the socket's bytes are put into the caller's buffer, TLS_HEAD_BYTES behind its beginning, and decrypted towards
- * that beginning. OpenSSL copies a whole record to itself before it gives out what is in it, and keeps one at most that
- * is incomplete: so what it gives out never reaches what it has not copied. */
+ * Input is decrypted in place: ciphertext is read at offset TLS_HEAD_BYTES of the caller's buffer, and plaintext is
+ * written from its start. OpenSSL copies a whole record before decrypting it, and buffers at most one partial record,
+ * so the plaintext never overwrites unread ciphertext. */
 #include "distribution/tls_io.h"
 
 #include <assert.h>
@@ -25,26 +25,26 @@
 #include "distribution/socket_io.h"
 
 enum {
-    TLS_RECORD_BYTES = 16384,                     /* at most, of what is encrypted */
-    TLS_HEAD_BYTES = TLS_RECORD_BYTES + 2304,     /* more than a record has when it is encrypted */
-    TLS_UNSENT_BYTES = 4 * TLS_RECORD_BYTES,      /* after so many the socket has its turn */
+    TLS_RECORD_BYTES = 16384,                     /* maximum plaintext per record */
+    TLS_HEAD_BYTES = TLS_RECORD_BYTES + 2304,     /* exceeds the size of an encrypted record */
+    TLS_UNSENT_BYTES = 4 * TLS_RECORD_BYTES,      /* bytes encrypted per socket write */
     TLS_OUT_KEPT_BYTES = TLS_RECORD_BYTES + 4096, /* a larger buffer is freed when it is empty */
 };
 
 struct tls {
     SSL *ssl;
     BIO_METHOD *method;
-    mesh_bytes in; /* what has come and OpenSSL has not read yet: a view, of tls_read alone */
+    mesh_bytes in; /* ciphertext that OpenSSL has not read; valid only within tls_read */
     mesh_buf out;
     size_t out_at;
-    bool heard;  /* anything from the peer … */
-    bool inside; /* … and anything that was encrypted for this node */
+    bool heard;  /* any bytes from the peer */
+    bool inside; /* any application data from the peer */
     bool more;
-    bool ended; /* the peer has said so, or TLS has failed: nothing is read any more */
+    bool ended; /* closed by the peer, or failed: nothing more is read */
     enum refusal refusal;
 };
 
-/* ---- between OpenSSL and the buffers ----------------------------------------------------------------------------- */
+/* ---- BIO --------------------------------------------------------------------------------------------------------- */
 
 static int tls_bio_read(BIO *bio, char *into, int size)
 {
@@ -70,7 +70,7 @@ static int tls_bio_write(BIO *bio, const char *from, int size)
 static long tls_bio_control(BIO *bio, int command, long number, void *pointer)
 {
     (void)bio, (void)number, (void)pointer;
-    return command == BIO_CTRL_FLUSH; /* that is done; all else is not known */
+    return command == BIO_CTRL_FLUSH; /* flush succeeds; other commands are unsupported */
 }
 
 static BIO *tls_make_bio(struct tls *t)
@@ -87,9 +87,8 @@ static BIO *tls_make_bio(struct tls *t)
     return bio;
 }
 
-/* ---- why it has failed ------------------------------------------------------------------------------------------- */
+/* ---- errors ------------------------------------------------------------------------------------------------------ */
 
-/* What is wrong with the certificate of the peer. */
 static enum refusal tls_judge_certificate(long verified)
 {
     switch (verified) {
@@ -111,11 +110,10 @@ static enum refusal tls_judge_certificate(long verified)
     }
 }
 
-/* What the peer says is wrong, by the number of its alert. */
 static enum refusal tls_judge_alert(int alert)
 {
     switch (alert) {
-    case SSL_AD_PROTOCOL_VERSION: /* what a node without TLS says: handshake.c */
+    case SSL_AD_PROTOCOL_VERSION: /* sent by a Mesh node without TLS: handshake.c */
         return REFUSAL_NO_TLS;
     case SSL_AD_BAD_CERTIFICATE:
     case SSL_AD_UNSUPPORTED_CERTIFICATE:
@@ -144,7 +142,7 @@ static enum refusal tls_judge(const struct tls *t)
     return reason > SSL_AD_REASON_OFFSET ? tls_judge_alert(reason - SSL_AD_REASON_OFFSET) : REFUSAL_TLS;
 }
 
-/* After a call of OpenSSL that did not succeed: whether that is the end. */
+/* Ends the session if a failed OpenSSL call cannot be retried. */
 static void tls_take_error(struct tls *t, int result)
 {
     const int error = SSL_get_error(t->ssl, result);
@@ -155,10 +153,10 @@ static void tls_take_error(struct tls *t, int result)
         t->refusal = tls_judge(t);
 }
 
-/* ---- life -------------------------------------------------------------------------------------------------------- */
+/* ---- creation and destruction ------------------------------------------------------------------------------------ */
 
-/* The certificate of the node that is dialled has to be for its host. Its name is said to it, an address is not: as
- * OTP does, and RFC 6066. */
+/* Requires the dialled node's certificate to match its host. Sends SNI for a name but not for an address, as OTP does
+ * and RFC 6066 requires. */
 static bool tls_expect(struct tls *t, mesh_bytes host)
 {
     char text[NAME_MAX_BYTES + 1];
@@ -235,15 +233,14 @@ int tls_push(struct tls *t, int fd)
     return 0;
 }
 
-/* Where in the stretches the next record begins. */
+/* Position of the next record in the segments. */
 struct tls_source {
     const mesh_bytes *stretches;
     uint32_t left;
-    size_t at; /* in the first of them */
+    size_t at; /* offset in the first segment */
 };
 
-/* What the next record takes: a view, where one stretch fills it or is the last, else a copy. Empty: nothing is left.
- */
+/* Returns the next record's plaintext, or nothing at the end. Copies only if the record spans several segments. */
 static mesh_bytes tls_gather(struct tls_source *s, uint8_t copy[TLS_RECORD_BYTES])
 {
     size_t len = 0;
@@ -296,7 +293,7 @@ ssize_t tls_write(struct tls *t, int fd, const mesh_bytes *stretches, uint32_t c
 
 /* ---- reading ----------------------------------------------------------------------------------------------------- */
 
-/* The first byte from the peer tells whether it speaks TLS. One without it hears why it is refused in its own words. */
+/* Detects TLS from the peer's first byte. An accepted peer without TLS is rejected in the plain handshake protocol. */
 static bool tls_hears_tls(struct tls *t, uint8_t first)
 {
     const bool accepted = SSL_is_server(t->ssl);
@@ -343,7 +340,7 @@ ssize_t tls_read(struct tls *t, int fd, void *into, size_t size)
         t->in = (mesh_bytes){at, (size_t)n};
         len = tls_decrypt(t, into, size);
     }
-    (void)tls_push(t, fd); /* the next steps of a handshake, or an alert; an error shows when the socket is read */
+    (void)tls_push(t, fd); /* handshake messages or an alert; the next read reports any error */
     t->inside |= len > 0;
     if (len > 0)
         return (ssize_t)len;

@@ -1,12 +1,10 @@
-/* TLS on one connection: what is written is encrypted and sent, what comes is read and decrypted, without waiting.
+/* Non-blocking TLS on one connection between nodes.
  *
- * OpenSSL never touches the socket. It reads from the bytes that have just come, and writes into a buffer here, so that
- * one system call takes many records, and a write never has to be repeated with the same bytes. What is gathered from
- * many small stretches goes into records that are as full as they can be.
+ * OpenSSL works on memory buffers and never touches the socket. One system call therefore carries many records, and a
+ * write never has to be repeated with the same bytes. Small segments are gathered into full records.
  *
- * The handshake happens within the first reads and writes. Until it is done nothing that was to be written is taken.
- *
- * One thread uses a struct tls at a time; it may be another one later. */
+ * The TLS handshake runs within the first reads and writes, and no output is accepted until it is done. A struct tls
+ * may move between threads, but is not thread-safe. */
 #ifndef DISTRIBUTION_TLS_IO_H
 #define DISTRIBUTION_TLS_IO_H
 
@@ -19,41 +17,38 @@
 #include "distribution/credentials_io.h"
 #include "distribution/refusal.h"
 
-#define TLS_READ_MIN_BYTES 49152u /* of the buffer that is read into */
+#define TLS_READ_MIN_BYTES 49152u /* minimum buffer size for tls_read */
 
 struct tls;
 
-/* Begins TLS on a connection to the node on a host, or, without data in host, on an accepted one. NULL: no memory. */
+/* Starts TLS as a client of `host`, or as a server if host has NULL data. Returns NULL if out of memory. */
 struct tls *tls_create(const struct credentials *credentials, mesh_bytes host);
 
-/* Says on fd that it ends, if that is possible at once, and frees it. */
+/* Sends close_notify on fd if that is possible without waiting, and frees t. */
 void tls_destroy(struct tls *t, int fd);
 
-/* As socket_write: how much was taken. -EAGAIN: nothing, since the socket takes no more or the handshake is not done;
- * -EPROTO: TLS has failed. What was taken and could not be sent waits here, for the next call or tls_push. */
+/* Like socket_write; returns the bytes accepted. -EAGAIN: the socket is full or the handshake is incomplete. -EPROTO:
+ * TLS failed. Accepted but unsent bytes are buffered until the next call or tls_flush. */
 ssize_t tls_write(struct tls *t, int fd, const mesh_bytes *stretches, uint32_t count);
 
-/* Sends what waits here. 0: nothing is left; -EAGAIN: there is, until the socket takes more; or another error. */
+/* Sends buffered output. Returns 0 if none remains, -EAGAIN if the socket is full, or another negative errno. */
 int tls_push(struct tls *t, int fd);
 
-/* Whether something waits here for the socket. */
 bool tls_waits(const struct tls *t);
 
-/* As socket_read: -EPROTO: TLS has failed. size is at least TLS_READ_MIN_BYTES, more than comes at once. Nothing that
- * could be read stays here. */
+/* Like socket_read; -EPROTO: TLS failed. size must be at least TLS_READ_MIN_BYTES. No plaintext stays buffered. */
 ssize_t tls_read(struct tls *t, int fd, void *into, size_t size);
 
-/* Whether more may have come than the last tls_read has taken from the socket. */
+/* Whether the socket may have more input after the last tls_read. */
 bool tls_has_more(const struct tls *t);
 
-/* Why TLS has failed, or what it means that the connection has ended before the peer has said anything inside TLS; else
- * REFUSAL_NONE. */
+/* Why TLS failed, or REFUSAL_TLS_ENDED if the connection closed before any application data; else REFUSAL_NONE. */
 enum refusal tls_refusal(const struct tls *t);
 
-/* Whether the certificate of the other end is for this host. After the handshake. */
+/* Whether the peer's certificate is valid for this host. Call after the handshake. */
 bool tls_is_for(const struct tls *t, mesh_bytes host);
 
-/* That certificate, for X509_free. */
+/* The peer's certificate, which the caller frees with X509_free. */
 X509 *tls_certificate(const struct tls *t);
 
 #endif

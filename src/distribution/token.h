@@ -1,6 +1,6 @@
-/* The bytes of terms as a flat run of tokens: a tag with what it brings along, without regard to nesting. That is all
- * that is needed to find the atoms in any bytes of terms; whether they make sense is for others to check. wire.h has
- * the forms. Pids, ports and references are the exception: the atom of their node stands within. */
+/* Flat tokenizer for encoded Erlang terms (formats in term/wire.h). A token is a tag with its immediate data. Nesting
+ * is ignored and nothing is validated, which is enough to find atoms. Pids, ports and references embed their node's
+ * atom, and so consist of a head, that atom and a tail. */
 #ifndef DISTRIBUTION_TOKEN_H
 #define DISTRIBUTION_TOKEN_H
 
@@ -9,21 +9,21 @@
 
 #include "term/wire.h"
 
-#define TAG_CACHED_ATOM 82 /* u8: the number of a reference in the header of the packet */
+#define TAG_CACHED_ATOM 82 /* followed by a u8 index into the packet header's references */
 
 struct token {
-    size_t len;    /* with the tag; up to the atom, if one follows that belongs to it */
-    uint32_t tail; /* how many bytes follow that atom; 0: none belongs to it */
+    size_t len;    /* including the tag; up to the embedded atom, if any */
+    uint32_t tail; /* bytes after the embedded atom; 0 if there is none */
 };
 
-/* A fun has its tag and u32 size, and what follows up to its module are 25 bytes. */
+/* A fun's tag, its u32 size, and the 25 bytes before its module. */
 #define TOKEN_FUN_BYTES 30
 
 struct token_form {
-    uint8_t fixed; /* with the tag; 0: no such tag */
-    uint8_t width; /* of the length behind the tag, in bytes: so many bytes more */
+    uint8_t fixed; /* size including the tag; 0 for an invalid tag */
+    uint8_t width; /* bytes of the length field after the tag, whose value adds to the size */
     uint8_t tail;
-    uint8_t words; /* whether a u16 behind the tag says how many words the tail has besides */
+    uint8_t words; /* whether a u16 after the tag counts extra words in the tail */
 };
 
 static const struct token_form token_forms[256] = {
@@ -44,8 +44,8 @@ static const struct token_form token_forms[256] = {
     [TAG_V4_PORT] = {1, 0, 12, 0},      [TAG_CACHED_ATOM] = {2, 0, 0, 0},
 };
 
-/* The token at `at`, of which `left` bytes are there. False: it is none, or cut off. Not looked at are the bytes behind
- * an atom that belongs to it. */
+/* Reads the token at `at`, where `left` bytes remain. Returns false if it is invalid or truncated. The tail is not
+ * bounds-checked. */
 static inline bool token_read(const uint8_t *at, size_t left, struct token *out)
 {
     const struct token_form *form = &token_forms[left > 0 ? *at : 0];
@@ -68,7 +68,7 @@ static inline bool token_is_atom(uint8_t tag)
     return tag == TAG_SMALL_ATOM_UTF8 || tag == TAG_ATOM_UTF8 || tag == TAG_SMALL_ATOM || tag == TAG_ATOM;
 }
 
-/* Copies n bytes. Mostly few: then 16 at once, if so many may be read; so many may be written. */
+/* token_copy does short copies as one move of this size, if `readable` allows. `to` must have this much slack. */
 #define TOKEN_SLACK_BYTES 16u
 static inline uint8_t *token_copy(uint8_t *to, const uint8_t *from, size_t n, size_t readable)
 {
