@@ -1,7 +1,7 @@
 # One file a line.
 mesh_sources(
     bins.c
-    crowd.c
+    index_set.c
     clock.c
     error.c
     threads.c
@@ -15,7 +15,7 @@ mesh_sources(
     log.c
     log_json.c
     log_trace.c
-    log_line.c
+    log_format.c
     log_tail.c
     quote.c
     random.c
@@ -24,5 +24,5 @@ mesh_sources(
 if(MESH_SANITIZE)
     mesh_sources(perturb.c)
 endif()
-# By itself: the tests that have memory refused put themselves before it (tests/unit/refuse.c). So is containers/slab.c.
+# Outside the unity build, so that tests can wrap its functions to inject allocation failures (tests/unit/refuse.c).
 target_sources(mesh_objects PRIVATE alloc.c)

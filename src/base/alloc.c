@@ -1,4 +1,4 @@
-/* The allocator for sizes of our own: see alloc.h. */
+/* Allocation that aborts when memory is exhausted: see alloc.h. */
 #include "base/alloc.h"
 
 #include <stdio.h>
@@ -21,7 +21,7 @@ void *must_calloc(size_t count, size_t size)
 
 void *must_align(size_t alignment, size_t size)
 {
-    size = (size + alignment - 1) / alignment * alignment; /* as aligned_alloc wants it */
+    size = (size + alignment - 1) / alignment * alignment; /* aligned_alloc requires a multiple */
     return memset(alloc_must(aligned_alloc(alignment, size), 1, size), 0, size);
 }
 

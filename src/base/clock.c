@@ -1,10 +1,10 @@
-/* clock_gettime fails only for clocks that do not exist; these always do. */
+/* System clocks: see clock.h. clock_gettime cannot fail for these clock ids. */
 #include <time.h>
 
 #include "base/clock.h"
 #include "base/simulation.h"
 
-/* The time of simulations starts at the beginning of 2026. */
+/* A simulation's wall clock starts on 2026-01-01. */
 #define SIMULATED_WALL_MS UINT64_C(1767225600000)
 
 uint64_t clock_now_ns(void)

@@ -1,24 +1,22 @@
-/* The clocks: two that only go forward, one that people read.
- *
- * Code that decides by time takes `now` as a parameter; only what drives it calls these. Any thread. */
+/* Monotonic and wall clocks. They are thread-safe, and return simulated time in a simulating thread (simulation.h).
+ * Logic that depends on time takes `now` as a parameter; only the code that drives it reads a clock. */
 #ifndef BASE_CLOCK_H
 #define BASE_CLOCK_H
 
 #include <stdint.h>
 
-/* Nanoseconds since some moment in the past, never decreasing, not moved by steps of the wall clock; stands still
- * while the machine sleeps (CLOCK_MONOTONIC). For durations and deadlines; about 20 ns a call. */
+/* Nanoseconds of CLOCK_MONOTONIC, which stops while the machine is suspended. For durations and deadlines. */
 uint64_t clock_now_ns(void);
 
-/* Milliseconds since some moment in the past, never decreasing, and going on while the machine sleeps (CLOCK_BOOTTIME).
- * For what others may have done meanwhile. */
+/* Milliseconds of CLOCK_BOOTTIME, which includes suspended time. For judging how long peers have run without this
+ * node. */
 uint64_t clock_boot_ms(void);
 
-/* Milliseconds since 1970 in UTC, as the machine believes (CLOCK_REALTIME). It may step back: for people and epochs,
- * not for durations. 0 if the machine's clock is set before 1970. */
+/* Milliseconds since 1970 UTC (CLOCK_REALTIME), or 0 if the clock is set earlier. May step backwards: use it for
+ * display and epochs, not for durations. */
 uint64_t clock_wall_ms(void);
 
-/* The same in nanoseconds. */
+/* Like clock_wall_ms, in nanoseconds. */
 uint64_t clock_wall_ns(void);
 
 #endif

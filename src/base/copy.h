@@ -1,4 +1,4 @@
-/* memcpy for a few bytes, without a call: what travels in a message is mostly shorter than a cache line. */
+/* Inline memcpy for short data. Most message payloads are shorter than a cache line. */
 #ifndef BASE_COPY_H
 #define BASE_COPY_H
 
@@ -10,8 +10,8 @@
 
 enum { COPY_FEW_MAX = 64 };
 
-/* Copies len bytes, 0 to COPY_FEW_MAX, that do not overlap: the first and the last of a power of two, which may share
- * some in the middle. Not by the fortified memcpy, which would test the room again for each piece. */
+/* Copies 0 to COPY_FEW_MAX bytes between disjoint buffers, as a fixed-size head and tail that may overlap. Uses the
+ * builtin because the fortified memcpy would check the bounds of each piece. */
 static ON_PATH void copy_few(void *to, const void *from, size_t len)
 {
     uint8_t *t = to;
@@ -36,7 +36,7 @@ static ON_PATH void copy_few(void *to, const void *from, size_t len)
     }
 }
 
-/* The same for any number of bytes, where they are mostly few. from may be NULL when len is 0. */
+/* Copies any number of bytes; fast for short lengths. from may be NULL if len is 0. */
 static ON_PATH void copy_bytes(void *to, const void *from, size_t len)
 {
     if (len <= COPY_FEW_MAX)

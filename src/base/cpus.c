@@ -1,8 +1,7 @@
-/* Usable cores. A container's quota counts: 64 cores seen and 2 allowed would mean 64 workers that are all throttled
- * together, with handlers stopped in the middle for most of each 100 ms.
+/* Detection of the usable CPU cores: see cpus.h. A container's quota counts, because 64 workers with a quota of 2 cores
+ * would all be throttled, in mid-handler, for most of each 100 ms period.
  *
- * The files come from the kernel, but are read like any bytes: through bounds, with a default for what is not as
- * expected. */
+ * The kernel's files are parsed as untrusted input: a malformed file means "no limit". */
 #include "base/cpus.h"
 
 #include <errno.h>
@@ -16,7 +15,7 @@
 
 enum { FILE_MAX_BYTES = 8192, AFFINITY_MAX_CPUS = 1 << 16 };
 
-/* Reads digits from *at on; false when there are none or they exceed 18. */
+/* Parses a decimal number at *at and advances. Returns false unless it has 1 to 18 digits. */
 static bool cpus_read_number(mesh_bytes text, size_t *at, uint64_t *number)
 {
     const char *s = text.data;
@@ -31,8 +30,8 @@ static bool cpus_read_number(mesh_bytes text, size_t *at, uint64_t *number)
     return *at > start;
 }
 
-/* Skips one separator or the end of the text. */
-static bool cpus_read_gap(mesh_bytes text, size_t *at)
+/* Accepts one separator or the end of the text. */
+static bool cpus_skip_separator(mesh_bytes text, size_t *at)
 {
     const char *s = text.data;
     if (*at == text.len)
@@ -52,8 +51,8 @@ unsigned cpus_quota_v2(mesh_bytes cpu_max)
 {
     size_t at = 0;
     uint64_t quota, period;
-    if (!cpus_read_number(cpu_max, &at, &quota) || !cpus_read_gap(cpu_max, &at) ||
-        !cpus_read_number(cpu_max, &at, &period) || !cpus_read_gap(cpu_max, &at))
+    if (!cpus_read_number(cpu_max, &at, &quota) || !cpus_skip_separator(cpu_max, &at) ||
+        !cpus_read_number(cpu_max, &at, &period) || !cpus_skip_separator(cpu_max, &at))
         return 0;
     return cpus_cores(quota, period);
 }
@@ -62,14 +61,14 @@ unsigned cpus_quota_v1(mesh_bytes quota_us, mesh_bytes period_us)
 {
     size_t quota_at = 0, period_at = 0;
     uint64_t quota, period;
-    if (!cpus_read_number(quota_us, &quota_at, &quota) || !cpus_read_gap(quota_us, &quota_at) ||
-        !cpus_read_number(period_us, &period_at, &period) || !cpus_read_gap(period_us, &period_at))
+    if (!cpus_read_number(quota_us, &quota_at, &quota) || !cpus_skip_separator(quota_us, &quota_at) ||
+        !cpus_read_number(period_us, &period_at, &period) || !cpus_skip_separator(period_us, &period_at))
         return 0;
     return cpus_cores(quota, period);
 }
 
-/* Cuts text at the first `mark`: returns what is before it and leaves what is after it. Without a mark: all of it. */
-static mesh_bytes cpus_cut(mesh_bytes *text, char mark)
+/* Returns the text before the first `mark`, or all of it, and advances *text past the mark. */
+static mesh_bytes cpus_split(mesh_bytes *text, char mark)
 {
     const char *at = text->len > 0 ? memchr(text->data, mark, text->len) : NULL;
     mesh_bytes head = *text;
@@ -91,19 +90,19 @@ static bool cpus_equals(mesh_bytes a, const char *b)
 mesh_bytes cpus_group_path(mesh_bytes text, bool v2)
 {
     while (text.len > 0) {
-        mesh_bytes path = cpus_cut(&text, '\n'); /* a line is NUMBER:CONTROLLERS:PATH, and a path may hold colons */
-        mesh_bytes number = cpus_cut(&path, ':');
-        mesh_bytes controllers = cpus_cut(&path, ':');
+        mesh_bytes path = cpus_split(&text, '\n'); /* NUMBER:CONTROLLERS:PATH; PATH may contain colons */
+        mesh_bytes number = cpus_split(&path, ':');
+        mesh_bytes controllers = cpus_split(&path, ':');
         if (v2 && cpus_equals(number, "0") && controllers.len == 0)
             return path;
         while (!v2 && controllers.len > 0)
-            if (cpus_equals(cpus_cut(&controllers, ','), "cpu"))
+            if (cpus_equals(cpus_split(&controllers, ','), "cpu"))
                 return path;
     }
     return (mesh_bytes){.data = NULL, .len = 0};
 }
 
-/* Reads a small file whole; no bytes when it cannot be read. */
+/* Reads a small file into buffer. The result is empty if the file cannot be read. */
 static mesh_bytes cpus_read_file(const char *name, char buffer[FILE_MAX_BYTES])
 {
     mesh_bytes content = {.data = buffer, .len = 0};
@@ -135,13 +134,13 @@ static unsigned cpus_group_quota(const char *directory, bool v2)
     return cpus_quota_v1(quota, cpus_read_file(name, second));
 }
 
-/* The lower of two quotas, of which 0 is none. */
+/* The lower of two quotas, where 0 means unlimited. */
 static unsigned cpus_lower(unsigned a, unsigned b)
 {
     return b == 0 || (a != 0 && a < b) ? a : b;
 }
 
-/* The lowest quota from root/path up to root. */
+/* The lowest quota among root/path and its ancestors up to root. */
 static unsigned cpus_lowest_quota(const char *root, mesh_bytes path, bool v2)
 {
     char directory[PATH_MAX];
@@ -169,7 +168,7 @@ unsigned cpus_quota(const char *root, const char *self)
     return quota;
 }
 
-/* Cores in this thread's affinity mask; the system may have more than the 1,024 of a cpu_set_t. */
+/* Counts the cores in this thread's affinity mask, which may exceed the 1,024 of a cpu_set_t. */
 static unsigned cpus_affinity(void)
 {
     for (unsigned max = CPU_SETSIZE; max <= AFFINITY_MAX_CPUS; max *= 2) {

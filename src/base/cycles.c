@@ -1,4 +1,4 @@
-/* Keeping the counter in step with the clock: see cycles.h. */
+/* Calibration of the CPU's time-stamp counter against CLOCK_MONOTONIC: see cycles.h. */
 #include "base/cycles.h"
 
 #include "base/simulation.h"
@@ -7,10 +7,10 @@
 #include <cpuid.h>
 #endif
 
-#define MEASURE_NS UINT64_C(2000000)   /* a rate is used when it was measured for so long */
-#define ANCHOR_NS UINT64_C(4000000000) /* and from a new anchor after so long */
+#define MEASURE_NS UINT64_C(2000000)   /* minimum interval for measuring the rate */
+#define ANCHOR_NS UINT64_C(4000000000) /* the measurement restarts after this interval */
 
-/* The counter runs at a constant rate in all power states (the "invariant TSC" bit). */
+/* Whether the counter's rate is constant in all power states (the "invariant TSC" bit). */
 static bool cycles_is_constant(void)
 {
 #if defined(__x86_64__)
@@ -32,7 +32,7 @@ uint64_t cycles_sync(struct cycles *c)
     uint64_t ns = clock_now_ns(), count = cycles_count();
     if (!c->usable)
         return ns;
-    if (c->anchor_ns == 0 || count <= c->anchor_count) { /* first, or the machine was moved */
+    if (c->anchor_ns == 0 || count <= c->anchor_count) { /* first sync, or the VM has migrated */
         c->anchor_ns = ns;
         c->anchor_count = count;
         c->rate = 0;

@@ -1,8 +1,8 @@
-/* A clock for the path of every call: CLOCK_MONOTONIC, read through the processor's own counter.
+/* Fast monotonic clock for the hot path, interpolated with the CPU's time-stamp counter.
  *
- * clock_now_ns takes 20 ns, most of it to be exact across all cores of the machine; a counter takes 8. So a thread
- * reads both now and then (cycles_sync), and in between adds what the counter says has passed. The rate is measured
- * all the time. Where there is no counter that runs at a constant rate in all states, both are clock_now_ns. */
+ * Reading the counter takes less than half the time of clock_now_ns. A thread reads both periodically (cycles_sync),
+ * which also recalibrates the rate, and extrapolates in between. Without a constant-rate counter, cycles_now is
+ * clock_now_ns. */
 #ifndef BASE_CYCLES_H
 #define BASE_CYCLES_H
 
@@ -12,17 +12,17 @@
 #include "base/clock.h"
 #include "base/path.h"
 
-/* Owned by one thread at a time. All zero is a clock that is not used yet. */
+/* Not thread-safe. A zeroed struct falls back to clock_now_ns. */
 struct cycles {
     uint64_t ns, count;               /* at the last sync */
-    uint64_t anchor_ns, anchor_count; /* since when the rate is measured */
-    uint64_t rate;                    /* ns of a count, times 2^32; 0: not known yet */
+    uint64_t anchor_ns, anchor_count; /* start of the rate measurement */
+    uint64_t rate;                    /* ns per count, times 2^32; 0 until measured */
     bool usable;
 };
 
 void cycles_init(struct cycles *c);
 
-/* Reads the exact clock, corrects the rate; the time. At least once in a few seconds. */
+/* Recalibrates and returns the exact time. Call it at least every few seconds. */
 uint64_t cycles_sync(struct cycles *c);
 
 #if defined(__x86_64__)
@@ -37,7 +37,7 @@ static inline uint64_t cycles_count(void)
 }
 #endif
 
-/* The time. May be a few ns before what another thread saw last. */
+/* Returns the time in ns, which may be a few ns behind another thread's last reading. */
 static ON_PATH uint64_t cycles_now(const struct cycles *c)
 {
     if (__builtin_expect(c->rate == 0, 0))

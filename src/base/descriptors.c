@@ -1,4 +1,4 @@
-/* The limit of open files: see descriptors.h. */
+/* File descriptor limit: see descriptors.h. */
 #include "base/descriptors.h"
 
 #include <assert.h>
@@ -45,6 +45,6 @@ int descriptors_probe(int wanted)
 
 int descriptors_init_loop(uv_loop_t *loop)
 {
-    const int error = descriptors_probe(DESCRIPTORS_PER_LOOP + 2); /* the first loop makes a pipe for the process */
+    const int error = descriptors_probe(DESCRIPTORS_PER_LOOP + 2); /* the first loop also opens a global pipe */
     return error != 0 ? error : uv_loop_init(loop);
 }

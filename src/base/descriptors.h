@@ -1,4 +1,5 @@
-/* The limit of open files: reading it, naming it in errors, and making libuv loops safely below it. Any thread. */
+/* File descriptor limit (RLIMIT_NOFILE): reading it, reporting it in errors, and creating libuv loops safely close to
+ * it. Thread-safe. */
 #ifndef BASE_DESCRIPTORS_H
 #define BASE_DESCRIPTORS_H
 
@@ -7,7 +8,7 @@
 
 #include <uv.h>
 
-/* The most that one loop with an async handle keeps open: epoll, a signal pipe, an eventfd and, from libuv 1.45 on, an
+/* Maximum descriptors of a loop with an async handle: epoll, a signal pipe, an eventfd and, since libuv 1.45, an
  * io_uring. */
 enum { DESCRIPTORS_PER_LOOP = 5 };
 
@@ -17,23 +18,23 @@ struct descriptors_text {
     char text[128];
 };
 
-/* The soft limit of this process; UINT32_MAX if it is higher. */
+/* Returns the soft limit, capped at UINT32_MAX. */
 uint32_t descriptors_limit(void);
 
-/* Whether a negative errno says that the process or the system has no descriptor left. */
+/* Whether a negative errno means that the process or the system is out of descriptors. */
 bool descriptors_exhausted(int error);
 
-/* The text of a libuv error (a negative errno). That of UV_EMFILE names the limit and how to raise it. */
+/* Describes a libuv error (a negative errno). For UV_EMFILE, the text includes the limit and how to raise it. */
 struct descriptors_text descriptors_explain(int error);
 
-/* Opens and closes that many descriptors, at most DESCRIPTORS_PROBED_MAX. Returns 0, or the negative errno. */
+/* Checks that `wanted` descriptors, at most DESCRIPTORS_PROBED_MAX, can be opened. Returns 0 or a negative errno. */
 int descriptors_probe(int wanted);
 
-/* Like uv_loop_init, but checks first that enough descriptors are free, also for one async handle. Without them libuv
- * aborts when it makes the first loop of a process, and leaks a descriptor with later ones.
+/* Like uv_loop_init, but first checks that there are enough descriptors for the loop and one async handle. Otherwise
+ * libuv aborts on the first loop of a process, and leaks a descriptor on later ones.
  *
- * Make, run and close loops only on threads of the library (threads_call): when a loop's io_uring is closed, the kernel
- * interrupts every thread that has used it, and a blocking call of the program would fail with EINTR. */
+ * Create, run and close loops only on the library's threads (threads_call). Closing a loop's io_uring interrupts every
+ * thread that has used it, so a blocking call of the application would fail with EINTR. */
 int descriptors_init_loop(uv_loop_t *loop);
 
 #endif

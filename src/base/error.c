@@ -1,4 +1,4 @@
-/* Names and texts of the errors in mesh/error.h. */
+/* Names and descriptions of the error codes in mesh/error.h. */
 #include <mesh/error.h>
 
 const char *mesh_strerror(int error)

@@ -1,11 +1,11 @@
-/* Reading histograms: adding them up, and finding the value at a rank. */
+/* Merging of latency histograms, and percentiles: see histogram.h. */
 #include "base/histogram.h"
 
 uint64_t histogram_floor_ns(size_t bucket)
 {
     if (bucket < 8)
         return bucket * 8;
-    size_t octave = bucket / 8 - 1; /* 0: from 64 ns */
+    size_t octave = bucket / 8 - 1; /* octave 0 starts at 64 ns */
     return (8 + (uint64_t)bucket % 8) << (octave + 3);
 }
 
@@ -21,8 +21,8 @@ void histogram_merge(struct histogram_snapshot *s, struct histogram *h)
     s->max_ns = max > s->max_ns ? max : s->max_ns;
 }
 
-/* The middle of a bucket, at most a sixteenth away from any value in it; never above the largest value. */
-static uint64_t histogram_middle(const struct histogram_snapshot *s, size_t bucket)
+/* Returns a bucket's midpoint, capped at the largest recorded value. */
+static uint64_t histogram_midpoint(const struct histogram_snapshot *s, size_t bucket)
 {
     uint64_t value = (histogram_floor_ns(bucket) + histogram_floor_ns(bucket + 1)) / 2;
     return value < s->max_ns ? value : s->max_ns;
@@ -36,12 +36,12 @@ uint64_t histogram_percentile(const struct histogram_snapshot *s, double p)
         return s->max_ns;
     double position = p > 0 ? p / 100 * (double)s->count : 0;
     uint64_t rank = (uint64_t)position;
-    rank += (double)rank < position || rank == 0; /* the rank-th smallest value, from 1 */
+    rank += (double)rank < position || rank == 0; /* round up; ranks start at 1 */
     uint64_t below = 0;
     for (size_t i = 0; i < HISTOGRAM_BUCKETS; i++) {
         below += s->counts[i];
         if (below >= rank)
-            return histogram_middle(s, i);
+            return histogram_midpoint(s, i);
     }
     return s->max_ns;
 }

@@ -1,9 +1,9 @@
-/* Latencies, counted in buckets that grow with the value: from nanoseconds to two minutes in 2 KiB.
+/* Log-linear latency histogram, covering nanoseconds to two minutes in 2 KiB.
  *
- * Below 64 ns a bucket is 8 ns wide. From there each doubling is cut into eight equal buckets, and percentiles give the
- * middle of one: at most a sixteenth (6.25 %) off, 4 % on average. 2^37 ns (137 s) and more share the last bucket.
+ * Below 64 ns, buckets are 8 ns wide. Above, each power of two has eight equal buckets. A percentile is a bucket's
+ * midpoint, so its error is at most 6.25 %. Values from 2^37 ns (137 s) up share the last bucket.
  *
- * One thread writes a histogram, usually a worker its own. Any thread may merge it meanwhile. */
+ * A histogram has a single writer, usually a worker. Any thread may merge it concurrently. */
 #ifndef BASE_HISTOGRAM_H
 #define BASE_HISTOGRAM_H
 
@@ -16,24 +16,23 @@
 
 #define HISTOGRAM_BUCKETS 256
 
-/* All zero is an empty histogram. Written by its one writer: relaxed, since each number stands for itself, and a
- * reader that sees one addition in part is off by one, for a moment. */
+/* A zeroed struct is empty. Accesses are relaxed: a reader that sees a partial update is briefly off by one value. */
 struct histogram {
     _Atomic uint64_t counts[HISTOGRAM_BUCKETS];
     _Atomic uint64_t sum_ns;
     _Atomic uint64_t max_ns;
 };
 
-/* One or more histograms added up; plain numbers of whoever owns it. All zero is empty. */
+/* Non-atomic sum of histograms. A zeroed struct is empty. */
 struct histogram_snapshot {
     uint64_t counts[HISTOGRAM_BUCKETS];
-    uint64_t count; /* of all values: the sum of counts */
+    uint64_t count; /* sum of counts */
     uint64_t sum_ns;
-    uint64_t max_ns; /* the largest value, exactly */
+    uint64_t max_ns; /* exact */
 };
 
-/* The bucket of a value. The exponent and the three highest bits of a double are the number of its eighth: one
- * conversion finds both. */
+/* Returns the bucket of a value. Converted to a double, its exponent and top three mantissa bits are the bucket number
+ * plus a constant. */
 static inline size_t histogram_bucket(uint64_t ns)
 {
     if (ns < 64)
@@ -43,31 +42,31 @@ static inline size_t histogram_bucket(uint64_t ns)
     double value = (double)(int64_t)ns;
     uint64_t bits;
     memcpy(&bits, &value, sizeof bits);
-    return (size_t)(bits >> 49) - ((1023 + 6) * 8 - 8); /* 2^6 is the first of bucket 8 */
+    return (size_t)(bits >> 49) - ((1023 + 6) * 8 - 8); /* bucket 8 starts at 2^6 */
 }
 
-static inline void histogram_raise(_Atomic uint64_t *number, uint64_t by)
+static inline void histogram_increase(_Atomic uint64_t *number, uint64_t by)
 {
     atomic_store_explicit(number, atomic_load_explicit(number, memory_order_relaxed) + by, memory_order_relaxed);
 }
 
-/* Counts one value. Only the histogram's writer; about 2 ns. */
+/* Records a value. Only the histogram's writer may call it. */
 static ON_PATH void histogram_add(struct histogram *h, uint64_t ns)
 {
-    histogram_raise(&h->counts[histogram_bucket(ns)], 1);
-    histogram_raise(&h->sum_ns, ns);
+    histogram_increase(&h->counts[histogram_bucket(ns)], 1);
+    histogram_increase(&h->sum_ns, ns);
     if (ns > atomic_load_explicit(&h->max_ns, memory_order_relaxed))
         atomic_store_explicit(&h->max_ns, ns, memory_order_relaxed);
 }
 
-/* Adds what h has counted so far to s. Any thread. */
+/* Adds h to s. Safe while h is being written. */
 void histogram_merge(struct histogram_snapshot *s, struct histogram *h);
 
-/* The value that p percent of the values are not above, in ns; p is 0 to 100 and taken as the nearer of the two when
- * outside (NaN: 0). 0 for an empty snapshot, the largest value for 100. */
+/* Returns the p-th percentile in ns. p is clamped to 0..100, and NaN counts as 0. The result is 0 for an empty
+ * snapshot, and the exact maximum for 100. */
 uint64_t histogram_percentile(const struct histogram_snapshot *s, double p);
 
-/* The smallest value of a bucket, in ns; for HISTOGRAM_BUCKETS, where the last would end. For who exports buckets. */
+/* Returns a bucket's lower bound in ns. For HISTOGRAM_BUCKETS, it is the nominal end of the last bucket. */
 uint64_t histogram_floor_ns(size_t bucket);
 
 #endif

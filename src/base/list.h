@@ -1,4 +1,4 @@
-/* A list whose links live in what it lists: added at both ends, taken out anywhere, without a search. */
+/* Intrusive circular doubly linked list. The same struct serves as the head and as the link in each element. */
 #ifndef BASE_LIST_H
 #define BASE_LIST_H
 
@@ -6,7 +6,7 @@
 #include <stddef.h>
 
 struct list {
-    struct list *prev, *next; /* of an empty list: itself; of a link that is in none: NULL */
+    struct list *prev, *next; /* an empty head points to itself; NULL in an unlinked element */
 };
 
 static inline void list_init(struct list *list)
@@ -27,7 +27,7 @@ static inline void list_append(struct list *list, struct list *link)
     list->prev = link;
 }
 
-/* Nothing for a link that is in no list. */
+/* Does nothing if the element is not in a list. */
 static inline void list_remove(struct list *link)
 {
     if (link->next == NULL)
@@ -37,7 +37,7 @@ static inline void list_remove(struct list *link)
     link->prev = link->next = NULL;
 }
 
-/* Moves all of `from` before the first of list. */
+/* Moves all elements of `from` to the front of list. */
 static inline void list_put_before(struct list *list, struct list *from)
 {
     if (list_is_empty(from))

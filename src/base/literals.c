@@ -1,17 +1,17 @@
-/* The read-only segments of the executable, by its program headers: see literals.h. */
+/* Finds the executable's read-only segments in its program headers: see literals.h. */
 #include "base/literals.h"
 
 #include <link.h>
 #include <pthread.h>
 #include <stdint.h>
 
-enum { LITERALS_PAGE_BYTES = 4096 }; /* into a smaller gap between two segments nothing else can be mapped */
+enum { LITERALS_PAGE_BYTES = 4096 }; /* nothing can be mapped into a smaller gap between segments */
 
 static pthread_once_t literals_once = PTHREAD_ONCE_INIT;
 static uintptr_t literals_from, literals_to;
 
-/* Notes the segments before the first writable one. The first object is the executable. */
-static int literals_note(struct dl_phdr_info *object, size_t size, void *context)
+/* Records the range of the segments before the first writable one. Stops after the first object, the executable. */
+static int literals_record_range(struct dl_phdr_info *object, size_t size, void *context)
 {
     (void)size;
     (void)context;
@@ -30,7 +30,7 @@ static int literals_note(struct dl_phdr_info *object, size_t size, void *context
 
 static void literals_find(void)
 {
-    dl_iterate_phdr(literals_note, NULL);
+    dl_iterate_phdr(literals_record_range, NULL);
 }
 
 bool literals_contain(const char *text)

@@ -1,11 +1,11 @@
-/* Texts that can be recognised by their address. */
+/* Detection of string literals, whose address can serve as a cache key. */
 #ifndef BASE_LITERALS_H
 #define BASE_LITERALS_H
 
 #include <stdbool.h>
 
-/* Whether text lies in the read-only memory of the program's executable, where it never changes. Not that of a shared
- * object: another one may be loaded at the same address. Any thread. */
+/* Whether text is in the executable's read-only memory. Shared objects do not count, because another may be loaded at
+ * the same address later. Thread-safe. */
 bool literals_contain(const char *text);
 
 #endif

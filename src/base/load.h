@@ -1,7 +1,6 @@
-/* Little-endian numbers from and to unaligned bytes, the same on every machine.
+/* Unaligned little-endian loads and stores, independent of the host's byte order.
  *
- * For code that has already checked its bounds and is fast because of it (the hashes); decoders of abroad bytes read
- * through a bounded cursor instead. */
+ * They check no bounds. Decoders of untrusted input use a bounded cursor instead. */
 #ifndef BASE_LOAD_H
 #define BASE_LOAD_H
 
@@ -10,7 +9,6 @@
 
 #include "base/path.h"
 
-/* The bytes p[0..3] as a number, the lowest first. p is not NULL; any alignment. */
 static inline uint32_t load_le32(const unsigned char *p)
 {
 #if defined(__BYTE_ORDER__) && __BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__
@@ -22,7 +20,6 @@ static inline uint32_t load_le32(const unsigned char *p)
 #endif
 }
 
-/* The bytes p[0..7] as a number, the lowest first. p is not NULL; any alignment. */
 static inline uint64_t load_le64(const unsigned char *p)
 {
 #if defined(__BYTE_ORDER__) && __BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__
@@ -34,7 +31,6 @@ static inline uint64_t load_le64(const unsigned char *p)
 #endif
 }
 
-/* The number as the bytes p[0..7], the lowest first. */
 static inline void store_le64(unsigned char *p, uint64_t v)
 {
 #if defined(__BYTE_ORDER__) && __BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__
@@ -45,8 +41,7 @@ static inline void store_le64(unsigned char *p, uint64_t v)
 #endif
 }
 
-/* The n bytes at p as a number, the lowest first; n is 0 to 7, and no byte outside p[0..n-1] is read.
- * Two loads that overlap instead of a loop: where they overlap they agree. */
+/* Loads n bytes, 0 to 7, without reading outside them. Uses overlapping loads instead of a loop. */
 static ON_PATH uint64_t load_le_part(const unsigned char *p, size_t n)
 {
     if (n >= 4)

@@ -1,8 +1,7 @@
-/* A spin lock of four bytes, for critical sections of some tens of nanoseconds: a stripe of a table, a free list.
+/* Four-byte spin lock for critical sections of tens of nanoseconds. A zeroed struct is unlocked.
  *
- * Not for anything that may block, allocate a lot, call back or switch coroutines. It is not recursive and not fair.
- * All zero is unlocked. After some turns a waiter yields its core, so that an owner that the kernel has put aside gets
- * to run: without that, two threads on one core would spin for a whole time slice. */
+ * It is neither recursive nor fair. While holding it, do not block, allocate much, invoke callbacks or switch
+ * coroutines. A waiter yields after SPIN_TURNS iterations, so that a preempted holder on the same core can run. */
 #ifndef BASE_LOCK_H
 #define BASE_LOCK_H
 
@@ -24,7 +23,7 @@ static inline void spin_init(struct spin *spin)
     atomic_init(&spin->locked, 0);
 }
 
-/* Tells the core that it waits: saves power and leaves the shared parts to the sibling thread. */
+/* Spin-wait hint: saves power and frees resources for the sibling hyperthread. */
 static inline void spin_pause(void)
 {
 #if defined(__x86_64__) || defined(__i386__)
@@ -34,10 +33,9 @@ static inline void spin_pause(void)
 #endif
 }
 
-/* Takes the lock if it is free. */
 static inline bool spin_trylock(struct spin *spin)
 {
-    /* Acquire: pairs with the release in spin_unlock; the critical section sees what the last one wrote. */
+    /* Acquire: pairs with the release in spin_unlock. */
     return atomic_exchange_explicit(&spin->locked, 1, memory_order_acquire) == 0;
 }
 
@@ -45,7 +43,7 @@ static inline void spin_lock(struct spin *spin)
 {
     perturb();
     while (!spin_trylock(spin)) {
-        /* Waiting reads only: the line stays shared until the owner writes it. */
+        /* Spin on a load, so that the cache line stays shared until the holder writes it. */
         for (unsigned turn = 0; atomic_load_explicit(&spin->locked, memory_order_relaxed) != 0; turn++) {
             if (turn < SPIN_TURNS)
                 spin_pause();
@@ -55,7 +53,6 @@ static inline void spin_lock(struct spin *spin)
     }
 }
 
-/* Only by the thread that took it. */
 static inline void spin_unlock(struct spin *spin)
 {
     atomic_store_explicit(&spin->locked, 0, memory_order_release);

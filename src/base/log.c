@@ -1,8 +1,8 @@
-/* Loggers: where messages go, and how many of a kind.
+/* Logger, default sink and rate limits: see log.h.
  *
- * The default sink writes each line with a single write(2), so that lines of several threads and processes do not mix
- * (a pipe keeps up to 4096 bytes whole). What cannot be written is lost: a log must not stop a node.
- * Writing to a closed pipe raises SIGPIPE as ever; workers block it, and a program's own threads get what it chose. */
+ * The default sink writes each line with a single write(2), so that lines of different threads and processes do not
+ * interleave (pipes are atomic up to 4096 bytes). Write errors are ignored: logging must not stop a node. A closed pipe
+ * raises SIGPIPE, which workers block; the application's threads keep their own disposition. */
 #include <errno.h>
 #include <unistd.h>
 
@@ -67,9 +67,9 @@ bool log_limit_pass(struct log_limit *limit, uint64_t now_ns, uint32_t *dropped)
 {
     const uint64_t second = now_ns / 1000000000U & UINT32_MAX;
     uint64_t old = atomic_load_explicit(&limit->window, memory_order_relaxed), next;
-    /* Relaxed: all there is to know is in this one number. Whoever moves it to a later second reports the earlier. */
+    /* Relaxed: this word is the whole state. The thread that advances the second reports the previous one's drops. */
     do {
-        /* A thread that read the clock just before another moved the second counts into the later one. */
+        /* A thread with a slightly stale clock reading counts towards the later second. */
         if ((uint32_t)(second - (old >> 32)) - 1 < UINT32_MAX / 2)
             next = second << 32 | 1;
         else

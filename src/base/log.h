@@ -1,9 +1,9 @@
-/* A node's logger: its level, where its messages go, and limits for those that could come in floods.
+/* Structured logging with levels, a pluggable sink and rate limits.
  *
- *   log_write(logger, MESH_LOG_WARN, "the process crashed", log_name("module", module), log_bytes("id", id));
+ *    log_write(logger, MESH_LOG_WARN, "the process crashed", log_name("module", module), log_bytes("id", id));
  *
- * A logger hangs from its node; there is none for the whole program. All functions may be called by any thread once
- * log_init has returned. Writing allocates nothing, and takes no lock but that of the tail. */
+ * Each node has its own logger. All functions are thread-safe after log_init. Logging does not allocate, and takes no
+ * lock except the tail's. */
 #ifndef BASE_LOG_H
 #define BASE_LOG_H
 
@@ -14,27 +14,28 @@
 
 #include <mesh/log.h>
 
-/* What the default sink writes is at most so long, its newline included; longer lines end in "...". */
+/* Maximum length of the default sink's lines, including the newline. Longer lines are truncated with "...". */
 #define LOG_LINE_MAX_BYTES 1024
 
 struct log_tail;
 struct mesh_trace;
 
 struct logger {
-    atomic_int level; /* a mesh_log_level. Any thread reads and writes: relaxed, nothing else depends on it. */
-    mesh_log_fn sink; /* this and the rest: set by log_init, then only read */
+    atomic_int level; /* a mesh_log_level; relaxed, since it orders nothing */
+    mesh_log_fn sink; /* from here on: constant after initialization */
     void *context;
     int fd; /* of the default sink */
     bool colour;
-    struct log_tail *tail; /* gets every message too; NULL unless the owner sets it, before the first message */
-    const struct mesh_trace *(*trace)(void); /* gives that of whoever writes, or NULL; set like the tail */
+    struct log_tail *tail;                   /* optional, also receives every message; set before the first one */
+    const struct mesh_trace *(*trace)(void); /* optional, returns the caller's trace or NULL; set like tail */
 };
 
-/* Sets a logger up: messages up to level go to sink, with context; sink NULL is the default sink, one line each to
- * standard error. The logger needs no teardown. It must not move afterwards. */
+/* Initializes a logger that passes messages up to `level` to sink. A NULL sink selects the default, which writes lines
+ * to stderr. The logger must not move, and needs no teardown. */
 void log_init(struct logger *logger, mesh_log_level level, mesh_log_fn sink, void *context);
 
-/* The default sink on another descriptor, which stays the caller's. Colours are used if it is a terminal. */
+/* Initializes a logger whose default sink writes to fd, in colour if it is a terminal. The caller keeps ownership of
+ * fd. */
 void log_init_fd(struct logger *logger, mesh_log_level level, int fd);
 
 void log_set_level(struct logger *logger, mesh_log_level level);
@@ -44,7 +45,7 @@ static inline bool log_enabled(struct logger *logger, mesh_log_level level)
     return (int)level <= atomic_load_explicit(&logger->level, memory_order_relaxed);
 }
 
-/* Passes a message on, stamped with the wall clock, whatever the level: the macros below ask for it first. */
+/* Timestamps a message and passes it to the sink. Does not check the level; the macros below do. */
 void log_emit(struct logger *logger, mesh_log_level level, const char *message, const mesh_log_field *fields,
               size_t count);
 
@@ -55,14 +56,13 @@ void log_emit(struct logger *logger, mesh_log_level level, const char *message, 
     }
 #define LOG_COUNT(...) (sizeof LOG_FIELDS(__VA_ARGS__) / sizeof(mesh_log_field))
 
-/* log_write(logger, level, message, field...): a message with one field or more. The fields are only evaluated when
- * the level is enabled. */
+/* Logs a message with at least one field. The fields are evaluated only if the level is enabled. */
 #define log_write(logger, level, message, ...)                                                                         \
     (log_enabled((logger), (level))                                                                                    \
          ? log_emit((logger), (level), (message), LOG_FIELDS(__VA_ARGS__), LOG_COUNT(__VA_ARGS__))                     \
          : (void)0)
 
-/* A message without fields. */
+/* Logs a message without fields. */
 static inline void log_text(struct logger *logger, mesh_log_level level, const char *message)
 {
     if (log_enabled(logger, level))
@@ -84,11 +84,10 @@ static inline mesh_log_field log_number(const char *key, int64_t number)
     return (mesh_log_field){key, MESH_LOG_NUMBER, {NULL, 0}, number};
 }
 
-/* A limit on one kind of message: at most per_second of them in any second of the clock. Initialised with
- * LOG_LIMIT(per_second); no teardown. */
+/* Rate limit for one kind of message, per second of the clock. Initialize it with LOG_LIMIT(per_second). */
 struct log_limit {
     uint32_t per_second;
-    _Atomic uint64_t window; /* the second in the high half, messages seen in it in the low; only by log_limit_pass */
+    _Atomic uint64_t window; /* high half: the second; low half: messages attempted in it */
 };
 
 #define LOG_LIMIT(n)                                                                                                   \
@@ -96,14 +95,14 @@ struct log_limit {
         (n), 0                                                                                                         \
     }
 
-/* Whether one more message may be written at now_ns, which is clock_now_ns's. *dropped becomes the number that were
- * held back in the last second with messages, told once, with the first that passes in a later one; else 0. */
+/* Returns whether a message may be logged at now_ns (from clock_now_ns). For the first message of a new second,
+ * *dropped is the number suppressed in the last second that had messages; otherwise it is 0. */
 bool log_limit_pass(struct log_limit *limit, uint64_t now_ns, uint32_t *dropped);
 
-/* Says that so many messages like this were held back; nothing when it is none. */
+/* Logs how many instances of a message were suppressed, unless that is 0. */
 void log_dropped(struct logger *logger, mesh_log_level level, const char *message, uint32_t dropped);
 
-/* log_write under a limit: writes the message if it may, after a line that says how many were dropped before it. */
+/* Rate-limited log_write. Reports suppressed messages before the next one that passes. */
 #define log_limited(logger, limit, now_ns, level, message, ...)                                                        \
     do {                                                                                                               \
         uint32_t log_dropped_before = 0;                                                                               \
@@ -113,14 +112,14 @@ void log_dropped(struct logger *logger, mesh_log_level level, const char *messag
         }                                                                                                              \
     } while (0)
 
-/* The line of a message, as the default sink writes it, in line[0..size-1]; its length, at most size, ending in a
- * newline and not in a NUL. size must be at least 80.
+/* Formats a message for the default sink and returns its length. The line ends in a newline, without a NUL. size must
+ * be at least 80.
  *
- *   2026-11-23T21:41:52.123Z WARN the process crashed module=Counter id="c1"
+ *    2026-11-23T21:41:52.123Z WARN the process crashed module=Counter id="c1"
  *
- * Names are bare if they have only letters, digits and ._-@:/+ and are not empty; else, like bytes, they are quoted. In
- * quotes " and \ stand behind a \, and what is not printable ASCII is \n, \r, \t or \xHH. So a line is always one line,
- * and no peer can write to the terminal. */
+ * Non-empty names of letters, digits and ._-@:/+ are bare; other names and all bytes are quoted. Within quotes, " and \
+ * are escaped with \, and unprintable bytes become \n, \r, \t or \xHH. A peer therefore cannot inject lines or terminal
+ * sequences. */
 size_t log_line(const mesh_log_event *event, bool colour, char *line, size_t size);
 
 #endif

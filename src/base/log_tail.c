@@ -1,4 +1,5 @@
-/* Rings of printed lines: see log_tail.h. The lock is held to copy one line, so that a reader delays no writer. */
+/* Ring buffers of recent log lines: see log_tail.h. Readers hold the lock for one line at a time, so that they do not
+ * delay writers. */
 #include "base/log_tail.h"
 
 #include <stdlib.h>
@@ -15,9 +16,9 @@ struct log_tail_entry {
 };
 
 struct log_tail {
-    struct spin lock; /* everything below; a leaf */
+    struct spin lock; /* leaf lock; protects all fields */
     uint64_t last_number;
-    uint64_t added[MESH_LOG_DEBUG]; /* by level, from 0: the next line goes to added % LOG_TAIL_LINES */
+    uint64_t added[MESH_LOG_DEBUG]; /* lines ever added, indexed by level - 1 */
     struct log_tail_entry entries[MESH_LOG_DEBUG][LOG_TAIL_LINES];
 };
 
@@ -55,7 +56,7 @@ static struct log_tail_line log_tail_split(const struct log_tail_entry *e, size_
                                   .fields = {message + fields_at, left - fields_at}};
 }
 
-/* Copies the first line from *next on that is still there and recent enough. */
+/* Copies the first line at or after *next that is still in the ring and not older than since_wall_ms. */
 static bool log_tail_next(struct log_tail *tail, size_t ring, uint64_t since_wall_ms, uint64_t *next,
                           struct log_tail_entry *entry)
 {

@@ -1,4 +1,4 @@
-/* Pages of memory: 4 KiB on most machines, but 16 or 64 KiB on many with aarch64. */
+/* Memory page size (4 KiB, or 16 or 64 KiB on many aarch64 machines) and prefaulting. */
 #ifndef BASE_PAGES_H
 #define BASE_PAGES_H
 
@@ -12,8 +12,8 @@ static inline size_t pages_bytes(void)
     return (size_t)sysconf(_SC_PAGESIZE);
 }
 
-/* Faults in all pages that lie whole in some memory with one system call, since a fault for each can take longer than
- * the work done with the page. Their contents stay. Does nothing where the kernel is older than 5.14. */
+/* Prefaults the whole pages within a range, preserving their contents. One system call is cheaper than a fault per
+ * page. Does nothing before Linux 5.14. */
 static inline void pages_fetch(void *memory, size_t len)
 {
     enum { POPULATE_WRITE = 23 };

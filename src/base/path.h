@@ -1,27 +1,26 @@
-/* For the functions that each call of a process goes through. */
+/* Inlining and prefetch hints for the hot path, the code that every call to a process (actor) runs. */
 #ifndef BASE_PATH_H
 #define BASE_PATH_H
 
 #include <stdint.h>
 
-/* Inlined wherever it is called, also from another file of the same unit (src/CMakeLists.txt). Else a tenth of a call's
- * instructions would be the beginnings and ends of functions: the compiler stops inlining when a unit has grown enough,
- * whatever it was that grew. For functions with few callers; what they do seldom is in functions of their own, whose
- * buffers would make the stack of every call larger. */
-#if defined(MESH_PERTURB) || !defined(__OPTIMIZE__) /* the copies would only take long to compile, and much stack */
+/* Forces inlining, also across the files of a unity build (src/CMakeLists.txt). The compiler stops inlining once a unit
+ * is large, and prologues and epilogues would then be a tenth of a call's instructions. Use it for functions with few
+ * callers, and move their rare cases to OFF_PATH functions to keep stack frames small. */
+#if defined(MESH_PERTURB) || !defined(__OPTIMIZE__) /* inlining would only cost compile time and stack */
 #define ON_PATH inline
 #else
 #define ON_PATH __attribute__((always_inline)) inline
 #endif
 
-/* Never inlined: what a function on the path does seldom, so that the usual case saves no registers for it. */
+/* Prevents inlining of a rare case, so that the common case saves no registers for it. */
 #define OFF_PATH __attribute__((noinline))
 
-/* What always holds, for a compiler that cannot see it and would test it again. The sanitizers do test it. */
+/* States a condition that the compiler cannot prove and would test again. Sanitizer builds verify it. */
 #define PATH_ASSUME(condition) ((condition) ? (void)0 : __builtin_unreachable())
 
-/* Asks for a cache line that will be written. For an average x86-64 compilers only ask to read it, and the write then
- * has to go to the other core once more. */
+/* Prefetches a cache line for writing. For generic x86-64, compilers emit only a read prefetch, and the write then
+ * needs a second round trip to the owning core. */
 static inline void path_fetch(const void *address)
 {
 #if defined(__x86_64__)
@@ -31,7 +30,7 @@ static inline void path_fetch(const void *address)
 #endif
 }
 
-/* The same for a constant number of lines from there on. They need not exist. */
+/* Prefetches a constant number of consecutive lines, which need not be mapped. */
 static ON_PATH void path_fetch_lines(const void *address, unsigned count)
 {
     for (uintptr_t i = 0; i < count; i++)

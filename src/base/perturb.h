@@ -1,12 +1,10 @@
-/* Places where threads meet: in builds with a sanitizer a test can have them interleave otherwise than they mostly do.
+/* Schedule perturbation, which lets stress tests provoke unusual thread interleavings in sanitizer builds.
  *
- * perturb() stands where another thread could come in between: before and after a lock, between the two halves of a
- * hand-shake. Once a test has given a seed, each thread there draws from a sequence of its own whether to go on, to
- * yield, or to stand aside for longer. What follows from a seed is which draws the n-th thread makes; which thread runs
- * when stays the kernel's choice, so that a failing seed fails again often, not always.
+ * perturb() marks points where another thread could intervene, such as around a lock or within a handshake. Once a test
+ * sets a seed, each thread decides there, from its own random sequence, whether to continue or to yield once or many
+ * times. The kernel still schedules the threads, so a failing seed fails again often, but not always.
  *
- * In all other builds it is nothing, and costs nothing. The seed belongs to the program and not to a node: there is one
- * such test in a program, and it is not part of what ships. */
+ * In other builds the calls compile to nothing. The seed is global, not per node. */
 #ifndef BASE_PERTURB_H
 #define BASE_PERTURB_H
 
@@ -14,7 +12,7 @@
 
 #ifdef MESH_PERTURB
 
-/* Begins a sequence; 0 ends it. Any thread. */
+/* Enables perturbation with this seed; 0 disables it. Thread-safe. */
 void perturb_seed(uint64_t seed);
 
 void perturb(void);

@@ -1,4 +1,4 @@
-/* See quote.h. */
+/* JSON string escaping and hexadecimal encoding: see quote.h. */
 #include "base/quote.h"
 
 #include <stdio.h>
@@ -8,13 +8,13 @@
 
 enum { QUOTE_PIECE_SIZE = 8, QUOTE_DOTS = 3 };
 
-/* Control characters, and those that end a line or turn its direction. */
-static bool quote_is_unseen(uint32_t c)
+/* Whether c is a control character, a line separator or a bidirectional control. */
+static bool quote_is_control(uint32_t c)
 {
     return c < 0x20 || (c >= 0x7f && c <= 0x9f) || (c >= 0x2028 && c <= 0x202e) || (c >= 0x2066 && c <= 0x2069);
 }
 
-/* Writes what stands for the character at text[*at], which moves behind it. Returns the length. */
+/* Escapes the character at text[*at] into piece and advances *at. Returns the piece's length. */
 static size_t quote_next(mesh_bytes text, size_t *at, char piece[QUOTE_PIECE_SIZE])
 {
     const uint8_t *bytes = (const uint8_t *)text.data + *at;
@@ -25,7 +25,7 @@ static size_t quote_next(mesh_bytes text, size_t *at, char piece[QUOTE_PIECE_SIZ
         return (size_t)snprintf(piece, QUOTE_PIECE_SIZE, "\\\\x%02x", bytes[0]);
     if (c == '"' || c == '\\')
         return (size_t)snprintf(piece, QUOTE_PIECE_SIZE, "\\%c", bytes[0]);
-    if (quote_is_unseen(c))
+    if (quote_is_control(c))
         return (size_t)snprintf(piece, QUOTE_PIECE_SIZE, "\\u%04x", (uint16_t)c);
     memcpy(piece, bytes, len);
     return len;

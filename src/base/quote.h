@@ -1,4 +1,4 @@
-/* Any bytes as a string of JSON or in hexadecimal, without allocating: for lines of the log and for spans. Pure. */
+/* JSON string escaping and hexadecimal encoding without allocation, for log lines and trace spans. */
 #ifndef BASE_QUOTE_H
 #define BASE_QUOTE_H
 
@@ -7,12 +7,12 @@
 
 #include <mesh/bytes.h>
 
-/* So many bytes hold the string of any text of len bytes. */
+/* Buffer size that fits the JSON string of any len bytes. */
 #define QUOTE_JSON_SIZE(len) (6 * (len) + 5)
 
-/* Writes the string with its quotes and without a NUL, and returns its length. It is UTF-8, on one line, and without
- * control characters; a byte that is not UTF-8 becomes the four characters \xHH. If it does not fit in size bytes,
- * which are QUOTE_JSON_SIZE(0) at least, it is cut between two characters and ends in "...". */
+/* Writes a quoted JSON string without a NUL, and returns its length. The output is one line of UTF-8 without control
+ * characters; an invalid byte becomes the four characters \xHH. If it exceeds size, which must be at least
+ * QUOTE_JSON_SIZE(0), it is truncated at a character boundary and ends in "...". */
 size_t quote_json(mesh_bytes text, char *out, size_t size);
 
 /* Writes 2 * len digits, without a NUL, and returns them. */

@@ -1,4 +1,4 @@
-/* getrandom gives at most 256 bytes for sure and may be interrupted beyond that: asked until all bytes are there. */
+/* Random bytes from getrandom, which may return early for more than 256 bytes: see random.h. */
 #include <errno.h>
 #include <sys/random.h>
 

@@ -4,9 +4,8 @@
 
 #include <stddef.h>
 
-/* Fills out[0..len-1] with random bytes from the kernel's generator; in a thread that
- * simulates (simulation.h), with its next ones. Any thread; waits only in the first moments
- * after the machine's boot. MESH_ESYSTEM when the kernel refuses: what is in out must then not be used. */
+/* Fills out with len bytes from the kernel, or from the simulation's generator in a simulating thread (simulation.h).
+ * Thread-safe; blocks only right after boot. After MESH_ESYSTEM, out must not be used. */
 int random_bytes(void *out, size_t len);
 
 #endif

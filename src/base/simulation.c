@@ -1,9 +1,9 @@
-/* Which thread simulates: see simulation.h. */
+/* The calling thread's simulation, and its random generator: see simulation.h. */
 #include "base/simulation.h"
 
 static _Thread_local struct simulation *simulation_of_thread;
 
-/* Not inlined, as seat_current: a coroutine of another thread may go on on a third. */
+/* Not inlined: a coroutine may resume on another thread, so the address of a thread-local must not be cached. */
 __attribute__((noinline)) struct simulation *simulation_here(void)
 {
     return simulation_of_thread;
@@ -14,7 +14,7 @@ __attribute__((noinline)) void simulation_set(struct simulation *s)
     simulation_of_thread = s;
 }
 
-/* splitmix64: any seed will do, and each gives other numbers. */
+/* splitmix64, which accepts any seed. */
 uint64_t simulation_random(struct simulation *s)
 {
     uint64_t x = s->random += 0x9e3779b97f4a7c15U;

@@ -1,4 +1,4 @@
-/* SipHash-2-4: the variant of placement, where nothing is in a hurry and the value is wire format. */
+/* SipHash-2-4, the variant whose values are part of the wire protocol: see siphash.h. */
 #include "base/siphash.h"
 
 static void siphash_absorb(struct siphash_state *s, uint64_t word)

@@ -1,11 +1,7 @@
-/* SipHash, a keyed hash of bytes (Aumasson and Bernstein, "SipHash: a fast short-input PRF", 2012).
- *
- * Whoever does not know the key cannot choose inputs that collide. Two variants, named by their rounds per word and
- * at the end:
- * - siphash13, for the tables of one node, keyed at random when the node starts. It lies on the path of every call,
- *   hence inline: about 9 ns for an id of 12 bytes.
- * - siphash24, for placement: its value is wire format, so every node must compute the same (docs/wire.md).
- * The values do not depend on the machine's byte order. Pure functions: any thread. */
+/* SipHash, a keyed hash that resists chosen collisions (Aumasson and Bernstein, "SipHash: a fast short-input PRF",
+ * 2012). The values do not depend on the host's byte order. There are two variants:
+ * - siphash13, for a node's tables, with a random key chosen at start-up. It is inline because it is on the hot path.
+ * - siphash24, for placement. Every node must compute the same values (docs/wire.md). */
 #ifndef BASE_SIPHASH_H
 #define BASE_SIPHASH_H
 
@@ -16,7 +12,6 @@
 
 #define SIPHASH_KEY_BYTES 16
 
-/* A key as the two numbers that the algorithm works with; 16 zero bytes are {0, 0}. */
 struct siphash_key {
     uint64_t k0, k1;
 };
@@ -57,13 +52,13 @@ static inline void siphash_start(struct siphash_state *s, struct siphash_key key
     s->v3 = key.k1 ^ 0x7465646279746573U;
 }
 
-/* The last word: what is left of the input below, its length modulo 256 in the top byte. */
+/* Returns the final word: the remaining input bytes, with the length modulo 256 in the top byte. */
 static inline uint64_t siphash_last(const unsigned char *rest, size_t len)
 {
     return load_le_part(rest, len % 8) | (uint64_t)len << 56;
 }
 
-/* SipHash-1-3 of data[0..len-1]; data may be NULL when len is 0. */
+/* data may be NULL if len is 0. */
 static inline uint64_t siphash13(struct siphash_key key, const void *data, size_t len)
 {
     const unsigned char *p = (const unsigned char *)data;
@@ -86,7 +81,7 @@ static inline uint64_t siphash13(struct siphash_key key, const void *data, size_
     return s.v0 ^ s.v1 ^ s.v2 ^ s.v3;
 }
 
-/* SipHash-2-4 of data[0..len-1]; data may be NULL when len is 0. */
+/* data may be NULL if len is 0. */
 uint64_t siphash24(struct siphash_key key, const void *data, size_t len);
 
 #endif

@@ -1,8 +1,8 @@
-/* Threads that take one job after the other and end when there is none for long.
+/* Thread pool: see threads.h.
  *
- * Each idle thread waits on a condition variable of its own, so a job wakes exactly the thread it is given to. Ended
- * threads are joined in a chain: one that ends joins the one that ended before it, and threads_fini joins the last.
- * Hence no thread is detached (it could outlive the pool), and at most one is ended and not joined. */
+ * Each idle thread waits on its own condition variable, so a job wakes only the thread assigned to it. An exiting
+ * thread joins the one that exited before it, and threads_fini joins the last. Thus no thread is detached, which could
+ * let it outlive the pool, and at most one awaits joining. */
 #include "base/threads.h"
 
 #include <errno.h>
@@ -20,9 +20,9 @@ struct threads_thread {
     struct threads *pool;
     pthread_t id;
     pthread_cond_t wake;
-    void (*fn)(void *arg); /* the job; NULL while idle */
+    void (*fn)(void *arg); /* the current job, or NULL while idle */
     void *arg;
-    struct threads_thread *next; /* in the list of idle threads */
+    struct threads_thread *next; /* in the idle list */
 };
 
 int threads_init(struct threads *pool, const struct threads_options *options)
@@ -41,12 +41,12 @@ int threads_init(struct threads *pool, const struct threads_options *options)
     }
     if (options->name != NULL)
         memcpy(pool->name, options->name, strnlen(options->name, sizeof pool->name - 1));
-    wait_init_cond(&pool->none);
+    wait_init_cond(&pool->all_exited);
     pthread_mutex_init(&pool->lock, NULL);
     return MESH_OK;
 }
 
-/* Waits for the end of a thread and frees it; NULL is allowed. */
+/* Joins and frees a thread, which may be NULL. */
 static void threads_join(struct threads_thread *thread)
 {
     if (thread == NULL)
@@ -63,13 +63,13 @@ void threads_fini(struct threads *pool)
     for (struct threads_thread *t = pool->idle; t != NULL; t = t->next)
         pthread_cond_signal(&t->wake);
     while (pool->count > 0)
-        pthread_cond_wait(&pool->none, &pool->lock);
+        pthread_cond_wait(&pool->all_exited, &pool->lock);
     struct threads_thread *last = pool->ended;
     pthread_mutex_unlock(&pool->lock);
 
     threads_join(last);
     pthread_mutex_destroy(&pool->lock);
-    pthread_cond_destroy(&pool->none);
+    pthread_cond_destroy(&pool->all_exited);
     pthread_attr_destroy(&pool->attr);
 }
 
@@ -82,7 +82,7 @@ static void threads_remove_idle(struct threads *pool, const struct threads_threa
     pool->idle_count--;
 }
 
-/* Waits for a job; false when the thread is to end. Under lock. */
+/* Waits for a job. Returns false if the thread should exit. The caller holds the lock. */
 static bool threads_park(struct threads *pool, struct threads_thread *self)
 {
     self->next = pool->idle;
@@ -98,7 +98,7 @@ static bool threads_park(struct threads *pool, struct threads_thread *self)
         until_ns = clock_now_ns() + idle_ns;
     }
     if (self->fn != NULL)
-        return true; /* whoever gave the job has taken self off the list */
+        return true; /* threads_run has removed self from the idle list */
     threads_remove_idle(pool, self);
     return false;
 }
@@ -123,13 +123,13 @@ static void *threads_main(void *arg)
     pool->ended = self;
     pool->count--;
     if (pool->count == 0)
-        pthread_cond_signal(&pool->none);
+        pthread_cond_signal(&pool->all_exited);
     pthread_mutex_unlock(&pool->lock);
     threads_join(before);
     return NULL;
 }
 
-/* Starts the thread with its signals blocked from its first instruction on. */
+/* Creates a thread that has its signals blocked from the start. */
 static bool threads_start(pthread_t *id, const pthread_attr_t *attr, void *(*run)(void *arg), void *arg)
 {
     static const int faults[] = {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGTRAP, SIGSYS, SIGABRT};
@@ -143,14 +143,14 @@ static bool threads_start(pthread_t *id, const pthread_attr_t *attr, void *(*run
     return error == 0;
 }
 
-/* Makes a thread for a job; its place is counted already. */
+/* Creates a thread for a job. The caller has already incremented pool->count. */
 static int threads_run_on_new(struct threads *pool, void (*fn)(void *arg), void *arg)
 {
     struct threads_thread *thread = malloc(sizeof *thread);
     if (thread != NULL) {
         *thread = (struct threads_thread){.pool = pool, .fn = fn, .arg = arg};
         wait_init_cond(&thread->wake);
-        pthread_t id; /* thread->id is the new thread's: it may be joined before pthread_create has returned here */
+        pthread_t id; /* not thread->id: the thread may be joined and freed before pthread_create returns */
         if (threads_start(&id, &pool->attr, threads_main, thread))
             return MESH_OK;
         pthread_cond_destroy(&thread->wake);
@@ -159,7 +159,7 @@ static int threads_run_on_new(struct threads *pool, void (*fn)(void *arg), void 
     pthread_mutex_lock(&pool->lock);
     pool->count--;
     if (pool->count == 0)
-        pthread_cond_signal(&pool->none);
+        pthread_cond_signal(&pool->all_exited);
     pthread_mutex_unlock(&pool->lock);
     return MESH_ESYSTEM;
 }
@@ -172,7 +172,7 @@ int threads_run(struct threads *pool, void (*fn)(void *arg), void *arg)
         return MESH_OK;
     }
     int result = MESH_OK;
-    bool make = false;
+    bool create = false;
     pthread_mutex_lock(&pool->lock);
     if (pool->stopping) {
         result = MESH_ESTOPPED;
@@ -184,12 +184,12 @@ int threads_run(struct threads *pool, void (*fn)(void *arg), void *arg)
         pthread_cond_signal(&thread->wake);
     } else if (pool->count < pool->max) {
         pool->count++;
-        make = true;
+        create = true;
     } else {
         result = MESH_ESYSTEM;
     }
     pthread_mutex_unlock(&pool->lock);
-    return make ? threads_run_on_new(pool, fn, arg) : result;
+    return create ? threads_run_on_new(pool, fn, arg) : result;
 }
 
 static void *threads_run_once(void *arg)

@@ -1,8 +1,8 @@
-/* A pool of operating system threads for jobs that run long or block: workers, spare threads, mesh_blocking.
+/* Pool of OS threads for long-running or blocking jobs: workers, spare threads and mesh_blocking.
  *
- * A job gets a thread at once or is refused; nothing queues. So a job may wait for another one without a deadlock as
- * long as max is not reached. Threads block all signals but those that a fault raises in the thread itself (SIGSEGV,
- * SIGBUS, SIGFPE, SIGILL, SIGTRAP, SIGSYS, SIGABRT): blocked, these would kill the process past its crash handler. */
+ * There is no queue: a job gets a thread at once or is rejected, so jobs may wait for each other while max is not
+ * reached. The threads block all signals except synchronous faults (SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGTRAP, SIGSYS,
+ * SIGABRT), which would bypass the crash handler if blocked. */
 #ifndef BASE_THREADS_H
 #define BASE_THREADS_H
 
@@ -13,16 +13,16 @@
 enum { THREADS_NAME_BYTES = 16, THREADS_DEFAULT_IDLE_MS = 10000 };
 
 struct threads_options {
-    const char *name;   /* of the threads, as ps -L and gdb show it; cut to 15 bytes, copied. NULL: the program's */
-    size_t max;         /* threads at the same time; at least 1 */
-    size_t keep;        /* this many stay when idle */
-    unsigned idle_ms;   /* the others end after being idle so long; 0: THREADS_DEFAULT_IDLE_MS */
-    size_t stack_bytes; /* 0: the system's default, usually 8 MiB of address space */
+    const char *name;   /* thread name, copied and cut to 15 bytes; NULL to inherit */
+    size_t max;         /* maximum number of threads; at least 1 */
+    size_t keep;        /* threads that never exit when idle */
+    unsigned idle_ms;   /* idle timeout of the others; 0 for THREADS_DEFAULT_IDLE_MS */
+    size_t stack_bytes; /* 0 for the system default, usually 8 MiB of address space */
 };
 
 struct threads_stats {
-    size_t count; /* threads that exist */
-    size_t idle;  /* of these, without a job */
+    size_t count; /* including idle threads */
+    size_t idle;
 };
 
 struct threads_thread;
@@ -35,32 +35,32 @@ struct threads {
     unsigned idle_ms;
     pthread_attr_t attr;
 
-    pthread_mutex_t lock; /* everything below; a leaf: jobs run and threads are made without it */
-    pthread_cond_t none;  /* count has become 0 */
+    pthread_mutex_t lock;      /* leaf lock for the fields below; not held to run jobs or create threads */
+    pthread_cond_t all_exited; /* signalled when count reaches 0 */
     size_t count;
     size_t idle_count;
-    struct threads_thread *idle;  /* the latest first: its caches are warm, and the others get to end */
-    struct threads_thread *ended; /* the one that ended last and is not joined yet, or NULL */
+    struct threads_thread *idle;  /* LIFO, so that warm threads are reused and cold ones time out */
+    struct threads_thread *ended; /* the last thread to exit, not joined yet, or NULL */
     bool stopping;
 };
 
-/* Prepares a pool in the caller's memory, without a thread. MESH_EINVAL: max is 0, or stack_bytes is less than the
- * system allows. */
+/* Initializes a pool without starting threads. Returns MESH_EINVAL if max is 0 or stack_bytes is below the system's
+ * minimum. */
 int threads_init(struct threads *pool, const struct threads_options *options);
 
-/* Refuses new jobs, waits until all accepted ones have returned, and joins every thread. Never from a job. */
+/* Rejects new jobs, waits for the running ones, and joins all threads. Must not be called from a job. */
 void threads_fini(struct threads *pool);
 
-/* Runs fn(arg) on a thread of the pool, soon. fn and arg are the job's until it returns; what the caller wrote before
- * is visible to it. Any thread, jobs included. MESH_ESYSTEM: max threads are at work, or the system gives no more.
- * MESH_ESTOPPED: threads_fini has begun (only a job can see it). */
+/* Runs fn(arg) on a pool thread, which sees the caller's earlier writes. Thread-safe, also from jobs. Returns
+ * MESH_ESYSTEM if max threads are busy or no thread can be created, and MESH_ESTOPPED (only to a job) once threads_fini
+ * has begun. */
 int threads_run(struct threads *pool, void (*fn)(void *arg), void *arg);
 
-/* Runs fn(arg) on a temporary thread outside any pool, and waits for its end; also in a simulation. If the system gives
- * no thread, fn runs on the calling one. */
+/* Runs fn(arg) on a temporary thread and waits for it, even in a simulation. Falls back to the calling thread if none
+ * can be created. */
 void threads_call(void (*fn)(void *arg), void *arg);
 
-/* Any thread; the numbers belong together. */
+/* Reads a consistent snapshot. Thread-safe. */
 void threads_read_stats(struct threads *pool, struct threads_stats *stats);
 
 #endif

@@ -1,4 +1,4 @@
-/* Strict UTF-8. */
+/* Strict UTF-8 decoding and encoding: see utf8.h. */
 #include "base/utf8.h"
 
 #include "base/load.h"
@@ -50,7 +50,7 @@ bool utf8_count(const uint8_t *text, size_t len, size_t *characters)
     while (len - i >= 8 && (load_le64(text + i) & high_bits) == 0)
         i += 8;
     if (len - i < 8 && (load_le_part(text + i, len - i) & high_bits) == 0)
-        i = len; /* nearly all texts are ASCII to their end */
+        i = len; /* the common case: all ASCII */
     size_t count = i;
     for (; i < len; count++) {
         uint32_t c;

@@ -1,4 +1,4 @@
-/* The three ways in which threads of the runtime, and of programs in it, wait: see wait.h. */
+/* Blocking waits on a futex, a condition variable or the clock: see wait.h. */
 #include "base/wait.h"
 
 #include <errno.h>

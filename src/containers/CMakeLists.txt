@@ -6,4 +6,4 @@ mesh_sources(
     stack.c
     table.c
     wheel.c)
-target_sources(mesh_objects PRIVATE slab.c) # see base/CMakeLists.txt
+target_sources(mesh_objects PRIVATE slab.c) # outside the unity build, like base/alloc.c

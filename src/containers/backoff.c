@@ -1,4 +1,4 @@
-/* The ids that crashed last: see backoff.h. */
+/* Restart back-off for crashing processes: see backoff.h. */
 #include "containers/backoff.h"
 
 #include <stdlib.h>
@@ -31,8 +31,10 @@ static struct backoff_entry *backoff_set_of(struct backoff *b, uint64_t hash)
     return &b->entries[(hash >> 1) % (BACKOFF_ENTRIES / BACKOFF_WAYS) * BACKOFF_WAYS];
 }
 
-/* With the lock. A new one takes the first unused place, or that of the oldest. */
-static void backoff_note_culprit(struct backoff *b, uint64_t hash, uint32_t class_index, mesh_bytes id, uint64_t now_ns)
+/* Records a crash in the recent list. A new id takes the first unused entry, or evicts the oldest. The caller holds the
+ * lock. */
+static void backoff_record_culprit(struct backoff *b, uint64_t hash, uint32_t class_index, mesh_bytes id,
+                                   uint64_t now_ns)
 {
     struct backoff_culprit *all = b->culprits;
     size_t at = 0;
@@ -59,8 +61,8 @@ bool backoff_culprit_at(struct backoff *b, size_t index, struct backoff_culprit 
     return used;
 }
 
-/* most: the crashes in a row that count for the delay. */
-static void backoff_count(struct backoff *b, uint32_t class_index, mesh_bytes id, uint64_t now_ns, uint32_t most)
+/* max_crashes caps the count of consecutive crashes, and thus the delay. */
+static void backoff_count(struct backoff *b, uint32_t class_index, mesh_bytes id, uint64_t now_ns, uint32_t max_crashes)
 {
     uint64_t hash = backoff_hash_of(b, class_index, id);
     spin_lock(&b->lock);
@@ -75,15 +77,15 @@ static void backoff_count(struct backoff *b, uint32_t class_index, mesh_bytes id
     }
     if (e->hash != hash)
         *e = (struct backoff_entry){.hash = hash};
-    /* A crash that comes long after the last delay was over begins a new row. The clocks of two workers differ by a
-     * handler: the time does not go back. */
-    uint64_t window = BACKOFF_WINDOW_NS + (e->crashes > BACKOFF_FREE ? BACKOFF_MOST_NS : 0);
+    /* A crash long after the last delay has ended restarts the count. Workers' clocks can differ by one handler's
+     * duration, so the time is clamped to be monotonic. */
+    uint64_t window = BACKOFF_WINDOW_NS + (e->crashes > BACKOFF_FREE ? BACKOFF_MAX_NS : 0);
     if (now_ns < e->last_ns)
         now_ns = e->last_ns;
     e->crashes = now_ns - e->last_ns > window ? 1 : e->crashes + 1;
-    e->crashes = e->crashes < most ? e->crashes : most;
+    e->crashes = e->crashes < max_crashes ? e->crashes : max_crashes;
     e->last_ns = now_ns;
-    backoff_note_culprit(b, hash, class_index, id, now_ns);
+    backoff_record_culprit(b, hash, class_index, id, now_ns);
     spin_unlock(&b->lock);
     atomic_fetch_add_explicit(&b->noted, 1, memory_order_relaxed);
 }
@@ -103,7 +105,7 @@ static uint64_t backoff_delay_of(const struct backoff_entry *e)
     if (e->crashes <= BACKOFF_FREE)
         return 0;
     uint32_t doublings = e->crashes - BACKOFF_FREE - 1;
-    return doublings > 8 ? BACKOFF_MOST_NS : BACKOFF_FIRST_NS << doublings;
+    return doublings > 8 ? BACKOFF_MAX_NS : BACKOFF_FIRST_NS << doublings;
 }
 
 bool backoff_refuses(struct backoff *b, uint32_t class_index, mesh_bytes id, uint64_t now_ns)

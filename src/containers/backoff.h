@@ -1,7 +1,7 @@
-/* Back-off: an id that keeps crashing may not start again at once. That id only.
+/* Exponential restart back-off for processes (actors) that keep crashing, tracked per id. Thread-safe.
  *
- * After BACKOFF_FREE crashes, each within BACKOFF_WINDOW_NS of the one before, the id is refused for a time that
- * doubles with every further crash. Kept for the ids that crashed last, at most BACKOFF_ENTRIES of them. */
+ * After BACKOFF_FREE crashes, each within BACKOFF_WINDOW_NS of the previous one, the id may not start for a delay that
+ * doubles with each further crash. At most BACKOFF_ENTRIES recently crashed ids are tracked. */
 #ifndef CONTAINERS_BACKOFF_H
 #define CONTAINERS_BACKOFF_H
 
@@ -18,50 +18,49 @@
 enum { BACKOFF_ENTRIES = 1 << 14, BACKOFF_WAYS = 4, BACKOFF_FREE = 3, BACKOFF_CULPRITS = 32 };
 
 #define BACKOFF_FIRST_NS UINT64_C(100000000)
-#define BACKOFF_MOST_NS UINT64_C(30000000000)
+#define BACKOFF_MAX_NS UINT64_C(30000000000)
 #define BACKOFF_WINDOW_NS UINT64_C(5000000000)
 
 struct backoff_entry {
-    uint64_t hash;    /* of class and id; 0: unused */
-    uint64_t last_ns; /* the last crash */
-    uint32_t crashes; /* in a row */
+    uint64_t hash;    /* of class and id; 0 if unused */
+    uint64_t last_ns; /* time of the last crash */
+    uint32_t crashes; /* consecutive */
 };
 
-/* One of the last BACKOFF_CULPRITS ids that crashed. Of these the id itself is kept, for operators. */
+/* One of the last BACKOFF_CULPRITS ids to crash, whose text is kept for operators. */
 struct backoff_culprit {
     uint64_t hash, last_ns;
-    uint64_t crashes; /* since it came among them; 0: unused */
+    uint64_t crashes; /* since the id entered the list; 0 if unused */
     uint32_t class_index;
     size_t id_len;
 };
 
-/* Sets of BACKOFF_WAYS entries; the oldest of a set makes way. */
+/* A set-associative cache with BACKOFF_WAYS entries per set, which evicts the oldest. */
 struct backoff {
     struct siphash_key key; /* constant */
-    _Atomic uint64_t noted; /* crashes so far: while 0, nothing is refused */
+    _Atomic uint64_t noted; /* total crashes; while 0, lookups skip the lock */
     struct spin lock;
     struct backoff_entry *entries;
     struct backoff_culprit culprits[BACKOFF_CULPRITS];
-    char (*culprit_ids)[MESH_ID_MAX]; /* in the same order */
+    char (*culprit_ids)[MESH_ID_MAX]; /* parallel to culprits */
 };
 
 void backoff_init(struct backoff *b, struct siphash_key key);
 void backoff_fini(struct backoff *b);
 
-/* A process with this id crashed. Any thread. */
+/* Records a crash. */
 void backoff_note(struct backoff *b, uint32_t class_index, mesh_bytes id, uint64_t now_ns);
 
-/* The same for a process whose state could not be loaded. Its delay stays short, so that an outage of the store does
- * not outlast the store's return. */
+/* Records a failure to load the state. The delay stays short, so that processes restart soon after a store outage. */
 void backoff_note_unloaded(struct backoff *b, uint32_t class_index, mesh_bytes id, uint64_t now_ns);
 
-/* Whether the id may not start yet. Any thread. */
+/* Whether the id's delay is still running. */
 bool backoff_refuses(struct backoff *b, uint32_t class_index, mesh_bytes id, uint64_t now_ns);
 
-/* It may start at once, however often it has crashed. Any thread. */
+/* Clears the id's delay and crash count. */
 void backoff_forget(struct backoff *b, uint32_t class_index, mesh_bytes id);
 
-/* Copies a culprit, and its id. They are numbered from 0, in no order; false: there are not so many. Any thread. */
+/* Copies an entry of the unordered list of recent crashes, and its id. Returns false if index is past the end. */
 bool backoff_culprit_at(struct backoff *b, size_t index, struct backoff_culprit *culprit, char id[MESH_ID_MAX]);
 
 #endif

@@ -1,4 +1,4 @@
-/* The rare parts of context.h: beginnings and ends. The switch itself is inline there. */
+/* Creation and teardown of coroutine contexts. The switch itself is inline in context.h. */
 #include "containers/context.h"
 
 #include <assert.h>
@@ -25,7 +25,7 @@ static void context_begin(void *from, void *to)
     (void)from;
     void *data = context_arrive(self);
     self->entry(self->arg, data);
-    abort(); /* entry has returned, and there is no frame to return to */
+    abort(); /* entry must not return: there is no frame below */
 }
 
 void context_init(struct context *ctx, struct stack *stack, context_entry *entry, void *arg)
@@ -48,7 +48,7 @@ void context_init_thread(struct context *ctx)
     ctx->fiber = __tsan_get_current_fiber();
 #elif !defined(CONTEXT_ASAN)
     if (__sanitizer_start_switch_fiber != NULL && !context_is_checked)
-        context_is_checked = true; /* before any switch of this thread; the others write the same */
+        context_is_checked = true; /* precedes this thread's first switch; all threads write true */
 #endif
 }
 
@@ -60,7 +60,7 @@ void context_fini(struct context *ctx)
 #if defined(CONTEXT_TSAN)
     __tsan_destroy_fiber(ctx->fiber);
 #else
-    /* The frames that never returned have left red zones behind, which the next user of the stack would run into. */
+    /* Frames that never returned leave ASan red zones, which would trip the stack's next user. */
     if (CONTEXT_CHECKED)
         __asan_unpoison_memory_region(ctx->stack->low, (size_t)(ctx->stack->top - ctx->stack->low));
     VALGRIND_STACK_DEREGISTER(ctx->valgrind);
@@ -76,5 +76,5 @@ _Noreturn void context_exit(struct context *from, struct context *to, void *data
     to->data = data;
     context_leave(from, to, true);
     switch_stack(&from->point, &to->point, pc);
-    abort(); /* resumed after its end */
+    abort(); /* resumed after exit */
 }

@@ -1,18 +1,17 @@
-/* Switching between stacks, announced to sanitizers and valgrind, also where only the program is built for them. The
- * few instructions of each processor are in switch_*.h.
+/* Coroutine context switching. Switches are announced to sanitizers and valgrind, even if only the application is built
+ * with them. The assembly is in switch_*.h.
  *
- * A context is one side of a switch: a coroutine on a stack of its own, or the stack that a thread came with. Exactly
- * one thread uses a context at a time, but not always the same: a coroutine suspended on one thread may be resumed by
- * another, once `from` is suspended, that is, once the code that it switched to has said so (a queue, a lock, an
- * acquire/release pair).
+ * A context is a coroutine with its own stack, or a thread's original stack. One thread uses a context at a time.
+ * Another thread may resume a coroutine once the code that it switched to has published the suspension, through a
+ * queue, a lock or a release/acquire pair.
  *
- * What a switch hides from the compiler. C has no notion of a function that returns on another thread, so gcc and clang
- * keep the address of errno and of any _Thread_local variable in a register across context_switch, even across a call
- * of a function that was inlined around it. Code that may be resumed elsewhere must therefore: read thread-locals only
- * through a noinline function; save and restore errno itself; hold no mutex and no lock across the switch. Signal
- * masks are not switched. The floating point control words (rounding mode, exception masks) are on x86-64, where they
- * belong to the context; on aarch64 FPCR is left alone and belongs to the thread, so that code which changes the
- * rounding mode there puts it back before it switches. SWITCH_CONTROLS_ROUNDING tells. */
+ * Hazards: compilers assume that a function returns on the same thread, and keep the addresses of errno and
+ * _Thread_local variables in registers across context_switch. Code that may resume on another thread must read
+ * thread-locals only through noinline functions, save and restore errno itself, and hold no lock across the switch.
+ *
+ * Signal masks are not switched. The floating-point control words (rounding mode, exception masks) are switched on
+ * x86-64. On aarch64, FPCR belongs to the thread, so code that changes it must restore it before switching. See
+ * SWITCH_CONTROLS_ROUNDING. */
 #ifndef CONTAINERS_CONTEXT_H
 #define CONTAINERS_CONTEXT_H
 
@@ -30,7 +29,7 @@
 #error "no switch between stacks for this processor: see switch_x86_64.h for what it takes"
 #endif
 
-/* The one place that asks which sanitizer is on. */
+/* The library's only detection of the active sanitizer. */
 #if defined(__SANITIZE_ADDRESS__)
 #define CONTEXT_ASAN 1
 #elif defined(__SANITIZE_THREAD__)
@@ -46,12 +45,13 @@
 #if defined(CONTEXT_TSAN)
 #include <sanitizer/tsan_interface.h>
 #else
-/* Weak: a program may be built for ASan when the library is not, and its handlers run on these stacks. */
+/* Weak, because an application built with ASan runs its handlers on these stacks even if the library is built without
+ * it. */
 __attribute__((weak)) void __sanitizer_start_switch_fiber(void **fake_stack, const void *low, size_t size);
 __attribute__((weak)) void __sanitizer_finish_switch_fiber(void *fake_stack, const void **low, size_t *size);
 #endif
 
-/* Whether ASan wants to hear of switches; constant once a context has been made. */
+/* Whether switches must be announced to ASan. Constant once a context exists. */
 #if defined(CONTEXT_ASAN)
 #define CONTEXT_CHECKED true
 #else
@@ -59,44 +59,42 @@ extern bool context_is_checked;
 #define CONTEXT_CHECKED __builtin_expect(context_is_checked, 0)
 #endif
 
-/* What a coroutine runs. data is what the first switch to it carried. It must not return: it leaves for the last time
- * by context_exit, or stays suspended for ever. */
+/* A coroutine's entry point; data comes from the first switch to it. It must not return: it either calls context_exit
+ * or stays suspended. */
 typedef void context_entry(void *arg, void *data);
 
-/* Fields are private to this module. While a context is suspended, point says where it goes on; it is written by the
- * context itself before it leaves. */
+/* The fields are private to this module. A context saves its resume point before it is suspended. */
 struct context {
-    struct switch_point point; /* first; its pc is NULL while the context runs */
-    struct context *peer;      /* who switched to it last */
-    void *data;                /* what that switch carried */
+    struct switch_point point; /* must be first; pc is NULL while the context runs */
+    struct context *peer;      /* the context that last switched to this one */
+    void *data;                /* passed by that switch */
     context_entry *entry;
     void *arg;
-    struct stack *stack; /* NULL: a thread's own */
+    struct stack *stack; /* NULL for a thread's original stack */
 #if defined(CONTEXT_TSAN)
     void *fiber;
 #else
     void *fake_stack; /* ASan's */
     const void *low;
     size_t size_bytes;
-    unsigned valgrind; /* what it calls the stack */
+    unsigned valgrind; /* valgrind's stack id */
 #endif
 };
 
-/* Prepares ctx to run entry(arg, data) on stack at the first switch to it. stack stays the caller's and must be free;
- * ctx must not move until context_fini. Any thread. */
+/* Prepares ctx to run entry(arg, data) on an unused stack at the first switch. The caller keeps ownership of the stack.
+ * ctx must not move until context_fini. Any thread may call it. */
 void context_init(struct context *ctx, struct stack *stack, context_entry *entry, void *arg);
 
-/* Describes the running thread, so that it can switch to coroutines and be switched back to. ctx must not move. It
- * belongs to this thread for ever: only coroutines migrate. */
+/* Initializes the context of the calling thread's original stack. ctx must not move, and stays bound to this thread:
+ * only coroutines migrate. */
 void context_init_thread(struct context *ctx);
 
-/* Forgets a context that does not run. Nothing is unwound: what its frames own is lost, so a coroutine is ended when
- * it holds nothing. The stack may be put back or used for another context afterwards. Any thread. For a thread's own
- * context: on that thread. */
+/* Destroys a context that is not running, after which its stack may be reused. Nothing is unwound, so its frames must
+ * own no resources. Any thread may destroy a coroutine's context; a thread destroys its own. */
 void context_fini(struct context *ctx);
 
-/* Begins a switch. last: `from` will never be resumed. Always inlined: a function of its own would be entered on one
- * TSan fiber and left on another, which shifts the stacks that TSan keeps. */
+/* Announces a switch to the sanitizers; last means that `from` is never resumed. Must be inlined: a function entered on
+ * one TSan fiber and left on another would unbalance TSan's shadow stacks. */
 __attribute__((always_inline)) static inline void context_leave(struct context *from, struct context *to, bool last)
 {
 #if defined(CONTEXT_TSAN)
@@ -110,35 +108,34 @@ __attribute__((always_inline)) static inline void context_leave(struct context *
     (void)last;
 }
 
-/* Ends a switch on the side that was switched to. */
+/* Completes a switch in the resumed context. */
 static ON_PATH void *context_arrive(struct context *self)
 {
     struct context *peer = self->peer;
     switch_arrive(&self->point, &peer->point);
 #if !defined(CONTEXT_TSAN)
-    /* Tells the bounds of the stack that was left: the only source for those of a thread's own stack. */
+    /* Also yields the bounds of the previous stack, the only way to learn those of a thread's original stack. */
     if (CONTEXT_CHECKED)
         __sanitizer_finish_switch_fiber(self->fake_stack, &peer->low, &peer->size_bytes);
 #endif
     return self->data;
 }
 
-/* Suspends from, which must be the running context, and resumes to, which must be suspended or fresh. Returns when
- * somebody switches to from again, with the data of that switch. Read the hazards at the top of this file. */
+/* Suspends the running context `from` and resumes `to`, which must be suspended or new. Returns the data of the switch
+ * that resumes `from`. See the hazards at the top of this file. */
 __attribute__((always_inline)) static inline void *context_switch(struct context *from, struct context *to, void *data)
 {
     void *pc = to->point.pc;
-    to->point.pc = NULL; /* a second resume would crash at once, not corrupt */
+    to->point.pc = NULL; /* makes a double resume crash instead of corrupting memory */
     to->peer = from;
     to->data = data;
     context_leave(from, to, false);
-    struct context *volatile self = from; /* else `from` would be kept in memory before the switch, too */
+    struct context *volatile self = from; /* keeps the compiler from spilling `from` before the switch */
     switch_stack(&from->point, &to->point, pc);
     return context_arrive(self);
 }
 
-/* The last switch of a coroutine: like context_switch, but nobody may resume from after it. Its context_fini may follow
- * on the other side. */
+/* Switches away from a coroutine for the last time. The resumed context may then call context_fini on it. */
 _Noreturn void context_exit(struct context *from, struct context *to, void *data);
 
 #endif

@@ -1,4 +1,4 @@
-/* The table of pid slots: see pids.h. */
+/* Pid table: see pids.h. */
 #include "containers/pids.h"
 
 #include <stdlib.h>
@@ -12,7 +12,7 @@ void pids_init(struct pids *pids)
 {
     *pids = (struct pids){0};
     pids->segments = must_calloc(PIDS_SEGMENTS, sizeof *pids->segments);
-    pids->used = PIDS_RESERVED; /* so that no pid number is 0, too */
+    pids->used = PIDS_RESERVED; /* also ensures that no pid number is 0 */
 }
 
 void pids_fini(struct pids *pids)
@@ -28,12 +28,12 @@ struct pid_slot *pids_slot(const struct pids *pids, uint32_t slot)
     uint32_t segment = slot / PIDS_SEGMENT;
     if (segment >= PIDS_SEGMENTS)
         return NULL;
-    /* Acquire: pairs with the release in pids_take; the segment is zeroed before it is seen. */
+    /* Acquire: pairs with the release in pids_extend, so that the segment is seen zeroed. */
     struct pid_slot *slots = atomic_load_explicit(&pids->segments[segment], memory_order_acquire);
     return slots == NULL ? NULL : &slots[slot % PIDS_SEGMENT];
 }
 
-/* Caller holds the lock. */
+/* Allocates the next segment if needed. The caller holds the lock. */
 static int pids_extend(struct pids *pids)
 {
     uint32_t segment = pids->used / PIDS_SEGMENT;
@@ -44,13 +44,13 @@ static int pids_extend(struct pids *pids)
     struct pid_slot *slots = calloc(PIDS_SEGMENT, sizeof *slots);
     if (slots == NULL)
         return MESH_ENOMEM;
-    if (segment > 0) /* a small node would rather have its memory */
+    if (segment > 0) /* small nodes save memory by not prefaulting */
         pages_fetch(slots, PIDS_SEGMENT * sizeof *slots);
     atomic_store_explicit(&pids->segments[segment], slots, memory_order_release);
     return MESH_OK;
 }
 
-/* Up to count fresh slots, of one segment. Caller holds the lock. */
+/* Reserves up to count unused slots within one segment. The caller holds the lock. */
 static int pids_carve(struct pids *pids, uint32_t count, struct pids_cache *fresh)
 {
     int rc = pids_extend(pids);
@@ -81,8 +81,7 @@ int pids_take(struct pids *pids, struct pids_cache *cache, uint32_t *slot)
     }
     if (rc == MESH_OK) {
         *slot = fresh->next++;
-        /* Written before it is read: a page that is read first is mapped twice, the second time with an interrupt to
-         * the other cores. */
+        /* Write before reading: a page that is read first faults twice, the second time with a TLB shootdown. */
         atomic_store_explicit(&pids_slot(pids, *slot)->actor, NULL, memory_order_relaxed);
     }
     return rc;

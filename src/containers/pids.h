@@ -1,12 +1,11 @@
-/* Pid numbers: slot (low 32 bits) and serial (high 32 bits), to actors.
+/* Pid table, which maps pid numbers to actors. A number is a slot (low 32 bits) and a serial (high 32 bits).
  *
- * A slot's serial counts its lives, so that an old pid finds nobody. A slot is written under the lock of the stripe
- * that its actor is in; the free list under a lock of its own. Slots are never given back to the system: a lookup may
- * touch any slot at any time.
+ * The serial counts a slot's activations, so a stale pid matches no actor. A slot is written under the lock of its
+ * actor's stripe in the id table (table.h); the free list has its own lock. Slots are never freed, so a lookup may read
+ * any slot at any time.
  *
- * Two kinds of numbers lead to no actor. Those of the lowest slots are for what other nodes take for processes of this
- * one (enum pids_reserved). And one whose low word has its highest bit set, where slots do not reach, stands for a
- * process of another node: see struct abroad_hooks in runtime.h. */
+ * Two kinds of numbers have no actor. The lowest slots are pseudo-processes that peer nodes can address (enum
+ * pids_reserved). Numbers with bit 31 set, beyond all slots, are proxy pids for processes on other nodes. */
 #ifndef CONTAINERS_PIDS_H
 #define CONTAINERS_PIDS_H
 
@@ -20,20 +19,20 @@ struct actor;
 
 enum { PIDS_SEGMENT = 1 << 14, PIDS_SEGMENTS = 1 << 16 };
 
-/* Slots that no process gets. Their numbers have a serial only where it is said to count something. */
+/* Slots of pseudo-processes. The serial is 0 unless a use is given. */
 enum pids_reserved {
-    PIDS_CALLS = 8,     /* calls of functions that other nodes have started here; the serial counts them */
-    PIDS_CALLERS = 9,   /* who waits for a call that this node has started elsewhere; likewise */
-    PIDS_NOBODY = 10,   /* the sender of what no process has sent, where one has to be named */
+    PIDS_CALLS = 8,     /* function calls that peers started here; the serial counts them */
+    PIDS_CALLERS = 9,   /* callers of functions on peers; the serial counts them */
+    PIDS_NOBODY = 10,   /* placeholder sender, where the protocol requires one */
     PIDS_MESH = 11,     /* the registered name `mesh` */
-    PIDS_ELIXIR = 12,   /* who waits for what nodes with Mesh 0.1.4 answer; likewise */
-    PIDS_ASKS = 13,     /* calls of functions, likewise, that take another way: the serial tells them apart by link */
-    PIDS_REQUESTS = 14, /* who calls processes of BEAM nodes: requests that this node sends there */
-    PIDS_ASKING = 15,   /* who calls servers outside of processes */
-    PIDS_SERVICES = 16, /* to 31: the services of a visible node */
-    PIDS_GROUPS = 32,   /* the scopes of process groups; the serial tells them apart */
-    PIDS_TOPICS = 33,   /* who hears on this node what is published to a topic */
-    PIDS_RESERVED = 64, /* the first slot of a process */
+    PIDS_ELIXIR = 12,   /* requests to Elixir Mesh 0.1.4 nodes; the serial counts them */
+    PIDS_ASKS = 13,     /* function calls on a separate path; the serial is per link */
+    PIDS_REQUESTS = 14, /* requests to processes on BEAM nodes */
+    PIDS_ASKING = 15,   /* calls to servers from outside a process */
+    PIDS_SERVICES = 16, /* 16 to 31: the services of a visible node */
+    PIDS_GROUPS = 32,   /* process group scopes; the serial identifies the scope */
+    PIDS_TOPICS = 33,   /* this node's receiver of topic publications */
+    PIDS_RESERVED = 64, /* the first slot for actors */
 };
 
 #define PIDS_ABROAD (UINT64_C(1) << 31)
@@ -44,14 +43,14 @@ static inline bool pids_is_abroad(uint64_t number)
 }
 
 struct pid_slot {
-    _Atomic(struct actor *) actor; /* NULL: free, or between two lives */
+    _Atomic(struct actor *) actor; /* NULL if free, or between activations */
     _Atomic uint32_t serial;
     _Atomic uint32_t stripe; /* while free: index + 1 of the next free slot */
 };
 
 struct pids {
-    struct spin lock; /* free, used, and making segments */
-    uint32_t free;    /* index + 1 */
+    struct spin lock; /* protects free, used and segment allocation */
+    uint32_t free;    /* index + 1 of the first free slot, or 0 */
     uint32_t used;
     _Atomic(struct pid_slot *) *segments;
 };
@@ -59,20 +58,19 @@ struct pids {
 void pids_init(struct pids *pids);
 void pids_fini(struct pids *pids);
 
-/* Fresh slots that one worker took at once, so that workers meet rarely, neither at the lock nor in a cache line. */
+/* A worker's batch of unused slots, which avoids contention on the lock and false sharing. */
 struct pids_cache {
     uint32_t next, end;
 };
 
-/* A slot for a new actor, with a serial that no actor has had there. cache: the running worker's, or NULL. MESH_ENOMEM,
- * MESH_ELIMIT. */
+/* Allocates a slot whose serial no actor has had. cache is the running worker's, or NULL. Returns MESH_ENOMEM or
+ * MESH_ELIMIT on failure. */
 int pids_take(struct pids *pids, struct pids_cache *cache, uint32_t *slot);
 
-/* Gives a slot back that leads to no actor any more. If one had it, its serial has been counted up: the old pid then
- * finds nobody. */
+/* Frees a slot that has no actor. If it had one, the caller has already incremented the serial. */
 void pids_give(struct pids *pids, uint32_t slot);
 
-/* The slot of a number, or NULL when there never was such a number. */
+/* Returns NULL if the slot's segment was never allocated. */
 struct pid_slot *pids_slot(const struct pids *pids, uint32_t slot);
 
 #endif

@@ -1,4 +1,4 @@
-/* Run queues: a ring that grows. */
+/* Run queue as a growing ring buffer: see runq.h. */
 #include "containers/runq.h"
 
 #include <assert.h>
@@ -6,13 +6,13 @@
 
 #include "base/alloc.h"
 
-enum { QUEUE_START = 64 };
+enum { RUNQ_MIN_CAPACITY = 64 };
 
 void runq_push(struct runq *q, struct work work)
 {
     spin_lock(&q->lock);
     if (q->tail - q->head > q->mask || q->ring == NULL) {
-        uint32_t size = q->ring == NULL ? QUEUE_START : 2 * (q->mask + 1);
+        uint32_t size = q->ring == NULL ? RUNQ_MIN_CAPACITY : 2 * (q->mask + 1);
         struct work *ring = must_calloc(size, sizeof *ring);
         assert(q->ring != NULL || q->head == q->tail);
         for (uint32_t i = q->head; i != q->tail; i++)
@@ -22,7 +22,7 @@ void runq_push(struct runq *q, struct work work)
         q->mask = size - 1;
     }
     q->ring[q->tail++ & q->mask] = work;
-    /* Sequentially consistent with `sleeping`: see worker_work.c. */
+    /* Sequentially consistent: pairs with the worker's `sleeping` flag, so that no wake-up is lost. */
     atomic_store_explicit(&q->count, q->tail - q->head, memory_order_seq_cst);
     spin_unlock(&q->lock);
 }
@@ -54,13 +54,13 @@ bool runq_has_passed(struct runq *q, uint32_t mark)
     return passed;
 }
 
-void runq_choose_next(struct runq *q, uint64_t any)
+void runq_choose_next(struct runq *q, uint64_t random)
 {
     spin_lock(&q->lock);
     uint32_t count = q->tail - q->head;
     if (count > 1) {
         struct work *first = &q->ring[q->head & q->mask];
-        struct work *chosen = &q->ring[(q->head + (uint32_t)(any % count)) & q->mask];
+        struct work *chosen = &q->ring[(q->head + (uint32_t)(random % count)) & q->mask];
         const struct work work = *first;
         *first = *chosen;
         *chosen = work;

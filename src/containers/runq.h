@@ -1,4 +1,4 @@
-/* Run queues: work that waits for a worker, first in first out. Any thread; the lock is taken inside. */
+/* Run queue: a worker's FIFO of runnable actors and tasks. Thread-safe. */
 #ifndef CONTAINERS_RUNQ_H
 #define CONTAINERS_RUNQ_H
 
@@ -12,33 +12,34 @@
 struct actor;
 struct mesh_task;
 
-/* Work that waits for a worker: an actor with messages or a task that has not begun. */
+/* Either an actor with messages or a task that has not started. */
 struct work {
     struct actor *actor;
     struct mesh_task *task;
 };
 
-/* Its worker pushes and takes; others push, and steal. Zero: empty. */
+/* The owning worker pushes and takes; other threads push and steal. A zeroed struct is empty. */
 struct runq {
-    struct spin lock;  /* everything below */
-    struct work *ring; /* of a size that is a power of two: mask + 1 */
+    struct spin lock;  /* protects all fields */
+    struct work *ring; /* mask + 1 entries, a power of two */
     uint32_t mask;
-    uint32_t head, tail;    /* where the oldest is, and the next will be: never cut to the mask */
-    _Atomic uint32_t count; /* read without the lock */
+    uint32_t head, tail;    /* free-running indices, masked on use */
+    _Atomic uint32_t count; /* may be read without the lock */
 };
 
-/* Adds work. Sequentially consistent with a look at worker->sleeping that follows. */
+/* Enqueues work. Sequentially consistent with the caller's subsequent load of worker->sleeping. */
 void runq_push(struct runq *q, struct work work);
 
-/* Moves up to max of the oldest from a queue to work; how many. */
+/* Dequeues up to max entries into work, and returns their number. */
 uint32_t runq_take(struct runq *q, struct work *work, uint32_t max);
 
-/* The end of a queue, and whether all that stood before such a mark has been taken. */
+/* runq_mark returns the queue's current end; runq_has_passed tests whether all work before that mark has been
+ * dequeued. */
 uint32_t runq_mark(struct runq *q);
 bool runq_has_passed(struct runq *q, uint32_t mark);
 
-/* Puts any of those that wait in front: for simulations. */
-void runq_choose_next(struct runq *q, uint64_t any);
+/* Swaps the entry selected by a random number to the front, for simulations. */
+void runq_choose_next(struct runq *q, uint64_t random);
 
 /* Sequentially consistent with runq_push. */
 static inline uint32_t runq_count(struct runq *q)
@@ -46,7 +47,6 @@ static inline uint32_t runq_count(struct runq *q)
     return atomic_load_explicit(&q->count, memory_order_seq_cst);
 }
 
-/* The worker that it belonged to has ended. */
 static inline void runq_fini(struct runq *q)
 {
     free(q->ring);

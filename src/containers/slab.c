@@ -1,10 +1,10 @@
-/* Cells, chunks and regions: see slab.h.
+/* Slab allocator: see slab.h.
  *
- *     region   4 MiB, mapped at once, aligned to its size: a row of chunks
- *     chunk    64 KiB, or four pages if that is more: struct slab_chunk, then cells of one size, up to the end
+ *      region   4 MiB, one mapping, aligned to its size: an array of chunks
+ *      chunk    64 KiB, or four pages if that is more: struct slab_chunk, then cells of one size
  *
- * The chunk of a cell is found by its address. Cells of a chunk that were never used are not in a list: `fresh` says
- * where they begin. Their words read as zero, like those of all free cells. */
+ * A cell's chunk is found by masking its address. Cells that were never used are in no free list; they start at the
+ * offset `fresh`. Their state words read as zero, like those of all free cells. */
 #include "containers/slab.h"
 
 #include <stdatomic.h>
@@ -26,11 +26,11 @@ enum { BATCH_MAX = 32, BATCH_BYTES = 8192, CHUNK_HEADER = 64, EMPTY_KEPT = 16, S
 enum { CHUNK_BYTES_MIN = 1 << 16, CHUNK_PAGES_MIN = 4 };
 
 struct slab_chunk {
-    struct slab_chunk *prev, *next; /* in pool->open; of a chunk without free cells undefined */
+    struct slab_chunk *prev, *next; /* in pool->open; undefined while the chunk is full */
     void *free;
     uint32_t cell_bytes;
-    uint32_t fresh; /* offset of the first cell that was never used, or of the end */
-    uint32_t used;  /* cells that are not free; those in caches count as used */
+    uint32_t fresh; /* offset of the first never-used cell */
+    uint32_t used;  /* allocated cells, including those in caches */
     bool kept;      /* counted in pool->empty */
 };
 
@@ -41,7 +41,8 @@ struct slab_region {
 
 _Static_assert(sizeof(struct slab_chunk) <= CHUNK_HEADER, "the header fits");
 
-/* Above the fine sizes an index stands for 3/4 of a power of two, the next for the power itself. */
+/* Returns the size class. Above the fine sizes, classes alternate between 3/4 of a power of two and the power
+ * itself. */
 static uint32_t slab_size_index(size_t bytes)
 {
     enum { SLAB_FINE = SLAB_FINE_MAX_BYTES / SLAB_GRAIN_BYTES, FINE_LOG = 9 };
@@ -69,9 +70,9 @@ static void **slab_link_of(const struct slab_pool *pool, void *cell)
     return (void **)((char *)cell + pool->link);
 }
 
-/* ---- What the sanitizers are told: a free cell may be read where the pool says, and nowhere else ---- */
+/* ---- ASan poisoning: only the state word and the link of a free cell are accessible ---- */
 
-static void slab_hide(const struct slab_pool *pool, void *cell, size_t bytes)
+static void slab_poison(const struct slab_pool *pool, void *cell, size_t bytes)
 {
 #if defined(CONTEXT_ASAN)
     size_t kept = (pool->word > pool->link ? pool->word : pool->link) + sizeof(void *);
@@ -83,7 +84,7 @@ static void slab_hide(const struct slab_pool *pool, void *cell, size_t bytes)
     (void)bytes;
 }
 
-static void slab_show(void *cell, size_t bytes)
+static void slab_unpoison(void *cell, size_t bytes)
 {
 #if defined(CONTEXT_ASAN)
     ASAN_UNPOISON_MEMORY_REGION(cell, bytes);
@@ -92,13 +93,13 @@ static void slab_show(void *cell, size_t bytes)
     (void)bytes;
 }
 
-/* ---- Regions and chunks; the pool's lock is held ---- */
+/* ---- Regions and chunks; the caller holds the pool's lock ---- */
 
 void slab_init(struct slab_pool *pool, size_t word, size_t link)
 {
-    /* An empty chunk keeps its first page, so it must have several. */
-    const size_t least = CHUNK_PAGES_MIN * pages_bytes();
-    const uint32_t chunk_bytes = least > CHUNK_BYTES_MIN ? (uint32_t)least : CHUNK_BYTES_MIN;
+    /* An empty chunk keeps its first page, so it needs several to release any. */
+    const size_t min_bytes = CHUNK_PAGES_MIN * pages_bytes();
+    const uint32_t chunk_bytes = min_bytes > CHUNK_BYTES_MIN ? (uint32_t)min_bytes : CHUNK_BYTES_MIN;
     *pool = (struct slab_pool){
         .word = word, .link = link, .chunk_bytes = chunk_bytes, .carved = SLAB_REGION_BYTES / chunk_bytes};
 }
@@ -108,7 +109,7 @@ void slab_fini(struct slab_pool *pool)
     while (pool->regions != NULL) {
         struct slab_region *region = pool->regions;
         pool->regions = region->next;
-        slab_show(region->base, SLAB_REGION_BYTES);
+        slab_unpoison(region->base, SLAB_REGION_BYTES);
 #if defined(CONTEXT_ASAN)
         __lsan_unregister_root_region(region->base, SLAB_REGION_BYTES);
 #endif
@@ -117,7 +118,7 @@ void slab_fini(struct slab_pool *pool)
     }
 }
 
-/* Maps a region at a multiple of its size: twice the size, then the ends are cut off. */
+/* Maps an aligned region by mapping twice its size and trimming the ends. */
 static bool slab_map_region(struct slab_pool *pool)
 {
     size_t size = SLAB_REGION_BYTES;
@@ -134,11 +135,11 @@ static bool slab_map_region(struct slab_pool *pool)
         munmap(mapped, before);
     munmap(mapped + before + size, size - before);
     *region = (struct slab_region){pool->regions, mapped + before};
-    /* Huge pages mean fewer faults and fewer misses of the TLB. A small node would rather have its memory. */
+    /* Huge pages reduce faults and TLB misses. The first region goes without, to keep small nodes small. */
     if (region->next != NULL)
         (void)madvise(region->base, size, MADV_HUGEPAGE);
 #if defined(CONTEXT_ASAN)
-    __lsan_register_root_region(region->base, size); /* states of processes may point to what they own */
+    __lsan_register_root_region(region->base, size); /* actors' states may point to heap memory */
 #endif
     pool->regions = region;
     pool->carved = 0;
@@ -165,9 +166,9 @@ static void slab_close_chunk(struct slab_pool *pool, struct slab_chunk *chunk)
         chunk->next->prev = chunk->prev;
 }
 
-/* Sees to it that a chunk has free cells of this size. False: no memory. The lock is given up while the system finds
- * the pages of a new chunk: that can take milliseconds, in which other workers go on. */
-static bool slab_have_cells(struct slab_pool *pool, size_t bytes)
+/* Ensures that a chunk has free cells of this size. Returns false if memory is exhausted. Releases the lock while
+ * prefaulting a new chunk, which can take milliseconds. */
+static bool slab_ensure_cells(struct slab_pool *pool, size_t bytes)
 {
     if (pool->open[slab_size_index(bytes)] != NULL)
         return true;
@@ -189,7 +190,7 @@ static bool slab_has_fresh(const struct slab_pool *pool, const struct slab_chunk
     return chunk->fresh + chunk->cell_bytes <= pool->chunk_bytes;
 }
 
-/* There is one: slab_have_cells. */
+/* Requires a successful slab_ensure_cells. */
 static void *slab_take(struct slab_pool *pool, size_t bytes)
 {
     struct slab_chunk *chunk = pool->open[slab_size_index(bytes)];
@@ -208,7 +209,8 @@ static void *slab_take(struct slab_pool *pool, size_t bytes)
     return cell;
 }
 
-/* All its cells are free: a few such chunks are kept as they are, others give their pages back but the first. */
+/* Handles a chunk whose cells are all free. Up to EMPTY_KEPT such chunks keep their pages; the others release all but
+ * the first. */
 static void slab_empty_chunk(struct slab_pool *pool, struct slab_chunk *chunk)
 {
     enum { SLAB_HUGE_PAGE = 2 << 20 };
@@ -216,18 +218,18 @@ static void slab_empty_chunk(struct slab_pool *pool, struct slab_chunk *chunk)
     pool->empty += chunk->kept;
     if (chunk->kept)
         return;
-    slab_show(chunk, pool->chunk_bytes);
-    /* Else the kernel fills the hole again within minutes, to make a huge page of what is around it. */
+    slab_unpoison(chunk, pool->chunk_bytes);
+    /* Otherwise the kernel refills the hole within minutes to form a huge page. */
     (void)madvise((char *)chunk - (uintptr_t)chunk % SLAB_HUGE_PAGE, SLAB_HUGE_PAGE, MADV_NOHUGEPAGE);
     const size_t page = pages_bytes();
-    /* The cells of the first page stay in place: their words are 0 as well. */
+    /* The first page stays mapped; its cells' state words are already 0. */
     if (madvise((char *)chunk + page, pool->chunk_bytes - page, MADV_DONTNEED) != 0)
         return;
     chunk->free = NULL;
     chunk->fresh = CHUNK_HEADER;
 }
 
-static void slab_give(struct slab_pool *pool, void *cell)
+static void slab_return(struct slab_pool *pool, void *cell)
 {
     struct slab_chunk *chunk = (struct slab_chunk *)((uintptr_t)cell & ~(uintptr_t)(pool->chunk_bytes - 1));
     bool was_full = chunk->free == NULL && !slab_has_fresh(pool, chunk);
@@ -245,7 +247,7 @@ static bool slab_refill(struct slab_pool *pool, struct slab_cache *cache, uint32
 {
     uint32_t batch = slab_batch_of(slab_cell_bytes(bytes));
     spin_lock(&pool->lock);
-    bool more = slab_have_cells(pool, bytes);
+    bool more = slab_ensure_cells(pool, bytes);
     for (uint32_t i = 0; more && i < batch; i++) {
         void *cell = slab_take(pool, bytes);
         *slab_link_of(pool, cell) = cache->free[index];
@@ -263,7 +265,7 @@ void *slab_get(struct slab_pool *pool, struct slab_cache *cache, size_t bytes)
     void *cell = NULL;
     if (cache == NULL) {
         spin_lock(&pool->lock);
-        cell = slab_have_cells(pool, bytes) ? slab_take(pool, bytes) : NULL;
+        cell = slab_ensure_cells(pool, bytes) ? slab_take(pool, bytes) : NULL;
         spin_unlock(&pool->lock);
     } else if (cache->count[index] > 0 || slab_refill(pool, cache, index, bytes)) {
         cell = cache->free[index];
@@ -271,17 +273,17 @@ void *slab_get(struct slab_pool *pool, struct slab_cache *cache, size_t bytes)
         cache->count[index]--;
     }
     if (cell != NULL)
-        slab_show(cell, slab_cell_bytes(bytes));
+        slab_unpoison(cell, slab_cell_bytes(bytes));
     return cell;
 }
 
-static void slab_give_cached(struct slab_pool *pool, struct slab_cache *cache, uint32_t index, uint32_t count)
+static void slab_return_cached(struct slab_pool *pool, struct slab_cache *cache, uint32_t index, uint32_t count)
 {
     spin_lock(&pool->lock);
     for (uint32_t i = 0; i < count; i++) {
         void *cell = cache->free[index];
         cache->free[index] = *slab_link_of(pool, cell);
-        slab_give(pool, cell);
+        slab_return(pool, cell);
     }
     cache->count[index] -= count;
     spin_unlock(&pool->lock);
@@ -290,12 +292,12 @@ static void slab_give_cached(struct slab_pool *pool, struct slab_cache *cache, u
 void slab_put(struct slab_pool *pool, struct slab_cache *cache, void *cell, size_t bytes)
 {
     uint32_t index = slab_size_index(bytes);
-    /* Relaxed: whoever still comes here by a hint sees this, or the value from before, which lets it in no more. */
+    /* Relaxed: a worker following a stale hint sees either 0 or the previous value, and both reject it. */
     atomic_store_explicit((_Atomic uintptr_t *)(void *)((char *)cell + pool->word), 0, memory_order_relaxed);
-    slab_hide(pool, cell, slab_cell_bytes(bytes));
+    slab_poison(pool, cell, slab_cell_bytes(bytes));
     if (cache == NULL) {
         spin_lock(&pool->lock);
-        slab_give(pool, cell);
+        slab_return(pool, cell);
         spin_unlock(&pool->lock);
         return;
     }
@@ -303,13 +305,13 @@ void slab_put(struct slab_pool *pool, struct slab_cache *cache, void *cell, size
     cache->free[index] = cell;
     uint32_t batch = slab_batch_of(slab_cell_bytes(bytes));
     if (++cache->count[index] > 2 * batch)
-        slab_give_cached(pool, cache, index, batch);
+        slab_return_cached(pool, cache, index, batch);
 }
 
 void slab_cache_flush(struct slab_pool *pool, struct slab_cache *cache)
 {
     for (uint32_t index = 0; index < SLAB_SIZES; index++)
-        slab_give_cached(pool, cache, index, cache->count[index]);
+        slab_return_cached(pool, cache, index, cache->count[index]);
 }
 
 void *slab_array_get(struct slab_pool *pool, size_t bytes)

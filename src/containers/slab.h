@@ -1,16 +1,14 @@
-/* Memory that never becomes anything else: for actors, and for the arrays of the tables that find them.
+/* Type-stable slab allocator for actors and for the arrays of the tables that index them.
  *
- * A worker remembers where it found an actor, and goes there again without a look at the table (route.c). For that the
- * memory of an actor that is gone must still be an actor's: a cell is only ever used for cells of its size, and the
- * word that says whether there is a living actor in it (its inbox) is 0 while the cell is free. Cells come from chunks
- * of one size each. A chunk whose cells are all free gives its pages back to the system but keeps its addresses: they
- * read as zero from then on, which says the same.
+ * A worker may follow a cached pointer (a hint) to an actor that has since been freed. That is safe because a cell is
+ * only reused for cells of the same size, and its state word (the actor's inbox) is 0 while it is free. Each chunk
+ * holds cells of one size. An empty chunk releases its pages but keeps its addresses, which then read as zero.
  *
- * A worker takes and gives cells at its own cache, which trades whole batches with the pool under its lock. Sizes are
- * multiples of 16 up to 512, then 768, 1,024, 1,536 and so on up to SLAB_MAX_BYTES. Cells need no header.
+ * Each worker has a cache that exchanges batches of cells with the pool. Sizes are multiples of 16 up to 512, then 768,
+ * 1,024, 1,536 and so on up to SLAB_MAX_BYTES. Cells have no header.
  *
- * Arrays that grow with the number of processes are here too because malloc, called from several workers, spends more
- * time on growing, trimming and sharing its arenas than an activation takes. */
+ * The table arrays are allocated here because malloc, called from several workers, spends longer managing its arenas
+ * than an activation takes. */
 #ifndef CONTAINERS_SLAB_H
 #define CONTAINERS_SLAB_H
 
@@ -21,54 +19,54 @@
 
 enum {
     SLAB_GRAIN_BYTES = 16,
-    SLAB_FINE_MAX_BYTES = 512, /* up to here a size for each multiple of the grain */
+    SLAB_FINE_MAX_BYTES = 512, /* up to here, each multiple of the grain is a size class */
     SLAB_MAX_BYTES = 8192,
     SLAB_SIZES = SLAB_FINE_MAX_BYTES / SLAB_GRAIN_BYTES + 1 + 8,
-    SLAB_REGION_BYTES = 1 << 22, /* what is mapped at a time */
+    SLAB_REGION_BYTES = 1 << 22, /* size of one mapping */
 };
 
 struct slab_chunk;
 struct slab_region;
 
-/* Cells of one kind of use. */
+/* A pool serves one type of object. */
 struct slab_pool {
-    struct spin lock;                    /* everything below and in the chunks */
-    size_t word;                         /* where in a cell the word is that is 0 while it is free */
-    size_t link;                         /* where it keeps the next free one meanwhile */
+    struct spin lock;                    /* protects the pool and its chunks */
+    size_t word;                         /* offset of a cell's state word */
+    size_t link;                         /* offset of a free cell's link */
     uint32_t chunk_bytes;                /* a power of two; constant */
     struct slab_chunk *open[SLAB_SIZES]; /* chunks with free cells */
     struct slab_region *regions;
-    uint32_t carved; /* chunks of the newest region in use */
-    uint32_t empty;  /* chunks that hold pages though all their cells are free */
+    uint32_t carved; /* chunks in use in the newest region */
+    uint32_t empty;  /* empty chunks that keep their pages */
 };
 
-/* Free cells of one worker. */
+/* A worker's free cells. */
 struct slab_cache {
     void *free[SLAB_SIZES];
     uint32_t count[SLAB_SIZES];
 };
 
-/* word, link: offsets of two different pointers in every cell. */
+/* word and link are the offsets of two distinct pointer-sized fields in every cell. */
 void slab_init(struct slab_pool *pool, size_t word, size_t link);
-/* Unmaps everything; no cell may be in use. */
+/* Unmaps all memory. No cell may be in use. */
 void slab_fini(struct slab_pool *pool);
 
-/* A cell of at least bytes (1 to SLAB_MAX_BYTES), aligned to 16. Its word is 0, the rest has any content. cache: the
- * running worker's, or NULL in another thread. NULL: no memory. */
+/* Allocates a 16-byte-aligned cell of 1 to SLAB_MAX_BYTES bytes, or returns NULL. Its state word is 0 and the rest is
+ * undefined. cache is the running worker's, or NULL on other threads. */
 void *slab_get(struct slab_pool *pool, struct slab_cache *cache, size_t bytes);
 
-/* Gives a cell back that was asked for with so many bytes. Sets its word to 0. Cache as above. */
+/* Frees a cell and zeroes its state word. bytes is the size passed to slab_get; cache is as for slab_get. */
 void slab_put(struct slab_pool *pool, struct slab_cache *cache, void *cell, size_t bytes);
 
-/* Gives all cells of a cache back to the pool. */
+/* Returns all cached cells to the pool. */
 void slab_cache_flush(struct slab_pool *pool, struct slab_cache *cache);
 
-/* An array of zeros, by malloc where it is larger than SLAB_MAX_BYTES, and its end; array NULL is allowed there. Any
- * thread. NULL: no memory. */
+/* Allocate and free a zeroed array, using calloc above SLAB_MAX_BYTES. Thread-safe. slab_array_get returns NULL if
+ * memory is exhausted; slab_array_put accepts NULL. */
 void *slab_array_get(struct slab_pool *pool, size_t bytes);
 void slab_array_put(struct slab_pool *pool, void *array, size_t bytes);
 
-/* What is mapped and in use by chunks, in bytes; for tests and numbers. Any thread. */
+/* Returns the total size of the chunks in use. Thread-safe. */
 size_t slab_chunk_bytes(struct slab_pool *pool);
 
 #endif

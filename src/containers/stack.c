@@ -1,16 +1,15 @@
-/* Coroutine stacks, carved from mappings of 64.
+/* Coroutine stack pool: see stack.h.
  *
- * Why chunks: the kernel allows 65,530 mappings a process (vm.max_map_count). With MADV_GUARD_INSTALL (Linux 6.13) a
- * guard is a mark in the page table and a chunk stays one mapping, so that 400,000 stacks are possible. The fallback
- * mprotect splits the mapping at each guard: two mappings a stack, which ends near 32,000.
+ * Stacks are carved from chunks of 64, because a process may have only 65,530 mappings (vm.max_map_count). With
+ * MADV_GUARD_INSTALL (Linux 6.13), a guard page is a page-table marker and a chunk remains one mapping, which allows
+ * 400,000 stacks. The fallback, mprotect, costs two mappings per stack and allows about 32,000.
  *
- * Why colours: stacks lie a whole number of pages apart, and a suspended coroutine keeps its hot bytes at the top. With
- * equal offsets in the page the tops of all stacks would compete for the same few sets of the first-level cache (its
- * set is chosen by address bits 6–11); hundreds of suspended handlers would evict each other while most of the cache is
- * idle. So stack i starts (i % 16) * 128 bytes below the end of its memory.
+ * Stacks are cache-coloured: stack i starts (i % 16) * 128 bytes below the end of its memory. A suspended coroutine's
+ * hot bytes are at the top of its stack. At equal page offsets, all tops would compete for the same few L1 cache sets,
+ * which address bits 6–11 select.
  *
- * A free stack is either cached (it keeps the pages it touched) or clean (they went back to the system); address space
- * is kept until fini. Threads: any; system calls on used stacks are made outside the lock. */
+ * A free stack is either cached (it keeps its pages) or clean (its pages were released). Address space is kept until
+ * stack_pool_fini. Pages are released outside the lock. */
 #include "containers/stack.h"
 
 #include <assert.h>
@@ -25,7 +24,7 @@
 
 enum { CHUNK_STACKS = 64, STACK_COLOURS = 16, COLOUR_BYTES = 128 };
 
-/* Since Linux 6.13; the C library's headers are older. */
+/* MADV_GUARD_INSTALL, which older C library headers lack. */
 enum { ADVICE_GUARD_INSTALL = 102 };
 
 struct stack_chunk {
@@ -43,16 +42,16 @@ static size_t stack_chunk_limit(const struct stack_pool *pool)
     return (pool->max + CHUNK_STACKS - 1) / CHUNK_STACKS;
 }
 
-/* Whether the kernel refuses to write at an address, asked without a fault of our own: a system call that writes there
- * gives EFAULT. It has to be one whose buffer tools such as valgrind do not touch themselves. */
+/* Tests for a guard page without faulting: a system call that writes to it fails with EFAULT. getrandom is used because
+ * tools such as valgrind do not touch its buffer themselves. */
 static bool stack_is_guarded(void *page)
 {
     errno = 0;
     return syscall(SYS_getrandom, page, 1, 0) == -1 && errno == EFAULT;
 }
 
-/* Asks the kernel by trying it on a page that is thrown away, and looks at the result: emulators such as qemu-user
- * accept an advice that they do not know. */
+/* Probes for MADV_GUARD_INSTALL on a scratch page, and verifies the effect, because emulators such as qemu-user accept
+ * unknown advice. */
 static bool stack_has_guard_advice(size_t page_bytes)
 {
     void *page = mmap(NULL, page_bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
@@ -101,7 +100,8 @@ void stack_pool_fini(struct stack_pool *pool)
     pthread_mutex_destroy(&pool->lock);
 }
 
-/* Maps the chunk that holds stack number first. Memory is not reserved: a stack costs the pages it touches. */
+/* Maps the chunk that starts with stack number `first`. No memory is reserved: a stack costs only the pages it
+ * touches. */
 static struct stack_chunk *stack_map_chunk(const struct stack_pool *pool, size_t first)
 {
     struct stack_chunk *chunk = malloc(sizeof *chunk);
@@ -113,7 +113,7 @@ static struct stack_chunk *stack_map_chunk(const struct stack_pool *pool, size_t
         free(chunk);
         return NULL;
     }
-    /* A huge page would spend 2 MiB on the first byte of a stack. Refused only by kernels that have none. */
+    /* A huge page would commit 2 MiB for a stack's first byte. Fails only on kernels without huge pages. */
     (void)madvise(chunk->base, len, MADV_NOHUGEPAGE);
     for (size_t i = 0; i < CHUNK_STACKS; i++) {
         struct stack *s = &chunk->stacks[i];
@@ -133,7 +133,7 @@ static bool stack_install_guard(const struct stack_pool *pool, const struct stac
     return mprotect(guard, pool->page_bytes, PROT_NONE) == 0;
 }
 
-/* A stack never used before. Under lock. */
+/* Returns a never-used stack, or NULL. The caller holds the lock. */
 static struct stack *stack_carve(struct stack_pool *pool)
 {
     size_t index = pool->carved;
@@ -145,7 +145,7 @@ static struct stack *stack_carve(struct stack_pool *pool)
         chunk = stack_map_chunk(pool, index);
         if (chunk == NULL)
             return NULL;
-        /* Release: pairs with the acquire in stack_guard_owner, which then sees a filled chunk. */
+        /* Release: pairs with the acquire in stack_guard_owner, which then sees an initialized chunk. */
         atomic_store_explicit(slot, chunk, memory_order_release);
     }
     struct stack *stack = &chunk->stacks[index % CHUNK_STACKS];
@@ -199,7 +199,7 @@ void stack_pool_put(struct stack_pool *pool, struct stack *stack)
     if (keep)
         return;
 
-    /* Still counted as live, hence still ours: nobody can get it before it is pushed. The guard stays. */
+    /* No other thread can get the stack until it is pushed. The guard page is unaffected. */
     (void)madvise(stack->low, pool->size_bytes, MADV_DONTNEED);
     pthread_mutex_lock(&pool->lock);
     stack_push(&pool->clean, stack);
@@ -221,7 +221,7 @@ const struct stack *stack_guard_owner(const struct stack_pool *pool, const void 
     uintptr_t at = (uintptr_t)addr;
     size_t limit = stack_chunk_limit(pool);
     for (size_t i = 0; i < limit; i++) {
-        /* Acquire: pairs with the release in carve. */
+        /* Acquire: pairs with the release in stack_carve. */
         const struct stack_chunk *chunk = atomic_load_explicit(&pool->chunks[i], memory_order_acquire);
         if (chunk == NULL)
             return NULL; /* chunks are mapped in order */

@@ -1,7 +1,7 @@
-/* Coroutine stacks: memory with a guard page below it, reused.
+/* Pool of coroutine stacks, each with a guard page below it.
  *
- * A pool belongs to one node. Workers keep small caches of ready coroutines of their own above it, so the pool is
- * asked rarely and a mutex is enough. Nothing here knows what runs on a stack. */
+ * Each node has one pool. Workers cache ready coroutines themselves, so the pool is rarely used and a mutex
+ * suffices. */
 #ifndef CONTAINERS_STACK_H
 #define CONTAINERS_STACK_H
 
@@ -19,8 +19,8 @@ enum {
     STACK_DEFAULT_MAX_CACHED = 256,
 };
 
-/* One stack. It grows down from top to low; the guard page is right below low. All fields are constant while the pool
- * lives, except next, which is the pool's. */
+/* A stack grows down from top to low; the guard page is directly below low. All fields are constant except next, which
+ * belongs to the pool. */
 struct stack {
     char *low;    /* first usable byte, page aligned */
     char *top;    /* one past the last usable byte, 64-byte aligned */
@@ -29,16 +29,16 @@ struct stack {
 };
 
 struct stack_options {
-    size_t size_bytes; /* of one stack, rounded up to pages; 0: STACK_DEFAULT_BYTES. Colouring takes < 2 KiB of it */
-    size_t max;        /* stacks that may be out at the same time; 0: STACK_DEFAULT_MAX */
+    size_t size_bytes; /* per stack, rounded up to pages, less < 2 KiB for colouring; 0: STACK_DEFAULT_BYTES */
+    size_t max;        /* maximum stacks in use; 0: STACK_DEFAULT_MAX */
     size_t max_cached; /* free stacks that keep their memory; 0: STACK_DEFAULT_MAX_CACHED */
-    bool no_advice;    /* guard by mprotect even where the kernel has MADV_GUARD_INSTALL (for tests) */
+    bool no_advice;    /* for tests: guard with mprotect even if MADV_GUARD_INSTALL works */
 };
 
 struct stack_stats {
-    size_t live;   /* handed out */
-    size_t cached; /* free, with the memory they last used */
-    size_t carved; /* ever handed out: live + cached + those that gave their memory back */
+    size_t live;   /* in use */
+    size_t cached; /* free, with their pages */
+    size_t carved; /* ever allocated: live + cached + clean */
 };
 
 struct stack_chunk;
@@ -51,37 +51,36 @@ struct stack_pool {
     size_t max_cached;
     bool guard_by_advice;
 
-    /* Written under lock, read without it by stack_guard_owner: a chunk is filled, then stored (release). */
+    /* Written under the lock, with release order. stack_guard_owner reads it without the lock. */
     _Atomic(struct stack_chunk *) *chunks;
 
-    pthread_mutex_t lock; /* everything below; nothing is called and no other lock is taken under it */
+    pthread_mutex_t lock; /* leaf lock for the fields below */
     size_t carved;
     size_t live;
     size_t cached_count;
     struct stack *cached;
-    struct stack *clean; /* free, memory given back */
+    struct stack *clean; /* free, with their pages released */
 };
 
-/* Prepares a pool in the caller's memory; maps nothing yet. options may be NULL: all defaults.
- * MESH_EINVAL: a size outside STACK_MIN_BYTES … STACK_MAX_BYTES, or max over STACK_LIMIT_MAX. MESH_ENOMEM. */
+/* Initializes a pool without mapping memory. options may be NULL for the defaults. Returns MESH_ENOMEM, or MESH_EINVAL
+ * if the size is outside STACK_MIN_BYTES to STACK_MAX_BYTES or max exceeds STACK_LIMIT_MAX. */
 int stack_pool_init(struct stack_pool *pool, const struct stack_options *options);
 
-/* Unmaps all stacks; every one must have been put back. Nobody else may use the pool any more. */
+/* Unmaps all stacks, which must all have been returned. */
 void stack_pool_fini(struct stack_pool *pool);
 
-/* A stack for the caller until it is put back, or NULL when max are out or the system gives no memory or no guard.
- * The contents are what its last user left, or zero. Any thread. */
+/* Allocates a stack with undefined contents. Returns NULL if max are in use, or if mapping or guarding fails.
+ * Thread-safe. */
 struct stack *stack_pool_get(struct stack_pool *pool);
 
-/* Takes a stack of this pool back; nothing may run on it. Any thread, not only the one that got it. */
+/* Returns an unused stack to the pool. Any thread may call it. */
 void stack_pool_put(struct stack_pool *pool, struct stack *stack);
 
-/* Any thread; the numbers belong together. */
+/* Reads a consistent snapshot. Thread-safe. */
 void stack_pool_stats(struct stack_pool *pool, struct stack_stats *stats);
 
-/* The stack whose guard page holds addr, or NULL. A SIGSEGV handler asks with si_addr: an answer means that this stack
- * overflowed. The handler itself needs sigaltstack: the stack it reports has no room. Async-signal-safe: takes no lock,
- * any thread, at any time between init and fini. Linear in the chunks of 64 stacks. */
+/* Returns the stack whose guard page contains addr, or NULL. A SIGSEGV handler, running on a sigaltstack, passes
+ * si_addr to detect a stack overflow. Async-signal-safe and lock-free; linear in the number of chunks. */
 const struct stack *stack_guard_owner(const struct stack_pool *pool, const void *addr);
 
 #endif

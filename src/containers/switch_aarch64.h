@@ -1,30 +1,25 @@
-/* The switch between two stacks, AArch64, AAPCS64: see switch_x86_64.h for why it is inline. */
+/* Stack switch for AArch64 (AAPCS64). switch_x86_64.h explains why it is inline, and documents the functions. */
 #ifndef CONTAINERS_SWITCH_AARCH64_H
 #define CONTAINERS_SWITCH_AARCH64_H
 
-#if defined(__aarch64__) /* so that every header compiles alone, anywhere */
+#if defined(__aarch64__) /* lets the header compile on any architecture */
 
 #include <stddef.h>
 #include <stdint.h>
 
-/* FPCR is left alone and belongs to the thread. */
+/* FPCR is not switched; it belongs to the thread. */
 #define SWITCH_CONTROLS_ROUNDING 0
 
-/* Where a stack goes on. */
 struct switch_point {
     void *pc, *sp, *fp;
 };
 
-/* Prepares the first switch to a stack: it calls begin(from, to), as the arguments of that switch_stack, which must not
- * return. top: its end, aligned to 16. */
 static inline void switch_init(struct switch_point *point, void *top, void (*begin)(void *from, void *to))
 {
     *point = (struct switch_point){.sp = top};
     __extension__ point->pc = (void *)begin;
 }
 
-/* Leaves from, which begins with a switch_point that is written, and goes on at pc with the stack of to, which begins
- * with one as well. Returns when something switches back. */
 __attribute__((always_inline)) static inline void switch_stack(struct switch_point *from_, struct switch_point *to_,
                                                                void *pc_)
 {

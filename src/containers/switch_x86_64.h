@@ -1,40 +1,38 @@
-/* The switch between two stacks, x86-64, System V ABI.
+/* Stack switch for x86-64 (System V ABI).
  *
- * Inline, so that no return address is pushed: a processor predicts returns from a stack of its own, which an ordinary
- * switch function leaves out of step, and then every return on the way up is mispredicted. The
- * compiler is told that every register is lost, so it saves those that it needs, and no others. Nothing is written
- * below the stack pointer: a red zone stays as it is. */
+ * It is inline so that no return address is pushed. A switch function would unbalance the CPU's return predictor, and
+ * every subsequent return would be mispredicted. All registers are declared clobbered, so the compiler saves only the
+ * live ones. Nothing is written below the stack pointer, which preserves the red zone. */
 #ifndef CONTAINERS_SWITCH_X86_64_H
 #define CONTAINERS_SWITCH_X86_64_H
 
-#if defined(__x86_64__) /* so that every header compiles alone, anywhere */
+#if defined(__x86_64__) /* lets the header compile on any architecture */
 
 #include <stddef.h>
 #include <stdint.h>
 
-/* The control words of the floating-point units (rounding mode, exception masks) belong to the context. */
+/* The floating-point control words (rounding mode, exception masks) are switched with the context. */
 #define SWITCH_CONTROLS_ROUNDING 1
 
-/* Where a stack goes on. */
+/* The resume point of a suspended stack. */
 struct switch_point {
     void *pc, *sp, *fp;
     uint32_t mxcsr;
     uint16_t x87;
 };
 
-/* Prepares the first switch to a stack: it calls begin(from, to), as the arguments of that switch_stack, which must not
- * return. top: its end, aligned to 16. */
+/* Prepares a new stack whose 16-byte-aligned end is top. The first switch to it calls begin with the arguments of
+ * switch_stack; begin must not return. */
 static inline void switch_init(struct switch_point *point, void *top, void (*begin)(void *from, void *to))
 {
-    void **sp = (void **)top - 1; /* as behind a call */
+    void **sp = (void **)top - 1; /* aligned as after a call instruction */
     *sp = NULL;
     *point = (struct switch_point){.sp = sp};
     __extension__ point->pc = (void *)begin;
     __asm__("stmxcsr %0\n\tfnstcw %1" : "=m"(point->mxcsr), "=m"(point->x87));
 }
 
-/* Leaves from, which begins with a switch_point that is written, and goes on at pc with the stack of to, which begins
- * with one as well. Returns when something switches back. */
+/* Saves the resume point in from, and continues at pc on the stack of `to`. Returns when switched back to. */
 __attribute__((always_inline)) static inline void switch_stack(struct switch_point *from, struct switch_point *to,
                                                                void *pc)
 {
@@ -56,7 +54,7 @@ __attribute__((always_inline)) static inline void switch_stack(struct switch_poi
                        "xmm13", "xmm14", "xmm15", "memory", "cc");
 }
 
-/* After the switch: the control words of self, if the side that was left had others. */
+/* Restores self's control words after a switch, if those of the previous context differ. */
 static inline void switch_arrive(const struct switch_point *self, const struct switch_point *left)
 {
     if (__builtin_expect(self->mxcsr != left->mxcsr, 0))

@@ -1,11 +1,10 @@
-/* A striped hash table of tagged slots: linear probing, growth, and removal without tombstones.
+/* Striped hash table with tagged slots, linear probing and backward-shift deletion: see table.h.
  *
- * Capacities are 8, 12, 16, 24, 32, 48 … 65,536: steps of a half and a third keep a stripe between one half and three
- * quarters full, about 13 bytes an entry. Doubling would leave it as low as 3/8. At the last capacity up to 7/8 may be
- * in use. A stripe that is less than a quarter full shrinks by half.
+ * Capacities are 8, 12, 16, 24, 32, 48 … 65,536. These steps keep a growing stripe between 1/2 and 3/4 full, about 13
+ * bytes per entry, where doubling would leave it 3/8 full. At the maximum capacity the load may reach 7/8. A stripe
+ * that falls below 1/4 shrinks by half.
  *
- * The home slot of an entry follows from its tag alone, so growing and removing read slots only: no entry comes into
- * the cache. Removal moves later slots of the same run back into the gap, hence searches never walk over leftovers. */
+ * An entry's home slot depends only on its tag, so resizing and removal never touch the entries. */
 #include "containers/table.h"
 
 #include <assert.h>
@@ -75,7 +74,7 @@ static uint32_t table_after(uint32_t i, uint32_t capacity)
     return i + 1 < capacity ? i + 1 : 0;
 }
 
-/* How far it is from one slot forward to another, going round. */
+/* Returns the forward distance between two slots, with wrap-around. */
 static uint32_t table_distance(uint32_t from, uint32_t to, uint32_t capacity)
 {
     return to >= from ? to - from : to + capacity - from;
@@ -86,14 +85,14 @@ static bool table_is_power_of_two(uint32_t n)
     return (n & (n - 1)) == 0;
 }
 
-static uint32_t table_larger(uint32_t capacity)
+static uint32_t table_next_capacity(uint32_t capacity)
 {
     if (capacity == 0)
         return MIN_SLOTS;
     return table_is_power_of_two(capacity) ? capacity / 2 * 3 : capacity / 3 * 4;
 }
 
-/* Puts a slot into the first free place for its tag; there is one. */
+/* Stores a slot at the first free position from its home. The array must not be full. */
 static void table_place(uint64_t *slots, uint32_t capacity, uint64_t slot)
 {
     uint32_t i = table_home_of(slot, capacity);
@@ -102,7 +101,7 @@ static void table_place(uint64_t *slots, uint32_t capacity, uint64_t slot)
     slots[i] = slot;
 }
 
-/* Moves the slots into an array of another capacity; false when there is no memory for it. */
+/* Rehashes a stripe into a new array. Returns false if memory is exhausted. */
 static bool table_resize(struct table *table, struct table_stripe *stripe, uint32_t capacity)
 {
     uint64_t *slots = slab_array_get(table->arrays, table_array_bytes(capacity));
@@ -126,7 +125,7 @@ int table_insert(struct table *table, struct table_stripe *stripe, uint64_t hash
         if (count >= TABLE_MAX_SLOTS / 8 * 7)
             return MESH_ELIMIT;
     } else if (count >= stripe->capacity / 4 * 3) {
-        if (!table_resize(table, stripe, table_larger(stripe->capacity)))
+        if (!table_resize(table, stripe, table_next_capacity(stripe->capacity)))
             return MESH_ENOMEM;
     }
     entry->check = table_check(hash);
@@ -135,8 +134,7 @@ int table_insert(struct table *table, struct table_stripe *stripe, uint64_t hash
     return MESH_OK;
 }
 
-/* Frees slot `gap`. A later slot of the run may move into the gap unless its home lies behind the gap: then a search
- * for it would begin behind its new place. */
+/* Empties the slot `gap`. A later slot of the probe sequence moves into the gap, unless its home is after the gap. */
 static void table_close_gap(struct table_stripe *stripe, uint32_t gap)
 {
     uint32_t capacity = stripe->capacity;
@@ -165,7 +163,7 @@ bool table_remove(struct table *table, struct table_stripe *stripe, uint64_t has
     uint32_t count = table_count_of(stripe) - 1;
     table_set_count(stripe, count);
     if (count < stripe->capacity / 4 && stripe->capacity / 2 >= MIN_SLOTS)
-        (void)table_resize(table, stripe, stripe->capacity / 2); /* without memory for it, it stays as it is */
+        (void)table_resize(table, stripe, stripe->capacity / 2); /* shrinking is optional */
     return true;
 }
 

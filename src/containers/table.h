@@ -1,22 +1,21 @@
-/* The table of live processes: finds an entry by a 64-bit hash of its id, under a short lock.
+/* Id table: a concurrent hash table that finds a live process (actor) by the 64-bit hash of its id.
  *
- * The table is cut into stripes, each with a lock and an open-addressing array of its own, so that threads meet rarely
- * and a stripe grows alone, in about a microsecond. Entries belong to the caller and carry a struct table_entry; a
- * slot is their address with 16 bits of the hash above it, so that a search follows hardly a pointer in vain, and a
- * stripe that grows touches no entry.
+ * The table is divided into stripes, each with its own lock and open-addressed array, which keeps contention low and
+ * resizing short. The caller owns the entries, which embed a struct table_entry. A slot packs an entry's address with a
+ * 16-bit tag from the hash, so lookups rarely dereference a wrong entry and resizing dereferences none.
  *
- *     hash   63 … stripe … 48 | 47 … check (in the entry) … 16 | 15 … tag (in the slot) … 0
+ *      hash   63 … stripe … 48 | 47 … check (in the entry) … 16 | 15 … tag (in the slot) … 0
  *
- * The hash must be keyed (SipHash with a secret): whoever can choose the hashes can fill one stripe. Usage:
+ * The hash must be keyed (SipHash with a secret), or an attacker could fill one stripe. Usage:
  *
- *     struct table_stripe *stripe = table_stripe_of(table, hash);
- *     table_lock(stripe);
- *     struct table_entry *entry = table_find(stripe, hash, same_id, &key);
- *     … pin the entry, or table_insert a new one …
- *     table_unlock(stripe);
+ *      struct table_stripe *stripe = table_stripe_of(table, hash);
+ *      table_lock(stripe);
+ *      struct table_entry *entry = table_find(stripe, hash, same_id, &key);
+ *      … pin the entry, or table_insert a new one …
+ *      table_unlock(stripe);
  *
- * Lock order: no two stripes are held together; what may be taken inside one is in runtime.h. LeakSanitizer does not
- * see through the tags: entries that only the table knows at exit are reported as leaks. */
+ * Never hold two stripe locks; docs/architecture.md has the lock order. LeakSanitizer cannot follow tagged pointers, so
+ * it reports entries that only the table references at exit. */
 #ifndef CONTAINERS_TABLE_H
 #define CONTAINERS_TABLE_H
 
@@ -32,7 +31,7 @@
 enum {
     TABLE_DEFAULT_STRIPES = 4096,
     TABLE_MAX_STRIPES = 1 << 16,
-    TABLE_MAX_SLOTS = 1 << 16, /* of one stripe: as many as there are tags */
+    TABLE_MAX_SLOTS = 1 << 16, /* per stripe; equals the number of tags */
     TABLE_TAG_BITS = 16,
     TABLE_POINTER_BITS = 48,
 };
@@ -42,49 +41,47 @@ struct table_entry {
     uint32_t check;
 };
 
-/* Half a cache line. Everything under lock; count may also be read without it. */
+/* Half a cache line. The lock protects all fields; count may also be read without it. */
 struct table_stripe {
     _Alignas(32) struct spin lock;
-    _Atomic uint32_t count; /* written under lock, all relaxed: a number, it orders nothing */
-    uint32_t capacity;      /* slots; 0 before the first entry. Written atomically, for table_prefetch */
-    uint64_t *slots;        /* tag << 48 | address; 0: free. At least one is free. Likewise */
+    _Atomic uint32_t count; /* relaxed, since it orders nothing */
+    uint32_t capacity;      /* 0 before the first insertion; stored atomically for table_prefetch */
+    uint64_t *slots;        /* tag << 48 | address, or 0 if free; never full; stored like capacity */
 };
 
 struct table {
-    struct slab_pool *arrays;     /* of the stripes' slots */
+    struct slab_pool *arrays;     /* allocates the stripes' slots */
     struct table_stripe *stripes; /* constant after init */
     size_t stripe_count;
     unsigned shift;
 };
 
-/* Prepares an empty table in the caller's memory. stripe_count: a power of two up to TABLE_MAX_STRIPES, or 0 for
- * TABLE_DEFAULT_STRIPES (128 KiB). arrays: where it gets memory for slots; ends after the table. MESH_EINVAL,
- * MESH_ENOMEM. */
+/* Initializes an empty table. stripe_count is a power of two up to TABLE_MAX_STRIPES, or 0 for TABLE_DEFAULT_STRIPES
+ * (128 KiB). arrays must outlive the table. Returns MESH_EINVAL or MESH_ENOMEM on failure. */
 int table_init(struct table *table, size_t stripe_count, struct slab_pool *arrays);
 
-/* Frees the table. Entries that are still in it stay the caller's. Nobody may use the table any more. */
+/* Frees the table, but not the entries that remain in it. */
 void table_fini(struct table *table);
 
-/* How many entries there are; while other threads add and remove, a number from about now. Any thread, no lock. */
+/* Returns the number of entries, approximate during concurrent changes. Takes no lock. */
 size_t table_count(const struct table *table);
 
-/* Adds an entry under its hash. The caller holds the stripe's lock and has found no equal one. The entry must stay
- * where it is until table_remove. May allocate. MESH_ELIMIT: the stripe has TABLE_MAX_SLOTS slots and 7/8 of them are
- * in use. MESH_ENOMEM. After an error the stripe is as before. */
+/* Inserts an entry, which must not move until table_remove. The caller holds the stripe's lock and has found no equal
+ * entry. Returns MESH_ENOMEM, or MESH_ELIMIT if the stripe has TABLE_MAX_SLOTS slots and is 7/8 full; the stripe is
+ * then unchanged. */
 int table_insert(struct table *table, struct table_stripe *stripe, uint64_t hash, struct table_entry *entry);
 
-/* Takes an entry out; says whether it was there. The caller holds the stripe's lock, and hash is the one it was
- * inserted with. */
+/* Removes an entry that was inserted with this hash, and returns whether it was present. The caller holds the stripe's
+ * lock. */
 bool table_remove(struct table *table, struct table_stripe *stripe, uint64_t hash, const struct table_entry *entry);
 
-/* The entries of a stripe one after the other, in no order; NULL at the end. *cursor is 0 at first. The caller holds
- * the stripe's lock from the first call to the last and neither inserts nor removes in between. */
+/* Iterates over a stripe in no particular order, and returns NULL at the end. *cursor starts at 0. The caller holds the
+ * stripe's lock throughout, and neither inserts nor removes. */
 struct table_entry *table_next(const struct table_stripe *stripe, uint32_t *cursor);
 
-/* The stripe of a hash. Any thread. */
 static inline struct table_stripe *table_stripe_of(const struct table *table, uint64_t hash)
 {
-    return &table->stripes[(hash >> 1) >> table->shift]; /* in two steps: one stripe would be a shift by 64 */
+    return &table->stripes[(hash >> 1) >> table->shift]; /* two steps avoid a shift by 64 with one stripe */
 }
 
 static inline void table_lock(struct table_stripe *stripe)
@@ -102,24 +99,23 @@ static inline uint32_t table_check(uint64_t hash)
     return (uint32_t)(hash >> TABLE_TAG_BITS);
 }
 
-/* Where a search for a tag begins. Rising with the tag, for any capacity, not only powers of two. */
+/* Returns the first slot to probe for a tag. It is monotonic in the tag, and works for any capacity. */
 static inline uint32_t table_home(uint64_t tag, uint32_t capacity)
 {
     return (uint32_t)(tag * capacity >> TABLE_TAG_BITS);
 }
 
-/* Fetches the slot where a search for this hash begins. Without the lock: at worst it fetches the wrong one. */
+/* Prefetches the first slots to probe. Takes no lock: a race only prefetches the wrong address. */
 static inline void table_prefetch(const struct table_stripe *stripe, uint64_t hash)
 {
     const uint64_t *slots = __atomic_load_n(&stripe->slots, __ATOMIC_RELAXED);
     uint32_t capacity = __atomic_load_n(&stripe->capacity, __ATOMIC_RELAXED);
     uintptr_t slot = (uintptr_t)slots + sizeof *slots * table_home(hash & ((1 << TABLE_TAG_BITS) - 1), capacity);
-    path_fetch_lines((const void *)slot, 2); /* a search for what is not there passes eight slots */
+    path_fetch_lines((const void *)slot, 2); /* a miss probes about eight slots */
 }
 
-/* The entry with this hash for which same(entry, key) is true, or NULL. The caller holds the stripe's lock. Always
- * inlined, and so is `same` when it is a static function: then a search calls nothing. It is asked for hardly any
- * entry but the right one. */
+/* Returns the entry with this hash for which same(entry, key) is true, or NULL. The caller holds the stripe's lock.
+ * Always inlined, so that a static `same` is inlined too. */
 __attribute__((always_inline)) static inline struct table_entry *
 table_find(const struct table_stripe *stripe, uint64_t hash, bool (*same)(const struct table_entry *, const void *key),
            const void *key)

@@ -1,14 +1,11 @@
-/* A hashed timer wheel of 1,024 slots of 16 ms.
+/* Hashed timer wheel with 1,024 slots of 16 ms: see wheel.h.
  *
- * Why: a call enters a deadline and takes it back microseconds later. That must cost stores, not a search, and a slot
- * more or less of lateness is nothing to a timeout of seconds. A tick is 16 ms of absolute time; a timer of tick t is
- * in slot t % 1024. One that is more than a round (16.4 s) away stays in its slot until its own round comes: a slot
- * knows the lowest tick in it, so that a visit in an earlier round costs one comparison, not a walk. A bitmap of the
- * slots in use makes the empty ones free. Which tick is the first of all is kept, and searched for anew only when it
- * has come: a worker asks at each turn, and whoever adds a timer.
+ * A call adds a deadline and cancels it microseconds later, so both must be cheap, while 16 ms of lateness is harmless
+ * for a timeout. A tick is 16 ms of absolute time, and a timer of tick t is in slot t % 1024. A timer more than one
+ * revolution (16.4 s) away stays in its slot; each slot records its lowest tick, so earlier revolutions cost one
+ * comparison. A bitmap skips empty slots. The overall lowest tick is cached, and recomputed only when it is reached.
  *
- * Rounding: a deadline belongs to the tick at or after it, and a tick is due when time has reached its start. So never
- * early, and less than a slot late. */
+ * Deadlines are rounded up to a tick, so a timer is never early and less than one slot late. */
 #include "containers/wheel.h"
 
 /* A list is circular; its head is a link that is part of no timer. */
@@ -56,7 +53,8 @@ static void wheel_mark(struct wheel *wheel, unsigned slot, bool filled)
         wheel->filled[slot / 64] &= ~bit;
 }
 
-/* How far from slot `from`, going round, the first slot in use is; WHEEL_SLOTS when there is none. */
+/* Returns the distance from slot `from` to the next non-empty slot, with wrap-around, or WHEEL_SLOTS if all are
+ * empty. */
 static unsigned wheel_distance(const struct wheel *wheel, unsigned from)
 {
     unsigned word = from / 64;
@@ -103,14 +101,14 @@ bool wheel_remove(struct wheel *wheel, struct timer *timer)
         return false;
     wheel_unlink_timer(&timer->link);
     wheel->count--;
-    /* Right for a due timer, too: the slot it came from is marked exactly when it is in use. */
+    /* Also correct for a due timer: its former slot's bit still matches that slot's contents. */
     unsigned slot = wheel_slot_of(timer->tick);
     if (wheel_list_empty(&wheel->slots[slot]))
         wheel_mark(wheel, slot, false);
     return true;
 }
 
-/* Moves the timers of a slot up to a tick to the end of a list, and finds the lowest tick of those that stay. */
+/* Moves a slot's timers up to `tick` to the end of expired, and recomputes the slot's lowest tick. */
 static void wheel_expire(struct wheel *wheel, unsigned slot, uint64_t tick, struct timer_link *expired)
 {
     struct timer_link *head = &wheel->slots[slot];
@@ -129,7 +127,7 @@ static void wheel_expire(struct wheel *wheel, unsigned slot, uint64_t tick, stru
     wheel_mark(wheel, slot, !wheel_list_empty(head));
 }
 
-/* Merges two chains that are linked by next and end with NULL; for equal deadlines a goes first. */
+/* Merges two sorted, NULL-terminated chains. For equal deadlines, a comes first. */
 static struct timer_link *wheel_merge(struct timer_link *a, struct timer_link *b)
 {
     struct timer_link *chain = NULL;
@@ -144,7 +142,7 @@ static struct timer_link *wheel_merge(struct timer_link *a, struct timer_link *b
     return chain;
 }
 
-/* Sorts by deadline: a merge sort that needs no memory. runs[i] is a sorted chain of 2^i timers, or NULL. */
+/* Sorts by deadline with a stable bottom-up merge sort. runs[i] is a sorted chain of 2^i timers, or NULL. */
 static void wheel_sort(struct timer_link *head)
 {
     struct timer_link *runs[48] = {NULL};
@@ -169,7 +167,7 @@ static void wheel_sort(struct timer_link *head)
     }
 }
 
-/* Puts what has expired behind what is due. */
+/* Sorts the expired timers and appends them to the due list. */
 static void wheel_add_due(struct wheel *wheel, struct timer_link *expired)
 {
     if (wheel_list_empty(expired))
@@ -181,7 +179,7 @@ static void wheel_add_due(struct wheel *wheel, struct timer_link *expired)
     wheel->due.prev = expired->prev;
 }
 
-/* The lowest tick of a timer that is not due, by what the slots know; UINT64_MAX: there is none. */
+/* Returns the lowest tick recorded in the slots, or UINT64_MAX if they are empty. */
 static uint64_t wheel_search(const struct wheel *wheel)
 {
     uint64_t next = UINT64_MAX;
@@ -194,7 +192,7 @@ static uint64_t wheel_search(const struct wheel *wheel)
         if (first < next)
             next = first;
         if (next <= base + i)
-            break; /* in this round; the slots after it are later */
+            break; /* it is in this revolution, so later slots cannot be earlier */
     }
     return next;
 }
@@ -227,7 +225,7 @@ void wheel_advance(struct wheel *wheel, uint64_t now_ns)
 void wheel_advance_exactly(struct wheel *wheel, uint64_t now_ns)
 {
     wheel_advance(wheel, now_ns);
-    /* A passed deadline that is left belongs to the next tick: those before are over. */
+    /* Any remaining expired deadline belongs to the next tick. */
     unsigned slot = wheel_slot_of(wheel->tick + 1);
     for (struct timer_link *link = wheel->slots[slot].next; link != &wheel->slots[slot]; link = link->next)
         if (wheel_timer_of(link)->deadline_ns <= now_ns)

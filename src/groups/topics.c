@@ -9,7 +9,7 @@
 #include "base/alloc.h"
 #include "base/bins.h"
 #include "base/clock.h"
-#include "base/crowd.h"
+#include "base/index_set.h"
 #include "base/log.h"
 #include "runtime/runtime.h"
 #include "runtime/spread.h"
@@ -24,7 +24,7 @@ struct topics_stripe {
 
 struct topic {
     struct bin bin; /* must be first */
-    struct crowd subscribers;
+    struct index_set subscribers;
     size_t len;
     char name[];
 };
@@ -32,7 +32,7 @@ struct topic {
 struct subscriber {
     struct bin bin; /* must be first */
     uint64_t number;
-    struct crowd topics; /* addresses of struct topic; changed only by the process */
+    struct index_set topics; /* addresses of struct topic; changed only by the process */
 };
 
 /* A message queued for the fan-out task. */
@@ -71,13 +71,13 @@ struct topics *topics_create(struct runtime *rt)
 
 static void topics_drop(struct bin *b)
 {
-    crowd_fini(&((struct topic *)b)->subscribers);
+    index_set_fini(&((struct topic *)b)->subscribers);
     free(b);
 }
 
 static void topics_drop_subscriber(struct bin *b)
 {
-    crowd_fini(&((struct subscriber *)b)->topics);
+    index_set_fini(&((struct subscriber *)b)->topics);
     free(b);
 }
 
@@ -142,9 +142,9 @@ static int topics_enter(struct topics *t, mesh_bytes name, uint64_t number, stru
     if (topic == NULL)
         topic = topics_insert(stripe, hash, name);
     if (topic != NULL) {
-        if (crowd_has(&topic->subscribers, number))
+        if (index_set_contains(&topic->subscribers, number))
             rc = MESH_EEXISTS;
-        else if (crowd_add(&topic->subscribers, number))
+        else if (index_set_add(&topic->subscribers, number))
             rc = MESH_OK;
         if (rc != MESH_OK)
             topics_trim(stripe, topic);
@@ -158,7 +158,7 @@ static void topics_leave(struct topics *t, struct topic *topic, uint64_t number)
 {
     struct topics_stripe *stripe = topics_stripe_of(t->topics, topic->bin.hash);
     pthread_mutex_lock(&stripe->lock);
-    crowd_remove(&topic->subscribers, number);
+    index_set_remove(&topic->subscribers, number);
     topics_trim(stripe, topic);
     pthread_mutex_unlock(&stripe->lock);
 }
@@ -210,7 +210,7 @@ int topics_add(struct topics *t, mesh_bytes topic, uint64_t number)
     struct topics_stripe *stripe = topics_lock_subscriber(t, number, &s);
     if (s == NULL)
         s = topics_insert_subscriber(t, stripe, number);
-    const bool recorded = s != NULL && crowd_add(&s->topics, (uintptr_t)entered);
+    const bool recorded = s != NULL && index_set_add(&s->topics, (uintptr_t)entered);
     if (s != NULL)
         topics_trim_subscriber(stripe, s);
     pthread_mutex_unlock(&stripe->lock);
@@ -226,12 +226,12 @@ void topics_remove(struct topics *t, mesh_bytes topic, uint64_t number)
     struct subscriber *s;
     pthread_mutex_lock(&stripe->lock);
     struct topic *found = topics_find(stripe, hash, topic);
-    const bool subscribed = found != NULL && crowd_has(&found->subscribers, number);
+    const bool subscribed = found != NULL && index_set_contains(&found->subscribers, number);
     pthread_mutex_unlock(&stripe->lock);
     if (!subscribed)
         return;
     stripe = topics_lock_subscriber(t, number, &s);
-    if (s != NULL && crowd_remove(&s->topics, (uintptr_t)found))
+    if (s != NULL && index_set_remove(&s->topics, (uintptr_t)found))
         topics_trim_subscriber(stripe, s);
     pthread_mutex_unlock(&stripe->lock);
     topics_leave(t, found, number);

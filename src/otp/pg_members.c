@@ -87,7 +87,7 @@ bool pg_add(struct pg *pg, struct pg_peer *peer, mesh_term group, uint64_t numbe
     struct pg_share *s = pg_share_find(g, peer);
     if (s == NULL)
         s = pg_share_make(g, peer);
-    if (s != NULL && crowd_add(&s->numbers, number)) {
+    if (s != NULL && index_set_add(&s->numbers, number)) {
         pg_count_members(pg, peer, 1);
         return true;
     }
@@ -104,7 +104,7 @@ void pg_take(struct pg *pg, struct pg_peer *peer, mesh_term group, uint64_t numb
 {
     struct pg_group *g = pg_group_find(pg, group);
     struct pg_share *s = g != NULL ? pg_share_find(g, peer) : NULL;
-    if (s == NULL || !crowd_remove(&s->numbers, number))
+    if (s == NULL || !index_set_remove(&s->numbers, number))
         return;
     pg_count_members(pg, peer, -1);
     pg_share_trim(pg, s);
@@ -116,7 +116,7 @@ void pg_clear(struct pg *pg, struct pg_peer *peer)
         struct pg_share *s = (struct pg_share *)at;
         next = at->next;
         pg_count_members(pg, peer, -(int64_t)s->numbers.count);
-        crowd_fini(&s->numbers);
+        index_set_fini(&s->numbers);
         pg_share_trim(pg, s);
     }
 }
@@ -161,14 +161,14 @@ int pg_enter(struct pg *pg, mesh_term group, uint64_t number)
 {
     struct pg_own *o = pg_own_find(pg, number);
     struct pg_group *g = pg_group_find(pg, group);
-    if (o != NULL && g != NULL && crowd_has(&o->groups, (uintptr_t)g))
+    if (o != NULL && g != NULL && index_set_contains(&o->groups, (uintptr_t)g))
         return MESH_EEXISTS;
     if (o == NULL)
         o = pg_own_make(pg, number);
     if (o == NULL)
         return MESH_ENOMEM;
     if (pg_add(pg, &pg->self, group, number)) {
-        if (crowd_add(&o->groups, (uintptr_t)pg_group_find(pg, group)))
+        if (index_set_add(&o->groups, (uintptr_t)pg_group_find(pg, group)))
             return MESH_OK;
         pg_take(pg, &pg->self, group, number);
     }
@@ -180,7 +180,7 @@ bool pg_exit(struct pg *pg, mesh_term group, uint64_t number)
 {
     struct pg_own *o = pg_own_find(pg, number);
     const struct pg_group *g = pg_group_find(pg, group);
-    if (o == NULL || g == NULL || !crowd_remove(&o->groups, (uintptr_t)g))
+    if (o == NULL || g == NULL || !index_set_remove(&o->groups, (uintptr_t)g))
         return false;
     pg_take(pg, &pg->self, group, number);
     pg_own_trim(pg, o);
@@ -197,7 +197,7 @@ const struct pg_group *pg_any_group(const struct pg *pg, uint64_t number)
 
 static void pg_members_drop_own(struct bin *b)
 {
-    crowd_fini(&((struct pg_own *)b)->groups);
+    index_set_fini(&((struct pg_own *)b)->groups);
     free(b);
 }
 

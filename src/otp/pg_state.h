@@ -6,7 +6,7 @@
 #define OTP_PG_STATE_H
 
 #include "base/bins.h"
-#include "base/crowd.h"
+#include "base/index_set.h"
 #include "base/list.h"
 #include "otp/pg.h"
 
@@ -30,7 +30,7 @@ struct pg_share {
     struct pg_share *next; /* of group->shares */
     struct pg_group *group;
     struct pg_peer *peer;
-    struct crowd numbers;
+    struct index_set numbers;
     bool late; /* is told behind the rest: pg_tell_all */
 };
 
@@ -45,7 +45,7 @@ struct pg_group {
 struct pg_own {
     struct bin bin; /* of pg->own; first */
     uint64_t number;
-    struct crowd groups; /* their addresses */
+    struct index_set groups; /* their addresses */
 };
 
 struct pg {

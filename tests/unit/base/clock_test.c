@@ -1,10 +1,10 @@
-/* The clocks: forward, in the right unit, and near what the C library says. */
+/* Tests of the clocks: monotonicity, units, and agreement with the C library. */
 #include <time.h>
 
 #include "base/clock.h"
 #include "unit/check.h"
 
-static void now_never_goes_back_and_moves(void **state)
+static void the_monotonic_clock_advances_and_never_decreases(void **state)
 {
     (void)state;
     const uint64_t first = clock_now_ns();
@@ -28,7 +28,7 @@ static void the_wall_clock_counts_milliseconds_since_1970(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(now_never_goes_back_and_moves),
+        cmocka_unit_test(the_monotonic_clock_advances_and_never_decreases),
         cmocka_unit_test(the_wall_clock_counts_milliseconds_since_1970),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-/* Usable cores: the texts of the kernel, malformed ones, and a control group tree made of files. */
+/* Tests of CPU core detection: parsing valid and malformed kernel files, and a fake cgroup tree. */
 #include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -39,7 +39,7 @@ static void quotas_of_v1_are_read(void **state)
     assert_int_equal(v1("50000\n", ""), 0);
 }
 
-static void malformed_quotas_are_no_limit(void **state)
+static void malformed_quotas_mean_unlimited(void **state)
 {
     (void)state;
     const char *bad[] = {"",
@@ -122,7 +122,7 @@ static void tree_remove(const struct tree *tree)
     assert_int_equal(system(command), 0);
 }
 
-static void the_lowest_quota_up_to_the_root_counts(void **state)
+static void the_lowest_ancestor_quota_applies(void **state)
 {
     (void)state;
     struct tree tree;
@@ -148,7 +148,7 @@ static void a_path_of_the_host_falls_back_to_the_root(void **state)
     tree_remove(&tree);
 }
 
-static void both_versions_count_together(void **state)
+static void the_lower_of_the_v1_and_v2_quotas_applies(void **state)
 {
     (void)state;
     struct tree tree;
@@ -163,7 +163,7 @@ static void both_versions_count_together(void **state)
     tree_remove(&tree);
 }
 
-static void affinity_counts(void **state)
+static void the_affinity_mask_limits_the_cores(void **state)
 {
     (void)state;
     unsigned usable = cpus_usable();
@@ -185,12 +185,12 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(quotas_of_v2_are_read),
         cmocka_unit_test(quotas_of_v1_are_read),
-        cmocka_unit_test(malformed_quotas_are_no_limit),
+        cmocka_unit_test(malformed_quotas_mean_unlimited),
         cmocka_unit_test(the_group_path_is_found),
-        cmocka_unit_test(the_lowest_quota_up_to_the_root_counts),
+        cmocka_unit_test(the_lowest_ancestor_quota_applies),
         cmocka_unit_test(a_path_of_the_host_falls_back_to_the_root),
-        cmocka_unit_test(both_versions_count_together),
-        cmocka_unit_test(affinity_counts),
+        cmocka_unit_test(the_lower_of_the_v1_and_v2_quotas_applies),
+        cmocka_unit_test(the_affinity_mask_limits_the_cores),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,6 +1,6 @@
-/* Nodes under a low limit of open files, and the threads on which their loops live. The linker turns the library's
- * calls to the functions below, which show a machine with 256 cores and count what the test's own thread does with
- * loops. */
+/* Tests of nodes under a low file descriptor limit, and of the threads that use libuv loops. The linker redirects the
+ * library's calls to the wrappers below, which simulate 256 cores and count loop operations on the test's own
+ * thread. */
 #include "unit/check.h"
 
 #include <fcntl.h>

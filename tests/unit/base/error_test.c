@@ -1,4 +1,4 @@
-/* The list of errors: every number has its own name and text. */
+/* Tests that every error code has a unique name and text. */
 #include <string.h>
 
 #include <mesh/error.h>
@@ -19,7 +19,7 @@ static void every_error_has_a_name_and_a_text(void **state)
     assert_string_equal(mesh_strerror(MESH_OK), "ok");
 }
 
-static void unknown_numbers_are_told_as_such(void **state)
+static void unknown_codes_have_a_generic_name_and_text(void **state)
 {
     (void)state;
     assert_string_equal(mesh_strerror(-1), "unknown error");
@@ -30,7 +30,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_error_has_a_name_and_a_text),
-        cmocka_unit_test(unknown_numbers_are_told_as_such),
+        cmocka_unit_test(unknown_codes_have_a_generic_name_and_text),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,4 @@
-/* Histograms: bucket borders, percentiles near the true ones, merging while another thread writes. */
+/* Tests of histograms: bucket bounds, percentile accuracy, and merging during concurrent writes. */
 #include <pthread.h>
 #include <stdlib.h>
 
@@ -103,7 +103,7 @@ static void *add_many(void *arg)
     return NULL;
 }
 
-static void a_reader_beside_the_writer_sees_counts_grow(void **state)
+static void a_concurrent_reader_sees_monotonic_counts(void **state)
 {
     (void)state;
     static struct histogram h;
@@ -130,7 +130,7 @@ int main(void)
         cmocka_unit_test(percentiles_are_near_the_true_ones),
         cmocka_unit_test(edges_of_percentiles),
         cmocka_unit_test(merging_adds_up),
-        cmocka_unit_test(a_reader_beside_the_writer_sees_counts_grow),
+        cmocka_unit_test(a_concurrent_reader_sees_monotonic_counts),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,4 @@
-/* The spin lock: exclusion under contention, and trylock. */
+/* Tests of the spin lock: mutual exclusion under contention, and trylock. */
 #include <pthread.h>
 
 #include "base/lock.h"
@@ -60,7 +60,7 @@ static void trylock_excludes(void **state)
     check_exclusion(try_count);
 }
 
-static void trylock_tells_a_taken_lock(void **state)
+static void trylock_fails_on_a_held_lock(void **state)
 {
     (void)state;
     struct spin lock;
@@ -79,7 +79,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(lock_excludes),
         cmocka_unit_test(trylock_excludes),
-        cmocka_unit_test(trylock_tells_a_taken_lock),
+        cmocka_unit_test(trylock_fails_on_a_held_lock),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

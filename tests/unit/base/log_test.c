@@ -1,4 +1,4 @@
-/* Loggers: what a sink is given, the text of a line, its bounds and escapes, the limit on floods. */
+/* Tests of logging: events passed to sinks, line formats, truncation, escaping and rate limits. */
 #include <fcntl.h>
 #include <pthread.h>
 #include <stdio.h>
@@ -71,7 +71,7 @@ static mesh_log_field count_call(int *calls)
     return log_number("n", 1);
 }
 
-static void what_is_below_the_level_costs_nothing(void **state)
+static void disabled_levels_do_not_evaluate_fields(void **state)
 {
     (void)state;
     struct capture c = {0};
@@ -117,7 +117,7 @@ static void every_byte_gives_one_printable_line(void **state)
     }
 }
 
-static void long_lines_are_cut_between_characters(void **state)
+static void long_lines_are_truncated_at_character_boundaries(void **state)
 {
     (void)state;
     char bytes[2 * LOG_LINE_MAX_BYTES];
@@ -283,10 +283,10 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_message_reaches_the_sink_with_its_fields),
-        cmocka_unit_test(what_is_below_the_level_costs_nothing),
+        cmocka_unit_test(disabled_levels_do_not_evaluate_fields),
         cmocka_unit_test(values_are_escaped),
         cmocka_unit_test(every_byte_gives_one_printable_line),
-        cmocka_unit_test(long_lines_are_cut_between_characters),
+        cmocka_unit_test(long_lines_are_truncated_at_character_boundaries),
         cmocka_unit_test(the_default_sink_writes_a_line_at_a_time),
         cmocka_unit_test(colours_surround_the_level_only),
         cmocka_unit_test(json_has_the_trace_and_the_fields),

@@ -1,4 +1,4 @@
-/* SipHash against OpenSSL's values, at every alignment; and random_bytes. */
+/* Tests of SipHash against OpenSSL's values at every alignment, and of random_bytes. */
 #include <stdlib.h>
 
 #include <mesh/error.h>
@@ -42,7 +42,7 @@ static void both_variants_give_the_published_values(void **state)
     assert_int_equal(lines, 64);
 }
 
-static void no_bytes_may_be_null(void **state)
+static void empty_input_may_be_null(void **state)
 {
     (void)state;
     assert_true(siphash13(counting_key(), NULL, 0) == siphash13(counting_key(), "", 0));
@@ -69,7 +69,7 @@ static void a_part_of_a_word_is_read_low_byte_first(void **state)
         assert_true(load_le_part(bytes, n) == (n == 0 ? 0 : whole & (UINT64_MAX >> (64 - 8 * n))));
 }
 
-static void random_bytes_fill_all_that_is_asked(void **state)
+static void random_bytes_fills_the_whole_buffer(void **state)
 {
     (void)state;
     unsigned char seen[1000] = {0}, bytes[1000];
@@ -87,10 +87,10 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(both_variants_give_the_published_values),
-        cmocka_unit_test(no_bytes_may_be_null),
+        cmocka_unit_test(empty_input_may_be_null),
         cmocka_unit_test(the_key_matters),
         cmocka_unit_test(a_part_of_a_word_is_read_low_byte_first),
-        cmocka_unit_test(random_bytes_fill_all_that_is_asked),
+        cmocka_unit_test(random_bytes_fills_the_whole_buffer),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

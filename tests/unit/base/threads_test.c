@@ -1,4 +1,4 @@
-/* The thread pool: reuse, the maximum, idle threads that end, names and signals, teardown. */
+/* Tests of the thread pool: reuse, the maximum, idle timeouts, names, signal masks and teardown. */
 #include <pthread.h>
 #include <sched.h>
 #include <semaphore.h>
@@ -46,7 +46,7 @@ static void gate_fini(struct gate *gate)
     sem_destroy(&gate->leave);
 }
 
-static void an_idle_thread_is_used_again(void **state)
+static void an_idle_thread_is_reused(void **state)
 {
     (void)state;
     struct threads pool;
@@ -88,7 +88,7 @@ static void no_more_than_max_at_a_time(void **state)
     gate_fini(&gate);
 }
 
-static void idle_threads_end_down_to_keep(void **state)
+static void idle_threads_exit_down_to_keep(void **state)
 {
     (void)state;
     struct threads pool;
@@ -192,9 +192,9 @@ static void bad_options_are_refused(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(an_idle_thread_is_used_again),
+        cmocka_unit_test(an_idle_thread_is_reused),
         cmocka_unit_test(no_more_than_max_at_a_time),
-        cmocka_unit_test(idle_threads_end_down_to_keep),
+        cmocka_unit_test(idle_threads_exit_down_to_keep),
         cmocka_unit_test(threads_have_a_name_a_stack_size_and_blocked_signals),
         cmocka_unit_test(a_job_of_a_stopping_pool_gets_no_thread),
         cmocka_unit_test(bad_options_are_refused),

@@ -1,4 +1,4 @@
-/* Back-off of ids that keep crashing, on a clock of the test's own. */
+/* Tests of the restart back-off for crashing processes, with a fake clock. */
 #include "containers/backoff.h"
 
 #include <pthread.h>
@@ -68,7 +68,7 @@ static void three_crashes_are_free(void **state)
     check_delay("a", 4 * SECOND, BACKOFF_FIRST_NS);
 }
 
-static void the_delay_doubles_up_to_its_most(void **state)
+static void the_delay_doubles_up_to_its_maximum(void **state)
 {
     (void)state;
     uint64_t now = SECOND, delay = BACKOFF_FIRST_NS;
@@ -77,12 +77,12 @@ static void the_delay_doubles_up_to_its_most(void **state)
         crash("a", 1, now);
         check_delay("a", now, delay);
         now += delay; /* it starts as soon as it may, and crashes again */
-        delay = delay * 2 < BACKOFF_MOST_NS ? delay * 2 : BACKOFF_MOST_NS;
+        delay = delay * 2 < BACKOFF_MAX_NS ? delay * 2 : BACKOFF_MAX_NS;
     }
-    assert_true(delay == BACKOFF_MOST_NS);
+    assert_true(delay == BACKOFF_MAX_NS);
 }
 
-static void crashes_far_apart_are_no_row(void **state)
+static void distant_crashes_are_not_consecutive(void **state)
 {
     (void)state;
     uint64_t now = SECOND;
@@ -98,14 +98,14 @@ static void crashes_far_apart_are_no_row(void **state)
 }
 
 /* An id in a row is forgiven when it has been well for longer than the longest delay. */
-static void a_row_ends(void **state)
+static void the_crash_count_resets(void **state)
 {
     (void)state;
     crash("a", 20, SECOND);
     crash("b", 20, SECOND);
-    uint64_t last = SECOND + BACKOFF_WINDOW_NS + BACKOFF_MOST_NS;
+    uint64_t last = SECOND + BACKOFF_WINDOW_NS + BACKOFF_MAX_NS;
     crash("a", 1, last);
-    check_delay("a", last, BACKOFF_MOST_NS);
+    check_delay("a", last, BACKOFF_MAX_NS);
     crash("b", 1, last + 1);
     assert_false(refuses("b", last + 1));
 }
@@ -133,7 +133,7 @@ static void time_does_not_go_back(void **state)
 }
 
 /* Any number of ids may crash: those that crashed longest ago are forgotten, and no memory is added. */
-static void old_crashes_make_way(void **state)
+static void old_entries_are_evicted(void **state)
 {
     (void)state;
     char id[32];
@@ -162,7 +162,7 @@ static void *crash_often(void *arg)
     return NULL;
 }
 
-static void any_thread_may_note(void **state)
+static void crashes_are_recorded_concurrently(void **state)
 {
     (void)state;
     enum { THREADS = 4 };
@@ -172,7 +172,7 @@ static void any_thread_may_note(void **state)
     for (int i = 0; i < THREADS; i++)
         assert_int_equal(pthread_join(threads[i], NULL), 0);
     assert_int_equal(atomic_load(&backoff.noted), THREADS * 1000);
-    check_delay("a", SECOND, BACKOFF_MOST_NS);
+    check_delay("a", SECOND, BACKOFF_MAX_NS);
 }
 
 int main(void)
@@ -180,13 +180,13 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(nothing_is_refused_before_a_crash, set_up, tear_down),
         cmocka_unit_test_setup_teardown(three_crashes_are_free, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(the_delay_doubles_up_to_its_most, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(crashes_far_apart_are_no_row, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_row_ends, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(the_delay_doubles_up_to_its_maximum, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(distant_crashes_are_not_consecutive, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(the_crash_count_resets, set_up, tear_down),
         cmocka_unit_test_setup_teardown(only_that_id_is_refused, set_up, tear_down),
         cmocka_unit_test_setup_teardown(time_does_not_go_back, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(old_crashes_make_way, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(any_thread_may_note, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(old_entries_are_evicted, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(crashes_are_recorded_concurrently, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,5 @@
-/* The switch between stacks: data both ways, many coroutines, deep stacks, migration between threads, reuse. */
+/* Tests of context switching: passing data, many coroutines, deep stacks, migration between threads, and stack
+ * reuse. */
 #include <fenv.h>
 #include <pthread.h>
 #include <stdlib.h>
@@ -64,7 +65,7 @@ static void adder_fini(struct adder *a)
     stack_pool_put(&pool, a->stack);
 }
 
-static void data_goes_both_ways(void **state)
+static void data_is_passed_in_both_directions(void **state)
 {
     (void)state;
     struct context thread;
@@ -161,7 +162,7 @@ static void a_deep_stack_survives_a_switch(void **state)
 }
 
 /* Leaves dirty frames behind: a forgotten coroutine never returns from them. */
-static void a_stack_is_used_again(void **state)
+static void a_stack_is_reused(void **state)
 {
     (void)state;
     struct context thread;
@@ -301,11 +302,11 @@ static void the_rounding_mode_belongs_to_the_context_or_the_thread(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(data_goes_both_ways),
+        cmocka_unit_test(data_is_passed_in_both_directions),
         cmocka_unit_test(many_coroutines_interleave),
         cmocka_unit_test(a_context_may_never_run),
         cmocka_unit_test(a_deep_stack_survives_a_switch),
-        cmocka_unit_test(a_stack_is_used_again),
+        cmocka_unit_test(a_stack_is_reused),
         cmocka_unit_test(coroutines_switch_to_each_other),
         cmocka_unit_test(coroutines_migrate_between_threads),
         cmocka_unit_test(the_rounding_mode_belongs_to_the_context_or_the_thread),

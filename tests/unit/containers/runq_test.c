@@ -1,4 +1,4 @@
-/* Run queues: their order while they grow, and marks. */
+/* Tests of the run queue: FIFO order during growth, and marks. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -24,7 +24,7 @@ static void take(struct runq *q, int expected)
     assert_ptr_equal(work.task, &things[expected]);
 }
 
-static void a_mark_is_passed_when_all_before_it_are_taken(void **state)
+static void a_mark_is_passed_once_earlier_work_is_dequeued(void **state)
 {
     (void)state;
     const uint32_t beginnings[] = {0, 60, UINT32_MAX - 10};
@@ -47,6 +47,6 @@ static void a_mark_is_passed_when_all_before_it_are_taken(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(a_mark_is_passed_when_all_before_it_are_taken)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(a_mark_is_passed_once_earlier_work_is_dequeued)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,4 @@
-/* Cells for actors: sizes, reuse, caches, and the word of a free cell, which is 0 whatever happens to its chunk. */
+/* Tests of the slab allocator: sizes, reuse, caches, and that a free cell's state word always reads 0. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -58,7 +58,7 @@ static void cells_do_not_overlap(void **state)
     slab_cache_flush(&pool, &cache);
 }
 
-static void cells_are_used_again(void **state)
+static void cells_are_reused(void **state)
 {
     (void)state;
     struct slab_cache cache = {0};
@@ -77,7 +77,7 @@ static void cells_are_used_again(void **state)
 }
 
 /* A hint may lead to any cell at any time: its word must be there, and 0 while the cell is free. */
-static void the_word_of_a_free_cell_is_0_for_ever(void **state)
+static void the_state_word_of_a_free_cell_stays_0(void **state)
 {
     (void)state;
     struct slab_cache cache = {0};
@@ -102,8 +102,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(cells_do_not_overlap, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(cells_are_used_again, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(the_word_of_a_free_cell_is_0_for_ever, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(cells_are_reused, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(the_state_word_of_a_free_cell_stays_0, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,4 @@
-/* Coroutine stacks: layout, guards, reuse and the limits of a pool, with both kinds of guard. */
+/* Tests of the coroutine stack pool: layout, both kinds of guard page, reuse and limits. */
 #include <pthread.h>
 #include <signal.h>
 #include <stdlib.h>
@@ -42,7 +42,7 @@ static void check_layout(struct stack_pool *pool, size_t count)
     free(stacks);
 }
 
-static void stacks_are_apart_and_guarded_by_advice(void **state)
+static void stacks_are_disjoint_and_guarded_by_madvise(void **state)
 {
     (void)state;
     struct stack_pool pool;
@@ -53,7 +53,7 @@ static void stacks_are_apart_and_guarded_by_advice(void **state)
     stack_pool_fini(&pool);
 }
 
-static void stacks_are_apart_and_guarded_by_mprotect(void **state)
+static void stacks_are_disjoint_and_guarded_by_mprotect(void **state)
 {
     (void)state;
     struct stack_pool pool;
@@ -93,7 +93,7 @@ static void sizes_out_of_range_are_refused(void **state)
     assert_int_equal(stack_pool_init(&pool, &many), MESH_EINVAL);
 }
 
-static void the_maximum_holds_and_stacks_come_back(void **state)
+static void the_maximum_is_enforced_and_stacks_are_reused(void **state)
 {
     (void)state;
     struct stack_pool pool;
@@ -165,7 +165,7 @@ static int crash_in_guard(bool no_advice)
     return WIFEXITED(status) ? WEXITSTATUS(status) : -1;
 }
 
-static void an_overflow_is_told_from_a_crash(void **state)
+static void an_overflow_is_distinguished_from_other_faults(void **state)
 {
     (void)state;
     assert_int_equal(crash_in_guard(false), 5);
@@ -232,12 +232,12 @@ static void many_stacks_fit(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(stacks_are_apart_and_guarded_by_advice),
-        cmocka_unit_test(stacks_are_apart_and_guarded_by_mprotect),
+        cmocka_unit_test(stacks_are_disjoint_and_guarded_by_madvise),
+        cmocka_unit_test(stacks_are_disjoint_and_guarded_by_mprotect),
         cmocka_unit_test(neighbours_have_different_colours),
         cmocka_unit_test(sizes_out_of_range_are_refused),
-        cmocka_unit_test(the_maximum_holds_and_stacks_come_back),
-        cmocka_unit_test(an_overflow_is_told_from_a_crash),
+        cmocka_unit_test(the_maximum_is_enforced_and_stacks_are_reused),
+        cmocka_unit_test(an_overflow_is_distinguished_from_other_faults),
         cmocka_unit_test(threads_share_a_pool),
         cmocka_unit_test(many_stacks_fit),
     };

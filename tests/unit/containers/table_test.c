@@ -1,4 +1,4 @@
-/* The table of processes: single cases, random use compared with a plain array, threads, and the limit of a stripe. */
+/* Tests of the id table: edge cases, random operations against a plain array, concurrency, and the stripe limit. */
 #include <pthread.h>
 #include <stdlib.h>
 
@@ -75,7 +75,7 @@ static bool take_out(struct table *table, const struct item *item)
     return removed;
 }
 
-static void an_empty_table_has_nothing(void **state)
+static void an_empty_table_has_no_entries(void **state)
 {
     (void)state;
     struct table table;
@@ -108,7 +108,7 @@ static void stripe_counts_are_powers_of_two(void **state)
 }
 
 /* Equal hashes, equal tags, and equal (tag, check) in the same stripe must all be told apart by the key. */
-static void collisions_are_told_apart(void **state)
+static void colliding_entries_are_distinguished(void **state)
 {
     (void)state;
     struct table table;
@@ -307,9 +307,12 @@ static void threads_share_a_table(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(an_empty_table_has_nothing), cmocka_unit_test(stripe_counts_are_powers_of_two),
-        cmocka_unit_test(collisions_are_told_apart),  cmocka_unit_test(random_use_agrees_with_a_plain_array),
-        cmocka_unit_test(a_stripe_has_a_limit),       cmocka_unit_test(memory_is_about_13_bytes_an_entry),
+        cmocka_unit_test(an_empty_table_has_no_entries),
+        cmocka_unit_test(stripe_counts_are_powers_of_two),
+        cmocka_unit_test(colliding_entries_are_distinguished),
+        cmocka_unit_test(random_use_agrees_with_a_plain_array),
+        cmocka_unit_test(a_stripe_has_a_limit),
+        cmocka_unit_test(memory_is_about_13_bytes_an_entry),
         cmocka_unit_test(threads_share_a_table),
     };
     return cmocka_run_group_tests(tests, set_up, tear_down);

@@ -1,4 +1,4 @@
-/* The timer wheel: single cases, and random use compared with a plain array. */
+/* Tests of the timer wheel: edge cases, and random operations against a plain array. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -16,7 +16,7 @@ static uint64_t next_random(uint64_t *state)
     return z ^ (z >> 31);
 }
 
-static void an_empty_wheel_has_nothing(void **state)
+static void an_empty_wheel_has_no_timers(void **state)
 {
     (void)state;
     struct wheel w;
@@ -54,7 +54,7 @@ static void a_timer_is_never_early_and_at_most_a_slot_late(void **state)
     }
 }
 
-static void a_clock_that_a_test_moves_finds_them_to_the_nanosecond(void **state)
+static void exact_advance_has_nanosecond_precision(void **state)
 {
     (void)state;
     const uint64_t deadlines[] = {1, 7, SLOT - 1, SLOT, SLOT + 1, ROUND - 1, ROUND + 5, 7 * ROUND + 3};
@@ -148,7 +148,7 @@ static void a_far_timer_does_not_wake_each_round(void **state)
 
 /* A worker asks after each timer that is set. The answer is at hand, and not looked for in a thousand slots: it is
  * right also where these have been wiped. */
-static void what_comes_next_is_known_without_a_search(void **state)
+static void the_next_deadline_is_cached(void **state)
 {
     (void)state;
     enum { COUNT = 100 };
@@ -166,7 +166,7 @@ static void what_comes_next_is_known_without_a_search(void **state)
     }
 }
 
-static void a_crowded_slot_comes_in_order(void **state)
+static void timers_in_one_slot_expire_in_order(void **state)
 {
     (void)state;
     enum { COUNT = 5000 };
@@ -305,15 +305,15 @@ static void random_use_agrees_with_a_plain_array(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(an_empty_wheel_has_nothing),
+        cmocka_unit_test(an_empty_wheel_has_no_timers),
         cmocka_unit_test(a_timer_is_never_early_and_at_most_a_slot_late),
-        cmocka_unit_test(a_clock_that_a_test_moves_finds_them_to_the_nanosecond),
+        cmocka_unit_test(exact_advance_has_nanosecond_precision),
         cmocka_unit_test(removing_is_idempotent),
         cmocka_unit_test(adding_again_moves_a_timer),
         cmocka_unit_test(a_past_deadline_waits_for_the_next_tick),
         cmocka_unit_test(a_far_timer_does_not_wake_each_round),
-        cmocka_unit_test(what_comes_next_is_known_without_a_search),
-        cmocka_unit_test(a_crowded_slot_comes_in_order),
+        cmocka_unit_test(the_next_deadline_is_cached),
+        cmocka_unit_test(timers_in_one_slot_expire_in_order),
         cmocka_unit_test(timers_are_added_and_removed_during_expiry),
         cmocka_unit_test(random_use_agrees_with_a_plain_array),
     };

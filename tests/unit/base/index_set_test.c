@@ -1,5 +1,5 @@
-/* Crowds beside a plain array, through all that can happen to them. */
-#include "base/crowd.h"
+/* Randomized test of the indexed set against a plain array. */
+#include "base/index_set.h"
 
 #include "unit/check.h"
 
@@ -11,7 +11,7 @@ static uint64_t next(uint64_t *random)
     return *random >> 33;
 }
 
-static uint32_t count_in(const struct crowd *c, uint64_t number)
+static uint32_t count_in(const struct index_set *c, uint64_t number)
 {
     uint32_t times = 0;
     for (uint32_t i = 0; i < c->count; i++)
@@ -20,35 +20,35 @@ static uint32_t count_in(const struct crowd *c, uint64_t number)
 }
 
 /* It grows for a while and shrinks for a while, so that every size is passed both ways. */
-static void a_crowd_has_what_was_added_and_not_removed(void **state)
+static void random_operations_match_a_plain_array(void **state)
 {
     uint32_t times[RANGE] = {0}, total = 0;
-    struct crowd c = {0};
+    struct index_set c = {0};
     uint64_t random = 1;
     (void)state;
     for (int step = 0; step < STEPS; step++) {
         const uint64_t number = next(&random) % RANGE;
         const bool grows = (step / 3000) % 2 == 0;
         if (next(&random) % 4 != 0 ? grows : !grows) {
-            assert_true(crowd_add(&c, number << 32 | 7));
+            assert_true(index_set_add(&c, number << 32 | 7));
             times[number]++;
             total++;
         } else {
-            assert_int_equal(crowd_remove(&c, number << 32 | 7), times[number] > 0);
+            assert_int_equal(index_set_remove(&c, number << 32 | 7), times[number] > 0);
             total -= times[number] > 0;
             times[number] -= times[number] > 0;
         }
         assert_int_equal(c.count, total);
-        assert_int_equal(crowd_has(&c, number << 32 | 7), times[number] > 0);
+        assert_int_equal(index_set_contains(&c, number << 32 | 7), times[number] > 0);
     }
     for (uint64_t i = 0; i < RANGE; i++)
         assert_int_equal(count_in(&c, i << 32 | 7), times[i]);
-    crowd_fini(&c);
-    assert_false(crowd_has(&c, 7));
+    index_set_fini(&c);
+    assert_false(index_set_contains(&c, 7));
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(a_crowd_has_what_was_added_and_not_removed)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(random_operations_match_a_plain_array)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

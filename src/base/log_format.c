@@ -1,7 +1,5 @@
-/* The text of a message: bounded, one line, nothing unprintable.
- *
- * A line is composed in a fixed buffer. What does not fit is cut, never between the characters of an escape, and the
- * cut is shown; room for that end is kept from the start. */
+/* Formats a log message as one line of printable text in a fixed buffer. Overlong lines are truncated, never within an
+ * escape sequence, and end in "...". */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -10,21 +8,21 @@
 #include "base/log.h"
 #include "base/utf8.h"
 
-#define LOG_LINE_CUT "..."
+#define LOG_LINE_ELLIPSIS "..."
 #define LOG_LINE_PLAIN "\033[0m"
-#define END_MAX_BYTES (sizeof LOG_LINE_CUT - 1 + sizeof LOG_LINE_PLAIN - 1 + 1) /* and the newline */
+#define END_MAX_BYTES (sizeof LOG_LINE_ELLIPSIS - 1 + sizeof LOG_LINE_PLAIN - 1 + 1) /* including the newline */
 
 struct log_line_writer {
     char *text;
-    size_t len, room; /* room: without the end */
-    bool cut;
+    size_t len, capacity; /* room excludes END_MAX_BYTES */
+    bool truncated;
 };
 
-/* All n bytes or none; after the first that did not fit, nothing more. */
+/* Appends all n bytes or none. After the first failure, nothing more is appended. */
 static void log_line_put(struct log_line_writer *l, const char *bytes, size_t n)
 {
-    if (l->cut || n > l->room - l->len) {
-        l->cut = true;
+    if (l->truncated || n > l->capacity - l->len) {
+        l->truncated = true;
         return;
     }
     memcpy(l->text + l->len, bytes, n);
@@ -54,23 +52,22 @@ static void log_line_put_escaped(struct log_line_writer *l, unsigned char c)
         log_line_put(l, byte, sizeof byte);
 }
 
-/* Whether a character beyond ASCII may stand for itself: it is none of those that change how a line is shown, or that
- * nobody sees. */
-static bool log_line_is_shown(uint32_t c)
+/* Whether a non-ASCII character is safe to print: not a control, invisible, bidirectional or private-use character. */
+static bool log_line_is_printable(uint32_t c)
 {
     return c > 0xA0 && c != 0xAD && c != 0xFEFF && (c < 0x200B || c > 0x200F) && (c < 0x2028 || c > 0x202E) &&
            (c < 0x2060 || c > 0x206F) && (c < 0xE000 || c > 0xF8FF) && c < 0xE0000;
 }
 
-/* What is not UTF-8 is escaped byte by byte. */
+/* Invalid UTF-8 is escaped byte by byte. */
 static void log_line_put_quoted(struct log_line_writer *l, mesh_bytes bytes)
 {
     const uint8_t *text = bytes.data;
     log_line_put(l, "\"", 1);
-    for (size_t i = 0; i < bytes.len && !l->cut;) {
+    for (size_t i = 0; i < bytes.len && !l->truncated;) {
         uint32_t c;
         const size_t n = utf8_read(text + i, bytes.len - i, &c);
-        if (n > 1 && log_line_is_shown(c)) {
+        if (n > 1 && log_line_is_printable(c)) {
             log_line_put(l, (const char *)text + i, n);
             i += n;
         } else {
@@ -118,7 +115,7 @@ static void log_line_put_time(struct log_line_writer *l, uint64_t wall_ms)
 {
     char text[40];
     struct tm tm;
-    time_t seconds = (time_t)(wall_ms / 1000 % 253402300800U); /* up to the year 9999, whatever it says */
+    time_t seconds = (time_t)(wall_ms / 1000 % 253402300800U); /* wraps after the year 9999 */
     gmtime_r(&seconds, &tm);
     size_t n = strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%S", &tm);
     snprintf(text + n, sizeof text - n, ".%03uZ ", (unsigned)(wall_ms % 1000));
@@ -136,7 +133,7 @@ static const struct {
 
 size_t log_line(const mesh_log_event *event, bool colour, char *line, size_t size)
 {
-    struct log_line_writer l = {.room = size - END_MAX_BYTES};
+    struct log_line_writer l = {.capacity = size - END_MAX_BYTES};
     l.text = line;
     log_line_put_time(&l, event->wall_ms);
     if (colour)
@@ -146,13 +143,13 @@ size_t log_line(const mesh_log_event *event, bool colour, char *line, size_t siz
         log_line_put_string(&l, LOG_LINE_PLAIN);
     log_line_put(&l, " ", 1);
     log_line_put_string(&l, event->message);
-    for (size_t i = 0; i < event->count && !l.cut; i++)
+    for (size_t i = 0; i < event->count && !l.truncated; i++)
         log_line_put_field(&l, &event->fields[i]);
-    bool cut = l.cut;
-    l.cut = false;
-    l.room = size;
-    if (cut)
-        log_line_put_string(&l, LOG_LINE_CUT);
+    bool truncated = l.truncated;
+    l.truncated = false;
+    l.capacity = size;
+    if (truncated)
+        log_line_put_string(&l, LOG_LINE_ELLIPSIS);
     log_line_put(&l, "\n", 1);
     return l.len;
 }
