@@ -13,8 +13,6 @@ mesh_sources(
     histogram.c
     literals.c
     log.c
-    log_json.c
-    log_trace.c
     log_format.c
     log_tail.c
     quote.c

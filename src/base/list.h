@@ -27,14 +27,19 @@ static inline void list_append(struct list *list, struct list *link)
     list->prev = link;
 }
 
-/* Does nothing if the element is not in a list. */
-static inline void list_remove(struct list *link)
+/* Removes an element that is in a list. */
+static inline void list_unlink(struct list *link)
 {
-    if (link->next == NULL)
-        return;
     link->prev->next = link->next;
     link->next->prev = link->prev;
     link->prev = link->next = NULL;
+}
+
+/* Removes an element if it is in a list. */
+static inline void list_remove(struct list *link)
+{
+    if (link->next != NULL)
+        list_unlink(link);
 }
 
 /* Moves all elements of `from` to the front of list. */

@@ -1,27 +1,37 @@
-/* Logger, default sink and rate limits: see log.h.
+/* Logger, built-in sinks and rate limits: see log.h.
  *
- * The default sink writes each line with a single write(2), so that lines of different threads and processes do not
+ * The sinks write each line with a single write(2), so that lines of different threads and processes do not
  * interleave (pipes are atomic up to 4096 bytes). Write errors are ignored: logging must not stop a node. A closed pipe
  * raises SIGPIPE, which workers block; the application's threads keep their own disposition. */
 #include <errno.h>
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/load.h"
 #include "base/log.h"
 #include "base/log_tail.h"
-#include "base/log_trace.h"
+#include "base/quote.h"
+
+static void log_write_once(int fd, const char *line, size_t len)
+{
+    const int saved = errno;
+    while (write(fd, line, len) < 0 && errno == EINTR)
+        ;
+    errno = saved;
+}
 
 static void log_write_line(void *context, const mesh_log_event *event)
 {
     const struct logger *logger = context;
     char line[LOG_LINE_MAX_BYTES];
-    size_t len = log_line(event, logger->colour, line, sizeof line);
-    const int saved = errno;
-    ssize_t n;
-    do
-        n = write(logger->fd, line, len);
-    while (n < 0 && errno == EINTR);
-    errno = saved;
+    log_write_once(logger->fd, line, log_line(event, logger->colour, line, sizeof line));
+}
+
+void mesh_log_json(void *context, const mesh_log_event *event)
+{
+    char line[LOG_JSON_MAX_BYTES];
+    (void)context;
+    log_write_once(STDERR_FILENO, line, log_json_line(event, line));
 }
 
 void log_init(struct logger *logger, mesh_log_level level, mesh_log_fn sink, void *context)
@@ -49,6 +59,20 @@ void log_init_fd(struct logger *logger, mesh_log_level level, int fd)
 void log_set_level(struct logger *logger, mesh_log_level level)
 {
     atomic_store_explicit(&logger->level, (int)level, memory_order_relaxed);
+}
+
+void log_trace_add(mesh_log_event *event, const mesh_trace *trace, struct log_trace_space *space)
+{
+    size_t count = 0;
+    if (trace == NULL || event->count > MESH_LOG_FIELDS_MAX)
+        return;
+    space->fields[count++] = log_name("trace_id", quote_hex(trace->trace_id, sizeof trace->trace_id, space->trace_id));
+    if (load_le64(trace->span_id) != 0)
+        space->fields[count++] = log_name("span_id", quote_hex(trace->span_id, sizeof trace->span_id, space->span_id));
+    for (size_t i = 0; i < event->count; i++)
+        space->fields[count++] = event->fields[i];
+    event->fields = space->fields;
+    event->count = count;
 }
 
 void log_emit(struct logger *logger, mesh_log_level level, const char *message, const mesh_log_field *fields,

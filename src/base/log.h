@@ -13,12 +13,13 @@
 #include <stdint.h>
 
 #include <mesh/log.h>
+#include <mesh/trace.h>
 
-/* Maximum length of the default sink's lines, including the newline. Longer lines are truncated with "...". */
+/* Maximum lengths of text and JSON lines, including the newline. Longer lines are truncated with "...". */
 #define LOG_LINE_MAX_BYTES 1024
+#define LOG_JSON_MAX_BYTES 2048
 
 struct log_tail;
-struct mesh_trace;
 
 struct logger {
     atomic_int level; /* a mesh_log_level; relaxed, since it orders nothing */
@@ -121,5 +122,17 @@ void log_dropped(struct logger *logger, mesh_log_level level, const char *messag
  * are escaped with \, and unprintable bytes become \n, \r, \t or \xHH. A peer therefore cannot inject lines or terminal
  * sequences. */
 size_t log_line(const mesh_log_event *event, bool colour, char *line, size_t size);
+
+/* Formats a message for mesh_log_json and returns its length. The line ends in a newline, without a NUL. */
+size_t log_json_line(const mesh_log_event *event, char line[LOG_JSON_MAX_BYTES]);
+
+struct log_trace_space {
+    mesh_log_field fields[2 + MESH_LOG_FIELDS_MAX];
+    char trace_id[32], span_id[16];
+};
+
+/* Prepends trace_id and span_id to an event's fields, where they survive truncation. The event then points into space.
+ * Does nothing if trace is NULL. */
+void log_trace_add(mesh_log_event *event, const mesh_trace *trace, struct log_trace_space *space);
 
 #endif

@@ -1,16 +1,28 @@
-/* Formats a log message as one line of printable text in a fixed buffer. Overlong lines are truncated, never within an
- * escape sequence, and end in "...". */
+/* Formats a log message as one line of printable text or JSON, in a fixed buffer. Overlong text is truncated, never
+ * within an escape sequence, and ends in "...". */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
 
 #include "base/log.h"
+#include "base/quote.h"
 #include "base/utf8.h"
 
 #define LOG_LINE_ELLIPSIS "..."
 #define LOG_LINE_PLAIN "\033[0m"
 #define END_MAX_BYTES (sizeof LOG_LINE_ELLIPSIS - 1 + sizeof LOG_LINE_PLAIN - 1 + 1) /* including the newline */
+
+enum { LOG_TIME_SIZE = 40 };
+
+static const char *log_format_time(uint64_t wall_ms, char text[LOG_TIME_SIZE])
+{
+    const time_t seconds = (time_t)(wall_ms / 1000 % 253402300800U); /* wraps after the year 9999 */
+    struct tm tm;
+    const size_t len = strftime(text, LOG_TIME_SIZE, "%Y-%m-%dT%H:%M:%S", gmtime_r(&seconds, &tm));
+    snprintf(text + len, LOG_TIME_SIZE - len, ".%03uZ", (unsigned)(wall_ms % 1000));
+    return text;
+}
 
 struct log_line_writer {
     char *text;
@@ -111,17 +123,6 @@ static void log_line_put_field(struct log_line_writer *l, const mesh_log_field *
     }
 }
 
-static void log_line_put_time(struct log_line_writer *l, uint64_t wall_ms)
-{
-    char text[40];
-    struct tm tm;
-    time_t seconds = (time_t)(wall_ms / 1000 % 253402300800U); /* wraps after the year 9999 */
-    gmtime_r(&seconds, &tm);
-    size_t n = strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%S", &tm);
-    snprintf(text + n, sizeof text - n, ".%03uZ ", (unsigned)(wall_ms % 1000));
-    log_line_put_string(l, text);
-}
-
 static const struct {
     const char *name, *colour;
 } log_line_levels[] = {
@@ -134,8 +135,10 @@ static const struct {
 size_t log_line(const mesh_log_event *event, bool colour, char *line, size_t size)
 {
     struct log_line_writer l = {.capacity = size - END_MAX_BYTES};
+    char stamp[LOG_TIME_SIZE];
     l.text = line;
-    log_line_put_time(&l, event->wall_ms);
+    log_line_put_string(&l, log_format_time(event->wall_ms, stamp));
+    log_line_put(&l, " ", 1);
     if (colour)
         log_line_put_string(&l, log_line_levels[event->level].colour);
     log_line_put_string(&l, log_line_levels[event->level].name);
@@ -152,4 +155,52 @@ size_t log_line(const mesh_log_event *event, bool colour, char *line, size_t siz
         log_line_put_string(&l, LOG_LINE_ELLIPSIS);
     log_line_put(&l, "\n", 1);
     return l.len;
+}
+
+/* ---- JSON: each string is truncated to leave room for the later fields, so a line is always a valid object ---- */
+
+enum {
+    LOG_JSON_KEY_BYTES = 48,
+    LOG_JSON_FIELD_BYTES = LOG_JSON_KEY_BYTES + 2 + 40, /* reserved per field; fits a number or a trace id */
+    LOG_JSON_FIELDS_MAX = 2 + MESH_LOG_FIELDS_MAX,
+};
+
+static size_t log_json_put_head(const mesh_log_event *event, char line[LOG_JSON_MAX_BYTES])
+{
+    static const char *const levels[] = {
+        [MESH_LOG_ERROR] = "error", [MESH_LOG_WARN] = "warn", [MESH_LOG_INFO] = "info", [MESH_LOG_DEBUG] = "debug"};
+    char stamp[LOG_TIME_SIZE];
+    return (size_t)snprintf(line, LOG_JSON_MAX_BYTES,
+                            "{\"time\":\"%s\",\"level\":\"%s\",\"msg\":", log_format_time(event->wall_ms, stamp),
+                            levels[event->level]);
+}
+
+/* size is at least LOG_JSON_FIELD_BYTES. */
+static size_t log_json_put_field(const mesh_log_field *field, char *out, size_t size)
+{
+    size_t len = 0;
+    out[len++] = ',';
+    len += quote_json(mesh_str(field->key), out + len, LOG_JSON_KEY_BYTES);
+    out[len++] = ':';
+    if (field->kind == MESH_LOG_NUMBER)
+        return len + (size_t)snprintf(out + len, size - len, "%" PRId64, field->number);
+    return len + quote_json(field->bytes, out + len, size - len);
+}
+
+/* Returns the space left after len bytes, less the reserve for `fields` more fields and the end of the line. */
+static size_t log_json_space_left(size_t len, size_t fields)
+{
+    return LOG_JSON_MAX_BYTES - len - fields * LOG_JSON_FIELD_BYTES - 2;
+}
+
+size_t log_json_line(const mesh_log_event *event, char line[LOG_JSON_MAX_BYTES])
+{
+    const size_t count = event->count < LOG_JSON_FIELDS_MAX ? event->count : LOG_JSON_FIELDS_MAX;
+    size_t len = log_json_put_head(event, line);
+    len += quote_json(mesh_str(event->message), line + len, log_json_space_left(len, count));
+    for (size_t i = 0; i < count; i++)
+        len += log_json_put_field(&event->fields[i], line + len, log_json_space_left(len, count - i - 1));
+    line[len++] = '}';
+    line[len++] = '\n';
+    return len;
 }

@@ -8,35 +8,11 @@
  * Deadlines are rounded up to a tick, so a timer is never early and less than one slot late. */
 #include "containers/wheel.h"
 
-/* A list is circular; its head is a link that is part of no timer. */
-static void wheel_list_init(struct timer_link *head)
-{
-    head->next = head->prev = head;
-}
+#include "base/container_of.h"
 
-static bool wheel_list_empty(const struct timer_link *head)
+static struct timer *wheel_timer_of(struct list *link)
 {
-    return head->next == head;
-}
-
-static void wheel_append(struct timer_link *head, struct timer_link *link)
-{
-    link->prev = head->prev;
-    link->next = head;
-    head->prev->next = link;
-    head->prev = link;
-}
-
-static void wheel_unlink_timer(struct timer_link *link)
-{
-    link->prev->next = link->next;
-    link->next->prev = link->prev;
-    link->next = link->prev = NULL;
-}
-
-static struct timer *wheel_timer_of(struct timer_link *link)
-{
-    return (struct timer *)link; /* the first member */
+    return container_of(link, struct timer, link);
 }
 
 static unsigned wheel_slot_of(uint64_t tick)
@@ -71,9 +47,9 @@ static unsigned wheel_distance(const struct wheel *wheel, unsigned from)
 void wheel_init(struct wheel *wheel, uint64_t now_ns)
 {
     *wheel = (struct wheel){.tick = now_ns / WHEEL_SLOT_NS};
-    wheel_list_init(&wheel->due);
+    list_init(&wheel->due);
     for (unsigned slot = 0; slot < WHEEL_SLOTS; slot++)
-        wheel_list_init(&wheel->slots[slot]);
+        list_init(&wheel->slots[slot]);
 }
 
 void wheel_add(struct wheel *wheel, struct timer *timer, uint64_t deadline_ns)
@@ -83,14 +59,14 @@ void wheel_add(struct wheel *wheel, struct timer *timer, uint64_t deadline_ns)
     if (tick <= wheel->tick)
         tick = wheel->tick + 1;
     unsigned slot = wheel_slot_of(tick);
-    struct timer_link *head = &wheel->slots[slot];
-    if (wheel_list_empty(head) || tick < wheel->first[slot])
+    struct list *head = &wheel->slots[slot];
+    if (list_is_empty(head) || tick < wheel->first[slot])
         wheel->first[slot] = tick;
     if (wheel->count == 0 || tick < wheel->soonest)
         wheel->soonest = tick;
     timer->deadline_ns = deadline_ns;
     timer->tick = tick;
-    wheel_append(head, &timer->link);
+    list_append(head, &timer->link);
     wheel_mark(wheel, slot, true);
     wheel->count++;
 }
@@ -99,41 +75,41 @@ bool wheel_remove(struct wheel *wheel, struct timer *timer)
 {
     if (!timer_pending(timer))
         return false;
-    wheel_unlink_timer(&timer->link);
+    list_unlink(&timer->link);
     wheel->count--;
     /* Also correct for a due timer: its former slot's bit still matches that slot's contents. */
     unsigned slot = wheel_slot_of(timer->tick);
-    if (wheel_list_empty(&wheel->slots[slot]))
+    if (list_is_empty(&wheel->slots[slot]))
         wheel_mark(wheel, slot, false);
     return true;
 }
 
 /* Moves a slot's timers up to `tick` to the end of expired, and recomputes the slot's lowest tick. */
-static void wheel_expire(struct wheel *wheel, unsigned slot, uint64_t tick, struct timer_link *expired)
+static void wheel_expire(struct wheel *wheel, unsigned slot, uint64_t tick, struct list *expired)
 {
-    struct timer_link *head = &wheel->slots[slot];
+    struct list *head = &wheel->slots[slot];
     uint64_t first = UINT64_MAX;
-    for (struct timer_link *link = head->next, *next; link != head; link = next) {
+    for (struct list *link = head->next, *next; link != head; link = next) {
         next = link->next;
         uint64_t due = wheel_timer_of(link)->tick;
         if (due <= tick) {
-            wheel_unlink_timer(link);
-            wheel_append(expired, link);
+            list_unlink(link);
+            list_append(expired, link);
         } else if (due < first) {
             first = due;
         }
     }
     wheel->first[slot] = first;
-    wheel_mark(wheel, slot, !wheel_list_empty(head));
+    wheel_mark(wheel, slot, !list_is_empty(head));
 }
 
 /* Merges two sorted, NULL-terminated chains. For equal deadlines, a comes first. */
-static struct timer_link *wheel_merge(struct timer_link *a, struct timer_link *b)
+static struct list *wheel_merge(struct list *a, struct list *b)
 {
-    struct timer_link *chain = NULL;
-    struct timer_link **end = &chain;
+    struct list *chain = NULL;
+    struct list **end = &chain;
     while (a != NULL && b != NULL) {
-        struct timer_link **lower = wheel_timer_of(b)->deadline_ns < wheel_timer_of(a)->deadline_ns ? &b : &a;
+        struct list **lower = wheel_timer_of(b)->deadline_ns < wheel_timer_of(a)->deadline_ns ? &b : &a;
         *end = *lower;
         end = &(*lower)->next;
         *lower = *end;
@@ -143,11 +119,11 @@ static struct timer_link *wheel_merge(struct timer_link *a, struct timer_link *b
 }
 
 /* Sorts by deadline with a stable bottom-up merge sort. runs[i] is a sorted chain of 2^i timers, or NULL. */
-static void wheel_sort(struct timer_link *head)
+static void wheel_sort(struct list *head)
 {
-    struct timer_link *runs[48] = {NULL};
+    struct list *runs[48] = {NULL};
     head->prev->next = NULL;
-    for (struct timer_link *link = head->next, *next; link != NULL; link = next) {
+    for (struct list *link = head->next, *next; link != NULL; link = next) {
         next = link->next;
         link->next = NULL;
         unsigned i = 0;
@@ -157,20 +133,20 @@ static void wheel_sort(struct timer_link *head)
         }
         runs[i] = link;
     }
-    struct timer_link *sorted = NULL;
+    struct list *sorted = NULL;
     for (unsigned i = 0; i < sizeof runs / sizeof *runs; i++)
         sorted = wheel_merge(runs[i], sorted);
-    wheel_list_init(head);
-    for (struct timer_link *next; sorted != NULL; sorted = next) {
+    list_init(head);
+    for (struct list *next; sorted != NULL; sorted = next) {
         next = sorted->next;
-        wheel_append(head, sorted);
+        list_append(head, sorted);
     }
 }
 
 /* Sorts the expired timers and appends them to the due list. */
-static void wheel_add_due(struct wheel *wheel, struct timer_link *expired)
+static void wheel_add_due(struct wheel *wheel, struct list *expired)
 {
-    if (wheel_list_empty(expired))
+    if (list_is_empty(expired))
         return;
     wheel_sort(expired);
     expired->next->prev = wheel->due.prev;
@@ -209,8 +185,8 @@ void wheel_advance(struct wheel *wheel, uint64_t now_ns)
     uint64_t passed = tick - wheel->tick;
     unsigned from = wheel_slot_of(wheel->tick + 1);
     unsigned span = passed < WHEEL_SLOTS ? (unsigned)passed : WHEEL_SLOTS;
-    struct timer_link expired;
-    wheel_list_init(&expired);
+    struct list expired;
+    list_init(&expired);
     for (unsigned i = 0; i < span; i++) {
         i += wheel_distance(wheel, (from + i) % WHEEL_SLOTS);
         unsigned slot = (from + i) % WHEEL_SLOTS;
@@ -227,21 +203,21 @@ void wheel_advance_exactly(struct wheel *wheel, uint64_t now_ns)
     wheel_advance(wheel, now_ns);
     /* Any remaining expired deadline belongs to the next tick. */
     unsigned slot = wheel_slot_of(wheel->tick + 1);
-    for (struct timer_link *link = wheel->slots[slot].next; link != &wheel->slots[slot]; link = link->next)
+    for (struct list *link = wheel->slots[slot].next; link != &wheel->slots[slot]; link = link->next)
         if (wheel_timer_of(link)->deadline_ns <= now_ns)
             wheel_timer_of(link)->tick = wheel->tick;
-    struct timer_link expired;
-    wheel_list_init(&expired);
+    struct list expired;
+    list_init(&expired);
     wheel_expire(wheel, slot, wheel->tick, &expired);
     wheel_add_due(wheel, &expired);
 }
 
 struct timer *wheel_pop(struct wheel *wheel)
 {
-    if (wheel_list_empty(&wheel->due))
+    if (list_is_empty(&wheel->due))
         return NULL;
-    struct timer_link *link = wheel->due.next;
-    wheel_unlink_timer(link);
+    struct list *link = wheel->due.next;
+    list_unlink(link);
     wheel->count--;
     return wheel_timer_of(link);
 }
@@ -253,20 +229,20 @@ static uint64_t wheel_ns_of(uint64_t tick)
 
 uint64_t wheel_next_ns(const struct wheel *wheel)
 {
-    if (!wheel_list_empty(&wheel->due))
+    if (!list_is_empty(&wheel->due))
         return 0;
     return wheel->count > 0 ? wheel_ns_of(wheel->soonest) : UINT64_MAX;
 }
 
 uint64_t wheel_first_ns(const struct wheel *wheel)
 {
-    if (!wheel_list_empty(&wheel->due))
+    if (!list_is_empty(&wheel->due))
         return 0;
     uint64_t next = wheel_ns_of(wheel_search(wheel));
     if (next == UINT64_MAX)
         return next;
-    const struct timer_link *head = &wheel->slots[wheel_slot_of(next / WHEEL_SLOT_NS)];
-    for (const struct timer_link *link = head->next; link != head; link = link->next)
+    const struct list *head = &wheel->slots[wheel_slot_of(next / WHEEL_SLOT_NS)];
+    for (const struct list *link = head->next; link != head; link = link->next)
         if (((const struct timer *)link)->deadline_ns < next)
             next = ((const struct timer *)link)->deadline_ns;
     return next;

@@ -11,19 +11,16 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "base/list.h"
+
 #define WHEEL_SLOT_NS UINT64_C(16000000)
 
 enum { WHEEL_SLOTS = 1024, WHEEL_WORDS = WHEEL_SLOTS / 64 };
 
-struct timer_link {
-    struct timer_link *next;
-    struct timer_link *prev;
-};
-
 /* Embedded in the user's struct, which must not move or be freed while the timer is pending. A zeroed timer is not
  * pending. The fields belong to the wheel, but deadline_ns may be read at any time. */
 struct timer {
-    struct timer_link link;
+    struct list link;
     uint64_t deadline_ns;
     uint64_t tick;
 };
@@ -32,10 +29,10 @@ struct wheel {
     uint64_t tick;    /* timers up to this tick are due or removed */
     size_t count;     /* pending timers, including due ones */
     uint64_t soonest; /* lower bound on the ticks in all slots; undefined if count is 0 */
-    struct timer_link due;
+    struct list due;
     uint64_t filled[WHEEL_WORDS]; /* bit s is set if slots[s] is not empty */
     uint64_t first[WHEEL_SLOTS];  /* lower bound on the ticks in slots[s]; undefined if it is empty */
-    struct timer_link slots[WHEEL_SLOTS];
+    struct list slots[WHEEL_SLOTS];
 };
 
 /* Initializes an empty wheel, which must not move afterwards. */

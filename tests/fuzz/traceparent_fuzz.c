@@ -6,7 +6,6 @@
 #include <stdlib.h>
 
 #include "base/log.h"
-#include "base/log_json.h"
 
 static void must(bool ok)
 {

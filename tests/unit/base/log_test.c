@@ -8,8 +8,6 @@
 
 #include "base/clock.h"
 #include "base/log.h"
-#include "base/log_json.h"
-#include "base/log_trace.h"
 #include "unit/check.h"
 
 /* 2026-11-23T21:41:52.123Z */
