@@ -1,7 +1,10 @@
-/* Every error that a public function can return, from one list.
+/* The error codes of all public functions.
  *
- * Functions return MESH_OK (0) or one of these positive numbers; results go through out-parameters, which change
- * only on success. The numbers are part of the ABI: new errors are added at the end. */
+ * Functions return MESH_OK (0) or one of these positive numbers. Results are passed through out-parameters, which
+ * change only on success unless noted. The numbers are part of the ABI, so new errors are added at the end.
+ *
+ * Two errors are not repeated in each function's list. A function that takes a node returns MESH_ESTOPPED if the node
+ * has been stopped, and a function that validates a term returns MESH_ENOMEM if it lacks the memory to do so. */
 #ifndef MESH_ERROR_H
 #define MESH_ERROR_H
 
@@ -9,39 +12,39 @@
 
 #define MESH_ERRORS(X)                                                                                                 \
     X(EINVAL, "invalid argument")                                                                                      \
-    X(ENOMEM, "memory was refused for a size that came from outside")                                                  \
+    X(ENOMEM, "out of memory")                                                                                         \
     X(EBADTERM, "malformed term")                                                                                      \
-    X(ETOOBIG, "term or size over its limit")                                                                          \
+    X(ETOOBIG, "a term or size exceeds its limit")                                                                     \
     X(ENOMATCH, "the term does not match the pattern")                                                                 \
-    X(EBADNAME, "a name must be 1 to 255 characters of UTF-8 (modules: 248)")                                          \
+    X(EBADNAME, "a name must be 1 to 255 bytes of UTF-8 (a module: 248 characters; a node: name@host)")                \
     X(EBADID, "an id must be 1 to 4096 bytes")                                                                         \
     X(ENOMODULE, "no module of this name is registered")                                                               \
     X(ENOCAPABILITY, "no node has this capability")                                                                    \
-    X(EEXISTS, "already registered with another definition")                                                           \
-    X(EINIT, "the module's init refused to start the process")                                                         \
+    X(EEXISTS, "already registered or in use")                                                                         \
+    X(EINIT, "the process did not start: init or restore failed, or its state could not be loaded")                    \
     X(ECRASHED, "the process crashed, or an exit signal ended it, while the call waited")                              \
     X(ENOREPLY, "the call was dropped without a reply, or its reply could not be delivered")                           \
     X(EREPLIED, "this call has already been answered")                                                                 \
-    X(ETIMEOUT, "no answer before the deadline; the outcome is unknown")                                               \
-    X(ECYCLE, "the call would wait for itself")                                                                        \
-    X(EBUSY, "the mailbox is full")                                                                                    \
-    X(ESUSPENDED, "too many handlers are suspended")                                                                   \
-    X(ELIMIT, "a limit of the node is reached, as that of live processes")                                             \
+    X(ETIMEOUT, "timed out; the outcome is unknown")                                                                   \
+    X(ECYCLE, "the call would deadlock")                                                                               \
+    X(EBUSY, "busy: a mailbox, the queue for a node or the store, or the room for idempotency keys is full")           \
+    X(ESUSPENDED, "too many handlers and tasks are suspended")                                                         \
+    X(ELIMIT, "a limit of the node is reached, such as that of running processes")                                     \
     X(EBACKOFF, "this id keeps crashing and may not start yet")                                                        \
     X(ESTOPPING, "the process or the node is stopping")                                                                \
     X(ESTOPPED, "the node has stopped")                                                                                \
     X(ENOPROCESS, "no such process")                                                                                   \
-    X(ECONTEXT, "not allowed here: the function belongs inside a handler, or outside of one")                          \
-    X(EMOVED, "the shard is not held by this node")                                                                    \
-    X(ESTUCK, "handlers are still running; the node is not stopped yet")                                               \
-    X(ESYSTEM, "the operating system refused")                                                                         \
-    X(ENOQUORUM, "too few nodes are linked for this node to decide")                                                   \
-    X(EPLUGIN, "the shared object has no modules for this program")                                                    \
+    X(ECONTEXT, "the function is not allowed in this thread, handler or callback")                                     \
+    X(EMOVED, "the shard has moved to another node, or the store has a newer snapshot")                                \
+    X(ESTUCK, "still in use: handlers of the node are running, or a node is using the store")                          \
+    X(ESYSTEM, "a system call or an external service failed")                                                          \
+    X(ENOQUORUM, "this node cannot reach a majority of the cluster, or has no route to the process")                   \
+    X(EPLUGIN, "the shared object is not a usable plugin")                                                             \
     X(ELOST, "the link to the process broke, or another node took it over; the outcome is unknown")                    \
     X(ENOSTORE, "a durable module needs a store: mesh run --store, or mesh_store_open")                                \
-    X(ENOTSAVED, "the state was not saved, since another node has changed it; the call had no effect")                 \
-    X(ENOTDURABLE, "only a durable process can keep a key, and its node must be of a version that does")               \
-    X(EDENIED, "the certificate of the node does not allow it to call, or to serve, this capability")
+    X(ENOTSAVED, "the state was not saved because another node changed it; the call had no effect")                    \
+    X(ENOTDURABLE, "an idempotency key needs a durable process, on a node whose version supports keys")                \
+    X(EDENIED, "the node's certificate does not allow it to call or serve this capability")
 
 enum mesh_error {
     MESH_OK = 0,
@@ -50,7 +53,8 @@ enum mesh_error {
 #undef MESH_ERROR_ENUM
 };
 
-/* Why something failed, as a sentence without a full stop; "" when it did not. */
+/* A human-readable explanation of a failure, as a NUL-terminated sentence without a full stop; empty if there was
+ * none. */
 typedef struct mesh_reason {
     char text[512];
 } mesh_reason;
@@ -59,12 +63,12 @@ typedef struct mesh_reason {
 extern "C" {
 #endif
 
-/* The text of an error, a sentence without a full stop; "ok" for 0 and "unknown error" for a number not in the list.
- * Any thread; the string is a constant. */
+/* Returns a description of an error code, without a full stop: "ok" for 0, and "unknown error" for an unknown code. The
+ * string is static. Thread-safe. */
 MESH_API const char *mesh_strerror(int error);
 
-/* The name of an error as it is written in C, such as "MESH_EBUSY"; "MESH_OK" for 0 and "MESH_EUNKNOWN" for a number
- * not in the list. Any thread; the string is a constant. */
+/* Returns the C name of an error code, such as "MESH_EBUSY": "MESH_OK" for 0, and "MESH_EUNKNOWN" for an unknown code.
+ * The string is static. Thread-safe. */
 MESH_API const char *mesh_error_name(int error);
 
 #ifdef __cplusplus

@@ -89,7 +89,7 @@ has '^a@127\.0\.0\.1 +1375 +0 +0$'
 run 0 "$program" ring hall a@127.0.0.1 --json
 has '^\[\{"node": "a@127\.0\.0\.1", "shards": 1375, "shards_after": 0, "gets": 0\},$'
 run 2 "$program" ring ''
-has_error '^mesh ring: a name must be 1 to 255 characters of UTF-8'
+has_error '^mesh ring: a name must be 1 to 255 bytes of UTF-8'
 run 1 "$program" ring nowhere
 has_error '^mesh ring: MESH_ENOCAPABILITY: no node has this capability$'
 run 1 "$program" ring hall d@127.0.0.1
@@ -146,7 +146,7 @@ run 0 "$program" stats hall --json
 perl -0ne 'my $calls = 0; $calls += $1 while /"calls": (\d+)/g; exit($calls != 7)' "$dir/out" || fail "other than 7 calls"
 has '"call_p999_ns": [0-9]+, '
 run 2 "$program" stats ''
-has_error '^mesh stats: a name must be 1 to 255 characters of UTF-8'
+has_error '^mesh stats: a name must be 1 to 255 bytes of UTF-8'
 run 1 "$program" stats nowhere
 has_error '^mesh stats: no node has this capability$'
 run 0 "$program" ps --waiting
