@@ -1,4 +1,4 @@
-/* Mesh: virtual actors for C and C++. Programs include this header alone. */
+/* Mesh: virtual actors for C and C++. This is the only header that a C program needs to include. */
 #ifndef MESH_H
 #define MESH_H
 

@@ -1,5 +1,4 @@
-// Mesh in C++17: header only, over mesh.h, which it includes. Programs include this header alone, and link the same
-// library.
+// Mesh for C++17: a header-only wrapper around mesh.h. Include only this header, and link the same library as for C.
 //
 //     class counter
 //     {
@@ -8,7 +7,7 @@
 //         {
 //             std::int64_t by = 0;
 //             if (mesh_match(message, "{:add, ~i}", &by) != MESH_OK)
-//                 throw mesh::crash(message); // ends this process, and no other
+//                 throw mesh::crash(message); // ends only this process
 //             return count_ += by;
 //         }
 //       private:
@@ -20,15 +19,15 @@
 //     node.add_capability("counters");
 //     auto count = node.call<std::int64_t>({"counters", "Counter", "apples"}, std::tuple("add"_atom, 1));
 //
-// What is here, by file of mesh/cpp/: terms and their owners (term), C++ types as terms (codec), nodes and calls (node,
-// call), tasks (task), stores (store), modules as classes (module, process), errors (error), and what makes exceptions
-// safe in handlers that wait (suspend).
+// The headers in mesh/cpp/ cover terms (term), conversion between C++ types and terms (codec), nodes and calls (node,
+// call), tasks (task), stores (store), modules as classes (module, process), errors (error), and exception safety in
+// suspended handlers (suspend).
 //
-// The functions of mesh.h remain as they are and mix with these: mesh_match and mesh_build take mesh::term,
-// mesh::buffer, mesh::bytes and mesh::atom, and get() gives what a class wraps. One rule: inside a catch block, and in
-// destructors that may run for an exception, call others by the functions of C++ (mesh/cpp/suspend.hpp).
+// The C functions can be mixed with these classes: mesh_match and mesh_build accept mesh::term, mesh::buffer,
+// mesh::bytes and mesh::atom, and get() returns the C handle that a class wraps. However, in a catch block, or in a
+// destructor that may run during unwinding, use only the C++ forms of functions that suspend (mesh/cpp/suspend.hpp).
 //
-// Exceptions are needed; RTTI is not.
+// Exceptions must be enabled; RTTI is not needed.
 #ifndef MESH_HPP
 #define MESH_HPP
 

@@ -1,28 +1,28 @@
-/* The test kit: nodes that run in the test's own thread, on a clock that the test moves.
+/* The test kit: runs nodes deterministically in the test's own thread, on a simulated clock.
  *
  *     mesh_test_begin(1);
- *     mesh_node_start(NULL, &node);   // and everything else of mesh.h: modules, calls, timers, monitors
- *     mesh_test_advance(30000);       // what is due in the next 30 seconds happens, in order, at once
+ *     mesh_node_start(NULL, &node);   // all of mesh.h works: modules, calls, timers, monitors
+ *     mesh_test_advance(30000);       // runs the events of the next 30 seconds, in order, without waiting
  *     mesh_node_stop(node);
  *     mesh_test_end();
  *
- * From mesh_test_begin to mesh_test_end the nodes that this thread starts have no threads, and the time of the thread
- * stands still. Handlers run when the test lets them: in the functions below, and in those of mesh.h that wait, such as
- * mesh_call, until these return. When such a function waits and nothing is left to do, the clock goes on to the next
- * timer or deadline: a call that nobody answers ends by its timeout, at once. A loop that polls has to let things
- * happen itself: mesh_test_step.
+ * Between mesh_test_begin and mesh_test_end, nodes started by this thread have no threads of their own, and the clock
+ * moves only as described here. Handlers run only inside the functions of this header, and inside the blocking
+ * functions of mesh.h, such as mesh_call. When a blocking function has nothing left to run, the clock jumps to the next
+ * timer or deadline, so an unanswered call times out without delay. A polling loop must call mesh_test_step to make
+ * progress.
  *
- * The runtime is the one that runs in production. Different are: one worker for each node, no reports of stuck handlers
- * and of crashes, and mesh_blocking, which runs its function in the test's thread. Functions of the system (time,
- * sleep) know nothing of the clock.
+ * The runtime is the production one, except that each node has one worker, stuck handlers and fatal signals are not
+ * reported, and mesh_blocking runs its function in the test's thread. System functions (time, sleep) use the real
+ * clock.
  *
- * The same seed and the same test give the same order of everything. Seed 0 is first in, first out; with any other one,
- * chance chooses which process comes next, as on many cores: a test that runs with many seeds finds what depends on it.
- * The order in which one sender's messages reach one process stays.
+ * The same seed and the same test produce the same order of events. Seed 0 schedules first in, first out. Any other
+ * seed picks the next process at random, as on many cores, so running many seeds finds order-dependent bugs. Messages
+ * from one sender to one process always stay in order.
  *
- * A test that asks for what cannot be ends with a message on standard error and abort(): one that waits without a
- * timeout for what can never come, or a function below that is called in a handler or without mesh_test_begin. Other
- * threads are not concerned; they may not use the nodes of this one, and this one uses none that it started before. */
+ * Misuse prints a message to standard error and calls abort(): waiting without a timeout for an event that can never
+ * occur, or calling a function of this header in a handler or without mesh_test_begin. Other threads are not affected.
+ * They must not use this thread's nodes, and this thread must not use nodes that it started before the test. */
 #ifndef MESH_TEST_H
 #define MESH_TEST_H
 
@@ -32,85 +32,88 @@
 extern "C" {
 #endif
 
-/* Begins a test in this thread, which has no other. The clock starts at 0. */
+/* Starts a simulated test in the calling thread, with the clock at 0. A thread runs one test at a time.
+ * seed: 0 runs events in the order of arrival; any other value selects a reproducible random order. */
 MESH_API void mesh_test_begin(uint64_t seed);
 
-/* Ends it. Nodes that still run are stopped, the latest first. */
+/* Ends the calling thread's test. Stops the nodes that are still running, newest first. */
 MESH_API void mesh_test_end(void);
 
-/* Calls a process with a message as Elixir writes it, such as "%{action: :increment, by: 2}", and gives the outcome in
- * the same way: the reply, or the name of the error, such as "MESH_ETIMEOUT". Valid until the next such call. */
+/* Calls a process with a message in Elixir syntax, such as "%{action: :increment, by: 2}". Returns the reply in the
+ * same syntax, or the name of the error, such as "MESH_ETIMEOUT". The string is valid until the next mesh_test_call or
+ * mesh_test_end. Aborts if an argument is NULL or the message does not parse. */
 MESH_API const char *mesh_test_call(mesh_node *node, const char *capability, const char *module, const char *id,
                                     const char *message);
 
 /* ---- Time ---- */
 
-/* Milliseconds since mesh_test_begin. Also in handlers. */
+/* Returns the simulated milliseconds since mesh_test_begin. Handlers may call it too. */
 MESH_API uint64_t mesh_test_now_ms(void);
 
-/* Lets ms pass: everything that is due in between happens, each at its time, and what follows from it. Timers fire to
- * the millisecond, and so do reminders. Processes with an idle timeout end up to 2 s after it. */
+/* Advances the simulated clock by ms, running every event that falls due at its proper time. Timers and reminders fire
+ * to the millisecond. Passivation of an idle process can come up to 2 s after its idle timeout. */
 MESH_API void mesh_test_advance(uint64_t ms);
 
-/* ---- One thing at a time ---- */
+/* ---- Single steps ---- */
 
-/* Runs one handler, or one that was waiting in a call until it returns or waits again. A process that is called by
- * another and is idle answers in the same step, as it would in production. In a cluster what the nodes say to each
- * other takes steps, too. The clock stands still. False: nothing is left to do at this time. */
+/* Runs one handler until it returns or suspends, without advancing the clock. If the handler calls an idle process,
+ * that process replies in the same step, as in production. Delivering a message between nodes also takes a step.
+ * Returns false if nothing is ready to run at the current time. */
 MESH_API bool mesh_test_step(void);
 
-/* Steps until nothing is left to do at this time; how many steps it took. */
+/* Calls mesh_test_step until nothing is ready to run at the current time. Returns the number of steps. */
 MESH_API uint64_t mesh_test_settle(void);
 
 /* ---- Mailboxes ---- */
 
+/* The kind of a queued message, as reported by mesh_test_mailbox. */
 typedef enum mesh_test_kind {
     MESH_TEST_CALL,
     MESH_TEST_CAST,
-    MESH_TEST_INFO, /* of mesh_send, or a timer that has fired */
-    MESH_TEST_DOWN, /* a monitored process has ended; term is the reason */
-    MESH_TEST_EXIT, /* an exit signal; term is the reason */
+    MESH_TEST_INFO, /* a message from mesh_send or from a timer */
+    MESH_TEST_DOWN, /* a monitored process has ended; term is the exit reason */
+    MESH_TEST_EXIT, /* an exit signal; term is the exit reason */
 } mesh_test_kind;
 
+/* A queued message, as reported by mesh_test_mailbox. */
 typedef struct mesh_test_message {
     mesh_test_kind kind;
-    mesh_term term; /* valid until the next step */
+    mesh_term term; /* the message's content; valid until the next step */
 } mesh_test_message;
 
-/* The messages that wait for a process of this node, which need not have begun. The oldest max of them are written to
- * messages (NULL if max is 0); the result is how many there are. */
+/* Returns the number of messages queued for a process on this node, even if the process has not run its init yet.
+ * Writes the oldest max of them to messages, which may be NULL if max is 0. The messages stay queued. */
 MESH_API size_t mesh_test_mailbox(mesh_node *node, const char *capability, const char *module, const char *id,
                                   mesh_test_message *messages, size_t max);
 
 /* ---- Clusters ----
  *
- * Several nodes of a test are a cluster on one clock, linked in memory. Placement, claims, hand-over of shards and
- * messages between processes are those of production; there is no discovery, no BEAM node, no mesh_rpc, no
- * mesh_connect, and no name of the whole cluster. Shards move to a new node when nothing has changed for a second: let
- * some pass. */
+ * The nodes of a test can form a cluster, with in-memory links and a common clock. Placement, shard claims, hand-over
+ * and messaging use the production code. Discovery, BEAM nodes, mesh_rpc, mesh_connect and global names are not
+ * available. Shards move to a new node only after a second without membership changes, so advance the clock after a
+ * join. */
 
-/* In place of mesh_cluster_join, and like it before the node's first capability: links it to all that have joined, and
- * settles. */
+/* Links a node to all nodes that have joined the test's cluster, then runs mesh_test_settle. Use it instead of
+ * mesh_cluster_join, before registering the node's first capability. */
 MESH_API void mesh_test_join(mesh_node *node);
 
-/* Nothing gets from one node to the other any more, in both directions or in one. What is sent waits; after 3 s without
- * a sign of life from the other the link ends, as it would in production, and what waits is lost. */
+/* Blocks all traffic between two nodes, in both directions or only from one to the other. Messages are queued
+ * meanwhile. After 3 s of silence the link ends, as in production, and the queued messages are lost. */
 MESH_API void mesh_test_cut(mesh_node *a, mesh_node *b);
 MESH_API void mesh_test_cut_one_way(mesh_node *from, mesh_node *to);
 
-/* Messages from one node to the other take so long. */
+/* Delays each later message from node `from` to node `to` by ms milliseconds. */
 MESH_API void mesh_test_delay(mesh_node *from, mesh_node *to, uint32_t ms);
 
-/* The link between two nodes ends at once, and what is on its way is lost. There is a new one as soon as both have
- * noticed. */
+/* Ends the link between two nodes immediately and drops the messages in flight. The nodes reconnect as soon as both
+ * have noticed. */
 MESH_API void mesh_test_break(mesh_node *a, mesh_node *b);
 
-/* Takes cuts and delays back; nodes whose link has ended get a new one. */
+/* Removes all simulated cuts and delays. Nodes whose link has ended reconnect. */
 MESH_API void mesh_test_heal(void);
 
-/* The node is gone, without a word: the others see their links end. Nothing of it runs any more, and it saves nothing;
- * only mesh_test_end frees it, and has its processes terminate. It may not be used from here on. Another node may be
- * started under its name. */
+/* Simulates killing a node: it runs no more code and saves nothing, and its peers see their links end. Do not use the
+ * node afterwards; mesh_test_end frees it and runs terminate for its processes. A new node may reuse its name. */
 MESH_API void mesh_test_crash(mesh_node *node);
 
 #ifdef __cplusplus

@@ -1,4 +1,4 @@
-/* What the `mesh` program needs beside mesh.h: functions for those who run nodes rather than write them. */
+/* Access to epmd, the Erlang port mapper, for administration tools such as the `mesh` program. */
 #ifndef MESH_ADMIN_H
 #define MESH_ADMIN_H
 
@@ -14,31 +14,35 @@
 extern "C" {
 #endif
 
-/* How an epmd is run. Set size to sizeof(mesh_epmd_options); a field left 0 or NULL takes the default beside it. */
+/* Options for mesh_epmd_run. Set size to sizeof(mesh_epmd_options). A field left 0 or NULL takes its default. */
 typedef struct mesh_epmd_options {
     size_t size;
-    const char *address;      /* of IPv4 or IPv6 to listen on, or several with commas between, and in any case
-                                 127.0.0.1, where nodes register; default: all of this machine's */
-    uint16_t port;            /* default 4369 */
-    mesh_log_fn log;          /* receives the log; default: a line to stderr */
-    void *log_context;        /* given to log */
-    mesh_log_level log_level; /* default MESH_LOG_INFO */
+    /* Comma-separated IPv4 or IPv6 addresses to listen on. 127.0.0.1, where nodes register, is always added. Default:
+     * all of this machine's addresses. */
+    const char *address;
+    uint16_t port;            /* TCP port to listen on; default 4369 */
+    mesh_log_fn log;          /* log callback; default: text lines on standard error */
+    void *log_context;        /* first argument of the log callback */
+    mesh_log_level log_level; /* least severe level that is logged; default MESH_LOG_INFO */
 } mesh_epmd_options;
 
-/* Runs an Erlang port mapper, which tells on which port each node of this machine listens. It blocks until
- * the program gets SIGTERM or SIGINT (handlers are installed for so long) or is asked to end by `epmd -kill`. Names can
- * be registered from this machine only, and be asked for from anywhere. log is called on a thread of the library.
- * options: NULL for the defaults. reason: may be NULL; set after MESH_ESYSTEM.
- * Errors: MESH_EINVAL (a size that is not that of any version, an address that is none), MESH_ESYSTEM (it cannot listen
- * there: most likely another epmd does).
+/* Runs an Erlang port mapper (epmd), the service that maps the node names of this machine to their ports. Blocks until
+ * the program receives SIGTERM or SIGINT, for which it installs handlers meanwhile, or until `epmd -kill`. Only this
+ * machine can register names; any host can look them up. The log callback runs on a thread of the library.
+ * options: NULL for the defaults.
+ * reason: may be NULL; receives an explanation if listening fails.
+ * Errors: MESH_EINVAL (wrong size field, invalid log level or address), MESH_ESYSTEM (cannot listen, usually because
+ * another epmd is running).
  * Source: erl_dist_protocol(3), "EPMD Protocol". */
 MESH_API int mesh_epmd_run(const mesh_epmd_options *options, mesh_reason *reason);
 
-/* The nodes that run on a machine, as its epmd knows them: what stands before the @ of their names. Those that are no
- * names of nodes are left out. Waits for some seconds at most.
- * host: a name or an address; NULL: this machine. port: 0: that of ERL_EPMD_PORT, else 4369.
- * names: the caller frees them with mesh_names_free. reason: may be NULL; set after MESH_ESYSTEM and MESH_EINVAL.
- * Errors: MESH_EINVAL (ERL_EPMD_PORT is no port), MESH_ESYSTEM (no epmd answers there as one does).
+/* Asks a machine's epmd for its registered nodes, and returns the part of each name before the @. Entries that are not
+ * valid node names are skipped. Blocks the thread for a few seconds at most.
+ * host: a host name or address; NULL for this machine.
+ * port: epmd's port; 0 for ERL_EPMD_PORT, or else 4369.
+ * names: receives the list, which the caller frees with mesh_names_free.
+ * reason: may be NULL; receives an explanation on failure.
+ * Errors: MESH_EINVAL (names is NULL, or ERL_EPMD_PORT is not a port number), MESH_ESYSTEM (no valid reply from epmd).
  * In Elixir: :net_adm.names/1. */
 MESH_API int mesh_epmd_names(const char *host, uint16_t port, mesh_names **names, mesh_reason *reason);
 

@@ -1,4 +1,4 @@
-/* Counted bytes that somebody else owns: ids, texts, binaries. */
+/* A non-owning view of a byte string (pointer and length), used for ids, text and binaries. */
 #ifndef MESH_BYTES_H
 #define MESH_BYTES_H
 
@@ -6,11 +6,11 @@
 #include <string.h>
 
 typedef struct mesh_bytes {
-    const void *data; /* any bytes, NUL included; may be NULL when len is 0 */
-    size_t len;       /* in bytes */
+    const void *data; /* the bytes, which may include NUL; may be NULL when len is 0 */
+    size_t len;       /* length in bytes */
 } mesh_bytes;
 
-/* The bytes of a C string, without its NUL; NULL gives no bytes. The result points into text. */
+/* Returns a view of a C string, without its NUL and without copying it. NULL gives an empty view. */
 static inline mesh_bytes mesh_str(const char *text)
 {
     mesh_bytes b = {text, text ? strlen(text) : 0};

@@ -1,12 +1,14 @@
-/* Calls: messages to processes by id, and their answers.
+/* Calls and casts: sending messages to processes (actors), and replying.
  *
- * A request names a process by (capability, module, id); it is started if it is not running. Delivery is at most once.
- * A call ends in exactly one of: the reply, or an error, by its deadline + 100 ms. Messages of one sender to one
- * process arrive in order, also while that process moves to another node; docs/modules.md has the limits.
+ * A request addresses a process by (capability, module, id) and starts it if it is not running. Delivery is at most
+ * once. Every call ends with exactly one reply or one error, at most 100 ms after its deadline. Messages from one
+ * sender to one process arrive in order, even while the process moves to another node; docs/modules.md lists the
+ * exceptions.
  *
- * Every term that is given is checked first. One that is malformed (MESH_EBADTERM) or over max_message of the node
- * (MESH_ETOOBIG) has no effect, whatever the function; the node logs it at MESH_LOG_DEBUG with the fields function,
- * term, error and offset. mesh_call also says where the fault is; other functions leave that to mesh_term_check. */
+ * Every term argument is validated first. If it is malformed (MESH_EBADTERM) or larger than the node's max_message
+ * (MESH_ETOOBIG), the function has no effect, and the node logs the fields function, term, error and offset at
+ * MESH_LOG_DEBUG. Functions with a mesh_result also report the offset there; otherwise use mesh_term_check to find
+ * it. */
 #ifndef MESH_CALL_H
 #define MESH_CALL_H
 
@@ -17,187 +19,217 @@
 extern "C" {
 #endif
 
+/* The timeout of a call whose timeout_ms is 0. */
 enum { MESH_DEFAULT_TIMEOUT_MS = 5000 };
 
-/* What to send where. Everything it points to is the caller's and may end after the function that takes it returns.
- * In Elixir: %Mesh.Request{}. Zero what is not used, reserved included. */
+/* A message and the address of the process that receives it. The library copies the data it needs, so the pointers only
+ * have to stay valid during the function that takes the request. Zero all unused fields.
+ * In Elixir: %Mesh.Request{}. */
 typedef struct mesh_request {
-    const char *module;     /* a registered module's name */
-    mesh_bytes id;          /* 1 to 4096 bytes of any value */
-    mesh_term payload;      /* the message; data NULL: nil */
-    const char *capability; /* which nodes may run it */
-    mesh_term init_arg;     /* for the module's init, if the process is not running; data NULL: nil */
-    uint32_t timeout_ms;    /* until MESH_ETIMEOUT; 0: 5,000. Inside a handler the deadline of the message that is
-                               handled ends it earlier if that comes first. */
-    uint32_t reserved;      /* 0 */
+    const char *module;     /* name of the receiver's module */
+    mesh_bytes id;          /* the receiver's id: 1 to 4096 arbitrary bytes */
+    mesh_term payload;      /* the message; nil if data is NULL */
+    const char *capability; /* the receiver's capability, which selects the nodes that may run it */
+    mesh_term init_arg;     /* passed to the module's init if the process has to start; nil if data is NULL */
+    /* Milliseconds until a call fails with MESH_ETIMEOUT; default 5,000. A call from a handler also fails at the
+     * deadline of the message being handled, if that is earlier. */
+    uint32_t timeout_ms;
+    uint32_t reserved; /* must be 0 */
 } mesh_request;
 
-/* The outcome of a call. */
+/* The outcome of a call. Release it with mesh_result_release. */
 typedef struct mesh_result {
-    mesh_term value;        /* the reply; after MESH_ECRASHED and MESH_EINIT the reason; after MESH_ECYCLE the ring, as
-                               [{Module, Id}, ...], or nil if it was found at once; else nil */
-    mesh_pid pid;           /* the process that answered; after an error its number is 0 */
-    void *held;             /* the library's: what keeps value */
-    size_t fault_at;        /* after MESH_EBADTERM and MESH_ETOOBIG from mesh_call: the byte of the refused term that is
-                               at fault, as mesh_term_check tells it; else 0 */
-    bool fault_in_init_arg; /* ... which is init_arg's, and not payload's */
+    /* The reply. After MESH_ECRASHED or MESH_EINIT: the exit reason. After MESH_ECYCLE: the deadlocked processes as
+     * [{Module, Id}, ...], or nil if the deadlock was detected immediately. After other errors: nil. */
+    mesh_term value;
+    mesh_pid pid; /* the process that replied; pid.number is 0 after an error */
+    void *held;   /* private to the library: keeps value alive */
+    /* byte offset of the fault if a term argument was rejected (MESH_EBADTERM, MESH_ETOOBIG); else 0 */
+    size_t fault_at;
+    bool fault_in_init_arg; /* true if fault_at refers to the request's init_arg, false for its payload */
 } mesh_result;
 
-/* Calls a process and waits for its answer.
- * From a thread it blocks the thread; from inside a handler or task it suspends that and not its thread.
- * result: set in every case; value is the caller's to release by mesh_result_release: in a thread always, in a handler
- * or task optionally (what is left is released when it returns; a long loop should release).
+/* Calls a process, starting it if necessary, and waits for its reply. In a plain thread this blocks. In a handler or
+ * task it suspends only that handler or task.
+ * result: always set, unless it is NULL (MESH_EINVAL). A plain thread must pass it to mesh_result_release. The results
+ * of a handler or task are released when it returns, but a long loop should release them itself.
  *
- * Errors after which this call has had no effect, so that a retry is safe: MESH_EINVAL (NULL), MESH_EBADNAME,
- * MESH_EBADID, MESH_EBADTERM and MESH_ETOOBIG (payload or init_arg: result says which, and where), MESH_ENOMODULE,
- * MESH_ENOCAPABILITY, MESH_EMOVED, MESH_EDENIED, MESH_ENOQUORUM, MESH_EBUSY, MESH_ESUSPENDED, MESH_ELIMIT,
- * MESH_EBACKOFF, MESH_EINIT, MESH_ECYCLE (the call closes a ring of handlers that wait for each other), MESH_ECONTEXT,
- * MESH_ENOMEM, MESH_ENOTSAVED (a durable handler ran, and its state and messages were discarded).
+ * Errors after which the call had no effect, so that a retry is safe: MESH_EINVAL (a NULL argument), MESH_EBADNAME,
+ * MESH_EBADID, MESH_EBADTERM and MESH_ETOOBIG (result locates the fault), MESH_ENOMODULE, MESH_ENOCAPABILITY,
+ * MESH_EDENIED, MESH_ENOQUORUM, MESH_EBUSY, MESH_ESUSPENDED, MESH_ELIMIT, MESH_EBACKOFF, MESH_EINIT, MESH_ECYCLE (the
+ * call would deadlock), MESH_ECONTEXT (called from snapshot or a completion callback), MESH_ENOMEM, MESH_ESTOPPED,
+ * MESH_ENOTSAVED (a durable handler ran, but its state and messages were discarded).
  *
- * Errors after which the outcome is unknown: MESH_ETIMEOUT, MESH_ECRASHED, MESH_ENOREPLY (also for a reply that is too
- * large for this node or its memory), MESH_ELOST (the link ended, or another node changed the durable process and an
- * effect may remain), MESH_ESTOPPING. A handler also gets MESH_ESTOPPING when its own process is to end: return then.
+ * Errors after which the call may have been handled: MESH_ETIMEOUT, MESH_ECRASHED, MESH_ENOREPLY (also if the reply was
+ * too large for this node or its memory), MESH_ELOST (the link ended, or another node changed the durable process and
+ * an effect may remain), MESH_ESTOPPING. A handler also gets MESH_ESTOPPING when its own process must end, and should
+ * then return.
  * In Elixir: Mesh.call/1. */
 MESH_API int mesh_call(mesh_node *node, const mesh_request *request, mesh_result *result);
 
-/* Releases a result's value; it is nil then. A second release does nothing. Same thread or handler as the call. */
+/* Releases the reply in a result and sets its value to nil. Call it in the thread or handler that made the call. NULL,
+ * or a result that is already released, is ignored. */
 MESH_API void mesh_result_release(mesh_result *result);
 
-/* Sends a message that nobody waits for; returns at once, with what is known at once (the errors above that do not
- * depend on the process's handlers). MESH_EBUSY: a full mailbox here, or too much waits for the process's node; send it
- * again a little later. A process that then refuses to start is counted and logged. Any thread. In Elixir: Mesh.cast/1.
- */
+/* Sends a message to a process's handle_cast, starting the process if necessary, and returns without waiting. Failures
+ * that occur later, such as a failing init, are only counted and logged. In a durable handler the message is sent once
+ * the handler's state is saved. Thread-safe.
+ * Errors, after which nothing was sent: MESH_EINVAL, MESH_EBADNAME, MESH_EBADID, MESH_EBADTERM, MESH_ETOOBIG,
+ * MESH_ENOMODULE, MESH_ENOCAPABILITY, MESH_ENOQUORUM, MESH_ELIMIT, MESH_EBACKOFF, MESH_ENOMEM, MESH_ESTOPPING,
+ * MESH_EBUSY (the local mailbox or the queue for the process's node is full: retry a little later).
+ * In Elixir: Mesh.cast/1. */
 MESH_API int mesh_cast(mesh_node *node, const mesh_request *request);
 
-/* Called once when an asynchronous call ends, on a worker thread: it may not block or suspend (mesh_call gives
- * MESH_ECONTEXT). result is valid until it returns. */
+/* Completion callback of an asynchronous call. It runs once, on a worker thread, and must not block or suspend
+ * (mesh_call fails there with MESH_ECONTEXT). error and result are as for mesh_call; result is valid only until the
+ * callback returns. */
 typedef void (*mesh_done_fn)(void *context, int error, const mesh_result *result);
 
-/* Calls without waiting. If this returns MESH_OK, done is called exactly once with the outcome; else never.
- * Any thread and inside handlers. Errors at once: MESH_EINVAL, MESH_EBADNAME, MESH_EBADID, MESH_EBADTERM,
- * MESH_ETOOBIG, MESH_ENOMODULE, MESH_ENOCAPABILITY, MESH_ENOMEM, MESH_ESTOPPING. */
+/* Calls a process without waiting. If this returns MESH_OK, done is called exactly once with the outcome, which may be
+ * any error of mesh_call. Otherwise nothing was sent and done is never called. Thread-safe, and allowed in handlers.
+ * Errors: those of mesh_cast; MESH_EINVAL also if done is NULL. */
 MESH_API int mesh_call_async(mesh_node *node, const mesh_request *request, mesh_done_fn done, void *context);
 
-/* ---- Calls that are handled once ----
+/* ---- Calls with an idempotency key ----
  *
- * A caller that has waited in vain does not know whether its call was handled. With a key it may ask again: the process
- * handles the first call with that key, and every other one gets the same answer, from any caller, also after kill -9.
- * That is kept together with what the handler has changed, for as long as the module says (key_ms), by the wall clock
- * of the serving node. Keys are those of one process: another id may have the same.
+ * After a timeout, a caller cannot know whether its call was handled. An idempotency key makes a retry safe: a durable
+ * process handles the first call with that key, and returns the same reply to every repeat, from any caller and even
+ * after kill -9. The key and the reply are saved with the handler's changes. They are kept for the module's key_ms,
+ * measured by the serving node's wall clock. Each process has its own set of keys.
  *
- * - If the first call is still being handled, a repeat waits for its answer.
- * - An error that means "no effect" speaks of this attempt, and not of an earlier one with the same key.
- * - A handler that crashes has not handled its call: the next one with the key is the first.
- * - MESH_EINVAL: the key was used with another payload. MESH_EBUSY: also when the process has no room for another key,
- *   since none is forgotten before its time. MESH_ENOREPLY: also when it was handled and will never be answered.
- *   MESH_ENOTDURABLE: its module is not durable, or the node that serves it is of a version without keys; nothing has
- *   happened. */
+ * - A repeat that arrives while the first call is being handled waits for its reply.
+ * - An error that means "no effect" refers to this attempt only, not to earlier attempts with the same key.
+ * - If the handler crashes, the call counts as not handled, and the next call with the key is treated as the first. */
 
-enum { MESH_KEY_MAX = 255 /* bytes of a key, at most; 1 at least */ };
+enum { MESH_KEY_MAX = 255 /* maximum length of an idempotency key, in bytes */ };
 
-/* mesh_call with a key; all else is as there. MESH_EINVAL: also for a key of another length. */
+/* Calls a durable process like mesh_call, with an idempotency key of 1 to MESH_KEY_MAX bytes. The process handles only
+ * the first call with that key, and returns the saved reply to repeats, so retrying is always safe.
+ * Errors: those of mesh_call, and also MESH_EINVAL (wrong key length, or the key was used with another payload),
+ * MESH_EBUSY (the process has no room for another key; keys are never evicted early), MESH_ENOREPLY (the call was
+ * handled but will never be answered), MESH_ENOTDURABLE (no effect: the module is not durable, or the serving node's
+ * version does not support keys). */
 MESH_API int mesh_call_once(mesh_node *node, const mesh_request *request, mesh_bytes key, mesh_result *result);
 
-/* mesh_call_async with a key. */
+/* Calls a durable process with an idempotency key like mesh_call_once, but without waiting: done receives the outcome,
+ * as with mesh_call_async.
+ * Errors: those of mesh_call_async, MESH_EINVAL (wrong key length), MESH_ENOTDURABLE. */
 MESH_API int mesh_call_once_async(mesh_node *node, const mesh_request *request, mesh_bytes key, mesh_done_fn done,
                                   void *context);
 
-/* ---- Answering ---- */
+/* ---- Replying ---- */
 
-/* Answers a call: value is copied (value.data NULL: nil). Any thread, also after the handler has returned; the
- * process that owes a reply is not passivated. value.owner is not touched.
- * Errors: MESH_EREPLIED (it was answered or dropped before, or its process has ended), MESH_EBADTERM (the value is not
- * a term; the call is still open), MESH_ETOOBIG, MESH_ENOMEM. When the caller has given up meanwhile: MESH_OK for a
- * short while, then MESH_EREPLIED. */
+/* Sends the reply to a call. value is copied and stays the caller's; it is nil if value.data is NULL. Any thread may
+ * reply, even after the handler has returned. A process is not passivated while it has a call to answer.
+ * Errors: MESH_EREPLIED (the call was already answered or dropped, or its process has ended); MESH_EINVAL (from is
+ * zeroed); MESH_EBADTERM, MESH_ETOOBIG and MESH_ENOMEM, after which the call is still open. Replying to a caller that
+ * has timed out returns MESH_OK for a short while, then MESH_EREPLIED. */
 MESH_API int mesh_reply(mesh_from from, mesh_term value);
 
-/* Ends a call without an answer: the caller gets MESH_ENOREPLY at once. Any thread. Errors: MESH_EREPLIED. */
+/* Ends a call without replying: the caller immediately gets MESH_ENOREPLY. Thread-safe.
+ * Errors: MESH_EREPLIED (the call was already answered or dropped), MESH_EINVAL (from is zeroed). */
 MESH_API int mesh_from_drop(mesh_from from);
 
 /* ---- Servers: processes by pid or name ---- */
 
-/* Whom mesh_gen_call calls: a process of any node, C or BEAM, that takes calls as a GenServer does. Made by the
- * functions below; what it points to is the caller's and may end after the function that takes it returns. */
+/* The target of mesh_gen_call or mesh_gen_cast: a C process or BEAM GenServer on any node, addressed by pid, by
+ * registered name or by global name. Create it with mesh_server_pid, mesh_server_named or mesh_server_global. Its
+ * pointers only have to stay valid during the function that takes it. */
 typedef struct mesh_server {
-    const mesh_pid *pid; /* this process; else NULL */
-    const char *name;    /* what is registered under this name, an atom, … */
-    const char *node;    /* … on this node, alive@host */
-    mesh_term global;    /* what has this name in the whole cluster (:global), any term */
+    const mesh_pid *pid; /* the target's pid, or NULL */
+    const char *name;    /* the target's registered name (an atom), or NULL */
+    const char *node;    /* the node on which name is registered, as name@host; NULL without a name */
+    mesh_term global;    /* the target's cluster-wide (:global) name, any term; data is NULL if unused */
 } mesh_server;
 
+/* Returns a target for mesh_gen_call that addresses a process by its pid. */
 static inline mesh_server mesh_server_pid(const mesh_pid *pid)
 {
     mesh_server to = {pid, NULL, NULL, {NULL, 0, NULL}};
     return to;
 }
 
+/* Returns a target for mesh_gen_call that addresses the process registered as name on node (name@host). */
 static inline mesh_server mesh_server_named(const char *name, const char *node)
 {
     mesh_server to = {NULL, name, node, {NULL, 0, NULL}};
     return to;
 }
 
+/* Returns a target for mesh_gen_call that addresses a process by its cluster-wide (:global) name. */
 static inline mesh_server mesh_server_global(mesh_term name)
 {
     mesh_server to = {NULL, NULL, NULL, name};
     return to;
 }
 
-/* Calls a server and waits for its answer: handle_call of a process in C, or of a GenServer. Unlike mesh_call it calls
- * one life of a process, and starts none. From a thread it blocks the thread; from inside a handler or task it suspends
- * that, until the deadline of the message that is handled at the latest. Without a link to the node one is asked for.
- * The server sees the calling process as the sender; or, outside of processes, a pid that lives as long as the node. A
- * reply that comes too late reaches nobody.
- * request: data NULL: nil. timeout_ms: 0: 5,000; MESH_NEVER: without end.
- * result: as of mesh_call; pid is that of the server, if it was called by pid or by a global name.
- * Errors without any effect: MESH_EINVAL (NULL, or not exactly one of pid, name and global), MESH_EBADNAME,
- * MESH_EBADTERM and MESH_ETOOBIG (request), MESH_ENOPROCESS (noproc: there is no such process, or nothing has that
- * name), MESH_EBUSY (a full mailbox here, or too much waits for the link), MESH_ESUSPENDED, MESH_ECONTEXT, MESH_ECYCLE,
- * MESH_ENOMEM, MESH_ENOTSAVED. As in OTP, a remote server that exits with the reason :noproc or :system_limit looks
- * like one that refused the call. Errors after which it may have been handled: MESH_ETIMEOUT; MESH_ECRASHED (the server
- * has ended: value is the reason, :normal too); MESH_ELOST (as for mesh_call; also noconnection: the node cannot be
- * reached); MESH_ENOREPLY; MESH_ESTOPPING. In Elixir: GenServer.call/3. */
+/* Calls a process by pid or name and waits for its reply. The target is a C process (handle_call) or a GenServer.
+ * Unlike mesh_call, this never starts a process. If the target's node is not connected, it is dialled.
+ *
+ * In a plain thread this blocks. In a handler or task it suspends, at most until the deadline of the message being
+ * handled. The server sees the calling process as the sender; for other callers it sees a pid that lives as long as the
+ * node. A late reply is discarded.
+ * request: the message; nil if data is NULL.
+ * timeout_ms: 0 for 5,000; MESH_NEVER for no timeout.
+ * result: as for mesh_call. result->pid is the server's if it was called by pid or by global name.
+ *
+ * Errors after which the call had no effect: MESH_EINVAL (NULL, or not exactly one of pid, name and global is set),
+ * MESH_EBADNAME, MESH_EBADTERM, MESH_ETOOBIG, MESH_ENOPROCESS (no such process or name), MESH_EBUSY (the local mailbox
+ * or the queue for the link is full), MESH_ESUSPENDED, MESH_ECONTEXT, MESH_ECYCLE, MESH_ENOMEM, MESH_ENOTSAVED. As in
+ * OTP, a remote server that exits with the reason :noproc or :system_limit looks as if it had rejected the call.
+ *
+ * Errors after which the call may have been handled: MESH_ETIMEOUT, MESH_ECRASHED (the server ended, even with :normal;
+ * result->value is the reason), MESH_ELOST (as for mesh_call, or the node is unreachable), MESH_ENOREPLY,
+ * MESH_ESTOPPING.
+ * In Elixir: GenServer.call/3. */
 MESH_API int mesh_gen_call(mesh_node *node, const mesh_server *to, mesh_term request, uint32_t timeout_ms,
                            mesh_result *result);
 
-/* Sends a server a message that nobody waits for: handle_cast. MESH_OK says that it is on its way. Any thread and
- * inside handlers. Errors: MESH_EINVAL, MESH_EBADNAME, MESH_EBADTERM, MESH_ETOOBIG, MESH_ENOPROCESS (of this node, or
- * no such global name; also another node's while this one has not joined a cluster), MESH_EBUSY, MESH_ENOMEM,
- * MESH_ESTOPPING. In Elixir: GenServer.cast/2. */
+/* Sends a message to the handle_cast of a C process or GenServer, by pid or name, without waiting. MESH_OK means that
+ * the message was sent, not that it arrived. Thread-safe, and allowed in handlers.
+ * Errors: MESH_EINVAL, MESH_EBADNAME, MESH_EBADTERM, MESH_ETOOBIG, MESH_ENOPROCESS (no such local process or global
+ * name, or the target is remote and this node is not in a cluster), MESH_EBUSY, MESH_ENOMEM, MESH_ESTOPPING.
+ * In Elixir: GenServer.cast/2. */
 MESH_API int mesh_gen_cast(mesh_node *node, const mesh_server *to, mesh_term message);
 
-/* ---- Completions for programs with an event loop of their own ---- */
+/* ---- Completion queues, for programs with their own event loop ---- */
 
-/* Completions in order of arrival, with a descriptor that is readable while there are any. */
+/* A FIFO queue of completed asynchronous calls, with a file descriptor that is readable while the queue is not
+ * empty. */
 typedef struct mesh_queue mesh_queue;
 
+/* A completed asynchronous call, as returned by mesh_queue_take. */
 typedef struct mesh_completion {
-    void *tag;          /* what mesh_call_queued was given */
-    int error;          /* MESH_OK or why not */
-    mesh_result result; /* release it with mesh_result_release */
+    void *tag;          /* the tag that was passed to mesh_call_queued */
+    int error;          /* MESH_OK, or an error as from mesh_call */
+    mesh_result result; /* the call's outcome; release it with mesh_result_release */
 } mesh_completion;
 
-/* Makes a queue; it ends before its node. Errors: MESH_EINVAL, MESH_ESYSTEM (no descriptor). */
+/* Creates a completion queue for mesh_call_queued. Destroy it with mesh_queue_destroy before stopping the node.
+ * Errors: MESH_EINVAL (NULL), MESH_ESYSTEM (no file descriptor is available). */
 MESH_API int mesh_queue_create(mesh_node *node, mesh_queue **queue);
 
-/* Ends a queue and closes its descriptor: completions not taken, and those of calls still under way, are discarded
- * (mesh_queue_waiting says whether there are any).
- * Nobody may be using it. Results that were taken stay their holders'. NULL is allowed. */
+/* Destroys a completion queue and closes its descriptor. Discards the queued completions and those of calls still in
+ * flight; mesh_queue_waiting counts both. Results already taken stay valid. No other thread may be using the queue.
+ * NULL is ignored. */
 MESH_API void mesh_queue_destroy(mesh_queue *queue);
 
-/* How many calls of the queue have a completion that nobody has taken yet, also those under way: take until it is 0 and
- * no tag is lost. 0 for NULL. Any thread. */
+/* Returns the number of calls made through the queue that are in flight or whose completion has not been taken. To get
+ * every tag back, take completions until this is 0. Returns 0 for NULL. Thread-safe. */
 MESH_API size_t mesh_queue_waiting(mesh_queue *queue);
 
-/* The descriptor to poll for reading, level-triggered: readable exactly while there is a completion to take. Only for
- * polling, never read it. -1 for NULL. */
+/* Returns the queue's file descriptor, or -1 for NULL. It is level-triggered: readable exactly while a completion is
+ * queued. Poll it, but never read from it. */
 MESH_API int mesh_queue_fd(const mesh_queue *queue);
 
-/* Takes the oldest completion; false when there is none. Its result may be released on any thread. Any thread. */
+/* Removes the oldest completion from the queue and writes it to *completion. Returns false, without waiting, if the
+ * queue is empty or an argument is NULL. Thread-safe; any thread may release the result. */
 MESH_API bool mesh_queue_take(mesh_queue *queue, mesh_completion *completion);
 
-/* Like mesh_call_async, with the completion on a queue of the same node (MESH_EINVAL). Any thread and inside handlers.
- * Errors: the same. */
+/* Calls a process without waiting, like mesh_call_async, and appends the outcome to a completion queue together with
+ * tag. Thread-safe, and allowed in handlers.
+ * Errors, after which no completion is queued: those of mesh_cast; MESH_EINVAL also if queue is NULL or belongs to
+ * another node. */
 MESH_API int mesh_call_queued(mesh_node *node, const mesh_request *request, mesh_queue *queue, void *tag);
 
 #ifdef __cplusplus

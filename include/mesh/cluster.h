@@ -1,10 +1,9 @@
-/* A node among other nodes: joining a cluster, who is in it, leaving, and calling functions of other nodes.
+/* Clustering: joining and leaving a cluster, listing its nodes, and remote procedure calls.
  *
- * Nodes speak the Erlang distribution protocol: BEAM nodes take part, and see this node as a visible one. Nothing else
- * of the API changes when a node has joined: mesh_call and mesh_cast go to wherever the process is.
+ * Nodes speak the Erlang distribution protocol, so BEAM nodes can be members and see this node as a visible one.
+ * Joining changes nothing else in the API: mesh_call and mesh_cast reach a process on any node.
  *
- * Functions may be called from any thread and inside handlers, where those that wait suspend, unless they say
- * otherwise. */
+ * Unless noted, these functions are thread-safe and allowed in handlers, where they suspend instead of blocking. */
 #ifndef MESH_CLUSTER_H
 #define MESH_CLUSTER_H
 
@@ -18,173 +17,197 @@
 extern "C" {
 #endif
 
-/* How a node takes part. Set size to sizeof(mesh_cluster_options); a field left 0 or NULL takes the default beside it.
- * Nodes of one cluster agree on cookie, net_ticktime_ms, no_epmd and majority_of. */
+/* Options for mesh_cluster_join. Set size to sizeof(mesh_cluster_options). A field left 0 or NULL takes its default.
+ * All nodes of a cluster must use the same cookie, net_ticktime_ms, no_epmd and majority_of. */
 typedef struct mesh_cluster_options {
     size_t size;
-    const char *cookie; /* the secret that all nodes share; needed */
-    bool hidden;        /* only asks others: holds no shard, is no member, and is not among nodes() of BEAM nodes */
+    const char *cookie; /* the shared secret that authenticates nodes; required */
+    /* Joins as a client only: the node holds no shards, is not a member, and is not listed by nodes() on BEAM nodes. */
+    bool hidden;
 
-    uint16_t port;      /* to listen on; default: any that is free */
-    const char *listen; /* an IPv4 or IPv6 address to listen on; default: all of this machine's, and for a node named by
-                           a loopback address, as a@127.0.0.1, that one */
-    bool no_epmd;       /* neither registers with epmd nor asks it: others are dialled at dial_port */
-    uint16_t dial_port; /* with no_epmd, the port that others listen on; default: port */
-    bool unregistered;  /* asks epmd for others, and is not known to it itself: nobody can connect to this node */
-    bool no_epmd_start; /* fail when no epmd runs on this machine, rather than start one in this program */
-    uint16_t epmd_port; /* default: that of ERL_EPMD_PORT, else 4369 */
+    uint16_t port; /* TCP port to listen on; default: any free port */
+    /* IPv4 or IPv6 address to listen on. Default: all of this machine's addresses, or only the loopback address if the
+     * node's name contains one, as in a@127.0.0.1. */
+    const char *listen;
+    bool no_epmd;       /* do not use epmd (the Erlang port mapper); dial peers at dial_port */
+    uint16_t dial_port; /* the port that peers listen on, if no_epmd is set; default: the value of port */
+    bool unregistered;  /* look peers up in epmd but do not register there, so that no peer can dial this node */
+    bool no_epmd_start; /* fail if no epmd is running on this machine, instead of starting one */
+    uint16_t epmd_port; /* epmd's TCP port; default: ERL_EPMD_PORT, or else 4369 */
 
-    uint32_t net_ticktime_ms; /* a node that was silent for so long is gone; default 60,000; at least 1,000 */
+    uint32_t net_ticktime_ms; /* silence in ms after which a peer is disconnected; default 60,000, minimum 1,000 */
 
-    const mesh_discovery *discovery; /* discovery_count strategies */
+    const mesh_discovery *discovery; /* array of discovery_count strategies for finding peers; at most 16 */
     size_t discovery_count;
 
-    uint32_t majority_of; /* 0: a node that does not answer is done without after claim_ms (policy `available`);
-                             n: shards are served only among a majority of n nodes */
-    uint32_t join_ms;     /* a node that others are linked to counts as down when it stays unreachable for so long;
-                             default 3,000 */
-    uint32_t claim_ms;    /* how long a node that is linked may take to hand a shard over; default 2,000 */
-    uint32_t boot_ms;     /* a node with discovery serves nothing before its first link, or this after discovery has
-                             said for the first time who is there; default 3,000 */
-    uint32_t quiet_ms;    /* shards move to better places when nothing has changed for so long; default 1,000 */
-    uint32_t suspect_ms;  /* a node that stood still for so long asks its links before it serves; default 1,000 */
+    /* Quorum: with n > 0, the node serves only while it is connected to a majority of n nodes (at most 1,024). Default
+     * 0: it always serves, and takes over the shards of a node that has not answered within claim_ms. */
+    uint32_t majority_of;
+    /* Milliseconds after which a node that peers can reach, but this node cannot, counts as down; default 3,000. */
+    uint32_t join_ms;
+    uint32_t claim_ms; /* time in ms that a connected node may take to hand a shard over; default 2,000 */
+    /* Start-up delay in ms; default 3,000. A node with discovery serves nothing until its first link is up, or until
+     * this time has passed since discovery's first result. */
+    uint32_t boot_ms;
+    uint32_t quiet_ms; /* time in ms without membership changes before shards are rebalanced; default 1,000 */
+    /* Length in ms of a pause (such as SIGSTOP) after which this node checks with its peers before it serves again;
+     * default 1,000. */
+    uint32_t suspect_ms;
 
-    /* TLS with all other nodes, as BEAM nodes speak it with -proto_dist inet_tls: all three or none. They are files in
-     * PEM, read anew when they change; docs/security.md says more. */
-    const char *tls_cert; /* of this node: for the host in its name */
-    const char *tls_key;  /* to that, without a password */
-    const char *tls_ca;   /* who signs the certificates of the cluster */
+    /* PEM files for TLS between nodes, compatible with -proto_dist inet_tls on BEAM nodes. Set all three paths or none.
+     * The files are reloaded when they change. See docs/security.md. */
+    const char *tls_cert; /* path of this node's certificate, issued for the host in the node's name */
+    const char *tls_key;  /* path of the certificate's private key, which must not have a password */
+    const char *tls_ca;   /* path of the CA certificate that signs the cluster's certificates */
 
-    /* Which nodes may call a capability, and which may serve it: "CAPABILITY=NAME" for each name of which one has to be
-     * in their certificates. Capabilities that are not named are everybody's. All nodes ought to have the same. */
+    /* Access rules for calling (may_call) and serving (may_serve) capabilities, each as "CAPABILITY=NAME". A node is
+     * allowed if its TLS certificate contains one of the names listed for the capability. A capability without rules is
+     * open to all nodes. Use the same rules on every node. */
     const char *const *may_call;
     size_t may_call_count;
     const char *const *may_serve;
     size_t may_serve_count;
 
-    /* As prevent_overlapping_partitions false of BEAM nodes: a link between two others that breaks is their own affair.
-     * The same on all nodes: those that prevent it part with the ones that do not. */
+    /* Equivalent to prevent_overlapping_partitions false on BEAM nodes: a broken link between two other nodes causes no
+     * further disconnects. Use the same value on all nodes; nodes that prevent overlapping partitions disconnect from
+     * nodes that do not. */
     bool overlapping_partitions;
 
-    /* The Phoenix.PubSub that shares its topics with this node, such as "Shop.PubSub": mesh/groups.h. Nodes in C hear
-     * each other whatever it is. Default: Mesh.PubSub */
+    /* Name of the Phoenix.PubSub whose topics this node shares (mesh/groups.h), such as "Shop.PubSub"; default
+     * "Mesh.PubSub". C nodes share their topics with each other regardless of this name. */
     const char *pubsub;
 } mesh_cluster_options;
 
-/* So many capabilities may a node in a cluster have; one more is MESH_ELIMIT, and the log names it. A cluster may have
- * any number that people reach: 16,384. */
+/* The maximum number of capabilities of one node in a cluster. Registering another fails with MESH_ELIMIT and is
+ * logged. A whole cluster may have 16,384. */
 #define MESH_CLUSTER_CAPABILITIES_MAX 256
 
-/* Makes a running node part of a cluster: listens, registers with epmd, starts discovery. Returns when others can
- * connect; whom it finds comes later: mesh_wait_for.
- * Before the node's first capability and first call, once. In a plain thread (else MESH_ECONTEXT). The options are
- * copied; those of an earlier version of this struct have the defaults for what came later. reason: may be NULL; says
- * what is wrong.
- * Errors: MESH_EINVAL (an option, or the node is part of a cluster, or has or had a capability), MESH_EBADNAME (the
- * node's name is not alive@host), MESH_EEXISTS (epmd knows another node of this name), MESH_ESYSTEM (the port, epmd, or
- * a socket of a strategy). The node is then still one of its own. */
+/* Makes a running node a member of a cluster: starts listening, registers with epmd and starts discovery. Returns as
+ * soon as peers can connect; use mesh_wait_for to wait for them. Call it once, from a plain thread, before the node's
+ * first capability and first call.
+ * options: copied. If size is that of an earlier version of the struct, the newer fields take their defaults.
+ * reason: may be NULL; receives an explanation on failure.
+ * Errors, after which the node continues standalone: MESH_EINVAL (NULL, an invalid option, or the node has already
+ * joined or has had a capability), MESH_EBADNAME (the node's name is not name@host), MESH_EEXISTS (another node has
+ * this name in epmd), MESH_ECONTEXT (in a handler or task, or on a node of the test kit), MESH_ESYSTEM (the port, epmd
+ * or a discovery socket failed). */
 MESH_API int mesh_cluster_join(mesh_node *node, const mesh_cluster_options *options, mesh_reason *reason);
 
-/* Connects to a node, once, and waits until it is connected; timeout_ms 0: does not wait. For nodes that ought to stay
- * connected use discovery. Errors: MESH_EINVAL (not part of a cluster), MESH_EBADNAME, MESH_ETIMEOUT, MESH_ELOST (it
- * cannot be reached, or refuses: the log says why), MESH_ESTOPPING. In Elixir: Node.connect/1. */
+/* Makes one attempt to connect to the named node, and waits up to timeout_ms for the connection; with 0 it does not
+ * wait. To keep nodes connected, use discovery instead.
+ * Errors: MESH_EINVAL (NULL, or this node is not in a cluster), MESH_EBADNAME, MESH_ETIMEOUT, MESH_ELOST (the peer is
+ * unreachable or rejects the connection; the log says why), MESH_ESTOPPING, and those of mesh_blocking.
+ * In Elixir: Node.connect/1. */
 MESH_API int mesh_connect(mesh_node *node, const char *name, uint32_t timeout_ms);
 
-/* Ends the connection to a node, soon. Discovery may connect it again. Errors: MESH_EINVAL, MESH_ENOPROCESS (it is not
- * connected). In Elixir: Node.disconnect/1. */
+/* Starts closing the connection to the named node, without waiting. Discovery may reconnect it.
+ * Errors: MESH_EINVAL (NULL, or this node is not in a cluster), MESH_EBADNAME, MESH_ENOPROCESS (not connected).
+ * In Elixir: Node.disconnect/1. */
 MESH_API int mesh_disconnect(mesh_node *node, const char *name);
 
-/* The nodes that are connected now, without this one; the caller frees them with mesh_names_free. hidden: also the
- * hidden ones. Errors: MESH_EINVAL. In Elixir: Node.list/0. */
+/* Lists the currently connected nodes, excluding this one. The list is empty outside a cluster.
+ * hidden: whether to include hidden nodes.
+ * names: receives the list, which the caller frees with mesh_names_free.
+ * Errors: MESH_EINVAL (NULL), MESH_ENOMEM.
+ * In Elixir: Node.list/0. */
 MESH_API int mesh_nodes(mesh_node *node, bool hidden, mesh_names **names);
 
-/* Waits until count visible nodes, this one included, are connected, and no shard of theirs is under way to this one.
- * timeout_ms: MESH_NEVER: without end. Errors: MESH_EINVAL, MESH_ETIMEOUT, MESH_ESTOPPING. */
+/* Waits up to timeout_ms until count visible nodes, including this one, are connected and no shard is moving to this
+ * node. A timeout_ms of 0 only checks; MESH_NEVER waits for almost 25 days.
+ * Errors: MESH_EINVAL (NULL, or this node is not in a cluster), MESH_ETIMEOUT, MESH_ESTOPPING, and those of
+ * mesh_blocking. */
 MESH_API int mesh_wait_for(mesh_node *node, uint32_t count, uint32_t timeout_ms);
 
-/* Hands every shard of this node over to others, with what its processes leave, and waits for that. Calls go on
- * meanwhile, and nothing is claimed any more. A stop of the node begins with the same. Errors: MESH_EINVAL,
- * MESH_ETIMEOUT (it goes on). */
+/* Hands all of this node's shards, with the snapshots of their processes, over to other nodes, and waits up to
+ * timeout_ms for that. Calls continue to be served meanwhile, and the node claims no more shards. mesh_node_stop also
+ * drains first.
+ * Errors: MESH_EINVAL (NULL, or this node is not in a cluster), MESH_ETIMEOUT (the drain continues), and those of
+ * mesh_blocking. */
 MESH_API int mesh_drain(mesh_node *node, uint32_t timeout_ms);
 
-/* Calls a function of another node, as rpc:call/5 does, and waits for its value. args: a list. A node may call itself,
- * and has what others can call of it. One that is in no cluster has only those functions of mesh_admin that need none,
- * and timeout_ms does not apply.
- * value: set after MESH_OK, and after MESH_ECRASHED to the reason of {badrpc, Reason}; the caller frees it with
- * mesh_buf_fini, in every case but MESH_EINVAL.
- * Errors: MESH_EINVAL, MESH_EBADNAME, MESH_EBADTERM (args), MESH_ELOST (no connection, or it broke), MESH_ETIMEOUT,
- * MESH_ECRASHED (there is no such function, it may not be called, or it failed), MESH_EBUSY, MESH_ESTOPPING. */
+/* Calls module:function on the node named target and waits for its return value, like rpc:call/5. A node may call
+ * itself, and then reaches the functions that it offers to its peers. Outside a cluster it can call only its own
+ * mesh_admin functions that need no cluster, and timeout_ms is ignored.
+ * args: the list of arguments.
+ * timeout_ms: includes the time to connect. There is no default, so 0 does not wait.
+ * value: initialized here, so it must not own memory. Receives the return value or, after MESH_ECRASHED, the Reason of
+ * {badrpc, Reason}. The caller frees it with mesh_buf_fini, also after an error.
+ * Errors: MESH_EINVAL (NULL, an invalid module or function name, or the call needs a cluster), MESH_EBADNAME (target),
+ * MESH_EBADTERM and MESH_ETOOBIG (args), MESH_ELOST (no connection, or it broke), MESH_ETIMEOUT, MESH_ECRASHED (the
+ * function is undefined, not allowed, or failed), MESH_EBUSY, MESH_ENOMEM, MESH_ESTOPPING, and those of
+ * mesh_blocking. */
 MESH_API int mesh_rpc(mesh_node *node, const char *target, const char *module, const char *function, mesh_term args,
                       uint32_t timeout_ms, mesh_buf *value);
 
-/* ---- Functions for other nodes ---- */
+/* ---- Exporting functions to other nodes ---- */
 
-/* A function that other nodes may call. It runs in a task of the node (mesh/process.h): it may call, wait and block
- * like a handler, and several of its calls may run at once. args is the list of its arguments, valid until it returns;
- * small integers may stand in it as an old-style string, which mesh_match and mesh_read_int read alike.
+/* A function that other nodes can call by rpc; see mesh_export. Each call runs in its own task (mesh/process.h), so the
+ * function may suspend like a handler, and several calls may run concurrently.
  *
- * from is answered by mesh_reply, in the function or later, from any thread, or ended by mesh_from_drop. The function
- * returns MESH_OK; or an error, which ends the call unless it has been answered. The caller then gets:
+ * args is the list of arguments, valid until the function returns. A list of small integers may be encoded as an Erlang
+ * string, which mesh_match and mesh_read_int read like any list.
+ *
+ * Answer the call with mesh_reply or mesh_from_drop, in the function or later from any thread. Return MESH_OK, or an
+ * error, which fails the call unless it is already answered. The remote caller sees:
  *
  *                                 :rpc.call                                     :erpc.call
  *   mesh_reply(from, value)       value                                         value
  *   an error                      {:badrpc, {:EXIT, {Error, Stack}}}            error Error
  *   mesh_from_drop, node stops    {:badrpc, {:EXIT, :noreply}}                  exit :noreply
  *
- * Error is the name of the error in lower case, without MESH_E: :inval for MESH_EINVAL. There is no timeout here: a
- * caller has its own. When it has given up, or its node is gone, the answer is dropped.
- * docs/elixir.md has an example. */
+ * Error is the error's name in lower case without MESH_E, such as :inval for MESH_EINVAL. Only the caller applies a
+ * timeout. If it has timed out or its node is gone, the reply is discarded. docs/elixir.md has an example. */
 typedef int (*mesh_export_fn)(void *context, mesh_node *node, mesh_from from, mesh_term args);
 
-/* Lets other nodes call fn by rpc and erpc, as Module:Function/Arity. Elixir's MyApp.Pricing is "Elixir.MyApp.Pricing".
- * Before or after joining; the names are copied. Calls begin while this function runs, and until mesh_unexport, for as
- * long as context has to be there.
- * Errors: MESH_EINVAL (NULL, or an arity over 255), MESH_EBADNAME (as mesh_put_atom), MESH_EEXISTS (one of these names
- * and this arity is exported, or the module is one that the node itself answers for: mesh, mesh_admin, global,
- * Elixir.Mesh and what is below it, …), MESH_ELIMIT (4,096 different ones were exported). Any thread. In Elixir: a
- * function of a module. */
+/* Makes fn callable from other nodes, by rpc and erpc, as Module:Function/Arity. Write Elixir's MyApp.Pricing as
+ * "Elixir.MyApp.Pricing". The names are copied. Calls can start before this function returns, and context must stay
+ * valid until mesh_unexport succeeds. Thread-safe; allowed before and after joining a cluster.
+ * Errors: MESH_EINVAL (NULL, or an arity over 255), MESH_EBADNAME (a name is not a valid atom), MESH_EEXISTS (the
+ * function is already exported, or the library implements the module itself: mesh, mesh_admin, global, Elixir.Mesh and
+ * its submodules, …), MESH_ELIMIT (4,096 distinct functions have been exported). */
 MESH_API int mesh_export(mesh_node *node, const char *module, const char *function, uint32_t arity, mesh_export_fn fn,
                          void *context);
 
-/* Takes it back: from here on it is undef, as what never was. Waits until no call of it runs any more, at most
- * timeout_ms (0: does not wait; MESH_NEVER: without end), so that context may go; calls that are answered later are not
- * waited for. Errors: MESH_EINVAL, MESH_ENOMODULE (it is not exported), MESH_ETIMEOUT (it is undef, and calls of it
- * still run: also when this is called by the function itself). */
+/* Withdraws a function exported by mesh_export, so that new calls fail with undef. Then waits up to timeout_ms until
+ * its running invocations have returned, after which its context may be freed. Deferred replies are not waited for.
+ * timeout_ms: 0 does not wait; MESH_NEVER waits without limit.
+ * Errors: MESH_EINVAL, MESH_EBADNAME, MESH_ENOMODULE (not exported), MESH_ETIMEOUT (withdrawn, but still running, as
+ * when the function unexports itself), and those of mesh_blocking (not withdrawn). */
 MESH_API int mesh_unexport(mesh_node *node, const char *module, const char *function, uint32_t arity,
                            uint32_t timeout_ms);
 
-/* Numbers of a node's part in the cluster: counters since it joined, and what is there now. */
+/* A node's cluster statistics: current gauges, and counters since the node joined. */
 typedef struct mesh_cluster_stats {
-    size_t size; /* sizeof(mesh_cluster_stats), set by the caller */
+    size_t size; /* the caller sets this to sizeof(mesh_cluster_stats) */
 
-    /* Now */
+    /* Gauges: current values. */
     uint64_t nodes;    /* connected visible nodes */
     uint64_t held;     /* shards that this node holds */
-    uint64_t claiming; /* shards that it has asked for */
-    uint64_t leaving;  /* shards that it hands over */
-    uint64_t waiting;  /* requests that wait for a shard, or for the answer of another node */
+    uint64_t claiming; /* shards that this node has requested and not yet received */
+    uint64_t leaving;  /* shards that this node is handing over */
+    uint64_t waiting;  /* requests waiting for a shard or for another node's reply */
 
-    /* Since it joined */
-    uint64_t sent;        /* requests given to other nodes */
-    uint64_t served;      /* requests of other nodes that processes of this one got */
-    uint64_t moved;       /* answers that another node was to be asked */
-    uint64_t lost;        /* calls whose connection broke */
-    uint64_t dropped;     /* casts that found nowhere to go in time, or no room */
-    uint64_t forced;      /* shards taken without the answer of a node that did not give one */
-    uint64_t conflicts;   /* states that came for a shard which is held here: one of two stays */
-    uint64_t bytes_in;    /* of all connections */
-    uint64_t bytes_out;   /* likewise */
-    uint64_t connections; /* made */
-    uint64_t refused;     /* connections that were refused or ended for what came on them */
-    uint64_t unheeded;    /* what nodes with Elixir Mesh were asked for when shards moved, and did not do */
-    uint64_t retold;      /* to such nodes what this one has, since they had heard otherwise */
+    /* Counters: totals since the node joined. */
+    uint64_t sent;        /* requests sent to other nodes */
+    uint64_t served;      /* requests from other nodes delivered to local processes */
+    uint64_t moved;       /* calls from other nodes answered with a redirect to the shard's holder */
+    uint64_t lost;        /* calls that failed because their connection broke */
+    uint64_t dropped;     /* casts dropped because no node accepted them in time, or a queue was full */
+    uint64_t forced;      /* shards taken over without an answer from an unresponsive node */
+    uint64_t conflicts;   /* snapshots received for a shard already held here, so that one of two states was chosen */
+    uint64_t bytes_in;    /* bytes received on all connections */
+    uint64_t bytes_out;   /* bytes sent on all connections */
+    uint64_t connections; /* connections established */
+    uint64_t refused;     /* connections rejected, or closed because of invalid input */
+    uint64_t unheeded;    /* requests during shard moves that Elixir Mesh nodes did not carry out */
+    uint64_t retold;      /* times this node resent its capabilities to Elixir Mesh nodes that had a different list */
 
-    /* Now */
-    uint64_t drained; /* 0: the node serves; 1: it hands everything over (mesh_drain); 2: it has, and nothing is left */
+    uint64_t drained; /* drain state (see mesh_drain): 0 serving, 1 draining, 2 fully drained */
 } mesh_cluster_stats;
 
-/* Reads them; programs built with an earlier version of this struct get what that has. Errors: MESH_EINVAL (NULL, wrong
- * size, not part of a cluster). */
+/* Reads a node's cluster statistics. Set stats->size first; with the size of an earlier version of the struct, only
+ * that version's fields are written.
+ * Errors: MESH_EINVAL (NULL, wrong size field, or the node is not in a cluster). */
 MESH_API int mesh_cluster_stats_read(mesh_node *node, mesh_cluster_stats *stats);
 
 #ifdef __cplusplus

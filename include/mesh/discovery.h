@@ -1,8 +1,8 @@
-/* How nodes find each other: the strategies, and their options.
+/* Discovery: the strategies by which nodes find each other, and their options.
  *
- * A strategy says which nodes ought to be connected, and goes on saying so: a node that went away and came back is
- * connected again without help. Names of strategies and options are libcluster's, times have their unit behind them. A
- * struct of zeros is the default, but for what says where to look. docs/program.md says more. */
+ * A strategy continuously reports the nodes that should be connected, so a node that restarts is reconnected
+ * automatically. Strategies and options have libcluster's names, with a unit suffix on times. A field left 0 or NULL
+ * takes its default, unless it is marked as required. See docs/program.md. */
 #ifndef MESH_DISCOVERY_H
 #define MESH_DISCOVERY_H
 
@@ -14,75 +14,79 @@
 extern "C" {
 #endif
 
-/* "gossip": a packet by UDP every few seconds, as libcluster's Cluster.Strategy.Gossip sends it. */
+/* Options of the "gossip" strategy, which announces the node by UDP every few seconds. It is compatible with
+ * libcluster's Cluster.Strategy.Gossip. */
 typedef struct mesh_gossip_options {
-    uint32_t port;              /* 1 to 65535; 0: 45892 */
-    const char *if_addr;        /* IPv4 address to bind; NULL: 0.0.0.0 */
-    const char *multicast_if;   /* IPv4 address of the interface for multicast; NULL: the system chooses */
-    const char *multicast_addr; /* the group, or with broadcast_only the broadcast address; NULL: 233.252.1.32 */
-    uint32_t multicast_ttl;     /* 1 to 255; 0: 1 */
-    bool broadcast_only;        /* no multicast: packets go to multicast_addr, which then is a broadcast address */
-    const char *secret;         /* NULL: packets are plain; else 1 byte or more, the same on all nodes */
-    uint32_t per_second;        /* new names a second, 1 to 10,000; 0: 32 */
+    uint32_t port;              /* UDP port, 1 to 65535; default 45892 */
+    const char *if_addr;        /* IPv4 address to bind; default 0.0.0.0 */
+    const char *multicast_if;   /* IPv4 address of the multicast interface; default: the system's choice */
+    const char *multicast_addr; /* multicast group, or broadcast address; default 233.252.1.32 */
+    uint32_t multicast_ttl;     /* time to live of multicast packets, 1 to 255; default 1 */
+    bool broadcast_only;        /* use broadcast instead of multicast, to the address in multicast_addr */
+    const char *secret;         /* encryption secret of 1 or more bytes, shared by all nodes; default: no encryption */
+    uint32_t per_second;        /* maximum node names tried per second, 1 to 10,000; default 32 */
 } mesh_gossip_options;
 
-/* "epmd": a fixed list of nodes. */
+/* Options of the "epmd" strategy, which connects to a fixed list of nodes. */
 typedef struct mesh_epmd_list_options {
-    const char *const *hosts; /* full names of nodes (the word is libcluster's), not of machines */
-    size_t count;             /* 1 to 1024 */
-    uint32_t timeout_ms;      /* between two attempts at a node, at most; 0: 5000 */
-    uint32_t per_second;      /* as above, like the next ones */
+    const char *const *hosts; /* full node names (name@host), despite libcluster's word "hosts"; required */
+    size_t count;             /* number of entries in hosts, 1 to 1024 */
+    uint32_t timeout_ms;      /* maximum interval in ms between attempts to connect to a node; default 5000 */
+    uint32_t per_second;      /* maximum node names tried per second, 1 to 10,000; default 32 */
 } mesh_epmd_list_options;
 
-/* "local_epmd": every node that the epmd of this machine knows. */
+/* Options of the "local_epmd" strategy, which connects to every node registered with this machine's epmd. */
 typedef struct mesh_local_epmd_options {
-    uint32_t timeout_ms; /* between two questions to epmd; 0: 5000 */
-    uint32_t epmd_port;  /* 1 to 65535; 0: that of ERL_EPMD_PORT, else 4369 */
-    uint32_t per_second;
+    uint32_t timeout_ms; /* interval in ms between queries to epmd; default 5000 */
+    uint32_t epmd_port;  /* epmd's TCP port; default: ERL_EPMD_PORT, or else 4369 */
+    uint32_t per_second; /* maximum node names tried per second, 1 to 10,000; default 32 */
 } mesh_local_epmd_options;
 
-/* "erlang_hosts": every node that the epmds of the hosts in a file know, as net_adm:world/0 reads it. */
+/* Options of the "erlang_hosts" strategy, which reads host names from a file like net_adm:world/0, and connects to
+ * every node registered with those hosts' epmds. */
 typedef struct mesh_erlang_hosts_options {
-    const char *file;    /* NULL: .hosts.erlang in the working directory, else in $HOME */
-    uint32_t timeout_ms; /* as above */
-    uint32_t epmd_port;
-    uint32_t per_second;
+    const char *file;    /* path of the hosts file; default: .hosts.erlang in the working directory, or else in $HOME */
+    uint32_t timeout_ms; /* interval in ms between queries to the epmds; default 5000 */
+    uint32_t epmd_port;  /* the epmds' TCP port; default: ERL_EPMD_PORT, or else 4369 */
+    uint32_t per_second; /* maximum node names tried per second, 1 to 10,000; default 32 */
 } mesh_erlang_hosts_options;
 
-/* "kubernetes_dns": a node for each address of a headless service, APPLICATION_NAME@ADDRESS. */
+/* Options of the "kubernetes_dns" strategy, which connects to APPLICATION_NAME@ADDRESS for each address of a headless
+ * Kubernetes service. */
 typedef struct mesh_kubernetes_dns_options {
-    const char *service;          /* its name, completed as the system does unless it ends in a dot; needed */
-    const char *application_name; /* 1 to 63 letters, digits, - and _; needed */
-    uint32_t polling_interval_ms; /* between two questions; 0: 5000 */
-    const char *server;           /* ADDRESS, ADDRESS:PORT or [ADDRESS]:PORT of the DNS; NULL: the system's */
-    uint32_t per_second;
+    /* DNS name of the service; the system's search list applies unless it ends in a dot; required */
+    const char *service;          /* name of the headless service; required */
+    const char *application_name; /* the part of node names before the @: 1 to 63 letters, digits, - and _; required */
+    uint32_t polling_interval_ms; /* interval in ms between DNS queries; default 5000 */
+    const char *server;           /* DNS server as ADDRESS, ADDRESS:PORT or [ADDRESS]:PORT; default: the system's */
+    uint32_t per_second;          /* maximum node names tried per second, 1 to 10,000; default 32 */
 } mesh_kubernetes_dns_options;
 
-/* "kubernetes_dns_srv": a node for each pod of a StatefulSet, by the SRV records of its headless service:
- * APPLICATION_NAME@POD.SERVICE.NAMESPACE.svc.cluster.local. Another domain is taken from a namespace that is written
- * NAMESPACE.svc.DOMAIN, else from the variable CLUSTER_DOMAIN. */
+/* Options of the "kubernetes_dns_srv" strategy, which finds the pods of a StatefulSet in the SRV records of its
+ * headless service, and connects to APPLICATION_NAME@POD.SERVICE.NAMESPACE.svc.cluster.local. For another cluster
+ * domain, write the namespace as NAMESPACE.svc.DOMAIN or set the environment variable CLUSTER_DOMAIN. */
 typedef struct mesh_kubernetes_dns_srv_options {
-    const char *service;
-    const char *application_name;
-    const char *in_namespace; /* libcluster's `namespace`, which C++ keeps for itself; needed */
-    uint32_t polling_interval_ms;
-    const char *server;
-    uint32_t per_second;
+    const char *service;          /* name of the headless service; required */
+    const char *application_name; /* the part of node names before the @; required */
+    const char *in_namespace;     /* Kubernetes namespace (libcluster's `namespace`, a keyword in C++); required */
+    uint32_t polling_interval_ms; /* interval in ms between DNS queries; default 5000 */
+    const char *server;           /* DNS server as ADDRESS, ADDRESS:PORT or [ADDRESS]:PORT; default: the system's */
+    uint32_t per_second;          /* maximum node names tried per second, 1 to 10,000; default 32 */
 } mesh_kubernetes_dns_srv_options;
 
-/* "dns_poll": a node for each address of a name, NODE_BASENAME@ADDRESS. */
+/* Options of the "dns_poll" strategy, which connects to NODE_BASENAME@ADDRESS for each address of a DNS name. */
 typedef struct mesh_dns_poll_options {
-    const char *query;         /* the whole name; needed */
-    const char *node_basename; /* as application_name; needed */
-    uint32_t poll_interval_ms;
-    const char *server;
-    uint32_t per_second;
+    const char *query;         /* the fully qualified DNS name to resolve; required */
+    const char *node_basename; /* the part of node names before the @: 1 to 63 letters, digits, - and _; required */
+    uint32_t poll_interval_ms; /* interval in ms between DNS queries; default 5000 */
+    const char *server;        /* DNS server as ADDRESS, ADDRESS:PORT or [ADDRESS]:PORT; default: the system's */
+    uint32_t per_second;       /* maximum node names tried per second, 1 to 10,000; default 32 */
 } mesh_dns_poll_options;
 
-/* One strategy to be run. */
+/* A discovery strategy with its options, for mesh_cluster_options.discovery. */
 typedef struct mesh_discovery {
-    const char *strategy; /* its name, as above */
-    const void *options;  /* its struct above; NULL: one of zeros */
+    const char *strategy; /* the strategy's name, such as "gossip" or "dns_poll" */
+    const void *options;  /* the strategy's options struct, such as mesh_gossip_options; NULL for the defaults */
 } mesh_discovery;
 
 #ifdef __cplusplus

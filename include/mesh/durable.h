@@ -1,8 +1,8 @@
-/* What a durable process tells for certain, to others and to itself: posts arrive exactly once, reminders at their
- * time.
+/* Reliable messages from durable processes: posts, which are handled exactly once, and persistent reminders.
  *
- * Functions that take a mesh_process are for its own handlers, in the thread that runs them. What they do is saved with
- * the handler's step, or has not happened if that fails. docs/snapshots.md tells of durable processes. */
+ * Call these functions only from a handler of the process self, in the thread that runs the handler. Their effect is
+ * saved atomically with the state that the handler leaves, and is discarded if that save fails. docs/snapshots.md
+ * describes durable processes. */
 #ifndef MESH_DURABLE_H
 #define MESH_DURABLE_H
 
@@ -13,34 +13,34 @@
 extern "C" {
 #endif
 
-/* Sends a message to another durable process, or to itself, which handles it exactly once, as a cast: also when nodes
- * are killed or cut from each other, and however long the receiver is away. Posts to one receiver arrive in order; they
- * are sent again until the receiver has saved what it did with them. Its handler is one step, also if it calls others
- * in between: what it casts and sends leaves when it has ended.
+/* Sends a cast from a durable process to a durable process, which may be itself, with exactly-once delivery. The post
+ * is saved with the sender's state and resent until the receiver has saved the result of handling it, so it survives
+ * kills, partitions and outages of any length. Posts to one receiver arrive in order. The receiving handler is saved as
+ * a single step even if it makes calls, and its own casts and messages are sent after it returns.
  *
- * The sender gets a post back as the info {:returned, reason, {capability, module, id}, payload}, and it was not
- * handled then, if it has crashed its receiver 8 times (:crashed), if the receiver is not durable (:not_durable), or if
- * it is too large for a link (:too_big).
- *
- * request: copied; timeout_ms means nothing. Errors: MESH_EINVAL (also if the process of self is not durable),
- * MESH_ECONTEXT (in terminate), MESH_EBADNAME, MESH_EBADID, MESH_EBADTERM, MESH_ETOOBIG, MESH_ENOMEM, MESH_ELIMIT
- * (100,000 posts of the process are under way). */
+ * An undeliverable post is not handled, and comes back to the sender's handle_info as {:returned, reason, {capability,
+ * module, id}, payload}. The reason is :crashed (it crashed the receiver 8 times), :not_durable (the receiver is not
+ * durable) or :too_big (it is too large for a link).
+ * request: copied; its timeout_ms is ignored.
+ * Errors: MESH_EINVAL (NULL, or self is not durable), MESH_ECONTEXT (called from terminate), MESH_EBADNAME,
+ * MESH_EBADID, MESH_EBADTERM, MESH_ETOOBIG, MESH_ENOMEM, MESH_ELIMIT (the process has 100,000 unacknowledged posts). */
 MESH_API int mesh_post(mesh_process *self, const mesh_request *request);
 
-/* Sends the process itself the info {:reminder, name, at, missed, message} when the time has come: also if it slept
- * until then, its node was restarted or its shard has moved.
- *
- * name: 1 to 255 characters of UTF-8, a binary in the info; one that has it already is replaced. at_ms: milliseconds
- * since 1970 in UTC, by the clock of the node; a time that has passed is now. every_ms: then it comes again so long
- * after, as soon as the one before is saved; 0: once. missed: how many more of these have passed by now; they do not
- * come any more. message: copied; data NULL: nil. mesh_forget cancels all.
- *
- * Errors: MESH_EINVAL (also if the process of self is not durable, and for a time after the year 9999), MESH_ECONTEXT
- * (in terminate), MESH_EBADNAME, MESH_EBADTERM, MESH_ETOOBIG, MESH_ENOMEM, MESH_ELIMIT (it has 1,000). */
+/* Schedules a persistent reminder for the calling durable process. When it is due, handle_info receives {:reminder,
+ * name, at, missed, message}, even if the process was passivated, its node restarted or its shard moved. at is the due
+ * time, and missed counts the later repeats that have also passed and are skipped. mesh_forget cancels all reminders.
+ * name: 1 to 255 bytes of UTF-8, delivered as a binary. Replaces any reminder of the same name.
+ * at_ms: the due time in milliseconds since 1970 (UTC), by the node's clock. A past time fires immediately.
+ * every_ms: the repeat interval; 0 for once. A repeat fires only after the handling of the previous one is saved.
+ * message: copied; nil if data is NULL.
+ * Errors: MESH_EINVAL (NULL, self is not durable, or a time after the year 9999), MESH_ECONTEXT (called from
+ * terminate), MESH_EBADNAME, MESH_EBADTERM, MESH_ETOOBIG, MESH_ENOMEM, MESH_ELIMIT (the process has 1,000
+ * reminders). */
 MESH_API int mesh_remind(mesh_process *self, const char *name, uint64_t at_ms, uint64_t every_ms, mesh_term message);
 
-/* It will not come; one that there is not is no error. Errors: MESH_EINVAL, MESH_ECONTEXT, MESH_EBADNAME, MESH_ENOMEM.
- */
+/* Cancels the calling durable process's reminder of this name. An unknown name is not an error.
+ * Errors: MESH_EINVAL (NULL, or self is not durable), MESH_ECONTEXT (called from terminate), MESH_EBADNAME,
+ * MESH_ENOMEM. */
 MESH_API int mesh_cancel_reminder(mesh_process *self, const char *name);
 
 #ifdef __cplusplus

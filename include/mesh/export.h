@@ -1,4 +1,4 @@
-/* MESH_API marks what the shared library exports; everything else is hidden. */
+/* Defines MESH_API, which marks the symbols that the shared library exports. All other symbols are hidden. */
 #ifndef MESH_EXPORT_H
 #define MESH_EXPORT_H
 

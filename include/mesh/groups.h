@@ -1,12 +1,12 @@
-/* Groups and topics: processes that others reach together, on all nodes of the cluster, C and BEAM. On a node that is
- * in no cluster, or hidden, they are of this node alone.
+/* Topics (publish/subscribe) and process groups, shared by all C and BEAM nodes of a cluster. On a standalone or hidden
+ * node they are local to that node.
  *
- *     mesh_subscribe(self, mesh_str("prices"));                         // in init: from now on it hears them
- *     mesh_publishf(node, mesh_str("prices"), "{:price, ~s, ~i}", …);   // handle_info of all that have subscribed
+ *     mesh_subscribe(self, mesh_str("prices"));                         // usually in init
+ *     mesh_publishf(node, mesh_str("prices"), "{:price, ~s, ~i}", …);   // reaches each subscriber's handle_info
  *
- * What a process joins or subscribes to is this life's of it, and ends with it. As long as there is anything it is not
- * passivated, whatever the timeouts say. When its shard moves to another node, it ends here: a module with `awake` set
- * starts there at once, and what it does in init, and in restore if it has that, it does again. */
+ * Subscriptions and memberships end when the process ends. A process that has any is not passivated by an idle timeout.
+ * It does end when its shard moves to another node: set `awake` in the module to restart it there immediately, and
+ * subscribe or join in both init and restore. */
 #ifndef MESH_GROUPS_H
 #define MESH_GROUPS_H
 
@@ -19,52 +19,64 @@ extern "C" {
 
 /* ---- Topics ----
  *
- * They are those of Phoenix.PubSub: a process in C hears what an Elixir application broadcasts, and its subscribers
- * hear what is published here. It has to be the same PubSub: `pubsub` of mesh_cluster_options.
+ * Topics are compatible with Phoenix.PubSub: C processes receive the broadcasts of an Elixir application, and vice
+ * versa. Set `pubsub` in mesh_cluster_options to the name of that application's PubSub.
  *
- * A message crosses to each node once, however many have subscribed there. Delivery is at most once, and messages of
- * one sender arrive in their order. A topic is any bytes, up to MESH_TOPIC_MAX; in Elixir it is a binary. */
+ * A message is sent to each node once, however many subscribers the node has. Delivery is at most once, and in order
+ * for each sender. A topic is up to MESH_TOPIC_MAX arbitrary bytes; in Elixir it is a binary. */
 
+/* The maximum length of a topic, in bytes. */
 enum { MESH_TOPIC_MAX = 4096 };
 
-/* The process gets as infos what is published to the topic from now on, also by itself. A second time changes nothing.
- * A node that has just been connected may miss what is published in the first moment.
- * Errors: MESH_EINVAL (NULL, or a longer topic), MESH_ENOMEM. In Elixir: Phoenix.PubSub.subscribe/2. */
+/* Subscribes the calling process to a topic: its handle_info receives every message published from now on, including
+ * its own. Subscribing twice has no further effect. A node that has only just connected may miss the first messages.
+ * Errors: MESH_EINVAL (NULL, or a topic over MESH_TOPIC_MAX bytes), MESH_ENOMEM.
+ * In Elixir: Phoenix.PubSub.subscribe/2. */
 MESH_API int mesh_subscribe(mesh_process *self, mesh_bytes topic);
 
-/* Ends that; what is already in the mailbox stays. A topic that it has not subscribed to is no error. Errors:
- * MESH_EINVAL. In Elixir: Phoenix.PubSub.unsubscribe/2. */
+/* Unsubscribes the calling process from a topic, if it is subscribed. Messages already in its mailbox remain.
+ * Errors: MESH_EINVAL (NULL, or a topic over MESH_TOPIC_MAX bytes).
+ * In Elixir: Phoenix.PubSub.unsubscribe/2. */
 MESH_API int mesh_unsubscribe(mesh_process *self, mesh_bytes topic);
 
-/* Sends a message to all subscribers on all nodes; returns when those of this node have it, and it is on its way to the
- * others. There need not be any. A subscriber with a full mailbox does not get it, which is counted as a dropped
- * message of its module. Of a durable process it leaves when the state behind it is saved. Any thread. Errors:
- * MESH_EINVAL, MESH_EBADTERM, MESH_ETOOBIG, MESH_ENOMEM. In Elixir: Phoenix.PubSub.broadcast/3. */
+/* Publishes a message to a topic's subscribers, if any, on all nodes. Returns when the message is in the local
+ * subscribers' mailboxes and queued for the other nodes. A subscriber with a full mailbox misses it, which counts as a
+ * dropped message of its module. In a durable handler the message is sent once the handler's state is saved.
+ * Thread-safe.
+ * Errors: MESH_EINVAL, MESH_EBADTERM, MESH_ETOOBIG, MESH_ENOMEM.
+ * In Elixir: Phoenix.PubSub.broadcast/3. */
 MESH_API int mesh_publish(mesh_node *node, mesh_bytes topic, mesh_term message);
 
 /* ---- Groups ----
  *
- * They are those of Erlang's pg: any process of any node may be in any group, and every node knows all members. So one
- * can be chosen, or each be told; to tell many the same, topics cost less. A group is any term, and exists as long as
- * somebody is in it. A scope is a set of groups of its own: the name of an atom, as "Elixir.Shop.Groups"; NULL: pg,
- * which BEAM nodes have if they start it (-kernel start_pg true). */
+ * Groups are compatible with Erlang's pg: a process on any node can join any group, and every node has the full member
+ * list. Use a group to pick or address individual members; for broadcasts, topics are cheaper. A group is named by any
+ * term and exists while it has members. A scope is a separate namespace of groups, named by an atom such as
+ * "Elixir.Shop.Groups". NULL selects the default scope pg, which BEAM nodes run if started with -kernel start_pg
+ * true. */
 
-/* The process joins a group; a second time changes nothing. Errors: MESH_EINVAL, MESH_EBADNAME (scope), MESH_EBADTERM,
- * MESH_ETOOBIG, MESH_ELIMIT (1,024 scopes), MESH_ENOMEM. In Elixir: :pg.join/3. */
+/* Adds the calling process to a group in a scope (NULL for the default scope). Joining twice has no further effect.
+ * Errors: MESH_EINVAL (self or group.data is NULL), MESH_EBADNAME (scope), MESH_EBADTERM, MESH_ETOOBIG, MESH_ELIMIT
+ * (the node has 1,024 scopes), MESH_ENOMEM.
+ * In Elixir: :pg.join/3. */
 MESH_API int mesh_group_join(mesh_process *self, const char *scope, mesh_term group);
 
-/* It leaves one; that it is not in it is no error. Errors: likewise. In Elixir: :pg.leave/3. */
+/* Removes the calling process from a group in a scope (NULL for the default scope), if it is a member.
+ * Errors: MESH_EINVAL (self or group.data is NULL), MESH_EBADNAME (scope), MESH_EBADTERM, MESH_ETOOBIG.
+ * In Elixir: :pg.leave/3. */
 MESH_API int mesh_group_leave(mesh_process *self, const char *scope, mesh_term group);
 
-/* The members, as far as this node has been told: the first max of them, in no order, are written to pids (NULL if max
- * is 0), and *count is how many there are. The first question in a scope asks the connected nodes, and waits until they
- * have answered, for a second at most: in a handler that suspends. Errors: as above, MESH_ECONTEXT, MESH_ESUSPENDED,
- * MESH_ESTOPPING. In Elixir: :pg.get_members/2. */
+/* Lists the members of a group that this node knows of. Sets *count to their total number, and writes up to max of
+ * them, in no particular order, to pids (which may be NULL if max is 0). The first query in a scope waits up to a
+ * second for the connected nodes to report their members; a handler is suspended meanwhile.
+ * Errors: those of mesh_group_join and of mesh_blocking.
+ * In Elixir: :pg.get_members/2. */
 MESH_API int mesh_group_members(mesh_node *node, const char *scope, mesh_term group, mesh_pid *pids, size_t max,
                                 size_t *count);
 
-/* Sends an info to each member, as mesh_send does; it waits as above. One that does not take it does not keep the
- * others from it. Errors: as above. */
+/* Sends a message to each member of a group, as mesh_send does. A member that cannot accept the message is skipped. The
+ * first use of a scope may wait, as in mesh_group_members.
+ * Errors: those of mesh_group_members. */
 MESH_API int mesh_group_send(mesh_node *node, const char *scope, mesh_term group, mesh_term message);
 
 #ifdef __cplusplus

@@ -1,8 +1,8 @@
-/* What a node has to say: log lines with named fields, given to one function of the program.
+/* Structured logging: the events that a node passes to the program's log callback.
  *
- * A node writes one line a message to standard error unless it is given a function of its own (mesh_log_fn). Messages
- * are constant texts; what varies is in the fields, so that lines can be counted and searched. A message that is
- * written in a trace (mesh/trace.h) begins with the fields trace_id and span_id. */
+ * Without a callback (mesh_log_fn), a node writes one line per event to standard error. Message texts are constant and
+ * all variable data is in named fields, so that lines can be counted and searched. An event logged within a trace
+ * (mesh/trace.h) starts with the fields trace_id and span_id. */
 #ifndef MESH_LOG_H
 #define MESH_LOG_H
 
@@ -16,46 +16,48 @@
 extern "C" {
 #endif
 
-enum { MESH_LOG_FIELDS_MAX = 16 }; /* of a message, beside those of its trace */
+enum { MESH_LOG_FIELDS_MAX = 16 }; /* maximum fields of a log event, excluding trace_id and span_id */
 
-/* How much a message matters. A logger passes on those up to its own level. */
+/* The severity of a log event, most severe first. A node logs the events at or above its configured severity. */
 typedef enum mesh_log_level {
-    MESH_LOG_ERROR = 1, /* something failed that somebody has to see to */
-    MESH_LOG_WARN,      /* something failed that the node could cope with */
-    MESH_LOG_INFO,      /* what an operator wants to know of a healthy node */
-    MESH_LOG_DEBUG,     /* what helps to find a fault */
+    MESH_LOG_ERROR = 1, /* a failure that needs an operator's attention */
+    MESH_LOG_WARN,      /* a failure from which the node recovered */
+    MESH_LOG_INFO,      /* normal operation */
+    MESH_LOG_DEBUG,     /* detail for debugging */
 } mesh_log_level;
 
+/* The type of a log field's value. */
 typedef enum mesh_log_kind {
-    MESH_LOG_NAME,   /* a name: printed bare where it can be */
-    MESH_LOG_BYTES,  /* any bytes, also a peer's: printed in quotes */
-    MESH_LOG_NUMBER, /* an integer */
+    MESH_LOG_NAME,   /* the value is a name in bytes, printed without quotes if possible */
+    MESH_LOG_BYTES,  /* the value is arbitrary, possibly untrusted data in bytes, printed in quotes */
+    MESH_LOG_NUMBER, /* the value is the integer in number */
 } mesh_log_kind;
 
-/* One field of a message. The key names its unit, if it has one ("timeout_ms"). */
+/* One key-value field of a log event. The key ends with the value's unit, if any ("timeout_ms"). */
 typedef struct mesh_log_field {
     const char *key;
     mesh_log_kind kind;
-    mesh_bytes bytes; /* of a name and of bytes; counted, not checked: they may hold anything */
-    int64_t number;
+    mesh_bytes bytes; /* the value for MESH_LOG_NAME and MESH_LOG_BYTES; not validated, not NUL-terminated */
+    int64_t number;   /* the value for MESH_LOG_NUMBER */
 } mesh_log_field;
 
-/* One message. All of it lives as long as the call that it is given to. */
+/* One log event. The event and everything it points to are valid only during the log callback. */
 typedef struct mesh_log_event {
     mesh_log_level level;
-    uint64_t wall_ms;    /* when: since 1970, UTC */
-    const char *message; /* a constant text */
+    uint64_t wall_ms;    /* time of the event in ms since 1970 (UTC) */
+    const char *message; /* constant message text; variable data is in fields */
     const mesh_log_field *fields;
     size_t count;
 } mesh_log_event;
 
-/* The program's own log function, with the context given with it. Called on any thread, also by several at once, with
- * no lock held. It may not block for long (a worker may be waiting for it), nor call the node. */
+/* Log callback: receives each log event, with the context that was registered with it. It may run on any thread, and on
+ * several concurrently, with no library lock held. It must not call into the node, nor block for long, because it can
+ * delay a worker. */
 typedef void (*mesh_log_fn)(void *context, const mesh_log_event *event);
 
-/* A log function that writes each message to standard error as one line of JSON, of at most 2,048 bytes: an object with
- * "time", "level", "msg" and the fields. A text that is too long ends in "...", and a byte that is not UTF-8 becomes
- * the four characters \xHH. context is not used. */
+/* A log callback that writes each event to standard error as one line of JSON, at most 2,048 bytes long: an object with
+ * "time", "level", "msg" and the event's fields. Overlong text is truncated with "...", and a byte that is not valid
+ * UTF-8 is written as \xHH. context is ignored. */
 MESH_API void mesh_log_json(void *context, const mesh_log_event *event);
 
 #ifdef __cplusplus

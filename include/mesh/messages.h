@@ -1,23 +1,24 @@
-/* Messages written where they are sent: each of these builds a term from a pattern (mesh/pattern.h) and sends it.
+/* printf-style messaging: macros that build a term from a pattern (mesh/pattern.h) and send it.
  *
  *     return mesh_replyf(from, "{:ok, ~i}", count);
  *     mesh_castf(node, &log, "%{event: :paid, cents: ~i}", cents);
  *
  * int mesh_replyf(mesh_from from, const char *pattern, …)
- *     mesh_reply. What a handler of a call returns.
+ *     Like mesh_reply. A handle_call can return its result directly.
  * int mesh_callf(mesh_node *node, const mesh_request *to, mesh_result *result, const char *pattern, …)
- *     mesh_call; the payload of *to is not looked at.
+ *     Like mesh_call; to->payload is ignored.
  * int mesh_castf(mesh_node *node, const mesh_request *to, const char *pattern, …)
- *     mesh_cast, likewise.
+ *     Like mesh_cast; to->payload is ignored.
  * int mesh_postf(mesh_process *self, const mesh_request *to, const char *pattern, …)
- *     mesh_post, likewise.
+ *     Like mesh_post; to->payload is ignored.
  * int mesh_sendf(mesh_node *node, const mesh_pid *pid, const char *pattern, …)
- *     mesh_send.
+ *     Like mesh_send.
  * int mesh_publishf(mesh_node *node, mesh_bytes topic, const char *pattern, …)
- *     mesh_publish.
+ *     Like mesh_publish.
  *
- * Errors: those of the function, and before that those of mesh_build: MESH_EINVAL when the pattern and its arguments do
- * not fit, which the log tells once for each place. Nothing has been sent then, and a call is still open. */
+ * Errors: those of mesh_build, then those of the sending function. If the arguments do not fit the pattern, the result
+ * is MESH_EINVAL, which is logged once per call site. If building fails, nothing is sent, and the call given to
+ * mesh_replyf stays open. */
 #ifndef MESH_MESSAGES_H
 #define MESH_MESSAGES_H
 
@@ -44,7 +45,8 @@
 extern "C" {
 #endif
 
-/* The same with arguments in an array. site: internal; NULL. */
+/* The functions behind mesh_replyf, mesh_callf and the other macros. Each builds a term from pattern and an array of
+ * count arguments, and sends it. Pass NULL for site, which the macros use to cache the compiled pattern. */
 MESH_API int mesh_replyf_args(struct mesh_pattern *site, mesh_from from, const char *pattern, const mesh_arg *args,
                               size_t count);
 MESH_API int mesh_callf_args(struct mesh_pattern *site, mesh_node *node, const mesh_request *to, mesh_result *result,

@@ -1,12 +1,13 @@
-/* A module: the code of a process, as a table of functions.
+/* Modules: the table of callbacks that implements a kind of process (actor), and the interface of snapshot stores.
  *
- * Handlers of one process never overlap; handlers of different processes run in parallel, on any worker thread. A
- * handler may call mesh_call and the other functions that suspend: it then continues, with its stack, when the answer
- * is there. Between such calls it keeps its thread. Across one it must not
- * - hold a mutex (whoever runs meanwhile may want it: use the process itself to serialise), or
- * - keep a pointer to a thread-local variable (errno is saved; the thread may be another one afterwards).
- * A handler that computes for over 5 ms delays nobody (its worker goes on with another thread), but uses a core; one
- * that blocks in the system belongs in mesh_blocking. */
+ * The handlers of one process never overlap. Handlers of different processes run in parallel, on any worker thread. A
+ * handler may call mesh_call and other suspending functions; it resumes with its stack intact when the result arrives.
+ * It can change threads only at such a call. Across one, it must not
+ * - hold a mutex, which a handler that runs meanwhile may need (use a process to serialize access), or
+ * - keep a pointer to a thread-local variable (errno itself is preserved).
+ *
+ * A handler that computes for over 5 ms occupies a core, but delays no other process, because its worker continues on
+ * another thread. Wrap blocking system calls in mesh_blocking. */
 #ifndef MESH_MODULE_H
 #define MESH_MODULE_H
 
@@ -21,106 +22,119 @@
 extern "C" {
 #endif
 
-/* The process that a handler runs for; valid until that handler returns. */
+/* The handle of the process whose handler is running. It is valid until that handler returns. */
 typedef struct mesh_process mesh_process;
 
-/* The right and duty to answer one call: an owned handle, passed by value. Exactly one mesh_reply or mesh_from_drop
- * ends it; see mesh/call.h. Copies are the same handle. */
+/* The handle for replying to one call, passed by value. Its owner must end the call exactly once, with mesh_reply or
+ * mesh_from_drop (mesh/call.h). Copies refer to the same call. The fields are private. */
 typedef struct mesh_from {
     void *call;
     uint64_t ticket;
 } mesh_from;
 
-/* Set size to sizeof(mesh_module). Only name is needed; a missing handle_call drops the call (MESH_ENOREPLY), a
- * missing handle_cast or handle_info ignores the message.
+/* The definition of a module: the callbacks and settings of its processes. Set size to sizeof(mesh_module). Only name
+ * is required. Without handle_call, calls fail with MESH_ENOREPLY; without handle_cast or handle_info, those messages
+ * are ignored.
  *
- * state points to state_size bytes, zeroed before init, aligned for any type of that size, the process's own until
- * terminate. Terms given to a handler are valid until it returns, also while it is suspended; mesh_term_keep copies
- * what must live longer. A handler returns MESH_OK, or MESH_EREPLIED, which mesh_reply says when a caller has given up;
- * any other value (mesh_crash helps to give a reason) is a crash: the process ends, its callers get MESH_ECRASHED, the
- * next call starts a fresh one. No other process notices. */
+ * Each callback gets state, the process's private block of state_size bytes. It is zeroed before init, aligned for any
+ * type of that size, and valid until terminate returns. Terms passed to a handler are valid until it returns, even
+ * across suspensions; use mesh_term_keep to keep one longer.
+ *
+ * A handler returns MESH_OK, or MESH_EREPLIED, which mesh_reply returns if the caller has timed out. Any other value
+ * crashes the process (mesh_crash supplies a reason): its callers get MESH_ECRASHED, and the next call starts a new
+ * process. Other processes are not affected. */
 typedef struct mesh_module {
     size_t size;
-    const char *name;  /* 1 to 248 characters of UTF-8: "Counter", or "MyApp.Counter" to answer for that module in
-                          Elixir */
-    size_t state_size; /* bytes */
+    /* The module's name: 1 to 248 characters of UTF-8, at most 255 bytes. Examples: "Counter", or "MyApp.Counter" to
+     * serve requests for the Elixir module of that name. */
+    const char *name;
+    size_t state_size; /* size of each process's state in bytes; at most 16 MiB */
 
-    /* The process starts: on the first message to its id, before that message. init_arg is the request's, nil when it
-     * has none. Anything but MESH_OK refuses: the caller gets MESH_EINIT, and there is no process. */
+    /* Initializes a new process, before it handles the message that started it. init_arg comes from that request, and
+     * is nil if the request has none. Any result but MESH_OK aborts the start, and the caller gets MESH_EINIT. */
     int (*init)(mesh_process *self, void *state, mesh_term init_arg);
 
-    /* A call: answer with mesh_reply(from, term) now or later, from anywhere. */
+    /* Handles a call. Answer it with mesh_reply(from, term), now or later from any thread. */
     int (*handle_call)(mesh_process *self, void *state, mesh_from from, mesh_term message);
 
-    /* A cast: nobody waits. */
+    /* Handles a cast, a message that expects no reply. */
     int (*handle_cast)(mesh_process *self, void *state, mesh_term message);
 
-    /* Everything else: mesh_send, timers, {:DOWN, ref, :process, pid, reason}, {:EXIT, pid, reason}. */
+    /* Handles all other messages (infos): those of mesh_send, timers, topics and reminders, {:DOWN, ref, :process, pid,
+     * reason} from monitors, and {:EXIT, pid, reason} for trapped exits. */
     int (*handle_info)(mesh_process *self, void *state, mesh_term message);
 
-    /* The process ends, for any reason but a failed init: :normal, :shutdown, :passivate, or the reason of the crash
-     * or exit signal. The last chance to release what state holds. */
+    /* Runs when the process ends, except after a failed init, and should free the resources in state. reason is
+     * :normal, :shutdown, :passivate, or the reason of a crash or exit signal. */
     void (*terminate)(mesh_process *self, void *state, mesh_term reason);
 
-    /* Writes what must outlive a passivation or a move to another node as a term (mesh_build into out). Called
-     * between handlers, also when :sys.get_state of a BEAM node asks; may not suspend. NULL: the process has nothing
-     * to keep. */
+    /* Serializes state as a term into out (use mesh_build), so that it survives passivation and moves to other nodes.
+     * Runs between handlers, also for :sys.get_state from a BEAM node, and must not suspend. If NULL, the state is not
+     * kept. */
     int (*snapshot)(mesh_process *self, const void *state, mesh_buf *out);
 
-    /* Takes a snapshot back: called instead of init when there is one. Anything but MESH_OK refuses like init. */
+    /* Rebuilds state from a saved snapshot. Runs instead of init when the id has a snapshot. Any result but MESH_OK
+     * aborts the start, and the caller gets MESH_EINIT. */
     int (*restore)(mesh_process *self, void *state, mesh_term snapshot);
 
-    /* Another node had a process of this id too, while the nodes were cut from each other: docs/snapshots.md. state is
-     * the one that was changed later, on whichever node, and snapshot the other. Takes over what ought not to be lost;
-     * the snapshot is dropped afterwards. A crash as in handlers. NULL: it is dropped, and logged. */
+    /* Merges two versions of a process that ran on both sides of a network partition (docs/snapshots.md). state is the
+     * version that changed last, on either node, and snapshot is the other one, which is discarded afterwards. An error
+     * crashes the process, as in a handler. If NULL, the snapshot is discarded and this is logged. */
     int (*conflict)(mesh_process *self, void *state, mesh_term snapshot);
 
-    uint32_t idle_timeout_ms; /* passivates after so long without a message; 0: the node's; MESH_NEVER: never */
-    uint32_t max_mailbox;     /* 0: the node's */
+    /* Time in ms without a message after which a process is passivated (saved and freed). Default: the node's setting.
+     * MESH_NEVER disables it. */
+    uint32_t idle_timeout_ms;
+    uint32_t max_mailbox; /* maximum queued messages per process; default: the node's setting */
 
-    /* What a handler gives out (answers, casts, messages) leaves when the state that it leaves behind is saved, so that
-     * nothing anybody was told is lost: docs/snapshots.md. Needs snapshot and restore, and a node with a store. */
+    /* Saves the state after each handler, before the handler's replies, casts and other messages are sent, so that no
+     * acknowledged change is lost (docs/snapshots.md). Requires snapshot, restore, and a node with a store from
+     * mesh_store_open. */
     bool durable;
 
-    /* A process that lives when its shard moves to another node, or its node is drained, is started there at once, and
-     * not by the next message: one that works by itself, with timers. With a snapshot or without. When its node is
-     * killed nobody knows any more who was awake. */
+    /* Restarts a running process on its new node as soon as its shard moves or its node drains, instead of at its next
+     * message. Use it for processes driven by timers; snapshot is not required. Processes of a killed node are not
+     * restarted. */
     bool awake;
 
-    /* How long a durable process keeps the answer to a call with a key (mesh_call_once), in ms, at least; 0: a day. */
+    /* Minimum time in ms for which a durable process keeps the reply to a call with an idempotency key
+     * (mesh_call_once); default: one day. */
     uint64_t key_ms;
 } mesh_module;
 
-/* Where snapshots are kept. The functions run inside the process that starts or ends, on any worker; one that
- * blocks uses mesh_blocking. The later change wins: a store refuses to overwrite a snapshot of a higher epoch with
- * MESH_EMOVED, and accepts an equal one. An epoch is the time of the last change, or of the start of the shard's hold
- * if that is later, and exceeds the epochs of the state's ancestors whatever the clocks say. A state that was not
- * changed since it was loaded, or began, may come with epoch 1. */
+/* The identity of a process whose snapshot a mesh_store saves or loads. */
 typedef struct mesh_store_key {
     const char *capability;
     const char *module;
     mesh_bytes id;
 } mesh_store_key;
 
+/* A snapshot store, as a table of callbacks: get one from mesh_store_open, or implement your own. The callbacks run
+ * on any worker, inside the process that is starting or ending, and must use mesh_blocking to block.
+ * Each snapshot has an epoch, and the higher epoch wins: save must reject a snapshot with MESH_EMOVED if the stored
+ * one has a higher epoch, and accept it if they are equal. The epoch is the time of the state's last change, or the
+ * time at which the node acquired the shard if that is later. It always exceeds the epochs of the state's earlier
+ * versions, even if clocks are wrong. A state that has not changed since it was loaded or initialized may have epoch
+ * 1. */
 typedef struct mesh_store {
-    size_t size;   /* sizeof(mesh_store) */
-    void *context; /* given to each function */
-    /* Keeps a snapshot, replacing the older one. Anything but MESH_OK is logged and counted; the process ends anyway.
-     */
+    size_t size;   /* the caller sets this to sizeof(mesh_store) */
+    void *context; /* first argument of each callback */
+    /* Saves the snapshot of key, replacing the previous one. Required. A failure is logged and counted, and the process
+     * ends anyway. */
     int (*save)(void *context, const mesh_store_key *key, uint64_t epoch, mesh_term snapshot);
-    /* Writes the snapshot of key into out: MESH_OK, or MESH_ENOPROCESS when there is none. Another error refuses the
-     * start of the process with MESH_EINIT. */
+    /* Writes the snapshot of key into out. Required. Returns MESH_OK, or MESH_ENOPROCESS if there is none. Any other
+     * error aborts the start of the process, and its caller gets MESH_EINIT. */
     int (*load)(void *context, const mesh_store_key *key, mesh_buf *out);
-    /* A process has started from the snapshot. The next one of the id starts from it, too, if this one crashes, so that
-     * a store which drops it now loses what it had. NULL is allowed. */
+    /* Optional: notifies the store that a process has started from the snapshot of key. Keep the snapshot: if this
+     * process crashes, the next one with the same id starts from it too. */
     void (*restored)(void *context, const mesh_store_key *key);
-    /* A process has ended by mesh_stop, and the next one is to begin with init: the snapshot goes, unless it is of a
-     * higher epoch. NULL: it stays, and the next process starts from it. */
+    /* Optional: deletes the snapshot of key, unless it has a higher epoch. Called after mesh_stop, so that the next
+     * process starts with init. If NULL, the snapshot remains and the next process starts from it. */
     int (*forget)(void *context, const mesh_store_key *key, uint64_t epoch);
-    /* Sets *epoch to that of the snapshot of key: MESH_OK, or MESH_ENOPROCESS when there is none. Asked after each load
-     * and each refused save. NULL is allowed: then a loaded state counts as older than any change on the other side of
-     * a partition, a state is saved by both nodes when it moves, and a save that a wrong clock has made stale is
-     * repeated with higher epochs. */
+    /* Optional: sets *epoch to the epoch of the snapshot of key. Returns MESH_OK, or MESH_ENOPROCESS if there is none.
+     * Called after each load and each rejected save. If NULL, a loaded state counts as older than any change on the
+     * other side of a partition, a state that moves is saved by both nodes, and a save that is rejected because of a
+     * wrong clock is retried with higher epochs. */
     int (*epoch_of)(void *context, const mesh_store_key *key, uint64_t *epoch);
 } mesh_store;
 

@@ -1,7 +1,7 @@
-/* A node: start, stop, what it can do, and where processes live.
+/* Nodes: starting and stopping one, registering its modules and capabilities, and locating processes.
  *
- * A program starts any number of nodes; nothing is global. Functions here may be called from any thread and, except
- * mesh_node_stop, from inside handlers. A node outlives everything that was made from it. */
+ * A program may start any number of nodes; they share no state. These functions are thread-safe and, except for
+ * mesh_node_stop, allowed in handlers. A node must outlive all objects created from it. */
 #ifndef MESH_NODE_H
 #define MESH_NODE_H
 
@@ -19,153 +19,177 @@
 extern "C" {
 #endif
 
+/* A node: one instance of the runtime, with its worker threads and processes. Create it with mesh_node_start. */
 typedef struct mesh_node mesh_node;
 
 enum {
-    MESH_NAME_SIZE = 256,       /* bytes that hold any node or capability name and its NUL */
-    MESH_ID_MAX = 4096,         /* bytes of an id, at most */
-    MESH_DEFAULT_SHARDS = 4096, /* as Elixir Mesh */
-    MESH_NEVER = 0x7fffffff,    /* a timeout in ms that does not happen */
+    MESH_NAME_SIZE = 256,       /* buffer size that holds any node or capability name with its NUL */
+    MESH_ID_MAX = 4096,         /* maximum length of a process id, in bytes */
+    MESH_DEFAULT_SHARDS = 4096, /* default number of shards per capability, as in Elixir Mesh */
+    MESH_NEVER = 0x7fffffff,    /* a timeout value, in ms, that means "no timeout" */
 };
 
-/* How a node is started. Set size to sizeof(mesh_node_options); a field left 0 or NULL takes the default beside it. */
+/* Options for mesh_node_start. Set size to sizeof(mesh_node_options). A field left 0 or NULL takes its default. */
 typedef struct mesh_node_options {
     size_t size;
-    const char *name;         /* full name, as in Erlang: "game@127.0.0.1"; default "nonode@nohost" */
-    uint32_t workers;         /* at most 256. Default: the variable MESH_WORKERS, else one a usable core (affinity and
-                                 cgroup quota counted), but no more than a tenth of the limit of open files */
-    uint32_t stack_bytes;     /* of a running or suspended handler; default 64 KiB; at least 16 KiB */
-    uint32_t max_suspended;   /* suspended handlers and tasks before MESH_ESUSPENDED; default 16,384 */
-    uint32_t max_mailbox;     /* messages waiting for one process before MESH_EBUSY; default 4,096 */
-    uint64_t max_processes;   /* live processes; then the one idle for longest is passivated for the next, whatever its
-                                 module says, and MESH_ELIMIT is for when all are busy; default: no limit */
-    uint32_t max_shard;       /* live processes in one shard before MESH_ELIMIT; default 1,048,576 */
-    uint32_t max_threads;     /* threads of this node, mesh_blocking included; default 512 */
-    uint32_t max_message;     /* bytes of one term; default 16 MiB */
-    uint32_t idle_timeout_ms; /* passivates processes idle for so long (a module can say otherwise); default: never */
-    uint32_t drain_ms;        /* how long a stop waits for handlers before it reports them; default 5,000 */
-    uint32_t spin_us;         /* how long an idle worker polls before it blocks; default 50, none on one core */
-    bool no_spin;             /* never poll: block at once */
-    uint32_t stuck_ms;        /* a handler that runs for so long is reported; default 1,000 */
-    bool crash_reports;       /* install signal handlers: a report to stderr before a crash ends the program (stack
-                                 overflow, SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGABRT), a drain in between when it was
-                                 a handler of this node (docs/modules.md), and stacks in reports of stuck handlers,
-                                 by SIGRTMIN + 7 with SA_RESTART, if the program leaves that signal alone; the last
-                                 such node that stops puts back what was there */
-    mesh_log_fn log;          /* receives the log; default: a line to stderr */
-    void *log_context;        /* given to log */
-    mesh_log_level log_level; /* the least severe level that is logged; default MESH_LOG_INFO */
-    const mesh_store *store;  /* where states are kept: of mesh_store_open, or your own; default: in memory */
-    uint64_t max_snapshot_bytes; /* what snapshots in the node's memory may take; then those that were saved longest ago
-                                    are dropped, first those of processes that live; default: no limit */
+    const char *name; /* Erlang-style node name, such as "game@127.0.0.1"; default "nonode@nohost" */
+    /* Number of worker threads, at most 256. Default: the environment variable MESH_WORKERS, or else one per usable
+     * core (respecting CPU affinity and cgroup quota), but at most a tenth of the limit on open files. */
+    uint32_t workers;
+    uint32_t stack_bytes; /* stack size of each handler or task, 16 KiB to 64 MiB; default 64 KiB */
+    /* Maximum number of suspended handlers and tasks; more get MESH_ESUSPENDED. Default 16,384; at most 524,288. */
+    uint32_t max_suspended;
+    uint32_t max_mailbox; /* maximum queued messages per process, then MESH_EBUSY; default 4,096 */
+    /* Maximum number of running processes; default: no limit. At the limit, starting a process passivates the one idle
+     * longest, regardless of its module's settings, or fails with MESH_ELIMIT if all are busy. */
+    uint64_t max_processes;
+    uint32_t max_shard;   /* maximum running processes per shard, then MESH_ELIMIT; default 1,048,576 */
+    uint32_t max_threads; /* maximum threads, including those of mesh_blocking; default 512, at most 32,768 */
+    uint32_t max_message; /* maximum size of one message in bytes; default 16 MiB, at most 1 GiB */
+    /* Time in ms without a message after which a process is passivated (saved and freed), unless its module overrides
+     * this; default: never. */
+    uint32_t idle_timeout_ms;
+    uint32_t drain_ms; /* time in ms that a stop waits for running handlers, then MESH_ESTUCK; default 5,000 */
+    /* Time in microseconds that an idle worker busy-polls before it sleeps. 0 selects the default: 50, or none on a
+     * single core. To disable polling, set no_spin. */
+    uint32_t spin_us;
+    bool no_spin;      /* idle workers sleep immediately instead of busy-polling, which saves power */
+    uint32_t stuck_ms; /* run time in ms after which a handler is logged as stuck; default 1,000 */
+    /* Installs signal handlers that print a report to standard error before a stack overflow, SIGSEGV, SIGBUS, SIGFPE,
+     * SIGILL or SIGABRT ends the program. If a handler of this node caused the fault, the node drains first
+     * (docs/modules.md). Also adds stack traces to reports of stuck handlers, using SIGRTMIN + 7 with SA_RESTART if the
+     * program does not use that signal. The last such node to stop restores the previous handlers. */
+    bool crash_reports;
+    mesh_log_fn log;          /* log callback; default: text lines on standard error */
+    void *log_context;        /* first argument of the log callback */
+    mesh_log_level log_level; /* least severe level that is logged; default MESH_LOG_INFO */
+    const mesh_store *store;  /* snapshot store, from mesh_store_open or your own; default: the node's memory */
+    /* Maximum bytes of snapshots kept in the node's memory; default: no limit. At the limit, the snapshots of running
+     * processes are evicted first, then the oldest. */
+    uint64_t max_snapshot_bytes;
 } mesh_node_options;
 
-/* Starts a node with its worker threads.
- * options: NULL for all defaults; copied, so that it may end after the call (what store points to may not).
- * node: set on success; the caller ends it with mesh_node_stop.
- * Errors: MESH_EINVAL (a size that is not that of any version, a value out of its range), MESH_EBADNAME (the name has
- * no '@', or is empty or too long), MESH_ESYSTEM (no thread, descriptor or memory; each worker takes up to five
- * descriptors, and the log names the limit). */
+/* Starts a node and its worker threads.
+ * options: NULL for the defaults. They are copied, but the store must outlive the node.
+ * node: receives the node, which the caller ends with mesh_node_stop.
+ * Errors: MESH_EINVAL (node is NULL, wrong size field, a value out of range, or a store without save or load),
+ * MESH_EBADNAME (the name is not name@host, or is too long), MESH_ESYSTEM (out of threads, memory or file descriptors;
+ * each worker needs up to five descriptors, and the log names the limit). */
 MESH_API int mesh_node_start(const mesh_node_options *options, mesh_node **node);
 
-/* Stops a node: refuses new calls (MESH_ESTOPPING), lets handlers end, runs terminate of every process with the reason
- * :shutdown, answers what is left in mailboxes with MESH_ESTOPPING, ends its threads and frees it. Calls that handlers
- * wait in return MESH_ESTOPPING to them. Processes with a snapshot function are saved to the store first.
- * In a cluster it first drains (mesh_drain), and waits up to drain_ms for calls that it makes for `mesh call`.
- * Not from a handler or callback of this node (MESH_ECONTEXT). What calls to it have given must have been released.
- * When a handler of the node has crashed with crash_reports it waits for the end of the program.
- * Errors: MESH_ESTUCK when handlers still run and nothing has ended for drain_ms: they were logged with their names,
- * the node is not freed, and the function may be called again. MESH_ESTOPPED when it has been stopped: every function
- * here and in the other headers says so of such a node, as long as no new one has got its address. NULL is allowed and
- * does nothing. */
+/* Stops a node and frees it. New calls, queued calls and calls that handlers are waiting in fail with MESH_ESTOPPING.
+ * Running handlers finish, snapshots are saved to the store, and each process's terminate runs with :shutdown. In a
+ * cluster the node first drains (mesh_drain), and waits up to drain_ms for the calls it is making on behalf of `mesh
+ * call`.
+ *
+ * Release all results of calls to this node first. If a handler of a node with crash_reports has caused a fatal signal,
+ * this function waits for the program to end. NULL is ignored.
+ * Errors: MESH_ECONTEXT (called from a handler or callback of this node); MESH_ESTUCK (handlers are still running and
+ * nothing has ended for drain_ms: they are logged, the node is not freed, and the stop may be retried); MESH_ESTOPPED
+ * (already stopped, which can be detected only until a new node reuses the address). */
 MESH_API int mesh_node_stop(mesh_node *node);
 
-/* The node's full name; valid as long as the node. */
+/* Returns the node's full name (name@host), valid until the node stops. Returns NULL if node is NULL or stopped. */
 MESH_API const char *mesh_node_name(const mesh_node *node);
 
-/* The node whose handler, task or store function runs here; NULL in other threads. For functions that are given none,
- * such as those of a mesh_store. */
+/* Returns the node whose handler, task or store callback is running on this thread, or NULL if there is none. It serves
+ * callbacks that get no node argument, such as those of a mesh_store. */
 MESH_API mesh_node *mesh_node_here(void);
 
-/* Writes a message to the node's log, if its level is logged, with the current trace. message and the keys are constant
- * texts of the program; what varies, or comes from others, goes into the values. fields: may be NULL if count is 0.
- * Errors: MESH_EINVAL (NULL, no level, more than MESH_LOG_FIELDS_MAX). */
+/* Writes an event to the node's log, tagged with the current trace, if level is enabled. message and the field keys
+ * should be constant strings; put variable or untrusted data in the field values.
+ * fields: an array of count fields; may be NULL if count is 0.
+ * Errors: MESH_EINVAL (NULL, an invalid level or field, or more than MESH_LOG_FIELDS_MAX fields). */
 MESH_API int mesh_log(mesh_node *node, mesh_log_level level, const char *message, const mesh_log_field *fields,
                       size_t count);
 
 /* ---- Modules ---- */
 
-/* Makes a module known to a node, so that requests can name it. The struct is copied; its functions must stay.
- * Errors: MESH_EINVAL (NULL, wrong size field, state_size over 16 MiB), MESH_EBADNAME, MESH_EEXISTS (the name is
- * taken by another definition, or the library's: mesh_supervisor; registering the same one again is MESH_OK). */
+/* Registers a module with a node, so that requests can name it. The struct is copied; its callbacks must stay valid.
+ * Registering an identical definition again succeeds.
+ * Errors: MESH_EINVAL (NULL, wrong size field, state_size over 16 MiB, or durable without snapshot and restore),
+ * MESH_EBADNAME, MESH_EEXISTS (the name has a different definition, or is the reserved mesh_supervisor), MESH_ENOSTORE
+ * (the module is durable and the node has no store from mesh_store_open). */
 MESH_API int mesh_register_module(mesh_node *node, const mesh_module *module);
 
 /* ---- Capabilities ---- */
 
-/* How a capability places its processes; all nodes that have it must agree. Set size to its sizeof. */
+/* Options for mesh_register_capability: how the capability's processes are distributed over nodes. All nodes with the
+ * capability must use the same strategy and shard count. Set size to sizeof(mesh_capability_options). */
 typedef struct mesh_capability_options {
     size_t size;
-    mesh_strategy strategy; /* default MESH_CAPPED */
-    uint32_t shards;        /* default 4096; at most 65,536 */
-    uint32_t weight;        /* this node's share, 1 to 100; default 1 */
-    mesh_place_fn place;    /* for MESH_CUSTOM: shard to node; a pure function, called while the ring is built */
-    void *place_context;    /* given to place */
+    mesh_strategy strategy; /* how shards are assigned to nodes; default MESH_CAPPED */
+    uint32_t shards;        /* number of shards; default 4096, at most 65,536 */
+    uint32_t weight;        /* this node's relative share of the shards, 1 to 100; default 1 */
+    mesh_place_fn place;    /* maps a shard to a node; required for MESH_CUSTOM, and NULL otherwise */
+    void *place_context;    /* first argument of the place callback */
 } mesh_capability_options;
 
-/* Adds one capability to this node. options: NULL for the defaults.
- * Errors: MESH_EINVAL, MESH_EBADNAME, MESH_EEXISTS (it is there with other options, or it is mesh_supervised),
- * MESH_ELIMIT (a node in a cluster has MESH_CLUSTER_CAPABILITIES_MAX already), MESH_EDENIED (by may_serve of
- * mesh/cluster.h).
- * In Elixir: Mesh.register_capabilities/1, which replaces the node's set; here it adds. */
+/* Registers a capability, which makes this node eligible to run that capability's processes.
+ * options: NULL for the defaults.
+ * Errors: MESH_EINVAL (NULL, an invalid option, or place returned an index out of range), MESH_EBADNAME, MESH_EEXISTS
+ * (registered with other options, registered earlier with another shard count, or the reserved mesh_supervised),
+ * MESH_ELIMIT (a node in a cluster already has MESH_CLUSTER_CAPABILITIES_MAX), MESH_EDENIED (forbidden by may_serve in
+ * mesh_cluster_options), MESH_ESTOPPING (the node has begun to drain), MESH_ENOMEM.
+ * In Elixir: Mesh.register_capabilities/1, which replaces the node's set instead of adding to it. */
 MESH_API int mesh_register_capability(mesh_node *node, const char *name, const mesh_capability_options *options);
 
-/* Adds count capabilities with default options: all of them or, on an error, none. Errors: as above. */
+/* Registers count capabilities with default options: either all of them or, on an error, none.
+ * Errors: those of mesh_register_capability. */
 MESH_API int mesh_register_capabilities(mesh_node *node, const char *const *names, size_t count);
 
-/* Takes capabilities away: their processes end (snapshots are saved, terminate runs with :shutdown), later calls get
- * MESH_ENOCAPABILITY. Returns when the idle ones have ended; busy ones end when their handler returns.
- * A name that is not registered is no error. Errors: MESH_EINVAL, MESH_EBADNAME. */
+/* Removes capabilities from this node; unregistered names are ignored. Their local processes end: snapshots are saved
+ * and terminate runs with :shutdown. Later calls go to other nodes that have the capability, or fail with
+ * MESH_ENOCAPABILITY. Returns when the idle processes have ended; busy ones end when their handler returns.
+ * Errors: MESH_EINVAL, MESH_EBADNAME, and those of mesh_blocking. */
 MESH_API int mesh_unregister_capabilities(mesh_node *node, const char *const *names, size_t count);
 
-/* Makes the node's capabilities exactly these: adds what is missing with default options, keeps those that are there
- * with the options they have, and takes away the rest. Errors: as above, and MESH_EEXISTS (one that is missing was
- * taken away earlier and had another shard count). */
+/* Replaces the node's set of capabilities with the given names. New ones are registered with default options, existing
+ * ones keep their options, and all others are unregistered.
+ * Errors: those of mesh_register_capability and of mesh_unregister_capabilities. */
 MESH_API int mesh_set_capabilities(mesh_node *node, const char *const *names, size_t count);
 
-/* Names in one allocation; the caller frees it with mesh_names_free. */
+/* A list of names in a single allocation. Free it with mesh_names_free. */
 typedef struct mesh_names {
     size_t count;
-    const char **name; /* count of them, sorted bytewise */
+    const char **name; /* array of count names, sorted bytewise */
 } mesh_names;
 
-/* Frees what mesh_nodes_for or mesh_all_capabilities gave; NULL is allowed. Any thread. */
+/* Frees a list of names returned by the library, such as that of mesh_nodes. NULL is ignored. Thread-safe. */
 MESH_API void mesh_names_free(mesh_names *names);
 
-/* The nodes that have a capability: none is an empty list. Errors: MESH_EINVAL, MESH_EBADNAME.
+/* Lists the nodes that have a capability; the list is empty if none has. Free it with mesh_names_free.
+ * Errors: MESH_EINVAL, MESH_EBADNAME, MESH_ENOMEM.
  * In Elixir: Mesh.nodes_for/1. */
 MESH_API int mesh_nodes_for(mesh_node *node, const char *capability, mesh_names **names);
 
-/* Every capability known in the cluster. Errors: MESH_EINVAL. In Elixir: Mesh.all_capabilities/0. */
+/* Lists every capability known in the cluster. Free the list with mesh_names_free.
+ * Errors: MESH_EINVAL, MESH_ENOMEM.
+ * In Elixir: Mesh.all_capabilities/0. */
 MESH_API int mesh_all_capabilities(mesh_node *node, mesh_names **names);
 
-/* The shard of an id among 4096: erlang:phash2(Id, 4096). In Elixir: Mesh.shard_for/1. */
+/* Returns the shard of an id for the default count of 4096 shards: erlang:phash2(Id, 4096).
+ * In Elixir: Mesh.shard_for/1. */
 MESH_API uint32_t mesh_shard_for(mesh_bytes id);
 
-/* The shard of an id by the shard count of a capability that this node knows.
+/* Sets *shard to the shard of an id, using the shard count of a capability that this node knows of.
  * Errors: MESH_EINVAL, MESH_EBADID, MESH_EBADNAME, MESH_ENOCAPABILITY. */
 MESH_API int mesh_shard_for_capability(mesh_node *node, const char *capability, mesh_bytes id, uint32_t *shard);
 
-/* The name of the node that the ring names for a shard, written with its NUL into name of size bytes. A node that has
- * not registered a capability of strategy MESH_CUSTOM lacks its function: there it is the holder, as far as known.
- * Errors: MESH_EINVAL (NULL, shard not below the capability's count), MESH_EBADNAME, MESH_ENOCAPABILITY,
- * MESH_ETOOBIG (size too small; MESH_NAME_SIZE always suffices). In Elixir: Mesh.owner_node/2. */
+/* Writes the NUL-terminated name of the node to which placement assigns a shard into name, a buffer of size bytes. For
+ * a MESH_CUSTOM capability that this node has not registered, the placement callback is not available, so the result is
+ * the shard's last known holder.
+ * Errors: MESH_EINVAL (NULL, or shard is out of range), MESH_EBADNAME, MESH_ENOCAPABILITY, MESH_ETOOBIG (the buffer is
+ * too small; MESH_NAME_SIZE always suffices).
+ * In Elixir: Mesh.owner_node/2. */
 MESH_API int mesh_owner_node(mesh_node *node, uint32_t shard, const char *capability, char *name, size_t size);
 
-/* Passivates the processes of a capability that have been idle for idle_ms or longer, as an idle timeout would:
- * those whose module has a snapshot function are saved. Returns when they have ended; count (may be NULL) is how many.
- * Inside a handler it suspends that, and its own process stays. Errors: MESH_EINVAL, MESH_EBADNAME,
- * MESH_ENOCAPABILITY, MESH_ESYSTEM; MESH_ETIMEOUT: some are left, of which none has ended for drain_ms, and the log
- * says how many. */
+/* Passivates this node's processes of a capability that have been idle for at least idle_ms: saves their snapshots, if
+ * their module has a snapshot callback, and ends them. Returns when they have ended. A calling handler is suspended
+ * meanwhile, and its own process is not passivated.
+ * count: may be NULL; receives the number of processes passivated.
+ * Errors: MESH_EINVAL, MESH_EBADNAME, MESH_ENOCAPABILITY, MESH_ETIMEOUT (some remain and none has ended for drain_ms;
+ * the log says how many), and those of mesh_blocking. */
 MESH_API int mesh_passivate(mesh_node *node, const char *capability, uint32_t idle_ms, uint64_t *count);
 
 #ifdef __cplusplus

@@ -1,35 +1,33 @@
-/* Build and match: terms that read like the terms.
+/* Patterns: building and matching terms with format strings in Elixir syntax.
  *
  *     mesh_build(&buf, "%{action: :increment, by: ~i}", n);
  *     mesh_match(term, "{:ok, %{name: ~b, tags: [~a | ~t]}}", &name, &tag, &rest);
  *
- * A pattern is the text form of a term (what mesh_parse reads) with holes, one argument each:
+ * A pattern is the text form of a term, as read by mesh_parse, with placeholders (holes) that take one argument each:
  *
- *     hole  build takes                                match fills
- *     ~i    any integer                                any integer type's pointer; out of its range: no match
- *     ~u    any integer that is not negative           the same; a negative integer does not match
- *     ~f    double, float                              double *, of a float or a whole number that one can be
+ *     hole  mesh_build takes                           mesh_match fills
+ *     ~i    any integer                                a pointer to any integer type; no match if out of range
+ *     ~u    any non-negative integer                   the same; a negative integer does not match
+ *     ~f    double, float                              double *, from a float or an exactly representable integer
  *     ~b    mesh_bytes: a binary                       mesh_bytes *, a view
  *     ~s    const char *: a binary                     (use ~b)
  *     ~a    const char *, mesh_bytes: an atom          mesh_bytes *, a view
  *     ~o    bool, int: true or false                   bool *
- *     ~t    mesh_term: any term                        mesh_term *, a view (but see lists)
+ *     ~t    mesh_term: any term                        mesh_term *, a view (but see list tails below)
  *     ~p    const mesh_pid *                           mesh_pid *
  *     ~r    const mesh_ref *                           mesh_ref *
  *
- * In a match, `_` matches anything and takes no argument; a map matches when the keys that are listed are there (keys
- * have no holes); a list must match as a whole, or starts with what is before the `|`. A ~t behind that `|` is the
- * rest of the list, and a rest that still has elements is a new term of its own: release it with mesh_term_release
- * (which does nothing to views, so it may always be called).
+ * In a match, `_` matches anything and takes no argument. A map matches if it has the listed keys, which cannot contain
+ * holes. A list must match completely, unless the pattern has a `|`. A ~t after the `|` receives the list's tail. A
+ * non-empty tail is a newly allocated term: release it with mesh_term_release, which is also safe on views.
  *
- * The macros tag each argument with its type, and count them: 0 to 16, more do not compile, and neither does a type
- * not listed (a compound literal needs parentheses around it: the preprocessor splits at its commas). What does not fit
- * its hole is MESH_EINVAL before anything is read or written.
+ * The macros count their arguments and tag each with its type. More than 16 arguments, or a type not listed above, do
+ * not compile. Put parentheses around a compound literal, because the preprocessor splits it at commas. An argument
+ * that does not fit its hole causes MESH_EINVAL before anything is read or written.
  *
- * The text is compiled once per place in the program, into storage of that place (a static of the macro, filled by
- * whichever thread comes first); what is compiled is recognised by the address of the literal. Patterns that are
- * not string literals, or too long for the storage (about 190 bytes of encoded term), work too and are compiled at
- * each call, which costs a few hundred nanoseconds. */
+ * A literal pattern is compiled once per call site, by the first thread to get there, and cached in a static variable
+ * keyed by the literal's address. Other patterns, and those too long for the cache (about 190 bytes when encoded), are
+ * compiled on every call, which costs a few hundred nanoseconds. */
 #ifndef MESH_PATTERN_H
 #define MESH_PATTERN_H
 
@@ -40,10 +38,10 @@
 extern "C" {
 #endif
 
-#define MESH_PATTERN_MAX_HOLES 16
+#define MESH_PATTERN_MAX_HOLES 16 /* maximum number of arguments of one pattern */
 #define MESH_PATTERN_BYTES 208
 
-/* The type of an argument. The _TO ones are where a match writes. */
+/* The type tag of a pattern argument. The MESH_ARG_TO_ types are pointers through which mesh_match writes. */
 enum mesh_arg_type {
     MESH_ARG_NONE,
     MESH_ARG_INT,
@@ -53,8 +51,8 @@ enum mesh_arg_type {
     MESH_ARG_TEXT,
     MESH_ARG_BYTES,
     MESH_ARG_TERM,
-    MESH_ARG_PID, /* const */
-    MESH_ARG_REF, /* const */
+    MESH_ARG_PID, /* const mesh_pid * */
+    MESH_ARG_REF, /* const mesh_ref * */
     MESH_ARG_TO_INT8,
     MESH_ARG_TO_INT16,
     MESH_ARG_TO_INT32,
@@ -67,11 +65,12 @@ enum mesh_arg_type {
     MESH_ARG_TO_BOOL,
     MESH_ARG_TO_BYTES,
     MESH_ARG_TO_TERM,
-    MESH_ARG_TO_PID, /* build reads it as well */
-    MESH_ARG_TO_REF, /* build reads it as well */
+    MESH_ARG_TO_PID, /* mesh_pid *; mesh_build also accepts it as input */
+    MESH_ARG_TO_REF, /* mesh_ref *; mesh_build also accepts it as input */
 };
 
-/* One argument with its type. Made by the macros; the mesh_arg_… functions below make them by hand. */
+/* One argument of a pattern, tagged with its type. The macros create these; to create one yourself, use a mesh_arg_…
+ * function such as mesh_arg_int. */
 typedef struct mesh_arg {
     enum mesh_arg_type type;
     union {
@@ -79,34 +78,40 @@ typedef struct mesh_arg {
         uint64_t u;
         double f;
         const char *text;
-        mesh_bytes bytes; /* of a term too */
+        mesh_bytes bytes; /* the value for MESH_ARG_BYTES and MESH_ARG_TERM */
         const void *from;
         void *to;
     } as;
 } mesh_arg;
 
-/* ---- build and match with arguments in an array ------------------------------------------------------------------ */
+/* ---- Building and matching with an array of arguments ---- */
 
-/* Replaces the content of buf by the term that pattern describes, with args (NULL when count is 0) in its holes.
- *
- * MESH_EINVAL: the pattern is not well-formed, the number of arguments is not the number of holes, an argument does
- * not fit its hole, or its value can be no term (NaN, an atom of 256 characters, a key twice); *column (may be NULL)
- * is then the column of the fault in the pattern, in bytes from 1. MESH_ETOOBIG: the pattern nests more than 64 deep,
- * or the term is too long for a buffer. MESH_ENOMEM. After an error buf is empty. No argument may point into buf. */
+/* Builds the term that pattern describes, filling its holes from args, and replaces the content of buf with it. After
+ * an error buf is empty.
+ * args: an array of count arguments, none of which may point into buf; may be NULL if count is 0.
+ * column: may be NULL; after MESH_EINVAL it receives the 1-based byte position of the fault in the pattern.
+ * Errors: MESH_EINVAL (a malformed pattern, the wrong number or type of arguments, or a value that no term can
+ * represent: NaN, an atom over 255 characters, a duplicate map key), MESH_ETOOBIG (the pattern nests more than 64 deep,
+ * or the term exceeds MESH_BUF_MAX_BYTES), MESH_ENOMEM. */
 MESH_API int mesh_build_args(mesh_buf *buf, const char *pattern, const mesh_arg *args, size_t count, size_t *column);
 
-/* Compares term with pattern and, only if all of it matches, writes to where args point; no match is MESH_ENOMATCH.
- * MESH_EINVAL and *column as above. MESH_ENOMEM only where the rest of a list is asked for. */
+/* Matches term against pattern. Only if the whole pattern matches, stores the value of each hole through the
+ * corresponding pointer in args.
+ * column: may be NULL; after MESH_EINVAL it receives the 1-based byte position of the fault in the pattern.
+ * Errors: MESH_ENOMATCH, MESH_EINVAL (a malformed pattern, or the wrong number or type of arguments), MESH_ETOOBIG (the
+ * pattern nests more than 64 deep), MESH_ENOMEM (copying a list's tail failed). */
 MESH_API int mesh_match_args(mesh_term term, const char *pattern, const mesh_arg *args, size_t count, size_t *column);
 
-/* ---- the macros -------------------------------------------------------------------------------------------------- */
+/* ---- Macros ---- */
 
 /* int mesh_build(mesh_buf *buf, const char *pattern, …)
  * int mesh_build_at(size_t *column, mesh_buf *buf, const char *pattern, …)
  * int mesh_match(mesh_term term, const char *pattern, …)
  * int mesh_match_at(size_t *column, mesh_term term, const char *pattern, …)
  *
- * mesh_build_args and mesh_match_args with typed and counted arguments. Each argument is evaluated once. */
+ * These macros build a term from a pattern, or match a term against one, with type-checked variadic arguments. Each
+ * argument is evaluated once. The results are those of mesh_build_args and mesh_match_args; the _at forms also report
+ * the position of a fault in the pattern. */
 #define mesh_build(buf, ...) mesh_build_at(NULL, buf, __VA_ARGS__)
 #define mesh_match(term, ...) mesh_match_at(NULL, term, __VA_ARGS__)
 #define mesh_build_at(column, buf, ...)                                                                                \
@@ -114,18 +119,19 @@ MESH_API int mesh_match_args(mesh_term term, const char *pattern, const mesh_arg
 #define mesh_match_at(column, term, ...)                                                                               \
     mesh_match_site(MESH_SITE_(MESH_FIRST_(__VA_ARGS__, 0)), column, term, MESH_PATTERN_AND_ARGS_(__VA_ARGS__))
 
-/* A compiled pattern: the encoded term with one byte, which is no tag, for each hole. All of it is written by the
- * one thread that moves state from 0 to 1, and read by others only after they see a later state. Internal. */
+/* The per-call-site cache of a compiled pattern: the encoded term, with a marker byte that is not a valid tag in place
+ * of each hole. The thread that changes state from 0 to 1 writes it; other threads read it only after seeing a later
+ * state. Internal. */
 struct mesh_pattern {
-    uint32_t state; /* 0 empty, 1 being filled, 2 ready, 3 too long for code */
-    uint16_t len;   /* of code; the last 16 bytes stay unused, so that copies may read on a little */
-    uint8_t count;  /* holes that take an argument */
+    uint32_t state; /* 0 empty, 1 being compiled, 2 ready, 3 too long to cache */
+    uint16_t len;   /* bytes used in code, whose last 16 bytes stay unused so that copies may over-read */
+    uint8_t count;  /* number of holes that take an argument */
     uint8_t flags;
-    const char *text;     /* the literal this was compiled from */
-    uint32_t flag_column; /* where in text the reason for the flags is */
+    const char *text;     /* the string literal that was compiled */
+    uint32_t flag_column; /* position in text of the construct that set flags */
     struct {
-        uint32_t at;     /* in code */
-        uint32_t column; /* in text, from 1 */
+        uint32_t at;     /* the hole's offset in code */
+        uint32_t column; /* the hole's 1-based position in text */
     } hole[MESH_PATTERN_MAX_HOLES];
     uint8_t code[MESH_PATTERN_BYTES];
 };
@@ -135,7 +141,8 @@ MESH_API int mesh_build_compiled(struct mesh_pattern *site, size_t *column, mesh
 MESH_API int mesh_match_compiled(struct mesh_pattern *site, size_t *column, const mesh_term *term, const char *pattern,
                                  const mesh_arg *args, size_t count);
 
-/* Storage for the literal of this place; other expressions have none, since what they point to may change. */
+/* Expands to the address of a static cache for this call site if pattern is a string literal. Other patterns get NULL,
+ * because their text may change. Internal. */
 #define MESH_SITE_(pattern)                                                                                            \
     (__builtin_constant_p(pattern) ? __extension__({                                                                   \
         static struct mesh_pattern mesh_site_;                                                                         \
@@ -144,8 +151,8 @@ MESH_API int mesh_match_compiled(struct mesh_pattern *site, size_t *column, cons
                                    : (struct mesh_pattern *)NULL)
 #define MESH_FIRST_(first, ...) first
 
-/* The simplest messages, a short constant and a lone integer, are built and matched without a call into the library.
- * Each of these says false, and has written nothing, when the library has to do it. Internal. */
+/* Inline fast paths that build or match a short constant or a single integer without calling the library. Each returns
+ * false, having written nothing, if the library must do the work. Internal. */
 #if defined(__OPTIMIZE__) && !defined(MESH_BUILDING)
 #define MESH_SHORT_PATH_ 1
 #define MESH_INLINE_ __attribute__((always_inline)) inline
@@ -158,7 +165,7 @@ enum { MESH_SHORT_BYTES_ = 32, MESH_TAG_BYTE_ = 97, MESH_TAG_INT32_ = 98 };
 
 static MESH_INLINE_ bool mesh_site_is_short_(const struct mesh_pattern *site, const char *pattern)
 {
-    /* Acquire: pairs with the release by which the library makes the site ready. */
+    /* Acquire: pairs with the release store by which the library marks the site as ready. */
     return __atomic_load_n(&site->state, __ATOMIC_ACQUIRE) == 2 && site->text == pattern && site->count == 0 &&
            site->flags == 0 && site->len <= MESH_SHORT_BYTES_;
 }
@@ -182,14 +189,14 @@ static MESH_INLINE_ bool mesh_build_short_(const struct mesh_pattern *site, mesh
         return false;
     const uint32_t value = (uint32_t)args->as.i;
     const bool is_byte = value <= UINT8_MAX;
-    const uint64_t bytes = /* little-endian, as both processors that Mesh runs on */
+    const uint64_t bytes = /* assumes little-endian, like both supported architectures */
         is_byte ? (uint64_t)value << 8 | MESH_TAG_BYTE_ : (uint64_t)__builtin_bswap32(value) << 8 | MESH_TAG_INT32_;
     __builtin_memcpy(buf->data, &bytes, sizeof bytes);
     buf->len = buf->sound = is_byte ? 2 : 5;
     return true;
 }
 
-/* By the first and the last bytes, which may overlap. */
+/* Compares up to 32 bytes for equality, using two fixed-size comparisons that may overlap. Internal. */
 static MESH_INLINE_ bool mesh_is_same_short_(const uint8_t *a, const uint8_t *b, size_t len)
 {
     if (len >= 16)
@@ -236,7 +243,7 @@ static MESH_INLINE_ int mesh_match_here_(struct mesh_pattern *site, size_t *colu
 {
     if (MESH_SHORT_PATH_ && mesh_match_short_(site, term.data, term.len, pattern, args, count))
         return MESH_OK;
-    const mesh_term stored = term; /* only here does it need an address */
+    const mesh_term stored = term; /* copied here, so that the fast path never takes the term's address */
     return mesh_match_compiled(site, column, &stored, pattern, args, count);
 }
 
@@ -286,7 +293,7 @@ static inline mesh_arg mesh_arg_term(mesh_term value)
 #ifdef __cplusplus
 }
 
-/* C++ tells the types apart by overloads. */
+/* In C++, overloads of mesh_arg_of tag each argument with its type. */
 #define MESH_ARG_OVERLOAD(ctype, name)                                                                                 \
     inline mesh_arg mesh_arg_of(ctype value)                                                                           \
     {                                                                                                                  \
@@ -322,11 +329,11 @@ MESH_ARG_OVERLOAD(mesh_term *, to_term)
 MESH_ARG_OVERLOAD(mesh_pid *, to_pid)
 MESH_ARG_OVERLOAD(mesh_ref *, to_ref)
 #undef MESH_ARG_OVERLOAD
-template <class T> mesh_arg mesh_arg_of(const T *) = delete; /* a pointer of another type is not a bool */
+template <class T> mesh_arg mesh_arg_of(const T *) = delete; /* keeps other pointer types from converting to bool */
 
 #define MESH_PATTERN_AND_ARGS_(...) __VA_ARGS__
 
-/* The list has room for the arguments alone: a spare element would have all of it cleared at each call. */
+/* The initializer list has exactly one element per argument: a spare element would make every call zero the array. */
 template <class... Args>
 MESH_INLINE_ int mesh_build_site(mesh_pattern *site, size_t *column, mesh_buf *buf, const char *pattern, Args... args)
 {
@@ -345,7 +352,7 @@ MESH_INLINE_ int mesh_match_site(mesh_pattern *site, size_t *column, mesh_term t
 
 #else
 
-/* C tells them apart by _Generic. */
+/* In C, _Generic selects the function that tags an argument with its type. */
 #define MESH_ARG_(value)                                                                                               \
     _Generic((value),                                                                                                  \
         char: mesh_arg_int, signed char: mesh_arg_int, short: mesh_arg_int, int: mesh_arg_int,                         \
@@ -362,7 +369,7 @@ MESH_INLINE_ int mesh_match_site(mesh_pattern *site, size_t *column, mesh_term t
         double *: mesh_arg_to_double, bool *: mesh_arg_to_bool, mesh_bytes *: mesh_arg_to_bytes,                       \
         mesh_term *: mesh_arg_to_term, mesh_pid *: mesh_arg_to_pid, mesh_ref *: mesh_arg_to_ref)(value)
 
-/* `pattern, arguments or NULL, their number`, chosen by counting. */
+/* Counts the arguments and expands to `pattern, array of tagged arguments or NULL, count`. */
 #define MESH_PATTERN_AND_ARGS_(...)                                                                                    \
     MESH_PICK_(__VA_ARGS__, MESH_ARGS_16_, MESH_ARGS_15_, MESH_ARGS_14_, MESH_ARGS_13_, MESH_ARGS_12_, MESH_ARGS_11_,  \
                MESH_ARGS_10_, MESH_ARGS_9_, MESH_ARGS_8_, MESH_ARGS_7_, MESH_ARGS_6_, MESH_ARGS_5_, MESH_ARGS_4_,      \

@@ -1,7 +1,7 @@
-/* What a process can do besides calling: know itself, stop, watch others, set timers, run tasks.
+/* Process functions: identity, stopping, monitors and links, timers, and tasks.
  *
- * Functions that take a mesh_process are for its own handlers, in the thread that runs them; the others may be called
- * from any thread and inside handlers. Pids and references are plain values. */
+ * Call a function that takes a mesh_process only from that process's handlers, in the thread that runs them. The other
+ * functions are thread-safe and allowed in handlers. Pids and references are plain values that can be copied. */
 #ifndef MESH_PROCESS_H
 #define MESH_PROCESS_H
 
@@ -12,140 +12,179 @@
 extern "C" {
 #endif
 
-/* ---- Itself: self is what the handler was given, and never NULL ---- */
+/* ---- Identity ----
+ *
+ * self is the handle that was passed to the running handler, and must not be NULL. */
 
-/* The node that the process runs on. */
+/* Returns the node on which the calling process runs. */
 MESH_API mesh_node *mesh_process_node(const mesh_process *self);
 
-/* The process's pid. In Elixir: self/0. */
+/* Writes the calling process's pid to *pid.
+ * In Elixir: self/0. */
 MESH_API void mesh_self(const mesh_process *self, mesh_pid *pid);
 
-/* The process's id; valid until the handler returns. */
+/* Returns the calling process's id. The bytes are valid until the handler returns. */
 MESH_API mesh_bytes mesh_id(const mesh_process *self);
 
-/* The process's shard in its capability. */
+/* Returns the number of the calling process's shard within its capability. */
 MESH_API uint32_t mesh_shard(const mesh_process *self);
 
-/* A fencing token, by which another system can refuse the writes of an older copy of the process. It is higher for each
- * new holder of the shard, and never decreases on a node. Read it for every write, because it also grows while the
- * process lives: when two nodes meet that both held the shard, and about a second after a node has joined or returned,
- * if the linked nodes outnumber those that are still lost.
+/* Returns a fencing token, with which an external system can reject writes from an older copy of the process. The token
+ * is higher for each new holder of the shard, and never decreases on a node. Read it for every write, because it also
+ * grows while the process runs: when two nodes that both held the shard reconnect, and about a second after a node
+ * joins or returns, if the linked nodes outnumber those still lost.
  *
- * A copy that no longer exists can have had a higher one: if its node was cut off and no node joins afterwards, or if
- * its node started with a clock that was ahead, and has not been linked to this one since. See mesh_raise_epoch. */
+ * A copy that no longer exists may have had a higher token: if its node was partitioned and no node joins afterwards,
+ * or if its node started with a fast clock and has not been linked to this one since. mesh_raise_epoch recovers from
+ * that. */
 MESH_API uint64_t mesh_epoch(const mesh_process *self);
 
-/* Makes mesh_epoch greater than `above`, at once and for the whole shard. Call it with the token that the other system
- * has reported when it refuses a write. It fences out the copy with that token, so if that one may still run, wait
- * until its writes have stopped. Errors: MESH_EINVAL if above is 2^62 - 1 or more. */
+/* Immediately raises the fencing token (mesh_epoch) of the process's whole shard to more than `above`. Call it with the
+ * token that an external system reports when it rejects a write. This fences out the copy that has that token, so if
+ * that copy may still be running, first wait until its writes have stopped.
+ * Errors: MESH_EINVAL (self is NULL, or above is 2^62 - 1 or more). */
 MESH_API int mesh_raise_epoch(mesh_process *self, uint64_t above);
 
 /* ---- Ending ---- */
 
-/* Ends the process after the running handler, with a reason (data NULL: :normal). Calls and casts that wait in its
- * mailbox start the next process of this id, in order; what was sent to its pid is dropped. That one begins with init:
- * snapshots are forgotten, but for a checkpoint of this process. In terminate it does nothing. Errors: MESH_EINVAL,
- * MESH_EBADTERM, MESH_ETOOBIG. In Elixir: {:stop, reason, state}. */
+/* Stops the calling process when the current handler returns. Calls and casts left in its mailbox go, in order, to a
+ * new process with the same id; messages addressed to its pid are dropped. The id's snapshot is deleted, so that the
+ * next process starts with init, unless this process saved it with mesh_checkpoint or is durable. Has no effect in
+ * terminate.
+ * reason: the exit reason; :normal if data is NULL.
+ * Errors: MESH_EINVAL, MESH_EBADTERM, MESH_ETOOBIG, MESH_ENOMEM.
+ * In Elixir: {:stop, reason, state}. */
 MESH_API int mesh_stop(mesh_process *self, mesh_term reason);
 
-/* Gives the reason of a crash; a handler returns its value: return mesh_crash(self, reason). Returns MESH_ECRASHED. */
+/* Sets the exit reason for a deliberate crash, and returns MESH_ECRASHED, which the handler must return in turn: return
+ * mesh_crash(self, reason). A malformed or oversized reason is ignored. */
 MESH_API int mesh_crash(mesh_process *self, mesh_term reason);
 
-/* Saves a snapshot after the running handler, from which the next process begins if this one ends without another, also
- * by a crash or by mesh_stop. MESH_EINVAL: the module has no snapshot function. */
+/* Saves a snapshot of the calling process when the current handler returns. If the process later ends without a newer
+ * snapshot, even by a crash or mesh_stop, the next process with its id starts from this one.
+ * Errors: MESH_EINVAL (self is NULL, or the module has no snapshot callback). */
 MESH_API int mesh_checkpoint(mesh_process *self);
 
-/* Ends a durable process after the running handler, and deletes its state and its reminders together with what that
- * handler has done. Posts that are under way stay, and what tells repeated posts and calls with a key apart. The next
- * message to its id begins with `init`. MESH_EINVAL: its module is not durable. */
+/* Stops the calling durable process when the current handler returns, and deletes its saved state and reminders
+ * atomically with the handler's other effects. Its unacknowledged posts remain, as do the records that detect duplicate
+ * posts and idempotency keys. The next message to its id starts a process with `init`.
+ * Errors: MESH_EINVAL (self is NULL, or the module is not durable). */
 MESH_API int mesh_forget(mesh_process *self);
 
-/* Sends an exit signal: the process ends with the reason unless it traps exits, in which case it gets the info
- * {:EXIT, from, reason}; the reason :kill cannot be trapped. A handler that is suspended gets MESH_ESTOPPING from the
- * call it waits in. The signal has its place among the messages: what stands before it in the mailbox is handled; of
- * what stands behind it, calls get MESH_ECRASHED with the reason (as callers in OTP do), casts and infos are dropped
- * and counted, monitors and links learn the reason. Unlike after mesh_stop nothing of that goes to the next process of
- * the id: an exit is a failure. Errors: MESH_EINVAL (also without a reason), MESH_EBADTERM, MESH_ETOOBIG,
- * MESH_ENOPROCESS. In Elixir: Process.exit/2. */
+/* Sends an exit signal to a process, which then ends with reason. A process that traps exits receives the message
+ * {:EXIT, from, reason} instead, unless the reason is :kill. If its handler is suspended in a call, that call returns
+ * MESH_ESTOPPING.
+ *
+ * The signal is queued like a message, so earlier messages are handled first. Later calls fail with MESH_ECRASHED and
+ * the reason, as in OTP. Later casts and infos are dropped and counted, and monitors and links receive the reason.
+ * Unlike with mesh_stop, no message is passed on to a new process with the same id.
+ * Errors: MESH_EINVAL (NULL, including reason.data), MESH_EBADTERM, MESH_ETOOBIG, MESH_ENOPROCESS, MESH_ENOMEM,
+ * MESH_EBUSY (the queue for the process's node is full).
+ * In Elixir: Process.exit/2. */
 MESH_API int mesh_exit(mesh_node *node, const mesh_pid *pid, mesh_term reason);
 
-/* ---- Others ----
+/* ---- Messages, monitors and links by pid ----
  *
- * Processes of other nodes are watched, linked and written to like those of this one. If there is no link to their
- * node, the functions here (and mesh_exit) ask for one, and what they begin waits for it, in order, up to a limit:
- * MESH_EBUSY. When none comes, messages are dropped and counted; monitors and links end with the reason :noconnection,
- * as they do when a link breaks. MESH_OK from mesh_send and mesh_exit says that it is on its way, no more. A node that
- * is not connected to others gives MESH_ENOPROCESS for messages, and :noconnection at once for the rest. */
+ * These functions, and mesh_exit, also work on processes of other nodes. If that node is not connected, it is dialled,
+ * and the operations are queued in order; a full queue gives MESH_EBUSY. If the connection fails, messages are dropped
+ * and counted, and monitors and links fire with the reason :noconnection, as they do when a connection breaks. MESH_OK
+ * from mesh_send or mesh_exit means that the message was sent, not that it arrived. On a node outside any cluster, a
+ * message to a remote pid fails with MESH_ENOPROCESS, and a monitor or link fires immediately with :noconnection. */
 
-/* Sends an info: handle_info of the process gets it. Errors: MESH_EINVAL, MESH_EBADTERM, MESH_ETOOBIG,
- * MESH_ENOPROCESS, MESH_EBUSY, MESH_ENOMEM, MESH_ESTOPPING. In Elixir: send/2. */
+/* Sends a message to the handle_info of the process with this pid, without waiting.
+ * Errors: MESH_EINVAL, MESH_EBADTERM, MESH_ETOOBIG, MESH_ENOPROCESS, MESH_EBUSY (the mailbox or the queue for the
+ * process's node is full), MESH_ENOMEM.
+ * In Elixir: send/2. */
 MESH_API int mesh_send(mesh_node *node, const mesh_pid *pid, mesh_term message);
 
-/* Watches a process: when it ends, self gets the info {:DOWN, ref, :process, pid, reason}, once; at once with the
- * reason :noproc if there is no such process. Errors: MESH_EINVAL, MESH_ENOMEM; of processes of other nodes also
- * MESH_EBUSY, and MESH_ELIMIT (a million monitors and links to and from there). In Elixir: Process.monitor/1. */
+/* Monitors the process pid, and writes the monitor's reference to *ref. When that process ends, the calling process's
+ * handle_info receives {:DOWN, ref, :process, pid, reason}, once. If the process does not exist, the message arrives
+ * immediately with the reason :noproc.
+ * Errors: MESH_EINVAL, MESH_ENOMEM; for a remote process also MESH_EBUSY, and MESH_ELIMIT (this node has a million
+ * remote monitors and links).
+ * In Elixir: Process.monitor/1. */
 MESH_API int mesh_monitor(mesh_process *self, const mesh_pid *pid, mesh_ref *ref);
 
-/* Stops watching; a DOWN that is already in the mailbox is dropped. A ref that is not watched is no error. */
+/* Removes a monitor created by mesh_monitor, and discards its DOWN message if that is already in the mailbox. An
+ * unknown ref is not an error.
+ * Errors: MESH_EINVAL (NULL). */
 MESH_API int mesh_demonitor(mesh_process *self, const mesh_ref *ref);
 
-/* Links two processes: when one ends with a reason other than :normal, the other gets an exit signal with it.
- * A pid that is no process gives self an exit signal with :noproc. Errors as of mesh_monitor. In Elixir:
- * Process.link/1.
- */
+/* Links the calling process with the process pid: if either ends with a reason other than :normal, the other receives
+ * an exit signal with that reason. If pid does not exist, the caller receives an exit signal with :noproc.
+ * Errors: those of mesh_monitor.
+ * In Elixir: Process.link/1. */
 MESH_API int mesh_link(mesh_process *self, const mesh_pid *pid);
+
+/* Removes the link between the calling process and the process pid, if there is one.
+ * Errors: MESH_EINVAL (NULL).
+ * In Elixir: Process.unlink/1. */
 MESH_API int mesh_unlink(mesh_process *self, const mesh_pid *pid);
 
-/* Turns exit signals into infos {:EXIT, pid, reason}. In Elixir: Process.flag(:trap_exit, bool). */
+/* Sets whether the calling process traps exits: if so, an exit signal does not end it, but reaches its handle_info as
+ * {:EXIT, pid, reason}.
+ * In Elixir: Process.flag(:trap_exit, bool). */
 MESH_API void mesh_trap_exits(mesh_process *self, bool trap);
 
 /* ---- Time ---- */
 
-/* Milliseconds since 1970 in UTC, as the machine believes; in a test of mesh_test.h those of its clock, which begins in
- * 2026. Any thread. */
+/* Returns the wall-clock time in milliseconds since 1970 (UTC). In the test kit (mesh_test.h) it returns the simulated
+ * time, which starts in 2026. Thread-safe. */
 MESH_API uint64_t mesh_now_ms(void);
 
-/* A timer, passed by value. The fields are the library's. */
+/* The handle of a timer, for mesh_cancel_timer. It is passed by value; the fields are private. */
 typedef struct mesh_timer {
     void *timer;
     uint64_t ticket;
     uint32_t worker;
 } mesh_timer;
 
-/* Sends an info to a process of this node after delay_ms (at most 16 ms late while its worker is not blocked), which
- * may be up to 100 years. timer: may be NULL. Errors: MESH_EINVAL, MESH_EBADTERM, MESH_ETOOBIG, MESH_ENOMEM,
- * MESH_ESTOPPING, MESH_ENOPROCESS (a pid of another node). In Elixir: Process.send_after/3. */
+/* Starts a timer that sends message to the handle_info of a local process after delay_ms, which may be up to 100 years.
+ * The timer fires at most 16 ms late, unless its worker is blocked.
+ * timer: may be NULL; receives a handle for mesh_cancel_timer.
+ * Errors: MESH_EINVAL (NULL, or a longer delay), MESH_EBADTERM, MESH_ETOOBIG, MESH_ENOMEM, MESH_ESTOPPING,
+ * MESH_ENOPROCESS (pid is not of this node).
+ * In Elixir: Process.send_after/3. */
 MESH_API int mesh_send_later(mesh_node *node, uint64_t delay_ms, const mesh_pid *pid, mesh_term message,
                              mesh_timer *timer);
 
-/* The same by its first name. As a function it takes 49 days at most, which is how programs have it that were built
- * with the first version. */
+/* Another name for mesh_send_later, which sends a message after a delay. The macro expands to mesh_send_later. The
+ * function, whose 32-bit delay is limited to 49 days, exists for binary compatibility. */
 MESH_API int mesh_send_after(mesh_node *node, uint32_t delay_ms, const mesh_pid *pid, mesh_term message,
                              mesh_timer *timer);
 #define mesh_send_after(...) mesh_send_later(__VA_ARGS__)
 
-/* Cancels a timer: MESH_OK if it will not fire, MESH_ENOPROCESS if it has fired or was cancelled before. */
+/* Cancels a timer. Returns MESH_OK if the timer will not fire.
+ * Errors: MESH_ENOPROCESS (it has already fired or been cancelled), MESH_EINVAL (node is NULL). */
 MESH_API int mesh_cancel_timer(mesh_node *node, mesh_timer timer);
 
 /* ---- Tasks ---- */
 
-/* A lightweight thread of the node: a function on a stack of its own that may suspend like a handler. */
+/* A task: a lightweight thread that runs a function on the node's workers, on its own stack, and may suspend like a
+ * handler. */
 typedef struct mesh_task mesh_task;
+
+/* The function that a task runs. mesh_await passes on its return value. */
 typedef int (*mesh_task_fn)(mesh_node *node, void *arg);
 
-/* Starts a task. task: NULL if nobody will await it; else exactly one mesh_await must end it.
- * Errors: MESH_EINVAL, MESH_ENOMEM, MESH_ESUSPENDED, MESH_ESTOPPING. */
+/* Starts a task that runs fn(node, arg).
+ * task: receives a handle, which must be passed to mesh_await until that succeeds. Pass NULL for a detached task.
+ * Errors: MESH_EINVAL, MESH_ESUSPENDED (max_suspended tasks already exist), MESH_ESTOPPING. */
 MESH_API int mesh_spawn(mesh_node *node, mesh_task_fn fn, void *arg, mesh_task **task);
 
-/* Waits for a task to return and frees it; value (may be NULL) gets what fn returned. Blocks a thread, suspends a
- * handler or task. timeout_ms: 0 waits without end. Errors: MESH_EINVAL; MESH_ETIMEOUT, and MESH_ESTOPPING inside a
- * handler that is to end: the task goes on and must still be awaited. MESH_ESTOPPING comes once: the handler that
- * awaits again waits until the task returns. Also MESH_ESUSPENDED and MESH_ECONTEXT as mesh_call. */
+/* Waits for a task to return, then frees it. Blocks a plain thread; suspends a handler or task.
+ * timeout_ms: 0 or MESH_NEVER waits without limit.
+ * value: may be NULL; receives the task function's return value.
+ * Errors, after which the task continues and must be awaited again: MESH_EINVAL (task is NULL), MESH_ETIMEOUT,
+ * MESH_ESUSPENDED, MESH_ECONTEXT (called from snapshot or a completion callback), MESH_ESTOPPING (the calling process
+ * must end; this is reported once, and a second mesh_await waits for the task). */
 MESH_API int mesh_await(mesh_task *task, uint32_t timeout_ms, int *value);
 
-/* Runs fn(arg), which may block in the system, on a thread outside the workers, and waits for it: the handler is
- * suspended meanwhile, its process handles nothing else, and nobody else is delayed. fn may not call functions of a
- * mesh_process. In a plain thread it runs fn directly. Errors: MESH_EINVAL, MESH_ESYSTEM (no thread left). */
+/* Runs fn(arg) on a helper thread, where it may make blocking system calls, and waits for it to return. The calling
+ * handler is suspended meanwhile: its process handles no other message, but other processes are not delayed. In a plain
+ * thread, fn is called directly. fn must not use a mesh_process.
+ * Errors, after which fn has not run: MESH_EINVAL (NULL); in a handler or task, MESH_ESUSPENDED (max_suspended is
+ * reached) and MESH_ESYSTEM (no thread is available); in snapshot or a completion callback, MESH_ECONTEXT. */
 MESH_API int mesh_blocking(mesh_node *node, void (*fn)(void *arg), void *arg);
 
 #ifdef __cplusplus

@@ -1,4 +1,4 @@
-/* Numbers: counters and latencies of a node, who waits for whom, and who has most to do. */
+/* Statistics: a node's counters and latencies, its suspended processes, and its busiest processes. */
 #ifndef MESH_STATS_H
 #define MESH_STATS_H
 
@@ -8,129 +8,132 @@
 extern "C" {
 #endif
 
-/* Counters since the node started, and what is there now. Read without stopping anything, so that sums of one moment
- * may be off by what happened meanwhile. */
+/* A node's current gauges, and its counters since it started. They are read while the node runs, so they may be
+ * slightly inconsistent with each other. */
 typedef struct mesh_stats {
-    size_t size; /* sizeof(mesh_stats), set by the caller */
+    size_t size; /* the caller sets this to sizeof(mesh_stats) */
 
-    /* Now */
-    uint64_t processes; /* live */
-    uint64_t shards;    /* shards with at least one live process; 0 when a module is given */
-    uint64_t suspended; /* handlers and tasks waiting; for the whole node only */
-    uint64_t snapshots; /* kept in the node's memory; for the whole node only */
+    /* Gauges: current values. */
+    uint64_t processes; /* running processes */
+    uint64_t shards;    /* shards with at least one running process; 0 when filtering by module */
+    uint64_t suspended; /* suspended handlers and tasks; reported only for the whole node */
+    uint64_t snapshots; /* snapshots kept in memory; reported only for the whole node */
 
-    /* Since the start */
-    uint64_t calls;         /* handed to a process */
-    uint64_t casts;         /* handed to a process */
-    uint64_t infos;         /* handed to a process */
-    uint64_t replies;       /* given by mesh_reply */
-    uint64_t activations;   /* started by init */
-    uint64_t restores;      /* started from a snapshot */
-    uint64_t passivations;  /* ended for being idle */
-    uint64_t crashes;       /* ended by a failing handler, init included */
-    uint64_t stops;         /* ended otherwise */
-    uint64_t timeouts;      /* calls whose deadline passed */
-    uint64_t busy;          /* refused by a full mailbox */
-    uint64_t refused;       /* refused otherwise: limits, back-off, cycles */
-    uint64_t dropped;       /* messages nobody could be told about: casts and infos to an ended process */
-    uint64_t save_failures; /* snapshots that the store did not take */
+    /* Counters: totals since the node started. */
+    uint64_t calls;        /* calls delivered to a process */
+    uint64_t casts;        /* casts delivered to a process */
+    uint64_t infos;        /* messages delivered to a handle_info */
+    uint64_t replies;      /* replies sent with mesh_reply */
+    uint64_t activations;  /* processes started with init */
+    uint64_t restores;     /* processes started from a snapshot */
+    uint64_t passivations; /* processes ended because they were idle */
+    uint64_t crashes;      /* processes ended by a failing handler or init */
+    uint64_t stops;        /* processes ended other than by passivation or a crash */
+    uint64_t timeouts;     /* calls that timed out */
+    uint64_t busy;         /* messages rejected because a mailbox was full */
+    uint64_t refused;      /* messages rejected because of a limit, crash back-off or a deadlock */
+    uint64_t dropped;      /* casts and infos discarded without an error to the sender, as when the process had ended */
+    uint64_t save_failures; /* snapshots that the store failed to save */
     uint64_t stuck;         /* handlers reported as stuck */
 
-    /* Time of a handler from start to end, suspensions included, in ns */
+    /* Percentiles and maximum of handler duration in ns, including time spent suspended. */
     uint64_t handler_p50_ns, handler_p90_ns, handler_p99_ns, handler_p999_ns, handler_max_ns;
-    /* Time of a call from request to reply as callers on this node saw it, in ns */
+    /* Percentiles and maximum of call latency in ns, from request to reply, for callers on this node. */
     uint64_t call_p50_ns, call_p90_ns, call_p99_ns, call_p999_ns, call_max_ns;
 
-    /* Snapshots in the node's memory; for the whole node only */
-    uint64_t snapshot_bytes;    /* what they take now */
-    uint64_t snapshots_dropped; /* since the start, because of max_snapshot_bytes */
+    /* Snapshots kept in the node's memory; reported only for the whole node. */
+    uint64_t snapshot_bytes;    /* bytes that in-memory snapshots currently occupy */
+    uint64_t snapshots_dropped; /* snapshots evicted because of max_snapshot_bytes since the node started */
 } mesh_stats;
 
-/* Reads the numbers of a node, of a capability, of a module in a capability, or of a module in all of them.
- * capability, module: NULL for all. Any thread and inside handlers.
- * Takes the lock of each shard in question for a moment, and with a module looks at each process there: for a read
- * every few seconds, not for one a call.
- * Errors: MESH_EINVAL (NULL, wrong size), MESH_ENOCAPABILITY, MESH_ENOMODULE (a name that was never registered). */
+/* Reads a node's statistics, optionally filtered by capability, by module or by both; pass NULL for no filter. Set
+ * stats->size first. Thread-safe, and allowed in handlers. It briefly locks each selected shard and, with a module
+ * filter, visits every process there, so call it every few seconds rather than per request.
+ * Errors: MESH_EINVAL (node or stats is NULL, or wrong size field), MESH_ENOCAPABILITY and MESH_ENOMODULE (the name was
+ * never registered). */
 MESH_API int mesh_stats_read(mesh_node *node, const char *capability, const char *module, mesh_stats *stats);
 
-/* How long something took, in buckets as monitoring wants them: under[i] counts what took less than
- * mesh_times_bound_ns(i), the quicker ones included. */
+/* The number of buckets in a mesh_times histogram. */
 enum { MESH_TIMES_BOUNDS = 14 };
+
+/* A cumulative histogram of durations, in the style of Prometheus. */
 typedef struct mesh_times {
-    uint64_t count, sum_ns; /* of all */
-    uint64_t under[MESH_TIMES_BOUNDS];
+    uint64_t count, sum_ns;            /* number of all samples, and the sum of their durations */
+    uint64_t under[MESH_TIMES_BOUNDS]; /* under[i] counts all samples shorter than mesh_times_bound_ns(i) */
 } mesh_times;
 
-/* 1.024 us, and four times the one before: the last is 69 s. */
+/* Returns the upper bound in ns of bucket i of a mesh_times histogram: 1.024 us times 4^i, up to 69 s. */
 static inline uint64_t mesh_times_bound_ns(unsigned i)
 {
     return (uint64_t)1024 << (2 * i);
 }
 
-/* Reads how long handlers and calls took since the node started; what they are is said above. Arguments, threads and
- * errors as of mesh_stats_read; without a module the capability may also be one that this node has only called. */
+/* Reads two histograms since the node started: handler durations, including time spent suspended, and call latencies
+ * for callers on this node. Filters and thread safety are as for mesh_stats_read. Without a module filter, capability
+ * may also be one that this node has only called.
+ * Errors: MESH_EINVAL (node, handlers or calls is NULL), MESH_ENOCAPABILITY, MESH_ENOMODULE. */
 MESH_API int mesh_times_read(mesh_node *node, const char *capability, const char *module, mesh_times *handlers,
                              mesh_times *calls);
 
-/* One suspended process or task. */
+/* A suspended handler or task, and the operation that it waits for. */
 typedef struct mesh_wait {
-    mesh_pid pid;          /* its number is 0 for a task */
-    const char *module;    /* the waiting one's module; NULL for a task */
-    mesh_bytes id;         /* its id */
-    const char *on;        /* what it waits for: "call", "await", "blocking" */
-    const char *on_module; /* for a call: whom */
-    mesh_bytes on_id;      /* for a call: the id, cut after 64 bytes */
-    uint64_t since_ms;     /* for how long */
+    mesh_pid pid;          /* the waiting process; pid.number is 0 for a task */
+    const char *module;    /* the waiting process's module; NULL for a task */
+    mesh_bytes id;         /* the waiting process's id */
+    const char *on;        /* the awaited operation: "call", "await" or "blocking" */
+    const char *on_module; /* for a call, the callee's module */
+    mesh_bytes on_id;      /* for a call, the callee's id, truncated to 64 bytes */
+    uint64_t since_ms;     /* time spent waiting so far, in ms */
 } mesh_wait;
 
-/* Every suspended process of a node, in one allocation; each worker is asked between two handlers, so that those of
- * different workers are from slightly different moments. */
+/* A list of a node's suspended handlers and tasks, in a single allocation. Each worker reports between two handlers, so
+ * entries from different workers are from slightly different moments. */
 typedef struct mesh_waits {
     size_t count;
-    mesh_wait *wait; /* count of them */
+    mesh_wait *wait; /* array of count entries */
 } mesh_waits;
 
-/* Lists the suspended handlers and tasks. The caller frees it with mesh_waits_free. Any thread and inside handlers: a
- * handler is suspended meanwhile and lists itself, on "blocking".
- * Errors: MESH_EINVAL, MESH_ENOMEM, MESH_ETIMEOUT (a worker did not answer for 5 s); inside a handler also
- * MESH_ESUSPENDED, MESH_ESYSTEM; in a callback MESH_ECONTEXT. */
+/* Lists the node's suspended handlers and tasks. Free the list with mesh_waits_free. Thread-safe. A calling handler is
+ * suspended meanwhile, and appears in the list as waiting on "blocking".
+ * Errors: MESH_EINVAL, MESH_ENOMEM, MESH_ETIMEOUT (a worker did not respond within 5 s), and those of mesh_blocking. */
 MESH_API int mesh_waiting(mesh_node *node, mesh_waits **waits);
 
-/* Frees what mesh_waiting gave; NULL is allowed. */
+/* Frees a list returned by mesh_waiting. NULL is ignored. */
 MESH_API void mesh_waits_free(mesh_waits *waits);
 
-/* One process that has much to do, or all tasks together. */
+/* The load of one busy process, or of all tasks together. */
 typedef struct mesh_busy_process {
-    mesh_pid pid;           /* its number is 0 for tasks */
-    const char *capability; /* NULL for tasks, like module */
+    mesh_pid pid;           /* the process; pid.number is 0 in the entry for tasks */
+    const char *capability; /* the process's capability; this and module are NULL in the entry for tasks */
     const char *module;
     mesh_bytes id;
-    uint32_t core_permille; /* thousandths of a processor that it used in the last second or two */
-    uint32_t mailbox;       /* messages that wait for it */
-    uint32_t max_mailbox;   /* with so many the next is refused: MESH_EBUSY. 0 for tasks */
-    uint64_t handler_ms;    /* for how long its handler has kept a thread, if that is over 5 ms; else 0 */
-    bool stuck;             /* … and that is stuck_ms or more */
+    uint32_t core_permille; /* CPU use over the last one or two seconds, in thousandths of a core */
+    uint32_t mailbox;       /* number of messages queued for the process */
+    uint32_t max_mailbox;   /* the mailbox's capacity, beyond which senders get MESH_EBUSY; 0 for tasks */
+    uint64_t handler_ms;    /* time in ms that the current handler has occupied its thread, if over 5; else 0 */
+    bool stuck;             /* whether handler_ms has reached the node's stuck_ms */
 } mesh_busy_process;
 
-/* The busiest processes of a node, in one allocation. */
+/* A list of a node's busiest processes, in a single allocation. */
 typedef struct mesh_busy_processes {
     size_t count;
-    mesh_busy_process *process; /* count of them */
+    mesh_busy_process *process; /* array of count entries */
 } mesh_busy_processes;
 
 enum { MESH_BUSIEST_MAX = 256 };
 
-/* Lists the processes that use most of the processors, that have the longest mailboxes, and whose handlers do not come
- * back, at most MESH_BUSIEST_MAX: first those that are stuck, the longest first, then by the share of a processor or of
- * the mailbox that is used, whichever is greater; those with less than a thousandth of both are left out. The caller
- * frees the list with mesh_busiest_free. Any thread and inside handlers: a handler is suspended meanwhile.
- * The workers are looked at 250 times a second, from the first call until nobody has called for 10 s. That costs them
- * nothing that can be measured; a call that finds less than a quarter of a second of it waits for the rest. Where the
- * kernel has no membarrier, handlers that keep their threads are not listed as such.
+/* Lists up to MESH_BUSIEST_MAX processes with the highest CPU use, the fullest mailboxes, or stuck handlers. Stuck
+ * processes come first, the longest-running first. The rest are ordered by their share of a core or of their mailbox's
+ * capacity, whichever is greater, and are omitted if both are under a thousandth. Free the list with mesh_busiest_free.
+ * Thread-safe; a calling handler is suspended meanwhile.
+ *
+ * The workers are sampled 250 times a second, at negligible cost, from the first call until 10 s after the last. A call
+ * waits until a quarter of a second of samples exists. On kernels without membarrier, handlers that occupy their thread
+ * are not reported as such.
  * Errors: those of mesh_waiting. */
 MESH_API int mesh_busiest(mesh_node *node, mesh_busy_processes **busy);
 
-/* Frees what mesh_busiest gave; NULL is allowed. */
+/* Frees a list returned by mesh_busiest. NULL is ignored. */
 MESH_API void mesh_busiest_free(mesh_busy_processes *busy);
 
 #ifdef __cplusplus

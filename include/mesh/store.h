@@ -1,4 +1,4 @@
-/* Stores: where what processes know outlives their node.
+/* Stores: persisting the state of processes in SQLite or PostgreSQL.
  *
  *   mesh_store *store;
  *   mesh_reason why;
@@ -6,8 +6,8 @@
  *       fprintf(stderr, "%s\n", why.text);
  *   const mesh_node_options options = {.size = sizeof options, .store = store};
  *
- * Modules with `durable` keep each change there before anybody hears of it; others with `snapshot` what they leave when
- * they end. docs/snapshots.md tells of both. */
+ * A `durable` module saves each change before its reply is sent. Other modules with a `snapshot` callback save their
+ * state when the process ends. See docs/snapshots.md. */
 #ifndef MESH_STORE_H
 #define MESH_STORE_H
 
@@ -20,51 +20,56 @@
 extern "C" {
 #endif
 
-/* Opens a store.
+/* Opens a SQLite or PostgreSQL store, for use in mesh_node_options. The database library is loaded on first use.
+ * Thread-safe. Blocks while it recovers from an unclean shutdown, usually for under a second.
  *
- * where: a path names a file, which is made if there is none; a second one, of the same name with ".journal" behind it,
- * belongs to it. One program at a time can have it open. It needs SQLite 3.34 or newer (libsqlite3.so.0).
- * An address as libpq has them, postgresql://USER@HOST/DATABASE, names a database that the nodes of a cluster share.
- * Its tables, which begin with mesh_, are made if there are none. It needs libpq.so.5; a pool such as pgbouncer may
- * stand in between. These libraries are loaded when the first such store is opened.
+ * A file path selects SQLite 3.34 or newer (libsqlite3.so.0). The file is created if missing, together with a second
+ * one whose name ends in ".journal". Only one program can have them open at a time.
  *
- * store: set on success, for mesh_node_options; the caller ends it with mesh_store_close. why: set on an error to what
- * is wrong and the way out, with the name of the file; may be NULL. Any thread; blocks while what was not closed in
- * order is read, mostly for less than a second. Errors: MESH_EINVAL (there can be no such store), MESH_ESYSTEM (no
- * library; the file cannot be written, is damaged, open already, of a newer version or of something else; the database
- * does not answer, or refuses). */
+ * A libpq URL, postgresql://USER@HOST/DATABASE, selects a PostgreSQL database (libpq.so.5), which the nodes of a
+ * cluster can share, also through a pooler such as pgbouncer. Its tables, prefixed mesh_, are created if missing.
+ * where: the file path or URL.
+ * store: receives the store, which the caller closes with mesh_store_close.
+ * why: may be NULL. Unless another argument is NULL, a failure sets it to the file's name, the problem and the remedy.
+ * Errors: MESH_EINVAL (NULL, or an invalid path or URL), MESH_ESYSTEM (the library is missing; the file is not
+ * writable, corrupt, already open, from a newer version or not a Mesh store; the database is unreachable or rejects the
+ * connection). */
 MESH_API int mesh_store_open(const char *where, mesh_store **store, mesh_reason *why);
 
-/* Closes a store and frees it. All nodes that were given it must have stopped: else MESH_ESTUCK, and it stays open.
- * NULL is allowed and does nothing. */
+/* Closes and frees a store opened by mesh_store_open. NULL is ignored.
+ * Errors: MESH_ESTUCK (a node that uses the store has not stopped; the store stays open), MESH_EINVAL (the store is not
+ * from mesh_store_open). */
 MESH_API int mesh_store_close(mesh_store *store);
 
-/* Copies a store in a file, which may be in use, to a new file that opens by itself. It has the states of one moment:
- * what was saved before the call is in it. Blocks: a handler calls it by mesh_blocking. why: as above. Errors:
- * MESH_EINVAL (NULL, not a store of mesh_store_open; the file is there already; a database, which has tools of its
- * own), MESH_ESYSTEM: then there is no new file. */
+/* Backs up a SQLite store, which may be in use, to a new self-contained file at the path `to`. The copy is consistent
+ * and includes everything saved before the call. This blocks, so a handler must wrap it in mesh_blocking.
+ * why: may be NULL; receives an explanation if copying fails.
+ * Errors: MESH_EINVAL (NULL; the store is not from mesh_store_open; the file exists; the store is PostgreSQL, for which
+ * pg_dump exists), MESH_ESYSTEM (no file was created). */
 MESH_API int mesh_store_copy(const mesh_store *store, const char *to, mesh_reason *why);
 
-/* Makes a new store in a file of all that is whole in a damaged one, which stays as it is. Nobody may have that open.
- * Of a process whose newest state is damaged it has the one before, if that is there. whole, damaged: set to how many
- * states and commits were found so; may be NULL. Blocks. why: as above. Errors: MESH_EINVAL (NULL; there is no damaged
- * one, or a new one is there already), MESH_ESYSTEM. */
+/* Copies all intact data from the corrupt SQLite store at the path `from` into a new store at `to`. The source is not
+ * modified and must not be open. If a process's newest state is corrupt, the previous one is used if it exists. Blocks.
+ * whole: may be NULL; receives the number of intact states and commits.
+ * damaged: may be NULL; receives the number of corrupt ones.
+ * why: may be NULL; receives an explanation if the rescue fails.
+ * Errors: MESH_EINVAL (NULL, the source does not exist, or the destination does), MESH_ESYSTEM. */
 MESH_API int mesh_store_rescue(const char *from, const char *to, uint64_t *whole, uint64_t *damaged, mesh_reason *why);
 
-/* How a store is doing. Set size to sizeof(mesh_store_stats). */
+/* The health and counters of a store, since it was opened. Set size to sizeof(mesh_store_stats). */
 typedef struct mesh_store_stats {
     size_t size;
-    uint64_t waiting;          /* states that are not saved yet: whoever was answered with them still waits */
-    uint64_t saved;            /* since the store was opened */
-    uint64_t not_saved;        /* … refused, since another node had changed the process */
-    uint64_t commits;          /* each saves all that waited when it began */
-    uint64_t failures;         /* commits that failed, and are repeated */
-    uint64_t failing_since_ms; /* since 1970: nothing is saved since then; 0: all is well */
-    mesh_reason why;           /* … for this reason */
+    uint64_t waiting;          /* states queued for saving, whose callers are still waiting for their replies */
+    uint64_t saved;            /* states saved */
+    uint64_t not_saved;        /* states rejected because another node had changed the process */
+    uint64_t commits;          /* commits; each saves all states that were queued when it began */
+    uint64_t failures;         /* failed commits, which are retried */
+    uint64_t failing_since_ms; /* time since which commits have been failing, in ms since 1970; 0 if healthy */
+    mesh_reason why;           /* why commits are failing, if failing_since_ms is not 0 */
 } mesh_store_stats;
 
-/* Reads them, for the store of a node. Any thread. Errors: MESH_EINVAL; MESH_ENOSTORE: it has none that mesh_store_open
- * has opened. */
+/* Reads the statistics of a node's store. Set stats->size first. Thread-safe.
+ * Errors: MESH_EINVAL (NULL, or wrong size field), MESH_ENOSTORE (the node has no store from mesh_store_open). */
 MESH_API int mesh_store_stats_read(mesh_node *node, mesh_store_stats *stats);
 
 #ifdef __cplusplus

@@ -1,14 +1,14 @@
-/* Supervisors: processes that start others in order, restart them when they end, and stop them in the opposite order.
+/* OTP-style supervisors, and registered names of processes.
  *
- * They mean what OTP's do. A supervised process is of no capability and no other node's: nobody starts it but its
- * supervisor, no shard moves it, it is not passivated and has no snapshots. It is reached by its pid or by a name
- * (mesh_whereis, mesh_gen_call), and linked to its supervisor: when the supervisor dies, its processes get :shutdown.
- * What mesh_id gives it is new with each start.
+ * A supervisor starts its child processes in order, restarts them when they end, and stops them in reverse order. A
+ * supervised process belongs to no capability and stays on its node: only its supervisor starts it, and it is never
+ * moved, passivated or snapshotted. Reach it by pid or name (mesh_whereis, mesh_gen_call). It is linked to its
+ * supervisor, and ends with :shutdown if the supervisor dies. Its mesh_id differs on each start.
  *
- * A supervisor also starts processes of BEAM nodes, and a supervisor there processes of this node: see below, and
+ * A supervisor can also start children on BEAM nodes, and a BEAM supervisor can start children on this node. See
  * docs/supervision.md.
  *
- * mesh_node_stop ends all processes in no order: stop supervisors before it where the order matters. */
+ * mesh_node_stop ends processes in no particular order, so stop supervisors first if the order matters. */
 #ifndef MESH_SUPERVISOR_H
 #define MESH_SUPERVISOR_H
 
@@ -18,111 +18,127 @@
 extern "C" {
 #endif
 
-/* Which others are restarted with a process that has ended. */
+/* Selects which other children a supervisor restarts together with a child that has ended. */
 typedef enum mesh_restart_strategy {
-    MESH_ONE_FOR_ONE,  /* none */
-    MESH_ONE_FOR_ALL,  /* all */
-    MESH_REST_FOR_ONE, /* those that were started after it */
+    MESH_ONE_FOR_ONE,  /* restart only the child that ended */
+    MESH_ONE_FOR_ALL,  /* restart all children */
+    MESH_REST_FOR_ONE, /* restart the child that ended and the children started after it */
 } mesh_restart_strategy;
 
-/* After which ends a process is restarted. One that others take down with them is started again with them unless it is
- * temporary. */
+/* Selects the exit reasons for which a child is restarted. A child that is stopped because a sibling ended is always
+ * restarted, unless it is temporary. */
 typedef enum mesh_restart {
-    MESH_PERMANENT, /* any */
-    MESH_TRANSIENT, /* all but :normal, :shutdown and {:shutdown, _} */
-    MESH_TEMPORARY, /* none */
+    MESH_PERMANENT, /* always restart */
+    MESH_TRANSIENT, /* restart unless the reason is :normal, :shutdown or {:shutdown, _} */
+    MESH_TEMPORARY, /* never restart */
 } mesh_restart;
 
 enum {
-    MESH_SHUTDOWN_KILL = 0x7ffffffe, /* shutdown_ms: :kill at once */
-    MESH_CHILDREN_MAX = 65536,       /* processes of one supervisor */
-    MESH_SUPERVISORS_DEEP = 16,      /* supervisors below each other, at most */
+    MESH_SHUTDOWN_KILL = 0x7ffffffe, /* a value for shutdown_ms that kills the child immediately */
+    MESH_CHILDREN_MAX = 65536,       /* maximum number of children of one supervisor */
+    MESH_SUPERVISORS_DEEP = 16,      /* maximum nesting depth of supervisors */
 };
 
 struct mesh_supervisor;
 
-/* One process. Zero what is not used. */
+/* The specification of one child of a supervisor. Zero all unused fields. */
 typedef struct mesh_child {
-    const char *id;       /* for logs and reasons; each of a supervisor another */
-    const char *module;   /* of a registered module; NULL: a supervisor */
-    mesh_term init_arg;   /* data NULL: nil. With function, a list: its arguments */
-    mesh_restart restart; /* default MESH_PERMANENT */
-    uint32_t shutdown_ms; /* how long it may take to end after :shutdown before it is killed; 0: 5,000; MESH_NEVER;
-                             MESH_SHUTDOWN_KILL. A supervisor takes the time its processes take: MESH_NEVER, whatever
-                             this says */
-    const char *name;     /* registered while it lives, see mesh_register_name; or NULL */
-    mesh_term global;     /* likewise in the whole cluster, see mesh_register_global; data NULL: none */
-    const struct mesh_supervisor *supervisor; /* in place of a module */
+    const char *id;       /* label for logs and exit reasons, unique within the supervisor; required */
+    const char *module;   /* name of the child's registered module; NULL for a nested supervisor */
+    mesh_term init_arg;   /* argument of init (nil if data is NULL); for a BEAM child, function's argument list */
+    mesh_restart restart; /* when the child is restarted; default MESH_PERMANENT */
+    /* Time in ms that the child may take to end after :shutdown before it is killed; default 5,000. May also be
+     * MESH_NEVER or MESH_SHUTDOWN_KILL. A nested supervisor always gets MESH_NEVER. */
+    uint32_t shutdown_ms;
+    const char *name; /* local name to register for the child (see mesh_register_name), or NULL */
+    mesh_term global; /* cluster-wide name to register (see mesh_register_global); none if data is NULL */
+    const struct mesh_supervisor *supervisor; /* makes the child a nested supervisor; use instead of module */
 
-    /* In place of a process of this node, one of a BEAM node: {:ok, pid} is what module:function returns there, or it
-     * has not started. The supervisor links itself to it. It registers its names itself. */
-    const char *node; /* alive@host */
-    const char *function;
+    /* To start the child on a BEAM node, set node and function. module:function is called there, and must return {:ok,
+     * pid}, or the start fails. The supervisor links to that pid. Such a child registers its own names. */
+    const char *node;     /* the BEAM node, as name@host */
+    const char *function; /* the function of module that starts the BEAM child */
 } mesh_child;
 
-/* Set size to sizeof(mesh_supervisor). The defaults are Elixir's: the fourth restart within 5 seconds is not made; the
- * supervisor stops its processes and ends with :shutdown. */
+/* The specification of a supervisor. Set size to sizeof(mesh_supervisor). If more than max_restarts restarts are needed
+ * within max_seconds, the supervisor stops its children and ends with :shutdown. The defaults are Elixir's. */
 typedef struct mesh_supervisor {
     size_t size;
-    mesh_restart_strategy strategy; /* default MESH_ONE_FOR_ONE */
-    uint32_t max_restarts;          /* default 3; at most 65,536 */
-    uint32_t max_seconds;           /* default 5 */
-    bool no_restarts;               /* max_restarts is 0 */
-    const mesh_child *children;     /* count of them, started in this order */
+    mesh_restart_strategy strategy; /* which children restart together; default MESH_ONE_FOR_ONE */
+    uint32_t max_restarts;          /* restarts allowed within max_seconds; default 3, at most 65,536 */
+    uint32_t max_seconds;           /* length of the window for max_restarts, in seconds; default 5 */
+    bool no_restarts;               /* allow no restarts at all; max_restarts must then be 0 */
+    const mesh_child *children;     /* array of count children, in start order */
     size_t count;
 } mesh_supervisor;
 
-/* Starts a supervisor and its processes, and returns when all have started. In a handler it links the supervisor to the
- * handler's process, and suspends that. Everything is copied.
- * A process has started when its init has returned. One that refuses to stops those before it, in the opposite order,
- * and the supervisor: MESH_EINIT; the log has the reason.
- * Errors: MESH_EINVAL (also no id; a global name, or a process of another node, while this one is in no cluster),
- * MESH_EBADNAME, MESH_EEXISTS (an id twice), MESH_EBADTERM, MESH_ETOOBIG,
- * MESH_ELIMIT, MESH_EINIT, MESH_ENOMEM, MESH_ESTOPPING; in a handler also MESH_ETIMEOUT, after which the supervisor
- * ends, MESH_ESUSPENDED and MESH_ECONTEXT. In Elixir: Supervisor.start_link/2. */
+/* Starts a supervisor and its children, and writes its pid to *pid. Returns when every child's init has returned. The
+ * specification is copied. A calling handler is suspended meanwhile, and its process is linked to the supervisor.
+ *
+ * If a child fails to start, for example because its module is not registered, the earlier children are stopped in
+ * reverse order, the supervisor ends, and the result is MESH_EINIT. The log has the reason.
+ * Errors: MESH_EINVAL (NULL, an invalid field, or a global name or BEAM child on a node outside a cluster),
+ * MESH_EBADNAME, MESH_EEXISTS (a duplicate child id), MESH_EBADTERM, MESH_ETOOBIG, MESH_ELIMIT, MESH_EINIT,
+ * MESH_ENOMEM, MESH_ESTOPPING; in a handler also MESH_ETIMEOUT (the supervisor then ends), MESH_ESUSPENDED and
+ * MESH_ECONTEXT.
+ * In Elixir: Supervisor.start_link/2. */
 MESH_API int mesh_supervisor_start(mesh_node *node, const mesh_supervisor *supervisor, mesh_pid *pid);
 
-/* Stops a supervisor after its processes, the last started first, and returns when they have ended; it ends with
- * :normal. timeout_ms: 0: without end. Errors: MESH_EINVAL, MESH_ENOPROCESS, MESH_ETIMEOUT (it goes on stopping),
- * MESH_ECRASHED (it ended otherwise), those of mesh_gen_call. In Elixir: Supervisor.stop/3. */
+/* Stops a local supervisor's children in reverse start order, then the supervisor itself with the reason :normal.
+ * Returns when they have ended.
+ * timeout_ms: 0 waits without limit.
+ * Errors: MESH_EINVAL, MESH_ENOPROCESS (no such process on this node), MESH_ETIMEOUT (the stop continues),
+ * MESH_ECRASHED (the supervisor ended for another reason), and those of mesh_gen_call.
+ * In Elixir: Supervisor.stop/3. */
 MESH_API int mesh_supervisor_stop(mesh_node *node, const mesh_pid *pid, uint32_t timeout_ms);
 
-/* ---- Names ---- */
+/* ---- Local names ---- */
 
-/* Gives a process of this node a name, until it ends: one of 65,536. Processes of BEAM nodes reach it as
- * {name, node} and mesh_gen_call as mesh_server_named. The name mesh is the library's.
- * Errors: MESH_EINVAL, MESH_EBADNAME, MESH_EEXISTS (a process that lives has it), MESH_ENOPROCESS, MESH_ELIMIT.
+/* Registers a name for a local process, until the process ends. BEAM processes can then address it as {name, node}, and
+ * mesh_gen_call with mesh_server_named.
+ * Errors: MESH_EINVAL (node or pid is NULL), MESH_EBADNAME (also NULL, and the reserved name mesh), MESH_EEXISTS (a
+ * running process has the name), MESH_ENOPROCESS, MESH_ELIMIT (the node has 65,536 names).
  * In Elixir: Process.register/2. */
 MESH_API int mesh_register_name(mesh_node *node, const char *name, const mesh_pid *pid);
 
-/* Takes a name back. Errors: MESH_EINVAL, MESH_ENOPROCESS (nothing has it). In Elixir: Process.unregister/1. */
+/* Removes a name that was registered with mesh_register_name.
+ * Errors: MESH_EINVAL, MESH_ENOPROCESS (the name is not registered).
+ * In Elixir: Process.unregister/1. */
 MESH_API int mesh_unregister_name(mesh_node *node, const char *name);
 
-/* The process of this node that has a name. Errors: MESH_EINVAL, MESH_ENOPROCESS. In Elixir: Process.whereis/1. */
+/* Looks up the local process that is registered under a name, and writes its pid to *pid.
+ * Errors: MESH_EINVAL, MESH_ENOPROCESS (the name is not registered).
+ * In Elixir: Process.whereis/1. */
 MESH_API int mesh_whereis(mesh_node *node, const char *name, mesh_pid *pid);
 
-/* ---- Names of the whole cluster ----
+/* ---- Global names ----
  *
- * The names of Erlang's global, which BEAM nodes and C nodes share: any term, for a process of any node. Processes of
- * BEAM nodes reach one as {:global, name}, and mesh_gen_call as mesh_server_global. A name is its process's until that
- * ends or its node is gone. When two parts of a cluster meet in which different processes have a name, the one on the
- * node with the lesser name keeps it, and the other one is killed, as global does with names of a GenServer.
+ * Global names are cluster-wide, and shared with BEAM nodes through Erlang's global. Any term can name a process on any
+ * node. BEAM processes address it as {:global, name}, and mesh_gen_call with mesh_server_global. A name is released
+ * when its process ends or its node disconnects. If a partition heals and two processes have the same name, the one on
+ * the node whose name sorts first keeps it and the other is killed, as global does for a GenServer.
  *
- * For a node that takes part in a cluster, and is not hidden: MESH_EINVAL otherwise. Changes are made under a lock that
- * all nodes have to grant, so that these functions wait: a thread blocks, a handler is suspended. timeout_ms: 0: 5,000;
- * MESH_NEVER: without end. After MESH_ETIMEOUT nothing has changed, nor after MESH_ESTOPPING. */
+ * These functions fail with MESH_EINVAL unless the node is a visible member of a cluster. A change needs a lock from
+ * all nodes, so it blocks a plain thread and suspends a handler. After MESH_ETIMEOUT or MESH_ESTOPPING nothing has
+ * changed. */
 
-/* Gives a process a name on all nodes. Errors: MESH_EINVAL, MESH_EBADTERM, MESH_ETOOBIG, MESH_ENOPROCESS (of this node,
- * and not there), MESH_EEXISTS (a process has the name, or this one has another), MESH_EBUSY (256 changes are under way
- * here), MESH_ETIMEOUT, MESH_ENOMEM, MESH_ESTOPPING. In Elixir: :global.register_name/2. */
+/* Registers a cluster-wide name for a process, and waits until all nodes have agreed.
+ * timeout_ms: 0 for 5,000; MESH_NEVER for no timeout.
+ * Errors: MESH_EINVAL, MESH_EBADTERM, MESH_ETOOBIG, MESH_ENOPROCESS (pid is local and has ended), MESH_EEXISTS (the
+ * name is taken, or the process already has another), MESH_EBUSY (this node has 256 changes in progress),
+ * MESH_ETIMEOUT, MESH_ENOMEM, MESH_ESTOPPING, and those of mesh_blocking.
+ * In Elixir: :global.register_name/2. */
 MESH_API int mesh_register_global(mesh_node *node, mesh_term name, const mesh_pid *pid, uint32_t timeout_ms);
 
-/* Takes a name back, whoever has it. Errors: as above; MESH_ENOPROCESS (nothing has it).
+/* Removes a cluster-wide name, whichever process has it, and waits until all nodes have agreed.
+ * timeout_ms: 0 for 5,000; MESH_NEVER for no timeout.
+ * Errors: MESH_ENOPROCESS (the name is not registered); otherwise as for mesh_register_global.
  * In Elixir: :global.unregister_name/1. */
 MESH_API int mesh_unregister_global(mesh_node *node, mesh_term name, uint32_t timeout_ms);
 
-/* The process that has a name, as far as this node has been told; it does not wait. Errors: MESH_EINVAL,
- * MESH_EBADTERM, MESH_ETOOBIG, MESH_ENOPROCESS. In Elixir: :global.whereis_name/1. */
+/* Looks up a cluster-wide name in this node's copy of the name table, without waiting, and writes the pid to *pid.
+ * Errors: MESH_EINVAL, MESH_EBADTERM, MESH_ETOOBIG, MESH_ENOPROCESS (the name is not registered).
+ * In Elixir: :global.whereis_name/1. */
 MESH_API int mesh_whereis_global(mesh_node *node, mesh_term name, mesh_pid *pid);
 
 #ifdef __cplusplus

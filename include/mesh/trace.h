@@ -1,12 +1,13 @@
-/* Traces: which handlers a request has led to, on which nodes, and how long each of them took.
+/* Distributed tracing: following a request through handlers and nodes, and exporting the spans.
  *
- * Every thread, handler and task has a current trace, or none. Its calls, casts and posts take that along, also to
- * other nodes; tasks, completions and the functions of mesh_blocking inherit it. The handler of such a message runs in
- * the trace, and what is logged meanwhile names it. If the trace is sampled and the node exports, the handler becomes a
- * span. A trace does not go with infos, topics, timers, reminders and mesh_rpc, nor to BEAM nodes.
+ * Every thread, handler and task may have a current trace. Its calls, casts and posts propagate that trace, also to
+ * other nodes, and tasks, completion callbacks and mesh_blocking functions inherit it. The receiving handler runs in
+ * the trace, and its log events carry the trace's id. If the trace is sampled and the node exports spans, the handler
+ * is recorded as a span. Traces do not propagate through infos, topics, timers, reminders or mesh_rpc, nor to BEAM
+ * nodes.
  *
- * All functions but mesh_trace_export may be called anywhere.
- * Sources: W3C Trace Context, and OTLP/HTTP with JSON of OpenTelemetry. */
+ * All functions except mesh_trace_export may be called from any thread or handler.
+ * Sources: W3C Trace Context, and OpenTelemetry's OTLP/HTTP with JSON. */
 #ifndef MESH_TRACE_H
 #define MESH_TRACE_H
 
@@ -21,68 +22,76 @@ extern "C" {
 #endif
 
 enum {
-    MESH_TRACE_SAMPLED = 1,    /* a bit of flags: spans are recorded */
-    MESH_TRACE_TEXT_SIZE = 56, /* bytes of a traceparent and its NUL */
+    MESH_TRACE_SAMPLED = 1,    /* bit in mesh_trace.flags: spans of this trace are recorded */
+    MESH_TRACE_TEXT_SIZE = 56, /* buffer size for a traceparent string with its NUL */
 };
 
-/* A place in a trace. A plain value, which may be copied and kept. */
+/* A W3C trace context: a trace and the current span in it. It is a plain value that can be copied and stored. */
 typedef struct mesh_trace {
-    uint8_t trace_id[16]; /* all zero: no trace */
-    uint8_t span_id[8];   /* the parent of the spans that follow; all zero: they have none */
+    uint8_t trace_id[16]; /* identifies the trace; all zero for no trace */
+    uint8_t span_id[8];   /* the parent of the next spans; all zero for no parent */
     uint8_t flags;
 } mesh_trace;
 
-/* Reads the value of a traceparent header: "00-", 32 digits of the trace, "-", 16 of the span, "-", 2 of flags, all in
- * lower-case hexadecimal. Of a later version it reads these fields, and of its flags MESH_TRACE_SAMPLED.
- * Errors: MESH_EINVAL (NULL, another form, an id of zeros). */
+/* Parses the value of a W3C traceparent header into *trace. The format is "00-", 32 digits of trace id, "-", 16 of span
+ * id, "-" and 2 of flags, in lower-case hexadecimal. From a later version of the format it reads the same fields,
+ * keeping only the flag MESH_TRACE_SAMPLED.
+ * Errors: MESH_EINVAL (NULL, another format, or an all-zero id). */
 MESH_API int mesh_trace_parse(mesh_bytes traceparent, mesh_trace *trace);
 
-/* Writes such a value, for a request to another service. Errors: MESH_EINVAL (NULL, an id of zeros). */
+/* Formats a trace context as the value of a W3C traceparent header, for a request to another service.
+ * Errors: MESH_EINVAL (NULL, or an all-zero id). */
 MESH_API int mesh_trace_format(const mesh_trace *trace, char traceparent[MESH_TRACE_TEXT_SIZE]);
 
-/* Makes a copy of trace the current one; NULL: there is none. It holds until the next such call, or until the handler,
- * task, completion or function of mesh_blocking returns. */
+/* Sets the caller's current trace to a copy of *trace; NULL clears it. The setting lasts until the next call, or until
+ * the running handler, task, completion callback or mesh_blocking function returns. */
 MESH_API void mesh_trace_set(const mesh_trace *trace);
 
-/* Writes the current trace; in a handler that becomes a span, span_id is that span's. False: there is none, or trace is
- * NULL. */
+/* Copies the caller's current trace to *trace. In a handler that is recorded as a span, span_id identifies that span.
+ * Returns false if there is no current trace or trace is NULL. */
 MESH_API bool mesh_trace_get(mesh_trace *trace);
 
-/* For a request that comes without a trace: decides by chance whether it gets one (one_in, below), and then writes a
- * new trace, sampled and without a span, for mesh_trace_set. Always false on a node that does not export. */
+/* Decides at random, at the rate of mesh_trace_options.one_in, whether to trace a request that arrived without a trace.
+ * If so, writes a new sampled trace without a parent span to *trace, for mesh_trace_set, and returns true. Always
+ * returns false on a node that does not export spans. */
 MESH_API bool mesh_trace_sample(mesh_node *node, mesh_trace *trace);
 
 /* ---- Exporting ---- */
 
-/* Where spans go. Set size to its sizeof; a field left 0 or NULL takes the default beside it. */
+/* Options for mesh_trace_export. Set size to sizeof(mesh_trace_options). A field left 0 or NULL takes its default. */
 typedef struct mesh_trace_options {
     size_t size;
-    const char *url;            /* of the collector, http:// or https://; without a path it is /v1/traces. Needed */
-    const char *service;        /* service.name of the spans, at most 255 bytes; default "mesh" */
-    const char *const *headers; /* sent with each batch, each as "Name: value" */
-    size_t header_count;        /* at most 16 */
-    uint32_t one_in;            /* mesh_trace_sample begins a trace for one in so many requests; default: for none */
-    uint32_t max_waiting;       /* spans that wait to be sent; more are dropped. Default 8,192; at most 1,048,576 */
-    uint32_t delay_ms;          /* how long a span waits for its batch of 512 to fill; default 1,000 */
-    uint32_t timeout_ms;        /* how long the collector may take for a batch; default 10,000 */
+    const char *url;     /* the collector's http:// or https:// URL, with the default path /v1/traces; required */
+    const char *service; /* the spans' service.name, at most 255 bytes; default "mesh" */
+    const char *const *headers; /* extra HTTP headers for the collector, each as "Name: value" */
+    size_t header_count;        /* number of entries in headers, at most 16 */
+    uint32_t one_in;            /* mesh_trace_sample traces one in this many requests; default: none */
+    /* maximum queued spans, beyond which new ones are dropped; default 8,192, at most 1,048,576 */
+    uint32_t max_waiting;
+    uint32_t delay_ms;   /* maximum time in ms that a span waits for its batch of 512 to fill; default 1,000 */
+    uint32_t timeout_ms; /* time in ms that the collector may take to accept a batch; default 10,000 */
 } mesh_trace_options;
 
-/* Has a node record spans from now on, and send them from a thread of its own. No handler waits for the collector: what
- * that does not take is dropped and counted. mesh_node_stop sends what is left, and gives up after 2 to 3 s.
- * options: copied. why: may be NULL; gets the reason of an error. It needs libcurl.so.4, which is loaded here.
- * Errors: MESH_EINVAL, MESH_EEXISTS (the node exports already), MESH_ECONTEXT (in a handler or task; a node of
- * mesh_test.h), MESH_ENOMEM, MESH_ESYSTEM (no libcurl, no thread). */
+/* Starts recording a node's spans and sending them to an OpenTelemetry collector from a background thread. Handlers
+ * never wait for the collector: spans that it does not accept are dropped and counted. mesh_node_stop flushes the
+ * remaining spans, for up to 3 s. This function loads libcurl.so.4.
+ * options: copied.
+ * why: may be NULL; receives an explanation on failure.
+ * Errors: MESH_EINVAL, MESH_EEXISTS (the node already exports), MESH_ECONTEXT (in a handler or task, or on a node of
+ * the test kit), MESH_ENOMEM, MESH_ESYSTEM (libcurl is missing, or no thread is available). */
 MESH_API int mesh_trace_export(mesh_node *node, const mesh_trace_options *options, mesh_reason *why);
 
-/* What has become of a node's spans: each is counted in one of the three. Set size to its sizeof. */
+/* Statistics of span export; each recorded span is counted in exactly one field. Set size to
+ * sizeof(mesh_trace_stats). */
 typedef struct mesh_trace_stats {
     size_t size;
-    uint64_t waiting; /* now, the batch that is under way included */
-    uint64_t sent;    /* in batches that the collector has answered with a status of 2xx */
-    uint64_t dropped; /* in other batches, or because too many waited */
+    uint64_t waiting; /* spans currently queued, including the batch in flight */
+    uint64_t sent;    /* spans that the collector accepted with a 2xx status */
+    uint64_t dropped; /* spans lost because their batch failed or the queue was full */
 } mesh_trace_stats;
 
-/* All are 0 on a node that does not export. Errors: MESH_EINVAL. */
+/* Reads a node's span export statistics, which are all 0 if it does not export. Set stats->size first.
+ * Errors: MESH_EINVAL (NULL, or wrong size field). */
 MESH_API int mesh_trace_stats_read(mesh_node *node, mesh_trace_stats *stats);
 
 #ifdef __cplusplus

@@ -1,4 +1,4 @@
-// Calls in C++: whom to call, the answer, and the duty to answer.
+// Calls in C++: addresses, call results, and the handle for replying.
 #ifndef MESH_CPP_CALL_HPP
 #define MESH_CPP_CALL_HPP
 
@@ -13,23 +13,24 @@
 namespace mesh
 {
 
-// A process by id: started if it is not running. What it points to is the caller's, for as long as it is used.
+// The address of a process, which is started on demand. The strings are not copied, and must outlive the address.
 struct address {
     const char *capability;
     const char *module;
     std::string_view id;
 };
 
+// Optional settings for a call or cast.
 struct call_options {
-    std::chrono::milliseconds timeout{0};    // until MESH_ETIMEOUT; 0: 5 s. See mesh_request.
-    mesh_term init_arg{nullptr, 0, nullptr}; // for the module's init, if the process is not running
-    std::string_view key{};                  // not empty: the call is handled once. See mesh_call_once
+    std::chrono::milliseconds timeout{0};    // time until MESH_ETIMEOUT; default 5 s
+    mesh_term init_arg{nullptr, 0, nullptr}; // passed to the module's init if the process has to start
+    std::string_view key{};                  // idempotency key (see mesh_call_once); empty for none
 };
 
 namespace detail
 {
 
-// A timeout of C++ as one of C: at least 1 ms unless it is 0, at most MESH_NEVER.
+// Converts a duration to a C timeout. A negative one becomes 1 ms, and the maximum is MESH_NEVER.
 inline std::uint32_t timeout_ms(std::chrono::milliseconds timeout) noexcept
 {
     constexpr std::uint32_t never = MESH_NEVER;
@@ -52,8 +53,8 @@ inline int call(mesh_node *node, const mesh_request &request, const call_options
 
 } // namespace detail
 
-// What a failed call throws. It has the reason that the process gave, after MESH_ECRASHED and MESH_EINIT, or the ring,
-// after MESH_ECYCLE; else nil.
+// The exception thrown by a failed call. reason() is the exit reason after MESH_ECRASHED or MESH_EINIT, the list of
+// deadlocked processes after MESH_ECYCLE, and nil otherwise.
 class call_error : public error
 {
   public:
@@ -61,21 +62,21 @@ class call_error : public error
         : error(number, "calling a process"), reason_(std::make_shared<const kept_term>(reason))
     {
     }
-    // Valid as long as this or a copy of it.
+    // Returns the reason for the failure, valid as long as this exception or a copy of it exists.
     term reason() const noexcept
     {
         return reason_->view();
     }
 
   private:
-    std::shared_ptr<const kept_term> reason_; // exceptions are copied, and may not throw meanwhile
+    std::shared_ptr<const kept_term> reason_; // shared, because copying an exception must not throw
 };
 
-// The outcome of a call: the reply, or an error. Destroy it in the thread, handler or task of the call.
+// The outcome of a call: a reply or an error. Destroy it in the thread, handler or task that made the call.
 class answer
 {
   public:
-    // None: MESH_EINVAL.
+    // Constructs an empty answer, whose error is MESH_EINVAL.
     answer() noexcept : result_{}, error_(MESH_EINVAL)
     {
     }
@@ -106,7 +107,7 @@ class answer
     {
         return error_ == MESH_OK;
     }
-    // MESH_OK, or a number of mesh/error.h; as an error code.
+    // Returns MESH_OK or the call's error from mesh/error.h. code() returns the same as a std::error_code.
     int number() const noexcept
     {
         return error_;
@@ -115,19 +116,20 @@ class answer
     {
         return code_of(error_);
     }
-    // The reply; after an error the reason, if there is one (mesh_result). Valid as long as this.
+    // Returns the reply or, after an error, its reason if any (see mesh_result). The view is valid while this object
+    // exists.
     mesh::term view() const noexcept
     {
         return result_.value;
     }
-    // Throws call_error unless there is a reply.
+    // Throws call_error if the call failed.
     const answer &check() const
     {
         if (error_ != MESH_OK)
             throw call_error(error_, result_.value);
         return *this;
     }
-    // The reply, or the exception.
+    // Returns the reply, or throws call_error if the call failed.
     mesh::term value() const
     {
         return check().view();
@@ -136,7 +138,7 @@ class answer
     {
         return value().template as<T>();
     }
-    // The process that answered.
+    // Returns the pid of the process that replied.
     const mesh_pid &pid() const noexcept
     {
         return result_.pid;
@@ -149,13 +151,14 @@ class answer
   private:
     friend class node_ref;
 
-    // Calls fn(&result), a function of the library, in place; that sets the result in every case.
+    // Makes the call by running fn(&result_), which must always set the result.
     template <class F> explicit answer(F fn) noexcept
     {
         const detail::suspension around;
         error_ = fn(&result_);
     }
-    // The same, and reads a reply that needs no answer to stay, all in one suspension; read is what became of that.
+    // Makes the call, decodes a successful reply into out and releases it, all within one suspension guard. read
+    // receives the decoding error. R must not contain views of the reply.
     template <class F, class R> answer(F fn, R &out, int &read) noexcept
     {
         const detail::suspension around;
@@ -179,8 +182,8 @@ class answer
     int error_;
 };
 
-// The right and duty to answer one call. Destroying it without an answer drops the call: its caller gets MESH_ENOREPLY
-// at once. Any thread.
+// The move-only handle for replying to one call, from any thread. Destroying it without replying drops the call, and
+// the caller immediately gets MESH_ENOREPLY.
 class from
 {
   public:
@@ -207,14 +210,15 @@ class from
         drop();
     }
 
-    // Whether an answer is owed.
+    // Returns whether this handle has a call that still needs a reply.
     explicit operator bool() const noexcept
     {
         return owed_;
     }
 
-    // Answers. An error leaves the call open, but for MESH_EREPLIED: the process has ended, or the caller given up.
-    // Errors: those of mesh_reply, and MESH_EINVAL for what no term can have.
+    // Sends the reply, and returns an error instead of throwing. The call stays open after any error except
+    // MESH_EREPLIED, which means that the process has ended or the caller has timed out.
+    // Errors: those of mesh_reply, and MESH_EINVAL if no term can represent the value.
     template <class T> int try_reply(const T &with) noexcept
     {
         const detail::message_of<T> message(with);
@@ -225,8 +229,8 @@ class from
             owed_ = false;
         return error;
     }
-    // The same by an exception, but for MESH_EREPLIED where an answer was owed: that the caller has given up is no
-    // error of who answers.
+    // Sends the reply, and throws mesh::error on failure, including a second reply. A caller that has timed out does
+    // not count as a failure.
     template <class T> void reply(const T &with)
     {
         const bool owed = owed_;
@@ -235,14 +239,14 @@ class from
             mesh::check(error, "answering a call");
     }
 
-    // Ends the call without an answer. Nothing happens when none is owed.
+    // Ends the call without replying, so that the caller gets MESH_ENOREPLY. Does nothing if no call is open.
     void drop() noexcept
     {
         if (std::exchange(owed_, false))
             mesh_from_drop(from_);
     }
 
-    // Gives the duty to C code.
+    // Releases ownership of the call and returns its C handle, which the caller must answer or drop.
     mesh_from release() noexcept
     {
         owed_ = false;
@@ -254,7 +258,7 @@ class from
     bool owed_ = false;
 };
 
-// What handle_call may return.
+// A return type for handle_call that converts from any value with a codec.
 using reply = value;
 
 } // namespace mesh

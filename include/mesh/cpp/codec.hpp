@@ -1,32 +1,33 @@
-// C++ types as terms, and back, without a pattern.
+// Codecs: conversion between C++ types and terms, without patterns.
 //
 //     C++                                             term
 //     bool                                            true, false
-//     integers                                        an integer; one out of the type's range does not match
+//     integers                                        an integer; no match if out of the type's range
 //     float, double                                   a float
 //     std::string, std::string_view, bytes            a binary
-//     const char *                                    a binary; only written
+//     const char *                                    a binary; encoding only
 //     atom, kept_atom                                 an atom
 //     nil_type                                        nil
 //     std::optional<T>                                nil, or as T
 //     std::pair, std::tuple                           a tuple
 //     std::vector<T>                                  a list
 //     std::map<K, V>, std::unordered_map<K, V>        a map
-//     pid, ref                                        themselves
-//     term                                            any term; read, a view
-//     kept_term                                       any term; read, a copy that stays
+//     pid, ref                                        a pid, a reference
+//     term                                            any term; decoded as a view
+//     kept_term                                       any term; decoded as an owned copy
 //
-// A type of the program joins them by a specialisation:
+// To support your own type, specialize mesh::codec:
 //
 //     template <> struct mesh::codec<point> : mesh::codec_by<point, std::tuple<int, int>> {
 //         static std::tuple<int, int> pack(const point &p) { return {p.x, p.y}; }
 //         static point unpack(const std::tuple<int, int> &t) { return {std::get<0>(t), std::get<1>(t)}; }
 //     };
 //
-// or with put and get by hand, as below. put appends exactly one term and returns an error of mesh/error.h; it does not
-// throw. get reads exactly one; it may throw std::bad_alloc. owns says that a T that was read needs the bytes no more.
+// Or write put and get yourself, as the codecs in this header do. put appends exactly one term, returns an error of
+// mesh/error.h, and must not throw. get reads exactly one term, and may throw std::bad_alloc. The constant owns is true
+// if a decoded T does not point into the term.
 //
-// Nothing is trusted: get works on any bytes, in time and memory bounded by their length.
+// get is safe on untrusted bytes: its time and memory are bounded by their length.
 #ifndef MESH_CPP_CODEC_HPP
 #define MESH_CPP_CODEC_HPP
 
@@ -61,7 +62,7 @@ template <class, template <class...> class Op, class... Args> struct detector : 
 template <template <class...> class Op, class... Args>
 struct detector<void_of<Op<Args...>>, Op, Args...> : std::true_type {
 };
-// Whether Op<Args...> is a type: std::experimental::is_detected.
+// True if Op<Args...> is a valid type, like std::experimental::is_detected.
 template <template <class...> class Op, class... Args> constexpr bool is_detected = detector<void, Op, Args...>::value;
 
 template <class T> using put_of = decltype(codec<T>::put(static_cast<mesh_buf *>(nullptr), std::declval<const T &>()));
@@ -71,8 +72,8 @@ template <class T>
 constexpr bool is_integer = std::is_integral_v<T> && !std::is_same_v<T, bool> && !std::is_same_v<T, char> &&
                             !std::is_same_v<T, wchar_t> && !std::is_same_v<T, char16_t> && !std::is_same_v<T, char32_t>;
 
-// Whether what the codec writes of a T is a term whatever the value: then the library need not check it again. A list
-// or map may be too long, or have a key twice; codecs of the program and terms from elsewhere are checked.
+// True if every value of T encodes to a valid term, so that the library can skip validation. Lists and maps do not
+// qualify, because they can be too long or have duplicate keys; nor do user codecs and foreign terms.
 template <class T>
 constexpr bool is_sound =
     std::is_arithmetic_v<T> || std::is_same_v<T, std::string> || std::is_same_v<T, std::string_view> ||
@@ -81,16 +82,16 @@ template <class T> constexpr bool is_sound<std::optional<T>> = is_sound<T>;
 template <class A, class B> constexpr bool is_sound<std::pair<A, B>> = is_sound<A> &&is_sound<B>;
 template <class... T> constexpr bool is_sound<std::tuple<T...>> = (is_sound<T> && ...);
 
-// An integer that is a whole term goes by a pattern, which costs half as much as put and get. Pattern and storage are
-// variables, not a literal in an inline function: they have one address in all files of a program, by which the
-// library knows the pattern.
+// The pattern for a term that is a single integer, which is twice as fast as put and get. The text and its caches are
+// variables rather than a literal in an inline function, because the library identifies a pattern by its address, which
+// must be the same in all translation units.
 template <class T> struct integer_pattern {
     static constexpr char text[] = {'~', std::is_signed_v<T> ? 'i' : 'u', '\0'};
     static inline mesh_pattern build{};
     static inline mesh_pattern match{};
 };
 
-// How many elements to make room for: no more than there are bytes for.
+// Returns how many list elements to reserve: count, but no more than the remaining bytes could encode.
 inline std::size_t room_for(const mesh_reader *r, std::uint32_t count) noexcept
 {
     return std::min<std::size_t>(count, static_cast<std::size_t>(r->end - r->at));
@@ -98,7 +99,7 @@ inline std::size_t room_for(const mesh_reader *r, std::uint32_t count) noexcept
 
 } // namespace detail
 
-// Whether a T can be written as a term, and read from one.
+// True if T has a codec that encodes it as a term (is_writable) or decodes it from one (is_readable).
 template <class T> constexpr bool is_writable = detail::is_detected<detail::put_of, std::decay_t<T>>;
 template <class T> constexpr bool is_readable = detail::is_detected<detail::get_of, std::decay_t<T>>;
 
@@ -284,7 +285,7 @@ template <> struct codec<mesh_ref> {
     }
 };
 
-// An empty term is nil, as wherever the library takes one.
+// The codec for raw terms. An empty term is encoded as nil, as everywhere in the library.
 template <> struct codec<mesh_term> {
     static constexpr bool owns = false;
     static int put(mesh_buf *buf, mesh_term value) noexcept
@@ -348,7 +349,7 @@ template <class T> struct codec<std::optional<T>, std::enable_if_t<is_writable<T
 namespace detail
 {
 
-// Pairs and tuples.
+// The codec for std::pair and std::tuple.
 template <class Tuple, class... Elements> struct tuple_codec {
     static constexpr bool owns = (codec<Elements>::owns && ...);
     static int put(mesh_buf *buf, const Tuple &value) noexcept
@@ -405,7 +406,7 @@ template <class Map> struct map_codec {
             error = codec<key>::get(r, k);
             error = error != MESH_OK ? error : codec<mapped>::get(r, v);
             if (error == MESH_OK && !out.emplace(std::move(k), std::move(v)).second)
-                error = MESH_ENOMATCH; // two keys of the term are one in C++
+                error = MESH_ENOMATCH; // two distinct keys of the term decode to the same C++ key
         }
         return error;
     }
@@ -453,8 +454,8 @@ template <class T, class A> struct codec<std::vector<T, A>> {
     }
 };
 
-// A codec of T by that of As: codec<T> derives from it and has pack, which makes an As of a T and does not throw, and
-// unpack, which makes a T of an As.
+// A base class for codec<T> that converts T through another encodable type, As. The derived codec provides pack, which
+// converts a T to an As and must not throw, and unpack, which converts back.
 template <class T, class As> struct codec_by {
     static constexpr bool owns = codec<As>::owns;
     static int put(mesh_buf *buf, const T &value) noexcept
@@ -471,21 +472,23 @@ template <class T, class As> struct codec_by {
     }
 };
 
-// A term made of a C++ value, in memory of its own: what a handler returns, what a request carries.
+// A term encoded from a C++ value, in a buffer that it owns. Handlers return it, and requests can carry it.
 class value : public buffer
 {
   public:
-    // Empty, which stands for nil; mesh_build(&value, …) and assign fill it.
+    // Constructs an empty value, which means nil. Fill it with assign or mesh_build(&value, …).
     value() noexcept = default;
 
-    // Throws MESH_EINVAL for what no term can have (NaN, an atom of 256 characters), MESH_ETOOBIG and MESH_ENOMEM.
+    // Encodes a C++ value. Throws mesh::error with MESH_EINVAL if no term can represent it (NaN, an atom over 255
+    // characters), MESH_ETOOBIG or MESH_ENOMEM.
     template <class T, class = std::enable_if_t<is_writable<T> && !std::is_base_of_v<value, std::decay_t<T>>>>
     value(const T &from)
     {
         check(assign(from), "making a term");
     }
 
-    // Replaces the content; returns one of these errors, after which it is empty. from may not point into it.
+    // Replaces the content with the encoding of from, which must not point into this value. Returns MESH_OK, or
+    // MESH_EINVAL, MESH_ETOOBIG or MESH_ENOMEM, after which the value is empty.
     template <class T> int assign(const T &from) noexcept
     {
         static_assert(is_writable<T>, "this type has no mesh::codec");
@@ -526,7 +529,7 @@ template <class T> T term::as() const
 namespace detail
 {
 
-// What a caller gives as a message: a term as it is, or a C++ value, encoded for as long as this lives.
+// Adapts a message argument to a mesh_term: a term is passed through, and any other value is encoded into this object.
 template <class T, class = void> class message
 {
   public:
@@ -571,7 +574,7 @@ template <class T> class message<T, std::enable_if_t<is_term<T> || holds_term<T>
         if constexpr (is_term<T>)
             return from;
         else
-            return from.view().empty() ? term() : from.view(); // nil, as an empty term is
+            return from.view().empty() ? term() : from.view(); // an empty buffer means nil
     }
     mesh_term term_;
 };

@@ -1,7 +1,6 @@
-// Errors in C++: std::error_code for functions that do not throw, exceptions derived from std::system_error for the
-// others.
+// Errors in C++: std::error_code values, and exceptions derived from std::system_error.
 //
-// The numbers are those of mesh/error.h, which convert to std::error_code by themselves: `if (code == MESH_EBUSY)`.
+// The codes are those of mesh/error.h, and convert implicitly to std::error_code: `if (code == MESH_EBUSY)`.
 #ifndef MESH_CPP_ERROR_HPP
 #define MESH_CPP_ERROR_HPP
 
@@ -35,21 +34,21 @@ class category final : public std::error_category
 
 } // namespace detail
 
-// The category of all error codes of this library; its name is "mesh". Any thread.
+// Returns the std::error_category of this library's error codes, which is named "mesh". Thread-safe.
 inline const std::error_category &category() noexcept
 {
     static const detail::category only;
     return only;
 }
 
-// A result of a C function as an error code; 0 is no error.
+// Converts the return value of a C function of the library to a std::error_code. MESH_OK gives a zero code.
 inline std::error_code code_of(int number) noexcept
 {
     return std::error_code(number, category());
 }
 
-// What functions throw whose C counterpart returns an error. One that leaves a handler ends it as its number returned
-// by a handler in C would: see mesh/cpp/module.hpp.
+// The exception thrown where the corresponding C function returns an error. If it escapes from a handler, the effect is
+// the same as when a C handler returns its code; see mesh/cpp/module.hpp.
 class error : public std::system_error
 {
   public:
@@ -59,15 +58,15 @@ class error : public std::system_error
     error(int number, const char *doing) : std::system_error(code_of(number), doing)
     {
     }
-    // A number of mesh/error.h.
+    // Returns the error code, as defined in mesh/error.h.
     int number() const noexcept
     {
         return code().value();
     }
 };
 
-// Throws mesh::error unless a C function returned MESH_OK: mesh::check(mesh_monitor(self.get(), &pid, &ref)).
-// doing, which may be left out, stands before the error's text in what().
+// Throws mesh::error unless number is MESH_OK, as in mesh::check(mesh_monitor(self.get(), &pid, &ref)). The optional
+// text `doing` precedes the error's description in what().
 inline void check(int number)
 {
     if (number != MESH_OK)
@@ -81,7 +80,7 @@ inline void check(int number, const char *doing)
 
 } // namespace mesh
 
-// Found by std::error_code for the enumerators of mesh/error.h.
+// Converts a mesh_error to a std::error_code, whose constructor finds this function by argument-dependent lookup.
 inline std::error_code make_error_code(::mesh_error number) noexcept
 {
     return mesh::code_of(number);

@@ -1,8 +1,8 @@
-// A module as a class. Its objects are the processes: constructed when one starts, destroyed when it has ended.
+// Modules as C++ classes. Each process is one object, constructed when the process starts and destroyed when it ends.
 //
 //     void          init(mesh::process &self, mesh::term init_arg);
-//     mesh::reply   handle_call(mesh::process &self, mesh::term message);               answers with what it returns;
-//     or void          handle_call(mesh::process &self, mesh::from &from, mesh::term message);    answers through from
+//     mesh::reply   handle_call(mesh::process &self, mesh::term message);                   // returns the reply, or:
+//     void          handle_call(mesh::process &self, mesh::from &from, mesh::term message); // replies through from
 //     void          handle_cast(mesh::process &self, mesh::term message);
 //     void          handle_info(mesh::process &self, mesh::term message);
 //     void          terminate(mesh::process &self, mesh::term reason);
@@ -10,25 +10,24 @@
 //     void          restore(mesh::process &self, mesh::term snapshot);
 //     void          conflict(mesh::process &self, mesh::term snapshot);
 //
-// All are optional, and what a class lacks does what the missing function of a mesh_module does. handle_call and
-// snapshot may return any type that has a codec. A member of one of these names that cannot be called so does not
-// compile.
+// All members are optional; a missing one behaves like a NULL callback in mesh_module. handle_call and snapshot may
+// return any type that has a codec. A member with one of these names but another signature is a compile error.
 //
-// The object lives in the process's state, and has a default constructor, which runs before init and before restore.
-// When either refuses by an exception the destructor runs, and not terminate. `from`: what handle_call moves elsewhere
-// is answered later; what is left is dropped when it returns.
+// The object is stored in the process's state. Its default constructor runs before init or restore. If either of those
+// throws, the destructor runs but terminate does not. To reply later, move `from` elsewhere; otherwise an unanswered
+// call is dropped when handle_call returns.
 //
-// Exceptions. One that leaves a function ends the process as its error would end it in C, and no other process notices:
+// An exception that escapes from a member crashes only that process, with this exit reason:
 //
-//     mesh::crash        with its reason
-//     mesh::error        as its number returned by a handler: the reason is its name, such as :MESH_ENOMATCH; and with
-//                        MESH_ESTOPPING, which a call gives to a handler that is to end, it is no crash
-//     std::exception     {:cpp_exception, <<"what()">>}, of what() the first kilobyte
+//     mesh::crash        the reason that it carries
+//     mesh::error        the code's name, such as :MESH_ENOMATCH, as if a C handler had returned the code;
+//                        MESH_ESTOPPING from a call, in a process that must end, is not a crash
+//     std::exception     {:cpp_exception, <<"what()">>}, truncated to a kilobyte
 //     anything else      {:cpp_exception, <<"the name of its type">>}
 //
-// One that leaves terminate is dropped: the process has ended already. One that leaves snapshot is a failed snapshot. A
-// `from` that was moved into a local variable of the function is dropped on the way: its caller gets MESH_ENOREPLY, and
-// not the reason. All of them are caught before code of C sees them.
+// An exception from terminate is ignored, and one from snapshot makes the snapshot fail. A `from` that was moved into a
+// local variable is dropped during unwinding, so its caller gets MESH_ENOREPLY instead of the reason. No exception
+// propagates into C code.
 #ifndef MESH_CPP_MODULE_HPP
 #define MESH_CPP_MODULE_HPP
 
@@ -45,7 +44,7 @@ namespace mesh
 namespace detail
 {
 
-// ---- What a class has ----
+// ---- Detecting a class's members ----
 
 template <class T> using init_of = decltype(std::declval<T &>().init(std::declval<process &>(), std::declval<term>()));
 template <class T>
@@ -65,8 +64,8 @@ using restore_of = decltype(std::declval<T &>().restore(std::declval<process &>(
 template <class T>
 using conflict_of = decltype(std::declval<T &>().conflict(std::declval<process &>(), std::declval<term>()));
 
-// Whether a class has a member of some name, however it is declared: then the name is ambiguous in a class that derives
-// from it and from one that has it too. Classes that are final cannot be asked.
+// Used to detect whether a class has a member of some name, with any signature or access: the name is then ambiguous in
+// a class derived from both it and every_name. Final classes cannot be tested this way.
 struct every_name {
     void init();
     void handle_call();
@@ -96,18 +95,18 @@ template <class T, template <class...> class Name> constexpr bool has_name()
         return !is_detected<Name, with_every_name<T>>;
 }
 
-// ---- Exceptions into crashes ----
+// ---- Converting exceptions to crashes ----
 
-// Crashes with {:cpp_exception, what}.
+// Sets the crash reason to {:cpp_exception, what}, and returns the error for the handler to return.
 inline int crash_with(mesh_process *self, std::string_view what) noexcept
 {
-    constexpr std::size_t most = 1024;
+    constexpr std::size_t max_bytes = 1024;
     buffer reason;
-    int error = mesh_build(&reason, "{:cpp_exception, ~b}", bytes(what.substr(0, most)));
+    int error = mesh_build(&reason, "{:cpp_exception, ~b}", bytes(what.substr(0, max_bytes)));
     return error != MESH_OK ? error : mesh_crash(self, reason.view());
 }
 
-// Crashes with the type of the exception that is being handled.
+// Like crash_with, using the type name of the current exception as the text.
 inline int crash_unknown(mesh_process *self) noexcept
 {
     const std::type_info *type = abi::__cxa_current_exception_type();
@@ -119,7 +118,7 @@ inline int crash_unknown(mesh_process *self) noexcept
     return crash_with(self, name != nullptr ? name.get() : type->name());
 }
 
-// Runs fn(process &), which may throw; returns what a handler in C would. No handler returns MESH_OK for an error.
+// Runs fn(process &) and converts any exception to a C handler's error code, which is never MESH_OK.
 template <class F> int guarded(mesh_process *raw, F &&fn) noexcept
 {
     try {
@@ -137,7 +136,7 @@ template <class F> int guarded(mesh_process *raw, F &&fn) noexcept
     }
 }
 
-// ---- The functions of a mesh_module, one set for each class ----
+// ---- The mesh_module callbacks, instantiated for each class ----
 
 template <class T> struct entries {
     static T &object(void *state) noexcept
@@ -145,7 +144,7 @@ template <class T> struct entries {
         return *std::launder(static_cast<T *>(state));
     }
 
-    // Constructs the object and calls fn(process &, object); what throws leaves no object.
+    // Constructs the object in state and calls fn(process &, object). If fn throws, the object is destroyed.
     template <class F> static int begin(mesh_process *raw, void *state, F &&fn) noexcept
     {
         return guarded(raw, [&](process &self) {
@@ -170,7 +169,7 @@ template <class T> struct entries {
         });
     }
 
-    // MESH_ENOPROCESS would be taken for "no snapshot", and start the process anew; a failure is none.
+    // Reports MESH_ENOPROCESS as MESH_EINIT, because the runtime would read it as "no snapshot" and run init instead.
     static int restore(mesh_process *raw, void *state, mesh_term snapshot) noexcept
     {
         const int error = begin(raw, state, [&](process &self, T &made) { made.restore(self, snapshot); });
@@ -187,7 +186,7 @@ template <class T> struct entries {
                 owed.reply(object(state).handle_call(self, message));
         });
         if (error != MESH_OK)
-            owed.release(); // the crash answers, with its reason
+            owed.release(); // leave the call open, so that the crash fails it with its reason
         return error;
     }
 
@@ -225,7 +224,7 @@ template <class T> struct entries {
     }
 };
 
-// What would be silently wrong otherwise.
+// Rejects at compile time the mistakes in a module's class that would otherwise go unnoticed.
 template <class T> constexpr void check_module()
 {
     static_assert(std::is_default_constructible_v<T>, "a module's class needs a default constructor");
@@ -256,9 +255,9 @@ template <class T> constexpr void check_module()
 
 } // namespace detail
 
-// The mesh_module of a class: node.add(mesh::module<counter>("Counter")), or a static one for MESH_PLUGIN. Its fields
-// idle_timeout_ms, max_mailbox, durable, awake and key_ms may be set. name: as of mesh_module; for a node it may end
-// after add.
+// The mesh_module for the class T: use node.add(mesh::module<counter>("Counter")), or a static instance for
+// MESH_PLUGIN. You may set the fields idle_timeout_ms, max_mailbox, durable, awake and key_ms. node.add copies the
+// name.
 template <class T> struct module : mesh_module {
     constexpr explicit module(const char *name_) noexcept : mesh_module{}
     {

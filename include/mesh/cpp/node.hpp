@@ -1,10 +1,10 @@
 // Nodes in C++.
 //
-//     node_ref    somebody else's node: what can be done with one. A pointer; copy it freely.
-//     node        one's own: started by the constructor, stopped by the destructor.
+//     node_ref    a non-owning, copyable pointer to a node, with all of its operations
+//     node        an owned node: the constructor starts it, and the destructor stops it
 //
-// Functions named try_… do not throw and return the error; the others throw mesh::error or call_error. All of them may
-// be called from any thread and inside handlers, unless they say otherwise; errors are those of the C function.
+// Functions named try_… return errors; the others throw mesh::error or call_error. The errors are those of the
+// corresponding C function. Unless noted, all functions are thread-safe and allowed in handlers.
 #ifndef MESH_CPP_NODE_HPP
 #define MESH_CPP_NODE_HPP
 
@@ -22,7 +22,7 @@ namespace mesh
 
 template <class R> class task;
 
-// mesh_node_options with its size set, and defaults for the rest.
+// A mesh_node_options with size already set, and all other fields at their defaults.
 struct node_options : mesh_node_options {
     node_options() noexcept : mesh_node_options{}
     {
@@ -30,13 +30,14 @@ struct node_options : mesh_node_options {
     }
 };
 
+// A non-owning, copyable reference to a node, which provides its operations.
 class node_ref
 {
   public:
     node_ref(mesh_node *node) noexcept : node_(node)
     {
     }
-    // For functions of C.
+    // Returns the underlying handle, for use with the C API.
     mesh_node *get() const noexcept
     {
         return node_;
@@ -46,7 +47,7 @@ class node_ref
         return mesh_node_name(node_);
     }
 
-    // ---- What the node can do ----
+    // ---- Modules and capabilities ----
 
     void add(const mesh_module &module) const
     {
@@ -56,7 +57,7 @@ class node_ref
     {
         check(mesh_register_capability(node_, capability, nullptr), "registering a capability");
     }
-    // Takes the size from here: options.size may be left 0.
+    // Registers a capability with options. options.size is set here, so it may be left 0.
     void add_capability(const char *capability, mesh_capability_options options) const
     {
         options.size = sizeof options;
@@ -65,9 +66,9 @@ class node_ref
     void remove_capability(const char *capability) const
     {
         check(detail::suspending(mesh_unregister_capabilities, node_, &capability, std::size_t{1}),
-              "taking a capability away");
+              "unregistering a capability");
     }
-    // Returns how many processes have ended.
+    // Passivates the capability's processes that have been idle for at least `idle`, and returns their number.
     std::uint64_t passivate(const char *capability, std::chrono::milliseconds idle = {}) const
     {
         std::uint64_t count = 0;
@@ -84,7 +85,8 @@ class node_ref
 
     // ---- Calls ----
 
-    // Calls a process and waits for its answer. The message is a term, or any C++ value that has a codec.
+    // Calls a process and waits for the reply or an error, without throwing. message is a term or any value with a
+    // codec.
     template <class M>
     answer try_call(const address &to, const M &message, const call_options &options = {}) const noexcept
     {
@@ -94,8 +96,8 @@ class node_ref
         const mesh_request request = detail::request_of(to, encoded.view(), options);
         return answer([&](mesh_result *result) { return detail::call(node_, request, options, result); });
     }
-    // The same; throws call_error. With an R, node.call<int>(…), it returns the reply as that: MESH_ENOMATCH if it is
-    // none.
+    // Calls a process and waits for the reply; throws call_error on failure. With a type argument, as in
+    // node.call<int>(…), returns the reply decoded as that type, and throws MESH_ENOMATCH if it does not match.
     template <class R = answer, class M>
     R call(const address &to, const M &message, const call_options &options = {}) const
     {
@@ -111,7 +113,7 @@ class node_ref
         }
     }
 
-    // Sends a message that nobody waits for.
+    // Sends a cast, a message that expects no reply, and returns the error of mesh_cast.
     template <class M>
     int try_cast(const address &to, const M &message, const call_options &options = {}) const noexcept
     {
@@ -126,7 +128,7 @@ class node_ref
         check(try_cast(to, message, options), "casting to a process");
     }
 
-    // Sends a message to the subscribers of a topic on all nodes: mesh_publish.
+    // Publishes a message to a topic's subscribers on all nodes; see mesh_publish.
     template <class M> void publish(std::string_view topic, const M &message) const
     {
         const detail::message_of<M> encoded(message);
@@ -134,8 +136,8 @@ class node_ref
         check(mesh_publish(node_, detail::bytes_of(topic), encoded.view()), "publishing");
     }
 
-    // Calls a server of any node by pid or name (mesh_server_pid, mesh_server_named, mesh_server_global), as
-    // GenServer.call does.
+    // Calls a process on any node by pid or name, like GenServer.call, without throwing. Create `to` with
+    // mesh_server_pid, mesh_server_named or mesh_server_global.
     template <class M>
     answer try_call(const mesh_server &to, const M &message, std::chrono::milliseconds timeout = {}) const noexcept
     {
@@ -188,7 +190,7 @@ class node_ref
         check(mesh_send_later(node_, delay_ms, &to, encoded.view(), &timer), "setting a timer");
         return timer;
     }
-    // Whether the timer will not fire any more.
+    // Cancels a timer. Returns false if it has already fired or been cancelled.
     bool cancel(mesh_timer timer) const noexcept
     {
         return mesh_cancel_timer(node_, timer) == MESH_OK;
@@ -200,17 +202,16 @@ class node_ref
         check(mesh_exit(node_, &which, encoded.view()), "ending a process");
     }
 
-    // ---- Work beside processes: mesh/cpp/task.hpp ----
+    // ---- Tasks and blocking functions (defined in mesh/cpp/task.hpp) ----
 
-    // Runs fn(), which may block in the system, on a thread outside the workers and waits for it: its result, or its
-    // exception.
+    // Runs fn() on a helper thread, where it may block, and waits for it. Returns its result or rethrows its exception.
     template <class F> auto blocking(F &&fn) const;
 
-    // Starts a task that runs fn(); see mesh::task.
+    // Starts a task that runs fn(), and returns the mesh::task from which to get its result.
     template <class F> auto spawn(F fn) const;
 
   private:
-    // Makes a call and reads the reply; at once when nothing can throw meanwhile.
+    // Makes a call and decodes the reply as R. If decoding cannot throw, both happen within one suspension guard.
     template <class R, class F> static R read(F call)
     {
         static_assert(codec<R>::owns, "the reply ends with the call: ask for an R without views, such as std::string");
@@ -228,7 +229,7 @@ class node_ref
     mesh_node *node_;
 };
 
-// A node of one's own.
+// An owned node: the constructor starts it, and the destructor stops it.
 class node : public node_ref
 {
   public:
@@ -241,9 +242,9 @@ class node : public node_ref
     node(const node &) = delete;
     node &operator=(const node &) = delete;
 
-    // Stops it, and waits for handlers however long they take, as std::jthread waits for its thread; the node logs
-    // those that are late. stop() gives up. Not inside handlers of this node: that is std::terminate, since the node
-    // would wait for itself.
+    // Stops the node, waiting for its handlers without limit, as std::jthread waits for its thread. Overdue handlers
+    // are logged; use stop() to give up on them instead. Destroying a node from one of its own handlers would deadlock,
+    // and calls std::terminate.
     ~node()
     {
         while (!stopped_) {
@@ -253,8 +254,8 @@ class node : public node_ref
         }
     }
 
-    // Stops it; nothing of it may be used afterwards, and a second stop does nothing. Errors: those of mesh_node_stop;
-    // after MESH_ESTUCK it can be called again.
+    // Stops the node, which must not be used afterwards; a second stop does nothing. Returns the errors of
+    // mesh_node_stop. After MESH_ESTUCK it may be called again.
     int try_stop() noexcept
     {
         if (stopped_)

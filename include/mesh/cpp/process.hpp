@@ -1,4 +1,4 @@
-// The process that a handler runs for, and how it crashes on purpose.
+// Processes in C++: the handle passed to handlers, and the exception for crashing deliberately.
 #ifndef MESH_CPP_PROCESS_HPP
 #define MESH_CPP_PROCESS_HPP
 
@@ -8,23 +8,23 @@
 namespace mesh
 {
 
-// Thrown out of a handler, it ends the process with this reason.
+// An exception that, when it escapes from a handler, crashes the process with a chosen exit reason.
 class crash : public std::exception
 {
   public:
-    // reason: a term, or any C++ value that has a codec.
+    // Stores the exit reason, which is a term or any C++ value with a codec.
     template <class T, class = std::enable_if_t<is_writable<T> && !std::is_base_of_v<crash, T>>>
     explicit crash(const T &reason)
     {
         const detail::message_of<T> encoded(reason);
-        check(encoded.error(), "giving a reason");
+        check(encoded.error(), "encoding an exit reason");
         reason_ = std::make_shared<const kept_term>(encoded.view());
     }
     const char *what() const noexcept override
     {
-        return "a process crashes on purpose";
+        return "deliberate crash of a process";
     }
-    // Valid as long as this or a copy of it.
+    // Returns the exit reason, valid as long as this exception or a copy of it exists.
     term reason() const noexcept
     {
         return reason_->view();
@@ -34,7 +34,8 @@ class crash : public std::exception
     std::shared_ptr<const kept_term> reason_;
 };
 
-// Valid, like what it points to, until the handler that was given it returns; only there.
+// The handle of the process whose handler is running. It, and any views that it returns, may be used only in that
+// handler, until the handler returns.
 class process
 {
   public:
@@ -44,7 +45,7 @@ class process
     process(const process &) = delete;
     process &operator=(const process &) = delete;
 
-    // For functions of C.
+    // Returns the underlying handle, for use with the C API.
     mesh_process *get() const noexcept
     {
         return self_;
@@ -71,13 +72,13 @@ class process
     {
         return mesh_epoch(self_);
     }
-    // Makes epoch() greater than a token that another system has reported, as mesh_raise_epoch.
+    // Raises the fencing token, epoch(), above a token that an external system has reported; see mesh_raise_epoch.
     void raise_epoch(std::uint64_t above)
     {
         check(mesh_raise_epoch(self_, above), "raising the epoch");
     }
 
-    // Ends the process after this handler, as mesh_stop; without a reason :normal.
+    // Stops the process when the current handler returns, by default with the reason :normal; see mesh_stop.
     void stop()
     {
         check(mesh_stop(self_, mesh_term{nullptr, 0, nullptr}), "stopping");
@@ -88,21 +89,21 @@ class process
         check(encoded.error(), "stopping");
         check(mesh_stop(self_, encoded.view()), "stopping");
     }
-    // Saves a snapshot after this handler.
+    // Saves a snapshot when the current handler returns; see mesh_checkpoint.
     void checkpoint()
     {
         check(mesh_checkpoint(self_), "saving a snapshot");
     }
 
-    // ---- Of durable processes ----
+    // ---- Durable processes ----
 
-    // See mesh_forget.
+    // Stops the process when the current handler returns, and deletes its saved state and reminders; see mesh_forget.
     void forget()
     {
         check(mesh_forget(self_), "deleting the state of a process");
     }
 
-    // Sends another durable process a message that it handles exactly once, as a cast: mesh_post.
+    // Sends a cast that the receiving durable process handles exactly once; see mesh_post.
     template <class M> void post(const address &to, const M &message)
     {
         const detail::message_of<M> encoded(message);
@@ -111,7 +112,8 @@ class process
         check(mesh_post(self_, &request), "posting to a process");
     }
 
-    // Sends the process itself a message at a time, and then every so often (0: once): mesh_remind.
+    // Schedules a persistent reminder for the time `at`, repeating at the interval `every` (0 for once); see
+    // mesh_remind.
     template <class M>
     void remind(const char *name, std::chrono::system_clock::time_point at, std::chrono::milliseconds every,
                 const M &message)
@@ -128,17 +130,17 @@ class process
         check(mesh_cancel_reminder(self_, name), "cancelling a reminder");
     }
 
-    // ---- Others ----
+    // ---- Monitors, links, topics and timers ----
 
     mesh_ref monitor(const mesh_pid &other)
     {
         mesh_ref made;
-        check(mesh_monitor(self_, &other, &made), "watching a process");
+        check(mesh_monitor(self_, &other, &made), "monitoring a process");
         return made;
     }
     void demonitor(const mesh_ref &made)
     {
-        check(mesh_demonitor(self_, &made), "watching no more");
+        check(mesh_demonitor(self_, &made), "removing a monitor");
     }
     void link(const mesh_pid &other)
     {
@@ -153,7 +155,7 @@ class process
         mesh_trap_exits(self_, trap);
     }
 
-    // What is published to a topic comes as infos: mesh_subscribe.
+    // Subscribes to a topic, whose messages then arrive in handle_info; see mesh_subscribe.
     void subscribe(std::string_view topic)
     {
         check(mesh_subscribe(self_, detail::bytes_of(topic)), "subscribing");
@@ -163,7 +165,7 @@ class process
         check(mesh_unsubscribe(self_, detail::bytes_of(topic)), "unsubscribing");
     }
 
-    // Sends the process itself an info later.
+    // Sends a message to this process's own handle_info after a delay, and returns the timer.
     template <class M> mesh_timer send_after(std::chrono::milliseconds delay, const M &message)
     {
         return node().send_after(delay, pid(), message);

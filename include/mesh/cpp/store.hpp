@@ -1,9 +1,9 @@
-// Stores in C++: what processes know outlives their node.
+// Stores in C++: persisting the state of processes in SQLite or PostgreSQL.
 //
 //     mesh::store store("bank.db"); // or "postgresql://db/bank"
 //     mesh::node_options options;
 //     options.store = store.get();
-//     mesh::node node(options); // ends before the store does
+//     mesh::node node(options); // destroyed before the store
 #ifndef MESH_CPP_STORE_HPP
 #define MESH_CPP_STORE_HPP
 
@@ -15,11 +15,12 @@
 namespace mesh
 {
 
-// An open store, closed by the destructor. Nodes that were given it must have stopped before: else it stays open.
+// An open store, which the destructor closes. Stop all nodes that use it first, or it stays open.
 class store
 {
   public:
-    // As mesh_store_open. Throws mesh::error, whose what() names the file and the way out.
+    // Opens the store at a file path or postgresql:// URL; see mesh_store_open. Throws mesh::error, whose what() names
+    // the file, the problem and the remedy.
     explicit store(const char *where)
     {
         mesh_reason why{};
@@ -37,12 +38,12 @@ class store
     {
         mesh_store_close(store_);
     }
-    // For mesh::node_options, and functions of C.
+    // Returns the underlying handle, for mesh::node_options and the C API.
     const mesh_store *get() const noexcept
     {
         return store_;
     }
-    // As mesh_store_copy: a new file, while the store is in use.
+    // Backs up a SQLite store, which may be in use, to a new file; see mesh_store_copy.
     void copy(const char *to) const
     {
         mesh_reason why{};

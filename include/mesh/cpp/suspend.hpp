@@ -1,14 +1,13 @@
-// Exceptions of handlers that wait.
+// Exception safety for handlers that suspend.
 //
-// The C++ runtime keeps two things for each thread: the stack of the exceptions that are being handled, and how many
-// are on their way to a handler. Handlers and tasks of a node share threads, and one that waits may even go on in
-// another thread. So what belongs to a handler has to be taken along: otherwise two processes that wait inside of catch
-// blocks would end each other's exceptions.
+// The C++ runtime keeps two things per thread: the stack of caught exceptions, and the count of uncaught ones. But
+// handlers and tasks share threads, and a suspended one may resume on another thread. This state must therefore move
+// with the handler. Otherwise two processes that suspend inside catch blocks would destroy each other's exceptions.
 //
-// Each function of the library during which others may run has a `suspension` around it, which takes the handler's
-// exceptions off the thread and puts them back. All C++ code of a node does this, so that a thread has none whenever a
-// handler begins or goes on: each is as if it had a thread to itself. mesh_call and the other C functions that suspend
-// do not: inside a catch block, or in a destructor that may run for an exception, use those of C++.
+// The C++ API wraps every suspending function in a `suspension` guard, which removes the handler's exception state from
+// the thread and restores it afterwards. So a thread has no exception state whenever a handler starts or resumes.
+// mesh_call and the other suspending C functions have no guard: in a catch block, or in a destructor that may run
+// during unwinding, use their C++ forms.
 #ifndef MESH_CPP_SUSPEND_HPP
 #define MESH_CPP_SUSPEND_HPP
 
@@ -22,7 +21,7 @@ namespace mesh
 namespace detail
 {
 
-// What __cxa_get_globals points to, as the Itanium C++ ABI lays it out (section 2.2.2).
+// The per-thread exception state that __cxa_get_globals returns, as laid out by the Itanium C++ ABI, section 2.2.2.
 struct eh_globals {
     void *caught;
     unsigned int uncaught;
@@ -31,8 +30,8 @@ struct eh_globals {
 #endif
 };
 
-// Those of the thread that runs now. The ABI's function is declared const, so a compiler might use the address of
-// before a wait behind it, in another thread: hence it is called by a pointer that nothing is known of.
+// Returns the current thread's exception state. __cxa_get_globals is declared const, so the compiler could reuse its
+// result across a suspension that changed threads. Calling it through an opaque pointer prevents that.
 inline eh_globals *current_eh_globals() noexcept
 {
     auto get = reinterpret_cast<eh_globals *(*)()>(&abi::__cxa_get_globals);
@@ -61,7 +60,7 @@ class suspension
     eh_globals taken_{};
 };
 
-// Calls a function of the library that may suspend.
+// Calls a C function that may suspend, inside a suspension guard.
 template <class F, class... Args> auto suspending(F fn, Args... args) noexcept
 {
     const suspension around;

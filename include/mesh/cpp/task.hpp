@@ -1,4 +1,4 @@
-// Tasks and blocking functions in C++: any callable, with its result or its exception.
+// Tasks and blocking functions in C++, which run any callable and pass on its result or exception.
 #ifndef MESH_CPP_TASK_HPP
 #define MESH_CPP_TASK_HPP
 
@@ -15,7 +15,7 @@ namespace mesh
 namespace detail
 {
 
-// What became of a callable.
+// Stores the result of a callable, or the exception that it threw.
 template <class R> class outcome
 {
   public:
@@ -45,8 +45,8 @@ template <class R> class outcome
 
 } // namespace detail
 
-// A task under way, or (default) none. It outlives nothing that its callable points to: the destructor waits for it, as
-// std::jthread does. Move-only; one thread, handler or task at a time.
+// The move-only handle of a running task; empty if default-constructed. Like std::jthread, its destructor waits for the
+// task, so the callable may refer to local variables. Only one thread, handler or task may use it at a time.
 template <class R> class task
 {
   public:
@@ -68,14 +68,14 @@ template <class R> class task
         join();
     }
 
-    // Whether there is a result to wait for.
+    // Returns whether this handle has a task whose result has not been taken yet.
     explicit operator bool() const noexcept
     {
         return raw_ != nullptr;
     }
 
-    // Waits for the end and returns the result, or throws what the callable has thrown. Once. Throws mesh::error when
-    // it cannot wait, with MESH_ESTOPPING when the handler that waits is to end: the task goes on, and the destructor
+    // Waits for the task, and returns its result or rethrows its exception. Call it only once. Throws mesh::error if it
+    // cannot wait, with MESH_ESTOPPING if the calling process must end; the task then continues, and the destructor
     // waits for it.
     R get()
     {
@@ -115,8 +115,9 @@ template <class R> class task
         static_cast<state *>(arg)->run();
         return MESH_OK;
     }
-    // MESH_ESTOPPING comes once, and MESH_ESUSPENDED ends when any other handler does. Where nothing may wait at all,
-    // in snapshots and completions, nothing is left but to end.
+    // Waits for the task, retrying after MESH_ESTOPPING, which is reported only once, and MESH_ESUSPENDED, which clears
+    // when another handler finishes. In snapshot or a completion callback, where waiting is impossible, it terminates
+    // the program.
     void join() noexcept
     {
         if (raw_ == nullptr)
@@ -150,7 +151,7 @@ template <class F> auto node_ref::blocking(F &&fn) const
         job *mine = static_cast<job *>(arg);
         mine->outcome.run(mine->fn);
     };
-    check(detail::suspending(mesh_blocking, node_, run, static_cast<void *>(&work)), "running a function that blocks");
+    check(detail::suspending(mesh_blocking, node_, run, static_cast<void *>(&work)), "running a blocking function");
     return work.outcome.take();
 }
 

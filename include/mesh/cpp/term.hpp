@@ -1,15 +1,15 @@
-// Terms in C++: views, owners, buffers, and the scalars that C++ has no type for.
+// Terms in C++: views, owned terms, buffers, and the scalars for which C++ has no type.
 //
-//     term         a view, as mesh_term is: valid as long as the bytes it points into. Copy it freely.
-//     kept_term    an owner: a term that stays. Copies count; the last one releases it.
-//     buffer       a mesh_buf that frees itself; mesh_build(&buffer, …) writes into it.
-//     atom, bytes  texts that somebody else owns, as an atom and as a binary; views like std::string_view.
-//     kept_atom    an atom's name of one's own.
-//     pid, ref     values.
-//     nil          the atom nil.
+//     term         a copyable view, valid as long as the bytes it points into
+//     kept_term    an owned, reference-counted term
+//     buffer       a mesh_buf that frees itself; mesh_build(&buffer, …) writes into it
+//     atom, bytes  non-owning views, like std::string_view, of an atom's name and of a binary
+//     kept_atom    an atom that owns its name
+//     pid, ref     plain values
+//     nil          the atom nil
 //
-// All of them are their counterpart in C with a constructor or two, so that mesh_build, mesh_match and every other
-// function of mesh/term.h take them as they are.
+// These are thin wrappers around the C types, so mesh_build, mesh_match and the functions of mesh/term.h accept term,
+// buffer, bytes, pid and ref directly.
 #ifndef MESH_CPP_TERM_HPP
 #define MESH_CPP_TERM_HPP
 
@@ -40,7 +40,7 @@ inline mesh_bytes bytes_of(std::string_view text) noexcept
 
 } // namespace detail
 
-// Bytes that somebody else owns. As an argument of mesh_build it is a binary, or an atom for ~a; mesh_match fills it.
+// A non-owning view of bytes. mesh_build encodes it as a binary, or as an atom for ~a, and mesh_match can fill it.
 struct bytes : mesh_bytes {
     constexpr bytes() noexcept : mesh_bytes{nullptr, 0}
     {
@@ -61,8 +61,8 @@ struct bytes : mesh_bytes {
     }
 };
 
-// The name of an atom, without its colon. Somebody else owns it: a literal of the program, or the term it was read
-// from.
+// A non-owning view of an atom's name, without the colon. It points into a string literal, or into the term from which
+// it was read.
 class atom
 {
   public:
@@ -91,7 +91,7 @@ class atom
     std::string_view name_;
 };
 
-// The name of an atom that is one's own: what to read one as that outlives its term.
+// An atom that owns its name. Decode into this type if the atom must outlive the term.
 struct kept_atom {
     std::string name;
 
@@ -121,7 +121,7 @@ inline bool operator!=(const kept_atom &a, atom b) noexcept
 inline namespace literals
 {
 
-// "ok"_atom is :ok.
+// The literal for atoms: "ok"_atom is the atom :ok.
 constexpr atom operator""_atom(const char *name, std::size_t len) noexcept
 {
     return atom(std::string_view(name, len));
@@ -129,7 +129,7 @@ constexpr atom operator""_atom(const char *name, std::size_t len) noexcept
 
 } // namespace literals
 
-// The atom nil.
+// The type of mesh::nil, which represents the atom nil.
 struct nil_type {
     friend constexpr bool operator==(nil_type, nil_type) noexcept
     {
@@ -145,7 +145,7 @@ inline constexpr nil_type nil{};
 using pid = ::mesh_pid;
 using ref = ::mesh_ref;
 
-// A view of a term.
+// A non-owning view of a term, valid as long as the bytes it points into.
 struct term : mesh_term {
     constexpr term() noexcept : mesh_term{nullptr, 0, nullptr}
     {
@@ -154,22 +154,22 @@ struct term : mesh_term {
     {
     }
 
-    // Whether it points at nothing: where a C function takes "data NULL" for nil, so does its counterpart.
+    // Returns whether the view is empty. As in the C API, an empty term passed as a message means nil.
     constexpr bool empty() const noexcept
     {
         return len == 0;
     }
 
-    // The term as T, which codec<T> reads (mesh/cpp/codec.hpp). A T with views in it is valid as long as this term.
-    // as throws MESH_ENOMATCH when it is none; read returns that and leaves out alone or, if it is a container or
-    // tuple, valid with any content.
+    // Decodes the term as T, using codec<T> (mesh/cpp/codec.hpp). Views inside a T are valid as long as this term. If
+    // the term does not match, as() throws MESH_ENOMATCH and read() returns it. out is then unchanged or, if it is a
+    // container or tuple, valid but unspecified.
     template <class T> T as() const;
     template <class T> int read(T &out) const;
 
-    // As Elixir's inspect prints it.
+    // Returns the term as text, formatted like Elixir's inspect.
     std::string inspect() const;
 
-    // The same value, however each is encoded: mesh_term_equal.
+    // Compares two terms by value, regardless of their encoding; see mesh_term_equal.
     friend bool operator==(const term &a, const term &b) noexcept
     {
         return mesh_term_equal(a, b);
@@ -180,7 +180,7 @@ struct term : mesh_term {
     }
 };
 
-// A mesh_buf. A moved one is empty, and good to be used again.
+// A movable mesh_buf that frees its memory when destroyed. A moved-from buffer is empty and can be reused.
 struct buffer : mesh_buf {
     buffer() noexcept
     {
@@ -205,13 +205,13 @@ struct buffer : mesh_buf {
         mesh_buf_fini(this);
     }
 
-    // The content as a term: valid until the buffer changes or ends.
+    // Returns the content as a term, valid until the buffer changes or is destroyed.
     mesh::term view() const noexcept
     {
         return mesh_buf_term(this);
     }
 
-    // The content as bytes, for the same time.
+    // Returns the content as bytes, valid until the buffer changes or is destroyed.
     std::string_view content() const noexcept
     {
         return std::string_view(reinterpret_cast<const char *>(data), len);
@@ -234,13 +234,13 @@ struct buffer : mesh_buf {
     }
 };
 
-// A term that stays as long as it has an owner.
+// An owned, reference-counted term. Copies share the bytes, and the last copy frees them.
 class kept_term
 {
   public:
     kept_term() noexcept = default;
 
-    // Keeps a term: counts its block if it has one, else copies it. Throws MESH_ENOMEM.
+    // Adds a reference to an owned term, or copies a view. Throws mesh::error with MESH_ENOMEM.
     explicit kept_term(mesh_term other)
     {
         keep(other);
@@ -262,7 +262,7 @@ class kept_term
         mesh_term_release(&term_);
     }
 
-    // Takes over what a C function has given, such as the rest of a list from mesh_match.
+    // Takes ownership of an owned term from the C API, such as a list tail from mesh_match.
     static kept_term adopt(mesh_term owned) noexcept
     {
         kept_term taken;
@@ -270,7 +270,7 @@ class kept_term
         return taken;
     }
 
-    // Valid as long as an owner is.
+    // Returns a view of the term, valid as long as this object or a copy of it exists.
     term view() const noexcept
     {
         return term_;
@@ -310,7 +310,7 @@ inline std::ostream &operator<<(std::ostream &out, const term &printed)
     return out << printed.inspect();
 }
 
-// The types above as arguments of mesh_build and mesh_match, which find these by the argument's namespace.
+// These overloads let mesh_build and mesh_match accept the C++ term types, through argument-dependent lookup.
 inline mesh_arg mesh_arg_of(bytes value)
 {
     return mesh_arg_bytes(value);
