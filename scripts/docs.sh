@@ -14,7 +14,6 @@ pages() {
     cp bench/README.md "$1/bench"
     cp -r docs "$1/docs"
     rm -r "$1/docs/site" "$1/docs/man"
-    grep -lZ '^Moved to ' "$1"/docs/*.md | xargs -0 rm # docs/site/hooks.py writes redirects for these
     cp -r deploy "$1"
     # "c file" is a note for the tests (CONTRIBUTING.md, "Code in the documents").
     sed -i -E 's/^(```c(pp)?) file$/\1/; s/^```text$/```{.text .terminal}/' "$1"/*.md "$1"/docs/*.md

@@ -4,10 +4,10 @@ import json
 import re
 from collections.abc import Mapping
 from pathlib import Path
+from typing import Any
 
 ROW = re.compile(r"<tr>(.*?)</tr>", re.S)
 NAMED_ROW = re.compile(r'<tr id="([^"]+)">\s*<td[^>]*>(.*?)</td>(.*?)</tr>', re.S)
-MOVED = re.compile(r"Moved to \[(.*)\]\((.*)\.md(#.*)?\)\.")
 REDIRECT = """<!doctype html>
 <html lang="en"><meta charset="utf-8"><title>Moved</title>
 <script>location.replace("{page}" + ({places}.includes(location.hash.slice(1)) ? location.hash : "{place}"))</script>
@@ -52,16 +52,19 @@ def index_rows(site: Path) -> None:
     path.write_text(json.dumps(index), "utf-8")
 
 
-def write_redirects(site: Path) -> None:
-    """An old page leads to the same heading on the new one, or else to the section that it names."""
-    for old in Path(__file__).parent.parent.glob("*.md"):
-        if moved := MOVED.match(old.read_text("utf-8")):
-            page = f"{moved[2]}.html"
-            places = re.findall(r'<h\d id="([^"]+)"', (site / "docs" / page).read_text("utf-8"))
-            text = REDIRECT.format(title=moved[1], page=page, place=moved[3] or "", places=json.dumps(places))
-            (site / "docs" / f"{old.stem}.html").write_text(text, "utf-8")
+def write_redirects(site: Path, redirects: Mapping[str, str]) -> None:
+    """Writes a page for each redirect in mkdocs.yml. It keeps the visitor's anchor if the new page has that heading,
+    and otherwise leads to the redirect's own."""
+    for old, new in redirects.items():
+        name, _, anchor = new.partition("#")
+        page = Path(name).with_suffix(".html").name
+        content = (site / "docs" / page).read_text("utf-8")
+        places = re.findall(r'<h\d id="([^"]+)"', content)
+        title = (Path(__file__).parent.parent / name).read_text("utf-8").partition("\n")[0].removeprefix("# ")
+        text = REDIRECT.format(title=title, page=page, place=f"#{anchor}" if anchor else "", places=json.dumps(places))
+        (site / "docs" / old).with_suffix(".html").write_text(text, "utf-8")
 
 
-def on_post_build(config: Mapping[str, str]) -> None:
+def on_post_build(config: Mapping[str, Any]) -> None:
     index_rows(Path(config["site_dir"]))
-    write_redirects(Path(config["site_dir"]))
+    write_redirects(Path(config["site_dir"]), config["extra"]["redirects"])

@@ -23,6 +23,18 @@ theme:
 extra_css: [site.css]
 extra:
   generator: false
+  redirects: # old page: new page, both in docs/; hooks.py writes them
+    discovery.md: program.md#discovery
+    from-elixir.md: elixir.md
+    install.md: start.md#install
+    internals.md: architecture.md
+    languages.md: http.md
+    log.md: errors.md#log-messages
+    loops.md: modules.md#programs-with-a-loop-of-their-own
+    placement.md: wire.md#placement
+    reliability.md: operating.md#when-nodes-fail
+    threads.md: architecture.md#threads
+    tuning.md: operating.md#tuning
 hooks: [../docs/site/hooks.py]
 plugins:
   - search:

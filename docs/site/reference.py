@@ -17,11 +17,9 @@ COMMENT = re.compile(r"/\*(.*?)\*/", re.S)
 
 
 def link_to_page(name: str) -> str:
-    """A link to a page of the manual, under its title; for a page that has moved, to its new place."""
+    """A link to a page of the manual, under its title."""
     with open(os.path.join(os.path.dirname(__file__), "..", f"{name}.md"), encoding="utf-8") as file:
         first = file.readline().strip()
-    if first.startswith("Moved to "):
-        return first.removeprefix("Moved to ").rstrip(".").replace("](", "](../docs/")
     return f"[{first.removeprefix('# ')}](../docs/{name}.md)"
 
 

@@ -40,10 +40,6 @@ set(flags -I${PROJECT_SOURCE_DIR}/include $<TARGET_FILE:mesh_static> ${needed_li
 file(GLOB documents RELATIVE ${PROJECT_SOURCE_DIR} CONFIGURE_DEPENDS
     ${PROJECT_SOURCE_DIR}/README.md ${PROJECT_SOURCE_DIR}/docs/*.md)
 foreach(document ${documents})
-    file(STRINGS ${PROJECT_SOURCE_DIR}/${document} moved REGEX "^Moved to ")
-    if(moved)
-        continue()
-    endif()
     string(REGEX REPLACE "[/.]" "_" name ${document})
     string(REGEX REPLACE "_md$" "" name ${name})
     if(document IN_LIST guides)

@@ -7,7 +7,6 @@ links="scripts/links.awk"
 awk -f "$links" README.md CONTRIBUTING.md CHANGELOG.md bench/README.md docs/*.md
 pages=1
 for page in docs/*.md; do
-    ! grep -q '^Moved to ' "$page" || continue
     pages=$((pages + 1))
     grep -q "($page)" README.md || {
         echo "README.md does not name $page"

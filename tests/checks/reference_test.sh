@@ -7,6 +7,9 @@ cd "$(dirname "$0")/../.."
 dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
 scripts/docs.sh pages "$dir/pages"
+# The targets of the site's redirects are checked as the links of one more page.
+sed -nE 's/^    ([a-z-]+\.md): (.*)/[\1](\2)/p' docs/site/mkdocs.yml >"$dir/pages/docs/redirects.md"
+[ -s "$dir/pages/docs/redirects.md" ]
 (cd "$dir/pages" && awk -f "$OLDPWD/scripts/links.awk" index.md CONTRIBUTING.md CHANGELOG.md bench/README.md \
     docs/*.md reference/*.md)
 
