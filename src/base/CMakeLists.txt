@@ -1,6 +1,6 @@
 # One file a line.
 mesh_sources(
-    bins.c
+    hash_table.c
     index_set.c
     clock.c
     error.c

@@ -7,8 +7,8 @@
 #include <string.h>
 
 #include "base/alloc.h"
-#include "base/bins.h"
 #include "base/clock.h"
+#include "base/hash_table.h"
 #include "base/index_set.h"
 #include "base/log.h"
 #include "runtime/runtime.h"
@@ -19,18 +19,18 @@ enum { TOPICS_STRIPES = 64, TOPICS_FEW = 64 };
 
 struct topics_stripe {
     pthread_mutex_t lock;
-    struct bins bins;
+    struct hash_table table;
 };
 
 struct topic {
-    struct bin bin; /* must be first */
+    struct hash_node hashed; /* must be first */
     struct index_set subscribers;
     size_t len;
     char name[];
 };
 
 struct subscriber {
-    struct bin bin; /* must be first */
+    struct hash_node hashed; /* must be first */
     uint64_t number;
     struct index_set topics; /* addresses of struct topic; changed only by the process */
 };
@@ -69,13 +69,13 @@ struct topics *topics_create(struct runtime *rt)
     return t;
 }
 
-static void topics_drop(struct bin *b)
+static void topics_drop(struct hash_node *b)
 {
     index_set_fini(&((struct topic *)b)->subscribers);
     free(b);
 }
 
-static void topics_drop_subscriber(struct bin *b)
+static void topics_drop_subscriber(struct hash_node *b)
 {
     index_set_fini(&((struct subscriber *)b)->topics);
     free(b);
@@ -84,8 +84,8 @@ static void topics_drop_subscriber(struct bin *b)
 void topics_destroy(struct topics *t)
 {
     for (size_t i = 0; i < TOPICS_STRIPES; i++) {
-        bins_fini(&t->topics[i].bins, topics_drop);
-        bins_fini(&t->subscribers[i].bins, topics_drop_subscriber);
+        hash_table_fini(&t->topics[i].table, topics_drop);
+        hash_table_fini(&t->subscribers[i].table, topics_drop_subscriber);
         pthread_mutex_destroy(&t->topics[i].lock);
         pthread_mutex_destroy(&t->subscribers[i].lock);
     }
@@ -102,10 +102,10 @@ static struct topics_stripe *topics_stripe_of(struct topics_stripe stripes[TOPIC
 /* Requires the stripe's lock. */
 static struct topic *topics_find(const struct topics_stripe *stripe, uint64_t hash, mesh_bytes name)
 {
-    struct bin *b = bins_first(&stripe->bins, hash);
+    struct hash_node *b = hash_table_find(&stripe->table, hash);
     while (b != NULL && (((struct topic *)b)->len != name.len ||
                          (name.len > 0 && memcmp(((struct topic *)b)->name, name.data, name.len) != 0)))
-        b = bins_next(b);
+        b = hash_table_find_next(b);
     return (struct topic *)b;
 }
 
@@ -114,10 +114,10 @@ static struct topic *topics_insert(struct topics_stripe *stripe, uint64_t hash, 
     struct topic *topic = malloc(sizeof *topic + name.len);
     if (topic == NULL)
         return NULL;
-    *topic = (struct topic){.bin = {.hash = hash}, .len = name.len};
+    *topic = (struct topic){.hashed = {.hash = hash}, .len = name.len};
     if (name.len > 0)
         memcpy(topic->name, name.data, name.len);
-    if (bins_add(&stripe->bins, &topic->bin))
+    if (hash_table_add(&stripe->table, &topic->hashed))
         return topic;
     free(topic);
     return NULL;
@@ -127,7 +127,7 @@ static void topics_trim(struct topics_stripe *stripe, struct topic *topic)
 {
     if (topic->subscribers.count > 0)
         return;
-    bins_remove(&stripe->bins, &topic->bin);
+    hash_table_remove(&stripe->table, &topic->hashed);
     free(topic);
 }
 
@@ -156,7 +156,7 @@ static int topics_enter(struct topics *t, mesh_bytes name, uint64_t number, stru
 
 static void topics_leave(struct topics *t, struct topic *topic, uint64_t number)
 {
-    struct topics_stripe *stripe = topics_stripe_of(t->topics, topic->bin.hash);
+    struct topics_stripe *stripe = topics_stripe_of(t->topics, topic->hashed.hash);
     pthread_mutex_lock(&stripe->lock);
     index_set_remove(&topic->subscribers, number);
     topics_trim(stripe, topic);
@@ -171,9 +171,9 @@ static struct topics_stripe *topics_lock_subscriber(struct topics *t, uint64_t n
     const uint64_t hash = siphash13(t->rt->key, &number, sizeof number);
     struct topics_stripe *stripe = topics_stripe_of(t->subscribers, hash);
     pthread_mutex_lock(&stripe->lock);
-    struct bin *b = bins_first(&stripe->bins, hash);
+    struct hash_node *b = hash_table_find(&stripe->table, hash);
     while (b != NULL && ((struct subscriber *)b)->number != number)
-        b = bins_next(b);
+        b = hash_table_find_next(b);
     *found = (struct subscriber *)b;
     return stripe;
 }
@@ -184,9 +184,9 @@ static struct subscriber *topics_insert_subscriber(struct topics *t, struct topi
     struct subscriber *s = calloc(1, sizeof *s);
     if (s == NULL)
         return NULL;
-    s->bin.hash = siphash13(t->rt->key, &number, sizeof number);
+    s->hashed.hash = siphash13(t->rt->key, &number, sizeof number);
     s->number = number;
-    if (bins_add(&stripe->bins, &s->bin))
+    if (hash_table_add(&stripe->table, &s->hashed))
         return s;
     free(s);
     return NULL;
@@ -196,7 +196,7 @@ static void topics_trim_subscriber(struct topics_stripe *stripe, struct subscrib
 {
     if (s->topics.count > 0)
         return;
-    bins_remove(&stripe->bins, &s->bin);
+    hash_table_remove(&stripe->table, &s->hashed);
     free(s);
 }
 
@@ -242,13 +242,13 @@ void topics_remove_all(struct topics *t, uint64_t number)
     struct subscriber *s;
     struct topics_stripe *stripe = topics_lock_subscriber(t, number, &s);
     if (s != NULL)
-        bins_remove(&stripe->bins, &s->bin);
+        hash_table_remove(&stripe->table, &s->hashed);
     pthread_mutex_unlock(&stripe->lock);
     if (s == NULL)
         return;
     for (uint32_t i = 0; i < s->topics.count; i++)
         topics_leave(t, (struct topic *)(uintptr_t)s->topics.numbers[i], number);
-    topics_drop_subscriber(&s->bin);
+    topics_drop_subscriber(&s->hashed);
 }
 
 bool topics_has_subscriber(struct topics *t, uint64_t number)

@@ -22,7 +22,7 @@ struct pg *pg_create(const struct pg_config *config)
     return pg;
 }
 
-static void pg_drop_peer(struct bin *b)
+static void pg_drop_peer(struct hash_node *b)
 {
     free(b);
 }
@@ -30,7 +30,7 @@ static void pg_drop_peer(struct bin *b)
 void pg_destroy(struct pg *pg)
 {
     pg_members_fini(pg);
-    bins_fini(&pg->by_name, pg_drop_peer);
+    hash_table_fini(&pg->by_name, pg_drop_peer);
     free(pg);
 }
 
@@ -41,9 +41,9 @@ static uint64_t pg_hash_name(const struct pg *pg, mesh_bytes name)
 
 static struct pg_peer *pg_peer_find(const struct pg *pg, mesh_bytes name)
 {
-    struct bin *b = bins_first(&pg->by_name, pg_hash_name(pg, name));
+    struct hash_node *b = hash_table_find(&pg->by_name, pg_hash_name(pg, name));
     while (b != NULL && !service_same(mesh_str(((struct pg_peer *)b)->name), name))
-        b = bins_next(b);
+        b = hash_table_find_next(b);
     return (struct pg_peer *)b;
 }
 
@@ -215,11 +215,11 @@ void pg_peer_up(struct pg *pg, mesh_bytes peer, bool kin)
     if (pg_peer_find(pg, peer) != NULL || peer.len > NAME_MAX_BYTES)
         return;
     struct pg_peer *p = must_calloc(1, sizeof *p);
-    p->bin.hash = pg_hash_name(pg, peer);
+    p->hashed.hash = pg_hash_name(pg, peer);
     p->kin = kin;
     list_init(&p->shares);
     memcpy(p->name, peer.data, peer.len);
-    if (!bins_add(&pg->by_name, &p->bin)) {
+    if (!hash_table_add(&pg->by_name, &p->hashed)) {
         free(p);
         return;
     }
@@ -235,7 +235,7 @@ void pg_peer_down(struct pg *pg, mesh_bytes peer)
         return;
     pg_clear(pg, p);
     list_remove(&p->in);
-    bins_remove(&pg->by_name, &p->bin);
+    hash_table_remove(&pg->by_name, &p->hashed);
     free(p);
 }
 

@@ -9,9 +9,9 @@
 
 struct pg_group *pg_group_find(const struct pg *pg, mesh_term name)
 {
-    struct bin *b = bins_first(&pg->groups, term_hash(pg->config.key, name));
+    struct hash_node *b = hash_table_find(&pg->groups, term_hash(pg->config.key, name));
     while (b != NULL && !mesh_term_equal(pg_group_term((struct pg_group *)b), name))
-        b = bins_next(b);
+        b = hash_table_find_next(b);
     return (struct pg_group *)b;
 }
 
@@ -20,9 +20,9 @@ static struct pg_group *pg_group_make(struct pg *pg, mesh_term name)
     struct pg_group *g = malloc(sizeof *g + name.len);
     if (g == NULL)
         return NULL;
-    *g = (struct pg_group){.bin = {.hash = term_hash(pg->config.key, name)}, .len = name.len};
+    *g = (struct pg_group){.hashed = {.hash = term_hash(pg->config.key, name)}, .len = name.len};
     memcpy(g->bytes, name.data, name.len);
-    if (bins_add(&pg->groups, &g->bin))
+    if (hash_table_add(&pg->groups, &g->hashed))
         return g;
     free(g);
     return NULL;
@@ -67,7 +67,7 @@ static void pg_share_trim(struct pg *pg, struct pg_share *s)
     free(s);
     if (g->shares != NULL)
         return;
-    bins_remove(&pg->groups, &g->bin);
+    hash_table_remove(&pg->groups, &g->hashed);
     free(g);
 }
 
@@ -94,7 +94,7 @@ bool pg_add(struct pg *pg, struct pg_peer *peer, mesh_term group, uint64_t numbe
     if (s != NULL) {
         pg_share_trim(pg, s);
     } else if (g->shares == NULL) {
-        bins_remove(&pg->groups, &g->bin);
+        hash_table_remove(&pg->groups, &g->hashed);
         free(g);
     }
     return false;
@@ -125,9 +125,9 @@ void pg_clear(struct pg *pg, struct pg_peer *peer)
 
 static struct pg_own *pg_own_find(const struct pg *pg, uint64_t number)
 {
-    struct bin *b = bins_first(&pg->own, siphash13(pg->config.key, &number, sizeof number));
+    struct hash_node *b = hash_table_find(&pg->own, siphash13(pg->config.key, &number, sizeof number));
     while (b != NULL && ((struct pg_own *)b)->number != number)
-        b = bins_next(b);
+        b = hash_table_find_next(b);
     return (struct pg_own *)b;
 }
 
@@ -136,9 +136,9 @@ static struct pg_own *pg_own_make(struct pg *pg, uint64_t number)
     struct pg_own *o = calloc(1, sizeof *o);
     if (o == NULL)
         return NULL;
-    o->bin.hash = siphash13(pg->config.key, &number, sizeof number);
+    o->hashed.hash = siphash13(pg->config.key, &number, sizeof number);
     o->number = number;
-    if (bins_add(&pg->own, &o->bin))
+    if (hash_table_add(&pg->own, &o->hashed))
         return o;
     free(o);
     return NULL;
@@ -148,7 +148,7 @@ static void pg_own_trim(struct pg *pg, struct pg_own *o)
 {
     if (o->groups.count > 0)
         return;
-    bins_remove(&pg->own, &o->bin);
+    hash_table_remove(&pg->own, &o->hashed);
     free(o);
 }
 
@@ -195,13 +195,13 @@ const struct pg_group *pg_any_group(const struct pg *pg, uint64_t number)
 
 /* ---- the end ----------------------------------------------------------------------------------------------------- */
 
-static void pg_members_drop_own(struct bin *b)
+static void pg_members_drop_own(struct hash_node *b)
 {
     index_set_fini(&((struct pg_own *)b)->groups);
     free(b);
 }
 
-static void pg_members_drop_group(struct bin *b)
+static void pg_members_drop_group(struct hash_node *b)
 {
     free(b); /* it has no shares any more, and so does not exist */
 }
@@ -211,6 +211,6 @@ void pg_members_fini(struct pg *pg)
     for (struct list *at = pg->peers.next; at != &pg->peers; at = at->next)
         pg_clear(pg, container_of(at, struct pg_peer, in));
     pg_clear(pg, &pg->self);
-    bins_fini(&pg->own, pg_members_drop_own);
-    bins_fini(&pg->groups, pg_members_drop_group);
+    hash_table_fini(&pg->own, pg_members_drop_own);
+    hash_table_fini(&pg->groups, pg_members_drop_group);
 }

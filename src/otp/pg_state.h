@@ -5,15 +5,15 @@
 #ifndef OTP_PG_STATE_H
 #define OTP_PG_STATE_H
 
-#include "base/bins.h"
+#include "base/hash_table.h"
 #include "base/index_set.h"
 #include "base/list.h"
 #include "otp/pg.h"
 
 /* A node; this one, too. */
 struct pg_peer {
-    struct bin bin; /* of pg->by_name; first */
-    struct list in; /* of pg->peers */
+    struct hash_node hashed; /* of pg->by_name; first */
+    struct list in;          /* of pg->peers */
     struct list shares;
     bool kin;
     bool settled;     /* it has said what it has, or that it has no such scope */
@@ -35,7 +35,7 @@ struct pg_share {
 };
 
 struct pg_group {
-    struct bin bin; /* of pg->groups; first */
+    struct hash_node hashed; /* of pg->groups; first */
     struct pg_share *shares;
     size_t len;
     uint8_t bytes[];
@@ -43,14 +43,14 @@ struct pg_group {
 
 /* A process of this node that is in a group. */
 struct pg_own {
-    struct bin bin; /* of pg->own; first */
+    struct hash_node hashed; /* of pg->own; first */
     uint64_t number;
     struct index_set groups; /* their addresses */
 };
 
 struct pg {
     struct pg_config config;
-    struct bins groups, own, by_name;
+    struct hash_table groups, own, by_name;
     struct list peers; /* without `self` */
     struct pg_peer self;
     uint64_t last_ref;

@@ -3,18 +3,15 @@
 #include "otp/spawn_table.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include <mesh/error.h>
 
 #include "base/alloc.h"
+#include "base/container_of.h"
 #include "otp/spawn.h"
 
-enum { SPAWN_TABLE_CAP_MIN = 16 };
-
 struct spawn_entry {
-    struct spawn_entry *next;
-    uint32_t hash;
+    struct hash_node hashed;
     mesh_bytes module, name; /* views of the function's */
     struct spawn_function function;
 };
@@ -34,40 +31,15 @@ static uint32_t spawn_table_hash_of(mesh_bytes module, mesh_bytes name, uint32_t
     return hash ^ hash >> 15;
 }
 
-static struct spawn_entry *spawn_table_look_up(const struct spawn_table *t, uint32_t hash, mesh_bytes module,
+static struct spawn_entry *spawn_table_look_up(const struct spawn_table *t, uint64_t hash, mesh_bytes module,
                                                mesh_bytes name, uint32_t arity)
 {
-    struct spawn_entry *e = t->cap > 0 ? t->slots[hash & (t->cap - 1)] : NULL;
-    while (e != NULL && (e->hash != hash || e->function.arity != arity || !service_same(e->name, name) ||
-                         !service_same(e->module, module)))
-        e = e->next;
-    return e;
-}
-
-static void spawn_table_insert(struct spawn_table *t, struct spawn_entry *e)
-{
-    struct spawn_entry **slot = &t->slots[e->hash & (t->cap - 1)];
-    e->next = *slot;
-    *slot = e;
-}
-
-/* Room for so many more, at most as many as there are slots. */
-static void spawn_table_grow(struct spawn_table *t, size_t more)
-{
-    const struct spawn_table old = *t;
-    uint32_t cap = old.cap > 0 ? old.cap : SPAWN_TABLE_CAP_MIN;
-    while (cap < old.count + more)
-        cap *= 2;
-    if (cap == old.cap)
-        return;
-    t->slots = must_calloc(cap, sizeof *t->slots);
-    t->cap = cap;
-    for (uint32_t i = 0; i < old.cap; i++)
-        for (struct spawn_entry *e = old.slots[i], *next; e != NULL; e = next) {
-            next = e->next;
-            spawn_table_insert(t, e);
-        }
-    free(old.slots);
+    for (struct hash_node *n = hash_table_find(&t->entries, hash); n != NULL; n = hash_table_find_next(n)) {
+        struct spawn_entry *e = container_of(n, struct spawn_entry, hashed);
+        if (e->function.arity == arity && service_same(e->name, name) && service_same(e->module, module))
+            return e;
+    }
+    return NULL;
 }
 
 static struct spawn_entry *spawn_table_entry_of(const struct spawn_function *f)
@@ -75,18 +47,9 @@ static struct spawn_entry *spawn_table_entry_of(const struct spawn_function *f)
     struct spawn_entry *e = must_calloc(1, sizeof *e);
     e->module = mesh_str(f->module);
     e->name = mesh_str(f->function);
-    e->hash = spawn_table_hash_of(e->module, e->name, f->arity);
+    e->hashed.hash = spawn_table_hash_of(e->module, e->name, f->arity);
     e->function = *f;
     return e;
-}
-
-static void spawn_table_take_out(struct spawn_table *t, struct spawn_entry *e)
-{
-    struct spawn_entry **at = &t->slots[e->hash & (t->cap - 1)];
-    while (*at != e)
-        at = &(*at)->next;
-    *at = e->next;
-    t->count--;
 }
 
 int spawn_table_add(struct spawn_table *t, const struct spawn_function *functions, size_t count)
@@ -97,18 +60,16 @@ int spawn_table_add(struct spawn_table *t, const struct spawn_function *function
     for (size_t i = 0; i < count; i++)
         added[i] = spawn_table_entry_of(&functions[i]);
     spin_lock(&t->lock);
-    spawn_table_grow(t, count);
     for (; n < count && rc == MESH_OK; n++) {
         const struct spawn_entry *e = added[n];
-        if (spawn_table_look_up(t, e->hash, e->module, e->name, e->function.arity) != NULL) {
+        if (spawn_table_look_up(t, e->hashed.hash, e->module, e->name, e->function.arity) != NULL) {
             rc = MESH_EEXISTS;
             break;
         }
-        spawn_table_insert(t, added[n]);
-        t->count++;
+        hash_table_must_add(&t->entries, &added[n]->hashed);
     }
     while (rc != MESH_OK && n > 0)
-        spawn_table_take_out(t, added[--n]);
+        hash_table_remove(&t->entries, &added[--n]->hashed);
     spin_unlock(&t->lock);
     for (size_t i = 0; rc != MESH_OK && i < count; i++)
         free(added[i]);
@@ -128,14 +89,12 @@ bool spawn_table_find(struct spawn_table *t, mesh_bytes module, mesh_bytes funct
     return e != NULL;
 }
 
+static void spawn_table_free_entry(struct hash_node *node)
+{
+    free(container_of(node, struct spawn_entry, hashed));
+}
+
 void spawn_table_fini(struct spawn_table *t)
 {
-    for (uint32_t i = 0; i < t->cap; i++)
-        while (t->slots[i] != NULL) {
-            struct spawn_entry *e = t->slots[i];
-            t->slots[i] = e->next;
-            free(e);
-        }
-    free(t->slots);
-    *t = (struct spawn_table){.cap = 0};
+    hash_table_fini(&t->entries, spawn_table_free_entry);
 }

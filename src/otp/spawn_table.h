@@ -10,15 +10,14 @@
 
 #include <mesh/bytes.h>
 
+#include "base/hash_table.h"
 #include "base/lock.h"
 
 struct spawn_function;
-struct spawn_entry;
 
 struct spawn_table {
     struct spin lock;
-    struct spawn_entry **slots; /* cap of them, a power of two; chains by hash */
-    uint32_t cap, count;
+    struct hash_table entries;
 };
 
 /* A struct of zeros is an empty table. */

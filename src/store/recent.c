@@ -6,12 +6,13 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/container_of.h"
 #include "base/copy.h"
 #include "base/path.h"
 #include "store/engine.h"
 #include "store/record.h"
 
-enum { RECENT_CHUNK_BYTES = 65536, RECENT_MIN_BUCKETS = 1024 };
+enum { RECENT_CHUNK_BYTES = 65536 };
 
 struct recent_chunk {
     struct recent_chunk *next;
@@ -20,10 +21,9 @@ struct recent_chunk {
 };
 
 struct recent_named {
-    struct recent_row base;          /* must be first */
-    struct recent_named *next;       /* in the same bucket */
+    struct recent_row base; /* must be first */
+    struct hash_node hashed;
     const struct recent_process *of; /* NULL once the process was deleted */
-    uint64_t hash;
 };
 
 /* ---- Memory ---- */
@@ -60,8 +60,8 @@ void recent_free(struct recent *r)
         next = chunk->next;
         free(chunk);
     }
-    free(r->buckets);
-    free(r->named);
+    hash_table_fini(&r->processes, NULL);
+    hash_table_fini(&r->named, NULL);
     free(r);
 }
 
@@ -82,51 +82,38 @@ uint64_t recent_hash(struct siphash_key key, const struct store_id *of)
 
 static struct recent_process *recent_find_hashed(const struct recent *r, const struct store_id *of, uint64_t hash)
 {
-    struct recent_process *p = r->bucket_count > 0 ? r->buckets[hash & (r->bucket_count - 1)] : NULL;
-    while (p != NULL && !(p->hash == hash && recent_same(p->of.id, of->id) && recent_same(p->of.module, of->module) &&
-                          recent_same(p->of.capability, of->capability)))
-        p = p->next;
-    return p;
+    for (struct hash_node *n = hash_table_find(&r->processes, hash); n != NULL; n = hash_table_find_next(n)) {
+        struct recent_process *p = container_of(n, struct recent_process, hashed);
+        if (recent_same(p->of.id, of->id) && recent_same(p->of.module, of->module) &&
+            recent_same(p->of.capability, of->capability))
+            return p;
+    }
+    return NULL;
 }
 
 struct recent_process *recent_find(const struct recent *r, const struct store_id *of)
 {
-    return r->process_count > 0 ? recent_find_hashed(r, of, recent_hash(r->key, of)) : NULL;
+    return r->processes.count > 0 ? recent_find_hashed(r, of, recent_hash(r->key, of)) : NULL;
 }
 
 /* Prefetches buckets, then processes, then names. Each stage covers all saves, so that the cache misses overlap. */
 void recent_prefetch(const struct recent *r, const uint64_t *hashes, size_t count)
 {
-    const size_t mask = r->bucket_count - 1;
-    if (r->bucket_count == 0)
+    const struct hash_table table = r->processes;
+    if (table.size == 0)
         return;
     for (size_t i = 0; i < count; i++)
-        path_fetch(&r->buckets[hashes[i] & mask]);
+        path_fetch(hash_table_bucket(&table, hashes[i]));
     for (size_t i = 0; i < count; i++)
-        if (r->buckets[hashes[i] & mask] != NULL)
-            path_fetch_lines(r->buckets[hashes[i] & mask], 3);
+        if (*hash_table_bucket(&table, hashes[i]) != NULL)
+            path_fetch_lines(*hash_table_bucket(&table, hashes[i]), 3);
     for (size_t i = 0; i < count; i++) {
-        const struct recent_process *p = r->buckets[hashes[i] & mask];
-        if (p != NULL && p->hash == hashes[i])
-            __builtin_prefetch(p->of.id.data);
-        else if (p != NULL && p->next != NULL)
-            path_fetch_lines(p->next, 3);
+        const struct hash_node *n = *hash_table_bucket(&table, hashes[i]);
+        if (n != NULL && n->hash == hashes[i])
+            __builtin_prefetch(container_of(n, struct recent_process, hashed)->of.id.data);
+        else if (n != NULL && n->next != NULL)
+            path_fetch_lines(n->next, 3);
     }
-}
-
-static void recent_grow(struct recent *r)
-{
-    const size_t count = r->bucket_count > 0 ? 2 * r->bucket_count : RECENT_MIN_BUCKETS;
-    struct recent_process **buckets = must_calloc(count, sizeof(struct recent_process *));
-    for (size_t i = 0; i < r->bucket_count; i++)
-        for (struct recent_process *p = r->buckets[i], *next; p != NULL; p = next) {
-            next = p->next;
-            p->next = buckets[p->hash & (count - 1)];
-            buckets[p->hash & (count - 1)] = p;
-        }
-    free(r->buckets);
-    r->buckets = buckets;
-    r->bucket_count = count;
 }
 
 static struct recent_process *recent_find_or_add(struct recent *r, const struct store_id *of, uint64_t hash)
@@ -134,47 +121,29 @@ static struct recent_process *recent_find_or_add(struct recent *r, const struct 
     struct recent_process *p = recent_find_hashed(r, of, hash);
     if (p != NULL)
         return p;
-    if (r->process_count >= r->bucket_count)
-        recent_grow(r);
-    struct recent_process **bucket = &r->buckets[hash & (r->bucket_count - 1)];
     p = recent_alloc(r, sizeof *p);
-    *p = (struct recent_process){.next = *bucket, .older = r->lists.processes, .hash = hash, .of = *of};
-    r->lists.processes = p;
-    r->process_count++;
-    return *bucket = p;
+    *p = (struct recent_process){.hashed.hash = hash, .older = r->lists.processes, .of = *of};
+    hash_table_must_add(&r->processes, &p->hashed);
+    return r->lists.processes = p;
 }
 
 /* ---- Rows ---- */
 
 static uint64_t recent_hash_row(const struct recent *r, const struct recent_process *p, uint8_t part, mesh_bytes name)
 {
-    const struct siphash_key key = {r->key.k0 ^ part, p->hash};
+    const struct siphash_key key = {r->key.k0 ^ part, p->hashed.hash};
     return siphash13(key, name.data, name.len);
-}
-
-static void recent_grow_named(struct recent *r)
-{
-    const size_t count = r->named_buckets > 0 ? 2 * r->named_buckets : RECENT_MIN_BUCKETS;
-    struct recent_named **buckets = must_calloc(count, sizeof(struct recent_named *));
-    for (size_t i = 0; i < r->named_buckets; i++)
-        for (struct recent_named *row = r->named[i], *next; row != NULL; row = next) {
-            next = row->next;
-            row->next = buckets[row->hash & (count - 1)];
-            buckets[row->hash & (count - 1)] = row;
-        }
-    free(r->named);
-    r->named = buckets;
-    r->named_buckets = count;
 }
 
 static struct recent_row *recent_find_named(const struct recent *r, const struct recent_process *p, uint8_t part,
                                             mesh_bytes name, uint64_t hash)
 {
-    struct recent_named *row = r->named_buckets > 0 ? r->named[hash & (r->named_buckets - 1)] : NULL;
-    while (row != NULL &&
-           !(row->hash == hash && row->of == p && row->base.row.part == part && recent_same(row->base.row.name, name)))
-        row = row->next;
-    return row != NULL ? &row->base : NULL;
+    for (struct hash_node *n = hash_table_find(&r->named, hash); n != NULL; n = hash_table_find_next(n)) {
+        struct recent_named *row = container_of(n, struct recent_named, hashed);
+        if (row->of == p && row->base.row.part == part && recent_same(row->base.row.name, name))
+            return &row->base;
+    }
+    return NULL;
 }
 
 static bool recent_is_state(uint8_t part, mesh_bytes name)
@@ -187,17 +156,14 @@ const struct recent_row *recent_row_of(const struct recent *r, const struct rece
 {
     if (recent_is_state(part, name))
         return p->has_state_row ? &p->state_row : NULL;
-    return r->named_count > 0 ? recent_find_named(r, p, part, name, recent_hash_row(r, p, part, name)) : NULL;
+    return r->named.count > 0 ? recent_find_named(r, p, part, name, recent_hash_row(r, p, part, name)) : NULL;
 }
 
 static struct recent_row *recent_add_named(struct recent *r, const struct recent_process *p, uint64_t hash)
 {
-    if (r->named_count >= r->named_buckets)
-        recent_grow_named(r);
-    struct recent_named **bucket = &r->named[hash & (r->named_buckets - 1)], *row = recent_alloc(r, sizeof *row);
-    *row = (struct recent_named){.next = *bucket, .of = p, .hash = hash};
-    r->named_count++;
-    *bucket = row;
+    struct recent_named *row = recent_alloc(r, sizeof *row);
+    *row = (struct recent_named){.hashed.hash = hash, .of = p};
+    hash_table_must_add(&r->named, &row->hashed);
     return &row->base;
 }
 
@@ -311,7 +277,7 @@ static int recent_compare(const void *one, const void *other)
 
 struct recent_process **recent_sort(const struct recent *r)
 {
-    struct recent_rank *ranks = malloc((r->process_count + 1) * sizeof *ranks);
+    struct recent_rank *ranks = malloc((r->processes.count + 1) * sizeof *ranks);
     if (ranks == NULL)
         return NULL;
     size_t count = 0;

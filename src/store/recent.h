@@ -8,6 +8,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "base/hash_table.h"
 #include "base/siphash.h"
 #include "store/store.h"
 
@@ -17,9 +18,8 @@ struct recent_row {
 };
 
 struct recent_process {
-    struct recent_process *next;  /* in the same bucket */
+    struct hash_node hashed;      /* first, so that prefetching a node fetches the process */
     struct recent_process *older; /* in recent_lists.processes */
-    uint64_t hash;
     struct store_id of;
     struct store_version version;
     uint16_t shard;          /* valid if a row is due */
@@ -52,15 +52,12 @@ struct recent_lists {
     struct recent_due *dues;
 };
 
-struct recent_named;
 struct recent_chunk;
 
 struct recent {
     struct siphash_key key;
-    struct recent_process **buckets;
-    size_t bucket_count, process_count; /* bucket_count is 0 or a power of two */
-    struct recent_named **named;        /* hash table of all rows but state rows */
-    size_t named_buckets, named_count;
+    struct hash_table processes;
+    struct hash_table named;     /* all rows but state rows */
     struct recent_chunk *chunks; /* the arena */
     struct recent_lists lists;
     size_t bytes;  /* total size of the commits */
