@@ -82,6 +82,24 @@ void action_broadcast(struct cluster *c, struct writer *w)
     block_release(block);
 }
 
+void action_send_set(struct cluster *c, uint16_t peer, enum op op, const struct cluster_cap *cap,
+                     const struct shards *set)
+{
+    struct writer w;
+    if (set->count == 0 && op != OP_BACKS)
+        return;
+    writer_begin(&w, MESSAGE_VERSION, op);
+    if (op != OP_KEEP && op != OP_LEFT)
+        writer_number(&w, F_CLOCK, cluster_clock(c));
+    writer_bytes(&w, F_CAP, capability_name(cap));
+    writer_number(&w, F_SHARDS, cap->row_count);
+    writer_set(&w, F_SET, set, cap->row_count);
+    if (peer == NOBODY)
+        action_broadcast(c, &w);
+    else
+        action_send(c, peer, &w);
+}
+
 void action_shard(struct cluster *c, enum cluster_action_kind kind, const struct cluster_cap *cap, uint32_t shard,
                   uint64_t epoch)
 {

@@ -56,7 +56,7 @@ static void backing_send(struct cluster *c, struct cluster_cap *cap, uint16_t sl
     for (uint32_t s = 0; s < cap->row_count; s++)
         if (cap->rows[s].promise == slot)
             shards_push(&set, s);
-    grants_tell_one(c, cap, OP_BACKS, &set, slot);
+    action_send_set(c, slot, OP_BACKS, cap, &set);
     shards_fini(&set);
 }
 
@@ -161,8 +161,7 @@ static void backing_repeat_holds(struct cluster *c, struct cluster_cap *cap)
         for (uint32_t s = 0; backing_applies(c, slot) && s < cap->row_count; s++)
             if (cap->rows[s].state == ROW_HELD && !backing_from(c, cap, s, slot))
                 shards_push(&set, s);
-        if (set.count > 0)
-            grants_tell_one(c, cap, OP_HOLD, &set, slot);
+        action_send_set(c, slot, OP_HOLD, cap, &set);
     }
     shards_fini(&set);
 }

@@ -174,20 +174,25 @@ static void busy_put_one(struct cluster *c, struct writer *w, const struct clust
     writer_must(mesh_put_binary(&w->buf, b->at == NOBODY ? (mesh_bytes){NULL, 0} : member_name(c, b->at)));
 }
 
-uint32_t busy_put(struct cluster *c, struct writer *w, const struct cluster_cap *cap, const struct shards *set,
-                  uint16_t to, bool count)
+static bool busy_goes_to(const struct busy *b, const struct shards *set, uint16_t to)
 {
-    uint32_t n = 0;
+    return bit_get(b->waiting, to) && shards_find(set, b->shard) >= 0;
+}
+
+void busy_put(struct cluster *c, struct writer *w, const struct cluster_cap *cap, const struct shards *set, uint16_t to)
+{
+    uint32_t count = 0;
     for (size_t i = 0; i < BUSY_BUCKETS && cap->busy != NULL; i++)
-        for (const struct busy *b = cap->busy[i]; b != NULL; b = b->next) {
-            if (!bit_get(b->waiting, to) || shards_find(set, b->shard) < 0)
-                continue;
-            n++;
-            if (count)
-                continue;
-            busy_put_one(c, w, cap, b);
-        }
-    return n;
+        for (const struct busy *b = cap->busy[i]; b != NULL; b = b->next)
+            count += busy_goes_to(b, set, to);
+    if (count == 0)
+        return;
+    writer_list(w, F_BUSY, count);
+    for (size_t i = 0; i < BUSY_BUCKETS; i++)
+        for (const struct busy *b = cap->busy[i]; b != NULL; b = b->next)
+            if (busy_goes_to(b, set, to))
+                busy_put_one(c, w, cap, b);
+    writer_must(mesh_put_empty(&w->buf));
 }
 
 /* A message that names count processes, which the caller then appends, with mesh_put_empty after them. */

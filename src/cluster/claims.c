@@ -162,15 +162,6 @@ static bool claims_wanted_from(const struct claim *claim, const struct claims_qu
     return claim->fates[i] == FATE_WANTED && ask->answers[i] != ANSWER_GRANTED && !claims_is_open(ask, i);
 }
 
-static void claims_put_set(struct writer *w, const struct shards *set, uint32_t total)
-{
-    mesh_buf bytes;
-    mesh_buf_init(&bytes);
-    writer_must(shards_put(set, total, &bytes));
-    writer_must(mesh_put_binary(&w->buf, mesh_buf_bytes(&bytes)));
-    mesh_buf_fini(&bytes);
-}
-
 /* The peer has no right to shard i, by its own word: it granted it, or it has promised it to yet another. */
 static bool claims_gave_up(const struct claims_question *ask, uint32_t i)
 {
@@ -204,12 +195,8 @@ static uint32_t claims_put_releases_of(struct cluster *c, const struct cluster_c
             !claims_released_by(claim, ask, other, i, &set))
             continue;
         count++;
-        if (w == NULL)
-            continue;
-        writer_must(mesh_put_tuple(&w->buf, 3));
-        writer_must(mesh_put_binary(&w->buf, member_name(c, other->peer)));
-        writer_must(mesh_put_uint(&w->buf, other->mine[i]));
-        claims_put_set(w, &set, cap->row_count);
+        if (w != NULL)
+            writer_set_item(w, member_name(c, other->peer), other->mine[i], &set, cap->row_count);
     }
     shards_fini(&set);
     return count;
@@ -239,18 +226,14 @@ static void claims_send(struct cluster *c, struct cluster_cap *cap, struct claim
     ask->again = false;
     if (set.count > 0) {
         struct writer w;
-        mesh_buf bytes;
-        mesh_buf_init(&bytes);
-        writer_must(shards_put(&set, cap->row_count, &bytes));
         writer_begin(&w, MESSAGE_VERSION, OP_CLAIM);
-        writer_number(&w, F_CLOCK, clock_next(c));
+        writer_number(&w, F_CLOCK, cluster_clock(c));
         writer_bytes(&w, F_CAP, capability_name(cap));
         writer_number(&w, F_SHARDS, cap->row_count);
         writer_number(&w, F_SEQ, claim->seq);
-        writer_bytes(&w, F_SET, mesh_buf_bytes(&bytes));
+        writer_set(&w, F_SET, &set, cap->row_count);
         claims_put_releases(c, cap, claim, ask, &w);
         action_send(c, ask->peer, &w);
-        mesh_buf_fini(&bytes);
         for (uint32_t i = 0; i < claim->set.count; i++)
             if (claims_wanted_from(claim, ask, i))
                 ask->answers[i] = ANSWER_OPEN;
@@ -387,8 +370,7 @@ int claims_granted(struct cluster *c, uint16_t slot, const struct cluster_messag
     if (message_has(m, F_DIGEST))
         members_digest(c, slot, message_number(m, F_DIGEST));
     ask->waited_ms = c->now_ms;
-    if (!error)
-        error = claims_read_answer(cap, claim, ask, m, F_SET, ANSWER_GRANTED);
+    error = claims_read_answer(cap, claim, ask, m, F_SET, ANSWER_GRANTED);
     if (!error)
         error = claims_read_answer(cap, claim, ask, m, F_REFUSED, ANSWER_REFUSED);
     if (!error)
@@ -399,7 +381,7 @@ int claims_granted(struct cluster *c, uint16_t slot, const struct cluster_messag
     return error;
 }
 
-void claims_again(struct cluster *c, uint16_t slot, const struct cluster_message *m)
+int claims_again(struct cluster *c, uint16_t slot, const struct cluster_message *m)
 {
     struct cluster_cap *cap = capability_find(c, message_bytes(m, F_CAP));
     for (struct claim *claim = cap != NULL ? cap->claims : NULL; claim != NULL; claim = claim->next) {
@@ -408,6 +390,7 @@ void claims_again(struct cluster *c, uint16_t slot, const struct cluster_message
             claims_send_again(claim, ask);
     }
     c->dirty = true;
+    return MESH_OK;
 }
 
 void claims_progress(struct cluster *c, struct cluster_cap *cap, uint16_t slot)
@@ -528,7 +511,7 @@ static void claims_hold(struct cluster *c, struct cluster_cap *cap, uint32_t sha
     row->flags &= ROW_MIXED;
     row_promise(cap, row, SELF);
     row->seq = 0;
-    row->epoch = clock_next(c);
+    row->epoch = cluster_clock(c);
     cap->held++;
     busy_held(c, cap, shard);
     action_shard(c, CLUSTER_HOLD, cap, shard, row->epoch);
@@ -591,10 +574,8 @@ static void claims_finish(struct cluster *c, struct cluster_cap *cap, struct cla
             shards_push(&dropped, claim->set.at[i]);
         }
     }
-    if (held.count > 0)
-        grants_tell(c, cap, OP_HOLD, &held);
-    if (dropped.count > 0)
-        grants_tell(c, cap, OP_YIELD, &dropped);
+    action_send_set(c, NOBODY, OP_HOLD, cap, &held);
+    action_send_set(c, NOBODY, OP_YIELD, cap, &dropped);
     free(leaving);
     shards_fini(&held);
     shards_fini(&dropped);

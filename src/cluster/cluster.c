@@ -46,7 +46,7 @@ void cluster_destroy(struct cluster *c)
 
 /* ---- time ---- */
 
-uint64_t clock_next(struct cluster *c)
+uint64_t cluster_clock(struct cluster *c)
 {
     uint64_t wall = c->wall_ms << 16;
     c->clock = wall > c->clock ? wall : c->clock + 1;
@@ -54,20 +54,10 @@ uint64_t clock_next(struct cluster *c)
 }
 
 /* A clock beyond what 63 bits hold is no clock. */
-void clock_seen(struct cluster *c, uint64_t clock)
+void cluster_clock_seen(struct cluster *c, uint64_t clock)
 {
     if (clock > c->clock && clock < INT64_MAX)
         c->clock = clock;
-}
-
-void cluster_clock_seen(struct cluster *c, uint64_t clock)
-{
-    clock_seen(c, clock);
-}
-
-uint64_t cluster_clock(struct cluster *c)
-{
-    return clock_next(c);
 }
 
 void cluster_begin(struct cluster *c, uint64_t now_ms, uint64_t wall_ms)
@@ -126,49 +116,25 @@ uint64_t cluster_wake_ms(const struct cluster *c)
 
 /* ---- messages ---- */
 
-static int cluster_dispatch(struct cluster *c, uint16_t peer, const struct cluster_message *m)
-{
-    switch (m->op) {
-    case OP_TABLE:
-        return tables_receive_table(c, peer, m);
-    case OP_LINKS:
-        return members_links(c, peer, m);
-    case OP_LIST:
-        return members_list(c, peer, m);
-    case OP_CLAIM:
-        return grants_claim(c, peer, m);
-    case OP_GRANT:
-        return claims_granted(c, peer, m);
-    case OP_AGAIN:
-        claims_again(c, peer, m);
-        return MESH_OK;
-    case OP_HOLD:
-        return grants_hold(c, peer, m);
-    case OP_YIELD:
-        return grants_yield(c, peer, m);
-    case OP_BACKS:
-        return backing_receive(c, peer, m);
-    case OP_KEEP:
-        return tables_receive_keep(c, peer, m);
-    case OP_LEFT:
-        return left_told(c, peer, m);
-    case OP_PARCEL:
-        return handoff_receive(c, peer, m);
-    case OP_FETCH:
-    case OP_STILL:
-        return busy_told(c, peer, m);
-    case OP_ACK:
-        handoff_ack(c, peer, m);
-        return MESH_OK;
-    case OP_PROBE:
-        members_probe(c, peer, m);
-        return MESH_OK;
-    case OP_HELLO:
-    case OP_COUNT:
-        break;
-    }
-    return MESH_EBADTERM;
-}
+static int (*const cluster_handlers[OP_COUNT])(struct cluster *c, uint16_t peer, const struct cluster_message *m) = {
+    [OP_HELLO] = tables_receive_hello,
+    [OP_TABLE] = tables_receive_table,
+    [OP_LINKS] = members_links,
+    [OP_LIST] = members_list,
+    [OP_CLAIM] = grants_claim,
+    [OP_GRANT] = claims_granted,
+    [OP_AGAIN] = claims_again,
+    [OP_HOLD] = grants_hold,
+    [OP_YIELD] = grants_yield,
+    [OP_BACKS] = backing_receive,
+    [OP_KEEP] = tables_receive_keep,
+    [OP_LEFT] = left_told,
+    [OP_PARCEL] = handoff_receive,
+    [OP_FETCH] = busy_told,
+    [OP_STILL] = busy_told,
+    [OP_ACK] = handoff_ack,
+    [OP_PROBE] = members_probe,
+};
 
 int cluster_receive(struct cluster *c, uint16_t peer, mesh_bytes bytes)
 {
@@ -179,18 +145,15 @@ int cluster_receive(struct cluster *c, uint16_t peer, mesh_bytes bytes)
     if (error)
         return error == MESH_ENOMATCH ? MESH_OK : error;
     if (message_has(&m, F_CLOCK))
-        clock_seen(c, message_number(&m, F_CLOCK));
+        cluster_clock_seen(c, message_number(&m, F_CLOCK));
     if (message_has(&m, F_NOW))
         members_time(c, peer, message_number(&m, F_NOW), message_number(&m, F_CLOCK));
-    if (m.op == OP_HELLO)
-        return m.version == MESSAGE_HELLO_VERSION ? tables_receive_hello(c, peer, &m) : MESH_EBADTERM;
-    /* A probe is answered before the hello as well: it is about the process at the other end, not about shards. */
-    if (m.op == OP_PROBE)
-        return cluster_dispatch(c, peer, &m);
-    /* Lower versions too: its sender may not have had our hello yet. */
-    if (c->members[peer].link != LINK_MET || m.version > c->members[peer].version)
+    if (m.op == OP_HELLO && m.version != MESSAGE_HELLO_VERSION)
         return MESH_EBADTERM;
-    return cluster_dispatch(c, peer, &m);
+    /* Only a probe may precede the hello. Lower versions are valid: the sender may not have had our hello yet. */
+    if (m.op != OP_HELLO && m.op != OP_PROBE && (!met(c, peer) || m.version > c->members[peer].version))
+        return MESH_EBADTERM;
+    return cluster_handlers[m.op](c, peer, &m);
 }
 
 /* ---- looking at it ---- */

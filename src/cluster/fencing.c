@@ -13,7 +13,7 @@
 
 void fencing_link_up(struct cluster *c)
 {
-    c->renewal = clock_next(c);
+    c->renewal = cluster_clock(c);
 }
 
 static bool fencing_may_renew(const struct cluster *c)

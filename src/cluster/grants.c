@@ -131,7 +131,7 @@ static enum grants_verdict grants_judge(struct cluster *c, struct cluster_cap *c
         return VERDICT_REFUSED;
     row_promise(cap, row, slot);
     row->seq = seq;
-    row->epoch = clock_next(c);
+    row->epoch = cluster_clock(c);
     if (row->flags & ROW_PARCELS) {
         grants_release(c, cap, shard, slot, seq);
         return VERDICT_MOVING;
@@ -180,19 +180,10 @@ static void grants_judge_all(struct cluster *c, struct cluster_cap *cap, uint16_
 
 /* ---- the answer ---- */
 
-static void grants_put_set(struct writer *w, enum cluster_field f, const struct shards *set, uint32_t total)
-{
-    mesh_buf bytes;
-    mesh_buf_init(&bytes);
-    writer_must(shards_put(set, total, &bytes));
-    writer_bytes(w, f, mesh_buf_bytes(&bytes));
-    mesh_buf_fini(&bytes);
-}
-
 static void grants_put_verdict(struct writer *w, enum cluster_field f, const struct shards *set, uint32_t total)
 {
     if (set->count > 0)
-        grants_put_set(w, f, set, total);
+        writer_set(w, f, set, total);
 }
 
 /* The first shard from place i on whose grantee and claim are new in the list; its group in *group. */
@@ -218,40 +209,19 @@ static void grants_put_promised(struct cluster *c, const struct cluster_cap *cap
                                 const struct shards *promised)
 {
     struct shards group = {NULL, 0, 0};
-    mesh_buf bytes;
     uint32_t count = 0;
     for (uint32_t i = 0; i < promised->count; i++)
         count += grants_next_group(cap, promised, i, &group);
     if (count == 0)
         return;
-    mesh_buf_init(&bytes);
     writer_list(w, F_PROMISED, count);
     for (uint32_t i = 0; i < promised->count; i++) {
-        if (!grants_next_group(cap, promised, i, &group))
-            continue;
         const struct cluster_row *row = &cap->rows[promised->at[i]];
-        mesh_buf_clear(&bytes);
-        writer_must(shards_put(&group, cap->row_count, &bytes));
-        writer_must(mesh_put_tuple(&w->buf, 3));
-        writer_must(mesh_put_binary(&w->buf, member_name(c, row->promise)));
-        writer_must(mesh_put_uint(&w->buf, row->seq));
-        writer_must(mesh_put_binary(&w->buf, mesh_buf_bytes(&bytes)));
+        if (grants_next_group(cap, promised, i, &group))
+            writer_set_item(w, member_name(c, row->promise), row->seq, &group, cap->row_count);
     }
     writer_must(mesh_put_empty(&w->buf));
-    mesh_buf_fini(&bytes);
     shards_fini(&group);
-}
-
-/* Busy processes stay here; a grant names them. */
-static void grants_put_busy(struct cluster *c, struct writer *w, const struct cluster_cap *cap,
-                            const struct shards *granted, uint16_t to)
-{
-    uint32_t count = busy_put(c, w, cap, granted, to, true);
-    if (count == 0)
-        return;
-    writer_list(w, F_BUSY, count);
-    busy_put(c, w, cap, granted, to, false);
-    writer_must(mesh_put_empty(&w->buf));
 }
 
 static void grants_answer(struct cluster *c, struct cluster_cap *cap, uint16_t slot, const struct cluster_message *m,
@@ -263,7 +233,7 @@ static void grants_answer(struct cluster *c, struct cluster_cap *cap, uint16_t s
     if (verdicts[VERDICT_GRANTED].count + verdicts[VERDICT_MOVING].count > 0)
         backing_report(c, cap, slot); /* ahead of the grant, which counts only with it */
     writer_begin(&w, MESSAGE_VERSION, OP_GRANT);
-    writer_number(&w, F_CLOCK, clock_next(c));
+    writer_number(&w, F_CLOCK, cluster_clock(c));
     writer_number(&w, F_DIGEST, c->digest);
     writer_bytes(&w, F_CAP, message_bytes(m, F_CAP));
     writer_number(&w, F_SHARDS, message_number(m, F_SHARDS));
@@ -274,7 +244,7 @@ static void grants_answer(struct cluster *c, struct cluster_cap *cap, uint16_t s
     grants_put_verdict(&w, F_MOVING, &verdicts[VERDICT_MOVING], (uint32_t)message_number(m, F_SHARDS));
     if (cap != NULL) {
         grants_put_promised(c, cap, &w, &verdicts[VERDICT_PROMISED]);
-        grants_put_busy(c, &w, cap, &verdicts[VERDICT_GRANTED], slot);
+        busy_put(c, &w, cap, &verdicts[VERDICT_GRANTED], slot);
     }
     action_send(c, slot, &w);
 }
@@ -360,20 +330,14 @@ static void grants_end_promise(struct cluster_cap *cap, uint32_t shard, struct s
     cap->replan = cap->notify = true;
 }
 
-static void grants_tell_given(struct cluster *c, struct cluster_cap *cap, struct shards *given)
-{
-    if (given->count > 0)
-        grants_tell(c, cap, OP_YIELD, given);
-    shards_fini(given);
-}
-
 static void grants_end_promises(struct cluster *c, struct cluster_cap *cap, uint16_t slot)
 {
     struct shards given = {NULL, 0, 0};
     for (uint32_t s = 0; s < cap->row_count; s++)
         if (cap->rows[s].promise == slot)
             grants_end_promise(cap, s, &given);
-    grants_tell_given(c, cap, &given);
+    action_send_set(c, NOBODY, OP_YIELD, cap, &given);
+    shards_fini(&given);
     c->dirty = true;
 }
 
@@ -386,42 +350,11 @@ void grants_link_down(struct cluster *c, uint16_t slot)
 
 /* ---- yields ---- */
 
-static void grants_begin_telling(struct cluster *c, struct writer *w, const struct cluster_cap *cap, enum op op,
-                                 const struct shards *set)
-{
-    writer_begin(w, MESSAGE_VERSION, op);
-    writer_number(w, F_CLOCK, clock_next(c));
-    writer_bytes(w, F_CAP, capability_name(cap));
-    writer_number(w, F_SHARDS, cap->row_count);
-    grants_put_set(w, F_SET, set, cap->row_count);
-}
-
-/* hold or yield: to all. */
-void grants_tell(struct cluster *c, struct cluster_cap *cap, enum op op, const struct shards *set)
-{
-    struct writer w;
-    grants_begin_telling(c, &w, cap, op, set);
-    action_broadcast(c, &w);
-}
-
-void grants_tell_one(struct cluster *c, struct cluster_cap *cap, enum op op, const struct shards *set, uint16_t slot)
-{
-    struct writer w;
-    grants_begin_telling(c, &w, cap, op, set);
-    action_send(c, slot, &w);
-}
-
-void grants_decline(struct cluster *c, struct cluster_cap *cap, const struct shards *set, uint16_t slot)
-{
-    if (set->count > 0)
-        grants_tell_one(c, cap, OP_YIELD, set, slot);
-}
-
 void grants_give_up(struct cluster *c, struct cluster_cap *cap, const struct shards *set)
 {
     for (uint32_t i = 0; i < set->count; i++)
         grants_release(c, cap, set->at[i], NOBODY, 0);
-    grants_tell(c, cap, OP_YIELD, set);
+    action_send_set(c, NOBODY, OP_YIELD, cap, set);
 }
 
 int grants_given(struct cluster *c, struct cluster_cap *cap, uint16_t slot, const struct cluster_message *m)
@@ -435,7 +368,7 @@ int grants_given(struct cluster *c, struct cluster_cap *cap, uint16_t slot, cons
     }
     if (!error && message_number(m, F_SEQ) == 0)
         reunion_granted(c, cap, slot, &set);
-    grants_decline(c, cap, &declined, slot);
+    action_send_set(c, slot, OP_YIELD, cap, &declined);
     shards_fini(&set);
     shards_fini(&declined);
     return error;
@@ -498,14 +431,13 @@ int grants_yield(struct cluster *c, uint16_t slot, const struct cluster_message 
             continue;
         grants_end_promise(cap, set.at[i], &given);
     }
-    if (kept.count > 0)
-        grants_tell(c, cap, OP_HOLD, &kept);
-    if (cap != NULL)
-        grants_tell_given(c, cap, &given);
+    action_send_set(c, NOBODY, OP_HOLD, cap, &kept);
+    action_send_set(c, NOBODY, OP_YIELD, cap, &given);
     if (cap != NULL)
         action_shard(c, CLUSTER_WAKE, cap, CLUSTER_ALL, 0);
     c->dirty = true;
     shards_fini(&set);
     shards_fini(&kept);
+    shards_fini(&given);
     return error;
 }

@@ -48,8 +48,10 @@ static void handoff_append(struct cluster *c, uint16_t to, struct parcel *p)
 }
 
 /* Before all that has not been sent, but for what has been put there in this way. */
-static void handoff_insert(struct cluster *c, uint16_t to, struct parcel *p)
+void handoff_add_busy(struct cluster *c, struct cluster_cap *cap, const struct cluster_key *key,
+                      const struct cluster_state *state, uint16_t to)
 {
+    struct parcel *p = parcel_of(c, cap, key, state);
     struct handoff *out = &c->members[to].out;
     struct parcel **at = out->early != NULL ? &out->early->next : &out->first;
     while (out->early == NULL && *at != out->unsent)
@@ -74,12 +76,6 @@ void handoff_add(struct cluster *c, struct cluster_cap *cap, const struct cluste
                  const struct cluster_state *state, uint16_t to)
 {
     handoff_append(c, to, parcel_of(c, cap, key, state));
-}
-
-void handoff_add_busy(struct cluster *c, struct cluster_cap *cap, const struct cluster_key *key,
-                      const struct cluster_state *state, uint16_t to)
-{
-    handoff_insert(c, to, parcel_of(c, cap, key, state));
 }
 
 static void handoff_drop_first(struct handoff *out)
@@ -128,7 +124,7 @@ static void handoff_send_parcels(struct cluster *c, uint16_t to, struct handoff 
     }
     struct writer w;
     writer_begin(&w, MESSAGE_VERSION, OP_PARCEL);
-    writer_number(&w, F_CLOCK, clock_next(c));
+    writer_number(&w, F_CLOCK, cluster_clock(c));
     writer_bytes(&w, F_CAP, capability_name(cap));
     writer_number(&w, F_SHARDS, cap->row_count);
     writer_number(&w, F_SEQ, ++out->run);
@@ -155,28 +151,19 @@ static void handoff_send_grant(struct cluster *c, uint16_t to, const struct parc
 {
     struct cluster_cap *cap = first->cap;
     struct writer w;
-    mesh_buf bytes;
     if (set->count == 0)
         return;
     busy_offer(c, cap, set, to);
-    mesh_buf_init(&bytes);
-    writer_must(shards_put(set, cap->row_count, &bytes));
     writer_begin(&w, MESSAGE_VERSION, OP_GRANT);
-    writer_number(&w, F_CLOCK, clock_next(c));
+    writer_number(&w, F_CLOCK, cluster_clock(c));
     writer_number(&w, F_DIGEST, c->digest);
     writer_bytes(&w, F_CAP, capability_name(cap));
     writer_number(&w, F_SHARDS, cap->row_count);
     writer_number(&w, F_SEQ, first->seq);
     writer_number(&w, F_MINE, first->mine);
-    writer_bytes(&w, F_SET, mesh_buf_bytes(&bytes));
-    uint32_t busy = busy_put(c, &w, cap, set, to, true);
-    if (busy > 0) {
-        writer_list(&w, F_BUSY, busy);
-        busy_put(c, &w, cap, set, to, false);
-        writer_must(mesh_put_empty(&w.buf));
-    }
+    writer_set(&w, F_SET, set, cap->row_count);
+    busy_put(c, &w, cap, set, to);
     action_send(c, to, &w);
-    mesh_buf_fini(&bytes);
 }
 
 /* The shards of a run of markers in ascending order, each once. */
@@ -250,7 +237,7 @@ void handoff_run(struct cluster *c, uint16_t slot)
     }
 }
 
-void handoff_ack(struct cluster *c, uint16_t slot, const struct cluster_message *m)
+int handoff_ack(struct cluster *c, uint16_t slot, const struct cluster_message *m)
 {
     struct handoff *out = &c->members[slot].out;
     while (out->first != NULL && out->first != out->unsent && out->first->run <= message_number(m, F_SEQ)) {
@@ -260,6 +247,7 @@ void handoff_ack(struct cluster *c, uint16_t slot, const struct cluster_message 
         cap->notify = cap->notify || cap->parcels == 0; /* claims may have been refused for that */
     }
     c->dirty = true;
+    return MESH_OK;
 }
 
 void handoff_note_kept(struct cluster_cap *cap, uint32_t shard)
@@ -431,7 +419,7 @@ static void handoff_outrun(struct cluster *c, struct cluster_cap *cap, uint32_t 
     struct cluster_row *row = &cap->rows[shard];
     if (row->state != ROW_HELD || epoch <= row->epoch)
         return;
-    row->epoch = clock_next(c);
+    row->epoch = cluster_clock(c);
     action_shard(c, CLUSTER_HOLD, cap, shard, row->epoch);
     action_shard(c, CLUSTER_WAKE, cap, shard, 0);
 }
@@ -523,7 +511,7 @@ static void handoff_decline(struct cluster *c, struct cluster_cap *cap, uint16_t
     for (uint32_t s = 0; s < cap->row_count; s++)
         if (bit_get(bits, s))
             shards_push(&set, s);
-    grants_decline(c, cap, &set, slot);
+    action_send_set(c, slot, OP_YIELD, cap, &set);
     shards_fini(&set);
     free(bits);
 }
@@ -609,7 +597,7 @@ void handoff_offer(struct cluster *c, struct cluster_cap *cap, uint16_t slot)
         else if (row->state == ROW_FREE && its)
             grants_release(c, cap, s, slot, 0);
     }
-    left_tell(c, cap, &left, slot);
+    action_send_set(c, slot, OP_LEFT, cap, &left);
     shards_fini(&left);
 }
 

@@ -207,8 +207,9 @@ static void cluster_member_links_changed(struct cluster *c, uint64_t by)
     cluster_member_recount(c);
 }
 
-static void cluster_member_set_digest(struct cluster *c, struct member *m, uint64_t digest)
+void members_digest(struct cluster *c, uint16_t slot, uint64_t digest)
 {
+    struct member *m = &c->members[slot];
     bool differed = m->digest != c->digest, differs = digest != c->digest;
     if (digest != m->digest)
         m->digest_ms = c->topology_ms = c->now_ms;
@@ -224,17 +225,12 @@ static void cluster_member_set_digest(struct cluster *c, struct member *m, uint6
     }
 }
 
-void members_digest(struct cluster *c, uint16_t slot, uint64_t digest)
-{
-    cluster_member_set_digest(c, &c->members[slot], digest);
-}
-
 static void cluster_member_send_digest(struct cluster *c, uint16_t slot, bool ask)
 {
     struct writer w;
     writer_begin(&w, MESSAGE_VERSION, OP_LINKS);
     writer_number(&w, F_DIGEST, c->digest);
-    writer_number(&w, F_CLOCK, clock_next(c));
+    writer_number(&w, F_CLOCK, cluster_clock(c));
     founded_put(c, &w);
     if (ask)
         writer_number(&w, F_ASK, 1);
@@ -279,7 +275,7 @@ static void cluster_member_send_list(struct cluster *c, uint16_t to)
 
 int members_links(struct cluster *c, uint16_t slot, const struct cluster_message *m)
 {
-    cluster_member_set_digest(c, &c->members[slot], message_number(m, F_DIGEST));
+    members_digest(c, slot, message_number(m, F_DIGEST));
     founded_hear(c, slot, m);
     if (message_number(m, F_ASK) == 1)
         cluster_member_send_list(c, slot);
@@ -373,7 +369,7 @@ int members_list(struct cluster *c, uint16_t slot, const struct cluster_message 
     m->missing_count = count;
     m->listed = message_number(msg, F_DIGEST);
     m->relist = false;
-    cluster_member_set_digest(c, m, m->listed);
+    members_digest(c, slot, m->listed);
     c->check_ms = c->now_ms;
     c->dirty = true;
     return error;
@@ -666,7 +662,7 @@ void members_suspect(struct cluster *c, uint64_t gap_ms)
         action_note(c, CLUSTER_NOTE_SUSPECT, 0, NULL, gap_ms, "");
 }
 
-void members_probe(struct cluster *c, uint16_t slot, const struct cluster_message *msg)
+int members_probe(struct cluster *c, uint16_t slot, const struct cluster_message *msg)
 {
     struct member *m = &c->members[slot];
     if (message_number(msg, F_ASK) == 1) {
@@ -676,6 +672,7 @@ void members_probe(struct cluster *c, uint16_t slot, const struct cluster_messag
         c->probes--;
         c->dirty = true;
     }
+    return MESH_OK;
 }
 
 static bool cluster_member_awaits_states(const struct cluster *c)

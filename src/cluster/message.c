@@ -27,33 +27,29 @@ static const struct {
 #undef CLUSTER_MESSAGE_FIELD
 };
 
-#define CLUSTER_MESSAGE_BIT(f) (1U << F_##f)
+#define REQUIRE(f) (1U << F_##f)
+#define REQUIRE_SET (REQUIRE(CAP) | REQUIRE(SHARDS) | REQUIRE(SET))
 
 /* What a message cannot be without. */
 static const uint32_t cluster_message_needed[OP_COUNT] = {
-    [OP_HELLO] = CLUSTER_MESSAGE_BIT(CLOCK) | CLUSTER_MESSAGE_BIT(VERSIONS) | CLUSTER_MESSAGE_BIT(COUNTER) |
-                 CLUSTER_MESSAGE_BIT(ENTRIES) | CLUSTER_MESSAGE_BIT(DIGEST) | CLUSTER_MESSAGE_BIT(HOLDS),
-    [OP_TABLE] = CLUSTER_MESSAGE_BIT(COUNTER) | CLUSTER_MESSAGE_BIT(ENTRIES),
-    [OP_LINKS] = CLUSTER_MESSAGE_BIT(DIGEST),
-    [OP_LIST] = CLUSTER_MESSAGE_BIT(DIGEST) | CLUSTER_MESSAGE_BIT(NODES),
-    [OP_CLAIM] = CLUSTER_MESSAGE_BIT(CLOCK) | CLUSTER_MESSAGE_BIT(CAP) | CLUSTER_MESSAGE_BIT(SHARDS) |
-                 CLUSTER_MESSAGE_BIT(SEQ) | CLUSTER_MESSAGE_BIT(SET),
-    [OP_GRANT] = CLUSTER_MESSAGE_BIT(CLOCK) | CLUSTER_MESSAGE_BIT(CAP) | CLUSTER_MESSAGE_BIT(SHARDS) |
-                 CLUSTER_MESSAGE_BIT(SEQ) | CLUSTER_MESSAGE_BIT(MINE),
-    [OP_AGAIN] = CLUSTER_MESSAGE_BIT(CAP),
-    [OP_YIELD] =
-        CLUSTER_MESSAGE_BIT(CLOCK) | CLUSTER_MESSAGE_BIT(CAP) | CLUSTER_MESSAGE_BIT(SHARDS) | CLUSTER_MESSAGE_BIT(SET),
-    [OP_HOLD] =
-        CLUSTER_MESSAGE_BIT(CAP) | CLUSTER_MESSAGE_BIT(SHARDS) | CLUSTER_MESSAGE_BIT(SET) | CLUSTER_MESSAGE_BIT(CLOCK),
-    [OP_BACKS] = CLUSTER_MESSAGE_BIT(CAP) | CLUSTER_MESSAGE_BIT(SHARDS) | CLUSTER_MESSAGE_BIT(SET),
-    [OP_KEEP] = CLUSTER_MESSAGE_BIT(CAP) | CLUSTER_MESSAGE_BIT(SHARDS) | CLUSTER_MESSAGE_BIT(SET),
-    [OP_LEFT] = CLUSTER_MESSAGE_BIT(CAP) | CLUSTER_MESSAGE_BIT(SHARDS) | CLUSTER_MESSAGE_BIT(SET),
-    [OP_PARCEL] =
-        CLUSTER_MESSAGE_BIT(CAP) | CLUSTER_MESSAGE_BIT(SHARDS) | CLUSTER_MESSAGE_BIT(SEQ) | CLUSTER_MESSAGE_BIT(ITEMS),
-    [OP_FETCH] = CLUSTER_MESSAGE_BIT(CAP) | CLUSTER_MESSAGE_BIT(SHARDS) | CLUSTER_MESSAGE_BIT(BUSY),
-    [OP_STILL] = CLUSTER_MESSAGE_BIT(CAP) | CLUSTER_MESSAGE_BIT(SHARDS) | CLUSTER_MESSAGE_BIT(BUSY),
-    [OP_ACK] = CLUSTER_MESSAGE_BIT(SEQ),
-    [OP_PROBE] = CLUSTER_MESSAGE_BIT(ASK) | CLUSTER_MESSAGE_BIT(NONCE),
+    [OP_HELLO] =
+        REQUIRE(CLOCK) | REQUIRE(VERSIONS) | REQUIRE(COUNTER) | REQUIRE(ENTRIES) | REQUIRE(DIGEST) | REQUIRE(HOLDS),
+    [OP_TABLE] = REQUIRE(COUNTER) | REQUIRE(ENTRIES),
+    [OP_LINKS] = REQUIRE(DIGEST),
+    [OP_LIST] = REQUIRE(DIGEST) | REQUIRE(NODES),
+    [OP_CLAIM] = REQUIRE(CLOCK) | REQUIRE(CAP) | REQUIRE(SHARDS) | REQUIRE(SEQ) | REQUIRE(SET),
+    [OP_GRANT] = REQUIRE(CLOCK) | REQUIRE(CAP) | REQUIRE(SHARDS) | REQUIRE(SEQ) | REQUIRE(MINE),
+    [OP_AGAIN] = REQUIRE(CAP),
+    [OP_YIELD] = REQUIRE(CLOCK) | REQUIRE_SET,
+    [OP_HOLD] = REQUIRE_SET | REQUIRE(CLOCK),
+    [OP_BACKS] = REQUIRE_SET,
+    [OP_KEEP] = REQUIRE_SET,
+    [OP_LEFT] = REQUIRE_SET,
+    [OP_PARCEL] = REQUIRE(CAP) | REQUIRE(SHARDS) | REQUIRE(SEQ) | REQUIRE(ITEMS),
+    [OP_FETCH] = REQUIRE(CAP) | REQUIRE(SHARDS) | REQUIRE(BUSY),
+    [OP_STILL] = REQUIRE(CAP) | REQUIRE(SHARDS) | REQUIRE(BUSY),
+    [OP_ACK] = REQUIRE(SEQ),
+    [OP_PROBE] = REQUIRE(ASK) | REQUIRE(NONCE),
 };
 
 /* ---- reading ---- */
@@ -239,6 +235,29 @@ void writer_bytes(struct writer *w, enum cluster_field f, mesh_bytes bytes)
     assert(cluster_message_fields[f].kind == KIND_BYTES);
     cluster_message_key(w, f);
     writer_must(mesh_put_binary(&w->buf, bytes));
+}
+
+static void cluster_message_put_set(struct writer *w, const struct shards *set, uint32_t total)
+{
+    mesh_buf bytes;
+    mesh_buf_init(&bytes);
+    writer_must(shards_put(set, total, &bytes));
+    writer_must(mesh_put_binary(&w->buf, mesh_buf_bytes(&bytes)));
+    mesh_buf_fini(&bytes);
+}
+
+void writer_set(struct writer *w, enum cluster_field f, const struct shards *set, uint32_t total)
+{
+    cluster_message_key(w, f);
+    cluster_message_put_set(w, set, total);
+}
+
+void writer_set_item(struct writer *w, mesh_bytes name, uint64_t number, const struct shards *set, uint32_t total)
+{
+    writer_must(mesh_put_tuple(&w->buf, 3));
+    writer_must(mesh_put_binary(&w->buf, name));
+    writer_must(mesh_put_uint(&w->buf, number));
+    cluster_message_put_set(w, set, total);
 }
 
 void writer_list(struct writer *w, enum cluster_field f, uint32_t count)

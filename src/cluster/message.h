@@ -12,6 +12,8 @@
 
 #include <mesh/term.h>
 
+#include "cluster/shards.h"
+
 #define MESSAGE_VERSION 1        /* the highest that this code speaks */
 #define MESSAGE_HELLO_VERSION 1  /* the form of the hello, for ever */
 #define MESSAGE_ITEMS_MAX 65536u /* elements of a list in a message */
@@ -143,6 +145,9 @@ struct writer {
 void writer_begin(struct writer *w, uint32_t version, enum op op);
 void writer_number(struct writer *w, enum cluster_field f, uint64_t number);
 void writer_bytes(struct writer *w, enum cluster_field f, mesh_bytes bytes);
+void writer_set(struct writer *w, enum cluster_field f, const struct shards *set, uint32_t total);
+/* Appends the list element {Name, Number, Set}, where Set is a set of shards below total. */
+void writer_set_item(struct writer *w, mesh_bytes name, uint64_t number, const struct shards *set, uint32_t total);
 
 /* A list of count elements: the caller then appends them, and, if count is not 0, mesh_put_empty, by `must`. */
 void writer_list(struct writer *w, enum cluster_field f, uint32_t count);

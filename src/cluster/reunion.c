@@ -14,44 +14,15 @@
 
 #include "cluster/state.h"
 
-struct reunion {
-    struct reunion *next;
-    uint16_t peer;
-    uint32_t count;     /* shards that are awaited */
-    uint64_t heard_ms;  /* when something came last */
-    uint64_t awaited[]; /* one bit a shard */
-};
-
-static struct reunion **reunion_with(struct cluster_cap *cap, uint16_t peer)
-{
-    struct reunion **at = &cap->reunions;
-    while (*at != NULL && (*at)->peer != peer)
-        at = &(*at)->next;
-    return at;
-}
-
-static void reunion_drop(struct reunion **at)
-{
-    struct reunion *ended = *at;
-    *at = ended->next;
-    free(ended);
-}
-
 bool reunion_await(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t peer)
 {
-    struct reunion **at = reunion_with(cap, peer), *r = *at;
     struct cluster_row *row = &cap->rows[shard];
     if (rule_off(c, RULE_REUNION))
         return true;
-    if (r == NULL) {
-        r = *at = must_calloc(1, sizeof *r + (cap->row_count + 63) / 64 * sizeof *r->awaited);
-        r->peer = peer;
-    }
-    r->heard_ms = c->now_ms;
-    if (bit_get(r->awaited, shard))
+    const bool added = peer_set_add(&cap->reunions, peer, shard, cap->row_count);
+    reunion_progress(c, cap, peer);
+    if (!added)
         return false;
-    bit_set(r->awaited, shard);
-    r->count++;
     if (!(row->flags & ROW_WAITS))
         action_shard(c, CLUSTER_PAUSE, cap, shard, row->epoch);
     row->flags |= ROW_WAITS;
@@ -60,7 +31,7 @@ bool reunion_await(struct cluster *c, struct cluster_cap *cap, uint32_t shard, u
 
 bool reunion_is_pending(const struct cluster_cap *cap)
 {
-    for (const struct reunion *r = cap->reunions; r != NULL; r = r->next)
+    for (const struct peer_set *r = cap->reunions; r != NULL; r = r->next)
         if (r->count > 0)
             return true;
     return false;
@@ -68,8 +39,8 @@ bool reunion_is_pending(const struct cluster_cap *cap)
 
 bool reunion_awaits(const struct cluster_cap *cap, uint32_t shard)
 {
-    for (const struct reunion *r = cap->reunions; r != NULL; r = r->next)
-        if (bit_get(r->awaited, shard))
+    for (const struct peer_set *r = cap->reunions; r != NULL; r = r->next)
+        if (bit_get(r->bits, shard))
             return true;
     return false;
 }
@@ -87,50 +58,50 @@ static void reunion_end_shard(struct cluster *c, struct cluster_cap *cap, uint32
         cluster_released(c, capability_name(cap), shard);
         return;
     }
-    row->epoch = clock_next(c);
+    row->epoch = cluster_clock(c);
     action_shard(c, CLUSTER_HOLD, cap, shard, row->epoch);
     action_shard(c, CLUSTER_WAKE, cap, shard, 0);
 }
 
-static void reunion_come(struct cluster *c, struct cluster_cap *cap, struct reunion *r, uint32_t shard)
+static void reunion_come(struct cluster *c, struct cluster_cap *cap, struct peer_set *r, uint32_t shard)
 {
-    if (!bit_get(r->awaited, shard))
+    if (!bit_get(r->bits, shard))
         return;
-    bit_clear(r->awaited, shard);
+    bit_clear(r->bits, shard);
     r->count--;
     reunion_end_shard(c, cap, shard);
 }
 
 void reunion_granted(struct cluster *c, struct cluster_cap *cap, uint16_t peer, const struct shards *set)
 {
-    struct reunion **at = reunion_with(cap, peer);
+    struct peer_set **at = peer_set_find(&cap->reunions, peer);
     if (*at == NULL)
         return;
-    (*at)->heard_ms = c->now_ms;
+    (*at)->progress_ms = c->now_ms;
     for (uint32_t i = 0; i < set->count; i++)
         reunion_come(c, cap, *at, set->at[i]);
     if ((*at)->count == 0)
-        reunion_drop(at);
+        peer_set_remove(at);
 }
 
 void reunion_progress(struct cluster *c, struct cluster_cap *cap, uint16_t peer)
 {
-    struct reunion *r = *reunion_with(cap, peer);
+    struct peer_set *r = *peer_set_find(&cap->reunions, peer);
     if (r != NULL)
-        r->heard_ms = c->now_ms;
+        r->progress_ms = c->now_ms;
 }
 
-static void reunion_end(struct cluster *c, struct cluster_cap *cap, struct reunion **at)
+static void reunion_end(struct cluster *c, struct cluster_cap *cap, struct peer_set **at)
 {
     for (uint32_t s = 0; (*at)->count > 0 && s < cap->row_count; s++)
         reunion_come(c, cap, *at, s);
-    reunion_drop(at);
+    peer_set_remove(at);
 }
 
 void reunion_link_down(struct cluster *c, uint16_t peer)
 {
     for (uint32_t i = 0; i < c->capability_count; i++) {
-        struct reunion **at = reunion_with(c->capabilities[i], peer);
+        struct peer_set **at = peer_set_find(&c->capabilities[i]->reunions, peer);
         if (*at != NULL)
             reunion_end(c, c->capabilities[i], at);
     }
@@ -138,15 +109,15 @@ void reunion_link_down(struct cluster *c, uint16_t peer)
 
 void reunion_forget(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t peer)
 {
-    struct reunion *r = *reunion_with(cap, peer);
+    struct peer_set *r = *peer_set_find(&cap->reunions, peer);
     if (r != NULL)
         reunion_come(c, cap, r, shard);
 }
 
 void reunion_run(struct cluster *c, struct cluster_cap *cap)
 {
-    for (struct reunion **at = &cap->reunions; *at != NULL;) {
-        const uint64_t late_ms = (*at)->heard_ms + c->config.claim_ms;
+    for (struct peer_set **at = &cap->reunions; *at != NULL;) {
+        const uint64_t late_ms = (*at)->progress_ms + c->config.claim_ms;
         if ((*at)->count == 0 || c->now_ms >= late_ms) {
             reunion_end(c, cap, at);
             continue;
@@ -159,5 +130,5 @@ void reunion_run(struct cluster *c, struct cluster_cap *cap)
 void reunion_fini(struct cluster_cap *cap)
 {
     while (cap->reunions != NULL)
-        reunion_drop(&cap->reunions);
+        peer_set_remove(&cap->reunions);
 }

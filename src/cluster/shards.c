@@ -129,3 +129,30 @@ int shards_read(mesh_bytes bytes, uint32_t total, struct shards *s)
         return MESH_EBADTERM;
     return (in[0] == FORM_RANGES ? shards_read_ranges : shards_read_bitmap)(in + 1, bytes.len - 1, total, s);
 }
+
+struct peer_set **peer_set_find(struct peer_set **list, uint16_t peer)
+{
+    while (*list != NULL && (*list)->peer != peer)
+        list = &(*list)->next;
+    return list;
+}
+
+bool peer_set_add(struct peer_set **list, uint16_t peer, uint32_t shard, uint32_t total)
+{
+    struct peer_set **at = peer_set_find(list, peer);
+    if (*at == NULL) {
+        *at = must_calloc(1, sizeof **at + (total + 63) / 64 * sizeof(uint64_t));
+        (*at)->peer = peer;
+    }
+    const bool added = !bit_get((*at)->bits, shard);
+    bit_set((*at)->bits, shard);
+    (*at)->count += added;
+    return added;
+}
+
+void peer_set_remove(struct peer_set **at)
+{
+    struct peer_set *removed = *at;
+    *at = removed->next;
+    free(removed);
+}

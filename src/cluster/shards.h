@@ -43,4 +43,34 @@ int shards_put(const struct shards *s, uint32_t total, mesh_buf *buf);
 /* Replaces the content of s by the set that bytes hold. MESH_EBADTERM: not a set of shards below total. */
 int shards_read(mesh_bytes bytes, uint32_t total, struct shards *s);
 
+static inline bool bit_get(const uint64_t *bits, uint32_t i)
+{
+    return bits[i / 64] >> i % 64 & 1;
+}
+
+static inline void bit_set(uint64_t *bits, uint32_t i)
+{
+    bits[i / 64] |= (uint64_t)1 << i % 64;
+}
+
+static inline void bit_clear(uint64_t *bits, uint32_t i)
+{
+    bits[i / 64] &= ~((uint64_t)1 << i % 64);
+}
+
+/* A list with one set of shards for each peer. */
+struct peer_set {
+    struct peer_set *next;
+    uint16_t peer;
+    uint32_t count;       /* bits that are set */
+    uint64_t progress_ms; /* for the list's owner */
+    uint64_t bits[];
+};
+
+/* Returns the link to the peer's set, or the list's final NULL link. */
+struct peer_set **peer_set_find(struct peer_set **list, uint16_t peer);
+/* Adds a shard below total to the peer's set, which is created if needed. Returns false if it was there. */
+bool peer_set_add(struct peer_set **list, uint16_t peer, uint32_t shard, uint32_t total);
+void peer_set_remove(struct peer_set **at); /* unlinks and frees *at */
+
 #endif

@@ -27,7 +27,6 @@
 #include "base/alloc.h"
 #include "cluster/cluster.h"
 #include "cluster/message.h"
-#include "cluster/shards.h"
 #include "term/block.h"
 
 enum {
@@ -158,9 +157,7 @@ struct backing;
 struct busy;
 struct claim;
 struct echoes;
-struct reunion;
 struct rivals;
-struct left;
 
 enum { BUSY_BUCKETS = 64 };
 
@@ -206,8 +203,8 @@ struct cluster_cap {
     bool promises_changed;        /* since backing_report */
     struct backing *backing;      /* or NULL */
     struct claim *claims;
-    struct reunion *reunions;
-    struct left *left;     /* who is to have states that are on their way to another; or NULL */
+    struct peer_set *reunions;
+    struct peer_set *left; /* who is to have states that are on their way to another; or NULL */
     struct busy **busy;    /* BUSY_BUCKETS chains, or NULL */
     struct echoes *echoes; /* or NULL */
     struct rivals *rivals; /* or NULL */
@@ -289,21 +286,6 @@ struct cluster {
     uint64_t claims, claims_forced, conflicts;
 };
 
-static inline bool bit_get(const uint64_t *bits, uint32_t i)
-{
-    return bits[i / 64] >> i % 64 & 1;
-}
-
-static inline void bit_set(uint64_t *bits, uint32_t i)
-{
-    bits[i / 64] |= (uint64_t)1 << i % 64;
-}
-
-static inline void bit_clear(uint64_t *bits, uint32_t i)
-{
-    bits[i / 64] &= ~((uint64_t)1 << i % 64);
-}
-
 static inline bool rule_off(const struct cluster *c, unsigned rule)
 {
     return c->config.rules_off >> rule & 1;
@@ -345,15 +327,14 @@ static inline void wake_by(struct cluster *c, uint64_t ms)
 
 int compare_names(mesh_bytes a, mesh_bytes b);
 
-/* cluster.c */
-uint64_t clock_next(struct cluster *c); /* greater than every clock seen or given before */
-void clock_seen(struct cluster *c, uint64_t clock);
-
 /* actions.c: each adds one to the queue and copies what it is given */
 void action_send(struct cluster *c, uint16_t peer, struct writer *w);          /* ends the writer and frees it */
 struct block *action_message(struct writer *w);                                /* likewise; what is to be sent, held */
 void action_send_block(struct cluster *c, uint16_t peer, struct block *block); /* gives up a count of it */
 void action_broadcast(struct cluster *c, struct writer *w); /* to all C nodes that are linked: what follows the hello */
+/* Sends a set of shards to a peer, or to all (NOBODY). An empty set is sent only as `backs`, where it has a meaning. */
+void action_send_set(struct cluster *c, uint16_t peer, enum op op, const struct cluster_cap *cap,
+                     const struct shards *set);
 void action_shard(struct cluster *c, enum cluster_action_kind kind, const struct cluster_cap *cap, uint32_t shard,
                   uint64_t epoch);
 void action_snapshot(struct cluster *c, enum cluster_action_kind kind, uint16_t peer, const struct cluster_key *key,
@@ -372,7 +353,7 @@ void members_announce(struct cluster *c); /* `links` goes out soon, also if none
 void members_digest(struct cluster *c, uint16_t slot, uint64_t digest);
 int members_links(struct cluster *c, uint16_t slot, const struct cluster_message *m);
 int members_list(struct cluster *c, uint16_t slot, const struct cluster_message *m);
-void members_probe(struct cluster *c, uint16_t slot, const struct cluster_message *m);
+int members_probe(struct cluster *c, uint16_t slot, const struct cluster_message *m);
 void members_suspect(struct cluster *c, uint64_t gap_ms);
 void members_time(struct cluster *c, uint16_t slot, uint64_t sent_ms, uint64_t clock);
 bool members_boot(const struct cluster *c);      /* rule 8 keeps this node from claiming what it has */
@@ -385,7 +366,6 @@ struct cluster_cap *capability_find(const struct cluster *c, mesh_bytes name);
 void tables_hello(struct cluster *c, uint16_t slot);
 int tables_receive_hello(struct cluster *c, uint16_t slot, const struct cluster_message *m);
 int tables_receive_table(struct cluster *c, uint16_t slot, const struct cluster_message *m);
-void tables_keep(struct cluster *c, struct cluster_cap *cap, const struct shards *kept, uint16_t slot);
 void tables_meet(struct cluster *c, struct cluster_cap *cap, const struct shards *set, uint16_t slot, uint64_t clock);
 int tables_receive_keep(struct cluster *c, uint16_t slot, const struct cluster_message *m);
 void tables_forget(struct cluster *c, uint16_t slot); /* its entries, when its link is down */
@@ -426,7 +406,7 @@ void claims_drop_blocked(struct cluster *c, struct cluster_cap *cap, uint64_t si
 uint16_t claims_detour(const struct cluster *c, const struct cluster_cap *cap, uint32_t shard);
 void claims_run(struct cluster *c, struct cluster_cap *cap);
 int claims_granted(struct cluster *c, uint16_t slot, const struct cluster_message *m);
-void claims_again(struct cluster *c, uint16_t slot, const struct cluster_message *m);
+int claims_again(struct cluster *c, uint16_t slot, const struct cluster_message *m);
 void claims_link_up(struct cluster *c, uint16_t slot);
 void claims_met(struct cluster *c);
 void claims_link_down(struct cluster *c, uint16_t slot);
@@ -447,9 +427,6 @@ void grants_deferred(struct cluster *c, struct cluster_cap *cap, uint32_t shard)
 void grants_release(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t to, uint32_t seq);
 /* The peer says, at this clock, that it holds the shard: believed unless something later is known. */
 bool grants_believe(struct cluster *c, struct cluster_cap *cap, struct cluster_row *row, uint16_t slot, uint64_t clock);
-void grants_decline(struct cluster *c, struct cluster_cap *cap, const struct shards *set, uint16_t slot);
-void grants_tell(struct cluster *c, struct cluster_cap *cap, enum op op, const struct shards *set);
-void grants_tell_one(struct cluster *c, struct cluster_cap *cap, enum op op, const struct shards *set, uint16_t slot);
 /* Releases held shards that no node has claimed, and tells all peers. */
 void grants_give_up(struct cluster *c, struct cluster_cap *cap, const struct shards *set);
 
@@ -499,7 +476,7 @@ void handoff_copy(struct cluster *c, struct cluster_cap *cap, const struct shard
 /* States on their way to peers count as changed before everything else, but for shards to which others' have come. */
 void handoff_outdate(struct cluster *c);
 void handoff_take_back(struct cluster *c, struct cluster_cap *cap, const struct shards *set, uint16_t slot);
-void handoff_ack(struct cluster *c, uint16_t slot, const struct cluster_message *m);
+int handoff_ack(struct cluster *c, uint16_t slot, const struct cluster_message *m);
 int handoff_receive(struct cluster *c, uint16_t slot, const struct cluster_message *m);
 void handoff_link_down(struct cluster *c, uint16_t slot);
 void handoff_offer(struct cluster *c, struct cluster_cap *cap, uint16_t slot);
@@ -551,11 +528,9 @@ void rivals_end(struct cluster *c, struct cluster_cap *cap); /* before the rows 
 void rivals_fini(struct cluster_cap *cap);
 
 /* left.c */
-void left_put(struct cluster *c, struct writer *w); /* into the hello */
-int left_read(struct cluster *c, uint16_t slot, const struct cluster_message *m);
+void left_collect(const struct cluster *c, const struct cluster_cap *cap, struct shards *set); /* for the hello */
+void left_hear(struct cluster *c, struct cluster_cap *cap, const struct shards *set, uint16_t slot);
 int left_told(struct cluster *c, uint16_t slot, const struct cluster_message *m);
-/* Tells the peer of which of these shards states are here. */
-void left_tell(struct cluster *c, struct cluster_cap *cap, const struct shards *set, uint16_t slot);
 /* The peer keeps this shard, which this node does not hold: it gets what is here, and then a grant. */
 void left_give(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t slot);
 /* A state of a shard that is being released: also for those that left_give has found too early. */
@@ -570,8 +545,9 @@ int busy_told(struct cluster *c, uint16_t slot, const struct cluster_message *m)
 int busy_granted(struct cluster *c, struct cluster_cap *cap, uint16_t slot, const struct cluster_message *m);
 /* The giver that still has this process, SELF if it is this node; NOBODY: it is not on the move. */
 uint16_t busy_where(const struct cluster_cap *cap, const struct cluster_key *key);
-uint32_t busy_put(struct cluster *c, struct writer *w, const struct cluster_cap *cap, const struct shards *set,
-                  uint16_t to, bool count);
+/* Lists in a grant the busy processes of these shards whose snapshots the peer awaits. */
+void busy_put(struct cluster *c, struct writer *w, const struct cluster_cap *cap, const struct shards *set,
+              uint16_t to);
 void busy_redirect(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t to);
 /* The peer has these shards, or is about to: it is told what is still busy here and was to go elsewhere, or nowhere. */
 void busy_offer(struct cluster *c, struct cluster_cap *cap, const struct shards *set, uint16_t slot);

@@ -392,7 +392,7 @@ static bool cluster_table_doubled(const struct cluster_entry *entries, uint32_t 
 }
 
 /* Those that come while too many capabilities are known are left out: this node then knows nothing of them. */
-static int cluster_table_read_entries(struct cluster *c, uint16_t slot, const struct cluster_message *m)
+int tables_receive_table(struct cluster *c, uint16_t slot, const struct cluster_message *m)
 {
     struct items it = message_items(m, F_ENTRIES);
     uint32_t count = 0, arity;
@@ -419,11 +419,6 @@ static int cluster_table_read_entries(struct cluster *c, uint16_t slot, const st
     return MESH_OK;
 }
 
-int tables_receive_table(struct cluster *c, uint16_t slot, const struct cluster_message *m)
-{
-    return cluster_table_read_entries(c, slot, m);
-}
-
 void cluster_beam_capabilities(struct cluster *c, uint16_t peer, const mesh_bytes *names, size_t count, uint32_t shards)
 {
     const uint8_t strategy = shards != 0 ? MESH_MODULO : MESH_CUSTOM;
@@ -446,41 +441,33 @@ void cluster_beam_capabilities(struct cluster *c, uint16_t peer, const mesh_byte
 
 static void cluster_table_held_shards(const struct cluster_cap *cap, struct shards *set)
 {
-    shards_clear(set);
     for (uint32_t s = 0; cap->held > 0 && s < cap->row_count; s++)
         if (cap->rows[s].state == ROW_HELD)
             shards_push(set, s);
 }
 
-static void cluster_table_put_set(mesh_buf *to, const struct shards *set, uint32_t total)
+/* Writes F_HOLDS or F_LEFT: one set of shards for each capability that has any. */
+static void cluster_table_put_sets(struct cluster *c, struct writer *w, enum cluster_field f)
 {
-    mesh_buf bytes;
-    mesh_buf_init(&bytes);
-    writer_must(shards_put(set, total, &bytes));
-    writer_must(mesh_put_binary(to, mesh_buf_bytes(&bytes)));
-    mesh_buf_fini(&bytes);
-}
-
-static void cluster_table_put_holds(struct cluster *c, struct writer *w)
-{
-    struct shards set = {NULL, 0, 0};
+    struct shards *sets = must_calloc(c->capability_count + 1, sizeof *sets);
     uint32_t count = 0;
-    for (uint32_t i = 0; i < c->capability_count; i++)
-        count += c->capabilities[i]->held > 0;
-    writer_list(w, F_HOLDS, count);
+    for (uint32_t i = 0; i < c->capability_count; i++) {
+        if (f == F_HOLDS)
+            cluster_table_held_shards(c->capabilities[i], &sets[i]);
+        else
+            left_collect(c, c->capabilities[i], &sets[i]);
+        count += sets[i].count > 0;
+    }
+    writer_list(w, f, count);
     for (uint32_t i = 0; i < c->capability_count; i++) {
         const struct cluster_cap *cap = c->capabilities[i];
-        if (cap->held == 0)
-            continue;
-        cluster_table_held_shards(cap, &set);
-        writer_must(mesh_put_tuple(&w->buf, 3));
-        writer_must(mesh_put_binary(&w->buf, capability_name(cap)));
-        writer_must(mesh_put_uint(&w->buf, cap->row_count));
-        cluster_table_put_set(&w->buf, &set, cap->row_count);
+        if (sets[i].count > 0)
+            writer_set_item(w, capability_name(cap), cap->row_count, &sets[i], cap->row_count);
+        shards_fini(&sets[i]);
     }
     if (count > 0)
         writer_must(mesh_put_empty(&w->buf));
-    shards_fini(&set);
+    free(sets);
 }
 
 void tables_hello(struct cluster *c, uint16_t slot)
@@ -492,7 +479,7 @@ void tables_hello(struct cluster *c, uint16_t slot)
     writer_list(&w, F_VERSIONS, 1);
     writer_must(mesh_put_uint(&w.buf, MESSAGE_VERSION));
     writer_must(mesh_put_empty(&w.buf));
-    writer_number(&w, F_CLOCK, clock_next(c));
+    writer_number(&w, F_CLOCK, cluster_clock(c));
     writer_number(&w, F_DIGEST, c->digest);
     writer_number(&w, F_DOWNS, lately ? m->downs : 0);
     writer_number(&w, F_NOW, c->now_ms);
@@ -500,8 +487,8 @@ void tables_hello(struct cluster *c, uint16_t slot)
     writer_number(&w, F_KNOWS,
                   CLUSTER_POSTS | CLUSTER_KEYS | CLUSTER_RECALLS | (c->config.majority_of != 0 ? CLUSTER_BACKING : 0));
     cluster_table_put_entries(c, &w);
-    cluster_table_put_holds(c, &w);
-    left_put(c, &w);
+    cluster_table_put_sets(c, &w, F_HOLDS);
+    cluster_table_put_sets(c, &w, F_LEFT);
     action_send(c, slot, &w);
 }
 
@@ -544,25 +531,9 @@ static void cluster_table_give_way(struct cluster *c, struct cluster_cap *cap, c
         return;
     c->conflicts += lost->count;
     action_note(c, CLUSTER_NOTE_CONFLICT, slot, cap, lost->count, "");
-    grants_tell(c, cap, OP_YIELD, lost);
+    action_send_set(c, NOBODY, OP_YIELD, cap, lost);
     for (uint32_t i = 0; i < lost->count; i++)
         grants_release(c, cap, lost->at[i], slot, 0);
-}
-
-void tables_keep(struct cluster *c, struct cluster_cap *cap, const struct shards *kept, uint16_t slot)
-{
-    struct writer w;
-    mesh_buf bytes;
-    if (kept->count == 0)
-        return;
-    mesh_buf_init(&bytes);
-    writer_must(shards_put(kept, cap->row_count, &bytes));
-    writer_begin(&w, MESSAGE_VERSION, OP_KEEP);
-    writer_bytes(&w, F_CAP, capability_name(cap));
-    writer_number(&w, F_SHARDS, cap->row_count);
-    writer_bytes(&w, F_SET, mesh_buf_bytes(&bytes));
-    action_send(c, slot, &w);
-    mesh_buf_fini(&bytes);
 }
 
 /* The peer holds these shards: told by its hello, or, when it came to hold them, by itself. */
@@ -576,10 +547,9 @@ void tables_meet(struct cluster *c, struct cluster_cap *cap, const struct shards
         if (meeting != MEETING_NONE)
             shards_push(lists[meeting], set->at[i]);
     }
-    if (given.count > 0)
-        grants_tell(c, cap, OP_YIELD, &given);
+    action_send_set(c, NOBODY, OP_YIELD, cap, &given);
     cluster_table_give_way(c, cap, &lost, slot);
-    tables_keep(c, cap, &kept, slot);
+    action_send_set(c, slot, OP_KEEP, cap, &kept);
     shards_fini(&lost);
     shards_fini(&kept);
     shards_fini(&given);
@@ -616,16 +586,17 @@ int tables_receive_keep(struct cluster *c, uint16_t slot, const struct cluster_m
         row->flags |= ROW_CONTESTED;
     }
     cluster_table_give_way(c, cap, &lost, slot);
-    tables_keep(c, cap, &kept, slot);
+    action_send_set(c, slot, OP_KEEP, cap, &kept);
     shards_fini(&set);
     shards_fini(&lost);
     shards_fini(&kept);
     return error;
 }
 
-static int cluster_table_read_holds(struct cluster *c, uint16_t slot, const struct cluster_message *m)
+static int cluster_table_read_sets(struct cluster *c, uint16_t slot, const struct cluster_message *m,
+                                   enum cluster_field f)
 {
-    struct items it = message_items(m, F_HOLDS);
+    struct items it = message_items(m, f);
     struct shards set = {NULL, 0, 0};
     uint32_t arity;
     int error = MESH_OK;
@@ -637,7 +608,9 @@ static int cluster_table_read_holds(struct cluster *c, uint16_t slot, const stru
         if (!error)
             error = total == 0 ? MESH_EBADTERM : shards_read(bytes, total, &set);
         struct cluster_cap *cap = error ? NULL : capability_find(c, name);
-        if (cap == NULL)
+        if (cap != NULL && f == F_LEFT && cap->row_count == total)
+            left_hear(c, cap, &set, slot);
+        if (cap == NULL || f == F_LEFT)
             continue;
         views_refresh(c, cap);
         if (cap->shards == total)
@@ -674,15 +647,15 @@ int tables_receive_hello(struct cluster *c, uint16_t slot, const struct cluster_
         action_plain(c, CLUSTER_CLOSE, slot);
         return MESH_OK;
     }
-    int error = cluster_table_read_entries(c, slot, m);
+    int error = tables_receive_table(c, slot, m);
     if (error)
         return error;
     members_met(c, slot, version, message_number(m, F_DIGEST), message_number(m, F_DOWNS));
     c->members[slot].merges = message_has(m, F_LEFT);
     founded_hear(c, slot, m);
     c->members[slot].knows = message_number(m, F_KNOWS);
-    error = cluster_table_read_holds(c, slot, m);
-    error = error ? error : left_read(c, slot, m);
+    error = cluster_table_read_sets(c, slot, m, F_HOLDS);
+    error = error ? error : cluster_table_read_sets(c, slot, m, F_LEFT);
     claims_met(c);
     return error;
 }
@@ -696,7 +669,7 @@ void tables_run(struct cluster *c)
     c->table_changed = false;
     struct writer w;
     writer_begin(&w, MESSAGE_VERSION, OP_TABLE);
-    writer_number(&w, F_CLOCK, clock_next(c));
+    writer_number(&w, F_CLOCK, cluster_clock(c));
     cluster_table_put_entries(c, &w);
     action_broadcast(c, &w);
 }

@@ -10,7 +10,7 @@
 
 static bool cluster_yield_is_named(const uint64_t *bits, uint32_t shards, uint32_t shard)
 {
-    return shard < shards && bits[shard / 64] >> shard % 64 & 1;
+    return shard < shards && bit_get(bits, shard);
 }
 
 void cluster_yield(struct cluster *c, mesh_bytes capability, const uint64_t *bits, uint32_t shards, uint64_t until_ms)
@@ -31,8 +31,8 @@ void cluster_yield(struct cluster *c, mesh_bytes capability, const uint64_t *bit
         }
         cap->rows[s].flags |= ROW_YIELDED;
     }
-    if (given.count > 0)
-        grants_tell(c, cap, OP_YIELD, &given); /* whoever is to have them next need not take this node for the holder */
+    action_send_set(c, NOBODY, OP_YIELD, cap,
+                    &given); /* whoever is to have them next need not take this node for the holder */
     shards_fini(&given);
     cap->yield_ms = until_ms;
     cap->replan = true;
