@@ -3,6 +3,7 @@ mesh_sources(
     actions.c
     backing.c
     busy.c
+    check.c
     claims.c
     cluster.c
     echoes.c

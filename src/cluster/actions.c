@@ -1,5 +1,6 @@
 /* The queue of actions, and those that are to be used again. A message for many peers is stored once; everything else
  * is a copy of what it names. */
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -181,5 +182,7 @@ void actions_fini(struct cluster *c)
         struct action_queued *next = c->spare->next;
         free(c->spare);
         c->spare = next;
+        c->spare_count--;
     }
+    assert(c->spare_count == 0);
 }

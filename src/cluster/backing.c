@@ -12,13 +12,6 @@
 
 #include "cluster/state.h"
 
-struct backing {
-    uint16_t *reported;                    /* by shard: its promise as of the last reports */
-    uint64_t *backed[CLUSTER_MEMBERS_MAX]; /* by slot: the shards in that peer's last report, as bits; or NULL */
-    uint64_t check_ms;                     /* when the held shards are checked next; UINT64_MAX: all peers back them */
-    uint64_t repeat_ms; /* when `hold` is repeated to the peers that do not back it; 0: there are none */
-};
-
 static bool backing_applies(const struct cluster *c, uint16_t slot)
 {
     return c->config.majority_of != 0 && met(c, slot) && c->members[slot].knows & CLUSTER_BACKING &&

@@ -10,6 +10,7 @@
  * A parcel without a snapshot and with epoch 0 says: it does not come this way. */
 #include "cluster/busy.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -68,6 +69,7 @@ void busy_own(struct cluster_cap *cap, struct busy *b)
 void busy_remove(struct cluster_cap *cap, struct busy **at)
 {
     struct busy *b = *at;
+    assert((b->out ? cap->busy_out : cap->busy_in) > 0);
     *(b->out ? &cap->busy_out : &cap->busy_in) -= 1;
     *at = b->next;
     free(b);

@@ -11,55 +11,16 @@
  *
  * A shard that the ring no longer gives to this node stays in the claim until no answer to it is open: a giver may
  * already be sending its processes here, and they must not arrive after the shard has gone on to the next. */
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "cluster/claims.h"
 #include "cluster/state.h"
-
-enum claim_answer {
-    ANSWER_UNASKED,
-    ANSWER_OPEN, /* none yet */
-    ANSWER_REFUSED,
-    ANSWER_PROMISED,
-    ANSWER_MOVING,
-    ANSWER_GRANTED,
-};
-
-enum claim_fate {
-    FATE_WANTED,
-    FATE_DROPPED, /* no longer wanted; waits for the open answers */
-    FATE_ENDED,
-};
 
 enum {
     AGAIN_MS = 5,          /* between two sendings to one peer */
     CLAIMS_RETRY_MS = 500, /* what was refused or promised is asked for again, even if nobody told of a change */
-};
-
-/* One peer's part in a claim. */
-struct claims_question {
-    uint16_t peer;
-    bool sent, again;
-    bool named;         /* others have promised shards to this peer */
-    uint64_t sent_ms;   /* the last time */
-    uint64_t waited_ms; /* since when an answer is overdue: the last progress */
-    uint8_t *answers;   /* an enum answer for each shard */
-    uint32_t *mine;     /* for each shard the peer's last claim when it answered: it has no right from it any more */
-};
-
-struct claim {
-    struct claim *next;
-    uint32_t seq;
-    uint64_t opened_ms;
-    struct shards set;
-    uint16_t *missing; /* for each shard: peers that have not granted */
-    uint8_t *fates;    /* an enum fate for each */
-    uint32_t left;     /* shards that have not ended */
-    bool changed;      /* some shard may have become complete */
-    uint64_t due_ms;   /* when the asks are to be looked at: something is to be sent, or too late */
-    bool stuck;        /* policy majority: a peer is silent */
-    struct claims_question *asks;
-    uint32_t count, room;
 };
 
 /* ---- one claim ---- */
@@ -136,8 +97,10 @@ void claims_open(struct cluster *c, struct cluster_cap *cap, struct shards *set)
     claim->fates = must_calloc(set->count, sizeof *claim->fates);
     claim->changed = true;
     *set = (struct shards){NULL, 0, 0};
-    for (uint32_t i = 0; i < claim->set.count; i++)
+    for (uint32_t i = 0; i < claim->set.count; i++) {
+        assert(cap->rows[claim->set.at[i]].state == ROW_FREE);
         cap->rows[claim->set.at[i]].state = ROW_CLAIMING;
+    }
     cap->claiming += claim->set.count;
     c->claims += claim->set.count;
     for (uint16_t slot = 1; slot < c->member_count; slot++)
@@ -269,6 +232,7 @@ static void claims_grant(struct cluster_cap *cap, struct claim *claim, struct cl
     struct cluster_row *row = &cap->rows[claim->set.at[i]];
     if (row->promise == ask->peer && ask->mine[i] >= row->seq && !(row->flags & ROW_DEFERRED))
         row_promise(cap, row, NOBODY);
+    assert(claim->missing[i] > 0);
     ask->answers[i] = ANSWER_GRANTED;
     claim->missing[i]--;
     claim->changed = true;
@@ -478,6 +442,7 @@ void claims_drop_blocked(struct cluster *c, struct cluster_cap *cap, uint64_t si
 
 static void claims_withdraw_grant(struct cluster *c, struct claim *claim, struct claims_question *ask, uint32_t i)
 {
+    assert(ask->answers[i] == ANSWER_GRANTED);
     ask->answers[i] = ANSWER_UNASKED;
     claim->missing[i]++;
     claims_send_again(claim, ask);
@@ -499,6 +464,7 @@ void claims_ask_again(struct cluster *c, struct cluster_cap *cap, uint32_t shard
 
 static void claims_end_shard(struct cluster_cap *cap, struct claim *claim, uint32_t i)
 {
+    assert(claim->fates[i] != FATE_ENDED && claim->left > 0 && cap->claiming > 0);
     claim->fates[i] = FATE_ENDED;
     claim->left--;
     cap->claiming--;
@@ -507,6 +473,7 @@ static void claims_end_shard(struct cluster_cap *cap, struct claim *claim, uint3
 static void claims_hold(struct cluster *c, struct cluster_cap *cap, uint32_t shard)
 {
     struct cluster_row *row = &cap->rows[shard];
+    assert(row->state == ROW_CLAIMING && !(row->flags & ROW_DEFERRED));
     row->state = ROW_HELD;
     row->flags &= ROW_MIXED;
     row_promise(cap, row, SELF);
@@ -520,6 +487,7 @@ static void claims_hold(struct cluster *c, struct cluster_cap *cap, uint32_t sha
 
 static void claims_give_up(struct cluster *c, struct cluster_cap *cap, uint32_t shard)
 {
+    assert(cap->rows[shard].state == ROW_CLAIMING);
     cap->rows[shard].state = ROW_FREE;
     cap->replan = cap->strays = cap->notify = true;
     c->dirty = true;

@@ -375,4 +375,7 @@ struct cluster_stats {
 
 void cluster_read_stats(const struct cluster *c, struct cluster_stats *stats);
 
+/* Verifies the internal invariants, between any two calls. Returns the text of a violated one, or NULL. For tests. */
+const char *cluster_check(const struct cluster *c);
+
 #endif

@@ -17,24 +17,8 @@
 #include "cluster/state.h"
 
 enum {
-    ECHO_BUCKETS = 64,
     ECHO_ROOM = 1024, /* of one bucket: the oldest make room */
     ECHO_TIMES = 5,   /* claim_ms: a way that takes longer has ended */
-};
-
-struct echo {
-    struct echo *next;
-    uint64_t epoch, until_ms;
-    uint64_t hash; /* of the snapshot */
-    uint32_t shard, module_len, id_len;
-    uint16_t from; /* NOBODY: whoever sends it */
-    uint8_t bytes[];
-};
-
-/* In the order in which they came. */
-struct echoes {
-    struct echo *first[ECHO_BUCKETS];
-    uint32_t count[ECHO_BUCKETS];
 };
 
 static bool echo_is_of(const struct echo *e, const struct cluster_key *key)

@@ -7,6 +7,7 @@
  *
  * Nodes that hold nothing promise as well: so a claimer that cannot see the holder cannot get the shard either, as long
  * as they share a third node. The promises are also what requests are routed by: they name the holder. */
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -90,6 +91,8 @@ static bool grants_promised_elsewhere(const struct cluster *c, const struct clus
 void grants_release(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t to, uint32_t seq)
 {
     struct cluster_row *row = &cap->rows[shard];
+    assert(row->state == ROW_HELD ? cap->held > 0 : row->state == ROW_FREE);
+    assert(to == NOBODY || met(c, to));
     cap->held -= row->state == ROW_HELD;
     cap->regiven += row->state != ROW_HELD;
     cap->releasing++;
@@ -129,6 +132,7 @@ static enum grants_verdict grants_judge(struct cluster *c, struct cluster_cap *c
         return VERDICT_REFUSED;
     if (leaving && row->seq != 0) /* until the last claimer has acknowledged its states, or they are back here */
         return VERDICT_REFUSED;
+    assert(row->state == ROW_FREE && !(row->flags & (ROW_DEFERRED | ROW_WAITS)));
     row_promise(cap, row, slot);
     row->seq = seq;
     row->epoch = cluster_clock(c);

@@ -13,6 +13,7 @@
  *
  * A parcel for a shard that its receiver already holds, and that was not named as busy, may meet a process there: two
  * have held the shard, the claim was forced, or the link broke. */
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -44,6 +45,7 @@ static void handoff_put(struct cluster *c, struct handoff *out, struct parcel **
 static void handoff_append(struct cluster *c, uint16_t to, struct parcel *p)
 {
     struct handoff *out = &c->members[to].out;
+    assert(met(c, to));
     handoff_put(c, out, out->last != NULL ? &out->last->next : &out->first, p);
 }
 
@@ -56,6 +58,7 @@ void handoff_add_busy(struct cluster *c, struct cluster_cap *cap, const struct c
     struct parcel **at = out->early != NULL ? &out->early->next : &out->first;
     while (out->early == NULL && *at != out->unsent)
         at = &(*at)->next;
+    assert(met(c, to));
     handoff_put(c, out, at, p);
     out->early = p;
 }
@@ -81,6 +84,7 @@ void handoff_add(struct cluster *c, struct cluster_cap *cap, const struct cluste
 static void handoff_drop_first(struct handoff *out)
 {
     struct parcel *p = out->first;
+    assert(out->count > 0 && p->cap->parcels > 0);
     out->first = p->next;
     if (out->first == NULL)
         out->last = NULL;
@@ -242,6 +246,7 @@ int handoff_ack(struct cluster *c, uint16_t slot, const struct cluster_message *
     struct handoff *out = &c->members[slot].out;
     while (out->first != NULL && out->first != out->unsent && out->first->run <= message_number(m, F_SEQ)) {
         struct cluster_cap *cap = out->first->cap;
+        assert(!out->first->marker && out->flying_bytes >= parcel_cost(out->first));
         out->flying_bytes -= parcel_cost(out->first);
         handoff_drop_first(out);
         cap->notify = cap->notify || cap->parcels == 0; /* claims may have been refused for that */
@@ -396,6 +401,7 @@ void cluster_released(struct cluster *c, mesh_bytes capability, uint32_t shard)
         return;
     }
     rivals_released(c, cap, shard);
+    assert(cap->releasing > 0 && !(row->flags & ROW_WAITS));
     row->state = ROW_FREE;
     cap->releasing--;
     bool wanted = met(c, row->promise);

@@ -10,6 +10,7 @@
  *
  * One entry for each peer that is awaited, with its shards. It ends with the grant that follows the last parcel, with
  * the link, or when nothing has come for claim_ms: a node that has given the shard to a third has nothing to say. */
+#include <assert.h>
 #include <stdlib.h>
 
 #include "cluster/state.h"
@@ -17,6 +18,7 @@
 bool reunion_await(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t peer)
 {
     struct cluster_row *row = &cap->rows[shard];
+    assert(row->state == ROW_HELD && met(c, peer));
     if (rule_off(c, RULE_REUNION))
         return true;
     const bool added = peer_set_add(&cap->reunions, peer, shard, cap->row_count);
@@ -58,6 +60,7 @@ static void reunion_end_shard(struct cluster *c, struct cluster_cap *cap, uint32
         cluster_released(c, capability_name(cap), shard);
         return;
     }
+    assert(row->state == ROW_HELD);
     row->epoch = cluster_clock(c);
     action_shard(c, CLUSTER_HOLD, cap, shard, row->epoch);
     action_shard(c, CLUSTER_WAKE, cap, shard, 0);
@@ -68,6 +71,7 @@ static void reunion_come(struct cluster *c, struct cluster_cap *cap, struct peer
     if (!bit_get(r->bits, shard))
         return;
     bit_clear(r->bits, shard);
+    assert(r->count > 0);
     r->count--;
     reunion_end_shard(c, cap, shard);
 }

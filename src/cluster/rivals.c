@@ -4,17 +4,13 @@
  * earlier: at a node that is still claiming their shard or has just given way, or while the process is inside a handler
  * elsewhere. A node's memory has room for one state of a process, so the other one waits here. It leaves with the
  * shard, or meets the process as soon as that can run. */
+#include <assert.h>
 #include <stdlib.h>
 
 #include "cluster/parcel.h"
 #include "cluster/state.h"
 
 enum { RIVALS_MAX_BYTES = 64 << 20 }; /* of one capability */
-
-struct rivals {
-    size_t bytes;
-    struct parcel *of_shard[];
-};
 
 bool cluster_rival(struct cluster *c, const struct cluster_key *key, const struct cluster_state *state)
 {
@@ -46,6 +42,7 @@ static void rivals_drop(struct rivals *rivals, struct parcel **at)
 {
     struct parcel *p = *at;
     *at = p->next;
+    assert(rivals->bytes >= parcel_cost(p));
     rivals->bytes -= parcel_cost(p);
     free(p);
 }

@@ -153,13 +153,34 @@ struct cluster_row {
     uint8_t flags;
 };
 
-struct backing;
-struct busy;
-struct claim;
-struct echoes;
-struct rivals;
+enum { BUSY_BUCKETS = 64, ECHO_BUCKETS = 64 };
 
-enum { BUSY_BUCKETS = 64 };
+struct backing {
+    uint16_t *reported;                    /* by shard: its promise as of the last reports */
+    uint64_t *backed[CLUSTER_MEMBERS_MAX]; /* by slot: the shards in that peer's last report, as bits; or NULL */
+    uint64_t check_ms;                     /* when the held shards are checked next; UINT64_MAX: all peers back them */
+    uint64_t repeat_ms; /* when `hold` is repeated to the peers that do not back it; 0: there are none */
+};
+
+struct echo {
+    struct echo *next;
+    uint64_t epoch, until_ms;
+    uint64_t hash; /* of the snapshot */
+    uint32_t shard, module_len, id_len;
+    uint16_t from; /* NOBODY: whoever sends it */
+    uint8_t bytes[];
+};
+
+/* In the order in which they came. */
+struct echoes {
+    struct echo *first[ECHO_BUCKETS];
+    uint32_t count[ECHO_BUCKETS];
+};
+
+struct rivals {
+    size_t bytes;
+    struct parcel *of_shard[];
+};
 
 struct cluster_cap {
     char *name;

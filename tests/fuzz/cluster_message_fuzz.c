@@ -1,15 +1,26 @@
 /* Any bytes as messages from a peer: refused or acted upon, never more. The input is a row of messages, each behind its
  * length in two bytes; the first one that is refused ends the link, as in a node. */
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "cluster/cluster.h"
 #include "cluster/message.h"
 #include "fuzz/fuzz.h"
 
+static void check(const struct cluster *c)
+{
+    const char *violated = cluster_check(c);
+    if (violated != NULL) {
+        fprintf(stderr, "violated invariant: %s\n", violated);
+        abort();
+    }
+}
+
 static void drain(struct cluster *c, uint64_t now_ms)
 {
     struct cluster_action a;
     struct cluster_message m;
+    check(c);
     cluster_begin(c, now_ms, now_ms);
     cluster_run(c);
     while (cluster_next(c, &a)) {
@@ -18,6 +29,7 @@ static void drain(struct cluster *c, uint64_t now_ms)
         if (a.kind == CLUSTER_RELEASE)
             cluster_released(c, a.capability, a.shard);
     }
+    check(c);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

@@ -12,6 +12,8 @@ enum {
     EPOCH_2026_S = 1767225600,
     NARROW_BYTES = 100, /* a window in which hardly anything is on its way at a time */
     NOWHERE = UINT16_MAX,
+    CHECK_NODES_MAX = 64,
+    CHECK_LARGE_EVERY = 1024,
 };
 
 struct times {
@@ -536,6 +538,18 @@ void node_begin(struct sim *sim, struct node *n)
     cluster_begin(n->cluster, sim->now_ms, wall(sim, n));
 }
 
+/* A check visits every member and shard, so a large cluster is checked only at every CHECK_LARGE_EVERY-th event. The
+ * run continues after a violation, but reports only the first. */
+static void check_invariants(struct sim *sim, const struct node *n)
+{
+    if (sim->result.invariants > 0 ||
+        (sim->node_count > CHECK_NODES_MAX && sim->result.events % CHECK_LARGE_EVERY != 0))
+        return;
+    const char *violated = cluster_check(n->cluster);
+    if (violated != NULL)
+        check_broken(sim, &sim->result.invariants, "%s violates the invariant: %s", n->name, violated);
+}
+
 void node_settle(struct sim *sim, struct node *n)
 {
     struct cluster_action a;
@@ -543,6 +557,7 @@ void node_settle(struct sim *sim, struct node *n)
         cluster_run(n->cluster);
         while (cluster_next(n->cluster, &a))
             act(sim, n, &a);
+        check_invariants(sim, n);
         if (n->woken != 0)
             wake(sim, n);
     } while (cluster_wake_ms(n->cluster) <= sim->now_ms);

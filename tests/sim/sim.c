@@ -355,6 +355,7 @@ void sim_print(const struct sim_options *options, const struct sim_result *r, bo
                 {"unsettled", r->unsettled},
                 {"unserved", r->unserved},
                 {"protocol_errors", r->protocol_errors},
+                {"invariants", r->invariants},
                 {"rings_built", r->rings_built}};
     printf(json ? "{" : "");
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)

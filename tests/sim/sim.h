@@ -78,6 +78,7 @@ struct sim_result {
     uint64_t unsettled;                        /* I6: shards, members */
     uint64_t unserved; /* ids that a node got no answer from, two seconds after the last change */
     uint64_t protocol_errors;
+    uint64_t invariants; /* violations that cluster_check found */
     uint64_t rings_built;
     uint8_t most_hops;
     char first[256]; /* the first broken promise, in words */

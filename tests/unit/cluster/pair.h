@@ -75,6 +75,13 @@ static inline void pair_note(struct pair_node *n, const struct cluster_action *a
     snprintf(s->text, sizeof s->text, "%.*s", (int)a->text.len, (const char *)a->text.data);
 }
 
+static inline void pair_check(const struct pair_node *n)
+{
+    const char *violated = cluster_check(n->cluster);
+    if (violated != NULL)
+        fail_msg("%s violates the invariant: %s", n->name, violated);
+}
+
 static inline void pair_send(struct pair *p, uint32_t i, uint32_t j, mesh_bytes message)
 {
     if (p->node[i].holds_back[j]) {
@@ -83,6 +90,7 @@ static inline void pair_send(struct pair *p, uint32_t i, uint32_t j, mesh_bytes 
         return;
     }
     const int error = cluster_receive(p->node[j].cluster, p->node[j].peer[i], message);
+    pair_check(&p->node[j]);
     p->error = error ? error : p->error;
     p->messages++;
 }
@@ -109,6 +117,7 @@ static inline void pair_run(struct pair *p)
                     if (n->peer[j] == a.peer && p->node[j].peer[i] != 0)
                         pair_send(p, i, j, a.message);
             }
+            pair_check(n);
         }
     }
     assert_false(more);

@@ -1,0 +1,216 @@
+/* Invariants of the cluster state machine, which the simulator, the test kit and the fuzzer verify after each step.
+ *
+ * Counters and list pointers that are maintained incrementally are recomputed, and each shard's state is compared with
+ * its flags and with the modules that track it. The invariants hold for any input from peers. */
+#include "cluster/busy.h"
+#include "cluster/claims.h"
+#include "cluster/parcel.h"
+
+#define INVARIANT(condition, text)                                                                                     \
+    do {                                                                                                               \
+        if (!(condition))                                                                                              \
+            return text;                                                                                               \
+    } while (0)
+
+static const uint8_t check_legal_flags[] = {
+    [ROW_FREE] = ROW_MIXED | ROW_PARCELS | ROW_YIELDED | ROW_GIVEN,
+    [ROW_CLAIMING] = ROW_MIXED | ROW_PARCELS | ROW_YIELDED | ROW_GIVEN | ROW_DEFERRED,
+    [ROW_HELD] = ROW_MIXED | ROW_WAITS | ROW_CONTESTED,
+    [ROW_RELEASING] = ROW_MIXED | ROW_PARCELS | ROW_YIELDED | ROW_GIVEN | ROW_WAITS,
+};
+
+static const char *check_queue(const struct handoff *out)
+{
+    const struct parcel *last = NULL;
+    bool sent = true, early = out->early == NULL;
+    size_t count = 0, bytes = 0;
+    for (const struct parcel *p = out->first; p != NULL; last = p, p = p->next, count++) {
+        sent = sent && p != out->unsent;
+        early = early || (p == out->early && !sent);
+        bytes += sent ? parcel_cost(p) : 0;
+    }
+    INVARIANT(last == out->last && sent == (out->unsent == NULL) && early,
+              "a hand-off queue's pointers are in its list");
+    INVARIANT(count == out->count, "a hand-off queue counts its entries");
+    INVARIANT(bytes == out->flying_bytes, "the bytes in flight are those sent and not acknowledged");
+    return NULL;
+}
+
+static const char *check_members(const struct cluster *c)
+{
+    uint32_t links[LINK_MET + 1] = {0}, parted = 0, probes = 0, differing = 0;
+    uint64_t digest = c->members[SELF].identity;
+    const char *violated = NULL;
+    for (uint16_t slot = 1; violated == NULL && slot < c->member_count; slot++) {
+        const struct member *m = &c->members[slot];
+        INVARIANT(linked(c, slot) || (m->entry_count == 0 && !m->probed), "a lost peer has no table and no probe");
+        INVARIANT(met(c, slot) || m->out.first == NULL, "snapshots are queued only for met peers");
+        links[m->link] += m->kind == CLUSTER_C;
+        digest += linked(c, slot) && m->kind == CLUSTER_C ? m->identity : 0;
+        differing += met(c, slot) && m->digest != c->digest;
+        parted += m->parted;
+        probes += m->probed;
+        violated = check_queue(&m->out);
+    }
+    INVARIANT(violated == NULL, violated);
+    INVARIANT(links[LINK_OPEN] == c->open && links[LINK_MET] == c->met, "open and met links are counted");
+    INVARIANT(digest == c->digest, "the digest is the sum of the linked C nodes");
+    INVARIANT(c->recount || differing == c->differing, "peers with another digest are counted");
+    INVARIANT(parted == c->parted, "partitioned peers are counted");
+    INVARIANT(probes == c->probes && (probes == 0 || c->suspect), "open probes are counted, and make the node suspect");
+    return NULL;
+}
+
+static const char *check_references(const struct cluster *c, const struct cluster_cap *cap)
+{
+    uint32_t entries = 0, parcels = 0, active = 0;
+    for (uint16_t slot = 0; slot < c->member_count; slot++) {
+        for (uint32_t i = 0; i < c->members[slot].entry_count; i++)
+            entries += c->members[slot].entries[i].capability == cap;
+        for (const struct parcel *p = c->members[slot].out.first; p != NULL; p = p->next)
+            parcels += p->cap == cap;
+        active += bit_get(cap->active, slot);
+    }
+    INVARIANT(entries == cap->entries, "a capability counts its table entries");
+    INVARIANT(parcels == cap->parcels, "a capability counts its queued snapshots");
+    INVARIANT(active == cap->node_count, "a view counts its active nodes");
+    return NULL;
+}
+
+static const char *check_shards(const struct cluster *c, const struct cluster_cap *cap)
+{
+    const uint16_t *reported = cap->backing != NULL && !cap->promises_changed ? cap->backing->reported : NULL;
+    uint32_t held = 0, claiming = 0, releasing = 0, flags = 0;
+    for (uint32_t s = 0; s < cap->row_count; s++) {
+        const struct cluster_row *row = &cap->rows[s];
+        INVARIANT(row->state <= ROW_RELEASING && !(row->flags & ~check_legal_flags[row->state]),
+                  "a shard's flags are legal in its state");
+        if (row->state == ROW_HELD)
+            INVARIANT(row->promise == SELF && row->epoch != 0,
+                      "a held shard is promised to this node and has an epoch");
+        else
+            INVARIANT(met(c, row->promise) || (row->promise == NOBODY && !(row->flags & ROW_DEFERRED)),
+                      "a promise names a met peer");
+        INVARIANT(!(row->flags & ROW_WAITS) || reunion_awaits(cap, s), "a shard is paused only while a heal awaits it");
+        INVARIANT(reported == NULL || reported[s] == row->promise, "a changed promise is due to be reported");
+        held += row->state == ROW_HELD;
+        claiming += row->state == ROW_CLAIMING;
+        releasing += row->state == ROW_RELEASING;
+        flags |= row->flags;
+    }
+    INVARIANT(held == cap->held && claiming == cap->claiming && releasing == cap->releasing,
+              "shards are counted by state");
+    INVARIANT(!(flags & ROW_PARCELS) || cap->parcelled, "a capability is flagged if a shard has orphaned snapshots");
+    INVARIANT(!(flags & ROW_YIELDED) || cap->yield_ms != 0, "a yielded shard has a deadline");
+    return NULL;
+}
+
+static const char *check_claims(const struct cluster *c, const struct cluster_cap *cap)
+{
+    uint32_t claiming = 0;
+    for (const struct claim *claim = cap->claims; claim != NULL; claim = claim->next) {
+        uint32_t open = 0, peers = 0;
+        for (uint32_t j = 0; j < claim->count; j++)
+            peers += linked(c, claim->asks[j].peer);
+        INVARIANT(peers == claim->count && peers == c->open + c->met, "a claim goes to every linked C node");
+        for (uint32_t i = 0; i < claim->set.count; i++) {
+            uint32_t missing = 0;
+            if (claim->fates[i] == FATE_ENDED)
+                continue;
+            for (uint32_t j = 0; j < claim->count; j++)
+                missing += claim->asks[j].answers[i] != ANSWER_GRANTED;
+            INVARIANT(missing == claim->missing[i], "a claim counts the missing grants of each shard");
+            INVARIANT(cap->rows[claim->set.at[i]].state == ROW_CLAIMING, "a shard in a claim is in the state claiming");
+            open++;
+        }
+        INVARIANT(open == claim->left, "a claim counts its open shards");
+        claiming += open;
+    }
+    INVARIANT(claiming == cap->claiming, "each claiming shard is in one claim");
+    return NULL;
+}
+
+static const char *check_busy(const struct cluster *c, const struct cluster_cap *cap)
+{
+    uint32_t counts[2] = {0, 0};
+    for (size_t i = 0; cap->busy != NULL && i < BUSY_BUCKETS; i++)
+        for (const struct busy *b = cap->busy[i]; b != NULL; b = b->next) {
+            INVARIANT(b->shard < cap->row_count && b->shard % BUSY_BUCKETS == i,
+                      "a busy process is in its shard's bucket");
+            INVARIANT(b->out ? b->giver == SELF && b->at == SELF && !b->lives
+                             : met(c, b->giver) && bit_get(b->naming, b->giver),
+                      "a busy process is local, or a met peer owes its snapshot");
+            for (uint16_t slot = 0; slot < c->member_count; slot++)
+                INVARIANT(met(c, slot) || !(bit_get(b->waiting, slot) || bit_get(b->naming, slot) || b->then == slot),
+                          "a busy process refers only to met peers");
+            counts[b->out]++;
+        }
+    INVARIANT(counts[false] == cap->busy_in && counts[true] == cap->busy_out, "busy processes are counted");
+    return NULL;
+}
+
+/* The shards that a heal awaits from a peer, or else those whose snapshots are copied to a peer. */
+static const char *check_peer_sets(const struct cluster *c, const struct cluster_cap *cap, bool heal)
+{
+    for (const struct peer_set *set = heal ? cap->reunions : cap->left; set != NULL; set = set->next) {
+        uint32_t count = 0;
+        for (uint32_t s = 0; s < cap->row_count; s++) {
+            const struct cluster_row *row = &cap->rows[s];
+            if (!bit_get(set->bits, s))
+                continue;
+            if (heal)
+                INVARIANT(row->state == ROW_RELEASING || row->flags & ROW_WAITS,
+                          "a shard that a heal awaits is not served");
+            else
+                INVARIANT(row->state == ROW_RELEASING || row->state == ROW_CLAIMING,
+                          "snapshots are copied only until their shard is free");
+            count++;
+        }
+        INVARIANT(met(c, set->peer) && count == set->count,
+                  "a peer's set of shards is counted, and ends with the link");
+    }
+    return NULL;
+}
+
+static const char *check_conflicts(const struct cluster_cap *cap)
+{
+    size_t bytes = 0;
+    for (uint32_t s = 0; s < cap->row_count; s++)
+        for (const struct parcel *p = cap->rivals->of_shard[s]; p != NULL; p = p->next) {
+            const struct cluster_row *row = &cap->rows[s];
+            INVARIANT(p->shard == s &&
+                          (row->state == ROW_HELD || row->state == ROW_RELEASING || row->flags & ROW_PARCELS),
+                      "a conflicting snapshot follows its shard");
+            bytes += parcel_cost(p);
+        }
+    INVARIANT(bytes == cap->rivals->bytes, "the bytes of conflicting snapshots are counted");
+    return NULL;
+}
+
+static const char *check_duplicates(const struct cluster *c, const struct echoes *filter)
+{
+    for (size_t i = 0; i < ECHO_BUCKETS; i++) {
+        uint32_t count = 0;
+        for (const struct echo *e = filter->first[i]; e != NULL; e = e->next, count++)
+            INVARIANT(e->from == NOBODY || met(c, e->from), "duplicates are expected only from met peers");
+        INVARIANT(count == filter->count[i], "the duplicate filter counts its entries");
+    }
+    return NULL;
+}
+
+const char *cluster_check(const struct cluster *c)
+{
+    const char *violated = check_members(c);
+    for (uint32_t i = 0; violated == NULL && i < c->capability_count; i++) {
+        const struct cluster_cap *cap = c->capabilities[i];
+        violated = check_references(c, cap);
+        violated = violated ? violated : check_shards(c, cap);
+        violated = violated ? violated : check_claims(c, cap);
+        violated = violated ? violated : check_busy(c, cap);
+        violated = violated ? violated : check_peer_sets(c, cap, true);
+        violated = violated ? violated : check_peer_sets(c, cap, false);
+        violated = violated || cap->rivals == NULL ? violated : check_conflicts(cap);
+        violated = violated || cap->echoes == NULL ? violated : check_duplicates(c, cap->echoes);
+    }
+    return violated;
+}
