@@ -1,5 +1,5 @@
-/* The queue of actions, and those that are to be used again. A message for many peers is stored once; everything else
- * is a copy of what it names. */
+/* The queue of actions that the cluster state machine emits. Each action owns a copy of its bytes, except that the
+ * recipients of a broadcast share one block. */
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,7 +11,7 @@ enum { SPARE_MAX = 256 };
 struct action_queued {
     struct action_queued *next;
     struct cluster_action is;
-    struct block *block; /* what the views of `is` point into, counted; or NULL */
+    struct block *block; /* a reference to the bytes of `is`, or NULL */
 };
 
 static struct block *action_block_of(size_t len)
@@ -43,7 +43,7 @@ static struct action_queued *action_add(struct cluster *c, struct block *block)
     return a;
 }
 
-/* Copies bytes to the place *at of a block, and moves it on. */
+/* Copies bytes to *at, and advances it. */
 static mesh_bytes action_store(uint8_t **at, mesh_bytes bytes)
 {
     mesh_bytes copy = {*at, bytes.len};
@@ -144,7 +144,7 @@ void action_plain(struct cluster *c, enum cluster_action_kind kind, uint16_t pee
     a->is = (struct cluster_action){.kind = kind, .peer = peer};
 }
 
-/* Done with it: kept for the next, since a broadcast makes as many as there are peers. */
+/* Keeps the entry for reuse, since a broadcast needs one for each peer. */
 static void action_drop(struct cluster *c, struct action_queued *a)
 {
     if (a == NULL)

@@ -41,8 +41,6 @@ void backing_fini(struct cluster_cap *cap)
     cap->backing = NULL;
 }
 
-/* ---- this node's reports ---- */
-
 static void backing_send(struct cluster *c, struct cluster_cap *cap, uint16_t slot)
 {
     struct shards set = {NULL, 0, 0};
@@ -72,8 +70,6 @@ void backing_report(struct cluster *c, struct cluster_cap *cap, uint16_t grantee
         if ((slot == grantee || bit_get(affected, slot)) && backing_applies(c, slot))
             backing_send(c, cap, slot);
 }
-
-/* ---- the peers' reports ---- */
 
 int backing_receive(struct cluster *c, uint16_t slot, const struct cluster_message *m)
 {
@@ -116,8 +112,6 @@ bool backing_from(const struct cluster *c, const struct cluster_cap *cap, uint32
     const uint64_t *backed = cap->backing != NULL ? cap->backing->backed[slot] : NULL;
     return !backing_applies(c, slot) || (backed != NULL && bit_get(backed, shard));
 }
-
-/* ---- the held shards ---- */
 
 /* Releases the held shards that lack a majority. Returns whether a remaining one lacks the backing of some peer. */
 static bool backing_release_unbacked(struct cluster *c, struct cluster_cap *cap)

@@ -1,13 +1,9 @@
-/* Processes that stay inside a handler while their shard moves on.
+/* Tracking of busy processes: actors that are still inside a handler when their shard moves to another node.
  *
- * The grant of the shard names them. The claimer forwards requests for such an id to the one that named it, until its
- * parcel has come; so every hop waits for exactly one parcel of each from the hop before it. When the shard goes on to
- * a third node meanwhile, the second names the process in its own grant, and the parcel takes the way that the shard
- * took. If a hop in between goes down, the last one asks the node where the process is (fetch). If a link was down
- * meanwhile, nobody may have told the holder: where the process is, who holds its shard is told when it is heard of
- * (still).
- *
- * A parcel without a snapshot and with epoch 0 says: it does not come this way. */
+ * The shard's grant lists them. The claimer forwards their requests to the granter until their snapshots arrive. If the
+ * shard moves again, the second node lists them in its own grant and forwards the snapshots, so each hop awaits exactly
+ * one message per process from the previous hop. If a hop is lost, the next one sends `fetch` to the node that runs the
+ * process. If no grant has reached the holder because a link was down, that node sends it `still`. */
 #include "cluster/busy.h"
 
 #include <assert.h>
@@ -23,7 +19,6 @@ static bool busy_is(const struct busy *b, const struct cluster_key *key)
            memcmp(b->bytes + b->module_len, key->id.data, key->id.len) == 0;
 }
 
-/* The link to this process in its chain, or to the chain's end; NULL: there are no chains. */
 struct busy **busy_place(const struct cluster_cap *cap, const struct cluster_key *key)
 {
     if (cap->busy == NULL)
@@ -40,7 +35,7 @@ void busy_add(struct cluster_cap *cap, const struct cluster_key *key, uint16_t g
         cap->busy = must_calloc(BUSY_BUCKETS, sizeof(struct busy *));
     struct busy **at = busy_place(cap, key);
     if (*at != NULL)
-        return; /* here or there, it is known */
+        return;
     struct busy *b = must_calloc(1, sizeof *b + key->module.len + key->id.len);
     *b = (struct busy){.shard = key->shard, .giver = giver, .at = at_node, .then = NOBODY, .out = out};
     b->module_len = (uint32_t)key->module.len;
@@ -97,12 +92,12 @@ static struct cluster_key busy_key_of(const struct cluster_cap *cap, const struc
     return key;
 }
 
-/* The first of a set of members, from a slot on; or NOBODY. */
+/* Returns the first slot in the bitmap from `slot` on, or NOBODY. */
 static uint16_t busy_next_of(const uint64_t *members, uint32_t slot)
 {
     for (; slot < CLUSTER_MEMBERS_MAX; slot++) {
         if (members[slot / 64] >> slot % 64 == 0)
-            slot |= 63; /* none of this word */
+            slot |= 63; /* skip the rest of this word */
         else if (bit_get(members, slot))
             return (uint16_t)slot;
     }
@@ -129,23 +124,22 @@ bool busy_comes_by(struct busy *b, uint16_t slot, const struct cluster_state *st
     return b->giver == slot || (named && state->epoch != 0);
 }
 
-/* Its parcel does not go to the peer, which is told if it waits for it. */
+/* Cancels the peer's wait for this process, if it waits. */
 static void busy_send_not(struct cluster *c, struct cluster_cap *cap, struct busy *b, uint16_t slot)
 {
     const struct cluster_key key = busy_key_of(cap, b);
     if (bit_get(b->waiting, slot))
-        handoff_add_busy(c, cap, &key, &busy_nothing, slot); /* else the parcel could overtake this */
+        handoff_add_busy(c, cap, &key, &busy_nothing, slot); /* ahead, or the snapshot could overtake it */
     bit_clear(b->waiting, slot);
 }
 
-/* Its parcel does not leave this node, or does not come. */
 static void busy_stays(struct cluster *c, struct cluster_cap *cap, struct busy *b)
 {
     for (uint16_t slot = busy_next_of(b->waiting, 0); slot != NOBODY; slot = busy_next_of(b->waiting, slot + 1U))
         busy_send_not(c, cap, b, slot);
 }
 
-/* The shard is granted to another: it will get what is still busy, unless that is on its way to a third already. */
+/* The shard is granted to a peer, which becomes the receiver of its busy processes that have none. */
 void busy_redirect(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t to)
 {
     if (cap->busy_out + cap->busy_in == 0)
@@ -155,7 +149,7 @@ void busy_redirect(struct cluster *c, struct cluster_cap *cap, uint32_t shard, u
             bit_set(b->waiting, to);
 }
 
-/* This node holds the shard, perhaps again: what is still busy here stays. Those that wait for it are told. */
+/* This node holds the shard, so the snapshots of its busy processes stay here. */
 void busy_held(struct cluster *c, struct cluster_cap *cap, uint32_t shard)
 {
     if (cap->busy_out + cap->busy_in == 0)
@@ -197,7 +191,7 @@ void busy_put(struct cluster *c, struct writer *w, const struct cluster_cap *cap
     writer_must(mesh_put_empty(&w->buf));
 }
 
-/* A message that names count processes, which the caller then appends, with mesh_put_empty after them. */
+/* Begins a message that lists count processes. The caller appends them and mesh_put_empty. */
 static void busy_begin_naming(struct writer *w, const struct cluster_cap *cap, enum op op, uint32_t count)
 {
     writer_begin(w, MESSAGE_VERSION, op);
@@ -206,7 +200,7 @@ static void busy_begin_naming(struct writer *w, const struct cluster_cap *cap, e
     writer_list(w, F_BUSY, count);
 }
 
-/* The peer has its shard, and no grant of this node has named it, or will. */
+/* Returns whether b is local, in one of the peer's shards, and not covered by a grant to that peer. */
 static bool busy_untold(const struct cluster_cap *cap, const struct busy *b, const struct shards *set, uint16_t slot)
 {
     return b->out && !bit_get(b->waiting, slot) && cap->rows[b->shard].state != ROW_HELD &&
@@ -235,7 +229,6 @@ void busy_offer(struct cluster *c, struct cluster_cap *cap, const struct shards 
     action_send(c, slot, &w);
 }
 
-/* Asks the node where the process is for its parcel: the one that should have passed it on is gone. */
 void busy_fetch(struct cluster *c, struct cluster_cap *cap, struct busy *b)
 {
     struct writer w;
@@ -263,8 +256,7 @@ void busy_supersede(struct cluster *c, struct cluster_cap *cap, uint16_t peer)
     free(told);
 }
 
-/* The link to a peer has ended: what is busy there is lost, and what was to go there stays. Those that wait for it in
- * their turn are told. */
+/* Fetches or abandons the snapshots that the lost peer owed. Abandoning one cancels the waits of its receivers. */
 void busy_link_down(struct cluster *c, struct cluster_cap *cap, uint16_t peer)
 {
     bool any = false;
@@ -311,14 +303,14 @@ static bool busy_comes_to_hold(const struct cluster_cap *cap, uint32_t shard)
     return cap->rows[shard].state == ROW_HELD || cap->rows[shard].state == ROW_CLAIMING;
 }
 
-/* A peer names a process that this node knows of: this very one, or a second, to be waited for as well. */
+/* A peer reports an id that is already tracked: the same process, or a second one that must be awaited too. */
 static void busy_meet_known(struct cluster *c, struct cluster_cap *cap, struct busy *known, uint16_t slot, uint16_t at)
 {
     if (busy_comes_to_hold(cap, known->shard))
         busy_stays(c, cap, known);
-    else /* by way of this node, to the one that gives it back */
+    else /* the peer is returning the shard, and must not wait for this node */
         busy_send_not(c, cap, known, slot);
-    if (known->at == NOBODY) /* it was named by a node that this one had not met */
+    if (known->at == NOBODY) /* it was reported before its node was known here */
         known->at = at;
     if (at != known->at && at != NOBODY) {
         known->then = slot;
@@ -347,7 +339,6 @@ bool busy_end(struct cluster *c, struct cluster_cap *cap, struct busy **at)
     return false;
 }
 
-/* A process that this node has not heard of is inside a handler elsewhere. */
 static void busy_meet_new(struct cluster *c, struct cluster_cap *cap, const struct cluster_key *key, uint16_t slot,
                           uint16_t at)
 {
@@ -365,9 +356,6 @@ void cluster_lives(struct cluster *c, const struct cluster_key *key)
     (*at)->lives = true;
 }
 
-/* ---- what peers say of them ---- */
-
-/* grant: the shard comes, or has come, from the peer, and so will the process. */
 static void busy_named_by_grant(struct cluster *c, struct cluster_cap *cap, const struct cluster_key *key,
                                 uint16_t slot, uint16_t at_node)
 {
@@ -379,8 +367,6 @@ static void busy_named_by_grant(struct cluster *c, struct cluster_cap *cap, cons
         busy_meet_known(c, cap, known, slot, at_node);
 }
 
-/* still: this node has come to hold the shard, and the peer, where the process is, does not know whether anybody has
- * told. */
 static void busy_named_by_still(struct cluster *c, struct cluster_cap *cap, const struct cluster_key *key,
                                 uint16_t slot, uint16_t at_node)
 {
@@ -389,7 +375,7 @@ static void busy_named_by_still(struct cluster *c, struct cluster_cap *cap, cons
     if (at_node != slot || !busy_comes_to_hold(cap, key->shard))
         return;
     if (known != NULL && !known->out && known->at == slot) {
-        known->giver = slot; /* no longer by those that passed the shard on */
+        known->giver = slot; /* bypass the forwarders */
         bit_set(known->naming, slot);
     } else if (known != NULL) {
         busy_meet_known(c, cap, known, slot, at_node);
@@ -398,7 +384,6 @@ static void busy_named_by_still(struct cluster *c, struct cluster_cap *cap, cons
     }
 }
 
-/* fetch: the peer holds the shard, and waits for this process. */
 static void busy_named_by_fetch(struct cluster *c, struct cluster_cap *cap, const struct cluster_key *key,
                                 uint16_t slot, uint16_t at_node)
 {

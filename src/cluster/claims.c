@@ -1,16 +1,15 @@
-/* Shards that this node asks for: from the ring's word that it should, to the hold.
+/* The claimer's side of the shard protocol: requests shards from all peers, and holds them once granted (rule 1).
  *
- * A claim is a set of shards under a number, sent to every linked C node, also to those that link while it is open. It
- * keeps one byte for each pair of peer and shard: what that peer said last. A shard is held when each has granted it or
- * is down; then it takes its epoch and leaves the claim.
+ * A claim is a numbered set of shards, sent to every linked C node, including those that link while it is open. It
+ * records each peer's last answer for each shard. A shard is held, under a new epoch, when every peer has granted it or
+ * is down.
  *
- * A peer that has promised a shard to another says so. When that other has granted the shard to this node, the claim is
- * sent again to the first, with what the other has given up: under the number of its last claim then, so that a
- * promise it was given later is not broken by an old message. A peer that refused, since its view names another, tells
- * when its view has changed.
+ * A peer may answer that it has promised the shard to a third node. Once that node has granted it, the claim is
+ * repeated with this release. The release carries the third node's last claim number, so an old message cannot break a
+ * later promise. A peer that refuses because of its view sends `again` when the view changes.
  *
- * A shard that the ring no longer gives to this node stays in the claim until no answer to it is open: a giver may
- * already be sending its processes here, and they must not arrive after the shard has gone on to the next. */
+ * A shard that is no longer wanted stays in the claim until all answers have arrived: a granter may already be sending
+ * snapshots, which must not arrive after the shard has moved on. */
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
@@ -19,11 +18,9 @@
 #include "cluster/state.h"
 
 enum {
-    AGAIN_MS = 5,          /* between two sendings to one peer */
-    CLAIMS_RETRY_MS = 500, /* what was refused or promised is asked for again, even if nobody told of a change */
+    AGAIN_MS = 5,          /* minimum between two transmissions to a peer */
+    CLAIMS_RETRY_MS = 500, /* blocked shards are retried even without `again` */
 };
-
-/* ---- one claim ---- */
 
 static void claims_free_ask(struct claims_question *ask)
 {
@@ -85,7 +82,6 @@ static void claims_add_ask(struct cluster *c, struct claim *claim, uint16_t peer
     claim->due_ms = 0;
 }
 
-/* Opens a claim for set, which becomes its own. */
 void claims_open(struct cluster *c, struct cluster_cap *cap, struct shards *set)
 {
     struct claim *claim = must_calloc(1, sizeof *claim);
@@ -118,21 +114,21 @@ static bool claims_is_open(const struct claims_question *ask, uint32_t i)
     return ask->answers[i] == ANSWER_OPEN || ask->answers[i] == ANSWER_MOVING;
 }
 
-/* Never while an answer is open: of two answers one could be a refusal, which lets the shard leave the claim, and the
- * other have processes sent here. */
+/* A shard is never requested while an answer is open: one answer could be a refusal that ends the claim, while the
+ * other sends snapshots here. */
 static bool claims_wanted_from(const struct claim *claim, const struct claims_question *ask, uint32_t i)
 {
     return claim->fates[i] == FATE_WANTED && ask->answers[i] != ANSWER_GRANTED && !claims_is_open(ask, i);
 }
 
-/* The peer has no right to shard i, by its own word: it granted it, or it has promised it to yet another. */
+/* Returns whether the peer has renounced shard i, by granting it or promising it to another node. */
 static bool claims_gave_up(const struct claims_question *ask, uint32_t i)
 {
     return ask->answers[i] == ANSWER_GRANTED || ask->answers[i] == ANSWER_PROMISED;
 }
 
-/* What `other` has given up of what is asked for, as of the same claim of its own as at place `from`, if that is the
- * first such place. To be told to those who may have promised it to that one. */
+/* Collects the requested shards that `other` renounced at the same claim number as shard `from`. Returns false unless
+ * `from` is the first of that group. */
 static bool claims_released_by(const struct claim *claim, const struct claims_question *ask,
                                const struct claims_question *other, uint32_t from, struct shards *set)
 {
@@ -216,7 +212,7 @@ static struct claim *claim_of(struct cluster_cap *cap, uint64_t seq)
     return claim;
 }
 
-/* Peers that promised shard i to another may be asked again: that other has granted it. */
+/* `by` has renounced shard i, so peers that promised it to `by` may grant it now. */
 static void claims_ask_promisers(struct claim *claim, const struct claims_question *by, uint32_t i)
 {
     for (uint32_t j = 0; j < claim->count && by->named; j++)
@@ -224,7 +220,7 @@ static void claims_ask_promisers(struct claim *claim, const struct claims_questi
             claims_send_again(claim, &claim->asks[j]);
 }
 
-/* A peer that has granted a shard has given up its own right to it, and with that what it was promised here. */
+/* A peer that grants a shard also renounces this node's earlier promise of it. */
 static void claims_grant(struct cluster_cap *cap, struct claim *claim, struct claims_question *ask, uint32_t i)
 {
     if (ask->answers[i] == ANSWER_GRANTED || claim->fates[i] == FATE_ENDED)
@@ -256,12 +252,12 @@ static void claims_answered(struct cluster_cap *cap, struct claim *claim, struct
             claim->due_ms = 0;
         if (answer == ANSWER_PROMISED)
             claims_ask_promisers(claim, ask, (uint32_t)i);
-        claim->changed = true; /* a dropped one may end now */
+        claim->changed = true; /* a dropped shard may end now */
     }
 }
 
-/* The shards of set were promised to `other` for its claim seq. If that one has granted them here since, ask again; if
- * it has claimed anew after it granted, its grant is void, and it is asked again itself. */
+/* The peer has promised set to claim seq of `other`. If `other` has renounced that claim, repeat the request. If it has
+ * claimed again since it granted, its grant is void and is requested again. */
 static void claims_promised_to(struct claim *claim, struct claims_question *ask, const struct shards *set,
                                struct claims_question *other, uint64_t seq)
 {
@@ -327,7 +323,7 @@ int claims_granted(struct cluster *c, uint16_t slot, const struct cluster_messag
     int error = busy_granted(c, cap, slot, m);
     struct claim *claim = claim_of(cap, message_number(m, F_SEQ));
     struct claims_question *ask = claim != NULL ? claims_ask_of(claim, slot) : NULL;
-    if (!error && ask == NULL) /* an answer to a claim that has ended, or shards that were given without one */
+    if (!error && ask == NULL) /* the claim has ended, or there was none */
         return grants_given(c, cap, slot, m);
     if (error)
         return error;
@@ -366,8 +362,6 @@ void claims_progress(struct cluster *c, struct cluster_cap *cap, uint16_t slot)
     }
 }
 
-/* ---- links ---- */
-
 void claims_link_up(struct cluster *c, uint16_t slot)
 {
     for (uint32_t n = 0; n < c->capability_count; n++)
@@ -399,7 +393,7 @@ void claims_link_down(struct cluster *c, uint16_t slot)
             claims_remove_ask(claim, slot);
 }
 
-/* Drops what the ring no longer gives to this node; all, if it may not hold any more. */
+/* Drops the shards that the ring no longer assigns to this node, or all of them unless it may hold shards. */
 void claims_drop(struct cluster *c, struct cluster_cap *cap, bool may)
 {
     for (struct claim *claim = cap->claims; claim != NULL; claim = claim->next)
@@ -449,7 +443,7 @@ static void claims_withdraw_grant(struct cluster *c, struct claim *claim, struct
     c->dirty = true;
 }
 
-/* The peer has granted this shard, and got states of it since: it is asked again, and sends them. */
+/* The peer has received snapshots of a shard since it granted it. A repeated request makes it send them. */
 void claims_ask_again(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t slot)
 {
     for (struct claim *claim = cap->claims; claim != NULL; claim = claim->next) {
@@ -460,7 +454,7 @@ void claims_ask_again(struct cluster *c, struct cluster_cap *cap, uint32_t shard
     }
 }
 
-/* ---- ends ---- */
+/* ---- completion and timeouts ---- */
 
 static void claims_end_shard(struct cluster_cap *cap, struct claim *claim, uint32_t i)
 {
@@ -497,7 +491,6 @@ static void claims_give_up(struct cluster *c, struct cluster_cap *cap, uint32_t 
     action_shard(c, CLUSTER_WAKE, cap, shard, 0);
 }
 
-/* The peer owes an answer. */
 static bool claims_owed(const struct claim *claim, const struct claims_question *ask, uint32_t i)
 {
     if (ask->answers[i] == ANSWER_UNASKED)
@@ -513,7 +506,7 @@ static bool claims_still_open(const struct claim *claim, uint32_t i)
     return false;
 }
 
-/* Rule 11: a peer that has granted shard i and backs another node by now is asked again. */
+/* Rule 11: repeats the request to each peer that has granted shard i but now backs another node. */
 static void claims_verify_grants(struct cluster *c, const struct cluster_cap *cap, struct claim *claim, uint32_t i)
 {
     for (uint32_t j = 0; c->config.majority_of != 0 && j < claim->count; j++)
@@ -524,14 +517,14 @@ static void claims_verify_grants(struct cluster *c, const struct cluster_cap *ca
 static void claims_finish(struct cluster *c, struct cluster_cap *cap, struct claim *claim)
 {
     struct shards held = {NULL, 0, 0}, dropped = {NULL, 0, 0};
-    uint64_t *leaving = handoff_leaving(c, cap); /* their receiver says `left` before it acknowledges them */
+    uint64_t *leaving = handoff_leaving(c, cap); /* their receiver sends `left` before its `ack` */
     claim->changed = false;
     for (uint32_t i = 0; i < claim->set.count; i++) {
         const bool ready = c->synced && !c->suspect && !bit_get(leaving, claim->set.at[i]);
         if (claim->fates[i] == FATE_WANTED && claim->missing[i] == 0)
             claims_verify_grants(c, cap, claim, i);
         if (claim->fates[i] == FATE_WANTED && claim->missing[i] == 0 && !ready) {
-            claim->changed = true; /* later */
+            claim->changed = true; /* retry in the next run */
         } else if (claim->fates[i] == FATE_WANTED && claim->missing[i] == 0) {
             claims_end_shard(cap, claim, i);
             claims_hold(c, cap, claim->set.at[i]);
@@ -549,7 +542,7 @@ static void claims_finish(struct cluster *c, struct cluster_cap *cap, struct cla
     shards_fini(&dropped);
 }
 
-/* The peer has not answered for claim_ms. */
+/* The peer has not answered for claim_ms. The policy `available` counts that as a grant; `majority` keeps waiting. */
 static void claims_silent(struct cluster *c, struct cluster_cap *cap, struct claim *claim, struct claims_question *ask)
 {
     uint32_t forced = 0;
@@ -573,7 +566,7 @@ static void claims_silent(struct cluster *c, struct cluster_cap *cap, struct cla
     action_note(c, CLUSTER_NOTE_FORCED, ask->peer, cap, forced, "");
 }
 
-/* Sends what is due to one peer. Returns when to look at it again. */
+/* Sends what is due to one peer, and handles its timeout. Returns the next deadline. */
 static uint64_t claims_run_ask(struct cluster *c, struct cluster_cap *cap, struct claim *claim,
                                struct claims_question *ask)
 {
@@ -611,11 +604,10 @@ static void claims_run_asks(struct cluster *c, struct cluster_cap *cap, struct c
         uint64_t at = claims_run_ask(c, cap, claim, &claim->asks[i]);
         due = at < due ? at : due;
     }
-    /* What a forced answer lets ask again is due at once. */
+    /* A forced grant may have made other requests due. */
     claim->due_ms = claim->due_ms == 0 ? c->now_ms + AGAIN_MS : due;
 }
 
-/* Sends what is due, decides about silent peers, and ends shards that are complete. */
 void claims_run(struct cluster *c, struct cluster_cap *cap)
 {
     for (struct claim **at = &cap->claims; *at != NULL;) {
@@ -633,7 +625,7 @@ void claims_run(struct cluster *c, struct cluster_cap *cap)
     }
 }
 
-/* A peer has been met: it is asked too. */
+/* A peer has become ready, so its requests can be sent. */
 void claims_met(struct cluster *c)
 {
     for (uint32_t i = 0; i < c->capability_count; i++)
@@ -642,7 +634,7 @@ void claims_met(struct cluster *c)
     c->dirty = true;
 }
 
-/* In that time this node has read no answer, and perhaps the peers, on the same machine, could give none. */
+/* A pause does not count towards timeouts: no answer was read, and peers on the same machine were paused too. */
 void claims_excuse(struct cluster *c, uint64_t gap_ms)
 {
     for (uint32_t i = 0; i < c->capability_count; i++)
@@ -651,7 +643,7 @@ void claims_excuse(struct cluster *c, uint64_t gap_ms)
                 claim->asks[j].waited_ms += gap_ms;
 }
 
-/* The holder itself is best, then a bridge that has promised the shard, then one whose ring names another node. */
+/* Prefers the holder, then a bridge that has promised the shard, then a bridge whose ring names another node. */
 static uint16_t claims_best_objector(const struct cluster *c, const struct claim *claim, uint32_t i, uint16_t holder)
 {
     uint16_t promiser = NOBODY, refuser = NOBODY;

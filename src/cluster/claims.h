@@ -6,7 +6,7 @@
 
 enum claim_answer {
     ANSWER_UNASKED,
-    ANSWER_OPEN, /* none yet */
+    ANSWER_OPEN, /* sent and unanswered */
     ANSWER_REFUSED,
     ANSWER_PROMISED,
     ANSWER_MOVING,
@@ -15,19 +15,19 @@ enum claim_answer {
 
 enum claim_fate {
     FATE_WANTED,
-    FATE_DROPPED, /* no longer wanted; waits for the open answers */
+    FATE_DROPPED, /* no longer wanted; waits for open answers */
     FATE_ENDED,
 };
 
-/* One peer's part in a claim. */
+/* One peer's part in a claim. The arrays are parallel to the claim's set. */
 struct claims_question {
     uint16_t peer;
     bool sent, again;
-    bool named;         /* others have promised shards to this peer */
-    uint64_t sent_ms;   /* the last time */
-    uint64_t waited_ms; /* since when an answer is overdue: the last progress */
-    uint8_t *answers;   /* an enum answer for each shard */
-    uint32_t *mine;     /* for each shard the peer's last claim when it answered: it has no right from it any more */
+    bool named;         /* other peers have promised shards to this peer */
+    uint64_t sent_ms;   /* the last transmission */
+    uint64_t waited_ms; /* start of the timeout: the last progress */
+    uint8_t *answers;   /* enum claim_answer */
+    uint32_t *mine;     /* the peer's last claim when it answered, which it has thereby renounced */
 };
 
 struct claim {
@@ -35,12 +35,12 @@ struct claim {
     uint32_t seq;
     uint64_t opened_ms;
     struct shards set;
-    uint16_t *missing; /* for each shard: peers that have not granted */
-    uint8_t *fates;    /* an enum fate for each */
+    uint16_t *missing; /* per shard: peers that have not granted */
+    uint8_t *fates;    /* per shard: enum claim_status */
     uint32_t left;     /* shards that have not ended */
-    bool changed;      /* some shard may have become complete */
-    uint64_t due_ms;   /* when the asks are to be looked at: something is to be sent, or too late */
-    bool stuck;        /* policy majority: a peer is silent */
+    bool changed;      /* some shard may be complete */
+    uint64_t due_ms;   /* the next transmission or timeout */
+    bool stuck;        /* policy `majority`: a peer has timed out */
     struct claims_question *asks;
     uint32_t count, room;
 };

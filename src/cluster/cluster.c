@@ -1,4 +1,4 @@
-/* One node's part in the cluster: set-up, time, the order of a run, and which file a message is for. See cluster.h. */
+/* Top level of the cluster state machine (cluster.h): creation, clocks, the order of a run, and message dispatch. */
 #include "cluster/cluster.h"
 
 #include <assert.h>
@@ -44,8 +44,6 @@ void cluster_destroy(struct cluster *c)
     free(c);
 }
 
-/* ---- time ---- */
-
 uint64_t cluster_clock(struct cluster *c)
 {
     uint64_t wall = c->wall_ms << 16;
@@ -53,7 +51,7 @@ uint64_t cluster_clock(struct cluster *c)
     return c->clock;
 }
 
-/* A clock beyond what 63 bits hold is no clock. */
+/* Ignores values that do not fit 63 bits. */
 void cluster_clock_seen(struct cluster *c, uint64_t clock)
 {
     if (clock > c->clock && clock < INT64_MAX)
@@ -69,8 +67,6 @@ void cluster_begin(struct cluster *c, uint64_t now_ms, uint64_t wall_ms)
     if (gap > c->config.suspect_ms)
         members_suspect(c, gap);
 }
-
-/* ---- a run ---- */
 
 static void cluster_run_capability(struct cluster *c, struct cluster_cap *cap)
 {
@@ -89,14 +85,14 @@ void cluster_run(struct cluster *c)
 {
     if (!c->dirty && c->now_ms < c->wake_ms)
         return;
-    /* What a run does may give it more to do; every round ends something, so few are needed. */
+    /* A round may create more work. Each round completes something, so a few suffice. */
     for (int round = 0; round < 4 && (round == 0 || c->dirty); round++) {
         c->dirty = false;
         c->wake_ms = UINT64_MAX;
         members_run(c);
         fencing_run(c);
         partial_run(c);
-        tables_run(c); /* before the claims that follow from it */
+        tables_run(c); /* a changed table is sent before the claims that it causes */
         for (uint32_t i = 0; i < c->capability_count; i++)
             cluster_run_capability(c, c->capabilities[i]);
         for (uint16_t slot = 1; slot < c->member_count; slot++)
@@ -105,7 +101,7 @@ void cluster_run(struct cluster *c)
     }
     if (c->dirty)
         c->wake_ms = c->now_ms;
-    /* A node that is asleep for longer than suspect_ms looks like one that was stopped. */
+    /* An idle gap longer than suspect_ms would look like a pause. */
     wake_by(c, c->now_ms + c->config.suspect_ms / 2);
 }
 
@@ -113,8 +109,6 @@ uint64_t cluster_wake_ms(const struct cluster *c)
 {
     return c->dirty ? c->now_ms : c->wake_ms;
 }
-
-/* ---- messages ---- */
 
 static int (*const cluster_handlers[OP_COUNT])(struct cluster *c, uint16_t peer, const struct cluster_message *m) = {
     [OP_HELLO] = tables_receive_hello,
@@ -155,8 +149,6 @@ int cluster_receive(struct cluster *c, uint16_t peer, mesh_bytes bytes)
         return MESH_EBADTERM;
     return cluster_handlers[m.op](c, peer, &m);
 }
-
-/* ---- looking at it ---- */
 
 bool cluster_serves(const struct cluster *c)
 {

@@ -1,15 +1,12 @@
-/* States that have come to this node, and may come again.
+/* Duplicate filter for migrating snapshots.
  *
- * A process that was inside a handler while its shard moved on twice is named by the node where it runs, and by those
- * that have passed its shard on. Each of them sends what it leaves, at the same moment, but by ways of different
- * lengths. By the second time the process may have gone on here, and its own past would look like the state of another.
+ * If a shard moves twice while a process is inside a handler, its snapshot can arrive by two routes. The process may
+ * have resumed here before the second copy arrives, which would then look like a conflicting version.
  *
- * So what has come of such a process is remembered for a while, by the epoch under which it ran: it runs under another
- * one wherever it goes on. Nodes that are apart may take the same epoch, so a hash of the snapshot goes with it. A
- * state that leaves this node as it came may be sent back, and is forgotten.
- *
- * That would not do where the state was passed on at once. There each node that still owes a copy is remembered: what
- * comes from it next is that copy, and what others send back is not. */
+ * Received snapshots are therefore remembered for a while by their epoch, which changes wherever the process resumes,
+ * and by their hash, because partitioned nodes may choose the same epoch. A snapshot that leaves unchanged may
+ * legitimately return, so its entry is removed. For a snapshot that was forwarded at once, the filter instead records
+ * each peer that still owes a copy, and drops only that peer's next one. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -17,8 +14,8 @@
 #include "cluster/state.h"
 
 enum {
-    ECHO_ROOM = 1024, /* of one bucket: the oldest make room */
-    ECHO_TIMES = 5,   /* claim_ms: a way that takes longer has ended */
+    ECHO_ROOM = 1024, /* entries per bucket; the oldest is evicted */
+    ECHO_TIMES = 5,   /* lifetime of an entry, in units of claim_ms */
 };
 
 static bool echo_is_of(const struct echo *e, const struct cluster_key *key)
@@ -33,7 +30,7 @@ static uint64_t echo_hash(mesh_bytes snapshot)
     return snapshot.len > 0 ? siphash13((struct siphash_key){0, 0}, snapshot.data, snapshot.len) : 0;
 }
 
-/* Epoch 0, from a peer: the copy that it owes does not come, whichever that is. */
+/* A peer's cancellation (epoch 0) matches any copy that it owes. */
 static bool echo_is(const struct echo *e, const struct cluster_key *key, const struct cluster_state *state,
                     uint16_t from)
 {
@@ -44,7 +41,7 @@ static bool echo_is(const struct echo *e, const struct cluster_key *key, const s
     return e->epoch == state->epoch && e->hash == echo_hash(state->snapshot);
 }
 
-/* The link to this one, or to the end of its chain; NULL: there are none. */
+/* Returns the link to the entry, or its chain's final NULL link; NULL if the filter is not allocated. */
 static struct echo **echo_place(const struct cluster_cap *cap, const struct cluster_key *key,
                                 const struct cluster_state *state, uint16_t from)
 {

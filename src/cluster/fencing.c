@@ -1,14 +1,14 @@
 /* Renewal of fencing tokens.
  *
- * A node that is cut off takes the others' shards under higher epochs. If the partition heals, the keeper's new hold
- * exceeds them. If that node is restarted instead, no node remembers its epochs, and a system that has seen them as
- * fencing tokens would refuse the surviving processes for ever. Any node that links may be such a one, under any name.
- * So the held shards get the clock of that moment as their token. The `links` message that follows carries a later
- * clock, so the next holder exceeds the token.
+ * A partitioned node takes over the others' shards under higher epochs. If the partition heals, the keeper's new hold
+ * exceeds them. If that node is restarted instead, its epochs are forgotten, and an external system that has seen them
+ * as fencing tokens would reject the surviving processes for ever. Any new link may be to such a node, so the held
+ * shards get the current clock as their token. The following `links` message carries a later clock, so the next holder
+ * exceeds it.
  *
  * A renewal must not lift a stale process above a newer one that still runs. It therefore waits until all linked nodes
- * have had the same links for quiet_ms, by when a shard with two holders has been given up or paused. While nodes are
- * lost, only a side that outnumbers them renews. */
+ * have had the same links for quiet_ms, by when a shard with two holders is released or paused. While nodes are lost,
+ * only a side that outnumbers them renews. */
 #include "cluster/state.h"
 
 void fencing_link_up(struct cluster *c)

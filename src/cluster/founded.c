@@ -1,17 +1,14 @@
-/* Which of two clusters is the older one, where they meet for the first time.
+/* Cluster origin: decides which of two clusters is older when they first connect (rule 10).
  *
- * A node that starts while it can hear nobody serves alone in the end (rule 8), and begins anew what others have. When
- * it meets them its states are the later ones, and would replace all that was there before. So a cluster has a
- * founding: the identity of the node that was there first, and since when. Who comes from a younger one counts what it
- * has of the older one's shards as changed before everything else. Parts of one cluster have the same founding, and
- * their later change stays.
+ * A node that starts in isolation eventually serves alone, and recreates processes that exist elsewhere. Its states
+ * have the later changes, and would replace the real ones. So each cluster has an origin: its first node and that
+ * node's start time. A node from a younger cluster marks its states as older than any other. Parts of one cluster share
+ * an origin, and between them the later change wins.
  *
- * The members of the older cluster are met one after the other. So a node that has something goes on saying whence it
- * came until it has met all, and none was new for quiet_ms; one that has nothing is of the older cluster at once.
- *
- * What it hands over meanwhile may be the older cluster's, or was changed in it. Whoever gets that may be of a third
- * one, and has to count its own states as older before these come: so parcels name the oldest cluster that their sender
- * has met. */
+ * Links to the older cluster come up one by one, so a node with state keeps its own origin until it is synced and no
+ * such link is new for quiet_ms. A node without state joins at once. Meanwhile it may pass the older cluster's
+ * snapshots to a node of a third cluster, which must outdate its own first; so `parcel` carries the oldest origin that
+ * its sender has seen. */
 #include "cluster/state.h"
 
 void founded_init(struct cluster *c)
@@ -35,7 +32,7 @@ void founded_put_elder(const struct cluster *c, struct writer *w)
     founded_put_one(c, w, &c->elder);
 }
 
-/* So close to each other neither is older, and their nodes agree on one founder all the same. */
+/* Origins this close count as equally old, and the lower founder is chosen. */
 static bool founded_together(const struct cluster *c, const struct founding *a, const struct founding *b)
 {
     const int64_t close_ms = c->config.quiet_ms;
@@ -70,7 +67,7 @@ bool founded_joins(const struct cluster *c)
     return c->founded.founder != c->elder.founder;
 }
 
-/* From now on it is noted where states of others come: the older cluster's may be among them. */
+/* Starts tracking which shards receive snapshots, since those may be the older cluster's. */
 static void founded_begin(struct cluster *c)
 {
     for (uint32_t i = 0; i < c->capability_count; i++)
@@ -78,7 +75,7 @@ static void founded_begin(struct cluster *c)
             c->capabilities[i]->rows[s].flags &= (uint8_t)~ROW_MIXED;
 }
 
-/* The cluster that a message names; false: none. */
+/* Returns false if the message has no valid origin. */
 static bool founded_read(const struct cluster *c, uint16_t slot, const struct cluster_message *m,
                          struct founding *theirs)
 {
@@ -90,9 +87,9 @@ static bool founded_read(const struct cluster *c, uint16_t slot, const struct cl
     return true;
 }
 
-/* Two that were founded together are as old as the first of them, whichever founder they agree on. Else each of the
- * nodes that start one after the other could make their cluster younger, until its first ones look like an older one.
- * Of one founder only a clear difference counts, so that errors of the clocks do not add up. */
+/* Equally old origins take the earlier time, whichever founder wins. Otherwise each node of a staggered start could
+ * make the cluster younger, until its first nodes looked like an older cluster. With the same founder only a clear
+ * difference counts, so that clock errors do not accumulate. */
 static void founded_date_back(struct cluster *c, struct founding *ours, struct founding *theirs)
 {
     const bool same = ours->founder == theirs->founder;
@@ -104,15 +101,15 @@ static void founded_date_back(struct cluster *c, struct founding *ours, struct f
         theirs->ms = ours->ms;
 }
 
-/* Its peers are told: they may have taken the founding that it had before. */
+/* Notifies the peers, which may have adopted this node's previous origin. */
 static void founded_join(struct cluster *c)
 {
     c->founded = c->elder;
     members_announce(c);
 }
 
-/* What was begun here, and nothing of others has come to; also what is on its way to another node, since a copy of it
- * may go to the older cluster, and would be later there than what becomes of it. */
+/* Outdates the states in shards that have received no snapshots. Queued snapshots are included: a copy may reach the
+ * older cluster, and must not win there against its own successor. */
 static void founded_outdate(struct cluster *c)
 {
     for (uint32_t i = 0; i < c->capability_count; i++) {
@@ -135,7 +132,7 @@ void founded_hear(struct cluster *c, uint16_t slot, const struct cluster_message
     if (theirs.founder == c->founded.founder || !founded_before(c, &theirs, &c->founded))
         return;
     if (c->members[slot].elder && theirs.founder == c->elder.founder)
-        return; /* it says so with each change of its links */
+        return; /* every `links` message repeats it */
     if (!founded_joins(c))
         founded_begin(c);
     if (founded_before(c, &theirs, &c->elder))
@@ -165,7 +162,7 @@ static bool founded_is_mixed(const struct cluster *c)
     return false;
 }
 
-/* If the older cluster is gone again, and has left nothing here, this node has not come into it. */
+/* If the older cluster has disappeared without sending any snapshot, this node keeps its origin. */
 void founded_run(struct cluster *c)
 {
     const uint64_t due_ms = c->elder_met_ms + c->config.quiet_ms;

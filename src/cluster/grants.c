@@ -1,12 +1,12 @@
-/* Shards that others ask for: what this node answers to a claim.
+/* The granter's side of the shard protocol: answers peers' claims, and tracks to which node each shard is promised.
  *
- * It grants a shard only if its own view names the claimer (rule 4), and a grant is a promise (rule 5): the shard is
- * granted to nobody else until the grantee has released it, which the next claimer tells, or its link is down. One
- * answer carries the verdict on every shard of a claim. What this node itself holds it first hands over; the grant of
- * such a shard follows its last parcel.
+ * A node grants a shard only if its own view names the claimer (rule 4). A grant is a promise (rule 5): no other node
+ * gets the shard until a later claimer reports that the grantee has released it, or the grantee's link is down. One
+ * answer has a verdict for every shard of the claim. A held shard is handed over first, and its grant follows its last
+ * snapshot.
  *
- * Nodes that hold nothing promise as well: so a claimer that cannot see the holder cannot get the shard either, as long
- * as they share a third node. The promises are also what requests are routed by: they name the holder. */
+ * Nodes that hold nothing promise too, so a claimer that cannot reach the holder is blocked by any common peer.
+ * Requests are routed by the promises. */
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
@@ -20,7 +20,7 @@ enum grants_verdict {
     VERDICT_PROMISED,
 };
 
-/* What the claimer says that another has given up. */
+/* Shards that, according to the claimer, another node has renounced. */
 struct grants_released {
     uint16_t slot;
     uint32_t seq;
@@ -31,8 +31,6 @@ struct grants_released_list {
     struct grants_released *at;
     uint32_t count;
 };
-
-/* ---- releases ---- */
 
 static void grants_free_releases(struct grants_released_list *r)
 {
@@ -76,7 +74,7 @@ static bool grants_has_released(const struct grants_released_list *r, const stru
 static bool grants_view_names(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t slot)
 {
     uint16_t owner = views_owner(c, cap, shard);
-    if (owner == NOBODY) /* a strategy of the program's own, which this node does not have */
+    if (owner == NOBODY) /* a custom strategy that this node lacks */
         return cap->strategy == MESH_CUSTOM && bit_get(cap->active, slot);
     return owner == slot;
 }
@@ -106,7 +104,7 @@ void grants_release(struct cluster *c, struct cluster_cap *cap, uint32_t shard, 
     c->dirty = true;
 }
 
-/* leaving: states of it are on their way to a peer. */
+/* leaving: the shard has snapshots in a hand-off queue. */
 static enum grants_verdict grants_judge(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t slot,
                                         uint32_t seq, const struct grants_released_list *r, bool leaving)
 {
@@ -128,9 +126,9 @@ static enum grants_verdict grants_judge(struct cluster *c, struct cluster_cap *c
     }
     if (grants_promised_elsewhere(c, row, shard, slot, r))
         return VERDICT_PROMISED;
-    if (row->state == ROW_CLAIMING) /* until that claim has ended: two that promised it to each other would both wait */
+    if (row->state == ROW_CLAIMING) /* two claimers that promised it to each other would both wait */
         return VERDICT_REFUSED;
-    if (leaving && row->seq != 0) /* until the last claimer has acknowledged its states, or they are back here */
+    if (leaving && row->seq != 0) /* until the last claimer has acknowledged them, or they are taken back */
         return VERDICT_REFUSED;
     assert(row->state == ROW_FREE && !(row->flags & (ROW_DEFERRED | ROW_WAITS)));
     row_promise(cap, row, slot);
@@ -152,10 +150,8 @@ static bool grants_holds_all(const struct cluster_cap *cap, const struct shards 
     return true;
 }
 
-/* Sorts the shards of a claim by their verdicts.
- *
- * States that were given without a claim, as in a reunion, may be on their way to a node that has granted the shard
- * already: the claimer gets copies. No grant overtakes what waits to be sent to it. */
+/* Sorts the shards of a claim by verdict. Snapshots sent without a claim, as in a heal, may be in flight to a node that
+ * has already granted the shard, so the claimer gets copies. A grant never overtakes queued snapshots. */
 static void grants_judge_all(struct cluster *c, struct cluster_cap *cap, uint16_t slot, uint32_t seq,
                              const struct shards *asked, const struct grants_released_list *r, struct shards *verdicts)
 {
@@ -190,7 +186,7 @@ static void grants_put_verdict(struct writer *w, enum cluster_field f, const str
         writer_set(w, f, set, total);
 }
 
-/* The first shard from place i on whose grantee and claim are new in the list; its group in *group. */
+/* Collects the shards with the same grantee and claim as shard i. Returns false unless i is the first of that group. */
 static bool grants_next_group(const struct cluster_cap *cap, const struct shards *promised, uint32_t i,
                               struct shards *group)
 {
@@ -265,7 +261,7 @@ int grants_claim(struct cluster *c, uint16_t slot, const struct cluster_message 
     if (!error && cap != NULL) {
         views_refresh(c, cap);
         if (cap->shards != total)
-            cap = NULL; /* not the capability that this node knows */
+            cap = NULL; /* the claimer has another shard count */
     }
     if (!error && cap != NULL) {
         views_rows(cap);
@@ -289,9 +285,8 @@ int grants_claim(struct cluster *c, uint16_t slot, const struct cluster_message 
     return error;
 }
 
-/* ---- what changes afterwards ---- */
+/* ---- later changes ---- */
 
-/* Those that were refused something may ask again. */
 void grants_notify(struct cluster *c, struct cluster_cap *cap)
 {
     if (!cap->notify)
@@ -322,8 +317,8 @@ void grants_deferred(struct cluster *c, struct cluster_cap *cap, uint32_t shard)
     }
 }
 
-/* Whom the shard was promised to has it no more. If this node gave it away, others may take this node for the holder
- * still, since the peer never said that it was: they are in *given. */
+/* Ends a promise. If the grantee never announced its hold, peers may still take this node for the holder, so the shard
+ * is added to *given, to be yielded. */
 static void grants_end_promise(struct cluster_cap *cap, uint32_t shard, struct shards *given)
 {
     struct cluster_row *row = &cap->rows[shard];
@@ -351,8 +346,6 @@ void grants_link_down(struct cluster *c, uint16_t slot)
         if (c->capabilities[i]->rows != NULL)
             grants_end_promises(c, c->capabilities[i], slot);
 }
-
-/* ---- yields ---- */
 
 void grants_give_up(struct cluster *c, struct cluster_cap *cap, const struct shards *set)
 {
@@ -392,7 +385,7 @@ bool grants_believe(struct cluster *c, struct cluster_cap *cap, struct cluster_r
     return true;
 }
 
-/* The capability of a hold or a yield, with the shards in *set; NULL: nothing to do, or *error. */
+/* Decodes a `hold` or `yield` into *set. Returns its capability, or NULL if it is ignored or *error is set. */
 static struct cluster_cap *grants_told(struct cluster *c, const struct cluster_message *m, struct shards *set,
                                        int *error)
 {
@@ -413,7 +406,7 @@ int grants_hold(struct cluster *c, uint16_t slot, const struct cluster_message *
     int error;
     struct cluster_cap *cap = grants_told(c, m, &set, &error);
     if (cap != NULL)
-        tables_meet(c, cap, &set, slot, message_number(m, F_CLOCK)); /* held here as well, if its claim was forced */
+        tables_meet(c, cap, &set, slot, message_number(m, F_CLOCK)); /* after a forced claim, both may hold it */
     shards_fini(&set);
     return error;
 }
@@ -429,7 +422,7 @@ int grants_yield(struct cluster *c, uint16_t slot, const struct cluster_message 
         struct cluster_row *row = &cap->rows[set.at[i]];
         if (row->flags & ROW_CONTESTED) {
             row->flags &= (uint8_t)~ROW_CONTESTED;
-            shards_push(&kept, set.at[i]); /* others may have believed the peer */
+            shards_push(&kept, set.at[i]); /* others may have accepted the peer's hold */
         }
         if (row->promise != slot || row->state == ROW_RELEASING || row->flags & ROW_DEFERRED)
             continue;

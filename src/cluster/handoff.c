@@ -1,18 +1,15 @@
-/* Processes on their way from one holder to the next.
+/* Hand-off: moves the snapshots of a shard's processes from its old holder to the new one.
  *
- * When a shard is given up, its idle processes end, and what they leave goes to the claimer as parcels; then comes the
- * grant, on the same ordered stream, so that no process can start there without its state. What is inside a handler
- * stays: the grant names it, the claimer forwards requests for it and serves every other id; when the handler has
- * ended, its parcel follows. If the shard has gone on to a third node by then, the second passes all that on: its own
- * grant names the process as well, and the parcel takes the way that the shard took, so that it is passed on once.
+ * When a shard is released, its idle processes end and their snapshots are queued for the claimer, followed by a marker
+ * that is sent as the grant. The stream is ordered, so no process can start there before its state has arrived.
+ * Processes inside a handler follow later (busy.c).
  *
- * A giver keeps each parcel until it is acknowledged, and has at most WINDOW_BYTES of them on the way to one peer. If
- * the link breaks it takes back what was not acknowledged, as snapshots of its own that the next claimer gets. The
- * other side may have stored them all the same. Of two states of a process the one that was changed later stays; so a
- * parcel says how long ago that was. No clocks are compared.
+ * The sender keeps each snapshot until it is acknowledged, with at most window_bytes in flight per peer. If the link
+ * ends, it takes the unacknowledged ones back as orphans for the next claimer, although the peer may have stored them.
+ * Of two states the later change wins, so a snapshot carries its age; no clocks are compared.
  *
- * A parcel for a shard that its receiver already holds, and that was not named as busy, may meet a process there: two
- * have held the shard, the claim was forced, or the link broke. */
+ * An unexpected snapshot for a held shard may conflict with a local state, after a partition, a forced claim or a lost
+ * link. */
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
@@ -22,13 +19,11 @@
 #include "cluster/state.h"
 
 enum {
-    HANDOFF_CHUNK_BYTES = 64 << 10, /* a message; one snapshot may be longer */
+    HANDOFF_CHUNK_BYTES = 64 << 10, /* per message, unless a single snapshot is larger */
     CHUNK_ITEMS = 1024,
 };
 
-/* ---- the queue to one peer ---- */
-
-/* At a place of the queue: its end, or that of the first parcel that has not been sent. */
+/* Inserts p at the end of the queue, or among its first unsent entries. */
 static void handoff_put(struct cluster *c, struct handoff *out, struct parcel **at, struct parcel *p)
 {
     p->next = *at;
@@ -49,7 +44,6 @@ static void handoff_append(struct cluster *c, uint16_t to, struct parcel *p)
     handoff_put(c, out, out->last != NULL ? &out->last->next : &out->first, p);
 }
 
-/* Before all that has not been sent, but for what has been put there in this way. */
 void handoff_add_busy(struct cluster *c, struct cluster_cap *cap, const struct cluster_key *key,
                       const struct cluster_state *state, uint16_t to)
 {
@@ -113,7 +107,7 @@ static void handoff_put_parcel(const struct cluster *c, struct writer *w, const 
         writer_must(mesh_put_uint(&w->buf, 1));
 }
 
-/* One message of parcels, from out->unsent on. */
+/* Sends one `parcel` message, starting at out->unsent. */
 static void handoff_send_parcels(struct cluster *c, uint16_t to, struct handoff *out)
 {
     struct cluster_cap *cap = out->unsent->cap;
@@ -170,7 +164,7 @@ static void handoff_send_grant(struct cluster *c, uint16_t to, const struct parc
     action_send(c, to, &w);
 }
 
-/* The shards of a run of markers in ascending order, each once. */
+/* Sorts the markers' shards into set, without duplicates. */
 static void handoff_sort_markers(uint16_t *at, uint32_t count, uint32_t total, struct shards *set)
 {
     qsort(at, count, sizeof *at, handoff_compare_shards);
@@ -179,11 +173,11 @@ static void handoff_sort_markers(uint16_t *at, uint32_t count, uint32_t total, s
             shards_push(set, at[i]);
 }
 
-/* A state may have come while a marker waited in the queue. Its shard is taken out of the set, and given once more: who
- * waits for the grant takes no notice of `left`. */
+/* Removes from set the shards that received snapshots while their marker was queued, and releases them again, because a
+ * peer that awaits a grant ignores `left`. */
 static void handoff_give_again(struct cluster *c, uint16_t to, const struct parcel *marker, struct shards *set)
 {
-    const bool overtaken = marker->run != marker->cap->regiven; /* such a state may be behind it in the queue */
+    const bool overtaken = marker->run != marker->cap->regiven; /* such snapshots may be queued behind it */
     uint32_t count = 0;
     for (uint32_t i = 0; i < set->count; i++) {
         const struct cluster_row *row = &marker->cap->rows[set->at[i]];
@@ -197,7 +191,7 @@ static void handoff_give_again(struct cluster *c, uint16_t to, const struct parc
     set->count = count;
 }
 
-/* One grant for the markers of the same claim that stand next. They are done with once they are sent. */
+/* Sends one grant for the next run of markers of the same claim, and frees them. */
 static void handoff_send_markers(struct cluster *c, uint16_t to, struct handoff *out)
 {
     const struct parcel first = *out->unsent;
@@ -220,7 +214,7 @@ static void handoff_send_markers(struct cluster *c, uint16_t to, struct handoff 
     out->unsent = *at;
     if (*at == NULL)
         out->last = before;
-    c->dirty = c->dirty || first.cap->leaving; /* this may have been the last of it */
+    c->dirty = c->dirty || first.cap->leaving; /* the capability may have left now */
     struct shards set = {NULL, 0, 0};
     handoff_sort_markers(shards, count, first.cap->row_count, &set);
     handoff_give_again(c, to, &first, &set);
@@ -249,7 +243,7 @@ int handoff_ack(struct cluster *c, uint16_t slot, const struct cluster_message *
         assert(!out->first->marker && out->flying_bytes >= parcel_cost(out->first));
         out->flying_bytes -= parcel_cost(out->first);
         handoff_drop_first(out);
-        cap->notify = cap->notify || cap->parcels == 0; /* claims may have been refused for that */
+        cap->notify = cap->notify || cap->parcels == 0; /* claims may have been refused until now */
     }
     c->dirty = true;
     return MESH_OK;
@@ -280,7 +274,7 @@ static bool handoff_is_of(const struct parcel *p, const struct cluster_cap *cap,
     return p->cap == cap && !p->marker && p->snapshot_len > 0 && shards_find(set, p->shard) >= 0;
 }
 
-/* The peer does not take these shards, or does not answer: what it has not acknowledged stays here. */
+/* The peer declines these shards or has timed out: their unacknowledged snapshots become orphans here. */
 void handoff_take_back(struct cluster *c, struct cluster_cap *cap, const struct shards *set, uint16_t slot)
 {
     struct handoff *out = &c->members[slot].out;
@@ -312,8 +306,6 @@ void handoff_take_back(struct cluster *c, struct cluster_cap *cap, const struct 
     }
 }
 
-/* ---- copies ---- */
-
 uint64_t *handoff_leaving(const struct cluster *c, const struct cluster_cap *cap)
 {
     uint64_t *bits = must_calloc(cap->row_count / 64 + 1, sizeof *bits);
@@ -343,7 +335,7 @@ void handoff_outdate(struct cluster *c)
             parcel_outdate(c, p);
 }
 
-/* ---- what the runtime tells ---- */
+/* ---- events from the runtime ---- */
 
 void cluster_busy(struct cluster *c, const struct cluster_key *key)
 {
@@ -355,7 +347,7 @@ void cluster_busy(struct cluster *c, const struct cluster_key *key)
     busy_redirect(c, cap, key->shard, cap->rows[key->shard].promise);
 }
 
-/* Whether it was busy. */
+/* Forwards or stores the state of a process that has ended. Returns whether the process was busy. */
 static bool handoff_leave(struct cluster *c, struct cluster_cap *cap, const struct cluster_key *key,
                           const struct cluster_state *state)
 {
@@ -375,7 +367,7 @@ static bool handoff_leave(struct cluster *c, struct cluster_cap *cap, const stru
     if (!passed)
         handoff_keep(c, cap, SELF, key, state);
     if (was_busy)
-        action_shard(c, CLUSTER_WAKE, cap, key->shard, 0); /* after the snapshot, from which it starts anew */
+        action_shard(c, CLUSTER_WAKE, cap, key->shard, 0); /* after the snapshot that it restarts from */
     c->dirty = true;
     return was_busy;
 }
@@ -406,7 +398,7 @@ void cluster_released(struct cluster *c, mesh_bytes capability, uint32_t shard)
     cap->releasing--;
     bool wanted = met(c, row->promise);
     if (wanted && row->flags & ROW_PARCELS)
-        grants_release(c, cap, shard, row->promise, row->seq); /* what came before anybody wanted it */
+        grants_release(c, cap, shard, row->promise, row->seq); /* orphans from before the claim */
     else if (wanted)
         handoff_marker(c, cap, shard, row->promise, row->seq);
     if (row->state == ROW_FREE)
@@ -418,8 +410,8 @@ void cluster_released(struct cluster *c, mesh_bytes capability, uint32_t shard)
 
 /* ---- receiving ---- */
 
-/* A state has come that ran under a later epoch than the processes here, which may go on from it: they get one that is
- * later still. Else what they leave would look older than copies of that state, which others may have. */
+/* Raises the hold's epoch above that of a received snapshot. Otherwise a process that resumes from it would produce
+ * states that look older than copies of that snapshot on other nodes. */
 static void handoff_outrun(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint64_t epoch)
 {
     struct cluster_row *row = &cap->rows[shard];
@@ -437,7 +429,7 @@ void handoff_take(struct cluster *c, struct cluster_cap *cap, uint16_t slot, con
         return;
     const bool held = cap->rows[key->shard].state == ROW_HELD;
     handoff_outrun(c, cap, key->shard, state->epoch);
-    if (held && !away && busy_where(cap, key) != SELF) /* one that is leaving meets nothing any more */
+    if (held && !away && busy_where(cap, key) != SELF) /* a busy process is ending, and cannot merge */
         action_snapshot(c, CLUSTER_CONFLICT, slot, key, state);
     else
         handoff_keep(c, cap, slot, key, state);
@@ -445,7 +437,7 @@ void handoff_take(struct cluster *c, struct cluster_cap *cap, uint16_t slot, con
         echoes_add(c, cap, key, state, NOBODY);
 }
 
-/* epoch 0: the process does not come this way. A node that waits for it to serve it asks where it is. */
+/* Epoch 0 is a cancellation; a holder or claimer then fetches the snapshot from the node that runs the process. */
 static void handoff_receive_item(struct cluster *c, struct cluster_cap *cap, uint16_t slot,
                                  const struct cluster_key *key, const struct cluster_state *state)
 {
@@ -453,7 +445,7 @@ static void handoff_receive_item(struct cluster *c, struct cluster_cap *cap, uin
     struct busy **at = busy_place(cap, key);
     row->flags |= ROW_MIXED;
     if (echoes_forget(cap, key, state, slot))
-        state = &busy_nothing; /* it has come before, but its sender may have named the process again since */
+        state = &busy_nothing; /* a duplicate, but its sender may have reported the process again */
     const bool known = at != NULL && *at != NULL, away = known && !(*at)->out;
     const bool lives = away && (*at)->lives;
     bool awaited = away && busy_comes_by(*at, slot, state);
@@ -478,7 +470,7 @@ static void handoff_receive_item(struct cluster *c, struct cluster_cap *cap, uin
         action_shard(c, CLUSTER_WAKE, cap, key->shard, 0);
 }
 
-/* A node that does not say how long ago a state was changed: since its hold began, at the latest. */
+/* The default age, for peers that send none: the time since the hold began. */
 static uint64_t handoff_age_of_hold(const struct cluster *c, uint64_t epoch)
 {
     return c->wall_ms > epoch >> 16 ? c->wall_ms - (epoch >> 16) : 0;
@@ -502,7 +494,7 @@ static int handoff_read_state(const struct cluster *c, uint64_t late_ms, struct 
     return error;
 }
 
-/* This node has drained, and may end at any moment: what comes now stays with its giver. */
+/* This node has drained and may exit at any moment, so the sender must keep these snapshots. */
 static void handoff_decline(struct cluster *c, struct cluster_cap *cap, uint16_t slot, const struct cluster_message *m)
 {
     struct items it = message_items(m, F_ITEMS);
@@ -553,7 +545,7 @@ int handoff_receive(struct cluster *c, uint16_t slot, const struct cluster_messa
         return MESH_OK;
     }
     if (known)
-        handoff_offer_strays(c, cap); /* the sender may claim these shards, and holds them once it has the `ack` */
+        handoff_offer_strays(c, cap); /* before the `ack`, after which a claiming sender holds them */
     struct writer w;
     writer_begin(&w, MESSAGE_VERSION, OP_ACK);
     writer_number(&w, F_SEQ, message_number(m, F_SEQ));
@@ -561,7 +553,7 @@ int handoff_receive(struct cluster *c, uint16_t slot, const struct cluster_messa
     return MESH_OK;
 }
 
-/* ---- ends ---- */
+/* ---- lost links and orphans ---- */
 
 void handoff_link_down(struct cluster *c, uint16_t slot)
 {
@@ -583,13 +575,12 @@ void handoff_link_down(struct cluster *c, uint16_t slot)
     left_link_down(c, slot);
 }
 
-/* The peer has shards of which this node still keeps snapshots: it is to have them, late as they are. They stay until
- * it asks for them, if it is one that asks: it may have passed the shards on, and no claimer would find what is on its
- * way there. */
+/* Offers orphaned snapshots to a peer. If it supports `keep`, they stay here until it requests them: it may have passed
+ * the shards on, and no claimer would find snapshots in flight to it. */
 void handoff_offer(struct cluster *c, struct cluster_cap *cap, uint16_t slot)
 {
     struct shards left = {NULL, 0, 0};
-    if (!cap->parcelled) /* a holder is met often, and there are thousands of rows */
+    if (!cap->parcelled) /* called often, and there are thousands of records */
         return;
     cap->parcelled = false;
     for (uint32_t s = 0; s < cap->row_count; s++) {
@@ -607,14 +598,14 @@ void handoff_offer(struct cluster *c, struct cluster_cap *cap, uint16_t slot)
     shards_fini(&left);
 }
 
-/* A node with Mesh 0.1.4 has no use for them. */
+/* Elixir Mesh nodes take no snapshots. */
 static bool handoff_takes_snapshots(struct cluster *c, struct cluster_cap *cap, uint32_t shard)
 {
     const uint16_t owner = cap->beam ? views_owner(c, cap, shard) : NOBODY;
     return owner == NOBODY || c->members[owner].kind == CLUSTER_C;
 }
 
-/* Whether snapshots are kept here that another node could have. */
+/* Returns whether orphans are stored here that another node could take. */
 bool handoff_keeps(struct cluster *c, struct cluster_cap *cap)
 {
     views_refresh(c, cap);
@@ -626,7 +617,7 @@ bool handoff_keeps(struct cluster *c, struct cluster_cap *cap)
     return false;
 }
 
-/* To all: whom this node takes for the holder may have given way, and somebody may be claiming who has asked before. */
+/* Offers the orphans of free shards to all peers: the presumed holder may have yielded, or a claim may be open. */
 void handoff_offer_strays(struct cluster *c, struct cluster_cap *cap)
 {
     uint64_t holders[CLUSTER_WORDS] = {0};

@@ -1,17 +1,15 @@
-/* States that are left at a node which does not hold their shard.
+/* Orphaned snapshots: process states stored at a node that does not hold their shard.
  *
- * A link has ended while a shard moved, or its new holder got it without asking everybody: then what its processes had
- * is at a node that others do not ask. A holder that served meanwhile would begin anew what is known elsewhere. So a
- * node says of which shards it has states, in its hello, and when it learns later who holds one. The holder serves
- * nothing of these until it has got them: it answers `keep`, which is answered by parcels, and then a grant.
+ * They arise when a link ends during a hand-off, or a claim completes without this node. A holder that served without
+ * them would restart those processes from nothing. So a node announces its orphans with `left`, in its hello and
+ * whenever it learns of a holder. The holder pauses the shards and answers `keep`; this node sends the snapshots, and
+ * then a grant.
  *
- * What has been given away counts as had until it is acknowledged: nobody else can have it yet. Whoever asks for a
- * shard that is on its way to a third gets copies of what has left already, and of what follows. */
+ * Unacknowledged snapshots count as orphans too. A peer that requests a shard in transit to a third node gets copies of
+ * the snapshots already queued and of those that follow. */
 #include <stdlib.h>
 
 #include "cluster/state.h"
-
-/* ---- saying so ---- */
 
 void left_collect(const struct cluster *c, const struct cluster_cap *cap, struct shards *set)
 {
@@ -24,9 +22,7 @@ void left_collect(const struct cluster *c, const struct cluster_cap *cap, struct
     free(bits);
 }
 
-/* ---- being told ---- */
-
-/* The peer has states of these shards: those that are held here wait for them, and so do those that are claimed. */
+/* The peer has orphans of these shards. Held shards and claimed shards both wait for them. */
 void left_hear(struct cluster *c, struct cluster_cap *cap, const struct shards *set, uint16_t slot)
 {
     struct shards asked = {NULL, 0, 0};
@@ -54,19 +50,17 @@ int left_told(struct cluster *c, uint16_t slot, const struct cluster_message *m)
     return error;
 }
 
-/* ---- giving ---- */
-
 void left_give(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t slot)
 {
     struct cluster_row *row = &cap->rows[shard];
     const bool moves = row->state == ROW_RELEASING || row->flags & ROW_DEFERRED;
     if (moves && row->promise == slot)
-        return; /* it gets all in its order */
+        return; /* the running release sends it everything */
     if (moves) {
         peer_set_add(&cap->left, slot, shard, cap->row_count);
         reunion_forget(c, cap, shard, slot);
     } else if (row->state == ROW_CLAIMING && row->flags & ROW_PARCELS) {
-        row_promise(cap, row, slot); /* more may be on its way here: first the claim has to end */
+        row_promise(cap, row, slot); /* more snapshots may be in flight, so the claim ends first */
         row->seq = 0;
         row->epoch = cluster_clock(c);
         row->flags |= ROW_DEFERRED;

@@ -1,4 +1,4 @@
-/* What a node that runs the processes asks about the whole: see cluster.h. */
+/* Read-only queries of the cluster state machine, for routing and inspection. See cluster.h. */
 #include <stdlib.h>
 
 #include "cluster/busy.h"
@@ -17,7 +17,7 @@ bool cluster_knows(const struct cluster *c, uint16_t peer, enum cluster_knowledg
 
 bool cluster_chases(const struct cluster *c, uint16_t peer)
 {
-    return linked(c, peer) && c->members[peer].shift_ms != INT64_MAX; /* its hello had `now`: docs/wire.md */
+    return linked(c, peer) && c->members[peer].shift_ms != INT64_MAX; /* its hello had `now` */
 }
 
 bool cluster_asks(const struct cluster *c, mesh_bytes capability, uint32_t shard)
@@ -94,7 +94,7 @@ uint32_t cluster_nodes(struct cluster *c, mesh_bytes capability, mesh_bytes *nam
     return cap->node_count;
 }
 
-/* By the other node; the last are of nobody. */
+/* Indexed by the other node's slot; the last element counts unknown nodes. */
 struct cluster_look_sums {
     uint32_t in[CLUSTER_MEMBERS_MAX + 1], out[CLUSTER_MEMBERS_MAX + 1];
 };

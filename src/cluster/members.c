@@ -1,18 +1,15 @@
-/* Nodes and their links.
+/* Cluster membership: the table of peers, and whether this node's links allow it to claim and serve.
  *
- * Rule 3: a node claims only when it is linked to every node that its peers are linked to. Lists of links would be
- * compared at every change by every pair of nodes; so a node announces a digest, the sum of the identities (a hash of
- * name and creation) of itself and its C peers. Equal digests are equal lists. Only where a digest stays different is
- * the list asked for, and what is on it and not linked here is a stranger: waited for, join_ms, and then counted as
+ * Rule 3: a node claims only when it is linked to all of its peers' peers. To avoid exchanging lists at every change,
+ * it announces a digest: the sum of the identities (hashes of name and creation) of itself and its C peers. It requests
+ * a list only if a digest stays different, and waits join_ms for each unlinked node on it before counting that node as
  * down.
  *
- * Damping: a member whose link went down twice or more within a minute rests after it has come back, twice as long
- * each time; shards that have a living holder do not move because of it meanwhile. It hears of its own falls from its
- * peers, since it may have been restarted.
+ * Flap damping: after two or more link failures within a minute, a member causes no rebalancing for a time that doubles
+ * with each failure. A node learns of its own failures from its peers, since it may have been restarted.
  *
- * A node that did not run for suspect_ms does not count that time as anybody's silence, and asks all its links; their
- * answers stand behind everything they sent before, such as claims on its shards, so that it has read all that before
- * it serves again. */
+ * A node that was paused for suspect_ms probes all links before it serves again. The answers arrive behind all earlier
+ * messages, such as claims on its shards. The pause does not count towards timeouts. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -22,15 +19,15 @@
 #include "cluster/state.h"
 
 enum {
-    ANNOUNCE_MS = 20,         /* changes of links are collected for so long, … */
-    ANNOUNCE_PEER_MS = 8,     /* … and in a flood of them for up to this for each peer, … */
-    ANNOUNCE_MAX_MS = 640,    /* … at most */
-    CALM_MS = 100,            /* a node that starts is linked to all when no link has come up for so long */
-    CHECK_MS = 50,            /* how often rule 3 is looked at while digests differ */
-    MEMBER_PATIENCE_MS = 100, /* digests may differ for so long before a list is asked for */
-    ASK_MS = 500,             /* between two questions for one list */
-    ASKED_MAX = 8,            /* peers in a row that are asked for the same list at one look */
-    FLAP_MS = 60000,          /* falls longer ago are forgotten */
+    ANNOUNCE_MS = 20,     /* minimum batching delay for link changes */
+    ANNOUNCE_PEER_MS = 8, /* under churn it grows up to this per peer */
+    ANNOUNCE_MAX_MS = 640,
+    CALM_MS = 100,            /* the first links have settled when none is new for this time */
+    CHECK_MS = 50,            /* between checks of rule 3 while digests differ */
+    MEMBER_PATIENCE_MS = 100, /* digests may differ this long before a list is requested */
+    ASK_MS = 500,             /* between two requests for a peer's list */
+    ASKED_MAX = 8,            /* consecutive peers asked for the same list in one check */
+    FLAP_MS = 60000,          /* older link failures are forgotten */
     REST_MAX_MS = 30000,
     INDEX_SIZE = 4096,
 };
@@ -66,7 +63,7 @@ uint16_t member_find(const struct cluster *c, mesh_bytes name)
     return name.len == 0 ? NOBODY : *cluster_member_index_place(c, name, siphash24(member_no_key, name.data, name.len));
 }
 
-/* The index anew: when a slot has changed its name, which takes more nodes than can be linked. */
+/* Rebuilds the index after a slot was reused. */
 static void cluster_member_reindex(struct cluster *c)
 {
     memset(c->index, 0xff, INDEX_SIZE * sizeof *c->index);
@@ -74,7 +71,7 @@ static void cluster_member_reindex(struct cluster *c)
         *cluster_member_index_place(c, member_name(c, slot), c->members[slot].name_hash) = slot;
 }
 
-/* A slot that is not linked, of the one that went down first; NOBODY: all are linked. */
+/* Frees and returns the slot that has been down longest, or NOBODY if all are linked. */
 static uint16_t cluster_member_reuse_slot(struct cluster *c)
 {
     uint16_t oldest = NOBODY;
@@ -143,7 +140,7 @@ void members_fini(struct cluster *c)
 
 /* ---- digests ---- */
 
-/* Counts anew, in the next run, whose digest is not ours: our own has changed, or a peer has come or gone. */
+/* Schedules a recount of c->differing, after a change of this node's digest or peers. */
 static void cluster_member_recount(struct cluster *c)
 {
     c->recount = true;
@@ -168,14 +165,13 @@ static void cluster_member_count_differing(struct cluster *c)
     }
 }
 
-/* For how long changes of links were collected last, if one still follows the other; 0: all is calm. */
+/* Returns the last batching delay while link changes keep coming, otherwise 0. */
 static uint64_t cluster_member_flood_ms(const struct cluster *c)
 {
     return c->now_ms < c->announced_ms + 2 * (uint64_t)c->collect_ms ? c->collect_ms : 0;
 }
 
-/* An announcement goes to all peers. When many nodes start at once each has as many changes as there are nodes: then
- * they are collected for longer and longer, as long as there are peers to be told. */
+/* When N nodes start at once, each has N changes to announce to N peers. So the delay doubles under churn. */
 static uint32_t cluster_member_collect_ms(const struct cluster *c)
 {
     const uint64_t longer_ms = 2 * cluster_member_flood_ms(c),
@@ -240,7 +236,7 @@ static void cluster_member_send_digest(struct cluster *c, uint16_t slot, bool as
         action_send(c, slot, &w);
 }
 
-/* The names and creations of all C nodes that are linked. */
+/* Encodes the `list` message: the names and creations of all linked C nodes. */
 static struct block *cluster_member_list(const struct cluster *c)
 {
     struct writer w;
@@ -282,7 +278,7 @@ int members_links(struct cluster *c, uint16_t slot, const struct cluster_message
     return MESH_OK;
 }
 
-/* ---- strangers ---- */
+/* ---- unlinked nodes ---- */
 
 static bool cluster_member_identity_linked(const struct cluster *c, uint64_t identity)
 {
@@ -292,8 +288,7 @@ static bool cluster_member_identity_linked(const struct cluster *c, uint64_t ide
     return false;
 }
 
-/* The same by the hash of its name. A list names nearly all nodes: to go through the slots for each would be a million
- * steps among a thousand nodes. */
+/* Uses the index, because scanning the slots for each entry of a list would be quadratic. */
 static bool cluster_member_hash_linked(const struct cluster *c, uint64_t hash, uint64_t identity)
 {
     for (uint32_t i = (uint32_t)hash % INDEX_SIZE; c->index[i] != NOBODY; i = (i + 1) % INDEX_SIZE) {
@@ -321,7 +316,7 @@ static void cluster_member_meet_stranger(struct cluster *c, uint64_t identity, m
     c->strangers[c->stranger_count++] = (struct stranger){identity, must_copy(name.data, name.len), c->now_ms, false};
 }
 
-/* Forgets those that no list names any more, or that are linked by now. */
+/* Removes the nodes that are linked by now, or that no peer lists any more. */
 static void cluster_member_forget_strangers(struct cluster *c)
 {
     uint32_t kept = 0;
@@ -377,7 +372,7 @@ int members_list(struct cluster *c, uint16_t slot, const struct cluster_message 
 
 /* ---- rule 3 ---- */
 
-/* The list of another peer with the same digest serves as well: a few of a thousand are asked. */
+/* Reuses the list of another peer with the same digest, so that few peers have to be asked. */
 static bool cluster_member_copy_list(struct cluster *c, struct member *m)
 {
     for (uint16_t slot = 1; slot < c->member_count; slot++) {
@@ -395,14 +390,13 @@ static bool cluster_member_copy_list(struct cluster *c, struct member *m)
     return false;
 }
 
-/* The list that was asked for last at one look at all peers, and of how many. */
+/* The digest whose list was last requested in one check, and from how many peers. */
 struct member_asked {
     uint64_t digest;
     uint32_t count;
 };
 
-/* Asks for the list of a peer, unless enough others were just asked for the same. If none of them has answered by the
- * next look, it is the turn of the next ones. */
+/* Requests a peer's list, unless enough peers were just asked for the same one. The next check tries other peers. */
 static void cluster_member_ask(struct cluster *c, uint16_t slot, struct member_asked *asked)
 {
     struct member *m = &c->members[slot];
@@ -417,14 +411,14 @@ static void cluster_member_ask(struct cluster *c, uint16_t slot, struct member_a
     cluster_member_send_digest(c, slot, true);
 }
 
-/* Whether this node is linked to all that a peer is linked to, or has waited long enough for them. */
+/* Returns whether this node is linked to all of a peer's peers, or has waited join_ms for them. */
 static bool cluster_member_satisfied(struct cluster *c, uint16_t slot, struct member_asked *asked)
 {
     struct member *m = &c->members[slot];
     if (m->digest == c->digest)
         return true;
     if (m->listed != m->digest && c->now_ms < m->differs_ms + MEMBER_PATIENCE_MS + 2 * cluster_member_flood_ms(c))
-        return false; /* most differences are about to end */
+        return false; /* most differences are transient */
     if (m->listed != m->digest && !cluster_member_copy_list(c, m)) {
         cluster_member_ask(c, slot, asked);
         return false;
@@ -471,25 +465,24 @@ static void cluster_member_check_synced(struct cluster *c)
     c->check_ms = c->differing > 0 ? c->now_ms + CHECK_MS : UINT64_MAX;
 }
 
-/* How long the first message of a link has lain here, while this node stood still: only the clocks of both can tell. */
+/* Estimates from the two wall clocks how long a message waited unread during this node's pause. */
 static int64_t cluster_member_lain_ms(const struct cluster *c, uint64_t clock)
 {
     const int64_t ms = (int64_t)(c->wall_ms - (clock >> 16));
     const int64_t stood_ms = (int64_t)c->stood_ms;
     if (clock == 0 || c->now_ms >= c->resumed_ms + c->stood_ms || ms <= 0 || ms > 2 * stood_ms)
-        return 0; /* so far apart the clocks tell nothing */
+        return 0; /* the clocks differ too much to tell */
     return ms < stood_ms ? ms : stood_ms;
 }
 
-/* A message says when it was sent. What it tells of the past is older by the time that it was under way; of that only
- * what it took more than the quickest one can be known. */
+/* Estimates a message's delay beyond that of the link's fastest one, by which the ages in it are corrected. */
 void members_time(struct cluster *c, uint16_t slot, uint64_t sent_ms, uint64_t clock)
 {
     struct member *m = &c->members[slot];
     const int64_t shift_ms = (int64_t)(c->now_ms - sent_ms);
     const int64_t lain_ms = cluster_member_lain_ms(c, clock);
-    const bool fresh = clock != 0 && (uint64_t)lain_ms <= c->now_ms - c->resumed_ms; /* sent since this node went on */
-    /* What the first one has lain is off by the difference of the clocks, and counts only until a fresh one comes. */
+    const bool fresh = clock != 0 && (uint64_t)lain_ms <= c->now_ms - c->resumed_ms; /* sent after the pause */
+    /* An estimate from the wall clocks includes their skew, and is used only until a fresh message arrives. */
     if (m->shift_ms == INT64_MAX || (m->shift_guessed && fresh)) {
         m->shift_guessed = !fresh && lain_ms > 0;
         m->shift_ms = shift_ms - (m->shift_guessed ? lain_ms : 0);
@@ -559,7 +552,6 @@ int cluster_link_up(struct cluster *c, mesh_bytes name, uint32_t creation, enum 
     return MESH_OK;
 }
 
-/* The end of a link: what depends on it, then its own state. */
 void cluster_link_down(struct cluster *c, uint16_t peer)
 {
     struct member *m = &c->members[peer];
@@ -597,7 +589,7 @@ void cluster_link_down(struct cluster *c, uint16_t peer)
     c->dirty = true;
 }
 
-/* Its hello has come. */
+/* The peer's hello has arrived. */
 void members_met(struct cluster *c, uint16_t slot, uint32_t version, uint64_t digest, uint64_t downs)
 {
     struct member *m = &c->members[slot];
@@ -683,9 +675,8 @@ static bool cluster_member_awaits_states(const struct cluster *c)
     return false;
 }
 
-/* Suspicion ends when every link has answered or ended. A peer whose link has ended may have taken this node's shards,
- * so for up to boot_ms the node also waits until it has met the whole cluster again, and then for those peers' states.
- */
+/* Suspicion ends when every link has answered or ended. A lost peer may have taken this node's shards, so the node also
+ * waits up to boot_ms until it is synced again, and then for the snapshots of pending heals. */
 static void cluster_member_check_suspect(struct cluster *c)
 {
     if (!c->suspect || c->probes > 0)
@@ -704,10 +695,9 @@ static void cluster_member_check_suspect(struct cluster *c)
     }
 }
 
-/* ---- all together ---- */
+/* ---- start-up and the run ---- */
 
-/* When rule 8 lets this node claim at the latest, as far as is known now; UINT64_MAX: it is not known. The first links
- * come one after the other. */
+/* Returns when rule 8 allows the first claim, as far as is known now, or UINT64_MAX. */
 static uint64_t cluster_member_boots_ms(const struct cluster *c)
 {
     const uint64_t calm_ms = c->last_link_ms + CALM_MS, late_ms = c->first_link_ms + c->config.boot_ms;

@@ -1,4 +1,4 @@
-/* Messages between C nodes, outer shape and fields: see message.h. */
+/* Encoder and decoder of the cluster messages between C nodes. See message.h. */
 #include "cluster/message.h"
 
 #include <assert.h>
@@ -30,7 +30,7 @@ static const struct {
 #define REQUIRE(f) (1U << F_##f)
 #define REQUIRE_SET (REQUIRE(CAP) | REQUIRE(SHARDS) | REQUIRE(SET))
 
-/* What a message cannot be without. */
+/* The required fields of each operation. */
 static const uint32_t cluster_message_needed[OP_COUNT] = {
     [OP_HELLO] =
         REQUIRE(CLOCK) | REQUIRE(VERSIONS) | REQUIRE(COUNTER) | REQUIRE(ENTRIES) | REQUIRE(DIGEST) | REQUIRE(HOLDS),
@@ -51,8 +51,6 @@ static const uint32_t cluster_message_needed[OP_COUNT] = {
     [OP_ACK] = REQUIRE(SEQ),
     [OP_PROBE] = REQUIRE(ASK) | REQUIRE(NONCE),
 };
-
-/* ---- reading ---- */
 
 static enum cluster_field cluster_message_field_of(mesh_bytes name)
 {
@@ -195,8 +193,6 @@ uint64_t items_number(struct items *it, uint64_t most, int *error)
     return number;
 }
 
-/* ---- writing ---- */
-
 void writer_must(int error)
 {
     if (error == MESH_OK)
@@ -269,6 +265,6 @@ void writer_list(struct writer *w, enum cluster_field f, uint32_t count)
 
 mesh_bytes writer_end(struct writer *w)
 {
-    wire_put_u32(w->buf.data + w->map_at + 1, w->pairs); /* behind the tag of the map */
+    wire_put_u32(w->buf.data + w->map_at + 1, w->pairs); /* after the map's tag */
     return mesh_buf_bytes(&w->buf);
 }

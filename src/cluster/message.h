@@ -1,9 +1,7 @@
-/* What C nodes say to each other about shards: {mesh, Version, Op, #{Key => Value}}. docs/wire.md is its definition.
+/* Encoder and decoder of the cluster messages between C nodes: {mesh, Version, Op, #{Key => Value}} (docs/wire.md).
  *
- * Here are the outer shape and the fields, for both directions; what the fields mean is in the files that send and
- * receive them. Every field has one key and one kind for all messages, so that there is one decoder. Unknown keys are
- * skipped, unknown operations are told apart from malformed ones: that is how a later version may say more.
- * No thread, no clock; a decoded message is a view of the bytes it came from. */
+ * A field has the same key and type in every operation, so one decoder serves all. Unknown keys are skipped and unknown
+ * operations are distinguished from malformed ones, so later versions can extend the protocol. Pure functions. */
 #ifndef CLUSTER_MESSAGE_H
 #define CLUSTER_MESSAGE_H
 
@@ -14,57 +12,57 @@
 
 #include "cluster/shards.h"
 
-#define MESSAGE_VERSION 1        /* the highest that this code speaks */
-#define MESSAGE_HELLO_VERSION 1  /* the form of the hello, for ever */
+#define MESSAGE_VERSION 1        /* the highest supported */
+#define MESSAGE_HELLO_VERSION 1  /* never changes */
 #define MESSAGE_ITEMS_MAX 65536u /* elements of a list in a message */
 
 #define MESSAGE_OPS(X)                                                                                                 \
     X(HELLO, "hello")   /* on link-up: versions, table, links, holds */                                                \
     X(TABLE, "table")   /* the sender's capabilities have changed */                                                   \
-    X(LINKS, "links")   /* the sum of the sender's links has changed; or a request for the list */                     \
+    X(LINKS, "links")   /* the digest of the sender's links; may request the list */                                   \
     X(LIST, "list")     /* the nodes that the sender is linked to */                                                   \
-    X(CLAIM, "claim")   /* asks for shards */                                                                          \
+    X(CLAIM, "claim")   /* requests shards */                                                                          \
     X(GRANT, "grant")   /* the answer, shard by shard */                                                               \
-    X(AGAIN, "again")   /* what was refused may be asked for again */                                                  \
-    X(HOLD, "hold")     /* the sender has come to hold shards */                                                       \
-    X(YIELD, "yield")   /* the sender has given shards up without having been asked */                                 \
+    X(AGAIN, "again")   /* refused shards may be claimed again */                                                      \
+    X(HOLD, "hold")     /* the sender now holds these shards */                                                        \
+    X(YIELD, "yield")   /* the sender has given up these shards, or its claim */                                       \
     X(BACKS, "backs")   /* the shards that the sender currently promises to the receiver */                            \
-    X(KEEP, "keep")     /* the sender goes on holding shards that both hold, or of which the receiver has states */    \
-    X(LEFT, "left")     /* the sender has states of these shards, and does not hold them */                            \
+    X(KEEP, "keep")     /* the sender keeps these shards, and requests the receiver's snapshots */                     \
+    X(LEFT, "left")     /* the sender has orphaned snapshots of these shards */                                        \
     X(PARCEL, "parcel") /* snapshots of a shard that moves */                                                          \
-    X(FETCH, "fetch")   /* whom the parcels of busy processes were to come by is gone: they are to come directly */    \
-    X(STILL, "still")   /* the receiver holds their shards by now: these are still inside a handler at the sender */   \
-    X(ACK, "ack")       /* parcels have been stored */                                                                 \
-    X(PROBE, "probe")   /* are you there; or: I am */
+    X(FETCH, "fetch")   /* requests snapshots of busy processes whose forwarder is lost */                             \
+    X(STILL, "still")   /* these processes of the receiver's shards are busy at the sender */                          \
+    X(ACK, "ack")       /* snapshots have been stored */                                                               \
+    X(PROBE, "probe")   /* liveness check after a pause, or its answer */
 
 #define MESSAGE_FIELDS(X)                                                                                              \
     X(CLOCK, "clock", NUMBER)     /* the sender's hybrid clock */                                                      \
     X(VERSIONS, "versions", LIST) /* [Version] */                                                                      \
     X(COUNTER, "counter", NUMBER) /* of the capability table */                                                        \
     X(ENTRIES, "entries", LIST)   /* [{Capability, Strategy, Shards, Weight, State}] */                                \
-    X(STORE, "store", BYTES)      /* of the sender's durable processes, as people know it */                           \
+    X(STORE, "store", BYTES)      /* the name of the sender's durable store */                                         \
     X(DIGEST, "digest", NUMBER)   /* of the nodes that the sender is linked to */                                      \
     X(NODES, "nodes", LIST)       /* [{Name, Creation}] */                                                             \
     X(HOLDS, "holds", LIST)       /* [{Capability, Shards, Set}] */                                                    \
-    X(LEFT, "left", LIST)         /* the same of shards that the sender does not hold, and has states of */            \
-    X(DOWNS, "downs", NUMBER)     /* how often the receiver went down lately */                                        \
+    X(LEFT, "left", LIST)         /* like holds, for orphaned snapshots */                                             \
+    X(DOWNS, "downs", NUMBER)     /* recent failures of this link */                                                   \
     X(FOUNDER, "founder", NUMBER) /* of the sender's cluster: the identity of its first node */                        \
-    X(AGE, "age", NUMBER)         /* since when there is that cluster, in ms */                                        \
+    X(AGE, "age", NUMBER)         /* of that cluster, in ms */                                                         \
     X(CAP, "capability", BYTES)                                                                                        \
     X(SHARDS, "shards", NUMBER) /* the shard count that sets are counted in */                                         \
-    X(SEQ, "seq", NUMBER)       /* of a claim; of a run of parcels */                                                  \
+    X(SEQ, "seq", NUMBER)       /* of a claim, or of a `parcel` */                                                     \
     X(SET, "set", BYTES)                                                                                               \
-    X(RELEASES, "releases", LIST) /* [{Node, Seq, Set}]: who has given up what to the claimer */                       \
-    X(REFUSED, "refused", BYTES)  /* a set: the answering node's view names another */                                 \
-    X(MOVING, "moving", BYTES)    /* a set: granted as soon as it is handed over */                                    \
+    X(RELEASES, "releases", LIST) /* [{Node, Seq, Set}]: shards that Node has renounced */                             \
+    X(REFUSED, "refused", BYTES)  /* a set: the granter's view names another node */                                   \
+    X(MOVING, "moving", BYTES)    /* a set: granted after the hand-off */                                              \
     X(PROMISED, "promised", LIST) /* [{Node, Seq, Set}]: promised to another */                                        \
-    X(MINE, "mine", NUMBER)       /* the answering node's last claim: it has given up all up to this one */            \
+    X(MINE, "mine", NUMBER)       /* the granter renounces its claims up to this one */                                \
     X(BUSY, "busy", LIST)         /* [{Shard, Module, Id, Node}]: still inside a handler at Node */                    \
     X(ITEMS, "items", LIST)       /* [{Shard, Module, Id, Epoch} or {Shard, Module, Id, Epoch, Snapshot, Age}] */      \
-    X(ASK, "ask", NUMBER)         /* 1: a question; 0: an answer */                                                    \
+    X(ASK, "ask", NUMBER)         /* 1: a request; 0: an answer */                                                     \
     X(NONCE, "nonce", NUMBER)                                                                                          \
-    X(NOW, "now", NUMBER)     /* ms, by a clock of the sender that never steps */                                      \
-    X(KNOWS, "knows", NUMBER) /* enum cluster_knowledge */
+    X(NOW, "now", NUMBER)     /* the sender's monotonic clock, in ms */                                                \
+    X(KNOWS, "knows", NUMBER) /* enum cluster_feature */
 
 enum op {
 #define MESSAGE_OP_ENUM(name, text) OP_##name,
@@ -80,11 +78,11 @@ enum cluster_field {
         F_COUNT
 };
 
-/* A decoded message. A number that is not there is 0, bytes and lists are empty. */
+/* A decoded message. An absent number is 0; absent bytes and lists are empty. */
 struct cluster_message {
     enum op op;
     uint32_t version;
-    uint32_t have; /* bit f: field f was there */
+    uint32_t have; /* bit f: field f is present */
     union {
         uint64_t number;
         mesh_bytes bytes;
@@ -107,12 +105,11 @@ static inline mesh_bytes message_bytes(const struct cluster_message *m, enum clu
     return m->field[f].bytes;
 }
 
-/* Decodes bytes, a term without its version byte, into *m, a view of them. MESH_EBADTERM: not a message, a known field
- * of another kind, or one missing that its operation needs; MESH_ETOOBIG; MESH_ENOMATCH: a well-formed message of an
- * operation that this version does not know. *m is changed only on success. */
+/* Decodes a term without its version byte into *m, which points into it. Returns MESH_EBADTERM if it is malformed or
+ * lacks a required field, MESH_ETOOBIG, MESH_ENOMEM, or MESH_ENOMATCH for an unknown operation. */
 int message_read(mesh_bytes bytes, struct cluster_message *m);
 
-/* The elements of a list in a message: tuples of which later versions may have longer ones. */
+/* Iterator over a list of tuples, to which later versions may append elements. */
 struct items {
     mesh_reader reader;
     uint32_t left;
@@ -121,24 +118,22 @@ struct items {
 
 struct items message_items(const struct cluster_message *m, enum cluster_field f);
 
-/* Opens the next tuple, which must have at least `least` elements; its whole arity in *arity if that is not NULL. False
- * at the end of the list, or with *error set if it is MESH_OK and the element is not such a tuple. */
+/* Opens the next tuple, of at least `least` elements. Returns false at the end of the list, or if *error is or gets
+ * set. */
 bool items_next(struct items *it, uint32_t least, uint32_t *arity, int *error);
 
-/* Closes it again, past the elements beyond `read`. */
+/* Skips the elements of the open tuple beyond the first `read`. */
 void items_close(struct items *it, uint32_t arity, uint32_t read, int *error);
 
-/* One element of the open tuple. On failure *error is set and the result empty. A set *error makes both no-ops. */
+/* Read one element of the open tuple. They set *error on failure, and return an empty result if it is set. */
 mesh_bytes items_bytes(struct items *it, int *error);
 uint64_t items_number(struct items *it, uint64_t most, int *error);
 mesh_bytes items_atom(struct items *it, int *error);
 
-/* ---- writing ---------------------------------------------------------------------------------------------------- */
-
-/* A message being written: begin, fields in any order, end. Memory for it is ours: without any the program ends. */
+/* A message being encoded: begin, fields in any order, end. A failed allocation aborts. */
 struct writer {
     mesh_buf buf;
-    size_t map_at; /* where the map's header is */
+    size_t map_at; /* offset of the map's header */
     uint32_t pairs;
 };
 
@@ -149,13 +144,13 @@ void writer_set(struct writer *w, enum cluster_field f, const struct shards *set
 /* Appends the list element {Name, Number, Set}, where Set is a set of shards below total. */
 void writer_set_item(struct writer *w, mesh_bytes name, uint64_t number, const struct shards *set, uint32_t total);
 
-/* A list of count elements: the caller then appends them, and, if count is not 0, mesh_put_empty, by `must`. */
+/* Begins a list. The caller appends count elements and, unless count is 0, mesh_put_empty. */
 void writer_list(struct writer *w, enum cluster_field f, uint32_t count);
 
-/* Ends the message: its bytes, a view of w, which the caller frees by mesh_buf_fini(&w->buf). */
+/* Returns the finished message, valid until the caller calls mesh_buf_fini(&w->buf). */
 mesh_bytes writer_end(struct writer *w);
 
-/* Ends the program when memory was refused while something was written. */
+/* Aborts unless error is MESH_OK. */
 void writer_must(int error);
 
 #endif

@@ -1,9 +1,9 @@
-/* A state with its key, in one piece of memory: see parcel.h. */
+/* Migrating snapshots: conversion to and from a process's key and state. See migration.h. */
 #include "cluster/parcel.h"
 
 #include <string.h>
 
-enum { PARCEL_COST = 64 }; /* what a parcel counts beside its bytes */
+enum { PARCEL_COST = 64 }; /* overhead per snapshot, in bytes */
 
 struct parcel *parcel_of(const struct cluster *c, struct cluster_cap *cap, const struct cluster_key *key,
                          const struct cluster_state *state)

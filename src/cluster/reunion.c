@@ -1,15 +1,12 @@
-/* Two nodes hold the same shard: what happens until one of them has the states of both.
+/* Partition heal: pauses a shard until its holder has received the snapshots that other nodes have of it (rule 9).
  *
- * While nodes cannot hear each other, each may take what the other holds. When they meet again, one keeps the shard
- * (rule 6) and the other gives way: it hands over all that it has, as for any move. Until that has come, the keeper
- * serves nothing of the shard. Else a call could change a state that is about to be replaced, and the older state would
- * be the one that was changed last.
+ * During a partition, each side may take over the other's shards. When they reconnect, one holder keeps a shard (rule
+ * 6), and the other hands over its snapshots as in any move. The keeper serves nothing of the shard until then: a call
+ * could otherwise change a stale state, which would then win as the later change. If the keeper must yield to a third
+ * node meanwhile, its grant waits for those snapshots too.
  *
- * A keeper may have to give way to a third meanwhile. Its grant then waits for what it has asked for: the third would
- * serve without that.
- *
- * One entry for each peer that is awaited, with its shards. It ends with the grant that follows the last parcel, with
- * the link, or when nothing has come for claim_ms: a node that has given the shard to a third has nothing to say. */
+ * The wait for a peer ends with the grant that follows its last snapshot, with its link, or after claim_ms without
+ * progress, since a peer that has handed the shard to a third node may send nothing. */
 #include <assert.h>
 #include <stdlib.h>
 
@@ -47,7 +44,7 @@ bool reunion_awaits(const struct cluster_cap *cap, uint32_t shard)
     return false;
 }
 
-/* Nobody is awaited any more: a new hold begins, under an epoch greater than those of the others; or a release ends. */
+/* Once no peer is awaited, renews the hold under an epoch above the peers' epochs, or completes the release. */
 static void reunion_end_shard(struct cluster *c, struct cluster_cap *cap, uint32_t shard)
 {
     struct cluster_row *row = &cap->rows[shard];

@@ -1,4 +1,4 @@
-/* Rings that were built lately: see rings.h. The place least recently used makes room. */
+/* LRU cache of placement rings. See rings.h. */
 #include "cluster/rings.h"
 
 #include <mesh/error.h>

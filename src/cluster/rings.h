@@ -1,9 +1,7 @@
-/* Rings that were built lately, to be used again: capabilities with the same nodes, weights, strategy and shard count
- * share one, and so may several clusters in one process.
+/* LRU cache of placement rings, shared by capabilities with the same nodes, weights, strategy and shard count.
  *
- * A ring of 4,096 shards among 1,000 nodes costs milliseconds, so it is built when it is first asked for, and found
- * again by a hash of what it was built from. Not for MESH_CUSTOM, whose function is the program's own. One thread at a
- * time, for all clusters that share it. */
+ * A ring of 4,096 shards on 1,000 nodes takes milliseconds to build. Rings of MESH_CUSTOM are not cached. Several
+ * clusters may share a cache, but it is not thread-safe. */
 #ifndef CLUSTER_RINGS_H
 #define CLUSTER_RINGS_H
 
@@ -13,20 +11,20 @@ enum { RINGS_MAX = 8 };
 
 struct rings {
     struct kept_ring {
-        struct ring *ring; /* NULL: an empty place */
+        struct ring *ring; /* NULL: unused */
         uint64_t view;
-        uint64_t used; /* when it was last asked for, in questions */
+        uint64_t used; /* `lookups` at its last use */
         enum mesh_strategy strategy;
     } kept[RINGS_MAX];
     uint64_t questions;
     uint64_t built;
 };
 
-/* All zero is an empty store. Gives up the store's hold on its rings. */
+/* Releases the cached rings. A zeroed struct is an empty cache. */
 void rings_fini(struct rings *r);
 
-/* A ring of these nodes, as ring_create makes it; the caller releases it. view is a hash of everything it depends on
- * (names, weights). NULL when memory is refused. */
+/* Returns a reference to the ring that ring_create would build, or NULL without memory. view: hash of names and
+ * weights. */
 struct ring *rings_get(struct rings *r, uint64_t view, enum mesh_strategy strategy, const mesh_bytes *nodes,
                        const uint32_t *weights, size_t count, uint32_t shards);
 

@@ -1,16 +1,15 @@
-/* Second states of a process, while it cannot meet them.
+/* Conflicting snapshots, queued until their process can merge them with its module's `conflict` callback.
  *
- * Two states meet in their process, so that its module's `conflict` can make one of both. But they may come together
- * earlier: at a node that is still claiming their shard or has just given way, or while the process is inside a handler
- * elsewhere. A node's memory has room for one state of a process, so the other one waits here. It leaves with the
- * shard, or meets the process as soon as that can run. */
+ * Two states of a process can reach a node where the process cannot run: the shard is still being claimed or was just
+ * released, or the process is busy elsewhere. The runtime stores one state per process, so the other waits here. It is
+ * delivered as soon as the process can run, or moves on with the shard. */
 #include <assert.h>
 #include <stdlib.h>
 
 #include "cluster/parcel.h"
 #include "cluster/state.h"
 
-enum { RIVALS_MAX_BYTES = 64 << 20 }; /* of one capability */
+enum { RIVALS_MAX_BYTES = 64 << 20 }; /* per capability */
 
 bool cluster_rival(struct cluster *c, const struct cluster_key *key, const struct cluster_state *state)
 {
@@ -25,7 +24,7 @@ bool cluster_rival(struct cluster *c, const struct cluster_key *key, const struc
     p->next = cap->rivals->of_shard[key->shard];
     cap->rivals->of_shard[key->shard] = p;
     cap->rivals->bytes += parcel_cost(p);
-    echoes_forget(cap, key, state, NOBODY); /* it has come, but not to its process */
+    echoes_forget(cap, key, state, NOBODY); /* its later delivery is no duplicate */
     handoff_note_kept(cap, key->shard);
     c->dirty = true;
     return true;

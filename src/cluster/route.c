@@ -1,24 +1,22 @@
-/* Where a request goes.
+/* Request routing: decides whether a request is served here, forwarded, redirected, parked or refused (rule 7).
  *
- * To the holder, as far as this node knows it: the one that it has promised the shard to, unless that has announced
- * since that it has nothing left of the capability (it may be gone before its link is); before there is one, to the
- * node that the ring names, which will claim it. A node that is asked and does not hold the shard knows the next one,
- * because it granted. Rule 7: a call of a C node is answered MOVED and sent again by its sender's node; casts, and what
- * BEAM nodes send, are forwarded. After two hops a request waits where it is; it never goes back where it came from.
+ * A request goes to the node to which its shard is promised, unless that node has dropped the capability (it may exit
+ * before its link ends); otherwise to the ring's owner, which will claim the shard. A former holder knows the next one,
+ * because it granted. A misrouted call from a C node is answered MOVED; casts and requests from BEAM nodes are
+ * forwarded. After two hops a request is parked, and it never goes back. Between nodes that support recalls, src/node/
+ * parks it for its origin instead.
  *
- * During a partial partition (partial.c) the holder may be out of reach. The request then goes to a bridge, which
- * forwards calls too: MOVED could name a node that their sender is not linked to.
+ * During a partial partition (partial.c), requests for an unreachable holder go to a bridge. A bridge forwards calls
+ * too, since MOVED could name a node that their sender cannot reach.
  *
- * Between nodes that know recalls, the layer above parks such a request for its origin instead (node/returns.h).
- *
- * One exception: a request that was forwarded to the giver of a busy process, which has ended meanwhile, goes back to
- * the forwarder. The parcel that says so runs ahead of it on the same stream, so it cannot come a second time. */
+ * One exception: a request that followed a busy process, which has ended meanwhile, returns to the forwarder. The
+ * process's snapshot precedes it on the same stream, so it cannot loop. */
 #include "cluster/state.h"
 
 /* During a partial partition: how long a call waits at one node, and how long its origin keeps sending it again. */
 enum { ROUTE_PATIENCE_MS = 500, ROUTE_RETRIES_MS = 1000 };
 
-/* The peer to ask, SELF, or NOBODY. */
+/* Returns the peer to ask, SELF, or NOBODY. */
 static uint16_t cluster_route_target_of(struct cluster *c, struct cluster_cap *cap, uint32_t shard)
 {
     const struct cluster_row *row = cap->rows != NULL ? &cap->rows[shard] : NULL;
@@ -27,7 +25,7 @@ static uint16_t cluster_route_target_of(struct cluster *c, struct cluster_cap *c
     if (row != NULL && row->promise != NOBODY && linked(c, row->promise) && views_listed(c, cap, row->promise))
         return row->promise;
     uint16_t owner = views_owner(c, cap, shard);
-    if (owner == NOBODY && cap->node_count > 0) /* a strategy that this node lacks: any node that has it may know */
+    if (owner == NOBODY && cap->node_count > 0) /* this node lacks the custom strategy, so ask one that has it */
         owner = cap->nodes[0];
     return owner;
 }
@@ -59,12 +57,12 @@ static enum cluster_way cluster_route_refuse(int why, int *error)
     return CLUSTER_REFUSED;
 }
 
-/* The process is inside a handler at a node that has given its shard up. */
+/* Routes a request for a process that is still busy at an earlier holder. */
 static enum cluster_way cluster_route_follow_busy(struct cluster *c, const struct cluster_request *r, uint16_t giver,
                                                   uint16_t *peer)
 {
     if (giver == SELF)
-        return CLUSTER_SERVE; /* here, until it ends */
+        return CLUSTER_SERVE; /* until its handler ends */
     if (!met(c, giver) || r->hops > CLUSTER_HOPS_MAX || giver == r->from)
         return CLUSTER_WAIT;
     *peer = giver;
@@ -81,7 +79,7 @@ static enum cluster_way cluster_route_decide(struct cluster *c, const struct clu
         views_refresh(c, cap);
     if (cap == NULL || !cap->any || (cap->node_count == 0 && cap->held == 0))
         return c->open > 0 && r->from == SELF ? CLUSTER_WAIT : cluster_route_refuse(MESH_ENOCAPABILITY, error);
-    if (views_is_closed(cap) && cap->node_count > 1) /* only they know which of them has it */
+    if (views_is_closed(cap) && cap->node_count > 1) /* only the BEAM nodes know the owner */
         return cluster_route_refuse(MESH_ENOCAPABILITY, error);
     if (r->key.shard >= cap->shards)
         return cluster_route_refuse(MESH_EINVAL, error);

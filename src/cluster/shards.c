@@ -1,4 +1,4 @@
-/* Sets of shards: see shards.h for the two forms on the wire. */
+/* Sets of shards and their wire encoding. See shards.h. */
 #include "cluster/shards.h"
 
 #include <assert.h>
@@ -47,7 +47,7 @@ int32_t shards_find(const struct shards *s, uint32_t shard)
     return -1;
 }
 
-/* The end of the range that begins at place i: the place behind its last shard. */
+/* Returns the index after the range that begins at index i. */
 static uint32_t shards_range_end(const struct shards *s, uint32_t i)
 {
     do
@@ -95,7 +95,7 @@ static int shards_read_ranges(const uint8_t *in, size_t len, uint32_t total, str
 {
     if (len % 4 != 0)
         return MESH_EBADTERM;
-    uint32_t floor = 0; /* the lowest that the next range may begin with */
+    uint32_t floor = 0; /* the lowest valid start of the next range */
     for (size_t i = 0; i < len; i += 4) {
         uint32_t first = (uint32_t)in[i] << 8 | in[i + 1], last = (uint32_t)in[i + 2] << 8 | in[i + 3];
         if (first < floor || last < first || last >= total)

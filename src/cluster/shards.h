@@ -1,12 +1,10 @@
-/* Sets of shards: ascending lists in memory, compact binaries on the wire.
+/* Sets of shards: sorted arrays and bitmaps in memory, and their wire encoding. Pure functions.
  *
- * A message may speak of every shard of a capability, so a set travels in whichever form is shorter:
+ * A set of a capability with S shards is encoded in the shorter of two forms, so it takes at most 1 + ceil(S / 8)
+ * bytes:
  *
- *   0, then ranges      u16 first, u16 last (big-endian), ascending, not touching
- *   1, then a bitmap    ceil(S / 8) bytes; shard s is bit s % 8 (lowest first) of byte s / 8; no bit beyond S
- *
- * where S is the capability's shard count, which the message carries beside the set. A set is therefore never longer
- * than 1 + S / 8 bytes, rounded up. Pure functions. */
+ *    0, then ranges      u16 first, u16 last (big-endian), ascending, not adjacent
+ *    1, then a bitmap    ceil(S / 8) bytes; shard s is bit s % 8 (lowest first) of byte s / 8; no bit beyond S */
 #ifndef CLUSTER_SHARDS_H
 #define CLUSTER_SHARDS_H
 
@@ -17,13 +15,13 @@
 #include <mesh/bytes.h>
 #include <mesh/term.h>
 
-/* All zero is the empty list. */
+/* A zeroed struct is the empty set. */
 struct shards {
-    uint16_t *at; /* ascending, no two equal */
+    uint16_t *at; /* strictly ascending */
     uint32_t count, room;
 };
 
-/* Adds a shard above all that are there. */
+/* Appends a shard, which must be greater than all in the set. */
 void shards_push(struct shards *s, uint32_t shard);
 
 static inline void shards_clear(struct shards *s)
@@ -31,16 +29,16 @@ static inline void shards_clear(struct shards *s)
     s->count = 0;
 }
 
-/* Frees the memory and leaves the empty list. */
+/* Frees the memory and leaves the empty set. */
 void shards_fini(struct shards *s);
 
-/* The place of a shard in the list, or -1. */
+/* Returns the shard's index, or -1. */
 int32_t shards_find(const struct shards *s, uint32_t shard);
 
-/* Appends the wire form of s, a set of shards below total (1 to 65536), to buf: raw bytes, not a term. MESH_ENOMEM. */
+/* Appends the encoding of s, a set of shards below total (1 to 65536), as raw bytes. May return MESH_ENOMEM. */
 int shards_put(const struct shards *s, uint32_t total, mesh_buf *buf);
 
-/* Replaces the content of s by the set that bytes hold. MESH_EBADTERM: not a set of shards below total. */
+/* Decodes bytes into s. Returns MESH_EBADTERM unless they are a set of shards below total. */
 int shards_read(mesh_bytes bytes, uint32_t total, struct shards *s);
 
 static inline bool bit_get(const uint64_t *bits, uint32_t i)

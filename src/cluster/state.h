@@ -1,26 +1,8 @@
-/* What the files of src/cluster/ share: the tables of one node, and who changes which part of them.
+/* Internal data and functions of the cluster state machine (cluster.h), grouped by the file that implements them.
  *
- *   cluster.c   set-up, time, the order of a run, dispatch of messages
- *   actions.c   the queue of what is to be done outside
- *   members.c   nodes and their links; rule 3 (synced), damping, probes
- *   tables.c    what each node has; hello and table messages; rule 6
- *   views.c     the merged view of a capability, and its ring
- *   plan.c      what to claim, and when; rule 8
- *   yield.c     shards that are left to a BEAM node before it has said that it has them
- *   claims.c    shards that this node asks for; rule 1, epochs, policies
- *   grants.c    shards that others ask for; rules 4 and 5
- *   backing.c   whether a majority backs a hold; rule 11
- *   partial.c   partial partitions; rule 12
- *   fencing.c   when the fencing tokens of held shards are renewed
- *   handoff.c   processes on their way from one holder to the next
- *   parcel.c    one of them
- *   busy.c      those that are inside a handler meanwhile
- *   echoes.c    what may come twice
- *   founded.c   which of two clusters is the older one; rule 10
- *   reunion.c   shards that two nodes held, until one has the states of both
- *   left.c      states at a node that does not hold their shard
- *   rivals.c    second states of a process there
- *   route.c     where a request goes; rule 7 */
+ * Terms: a member is this node or a peer, and its slot is its number. A C peer is ready once its hello has arrived. A
+ * process is busy if it was inside a handler when its shard was released. A snapshot is orphaned if it is stored at a
+ * node that does not hold its shard. Rule numbers refer to docs/wire.md. */
 #ifndef CLUSTER_STATE_H
 #define CLUSTER_STATE_H
 
@@ -30,7 +12,7 @@
 #include "term/block.h"
 
 enum {
-    SELF = 0, /* the slot of this node among the members */
+    SELF = 0, /* this node's slot */
     NOBODY = UINT16_MAX,
     RULE_SYNCED = 3,
     RULE_PROMISE = 5,
@@ -42,39 +24,37 @@ enum {
     CLUSTER_WORDS = CLUSTER_MEMBERS_MAX / 64,
 };
 
-/* ---- members ---- */
-
 enum member_link {
     LINK_DOWN,
-    LINK_OPEN, /* up, but its hello has not come */
+    LINK_OPEN, /* up; the hello has not arrived */
     LINK_MET,
 };
 
-/* A capability that a node says it has. */
+/* A capability in a node's table. */
 struct cluster_entry {
     struct cluster_cap *capability;
     uint32_t shards;
     uint8_t strategy, weight;
     bool leaving;
-    uint64_t store, since_ms; /* of durable processes; 0: none. Since 1970 */
+    uint64_t store, since_ms; /* the durable store (0: none), and the Unix time of its first use */
 };
 
-/* A store that was refused once stays so while the node runs: should the others end, what they have saved would look as
- * if it had never been. */
+/* since_ms of a refused store. It stays refused until the node restarts: if it took over after the other nodes had
+ * stopped, their saved state would appear lost. */
 #define STORE_REFUSED UINT64_MAX
 
-enum { STORE_NAME_MAX = 160 }; /* bytes; the rest of a longer one is left out */
+enum { STORE_NAME_MAX = 160 }; /* bytes; a longer name is truncated */
 
 struct parcel;
 
-/* Parcels to one peer, in order: sent ones until they are acknowledged, then those that wait. */
+/* The hand-off queue to one peer: sent and unacknowledged snapshots, followed by unsent snapshots and grant markers. */
 struct handoff {
     struct parcel *first, *last;
-    struct parcel *unsent; /* the first that was not sent; NULL: all were */
-    struct parcel *early;  /* the last unsent one that was put before the others; or NULL */
+    struct parcel *unsent; /* the first unsent entry, or NULL */
+    struct parcel *early;  /* the last unsent entry of handoff_add_busy, or NULL */
     size_t flying_bytes;   /* sent, not acknowledged */
     uint32_t count;
-    uint32_t run; /* the number of the last message */
+    uint32_t run; /* sequence number of the last `parcel` message */
 };
 
 struct member {
@@ -83,40 +63,40 @@ struct member {
     uint32_t creation;
     enum member_link link;
     enum cluster_kind kind;
-    uint32_t version;   /* of the messages to it */
+    uint32_t version;   /* the agreed protocol version */
     uint64_t name_hash; /* SipHash-2-4 of the name */
     uint64_t identity;  /* of name and creation */
 
-    uint64_t counter; /* of its table: greater ones replace it */
+    uint64_t counter; /* version of its table */
     struct cluster_entry *entries;
     uint32_t entry_count;
-    char *store; /* of its durable processes, as people know it; NULL: it has none, or does not say */
+    char *store; /* its store's name for error messages, or NULL */
 
-    uint64_t digest;    /* of its links, as it announced them last */
+    uint64_t digest;    /* of its links, as last announced */
     uint64_t digest_ms; /* when that last changed */
-    bool relist;        /* this node has lost a link since the list came, so `missing` may be incomplete */
+    bool relist;        /* a link was lost since its list arrived, so `missing` may be incomplete */
     uint64_t listed;    /* the digest that `missing` belongs to; 0: none */
-    uint64_t *missing;  /* identities of nodes that it is linked to, and this node was not when the list came */
+    uint64_t *missing;  /* identities in its list of links that were not linked here */
     uint32_t missing_count;
-    uint64_t differs_ms; /* since when its digest is not ours */
-    uint64_t asked_ms;   /* when its list was asked for last */
+    uint64_t differs_ms; /* since when its digest differs from ours */
+    uint64_t asked_ms;   /* when its list was last requested */
 
-    uint32_t downs; /* how often its link went down, lately */
+    uint32_t downs; /* recent link failures */
     uint64_t down_ms;
-    uint64_t rest_ms;   /* until then it is left to calm down: no shard moves because of it */
-    bool probed;        /* its answer to our probe has not come */
-    uint64_t knows;     /* enum cluster_knowledge */
-    bool merges;        /* it says of which shards it has states, and asks for those of others */
-    bool parted;        /* its link is down, and it may go on with what it has */
-    bool elder;         /* it has said that its cluster is older than this node's */
-    int64_t shift_ms;   /* what its clock is behind ours, with the shortest way that a message of this link has had */
-    bool shift_guessed; /* by a message that has lain while this node stood still */
-    uint64_t late_ms;   /* how much longer the last message was under way */
+    uint64_t rest_ms;   /* flap damping: no rebalancing because of it until then */
+    bool probed;        /* our probe is unanswered */
+    uint64_t knows;     /* enum cluster_feature */
+    bool merges;        /* it supports `left` and `keep` */
+    bool parted;        /* its link is down, and it may still be serving */
+    bool elder;         /* it has announced an older cluster than ours */
+    int64_t shift_ms;   /* our clock minus its clock, by the fastest message on this link */
+    bool shift_guessed; /* shift_ms comes from a message that waited during our pause */
+    uint64_t late_ms;   /* delay of the last message beyond the fastest */
 
     struct handoff out;
 };
 
-/* A node that others are linked to and this one is not. */
+/* A node that peers are linked to and this node is not. */
 struct stranger {
     uint64_t identity;
     char *name;
@@ -124,29 +104,27 @@ struct stranger {
     bool told;
 };
 
-/* ---- capabilities ---- */
-
 enum row_state {
-    ROW_FREE,      /* not this node's affair */
+    ROW_FREE,      /* not held here */
     ROW_CLAIMING,  /* in an open claim */
     ROW_HELD,      /* processes may start */
-    ROW_RELEASING, /* they end, for `promise` (NOBODY: for nobody) */
+    ROW_RELEASING, /* processes end, and their snapshots go to `promise`, if any */
 };
 
 enum row_flags {
-    ROW_PARCELS = 1,   /* snapshots are kept here though the shard is not held */
-    ROW_DEFERRED = 2,  /* a claim on it was given up, and `promise`, which holds it, waits for its end */
-    ROW_CONTESTED = 4, /* held, and also by another when its link came up */
-    ROW_YIELDED = 8,   /* not claimed before the view changes, or yield_ms */
-    ROW_GIVEN = 16, /* this node gave it to `promise`, which has not said yet that it holds it: others may not know */
-    ROW_WAITS = 32, /* states of another are to come: until then it is not served, nor does its release end */
-    ROW_MIXED = 64, /* states of other nodes have come here since an older cluster was met: founded.c */
+    ROW_PARCELS = 1,   /* orphaned snapshots are stored here */
+    ROW_DEFERRED = 2,  /* the claim was dropped; `promise` holds the shard, and gets the orphans once it ends */
+    ROW_CONTESTED = 4, /* a peer has announced that it holds the shard too */
+    ROW_YIELDED = 8,   /* not to be claimed before the view changes, or yield_ms */
+    ROW_GIVEN = 16,    /* handed to `promise`, which has not announced its hold yet */
+    ROW_WAITS = 32,    /* a heal awaits a peer's snapshots: serving and the end of a release wait */
+    ROW_MIXED = 64,    /* snapshots of other nodes have arrived since an older cluster was found */
 };
 
-/* One shard. promise is whom this node has promised it to (rule 5), and the holder as far as it knows: SELF while held,
- * otherwise the grantee with the number of its claim. A promise ends with the link to its grantee. */
+/* This node's record of one shard. promise is the presumed holder: SELF while held, otherwise the grantee (rule 5), and
+ * seq the number of its claim. A promise ends with the grantee's link. check.c lists the legal flags of each state. */
 struct cluster_row {
-    uint64_t epoch; /* of the hold; while it is not held: the clock when the promise was made */
+    uint64_t epoch; /* of the hold; otherwise the clock of the promise */
     uint32_t seq;
     uint16_t promise;
     uint8_t state;
@@ -167,11 +145,11 @@ struct echo {
     uint64_t epoch, until_ms;
     uint64_t hash; /* of the snapshot */
     uint32_t shard, module_len, id_len;
-    uint16_t from; /* NOBODY: whoever sends it */
+    uint16_t from; /* NOBODY: any sender */
     uint8_t bytes[];
 };
 
-/* In the order in which they came. */
+/* Each bucket is in order of arrival. */
 struct echoes {
     struct echo *first[ECHO_BUCKETS];
     uint32_t count[ECHO_BUCKETS];
@@ -186,119 +164,116 @@ struct cluster_cap {
     char *name;
     uint64_t name_hash;
     uint32_t len;
-    uint32_t entries; /* of all members, that refer to it */
+    uint32_t entries; /* references from all members' tables */
 
-    /* As this node registered it. */
     bool registered, leaving;
-    bool drained; /* it leaves because the node drains, and comes back with it */
+    bool drained; /* leaving because of a drain, and restored by cluster_undrain */
     struct cluster_capability own;
-    uint64_t store_since_ms; /* since when this node has its store in it; STORE_REFUSED: another one was there first */
+    uint64_t store_since_ms; /* since_ms of this node's entry */
 
-    /* The view: set by views_refresh. */
-    bool stale;    /* to be refreshed before it is used */
-    bool any;      /* some node has it, if only as leaving */
-    bool disagree; /* nodes differ in strategy or shard count, and those in the minority are left out */
-    bool excluded; /* this node is among them */
+    /* The view, set by views_refresh. */
+    bool stale;    /* a table has changed since */
+    bool any;      /* some node has it, even as leaving */
+    bool disagree; /* some nodes have other options, and are excluded */
+    bool excluded; /* this node is excluded */
     bool beam;     /* a BEAM node has it too */
     enum mesh_strategy strategy;
-    uint64_t store;  /* of its durable processes: nodes with another one are left out. 0: none has one */
-    uint32_t shards; /* 0: nobody has it */
-    uint64_t view;   /* a hash of all that the ring depends on; 0: no ring */
-    uint16_t *nodes; /* active members, sorted by name once the ring is there */
+    uint64_t store;  /* nodes with another store are excluded; 0: no node has one */
+    uint32_t shards; /* 0: no node has it */
+    uint64_t view;   /* hash of the ring's inputs; 0: no ring */
+    uint16_t *nodes; /* active members, sorted by name once the ring is built */
     uint32_t node_count;
-    uint64_t active[CLUSTER_WORDS];    /* the same as bits */
-    uint64_t rest_ms;                  /* the last rest_ms of them */
-    uint64_t changed_ms, unsettled_ms; /* the last change; the first since all was quiet */
+    uint64_t active[CLUSTER_WORDS];    /* `nodes` as a bitmap */
+    uint64_t rest_ms;                  /* the latest damped_ms among them */
+    uint64_t changed_ms, unsettled_ms; /* the last change; the first since the view was stable */
     struct ring *ring;                 /* NULL: not built yet */
     uint32_t my_index;                 /* in the ring; UINT32_MAX: not in it */
 
-    struct cluster_row *rows; /* row_count of them, or NULL */
+    struct cluster_row *rows; /* one for each shard, or NULL */
     uint32_t row_count;
     uint32_t held, claiming, releasing;
-    bool replan;                  /* something to claim, or to drop */
-    uint64_t move_ms;             /* when waiting moves are due; UINT64_MAX: none */
+    bool replan;                  /* claims may have to be opened or dropped */
+    uint64_t move_ms;             /* when rebalancing is due; UINT64_MAX: never */
     uint64_t yield_ms;            /* when yielded shards may be claimed again; 0: there are none */
-    bool moves_on;                /* moves wait for those that are under way */
-    uint64_t owed[CLUSTER_WORDS]; /* peers that were refused something */
-    bool notify;                  /* and may ask again */
+    bool moves_on;                /* more moves wait for those in progress */
+    uint64_t owed[CLUSTER_WORDS]; /* peers whose claims were refused or blocked */
+    bool notify;                  /* send them `again` */
     bool promises_changed;        /* since backing_report */
     struct backing *backing;      /* or NULL */
     struct claim *claims;
     struct peer_set *reunions;
-    struct peer_set *left; /* who is to have states that are on their way to another; or NULL */
+    struct peer_set *left; /* shards being released whose snapshots are copied to a peer */
     struct busy **busy;    /* BUSY_BUCKETS chains, or NULL */
     struct echoes *echoes; /* or NULL */
     struct rivals *rivals; /* or NULL */
     uint32_t busy_in, busy_out;
-    uint32_t parcels; /* in the queues to peers */
-    uint32_t regiven; /* releases of shards that were not held, for states that had come since */
-    bool kept;        /* snapshots are here, and no rows to say of which shards: their number has changed */
-    bool strays;      /* snapshots may be here of shards that another has: handoff_keeps sends them on */
-    bool parcelled;   /* a row may have ROW_PARCELS */
+    uint32_t parcels; /* entries in the hand-off queues */
+    uint32_t regiven; /* releases of shards that were not held, to pass on orphans */
+    bool kept;        /* orphans are here, but there are no records to flag */
+    bool strays;      /* handoff_announce_orphans has work to do */
+    bool parcelled;   /* some record may have SHARD_ORPHANS */
 };
 
-/* ---- the whole ---- */
-
-/* The beginning of a cluster. */
+/* The origin of a cluster: its first node, and when that started. */
 struct founding {
-    uint64_t founder; /* an identity, as of members */
-    int64_t ms;       /* by this node's clock, which may have begun later */
+    uint64_t founder; /* a member's identity */
+    int64_t ms;       /* by this node's clock; may be negative */
 };
 
 struct action_queued; /* actions.c */
 
 struct cluster {
-    struct cluster_config config; /* name: not used; see members[SELF] */
+    struct cluster_config config; /* name is unused: see members[SELF] */
     uint64_t now_ms, wall_ms, begun_ms, ran_ms;
     uint64_t wake_ms;
-    bool dirty;       /* a run has something to do before wake_ms */
-    uint64_t clock;   /* hybrid: ms since 1970 << 16 | counter */
-    uint64_t renewal; /* the fencing token that held shards are due to get; 0: none */
+    bool dirty;       /* a run is needed before wake_ms */
+    uint64_t clock;   /* hybrid: Unix ms << 16 | counter */
+    uint64_t renewal; /* the pending fencing token for held shards, or 0 */
 
     struct member *members; /* CLUSTER_MEMBERS_MAX slots */
     uint16_t member_count;  /* slots in use are below it */
-    uint16_t *index;        /* by the hash of the name: a slot, or NOBODY */
-    uint32_t open, met;     /* C nodes: link up without hello; with */
+    uint16_t *index;        /* hash table of slots by name; NOBODY: empty */
+    uint32_t open, met;     /* linked C peers before and after their hello */
     bool recount;           /* differing is out of date */
-    uint32_t differing;     /* of those met: their digest is not ours */
+    uint32_t differing;     /* ready peers whose digest differs from ours */
     uint64_t digest, announced;
     uint64_t announce_ms;  /* UINT64_MAX: nothing to announce */
-    uint64_t announced_ms; /* when it was done last */
-    uint32_t collect_ms;   /* for how long changes were collected for that */
-    uint64_t check_ms;     /* when rule 3 is looked at again; UINT64_MAX: no need */
+    uint64_t announced_ms; /* the last announcement */
+    uint32_t collect_ms;   /* its batching delay */
+    uint64_t check_ms;     /* the next check of rule 3; UINT64_MAX: none */
     bool synced;
     bool ever_linked;
-    uint64_t first_link_ms, last_link_ms; /* since then; the last that has come up */
-    bool booted;                          /* rule 8 is done with */
-    bool heard;                           /* by discovery, who is there: */
-    uint64_t heard_ms;                    /* since then */
-    uint32_t parted;                      /* members */
-    uint64_t parted_ms, reunited_ms;      /* the last time that one parted; until then what it has may still come */
-    struct block *links;                  /* the list that was sent last … */
-    uint64_t links_digest;                /* … and of which links: those who ask for it are many when many differ */
+    uint64_t first_link_ms, last_link_ms; /* when the first and the latest link came up */
+    bool booted;                          /* rule 8 is satisfied */
+    bool heard;                           /* discovery has delivered a result */
+    uint64_t heard_ms;
+    uint32_t parted;                 /* members with `lost` set */
+    uint64_t parted_ms, reunited_ms; /* the latest loss; until when a returned peer's snapshots are expected */
+    struct block *links;             /* cached `list` message, which many peers may request */
+    uint64_t links_digest;           /* the digest that it belongs to */
     struct stranger *strangers;
     uint32_t stranger_count;
     uint64_t links_ms;    /* the last change of this node's links to C nodes */
     uint64_t topology_ms; /* the last change of those, or of a peer's */
-    bool partitioned;     /* partially: partial.c */
-    uint64_t reroute_ms;  /* when waiting requests are routed again during a partial partition */
+    bool partitioned;     /* a partial partition is in effect */
+    uint64_t reroute_ms;  /* when parked requests are routed again during it */
 
-    struct founding founded, elder; /* of this node's cluster; of the oldest that it has met, and is about to be of */
+    struct founding founded, elder; /* of this node's cluster; of the oldest one found, which it is joining */
     uint64_t elder_met_ms;
 
-    uint64_t stood_ms, resumed_ms; /* for how long this node stood still last, and until when */
+    uint64_t stood_ms, resumed_ms; /* length and end of this node's last pause */
     bool suspect;
-    uint32_t probes; /* answers that are missing */
+    uint32_t probes; /* unanswered */
     uint64_t nonce;
-    uint64_t alone_ms;  /* until then a suspect node waits for the links that it has lost */
+    uint64_t alone_ms;  /* until then a suspect node waits for its lost links */
     bool expects_peers; /* it had some before the pause */
     bool quorum;
 
-    bool table_changed; /* to be announced */
+    bool table_changed; /* and not announced yet */
     bool draining, drained;
     struct cluster_cap **capabilities;
     uint32_t capability_count;
-    uint16_t *capability_index; /* by the hash of the name: the place, from 1; 0: none */
+    uint16_t *capability_index; /* hash table by name: index + 1, or 0 */
     uint32_t claim_seq;
     struct rings *rings, own_rings;
 
@@ -312,7 +287,7 @@ static inline bool rule_off(const struct cluster *c, unsigned rule)
     return c->config.rules_off >> rule & 1;
 }
 
-/* A peer that claims and grants: a C node whose hello has come. */
+/* Returns whether the peer takes part in claims and grants: a C node whose hello has arrived. */
 static inline bool met(const struct cluster *c, uint16_t slot)
 {
     return slot != SELF && slot < c->member_count && c->members[slot].link == LINK_MET &&
@@ -348,11 +323,11 @@ static inline void wake_by(struct cluster *c, uint64_t ms)
 
 int compare_names(mesh_bytes a, mesh_bytes b);
 
-/* actions.c: each adds one to the queue and copies what it is given */
-void action_send(struct cluster *c, uint16_t peer, struct writer *w);          /* ends the writer and frees it */
-struct block *action_message(struct writer *w);                                /* likewise; what is to be sent, held */
-void action_send_block(struct cluster *c, uint16_t peer, struct block *block); /* gives up a count of it */
-void action_broadcast(struct cluster *c, struct writer *w); /* to all C nodes that are linked: what follows the hello */
+/* actions.c: each function enqueues an action, with a copy of its arguments */
+void action_send(struct cluster *c, uint16_t peer, struct writer *w); /* ends and frees the writer */
+struct block *action_message(struct writer *w);                       /* ends and frees it; returns a reference */
+void action_send_block(struct cluster *c, uint16_t peer, struct block *block); /* consumes a reference */
+void action_broadcast(struct cluster *c, struct writer *w); /* to all linked C nodes, also before their hello */
 /* Sends a set of shards to a peer, or to all (NOBODY). An empty set is sent only as `backs`, where it has a meaning. */
 void action_send_set(struct cluster *c, uint16_t peer, enum op op, const struct cluster_cap *cap,
                      const struct shards *set);
@@ -366,18 +341,18 @@ void action_plain(struct cluster *c, enum cluster_action_kind kind, uint16_t pee
 void actions_fini(struct cluster *c);
 
 /* members.c */
-uint16_t member_find(const struct cluster *c, mesh_bytes name);                      /* NOBODY: there is none */
-const struct stranger *members_stranger(const struct cluster *c, uint64_t identity); /* NULL: it is none */
+uint16_t member_find(const struct cluster *c, mesh_bytes name);                      /* or NOBODY */
+const struct stranger *members_stranger(const struct cluster *c, uint64_t identity); /* or NULL */
 void members_run(struct cluster *c);
 void members_met(struct cluster *c, uint16_t slot, uint32_t version, uint64_t digest, uint64_t downs);
-void members_announce(struct cluster *c); /* `links` goes out soon, also if none has changed */
+void members_announce(struct cluster *c); /* schedules `links`, even if no link has changed */
 void members_digest(struct cluster *c, uint16_t slot, uint64_t digest);
 int members_links(struct cluster *c, uint16_t slot, const struct cluster_message *m);
 int members_list(struct cluster *c, uint16_t slot, const struct cluster_message *m);
 int members_probe(struct cluster *c, uint16_t slot, const struct cluster_message *m);
 void members_suspect(struct cluster *c, uint64_t gap_ms);
 void members_time(struct cluster *c, uint16_t slot, uint64_t sent_ms, uint64_t clock);
-bool members_boot(const struct cluster *c);      /* rule 8 keeps this node from claiming what it has */
+bool members_boot(const struct cluster *c);      /* rule 8 delays this node's claims */
 bool members_may_claim(const struct cluster *c); /* rules 3 and 8, quorum, not suspect, not draining */
 void members_init(struct cluster *c, mesh_bytes name, uint32_t creation);
 void members_fini(struct cluster *c);
@@ -389,20 +364,20 @@ int tables_receive_hello(struct cluster *c, uint16_t slot, const struct cluster_
 int tables_receive_table(struct cluster *c, uint16_t slot, const struct cluster_message *m);
 void tables_meet(struct cluster *c, struct cluster_cap *cap, const struct shards *set, uint16_t slot, uint64_t clock);
 int tables_receive_keep(struct cluster *c, uint16_t slot, const struct cluster_message *m);
-void tables_forget(struct cluster *c, uint16_t slot); /* its entries, when its link is down */
+void tables_forget(struct cluster *c, uint16_t slot); /* when its link is down */
 void tables_run(struct cluster *c);
 void tables_fini(struct cluster *c);
 
 /* views.c */
 void views_refresh(struct cluster *c, struct cluster_cap *cap);
-struct ring *views_ring(struct cluster *c, struct cluster_cap *cap); /* built if need be; NULL: there is none */
-bool views_listed(const struct cluster *c, const struct cluster_cap *cap, uint16_t slot); /* it has it, or it leaves */
-uint16_t views_owner(struct cluster *c, struct cluster_cap *cap, uint32_t shard);         /* NOBODY: unknown */
-struct cluster_row *views_rows(struct cluster_cap *cap);                                  /* for cap->shards shards */
+struct ring *views_ring(struct cluster *c, struct cluster_cap *cap); /* builds it if needed; may return NULL */
+bool views_listed(const struct cluster *c, const struct cluster_cap *cap, uint16_t slot); /* even as leaving */
+uint16_t views_owner(struct cluster *c, struct cluster_cap *cap, uint32_t shard);         /* or NOBODY */
+struct cluster_row *views_rows(struct cluster_cap *cap);                                  /* allocates them if needed */
 void views_reset_rows(struct cluster *c, struct cluster_cap *cap);
 void views_unring(struct cluster_cap *cap);
 
-/* Whether BEAM nodes place it in a way of their own, so that no C node takes part. */
+/* Returns whether BEAM nodes use a custom strategy, which excludes all C nodes. */
 static inline bool views_is_closed(const struct cluster_cap *cap)
 {
     return cap->beam && cap->strategy == MESH_CUSTOM;
@@ -410,20 +385,21 @@ static inline bool views_is_closed(const struct cluster_cap *cap)
 
 /* plan.c */
 void plan_run(struct cluster *c, struct cluster_cap *cap);
-bool plan_goes_on(const struct cluster_cap *cap); /* shards have moved, and others waited for that */
+bool plan_goes_on(const struct cluster_cap *cap); /* enough moves have finished to start more */
 
 /* yield.c */
 void yield_end(struct cluster_cap *cap);                    /* the view has changed */
 void yield_run(struct cluster *c, struct cluster_cap *cap); /* before the plan */
 
 /* claims.c */
-void claims_open(struct cluster *c, struct cluster_cap *cap, struct shards *set); /* takes the content of set */
+/* takes ownership of set's contents */
+void claims_open(struct cluster *c, struct cluster_cap *cap, struct shards *set);
 void claims_drop(struct cluster *c, struct cluster_cap *cap, bool may);
 void claims_ask_again(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t slot);
 void claims_drop_one(struct cluster *c, struct cluster_cap *cap, uint32_t shard);
-/* Drops the shards that a peer has refused or promised elsewhere, from the claims opened before since_ms. */
+/* Drops the shards that a peer has refused or promised elsewhere, from the claims opened up to since_ms. */
 void claims_drop_blocked(struct cluster *c, struct cluster_cap *cap, uint64_t since_ms);
-/* The peer that blocks the claim of this shard and can route a request towards its holder; NOBODY: there is none. */
+/* Returns the peer that blocks this shard's claim and can route towards its holder, or NOBODY. */
 uint16_t claims_detour(const struct cluster *c, const struct cluster_cap *cap, uint32_t shard);
 void claims_run(struct cluster *c, struct cluster_cap *cap);
 int claims_granted(struct cluster *c, uint16_t slot, const struct cluster_message *m);
@@ -432,7 +408,7 @@ void claims_link_up(struct cluster *c, uint16_t slot);
 void claims_met(struct cluster *c);
 void claims_link_down(struct cluster *c, uint16_t slot);
 bool claims_stuck(const struct cluster_cap *cap, uint32_t shard);
-void claims_excuse(struct cluster *c, uint64_t gap_ms); /* this node has not run for so long */
+void claims_excuse(struct cluster *c, uint64_t gap_ms); /* after a pause of this node */
 void claims_progress(struct cluster *c, struct cluster_cap *cap, uint16_t slot);
 void claims_fini(struct cluster_cap *cap);
 
@@ -446,9 +422,9 @@ void grants_notify(struct cluster *c, struct cluster_cap *cap);
 void grants_link_down(struct cluster *c, uint16_t slot);
 void grants_deferred(struct cluster *c, struct cluster_cap *cap, uint32_t shard); /* a dropped claim has ended */
 void grants_release(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t to, uint32_t seq);
-/* The peer says, at this clock, that it holds the shard: believed unless something later is known. */
+/* Accepts the peer's `hold`, made at this clock, unless a later promise is known. Returns whether it did. */
 bool grants_believe(struct cluster *c, struct cluster_cap *cap, struct cluster_row *row, uint16_t slot, uint64_t clock);
-/* Releases held shards that no node has claimed, and tells all peers. */
+/* Releases held shards that no node has claimed, and notifies all peers. */
 void grants_give_up(struct cluster *c, struct cluster_cap *cap, const struct shards *set);
 
 /* backing.c */
@@ -466,35 +442,35 @@ void fencing_link_up(struct cluster *c);
 void fencing_run(struct cluster *c);
 
 /* partial.c */
-bool partial_differs(const struct cluster *c, uint16_t slot);   /* the peer's list shows other links than this node's */
+bool partial_differs(const struct cluster *c, uint16_t slot);   /* the peer has other links than this node */
 bool partial_is_bridge(const struct cluster *c, uint16_t slot); /* the peer reaches a node that this one cannot */
-uint16_t partial_find_bridge(const struct cluster *c, uint16_t except); /* NOBODY: there is none */
+uint16_t partial_find_bridge(const struct cluster *c, uint16_t except); /* or NOBODY */
 void partial_run(struct cluster *c);
 
 /* handoff.c */
 void handoff_add(struct cluster *c, struct cluster_cap *cap, const struct cluster_key *key,
                  const struct cluster_state *state, uint16_t to);
 
-/* The same for a process that was busy. A grant that still waits to be sent will not name it any more, and what comes
- * behind a grant that does not name it has come too late: so this goes before all of them. */
+/* Enqueues a busy process's snapshot ahead of all unsent entries. A queued grant will no longer list the process, so
+ * the snapshot must not arrive after that grant. */
 void handoff_add_busy(struct cluster *c, struct cluster_cap *cap, const struct cluster_key *key,
                       const struct cluster_state *state, uint16_t to);
-/* States of this shard are here, for whoever claims it next. */
+/* Flags the shard as having orphaned snapshots, for its next claimer. */
 void handoff_note_kept(struct cluster_cap *cap, uint32_t shard);
-/* Keeps one such. */
+/* Stores a snapshot on this node, as an orphan unless the shard is held. */
 void handoff_keep(struct cluster *c, struct cluster_cap *cap, uint16_t from, const struct cluster_key *key,
                   const struct cluster_state *state);
-/* A state of a process stays here, unless it has come before. away: the process was busy elsewhere, so none is here. */
+/* Stores or merges an incoming snapshot, unless it is a duplicate. away: the process was busy elsewhere, and is not
+ * here. */
 void handoff_take(struct cluster *c, struct cluster_cap *cap, uint16_t slot, const struct cluster_key *key,
                   const struct cluster_state *state, bool away);
 void handoff_marker(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t to, uint32_t seq);
 void handoff_run(struct cluster *c, uint16_t slot);
-/* The shards of which states are on their way to peers, as bits, for the caller to free. */
+/* Returns a bitmap of the shards with snapshots in the hand-off queues. The caller frees it. */
 uint64_t *handoff_leaving(const struct cluster *c, const struct cluster_cap *cap);
-/* What has been given away counts as had until it is acknowledged: of these shards it goes to another peer as well,
- * unless they are held here again. */
+/* Copies the unacknowledged snapshots of these shards to another peer, except for shards that are held here again. */
 void handoff_copy(struct cluster *c, struct cluster_cap *cap, const struct shards *set, uint16_t to);
-/* States on their way to peers count as changed before everything else, but for shards to which others' have come. */
+/* Applies migration_outdate to all queued snapshots. */
 void handoff_outdate(struct cluster *c);
 void handoff_take_back(struct cluster *c, struct cluster_cap *cap, const struct shards *set, uint16_t slot);
 int handoff_ack(struct cluster *c, uint16_t slot, const struct cluster_message *m);
@@ -505,75 +481,77 @@ bool handoff_keeps(struct cluster *c, struct cluster_cap *cap);
 void handoff_offer_strays(struct cluster *c, struct cluster_cap *cap);
 void handoff_fini(struct cluster *c);
 
-/* echoes.c: a state of a process is named by the epoch under which it ran */
-/* It has come. from: who will send it once more; NOBODY: it stays here, and does not count if it comes again. */
+/* duplicates.c */
+/* Records a received snapshot. from: the peer that will send a second copy; NOBODY: it stays here, so drop any copy. */
 void echoes_add(const struct cluster *c, struct cluster_cap *cap, const struct cluster_key *key,
                 const struct cluster_state *state, uint16_t from);
-/* Under which a state ran that now leaves: the epoch with which it has come, if it is still the same. */
+/* Returns the epoch for an outgoing snapshot: the one that it arrived with, if it is unchanged. */
 uint64_t echoes_epoch(const struct cluster_cap *cap, const struct cluster_key *key, const struct cluster_state *state);
 bool echoes_has(const struct cluster_cap *cap, const struct cluster_key *key, const struct cluster_state *state);
-/* It leaves as it came (NOBODY), or has come once more. Returns whether that was remembered. */
+/* Removes an entry, because the snapshot leaves unchanged (NOBODY) or its copy has arrived. Returns whether it
+ * existed. */
 bool echoes_forget(struct cluster_cap *cap, const struct cluster_key *key, const struct cluster_state *state,
                    uint16_t from);
 void echoes_link_down(struct cluster_cap *cap, uint16_t slot);
 void echoes_fini(struct cluster_cap *cap);
 
-/* founded.c */
+/* origin.c */
 void founded_init(struct cluster *c);
-/* Into a message, for founded_hear: the cluster that this node is of; and the oldest one that it has met. */
+/* Write to a message the origin of this node's cluster, or of the oldest cluster found. */
 void founded_put(const struct cluster *c, struct writer *w);
 void founded_put_elder(const struct cluster *c, struct writer *w);
 void founded_hear(struct cluster *c, uint16_t slot, const struct cluster_message *m);
-bool founded_joins(const struct cluster *c); /* this node has met an older cluster, and is not one of it yet */
+bool founded_joins(const struct cluster *c); /* an older cluster was found, and is not joined yet */
 void founded_run(struct cluster *c);
 
-/* reunion.c */
-/* The peer has held this shard too, which this node keeps: it is not served before the peer's states have come. */
+/* heal.c */
+/* Pauses a held shard until the peer's snapshots of it have arrived. Returns false if they are already awaited. */
 bool reunion_await(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t peer);
-/* All that the peer had of these shards has come. */
+/* All of the peer's snapshots of these shards have arrived. */
 void reunion_granted(struct cluster *c, struct cluster_cap *cap, uint16_t peer, const struct shards *set);
 void reunion_progress(struct cluster *c, struct cluster_cap *cap, uint16_t peer);
 void reunion_link_down(struct cluster *c, uint16_t peer);
 bool reunion_is_pending(const struct cluster_cap *cap); /* any shard is awaited */
 bool reunion_awaits(const struct cluster_cap *cap, uint32_t shard);
-/* The shard is being released, and the peer waits for that: so this node does not wait for the peer. */
+/* Stops waiting for the peer, which itself waits for this shard's release. */
 void reunion_forget(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t peer);
 void reunion_run(struct cluster *c, struct cluster_cap *cap);
 void reunion_fini(struct cluster_cap *cap);
 
-/* rivals.c */
-void rivals_run(struct cluster *c, struct cluster_cap *cap); /* those that can meet their processes */
-void rivals_released(struct cluster *c, struct cluster_cap *cap, uint32_t shard); /* they follow the other states */
+/* conflicts.c */
+void rivals_run(struct cluster *c, struct cluster_cap *cap); /* delivers those whose process can run */
+/* sends them after the shard's other snapshots */
+void rivals_released(struct cluster *c, struct cluster_cap *cap, uint32_t shard);
 void rivals_outdate(const struct cluster *c, struct cluster_cap *cap);
-void rivals_end(struct cluster *c, struct cluster_cap *cap); /* before the rows do: the later change stays */
+void rivals_end(struct cluster *c, struct cluster_cap *cap); /* before the records are freed; the later change wins */
 void rivals_fini(struct cluster_cap *cap);
 
-/* left.c */
+/* orphans.c */
 void left_collect(const struct cluster *c, const struct cluster_cap *cap, struct shards *set); /* for the hello */
 void left_hear(struct cluster *c, struct cluster_cap *cap, const struct shards *set, uint16_t slot);
 int left_told(struct cluster *c, uint16_t slot, const struct cluster_message *m);
-/* The peer keeps this shard, which this node does not hold: it gets what is here, and then a grant. */
+/* Answers `keep` for a shard that is not held here: sends the peer its orphans, and then a grant. */
 void left_give(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t slot);
-/* A state of a shard that is being released: also for those that left_give has found too early. */
+/* Copies a snapshot of a shard being released to the peers that orphans_send has recorded. */
 void left_copy(struct cluster *c, struct cluster_cap *cap, const struct cluster_key *key,
                const struct cluster_state *state);
 void left_released(struct cluster *c, struct cluster_cap *cap, uint32_t shard);
 void left_link_down(struct cluster *c, uint16_t slot);
 void left_fini(struct cluster_cap *cap);
 
-/* busy.c: more in busy.h */
-int busy_told(struct cluster *c, uint16_t slot, const struct cluster_message *m); /* fetch and still */
+/* busy.c; see also busy.h */
+int busy_told(struct cluster *c, uint16_t slot, const struct cluster_message *m); /* `fetch` and `still` */
 int busy_granted(struct cluster *c, struct cluster_cap *cap, uint16_t slot, const struct cluster_message *m);
-/* The giver that still has this process, SELF if it is this node; NOBODY: it is not on the move. */
+/* Returns the peer that owes a busy process's snapshot, SELF if it is busy here, or NOBODY if it is not busy. */
 uint16_t busy_where(const struct cluster_cap *cap, const struct cluster_key *key);
 /* Lists in a grant the busy processes of these shards whose snapshots the peer awaits. */
 void busy_put(struct cluster *c, struct writer *w, const struct cluster_cap *cap, const struct shards *set,
               uint16_t to);
 void busy_redirect(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t to);
-/* The peer has these shards, or is about to: it is told what is still busy here and was to go elsewhere, or nowhere. */
+/* Sends `still` to the holder or claimer of these shards, for local busy processes that it does not await yet. */
 void busy_offer(struct cluster *c, struct cluster_cap *cap, const struct shards *set, uint16_t slot);
 void busy_held(struct cluster *c, struct cluster_cap *cap, uint32_t shard);
-/* The processes that are busy here and awaited by this peer (NOBODY: by any, or none) may be started anew elsewhere. */
+/* Supersedes the local busy processes that this peer awaits (NOBODY: all of them), as they may restart elsewhere. */
 void busy_supersede(struct cluster *c, struct cluster_cap *cap, uint16_t peer);
 void busy_clear(struct cluster_cap *cap);
 

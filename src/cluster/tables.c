@@ -1,11 +1,9 @@
-/* What each node has: capability tables, and the hello that begins a link.
+/* Capability tables: which node has which capability, and the `hello` that opens a link (rules 2 and 6).
  *
- * A node's table is announced in full whenever it changes, under a counter that grows; the creation is that of the
- * link. So tables need no order between nodes, and an old one is recognised. The hello carries the table, the digest of
- * the links and the shards that its sender holds (rule 6): with it a peer is met.
+ * A node announces its whole table at each change, with a growing counter that identifies stale tables. The hello also
+ * lists the sender's held and orphaned shards, so this file decides which of two holders keeps a shard.
  *
- * A capability is known while some table names it or this node has it; the place of one that nobody has is used again
- * when CLUSTER_CAPABILITIES_MAX are known. */
+ * A capability's record is reused only if nothing refers to it and CLUSTER_CAPABILITIES_MAX are known. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -29,7 +27,7 @@ static uint64_t cluster_table_hash(mesh_bytes name)
     return siphash24(no_key, name.data, name.len);
 }
 
-/* Where the name stands in the index, or may be put. */
+/* Returns the name's cell in the index, or the empty cell for it. */
 static uint16_t *cluster_table_index_place(const struct cluster *c, mesh_bytes name, uint64_t hash)
 {
     for (size_t i = hash % CAPABILITY_INDEX_SIZE;; i = (i + 1) % CAPABILITY_INDEX_SIZE) {
@@ -49,7 +47,7 @@ struct cluster_cap *capability_find(const struct cluster *c, mesh_bytes name)
     return at != 0 ? c->capabilities[at - 1] : NULL;
 }
 
-/* The index anew, after a place has changed its name. */
+/* Rebuilds the index after a record was reused. */
 static void cluster_table_reindex(struct cluster *c)
 {
     memset(c->capability_index, 0, CAPABILITY_INDEX_SIZE * sizeof *c->capability_index);
@@ -92,7 +90,7 @@ static struct cluster_cap *cluster_table_make_capability(mesh_bytes name)
     return cap;
 }
 
-/* A capability of this name; NULL: too many are known. One that nobody refers to may be gone after the next call. */
+/* Finds or creates a capability; NULL if too many are known. An unreferenced one may be freed by the next call. */
 static struct cluster_cap *cluster_table_capability_get(struct cluster *c, mesh_bytes name)
 {
     struct cluster_cap *cap = capability_find(c, name);
@@ -134,7 +132,7 @@ static void cluster_table_touch(struct cluster *c, struct cluster_cap *cap)
     c->dirty = true;
 }
 
-/* Ends what entries refer to, and the list. */
+/* Drops the entries' references, and frees the array. */
 static void cluster_table_drop_entries(struct cluster *c, struct cluster_entry *entries, uint32_t count)
 {
     for (uint32_t i = 0; i < count; i++) {
@@ -144,7 +142,7 @@ static void cluster_table_drop_entries(struct cluster *c, struct cluster_entry *
     free(entries);
 }
 
-/* Each entry counts already in its capability: so none of them is forgotten while the others are read. */
+/* The caller has already counted the new entries' references, so that none was reused while the others were read. */
 static void cluster_table_set_entries(struct cluster *c, struct member *m, struct cluster_entry *entries,
                                       uint32_t count)
 {
@@ -169,7 +167,7 @@ void tables_forget(struct cluster *c, uint16_t slot)
 
 /* ---- this node's own table ---- */
 
-/* Makes the entries of this node anew from what is registered. */
+/* Rebuilds this node's entries from its registrations, and schedules their announcement. */
 static void cluster_table_announce_own(struct cluster *c)
 {
     uint32_t count = 0;
@@ -270,14 +268,14 @@ void cluster_undrain(struct cluster *c)
     cluster_table_announce_own(c);
 }
 
-/* What leaves is gone when nothing of it lives here any more, or is kept here for others. */
+/* A leaving capability is gone once no shard, busy process or snapshot for other nodes remains here. */
 static bool cluster_table_has_left(struct cluster *c, struct cluster_cap *cap)
 {
     return cap->held + cap->releasing + cap->claiming + cap->busy_out + cap->busy_in + cap->parcels == 0 &&
            !handoff_keeps(c, cap);
 }
 
-/* Its durable processes are where nobody else finds them. */
+/* Returns whether this node is excluded because its durable store differs from the cluster's. */
 static bool cluster_table_is_refused(const struct cluster_cap *cap)
 {
     return cap->registered && cap->excluded && cap->own.store != 0 && cap->store != cap->own.store;
@@ -347,7 +345,7 @@ static bool cluster_table_is(mesh_bytes text, const char *word)
     return text.len == strlen(word) && memcmp(text.data, word, text.len) == 0;
 }
 
-/* A strategy by its name. One that this version does not know is the program's own, as far as it can tell. */
+/* An unknown strategy counts as custom. */
 static enum mesh_strategy cluster_table_strategy_named(mesh_bytes name)
 {
     for (int which = MESH_CAPPED; which < MESH_CUSTOM; which++)
@@ -391,7 +389,7 @@ static bool cluster_table_doubled(const struct cluster_entry *entries, uint32_t 
     return false;
 }
 
-/* Those that come while too many capabilities are known are left out: this node then knows nothing of them. */
+/* Entries beyond CLUSTER_CAPABILITIES_MAX known capabilities are ignored. */
 int tables_receive_table(struct cluster *c, uint16_t slot, const struct cluster_message *m)
 {
     struct items it = message_items(m, F_ENTRIES);
@@ -493,13 +491,13 @@ void tables_hello(struct cluster *c, uint16_t slot)
 }
 
 enum cluster_table_meeting {
-    MEETING_NONE, /* this node does not hold it */
+    MEETING_NONE, /* nothing to announce */
     MEETING_KEPT,
     MEETING_LOST,
-    MEETING_GIVEN, /* it was given to a third, and others may take this node for the holder still */
+    MEETING_GIVEN, /* handed to a third node; peers may still take this node for the holder */
 };
 
-/* Rule 6 for one shard that a peer holds. */
+/* Applies rule 6 to one shard that a peer holds. */
 static enum cluster_table_meeting cluster_table_meet_hold(struct cluster *c, struct cluster_cap *cap, uint32_t shard,
                                                           uint16_t slot, uint64_t clock)
 {
@@ -515,7 +513,7 @@ static enum cluster_table_meeting cluster_table_meet_hold(struct cluster *c, str
         }
         return mine ? MEETING_KEPT : MEETING_LOST;
     }
-    if (row->state == ROW_RELEASING && row->promise == NOBODY) { /* what is still here belongs there */
+    if (row->state == ROW_RELEASING && row->promise == NOBODY) { /* the remaining snapshots go to the peer */
         row_promise(cap, row, slot);
         row->seq = 0;
         busy_redirect(c, cap, shard, slot);
@@ -524,7 +522,7 @@ static enum cluster_table_meeting cluster_table_meet_hold(struct cluster *c, str
     return grants_believe(c, cap, row, slot, clock) && given ? MEETING_GIVEN : MEETING_NONE;
 }
 
-/* This node gives shards up that a peer holds as well. */
+/* Releases shards to a peer that also holds them. */
 static void cluster_table_give_way(struct cluster *c, struct cluster_cap *cap, const struct shards *lost, uint16_t slot)
 {
     if (lost->count == 0)
@@ -536,7 +534,7 @@ static void cluster_table_give_way(struct cluster *c, struct cluster_cap *cap, c
         grants_release(c, cap, lost->at[i], slot, 0);
 }
 
-/* The peer holds these shards: told by its hello, or, when it came to hold them, by itself. */
+/* The peer has announced, in its hello or a `hold`, that it holds these shards. */
 void tables_meet(struct cluster *c, struct cluster_cap *cap, const struct shards *set, uint16_t slot, uint64_t clock)
 {
     struct shards lost = {NULL, 0, 0}, kept = {NULL, 0, 0}, given = {NULL, 0, 0};
@@ -560,7 +558,8 @@ void tables_meet(struct cluster *c, struct cluster_cap *cap, const struct shards
     action_shard(c, CLUSTER_WAKE, cap, CLUSTER_ALL, 0);
 }
 
-/* Both have kept shards, each by its own view, since the views differ: the lower name has them. */
+/* Sends the snapshots that the peer requests. If both nodes kept a shard, as their views differ, the lower name
+ * wins. */
 int tables_receive_keep(struct cluster *c, uint16_t slot, const struct cluster_message *m)
 {
     struct cluster_cap *cap = capability_find(c, message_bytes(m, F_CAP));
@@ -582,7 +581,7 @@ int tables_receive_keep(struct cluster *c, uint16_t slot, const struct cluster_m
         else
             reunion_await(c, cap, set.at[i], slot);
         if (!lower && !(row->flags & ROW_CONTESTED))
-            shards_push(&kept, set.at[i]); /* it does not know yet */
+            shards_push(&kept, set.at[i]); /* the peer has not had our `keep` yet */
         row->flags |= ROW_CONTESTED;
     }
     cluster_table_give_way(c, cap, &lost, slot);
@@ -620,7 +619,7 @@ static int cluster_table_read_sets(struct cluster *c, uint16_t slot, const struc
     return error;
 }
 
-/* The highest version that both know; 0: there is none. */
+/* Returns the highest common version, or 0. */
 static uint32_t cluster_table_agree(const struct cluster_message *m)
 {
     mesh_reader r = mesh_reader_of(m->field[F_VERSIONS].list);

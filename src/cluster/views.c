@@ -1,16 +1,14 @@
-/* The merged view of one capability: which linked nodes have it, whether they agree on how it is placed, and its ring.
+/* The view of a capability: its active nodes, placement options and ring, derived from the linked nodes' tables.
  *
- * A view is a function of the tables of the linked nodes, so nodes with the same links have the same views and rings.
- * Nodes that announce another strategy or shard count cannot share a ring. The larger party goes on (of two of the same
- * size, the one with the lowest name); the others are told what to set, and are left out. Where BEAM nodes have it too,
- * only their parties count: everyone places by modulo, and their number of shards is what to set. If they have a
- * strategy of their own, all C nodes are left out.
+ * Nodes with the same links have the same views. Nodes with different strategies or shard counts cannot share a ring:
+ * the largest group wins (on a tie, the one with the lowest name), and the others are excluded and log what to set. If
+ * BEAM nodes have the capability, only their groups count and all nodes place by modulo; a custom strategy there
+ * excludes all C nodes.
  *
- * Durable processes are found again by nodes that share a store. Of nodes with different ones, those go on whose store
- * was there first; a node without any takes part, since it starts no such process.
+ * Durable processes need a shared store, so of nodes with different stores only those with the earliest one are active.
+ * A node without a store takes part, since it starts no durable process.
  *
- * Views are looked at again when something they depend on has changed, and rings are built when they are first needed.
- * What follows from a new view is in plan.c. */
+ * Views and rings are computed lazily. plan.c acts on a changed view. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -21,14 +19,12 @@
 
 enum { PARTIES_MAX = 8 };
 
-/* Nodes that agree about a capability. */
+/* Nodes with the same options for a capability. */
 struct views_party {
     uint32_t shards, nodes;
     uint8_t strategy;
     uint16_t lowest; /* the node with the lowest name */
 };
-
-/* ---- rows ---- */
 
 struct cluster_row *views_rows(struct cluster_cap *cap)
 {
@@ -43,7 +39,7 @@ struct cluster_row *views_rows(struct cluster_cap *cap)
     return cap->rows;
 }
 
-/* Gives everything up: nobody has the capability any more, or shards are counted in another way. */
+/* Releases all shards and frees their records, because the capability is gone or its shard count has changed. */
 void views_reset_rows(struct cluster *c, struct cluster_cap *cap)
 {
     claims_fini(cap);
@@ -54,7 +50,7 @@ void views_reset_rows(struct cluster *c, struct cluster_cap *cap)
         const struct cluster_row *row = &cap->rows[s];
         if (row->state == ROW_HELD)
             action_shard(c, CLUSTER_RELEASE, cap, s, 0);
-        /* Noted now: the next claim may come before a release has told of any snapshot. */
+        /* Set now, because the next claim may arrive before the release has reported a snapshot. */
         cap->kept = cap->kept || row->flags & ROW_PARCELS || row->state == ROW_RELEASING;
     }
     free(cap->rows);
@@ -120,20 +116,19 @@ static const struct views_party *views_largest(const struct cluster *c, const st
     return best;
 }
 
-/* Whether a node, whose entry this is, places the capability as was decided. */
+/* Returns whether a node's entry has the chosen strategy and shard count. */
 static bool views_places_alike(const struct cluster_cap *cap, const struct member *m, const struct cluster_entry *e)
 {
     const bool follows = cap->beam && m->kind != CLUSTER_BEAM;
     return e->shards == cap->shards && (follows ? !views_is_closed(cap) : e->strategy == cap->strategy);
 }
 
-/* Whether it can serve the capability beside those that do. */
 static bool views_fits(const struct cluster_cap *cap, const struct member *m, const struct cluster_entry *e)
 {
     return views_places_alike(cap, m, e) && (e->store == 0 || e->store == cap->store);
 }
 
-/* The store that was there first, of the nodes that could serve. */
+/* Chooses the earliest store among the nodes with the chosen placement. */
 static void views_choose_store(const struct cluster *c, struct cluster_cap *cap)
 {
     uint64_t first_ms = UINT64_MAX;
@@ -151,14 +146,14 @@ static void views_choose_store(const struct cluster *c, struct cluster_cap *cap)
     cap->store = store;
 }
 
-/* Whether a node is left out for its store alone. */
+/* Returns whether an excluded node differs only in its store. */
 static bool views_fits_but_store(const struct cluster *c, const struct cluster_cap *cap, uint16_t slot)
 {
     const struct cluster_entry *e = views_visible(c, cap, slot);
     return e != NULL && views_places_alike(cap, &c->members[slot], e);
 }
 
-/* Of the nodes whose store it is the one with the lowest name. */
+/* Returns the node with the lowest name among those with the chosen store. */
 static uint16_t views_whose_store(const struct cluster *c, const struct cluster_cap *cap)
 {
     uint16_t lowest = NOBODY;
@@ -171,7 +166,7 @@ static uint16_t views_whose_store(const struct cluster *c, const struct cluster_
     return lowest;
 }
 
-/* What is wrong with the store of a node that is left out for it: which one it has, and which one it ought to have. */
+/* Describes the store of an excluded node, and the store that it should have. */
 static void views_tell_store(const struct cluster *c, const struct cluster_cap *cap, uint16_t odd, char *text,
                              size_t size)
 {
@@ -189,7 +184,7 @@ static void views_tell_store(const struct cluster *c, const struct cluster_cap *
                  (const char *)whose.data);
 }
 
-/* odd: one of those that differ. */
+/* odd: one of the excluded nodes. */
 static void views_tell_agreement(struct cluster *c, struct cluster_cap *cap, bool disagree, bool excluded, uint16_t odd)
 {
     char text[800];
@@ -220,7 +215,7 @@ static void views_tell_agreement(struct cluster *c, struct cluster_cap *cap, boo
     cap->excluded = excluded;
 }
 
-/* Decides how the capability is placed. False: nobody has it. */
+/* Chooses the capability's strategy, shard count and store. Returns false if no node has it. */
 static bool views_settle_placement(struct cluster *c, struct cluster_cap *cap)
 {
     struct views_party parties[PARTIES_MAX];
@@ -232,7 +227,7 @@ static bool views_settle_placement(struct cluster *c, struct cluster_cap *cap)
         if (e == NULL || (beam && !is_beam))
             continue;
         if (is_beam && !beam)
-            count = 0; /* C nodes have no say */
+            count = 0; /* the groups of C nodes do not count */
         beam = is_beam;
         count = views_add_to_party(c, parties, count, e, slot);
     }
@@ -276,7 +271,7 @@ static uint64_t views_weigh(const struct member *m, uint32_t weight)
     return siphash24(no_key, both, sizeof both);
 }
 
-/* Collects the active nodes; returns the hash of the view. A sum, so that their order does not matter. */
+/* Collects the active nodes. Returns the view's hash, a sum that is independent of their order. */
 static uint64_t views_collect(struct cluster *c, struct cluster_cap *cap)
 {
     uint64_t view = 0;
@@ -301,8 +296,7 @@ static uint64_t views_collect(struct cluster *c, struct cluster_cap *cap)
     return view != 0 ? view : 1;
 }
 
-/* Nobody has the capability any more. A node that has had it keeps its rows: they say of which shards states are here,
- * and more may be on their way. */
+/* No node has the capability any more. A node that once registered it keeps its records, which locate its orphans. */
 static void views_vanish(struct cluster *c, struct cluster_cap *cap)
 {
     if (!cap->any)
@@ -330,7 +324,7 @@ void views_refresh(struct cluster *c, struct cluster_cap *cap)
     cap->any = true;
     cap->replan = true;
     uint64_t view = views_collect(c, cap);
-    views_unring(cap); /* the nodes are in another order now: the ring of the same view is found again */
+    views_unring(cap); /* cap->nodes is unsorted now; the cache still has an unchanged ring */
     if (view == cap->view && !first)
         return;
     cap->view = view;
@@ -345,7 +339,6 @@ void views_refresh(struct cluster *c, struct cluster_cap *cap)
 
 /* ---- the ring ---- */
 
-/* A node of the view, for sorting. */
 struct views_named {
     mesh_bytes name;
     uint16_t slot;
@@ -356,7 +349,7 @@ static int views_compare_named(const void *a, const void *b)
     return compare_names(((const struct views_named *)a)->name, ((const struct views_named *)b)->name);
 }
 
-/* Sorts cap->nodes by name, as the ring numbers them, and gives names and weights in that order. */
+/* Sorts cap->nodes by name, as the ring numbers them, and writes names and weights in that order. */
 static void views_sort_nodes(const struct cluster *c, struct cluster_cap *cap, mesh_bytes *names, uint32_t *weights)
 {
     struct views_named *sorted = must_calloc(cap->node_count, sizeof *sorted);

@@ -1,10 +1,9 @@
-/* Shards that are left to a node which asks nobody, before this node sees that they are its own.
+/* Yielding shards to an Elixir Mesh node, which takes them without a claim.
  *
- * Mesh 0.1.4 has the old owner stop its actors first, and tells its new capabilities last. In between, this node's view
- * still names itself: it would claim at once what it has given up, and start the processes again. So a shard that was
- * given up is marked, until the view changes (it then names whoever is to have it) or a time is over: the other's
- * registration has failed half way, and somebody has to serve. The view may also change for another reason: then the
- * shard is claimed a little early, as if nobody had asked, and given away again when the other has spoken. */
+ * Elixir Mesh 0.1.4 first makes the old owner stop its actors, and announces its new capabilities last. In between,
+ * this node's view still names itself, so it would claim the shards again at once. Yielded shards are therefore not
+ * claimed until the view changes, or a deadline passes because the registration has failed. After an unrelated view
+ * change they are claimed early, and released again when the announcement arrives. */
 #include "cluster/busy.h"
 #include "cluster/state.h"
 
@@ -20,7 +19,7 @@ void cluster_yield(struct cluster *c, mesh_bytes capability, const uint64_t *bit
     if (cap != NULL)
         views_refresh(c, cap);
     if (cap == NULL || cap->shards != shards)
-        return; /* not the capability that the other knows */
+        return; /* the BEAM node has another shard count */
     views_rows(cap);
     for (uint32_t s = 0; s < cap->row_count; s++) {
         if (!cluster_yield_is_named(bits, shards, s))
@@ -31,8 +30,7 @@ void cluster_yield(struct cluster *c, mesh_bytes capability, const uint64_t *bit
         }
         cap->rows[s].flags |= ROW_YIELDED;
     }
-    action_send_set(c, NOBODY, OP_YIELD, cap,
-                    &given); /* whoever is to have them next need not take this node for the holder */
+    action_send_set(c, NOBODY, OP_YIELD, cap, &given); /* peers must stop taking this node for the holder */
     shards_fini(&given);
     cap->yield_ms = until_ms;
     cap->replan = true;
@@ -52,7 +50,7 @@ bool cluster_vacant(const struct cluster *c, mesh_bytes capability, const uint64
 {
     const struct cluster_cap *cap = capability_find(c, capability);
     if (cap == NULL || cap->shards != shards)
-        return true; /* nothing was given up, so nothing is waited for */
+        return true; /* nothing was yielded */
     for (uint32_t s = 0; s < cap->row_count; s++)
         if (cluster_yield_is_named(bits, shards, s) &&
             (cap->rows[s].state == ROW_HELD || cap->rows[s].state == ROW_RELEASING))

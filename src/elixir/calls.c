@@ -1,5 +1,5 @@
-/* The calls that this node makes to nodes with Mesh 0.1.4. A message for which memory is refused is not sent: its call
- * is open all the same, and ends as one that was not answered. */
+/* Encoding of the rpcs that this node makes to Elixir Mesh nodes. A call that cannot be encoded for lack of memory is
+ * not sent, and times out. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -57,7 +57,7 @@ void call_settings(struct elixir *e, struct elixir_peer *p, uint64_t now_ms)
                       (struct elixir_call){.module = "Elixir.Application", .function = "get_all_env"}, rc, &args);
 }
 
-/* Of a round: those that it is about, also if this node has given one up since. Else those that it has. */
+/* A round covers its capabilities even if one was unregistered since. Other calls cover the registered ones. */
 static bool elixir_call_is_meant(const struct elixir_own *own, bool round)
 {
     return round ? own->round : own->count > 0;
@@ -100,7 +100,7 @@ void call_audit(struct elixir *e, struct elixir_peer *p, const struct elixir_own
                       (struct elixir_call){.module = ELIXIR_CALL_CAPABILITIES, .function = "nodes_for"}, rc, &args);
 }
 
-/* [Node, Capabilities]; has NULL: none. */
+/* Encodes [Node, Capabilities]; NULL stands for no capabilities. */
 static int elixir_call_put_update(const char *node, const struct elixir_names *has, mesh_buf *out)
 {
     const size_t count = has != NULL ? has->count : 0;
@@ -140,8 +140,6 @@ void call_checkup(struct elixir *e, struct elixir_peer *p, uint64_t now_ms)
     }
     elixir_call_start(e, p, CALL_CHECKUP, now_ms + STEP_MS, calls[c->step], rc, &args);
 }
-
-/* ---- what is to be stopped --------------------------------------------------------------------------------------- */
 
 static int elixir_call_put_shard(mesh_buf *out, uint32_t shard, const char *capability)
 {

@@ -1,14 +1,15 @@
-/* What a change leaves behind on a node with Mesh 0.1.4, which it would find after a minute, or never:
+/* Check-up: repairs the inconsistencies that a membership change leaves on an Elixir Mesh node. Elixir Mesh 0.1.4
+ * itself would find them after a minute, or never:
  *
- *   - Actors that it started while its table was behind, or wrong. They live beside the processes of the true owner.
- *   - A node that died while others still told of it. It stays in the table, and its ids have no owner.
- *   - A living node of which a newcomer has said that it has nothing. Its ids have two owners.
- *   - The rebalancing mode of a registration whose node died. Every call is refused in it.
+ * - Actors started under a stale table run beside those of the true owner.
+ * - A node that died while others still reported it stays in the table, and its ids have no owner.
+ * - A live node that a newcomer reported without capabilities is missing, and its ids have two owners.
+ * - The rebalancing mode of a registration whose node died stays on, and refuses every call.
  *
- * So when nothing has changed for CHECKUP_MS, each peer is asked who has each capability of this node. Where it agrees
- * with this node it stops the actors that are not its own. A node too many is struck out if the peer itself says that
- * it is not connected. An Elixir node too few is put back with what it has told this node itself. Any other difference
- * may be news on its way: the peer is asked again, a few times. */
+ * CHECKUP_MS after the last change, each peer is asked for the nodes of each local capability. If it agrees with this
+ * node, it is made to stop its misplaced actors. An extra node is removed if the peer is not connected to it. A missing
+ * Elixir node is restored with the capabilities that it announced here. Other differences may be updates in flight, so
+ * the check is retried. */
 #include <string.h>
 
 #include "elixir/state.h"
@@ -19,7 +20,7 @@ void checkup_plan(struct elixir *e, bool lost, uint64_t now_ms)
         p->checkup = (struct elixir_checkup){
             .tries = CHECKUP_TRIES, .due_ms = now_ms + CHECKUP_MS, .own = e->own, .lost = p->checkup.lost || lost};
         if (p->call == CALL_CHECKUP)
-            p->call = CALL_NONE; /* its answer is of the time before */
+            p->call = CALL_NONE; /* the answer would be stale */
     }
 }
 
@@ -59,7 +60,7 @@ static bool checkup_find_extra(struct elixir_checkup *c, const struct elixir_nam
     return false;
 }
 
-/* Of the Elixir nodes: a C node speaks for itself. */
+/* Considers only Elixir nodes, since a C node restores its own entry. */
 static bool checkup_find_missing(const struct elixir *e, struct elixir_checkup *c, mesh_term list)
 {
     for (const struct elixir_peer *p = e->peers; p != NULL; p = p->next) {
@@ -80,11 +81,11 @@ static void checkup_compare(const struct elixir *e, struct elixir_peer *p, mesh_
     bool listed;
     if (elixir_read_listed(list, e->self, &listed) && !listed && p->told == e->version)
         p->told = TOLD_WRONG;
-    (void)elixir_read_names(list, &theirs); /* what is no such list differs */
+    (void)elixir_read_names(list, &theirs); /* a malformed list counts as a difference */
     c->missing = checkup_find_missing(e, c, list);
     const bool odd = c->missing || checkup_find_extra(c, &theirs);
     const bool differs = odd || theirs.count != c->own->count;
-    if (odd && strcmp(c->odd, p->name) != 0 && c->repairs < CHECKUP_REPAIRS) { /* of itself it knows best */
+    if (odd && strcmp(c->odd, p->name) != 0 && c->repairs < CHECKUP_REPAIRS) { /* its own entry is authoritative */
         c->step = CHECKUP_CONNECTED;
         return;
     }
@@ -93,7 +94,7 @@ static void checkup_compare(const struct elixir *e, struct elixir_peer *p, mesh_
     checkup_next(c, differs);
 }
 
-/* A connected node loses a capability there only if this node may have put it there, just as it was given up. */
+/* A connected node's capability is removed only if this node may have restored it just as it was unregistered. */
 static void checkup_repair(const struct elixir *e, struct elixir_checkup *c, bool connected)
 {
     struct elixir_peer *odd = elixir_peer_find(e, mesh_str(c->odd));
@@ -114,7 +115,7 @@ void checkup_answered(const struct elixir *e, struct elixir_peer *p, bool ok, me
     bool connected;
     c->step = CHECKUP_COMPARE;
     if (!ok) {
-        c->tries = value.len == 0 ? c->tries - 1 : 0; /* one that was only slow is asked again */
+        c->tries = value.len == 0 ? c->tries - 1 : 0; /* retry after a timeout only */
     } else if (step == CHECKUP_COMPARE) {
         checkup_compare(e, p, value);
     } else if (step == CHECKUP_RELEASE) {

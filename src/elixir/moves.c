@@ -1,7 +1,5 @@
-/* Which shards a node with Mesh 0.1.4 loses, and has to stop the actors of.
- *
- * Capabilities that such a node shares go by the rule of 0.1.4: of n nodes in the order of their names, number shard
- * rem n has the shard. */
+/* Computes the shards that an Elixir Mesh node has lost, and whose actors it must stop. Shared capabilities are placed
+ * by modulo: of n nodes sorted by name, node `shard rem n` owns a shard. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -60,14 +58,14 @@ static struct elixir_moved *moves_moved_of(struct elixir_peer *p, const struct e
     return m;
 }
 
-/* Where p and this node stood, and among how many; at count or beyond it: nowhere. */
+/* The indexes of the peer and of this node among count nodes; count or more means absent. */
 struct moves_place {
     size_t at, self, count;
 };
 
-/* Whether p may have actors in a shard that is not its own now, and this node has to see to it: in every shard that it
- * gets, whoever had it. Mesh 0.1.4 lets actors go on where a shard was before a node died, or where a table that lacked
- * somebody had it. */
+/* Returns whether this node must stop the peer's actors in a shard that the peer does not own now. That includes every
+ * shard that this node gains, because Elixir Mesh leaves actors running after a node's death or under an incomplete
+ * table. */
 static bool moves_has_lost(const struct moves_place *was, bool fresh, uint32_t shard, bool is_ours)
 {
     if (is_ours)
@@ -75,7 +73,7 @@ static bool moves_has_lost(const struct moves_place *was, bool fresh, uint32_t s
     return fresh && was->at < was->count && shard % was->count == was->at;
 }
 
-/* Marks what p has lost; takes out what it has again. Whether anything is left. */
+/* Marks the shards that the peer has lost, and clears those it has regained. Returns whether any is marked. */
 static bool moves_mark(struct elixir_moved *m, const struct moves_place *now, const struct moves_place *was,
                        uint32_t shards)
 {
@@ -92,8 +90,8 @@ static bool moves_mark(struct elixir_moved *m, const struct moves_place *now, co
     return any;
 }
 
-/* Whether it knew that this node has the capability when it came by it, and so has nothing that is ours. One that had
- * not heard of it yet when it began to register has taken our shards, too, whatever it knows when it tells of that. */
+/* Returns whether the peer already knew this node's capabilities when its own registration began. Otherwise it may have
+ * started actors in this node's shards. */
 static bool moves_has_known(const struct elixir *e, const struct elixir_peer *p, uint64_t now_ms)
 {
     return p->told == e->version && now_ms - p->told_ms >= REGISTER_MS;

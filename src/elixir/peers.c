@@ -1,4 +1,5 @@
-/* Events, and what follows from them: see peers.h. */
+/* State machine for the capability exchange with Elixir Mesh nodes: events, timeouts and registration rounds. See
+ * peers.h. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -56,9 +57,7 @@ struct elixir_peer *elixir_peer_find(const struct elixir *e, mesh_bytes name)
     return p;
 }
 
-/* ---- notes ------------------------------------------------------------------------------------------------------- */
-
-/* value: empty if none came in time. */
+/* value is empty after a timeout. */
 static void elixir_peer_note_failure(struct elixir *e, const struct elixir_peer *p, const char *function,
                                      mesh_term value)
 {
@@ -82,7 +81,7 @@ bool elixir_take_note(struct elixir *e, struct elixir_note *note)
     return true;
 }
 
-/* ---- what a peer has, and how it places it ----------------------------------------------------------------------- */
+/* ---- a peer's capabilities and settings ---- */
 
 static struct elixir_names *elixir_peer_copy_names(const struct elixir_names *names)
 {
@@ -99,7 +98,7 @@ static struct elixir_names *elixir_peer_copy_names(const struct elixir_names *na
     return copy;
 }
 
-/* A guess at its shards would leave out, for a moment, the C nodes that have the right number. */
+/* Waits for the peer's settings: a guessed shard count would briefly exclude C nodes with the right one. */
 static void elixir_peer_has(struct elixir *e, struct elixir_peer *p, const struct elixir_names *names)
 {
     free(p->has);
@@ -108,12 +107,12 @@ static void elixir_peer_has(struct elixir *e, struct elixir_peer *p, const struc
         e->ops.capabilities(e->context, mesh_str(p->name), names, p->shards);
 }
 
-/* This node may be left out of what a peer with other settings has. It finds that out before it offers it, since the
- * offer would end half of the peer's actors. */
+/* Unusual settings may exclude this node. The delay lets it find that out before announcing a capability, which would
+ * stop half of the peer's actors. */
 static void elixir_peer_end_settings(struct elixir *e, struct elixir_peer *p, bool ok, mesh_term value, uint64_t now_ms)
 {
     if (value.len == 0)
-        return; /* it is asked again */
+        return; /* timeout; the call is repeated */
     p->configured = true;
     p->shards = ok ? elixir_read_settings(value) : ELIXIR_SHARDS;
     if (p->shards != ELIXIR_SHARDS)
@@ -122,10 +121,9 @@ static void elixir_peer_end_settings(struct elixir *e, struct elixir_peer *p, bo
         e->ops.capabilities(e->context, mesh_str(p->name), p->has, p->shards);
 }
 
-/* ---- a peer, step by step ---------------------------------------------------------------------------------------- */
+/* ---- results of calls ---- */
 
-/* One that has just appeared tells all others what it believes of this node, which may be nothing yet. So all are asked
- * soon what they have. */
+/* A new node broadcasts its possibly empty entry for this node, so all peers are audited soon. */
 static void elixir_peer_audit_soon(struct elixir *e, uint64_t now_ms)
 {
     for (struct elixir_peer *p = e->peers; p != NULL; p = p->next) {
@@ -149,7 +147,6 @@ static void elixir_peer_starts_mesh(struct elixir *e, struct elixir_peer *p, uin
             moves_plan(e, p, own, NULL, 0, now_ms);
 }
 
-/* It has to be asked anew. */
 static void elixir_peer_stops_mesh(struct elixir_peer *p, uint64_t now_ms)
 {
     p->runs = p->configured = false;
@@ -163,12 +160,12 @@ static void elixir_peer_end_probe(struct elixir *e, struct elixir_peer *p, bool 
 {
     mesh_pid pid;
     if (p->runs)
-        return; /* it has shown that meanwhile */
+        return; /* an update has shown it meanwhile */
     if (ok && mesh_match(value, "~p", &pid) == MESH_OK) {
         elixir_peer_starts_mesh(e, p, now_ms);
         return;
     }
-    if (ok && p->spoke) { /* its Mesh has ended, and what it had with it */
+    if (ok && p->spoke) { /* Elixir Mesh has stopped there */
         const struct elixir_names none = {.count = 0};
         p->spoke = false;
         elixir_peer_has(e, p, &none);
@@ -214,7 +211,7 @@ static void elixir_peer_end_step(struct elixir *e, struct elixir_peer *p, enum c
     p->slow |= kind == CALL_STEP && value.len == 0;
 }
 
-/* The open call has ended; value: empty if that is because its time is over. */
+/* Ends the open call. value is empty after a timeout. */
 static void elixir_peer_end_call(struct elixir *e, struct elixir_peer *p, bool ok, mesh_term value, uint64_t now_ms)
 {
     const enum call_kind kind = p->call;
@@ -244,7 +241,7 @@ static void elixir_peer_end_call(struct elixir *e, struct elixir_peer *p, bool o
     }
 }
 
-/* ---- rounds ------------------------------------------------------------------------------------------------------ */
+/* ---- registration rounds ---- */
 
 static bool elixir_peer_round_is_due(const struct elixir *e)
 {
@@ -254,7 +251,7 @@ static bool elixir_peer_round_is_due(const struct elixir *e)
     return false;
 }
 
-/* Whom it concerns: those that have one of its capabilities. False: nobody. */
+/* Selects the peers that share a newly registered capability. Returns false if there are none. */
 static bool elixir_peer_begin_round(struct elixir *e)
 {
     bool any = false;
@@ -276,7 +273,7 @@ static void elixir_peer_begin_step(struct elixir *e, uint64_t now_ms)
     for (struct elixir_peer *p = e->peers; p != NULL; p = p->next) {
         if (!p->in_round)
             continue;
-        p->call = CALL_NONE; /* an audit or the like: another will do */
+        p->call = CALL_NONE; /* abandon an open audit or similar call; it is repeated */
         if (e->step != STEP_STOP)
             call_step(e, p, now_ms);
         else if (moves_are_due(p))
@@ -315,15 +312,15 @@ static void elixir_peer_go_on(struct elixir *e, uint64_t now_ms)
     }
 }
 
-/* ---- what is next ------------------------------------------------------------------------------------------------ */
+/* ---- scheduling ---- */
 
-/* Something that this node had is still to be unsaid, when it has nothing. */
+/* An empty list is announced too, if the peer has had an earlier one. */
 static bool elixir_peer_wants_telling(const struct elixir *e, const struct elixir_peer *p)
 {
     return p->told != e->version && (p->told != TOLD_NOTHING || e->present > 0);
 }
 
-/* What it is asked about next, in turn. */
+/* Audits the capabilities in turn. */
 static const struct elixir_own *elixir_peer_next_audit(const struct elixir *e, const struct elixir_peer *p)
 {
     return p->audited != NULL && p->audited->next != NULL ? p->audited->next : e->own;
@@ -361,7 +358,7 @@ static void elixir_peer_run(struct elixir *e, uint64_t now_ms)
         elixir_peer_go_on_with(e, p, now_ms);
 }
 
-/* ---- events ------------------------------------------------------------------------------------------------------ */
+/* ---- events ---- */
 
 void elixir_peer_up(struct elixir *e, mesh_bytes peer, uint64_t now_ms)
 {
@@ -433,7 +430,7 @@ void elixir_tick(struct elixir *e, uint64_t now_ms)
     elixir_peer_run(e, now_ms);
 }
 
-/* ---- what this node has ------------------------------------------------------------------------------------------ */
+/* ---- this node's capabilities ---- */
 
 static struct elixir_own *elixir_peer_own_of(struct elixir *e, const char *name)
 {
@@ -517,8 +514,6 @@ void elixir_see_own(struct elixir *e, const struct elixir_view *views, size_t co
         e->present += own->count > 0;
     elixir_peer_run(e, now_ms);
 }
-
-/* ---- looking at it ----------------------------------------------------------------------------------------------- */
 
 bool elixir_has_peers(const struct elixir *e)
 {

@@ -1,4 +1,4 @@
-/* Arguments, one form each. See read.h. */
+/* Decoders for the arguments and results of Elixir Mesh's rpcs. See read.h. */
 #include "elixir/read.h"
 
 #include <stdlib.h>
@@ -77,8 +77,6 @@ bool elixir_read_name(mesh_term args, mesh_bytes *name)
     return true;
 }
 
-/* ---- shards ------------------------------------------------------------------------------------------------------ */
-
 uint32_t elixir_read_settings(mesh_term list)
 {
     mesh_reader r = mesh_reader_of(list);
@@ -100,7 +98,7 @@ uint32_t elixir_read_settings(mesh_term list)
 struct elixir_stopping {
     struct elixir_shards *sets;
     size_t count, room;
-    size_t last; /* whose entry came last: they stand together */
+    size_t last; /* the set of the previous entry, which usually matches */
 };
 
 static bool elixir_read_is_of(const struct elixir_shards *set, mesh_bytes name)
@@ -108,7 +106,7 @@ static bool elixir_read_is_of(const struct elixir_shards *set, mesh_bytes name)
     return set->capability.len == name.len && memcmp(set->capability.data, name.data, name.len) == 0;
 }
 
-/* NULL: one capability too many. */
+/* Returns NULL if there are too many capabilities. */
 static struct elixir_shards *elixir_read_set_of(struct elixir_stopping *s, mesh_bytes name)
 {
     if (s->count > 0 && elixir_read_is_of(&s->sets[s->last], name))

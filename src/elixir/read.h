@@ -1,5 +1,5 @@
-/* What nodes with Mesh 0.1.4 send as arguments, read from terms that were checked to be terms and nothing else. Pure;
- * names are views of the terms; results change only on success. */
+/* Decoders for the arguments and results of Elixir Mesh 0.1.4's rpcs. The input must be a valid term, of any shape.
+ * Pure functions that return false for a wrong shape; decoded names point into the term. */
 #ifndef ELIXIR_READ_H
 #define ELIXIR_READ_H
 
@@ -8,9 +8,9 @@
 #include <mesh/term.h>
 
 enum {
-    ELIXIR_CAPABILITIES_MAX = 256, /* of one node: CLUSTER_ENTRIES_MAX */
+    ELIXIR_CAPABILITIES_MAX = 256, /* per node; equals CLUSTER_ENTRIES_MAX */
     ELIXIR_NAME_MAX_BYTES = 255,
-    ELIXIR_SHARDS = 4096,      /* of every capability of 0.1.4, unless all its nodes are configured otherwise */
+    ELIXIR_SHARDS = 4096,      /* Elixir Mesh's default */
     ELIXIR_SHARDS_MAX = 65536, /* RING_SHARDS_MAX */
     ELIXIR_WORDS = ELIXIR_SHARDS_MAX / 64,
 };
@@ -32,29 +32,27 @@ static inline bool elixir_has(const struct elixir_shards *set, uint32_t shard)
     return set->bits[shard / 64] >> shard % 64 & 1;
 }
 
-/* A proper list of atoms, 1 to 255 bytes each and no NUL. Of more than ELIXIR_CAPABILITIES_MAX the first ones count: a
- * node is not taken to have more. */
+/* Reads a proper list of atoms of 1 to 255 bytes without NUL. Names beyond ELIXIR_CAPABILITIES_MAX are ignored. */
 bool elixir_read_names(mesh_term list, struct elixir_names *names);
 
-/* Whether name is in a proper list of atoms; false: it is no such list. */
+/* Sets *listed to whether name is in a proper list of atoms. */
 bool elixir_read_listed(mesh_term list, const char *name, bool *listed);
 
-/* [Origin, Capabilities]: of update_capabilities_from_remote. */
+/* Reads [Origin, Capabilities], for update_capabilities_from_remote. */
 bool elixir_read_update(mesh_term args, mesh_bytes *origin, struct elixir_names *names);
 
-/* [Capabilities]: of enter_rebalancing_mode_local and exit_rebalancing_mode_local. */
+/* Reads [Capabilities], for enter_rebalancing_mode_local and exit_rebalancing_mode_local. */
 bool elixir_read_mode(mesh_term args, struct elixir_names *names);
 
-/* [Name]: an atom. */
+/* Reads [Name], an atom. */
 bool elixir_read_name(mesh_term args, mesh_bytes *name);
 
-/* The number of shards in `config :mesh`, a keyword list; the default if it names none, or is no such list. 0: a C node
- * cannot place ids in that way: there is a hash_strategy of the application's own, or more than ELIXIR_SHARDS_MAX. */
+/* Returns the shard count in the keyword list `config :mesh`, or the default if it is absent or the list is malformed.
+ * Returns 0 if a C node cannot follow the placement: a custom hash_strategy, or more than ELIXIR_SHARDS_MAX shards. */
 uint32_t elixir_read_settings(mesh_term list);
 
-/* [[{Shard, Capability}]] or [[{Shard, Capability}], Epoch]: of stop_actors_for_shards_local. Shards that are named
- * twice are named once. *sets is the caller's to free, one for each capability, *count of them. False also for more
- * capabilities than a node can have. */
+/* Reads [[{Shard, Capability}]], optionally with an Epoch, for stop_actors_for_shards_local: one set for each of at
+ * most ELIXIR_CAPABILITIES_MAX capabilities. The caller frees *sets. */
 bool elixir_read_stop(mesh_term args, struct elixir_shards **sets, size_t *count);
 
 #endif

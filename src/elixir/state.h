@@ -1,5 +1,4 @@
-/* What the files of this folder share: see peers.h for what it is about. peers.c has the events and what follows,
- * calls.c the calls, moves.c the shards that a node loses, checkup.c what a change leaves behind. */
+/* Internal data and functions of the capability exchange with Elixir Mesh nodes (peers.h). */
 #ifndef ELIXIR_STATE_H
 #define ELIXIR_STATE_H
 
@@ -8,34 +7,34 @@
 enum {
     PROBE_MIN_MS = 50,
     PROBE_MAX_MS = 5000,
-    STEP_MS = 5000,         /* a call to a peer */
-    STOP_MS = 10000,        /* … that stops actors */
-    ELIXIR_RETRY_MS = 1000, /* an update that was not taken */
-    UNUSUAL_MS = 500,       /* before a peer with other settings than the default is told anything */
+    STEP_MS = 5000,         /* timeout of a call */
+    STOP_MS = 10000,        /* timeout of a call that stops actors */
+    ELIXIR_RETRY_MS = 1000, /* after a failed update */
+    UNUSUAL_MS = 500,       /* delays the first update to a peer with non-default settings */
     AUDIT_NEW_MS = 1000,
     AUDIT_MS = 7000,
-    NEW_MS = 10000,      /* so long a peer counts as new */
-    REGISTER_MS = 10000, /* so long ago a peer may have begun a registration that it tells of now */
-    CHECKUP_MS = 600,    /* from the last change to a check-up, and between its tries */
+    NEW_MS = 10000,      /* a peer counts as new for this time */
+    REGISTER_MS = 10000, /* the longest time from the start of a peer's registration to its update */
+    CHECKUP_MS = 600,    /* from the last change to a check-up, and between its attempts */
     CHECKUP_TRIES = 8,
-    CHECKUP_REPAIRS = 64, /* of a table in one try */
+    CHECKUP_REPAIRS = 64, /* maximum per attempt */
     NOTES_MAX = 16,
 };
 
 #define TOLD_NOTHING 0u
-#define TOLD_WRONG UINT64_MAX /* it has been told, and has something else */
+#define TOLD_WRONG UINT64_MAX /* an audit has found a wrong entry for this node */
 
-/* A capability that this node has, or had. Kept as long as the node lives, as the runtime does. */
+/* A capability that this node has or once had. As in the runtime, the record lasts until the node stops. */
 struct elixir_own {
     struct elixir_own *next; /* the newest first */
     char *name;
-    char **nodes; /* that have it */
-    size_t count; /* 0: this node does not have it any more */
-    bool fresh;   /* registered, and not yet seen to */
-    bool round;   /* in the round that is under way */
+    char **nodes; /* sorted by name */
+    size_t count; /* 0: unregistered here */
+    bool fresh;   /* registered; its round has not started */
+    bool round;   /* in the current round */
 };
 
-/* Shards that a peer has to stop the actors of. */
+/* Shards whose actors a peer must stop. */
 struct elixir_moved {
     struct elixir_moved *next;
     const struct elixir_own *own;
@@ -44,58 +43,58 @@ struct elixir_moved {
 
 enum call_kind { CALL_NONE, CALL_PROBE, CALL_SETTINGS, CALL_TELL, CALL_STOP, CALL_AUDIT, CALL_CHECKUP, CALL_STEP };
 
-/* Of a round. */
+/* The steps of a registration round. */
 enum elixir_step { STEP_IDLE, STEP_ENTER, STEP_STOP, STEP_SYNC, STEP_EXIT, STEP_END };
 
 enum checkup_step {
-    CHECKUP_COMPARE,   /* who has the capability? */
-    CHECKUP_CONNECTED, /* is the odd node connected? */
-    CHECKUP_STRIKE,    /* it has nothing */
-    CHECKUP_VOUCH,     /* it has what it told this node */
+    CHECKUP_COMPARE,   /* list the capability's nodes */
+    CHECKUP_CONNECTED, /* ask whether the disputed node is connected */
+    CHECKUP_STRIKE,    /* clear its capabilities */
+    CHECKUP_VOUCH,     /* restore the capabilities that it announced here */
     CHECKUP_RELEASE,   /* leave the rebalancing mode */
 };
 
 struct elixir_checkup {
-    uint32_t tries; /* that are left; 0: none is due */
+    uint32_t tries; /* remaining; 0: no check-up is due */
     uint64_t due_ms;
     enum checkup_step step;
-    const struct elixir_own *own;        /* whose turn it is; NULL: all have had theirs */
-    bool differs;                        /* in this try */
-    bool lost;                           /* a node has gone, perhaps in the middle of a registration */
-    uint32_t repairs;                    /* in this try */
-    char odd[ELIXIR_NAME_MAX_BYTES + 1]; /* has `own` in one of the two tables only */
-    bool missing;                        /* … which is that of this node */
+    const struct elixir_own *own;        /* being checked; NULL: all are done */
+    bool differs;                        /* in this attempt */
+    bool lost;                           /* a node was lost, perhaps during a registration */
+    uint32_t repairs;                    /* in this attempt */
+    char odd[ELIXIR_NAME_MAX_BYTES + 1]; /* a node that has `own` in only one of the two tables */
+    bool missing;                        /* the peer's table is the one that lacks it */
 };
 
 struct elixir_peer {
     struct elixir_peer *next;
     char name[ELIXIR_NAME_MAX_BYTES + 1];
-    bool runs;  /* Mesh */
-    bool spoke; /* for itself, in this connection */
+    bool runs;  /* it runs Elixir Mesh */
+    bool spoke; /* it has sent its own capabilities on this connection */
 
-    bool configured;          /* its settings are known … */
-    uint32_t shards;          /* … and are these: see elixir_read_settings */
-    struct elixir_names *has; /* one block with the names; NULL: nothing */
-    bool vouched;             /* this node has told others what it has */
+    bool configured;          /* its settings are known */
+    uint32_t shards;          /* see elixir_read_settings */
+    struct elixir_names *has; /* its capabilities, in one allocation; or NULL */
+    bool vouched;             /* this node has restored its entry at another peer */
 
-    enum call_kind call; /* the one that is open */
+    enum call_kind call; /* the open call */
     uint32_t number;
     uint64_t until_ms;
 
-    uint64_t told;    /* the version that it was told; see above */
-    uint64_t telling; /* … is being told */
-    uint64_t told_ms; /* when it had heard that */
+    uint64_t told;    /* the version that it has accepted, or ANNOUNCED_* */
+    uint64_t telling; /* the version in flight */
+    uint64_t told_ms; /* when it accepted */
     uint64_t retry_ms;
     uint64_t probe_ms;
     uint32_t backoff_ms;
-    uint64_t since_ms; /* it runs Mesh */
+    uint64_t since_ms; /* when it, or a later peer, was found to run Elixir Mesh */
     uint64_t audit_ms;
-    const struct elixir_own *audited; /* last, or is being */
+    const struct elixir_own *audited; /* in the latest audit */
 
     struct elixir_checkup checkup;
     struct elixir_moved *moved;
     bool in_round;
-    bool slow; /* did not answer in this round in time: later steps do not wait for it */
+    bool slow; /* timed out in this round, so later steps do not wait for it */
 };
 
 struct elixir {
@@ -104,8 +103,8 @@ struct elixir {
     char self[ELIXIR_NAME_MAX_BYTES + 1];
     struct elixir_peer *peers;
     struct elixir_own *own;
-    size_t present;   /* own ones that this node has */
-    uint64_t version; /* of their names; from 1 */
+    size_t present;   /* entries of `own` that are registered */
+    uint64_t version; /* of the list of registered names; from 1 */
     uint64_t epoch;   /* of rounds and stops */
     enum elixir_step step;
     uint32_t last_number;
@@ -114,10 +113,10 @@ struct elixir {
     size_t note_count;
 };
 
-/* NULL: no such peer is connected. */
+/* Returns NULL if the peer is not connected. */
 struct elixir_peer *elixir_peer_find(const struct elixir *e, mesh_bytes name);
 
-/* ---- calls.c: each opens a call to a peer that has none open ---- */
+/* calls.c: each function starts a call to a peer that has none open */
 
 void call_probe(struct elixir *e, struct elixir_peer *p, uint64_t now_ms);
 void call_settings(struct elixir *e, struct elixir_peer *p, uint64_t now_ms);
@@ -128,28 +127,28 @@ void call_step(struct elixir *e, struct elixir_peer *p, uint64_t now_ms);    /* 
 void call_checkup(struct elixir *e, struct elixir_peer *p, uint64_t now_ms); /* p->checkup.step */
 const char *call_name(enum call_kind kind, enum elixir_step step);
 
-/* ---- checkup.c ---- */
+/* checkup.c */
 
-/* Something has changed, so that all check-ups begin anew. lost: a node has gone. */
+/* Restarts all check-ups after a change. lost: a node has gone. */
 void checkup_plan(struct elixir *e, bool lost, uint64_t now_ms);
-/* Opens its next call, if one is due. */
+/* Starts the peer's next check-up call if one is due, and returns whether it did. */
 bool checkup_go_on(struct elixir *e, struct elixir_peer *p, uint64_t now_ms);
 void checkup_answered(const struct elixir *e, struct elixir_peer *p, bool ok, mesh_term value);
 
-/* ---- moves.c ---- */
+/* moves.c */
 
-/* The index of a node among those of a view; count: it is not there. */
+/* Returns the index of a name, or count if it is absent. */
 size_t moves_find(char *const *nodes, size_t count, const char *name);
 
-/* What p has to stop now that `own` has its new nodes; before: those that it had, none if it is fresh, or if p counts
- * as one that has just appeared. */
+/* Marks the shards that p must stop now that own->nodes has changed. before: the previous nodes; empty for a new
+ * capability or peer. */
 void moves_plan(const struct elixir *e, struct elixir_peer *p, const struct elixir_own *own, char *const *before,
                 size_t count, uint64_t now_ms);
-/* It has worked with a table that was wrong: whatever is not its own now. */
+/* Marks every shard that p does not own, because it has used a wrong table. */
 void moves_plan_all(struct elixir_peer *p, const struct elixir_own *own);
-void moves_drop(struct elixir_peer *p, const struct elixir_own *own); /* NULL: of all */
+void moves_drop(struct elixir_peer *p, const struct elixir_own *own); /* NULL: for all capabilities */
 
-/* Whether it has something to stop now: not for a capability whose own round is still to come. */
+/* Stops are delayed until their capability's round. */
 static inline bool move_is_due(const struct elixir_moved *m)
 {
     return !m->own->fresh;

@@ -1,4 +1,4 @@
-/* custom: the program's own function is asked for each shard. Its word is checked, never trusted. */
+/* The placement strategy `custom`: calls the application's function for each shard, and validates the result. */
 #include <mesh/error.h>
 
 #include "placement/strategy.h"

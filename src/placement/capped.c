@@ -1,22 +1,14 @@
-/* capped: each shard, from 0 up, goes to the node that is nearest to it among those that are not full.
+/* The placement strategy `capped`: each shard, from 0 up, goes to the nearest node that is below its cap.
  *
- * Near is weighted rendezvous hashing: a node's distance to a shard is the logarithm of a random number, over its
- * weight, so that the shortest of all belongs to each node with a chance proportional to its weight, and a node that
- * comes or goes moves no shard between two others. With equal weights the nearest node is that of the highest score.
+ * Distance is weighted rendezvous hashing: the logarithm of a pseudo-random score, divided by the node's weight. Each
+ * node is nearest with a probability proportional to its weight, and a node that joins or leaves moves no shard between
+ * two others. That alone gives some nodes of a large cluster twice their fair share, hence the cap of ceil(fair + 2 *
+ * sqrt(fair)), about two standard deviations above. Only shards that hit a full node move needlessly; docs/wire.md has
+ * the figures.
  *
- * Alone it would let some node of many own twice its share. So a node is full at ceil(fair + 2 * sqrt(fair)) shards,
- * fair being its share by weight: about two standard deviations above. Only shards that meet a full node can move in
- * vain, and how many do depends on how many nodes are full, hardly on where the surplus goes.
- * Measured with 4096 shards, moved against the least possible when one node comes or goes: up to 16
- * nodes 1.002 on average and 1.077 at worst, largest share 1.125 of fair; up to 64 nodes 1.009, 1.213 and 1.261; up to
- * 200 the mean is 1.06 and the largest share 1.45. tests/property/moves_test.c holds the worst to 1.1 and 1.4.
- *
- * The nodes are not sorted by distance. The open ones, those that are not full, stand side by side, the heaviest
- * first, those of one weight in the order of their names. Within a weight the nearest has the highest score, and a tie
- * goes to the lower name, because only a higher score replaces the best. Between weights logarithms decide, and they
- * are few: a lighter node with a lower score is never nearer. The nearest of all is what a walk down the sorted
- * distances past the full nodes would find. A full node is taken out, which happens once to each. 4096 shards among 64
- * nodes are 262,144 scores: half a millisecond. */
+ * The candidates (nodes below their cap) are ordered by descending weight, then by name. Within a weight the highest
+ * score is nearest, and a tie goes to the lower name. Logarithms are needed only between weights, and only if the
+ * lighter node has the higher score. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -30,11 +22,11 @@
 /* A node that is not full. */
 struct capped_candidate {
     uint64_t hash;
-    uint32_t room; /* shards that it may still take: at least 1 */
+    uint32_t room; /* remaining capacity, at least 1 */
     uint16_t node, weight;
 };
 
-/* One step of splitmix64: a bijection that spreads every bit over all. */
+/* One step of splitmix64, a bijective mixer. */
 static inline uint64_t capped_mix(uint64_t x)
 {
     x += 0x9e3779b97f4a7c15U;
@@ -43,7 +35,7 @@ static inline uint64_t capped_mix(uint64_t x)
     return x ^ x >> 31;
 }
 
-/* The smallest r with r * r >= n, for n from 1 to 2^42: bit by bit, in integers, so that no rounding differs between
+/* Returns the smallest r with r * r >= n, for n from 1 to 2^42. Integer arithmetic makes it identical on all
  * machines. */
 static uint64_t capped_root_up(uint64_t n)
 {
@@ -67,8 +59,8 @@ uint64_t capped_score(uint64_t hash, uint32_t shard)
     return capped_mix(hash ^ capped_mix(shard));
 }
 
-/* The logarithm digit by digit: squaring a number doubles its logarithm, so whether the square reaches 2 is the next
- * binary digit behind the point. */
+/* Computes the logarithm bit by bit: squaring doubles it, so the next fractional bit is whether the square reaches
+ * 2. */
 uint64_t capped_length(uint64_t score)
 {
     const uint64_t two = (uint64_t)1 << 32;
@@ -91,8 +83,8 @@ uint32_t capped_cap(uint32_t shards, uint32_t weight, uint32_t total)
     return (uint32_t)((product + capped_root_up(4 * product * total) + total - 1) / total);
 }
 
-/* The place of the highest score for a shard among the candidates of one weight, from open[from] on; *score is that
- * score, and *end the place after them. */
+/* Returns the index of the highest score among the candidates with the weight of open[from], and sets *end past
+ * them. */
 static inline size_t capped_highest(const struct capped_candidate *open, size_t count, size_t from, uint64_t key,
                                     uint64_t *score, size_t *end)
 {
@@ -111,7 +103,7 @@ static inline size_t capped_highest(const struct capped_candidate *open, size_t 
     return best;
 }
 
-/* The place of the nearest candidate to a shard. There is always one: the caps add up to more than the shards. */
+/* Returns the index of the nearest candidate. One always exists, since the caps add up to more than the shards. */
 static size_t capped_nearest(const struct capped_candidate *open, size_t count, uint32_t shard)
 {
     const uint64_t key = capped_mix(shard);
@@ -121,7 +113,7 @@ static size_t capped_nearest(const struct capped_candidate *open, size_t count, 
     while (next < count) {
         uint64_t score;
         size_t other = capped_highest(open, count, next, key, &score, &next);
-        /* The other is lighter, so it cannot be nearer unless its score is higher; then it wins a tie as well. */
+        /* The lighter node can be nearer only with a higher score, which also wins a tie. */
         if (score > best_score &&
             capped_length(score) * open[best].weight <= capped_length(best_score) * open[other].weight) {
             best = other;
@@ -131,7 +123,7 @@ static size_t capped_nearest(const struct capped_candidate *open, size_t count, 
     return best;
 }
 
-/* All nodes as candidates, the heaviest first, then by name; the caps must be there. Returns how many they are. */
+/* Fills open with all nodes, by descending weight and then by name, and returns their number. */
 static size_t capped_open_all(const struct placing *p, const uint32_t *caps, struct capped_candidate *open)
 {
     size_t count = 0;

@@ -1,8 +1,6 @@
-/* capped: weighted rendezvous hashing with a cap on what one node may own. docs/wire.md is its definition.
+/* Building blocks of the placement strategy `capped` (weighted rendezvous hashing with a cap), exported for tests.
  *
- * The function is wire format. All nodes of a cluster must compute the same, in all releases: under this name it is
- * never changed. The strategy itself is strategy_capped in strategy.h; here are its parts, for the tests that compare
- * them with the published numbers. Pure functions: any thread. */
+ * docs/wire.md defines them. They are part of the protocol, and must never change. Pure functions. */
 #ifndef PLACEMENT_CAPPED_H
 #define PLACEMENT_CAPPED_H
 
@@ -10,17 +8,16 @@
 
 #include <mesh/bytes.h>
 
-/* h: the hash of a node's full name. */
+/* Returns h, the hash of a node's full name. */
 uint64_t capped_hash(mesh_bytes name);
 
-/* The score of a node, given by its hash, for a shard: evenly spread over 64 bits. */
+/* Returns a node's score for a shard, uniform over 64 bits. */
 uint64_t capped_score(uint64_t hash, uint32_t shard);
 
-/* 64 - log2(score) in units of 2^-32: from 2 to 2^38, and never longer for a higher score. A node's distance to a
- * shard is this divided by its weight. */
+/* Returns 64 - log2(score) in units of 2^-32: 2 to 2^38, and monotonic. Divided by the weight, it is the distance. */
 uint64_t capped_length(uint64_t score);
 
-/* The most shards that a node of this weight may own, of shards among nodes whose weights add up to total. */
+/* Returns the maximum number of shards for a node of this weight; total is the sum of all weights. */
 uint32_t capped_cap(uint32_t shards, uint32_t weight, uint32_t total);
 
 #endif

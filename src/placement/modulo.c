@@ -1,7 +1,5 @@
-/* modulo: the sorted nodes in turn, as Mesh 0.1.4 places (Mesh.Cluster.HashRing there: Enum.at(nodes, rem(shard, n))).
- *
- * As even as can be, and the only strategy that BEAM nodes know. Nearly every shard moves when a node comes or goes.
- * Weights have no meaning here. */
+/* The placement strategy `modulo`: shard s goes to sorted node s rem n, as in Elixir Mesh's Mesh.Cluster.HashRing. It
+ * ignores weights and is perfectly even, but nearly every shard moves when a node joins or leaves. */
 #include <assert.h>
 
 #include <mesh/error.h>

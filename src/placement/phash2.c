@@ -1,12 +1,10 @@
-/* Jenkins' hash: twelve bytes a turn into three words, the last turn padded with zeros, the length added to c.
- *
- * The low byte of c in the last turn belongs to the length, hence the tail's ninth to eleventh byte start one higher.
- */
+/* Jenkins' hash, as erlang:phash2 applies it to binaries: each round mixes twelve bytes into three words. The last
+ * round is zero-padded and adds the length to c, so its ninth to eleventh bytes are shifted up by one byte. */
 #include "placement/phash2.h"
 
 #include "base/load.h"
 
-/* The hash of a binary starts from this constant (HCONST_13 of the original), and is it for an empty one. */
+/* The initial value (HCONST_13 in OTP), which is also the hash of an empty binary. */
 #define BINARY_START 0x08d12e65U
 #define GOLDEN_RATIO 0x9e3779b9U
 
@@ -31,7 +29,7 @@ static inline void phash2_mix(struct phash2_jenkins *s)
     s->c = c;
 }
 
-/* The n bytes at p, 0 to 11 of them, into the last turn. */
+/* Adds the last n bytes, 0 to 11. */
 static inline void phash2_add_tail(struct phash2_jenkins *s, const unsigned char *p, size_t n)
 {
     if (n >= 8) {

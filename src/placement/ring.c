@@ -1,8 +1,7 @@
-/* Rings: arguments checked, nodes sorted, shards placed by a strategy, all in one block of memory.
+/* Construction of placement rings: validates the arguments, sorts the nodes, and lets a strategy place the shards.
  *
- * The block holds, in this order, struct ring, the names (struct mesh_bytes), three rows of 32-bit numbers (weights,
- * caps, owned), the owners (16 bits a shard), and the bytes of the names. Its size is bounded by the limits in ring.h
- * to about 1.2 MB; it comes from what other nodes announced, so it may fail. */
+ * One allocation contains struct ring, the names, the weights, caps and owned counts, the owners, and the names' bytes.
+ * It is at most about 1.2 MB, and may fail because peers choose its size. */
 #include <assert.h>
 #include <stdatomic.h>
 #include <stdlib.h>
@@ -17,13 +16,12 @@ struct ring {
     atomic_uint holders;
     uint32_t shards;
     size_t count;
-    mesh_bytes *names; /* this and what follows point into the ring's own block; written by ring_create only */
+    mesh_bytes *names; /* this and the following point into the ring's allocation */
     uint32_t *weights, *caps, *owned;
     uint16_t *owners;
     char *text;
 };
 
-/* A node as it was given, for sorting. */
 struct ring_entry {
     mesh_bytes name;
     uint32_t weight;
@@ -53,7 +51,7 @@ static bool ring_valid(const mesh_bytes *nodes, const uint32_t *weights, size_t 
     return true;
 }
 
-/* A block with room for all, its pointers set, nobody's ring yet. The owned row is zero. */
+/* Allocates a zeroed ring and sets its pointers. */
 static struct ring *ring_allocate(const struct ring_entry *entries, size_t count, uint32_t shards)
 {
     size_t text_bytes = 0;
@@ -85,7 +83,7 @@ static void ring_copy_nodes(struct ring *ring, const struct ring_entry *entries)
     }
 }
 
-/* The nodes in order of their names, the caller's to free. */
+/* Sorts the nodes by name into *out, which the caller frees. */
 static int ring_sort_nodes(const mesh_bytes *nodes, const uint32_t *weights, size_t count, struct ring_entry **out)
 {
     struct ring_entry *entries = malloc(count * sizeof *entries);
@@ -136,7 +134,7 @@ int ring_create(enum mesh_strategy which, const mesh_bytes *nodes, const uint32_
 
 struct ring *ring_hold(struct ring *ring)
 {
-    /* Relaxed: the caller already sees the ring, and a count that only grows orders nothing. */
+    /* Relaxed: the caller already has a reference, so the increment orders nothing. */
     unsigned before = atomic_fetch_add_explicit(&ring->holders, 1, memory_order_relaxed);
     assert(before > 0);
     (void)before;
@@ -147,7 +145,7 @@ void ring_release(struct ring *ring)
 {
     if (ring == NULL)
         return;
-    /* Acquire and release pair with each other in other holders: all their reads come before the free. */
+    /* Acquire-release pairs with the other releases, so that all their reads precede the free. */
     unsigned before = atomic_fetch_sub_explicit(&ring->holders, 1, memory_order_acq_rel);
     assert(before > 0);
     if (before == 1)

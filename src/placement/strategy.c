@@ -1,4 +1,4 @@
-/* The table of strategies, by their public number. */
+/* Lookup of a placement strategy by its public enum value. */
 #include "placement/strategy.h"
 
 const struct strategy *strategy_of(enum mesh_strategy which)
