@@ -1,4 +1,5 @@
-/* The actions, one by one: see actions.h. */
+/* Handlers for the actions of the cluster state machine: they apply shard moves and migrating snapshots to the runtime,
+ * and report the runtime's progress back to the cluster. Actions run on the runner task. */
 #include "node/actions.h"
 
 #include <stdlib.h>
@@ -20,9 +21,9 @@
 
 /* ---- releasing ---- */
 
-enum { ACTION_GATHER_NS = 2000000 }; /* so long the snapshots of idle processes wait for more */
+enum { ACTION_GATHER_NS = 2000000 }; /* how long idle processes' snapshots are batched */
 
-/* A shard that is being released, for the functions that shard_release calls. */
+/* Context for the callbacks of shard_release. */
 struct action_releasing {
     struct membership *m;
     struct capability *capability;
@@ -43,7 +44,7 @@ static void action_tell_busy(void *context, const mesh_store_key *key)
     pthread_mutex_unlock(&r->m->lock);
 }
 
-/* How long ago a tick was, and the other way round. */
+/* Convert between the runtime's tick of the last change and the cluster's age in milliseconds. */
 static uint64_t action_age_of(uint32_t changed)
 {
     uint32_t now = (uint32_t)(clock_now_ns() >> TICK_SHIFT);
@@ -82,7 +83,7 @@ static void action_tell_snapshot(void *context, const mesh_store_key *key, const
     membership_tell_clocks(r->m);
     if (cluster_snapshot(r->m->cluster, &k, &state))
         runner_wake_for_cluster(r->m);
-    else /* a run takes longer than a process takes to end, and the release of its shard brings one */
+    else /* batch: a cluster run costs more than ending a process, and the finished release triggers one anyway */
         runner_wake_at(r->m, clock_now_ns() + ACTION_GATHER_NS);
     pthread_mutex_unlock(&r->m->lock);
 }
@@ -105,7 +106,7 @@ static struct capability *action_capability(struct membership *m, mesh_bytes nam
     char text[MESH_NAME_SIZE];
     struct capability *last = m->actions.last;
     if (last != NULL && strlen(last->name) == name.len && memcmp(last->name, name.data, name.len) == 0)
-        return last; /* capabilities last as long as the node */
+        return last; /* capabilities live as long as the node */
     if (name.len >= sizeof text)
         return NULL;
     memcpy(text, name.data, name.len);
@@ -116,7 +117,7 @@ static struct capability *action_capability(struct membership *m, mesh_bytes nam
 static void action_release(struct membership *m, const struct cluster_action *a)
 {
     struct capability *cap = action_capability(m, a->capability);
-    const bool is_here = cap != NULL && a->shard < cap->shards; /* else no process can be in it */
+    const bool is_here = cap != NULL && a->shard < cap->shards; /* otherwise it has no processes here */
     pthread_mutex_lock(&m->lock);
     if (is_here) {
         m->actions.releasing++;
@@ -134,7 +135,7 @@ static void action_release(struct membership *m, const struct cluster_action *a)
 
 /* ---- holding ---- */
 
-/* Notes that starts in a shard are asked for, for action_settle. */
+/* Records a guarded shard for action_settle. */
 static void action_note_asking(struct membership *m, struct capability *cap, uint32_t shard)
 {
     pthread_mutex_lock(&m->lock);
@@ -151,13 +152,12 @@ static void action_note_asking(struct membership *m, struct capability *cap, uin
     pthread_mutex_unlock(&m->lock);
 }
 
-/* Only when all actions have been carried out is it known whether processes of the shard are still busy at another
- * node. Until then each start is asked for. */
+/* The shard stays guarded until all actions have run, when it is known whether any process is still busy elsewhere. */
 static void action_hold(struct membership *m, const struct cluster_action *a)
 {
     struct capability *cap = action_capability(m, a->capability);
     if (cap == NULL || a->shard >= cap->shards)
-        return; /* the nodes disagree about the shard count, and the log has said so */
+        return; /* the nodes disagree about the shard count, which is already logged */
     shard_ask(cap, a->shard, true);
     shard_hold(cap, a->shard, a->epoch);
     action_note_asking(m, cap, a->shard);
@@ -170,9 +170,8 @@ static void action_renew(struct membership *m, const struct cluster_action *a)
         epochs_renew_tokens(cap, a->epoch);
 }
 
-/* From the next tick on all that is used has a mark taken before (process.c); so has what is used in the rest of this
- * one.
- */
+/* Passes the start of a partition to the runtime, which then records each process's state before its next use. The time
+ * is rounded up to the next tick, so that uses in the rest of the current tick count too. */
 static void action_tell_apart(struct membership *m)
 {
     const uint64_t apart_ms = cluster_apart_ms(m->cluster);
@@ -203,7 +202,7 @@ static void action_end_asking(struct membership *m)
 void action_settle(struct membership *m)
 {
     action_tell_apart(m);
-    if (m->actions.cluster_ran) /* else each queued request would cost a visit to every waiting shard */
+    if (m->actions.cluster_ran) /* otherwise each queued request would scan all guarded shards */
         action_end_asking(m);
     m->actions.cluster_ran = false;
     membership_update_lease(m, true);
@@ -211,7 +210,6 @@ void action_settle(struct membership *m)
 
 /* ---- snapshots ---- */
 
-/* The names in a key as C strings. */
 struct action_names {
     char capability[MESH_NAME_SIZE], module[MESH_NAME_SIZE];
 };
@@ -236,7 +234,7 @@ static struct remains action_remains(const struct cluster_action *a)
                             .exact = a->state.exact};
 }
 
-/* Of this state and one that the store may have, the later stays. */
+/* Stores a migrated snapshot, unless the store has a newer one. */
 static void action_keep(struct membership *m, const struct cluster_action *a, mesh_bytes peer)
 {
     struct action_names names;
@@ -255,11 +253,10 @@ static void action_keep(struct membership *m, const struct cluster_action *a, me
                     log_name("error", mesh_str(mesh_error_name(rc))));
     struct capability *cap = left.awake ? action_capability(m, a->capability) : NULL;
     if (cap != NULL && a->shard < cap->shards)
-        awake_start(m->runtime, cap, a->shard); /* it was busy when the shard moved, and comes late */
+        awake_start(m->runtime, cap, a->shard); /* it was busy when the shard moved, so it arrives late */
 }
 
-/* Whether a process is to decide what becomes of a state that has come: one that lives, or one that sleeps, if its
- * module wants to know of conflicts. */
+/* Whether a process must merge the received state itself: it is active, or passivated and has a conflict callback. */
 static bool action_is_for_process(struct membership *m, const struct cluster_action *a, const mesh_store_key *key,
                                   const struct remains *left)
 {
@@ -316,7 +313,7 @@ void action_unmet(void *context, const struct class *class, mesh_bytes id, const
     pthread_mutex_unlock(&m->lock);
 }
 
-/* Nothing is handled in the shard until it is held anew. */
+/* Stops handling messages in the shard until it is held again. */
 static void action_pause(struct membership *m, const struct cluster_action *a)
 {
     struct capability *cap = action_capability(m, a->capability);
@@ -333,7 +330,7 @@ static void action_supersede(struct membership *m, const struct cluster_action *
         shard_supersede(m->runtime, cap, a->shard);
 }
 
-/* An older cluster has this shard too. */
+/* An older cluster also holds this shard. */
 static void action_outdate(struct membership *m, const struct cluster_action *a)
 {
     struct capability *cap = action_capability(m, a->capability);
@@ -341,8 +338,7 @@ static void action_outdate(struct membership *m, const struct cluster_action *a)
         process_outdate(m->runtime, cap, a->shard);
 }
 
-/* First each start in the shard has to be asked for, and only then does this look whether the process lives: so none
- * can start unseen. */
+/* Guards the shard before checking for the process, so that it cannot start unnoticed in between. */
 static void action_absent(struct membership *m, const struct cluster_action *a)
 {
     struct action_names names;
@@ -360,7 +356,7 @@ static void action_absent(struct membership *m, const struct cluster_action *a)
     pthread_mutex_unlock(&m->lock);
 }
 
-/* ---- the log ---- */
+/* ---- logging ---- */
 
 static const struct {
     mesh_log_level level;
@@ -384,15 +380,13 @@ static const struct {
 static void action_log(struct membership *m, const struct cluster_action *a, const struct node_link *link)
 {
     mesh_bytes peer = link != NULL ? mesh_str(link->self.node) : mesh_str(""), text = a->text;
-    if (a->note == CLUSTER_NOTE_UNREACHABLE) { /* about a node without a link: its name is the text */
+    if (a->note == CLUSTER_NOTE_UNREACHABLE) { /* there is no link, so the text names the node */
         peer = a->text;
         text = mesh_str("");
     }
     log_write(&m->runtime->log, action_notes[a->note].level, action_notes[a->note].text, log_name("peer", peer),
               log_name("capability", a->capability), log_number("number", (int64_t)a->number), log_bytes("text", text));
 }
-
-/* ---- all actions ---- */
 
 void action_perform(struct membership *m, const struct cluster_action *a, struct node_link *link)
 {
@@ -441,6 +435,6 @@ void action_perform(struct membership *m, const struct cluster_action *a, struct
         membership_ask_syncs(m);
         break;
     case CLUSTER_WAKE:
-        break; /* the runner has done that with the lock: runner_take_action */
+        break; /* done under the lock, in runner_take_action */
     }
 }

@@ -1,5 +1,5 @@
-/* What the cluster wants done (struct cluster_action), and the runner does: shards are held and released, snapshots are
- * stored, messages are sent, and the log gets its lines. */
+/* Execution of the cluster state machine's actions (struct cluster_action) on this node: holding and releasing shards,
+ * storing migrated snapshots, sending messages and logging. Runs on the runner task (runner.h). */
 #ifndef NODE_ACTIONS_H
 #define NODE_ACTIONS_H
 
@@ -14,32 +14,32 @@ struct membership;
 struct node_link;
 struct remains;
 
-/* A shard whose processes start only after the cluster was asked (shard_ask), since one of them may still be busy
- * where it was when the shard moved. */
+/* A shard in which a process starts only after a check with the cluster (shard_ask), because it may still be busy on
+ * the shard's previous holder. */
 struct action_asking {
     struct capability *capability;
     uint32_t shard;
 };
 
-/* What the actions have begun. Under the membership's lock. */
+/* State of the actions in progress. Guarded by membership->lock. */
 struct action_state {
-    struct capability *last; /* that an action was about: thousands in a row are about one. The runner's alone */
-    uint32_t releasing;      /* shards that are being released, and whose idle processes have not all ended */
+    struct capability *last; /* lookup cache, since thousands of actions in a row share one; runner only */
+    uint32_t releasing;      /* shards being released whose idle processes have not all ended */
     struct action_asking *asking;
     uint32_t asking_count, asking_room;
-    bool cluster_ran; /* since action_settle, so that the answer for these shards may have changed */
+    bool cluster_ran; /* since action_settle, so the guarded shards need another check */
     struct log_limit adopt_limit;
-    uint64_t apart_ms; /* cluster_apart_ms, as the runtime was told of it */
+    uint64_t apart_ms; /* the cluster_apart_ms last passed to the runtime */
 };
 
-/* Carries out an action. link: to the peer that the action names, or NULL. The runner, without the lock. */
+/* Executes an action. link leads to the action's peer, or is NULL. Call without the lock. */
 void action_perform(struct membership *m, const struct cluster_action *a, struct node_link *link);
 
-/* As elsewhere.unmet (runtime/runtime.h); context is the membership. Without the lock. */
+/* The runtime's callback for a conflicting snapshot that was not merged. context is the membership. Takes the lock. */
 void action_unmet(void *context, const struct class *class, mesh_bytes id, const struct remains *left);
 
-/* Lets processes start without asking in those shards of which, as the cluster knows by now, no process is
- * busy where it was. The runner, with the lock, when all actions have been carried out. */
+/* Unguards the shards that have no busy process left on a previous holder, and updates the lease. Call with the lock,
+ * once all actions have been executed. */
 void action_settle(struct membership *m);
 
 #endif

@@ -1,4 +1,4 @@
-/* Processes of BEAM nodes, from the first request for one until it is forgotten: see beam.h and beam_state.h. */
+/* Cache of the actors that this node calls on Elixir Mesh nodes: their entries, monitors, eviction and back-off. */
 #include "node/beam.h"
 
 #include <stdlib.h>
@@ -14,8 +14,6 @@
 
 enum { BEAM_STRIPES = 256 };
 
-/* ---- life ---- */
-
 struct beams *beams_create(struct membership *m, uint32_t known_max)
 {
     struct beams *b = must_calloc(1, sizeof *b);
@@ -30,7 +28,7 @@ struct beams *beams_create(struct membership *m, uint32_t known_max)
     if (rc == MESH_OK)
         rc = mesh_put_pid(&b->leader, &pid);
     if (rc != MESH_OK || table_init(&b->actors, BEAM_STRIPES, &m->runtime->arrays) != MESH_OK)
-        abort(); /* as must_calloc */
+        abort(); /* out of memory, as in must_calloc */
     return b;
 }
 
@@ -48,7 +46,7 @@ void beams_destroy(struct beams *b)
 
 void beam_drop(struct beam_actor *a)
 {
-    /* Acquire and release: the last one frees what the others have used. */
+    /* Acquire-release: other holders' accesses happen before the free. */
     if (atomic_fetch_sub_explicit(&a->refs, 1, memory_order_acq_rel) > 1)
         return;
     atomic_fetch_sub_explicit(&a->beams->actor_count, 1, memory_order_relaxed);
@@ -116,7 +114,7 @@ static struct beam_actor *beam_make(struct beams *b, const struct beam_key *k, u
     memcpy(a->key + a->capability_len + a->module_len, k->id.data, k->id.len);
     list_init(&a->waiting);
     list_init(&a->direct);
-    atomic_init(&a->refs, 1); /* the table's */
+    atomic_init(&a->refs, 1); /* the table's reference */
     a->listed = true;
     atomic_fetch_add_explicit(&b->actor_count, 1, memory_order_relaxed);
     atomic_fetch_add_explicit(&b->bytes, size, memory_order_relaxed);
@@ -144,7 +142,7 @@ static void beam_unlist(struct beam_actor *a)
         return;
     table_remove(&a->beams->actors, table_stripe_of(&a->beams->actors, a->hash), a->hash, &a->entry);
     a->listed = false;
-    atomic_fetch_sub_explicit(&a->refs, 1, memory_order_relaxed); /* not the last: the caller has one */
+    atomic_fetch_sub_explicit(&a->refs, 1, memory_order_relaxed); /* not the last: the caller holds one */
 }
 
 static struct beam_monitor beam_take_monitor(struct beam_actor *a)
@@ -162,7 +160,7 @@ struct beam_monitor beam_tidy(struct beam_actor *a)
     return !is_asked && list_is_empty(&a->direct) ? beam_take_monitor(a) : (struct beam_monitor){0};
 }
 
-/* Frees what a monitor has taken here, and says nothing. No lock. */
+/* Frees a monitor without sending a demonitor. Call without a lock. */
 static void beam_free_monitor(const struct beam_actor *a, struct beam_monitor monitor)
 {
     struct beam_actor *had = beam_slot_free(a->beams, monitor.number);
@@ -179,7 +177,7 @@ void beam_end_monitor(const struct beam_actor *a, struct beam_monitor monitor)
     beam_free_monitor(a, monitor);
 }
 
-/* ---- forgetting ---- */
+/* ---- eviction ---- */
 
 void beam_let_go(struct beam_actor *a)
 {
@@ -203,13 +201,13 @@ void beam_forget(struct membership *m, mesh_bytes capability)
             beam_let_go(a);
 }
 
-/* Nothing is said to a node that is gone, and its requests end with the lane. */
+/* Sends nothing, since the link is gone. Closing the pending-call table ends the requests. */
 static void beam_lose(struct beam_actor *a)
 {
     beam_lock(a);
     a->known = a->checking = false;
     const struct beam_monitor lost = beam_take_monitor(a);
-    (void)beam_tidy(a); /* it has no monitor any more */
+    (void)beam_tidy(a); /* no monitor is left to return */
     beam_unlock(a);
     if (lost.number != 0)
         beam_free_monitor(a, lost);
@@ -223,7 +221,7 @@ void beam_link_down(struct membership *m, const struct node_link *link)
             beam_lose(a);
 }
 
-/* ---- pausing ---- */
+/* ---- back-off ---- */
 
 void beam_pause(struct beam_actor *a, uint64_t resume_ns)
 {
@@ -236,7 +234,7 @@ void beam_pause(struct beam_actor *a, uint64_t resume_ns)
     spin_unlock(&b->lock);
 }
 
-/* Those whose time has come, out of the list. */
+/* Unlinks and returns the actors whose back-off has expired. */
 static struct beam_actor *beam_take_due(struct beams *b, uint64_t now_ns, uint64_t *next_ns)
 {
     struct beam_actor *due = NULL;
@@ -269,7 +267,7 @@ uint64_t beam_resume(struct membership *m, uint64_t now_ns)
         beam_unlock(a);
         beam_end_monitor(a, over);
         beam_route_again(m, &waited);
-        beam_drop(a); /* the list's */
+        beam_drop(a); /* the list's reference */
     }
     return next_ns;
 }

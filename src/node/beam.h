@@ -1,35 +1,29 @@
-/* Requests for shards that a BEAM node with Mesh 0.1.4 has. What is said, with the numbers of the control messages:
+/* Client for actors whose shard is on a BEAM node running Elixir Mesh 0.1.4. Numbers are control message types:
  *
- *   here    29 spawn {erpc, execute_call, 4}     [Ref, 'Elixir.Mesh.Actors.ActorOwner', call | cast,
- *                                                 [Id, Payload, Module, Capability, InitArg]]
- *   there   31 Pid, then 28 DOWN                 {Ref, return, {ok, Pid, Reply} | ok | {error, Reason}}
- *   here    19 monitor Pid
- *           29 spawn {erpc, execute_call, 4}     [Ref, erlang, is_process_alive, [Pid]]
- *   there   31, then 28 DOWN                     {Ref, return, true}
- *   here    2 to Pid                             {'$gen_call', {Self, Number}, Payload} or {'$gen_cast', Payload}
- *   there   2 or 22                              {Number, Reply}
+ *    out   29 spawn {erpc, execute_call, 4}     [Ref, 'Elixir.Mesh.Actors.ActorOwner', call | cast,
+ *                                                [Id, Payload, Module, Capability, InitArg]]
+ *    in    31 Pid, then 28 DOWN                 {Ref, return, {ok, Pid, Reply} | ok | {error, Reason}}
+ *    out   19 monitor Pid
+ *          29 spawn {erpc, execute_call, 4}     [Ref, erlang, is_process_alive, [Pid]]
+ *    in    31, then 28 DOWN                     {Ref, return, true}
+ *    out   2 to Pid                             {'$gen_call', {Self, Number}, Payload} or {'$gen_cast', Payload}
+ *    in    2 or 22                              {Number, Reply}
  *
- * The cost of such a call is mostly what the BEAM has to read and write. So the tag in {Self, Number} is a plain
- * number: a tag may be any term, and is given back as it is.
+ * The tag in {Self, Number} is a plain integer, because decoding and encoding on the BEAM dominate a call's cost.
  *
- * The first request for a process goes to the owner of the shard, which starts the process or finds it. The owner
- * handles one request at a time. So when it has answered a call, and the pid is known, this node monitors the process
- * and sends to it directly. It forgets the process when that ends, when the link ends, when beam_forget is called, and
- * when too many are known; the next request then goes to the owner again.
+ * An actor's first request goes to the shard's owner process, which starts or finds the actor. The owner handles one
+ * request at a time, so once a reply reveals the pid, this node caches and monitors it and sends directly. The pid is
+ * evicted when the actor exits, the link ends, beam_forget is called or the cache is full.
  *
- * Order. Requests of one sender to one process arrive in their order. While the owner has a request for a process, all
- * others for that process wait here, and none is sent directly before those that wait have gone.
+ * Order: while the owner has a request for an actor, later ones wait here, and none goes directly ahead of them.
  *
- * At most once. A request is routed again only if it certainly was not handled: it was not sent, or the owner was not
- * there (GenServer.call monitors the owner before it sends, and has exited with noproc). Any other request whose
- * outcome is unknown ends with an error. When a process ends, the requests that were sent to it directly end with
- * MESH_ECRASHED and the reason, even if that is noproc: a process may also end with this reason. Therefore nothing is
- * sent directly before the node of the process has said that the process lives, after the monitor was set. A process
- * that answers its first call and ends is so never taken for one that can be called.
+ * At most once: a request is retried only if it was never sent, or the owner was absent (GenServer.call exited with
+ * noproc). Any other unknown outcome is an error. When an actor exits, its direct requests fail with MESH_ECRASHED even
+ * for noproc, since an actor can exit with that reason. Nothing is therefore sent directly until a liveness check after
+ * the monitor has succeeded, which catches an actor that replies once and exits.
  *
- * Every request that has not ended stands in the lane of the peer (lane.h), where it is found when it is late and when
- * the link ends. The state of a process is under the lock of its stripe in a table, which is held as shortly as those
- * of the id table; nothing is sent with it. */
+ * Every unfinished request is in the peer's pending-call table, which handles timeouts and link loss. An actor's entry
+ * is guarded by its table stripe's lock, which is never held while sending. */
 #ifndef NODE_BEAM_H
 #define NODE_BEAM_H
 
@@ -48,52 +42,51 @@ struct request;
 struct worker;
 
 enum {
-    BEAM_KNOWN_MAX = 65536, /* processes that are known at a time */
-    /* Between two tries to find the owner of a shard: at first, then twice as long each time, up to the second. */
+    BEAM_KNOWN_MAX = 65536, /* cached pids */
+    /* Back-off while a shard's owner is absent: doubles from the first value to the second. */
     BEAM_RETRY_MS = 10,
     BEAM_RETRY_MAX_MS = 320,
 };
 
-/* known_max: as in struct membership_options. */
+/* known_max: size of the pid cache; 0 for BEAM_KNOWN_MAX. */
 struct beams *beams_create(struct membership *m, uint32_t known_max);
 
-/* After the last request has ended and the last link has gone down, before runtime_fini. NULL is allowed. */
+/* Call after all requests and links have ended, before runtime_fini. NULL is allowed. */
 void beams_destroy(struct beams *b);
 
-/* Sends a request to a BEAM node, or lets it wait for its turn. pass: of the lane of that node; it has a place, and
- * lane_done is left to the caller. MESH_OK: q is not the caller's any more. MESH_EMOVED: the link is down. Any other
- * error: q has to end with it. No lock. */
+/* Sends a request, or queues it behind earlier ones. res has an entry in the peer's table, and the caller still calls
+ * pending_release. MESH_OK takes ownership of q. MESH_EMOVED: the link is down. On any other error, the caller fails q.
+ * Call without a lock. */
 int beam_send(struct membership *m, struct worker *w, struct request *q, const struct lane_pass *pass);
 
-/* Takes a request that ends, or is routed again, from the process that it was for. Those that waited for it go on.
- * Nothing happens for one that is for no BEAM node. No lock. */
+/* Detaches a request that ends or is rerouted from its BEAM actor, if any, and sends the next. Call without a lock. */
 void beam_leave(struct request *q);
 
-/* Whether a request, which the caller has taken out of its lane, was never sent. */
+/* Whether a request that the caller took from the pending-call table was never sent. */
 bool beam_is_unsent(const struct request *q);
 
-/* A link to a BEAM node is down: its processes are forgotten. Before its requests end. No lock. */
+/* Evicts the actors of a link that went down. Call without a lock, before failing its requests. */
 void beam_link_down(struct membership *m, const struct node_link *link);
 
-/* Forgets all processes of a capability: their node is about to move or stop them. Any thread, no lock. */
+/* Evicts all actors of a capability, which their node is about to move or stop. Any thread, without a lock. */
 void beam_forget(struct membership *m, mesh_bytes capability);
 
-/* Routes those requests again that have waited long enough for an owner. Returns when to call it again; UINT64_MAX: no
- * request waits so. The runner, without the lock. */
+/* Reroutes requests whose back-off has expired. Returns the next expiry, or UINT64_MAX. Runner only, without the
+ * lock. */
 uint64_t beam_resume(struct membership *m, uint64_t now_ns);
 
-/* A BEAM node has sent a message or a signal to the pid PIDS_REQUESTS. On the thread of the link. */
+/* Handles a BEAM node's message or signal to PIDS_REQUESTS. Runs on the link's thread. */
 void beam_receive(struct node_link *link, struct worker *w, const struct control *c);
 
-/* The reply of a process, which has come to the worker that made the call (trays.h). */
+/* Handles an actor's reply on the worker that made the call (reply_batch.h). */
 void beam_answered(struct node_link *link, struct worker *w, mesh_bytes reply);
 
 struct beam_counts {
-    uint32_t actors; /* processes that requests wait for, or that are known … */
-    uint32_t known;  /* … and those that are monitored */
-    size_t bytes;    /* of memory that all of them take here */
-    uint64_t owner;  /* requests that went to the owner of a shard, since the start */
-    uint64_t stray;  /* answers to requests that had ended, since the start */
+    uint32_t actors; /* entries: actors that are cached or have requests */
+    uint32_t known;  /* the monitored ones among them */
+    size_t bytes;    /* memory used by the entries */
+    uint64_t owner;  /* total requests sent through a shard's owner */
+    uint64_t stray;  /* total replies to requests that had already ended */
 };
 void beam_count(struct membership *m, struct beam_counts *counts);
 

@@ -1,8 +1,7 @@
-/* What comes back from BEAM nodes: see beam.h.
+/* Handling of replies and DOWN signals from Elixir Mesh nodes, for the requests that this node has sent them.
  *
- * All of it is handled on the thread of the link, one message after the other, but for the replies of processes: those
- * are read by the worker that made the call (trays.h). When a process ends, its replies that are still in trays are
- * delivered first. */
+ * Messages are handled in order on the link's thread, except for actors' replies, which go to the worker that made the
+ * call (reply_batch.h). Those batches are flushed before an actor's DOWN is handled. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -17,9 +16,9 @@
 #include "node/wire/beam_outcome.h"
 #include "runtime/runtime.h"
 
-/* ---- the end of a request ---- */
+/* ---- completing a request ---- */
 
-/* Ends a request with its outcome. number and place: of the process that answered, as in ticket_end. */
+/* number and place identify the actor that replied, as in ticket_end. */
 static void beam_finish(struct membership *m, struct worker *w, struct request *q, const struct beam_outcome *o,
                         uint64_t number, struct block *place)
 {
@@ -38,8 +37,7 @@ static void beam_finish(struct membership *m, struct worker *w, struct request *
     request_free(q);
 }
 
-/* The owner was not there: puts the request before all others that wait for the process, and has them pause.
- * MESH_EMOVED: the link has ended. */
+/* Requeues a request at the front after the owner was absent, and backs off. MESH_EMOVED: the link is down. */
 static int beam_wait_for_owner(struct membership *m, struct request *q)
 {
     struct beam_actor *a = q->actor;
@@ -50,7 +48,7 @@ static int beam_wait_for_owner(struct membership *m, struct request *q)
         return rc;
     if (wait_ms < BEAM_RETRY_MAX_MS)
         q->pauses++;
-    beam_hold(a); /* once q is in its lane it may end at any moment, and the ref that it has */
+    beam_hold(a); /* once q is in the pending-call table, it may end and drop its reference */
     beam_lock(a);
     a->asking = NULL;
     q->part = BEAM_PART_WAITS;
@@ -83,10 +81,10 @@ static void beam_try_later(struct membership *m, struct worker *w, struct reques
         request_end(m, w, q, rc);
 }
 
-/* ---- what the owner says ---- */
+/* ---- results from the owner ---- */
 
-/* Monitors the process that has answered, if it is one of that node, and asks whether it lives: beam_on_check gets the
- * answer, and only then is the process known. */
+/* Monitors the actor that replied, if it is on that peer, and sends a liveness check. beam_on_check then marks it
+ * known. */
 static void beam_learn(struct beam_actor *a, const mesh_pid *pid, mesh_term term)
 {
     if (pid->creation != a->link->self.creation || strcmp(pid->node, a->link->self.node) != 0)
@@ -105,7 +103,7 @@ static void beam_learn(struct beam_actor *a, const mesh_pid *pid, mesh_term term
     a->checking = checking && a->listed;
     a->monitor = (struct beam_monitor){monitor, copy};
     a->number = pid->number;
-    const struct beam_monitor over = beam_tidy(a); /* the new one, if the process was forgotten meanwhile */
+    const struct beam_monitor over = beam_tidy(a); /* returns the new monitor if `a` was evicted meanwhile */
     beam_unlock(a);
     beam_end_monitor(a, over);
 }
@@ -118,7 +116,7 @@ static bool beam_has_monitor(struct beam_actor *a)
     return has;
 }
 
-/* down: how the process of erpc has ended that asked the owner. */
+/* down: the exit reason of the erpc process that called the owner. */
 static void beam_on_owner(struct node_link *link, struct worker *w, struct request *q, mesh_term down)
 {
     struct membership *m = link->m;
@@ -141,9 +139,9 @@ static void beam_on_owner(struct node_link *link, struct worker *w, struct reque
     mesh_buf_fini(&space);
 }
 
-/* ---- what comes ---- */
+/* ---- incoming messages ---- */
 
-/* Takes a request out of its lane by the number that the BEAM node knows; NULL: it has ended. */
+/* Takes a request from the pending-call table by its short number. Returns NULL if it has ended. */
 static struct request *beam_take_request(struct node_link *link, uint64_t number)
 {
     struct lane *lane = link_lane(link);
@@ -153,7 +151,7 @@ static struct request *beam_take_request(struct node_link *link, uint64_t number
     return q;
 }
 
-/* The number of the request that a message answers: {Number, Value}. 0: it is no reply. */
+/* Decodes {Number, Value}. Returns the number, or 0 for any other message. */
 static uint64_t beam_read_reply(mesh_term reply, mesh_term *value)
 {
     mesh_reader r = mesh_reader_of(reply);
@@ -164,7 +162,6 @@ static uint64_t beam_read_reply(mesh_term reply, mesh_term *value)
     return is ? beam_short_number((uint64_t)number) : 0;
 }
 
-/* Tells the transport if a caller has waited for long. */
 static void beam_note_wait(const struct node_link *link, const struct worker *w, const struct message *m)
 {
     const struct transport_ops *ops = link->m->transport.ops;
@@ -172,7 +169,7 @@ static void beam_note_wait(const struct node_link *link, const struct worker *w,
         ops->waited_long(link->peer);
 }
 
-/* The process has answered a request that was sent to it directly. */
+/* Completes a request that was sent directly to the actor. */
 static void beam_end_direct(struct node_link *link, struct worker *w, uint64_t number, mesh_term value)
 {
     const struct beam_outcome o = {.error = MESH_OK, .value = value};
@@ -200,7 +197,7 @@ void beam_answered(struct node_link *link, struct worker *w, mesh_bytes reply)
         beam_end_direct(link, w, number, value);
 }
 
-/* The process that has the monitor of this number, held; NULL: none at the peer of this link has. */
+/* Returns a new reference to the actor with this monitor, or NULL unless it is on this link. */
 static struct beam_actor *beam_find_monitored(const struct node_link *link, uint64_t number)
 {
     struct beam_actor *a = beam_slot_find(link->m->beams, number);
@@ -210,11 +207,11 @@ static struct beam_actor *beam_find_monitored(const struct node_link *link, uint
     return NULL;
 }
 
-/* The answer to whether a monitored process lives. If it lived at that moment, its end is still to come, as a DOWN. */
+/* Handles the result of a liveness check. If the actor was alive, its monitor will report the exit. */
 static void beam_on_check(struct node_link *link, struct worker *w, uint64_t number, bool lives)
 {
     struct beam_actor *a = beam_find_monitored(link, number);
-    if (a == NULL) /* its DOWN came first */
+    if (a == NULL) /* its DOWN arrived first */
         return;
     beam_lock(a);
     a->known = lives && a->checking;
@@ -226,7 +223,7 @@ static void beam_on_check(struct node_link *link, struct worker *w, uint64_t num
     beam_drop(a);
 }
 
-/* A process has ended. The requests that it had may have been handled, and so end with an error. */
+/* Handles an actor's exit. Its direct requests may have been handled, so they fail and are not retried. */
 static void beam_on_end(struct node_link *link, struct worker *w, uint64_t number, mesh_term reason)
 {
     struct beam_actor *a = beam_find_monitored(link, number), *had;
@@ -234,7 +231,7 @@ static void beam_on_end(struct node_link *link, struct worker *w, uint64_t numbe
     struct list sent;
     if (a == NULL)
         return;
-    trays_settle(&link->m->trays, w); /* its last replies */
+    trays_settle(&link->m->trays, w); /* deliver its last replies first */
     had = beam_slot_free(link->m->beams, number);
     if (had != NULL)
         beam_drop(had);
@@ -244,7 +241,7 @@ static void beam_on_end(struct node_link *link, struct worker *w, uint64_t numbe
     a->known = a->checking = false;
     a->monitor = (struct beam_monitor){0};
     beam_take_direct(a, &sent);
-    (void)beam_tidy(a); /* it has no monitor any more */
+    (void)beam_tidy(a); /* no monitor is left to return */
     beam_unlock(a);
     if (pid != NULL)
         block_release(pid);
@@ -271,7 +268,7 @@ static void beam_on_down(struct node_link *link, struct worker *w, const struct 
         beam_on_check(link, w, number, mesh_match(c->message, "{_, :return, :true}") == MESH_OK);
 }
 
-/* Whether a process of erpc has started. If it has (the result is its pid), its DOWN will tell the rest. */
+/* Handles a failed spawn of an erpc process. After a successful one, the DOWN carries the result. */
 static void beam_on_spawned(struct node_link *link, struct worker *w, const struct control *c)
 {
     mesh_reader r = mesh_reader_of(c->ref), result = mesh_reader_of(c->result);
@@ -281,7 +278,7 @@ static void beam_on_spawned(struct node_link *link, struct worker *w, const stru
     enum ref_tag_kind kind = ref_tag_read(&r, link->m->runtime, &number);
     struct request *q = kind == REF_TAG_REQUEST ? beam_take_request(link, number) : NULL;
     if (q != NULL)
-        request_end(link->m, w, q, MESH_EBUSY); /* system_limit: the node has no room for another process */
+        request_end(link->m, w, q, MESH_EBUSY); /* system_limit: the peer's process table is full */
     else if (kind == REF_TAG_CHECK)
         beam_on_check(link, w, number, false);
 }

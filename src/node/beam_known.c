@@ -1,8 +1,6 @@
-/* The slots of the monitors: see beam_state.h.
+/* ---- monitor slots ----
  *
- * The number of a monitor is made of the index of its slot and of a serial, so that the number of an old monitor finds
- * nothing. When known_max processes are known, one has to be forgotten for the next: a hand goes round over the slots,
- * as that of a clock, and stops at the first process that was not used since it came by. */
+ * A monitor's number has a serial, so that a stale number finds nothing. A full cache evicts by the CLOCK algorithm. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -16,9 +14,9 @@ static uint64_t beam_slot_number(uint32_t serial, uint32_t index)
     return (uint64_t)serial << BEAM_INDEX_BITS | index;
 }
 
-_Static_assert(32 + BEAM_INDEX_BITS <= REF_TAG_BITS, "a mark has room for the number of a monitor");
+_Static_assert(32 + BEAM_INDEX_BITS <= REF_TAG_BITS, "a monitor number must fit a tagged reference");
 
-/* With beams->lock, as the next two. Slot 0 is never used, since 0 means that there is no monitor. */
+/* This and the next two require beams->lock. Slot 0 is unused, because number 0 means no monitor. */
 static bool beam_slot_make_more(struct beams *b)
 {
     uint32_t count = b->slot_count == 0 ? BEAM_SLOTS_FIRST : 2 * b->slot_count;
@@ -47,8 +45,8 @@ static uint64_t beam_slot_fill(struct beams *b, struct beam_actor *a)
     return beam_slot_number(++slot->serial, index);
 }
 
-/* The process to forget, held: one that was not used lately, or the last one in BEAM_HAND_STEPS slots; NULL: these were
- * empty. */
+/* Returns a new reference to the first actor not used recently, or else to the last of BEAM_SCAN_STEPS slots, or
+ * NULL. */
 static struct beam_actor *beam_slot_move_hand(struct beams *b)
 {
     struct beam_actor *met = NULL;
@@ -70,8 +68,8 @@ uint64_t beam_slot_take(struct beams *b, struct beam_actor *a)
     spin_lock(&b->lock);
     if (b->used_slots >= b->known_max)
         old = beam_slot_move_hand(b);
-    /* A forgotten process keeps its slot until the requests that it has end. So more than known_max slots may be in
-     * use, but no more than the lanes have places. */
+    /* An evicted actor keeps its slot until its requests end, so only the pending-call tables bound the slots in
+     * use. */
     uint64_t number = beam_slot_fill(b, a);
     spin_unlock(&b->lock);
     if (old != NULL) {
@@ -81,7 +79,7 @@ uint64_t beam_slot_take(struct beams *b, struct beam_actor *a)
     return number;
 }
 
-/* The slot of a number that is in use; or NULL. With beams->lock. */
+/* Returns NULL if the number is not in use. Requires beams->lock. */
 static struct beam_slot *beam_slot_at(struct beams *b, uint64_t number)
 {
     const uint32_t index = (uint32_t)(number & ((1U << BEAM_INDEX_BITS) - 1));

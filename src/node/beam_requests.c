@@ -1,13 +1,10 @@
-/* The requests for processes of BEAM nodes: which is sent now, by which way, and which waits. See beam.h.
+/* Ordering of requests to actors on Elixir Mesh nodes: each is sent directly, sent to the shard's owner, or queued.
+ * beam_decide chooses under the actor's lock, and beam_execute acts without it.
  *
- * Where a request goes is decided with the lock of its process (beam_decide), and carried out without it
- * (beam_carry_out).
- *
- * A request is in a list of its process, and in the lane of the peer. It belongs to whoever takes it out of the lane,
- * and that may be another thread at any moment, for instance when the request is late. So the list alone is no right
- * to look into a request, but for its number, and that with the lock: the request is not freed before beam_leave has
- * taken it out of the list. And after a request was put into the lane nothing is read from it; what is needed later
- * stands in the decision. */
+ * A request is both in its actor's list and in the peer's pending-call table. The thread that removes it from the table
+ * owns it, and a timeout can do so at any moment. Through the list, only its number may be read, under the lock:
+ * beam_detach unlinks it before it is freed. The sender must not touch a request after inserting it into the table, so
+ * the decision carries the fields that are needed later. */
 #include <stdlib.h>
 
 #include "base/container_of.h"
@@ -18,10 +15,7 @@
 #include "node/requests.h"
 #include "runtime/runtime.h"
 
-/* ---- taking out ---- */
-
-/* Takes the first request out of a list and of its lane. NULL: another thread has taken it out of the lane before. With
- * the lock. */
+/* Takes a list's first request. Returns NULL if another thread took it from the table first. Requires the lock. */
 static struct request *beam_take_first(const struct beam_actor *a, const struct list *list)
 {
     struct request *q = container_of(list->next, struct request, of_actor);
@@ -55,13 +49,13 @@ void beam_route_again(struct membership *m, struct list *requests)
         struct request *q = (struct request *)requests->next;
         list_remove(&q->item.in);
         beam_leave(q);
-        q->tries = 0; /* time has passed, or something has changed */
+        q->tries = 0; /* time has passed, or the route has changed */
         if (!request_again(m, q))
             request_end(m, NULL, q, MESH_ESTOPPING);
     }
 }
 
-/* Whether the first request that waits may be sent. With the lock. */
+/* Whether the first queued request may be sent. Requires the lock. */
 static bool beam_may_advance(const struct beam_actor *a)
 {
     return a->listed && !a->sending && !a->pausing && !list_is_empty(&a->waiting) &&
@@ -95,17 +89,16 @@ bool beam_is_unsent(const struct request *q)
 
 /* ---- deciding; with the lock ---- */
 
-/* What is to be done with a request. */
 struct beam_decision {
     enum beam_part part;
-    int error;            /* MESH_EMOVED: the link has ended */
-    bool cast;            /* the request is one */
-    struct worker *waits; /* for its postage */
-    struct block *pid;    /* BEAM_PART_DIRECT: of the process, counted */
-    uint64_t due_ns;      /* for runner_remind */
+    int error; /* MESH_EMOVED if the link is down */
+    bool cast;
+    struct worker *waits; /* for struct send_options */
+    struct block *pid;    /* BEAM_STAGE_DIRECT: holds a reference */
+    uint64_t due_ns;      /* for runner_schedule */
 };
 
-/* first: the request was the first of those that waited, and the calling thread is the one that sends them. */
+/* first: the request was at the head of the queue, and the calling thread is in beam_advance. */
 static enum beam_part beam_choose_part(const struct beam_actor *a, bool first)
 {
     bool turn = first || (list_is_empty(&a->waiting) && !a->sending);
@@ -116,9 +109,8 @@ static enum beam_part beam_choose_part(const struct beam_actor *a, bool first)
     return BEAM_PART_WAITS;
 }
 
-/* Puts a request into the list that its part says, and into its lane. Two kinds are not put into the lane here: a
- * request for the owner, which has to be written first (beam_ask_owner), and a cast that goes to the process, which has
- * no answer. False: the link has ended. */
+/* Inserts a request into its stage's list and the pending-call table. Skips the table for a request to the owner, which
+ * must be encoded first, and for a direct cast, which has no reply. Returns false if the link is down. */
 static bool beam_keep(struct beam_actor *a, struct request *q, const struct lane_pass *pass, uint64_t *due_ns)
 {
     if (q->part == BEAM_PART_ASKS) {
@@ -134,7 +126,7 @@ static bool beam_keep(struct beam_actor *a, struct request *q, const struct lane
     return kept;
 }
 
-/* The decision has a ref of a until beam_carry_out. */
+/* Takes a reference to `a`, which beam_execute drops. */
 static void beam_decide(struct beam_actor *a, struct worker *w, struct request *q, const struct lane_pass *pass,
                         bool first, struct beam_decision *d)
 {
@@ -151,10 +143,10 @@ static void beam_decide(struct beam_actor *a, struct worker *w, struct request *
         d->pid = block_hold(a->monitor.pid);
 }
 
-/* ---- carrying out; without the lock ---- */
+/* ---- executing; without the lock ---- */
 
-/* After a request in the lane was sent, with this result. If it was not sent, it is taken out of the lane again.
- * MESH_OK: it was sent, or another thread has taken it meanwhile: it is not the caller's any more. */
+/* Takes a request back from the table if sending failed with rc. On MESH_OK the caller does not own the request: it was
+ * sent, or another thread took it. */
 static int beam_take_back(const struct lane_pass *pass, int rc)
 {
     if (rc == MESH_OK || lane_take(pass->lane, pass->number) == NULL)
@@ -195,8 +187,7 @@ static int beam_ask_process(struct beam_actor *a, struct worker *w, struct reque
     return MESH_OK;
 }
 
-/* message: for the process, from beam_write_direct. MESH_OK: q is not the caller's any more; else it is, and has left
- * the process. */
+/* message is from beam_write_direct. MESH_OK takes ownership of q; after an error, q is detached from the actor. */
 static int beam_carry_out(struct beam_actor *a, struct worker *w, struct request *q, const struct lane_pass *pass,
                           const struct beam_decision *d, mesh_term message)
 {
@@ -212,9 +203,9 @@ static int beam_carry_out(struct beam_actor *a, struct worker *w, struct request
     return rc;
 }
 
-/* ---- a new request ---- */
+/* ---- new requests ---- */
 
-/* Finds the process of a request, and decides about it. NULL: no memory. */
+/* Finds a request's actor and decides how to send it. Returns NULL if out of memory. */
 static struct beam_actor *beam_enter(struct beams *b, struct worker *w, struct request *q, const struct lane_pass *pass,
                                      struct beam_decision *d)
 {
@@ -241,7 +232,7 @@ int beam_send(struct membership *m, struct worker *w, struct request *q, const s
     struct beam_decision d;
     mesh_buf message;
     mesh_buf_init(&message);
-    /* Most requests go to the process. The message is written before the lock is taken, and before q may end. */
+    /* Most requests go directly. Encode now, outside the lock and while q cannot end. */
     int rc = beam_write_direct(m->beams, q, pass->number, &message);
     struct beam_actor *a = rc == MESH_OK ? beam_enter(m->beams, w, q, pass, &d) : NULL;
     if (a != NULL) {
@@ -254,9 +245,9 @@ int beam_send(struct membership *m, struct worker *w, struct request *q, const s
     return rc;
 }
 
-/* ---- requests that have waited ---- */
+/* ---- queued requests ---- */
 
-/* Decides about a request that was the first of those that waited. False: its process has been forgotten. */
+/* Decides how to send a dequeued request. Returns false if its actor was evicted. */
 static bool beam_enter_first(struct beam_actor *a, struct worker *w, struct request *q, const struct lane_pass *pass,
                              struct beam_decision *d)
 {
@@ -270,7 +261,7 @@ static bool beam_enter_first(struct beam_actor *a, struct worker *w, struct requ
     return listed;
 }
 
-/* Sends a request that beam_next_waiting has given. As beam_send. */
+/* Like beam_send, for a request from beam_next_waiting. */
 static int beam_send_first(struct beam_actor *a, struct worker *w, struct request *q)
 {
     struct lane_pass pass;
@@ -292,8 +283,8 @@ static int beam_send_first(struct beam_actor *a, struct worker *w, struct reques
     return rc;
 }
 
-/* Takes out the first request that waits, if it may be sent. Then no other thread sends for this process until the
- * caller calls this again, with sent. NULL: none waits, or none may go on. */
+/* Dequeues the next request if it may be sent, or returns NULL. Other threads then send nothing to this actor until the
+ * caller calls again with `sent`. */
 static struct request *beam_next_waiting(struct beam_actor *a, bool sent)
 {
     struct request *q = NULL;
@@ -308,8 +299,7 @@ static struct request *beam_next_waiting(struct beam_actor *a, bool sent)
     return q;
 }
 
-/* A request that ends here leaves its process, which calls this function again for the same process: that call finds
- * a->sending and returns, and the loop here goes on. */
+/* Ending a request here re-enters this function through beam_detach. That call sees a->sending and returns. */
 void beam_advance(struct beam_actor *a, struct worker *w)
 {
     struct membership *m = a->beams->m;

@@ -1,10 +1,4 @@
-/* What the files behind beam.h share:
- *
- *   beam.c            processes of BEAM nodes, from the first request for one until it is forgotten
- *   beam_requests.c   the requests for them: which is sent now, by which way, and which waits
- *   beam_known.c      the numbers of their monitors, and which process is forgotten when there are too many
- *   beam_write.c      what is sent
- *   beam_answer.c     what comes back */
+/* Private state of the client for actors on Elixir Mesh nodes (beam.h), shared by the beam*.c files. */
 #ifndef NODE_BEAM_STATE_H
 #define NODE_BEAM_STATE_H
 
@@ -23,47 +17,45 @@
 
 struct block;
 
-/* The part that a request has at its process. Written by whoever has the request. */
+/* A request's state at its actor. Written by the thread that owns the request. */
 enum beam_part {
     BEAM_PART_NONE,
-    BEAM_PART_WAITS,  /* it is not sent yet: in actor->waiting */
-    BEAM_PART_ASKS,   /* it was sent to the owner of the shard: actor->asking */
-    BEAM_PART_DIRECT, /* it was sent to the process: in actor->direct */
+    BEAM_PART_WAITS,  /* not sent yet; in actor->waiting */
+    BEAM_PART_ASKS,   /* sent to the shard's owner; actor->at_owner */
+    BEAM_PART_DIRECT, /* sent to the actor; in actor->direct */
 };
 
-/* A monitor of a process, by this node. */
 struct beam_monitor {
-    uint64_t number;   /* 0: there is none */
-    struct block *pid; /* of the process: a term, counted; NULL: there is none */
+    uint64_t number;   /* 0 if there is no monitor */
+    struct block *pid; /* the encoded pid, reference-counted; or NULL */
 };
 
-/* A process of a BEAM node, or an id for which that node may have one, found by link, capability, module and id. It
- * lives as long as refs > 0: each request has one, the table, the slot of its monitor, the list of those that pause,
- * and each thread that works on it. */
+/* Local entry for an actor on a BEAM node, keyed by link, capability, module and id. References are held by each
+ * request, the table, the monitor's slot, the back-off list and each thread that works on it. */
 struct beam_actor {
-    struct table_entry entry; /* first */
-    struct beams *beams;      /* constant, like the next four */
+    struct table_entry entry; /* must be first */
+    struct beams *beams;      /* immutable, like the next four */
     uint64_t hash;
-    struct node_link *link; /* counted */
-    uint64_t order;         /* of the messages to it: struct postage */
+    struct node_link *link; /* holds a reference */
+    uint64_t order;         /* send_options.order of its messages */
     size_t size;            /* of this allocation */
 
     _Atomic uint32_t refs;
-    _Atomic bool used; /* since beam_known.c has looked at it last */
+    _Atomic bool used; /* reference bit for eviction */
 
-    /* Under the lock of its stripe. */
+    /* Guarded by the stripe's lock. */
     bool listed;            /* in the table */
-    bool known;             /* it lives and is monitored: requests go to it directly */
-    bool checking;          /* it is monitored, and its node was asked whether it lives */
-    bool sending;           /* a thread sends what has waited: beam_advance */
-    bool pausing;           /* nothing is sent before resume_ns; in beams->pausing */
-    struct request *asking; /* which the owner has; or NULL */
-    struct list waiting;    /* requests that are not sent yet, by of_actor, the oldest first */
-    struct list direct;     /* requests that the process has, by of_actor */
+    bool known;             /* alive and monitored: requests go directly */
+    bool checking;          /* monitored, with a liveness check in flight */
+    bool sending;           /* a thread is in beam_advance */
+    bool pausing;           /* backing off until resume_ns; in beams->pausing */
+    struct request *asking; /* the request in flight to the owner, or NULL */
+    struct list waiting;    /* unsent requests, by of_actor, oldest first */
+    struct list direct;     /* requests in flight to the actor, by of_actor */
     struct beam_monitor monitor;
     uint64_t number; /* of its pid */
 
-    /* Under beams->lock. */
+    /* Guarded by beams->lock. */
     struct beam_actor *next_pausing;
     uint64_t resume_ns;
 
@@ -71,26 +63,26 @@ struct beam_actor {
     char key[]; /* capability, module, id */
 };
 
-/* A monitor. Its number is made of the index of the slot and of the serial. */
+/* A monitor, whose number consists of the slot's index and serial. */
 struct beam_slot {
-    struct beam_actor *actor; /* counted; NULL: the slot is free */
-    uint32_t serial;          /* counts the monitors of this slot */
+    struct beam_actor *actor; /* holds a reference; NULL if the slot is free */
+    uint32_t serial;          /* incremented on each reuse */
     uint32_t next_free;
 };
 
 struct beams {
-    /* Constant. */
+    /* Immutable. */
     struct membership *m;
     uint32_t known_max;
-    mesh_buf self, leader; /* PIDS_REQUESTS and the group leader of the services, as terms */
+    mesh_buf self, leader; /* PIDS_REQUESTS and the services' group leader, encoded */
 
     struct table actors;
 
-    struct spin lock; /* a leaf: for the next five */
+    struct spin lock; /* leaf lock; guards the fields up to `pausing` */
     struct beam_slot *slots;
-    uint32_t slot_count, slot_free, used_slots; /* slot_free: the first free one; 0: there is none */
-    uint32_t hand;                              /* the slot that was looked at last for a process to forget */
-    struct beam_actor *pausing;                 /* a list, by next_pausing */
+    uint32_t slot_count, slot_free, used_slots; /* slot_free: head of the free list, or 0 */
+    uint32_t hand;                              /* the slot that eviction examined last */
+    struct beam_actor *pausing;                 /* actors in back-off, by next_pausing */
 
     _Atomic uint32_t actor_count;
     _Atomic size_t bytes;
@@ -107,7 +99,6 @@ static inline struct beam_actor *beam_hold(struct beam_actor *a)
 
 void beam_drop(struct beam_actor *a);
 
-/* What a process is found by. */
 struct beam_key {
     const struct node_link *link;
     mesh_bytes capability, module, id;
@@ -116,11 +107,9 @@ struct beam_key {
 
 struct beam_key beam_key_of(const struct beams *b, const struct request *q, const struct node_link *link);
 
-/* The process of a key, held; made if it is not there. order: for a new one. With the lock of the stripe that the hash
- * leads to. NULL: no memory. */
+/* Finds or creates an entry and takes a reference. Returns NULL if out of memory. Requires the stripe's lock. */
 struct beam_actor *beam_find(struct beams *b, const struct beam_key *key, uint64_t order);
 
-/* Locks and unlocks the stripe of a process. */
 static inline void beam_lock(const struct beam_actor *a)
 {
     table_lock(table_stripe_of(&a->beams->actors, a->hash));
@@ -131,69 +120,63 @@ static inline void beam_unlock(const struct beam_actor *a)
     table_unlock(table_stripe_of(&a->beams->actors, a->hash));
 }
 
-/* To be called before the unlock by whoever has changed the state of a process. If nothing needs the process any more
- * it leaves the table; if nothing needs its monitor, that is taken from it and returned, for beam_end_monitor. The
- * caller has a ref. With the lock. */
+/* Call before unlocking an entry whose state has changed, while holding a reference. Removes an unused entry from the
+ * table, and detaches and returns an unused monitor, for beam_end_monitor. */
 struct beam_monitor beam_tidy(struct beam_actor *a);
 
-/* Withdraws a monitor that beam_tidy has returned; nothing happens for one with the number 0. No lock. */
+/* Demonitors and frees a monitor from beam_cleanup, unless its number is 0. Call without a lock. */
 void beam_end_monitor(const struct beam_actor *a, struct beam_monitor monitor);
 
-/* Forgets a process: it leaves the table, and the requests that wait for it are routed again. No lock. */
+/* Removes an entry from the table and reroutes its unsent requests. Call without a lock. */
 void beam_let_go(struct beam_actor *a);
 
-/* Has a process that does not pause yet wait until resume_ns: nothing is sent to it before beam_resume is called then.
- * With the lock. */
+/* Starts a back-off until resume_ns, which beam_resume ends. The entry must be locked and not in back-off. */
 void beam_pause(struct beam_actor *a, uint64_t resume_ns);
 
 /* ---- beam_requests.c ---- */
 
-/* Sends the requests that wait for a process, one after the other, as far as they may go. No lock. */
+/* Sends an actor's queued requests in order, as far as allowed. Call without a lock. */
 void beam_advance(struct beam_actor *a, struct worker *w);
 
-/* Moves the requests that wait for a process, or those that it has, to `out`, by item.in. They are the caller's then:
- * to be ended, or routed again. With the lock. */
+/* Move an actor's unsent or direct requests to `out`, by item.in, for the caller to end or reroute. Require the
+ * lock. */
 void beam_take_waiting(struct beam_actor *a, struct list *out);
 void beam_take_direct(struct beam_actor *a, struct list *out);
 
-/* Routes the requests of such a list again, in their order. No lock. */
+/* Reroutes such a list in order. Call without a lock. */
 void beam_route_again(struct membership *m, struct list *requests);
 
-/* ---- beam_known.c ---- */
+/* ---- monitor slots, in beam.c; call without a lock ---- */
 
-/* All four without a lock. Takes a slot for a monitor of a process, which the slot holds: the number of the monitor. If
- * too many processes are known, another one is forgotten. 0: no memory. */
+/* Allocates a slot, which takes a reference to `a`, and evicts another actor if the cache is full. Returns the
+ * monitor's number, or 0 if out of memory. */
 uint64_t beam_slot_take(struct beams *b, struct beam_actor *a);
-/* Frees the slot of a number. Returns its process, and the slot's ref with it; NULL: the number is not in use. */
+/* Frees a slot and passes its reference to the caller. Returns NULL if the number is not in use. */
 struct beam_actor *beam_slot_free(struct beams *b, uint64_t number);
-/* The process that has this number, held; or NULL. */
+/* Returns a new reference to the actor with this monitor, or NULL. */
 struct beam_actor *beam_slot_find(struct beams *b, uint64_t number);
-/* The process of the first slot in use from *index on, held; *index goes behind that. NULL: there is none. */
+/* Iterates the slots from *index: returns a new reference to the next actor, or NULL at the end. */
 struct beam_actor *beam_slot_next(struct beams *b, uint32_t *index);
 
 /* ---- beam_write.c ---- */
 
-/* The number by which a BEAM node knows a request: that in the lane without the slot of the peer, which is as good for
- * one peer and takes fewer bytes. */
+/* Shortens a pending call's number for the wire by dropping the peer's slot, which the link implies. */
 static inline uint64_t beam_short_number(uint64_t number)
 {
     return number % (UINT64_C(1) << LANE_SLOT_SHIFT);
 }
 
-/* Both put a term into an empty buffer. number: of the request in its lane. MESH_ENOMEM, MESH_ETOOBIG.
- * The message for the process: {'$gen_call', {Self, Number}, Payload}, or {'$gen_cast', Payload}. */
+/* Encodes {'$gen_call', {Self, Number}, Payload} or {'$gen_cast', Payload}. Errors: MESH_ENOMEM, MESH_ETOOBIG. */
 int beam_write_direct(const struct beams *b, const struct request *q, uint64_t number, mesh_buf *out);
-/* The arguments of the function that asks the owner. MESH_EBADNAME: module or capability cannot be an atom. */
+/* Encodes the erpc arguments for the owner. Also fails with MESH_EBADNAME if a name is not a valid atom. */
 int beam_write_owner(const struct beams *b, const struct request *q, uint64_t number, mesh_buf *out);
 
-/* All four without a lock; errors of struct transport_ops. Sends a message of beam_write_direct to the process. waits:
- * as in struct postage. */
+/* The send functions return the transport's errors. Call them without a lock. batch: as in struct send_options. */
 int beam_send_direct(const struct beam_actor *a, struct worker *waits, mesh_term pid, mesh_term message);
-/* Asks the owner, with the arguments of beam_write_owner. */
 int beam_send_owner(const struct beam_actor *a, uint64_t number, mesh_term arguments);
-/* Asks the node of a process whether the process lives. number: of its monitor. */
+/* Sends a liveness check. number is that of the actor's monitor. */
 int beam_send_check(const struct beam_actor *a, mesh_term pid, uint64_t number);
-/* Sets a monitor, or (end) withdraws it. If that cannot be sent the link is closed. */
+/* Sends a monitor or, with `end`, a demonitor. Closes the link if that fails. */
 void beam_send_monitor(const struct beam_actor *a, mesh_term pid, uint64_t number, bool end);
 
 #endif

@@ -1,8 +1,7 @@
-/* The messages to BEAM nodes, which beam.h lists.
+/* Encoding and sending of requests, monitors and liveness checks to Elixir Mesh nodes (listed in beam.h).
  *
- * Names of modules: Elixir's atom for MyApp.Counter is 'Elixir.MyApp.Counter', which nobody writes in a program. So a
- * name that begins with a capital letter gets this prefix, unless it has it. Other names are Erlang modules and stay as
- * they are. */
+ * A module name that begins with a capital letter gets the prefix "Elixir.", unless it has it already. Other names are
+ * Erlang modules and are sent unchanged. */
 #include <string.h>
 
 #include "distribution/control.h"
@@ -32,7 +31,7 @@ int beam_write_direct(const struct beams *b, const struct request *q, uint64_t n
     return rc == MESH_OK ? mesh_put_term(out, payload) : rc;
 }
 
-/* The reference by which the owner's answer finds a request. */
+/* Encodes the reference that matches the owner's result to a request. */
 static int beam_put_mark(const struct beams *b, uint64_t number, mesh_buf *out)
 {
     return ref_tag_put(out, b->m->runtime, REF_TAG_REQUEST, beam_short_number(number));
@@ -61,10 +60,10 @@ int beam_write_owner(const struct beams *b, const struct request *q, uint64_t nu
                         q->cast ? "cast" : "call", q->id, beam_term_or_nil(q->payload),
                         beam_module_atom(q->module, space), q->capability, beam_term_or_nil(q->init_arg));
     mesh_buf_fini(&mark);
-    return rc == MESH_EINVAL ? MESH_EBADNAME : rc; /* names that came from a C node were not checked before */
+    return rc == MESH_EINVAL ? MESH_EBADNAME : rc; /* names from a C peer are not validated earlier */
 }
 
-/* must: as in struct postage. What is sent so is bounded by the number of processes that are known. */
+/* force: as in struct send_options. The size of the pid cache bounds such messages. */
 static int beam_tell(const struct beam_actor *a, const struct control *c, bool must)
 {
     return a->beams->m->transport.ops->tell(a->link->peer, c, (struct postage){a->order, .must = must});
@@ -76,7 +75,7 @@ int beam_send_direct(const struct beam_actor *a, struct worker *waits, mesh_term
     return a->beams->m->transport.ops->tell(a->link->peer, &c, (struct postage){a->order, .waits = waits});
 }
 
-/* Has erpc on the BEAM node call a function, in a process of its own. The DOWN of that process brings the result. */
+/* Spawns an erpc process on the peer to call a function. Its DOWN carries the result. */
 static int beam_spawn(const struct beam_actor *a, mesh_term mark, mesh_term arguments, bool must)
 {
     static const uint8_t monitor[] = {108, 0, 0, 0, 1, 119, 7, 'm', 'o', 'n', 'i', 't', 'o', 'r', 106};
@@ -130,7 +129,7 @@ void beam_send_monitor(const struct beam_actor *a, mesh_term pid, uint64_t numbe
                               .ref = mesh_buf_term(&mark)};
     if (rc == MESH_OK)
         rc = beam_tell(a, &c, true);
-    /* Without a monitor the end of the link is the only way to learn of the end of the process. */
+    /* Without the monitor, the actor's exit would go unnoticed until the link ends. */
     if (rc != MESH_OK && rc != MESH_ENOPROCESS)
         a->beams->m->transport.ops->close(a->link->peer);
     mesh_buf_fini(&mark);

@@ -1,4 +1,4 @@
-/* The list of capabilities: see capabilities.h. */
+/* Registration and lookup of the capabilities (named groups of shards) that this node serves. Thread-safe. */
 #include "node/capabilities.h"
 
 #include <stdlib.h>
@@ -20,7 +20,7 @@ struct capability_entry {
     struct capability_entry *next;
     struct capability *capability;
     mesh_capability_options options;
-    struct ring *ring; /* NULL: the node does not have the capability any more */
+    struct ring *ring; /* NULL after the capability was removed */
 };
 
 void capabilities_init(struct capabilities *caps, struct runtime *rt)
@@ -40,7 +40,7 @@ void capabilities_fini(struct capabilities *caps)
     pthread_mutex_destroy(&caps->lock);
 }
 
-/* The pointer to the entry of a name; if it is not found, the pointer to be changed when it is added. With the lock. */
+/* Returns the list link that points to the entry, or at which to insert it. Requires the lock. */
 static struct capability_entry **capabilities_find(struct capabilities *caps, const char *name, bool *found)
 {
     struct capability_entry **at = &caps->entries;
@@ -51,7 +51,7 @@ static struct capability_entry **capabilities_find(struct capabilities *caps, co
     return at;
 }
 
-/* The entry of a capability that the node has now, or NULL. With the lock. */
+/* Returns NULL if the capability is unknown or removed. Requires the lock. */
 static struct capability_entry *capabilities_find_live(struct capabilities *caps, const char *name)
 {
     bool found;
@@ -71,7 +71,7 @@ static int capabilities_make_ring(struct capabilities *caps, const mesh_capabili
     return ring_create(o->strategy, &self, &o->weight, 1, o->shards, o->place, o->place_context, ring);
 }
 
-/* With the lock. */
+/* Requires the lock. */
 static int capabilities_insert(struct capabilities *caps, struct capability_entry **at, const char *name,
                                const mesh_capability_options *options, struct capability_entry **entry)
 {
@@ -95,7 +95,7 @@ static void capabilities_hold_all(struct capabilities *caps, struct capability *
     agenda_look(caps->runtime);
 }
 
-/* After capabilities_may_add has agreed, with the lock. */
+/* Requires the lock, and a successful capabilities_may_add. */
 static int capabilities_add_one(struct capabilities *caps, const char *name, const mesh_capability_options *options,
                                 struct ring *ring)
 {
@@ -117,7 +117,7 @@ static int capabilities_add_one(struct capabilities *caps, const char *name, con
     return MESH_OK;
 }
 
-/* Whether capabilities_add_one would add a capability, if there is memory. With the lock. */
+/* Validates a capability for capabilities_add_one. Requires the lock. */
 static int capabilities_may_add(struct capabilities *caps, const char *name, const mesh_capability_options *options,
                                 bool keep)
 {
@@ -127,15 +127,15 @@ static int capabilities_may_add(struct capabilities *caps, const char *name, con
     struct capability_entry **at = capabilities_find(caps, name, &found);
     if (!found)
         return MESH_OK;
-    bool fits = (*at)->ring == NULL ? (*at)->capability->shards == options->shards /* its rows stay with the node */
+    bool fits = (*at)->ring == NULL ? (*at)->capability->shards == options->shards /* its shard lists outlive removal */
                                     : keep || capabilities_same_options(&(*at)->options, options);
     return fits ? MESH_OK : MESH_EEXISTS;
 }
 
-/* Other nodes are told all capabilities of a node, and take so many. With the lock. */
+/* A node announces all its capabilities in one cluster message, which limits their number. Requires the lock. */
 static int capabilities_have_room(struct capabilities *caps, const char *const *names, size_t count)
 {
-    _Static_assert(MESH_CLUSTER_CAPABILITIES_MAX == CLUSTER_ENTRIES_MAX, "what programs are told");
+    _Static_assert(MESH_CLUSTER_CAPABILITIES_MAX == CLUSTER_ENTRIES_MAX, "the public limit must match the protocol");
     size_t all = 0;
     if (caps->membership == NULL)
         return MESH_OK;
@@ -154,7 +154,7 @@ static int capabilities_have_room(struct capabilities *caps, const char *const *
 int capabilities_add(struct capabilities *caps, const char *const *names, size_t count,
                      const mesh_capability_options *options, bool keep)
 {
-    /* One ring serves all of them. It is built without the lock, since that may call a function of the user. */
+    /* All share one ring. Build it without the lock, because that may call the user's placement function. */
     struct ring *ring = NULL;
     int rc = capabilities_make_ring(caps, options, &ring);
     pthread_mutex_lock(&caps->lock);
@@ -172,7 +172,7 @@ void capabilities_tell_store(struct capabilities *caps)
 {
     pthread_mutex_lock(&caps->lock);
     for (struct capability_entry *e = caps->entries; e != NULL && caps->membership != NULL; e = e->next)
-        if (e->ring != NULL) /* an error: the node drains, and serves none of it any more */
+        if (e->ring != NULL) /* fails only while the node drains, when it serves nothing */
             (void)membership_register(caps->membership, e->capability->name, &e->options);
     pthread_mutex_unlock(&caps->lock);
 }

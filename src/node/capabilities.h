@@ -1,8 +1,8 @@
-/* The capabilities of this node, and the owners of their shards as long as the node is in no cluster.
+/* The capabilities (named groups of shards) that this node serves.
  *
- * Each capability has a ring, which says who owns which shard: here it names this node for all of them. On a node that
- * is in a cluster the membership decides who holds what, and is asked instead. Calls do not use any of this, since a
- * process that is found needs no ring. Any thread, without a lock of the node. */
+ * A standalone node holds all shards, and each capability's ring names only that node. In a cluster, the membership
+ * decides the holders. Calls use none of this. All functions are thread-safe; call them without any of the node's
+ * locks. */
 #ifndef NODE_CAPABILITIES_H
 #define NODE_CAPABILITIES_H
 
@@ -18,44 +18,43 @@ struct membership;
 
 struct capabilities {
     struct runtime *runtime;
-    struct membership *membership;    /* NULL: the node is in no cluster, and holds all shards */
-    pthread_mutex_t lock;             /* the next; before runtime->lock in the lock order */
-    struct capability_entry *entries; /* all that this node has or had, sorted by name */
+    struct membership *membership;    /* NULL on a standalone node */
+    pthread_mutex_t lock;             /* guards entries; taken before runtime->lock */
+    struct capability_entry *entries; /* current and removed capabilities, sorted by name */
 };
 
 void capabilities_init(struct capabilities *caps, struct runtime *rt);
 void capabilities_fini(struct capabilities *caps);
 
-/* Adds capabilities with the same options, in which every default is filled in. keep: one that the node has already may
- * have other options, and stays as it is. MESH_EEXISTS: the node has one with other options; MESH_EINVAL: the strategy
- * refuses them; after both, none was added. MESH_ENOMEM: those before the one that found no memory were added. */
+/* Adds capabilities with the same options, whose defaults are filled in. One that exists with other options is
+ * MESH_EEXISTS, or is left unchanged with `keep`. MESH_EINVAL: the strategy rejects the options. MESH_EDENIED: this
+ * node may not serve one. MESH_ELIMIT: too many for a cluster. After these none is added; after MESH_ENOMEM, earlier
+ * ones stay. */
 int capabilities_add(struct capabilities *caps, const char *const *names, size_t count,
                      const mesh_capability_options *options, bool keep);
 
-/* Modules were added: other nodes are to know in which store the durable ones are. */
+/* Announces the store of the durable modules to the peers. Call after adding modules. */
 void capabilities_tell_store(struct capabilities *caps);
 
-/* Takes one away, and waits until its idle processes have ended, for drain_ms at most. Nothing happens if the node does
- * not have it. */
+/* Removes a capability if present, and waits up to drain_ms for its idle processes to end. */
 int capabilities_remove(struct capabilities *caps, const char *name);
 
-/* Whether the node has one now. */
 bool capabilities_has(struct capabilities *caps, const char *name);
 
-/* The names of those that the node has now, sorted. MESH_ENOMEM. */
+/* Returns the current capabilities, sorted. Errors: MESH_ENOMEM. */
 int capabilities_names(struct capabilities *caps, mesh_names **out);
 
-/* The shard count of one. MESH_ENOCAPABILITY. */
+/* Returns a capability's shard count. Errors: MESH_ENOCAPABILITY. */
 int capabilities_shards(struct capabilities *caps, const char *name, uint32_t *shards);
 
-/* The ring of one, to be released, and its strategy. NULL: the node does not have it. */
+/* Returns a capability's ring, which the caller releases, and its strategy. NULL if the node lacks it. */
 struct ring *capabilities_ring(struct capabilities *caps, const char *name, enum mesh_strategy *strategy);
 
-/* The name of a shard's owner. MESH_ENOCAPABILITY, MESH_EINVAL (no such shard), MESH_ETOOBIG. */
+/* Copies the name of a shard's owner. Errors: MESH_ENOCAPABILITY, MESH_EINVAL (no such shard), MESH_ETOOBIG. */
 int capabilities_owner(struct capabilities *caps, const char *name, uint32_t shard, char *owner, size_t size);
 
-/* Passivates the processes of one that have been idle for idle_ms, and waits for them, for drain_ms at most. *count:
- * how many have ended. MESH_ENOCAPABILITY. */
+/* Passivates a capability's processes that have been idle for idle_ms, and waits up to drain_ms for them. *count is the
+ * number that ended. Errors: MESH_ENOCAPABILITY, MESH_ETIMEOUT. */
 int capabilities_passivate(struct capabilities *caps, const char *name, uint32_t idle_ms, uint64_t *count);
 
 #endif

@@ -1,4 +1,4 @@
-/* Sending questions, and taking those that come: see chases.h. */
+/* Sending and receiving of the probes that detect deadlocked calls across C nodes. */
 #include "node/chases.h"
 
 #include <stdlib.h>
@@ -15,9 +15,9 @@
 #include "runtime/route.h"
 #include "runtime/runtime.h"
 
-enum { CHASES_HOPS_MAX = 4 }; /* from node to node, to find one process */
+enum { CHASES_HOPS_MAX = 4 }; /* forwarding limit while looking for one process */
 
-/* The link to the node that has a process, held; NULL: none is known, or it would not understand. */
+/* Returns a new reference to the link to a process's node, or NULL if that is unknown or does not support probes. */
 static struct node_link *chases_find_link(struct membership *m, const struct class *class, mesh_bytes id)
 {
     const uint32_t hash = phash2_binary(id);
@@ -40,7 +40,7 @@ static struct node_link *chases_find_link(struct membership *m, const struct cla
     return link;
 }
 
-/* One that is lost is asked again. */
+/* Errors are ignored, since a lost probe is repeated. */
 static void chases_write_and_send(struct node_link *to, const struct chase_message *message)
 {
     mesh_buf out;
@@ -74,7 +74,7 @@ void chases_send(void *context, struct worker *w, const struct class *class, mes
     link_drop(to);
 }
 
-/* By the name of the node; likewise. */
+/* Like probes_find_link, by node name. */
 static struct node_link *chases_find_node(struct membership *m, const char *name)
 {
     uint16_t peer = 0;
@@ -110,7 +110,7 @@ void chases_send_to_server(void *context, const struct route *r, const struct de
 
 static void chases_copy_name(char out[MESH_NAME_SIZE], mesh_bytes name)
 {
-    memcpy(out, name.data, name.len); /* the reader has checked the length */
+    memcpy(out, name.data, name.len); /* the decoder has checked the length */
     out[name.len] = '\0';
 }
 

@@ -1,8 +1,7 @@
-/* Questions about rings of calls, on their way between C nodes: runtime/deadlock.h asks, and goes on here when the
- * process that was called is on another node.
+/* Forwarding of deadlock probes between C nodes, when a chain of waiting calls (runtime/deadlock.h) crosses nodes.
  *
- * A question goes to whoever the cluster takes for the holder of the process, as a request would. It waits for nothing:
- * where a request would be parked it ends, since whoever has asked will ask again. */
+ * A probe is routed to the callee's holder like a request, but is dropped where a request would be parked, because its
+ * sender probes again. */
 #ifndef NODE_CHASES_H
 #define NODE_CHASES_H
 
@@ -17,15 +16,13 @@ struct node_link;
 struct route;
 struct worker;
 
-/* The `ask` of runtime->elsewhere. */
+/* The runtime's hooks for probing a remote callee that was called by id, and by pid. */
 void chases_send(void *context, struct worker *w, const struct class *class, mesh_bytes id,
                  const struct deadlock_question *q);
 
-/* The `ask_server`. */
 void chases_send_to_server(void *context, const struct route *r, const struct deadlock_question *q);
 
-/* A message that is no envelope has come from a peer. MESH_ENOMATCH: it is no question, either. Errors of
- * chase_message_read. */
+/* Handles a peer's message if it is a probe. Returns the errors of probe_message_read, such as MESH_ENOMATCH. */
 int chases_receive(struct node_link *from, struct worker *w, mesh_bytes bytes);
 
 #endif

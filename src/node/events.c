@@ -1,4 +1,4 @@
-/* Queueing, applying and finishing events: see events.h. */
+/* Queueing of link events (up, down, cluster messages, recalls), and their application to the cluster state machine. */
 #include "node/events.h"
 
 #include <stdlib.h>
@@ -58,7 +58,6 @@ void event_free(struct link_event *event)
 
 /* ---- applying; with the lock ---- */
 
-/* After an error the link is of no use. */
 static int event_apply_up(struct membership *m, struct node_link *link)
 {
     uint16_t slot = 0;
@@ -73,13 +72,13 @@ static int event_apply_up(struct membership *m, struct node_link *link)
     if (link->kind != CLUSTER_HIDDEN) {
         struct lane *lane = lanes_make(&m->lanes, slot, m->runtime->worker_count);
         lane_open(lane, link);
-        /* Release: pairs with the acquire of those who have the link and no lock, for what is in the lane. */
+        /* Release: pairs with the acquire in link_pending, and publishes the table's content. */
         atomic_store_explicit(&link->lane, lane, memory_order_release);
     }
     return MESH_OK;
 }
 
-/* Returns whether the link was in the table of links: its count there has to be dropped. */
+/* Returns whether the link was in m->links, whose reference must then be dropped. */
 static bool event_apply_down(struct membership *m, struct node_link *link)
 {
     if (link->slot == 0)
@@ -174,12 +173,12 @@ void event_finish(struct membership *m, struct link_event *event)
         event_log_refused(m, event);
         m->transport.ops->close(link->peer);
     }
-    if (event->kind == EVENT_SYNC) {   /* all that stood before it in the queue has been carried out */
-        (void)link_await_passes(link); /* the peer may stop once it has the answer */
+    if (event->kind == EVENT_SYNC) {   /* everything ahead of it in the queue has been executed */
+        (void)link_await_passes(link); /* the peer may stop once it has the reply */
         relay_sync(m, link, event->number, true);
     }
     if (event->kind == EVENT_SEND_RECALL) {
-        (void)link_await_passes(link); /* requests on the old route leave first */
+        (void)link_await_passes(link); /* requests on the old route go first */
         relay_about_shard(link, ENVELOPE_RECALL, event_capability(event), event->shard, event->number);
     }
     if (event->kind == EVENT_SEND_REDIRECT)

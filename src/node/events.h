@@ -1,7 +1,7 @@
-/* Events: what the cluster is told about links.
+/* Link events: the queued inputs from the transport to the cluster state machine.
  *
- * The thread on which the transport tells something queues an event. The runner applies it with the membership's lock:
- * then the cluster knows it. What the transport has to be told in return is done without the lock (event_finish). */
+ * The transport's thread enqueues an event. The runner applies it to the cluster under membership->lock (event_apply),
+ * and then makes any resulting transport calls without the lock (event_finish). */
 #ifndef NODE_EVENTS_H
 #define NODE_EVENTS_H
 
@@ -19,59 +19,56 @@ struct node_link;
 enum event_kind {
     EVENT_UP,
     EVENT_DOWN,
-    EVENT_MESSAGE,      /* block: a term for the cluster */
-    EVENT_CAPABILITIES, /* of a BEAM node. block: their names, each with its NUL */
-    EVENT_SYNC,         /* a peer that drains asks to be told when all that it has sent before has taken effect. number:
-                           of the question */
+    EVENT_MESSAGE,      /* block: a cluster message */
+    EVENT_CAPABILITIES, /* from a BEAM node; block: NUL-terminated names; number: shard count */
+    EVENT_SYNC,         /* a draining peer awaits the acknowledgement of its earlier messages */
 
-    /* About a shard (recalls.h), and not told to the cluster. */
+    /* Recall events (recalls.h), which do not go to the cluster. */
     EVENT_RECALL,        /* the peer recalls its requests */
-    EVENT_SEND_RECALL,   /* this node does */
-    EVENT_SEND_REDIRECT, /* this node asks the peer for a recall */
+    EVENT_SEND_RECALL,   /* this node recalls its requests */
+    EVENT_SEND_REDIRECT, /* this node asks the peer to recall */
 };
 
 struct link_event {
-    struct runner_item item; /* first */
+    struct runner_item item; /* must be first */
     enum event_kind kind;
-    struct node_link *link; /* counted */
-    struct block *block;    /* or NULL */
+    struct node_link *link; /* holds a reference */
+    struct block *block;    /* may be NULL */
     uint64_t number;
     uint32_t shard;
     uint32_t capability_len;
 
     /* Set by event_apply. */
-    int error;            /* not MESH_OK: the link is of no use, and has to be closed */
-    bool drops_link;      /* the membership's table had a count of the link, which has to be dropped */
-    struct list returned; /* of an EVENT_RECALL: requests, by item.in */
+    int error;            /* on an error, event_finish closes the link */
+    bool drops_link;      /* event_finish drops the reference of membership->links */
+    struct list returned; /* EVENT_RECALL: requests, by item.in */
 
-    char capability[]; /* of an event about a shard */
+    char capability[]; /* recall events only */
 };
 
-/* Of an event about a shard. */
 static inline mesh_bytes event_capability(const struct link_event *event)
 {
     return (mesh_bytes){event->capability, event->capability_len};
 }
 
-/* Queues an event of a link; nothing happens if the membership is closed. block is given away in both cases. With the
- * lock. */
+/* Enqueues an event, unless the membership is closed. Always takes ownership of block. Requires the lock. */
 void event_put(struct node_link *link, enum event_kind kind, struct block *block, uint64_t number);
 
-/* The same for an event about a shard. The name is copied. */
+/* Like event_enqueue, for a recall event. Copies the name. */
 void event_put_shard(struct node_link *link, enum event_kind kind, mesh_bytes capability, uint32_t shard,
                      uint64_t number);
 
-/* Tells the cluster about an event that was taken out of the queue. event_finish has to follow. With the lock. */
+/* Applies a dequeued event; event_finish must follow. Requires the lock. */
 void event_apply(struct membership *m, struct link_event *event);
 
-/* Applies all events in the queue, and moves them to `applied`, by item.in. Those from EVENT_SYNC on stay where they
- * are, since they depend on the requests before them. With the lock. */
+/* Applies the queued events and moves them to `applied`, by item.in. Skips kinds from EVENT_SYNC on, which depend on
+ * the requests ahead of them. Requires the lock. */
 void event_apply_all(struct membership *m, struct list *applied);
 
-/* Tells the transport what follows from an event that was applied, and frees the event. Without the lock. */
+/* Makes the transport calls for an applied event, and frees it. Call without the lock. */
 void event_finish(struct membership *m, struct link_event *event);
 
-/* Frees an event that was not applied. Without the lock. */
+/* Frees an unapplied event. Call without the lock. */
 void event_free(struct link_event *event);
 
 #endif

@@ -1,4 +1,4 @@
-/* Tracks, places and passes: see lane.h. */
+/* Table of the calls that await a reply from one peer node, split per worker thread to avoid contention. */
 #include "node/lane.h"
 
 #include <stdlib.h>
@@ -42,7 +42,7 @@ struct lane *lanes_make(struct lanes *lanes, uint16_t slot, uint32_t workers)
     if (lane != NULL)
         return lane;
     lane = lane_create(slot, workers);
-    atomic_store_explicit(&lanes->by_slot[slot], lane, memory_order_release); /* pairs with lanes_find */
+    atomic_store_explicit(&lanes->by_slot[slot], lane, memory_order_release); /* pairs with pending_tables_find */
     lanes->end = slot >= lanes->end ? slot + 1 : lanes->end;
     return lane;
 }
@@ -57,7 +57,7 @@ struct lane *lanes_next(struct lanes *lanes, uint16_t *slot)
     return NULL;
 }
 
-/* ---- places; with the lock of their track ---- */
+/* ---- entries; with their part's lock ---- */
 
 static OFF_PATH bool lane_make_places(struct lane_track *t)
 {
@@ -70,7 +70,7 @@ static OFF_PATH bool lane_make_places(struct lane_track *t)
     for (uint32_t i = t->place_count; i < count; i++)
         places[i] = (struct lane_place){.next_free = i + 1};
     t->places = places;
-    t->place_count = count; /* t->free is the old count, and so the first of the new places */
+    t->place_count = count; /* t->free equals the old count, which is the first new entry */
     return true;
 }
 
@@ -122,7 +122,7 @@ static OFF_PATH struct request *lane_make_request(const struct lane_place *place
     return q;
 }
 
-/* Frees a place, and gives its call to the caller, if it has one yet. */
+/* Frees an entry and returns its call, or NULL if it was only reserved. */
 static struct request *lane_empty_place(struct lane_track *t, struct lane_place *place)
 {
     struct request *q = place->message != NULL ? lane_make_request(place) : place->request;
@@ -134,7 +134,7 @@ static struct request *lane_empty_place(struct lane_track *t, struct lane_place 
 
 void lane_open(struct lane *lane, struct node_link *link)
 {
-    atomic_store_explicit(&lane->beam, link->kind == CLUSTER_BEAM, memory_order_relaxed); /* seen with t->link */
+    atomic_store_explicit(&lane->beam, link->kind == CLUSTER_BEAM, memory_order_relaxed); /* published by t->lock */
     atomic_store_explicit(&lane->briefs, link->briefs, memory_order_relaxed);
     for (uint32_t i = 0; i < lane->track_count; i++) {
         struct lane_track *t = &lane->tracks[i];
@@ -183,7 +183,7 @@ void lane_synchronize(struct lane *lane)
 
 /* ---- one request ---- */
 
-/* With the lock of t. The other tracks are counted only if this one has more than its share. */
+/* Sums all parts only if this one exceeds its share. Requires t->lock. */
 static ON_PATH bool lane_is_full(const struct lane *lane, const struct lane_track *t, uint32_t most)
 {
     uint64_t count = atomic_load_explicit(&t->count, memory_order_relaxed);
@@ -195,7 +195,7 @@ static ON_PATH bool lane_is_full(const struct lane *lane, const struct lane_trac
     return count >= most;
 }
 
-/* With the lock of t. */
+/* Requires t->lock. */
 static ON_PATH int lane_may_enter(const struct lane *lane, struct lane_track *t, bool call, uint32_t most)
 {
     if (t->link == NULL)
@@ -215,7 +215,7 @@ static ON_PATH struct lane_track *lane_track_for(struct lane *lane, const struct
     return &lane->tracks[1 + (w->index < others ? w->index : w->index % others)];
 }
 
-/* Gives the pass that lane_may_enter has allowed. Returns the place of a call. With the lock of t. */
+/* Grants a reservation after pending_check_room, and returns a call's entry. Requires t->lock. */
 static ON_PATH struct lane_place *lane_give_pass(struct lane *lane, struct lane_track *t, bool call,
                                                  struct lane_pass *pass)
 {
@@ -253,7 +253,7 @@ void lane_done(const struct lane_pass *pass)
     link_drop_share(pass->link, (uint32_t)(pass->track - pass->lane->tracks));
 }
 
-/* Relaxed: it is a time and nothing else. That the runner has to come by earlier it is told by runner_wake_at. */
+/* Relaxed: the value publishes no other data, and runner_wake_at notifies the runner. */
 static void lane_due_by(struct lane *lane, uint64_t due_ns)
 {
     uint64_t before = atomic_load_explicit(&lane->due_ns, memory_order_relaxed);
@@ -262,7 +262,7 @@ static void lane_due_by(struct lane *lane, uint64_t due_ns)
         ;
 }
 
-/* With the lock of t. *due_ns: as in lane_keep. */
+/* *due_ns: as in pending_insert. Requires t->lock. */
 static ON_PATH void lane_note_deadline(struct lane *lane, struct lane_track *t, uint64_t deadline_ns, uint64_t *due_ns)
 {
     if (__builtin_expect(deadline_ns == 0 || deadline_ns >= t->due_ns, 1))
@@ -328,7 +328,7 @@ struct request *lane_take(struct lane *lane, uint64_t number)
     return q;
 }
 
-/* The place that was free when this was taken mostly has the next call, whose answer mostly comes next. */
+/* Prefetches for the likely next reply: its call usually took the entry that followed this one in the free list. */
 static ON_PATH void lane_fetch_next(const struct lane_track *t, const struct lane_place *place)
 {
     const struct lane_place *next = place->next_free < t->place_count ? &t->places[place->next_free] : NULL;
@@ -361,9 +361,9 @@ ON_PATH struct request *lane_answered(struct lane *lane, uint64_t number, struct
     return NULL;
 }
 
-/* ---- all calls of a lane ---- */
+/* ---- all calls ---- */
 
-/* With the lock of t. */
+/* Requires t->lock. */
 static void lane_collect_track(struct lane_track *t, uint64_t now_ns, struct list *out)
 {
     uint64_t due_ns = UINT64_MAX;

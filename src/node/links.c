@@ -1,4 +1,5 @@
-/* Counting links, and what the transport calls: see links.h and transport.h. */
+/* Links to peer nodes: reference counting, and the entry points that the transport calls when a link comes up, receives
+ * a message or goes down. Dispatches each message to routing, recalls, deadlock probes or the cluster. */
 #include "node/links.h"
 
 #include <stdlib.h>
@@ -22,8 +23,6 @@
 #include "runtime/result.h"
 #include "runtime/runtime.h"
 
-/* ---- counts ---- */
-
 struct node_link *link_hold(struct node_link *link)
 {
     atomic_fetch_add_explicit(&link->refs, 1, memory_order_relaxed);
@@ -32,7 +31,7 @@ struct node_link *link_hold(struct node_link *link)
 
 void link_drop(struct node_link *link)
 {
-    /* Acquire and release: the last one frees what the others have used. */
+    /* Acquire-release: other holders' accesses happen before the free. */
     if (link == NULL || atomic_fetch_sub_explicit(&link->refs, 1, memory_order_acq_rel) > 1)
         return;
     link->m->transport.ops->release(link->peer);
@@ -60,7 +59,7 @@ bool link_await_passes(const struct node_link *link)
     int left = LINK_PAUSES;
     if (link_lane(link) != NULL)
         lane_synchronize(link_lane(link));
-    /* One count of a share is that of its track. Acquire: pairs with link_drop_share, for what was sent. */
+    /* Each part holds one count itself. Acquire: pairs with link_drop_share, so the sends happen before the return. */
     for (size_t i = 0; i < LANE_TRACKS_MAX; i++)
         for (; left > 0 && atomic_load_explicit(&link->shares[i].refs, memory_order_acquire) > 1; left--)
             nanosleep(&(struct timespec){.tv_nsec = LINK_PAUSE_NS}, NULL);
@@ -116,7 +115,7 @@ static void link_count_lost(struct membership *m)
     pthread_mutex_unlock(&m->lock);
 }
 
-/* Ends the requests that were in the lane of a link. Those that were sent may have been handled. */
+/* Fails a dead link's sent requests, which may have been handled, and reroutes the unsent ones. */
 static void link_end_lost(struct membership *m, struct worker *w, struct list *lost)
 {
     while (!list_is_empty(lost)) {
@@ -154,9 +153,8 @@ void node_link_down(struct node_link *link, struct worker *w)
     link_drop(link);
 }
 
-/* ---- what comes over a link ---- */
+/* ---- incoming messages ---- */
 
-/* Queues a message that is for the cluster. */
 static int link_queue_message(struct node_link *link, mesh_bytes message)
 {
     struct membership *m = link->m;
@@ -195,7 +193,7 @@ static void link_receive_about_shard(struct node_link *link, const struct envelo
     else if (rights_may_serve(m->node->rights, mesh_str(link->self.node), e->capability))
         recalls_on_redirect(link, e);
     pthread_mutex_unlock(&m->lock);
-    if (closed && e->op == ENVELOPE_RECALL) /* nothing is parked, and the link may last as long as a handler */
+    if (closed && e->op == ENVELOPE_RECALL) /* nothing is parked, but a slow handler may keep the link open */
         relay_about_shard(link, ENVELOPE_RECALLED, e->capability, e->shard, e->number);
 }
 
@@ -205,7 +203,6 @@ static int link_receive_other(struct node_link *link, struct worker *w, mesh_byt
     return rc == MESH_ENOMATCH ? link_queue_message(link, message) : rc;
 }
 
-/* Handles a message from a C node. */
 static int link_receive(struct node_link *link, struct worker *w, mesh_bytes message)
 {
     struct envelope e;

@@ -1,4 +1,5 @@
-/* Joining, draining and closing, and the capabilities of this node: see membership.h. */
+/* Lifecycle of a node's cluster membership: joining, registering capabilities, the serving lease, draining and
+ * closing. */
 #include "node/membership.h"
 
 #include <assert.h>
@@ -21,7 +22,7 @@
 #include "runtime/runtime.h"
 
 enum {
-    MEMBERSHIP_FRESH_MS = 10,  /* fresh_ns, unless suspect_ms is shorter than twice that */
+    MEMBERSHIP_FRESH_MS = 10,  /* fresh_ns, capped at half of suspect_ms */
     MEMBERSHIP_LINGER_MS = 50, /* see membership_linger */
     MEMBERSHIP_LINGER_MAX_MS = 1000,
 };
@@ -46,12 +47,12 @@ void membership_update_lease(struct membership *m, bool settled)
     else if (until_ns != LEASE_FOREVER && until_ns >= needed_ns)
         lease_renew(rt, until_ns);
     else if (settled || until_ns != LEASE_REVOKED)
-        lease_renew(rt, needed_ns + m->suspect_ns / 8); /* a little longer, so that it is seldom written */
+        lease_renew(rt, needed_ns + m->suspect_ns / 8); /* slack, so that the lease is rarely written */
 }
 
 void membership_tell_clocks(struct membership *m)
 {
-    m->told_ns = clock_now_ns(); /* first: a pause after this line must be one that the cluster or the lease detects */
+    m->told_ns = clock_now_ns(); /* first, so that the cluster or the lease detects any later pause */
     const uint64_t clock = membership_clock(m);
     epochs_observe(m->runtime, clock);
     cluster_begin(m->cluster, clock_boot_ms(), epochs_ms_at(m->runtime, m->told_ns));
@@ -74,7 +75,7 @@ static void membership_init_lock(struct membership *m)
     pthread_mutex_init(&m->lock, NULL);
 }
 
-/* Stands for a node in the chains of calls: docs/wire.md. All nodes compute the same. */
+/* Identifies a node in call chains (docs/wire.md). Unkeyed, because all nodes must compute the same value. */
 static uint64_t membership_hash_node(const char *name, uint32_t creation)
 {
     const struct siphash_key no_key = {0, 0};
@@ -174,7 +175,7 @@ static uint64_t membership_deadline_ns(uint32_t ms)
     return clock_now_ns() + (uint64_t)ms * 1000000;
 }
 
-/* How many requests of other nodes have come. With the lock. */
+/* Requires the lock. */
 static uint64_t membership_count_came(struct membership *m)
 {
     uint64_t came = m->stats.came;
@@ -184,8 +185,8 @@ static uint64_t membership_count_came(struct membership *m)
     return came;
 }
 
-/* All peers know by now that nothing is left here. Requests that were already on their way are still answered with the
- * node that has the process: this waits until none has come for MEMBERSHIP_LINGER_MS. With the lock. */
+/* After a drain, keeps redirecting requests that were in flight, until none has arrived for MEMBERSHIP_LINGER_MS.
+ * Requires the lock. */
 static void membership_linger(struct membership *m)
 {
     uint64_t before = UINT64_MAX, came = membership_count_came(m);
@@ -199,7 +200,7 @@ static void membership_linger(struct membership *m)
     }
 }
 
-/* Whether calls of other nodes wait for answers that come by this node. With the lock. */
+/* Requires the lock. */
 static bool membership_passes_on(struct membership *m)
 {
     uint16_t slot = 0;
@@ -209,8 +210,8 @@ static bool membership_passes_on(struct membership *m)
     return false;
 }
 
-/* Calls of other nodes for processes that have moved away were passed on, and their answers come by this node: waits
- * for them. False: not all have come by until_ns. With the lock. */
+/* Waits for the replies to calls that this node forwarded for its peers. Returns false on timeout. Requires the
+ * lock. */
 static bool membership_await_passed_on(struct membership *m, uint64_t until_ns)
 {
     bool waits = membership_passes_on(m);
@@ -264,8 +265,8 @@ void membership_undrain(struct membership *m)
     pthread_mutex_unlock(&m->lock);
 }
 
-/* Ends requests that were sent to other nodes, which may have handled them. Callers on other nodes go on when this node
- * stops, so they have to learn that the outcome is unknown. */
+/* Fails requests that were sent and may have been handled. Callers on other nodes outlive this one, so they get
+ * MESH_ELOST: the outcome is unknown. */
 static void membership_end_sent(struct membership *m, struct list *sent)
 {
     while (!list_is_empty(sent)) {
@@ -284,7 +285,7 @@ void membership_close(struct membership *m)
     list_init(&yields);
     pthread_mutex_lock(&m->lock);
     if (!m->closed && !lease_has_expired(&m->runtime->lease, clock_now_ns()))
-        lease_renew(m->runtime, LEASE_FOREVER); /* the processes finish their queued messages while the node stops */
+        lease_renew(m->runtime, LEASE_FOREVER); /* lets processes finish their mailboxes while the node stops */
     m->closed = true;
     pthread_cond_broadcast(&m->changed);
     routes_close(&m->routes);
@@ -340,8 +341,8 @@ int membership_register(struct membership *m, const char *name, const mesh_capab
     struct list applied;
     list_init(&applied);
     pthread_mutex_lock(&m->lock);
-    /* The cluster has to know all links that have come up by now. Else a node that registers a capability which its
-     * peer has would take itself for the only one, and hold shards without asking. */
+    /* Apply pending link events first. Otherwise the node could miss a peer that has this capability, and take its
+     * shards without claiming them. */
     event_apply_all(m, &applied);
     membership_tell_time(m);
     cluster_name_store(m->cluster, mesh_str(store));
@@ -356,7 +357,7 @@ int membership_register(struct membership *m, const char *name, const mesh_capab
     return rc;
 }
 
-/* Whether idle processes of a capability may still be here. With the lock. */
+/* Whether a shard of the capability is still held, or any shard is being released. Requires the lock. */
 static bool membership_holds_any(struct membership *m, const char *name)
 {
     struct capability *cap = runtime_capability(m->runtime, name);
@@ -376,7 +377,7 @@ void membership_unregister(struct membership *m, const char *name, uint32_t time
     int rc = 0;
     pthread_mutex_lock(&m->lock);
     membership_tell_time(m);
-    (void)cluster_unregister(m->cluster, mesh_str(name)); /* an error: the node does not have it */
+    (void)cluster_unregister(m->cluster, mesh_str(name)); /* fails only if it is not registered */
     runner_wake_for_cluster(m);
     while (!m->closed && rc == 0 && (m->runner.running || membership_holds_any(m, name)))
         rc = wait_for_change(&m->changed, &m->lock, until_ns);

@@ -1,34 +1,24 @@
-/* The membership of a node in a cluster. src/cluster decides who has which shard, the runtime has the processes, and a
- * transport carries messages; the membership connects the three.
+/* A node's membership in a cluster: connects the cluster state machine (src/cluster), which assigns shards, with the
+ * runtime, which runs the processes, and the transport, which carries messages.
  *
- * The cluster is told one event at a time, and all that follows from it is carried out before the next one. So events
- * stand in a queue, and one task, the runner, works through it (runner.h). A request that comes while there is a runner
- * is put into the same queue, so that it does not overtake the shard or the snapshots that came before it on the same
- * link. While there is no runner, the thread that has a request routes it at once (request_routing.h).
+ * The cluster takes one event at a time, and all resulting actions are executed before the next. Events are therefore
+ * queued for a single task, the runner. While it is active, requests join the same queue, so that they cannot overtake
+ * a shard or snapshots that arrived earlier on their link. Otherwise the requesting thread routes them itself.
  *
- * Most requests need no lock. While there is no runner the routes are open (routes.h): then a request that begins here
- * goes where the last one for its shard went, and a request of a peer is given to its process, if that lives here or
- * may start. For all others the lock is taken, and the cluster asked.
+ * While the runner is idle, most requests need no lock: a local one follows the cached route of its shard, and a peer's
+ * goes straight to its process if that is active here or may start. The others consult the cluster under the lock.
  *
- * While the processes of a shard end, they tell what is left of them. That answers an action of the cluster, so it goes
- * to the cluster at once, with the lock, and not through the queue.
+ * Snapshots from a shard that is being released bypass the queue, because they are the response to an action.
  *
- * The files:
- *
- *   membership          the state that all share; joining, draining and closing; capabilities
- *   membership_view     what other folders may ask about the cluster
- *   links, events       links, and what the cluster is told about them
- *   runner, actions     the queue, and what the cluster wants done
- *   yields              shards that are given up to a node that takes them without a claim
- *   requests            calls and casts that have no process here: where they wait, and how they end
- *   request_routing     where they go
- *   routes              where they go as long as nothing changes, without the lock
- *   recalls, returns    how they stay in order when that changes
- *   lane, trays         the calls that wait for a peer, and the way of an answer to the worker that made the call
- *   relay, envelope     what C nodes say to each other about requests, and its form
- *   chases              questions about rings of calls, from node to node
- *   beam                what is said to BEAM nodes about requests
- *   rights              who may call a capability, and who may serve it */
+ *    membership, membership_view   shared state, joining, draining and closing; read-only queries
+ *    links, events                 links to peers, and the cluster's inputs
+ *    runner, actions               the queue, and the cluster's outputs
+ *    yields                        handing shards to Elixir nodes, which take them without a claim
+ *    requests, request_routing     calls and casts without a local process, and their routing
+ *    routes, recalls               the lock-free route cache, and message order when a route changes
+ *    pending_calls, reply_batch    calls that await a peer, and their replies' path to the calling worker
+ *    relay, beam                   requests and replies exchanged with C nodes, and with Elixir Mesh nodes
+ *    probes                        deadlock detection across nodes */
 #ifndef NODE_MEMBERSHIP_H
 #define NODE_MEMBERSHIP_H
 
@@ -60,128 +50,125 @@ struct membership_options {
     uint32_t join_ms, claim_ms, boot_ms, suspect_ms, quiet_ms;
     uint32_t majority_of;
 
-    uint32_t max_requests; /* that may wait, here and for each peer; 0: REQUESTS_MAX */
-    uint32_t max_known;    /* processes of BEAM nodes that are known at a time; 0: BEAM_KNOWN_MAX */
+    uint32_t max_requests; /* limit on waiting requests, here and per peer; 0 for REQUESTS_MAX */
+    uint32_t max_known;    /* cached pids of BEAM actors; 0 for BEAM_KNOWN_MAX */
 };
 
 struct membership_stats {
     struct cluster_stats cluster;
 
-    /* Now. */
-    uint64_t requests; /* that are queued, parked or in a lane … */
-    uint64_t parked;   /* … and those that are parked */
+    /* Gauges. */
+    uint64_t requests; /* queued, parked or awaiting a peer */
+    uint64_t parked;
     uint64_t links;
-    bool draining; /* membership_drain was called … */
-    bool drained;  /* … and nothing is left here */
+    bool draining; /* membership_drain was called */
+    bool drained;  /* the drain is complete */
 
-    /* Since the start. */
+    /* Totals. */
     uint64_t sent;      /* requests to other nodes */
-    uint64_t came;      /* requests from other nodes … */
-    uint64_t served;    /* … and those that were for a process here */
-    uint64_t moved;     /* calls of other nodes that were answered with the node to be asked */
+    uint64_t came;      /* requests from other nodes */
+    uint64_t served;    /* received requests that were for a local process */
+    uint64_t moved;     /* received calls that were answered with `moved` */
     uint64_t lost;      /* calls whose link broke */
-    uint64_t dropped;   /* casts that no node has taken in time, or that had no room */
-    uint64_t conflicts; /* states that came for a shard which is held here */
-    uint64_t malformed; /* messages that broke the protocol */
+    uint64_t dropped;   /* casts that timed out or hit a limit */
+    uint64_t conflicts; /* snapshots received for a shard that is already held here */
+    uint64_t malformed; /* messages that violated the protocol */
 };
 
 struct membership {
-    /* Constant after membership_create. */
+    /* Immutable after membership_create. */
     struct mesh_node *node;
     struct runtime *runtime;
     struct transport transport;
     struct beams *beams;
-    uint64_t self_hash; /* of the name and creation of this node: see envelope.h, chain */
+    uint64_t self_hash; /* of this node's name and creation; identifies it in call chains */
     uint32_t max_requests;
-    uint64_t fresh_ns;   /* since the cluster was told the time; until then the node cannot have stood still for long */
+    uint64_t fresh_ns;   /* how long requests may bypass the cluster after its clock was updated */
     uint64_t suspect_ns; /* a longer pause of the node suspends serving */
 
     /* Read without the lock. */
     struct routes routes;
     _Atomic uint64_t clock;          /* see membership_clock */
-    _Atomic uint64_t fresh_until_ns; /* when fresh_ns are over; of clock_now_ns */
+    _Atomic uint64_t fresh_until_ns; /* end of that period, by clock_now_ns */
     struct lanes lanes;
     struct trays trays;
 
-    pthread_mutex_t lock;   /* everything below */
-    pthread_cond_t changed; /* a runner has ended, a peer has answered a question, or the membership has closed */
+    pthread_mutex_t lock;   /* guards the fields below */
+    pthread_cond_t changed; /* signalled when the runner ends, a SYNCED arrives or the membership closes */
     struct cluster *cluster;
-    struct node_link *links[CLUSTER_MEMBERS_MAX]; /* by slot; counted */
-    bool closed;                                  /* membership_close was called: nothing is taken any more */
-    bool draining;                                /* the cluster was told to drain */
-    _Atomic bool drained;                         /* the cluster has said that nothing is left; read without the lock */
-    uint64_t told_ns;                             /* when the cluster was last told the time */
-    uint32_t syncs;                               /* links with `syncing` */
-    uint64_t last_number;                         /* of traces and questions */
+    struct node_link *links[CLUSTER_MEMBERS_MAX]; /* by slot; each holds a reference */
+    bool closed;                                  /* accepts no more events or requests */
+    bool draining;
+    _Atomic bool drained; /* the drain is complete; also read without the lock */
+    uint64_t told_ns;     /* last update of the cluster's clock */
+    uint32_t syncs;       /* links with `syncing` */
+    uint64_t last_number; /* for traces, syncs and recalls */
     struct runner runner;
     struct requests requests;
     struct recalls recalls;
     struct action_state actions;
-    struct list yields;            /* of yields.c */
-    struct membership_stats stats; /* some of its counters: membership_read_stats adds the rest */
+    struct list yields;            /* see yields.c */
+    struct membership_stats stats; /* partial: membership_read_stats adds the rest */
 };
 
-/* Makes a running node part of a cluster, before its first call and its first capability. The transport is used from
- * here on. */
+/* Makes a running node a cluster member. Call before its first call and capability. The transport is used at once. */
 struct membership *membership_create(struct mesh_node *node, const struct membership_options *options,
                                      const struct transport *transport);
 
-/* Hands all shards and processes over to other nodes, and waits until that is done, for timeout_ms at most or until
- * membership_close. Whether it is done. Several threads may wait. */
+/* Hands all shards and processes to other nodes, and waits until that is done, the timeout expires or the membership
+ * closes. Returns whether it is done. Several threads may wait. */
 bool membership_drain(struct membership *m, uint32_t timeout_ms);
 
-/* Has the node take part again, with the capabilities that it had when it began to drain. */
+/* Rejoins with the capabilities that the node had before it drained. */
 void membership_undrain(struct membership *m);
 
-/* Before a drained node closes: waits until no cast waits here and no peer is about to recall requests, for timeout_ms
- * or CAST_WAIT_MS at most. */
+/* Before a drained node closes, waits for parked casts and imminent recalls, up to the lesser of timeout_ms and
+ * CAST_WAIT_MS. */
 void membership_flush(struct membership *m, uint32_t timeout_ms);
 
-/* Ends all requests with MESH_ESTOPPING, and takes no more. May be called more than once. */
+/* Fails all requests with MESH_ESTOPPING and rejects new ones. Idempotent. */
 void membership_close(struct membership *m);
 
-/* Drops all links. After membership_close, and after the transport and the runtime have stopped. */
+/* Drops all links. Call after membership_close, once the transport and the runtime have stopped. */
 void membership_unlink(struct membership *m);
 
-/* After membership_unlink and runtime_fini. */
+/* Call after membership_unlink and runtime_fini. */
 void membership_destroy(struct membership *m);
 
-/* Registers a capability. Errors of cluster_register. */
+/* Registers a capability. Returns the errors of cluster_register. */
 int membership_register(struct membership *m, const char *name, const mesh_capability_options *options);
 
-/* Gives a capability up, and waits until this node holds no shard of it and its idle processes there have ended, for
- * timeout_ms at most. Nothing happens if the node does not have it. */
+/* Unregisters a capability if present, and waits up to timeout_ms until its shards are released and their idle
+ * processes have ended. */
 void membership_unregister(struct membership *m, const char *name, uint32_t timeout_ms);
 
-/* Discovery has said for the first time who is there. Any thread. */
+/* Reports discovery's first result. Any thread. */
 void membership_heard(struct membership *m);
 
-/* As cluster_introduced. Any thread. */
+/* Calls cluster_introduced. Any thread. */
 void membership_introduced(struct membership *m);
 
-/* Nothing is left on this node, which drains: asks every peer to answer when it has learned that. The runner, without
- * the lock. */
+/* Ends a drain by sending SYNC to every C peer, to confirm that it has seen the handover. Runner only, without the
+ * lock. */
 void membership_ask_syncs(struct membership *m);
 
-/* Tells the cluster the time: before it is told or asked anything else. With the lock. */
+/* Updates the cluster's clocks, which must precede every other use of the cluster. Requires the lock. */
 void membership_tell_time(struct membership *m);
 
-/* The same, but without letting requests bypass the cluster for the next fresh_ns. With the lock. */
+/* Like membership_refresh, but does not extend fresh_until_ns. Requires the lock. */
 void membership_tell_clocks(struct membership *m);
 
-/* Revokes the runtime's lease (runtime/lease.h) if the cluster does not serve, and else extends it. A revoked lease is
- * granted again only when `settled`: all actions of the cluster have been carried out. With the lock. */
+/* Extends the runtime's lease (runtime/lease.h) if the cluster may serve, and otherwise revokes it. A revoked lease is
+ * granted again only if `settled`: all actions have been executed. Requires the lock. */
 void membership_update_lease(struct membership *m, bool settled);
 
-/* The hybrid clock of docs/wire.md, as it stands in all that is said about requests; these do not move it on. Any
- * thread. */
+/* Returns the hybrid clock (docs/wire.md) that requests and replies carry; they do not increment it. Any thread. */
 static inline uint64_t membership_clock(struct membership *m)
 {
     return atomic_load_explicit(&m->clock, memory_order_relaxed);
 }
 
-/* Puts the clock forward to one that a peer has sent, or that the cluster has reached. Relaxed: it is a number and
- * nothing else. Any thread. */
+/* Advances the clock to a peer's or the cluster's value. Relaxed: it publishes no other data. Any thread. */
 static inline void membership_clock_seen(struct membership *m, uint64_t clock)
 {
     uint64_t now = membership_clock(m);

@@ -1,4 +1,4 @@
-/* Each function copies what the cluster says, with the membership's lock: see membership_view.h. */
+/* Read-only queries of a node's view of the cluster. Each copies its result out under membership->lock. */
 #include "node/membership_view.h"
 
 #include <stdio.h>
@@ -66,7 +66,7 @@ int membership_names(struct membership *m, mesh_names **names)
     return rc;
 }
 
-/* With the lock. */
+/* Requires the lock. */
 static int membership_count_shards(struct membership *m, mesh_bytes capability, uint32_t *shards)
 {
     struct cluster_sight sight;
@@ -84,8 +84,7 @@ int membership_shards(struct membership *m, const char *capability, uint32_t *sh
     return rc;
 }
 
-/* The node that the ring names. Without a ring (see cluster_ring) it is the node that holds the shard, as far as known.
- * With the lock. */
+/* Returns the ring's owner or, without a ring (cluster_ring), the last known holder. Requires the lock. */
 static int membership_find_owner(struct membership *m, mesh_bytes capability, uint32_t shard, mesh_bytes *name)
 {
     uint32_t shards = 0;
@@ -184,7 +183,7 @@ void membership_read_stats(struct membership *m, struct membership_stats *stats)
     pthread_mutex_unlock(&m->lock);
 }
 
-/* Whether nothing is to be carried out, and no shard is under way. With the lock. */
+/* Whether the runner is idle and no shard is moving. Requires the lock. */
 static bool membership_is_settled(struct membership *m)
 {
     struct cluster_stats stats;

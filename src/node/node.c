@@ -1,4 +1,5 @@
-/* A node from start to stop: see node.h. */
+/* Start-up and shutdown of a node: creates the runtime and its services, joins a cluster, and drains and frees it
+ * all. */
 #include "node/node.h"
 
 #include <stdlib.h>
@@ -25,7 +26,7 @@ static void node_free(struct mesh_node *node)
     groups_destroy(node->groups);
     rights_destroy(node->rights);
     exports_destroy(node->exports);
-    runtime_end_threads(&node->runtime); /* the span of a process that has ended comes after that end */
+    runtime_end_threads(&node->runtime); /* a process's last span is recorded after it ends */
     exporter_stop(node_exporter(node));
     runtime_fini(&node->runtime);
     past_destroy(node->past);
@@ -35,7 +36,7 @@ static void node_free(struct mesh_node *node)
     free(node);
 }
 
-/* By the node whose handler this is; elsewhere on standard error. */
+/* Logs to the current handler's node, or to standard error outside a handler. */
 static void node_tell_mistake(const char *pattern, size_t column)
 {
     struct logger other;
@@ -121,7 +122,7 @@ void node_leave_rpc(struct mesh_node *node)
     atomic_fetch_sub_explicit(&node->rpc_calls, 1, memory_order_seq_cst);
 }
 
-/* Refuses new calls of remote clients, and waits for the pending ones. False: some are left after timeout_ms. */
+/* Rejects new calls of remote clients, and waits for the pending ones. Returns false on timeout. */
 static bool node_await_rpc(struct mesh_node *node, uint32_t timeout_ms)
 {
     const uint64_t until_ns = clock_now_ns() + (uint64_t)timeout_ms * 1000000;
@@ -134,7 +135,7 @@ static bool node_await_rpc(struct mesh_node *node, uint32_t timeout_ms)
     return true;
 }
 
-/* Hands everything over to other nodes, while this one still serves; then ends all requests that wait. */
+/* Drains while still serving, then fails the remaining requests. */
 static void node_leave_cluster(struct mesh_node *node)
 {
     uint32_t drain_ms = node->runtime.options.drain_ms;
@@ -162,7 +163,7 @@ int node_destroy(struct mesh_node *node)
     if (rc != MESH_OK)
         return rc;
     exports_close(node->exports);
-    /* The last handlers have ended and sent their answers, and the workers still run, which the transport needs. */
+    /* The last handlers have sent their replies, and the workers, which the transport needs, still run. */
     if (transport.ops != NULL)
         transport.ops->stop(transport.context);
     if (node->membership != NULL)

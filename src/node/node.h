@@ -1,4 +1,4 @@
-/* A node: a runtime with its capabilities, and its part in a cluster. */
+/* The node object behind mesh_node: a runtime with its capabilities, services and optional cluster membership. */
 #ifndef NODE_NODE_H
 #define NODE_NODE_H
 
@@ -21,35 +21,33 @@ struct past;
 struct mesh_node {
     struct runtime runtime;
     struct capabilities capabilities;
-    struct transport transport;    /* stopped and destroyed with the node */
-    struct membership *membership; /* NULL: the node is in no cluster. Constant from the first call on */
-    struct remote *remote;         /* NULL: nothing is known of other nodes' processes. Set by whoever made it, before
-                                        the first process; the node destroys it, when nobody delivers to it any more */
-    struct groups *groups;         /* processes that others reach together */
-    struct exports *exports;       /* functions that other nodes may call */
-    struct rights *rights;         /* NULL: every node may do everything. Constant from the first link on */
-    struct past *past;             /* its numbers of the last hour */
-    _Atomic(struct exporter *) exporter; /* of spans; NULL: there is none. Set once */
+    struct transport transport;          /* stopped and destroyed with the node */
+    struct membership *membership;       /* NULL on a standalone node; immutable from the first call on */
+    struct remote *remote;               /* may be NULL; set before the first process, and destroyed with the node */
+    struct groups *groups;               /* process groups and topics */
+    struct exports *exports;             /* functions that other nodes may call */
+    struct rights *rights;               /* NULL allows everything; immutable from the first link on */
+    struct past *past;                   /* statistics of the last hour */
+    _Atomic(struct exporter *) exporter; /* of trace spans, or NULL; set once */
     _Atomic uint32_t rpc_calls;          /* between node_enter_rpc and node_leave_rpc */
-    _Atomic bool refuses_rpc;            /* node_destroy waits for those, or has done so */
+    _Atomic bool refuses_rpc;            /* node_destroy has begun to wait for rpc_calls */
     bool left;                           /* node_destroy has drained and closed the membership */
 };
 
-/* Makes and starts a node. options: have been checked; where one is 0, the default stands. */
+/* Creates and starts a node. The options are already validated; 0 selects a default. */
 int node_create(const mesh_node_options *options, struct mesh_node **node);
 
-/* Gives a node a transport, which node_destroy stops. That alone does not make it part of a cluster. */
+/* Attaches a transport, which node_destroy stops. This alone does not join a cluster. */
 void node_use(struct mesh_node *node, const struct transport *transport);
 
-/* Whether a node can still join a cluster: it has had neither a capability nor a transport. */
+/* Whether the node can still join a cluster: it has never had a capability or a transport. */
 bool node_is_alone(struct mesh_node *node);
 
-/* Makes a node part of a cluster, and gives it the transport as node_use does, which is used from here on. Before the
- * first call. MESH_EINVAL: it is not alone. */
+/* Attaches a transport and joins a cluster, before the first call. Returns MESH_EINVAL unless node_can_join. */
 int node_join_cluster(struct mesh_node *node, const struct membership_options *options,
                       const struct transport *transport);
 
-/* mesh_trace_export. Errors of exporter_start, and MESH_EEXISTS. */
+/* Implements mesh_trace_export. Returns the errors of exporter_start, and MESH_EEXISTS. */
 int node_export(struct mesh_node *node, const mesh_trace_options *options, mesh_reason *why);
 
 /* Any thread. Acquire: pairs with the release in node_export. */
@@ -63,7 +61,7 @@ static inline struct exporter *node_exporter(struct mesh_node *of)
 bool node_enter_rpc(struct mesh_node *node);
 void node_leave_rpc(struct mesh_node *node);
 
-/* Stops a node and frees it. MESH_ESTUCK: a handler does not end; nothing is freed, and this may be called again. */
+/* Stops and frees a node. On MESH_ESTUCK a handler has not returned: nothing is freed, and the call may be repeated. */
 int node_destroy(struct mesh_node *node);
 
 #endif

@@ -1,4 +1,5 @@
-/* The last peer of each shard, suspended shards and detours: see recalls.h. */
+/* Both sides of the recall protocol, which takes parked requests back from a peer before their route changes, so that
+ * they stay in order. The origin tracks each shard's last peer, suspension and route overrides. */
 #include "node/recalls.h"
 
 #include <assert.h>
@@ -13,8 +14,7 @@
 #include "node/requests.h"
 #include "placement/phash2.h"
 
-/* While nodes disagree about a holder, they return the same requests again and again. After so many rounds in a row,
- * each further one begins with a pause. */
+/* Nodes that disagree about a holder return the same requests repeatedly, so later rounds are delayed by a pause. */
 enum { RECALL_QUICK_ROUNDS = 3, RECALL_PAUSE_MS = 10 };
 
 struct recall_detour {
@@ -24,32 +24,32 @@ struct recall_detour {
     uint8_t bytes[]; /* the module, then the id */
 };
 
-/* A shard from its first recall or detour until it has had neither for RECALL_IDLE_MS. */
+/* A shard's state from its first recall or override until it has had neither for RECALL_IDLE_MS. */
 struct recall_shard {
-    struct list in; /* first: recalls->shards */
+    struct list in; /* in recalls->shards; must be first */
     struct recall_capability *capability;
     uint32_t shard;
-    bool suspended; /* its requests wait: a recall is open, or it pauses */
-    bool counted;   /* by request_count_waiting: it is suspended, or has detours */
-    uint8_t rounds; /* recalls in a row that have returned requests */
+    bool suspended; /* requests wait, for an open recall or a pause */
+    bool counted;   /* by request_count_waiting: suspended, or has overrides */
+    uint8_t rounds; /* consecutive recalls that returned requests */
     uint32_t open_count;
     uint64_t open[CLUSTER_MEMBERS_MAX / 64]; /* a bit for each slot whose `recalled` is awaited */
-    uint64_t first_number;                   /* an answer with a lower number is to a recall that has expired */
+    uint64_t first_number;                   /* a reply with a lower number belongs to an expired recall */
     uint64_t due_ns;
     struct list returned; /* requests, oldest first */
     struct recall_detour *detours;
 };
 
 struct recall_route {
-    uint16_t peer;                /* that requests without a detour went to last; 0: none that could return them */
-    struct recall_shard *changes; /* or NULL */
+    uint16_t peer;                /* last target of requests without an override; 0 if none is recallable */
+    struct recall_shard *changes; /* may be NULL */
 };
 
 struct recall_capability {
     struct recall_capability *next;
     struct recall_route *routes; /* by shard */
     uint32_t count;
-    mesh_bytes name; /* our copy */
+    mesh_bytes name; /* owned copy */
 };
 
 void recalls_init(struct recalls *recalls)
@@ -69,14 +69,14 @@ static struct recall_capability **recall_capability_place(struct membership *m, 
     return at;
 }
 
-/* The route of a shard; all zero if no request was sent for it. */
+/* Returns all zeros if no request was sent for the shard. */
 static struct recall_route recall_route_of(struct membership *m, mesh_bytes capability, uint32_t shard)
 {
     const struct recall_capability *cap = *recall_capability_place(m, capability);
     return cap != NULL && shard < cap->count ? cap->routes[shard] : (struct recall_route){0, NULL};
 }
 
-/* The entry of a capability, with room for the route of this shard. */
+/* Finds or creates a capability's entry, and grows its routes to include `shard`. */
 static struct recall_capability *recall_make_capability(struct membership *m, mesh_bytes name, uint32_t shard)
 {
     struct recall_capability **at = recall_capability_place(m, name);
@@ -131,7 +131,7 @@ static void recall_free_shard(struct recall_shard *s)
     free(s);
 }
 
-/* Local senders may not reach a process directly while earlier requests for it can be at a peer. */
+/* Stops local senders from reaching a process directly while earlier requests for it may be at a peer. */
 static void recall_recount(struct membership *m, struct recall_shard *s)
 {
     const bool counted = s->suspended || s->detours != NULL;
@@ -152,7 +152,7 @@ static void recall_resume(struct membership *m, struct recall_shard *s)
     runner_wake(m);
 }
 
-/* ---- detours ---- */
+/* ---- route overrides ---- */
 
 static struct recall_detour *recall_find_detour(const struct recall_shard *s, const struct request *q)
 {
@@ -164,7 +164,7 @@ static struct recall_detour *recall_find_detour(const struct recall_shard *s, co
     return d;
 }
 
-/* Gives the id of a request a detour, unless it has one. False: there are too many. */
+/* Adds an override for a request's id, unless it has one. Returns false if there are too many. */
 static bool recall_add_detour(struct membership *m, struct recall_shard *s, const struct request *q, uint16_t peer)
 {
     if (recall_find_detour(s, q) != NULL)
@@ -203,7 +203,7 @@ static bool recall_is_open(const struct recall_shard *s, uint16_t peer)
     return s != NULL && (s->open[peer / 64] >> peer % 64 & 1) != 0;
 }
 
-/* Suspends a shard, drops its routes to a linked peer, and has the runner send the recall. */
+/* Suspends a shard, drops its routes to a connected peer, and queues the recall for the runner. */
 static void recall_begin(struct membership *m, struct recall_shard *s, uint16_t peer)
 {
     struct recall_route *route = &s->capability->routes[s->shard];
@@ -218,7 +218,7 @@ static void recall_begin(struct membership *m, struct recall_shard *s, uint16_t 
     s->open[peer / 64] |= UINT64_C(1) << peer % 64;
     s->open_count++;
     recall_set_due(m, s, RECALL_WAIT_MS);
-    m->runner.anything_new = true; /* the cached route of the shard ends */
+    m->runner.anything_new = true; /* invalidates the route cache */
     event_put_shard(m->links[peer], EVENT_SEND_RECALL, s->capability->name, s->shard, ++m->last_number);
 }
 
@@ -246,7 +246,7 @@ static bool recall_is_known_to(struct membership *m, uint16_t peer)
     return m->links[peer] != NULL && cluster_knows(m->cluster, peer, CLUSTER_RECALLS);
 }
 
-/* A detour holds while the process is at another node, and its peer has not left the capability. */
+/* An override is valid while the process is on another node, and its peer still has the capability. */
 static enum cluster_way recall_route_detour(struct membership *m, struct recall_shard *s, uint16_t to,
                                             enum cluster_way way, uint16_t *peer)
 {
@@ -276,7 +276,7 @@ enum cluster_way recalls_route(struct membership *m, const struct request *q, en
     /* Until the release has closed all mailboxes, the sender's next request could still enter one. */
     if (way == CLUSTER_WAIT || (way == CLUSTER_TO && cluster_releases(m->cluster, q->capability, q->shard)))
         return CLUSTER_WAIT;
-    /* A process that has stayed here gets all its requests here, wherever its shard has gone. */
+    /* A process that stayed behind gets its requests here, wherever its shard has moved. */
     if (way == CLUSTER_SERVE && cluster_epoch(m->cluster, q->capability, q->shard) == 0)
         return way;
     if (way == CLUSTER_FOLLOW &&
@@ -298,7 +298,7 @@ void recalls_on_hold(struct membership *m, mesh_bytes capability, uint32_t shard
         recall_begin(m, recall_make_shard(m, capability, shard), peer);
 }
 
-/* ---- messages of peers ---- */
+/* ---- messages from peers ---- */
 
 void recalls_on_redirect(struct node_link *link, const struct envelope *e)
 {
@@ -315,14 +315,14 @@ void recalls_on_recalled(struct node_link *link, const struct envelope *e)
         recall_end(link->m, s, link->slot);
 }
 
-/* Routes the id of a returned request to the node that the peer has named, unless this node knows better. */
+/* Routes a returned request's id to the node that the peer named, unless this node's own view is more recent. */
 static void recall_follow_name(struct membership *m, struct recall_shard *s, struct request *q, mesh_bytes node)
 {
     const struct cluster_request question = {.key = {q->capability, q->module, q->id, q->shard}};
     uint16_t named = 0, own = 0;
     int error;
     if (!cluster_peer(m->cluster, node, &named)) {
-        q->relayed = s->rounds > RECALL_QUICK_ROUNDS; /* no link to that node has come up meanwhile */
+        q->relayed = s->rounds > RECALL_QUICK_ROUNDS; /* still no link to that node */
         return;
     }
     if (named == 0 || !recall_is_sent(cluster_route(m->cluster, &question, &own, &error)) || own == named)
@@ -344,7 +344,7 @@ bool recalls_take_back(struct node_link *link, struct request *q, mesh_bytes nod
         return false;
     q->hint = 0;
     q->hops = 0;
-    q->parked_ns = q->parked_ns != 0 ? q->parked_ns : clock_now_ns(); /* it has waited at the peer */
+    q->parked_ns = q->parked_ns != 0 ? q->parked_ns : clock_now_ns(); /* it was parked at the peer */
     recall_follow_name(m, s, q, node);
     request_enlist(m, q, REQUEST_QUEUED);
     list_remove(&q->item.in);
@@ -352,7 +352,7 @@ bool recalls_take_back(struct node_link *link, struct request *q, mesh_bytes nod
     return true;
 }
 
-/* ---- ends ---- */
+/* ---- expiry and teardown ---- */
 
 void recalls_on_link_down(struct membership *m, uint16_t slot)
 {
@@ -369,7 +369,7 @@ void recalls_on_link_down(struct membership *m, uint16_t slot)
     }
 }
 
-/* Resumes a suspended shard without the answers that are missing. Returns their number. */
+/* Resumes a suspended shard without the missing replies, and returns their number. */
 static uint32_t recall_give_up(struct membership *m, struct recall_shard *s)
 {
     const uint32_t missing = s->open_count;
@@ -383,7 +383,7 @@ static uint32_t recall_give_up(struct membership *m, struct recall_shard *s)
 uint32_t recalls_run(struct membership *m, uint64_t now_ns)
 {
     struct recalls *recalls = &m->recalls;
-    const uint64_t soonest_ns = now_ns + RECALL_PAUSE_MS * UINT64_C(1000000); /* a run visits every shard */
+    const uint64_t soonest_ns = now_ns + RECALL_PAUSE_MS * UINT64_C(1000000); /* rate limit: a run scans all shards */
     uint64_t due_ns = UINT64_MAX;
     uint32_t missing = 0;
     if (now_ns < recalls->due_ns)

@@ -1,4 +1,5 @@
-/* Sending requests, and what becomes of their answers: see relay.h. */
+/* Client side of calls and casts between C nodes: sends requests, as compact frames or terms, and handles the
+ * replies. */
 #include "node/relay.h"
 
 #include <stdlib.h>
@@ -21,22 +22,21 @@
 
 /* ---- sending requests ---- */
 
-/* Nothing is sent by a pass. */
 static void relay_give_up(const struct lane_pass *pass)
 {
     lane_leave(pass);
     lane_done(pass);
 }
 
-/* Whether a cached route may have changed since it was read. Asked with a pass: a recall waits for all passes, so a
- * request either leaves before the recall or is routed again. */
+/* Whether a cached route may have changed since it was read. Checked while holding a reservation: a recall waits for
+ * all reservations, so a request is either sent before the recall or rerouted. */
 static ON_PATH bool relay_is_stale(struct membership *m, uint64_t opening)
 {
     return __builtin_expect(routes_state(&m->routes) != opening, 0);
 }
 
-/* Whether the peer can be sent a call that is to be handled once, and which others would handle as often as it comes. A
- * BEAM node never can: its processes are not durable. */
+/* Checks that the peer supports an exactly-once call, which it would otherwise handle on every retry. A BEAM node never
+ * does, since its processes are not durable. */
 static int relay_can_once(struct membership *m, const struct node_link *link, uint8_t once)
 {
     if (once == MESSAGE_ONCE_NOT || once == MESSAGE_ONCE_AGAIN)
@@ -50,7 +50,7 @@ static int relay_can_once(struct membership *m, const struct node_link *link, ui
     return knows ? MESH_OK : is_post ? MESH_ENOCAPABILITY : MESH_ENOTDURABLE;
 }
 
-/* What is left of the time of a request, rounded up; 0: it has no end. */
+/* Returns the remaining time, rounded up, or 0 for no deadline. */
 static uint64_t relay_left_ms(uint64_t deadline_ns, uint64_t now_ns)
 {
     if (deadline_ns == 0)
@@ -58,7 +58,7 @@ static uint64_t relay_left_ms(uint64_t deadline_ns, uint64_t now_ns)
     return deadline_ns > now_ns ? (deadline_ns - now_ns + 999999) / 1000000 : 1;
 }
 
-/* must: as in struct postage. What is sent so has waited here, and request_may_wait bounds that. */
+/* force: as in struct send_options. Used for casts that were queued here, which request_may_wait bounds. */
 static int relay_send_cast(struct membership *m, const struct lane_pass *pass, uint32_t hash,
                            const struct letter *letter, bool must)
 {
@@ -71,23 +71,23 @@ struct worker *relay_waits(const struct message *message, struct worker *w)
     return message->waiter == WAITER_COROUTINE && message->home == w ? w : NULL;
 }
 
-/* waits: for its postage. MESH_OK: q is not the caller's any more. After any error it was not sent. */
+/* MESH_OK takes ownership of q. After an error, nothing was sent. */
 static ON_PATH int relay_send_call(struct membership *m, struct request *q, const struct lane_pass *pass,
                                    const struct letter *letter, struct worker *waits)
 {
     uint64_t due_ns = UINT64_MAX;
-    /* Before q is in the lane, where it may end at any moment. */
+    /* Read q first: once in the table, it may end at any moment. */
     const struct postage postage = {relay_order(q->hash), .waits = waits};
     if (!lane_keep(pass, q, &due_ns))
         return MESH_EMOVED;
     runner_remind(m, due_ns);
     int rc = m->transport.ops->send(pass->link->peer, letter->bytes, letter->block, postage);
-    if (rc == MESH_OK || lane_take(pass->lane, pass->number) == NULL) /* another thread has ended it */
+    if (rc == MESH_OK || lane_take(pass->lane, pass->number) == NULL) /* sent, or ended by another thread */
         return MESH_OK;
     return rc;
 }
 
-/* Writes a message of this node as it is sent for the first time. */
+/* Encodes a local message for its first hop. */
 static int relay_write_message(struct membership *m, struct worker *w, const struct route *r,
                                const struct lane_pass *pass, struct letter *letter)
 {
@@ -124,11 +124,11 @@ static int relay_begin_call(struct membership *m, struct worker *w, const struct
     q->trace = m->self_hash + pass->number;
     int rc = relay_send_call(m, q, pass, letter, relay_waits(r->message, w));
     if (rc != MESH_OK)
-        request_free(q); /* the message is the caller's again */
+        request_free(q); /* the caller keeps the message */
     return rc;
 }
 
-/* Casts to a BEAM node have a place in the lane, too, since they may have to wait. */
+/* Casts to a BEAM node also get a table entry, because they may have to wait. */
 static OFF_PATH int relay_begin_beam(struct membership *m, struct worker *w, const struct route *r, uint32_t hash,
                                      const struct lane_pass *pass)
 {
@@ -140,7 +140,7 @@ static OFF_PATH int relay_begin_beam(struct membership *m, struct worker *w, con
     q->trace = m->self_hash + pass->number;
     int rc = beam_send(m, w, q, pass);
     if (rc != MESH_OK)
-        request_free(q); /* the message is the caller's again */
+        request_free(q); /* the caller keeps the message */
     return rc;
 }
 
@@ -176,7 +176,7 @@ static OFF_PATH int relay_begin_as_term(struct membership *m, struct worker *w, 
     return rc == MESH_ENOPROCESS ? MESH_EMOVED : rc;
 }
 
-/* Writes a message of this node as a brief, without its number; 0: it cannot be one. */
+/* Encodes a local message as a compact frame, except for its number. Returns 0 if it needs a term. */
 static ON_PATH size_t relay_write_brief(struct membership *m, struct worker *w, const struct route *r, uint8_t *to)
 {
     const struct message *message = r->message;
@@ -198,12 +198,12 @@ static ON_PATH size_t relay_write_brief(struct membership *m, struct worker *w, 
     return brief_put_request(to, &request);
 }
 
-/* The call of a pass was not sent. False: another thread has ended it meanwhile. */
+/* Takes back an unsent call. Returns false if another thread has ended it. */
 static OFF_PATH bool relay_take_back(const struct lane_pass *pass)
 {
     struct request *q = lane_take(pass->lane, pass->number);
     if (q != NULL)
-        request_free(q); /* the message is the caller's again */
+        request_free(q); /* the caller keeps the message */
     return q != NULL;
 }
 
@@ -212,7 +212,7 @@ static ON_PATH int relay_call_briefly(struct membership *m, struct worker *w, co
 {
     struct lane_pass pass;
     uint64_t due_ns = UINT64_MAX;
-    /* Before the call is in the lane, where it may end at any moment. */
+    /* Read the message first: once in the table, the call may end at any moment. */
     const struct postage postage = {relay_order(hash), .brief = true, .waits = relay_waits(r->message, w)};
     int rc = lane_put(lane, r, postage.waits != NULL ? r->message->coroutine : NULL, m->max_requests, &pass, &due_ns);
     if (rc != MESH_OK)
@@ -235,7 +235,7 @@ static ON_PATH int relay_cast_briefly(struct membership *m, struct worker *w, co
     int rc = lane_enter(lane, w, false, m->max_requests, &pass);
     if (rc != MESH_OK)
         return rc;
-    if (relay_is_stale(m, opening) || !pass.link->briefs) { /* the latter: it is another link by now */
+    if (relay_is_stale(m, opening) || !pass.link->briefs) { /* the link may have been replaced */
         relay_give_up(&pass);
         return MESH_EMOVED;
     }
@@ -248,7 +248,7 @@ static ON_PATH int relay_cast_briefly(struct membership *m, struct worker *w, co
     return rc;
 }
 
-/* MESH_ENOMATCH: it cannot be a brief. Out of line, so that its buffer is not on the stack beside that of a letter. */
+/* Returns MESH_ENOMATCH if the message needs a term. Not inlined, so that both paths' buffers never share the stack. */
 static OFF_PATH int relay_begin_briefly(struct membership *m, struct worker *w, const struct route *r, uint32_t hash,
                                         struct lane *lane, uint64_t opening)
 {
@@ -302,7 +302,7 @@ static int relay_write_request(struct membership *m, const struct request *q, co
     return envelope_write(&e, letter);
 }
 
-/* In the order of `moved` and `recalled`. The parked requests bound what is sent so. */
+/* Uses order 0, like `moved` and `recalled`. The number of parked requests bounds these forced sends. */
 int relay_return_cast(struct membership *m, const struct request *q, mesh_bytes node)
 {
     struct envelope e;
@@ -349,9 +349,9 @@ int relay_forward(struct membership *m, struct request *q, const struct lane_pas
     return rc == MESH_ENOPROCESS ? MESH_EMOVED : rc;
 }
 
-/* ---- answers of peers ---- */
+/* ---- replies from peers ---- */
 
-/* After an error that a later version has added the outcome is unknown. */
+/* Maps an error code of a later version to MESH_ELOST, since its outcome is unknown. */
 static int relay_known_error(int error)
 {
     return error > MESH_EDENIED ? MESH_ELOST : error;
@@ -379,7 +379,6 @@ void relay_end(struct membership *m, struct worker *w, struct request *q, int er
     request_free(q);
 }
 
-/* Passes the reply to a call of another peer on to that peer. */
 static OFF_PATH void relay_pass_reply_on(struct node_link *from, struct request *q, const struct envelope *e)
 {
     struct envelope reply;
@@ -394,7 +393,6 @@ static OFF_PATH void relay_pass_reply_on(struct node_link *from, struct request 
     request_free(q);
 }
 
-/* Ends a call of this node with the reply to it. */
 static ON_PATH void relay_end_own(struct membership *m, struct node_link *from, struct worker *w,
                                   struct message *message, const struct envelope *e)
 {
@@ -405,7 +403,7 @@ static ON_PATH void relay_end_own(struct membership *m, struct node_link *from, 
     ticket_end(m->runtime, w, message, relay_known_error(e->error), e->value, place != NULL ? e->pid.number : 0, place);
 }
 
-/* The peer has not handled the call: another node is to be asked. */
+/* The peer did not handle the call, and names the node to try instead. */
 static OFF_PATH void relay_on_moved(struct node_link *from, struct worker *w, struct request *q,
                                     const struct envelope *e)
 {

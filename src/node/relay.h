@@ -1,11 +1,11 @@
-/* What is said between C nodes about requests: requests that are sent, those that are served here, and their answers.
+/* Exchange of requests and replies with other C nodes: sending calls and casts, serving those of peers, and replying.
  *
- * A call that was sent waits in the lane of its peer, under a number that this node has given it, until its answer
- * comes, the link breaks or its time is over. If the call came from another peer, the answer is passed on to that peer,
- * under the number that the peer has given the call. So two nodes can call each other through a third without a link of
- * their own.
+ * A sent call waits in the peer's pending-call table until its reply, its deadline or the end of the link. If it came
+ * from another peer, the reply is relayed there under that peer's call number, so two unconnected nodes can call each
+ * other through a third.
  *
- * All functions are called without a lock. w: the running worker, entered, or NULL. */
+ * Call all functions without a lock. `w` is the current worker if the caller has entered the runtime, and otherwise
+ * NULL. */
 #ifndef NODE_RELAY_H
 #define NODE_RELAY_H
 
@@ -25,65 +25,63 @@ struct request;
 struct route;
 struct worker;
 
-/* Sends a message of this node to the peer of a lane, by a route that was noted (routes.h). hash: phash2 of the id.
- * opening: routes_state before the route was read. MESH_OK: the message is not the caller's any more. MESH_EMOVED: the
- * link is down or the routes have closed, and nothing was sent. */
+/* Sends a local message along a cached route (routes.h). hash is the id's phash2, and version is the routes_state from
+ * before the lookup. MESH_OK takes ownership of the message. MESH_EMOVED: the link is down or the route is stale, and
+ * nothing was sent. */
 int relay_begin(struct membership *m, struct worker *w, const struct route *r, uint32_t hash, struct lane *lane,
                 uint64_t opening);
 
-/* Sends a request by a pass, which ends here. follow: as in struct request_decision. MESH_OK: the request is not the
- * caller's any more. MESH_EMOVED: the link is down, and the request was not sent. */
+/* Sends a request and releases its reservation. follow: as in struct request_decision. MESH_OK takes ownership of q.
+ * MESH_EMOVED: the link is down, and nothing was sent. */
 int relay_forward(struct membership *m, struct request *q, const struct lane_pass *pass, bool follow);
 
-/* Gives a request that came from a peer to its process here. permit: as in struct route. The request stays the
- * caller's, to be freed. MESH_EMOVED: the shard is not held any more. */
+/* Delivers a peer's request to its local process; the caller still frees q. permit: as in struct route. MESH_EMOVED:
+ * the shard is not held here. */
 int relay_serve(struct membership *m, struct worker *w, struct request *q, uint64_t permit);
 
-/* The same for a request that has just been read, without asking the cluster. deadline_ns: 0: none. MESH_EMOVED: its
- * process does not live here, and may not start without asking. */
+/* Like relay_serve, for a just-decoded request and without consulting the cluster. A deadline_ns of 0 means none.
+ * MESH_EMOVED: the process is not active here, and starting it needs the cluster's consent. */
 int relay_serve_read(struct node_link *from, struct worker *w, const struct envelope *e, uint64_t deadline_ns);
 
-/* Answers a call of a peer, by the number and the trace that it came with: with an error, or with the name of the node
- * that is to be asked instead. */
+/* Reply to a peer's call with an error, or with the name of the node to try instead. */
 void relay_refuse(struct membership *m, struct node_link *to, uint64_t number, uint64_t trace, int error);
 void relay_moved(struct membership *m, struct node_link *to, uint64_t number, uint64_t trace, mesh_bytes node);
 
-/* Sends the question of a node that drains (ENVELOPE_SYNC), or the answer to it. */
+/* Sends a draining node's SYNC or, with `reply`, the SYNCED. */
 void relay_sync(struct membership *m, struct node_link *to, uint64_t number, bool reply);
 
-/* Sends a redirect, a recall or its answer (recalls.h). */
+/* Sends `redirect`, `recall` or `recalled` (recalls.h). */
 void relay_about_shard(struct node_link *to, enum envelope_op op, mesh_bytes capability, uint32_t shard,
                        uint64_t number);
 
-/* Sends a cast back to the peer that it came from, with the name of the node that is to be asked. The request stays the
- * caller's. Errors of the transport. */
+/* Returns a cast to its origin with the node to try instead. The caller still owns q. Returns the transport's
+ * errors. */
 int relay_return_cast(struct membership *m, const struct request *q, mesh_bytes node);
 
-/* The order of struct postage for requests to one process, by the hash of its id: they arrive in their order. */
+/* The send_options.order that keeps the requests to one process in order, from the hash of its id. */
 static inline uint64_t relay_order(uint32_t hash)
 {
     return UINT64_C(1) << 32 | hash;
 }
 
-/* What struct postage has in `waits` when worker w sends this call: w if the caller is a handler on w, else NULL. */
+/* The send_options.batch for a call sent by worker w: w if the caller is a handler on w, and otherwise NULL. */
 struct worker *relay_waits(const struct message *message, struct worker *w);
 
-/* Ends a call that is in no list with its outcome: its caller is told, here or at the peer that it came from. error,
- * value, number and place: as in ticket_end. */
+/* Completes and frees an unlisted call, whose caller is local or at a peer. The last four arguments are
+ * ticket_end's. */
 void relay_end(struct membership *m, struct worker *w, struct request *q, int error, mesh_term value, uint64_t number,
                struct block *place);
 
-/* A peer has answered a call. One that has ended already is ignored. */
+/* Handles a peer's `reply` or `moved`. Ignores it if the call has ended. */
 void relay_answered(struct node_link *from, struct worker *w, const struct envelope *e);
 
 /* ---- for relay.c and relay_serve.c ---- */
 
-/* Gives an answer the clock, and sends it as a term. A link that does not take it is closed. */
+/* Stamps an envelope with the clock and sends it as a term. Closes the link if that fails. */
 void relay_send_answer(struct membership *m, struct node_link *to, struct envelope *e);
 
-/* Copies a chain between a message of this node and an envelope, in either direction. `call` of each element is
- * exclusive-or the hash of its node: in messages here, calls of this node have their plain numbers, and those of other
- * nodes have numbers that do not occur here. */
+/* Copies a call chain between a local message and an envelope, in either direction. On the wire each `call` is XORed
+ * with its node's hash, so this restores local call numbers and makes other nodes' numbers match none here. */
 static inline void relay_copy_chain(uint64_t self_hash, const struct link_of_chain *from, uint32_t count,
                                     struct link_of_chain *to)
 {

@@ -1,4 +1,5 @@
-/* Serving the requests of peers, and answering them: see relay.h. */
+/* Server side of calls and casts between C nodes: delivers peers' requests to local processes, and sends the
+ * replies. */
 #include <string.h>
 
 #include "base/half.h"
@@ -14,9 +15,9 @@
 #include "runtime/served.h"
 #include "runtime/stats.h"
 
-/* ---- answering peers ---- */
+/* ---- replying ---- */
 
-/* Each reply has an order of its own, so that a large one delays no other. */
+/* Each reply has its own order, so that a large one delays no other. */
 static uint64_t relay_reply_order(uint64_t number)
 {
     return UINT64_C(2) << 32 | (uint32_t)number;
@@ -26,18 +27,18 @@ void relay_send_answer(struct membership *m, struct node_link *to, struct envelo
 {
     struct letter letter;
     e->clock = membership_clock(m);
-    if (atomic_load_explicit(&to->told_down, memory_order_relaxed)) /* `send` would find that, too */
+    if (atomic_load_explicit(&to->told_down, memory_order_relaxed)) /* `send` would fail too */
         return;
     if (envelope_write(e, &letter) != MESH_OK) {
         e->error = e->error != MESH_OK ? e->error : MESH_ENOREPLY; /* the call was handled */
         e->value = (mesh_term){0};
         if (envelope_write(e, &letter) != MESH_OK) {
-            m->transport.ops->close(to->peer); /* so the caller learns that the outcome is unknown */
+            m->transport.ops->close(to->peer); /* so that the caller learns that the outcome is unknown */
             return;
         }
     }
     const uint64_t order = e->op == ENVELOPE_REPLY ? relay_reply_order(e->number) : 0;
-    /* These two vouch for all requests that were sent before them. */
+    /* RECALL and SYNCED must arrive after all earlier requests. */
     const struct postage postage = {order, .must = true, .fence = e->op == ENVELOPE_RECALL || e->op == ENVELOPE_SYNCED};
     if (m->transport.ops->send(to->peer, letter.bytes, letter.block, postage) != MESH_OK)
         m->transport.ops->close(to->peer);
@@ -60,8 +61,8 @@ static void relay_answer(struct membership *m, struct node_link *to, enum envelo
     relay_send_answer(m, to, &e);
 }
 
-/* A node that stops has not handled the call. If everything was handed over, the peer was told so before, on the same
- * link: it only has to look again who has the process. That is what MOVED with the peer's own name means. */
+/* A stopping node has not handled the call. After a drain the peer already has the new holder, from the same link, so
+ * it gets MOVED with its own name, which means "route again". */
 void relay_refuse(struct membership *m, struct node_link *to, uint64_t number, uint64_t trace, int error)
 {
     if (error == MESH_ESTOPPING && atomic_load_explicit(&m->drained, memory_order_relaxed))
@@ -93,7 +94,7 @@ void relay_about_shard(struct node_link *to, enum envelope_op op, mesh_bytes cap
     relay_send_answer(to->m, to, &e);
 }
 
-/* ---- serving requests of peers ---- */
+/* ---- serving ---- */
 
 static OFF_PATH void relay_reply_as_term(struct node_link *to, const uint64_t tags[2], int error,
                                          const mesh_result *result)
@@ -113,7 +114,7 @@ static OFF_PATH void relay_reply_as_term(struct node_link *to, const uint64_t ta
     relay_send_answer(to->m, to, &e);
 }
 
-/* False: the reply cannot be a brief. Out of line, so that its buffer is not on the stack beside that of a letter. */
+/* Returns false if the reply needs a term. Not inlined, so that both paths' buffers never share the stack. */
 static OFF_PATH bool relay_reply_briefly(struct node_link *to, uint64_t number, const mesh_result *result)
 {
     struct membership *m = to->m;
@@ -128,7 +129,7 @@ static OFF_PATH bool relay_reply_briefly(struct node_link *to, uint64_t number, 
     return len > 0;
 }
 
-/* A process here has answered a call of a peer, or ended without. tags: the call's number and trace. */
+/* Completion callback of a peer's call. tags are the call's number and trace. */
 static void relay_on_answer(void *context, const uint64_t tags[2], int error, const mesh_result *result)
 {
     struct node_link *to = context;
@@ -137,7 +138,7 @@ static void relay_on_answer(void *context, const uint64_t tags[2], int error, co
     link_drop(to);
 }
 
-/* Until then the call has kept a place of the peer's lane. */
+/* Also frees the call's share of the peer's limit on durable calls. */
 static void relay_on_durable_answer(void *context, const uint64_t tags[2], int error, const mesh_result *result)
 {
     struct node_link *to = context;
@@ -145,13 +146,13 @@ static void relay_on_durable_answer(void *context, const uint64_t tags[2], int e
     relay_on_answer(context, tags, error, result);
 }
 
-/* Where a request came from, and what its answer is to have. */
+/* A request's reply address. */
 struct relay_sender {
     struct node_link *from;
-    uint64_t number, trace; /* number 0: a cast, which has no answer */
+    uint64_t number, trace; /* number is 0 for a cast */
 };
 
-/* chain: as in the envelope. Sets the chain of s, and what it needs for the answer. */
+/* Completes s with the chain, given in wire form, and the reply callback, then delivers it. */
 static ON_PATH int relay_serve_message(struct membership *m, struct worker *w, struct served *s,
                                        const struct relay_sender *sender, const struct link_of_chain *chain)
 {
@@ -177,7 +178,7 @@ static ON_PATH int relay_serve_message(struct membership *m, struct worker *w, s
 
 static void relay_copy_name(char out[MESH_NAME_SIZE], mesh_bytes name)
 {
-    memcpy(out, name.data, name.len); /* the reader of the envelope has checked the length */
+    memcpy(out, name.data, name.len); /* the decoder has checked the length */
     out[name.len] = '\0';
 }
 
@@ -210,7 +211,7 @@ static ON_PATH bool relay_is_named(mesh_bytes name, mesh_bytes bytes)
     return name.len == bytes.len && route_same_id(name.data, bytes.data, name.len);
 }
 
-/* The class of a request that was read. Nearly always it is one that came from this peer before. */
+/* Looks up a request's class, nearly always in the link's cache. */
 static ON_PATH int relay_find_usual_class(struct node_link *from, const struct envelope *e, struct class **class)
 {
     const uint8_t *last = (const uint8_t *)e->module.data + e->module.len - 1;
@@ -237,7 +238,7 @@ ON_PATH int relay_serve_read(struct node_link *from, struct worker *w, const str
                        .trace = e->traceparent,
                        .chain_count = e->chain_count};
     const struct relay_sender sender = {from, e->op == ENVELOPE_CALL ? e->number : 0, e->trace};
-    /* If this node lacks the class, the cluster decides what becomes of the request. */
+    /* If this node lacks the class, the cluster routes the request. */
     if (relay_find_usual_class(from, e, &s.class) != MESH_OK)
         return MESH_EMOVED;
     return relay_serve_message(from->m, w, &s, &sender, e->chain);

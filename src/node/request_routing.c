@@ -1,4 +1,5 @@
-/* Deciding with the lock, and carrying out without it: see request_routing.h. */
+/* Routing of calls and casts in a cluster: decides under the membership's lock whether to deliver, send, park or reject
+ * a request, and acts without the lock. Also has the lock-free fast paths for local and incoming requests. */
 #include "node/request_routing.h"
 
 #include <string.h>
@@ -18,8 +19,8 @@
 
 /* ---- deciding; with the lock ---- */
 
-/* What the cluster is asked about a request. One that was parked and woken may be sent once more, so that its hops are
- * counted anew. A recallable one can always be sent back, to any node. */
+/* Builds the cluster's routing query. A request woken from parking gets at least one more hop. A recallable one can
+ * always be redirected, to any node. */
 static struct cluster_request request_question(struct request *q, bool recallable)
 {
     struct cluster_request r = {
@@ -41,7 +42,7 @@ static struct cluster_request request_question(struct request *q, bool recallabl
     return r;
 }
 
-/* Also sets the shard of the request, of *shards, and whether it is ordered. */
+/* Also sets q->shard, q->ordered and the shard count *shards. */
 static enum cluster_way request_ask_cluster(struct membership *m, struct request *q, uint32_t *shards, uint16_t *peer,
                                             int *error)
 {
@@ -51,15 +52,15 @@ static enum cluster_way request_ask_cluster(struct membership *m, struct request
     const struct cluster_request r = request_question(q, recallable);
     const enum cluster_way where = cluster_route(m->cluster, &r, peer, error);
     if (where == CLUSTER_TO && q->from == NULL && cluster_needs_relay(m->cluster, q->capability, q->shard))
-        q->relayed = true; /* a recall would only name a node without a link */
+        q->relayed = true; /* a recall would only name an unconnected node */
     q->ordered = recallable || (q->from == NULL && q->hint == 0 && q->hops == 0 && !q->relayed);
     if (cluster_wake_ms(m->cluster) <= clock_boot_ms())
         runner_wake(m);
     return where;
 }
 
-/* Parks an ordered request. Behind a release it waits as in a mailbox: a cast has no deadline, and the places for an id
- * are limited. MESH_EBUSY: all are taken. */
+/* Parks an ordered request. Behind a release it waits as in a mailbox: a cast has no deadline, and an id's requests are
+ * limited, with MESH_EBUSY beyond that. */
 static int request_park(struct membership *m, struct request *q, bool behind_release)
 {
     uint32_t places = (m->max_requests + 3) / 4;
@@ -74,7 +75,7 @@ static int request_park(struct membership *m, struct request *q, bool behind_rel
     return MESH_OK;
 }
 
-/* Parks an ordered request if an earlier one for its id is parked. Returns whether that has decided it. */
+/* Parks an ordered request if an earlier one for its id is parked. Returns whether *d is set. */
 static bool request_decide_behind(struct membership *m, struct request *q, struct request_decision *d)
 {
     const struct request *before = request_parked_before(m, q);
@@ -86,7 +87,7 @@ static bool request_decide_behind(struct membership *m, struct request *q, struc
     return true;
 }
 
-/* The way of an ordered request that began here. It is cached if it holds for the whole shard. */
+/* Routes an ordered local request, and caches the route if it holds for the whole shard. */
 static enum cluster_way request_route_own(struct membership *m, struct request *q, enum cluster_way where,
                                           uint32_t shards, uint16_t *peer)
 {
@@ -105,7 +106,7 @@ static void request_decide_send(struct membership *m, struct request *q, uint16_
         return;
     }
     int rc = lane_enter(lanes_find(&m->lanes, peer), NULL, !q->cast, m->max_requests, &d->pass);
-    if (rc == MESH_EMOVED) { /* the link is down, and the event that says so is in the queue */
+    if (rc == MESH_EMOVED) { /* the link is down, and its event is queued */
         request_requeue(m, q);
     } else {
         d->kind = rc == MESH_OK ? DECISION_SEND : DECISION_REFUSED;
@@ -178,7 +179,8 @@ void request_enter(struct membership *m, struct request *q, struct request_decis
     }
 }
 
-/* Whether a new cast may wait for the runner: what has waited is sent however much waits for its peer. */
+/* Backpressure for a new cast that would be queued, since queued casts are later sent regardless of the peer's
+ * backlog. */
 static bool request_may_wait(struct membership *m, struct request *q)
 {
     uint16_t peer = 0;
@@ -191,7 +193,7 @@ static bool request_may_wait(struct membership *m, struct request *q)
     return link == NULL || m->transport.ops->has_room == NULL || m->transport.ops->has_room(link->peer, q->payload.len);
 }
 
-/* The same for a new request: only max_requests may wait. */
+/* Like request_submit, but enforces max_requests. */
 static void request_enter_new(struct membership *m, struct request *q, struct request_decision *d)
 {
     if (!m->closed && (m->requests.count >= m->max_requests || !request_may_wait(m, q))) {
@@ -202,12 +204,12 @@ static void request_enter_new(struct membership *m, struct request *q, struct re
     }
 }
 
-/* ---- carrying out; without the lock ---- */
+/* ---- executing; without the lock ---- */
 
 static int request_serve_own(struct membership *m, struct worker *w, struct request *q, uint64_t permit)
 {
     struct route r = {.class = q->class, .id = q->id, .init_arg = q->init_arg, .message = q->message, .permit = permit};
-    if (r.class->absent) { /* its module or capability was not here when the message was made, and may be by now */
+    if (r.class->absent) { /* the module or capability may have been registered since the message was built */
         int rc = runtime_class_here(m->runtime, r.class->module->ops.name, r.class->capability->name, &r.class);
         if (rc != MESH_OK)
             return rc;
@@ -229,8 +231,8 @@ static int request_serve(struct membership *m, struct worker *w, struct request 
     return rc;
 }
 
-/* The process did not take a request from the queue, which has to stay ahead of later ones. It is parked until the
- * shard changes or the mailbox opens; if that has just happened, it is the next to be routed. */
+/* Keeps a dequeued request that its process rejected ahead of later ones. It is parked until the shard changes or the
+ * mailbox reopens; if that has just happened, it is routed next. */
 static int request_keep_place(struct membership *m, struct request *q, const struct request_decision *d)
 {
     int rc = MESH_OK;
@@ -268,12 +270,12 @@ int request_carry_out(struct membership *m, struct worker *w, struct request *q,
         rc = relay_forward(m, q, &d->pass, d->follow);
         break;
     }
-    if (rc == MESH_EMOVED) /* what was decided did not hold any more */
+    if (rc == MESH_EMOVED) /* the decision is stale */
         return request_again(m, q) ? MESH_OK : MESH_ESTOPPING;
     return rc;
 }
 
-/* ---- coming in ---- */
+/* ---- entry points ---- */
 
 int request_take(void *context, struct worker *w, const struct route *r)
 {
@@ -296,7 +298,7 @@ int request_take(void *context, struct worker *w, const struct route *r)
     pthread_mutex_unlock(&m->lock);
     int rc = request_carry_out(m, w, q, &d);
     if (rc != MESH_OK)
-        request_free(q); /* the message is the caller's again */
+        request_free(q); /* the caller keeps the message */
     return rc;
 }
 
@@ -305,8 +307,8 @@ bool request_must_ask(struct membership *m, uint64_t now_ns)
     return !routes_serve(&m->routes) || now_ns >= atomic_load_explicit(&m->fresh_until_ns, memory_order_relaxed);
 }
 
-/* Gives a request of a peer to its process without asking the cluster, as is possible for nearly all. What came before
- * it on this link has been carried out, since the routes would be closed otherwise. False: it has to be routed. */
+/* Fast path: delivers a peer's request without consulting the cluster. Open routes imply that everything earlier on
+ * this link has been executed. Returns false if the request must be routed. */
 static bool request_serve_at_once(struct node_link *from, struct worker *w, const struct envelope *e)
 {
     struct membership *m = from->m;
@@ -330,8 +332,8 @@ static bool request_serve_at_once(struct node_link *from, struct worker *w, cons
     return true;
 }
 
-/* Takes back a cast of this node. False: no recall is open for it, so it counts as a cast of the peer. It was accepted
- * before, and is dropped only if the peer returns more than it can have parked. */
+/* Takes back a local cast that a peer has returned. Returns false if no recall is open for it, or if the peer returns
+ * more than it can have parked; the cast is then routed as the peer's own. */
 static OFF_PATH bool request_take_returned(struct node_link *from, mesh_bytes bytes, const struct envelope *e)
 {
     struct membership *m = from->m;

@@ -1,11 +1,11 @@
-/* Where requests go: to a process here, to another node, or nowhere yet.
+/* Routing of requests: each is delivered to a local process, sent to a peer, parked or rejected.
  *
- * The thread that has a request decides with the membership's lock (request_decide), and carries the decision out
- * without it (request_carry_out). In between the shard may move or the link may end. Then the process or the link does
- * not take the request (MESH_EMOVED). So nothing has happened to it, and it is routed again.
+ * The thread that owns a request decides under membership->lock (request_decide), and acts without it
+ * (request_execute). If the shard moves or the link ends in between, delivery fails with MESH_EMOVED and no effect, and
+ * the request is rerouted.
  *
- * One sender's requests arrive in their order. A thread sends or queues one before it comes with the next; a request is
- * parked behind earlier ones for its id; and a route changes only after a recall (recalls.h). */
+ * One sender's requests stay in order: each is sent or queued before the next begins, a request is parked behind
+ * earlier ones for its id, and a route changes only after a recall (recalls.h). */
 #ifndef NODE_REQUEST_ROUTING_H
 #define NODE_REQUEST_ROUTING_H
 
@@ -24,20 +24,19 @@ struct route;
 struct worker;
 
 enum decision_kind {
-    DECISION_KEPT,    /* nothing: it was queued or parked, and may have ended since */
-    DECISION_SERVE,   /* give it to its process here, under `permit` */
-    DECISION_SEND,    /* send it to another node, by `pass` */
-    DECISION_MOVED,   /* tell its caller, a peer, to ask the node `name` */
-    DECISION_REFUSED, /* end it with `error` */
+    DECISION_KEPT,    /* already queued or parked, and may have ended since */
+    DECISION_SERVE,   /* deliver to the local process, under `permit` */
+    DECISION_SEND,    /* send to a peer, with the reservation `res` */
+    DECISION_MOVED,   /* redirect the calling peer to the node `name` */
+    DECISION_REFUSED, /* fail with `error` */
 };
 
-/* What is to be done with a request. */
 struct request_decision {
     enum decision_kind kind;
     int error;
-    bool follow;         /* DECISION_SEND: to a peer that has given the shard up, but still has the process */
+    bool follow;         /* DECISION_SEND: the peer has released the shard, but still has the process */
     bool by_runner;      /* later requests for the id may be in the queue */
-    uint64_t reopenings; /* DECISION_SERVE: requests->reopenings when it was decided */
+    uint64_t reopenings; /* DECISION_SERVE: requests->reopenings at the time of the decision */
     union {
         uint64_t permit; /* as in struct route */
         struct lane_pass pass;
@@ -45,25 +44,25 @@ struct request_decision {
     };
 };
 
-/* Asks the cluster about a request that is in no place. The membership is not closed. With the lock. */
+/* Consults the cluster about a request that the caller owns. Requires the lock and an open membership. */
 void request_decide(struct membership *m, struct request *q, struct request_decision *d);
 
-/* The same for a thread that is not the runner. While there is a runner the request is queued, since it may stand
- * behind something that has to be carried out first. If the membership is closed it is refused. With the lock. */
+/* Like request_decide, for threads other than the runner. Queues the request while the runner is active, since earlier
+ * work may have to go first, and rejects it if the membership is closed. Requires the lock. */
 void request_enter(struct membership *m, struct request *q, struct request_decision *d);
 
-/* Carries out what was decided. w: the running worker, entered, or NULL. MESH_OK: the request is not the caller's any
- * more; else it is, and has to end with this error. Without the lock. */
+/* Executes a decision. w is the entered worker, or NULL. MESH_OK takes ownership of q; otherwise the caller fails q
+ * with the returned error. Call without the lock. */
 int request_carry_out(struct membership *m, struct worker *w, struct request *q, const struct request_decision *d);
 
-/* The `take` of runtime->elsewhere: routes a message of this node that has no process here. */
+/* The runtime's hook for routing a local message that has no local process. */
 int request_take(void *context, struct worker *w, const struct route *r);
 
-/* Routes a request that a peer has sent. bytes: that *e was read from. Without the lock. */
+/* Routes a peer's request. *e was decoded from `bytes`. Call without the lock. */
 void request_receive(struct node_link *from, struct worker *w, mesh_bytes bytes, const struct envelope *e);
 
-/* Whether the cluster has to be asked before a request of another node is given even to a process that lives here:
- * there is a runner, or this node may have stood still. now_ns: of clock_now_ns. Any thread. */
+/* Whether a peer's request needs the cluster's consent even for an active local process, because the runner is active
+ * or the node may have been paused. now_ns is from clock_now_ns. Any thread. */
 bool request_must_ask(struct membership *m, uint64_t now_ns);
 
 #endif

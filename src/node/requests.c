@@ -1,4 +1,5 @@
-/* Making requests, their places, and their end: see requests.h. */
+/* Lifecycle of the calls and casts that wait for a route or a peer: allocation, queueing, parking, expiry and
+ * failure. */
 #include "node/requests.h"
 
 #include <stdlib.h>
@@ -20,7 +21,7 @@
 #include "runtime/tracing.h"
 #include "trace/traceparent.h"
 
-/* So often in a row a request may be routed again since what was decided did not hold; then it is parked. */
+/* Consecutive reroutes after stale decisions, before a request is parked. */
 enum { REQUEST_TRIES_MAX = 4 };
 
 void requests_init(struct requests *requests)
@@ -30,9 +31,6 @@ void requests_init(struct requests *requests)
     wheel_init(&requests->deadlines, clock_now_ns());
 }
 
-/* ---- making and freeing ---- */
-
-/* Memory for a request, all zero, with so many bytes of space. */
 static struct request *request_alloc(size_t room)
 {
     struct request *q = malloc(sizeof *q + room);
@@ -50,7 +48,7 @@ void request_free(struct request *q)
     free(q);
 }
 
-/* q: all zero, with space for the id. */
+/* q must be zeroed, with space for the id. */
 static struct request *request_fill(struct request *q, const struct route *r, uint32_t hash)
 {
     struct message *message = r->message;
@@ -85,7 +83,7 @@ struct request *request_from_call(const struct route *r, uint32_t hash)
     return request_fill(must_calloc(1, sizeof(struct request) + r->id.len), r, hash);
 }
 
-/* Turns a view of `bytes` into the same view of their copy. */
+/* Rebases a slice of `bytes` onto their copy. */
 static mesh_bytes request_in_copy(mesh_bytes view, mesh_bytes bytes, const struct block *copy)
 {
     if (view.data != NULL)
@@ -125,7 +123,7 @@ struct request *request_from_peer(struct node_link *from, mesh_bytes bytes, cons
     q->hops = (uint8_t)e->hops;
     q->followed = e->followed;
     q->direct = e->hops == 1 && e->way == ENVELOPE_USUAL;
-    q->woken = e->way == ENVELOPE_RETURNED; /* if its recall has expired, it may still go on, also back to the peer */
+    q->woken = e->way == ENVELOPE_RETURNED; /* after an expired recall it may go on, even back to the peer */
     q->deadline_ns = request_deadline_ns(e, clock_now_ns());
     q->capability = request_in_copy(e->capability, bytes, copy);
     q->module = request_in_copy(e->module, bytes, copy);
@@ -198,7 +196,7 @@ bool request_any_waiting(struct membership *m, uint32_t key)
     return atomic_load_explicit(&m->requests.waiting[key % REQUEST_CELLS], memory_order_acquire) != 0;
 }
 
-/* The shard first: returned requests are counted by their hash before their shard is resumed. */
+/* Check the shard first: returned requests are counted by hash before their shard resumes. */
 bool request_has_waiting(void *context, const struct class *class, mesh_bytes id)
 {
     const uint32_t hash = phash2_binary(id);
@@ -215,11 +213,11 @@ void request_on_reopened(void *context, const struct class *class, uint32_t shar
     pthread_mutex_unlock(&m->lock);
 }
 
-/* ---- places; with the lock ---- */
+/* ---- queueing and parking; with the lock ---- */
 
 uint32_t request_find_shard(struct membership *m, struct request *q)
 {
-    struct cluster_sight sight; /* not the ring: a node that lacks a custom strategy has none */
+    struct cluster_sight sight; /* not the ring, which a node without the custom strategy lacks */
     const bool known = cluster_see(m->cluster, q->capability, &sight);
     uint32_t shards = known ? sight.shards : 1;
     if (!known && q->message != NULL && q->class->capability->shards != 0)
@@ -255,7 +253,7 @@ void request_enlist(struct membership *m, struct request *q, enum request_state 
     m->requests.count++;
     m->requests.parked_count += state == REQUEST_PARKED;
     m->requests.parked_by_hash[q->hash % REQUEST_CELLS] += state == REQUEST_PARKED;
-    q->counted = q->from == NULL || state == REQUEST_PARKED; /* a peer's requests do not overtake the queue */
+    q->counted = q->from == NULL || state == REQUEST_PARKED; /* a peer's requests cannot overtake the queue */
     if (q->counted)
         request_count_waiting(m, q->hash, true);
     if (q->deadline_ns != 0) {
@@ -332,7 +330,7 @@ bool request_any_unsettled(struct membership *m)
     return m->recalls.suspended > 0;
 }
 
-/* Moves the requests of a shard from a bucket to the end of woken, in their order. */
+/* Appends a shard's requests from a bucket to `woken`, in order. */
 static void request_wake_bucket(struct membership *m, struct list *bucket, mesh_bytes capability, uint32_t shard,
                                 struct list *woken)
 {
@@ -396,7 +394,7 @@ void request_collect_all(struct membership *m, struct list *waiting, struct list
 {
     uint16_t slot = 0;
     for (struct lane *lane; (lane = lanes_next(&m->lanes, &slot)) != NULL;)
-        lane_close(lane, sent); /* the table of links has a count of its link, too, as lane_close needs it */
+        lane_close(lane, sent); /* m->links holds the link reference that this requires */
     for (size_t i = 0; i < REQUEST_BUCKETS; i++)
         request_collect_from(m, &m->requests.parked[i], waiting);
     request_collect_from(m, &m->runner.queue, waiting);

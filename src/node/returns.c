@@ -1,4 +1,4 @@
-/* Parking requests for their origin, and sending them back: see returns.h. */
+/* ---- at the receiver of a request ---- */
 #include "node/returns.h"
 
 #include <string.h>
@@ -57,7 +57,7 @@ void returns_adopt(struct membership *m, struct node_link *link)
     }
 }
 
-/* The name of the node that a returned request belongs at: its origin's own name if this node does not know. */
+/* Names the node that a returned request belongs at, or its origin if that is unknown. */
 static void returns_name_node(struct membership *m, const struct request *q, char name[MESH_NAME_SIZE])
 {
     pthread_mutex_lock(&m->lock);

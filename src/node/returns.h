@@ -1,9 +1,3 @@
-/* Returns: the other side of recalls.h, at the node that a request was sent to.
- *
- * A request is *recallable* if it comes straight from the node where it began, and that node knows recalls. If it
- * cannot be delivered here, it is parked, and later ones for its id are parked behind it. Forwarding it would let the
- * sender's later requests overtake it on a direct route. It leaves when it can be delivered, when it is late, or when
- * its origin recalls it. */
 #ifndef NODE_RETURNS_H
 #define NODE_RETURNS_H
 
@@ -17,23 +11,20 @@ struct membership;
 struct node_link;
 struct request;
 
-/* ---- with the lock ---- */
+/* ---- at the receiver of a request ---- */
 
 bool returns_is_recallable(const struct membership *m, const struct request *q);
 
-/* Parks a recallable request that belongs at `peer`, and asks its origin for a recall. */
+/* Parks a recallable request that belongs at `peer`, and sends its origin `redirect`. */
 void returns_redirect(struct membership *m, struct request *q, uint16_t peer);
 
-/* Moves the parked requests that an EVENT_RECALL asks for to its list `returned`. */
+/* Moves the parked requests that an EVENT_RECALL covers to its list `returned`. */
 void returns_collect(struct membership *m, struct link_event *recall);
 
-/* The link has ended, so its parked casts will not be recalled: this node becomes their origin. The caller has a count
- * of the link. */
+/* Makes this node the origin of a dead link's parked casts. The caller must hold a reference to the link. */
 void returns_adopt(struct membership *m, struct node_link *link);
 
-/* ---- without the lock ---- */
-
-/* Sends the requests of returns_collect back and frees them, then sends `recalled`. */
+/* Sends back and frees the collected requests, then sends `recalled`. Call without the lock. */
 void returns_send(struct membership *m, struct link_event *recall);
 
 #endif

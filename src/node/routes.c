@@ -1,4 +1,4 @@
-/* The table of routes: see routes.h. */
+/* Insertion and lookup in the lock-free cache that maps a shard to the peer node that holds it. */
 #include "node/routes.h"
 
 static _Atomic uint64_t *routes_cell(struct routes *routes, const struct class *class, uint32_t shard)
@@ -6,14 +6,14 @@ static _Atomic uint64_t *routes_cell(struct routes *routes, const struct class *
     return &routes->cells[(shard + class->index * ROUTES_CLASS_STEP) % (1u << ROUTES_CELL_BITS)];
 }
 
-/* A route without its slot. */
+/* Builds an entry without its peer slot. */
 static uint64_t routes_entry(uint64_t state, const struct class *class, uint32_t shard)
 {
     uint64_t tag = (uint64_t) class->index << (ROUTES_SHARD_BITS - ROUTES_CELL_BITS) | shard >> ROUTES_CELL_BITS;
     return ((state >> 1) << ROUTES_TAG_BITS | tag) << ROUTES_SLOT_BITS;
 }
 
-_Static_assert(CLASSES_MAX << (ROUTES_SHARD_BITS - ROUTES_CELL_BITS) == 1 << ROUTES_TAG_BITS, "a tag has room");
+_Static_assert(CLASSES_MAX << (ROUTES_SHARD_BITS - ROUTES_CELL_BITS) == 1 << ROUTES_TAG_BITS, "the tag must fit every class and shard");
 
 void routes_note(struct routes *routes, const struct class *class, uint32_t shards, uint32_t shard, uint16_t slot)
 {

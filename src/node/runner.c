@@ -1,7 +1,5 @@
-/* The steps of the runner, and the tick: see runner.h.
- *
- * A step is an action of the cluster, an event or a request. The runner decides about it with the membership's lock,
- * and carries it out without. */
+/* Main loop of the task that drives the cluster state machine, and its timer. Each step handles one action, event or
+ * request: it is chosen under the membership's lock, and executed without it. */
 #include "node/runner.h"
 
 #include "base/clock.h"
@@ -27,11 +25,11 @@ struct runner_step {
     enum runner_step_kind kind;
     bool acting; /* the cluster has run, and may have more actions */
     struct cluster_action action;
-    struct node_link *link; /* to the peer that the action names, counted; or NULL */
+    struct node_link *link; /* reference to the action's peer, or NULL */
     struct link_event *event;
     struct request *request;
-    struct request_decision decision; /* about the request */
-    bool counted;                     /* it counts as waiting until it has been carried out, by this hash */
+    struct request_decision decision;
+    bool counted; /* the request counts as waiting, under `hash`, until it is executed */
     uint32_t hash;
 };
 
@@ -47,7 +45,7 @@ static void runner_take_action(struct membership *m, struct runner_step *step)
         request_wake(m, a->capability, a->shard);
 }
 
-/* Takes the first item of the queue. False: there is none, or the membership is closed. */
+/* Dequeues the first item. Returns false if there is none, or the membership is closed. */
 static bool runner_take_item(struct membership *m, struct runner_step *step)
 {
     struct runner_item *item = (struct runner_item *)m->runner.queue.next;
@@ -87,8 +85,8 @@ static void runner_run_cluster(struct membership *m)
     epochs_observe(m->runtime, membership_clock(m));
 }
 
-/* Decides about the next step: actions of the cluster come first, as long as it has any, then the first item of the
- * queue. False: nothing is left, or the membership is closed. With the lock. */
+/* Chooses the next step: the cluster's actions first, then the queue. Returns false if there is none. Requires the
+ * lock. */
 static bool runner_decide(struct membership *m, struct runner_step *step)
 {
     while (!step->acting || !cluster_next(m->cluster, &step->action)) {
@@ -101,7 +99,7 @@ static bool runner_decide(struct membership *m, struct runner_step *step)
     return true;
 }
 
-/* Without the lock. */
+/* Call without the lock. */
 static void runner_carry_out(struct membership *m, struct runner_step *step)
 {
     int rc = MESH_OK;
@@ -125,8 +123,8 @@ static void runner_carry_out(struct membership *m, struct runner_step *step)
 
 /* ---- the task ---- */
 
-/* Sets the tick to the time when the first request, yield, recall or call in a lane is late, or the cluster has to run.
- * With the lock. */
+/* Sets the tick to the earliest deadline of a request, yield, recall, pending call or the cluster. Requires the
+ * lock. */
 static void runner_set_tick(struct membership *m)
 {
     const uint64_t now_ms = clock_boot_ms(), wake_ms = cluster_wake_ms(m->cluster);
@@ -140,8 +138,7 @@ static void runner_set_tick(struct membership *m)
         runner_wake_at(m, clock_now_ns() + (wake_ms > now_ms ? wake_ms - now_ms : 0) * 1000000);
 }
 
-/* The last thing that a runner does: it opens the routes, or leaves what has come meanwhile to the next runner, which
- * comes at next_ns at the latest. */
+/* Opens the route cache and sets the tick for next_ns at the latest, or starts the next runner if work has arrived. */
 static void runner_end(struct membership *m, uint64_t next_ns)
 {
     struct runner *runner = &m->runner;
@@ -205,7 +202,7 @@ void runner_wake_for_cluster(struct membership *m)
     runner_wake(m);
 }
 
-/* ---- the tick: a deadline on worker 0 ---- */
+/* ---- the tick ---- */
 
 static void runner_on_post(struct worker *w, struct post *p)
 {

@@ -1,4 +1,4 @@
-/* Filling trays and delivering what is in them: see trays.h. */
+/* Double-buffered batches that carry peers' replies from the worker thread that reads a link to the calling worker. */
 #include "node/trays.h"
 
 #include <sched.h>
@@ -11,18 +11,18 @@
 #include "node/membership.h"
 #include "runtime/runtime.h"
 
-/* What stands in a tray before the bytes of an answer. */
+/* Precedes each reply's bytes in a batch. */
 struct tray_slip {
     struct node_link *link;
     size_t len;
 };
 
-/* Takes the answers in a tray for the caller to deliver: *len bytes in tray->out. by_post: the post has come, and may
- * be sent again. False: another thread still delivers what it has taken before. */
+/* Swaps the buffers, so that the caller can deliver *len bytes from `out`. by_post: called from the deferred callback,
+ * which may now be queued again. Returns false while another thread is still delivering. */
 static bool tray_take(struct tray *tray, bool by_post, size_t *len)
 {
     spin_lock(&tray->lock);
-    /* Acquire: pairs with the release in tray_deliver. */
+    /* Acquire: pairs with the release in reply_batch_deliver. */
     const bool is_free = !atomic_load_explicit(&tray->working, memory_order_acquire);
     if (is_free) {
         uint8_t *taken = tray->in;
@@ -40,7 +40,7 @@ static bool tray_take(struct tray *tray, bool by_post, size_t *len)
 static void tray_deliver(struct tray *tray, struct worker *w, bool by_post)
 {
     size_t len = 0;
-    while (!tray_take(tray, by_post, &len)) /* only when a link ends are there two threads for one tray */
+    while (!tray_take(tray, by_post, &len)) /* contended only during a flush */
         sched_yield();
     const uint8_t *from = tray->out;
     for (size_t at = 0; at < len;) {
@@ -50,7 +50,7 @@ static void tray_deliver(struct tray *tray, struct worker *w, bool by_post)
         link_answer(slip.link, w, (mesh_bytes){from + at, slip.len});
         at += slip.len;
     }
-    /* Release: pairs with the acquire in tray_take. Whoever waits there sees what came of it, and may write over it. */
+    /* Release: pairs with the acquire in reply_batch_take, which then sees the deliveries and may reuse the buffer. */
     atomic_store_explicit(&tray->working, false, memory_order_release);
 }
 
@@ -79,7 +79,7 @@ void trays_fini(struct trays *trays)
     free(trays->tray);
 }
 
-/* With the lock. False: there is no room. */
+/* Returns false if the batch is full. Requires the lock. */
 static bool tray_put(struct tray *tray, const struct tray_slip *slip, const void *bytes)
 {
     if (tray->len + sizeof *slip + slip->len > TRAY_BYTES)

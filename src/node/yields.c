@@ -1,4 +1,5 @@
-/* The yields that wait, and their end: see yields.h. */
+/* Tracking of shard handovers to Elixir Mesh nodes: each completes when its shards have no local process, or times
+ * out. */
 #include "node/yields.h"
 
 #include <stdlib.h>
@@ -9,9 +10,9 @@
 #include "node/membership.h"
 
 struct yields_waiter {
-    struct list in; /* membership->yields */
+    struct list in; /* in membership->yields */
     uint64_t until_ns;
-    struct yield_shards *sets; /* each with memory of its own: the bits, then the name of the capability */
+    struct yield_shards *sets; /* each has one allocation: the bits, then the capability's name */
     size_t count;
     void (*done)(void *context, bool vacant);
     void *context;
@@ -42,7 +43,7 @@ static void yields_free(struct yields_waiter *y)
     free(y);
 }
 
-/* With the lock. */
+/* Requires the lock. */
 static bool yields_is_vacant(const struct membership *m, const struct yields_waiter *y)
 {
     for (size_t i = 0; i < y->count; i++)
@@ -93,7 +94,7 @@ void yields_end(struct membership *m, struct list *ended)
         next = at->next;
         pthread_mutex_lock(&m->lock);
         const bool vacant = yields_is_vacant(m, y);
-        /* From here on the other node has YIELD_MS to say what it has. */
+        /* From now on, the peer has YIELD_MS to announce its capabilities. */
         for (size_t i = 0; i < y->count && !m->closed; i++)
             cluster_yield_until(m->cluster, y->sets[i].capability, clock_boot_ms() + YIELD_MS);
         runner_wake_for_cluster(m);

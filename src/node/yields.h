@@ -1,8 +1,7 @@
-/* Yields: shards that this node gives up to a node that takes them without a claim (cluster_yield), as nodes with Mesh
- * 0.1.4 do.
+/* Yields: handing shards to a node that takes them without a claim (cluster_yield), as Elixir Mesh 0.1.4 does.
  *
- * The other node asks, and waits until no process of these shards is left here. No thread of this node waits with it:
- * whatever ends in a shard starts the runner, which looks at the yields when it has nothing else to do. */
+ * The peer requests the shards, and waits until none of their processes is left here. No local thread blocks for that:
+ * progress in a shard starts the runner, which checks the yields before it goes idle. */
 #ifndef NODE_YIELDS_H
 #define NODE_YIELDS_H
 
@@ -16,31 +15,29 @@
 
 struct membership;
 
-/* For so long after a yield has ended, this node does not claim the shards again: in that time the other one has to
- * announce that it has the capability. */
+/* After a yield, how long this node refrains from claiming the shards, so that the peer can announce the capability. */
 enum { YIELD_MS = 3000 };
 
-/* Shards of a capability, as bits. */
+/* A bitmap of a capability's shards. */
 struct yield_shards {
     mesh_bytes capability;
     const uint64_t *bits;
     uint32_t shards;
 };
 
-/* Gives shards up; the sets are copied. After MESH_OK `done` is called once: when no process of them is left here
- * (vacant), or after timeout_ms, or when the membership closes. Another thread calls it, without a lock, maybe before
- * this returns. MESH_ESTOPPING: the node is closed, and `done` is not called. Any thread, without the lock. */
+/* Yields shards; copies the sets. After MESH_OK, `done` is called once: when the shards have no local process (vacant),
+ * on timeout, or when the membership closes. It runs on another thread without a lock, possibly before this returns.
+ * After MESH_ESTOPPING it is not called. Any thread, without the lock. */
 int yields_begin(struct membership *m, const struct yield_shards *sets, size_t count, uint32_t timeout_ms,
                  void (*done)(void *context, bool vacant), void *context);
 
-/* Moves those yields to `ended` whose shards are empty or whose time is over; with all, every one. With the lock, when
- * all actions have been carried out. */
+/* Moves vacant or expired yields, or all, to `ended`. Call with the lock, once all actions have been executed. */
 void yields_collect(struct membership *m, bool all, struct list *ended);
 
-/* Calls `done` of these yields, and frees them. Without the lock. */
+/* Calls each yield's `done`, and frees it. Call without the lock. */
 void yields_end(struct membership *m, struct list *ended);
 
-/* When the time of the first yield is over; UINT64_MAX: there is none. With the lock. */
+/* Returns the earliest yield's deadline, or UINT64_MAX. Requires the lock. */
 uint64_t yields_due_ns(const struct membership *m);
 
 #endif

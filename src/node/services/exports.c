@@ -1,6 +1,4 @@
-/* The exported functions and the calls of them: see exports.h.
- *
- * A call is freed when its function has returned and it has been answered, in whichever order that happens. */
+/* Table of the C functions that a program exports to other nodes' rpc, and the calls to them that are in flight. */
 #include "node/services/exports.h"
 
 #include <sched.h>
@@ -17,14 +15,14 @@
 #include "runtime/task.h"
 #include "runtime/ticket.h"
 
-/* A name that is exported, or was. */
+/* A name that is or was exported. */
 struct exports_entry {
     struct exports *exports;
     struct exports_entry *next;
     char *module, *function;
     uint32_t arity;
-    /* Under the lock. */
-    mesh_export_fn fn; /* NULL: nothing is exported under this name now */
+    /* Guarded by exports->lock. */
+    mesh_export_fn fn; /* NULL if currently unexported */
     void *context;
     uint32_t running; /* calls that have not returned */
 };
@@ -32,31 +30,29 @@ struct exports_entry {
 struct exports {
     struct runtime *runtime;
     struct spawn_table table;
-    pthread_mutex_t lock;    /* everything below, and part of each entry; before that of the table in the lock order */
-    pthread_cond_t returned; /* the last call of a name that was withdrawn */
+    pthread_mutex_t lock;    /* guards the fields below; taken before the table's lock */
+    pthread_cond_t returned; /* signalled when the last call of an unexported name returns */
     struct exports_entry *all;
     uint32_t count;
-    struct list open; /* calls that are not answered */
+    struct list open; /* calls without a reply yet */
     uint32_t open_count;
 };
 
-/* A call from another node. */
+/* A call from another node. Freed once its function has returned and its reply is sent, in either order. */
 struct exports_call {
-    struct list in; /* exports->open, until it is answered */
+    struct list in; /* in exports->open until the reply */
     struct exports_entry *export;
     struct spawn_asker *asker;
     uint64_t token;
     mesh_export_fn fn;
     void *context;
     mesh_from from;
-    _Atomic uint32_t refs; /* one until the function has returned, one until the call is answered */
+    _Atomic uint32_t refs; /* one until the function returns, one until the reply */
     size_t args_len;
     uint8_t args[];
 };
 
-/* ---- names ---- */
-
-/* Whether a module is one whose functions the node itself offers. */
+/* Whether a module's name is reserved for the node's built-in functions. */
 static bool exports_is_own(const char *module)
 {
     static const char *const own[] = {"mesh", "mesh_admin", "global", "erpc", "rpc", "Elixir.Process", "Elixir.Mesh"};
@@ -67,7 +63,7 @@ static bool exports_is_own(const char *module)
     return strncmp(module, below, sizeof below - 1) == 0;
 }
 
-/* With the lock. */
+/* Requires the lock. */
 static struct exports_entry *exports_find(const struct exports *e, const char *module, const char *function,
                                           uint32_t arity)
 {
@@ -81,7 +77,7 @@ static struct exports_entry *exports_find(const struct exports *e, const char *m
 
 static void exports_let_go(struct exports_call *o)
 {
-    /* Acquire and release: the last one frees what the other has used. */
+    /* Acquire-release: the other holder's accesses happen before the free. */
     if (atomic_fetch_sub_explicit(&o->refs, 1, memory_order_acq_rel) == 1)
         free(o);
 }
@@ -90,7 +86,7 @@ static void exports_put_error(mesh_buf *out, int error)
 {
     char name[SERVICE_ERROR_SIZE];
     mesh_buf_clear(out);
-    (void)mesh_put_atom(out, service_error(error, name)); /* it is short, and needs no memory */
+    (void)mesh_put_atom(out, service_error(error, name)); /* fits the inline buffer, so it cannot fail */
 }
 
 static void exports_on_answer(void *context, const uint64_t tags[2], int error, const mesh_result *result)
@@ -134,8 +130,7 @@ static int exports_run_task(mesh_node *node, void *arg)
     return MESH_OK;
 }
 
-/* Gives a call the function that is exported at this moment, and counts it. SPAWN_LATER: the call is to run; else it
- * has this outcome. */
+/* Binds a call to the currently exported function and counts it. Returns SPAWN_LATER, or why the call cannot run. */
 static enum spawn_outcome exports_begin(struct exports_entry *x, struct exports_call *o)
 {
     struct exports *e = x->exports;
@@ -185,12 +180,12 @@ static enum spawn_outcome exports_start(struct exports_entry *x, const struct sp
     return outcome;
 }
 
-/* The `run` of a struct spawn_function: a free one. */
+/* The `run` callback of every export's struct spawn_function. */
 static enum spawn_outcome exports_run(void *context, const struct spawn_call *call, mesh_buf *result)
 {
     struct exports_entry *x = context;
     struct runtime *rt = x->exports->runtime;
-    /* Sequentially consistent, as in runtime_stop: either that sees this caller and waits, or this sees `stopping`. */
+    /* Sequentially consistent: either runtime_stop sees this caller and waits, or this thread sees `stopping`. */
     atomic_fetch_add_explicit(&rt->callers, 1, memory_order_seq_cst);
     bool stops = atomic_load_explicit(&rt->stopping, memory_order_seq_cst);
     enum spawn_outcome outcome = stops ? SPAWN_EXIT : exports_start(x, call);
@@ -204,7 +199,7 @@ static enum spawn_outcome exports_run(void *context, const struct spawn_call *ca
 
 /* ---- adding and removing ---- */
 
-/* With the lock. */
+/* Requires the lock. */
 static int exports_insert(struct exports *e, const char *module, const char *function, uint32_t arity,
                           struct exports_entry **export)
 {
@@ -258,7 +253,7 @@ int exports_remove(struct exports *e, const char *module, const char *function, 
     int rc = x != NULL && x->fn != NULL ? MESH_OK : MESH_ENOMODULE;
     if (rc == MESH_OK)
         x->fn = NULL;
-    /* If the name is exported again meanwhile, the calls of the new function are not waited for. */
+    /* Stop waiting if the name is exported again meanwhile. */
     while (rc == MESH_OK && x->fn == NULL && x->running > 0)
         if (timeout_ms == 0 || wait_for_change(&e->returned, &e->lock, until_ns) != 0)
             rc = MESH_ETIMEOUT;
@@ -282,7 +277,7 @@ bool exports_has(struct exports *e, mesh_bytes module, mesh_bytes function, uint
     return x != NULL;
 }
 
-/* ---- life ---- */
+/* ---- set-up and teardown ---- */
 
 struct exports *exports_create(struct runtime *rt)
 {
@@ -299,7 +294,6 @@ struct spawn_table *exports_table(struct exports *e)
     return &e->table;
 }
 
-/* The first call that has not been answered; false: there is none. */
 static bool exports_first_open(struct exports *e, mesh_from *from)
 {
     pthread_mutex_lock(&e->lock);
@@ -314,7 +308,7 @@ void exports_close(struct exports *e)
 {
     mesh_from from;
     while (exports_first_open(e, &from))
-        if (ticket_drop(from) == MESH_EREPLIED) /* another thread answers it, and is about to take it out of the list */
+        if (ticket_drop(from) == MESH_EREPLIED) /* another thread is replying, and will unlink the call */
             sched_yield();
 }
 

@@ -1,4 +1,4 @@
-/* Adding and removing nodes: see live.h. */
+/* Lock-free updates of the process-wide set of running nodes, which lets the API reject a stopped node's pointer. */
 #include "node/services/live.h"
 
 #include <pthread.h>
@@ -6,7 +6,7 @@
 
 struct live_set live_sets[LIVE_SETS];
 
-/* In a forked child: the threads of the nodes are in the parent. */
+/* Runs in a forked child, which has none of the nodes' threads. */
 static void live_forget_all(void)
 {
     memset(live_sets, 0, sizeof live_sets);
@@ -14,10 +14,10 @@ static void live_forget_all(void)
 
 static void live_watch_forks(void)
 {
-    (void)pthread_atfork(NULL, NULL, live_forget_all); /* without memory for it a child finds them living, and waits */
+    (void)pthread_atfork(NULL, NULL, live_forget_all); /* if out of memory, calls in a child hang */
 }
 
-/* Replaces one address in a set by another, where NULL is a free place. False: `from` is not there. */
+/* Replaces `from` with `to` in a set, where NULL is a free entry. Returns false if `from` is absent. */
 static bool live_replace(struct live_set *set, const struct mesh_node *from, const struct mesh_node *to)
 {
     for (size_t i = 0; i < LIVE_WAYS; i++) {

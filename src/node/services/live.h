@@ -1,11 +1,10 @@
-/* The nodes of this program that have not been stopped, by their addresses.
+/* The set of this program's running nodes, by address.
  *
- * A program that uses a node after it was stopped is to get an error, and not to crash; and the memory of the node is
- * gone by then. So the functions of the API first look here. An address that a new node has got again means the new
- * node. In a forked child there is none: whoever called one there would wait for threads that only the parent has.
+ * API functions check it first, so that using a stopped and freed node returns an error instead of crashing. A reused
+ * address means the new node. The set is empty in a forked child, where calls would wait for the parent's threads.
  *
- * Looking takes no lock, and reads one cache line: the set that the address falls into. If a set is full, the nodes
- * without a place in it are only counted. As long as there is one, every address of that set passes for a live node. */
+ * A lookup takes no lock and reads one cache line of a set-associative table. Nodes that overflow a set are only
+ * counted, and while that count is nonzero, every address of that set is accepted. */
 #ifndef NODE_SERVICES_LIVE_H
 #define NODE_SERVICES_LIVE_H
 
@@ -30,7 +29,7 @@ static inline struct live_set *live_set_of(const struct mesh_node *node)
     return &live_sets[((uintptr_t)node >> 12) % LIVE_SETS];
 }
 
-/* Relaxed: a thread that has the address of a node got it after the node was added. */
+/* Relaxed: a thread can only have obtained a node's address after the node was added. */
 static inline bool live_has(const struct mesh_node *node)
 {
     struct live_set *set = live_set_of(node);

@@ -1,4 +1,4 @@
-/* The structure, the pointers and the texts stand behind each other in one allocation: see name_list.h. */
+/* Builder of mesh_names lists. The struct, the pointers and the strings share one allocation. */
 #include "node/services/name_list.h"
 
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* Lists of names, in the form that the public functions give them in. */
+/* Builder of the mesh_names lists that public functions return. */
 #ifndef NODE_SERVICES_NAME_LIST_H
 #define NODE_SERVICES_NAME_LIST_H
 
@@ -6,7 +6,7 @@
 
 #include <mesh/node.h>
 
-/* Copies count names, in their order, into one allocation, which the caller frees with mesh_names_free. MESH_ENOMEM. */
+/* Copies the names into a list that the caller frees with mesh_names_free. Errors: MESH_ENOMEM. */
 int name_list_create(const char *const *names, size_t count, mesh_names **out);
 
 #endif

@@ -1,4 +1,4 @@
-/* A ring of samples: see past.h. */
+/* Ring buffer with the last hour of a node's statistics, sampled every ten seconds. Thread-safe. */
 #include "node/services/past.h"
 
 #include <pthread.h>
@@ -13,7 +13,7 @@
 #include "runtime/stats.h"
 #include "store/store.h"
 
-/* Numbers alone, and as they are called. */
+/* The sampled values. Each name is also its key in the reply. */
 #define PAST_COLUMNS(X)                                                                                                \
     X(span_ms)                                                                                                         \
     X(calls)                                                                                                           \
@@ -45,17 +45,17 @@ enum { PAST_COLUMN_COUNT = sizeof past_columns / sizeof past_columns[0] };
 
 struct past {
     struct runtime *runtime;
-    pthread_mutex_t lock; /* below */
-    uint64_t last_ns;     /* when the last sample was taken, or when this began */
+    pthread_mutex_t lock; /* guards the fields below */
+    uint64_t last_ns;     /* time of the last sample, or of creation */
     uint64_t calls, errors;
-    struct stats_histograms times; /* these three since the node's start, until then */
-    size_t count;                  /* samples ever taken: the next one goes to count % PAST_SAMPLES */
+    struct stats_histograms times; /* with calls and errors: the totals at last_ns */
+    size_t count;                  /* samples ever taken; indexes the ring */
     struct past_sample samples[PAST_SAMPLES];
 };
 
-/* ---- taking ------------------------------------------------------------------------------------------------------ */
+/* ---- sampling ---- */
 
-/* The second number of /proc/self/statm, in pages; 0 where there is none. */
+/* The second field of /proc/self/statm is the resident size in pages. */
 uint64_t past_read_memory(void)
 {
     unsigned long size, resident = 0;
@@ -76,7 +76,7 @@ static uint64_t past_read_unsaved(const struct runtime *rt)
     return health.waiting;
 }
 
-/* Turns the times since the start into those since the last sample, and remembers the former. */
+/* Turns the cumulative histogram *times into the difference from *last, and updates *last. */
 static void past_subtract(struct histogram_snapshot *times, struct histogram_snapshot *last)
 {
     times->count = 0;
@@ -119,14 +119,14 @@ static void past_take(struct past *p, uint64_t now_ns)
     p->count++;
 }
 
-/* ---- telling ----------------------------------------------------------------------------------------------------- */
+/* ---- reporting ---- */
 
 static const struct past_sample *past_sample_at(const struct past *p, size_t number)
 {
     return &p->samples[number % PAST_SAMPLES];
 }
 
-/* The first sample that is not older than that; p->count if all are. */
+/* Returns the first sample at or after since_ns, or p->count if there is none. */
 static size_t past_find(const struct past *p, uint64_t since_ns)
 {
     size_t first = p->count > PAST_SAMPLES ? p->count - PAST_SAMPLES : 0;
@@ -163,8 +163,6 @@ int past_put(struct past *p, uint32_t seconds, mesh_buf *out)
     pthread_mutex_unlock(&p->lock);
     return rc;
 }
-
-/* ---- life -------------------------------------------------------------------------------------------------------- */
 
 struct past *past_create(struct runtime *rt)
 {

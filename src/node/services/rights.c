@@ -1,4 +1,4 @@
-/* The rules stand in one list, and for each peer that some of them keep out, which of them name it. */
+/* Access rules for capabilities (may_call, may_serve), and for each restricted peer the rules that it matches. */
 #include "node/services/rights.h"
 
 #include <pthread.h>
@@ -14,28 +14,28 @@ enum right { RIGHT_CALL, RIGHT_SERVE };
 
 struct rights_rule {
     enum right right;
-    mesh_bytes capability, name; /* views of text */
+    mesh_bytes capability, name; /* point into text */
     char *text;
 };
 
 struct rights_peer {
     struct rights_peer *next;
     char *name;
-    bool named[]; /* by the rule */
+    bool named[]; /* by rule: the peer's certificate has the rule's name */
 };
 
 struct rights {
     size_t count;
-    struct rights_rule *rules; /* constant, as is … */
-    bool *self;                /* … which of them name this node; NULL: it is not known yet */
-    pthread_rwlock_t lock;     /* of the list. A leaf */
+    struct rights_rule *rules; /* immutable */
+    bool *self;                /* by rule, like `named`; NULL until rights_set_self */
+    pthread_rwlock_t lock;     /* leaf lock; guards `peers` */
     struct rights_peer *peers;
-    _Atomic size_t peer_count; /* of the list: 0: there is nobody to look for */
+    _Atomic size_t peer_count; /* length of `peers`; lookups skip the lock if it is 0 */
 };
 
-/* ---- rules ------------------------------------------------------------------------------------------------------- */
+/* ---- rules ---- */
 
-/* "CAPABILITY=NAME". A name has no = in it, a capability may have. */
+/* Parses "CAPABILITY=NAME". The capability may contain '=', the name may not. */
 static bool rights_read_rule(struct rights_rule *rule, enum right right, const char *text, mesh_reason *reason)
 {
     const char *at = text != NULL ? strrchr(text, '=') : NULL;
@@ -59,7 +59,7 @@ bool rights_create(const mesh_cluster_options *o, struct rights **rights, mesh_r
         return true;
     if (o->tls_cert == NULL) {
         snprintf(reason->text, sizeof reason->text,
-                 "may_call, may_serve: expected tls_cert as well, since rights are those of names in certificates");
+                 "may_call, may_serve: expected tls_cert as well, because the rules match names in certificates");
         return false;
     }
     struct rights *r = must_calloc(1, sizeof *r);
@@ -95,14 +95,14 @@ void rights_destroy(struct rights *r)
     free(r);
 }
 
-/* ---- peers ------------------------------------------------------------------------------------------------------- */
+/* ---- peers ---- */
 
 static bool rights_same(mesh_bytes a, mesh_bytes b)
 {
     return a.len == b.len && memcmp(a.data, b.data, a.len) == 0;
 }
 
-/* Whether one of the rules for the capability names a node, or there is none. named: by the rule. */
+/* Whether the capability has no rules, or the node matches one of them. */
 static bool rights_allow_one(const struct rights *r, const bool *named, enum right right, mesh_bytes capability)
 {
     bool ruled = false;
@@ -180,7 +180,7 @@ bool rights_may_serve_here(const struct rights *r, mesh_bytes capability)
 
 static bool rights_allow(struct rights *r, mesh_bytes peer, enum right right, mesh_bytes capability)
 {
-    /* Relaxed: a peer is counted before anything that it sends is looked at, by the thread that looks. */
+    /* Relaxed: the thread that handles a peer's messages has counted the peer before. */
     if (r == NULL || atomic_load_explicit(&r->peer_count, memory_order_relaxed) == 0)
         return true;
     pthread_rwlock_rdlock(&r->lock);
@@ -203,9 +203,9 @@ bool rights_may_serve(struct rights *r, mesh_bytes peer, mesh_bytes capability)
     return rights_allow(r, peer, RIGHT_SERVE, capability);
 }
 
-/* ---- messages about shards --------------------------------------------------------------------------------------- */
+/* ---- cluster messages ---- */
 
-/* Whether the peer may serve all capabilities of a list of tuples that begin with one. */
+/* Whether the peer may serve every capability in a list of tuples, each of which begins with a capability. */
 static bool rights_allow_list(struct rights *r, mesh_bytes peer, const struct cluster_message *m, enum cluster_field f)
 {
     struct items it = message_items(m, f);
@@ -223,8 +223,8 @@ bool rights_may_say(struct rights *r, mesh_bytes peer, mesh_bytes message)
 {
     struct cluster_message m;
     if (rights_may_serve(r, peer, (mesh_bytes){NULL, 0}) || message_read(message, &m) != MESH_OK)
-        return true; /* what cannot be read is the cluster's to refuse */
-    /* Every node answers claims, also of shards that it never had. */
+        return true; /* the cluster rejects malformed messages */
+    /* Every node replies to claims, even for shards that it may not serve. */
     const bool answers = m.op == OP_GRANT || m.op == OP_BACKS || m.op == OP_AGAIN || m.op == OP_ACK;
     return (answers || !message_has(&m, F_CAP) || rights_may_serve(r, peer, message_bytes(&m, F_CAP))) &&
            rights_allow_list(r, peer, &m, F_ENTRIES) && rights_allow_list(r, peer, &m, F_HOLDS) &&

@@ -1,13 +1,13 @@
-/* Rights: which nodes may call a capability, and which may serve it, by the names in their certificates. A capability
- * that no rule names is everybody's.
+/* Access control: which nodes may call or serve a capability, by the names in their TLS certificates. A capability
+ * without rules is open to all. The checks are made in these places:
  *
- *     C nodes        calls and casts are refused where they come in (request_routing.c). A node that says it serves
- *                    what it may not is of no use as a member: its link ends (events.c)
- *     all others     calls by the owner of Mesh 0.1.4 (join/owner.c) and by the name `mesh` are refused; for what goes
- * to a pid there is no such process (remote/remote.c) mesh_admin     is for nodes that may call everything
- * (join/services.c)
+ *      request_routing.c   rejects calls and casts from C nodes
+ *      events.c            closes the link of a node that announces a capability that it may not serve
+ *      join/owner.c        rejects calls from Elixir Mesh
+ *      remote/             rejects calls to the name `mesh`, and hides the capability's pids
+ *      join/services.c     limits mesh_admin to nodes that may call everything
  *
- * Only peers that are kept out of something are known here: all others cost nothing. Any thread. */
+ * Only restricted peers are recorded, so the others cost nothing. Thread-safe. A NULL `r` allows everything. */
 #ifndef NODE_SERVICES_RIGHTS_H
 #define NODE_SERVICES_RIGHTS_H
 
@@ -18,27 +18,25 @@
 
 struct rights;
 
-/* The rules of a node, copied. NULL in *rights: there are none. False, with the reason: one has not the form. */
+/* Copies a node's rules; *rights is NULL if there are none. Returns false and a reason if they are invalid. */
 bool rights_create(const mesh_cluster_options *options, struct rights **rights, mesh_reason *reason);
-void rights_destroy(struct rights *r); /* NULL is allowed */
+void rights_destroy(struct rights *r);
 
-/* A peer is connected, before anything that it sends is looked at; is_named says whether its certificate has a name. */
+/* Records a peer before its first message is handled. is_named tests whether the certificate `of` has a name. */
 void rights_peer_up(struct rights *r, mesh_bytes peer, bool (*is_named)(const void *of, mesh_bytes name),
                     const void *of);
 void rights_peer_down(struct rights *r, mesh_bytes peer);
 
-/* The same of this node, and whether it may itself serve a capability; before the first. */
+/* Records this node's own certificate. Call it before rights_may_serve_here. */
 void rights_self(struct rights *r, bool (*is_named)(const void *of, mesh_bytes name), const void *of);
 bool rights_may_serve_here(const struct rights *r, mesh_bytes capability);
 
-/* Whether a peer may call a capability, or, without data in its name, all that there are. r: NULL: everything is
- * allowed. */
+/* Whether a peer may call or serve a capability, or all capabilities if its data is NULL. */
 bool rights_may_call(struct rights *r, mesh_bytes peer, mesh_bytes capability);
 
-/* Likewise, whether it may serve it. */
 bool rights_may_serve(struct rights *r, mesh_bytes peer, mesh_bytes capability);
 
-/* Whether a C node may say what it says about shards (cluster/message.h): nothing of what it may not serve. */
+/* Whether a C node's cluster message (cluster/message.h) concerns only capabilities that the node may serve. */
 bool rights_may_say(struct rights *r, mesh_bytes peer, mesh_bytes message);
 
 #endif

@@ -1,9 +1,9 @@
-/* Matching the forms that an outcome has: see beam_outcome.h. */
+/* Decoder of the exit reasons in which an Elixir Mesh node reports the result of a call or cast. Pure functions. */
 #include "node/wire/beam_outcome.h"
 
 #include "otp/service.h"
 
-/* Whether a process has ended since its GenServer.call has failed; with which reason, and whom it called. */
+/* Whether an exit reason is that of a failed GenServer.call. If so, returns the inner reason and the callee. */
 static bool beam_outcome_is_call_exit(mesh_term reason, mesh_term *inner, mesh_term *callee)
 {
     mesh_bytes module;
@@ -14,7 +14,7 @@ static bool beam_outcome_is_call_exit(mesh_term reason, mesh_term *inner, mesh_t
     return is;
 }
 
-/* The process that asked the owner has exited. */
+/* Decodes the exit of the erpc process that called the shard owner. */
 static void beam_outcome_read_exit(mesh_term reason, struct beam_outcome *o)
 {
     mesh_term inner, callee;
@@ -25,14 +25,14 @@ static void beam_outcome_read_exit(mesh_term reason, struct beam_outcome *o)
         calls++;
     }
     o->value = reason;
-    /* With one call and noproc the owner was not there: GenServer.call monitors before it sends. With two calls noproc
-     * is no proof that the process had ended before, since it may have ended with this reason. */
+    /* noproc at depth one means that the owner was absent, because GenServer.call monitors before it sends. At depth
+     * two it proves nothing: the actor may have handled the request and then exited with that reason. */
     o->again = calls == 1 && mesh_match(callee, "{:via, _, _}") == MESH_OK && mesh_match(reason, ":noproc") == MESH_OK;
     if (calls > 0 && mesh_match(reason, ":timeout") == MESH_OK)
-        o->error = MESH_ETIMEOUT; /* after the 5 s that Mesh waits there */
+        o->error = MESH_ETIMEOUT; /* Elixir Mesh's own 5 s timeout */
 }
 
-/* The value was {error, Reason}. */
+/* Decodes {error, Reason}. */
 static void beam_outcome_read_refusal(mesh_term reason, struct beam_outcome *o)
 {
     mesh_term stack = {0};
@@ -66,7 +66,7 @@ static void beam_outcome_read_error(mesh_term reason, mesh_term stack, struct be
     o->error = MESH_ECRASHED;
     if (mesh_match(reason, ":undef") == MESH_OK &&
         mesh_match(stack, "[{:\"Elixir.Mesh.Actors.ActorOwner\", _, _, _} | ~t]", &rest) == MESH_OK)
-        o->error = MESH_ENOCAPABILITY; /* the node has no Mesh, whatever it has announced */
+        o->error = MESH_ENOCAPABILITY; /* the node announced the capability but does not run Mesh */
     else if (mesh_build(space, "{~t, ~t}", reason, stack) == MESH_OK)
         o->value = mesh_buf_term(space);
     mesh_term_release(&rest);

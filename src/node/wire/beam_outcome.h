@@ -1,16 +1,13 @@
-/* How a request to the owner of a shard on a BEAM node has ended. erpc has called the owner in a process of its own,
- * and the reason with which that process has ended tells the outcome:
+/* Decoder for the result of a request to a shard's owner process on an Elixir Mesh node. erpc calls the owner from a
+ * temporary process, whose exit reason carries the result:
  *
- *     {Ref, return, {ok, Pid, Reply}}      the reply, and the process that gave it
- *     {Ref, return, ok}                    a cast was handed on
- *     {Ref, return, {error, Reason}}       the process did not start
- *     {Ref, exit, {R, {'Elixir.GenServer', call, [{via, ...} | _]}}}
- *                                          the owner ended with R; or, if R has this form itself, the owner called the
- *                                          process, and that ended
- *     {Ref, error, Reason, Stack}          ActorOwner itself failed: for instance, the node has no Mesh
- *     anything else                        the process of erpc was ended from outside
- *
- * A pure function. */
+ *      {Ref, return, {ok, Pid, Reply}}      the reply, and the actor that sent it
+ *      {Ref, return, ok}                    a cast was forwarded
+ *      {Ref, return, {error, Reason}}       the actor did not start
+ *      {Ref, exit, {R, {'Elixir.GenServer', call, [{via, ...} | _]}}}
+ *                                           the owner exited with R or, if R has this form too, the actor did
+ *      {Ref, error, Reason, Stack}          ActorOwner itself failed, for instance on a node without Mesh
+ *      anything else                        the erpc process was killed */
 #ifndef NODE_WIRE_BEAM_OUTCOME_H
 #define NODE_WIRE_BEAM_OUTCOME_H
 
@@ -18,13 +15,13 @@
 
 struct beam_outcome {
     int error;
-    bool again;      /* after an error: the request was certainly not handled, and may be tried again */
-    mesh_term value; /* the reply, or the reason; empty: there is none */
-    mesh_term pid;   /* the process that answered; empty: none, or it is not known */
+    bool again;      /* the failed request was certainly not handled, and is safe to retry */
+    mesh_term value; /* the reply or the error reason; may be empty */
+    mesh_term pid;   /* the actor that replied; empty if unknown */
 };
 
-/* Reads the reason of a DOWN, a checked term. The terms of *o are views of it, or of what is put into space, an empty
- * buffer: both have to stay as long as *o is used. */
+/* Decodes the validated reason of a DOWN. The terms in *o point into `down` or into `space`, an empty buffer, so both
+ * must outlive *o. Pure. */
 void beam_outcome_read(mesh_term down, struct beam_outcome *o, mesh_buf *space);
 
 #endif

@@ -1,4 +1,4 @@
-/* Writing and reading briefs: see brief.h. */
+/* Encoder and decoder of compact frames, the fixed-layout form of common requests and replies between C nodes. */
 #include "node/wire/brief.h"
 
 #include <string.h>
@@ -10,15 +10,15 @@
 #include "term/wire.h"
 
 enum {
-    BRIEF_REQUEST_BYTES = 28, /* before the chain */
-    BRIEF_NUMBER_AT = 12,     /* in these */
+    BRIEF_REQUEST_BYTES = 28, /* header, before the chain */
+    BRIEF_NUMBER_AT = 12,     /* offset in the header */
     BRIEF_LINK_BYTES = 16,
-    BRIEF_REPLY_BYTES = 25, /* before the value */
+    BRIEF_REPLY_BYTES = 25, /* header, before the value */
 };
 
 _Static_assert(MESH_NAME_SIZE - 1 <= UINT8_MAX, "the length of a name is one byte");
 
-/* ---- writing ---- */
+/* ---- encoding ---- */
 
 static ON_PATH uint8_t *brief_put_bytes(uint8_t *to, mesh_bytes bytes)
 {
@@ -72,9 +72,9 @@ ON_PATH size_t brief_put_reply(uint8_t to[BRIEF_MAX_BYTES], uint64_t number, uin
     return BRIEF_REPLY_BYTES + value.len;
 }
 
-/* ---- reading ---- */
+/* ---- decoding ---- */
 
-/* Exactly one term, or none. */
+/* Validates that `bytes` is empty or exactly one term. */
 static ON_PATH int brief_take_term(mesh_bytes bytes, mesh_term *out)
 {
     if (bytes.len == 0)

@@ -1,9 +1,9 @@
-/* Writes and reads the message `chase`: see chase_message.h. */
+/* Encoder and decoder of deadlock probes between C nodes: the `chase` message of docs/wire.md. */
 #include "node/wire/chase_message.h"
 
 #include <string.h>
 
-/* ---- writing ---- */
+/* ---- encoding ---- */
 
 static int chase_message_put_wait(mesh_buf *out, const struct chase_wait *wait)
 {
@@ -35,7 +35,6 @@ static int chase_message_put_ring(mesh_buf *out, const struct deadlock_question 
     return rc == MESH_OK ? mesh_put_empty(out) : rc;
 }
 
-/* Whom it is for. */
 static int chase_message_put_to(mesh_buf *out, const struct chase_message *message)
 {
     if (message->server != 0)
@@ -66,7 +65,7 @@ int chase_message_write(const struct chase_message *message, mesh_buf *out)
     return rc;
 }
 
-/* ---- reading ---- */
+/* ---- decoding ---- */
 
 static bool chase_message_is_name(mesh_bytes name)
 {
@@ -80,7 +79,7 @@ static bool chase_message_read_waits(mesh_term term, struct chase *c)
                       &c->victim.since_us, &c->asker.pid, &c->asker.call, &c->asker.since_us) == MESH_OK;
 }
 
-/* Keeps the names of a ring as they are: the runtime puts them into a reason. False: there are too many, or others. */
+/* Copies the cycle's {Module, Id} terms verbatim, for the error reason. Fails if they are too long or malformed. */
 static bool chase_message_read_ring(mesh_term ring, struct deadlock_question *q)
 {
     mesh_reader r = mesh_reader_of(ring);
@@ -131,7 +130,7 @@ int chase_message_read(mesh_bytes bytes, struct chase_message *message)
     uint64_t version;
     const mesh_term term = {.data = bytes.data, .len = bytes.len};
     mesh_reader r = mesh_reader_of(term);
-    /* Nobody has checked the bytes yet, but readers never go past their end. */
+    /* The bytes are not validated yet, but the reader is bounds-checked. */
     if (mesh_read_tuple(&r, &arity) != MESH_OK || arity != 4 || mesh_read_atom_named(&r, "mesh") != MESH_OK ||
         mesh_read_uint(&r, &version) != MESH_OK || mesh_read_atom_named(&r, "chase") != MESH_OK)
         return MESH_ENOMATCH;
@@ -139,6 +138,6 @@ int chase_message_read(mesh_bytes bytes, struct chase_message *message)
     int rc = mesh_term_check(bytes.data, bytes.len, &limits, NULL);
     if (rc != MESH_OK)
         return rc;
-    *message = (struct chase_message){.question.task = NULL}; /* and all else that is not in it */
+    *message = (struct chase_message){.question.task = NULL}; /* zeroes the fields that are not on the wire */
     return chase_message_read_all(term, message) ? MESH_OK : MESH_EBADTERM;
 }

@@ -1,13 +1,12 @@
-/* Writes envelopes, and reads those that have exactly the form in which it writes them: see envelope.h.
+/* Encoder and fast-path decoder of envelopes, the Erlang terms that carry requests and replies between C nodes.
  *
- * The bytes are those of a term, but the general writer and reader of terms are not used. A message is a row of
- * constant names with values between them. So it is written in one go, and read by comparing the names with those that
- * would have been written. If anything differs, the general reader (envelope_any.c) takes the message. The form, with
- * its tags:
+ * An envelope is a fixed sequence of atoms with values between them, so the general term library is bypassed: encoding
+ * is one pass, and decoding compares the atoms with the expected bytes. Any mismatch falls back to the general decoder
+ * (envelope_any.c). The layout, with external term format tags:
  *
- *   104 4   119 4 "mesh"   97 1   119 n op   116 u32 pairs   then keys in their order, those that are there:
- *   119 n key   value: an integer, a binary (109 u32 n, bytes), a term as it is; chain: 108 u32 n, n × 104 2 integer
- *   integer, 106; pid: 88 119 n node u32 u32 u32 */
+ *    104 4   119 4 "mesh"   97 1   119 n op   116 u32 pairs   then the keys that are present, in order:
+ *    119 n key   value: an integer, a binary (109 u32 n, bytes) or a verbatim term
+ *    chain: 108 u32 n, n × (104 2 integer integer), 106          pid: 88 119 n node u32 u32 u32 */
 #include "node/wire/envelope.h"
 
 #include <string.h>
@@ -22,11 +21,11 @@
 static const uint8_t envelope_head[] = {
     TAG_SMALL_TUPLE, 4, TAG_SMALL_ATOM_UTF8, 4, 'm', 'e', 's', 'h', TAG_SMALL_INTEGER, ENVELOPE_VERSION};
 
-/* The most bytes that a message has beside names, ids, terms and the chain; and that an element of the chain has. Both
- * with room for names that are written with all their 16 bytes, of which the next value overwrites some. */
+/* Maximum size of a message without its names, id, terms and chain, and of one chain element. Includes slack for atoms,
+ * which are always copied as 16 bytes and partly overwritten by the next value. */
 enum { ENVELOPE_FRAME_BYTES = 256, ENVELOPE_CHAIN_BYTES = 2 + 2 * WIRE_INT_MAX };
 
-/* ---- writing ---- */
+/* ---- encoding ---- */
 
 static ON_PATH uint8_t *envelope_put_name(uint8_t *p, const struct envelope_name *name)
 {
@@ -134,7 +133,7 @@ static uint8_t *envelope_put_reply(uint8_t *p, const struct envelope *e, uint32_
     return p;
 }
 
-/* Writes a message to p. Returns its end. */
+/* Returns the end of the encoded message. */
 static uint8_t *envelope_put_all(uint8_t *p, const struct envelope *e)
 {
     uint32_t pairs = 1u + (e->number != 0) + (e->trace != 0);
@@ -163,7 +162,7 @@ static uint8_t *envelope_put_all(uint8_t *p, const struct envelope *e)
     return p;
 }
 
-/* So many bytes are enough for a message; 0: it has more than a message may have. */
+/* Returns an upper bound of the encoded size, or 0 if the message is too large. */
 static size_t envelope_room(const struct envelope *e)
 {
     size_t room = ENVELOPE_FRAME_BYTES;
@@ -204,13 +203,12 @@ int envelope_write(const struct envelope *e, struct letter *letter)
     return MESH_OK;
 }
 
-/* ---- reading ---- */
+/* ---- decoding ---- */
 
-/* What is left to be read. Each function below takes what it is named for, or returns false: it is not next, or not in
- * this form. */
+/* The unread input. Each envelope_take_ function consumes one item, or returns false if the input differs. */
 struct envelope_cursor {
     const uint8_t *at, *end;
-    uint32_t keys; /* that were taken */
+    uint32_t keys; /* number consumed */
 };
 
 static ON_PATH size_t envelope_left(const struct envelope_cursor *c)
@@ -218,7 +216,7 @@ static ON_PATH size_t envelope_left(const struct envelope_cursor *c)
     return (size_t)(c->end - c->at);
 }
 
-/* Compares 4 to 16 bytes without a call: the first 4 or 8 of them, and the last, which may overlap. */
+/* Compares 4 to 16 bytes inline, as two possibly overlapping words. */
 static ON_PATH bool envelope_is_same(const uint8_t *a, const uint8_t *b, size_t len)
 {
     if (len >= 8)
@@ -327,10 +325,10 @@ static ON_PATH bool envelope_take_pid(struct envelope_cursor *c, mesh_pid *pid)
     pid->number = (uint64_t)wire_u32(p + 4) << 32 | wire_u32(p);
     pid->creation = wire_u32(p + 8);
     c->at = p + 12;
-    return (all & UINT64_C(0x8080808080808080)) == 0; /* a name that is not ASCII is checked by the general reader */
+    return (all & UINT64_C(0x8080808080808080)) == 0; /* the general decoder validates non-ASCII names */
 }
 
-/* Takes a key if it is next, and notes it in *have. The caller takes its value. */
+/* Consumes a key if it is next, and sets its bit in *have. The caller consumes the value. */
 static ON_PATH bool envelope_take_key(struct envelope_cursor *c, enum envelope_key key, uint32_t *have)
 {
     bool is = envelope_take_name(c, &envelope_keys[key]);

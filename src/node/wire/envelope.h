@@ -1,14 +1,9 @@
-/* Envelopes: calls, casts and their answers in the form in which C nodes send them, {mesh, Version, Op, #{Key =>
- * Value}} (docs/wire.md).
+/* Envelopes: calls, casts and replies between C nodes, encoded as {mesh, Version, Op, #{Key => Value}} (docs/wire.md).
  *
- * This reads and writes, and knows no thread and no clock. An envelope that was read has views of the bytes that it
- * came in; their terms have been checked. Unknown keys are skipped; a known key with a value of the wrong type is
- * malformed.
- *
- * The usual requests and replies go in a shorter form where both nodes know it: brief.h.
- *
- * Nearly all messages come from nodes of this version. Those that have exactly the form that envelope_write gives them
- * are read by comparison (envelope.c), all others as terms (envelope_any.c). */
+ * A decoded envelope points into the received bytes, and its terms are validated. Unknown keys are skipped; a known key
+ * with a value of the wrong type is malformed. Messages exactly as envelope_write produces them take a fast path
+ * (envelope.c), and all others a general decoder (envelope_any.c). Common requests and replies also have a shorter
+ * encoding (compact.h). All functions are pure. */
 #ifndef NODE_WIRE_ENVELOPE_H
 #define NODE_WIRE_ENVELOPE_H
 
@@ -22,63 +17,62 @@
 #include "term/block.h"
 
 #define ENVELOPE_VERSION 1u
-#define ENVELOPE_LEFT_MAX_MS UINT64_C(0x7ffffffe) /* a call with more time than this has no end */
-#define ENVELOPE_ROOM_BYTES 16384u                /* that an envelope adds to its terms, at most */
+#define ENVELOPE_LEFT_MAX_MS UINT64_C(0x7ffffffe) /* a longer timeout means no deadline */
+#define ENVELOPE_ROOM_BYTES 16384u                /* maximum overhead beyond an envelope's terms */
 
 enum envelope_op {
     ENVELOPE_CALL,
     ENVELOPE_CAST,
     ENVELOPE_REPLY,
     ENVELOPE_MOVED,
-    ENVELOPE_SYNC,     /* asks for a SYNCED when all that came before it on this link has taken effect */
-    ENVELOPE_SYNCED,   /* the answer to that */
-    ENVELOPE_POST,     /* calls that are to be handled once, which … */
-    ENVELOPE_ONCE,     /* … nodes that cannot do that ignore: read as ENVELOPE_CALL, with `once` */
-    ENVELOPE_REDIRECT, /* these three are about a shard: recalls.h */
+    ENVELOPE_SYNC, /* requests a SYNCED once all earlier messages on this link have taken effect */
+    ENVELOPE_SYNCED,
+    ENVELOPE_POST,     /* exactly-once calls, which older nodes must ignore; this op and the next */
+    ENVELOPE_ONCE,     /* decode as ENVELOPE_CALL with `once` set */
+    ENVELOPE_REDIRECT, /* the next three concern a shard (recalls.h) */
     ENVELOPE_RECALL,
     ENVELOPE_RECALLED,
-    ENVELOPE_OTHER, /* none of these: for cluster_receive, or of a later version */
+    ENVELOPE_OTHER, /* a cluster message, or an op of a later version */
 };
 
-/* How the receiver of a request treats it, between nodes that know recalls. */
+/* How the receiver treats a request, between nodes that support recalls. */
 enum envelope_way {
     ENVELOPE_USUAL,
-    ENVELOPE_RELAYED,  /* its origin will not recall it: the receiver forwards it, or answers `moved` */
-    ENVELOPE_RETURNED, /* a cast of the receiver, in answer to a recall; `node` is to be asked */
+    ENVELOPE_RELAYED,  /* not recallable: the receiver forwards it, or replies `moved` */
+    ENVELOPE_RETURNED, /* the receiver's own cast, returned after a recall; `node` is its new target */
 };
 
 struct envelope {
     enum envelope_op op;
-    uint64_t number; /* that the sender has given the call; of a cast 0 */
+    uint64_t number; /* assigned to a call by the sender; 0 for a cast */
     uint64_t clock;
-    uint64_t trace; /* of the request: the same at all nodes that it comes by */
+    uint64_t trace; /* identifies the request on every hop */
 
     /* call, cast */
-    uint64_t left_ms; /* what is left of its time; 0: it has no end */
+    uint64_t left_ms; /* remaining time; 0 for no deadline */
     uint32_t hops;
     bool followed;
-    uint8_t once; /* of a call: enum message_once */
+    uint8_t once; /* enum message_once; calls only */
     uint8_t way;  /* enum envelope_way */
     mesh_bytes capability, module, id;
-    mesh_term payload, init_arg;   /* data NULL: nil */
-    const mesh_trace *traceparent; /* NULL: none */
+    mesh_term payload, init_arg;   /* NULL data for nil */
+    const mesh_trace *traceparent; /* may be NULL */
     uint32_t chain_count;
-    struct link_of_chain chain[MESSAGE_CHAIN_MAX]; /* `call` of each: exclusive-or the hash of its node */
+    struct link_of_chain chain[MESSAGE_CHAIN_MAX]; /* each `call` is XORed with its node's hash */
 
     /* reply */
-    int error;       /* of mesh/error.h; MESH_OK: value is the reply */
-    mesh_term value; /* the reply or the reason; data NULL: nil */
-    mesh_pid pid;    /* the process that answered; number 0: none */
+    int error;       /* if MESH_OK, `value` is the reply */
+    mesh_term value; /* the reply or the error reason; NULL data for nil */
+    mesh_pid pid;    /* the process that replied; number 0 if none */
 
-    /* moved, and a returned cast */
-    mesh_bytes node; /* to be asked instead */
+    /* moved, and returned casts */
+    mesh_bytes node; /* the node to try instead */
 
-    /* redirect, recall, recalled; these have a capability, too */
+    /* redirect, recall and recalled, which also set `capability` */
     uint32_t shard;
 };
 
-/* Makes an empty envelope. The elements of the chain and the bytes of the node's name stay as they are: they are many,
- * and nobody reads them while chain_count is 0 and the name is empty. */
+/* Resets an envelope. Skips the large chain and node name arrays, which are not read while they count as empty. */
 static ON_PATH void envelope_clear(struct envelope *e, enum envelope_op op)
 {
     e->op = op;
@@ -101,25 +95,23 @@ static ON_PATH void envelope_clear(struct envelope *e, enum envelope_op op)
     e->pid.node[0] = '\0';
 }
 
-/* Reads the bytes of a message from a peer. max_bytes: the limit of a term in it. If e->op is ENVELOPE_OTHER then,
- * nothing else of *e is set, and the rest of the message has not been checked. MESH_EBADTERM, MESH_ETOOBIG,
- * MESH_ENOMEM. */
+/* Decodes a peer's message. max_bytes limits each term in it. For ENVELOPE_OTHER only e->op is set, and the rest of the
+ * message is not validated. Errors: MESH_EBADTERM, MESH_ETOOBIG, MESH_ENOMEM. */
 int envelope_read(mesh_bytes bytes, size_t max_bytes, struct envelope *e);
 
-/* The number of the call that a message answers; 0: it is no reply, or a large one, or has not the form that
- * envelope_write gives it. */
+/* Returns the call number of a short reply in the fast-path form, or 0 for any other message. */
 uint64_t envelope_answers(mesh_bytes bytes);
 
 enum { LETTER_FEW_BYTES = 768 };
 
-/* A message that has been written, ready to be sent. Not to be copied, since `bytes` may point into it. */
+/* A message ready to be sent. Do not copy it: `bytes` may point into the struct. */
 struct letter {
     mesh_bytes bytes;
-    struct block *block; /* that the bytes are in; NULL: they are in `few` */
+    struct block *block; /* holds the bytes; NULL if they are in `space` */
     uint8_t few[LETTER_FEW_BYTES];
 };
 
-/* Writes a message; letter_fini has to follow. MESH_ENOMEM, MESH_ETOOBIG: nothing has to follow. */
+/* Encodes a message. On success the caller must call encoded_fini. Errors: MESH_ENOMEM, MESH_ETOOBIG. */
 int envelope_write(const struct envelope *e, struct letter *letter);
 
 static inline void letter_fini(struct letter *letter)

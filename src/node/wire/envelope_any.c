@@ -1,7 +1,5 @@
-/* Reads envelopes as terms: keys in any order, integers and names in any form. See envelope.h.
- *
- * What peers of this version send is read by envelope.c. This is for all other messages, and decides which are
- * malformed. */
+/* General decoder of envelopes (requests and replies between C nodes): accepts keys in any order, and every encoding of
+ * integers and atoms. It handles each message that the fast path in envelope.c declines, and decides validity. */
 #include <string.h>
 
 #include "node/wire/envelope_layout.h"
@@ -25,7 +23,7 @@ static int envelope_any_read_bytes(mesh_reader *r, size_t most, mesh_bytes *out)
     return MESH_OK;
 }
 
-/* A name that can be a C string: without a NUL. */
+/* Reads a name, which must not contain a NUL. */
 static int envelope_any_read_name(mesh_reader *r, mesh_bytes *out)
 {
     int rc = envelope_any_read_bytes(r, MESH_NAME_SIZE - 1, out);
@@ -36,7 +34,7 @@ static int envelope_any_read_term(mesh_reader *r, mesh_term *out)
 {
     if (mesh_read_term(r, out) != MESH_OK)
         return MESH_EBADTERM;
-    out->owner = MESH_TERM_SOUND; /* the whole message has been checked */
+    out->owner = MESH_TERM_SOUND; /* the whole message is validated */
     return MESH_OK;
 }
 
@@ -55,7 +53,7 @@ static int envelope_any_read_chain(mesh_reader *r, struct envelope *e)
     return mesh_read_empty(r) == MESH_OK ? MESH_OK : MESH_EBADTERM;
 }
 
-/* A binary of another form is no trace: a request does not fail for that. */
+/* A binary with an invalid trace context is ignored, and does not fail the request. */
 static int envelope_any_read_traceparent(mesh_reader *r, struct envelope *e)
 {
     mesh_bytes bytes;
@@ -170,7 +168,7 @@ int envelope_read_any(mesh_bytes bytes, size_t max_bytes, struct envelope *e)
     uint64_t version = 0;
     mesh_bytes name = {NULL, 0};
     mesh_reader r = mesh_reader_of((mesh_term){.data = bytes.data, .len = bytes.len});
-    /* Nobody has checked the bytes yet, but readers never go past their end. */
+    /* The bytes are not validated yet, but the reader is bounds-checked. */
     bool ours = mesh_read_tuple(&r, &arity) == MESH_OK && arity == 4 && mesh_read_atom_named(&r, "mesh") == MESH_OK &&
                 mesh_read_uint(&r, &version) == MESH_OK && mesh_read_atom(&r, &name) == MESH_OK;
     enum envelope_op op = ours ? envelope_any_op(name) : ENVELOPE_OTHER;

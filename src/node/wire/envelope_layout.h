@@ -1,4 +1,4 @@
-/* The names of operations and keys in a message, for its writer and its two readers: see envelope.h. */
+/* The operation and key atoms of envelopes (requests and replies between C nodes), shared by encoder and decoders. */
 #ifndef NODE_WIRE_ENVELOPE_LAYOUT_H
 #define NODE_WIRE_ENVELOPE_LAYOUT_H
 
@@ -7,7 +7,7 @@
 #include "node/wire/envelope.h"
 #include "term/wire.h"
 
-/* An atom in the bytes that it has in a message. 16 bytes, so that it is copied and compared without a call. */
+/* An encoded atom, padded to 16 bytes so that it is copied and compared inline. */
 struct envelope_name {
     uint8_t tag, len;
     char text[14];
@@ -18,14 +18,14 @@ struct envelope_name {
         TAG_SMALL_ATOM_UTF8, sizeof(name) - 1, name                                                                    \
     }
 
-/* By enum envelope_op. */
+/* Indexed by enum envelope_op. */
 static const struct envelope_name envelope_ops[ENVELOPE_OTHER] = {
     ENVELOPE_NAME("call"),     ENVELOPE_NAME("cast"),   ENVELOPE_NAME("reply"),    ENVELOPE_NAME("moved"),
     ENVELOPE_NAME("sync"),     ENVELOPE_NAME("synced"), ENVELOPE_NAME("post"),     ENVELOPE_NAME("once"),
     ENVELOPE_NAME("redirect"), ENVELOPE_NAME("recall"), ENVELOPE_NAME("recalled"),
 };
 
-/* Calls that are handled once have operations of their own, but are calls. */
+/* Exactly-once calls have their own ops on the wire, but are ENVELOPE_CALL in memory. */
 static inline enum envelope_op envelope_written_op(const struct envelope *e)
 {
     return e->once == MESSAGE_ONCE_POST ? ENVELOPE_POST : e->once == MESSAGE_ONCE_KEY ? ENVELOPE_ONCE : e->op;
@@ -38,7 +38,7 @@ static inline void envelope_clear_read(struct envelope *e, enum envelope_op op)
     e->once = op == ENVELOPE_POST ? MESSAGE_ONCE_POST : once ? MESSAGE_ONCE_KEY : MESSAGE_ONCE_NOT;
 }
 
-/* The keys, in the order in which they are written. */
+/* In encoding order. */
 enum envelope_key {
     KEY_NUMBER,
     KEY_CLOCK,
@@ -70,7 +70,7 @@ static const struct envelope_name envelope_keys[KEY_COUNT] = {
     ENVELOPE_NAME("node"),        ENVELOPE_NAME("way"),      ENVELOPE_NAME("shard"),
 };
 
-/* Whether a message has all keys that its operation needs. have: a bit for each key that was read. */
+/* Whether a message has all keys that its op requires. `have` has a bit for each key read. */
 static inline bool envelope_is_whole(const struct envelope *e, uint32_t have)
 {
 #define ENVELOPE_BIT(key) (1U << KEY_##key)
@@ -92,7 +92,7 @@ static inline bool envelope_is_whole(const struct envelope *e, uint32_t have)
     return (have & needed[e->op]) == needed[e->op] && (e->number != 0 || e->op == ENVELOPE_CAST);
 }
 
-/* As envelope_read, which tries to read the usual form first; this reads all forms. */
+/* Like envelope_read, without the fast path. */
 int envelope_read_any(mesh_bytes bytes, size_t max_bytes, struct envelope *e);
 
 #endif

@@ -1,4 +1,4 @@
-/* Requests to a BEAM node with Mesh 0.1.4: the test is that node. */
+/* Tests of calls and casts to actors on an Elixir Mesh 0.1.4 node, which the test simulates. */
 #include "unit/api/agent.h"
 
 #include <sched.h>

@@ -1,4 +1,4 @@
-/* Briefs: their bytes, what fits into one, and what is refused. */
+/* Tests of compact frames between C nodes: exact bytes, size limits, and rejection of malformed input. */
 #include "unit/check.h"
 
 #include <stdlib.h>

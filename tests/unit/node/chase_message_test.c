@@ -1,4 +1,4 @@
-/* The message `chase`: what is written is read, what does not fit is refused. */
+/* Tests of the wire format of deadlock probes: round trips, and rejection of malformed input. */
 #include "unit/check.h"
 
 #include <string.h>

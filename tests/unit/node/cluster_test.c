@@ -1,4 +1,4 @@
-/* Nodes of one program that are a cluster, over a transport in memory. */
+/* Tests of routing, shard moves and failures in a cluster of real nodes, connected by an in-memory transport. */
 #include "unit/node/memnet.h"
 
 #include <stdio.h>

@@ -1,5 +1,5 @@
-/* Nodes of one program whose capability is placed by a function of the program's own: shards, processes and calls go
- * where it says, also those of a node that does not have the function. */
+/* Tests of a user-defined placement function in an in-memory cluster: shards, processes and calls follow it, even calls
+ * from a node that lacks the function. */
 #include "node/membership_view.h"
 #include "unit/node/memnet.h"
 

@@ -1,4 +1,4 @@
-/* Calls, casts and answers as terms: what is written is read, and what is malformed is refused. */
+/* Tests of the term encoding of requests and replies between C nodes: round trips, and rejection of malformed input. */
 #include "unit/check.h"
 
 #include <stdio.h>

@@ -1,4 +1,4 @@
-/* Functions that a program exports: names and limits, each way a call ends, and the end of the node. */
+/* Tests of functions exported for rpc: names, limits, every outcome of a call, and node shutdown. */
 #include "node/services/exports.h"
 
 #include <stdio.h>

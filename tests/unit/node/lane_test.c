@@ -1,4 +1,4 @@
-/* Lanes and routes: numbers, calls that wait, and what is known without asking. */
+/* Tests of the table of calls that await a peer's reply, and of the route cache. */
 #include "unit/check.h"
 
 #include <stdlib.h>

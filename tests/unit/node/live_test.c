@@ -1,4 +1,4 @@
-/* Which nodes live: also more than a set has places for. */
+/* Tests of the set of running nodes that the API checks pointers against, including its overflow. */
 #include "node/services/live.h"
 #include "unit/check.h"
 

@@ -1,4 +1,4 @@
-/* A transport in memory: see net.h. */
+/* In-memory transport that connects the nodes of one test program. */
 #include "unit/node/memnet.h"
 
 #include <stdio.h>

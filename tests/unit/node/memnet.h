@@ -1,4 +1,4 @@
-/* Nodes of one program, linked in memory: one thread delivers everything, in order, and links can be cut. */
+/* In-memory transport for tests with several nodes. One thread delivers all messages in order, and links can be cut. */
 #ifndef TESTS_UNIT_NODE_MEMNET_H
 #define TESTS_UNIT_NODE_MEMNET_H
 

@@ -1,5 +1,5 @@
-/* Durable processes and other nodes. Posts: those that do not understand them are sent none, and processes that are not
- * durable give them back. Calls: those that wait for a disk leave room for others. */
+/* Tests of durable processes across nodes: posts are not sent to nodes that lack support, non-durable processes return
+ * them, and calls that wait for a store leave capacity for other calls. */
 #include "unit/node/memnet.h"
 
 #include "unit/store/fake.h"

@@ -1,4 +1,4 @@
-/* Answers that one worker reads and another one gets. No thread runs: the test is both workers. */
+/* Tests of the batches that pass replies between workers. Single-threaded: the test acts as both workers. */
 #include "unit/check.h"
 
 #include <stdlib.h>
