@@ -3,7 +3,6 @@ mesh_sources(
     actions.c
     beam.c
     beam_answer.c
-    beam_known.c
     beam_requests.c
     beam_write.c
     capabilities.c
@@ -19,7 +18,6 @@ mesh_sources(
     relay_serve.c
     request_routing.c
     requests.c
-    returns.c
     routes.c
     runner.c
     trays.c

@@ -12,7 +12,6 @@
 #include "node/node.h"
 #include "node/recalls.h"
 #include "node/relay.h"
-#include "node/returns.h"
 #include "node/services/rights.h"
 #include "runtime/runtime.h"
 

@@ -27,6 +27,7 @@
 #include "cluster/cluster.h"
 
 struct envelope;
+struct link_event;
 struct membership;
 struct node_link;
 struct recall_capability;
@@ -75,5 +76,21 @@ void recalls_on_link_down(struct membership *m, uint16_t slot);
 
 /* Expires recalls, pauses and overrides. Returns the number of recalls that timed out. */
 uint32_t recalls_run(struct membership *m, uint64_t now_ns);
+
+/* ---- at the receiver of a request ---- */
+
+bool returns_is_recallable(const struct membership *m, const struct request *q);
+
+/* Parks a recallable request that belongs at `peer`, and sends its origin `redirect`. */
+void returns_redirect(struct membership *m, struct request *q, uint16_t peer);
+
+/* Moves the parked requests that an EVENT_RECALL covers to its list `returned`. */
+void returns_collect(struct membership *m, struct link_event *recall);
+
+/* Makes this node the origin of a dead link's parked casts. The caller must hold a reference to the link. */
+void returns_adopt(struct membership *m, struct node_link *link);
+
+/* Sends back and frees the collected requests, then sends `recalled`. Call without the lock. */
+void returns_send(struct membership *m, struct link_event *recall);
 
 #endif

@@ -11,7 +11,6 @@
 #include "node/recalls.h"
 #include "node/relay.h"
 #include "node/requests.h"
-#include "node/returns.h"
 #include "node/services/rights.h"
 #include "placement/phash2.h"
 #include "runtime/route.h"
