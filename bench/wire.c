@@ -111,9 +111,9 @@ static int say(struct end *to, uint32_t size, const uint8_t *bytes)
     return rc;
 }
 
-static int wire_send(void *peer, mesh_bytes message, struct block *block, struct postage postage)
+static int wire_send(void *peer, mesh_bytes message, struct block *block, struct send_options opts)
 {
-    (void)postage; /* nothing passes here, and all goes at once */
+    (void)opts; /* nothing passes here, and all goes at once */
     (void)block;
     return say(((struct end *)peer)->other, (uint32_t)message.len, message.data);
 }
@@ -138,14 +138,17 @@ static void wire_stop(void *context)
     end_link(e, NULL);
 }
 
-static bool wire_has_briefs(void *peer)
+static bool wire_has_compact(void *peer)
 {
     (void)peer;
     return true;
 }
 
-static const struct transport_ops ops = {
-    .send = wire_send, .has_briefs = wire_has_briefs, .close = wire_close, .release = wire_release, .stop = wire_stop};
+static const struct transport_ops ops = {.send = wire_send,
+                                         .has_compact = wire_has_compact,
+                                         .close = wire_close,
+                                         .release = wire_release,
+                                         .stop = wire_stop};
 
 /* ---- what benchmarks call ---- */
 

@@ -12,7 +12,7 @@
 #include "node/capabilities.h"
 #include "node/membership.h"
 #include "node/membership_view.h"
-#include "node/services/past.h"
+#include "node/services/stats_history.h"
 #include "placement/strategy.h"
 #include "runtime/route.h"
 #include "runtime/stats.h"
@@ -270,7 +270,7 @@ static int functions_put_health(mesh_buf *out, struct mesh_node *node)
     int rc = functions_build_store(&store, node->runtime.durable);
     rc = rc ? rc
             : mesh_build(&health, "%{uptime_ms: ~u, memory_bytes: ~u, draining: ~o, drained: ~o, store: ~t}",
-                         (clock_now_ns() - node->runtime.started_ns) / 1000000, past_read_memory(), s.draining,
+                         (clock_now_ns() - node->runtime.started_ns) / 1000000, stats_history_read_memory(), s.draining,
                          s.drained, mesh_buf_term(&store));
     rc = rc ? rc : mesh_put_atom(out, mesh_str("health"));
     rc = rc ? rc : mesh_put_term(out, mesh_buf_term(&health));

@@ -24,7 +24,7 @@
  *   undrain()                  :ok; the node takes shards again
  *   progress()                 %{held, claiming, leaving, draining, drained}
  *   backup(Path)               :ok, once the store is copied to a new file
- *   history(Seconds)           the numbers of the last hour: node/services/past.h
+ *   history(Seconds)           the numbers of the last hour: node/services/stats_history.h
  *   log(Seconds)               [%{number, at_ms, level, message, fields}]: base/log_tail.h. 0: all that are kept
  *   crashing()                 [%{capability, module, id, crashes, ago_ms, backs_off}]: the last ids that crashed
  *   find(Prefix)               %{processes: [%{capability, module, id, alive}], more, has_store}: those that live

@@ -3,7 +3,7 @@
 #include "admin/jobs.h"
 #include "base/clock.h"
 #include "base/log_tail.h"
-#include "node/services/past.h"
+#include "node/services/stats_history.h"
 #include "runtime/actor.h"
 
 static enum spawn_outcome recent_finish(struct item_list *items, mesh_buf *result)
@@ -20,10 +20,11 @@ static enum spawn_outcome recent_finish(struct item_list *items, mesh_buf *resul
 static enum spawn_outcome recent_do_history(struct functions *f, mesh_term args, mesh_buf *result)
 {
     uint32_t seconds;
-    if (mesh_match(args, "[~u]", &seconds) != MESH_OK || seconds == 0 || seconds > PAST_SAMPLES * PAST_EVERY_MS / 1000)
+    if (mesh_match(args, "[~u]", &seconds) != MESH_OK || seconds == 0 ||
+        seconds > STATS_HISTORY_SAMPLES * STATS_HISTORY_EVERY_MS / 1000)
         return outcome_badarg(result);
-    past_tick(f->node->past, clock_now_ns()); /* without a cluster nothing else does */
-    return outcome_of(past_put(f->node->past, seconds, result), result);
+    stats_history_tick(f->node->history, clock_now_ns()); /* without a cluster nothing else does */
+    return outcome_of(stats_history_put(f->node->history, seconds, result), result);
 }
 
 enum spawn_outcome job_history(void *context, const struct spawn_call *call, mesh_buf *result)

@@ -15,7 +15,7 @@ int view_names(struct mesh_node *node, mesh_names **names)
 bool view_sight(struct mesh_node *node, const char *capability, struct cluster_sight *sight, struct ring **ring)
 {
     if (node->membership != NULL)
-        return membership_sight(node->membership, capability, sight, ring);
+        return membership_placement(node->membership, capability, sight, ring);
     enum mesh_strategy strategy;
     struct ring *own = capabilities_ring(&node->capabilities, capability, &strategy);
     if (own == NULL)

@@ -13,7 +13,7 @@ struct runtime;
 /* Whether a node was one, and has been stopped: MESH_ESTOPPED. NULL was none. */
 static inline bool is_stopped(const mesh_node *node)
 {
-    return node != NULL && __builtin_expect(!live_has(node), 0);
+    return node != NULL && __builtin_expect(!live_contains(node), 0);
 }
 
 /* 1 to 255 characters of UTF-8 in at most 255 bytes, no NUL (it is a C string). MESH_EBADNAME. */

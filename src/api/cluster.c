@@ -47,7 +47,7 @@ static int api_cluster_check_options(mesh_node *node, const mesh_cluster_options
     if (o->pubsub != NULL && !groups_is_pubsub(o->pubsub))
         return api_cluster_refuse(reason, MESH_EINVAL,
                                   "pubsub: expected a name such as Shop.PubSub, of at most 200 characters");
-    if (!node_is_alone(node))
+    if (!node_can_join(node))
         return api_cluster_refuse(reason, MESH_EINVAL,
                                   "the node has joined already, or has had a capability: joining comes first");
     return api_cluster_check_discovery(o, reason);

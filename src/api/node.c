@@ -106,7 +106,7 @@ int mesh_register_module(mesh_node *node, const mesh_module *module)
     if (rc == MESH_OK)
         rc = runtime_add_modules(&node->runtime, &module, 1, NULL);
     if (rc == MESH_OK && node->runtime.durable != NULL)
-        capabilities_tell_store(&node->capabilities);
+        capabilities_announce_store(&node->capabilities);
     return rc;
 }
 

@@ -154,7 +154,7 @@ static int plugin_add(mesh_node *node, const mesh_plugin *p, const struct plugin
     size_t clash = 0;
     error = runtime_add_modules(&node->runtime, p->modules, p->count, &clash);
     if (error == MESH_OK && node->runtime.durable != NULL)
-        capabilities_tell_store(&node->capabilities);
+        capabilities_announce_store(&node->capabilities);
     return error != MESH_OK ? plugin_refuse_module(p, clash, error, v) : MESH_OK;
 }
 

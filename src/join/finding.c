@@ -78,7 +78,7 @@ static void finding_tell(struct join *j)
         return;
     finding_end_wait(j);
     if (j->node->membership != NULL)
-        membership_heard(j->node->membership);
+        membership_on_discovered(j->node->membership);
 }
 
 void finding_failed(struct join *j, const char *name)
@@ -131,7 +131,7 @@ void finding_tick(struct join *j)
         if (!finding_has_peers(j))
             log_write(&j->node->runtime.log, MESH_LOG_WARN, "discovery does not answer; this node serves without it");
         finding_end_wait(j);
-        membership_heard(j->node->membership);
+        membership_on_discovered(j->node->membership);
     } else if (waited_ms >= FINDING_NOTE_MS && !j->noted && !finding_has_peers(j)) {
         j->noted = true;
         log_write(&j->node->runtime.log, MESH_LOG_INFO, "nothing is served until discovery says who else is there");

@@ -16,8 +16,8 @@
 #include "elixir/peers.h"
 #include "node/membership.h"
 #include "node/membership_view.h"
-#include "node/services/past.h"
 #include "node/services/rights.h"
+#include "node/services/stats_history.h"
 
 enum {
     DIAL_LOGS_PER_SECOND = 2,
@@ -61,7 +61,7 @@ static void join_on_tick(uv_timer_t *timer)
     services_tick(timer->data);
     finding_tick(timer->data);
     asks_expire(timer->data, now_ns);
-    past_tick(j->node->past, now_ns);
+    stats_history_tick(j->node->history, now_ns);
 }
 
 void join_part_closed(void *context)
@@ -158,7 +158,7 @@ static void join_become_member(struct join *j, const mesh_cluster_options *o)
                                                   .quiet_ms = o->quiet_ms,
                                                   .majority_of = o->majority_of};
     if (j->hidden)
-        node_use(j->node, &transport);
+        node_set_transport(j->node, &transport);
     else
         node_join_cluster(j->node, &membership, &transport); /* it is alone: join_begin has looked */
     if (!j->hidden)
@@ -175,7 +175,7 @@ int join_created(void *context, struct net *net, uint32_t creation)
     struct join *j = context;
     struct join_beginning *b = j->beginning;
     j->net = net;
-    rights_self(j->node->rights, join_is_named, net);
+    rights_set_self(j->node->rights, join_is_named, net);
     join_open_parts(j);
     b->error = finding_start(j, b->options->discovery, b->options->discovery_count, b->reason);
     if (b->error != MESH_OK)
@@ -201,7 +201,7 @@ static const char *join_listen_of(const mesh_node *node, const mesh_cluster_opti
 
 static struct net_options join_net_options_of(const mesh_node *node, const mesh_cluster_options *o)
 {
-    const uint32_t max_message = node->runtime.options.max_message + ENVELOPE_ROOM_BYTES;
+    const uint32_t max_message = node->runtime.options.max_message + ENVELOPE_OVERHEAD_BYTES;
     return (struct net_options){.name = node->runtime.name,
                                 .cookie = mesh_str(o->cookie),
                                 .hidden = o->hidden,
@@ -272,7 +272,7 @@ int join_begin(struct mesh_node *node, const mesh_cluster_options *options, mesh
         rc = b.error;
     if (j->parts > 0)
         join_close_parts(j);
-    assert(node_is_alone(node));
+    assert(node_can_join(node));
     j->net = NULL;
     join_destroy(j);
     rights_destroy(node->rights);

@@ -285,25 +285,23 @@ void link_want(struct join *j, mesh_bytes peer)
     (void)net_dial(j->net, name); /* refused only while the node stops */
 }
 
-static int join_link_transport_send(void *peer, mesh_bytes message, struct block *block, struct postage postage)
+static int join_link_transport_send(void *peer, mesh_bytes message, struct block *block, struct send_options opts)
 {
     const struct join_peer *p = peer;
-    const struct outbox_message m = {.control =
-                                         postage.brief ? (mesh_bytes){NULL, 0} : mesh_buf_bytes(&p->join->to_mesh),
+    const struct outbox_message m = {.control = opts.frame ? (mesh_bytes){NULL, 0} : mesh_buf_bytes(&p->join->to_mesh),
                                      .message = message,
                                      .block = block,
-                                     .sender = postage.order != 0 ? SENDER_REQUESTS | postage.order : SENDER_MEMBERSHIP,
-                                     .must = postage.must,
-                                     .fence = postage.fence};
-    return join_link_known(postage.waits != NULL ? net_send_packed(p->link, postage.waits, &m)
-                                                 : net_send(p->link, &m, 0));
+                                     .sender = opts.order != 0 ? SENDER_REQUESTS | opts.order : SENDER_MEMBERSHIP,
+                                     .must = opts.force,
+                                     .fence = opts.fence};
+    return join_link_known(opts.batch != NULL ? net_send_packed(p->link, opts.batch, &m) : net_send(p->link, &m, 0));
 }
 
-static int join_link_transport_tell(void *peer, const struct control *message, struct postage postage)
+static int join_link_transport_tell(void *peer, const struct control *message, struct send_options opts)
 {
     struct outbox_message m = {
-        .block = join_link_block_of(message), .sender = SENDER_REQUESTS | postage.order, .must = postage.must};
-    return join_link_tell(((struct join_peer *)peer)->link, postage.waits, message, &m, 0);
+        .block = join_link_block_of(message), .sender = SENDER_REQUESTS | opts.order, .must = opts.force};
+    return join_link_tell(((struct join_peer *)peer)->link, opts.batch, message, &m, 0);
 }
 
 static bool join_link_transport_has_room(void *peer, size_t bytes)
@@ -311,7 +309,7 @@ static bool join_link_transport_has_room(void *peer, size_t bytes)
     return net_has_room(((struct join_peer *)peer)->link, bytes);
 }
 
-static bool join_link_transport_has_briefs(void *peer)
+static bool join_link_transport_has_compact(void *peer)
 {
     return (net_link_flags(((struct join_peer *)peer)->link) & DIST_BRIEFS) != 0;
 }
@@ -332,9 +330,9 @@ static void join_link_transport_waited_long(void *peer)
 }
 
 const struct transport_ops join_transport_ops = {.send = join_link_transport_send,
-                                                 .tell = join_link_transport_tell,
+                                                 .send_control = join_link_transport_tell,
                                                  .has_room = join_link_transport_has_room,
-                                                 .has_briefs = join_link_transport_has_briefs,
+                                                 .has_compact = join_link_transport_has_compact,
                                                  .waited_long = join_link_transport_waited_long,
                                                  .close = join_link_transport_close,
                                                  .release = join_link_transport_release,

@@ -133,8 +133,10 @@ static int owner_serve(struct mesh_node *node, const struct spawn_call *call, co
         return MESH_EDENIED;
     struct worker *w = call->worker;
     const uint64_t now_ns = w != NULL ? worker_clock(w) : clock_now_ns();
-    struct served s = {
-        .id = a->id, .payload = a->payload, .init_arg = a->init_arg, .ask = request_must_ask(node->membership, now_ns)};
+    struct served s = {.id = a->id,
+                       .payload = a->payload,
+                       .init_arg = a->init_arg,
+                       .ask = request_needs_cluster(node->membership, now_ns)};
     if (owner_is_nil(s.init_arg))
         s.init_arg = (mesh_term){NULL, 0, NULL};
     int rc = owner_find_class(node, w, a, &s.class);

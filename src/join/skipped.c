@@ -20,11 +20,11 @@ bool skipped_letter(struct join_peer *p, struct worker *w, mesh_term message)
     if (envelope_read((mesh_bytes){message.data, message.len}, message.len, &e) != MESH_OK)
         return false;
     if (e.op == ENVELOPE_CALL)
-        relay_refuse(m, p->member, e.number, e.trace, MESH_ETOOBIG);
+        relay_reject(m, p->member, e.number, e.trace, MESH_ETOOBIG);
     if (e.op == ENVELOPE_REPLY) {
         e.error = e.error != MESH_OK ? e.error : MESH_ENOREPLY;
         e.value = (mesh_term){0};
-        relay_answered(p->member, w, &e);
+        relay_handle_reply(p->member, w, &e);
     }
     return e.op == ENVELOPE_CALL || e.op == ENVELOPE_CAST || e.op == ENVELOPE_REPLY;
 }

@@ -195,10 +195,10 @@ static struct block *wires_copy(mesh_bytes a, mesh_bytes b)
     return block;
 }
 
-static int wires_on_letter(void *peer, mesh_bytes message, struct block *block, struct postage postage)
+static int wires_on_letter(void *peer, mesh_bytes message, struct block *block, struct send_options opts)
 {
     (void)block; /* may hold more than the message */
-    (void)postage;
+    (void)opts;
     return wires_send_block(peer, PACKET_LETTER, wires_copy(message, (mesh_bytes){NULL, 0}));
 }
 
@@ -456,7 +456,7 @@ static const struct service_actions wires_answers = {.send = wires_on_answer};
 
 bool wires_join(struct wires *wires, struct mesh_node *node)
 {
-    if (!node_is_alone(node))
+    if (!node_can_join(node))
         return false;
     const struct runtime *rt = &node->runtime;
     struct wires_node *m = must_calloc(1, sizeof *m);

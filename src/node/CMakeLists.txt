@@ -2,33 +2,33 @@
 mesh_sources(
     actions.c
     beam.c
-    beam_answer.c
+    beam_receive.c
     beam_requests.c
     beam_write.c
     capabilities.c
-    chases.c
     events.c
-    lane.c
     links.c
     membership.c
     membership_view.c
     node.c
+    pending_calls.c
+    probes.c
     recalls.c
     relay.c
     relay_serve.c
+    reply_batch.c
     request_routing.c
     requests.c
     routes.c
     runner.c
-    trays.c
     yields.c
     services/exports.c
     services/live.c
     services/name_list.c
-    services/past.c
     services/rights.c
+    services/stats_history.c
     wire/beam_outcome.c
-    wire/brief.c
-    wire/chase_message.c
+    wire/compact.c
     wire/envelope.c
-    wire/envelope_any.c)
+    wire/envelope_any.c
+    wire/probe_message.c)

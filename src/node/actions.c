@@ -35,7 +35,7 @@ static struct cluster_key action_key(const struct action_releasing *r, const mes
     return (struct cluster_key){mesh_str(key->capability), mesh_str(key->module), key->id, r->shard};
 }
 
-static void action_tell_busy(void *context, const mesh_store_key *key)
+static void action_on_busy(void *context, const mesh_store_key *key)
 {
     const struct action_releasing *r = context;
     const struct cluster_key k = action_key(r, key);
@@ -74,13 +74,13 @@ static struct cluster_state action_state_of(const struct remains *left)
                                   .exact = left->exact};
 }
 
-static void action_tell_snapshot(void *context, const mesh_store_key *key, const struct remains *left)
+static void action_on_snapshot(void *context, const mesh_store_key *key, const struct remains *left)
 {
     const struct action_releasing *r = context;
     const struct cluster_key k = action_key(r, key);
     const struct cluster_state state = action_state_of(left);
     pthread_mutex_lock(&r->m->lock);
-    membership_tell_clocks(r->m);
+    membership_update_clocks(r->m);
     if (cluster_snapshot(r->m->cluster, &k, &state))
         runner_wake_for_cluster(r->m);
     else /* batch: a cluster run costs more than ending a process, and the finished release triggers one anyway */
@@ -88,7 +88,7 @@ static void action_tell_snapshot(void *context, const mesh_store_key *key, const
     pthread_mutex_unlock(&r->m->lock);
 }
 
-static void action_tell_released(void *context)
+static void action_on_released(void *context)
 {
     const struct action_releasing *r = context;
     pthread_mutex_lock(&r->m->lock);
@@ -99,7 +99,7 @@ static void action_tell_released(void *context)
 }
 
 static const struct release_ops action_releasing_ops = {
-    .snapshot = action_tell_snapshot, .busy = action_tell_busy, .idle = action_tell_released, .finished = free};
+    .snapshot = action_on_snapshot, .busy = action_on_busy, .idle = action_on_released, .finished = free};
 
 static struct capability *action_capability(struct membership *m, mesh_bytes name)
 {
@@ -136,19 +136,19 @@ static void action_release(struct membership *m, const struct cluster_action *a)
 /* ---- holding ---- */
 
 /* Records a guarded shard for action_settle. */
-static void action_note_asking(struct membership *m, struct capability *cap, uint32_t shard)
+static void action_add_guarded(struct membership *m, struct capability *cap, uint32_t shard)
 {
     pthread_mutex_lock(&m->lock);
-    if (m->actions.asking_count == m->actions.asking_room) {
-        uint32_t room = m->actions.asking_room == 0 ? 64 : 2 * m->actions.asking_room;
-        struct action_asking *larger = must_calloc(room, sizeof *larger);
-        if (m->actions.asking_count > 0)
-            memcpy(larger, m->actions.asking, m->actions.asking_count * sizeof *larger);
-        free(m->actions.asking);
-        m->actions.asking = larger;
-        m->actions.asking_room = room;
+    if (m->actions.guarded_count == m->actions.guarded_capacity) {
+        uint32_t room = m->actions.guarded_capacity == 0 ? 64 : 2 * m->actions.guarded_capacity;
+        struct guarded_shard *larger = must_calloc(room, sizeof *larger);
+        if (m->actions.guarded_count > 0)
+            memcpy(larger, m->actions.guarded, m->actions.guarded_count * sizeof *larger);
+        free(m->actions.guarded);
+        m->actions.guarded = larger;
+        m->actions.guarded_capacity = room;
     }
-    m->actions.asking[m->actions.asking_count++] = (struct action_asking){cap, shard};
+    m->actions.guarded[m->actions.guarded_count++] = (struct guarded_shard){cap, shard};
     pthread_mutex_unlock(&m->lock);
 }
 
@@ -160,7 +160,7 @@ static void action_hold(struct membership *m, const struct cluster_action *a)
         return; /* the nodes disagree about the shard count, which is already logged */
     shard_ask(cap, a->shard, true);
     shard_hold(cap, a->shard, a->epoch);
-    action_note_asking(m, cap, a->shard);
+    action_add_guarded(m, cap, a->shard);
 }
 
 static void action_renew(struct membership *m, const struct cluster_action *a)
@@ -172,7 +172,7 @@ static void action_renew(struct membership *m, const struct cluster_action *a)
 
 /* Passes the start of a partition to the runtime, which then records each process's state before its next use. The time
  * is rounded up to the next tick, so that uses in the rest of the current tick count too. */
-static void action_tell_apart(struct membership *m)
+static void action_update_partition(struct membership *m)
 {
     const uint64_t apart_ms = cluster_apart_ms(m->cluster);
     if (apart_ms == m->actions.apart_ms)
@@ -182,28 +182,28 @@ static void action_tell_apart(struct membership *m)
                           memory_order_relaxed);
 }
 
-static void action_end_asking(struct membership *m)
+static void action_unguard_shards(struct membership *m)
 {
     uint32_t left = 0;
-    for (uint32_t i = 0; i < m->actions.asking_count; i++) {
-        struct action_asking *at = &m->actions.asking[i];
+    for (uint32_t i = 0; i < m->actions.guarded_count; i++) {
+        struct guarded_shard *at = &m->actions.guarded[i];
         if (cluster_asks(m->cluster, mesh_str(at->capability->name), at->shard)) {
-            m->actions.asking[left++] = *at;
+            m->actions.guarded[left++] = *at;
         } else {
             shard_ask(at->capability, at->shard, false);
             awake_start(m->runtime, at->capability, at->shard);
         }
     }
-    if (left < m->actions.asking_count)
+    if (left < m->actions.guarded_count)
         agenda_look(m->runtime);
-    m->actions.asking_count = left;
+    m->actions.guarded_count = left;
 }
 
 void action_settle(struct membership *m)
 {
-    action_tell_apart(m);
+    action_update_partition(m);
     if (m->actions.cluster_ran) /* otherwise each queued request would scan all guarded shards */
-        action_end_asking(m);
+        action_unguard_shards(m);
     m->actions.cluster_ran = false;
     membership_update_lease(m, true);
 }
@@ -235,7 +235,7 @@ static struct remains action_remains(const struct cluster_action *a)
 }
 
 /* Stores a migrated snapshot, unless the store has a newer one. */
-static void action_keep(struct membership *m, const struct cluster_action *a, mesh_bytes peer)
+static void action_store_snapshot(struct membership *m, const struct cluster_action *a, mesh_bytes peer)
 {
     struct action_names names;
     mesh_store_key key;
@@ -257,8 +257,8 @@ static void action_keep(struct membership *m, const struct cluster_action *a, me
 }
 
 /* Whether a process must merge the received state itself: it is active, or passivated and has a conflict callback. */
-static bool action_is_for_process(struct membership *m, const struct cluster_action *a, const mesh_store_key *key,
-                                  const struct remains *left)
+static bool action_needs_merge(struct membership *m, const struct cluster_action *a, const mesh_store_key *key,
+                               const struct remains *left)
 {
     struct capability *cap = action_capability(m, a->capability);
     struct class *class;
@@ -279,8 +279,8 @@ static void action_conflict(struct membership *m, const struct cluster_action *a
     if (!action_store_key(&a->key, &names, &key))
         return;
     const struct remains left = action_remains(a);
-    if (!action_is_for_process(m, a, &key, &left) || shard_meet(m->runtime, &key, &left, peer) != MESH_OK)
-        action_keep(m, a, peer);
+    if (!action_needs_merge(m, a, &key, &left) || shard_meet(m->runtime, &key, &left, peer) != MESH_OK)
+        action_store_snapshot(m, a, peer);
 }
 
 static void action_adopt(struct membership *m, const struct cluster_action *a, mesh_bytes peer)
@@ -297,17 +297,17 @@ static void action_adopt(struct membership *m, const struct cluster_action *a, m
         pthread_mutex_unlock(&m->lock);
     }
     if (!waits)
-        action_keep(m, a, peer);
+        action_store_snapshot(m, a, peer);
 }
 
-void action_unmet(void *context, const struct class *class, mesh_bytes id, const struct remains *left)
+void action_on_unmerged(void *context, const struct class *class, mesh_bytes id, const struct remains *left)
 {
     struct membership *m = context;
     const struct cluster_key key = {mesh_str(class->capability->name), mesh_str(class->module->ops.name), id,
                                     phash2_range(id, class->capability->shards)};
     const struct cluster_state state = action_state_of(left);
     pthread_mutex_lock(&m->lock);
-    membership_tell_clocks(m);
+    membership_update_clocks(m);
     cluster_unmet(m->cluster, &key, &state);
     runner_wake_for_cluster(m);
     pthread_mutex_unlock(&m->lock);
@@ -320,7 +320,7 @@ static void action_pause(struct membership *m, const struct cluster_action *a)
     if (cap == NULL || a->shard >= cap->shards)
         return;
     shard_pause(cap, a->shard);
-    action_note_asking(m, cap, a->shard);
+    action_add_guarded(m, cap, a->shard);
 }
 
 static void action_supersede(struct membership *m, const struct cluster_action *a)
@@ -347,7 +347,7 @@ static void action_absent(struct membership *m, const struct cluster_action *a)
     if (cap == NULL || a->shard >= cap->shards || !action_store_key(&a->key, &names, &key))
         return;
     shard_ask(cap, a->shard, true);
-    action_note_asking(m, cap, a->shard);
+    action_add_guarded(m, cap, a->shard);
     if (!shard_lives(cap, a->shard, &key))
         return;
     shard_pause(cap, a->shard);
@@ -394,7 +394,7 @@ void action_perform(struct membership *m, const struct cluster_action *a, struct
     switch (a->kind) {
     case CLUSTER_SEND:
         if (link != NULL &&
-            m->transport.ops->send(link->peer, a->message, a->block, (struct postage){.must = true}) != MESH_OK)
+            m->transport.ops->send(link->peer, a->message, a->block, (struct send_options){.force = true}) != MESH_OK)
             m->transport.ops->close(link->peer);
         break;
     case CLUSTER_HOLD:
@@ -432,7 +432,7 @@ void action_perform(struct membership *m, const struct cluster_action *a, struct
         action_log(m, a, link);
         break;
     case CLUSTER_DRAINED:
-        membership_ask_syncs(m);
+        membership_send_syncs(m);
         break;
     case CLUSTER_WAKE:
         break; /* done under the lock, in runner_take_action */

@@ -16,7 +16,7 @@ struct remains;
 
 /* A shard in which a process starts only after a check with the cluster (shard_ask), because it may still be busy on
  * the shard's previous holder. */
-struct action_asking {
+struct guarded_shard {
     struct capability *capability;
     uint32_t shard;
 };
@@ -25,8 +25,8 @@ struct action_asking {
 struct action_state {
     struct capability *last; /* lookup cache, since thousands of actions in a row share one; runner only */
     uint32_t releasing;      /* shards being released whose idle processes have not all ended */
-    struct action_asking *asking;
-    uint32_t asking_count, asking_room;
+    struct guarded_shard *guarded;
+    uint32_t guarded_count, guarded_capacity;
     bool cluster_ran; /* since action_settle, so the guarded shards need another check */
     struct log_limit adopt_limit;
     uint64_t apart_ms; /* the cluster_apart_ms last passed to the runtime */
@@ -36,7 +36,7 @@ struct action_state {
 void action_perform(struct membership *m, const struct cluster_action *a, struct node_link *link);
 
 /* The runtime's callback for a conflicting snapshot that was not merged. context is the membership. Takes the lock. */
-void action_unmet(void *context, const struct class *class, mesh_bytes id, const struct remains *left);
+void action_on_unmerged(void *context, const struct class *class, mesh_bytes id, const struct remains *left);
 
 /* Unguards the shards that have no busy process left on a previous holder, and updates the lease. Call with the lock,
  * once all actions have been executed. */

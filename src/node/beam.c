@@ -67,7 +67,7 @@ void beam_count(struct membership *m, struct beam_counts *counts)
                                    .known = known,
                                    .bytes = atomic_load_explicit(&b->bytes, memory_order_relaxed),
                                    .owner = atomic_load_explicit(&b->owner, memory_order_relaxed),
-                                   .stray = atomic_load_explicit(&b->stray, memory_order_relaxed)};
+                                   .late_replies = atomic_load_explicit(&b->late_replies, memory_order_relaxed)};
 }
 
 /* ---- the table ---- */
@@ -95,7 +95,7 @@ struct beam_key beam_key_of(const struct beams *b, const struct request *q, cons
     return (struct beam_key){link, q->capability, q->module, q->id, siphash13(secret, words, sizeof words)};
 }
 
-static struct beam_actor *beam_make(struct beams *b, const struct beam_key *k, uint64_t order)
+static struct beam_actor *beam_create_actor(struct beams *b, const struct beam_key *k, uint64_t order)
 {
     size_t size = sizeof(struct beam_actor) + k->capability.len + k->module.len + k->id.len;
     struct beam_actor *a = calloc(1, size);
@@ -127,7 +127,7 @@ struct beam_actor *beam_find(struct beams *b, const struct beam_key *key, uint64
     struct beam_actor *a = (struct beam_actor *)table_find(stripe, key->hash, beam_has_key, key);
     if (a != NULL)
         return beam_hold(a);
-    a = beam_make(b, key, order);
+    a = beam_create_actor(b, key, order);
     if (a == NULL)
         return NULL;
     if (table_insert(&b->actors, stripe, key->hash, &a->entry) == MESH_OK)
@@ -152,21 +152,21 @@ static struct beam_monitor beam_take_monitor(struct beam_actor *a)
     return monitor;
 }
 
-struct beam_monitor beam_tidy(struct beam_actor *a)
+struct beam_monitor beam_cleanup(struct beam_actor *a)
 {
-    const bool is_asked = a->known || a->checking;
-    if (!is_asked && a->asking == NULL && !a->sending && !a->pausing && list_is_empty(&a->waiting))
+    const bool monitored = a->known || a->checking;
+    if (!monitored && a->at_owner == NULL && !a->sending && !a->pausing && list_is_empty(&a->waiting))
         beam_unlist(a);
-    return !is_asked && list_is_empty(&a->direct) ? beam_take_monitor(a) : (struct beam_monitor){0};
+    return !monitored && list_is_empty(&a->direct) ? beam_take_monitor(a) : (struct beam_monitor){0};
 }
 
 /* Frees a monitor without sending a demonitor. Call without a lock. */
 static void beam_free_monitor(const struct beam_actor *a, struct beam_monitor monitor)
 {
-    struct beam_actor *had = beam_slot_free(a->beams, monitor.number);
+    struct beam_actor *slot_ref = beam_slot_free(a->beams, monitor.number);
     block_release(monitor.pid);
-    if (had != NULL)
-        beam_drop(had);
+    if (slot_ref != NULL)
+        beam_drop(slot_ref);
 }
 
 void beam_end_monitor(const struct beam_actor *a, struct beam_monitor monitor)
@@ -179,7 +179,7 @@ void beam_end_monitor(const struct beam_actor *a, struct beam_monitor monitor)
 
 /* ---- eviction ---- */
 
-void beam_let_go(struct beam_actor *a)
+void beam_evict(struct beam_actor *a)
 {
     struct list waited;
     list_init(&waited);
@@ -187,10 +187,10 @@ void beam_let_go(struct beam_actor *a)
     a->known = a->checking = false;
     beam_take_waiting(a, &waited);
     beam_unlist(a);
-    const struct beam_monitor over = beam_tidy(a);
+    const struct beam_monitor unused = beam_cleanup(a);
     beam_unlock(a);
-    beam_end_monitor(a, over);
-    beam_route_again(a->beams->m, &waited);
+    beam_end_monitor(a, unused);
+    beam_reroute(a->beams->m, &waited);
 }
 
 void beam_forget(struct membership *m, mesh_bytes capability)
@@ -198,16 +198,16 @@ void beam_forget(struct membership *m, mesh_bytes capability)
     uint32_t at = 0;
     for (struct beam_actor *a; (a = beam_slot_next(m->beams, &at)) != NULL; beam_drop(a))
         if (beam_has_bytes(a->key, a->capability_len, capability))
-            beam_let_go(a);
+            beam_evict(a);
 }
 
 /* Sends nothing, since the link is gone. Closing the pending-call table ends the requests. */
-static void beam_lose(struct beam_actor *a)
+static void beam_evict_lost(struct beam_actor *a)
 {
     beam_lock(a);
     a->known = a->checking = false;
     const struct beam_monitor lost = beam_take_monitor(a);
-    (void)beam_tidy(a); /* no monitor is left to return */
+    (void)beam_cleanup(a); /* no monitor is left to return */
     beam_unlock(a);
     if (lost.number != 0)
         beam_free_monitor(a, lost);
@@ -218,7 +218,7 @@ void beam_link_down(struct membership *m, const struct node_link *link)
     uint32_t at = 0;
     for (struct beam_actor *a; (a = beam_slot_next(m->beams, &at)) != NULL; beam_drop(a))
         if (a->link == link)
-            beam_lose(a);
+            beam_evict_lost(a);
 }
 
 /* ---- back-off ---- */
@@ -263,10 +263,10 @@ uint64_t beam_resume(struct membership *m, uint64_t now_ns)
         beam_lock(a);
         a->pausing = false;
         beam_take_waiting(a, &waited);
-        const struct beam_monitor over = beam_tidy(a);
+        const struct beam_monitor unused = beam_cleanup(a);
         beam_unlock(a);
-        beam_end_monitor(a, over);
-        beam_route_again(m, &waited);
+        beam_end_monitor(a, unused);
+        beam_reroute(m, &waited);
         beam_drop(a); /* the list's reference */
     }
     return next_ns;
@@ -276,7 +276,7 @@ uint64_t beam_resume(struct membership *m, uint64_t now_ns)
  *
  * A monitor's number has a serial, so that a stale number finds nothing. A full cache evicts by the CLOCK algorithm. */
 
-enum { BEAM_INDEX_BITS = 24, BEAM_SLOTS_FIRST = 64, BEAM_HAND_STEPS = 64 };
+enum { BEAM_INDEX_BITS = 24, BEAM_SLOTS_FIRST = 64, BEAM_SCAN_STEPS = 64 };
 
 static uint64_t beam_slot_number(uint32_t serial, uint32_t index)
 {
@@ -286,7 +286,7 @@ static uint64_t beam_slot_number(uint32_t serial, uint32_t index)
 _Static_assert(32 + BEAM_INDEX_BITS <= REF_TAG_BITS, "a monitor number must fit a tagged reference");
 
 /* This and the next two require beams->lock. Slot 0 is unused, because number 0 means no monitor. */
-static bool beam_slot_make_more(struct beams *b)
+static bool beam_slot_grow(struct beams *b)
 {
     uint32_t count = b->slot_count == 0 ? BEAM_SLOTS_FIRST : 2 * b->slot_count;
     struct beam_slot *slots = count <= 1U << BEAM_INDEX_BITS ? realloc(b->slots, count * sizeof *slots) : NULL;
@@ -304,7 +304,7 @@ static bool beam_slot_make_more(struct beams *b)
 
 static uint64_t beam_slot_fill(struct beams *b, struct beam_actor *a)
 {
-    if (b->slot_free == 0 && !beam_slot_make_more(b))
+    if (b->slot_free == 0 && !beam_slot_grow(b))
         return 0;
     uint32_t index = b->slot_free;
     struct beam_slot *slot = &b->slots[index];
@@ -316,19 +316,19 @@ static uint64_t beam_slot_fill(struct beams *b, struct beam_actor *a)
 
 /* Returns a new reference to the first actor not used recently, or else to the last of BEAM_SCAN_STEPS slots, or
  * NULL. */
-static struct beam_actor *beam_slot_move_hand(struct beams *b)
+static struct beam_actor *beam_slot_find_victim(struct beams *b)
 {
-    struct beam_actor *met = NULL;
-    for (uint32_t i = 0; i < BEAM_HAND_STEPS; i++) {
-        b->hand = b->hand + 1 < b->slot_count ? b->hand + 1 : 1;
-        struct beam_actor *a = b->slots[b->hand].actor;
+    struct beam_actor *victim = NULL;
+    for (uint32_t i = 0; i < BEAM_SCAN_STEPS; i++) {
+        b->cursor = b->cursor + 1 < b->slot_count ? b->cursor + 1 : 1;
+        struct beam_actor *a = b->slots[b->cursor].actor;
         if (a == NULL)
             continue;
-        met = a;
+        victim = a;
         if (!atomic_exchange_explicit(&a->used, false, memory_order_relaxed))
             break;
     }
-    return met != NULL ? beam_hold(met) : NULL;
+    return victim != NULL ? beam_hold(victim) : NULL;
 }
 
 uint64_t beam_slot_take(struct beams *b, struct beam_actor *a)
@@ -336,13 +336,13 @@ uint64_t beam_slot_take(struct beams *b, struct beam_actor *a)
     struct beam_actor *old = NULL;
     spin_lock(&b->lock);
     if (b->used_slots >= b->known_max)
-        old = beam_slot_move_hand(b);
+        old = beam_slot_find_victim(b);
     /* An evicted actor keeps its slot until its requests end, so only the pending-call tables bound the slots in
      * use. */
     uint64_t number = beam_slot_fill(b, a);
     spin_unlock(&b->lock);
     if (old != NULL) {
-        beam_let_go(old);
+        beam_evict(old);
         beam_drop(old);
     }
     return number;

@@ -35,7 +35,7 @@
 
 struct beams;
 struct control;
-struct lane_pass;
+struct reservation;
 struct membership;
 struct node_link;
 struct request;
@@ -57,10 +57,10 @@ void beams_destroy(struct beams *b);
 /* Sends a request, or queues it behind earlier ones. res has an entry in the peer's table, and the caller still calls
  * pending_release. MESH_OK takes ownership of q. MESH_EMOVED: the link is down. On any other error, the caller fails q.
  * Call without a lock. */
-int beam_send(struct membership *m, struct worker *w, struct request *q, const struct lane_pass *pass);
+int beam_send(struct membership *m, struct worker *w, struct request *q, const struct reservation *res);
 
 /* Detaches a request that ends or is rerouted from its BEAM actor, if any, and sends the next. Call without a lock. */
-void beam_leave(struct request *q);
+void beam_detach(struct request *q);
 
 /* Whether a request that the caller took from the pending-call table was never sent. */
 bool beam_is_unsent(const struct request *q);
@@ -79,14 +79,14 @@ uint64_t beam_resume(struct membership *m, uint64_t now_ns);
 void beam_receive(struct node_link *link, struct worker *w, const struct control *c);
 
 /* Handles an actor's reply on the worker that made the call (reply_batch.h). */
-void beam_answered(struct node_link *link, struct worker *w, mesh_bytes reply);
+void beam_handle_reply(struct node_link *link, struct worker *w, mesh_bytes reply);
 
 struct beam_counts {
-    uint32_t actors; /* entries: actors that are cached or have requests */
-    uint32_t known;  /* the monitored ones among them */
-    size_t bytes;    /* memory used by the entries */
-    uint64_t owner;  /* total requests sent through a shard's owner */
-    uint64_t stray;  /* total replies to requests that had already ended */
+    uint32_t actors;       /* entries: actors that are cached or have requests */
+    uint32_t known;        /* the monitored ones among them */
+    size_t bytes;          /* memory used by the entries */
+    uint64_t owner;        /* total requests sent through a shard's owner */
+    uint64_t late_replies; /* total replies to requests that had already ended */
 };
 void beam_count(struct membership *m, struct beam_counts *counts);
 

@@ -12,17 +12,17 @@
 #include "base/lock.h"
 #include "containers/table.h"
 #include "node/beam.h"
-#include "node/lane.h"
+#include "node/pending_calls.h"
 #include "remote/ref_tag.h"
 
 struct block;
 
 /* A request's state at its actor. Written by the thread that owns the request. */
-enum beam_part {
-    BEAM_PART_NONE,
-    BEAM_PART_WAITS,  /* not sent yet; in actor->waiting */
-    BEAM_PART_ASKS,   /* sent to the shard's owner; actor->at_owner */
-    BEAM_PART_DIRECT, /* sent to the actor; in actor->direct */
+enum beam_stage {
+    BEAM_STAGE_NONE,
+    BEAM_STAGE_QUEUED, /* not sent yet; in actor->waiting */
+    BEAM_STAGE_OWNER,  /* sent to the shard's owner; actor->at_owner */
+    BEAM_STAGE_DIRECT, /* sent to the actor; in actor->direct */
 };
 
 struct beam_monitor {
@@ -44,14 +44,14 @@ struct beam_actor {
     _Atomic bool used; /* reference bit for eviction */
 
     /* Guarded by the stripe's lock. */
-    bool listed;            /* in the table */
-    bool known;             /* alive and monitored: requests go directly */
-    bool checking;          /* monitored, with a liveness check in flight */
-    bool sending;           /* a thread is in beam_advance */
-    bool pausing;           /* backing off until resume_ns; in beams->pausing */
-    struct request *asking; /* the request in flight to the owner, or NULL */
-    struct list waiting;    /* unsent requests, by of_actor, oldest first */
-    struct list direct;     /* requests in flight to the actor, by of_actor */
+    bool listed;              /* in the table */
+    bool known;               /* alive and monitored: requests go directly */
+    bool checking;            /* monitored, with a liveness check in flight */
+    bool sending;             /* a thread is in beam_advance */
+    bool pausing;             /* backing off until resume_ns; in beams->pausing */
+    struct request *at_owner; /* the request in flight to the owner, or NULL */
+    struct list waiting;      /* unsent requests, by of_actor, oldest first */
+    struct list direct;       /* requests in flight to the actor, by of_actor */
     struct beam_monitor monitor;
     uint64_t number; /* of its pid */
 
@@ -81,12 +81,12 @@ struct beams {
     struct spin lock; /* leaf lock; guards the fields up to `pausing` */
     struct beam_slot *slots;
     uint32_t slot_count, slot_free, used_slots; /* slot_free: head of the free list, or 0 */
-    uint32_t hand;                              /* the slot that eviction examined last */
+    uint32_t cursor;                            /* the slot that eviction examined last */
     struct beam_actor *pausing;                 /* actors in back-off, by next_pausing */
 
     _Atomic uint32_t actor_count;
     _Atomic size_t bytes;
-    _Atomic uint64_t owner, stray; /* as in struct beam_counts */
+    _Atomic uint64_t owner, late_replies; /* as in struct beam_counts */
 };
 
 /* ---- beam.c ---- */
@@ -122,13 +122,13 @@ static inline void beam_unlock(const struct beam_actor *a)
 
 /* Call before unlocking an entry whose state has changed, while holding a reference. Removes an unused entry from the
  * table, and detaches and returns an unused monitor, for beam_end_monitor. */
-struct beam_monitor beam_tidy(struct beam_actor *a);
+struct beam_monitor beam_cleanup(struct beam_actor *a);
 
 /* Demonitors and frees a monitor from beam_cleanup, unless its number is 0. Call without a lock. */
 void beam_end_monitor(const struct beam_actor *a, struct beam_monitor monitor);
 
 /* Removes an entry from the table and reroutes its unsent requests. Call without a lock. */
-void beam_let_go(struct beam_actor *a);
+void beam_evict(struct beam_actor *a);
 
 /* Starts a back-off until resume_ns, which beam_resume ends. The entry must be locked and not in back-off. */
 void beam_pause(struct beam_actor *a, uint64_t resume_ns);
@@ -144,7 +144,7 @@ void beam_take_waiting(struct beam_actor *a, struct list *out);
 void beam_take_direct(struct beam_actor *a, struct list *out);
 
 /* Reroutes such a list in order. Call without a lock. */
-void beam_route_again(struct membership *m, struct list *requests);
+void beam_reroute(struct membership *m, struct list *requests);
 
 /* ---- monitor slots, in beam.c; call without a lock ---- */
 
@@ -163,7 +163,7 @@ struct beam_actor *beam_slot_next(struct beams *b, uint32_t *index);
 /* Shortens a pending call's number for the wire by dropping the peer's slot, which the link implies. */
 static inline uint64_t beam_short_number(uint64_t number)
 {
-    return number % (UINT64_C(1) << LANE_SLOT_SHIFT);
+    return number % (UINT64_C(1) << PENDING_SLOT_SHIFT);
 }
 
 /* Encodes {'$gen_call', {Self, Number}, Payload} or {'$gen_cast', Payload}. Errors: MESH_ENOMEM, MESH_ETOOBIG. */
@@ -172,7 +172,7 @@ int beam_write_direct(const struct beams *b, const struct request *q, uint64_t n
 int beam_write_owner(const struct beams *b, const struct request *q, uint64_t number, mesh_buf *out);
 
 /* The send functions return the transport's errors. Call them without a lock. batch: as in struct send_options. */
-int beam_send_direct(const struct beam_actor *a, struct worker *waits, mesh_term pid, mesh_term message);
+int beam_send_direct(const struct beam_actor *a, struct worker *batch, mesh_term pid, mesh_term message);
 int beam_send_owner(const struct beam_actor *a, uint64_t number, mesh_term arguments);
 /* Sends a liveness check. number is that of the actor's monitor. */
 int beam_send_check(const struct beam_actor *a, mesh_term pid, uint64_t number);

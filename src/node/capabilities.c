@@ -168,7 +168,7 @@ int capabilities_add(struct capabilities *caps, const char *const *names, size_t
     return rc;
 }
 
-void capabilities_tell_store(struct capabilities *caps)
+void capabilities_announce_store(struct capabilities *caps)
 {
     pthread_mutex_lock(&caps->lock);
     for (struct capability_entry *e = caps->entries; e != NULL && caps->membership != NULL; e = e->next)

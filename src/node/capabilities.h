@@ -34,7 +34,7 @@ int capabilities_add(struct capabilities *caps, const char *const *names, size_t
                      const mesh_capability_options *options, bool keep);
 
 /* Announces the store of the durable modules to the peers. Call after adding modules. */
-void capabilities_tell_store(struct capabilities *caps);
+void capabilities_announce_store(struct capabilities *caps);
 
 /* Removes a capability if present, and waits up to drain_ms for its idle processes to end. */
 int capabilities_remove(struct capabilities *caps, const char *name);

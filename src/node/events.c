@@ -6,10 +6,10 @@
 
 #include "base/alloc.h"
 #include "base/log.h"
-#include "node/lane.h"
 #include "node/links.h"
 #include "node/membership.h"
 #include "node/node.h"
+#include "node/pending_calls.h"
 #include "node/recalls.h"
 #include "node/relay.h"
 #include "node/services/rights.h"
@@ -28,7 +28,7 @@ static struct link_event *event_queue(struct node_link *link, enum event_kind ki
     return event;
 }
 
-void event_put(struct node_link *link, enum event_kind kind, struct block *block, uint64_t number)
+void event_enqueue(struct node_link *link, enum event_kind kind, struct block *block, uint64_t number)
 {
     if (!link->m->closed)
         event_queue(link, kind, number, 0)->block = block;
@@ -36,8 +36,8 @@ void event_put(struct node_link *link, enum event_kind kind, struct block *block
         block_release(block);
 }
 
-void event_put_shard(struct node_link *link, enum event_kind kind, mesh_bytes capability, uint32_t shard,
-                     uint64_t number)
+void event_enqueue_shard(struct node_link *link, enum event_kind kind, mesh_bytes capability, uint32_t shard,
+                         uint64_t number)
 {
     if (link->m->closed)
         return;
@@ -60,7 +60,7 @@ void event_free(struct link_event *event)
 static int event_apply_up(struct membership *m, struct node_link *link)
 {
     uint16_t slot = 0;
-    if (link->told_down)
+    if (link->is_down)
         return MESH_OK;
     int rc = cluster_link_up(m->cluster, mesh_str(link->self.node), link->self.creation, link->kind, &slot);
     if (rc != MESH_OK)
@@ -69,10 +69,10 @@ static int event_apply_up(struct membership *m, struct node_link *link)
     m->links[slot] = link_hold(link);
     m->stats.links++;
     if (link->kind != CLUSTER_HIDDEN) {
-        struct lane *lane = lanes_make(&m->lanes, slot, m->runtime->worker_count);
-        lane_open(lane, link);
+        struct pending_calls *calls = pending_tables_get(&m->pending, slot, m->runtime->worker_count);
+        pending_open(calls, link);
         /* Release: pairs with the acquire in link_pending, and publishes the table's content. */
-        atomic_store_explicit(&link->lane, lane, memory_order_release);
+        atomic_store_explicit(&link->calls, calls, memory_order_release);
     }
     return MESH_OK;
 }
@@ -84,7 +84,7 @@ static bool event_apply_down(struct membership *m, struct node_link *link)
         return false;
     cluster_link_down(m->cluster, link->slot);
     recalls_on_link_down(m, link->slot);
-    returns_adopt(m, link);
+    recalls_adopt(m, link);
     m->links[link->slot] = NULL;
     link->slot = 0;
     m->stats.links--;
@@ -93,7 +93,7 @@ static bool event_apply_down(struct membership *m, struct node_link *link)
 
 static int event_apply_message(struct membership *m, const struct node_link *link, mesh_bytes message)
 {
-    if (!rights_may_say(m->node->rights, mesh_str(link->self.node), message))
+    if (!rights_may_send(m->node->rights, mesh_str(link->self.node), message))
         return MESH_EDENIED;
     return cluster_receive(m->cluster, link->slot, message);
 }
@@ -120,11 +120,11 @@ void event_apply(struct membership *m, struct link_event *event)
     struct node_link *link = event->link;
     int rc = MESH_OK;
     if (event->kind == EVENT_RECALL)
-        returns_collect(m, event);
+        recalls_collect(m, event);
     if (event->kind >= EVENT_RECALL)
         return;
-    m->runner.anything_new = true;
-    membership_tell_time(m);
+    m->runner.changed = true;
+    membership_refresh(m);
     if (event->kind == EVENT_UP)
         rc = event_apply_up(m, link);
     else if (event->kind == EVENT_DOWN)
@@ -135,7 +135,7 @@ void event_apply(struct membership *m, struct link_event *event)
         rc = event_apply_message(m, link, (mesh_bytes){event->block->bytes, event->block->len});
     m->stats.malformed += rc != MESH_OK && rc != MESH_EDENIED && event->kind == EVENT_MESSAGE;
     event->error = rc;
-    m->runner.cluster_waits = true;
+    m->runner.needs_run = true;
 }
 
 void event_apply_all(struct membership *m, struct list *applied)
@@ -172,18 +172,18 @@ void event_finish(struct membership *m, struct link_event *event)
         event_log_refused(m, event);
         m->transport.ops->close(link->peer);
     }
-    if (event->kind == EVENT_SYNC) {   /* everything ahead of it in the queue has been executed */
-        (void)link_await_passes(link); /* the peer may stop once it has the reply */
-        relay_sync(m, link, event->number, true);
+    if (event->kind == EVENT_SYNC) {         /* everything ahead of it in the queue has been executed */
+        (void)link_await_reservations(link); /* the peer may stop once it has the reply */
+        relay_send_sync(m, link, event->number, true);
     }
     if (event->kind == EVENT_SEND_RECALL) {
-        (void)link_await_passes(link); /* requests on the old route go first */
-        relay_about_shard(link, ENVELOPE_RECALL, event_capability(event), event->shard, event->number);
+        (void)link_await_reservations(link); /* requests on the old route go first */
+        relay_send_recall_op(link, ENVELOPE_RECALL, event_capability(event), event->shard, event->number);
     }
     if (event->kind == EVENT_SEND_REDIRECT)
-        relay_about_shard(link, ENVELOPE_REDIRECT, event_capability(event), event->shard, event->number);
+        relay_send_recall_op(link, ENVELOPE_REDIRECT, event_capability(event), event->shard, event->number);
     if (event->kind == EVENT_RECALL)
-        returns_send(m, event);
+        recalls_return(m, event);
     if (event->drops_link)
         link_drop(link);
     event_free(event);

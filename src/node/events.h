@@ -52,11 +52,11 @@ static inline mesh_bytes event_capability(const struct link_event *event)
 }
 
 /* Enqueues an event, unless the membership is closed. Always takes ownership of block. Requires the lock. */
-void event_put(struct node_link *link, enum event_kind kind, struct block *block, uint64_t number);
+void event_enqueue(struct node_link *link, enum event_kind kind, struct block *block, uint64_t number);
 
 /* Like event_enqueue, for a recall event. Copies the name. */
-void event_put_shard(struct node_link *link, enum event_kind kind, mesh_bytes capability, uint32_t shard,
-                     uint64_t number);
+void event_enqueue_shard(struct node_link *link, enum event_kind kind, mesh_bytes capability, uint32_t shard,
+                         uint64_t number);
 
 /* Applies a dequeued event; event_finish must follow. Requires the lock. */
 void event_apply(struct membership *m, struct link_event *event);

@@ -9,16 +9,16 @@
 #include "base/alloc.h"
 #include "groups/groups.h"
 #include "node/beam.h"
-#include "node/chases.h"
 #include "node/events.h"
 #include "node/membership.h"
 #include "node/node.h"
+#include "node/probes.h"
 #include "node/recalls.h"
 #include "node/relay.h"
 #include "node/request_routing.h"
 #include "node/requests.h"
 #include "node/services/rights.h"
-#include "node/wire/brief.h"
+#include "node/wire/compact.h"
 #include "node/wire/envelope.h"
 #include "runtime/result.h"
 #include "runtime/runtime.h"
@@ -53,20 +53,20 @@ void link_drop_share(struct node_link *link, uint32_t share)
         link_drop(link);
 }
 
-bool link_await_passes(const struct node_link *link)
+bool link_await_reservations(const struct node_link *link)
 {
     enum { LINK_PAUSE_NS = 100000, LINK_PAUSES = 10000 };
     int left = LINK_PAUSES;
-    if (link_lane(link) != NULL)
-        lane_synchronize(link_lane(link));
+    if (link_pending(link) != NULL)
+        pending_synchronize(link_pending(link));
     /* Each part holds one count itself. Acquire: pairs with link_drop_share, so the sends happen before the return. */
-    for (size_t i = 0; i < LANE_TRACKS_MAX; i++)
+    for (size_t i = 0; i < PENDING_PARTS_MAX; i++)
         for (; left > 0 && atomic_load_explicit(&link->shares[i].refs, memory_order_acquire) > 1; left--)
             nanosleep(&(struct timespec){.tv_nsec = LINK_PAUSE_NS}, NULL);
     return left > 0;
 }
 
-struct block *link_note_node(const struct node_link *link, const mesh_pid *pid)
+struct block *link_place_of(const struct node_link *link, const mesh_pid *pid)
 {
     if (pid->number == 0)
         return NULL;
@@ -85,15 +85,15 @@ void node_link_up(struct mesh_node *node, mesh_bytes name, uint32_t creation, en
     up->m = m;
     up->peer = peer;
     up->kind = kind;
-    up->briefs = kind == CLUSTER_C && m->transport.ops->has_briefs != NULL && m->transport.ops->has_briefs(peer);
+    up->compact = kind == CLUSTER_C && m->transport.ops->has_compact != NULL && m->transport.ops->has_compact(peer);
     up->place = result_place(name, creation);
     up->self.creation = creation;
     memcpy(up->self.node, name.data, name.len < MESH_NAME_SIZE ? name.len : MESH_NAME_SIZE - 1);
     atomic_init(&up->refs, 1);
-    atomic_init(&up->lane, NULL);
+    atomic_init(&up->calls, NULL);
     *link = up;
     pthread_mutex_lock(&m->lock);
-    event_put(up, EVENT_UP, NULL, 0);
+    event_enqueue(up, EVENT_UP, NULL, 0);
     pthread_mutex_unlock(&m->lock);
     groups_peer_up(node->groups, name, creation, kind == CLUSTER_C);
 }
@@ -122,12 +122,12 @@ static void link_end_lost(struct membership *m, struct worker *w, struct list *l
         struct request *q = (struct request *)lost->next;
         list_remove(&q->item.in);
         const bool unsent = beam_is_unsent(q);
-        beam_leave(q);
+        beam_detach(q);
         if (!unsent && !q->cast)
             link_count_lost(m);
         if (!unsent)
             request_end(m, w, q, MESH_ELOST);
-        else if (!request_again(m, q))
+        else if (!request_reroute(m, q))
             request_end(m, w, q, MESH_ESTOPPING);
     }
 }
@@ -138,14 +138,14 @@ void node_link_down(struct node_link *link, struct worker *w)
     struct list lost;
     list_init(&lost);
     groups_peer_down(((struct mesh_node *)m->runtime->owner)->groups, mesh_str(link->self.node));
-    trays_settle(&m->trays, w);
+    reply_batches_flush(&m->replies, w);
     pthread_mutex_lock(&m->lock);
-    link->told_down = true;
-    struct lane *lane = link_lane(link);
-    if (lane != NULL)
-        lane_close(lane, &lost);
+    link->is_down = true;
+    struct pending_calls *calls = link_pending(link);
+    if (calls != NULL)
+        pending_close(calls, &lost);
     link_end_sync(link);
-    event_put(link, EVENT_DOWN, NULL, 0);
+    event_enqueue(link, EVENT_DOWN, NULL, 0);
     pthread_mutex_unlock(&m->lock);
     if (link->kind == CLUSTER_BEAM)
         beam_link_down(m, link);
@@ -163,7 +163,7 @@ static int link_queue_message(struct node_link *link, mesh_bytes message)
         return MESH_ENOMEM;
     memcpy(block->bytes, message.data, message.len);
     pthread_mutex_lock(&m->lock);
-    event_put(link, EVENT_MESSAGE, block, 0);
+    event_enqueue(link, EVENT_MESSAGE, block, 0);
     pthread_mutex_unlock(&m->lock);
     return MESH_OK;
 }
@@ -172,34 +172,34 @@ static void link_receive_sync(struct node_link *link, const struct envelope *e)
 {
     struct membership *m = link->m;
     pthread_mutex_lock(&m->lock);
-    membership_clock_seen(m, e->clock);
+    membership_observe_clock(m, e->clock);
     if (e->op == ENVELOPE_SYNCED)
         link_end_sync(link);
     else
-        event_put(link, EVENT_SYNC, NULL, e->number);
+        event_enqueue(link, EVENT_SYNC, NULL, e->number);
     pthread_mutex_unlock(&m->lock);
 }
 
-static void link_receive_about_shard(struct node_link *link, const struct envelope *e)
+static void link_receive_recall(struct node_link *link, const struct envelope *e)
 {
     struct membership *m = link->m;
     pthread_mutex_lock(&m->lock);
     const bool closed = m->closed;
-    membership_clock_seen(m, e->clock);
+    membership_observe_clock(m, e->clock);
     if (e->op == ENVELOPE_RECALL)
-        event_put_shard(link, EVENT_RECALL, e->capability, e->shard, e->number);
+        event_enqueue_shard(link, EVENT_RECALL, e->capability, e->shard, e->number);
     else if (e->op == ENVELOPE_RECALLED)
         recalls_on_recalled(link, e);
     else if (rights_may_serve(m->node->rights, mesh_str(link->self.node), e->capability))
         recalls_on_redirect(link, e);
     pthread_mutex_unlock(&m->lock);
     if (closed && e->op == ENVELOPE_RECALL) /* nothing is parked, but a slow handler may keep the link open */
-        relay_about_shard(link, ENVELOPE_RECALLED, e->capability, e->shard, e->number);
+        relay_send_recall_op(link, ENVELOPE_RECALLED, e->capability, e->shard, e->number);
 }
 
 static int link_receive_other(struct node_link *link, struct worker *w, mesh_bytes message)
 {
-    int rc = chases_receive(link, w, message);
+    int rc = probes_receive(link, w, message);
     return rc == MESH_ENOMATCH ? link_queue_message(link, message) : rc;
 }
 
@@ -209,18 +209,18 @@ static int link_receive(struct node_link *link, struct worker *w, mesh_bytes mes
     struct membership *m = link->m;
     if (link->kind != CLUSTER_C)
         return MESH_OK;
-    int rc = link->briefs && brief_is(message) ? brief_read(message, &e)
-                                               : envelope_read(message, m->runtime->options.max_message, &e);
+    int rc = link->compact && compact_is_frame(message) ? compact_read(message, &e)
+                                                        : envelope_read(message, m->runtime->options.max_message, &e);
     if (rc == MESH_OK && e.op == ENVELOPE_OTHER)
         rc = link_receive_other(link, w, message);
     else if (rc == MESH_OK && e.op <= ENVELOPE_CAST)
         request_receive(link, w, message, &e);
     else if (rc == MESH_OK && e.op >= ENVELOPE_REDIRECT)
-        link_receive_about_shard(link, &e);
+        link_receive_recall(link, &e);
     else if (rc == MESH_OK && e.op >= ENVELOPE_SYNC)
         link_receive_sync(link, &e);
     else if (rc == MESH_OK)
-        relay_answered(link, w, &e);
+        relay_handle_reply(link, w, &e);
     if (rc == MESH_EBADTERM || rc == MESH_ETOOBIG) {
         pthread_mutex_lock(&m->lock);
         m->stats.malformed++;
@@ -232,15 +232,17 @@ static int link_receive(struct node_link *link, struct worker *w, mesh_bytes mes
 int node_link_message(struct node_link *link, struct worker *w, mesh_bytes message)
 {
     const bool left =
-        link->m->trays.count > 1 &&
-        trays_leave(link, w, brief_is(message) ? brief_answers(message) : envelope_answers(message), message);
+        link->m->replies.count > 1 &&
+        reply_batches_add(link, w,
+                          compact_is_frame(message) ? compact_reply_number(message) : envelope_reply_number(message),
+                          message);
     return left ? MESH_OK : link_receive(link, w, message);
 }
 
-void link_answer(struct node_link *link, struct worker *w, mesh_bytes message)
+void link_handle_reply(struct node_link *link, struct worker *w, mesh_bytes message)
 {
     if (link->kind == CLUSTER_BEAM)
-        beam_answered(link, w, message);
+        beam_handle_reply(link, w, message);
     else if (link_receive(link, w, message) != MESH_OK)
         link->m->transport.ops->close(link->peer);
 }
@@ -267,7 +269,7 @@ int node_link_capabilities(struct node_link *link, const mesh_bytes *names, size
         at += names[i].len + 1;
     }
     pthread_mutex_lock(&m->lock);
-    event_put(link, EVENT_CAPABILITIES, block, shards);
+    event_enqueue(link, EVENT_CAPABILITIES, block, shards);
     pthread_mutex_unlock(&m->lock);
     return MESH_OK;
 }

@@ -11,7 +11,7 @@
 #include <mesh/term.h>
 
 #include "cluster/cluster.h"
-#include "node/lane.h"
+#include "node/pending_calls.h"
 
 struct block;
 struct class;
@@ -23,7 +23,7 @@ enum { LINK_CLASSES = 16 };
 /* A per-worker reference count (link_hold_share), on its own cache line. */
 struct link_share {
     _Atomic uint32_t refs;
-    uint8_t apart[60];
+    uint8_t padding[60];
 };
 
 struct node_link {
@@ -33,19 +33,19 @@ struct node_link {
     struct block *place; /* the peer's name and creation, for ticket_end; NULL if out of memory */
     mesh_pid self;       /* only node and creation are set */
     enum cluster_kind kind;
-    bool briefs; /* both ends support compact frames */
+    bool compact; /* both ends support compact frames */
 
     _Atomic uint32_t refs;
-    _Atomic(struct lane *) lane; /* see link_pending */
-    _Atomic bool told_down;      /* node_link_down was called; written under membership->lock */
-    _Atomic uint32_t durable;    /* the peer's calls in flight to durable processes here */
+    _Atomic(struct pending_calls *) calls; /* see link_pending */
+    _Atomic bool is_down;                  /* node_link_down was called; written under membership->lock */
+    _Atomic uint32_t durable;              /* the peer's calls in flight to durable processes here */
 
     /* Guarded by membership->lock. */
     uint16_t slot; /* the peer's number in the cluster; 0 before and after */
     bool syncing;  /* this draining node awaits the peer's SYNCED (membership_send_syncs) */
 
-    struct class *usual[LINK_CLASSES];         /* classes of recent requests, by hash; link's thread only */
-    struct link_share shares[LANE_TRACKS_MAX]; /* one per part of the pending-call table */
+    struct class *class_cache[LINK_CLASSES];     /* classes of recent requests, by hash; link's thread only */
+    struct link_share shares[PENDING_PARTS_MAX]; /* one per part of the pending-call table */
 };
 
 /* Take and drop a reference, on any thread. The last drop releases the transport's handle and frees the link. */
@@ -60,13 +60,13 @@ void link_drop_share(struct node_link *link, uint32_t share);
 
 /* Waits until all reservations (pending_calls.h) on the link are released, which is quick unless a sender is preempted.
  * Returns false after about a second. Call without a lock. */
-bool link_await_passes(const struct node_link *link);
+bool link_await_reservations(const struct node_link *link);
 
 /* Returns the peer's pending-call table, or NULL until the cluster has accepted the link. Acquire: pairs with the
  * release in event_apply_up. */
-static inline struct lane *link_lane(const struct node_link *link)
+static inline struct pending_calls *link_pending(const struct node_link *link)
 {
-    return atomic_load_explicit(&link->lane, memory_order_acquire);
+    return atomic_load_explicit(&link->calls, memory_order_acquire);
 }
 
 /* Whether a received pid is on the peer itself. A pid from a compact frame has no node name. */
@@ -76,10 +76,10 @@ static inline bool link_is_of_peer(const struct node_link *link, const mesh_pid 
 }
 
 /* Returns a new reference to a received pid's node, for ticket_end. NULL if its number is 0, or if out of memory. */
-struct block *link_note_node(const struct node_link *link, const mesh_pid *pid);
+struct block *link_place_of(const struct node_link *link, const mesh_pid *pid);
 
 /* Handles a reply from w's reply batch. */
-void link_answer(struct node_link *link, struct worker *w, mesh_bytes message);
+void link_handle_reply(struct node_link *link, struct worker *w, mesh_bytes message);
 
 /* Stops waiting for the peer's SYNCED, which has arrived or never will. Requires the lock. */
 void link_end_sync(struct node_link *link);

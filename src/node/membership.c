@@ -11,10 +11,10 @@
 #include "base/siphash.h"
 #include "base/wait.h"
 #include "node/beam.h"
-#include "node/chases.h"
 #include "node/events.h"
 #include "node/links.h"
 #include "node/node.h"
+#include "node/probes.h"
 #include "node/relay.h"
 #include "node/request_routing.h"
 #include "node/yields.h"
@@ -39,7 +39,7 @@ void membership_update_lease(struct membership *m, bool settled)
 {
     struct runtime *rt = m->runtime;
     const uint64_t until_ns = atomic_load_explicit(&rt->lease.until_ns, memory_order_relaxed);
-    const uint64_t needed_ns = m->told_ns + m->suspect_ns;
+    const uint64_t needed_ns = m->updated_ns + m->suspect_ns;
     if (m->closed)
         return;
     if (!cluster_serves(m->cluster))
@@ -50,21 +50,21 @@ void membership_update_lease(struct membership *m, bool settled)
         lease_renew(rt, needed_ns + m->suspect_ns / 8); /* slack, so that the lease is rarely written */
 }
 
-void membership_tell_clocks(struct membership *m)
+void membership_update_clocks(struct membership *m)
 {
-    m->told_ns = clock_now_ns(); /* first, so that the cluster or the lease detects any later pause */
+    m->updated_ns = clock_now_ns(); /* first, so that the cluster or the lease detects any later pause */
     const uint64_t clock = membership_clock(m);
     epochs_observe(m->runtime, clock);
-    cluster_begin(m->cluster, clock_boot_ms(), epochs_ms_at(m->runtime, m->told_ns));
+    cluster_begin(m->cluster, clock_boot_ms(), epochs_ms_at(m->runtime, m->updated_ns));
     cluster_clock_seen(m->cluster, clock);
     cluster_clock_seen(m->cluster, epochs_latest(m->runtime));
     membership_update_lease(m, false);
 }
 
-void membership_tell_time(struct membership *m)
+void membership_refresh(struct membership *m)
 {
-    membership_tell_clocks(m);
-    atomic_store_explicit(&m->fresh_until_ns, m->told_ns + m->fresh_ns, memory_order_relaxed);
+    membership_update_clocks(m);
+    atomic_store_explicit(&m->fresh_until_ns, m->updated_ns + m->fresh_ns, memory_order_relaxed);
 }
 
 /* ---- joining ---- */
@@ -111,15 +111,15 @@ struct membership *membership_create(struct mesh_node *node, const struct member
     runner_init(&m->runner);
     requests_init(&m->requests);
     recalls_init(&m->recalls);
-    trays_init(&m->trays, rt->worker_count);
+    reply_batches_init(&m->replies, rt->worker_count);
     m->beams = beams_create(m, options->max_known);
     m->cluster = cluster_create(&config, clock_boot_ms(), epochs_ms_at(rt, clock_now_ns()));
     node->membership = m;
     rt->elsewhere = (struct elsewhere){.context = m,
-                                       .take = request_take,
-                                       .ask = chases_send,
-                                       .ask_server = chases_send_to_server,
-                                       .unmet = action_unmet,
+                                       .take = request_route_message,
+                                       .ask = probes_send,
+                                       .ask_server = probes_send_to_server,
+                                       .unmet = action_on_unmerged,
                                        .has_waiting = request_has_waiting,
                                        .reopened = request_on_reopened,
                                        .hash = m->self_hash};
@@ -129,10 +129,10 @@ struct membership *membership_create(struct mesh_node *node, const struct member
     return m;
 }
 
-void membership_heard(struct membership *m)
+void membership_on_discovered(struct membership *m)
 {
     pthread_mutex_lock(&m->lock);
-    membership_tell_time(m);
+    membership_refresh(m);
     cluster_heard(m->cluster);
     runner_wake_for_cluster(m);
     pthread_mutex_unlock(&m->lock);
@@ -141,13 +141,13 @@ void membership_heard(struct membership *m)
 void membership_introduced(struct membership *m)
 {
     pthread_mutex_lock(&m->lock);
-    membership_tell_time(m);
+    membership_refresh(m);
     cluster_introduced(m->cluster);
     runner_wake_for_cluster(m);
     pthread_mutex_unlock(&m->lock);
 }
 
-void membership_ask_syncs(struct membership *m)
+void membership_send_syncs(struct membership *m)
 {
     struct node_link **links = must_calloc(CLUSTER_MEMBERS_MAX, sizeof *links);
     size_t count = 0;
@@ -155,7 +155,7 @@ void membership_ask_syncs(struct membership *m)
     m->drained = true;
     for (size_t i = 0; i < CLUSTER_MEMBERS_MAX; i++) {
         struct node_link *link = m->links[i];
-        if (link == NULL || link->kind != CLUSTER_C || link->told_down || link->syncing)
+        if (link == NULL || link->kind != CLUSTER_C || link->is_down || link->syncing)
             continue;
         link->syncing = true;
         m->syncs++;
@@ -164,7 +164,7 @@ void membership_ask_syncs(struct membership *m)
     uint64_t number = ++m->last_number;
     pthread_mutex_unlock(&m->lock);
     while (count > 0) {
-        relay_sync(m, links[--count], number, false);
+        relay_send_sync(m, links[--count], number, false);
         link_drop(links[count]);
     }
     free(links);
@@ -176,49 +176,49 @@ static uint64_t membership_deadline_ns(uint32_t ms)
 }
 
 /* Requires the lock. */
-static uint64_t membership_count_came(struct membership *m)
+static uint64_t membership_count_received(struct membership *m)
 {
-    uint64_t came = m->stats.came;
+    uint64_t received = m->stats.received;
     uint16_t slot = 0;
-    for (struct lane *lane; (lane = lanes_next(&m->lanes, &slot)) != NULL;)
-        came += atomic_load_explicit(&lane->came, memory_order_relaxed);
-    return came;
+    for (struct pending_calls *calls; (calls = pending_tables_next(&m->pending, &slot)) != NULL;)
+        received += atomic_load_explicit(&calls->received, memory_order_relaxed);
+    return received;
 }
 
 /* After a drain, keeps redirecting requests that were in flight, until none has arrived for MEMBERSHIP_LINGER_MS.
  * Requires the lock. */
 static void membership_linger(struct membership *m)
 {
-    uint64_t before = UINT64_MAX, came = membership_count_came(m);
-    for (int turn = 0; turn < MEMBERSHIP_LINGER_MAX_MS / MEMBERSHIP_LINGER_MS && m->stats.links > 0 && came != before;
-         turn++) {
+    uint64_t before = UINT64_MAX, received = membership_count_received(m);
+    for (int turn = 0;
+         turn < MEMBERSHIP_LINGER_MAX_MS / MEMBERSHIP_LINGER_MS && m->stats.links > 0 && received != before; turn++) {
         const uint64_t until_ns = membership_deadline_ns(MEMBERSHIP_LINGER_MS);
-        before = came;
+        before = received;
         while (m->stats.links > 0 && wait_for_change(&m->changed, &m->lock, until_ns) == 0)
             ;
-        came = membership_count_came(m);
+        received = membership_count_received(m);
     }
 }
 
 /* Requires the lock. */
-static bool membership_passes_on(struct membership *m)
+static bool membership_has_forwarded(struct membership *m)
 {
     uint16_t slot = 0;
-    for (struct lane *lane; (lane = lanes_next(&m->lanes, &slot)) != NULL;)
-        if (lane_passes_on(lane))
+    for (struct pending_calls *calls; (calls = pending_tables_next(&m->pending, &slot)) != NULL;)
+        if (pending_has_forwarded(calls))
             return true;
     return false;
 }
 
 /* Waits for the replies to calls that this node forwarded for its peers. Returns false on timeout. Requires the
  * lock. */
-static bool membership_await_passed_on(struct membership *m, uint64_t until_ns)
+static bool membership_await_forwarded(struct membership *m, uint64_t until_ns)
 {
-    bool waits = membership_passes_on(m);
+    bool waits = membership_has_forwarded(m);
     while (waits && !m->closed && clock_now_ns() < until_ns) {
-        const uint64_t look_ns = membership_deadline_ns(MEMBERSHIP_LINGER_MS);
-        (void)wait_for_change(&m->changed, &m->lock, look_ns < until_ns ? look_ns : until_ns);
-        waits = membership_passes_on(m);
+        const uint64_t poll_ns = membership_deadline_ns(MEMBERSHIP_LINGER_MS);
+        (void)wait_for_change(&m->changed, &m->lock, poll_ns < until_ns ? poll_ns : until_ns);
+        waits = membership_has_forwarded(m);
     }
     return !waits;
 }
@@ -228,7 +228,7 @@ bool membership_drain(struct membership *m, uint32_t timeout_ms)
     const uint64_t until_ns = membership_deadline_ns(timeout_ms);
     int rc = 0;
     pthread_mutex_lock(&m->lock);
-    membership_tell_time(m);
+    membership_refresh(m);
     cluster_drain(m->cluster);
     m->draining = true;
     runner_wake_for_cluster(m);
@@ -237,7 +237,7 @@ bool membership_drain(struct membership *m, uint32_t timeout_ms)
     bool drained = m->drained && m->syncs == 0;
     if (drained) {
         membership_linger(m);
-        drained = membership_await_passed_on(m, until_ns);
+        drained = membership_await_forwarded(m, until_ns);
     }
     pthread_mutex_unlock(&m->lock);
     return drained;
@@ -257,7 +257,7 @@ void membership_flush(struct membership *m, uint32_t timeout_ms)
 void membership_undrain(struct membership *m)
 {
     pthread_mutex_lock(&m->lock);
-    membership_tell_time(m);
+    membership_refresh(m);
     cluster_undrain(m->cluster);
     m->draining = false;
     m->drained = false;
@@ -272,7 +272,7 @@ static void membership_end_sent(struct membership *m, struct list *sent)
     while (!list_is_empty(sent)) {
         struct request *q = (struct request *)sent->next;
         list_remove(&q->item.in);
-        request_end(m, NULL, q, request_is_passed_on(q) ? MESH_ELOST : MESH_ESTOPPING);
+        request_end(m, NULL, q, request_has_remote_caller(q) ? MESH_ELOST : MESH_ESTOPPING);
     }
 }
 
@@ -318,10 +318,10 @@ void membership_destroy(struct membership *m)
 {
     cluster_destroy(m->cluster);
     uint16_t slot = 0;
-    for (struct lane *lane; (lane = lanes_next(&m->lanes, &slot)) != NULL;)
-        lane_destroy(lane);
-    trays_fini(&m->trays);
-    free(m->actions.asking);
+    for (struct pending_calls *calls; (calls = pending_tables_next(&m->pending, &slot)) != NULL;)
+        pending_destroy(calls);
+    reply_batches_fini(&m->replies);
+    free(m->actions.guarded);
     pthread_cond_destroy(&m->changed);
     pthread_mutex_destroy(&m->lock);
     free(m);
@@ -344,7 +344,7 @@ int membership_register(struct membership *m, const char *name, const mesh_capab
     /* Apply pending link events first. Otherwise the node could miss a peer that has this capability, and take its
      * shards without claiming them. */
     event_apply_all(m, &applied);
-    membership_tell_time(m);
+    membership_refresh(m);
     cluster_name_store(m->cluster, mesh_str(store));
     int rc = cluster_register(m->cluster, mesh_str(name), &capability);
     runner_wake_for_cluster(m);
@@ -376,7 +376,7 @@ void membership_unregister(struct membership *m, const char *name, uint32_t time
     const uint64_t until_ns = membership_deadline_ns(timeout_ms);
     int rc = 0;
     pthread_mutex_lock(&m->lock);
-    membership_tell_time(m);
+    membership_refresh(m);
     (void)cluster_unregister(m->cluster, mesh_str(name)); /* fails only if it is not registered */
     runner_wake_for_cluster(m);
     while (!m->closed && rc == 0 && (m->runner.running || membership_holds_any(m, name)))

@@ -32,13 +32,13 @@
 #include "base/list.h"
 #include "cluster/cluster.h"
 #include "node/actions.h"
-#include "node/lane.h"
+#include "node/pending_calls.h"
 #include "node/recalls.h"
+#include "node/reply_batch.h"
 #include "node/requests.h"
 #include "node/routes.h"
 #include "node/runner.h"
 #include "node/transport.h"
-#include "node/trays.h"
 
 struct beams;
 struct node_link;
@@ -66,7 +66,7 @@ struct membership_stats {
 
     /* Totals. */
     uint64_t sent;      /* requests to other nodes */
-    uint64_t came;      /* requests from other nodes */
+    uint64_t received;  /* requests from other nodes */
     uint64_t served;    /* received requests that were for a local process */
     uint64_t moved;     /* received calls that were answered with `moved` */
     uint64_t lost;      /* calls whose link broke */
@@ -90,8 +90,8 @@ struct membership {
     struct routes routes;
     _Atomic uint64_t clock;          /* see membership_clock */
     _Atomic uint64_t fresh_until_ns; /* end of that period, by clock_now_ns */
-    struct lanes lanes;
-    struct trays trays;
+    struct pending_tables pending;
+    struct reply_batches replies;
 
     pthread_mutex_t lock;   /* guards the fields below */
     pthread_cond_t changed; /* signalled when the runner ends, a SYNCED arrives or the membership closes */
@@ -100,7 +100,7 @@ struct membership {
     bool closed;                                  /* accepts no more events or requests */
     bool draining;
     _Atomic bool drained; /* the drain is complete; also read without the lock */
-    uint64_t told_ns;     /* last update of the cluster's clock */
+    uint64_t updated_ns;  /* last update of the cluster's clock */
     uint32_t syncs;       /* links with `syncing` */
     uint64_t last_number; /* for traces, syncs and recalls */
     struct runner runner;
@@ -143,20 +143,20 @@ int membership_register(struct membership *m, const char *name, const mesh_capab
 void membership_unregister(struct membership *m, const char *name, uint32_t timeout_ms);
 
 /* Reports discovery's first result. Any thread. */
-void membership_heard(struct membership *m);
+void membership_on_discovered(struct membership *m);
 
 /* Calls cluster_introduced. Any thread. */
 void membership_introduced(struct membership *m);
 
 /* Ends a drain by sending SYNC to every C peer, to confirm that it has seen the handover. Runner only, without the
  * lock. */
-void membership_ask_syncs(struct membership *m);
+void membership_send_syncs(struct membership *m);
 
 /* Updates the cluster's clocks, which must precede every other use of the cluster. Requires the lock. */
-void membership_tell_time(struct membership *m);
+void membership_refresh(struct membership *m);
 
 /* Like membership_refresh, but does not extend fresh_until_ns. Requires the lock. */
-void membership_tell_clocks(struct membership *m);
+void membership_update_clocks(struct membership *m);
 
 /* Extends the runtime's lease (runtime/lease.h) if the cluster may serve, and otherwise revokes it. A revoked lease is
  * granted again only if `settled`: all actions have been executed. Requires the lock. */
@@ -169,7 +169,7 @@ static inline uint64_t membership_clock(struct membership *m)
 }
 
 /* Advances the clock to a peer's or the cluster's value. Relaxed: it publishes no other data. Any thread. */
-static inline void membership_clock_seen(struct membership *m, uint64_t clock)
+static inline void membership_observe_clock(struct membership *m, uint64_t clock)
 {
     uint64_t now = membership_clock(m);
     while (clock > now && clock < INT64_MAX &&

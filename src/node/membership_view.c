@@ -8,18 +8,18 @@
 #include "base/alloc.h"
 #include "base/clock.h"
 #include "base/wait.h"
-#include "node/lane.h"
 #include "node/links.h"
 #include "node/membership.h"
+#include "node/pending_calls.h"
 #include "node/services/name_list.h"
 #include "placement/ring.h"
 
 bool membership_has_changed(struct membership *m, uint64_t *seen)
 {
     pthread_mutex_lock(&m->lock);
-    bool changed = m->runner.running || m->runner.anything_new || m->routes.openings != *seen;
+    bool changed = m->runner.running || m->runner.changed || m->routes.generation != *seen;
     if (!m->runner.running)
-        *seen = m->routes.openings;
+        *seen = m->routes.generation;
     pthread_mutex_unlock(&m->lock);
     return changed;
 }
@@ -157,7 +157,7 @@ struct membership_move *membership_moves(struct membership *m, size_t *count)
     return moves;
 }
 
-bool membership_sight(struct membership *m, const char *capability, struct cluster_sight *sight, struct ring **ring)
+bool membership_placement(struct membership *m, const char *capability, struct cluster_sight *sight, struct ring **ring)
 {
     pthread_mutex_lock(&m->lock);
     bool any = cluster_see(m->cluster, mesh_str(capability), sight);
@@ -177,8 +177,8 @@ void membership_read_stats(struct membership *m, struct membership_stats *stats)
     stats->requests = m->requests.count;
     stats->parked = m->requests.parked_count;
     uint16_t slot = 0;
-    for (struct lane *lane; (lane = lanes_next(&m->lanes, &slot)) != NULL;)
-        lane_read(lane, stats);
+    for (struct pending_calls *calls; (calls = pending_tables_next(&m->pending, &slot)) != NULL;)
+        pending_add_stats(calls, stats);
     cluster_read_stats(m->cluster, &stats->cluster);
     pthread_mutex_unlock(&m->lock);
 }

@@ -12,8 +12,8 @@
 #include "node/membership.h"
 #include "node/services/exports.h"
 #include "node/services/live.h"
-#include "node/services/past.h"
 #include "node/services/rights.h"
+#include "node/services/stats_history.h"
 #include "remote/remote.h"
 #include "runtime/seat.h"
 #include "runtime/worker.h"
@@ -29,7 +29,7 @@ static void node_free(struct mesh_node *node)
     runtime_end_threads(&node->runtime); /* a process's last span is recorded after it ends */
     exporter_stop(node_exporter(node));
     runtime_fini(&node->runtime);
-    past_destroy(node->past);
+    stats_history_destroy(node->history);
     capabilities_fini(&node->capabilities);
     if (node->membership != NULL)
         membership_destroy(node->membership);
@@ -37,7 +37,7 @@ static void node_free(struct mesh_node *node)
 }
 
 /* Logs to the current handler's node, or to standard error outside a handler. */
-static void node_tell_mistake(const char *pattern, size_t column)
+static void node_log_pattern_error(const char *pattern, size_t column)
 {
     struct logger other;
     const struct seat *seat = seat_current();
@@ -55,7 +55,7 @@ int node_create(const mesh_node_options *options, struct mesh_node **node)
     n->runtime.owner = n;
     n->exports = exports_create(&n->runtime);
     n->groups = groups_create(&n->runtime);
-    n->past = past_create(&n->runtime);
+    n->history = stats_history_create(&n->runtime);
     capabilities_init(&n->capabilities, &n->runtime);
     if (rc == MESH_OK)
         rc = runtime_start(&n->runtime);
@@ -64,17 +64,17 @@ int node_create(const mesh_node_options *options, struct mesh_node **node)
         return rc == MESH_ENOMEM ? MESH_ESYSTEM : rc;
     }
     live_add(n);
-    pattern_set_error_callback(node_tell_mistake);
+    pattern_set_error_callback(node_log_pattern_error);
     *node = n;
     return MESH_OK;
 }
 
-void node_use(struct mesh_node *node, const struct transport *transport)
+void node_set_transport(struct mesh_node *node, const struct transport *transport)
 {
     node->transport = *transport;
 }
 
-bool node_is_alone(struct mesh_node *node)
+bool node_can_join(struct mesh_node *node)
 {
     pthread_mutex_lock(&node->capabilities.lock);
     bool alone = node->transport.ops == NULL && node->capabilities.entries == NULL;
@@ -85,9 +85,9 @@ bool node_is_alone(struct mesh_node *node)
 int node_join_cluster(struct mesh_node *node, const struct membership_options *options,
                       const struct transport *transport)
 {
-    if (!node_is_alone(node))
+    if (!node_can_join(node))
         return MESH_EINVAL;
-    node_use(node, transport);
+    node_set_transport(node, transport);
     node->capabilities.membership = membership_create(node, options, transport);
     return MESH_OK;
 }

@@ -16,7 +16,7 @@ struct remote;
 struct groups;
 struct membership;
 struct membership_options;
-struct past;
+struct stats_history;
 
 struct mesh_node {
     struct runtime runtime;
@@ -27,7 +27,7 @@ struct mesh_node {
     struct groups *groups;               /* process groups and topics */
     struct exports *exports;             /* functions that other nodes may call */
     struct rights *rights;               /* NULL allows everything; immutable from the first link on */
-    struct past *past;                   /* statistics of the last hour */
+    struct stats_history *history;       /* statistics of the last hour */
     _Atomic(struct exporter *) exporter; /* of trace spans, or NULL; set once */
     _Atomic uint32_t rpc_calls;          /* between node_enter_rpc and node_leave_rpc */
     _Atomic bool refuses_rpc;            /* node_destroy has begun to wait for rpc_calls */
@@ -38,10 +38,10 @@ struct mesh_node {
 int node_create(const mesh_node_options *options, struct mesh_node **node);
 
 /* Attaches a transport, which node_destroy stops. This alone does not join a cluster. */
-void node_use(struct mesh_node *node, const struct transport *transport);
+void node_set_transport(struct mesh_node *node, const struct transport *transport);
 
 /* Whether the node can still join a cluster: it has never had a capability or a transport. */
-bool node_is_alone(struct mesh_node *node);
+bool node_can_join(struct mesh_node *node);
 
 /* Attaches a transport and joins a cluster, before the first call. Returns MESH_EINVAL unless node_can_join. */
 int node_join_cluster(struct mesh_node *node, const struct membership_options *options,

@@ -19,8 +19,8 @@
 /* Nodes that disagree about a holder return the same requests repeatedly, so later rounds are delayed by a pause. */
 enum { RECALL_QUICK_ROUNDS = 3, RECALL_PAUSE_MS = 10 };
 
-struct recall_detour {
-    struct recall_detour *next;
+struct route_override {
+    struct route_override *next;
     uint16_t peer;
     uint32_t module_len, id_len;
     uint8_t bytes[]; /* the module, then the id */
@@ -39,7 +39,7 @@ struct recall_shard {
     uint64_t first_number;                   /* a reply with a lower number belongs to an expired recall */
     uint64_t due_ns;
     struct list returned; /* requests, oldest first */
-    struct recall_detour *detours;
+    struct route_override *overrides;
 };
 
 struct recall_route {
@@ -63,7 +63,7 @@ void recalls_init(struct recalls *recalls)
 
 /* ---- capabilities and their routes ---- */
 
-static struct recall_capability **recall_capability_place(struct membership *m, mesh_bytes name)
+static struct recall_capability **recall_find_capability(struct membership *m, mesh_bytes name)
 {
     struct recall_capability **at = &m->recalls.capabilities[phash2_binary(name) % RECALL_BUCKETS];
     while (*at != NULL && ((*at)->name.len != name.len || memcmp((*at)->name.data, name.data, name.len) != 0))
@@ -74,14 +74,14 @@ static struct recall_capability **recall_capability_place(struct membership *m, 
 /* Returns all zeros if no request was sent for the shard. */
 static struct recall_route recall_route_of(struct membership *m, mesh_bytes capability, uint32_t shard)
 {
-    const struct recall_capability *cap = *recall_capability_place(m, capability);
+    const struct recall_capability *cap = *recall_find_capability(m, capability);
     return cap != NULL && shard < cap->count ? cap->routes[shard] : (struct recall_route){0, NULL};
 }
 
 /* Finds or creates a capability's entry, and grows its routes to include `shard`. */
-static struct recall_capability *recall_make_capability(struct membership *m, mesh_bytes name, uint32_t shard)
+static struct recall_capability *recall_get_capability(struct membership *m, mesh_bytes name, uint32_t shard)
 {
-    struct recall_capability **at = recall_capability_place(m, name);
+    struct recall_capability **at = recall_find_capability(m, name);
     assert(shard < RING_SHARDS_MAX);
     if (*at == NULL) {
         *at = must_calloc(1, sizeof **at);
@@ -110,9 +110,9 @@ static void recall_set_due(struct membership *m, struct recall_shard *s, uint32_
     runner_wake_at(m, s->due_ns);
 }
 
-static struct recall_shard *recall_make_shard(struct membership *m, mesh_bytes capability, uint32_t shard)
+static struct recall_shard *recall_get_shard(struct membership *m, mesh_bytes capability, uint32_t shard)
 {
-    struct recall_capability *cap = recall_make_capability(m, capability, shard);
+    struct recall_capability *cap = recall_get_capability(m, capability, shard);
     if (cap->routes[shard].changes != NULL)
         return cap->routes[shard].changes;
     struct recall_shard *s = cap->routes[shard].changes = must_calloc(1, sizeof *s);
@@ -136,7 +136,7 @@ static void recall_free_shard(struct recall_shard *s)
 /* Stops local senders from reaching a process directly while earlier requests for it may be at a peer. */
 static void recall_recount(struct membership *m, struct recall_shard *s)
 {
-    const bool counted = s->suspended || s->detours != NULL;
+    const bool counted = s->suspended || s->overrides != NULL;
     if (counted != s->counted)
         request_count_waiting(m, s->shard, counted);
     s->counted = counted;
@@ -156,9 +156,9 @@ static void recall_resume(struct membership *m, struct recall_shard *s)
 
 /* ---- route overrides ---- */
 
-static struct recall_detour *recall_find_detour(const struct recall_shard *s, const struct request *q)
+static struct route_override *recall_find_override(const struct recall_shard *s, const struct request *q)
 {
-    struct recall_detour *d = s != NULL ? s->detours : NULL;
+    struct route_override *d = s != NULL ? s->overrides : NULL;
     while (d != NULL && (d->module_len != q->module.len || d->id_len != q->id.len ||
                          memcmp(d->bytes, q->module.data, d->module_len) != 0 ||
                          memcmp(d->bytes + d->module_len, q->id.data, d->id_len) != 0))
@@ -167,32 +167,32 @@ static struct recall_detour *recall_find_detour(const struct recall_shard *s, co
 }
 
 /* Adds an override for a request's id, unless it has one. Returns false if there are too many. */
-static bool recall_add_detour(struct membership *m, struct recall_shard *s, const struct request *q, uint16_t peer)
+static bool recall_add_override(struct membership *m, struct recall_shard *s, const struct request *q, uint16_t peer)
 {
-    if (recall_find_detour(s, q) != NULL)
+    if (recall_find_override(s, q) != NULL)
         return true;
-    if (m->recalls.detours >= m->max_requests)
+    if (m->recalls.overrides >= m->max_requests)
         return false;
-    struct recall_detour *d = must_calloc(1, sizeof *d + q->module.len + q->id.len);
-    *d = (struct recall_detour){s->detours, peer, (uint32_t)q->module.len, (uint32_t)q->id.len};
+    struct route_override *d = must_calloc(1, sizeof *d + q->module.len + q->id.len);
+    *d = (struct route_override){s->overrides, peer, (uint32_t)q->module.len, (uint32_t)q->id.len};
     memcpy(d->bytes, q->module.data, q->module.len);
     memcpy(d->bytes + q->module.len, q->id.data, q->id.len);
-    s->detours = d;
-    m->recalls.detours++;
+    s->overrides = d;
+    m->recalls.overrides++;
     recall_recount(m, s);
     return true;
 }
 
-static void recall_drop_detours(struct membership *m, struct recall_shard *s, uint16_t peer)
+static void recall_drop_overrides(struct membership *m, struct recall_shard *s, uint16_t peer)
 {
-    for (struct recall_detour **at = &s->detours; *at != NULL;) {
-        struct recall_detour *d = *at;
+    for (struct route_override **at = &s->overrides; *at != NULL;) {
+        struct route_override *d = *at;
         if (d->peer != peer) {
             at = &d->next;
             continue;
         }
         *at = d->next;
-        m->recalls.detours--;
+        m->recalls.overrides--;
         free(d);
     }
     recall_recount(m, s);
@@ -214,14 +214,14 @@ static void recall_begin(struct membership *m, struct recall_shard *s, uint16_t 
     s->suspended = true;
     if (route->peer == peer)
         route->peer = 0;
-    recall_drop_detours(m, s, peer);
+    recall_drop_overrides(m, s, peer);
     if (recall_is_open(s, peer))
         return;
     s->open[peer / 64] |= UINT64_C(1) << peer % 64;
     s->open_count++;
     recall_set_due(m, s, RECALL_WAIT_MS);
-    m->runner.anything_new = true; /* invalidates the route cache */
-    event_put_shard(m->links[peer], EVENT_SEND_RECALL, s->capability->name, s->shard, ++m->last_number);
+    m->runner.changed = true; /* invalidates the route cache */
+    event_enqueue_shard(m->links[peer], EVENT_SEND_RECALL, s->capability->name, s->shard, ++m->last_number);
 }
 
 static void recall_end(struct membership *m, struct recall_shard *s, uint16_t peer)
@@ -243,14 +243,14 @@ static bool recall_is_sent(enum cluster_way way)
     return way == CLUSTER_TO || way == CLUSTER_FOLLOW;
 }
 
-static bool recall_is_known_to(struct membership *m, uint16_t peer)
+static bool recall_is_supported(struct membership *m, uint16_t peer)
 {
     return m->links[peer] != NULL && cluster_knows(m->cluster, peer, CLUSTER_RECALLS);
 }
 
 /* An override is valid while the process is on another node, and its peer still has the capability. */
-static enum cluster_way recall_route_detour(struct membership *m, struct recall_shard *s, uint16_t to,
-                                            enum cluster_way way, uint16_t *peer)
+static enum cluster_way recall_route_override(struct membership *m, struct recall_shard *s, uint16_t to,
+                                              enum cluster_way way, uint16_t *peer)
 {
     if (way == CLUSTER_FOLLOW && *peer == to)
         return way;
@@ -263,18 +263,18 @@ static enum cluster_way recall_route_detour(struct membership *m, struct recall_
 }
 
 enum cluster_way recalls_route(struct membership *m, const struct request *q, enum cluster_way way, uint16_t *peer,
-                               bool *alike)
+                               bool *cacheable)
 {
     const struct recall_route route = recall_route_of(m, q->capability, q->shard);
-    const struct recall_detour *detour = recall_find_detour(route.changes, q);
+    const struct route_override *override = recall_find_override(route.changes, q);
     const uint16_t to = recall_is_sent(way) ? *peer : 0;
-    *alike = route.changes == NULL || !route.changes->counted;
+    *cacheable = route.changes == NULL || !route.changes->counted;
     if (route.changes != NULL && route.changes->suspended)
         return CLUSTER_WAIT;
     if (way == CLUSTER_REFUSED)
         return way;
-    if (detour != NULL)
-        return recall_route_detour(m, route.changes, detour->peer, way, peer);
+    if (override != NULL)
+        return recall_route_override(m, route.changes, override->peer, way, peer);
     /* Until the release has closed all mailboxes, the sender's next request could still enter one. */
     if (way == CLUSTER_WAIT || (way == CLUSTER_TO && cluster_releases(m->cluster, q->capability, q->shard)))
         return CLUSTER_WAIT;
@@ -282,14 +282,14 @@ enum cluster_way recalls_route(struct membership *m, const struct request *q, en
     if (way == CLUSTER_SERVE && cluster_epoch(m->cluster, q->capability, q->shard) == 0)
         return way;
     if (way == CLUSTER_FOLLOW &&
-        !(recall_is_known_to(m, to) && recall_add_detour(m, recall_make_shard(m, q->capability, q->shard), q, to)))
+        !(recall_is_supported(m, to) && recall_add_override(m, recall_get_shard(m, q->capability, q->shard), q, to)))
         return way;
     if (route.peer != 0 && route.peer != to) {
-        recall_begin(m, recall_make_shard(m, q->capability, q->shard), route.peer);
+        recall_begin(m, recall_get_shard(m, q->capability, q->shard), route.peer);
         return CLUSTER_WAIT;
     }
-    if (way == CLUSTER_TO && route.peer == 0 && recall_is_known_to(m, to))
-        recall_make_capability(m, q->capability, q->shard)->routes[q->shard].peer = to;
+    if (way == CLUSTER_TO && route.peer == 0 && recall_is_supported(m, to))
+        recall_get_capability(m, q->capability, q->shard)->routes[q->shard].peer = to;
     return way;
 }
 
@@ -297,7 +297,7 @@ void recalls_on_hold(struct membership *m, mesh_bytes capability, uint32_t shard
 {
     const uint16_t peer = recall_route_of(m, capability, shard).peer;
     if (peer != 0)
-        recall_begin(m, recall_make_shard(m, capability, shard), peer);
+        recall_begin(m, recall_get_shard(m, capability, shard), peer);
 }
 
 /* ---- messages from peers ---- */
@@ -305,9 +305,9 @@ void recalls_on_hold(struct membership *m, mesh_bytes capability, uint32_t shard
 void recalls_on_redirect(struct node_link *link, const struct envelope *e)
 {
     struct membership *m = link->m;
-    const struct recall_capability *cap = *recall_capability_place(m, e->capability);
+    const struct recall_capability *cap = *recall_find_capability(m, e->capability);
     if (cap != NULL && e->shard < cap->count && link->slot != 0 && !m->recalls.leaving)
-        recall_begin(m, recall_make_shard(m, e->capability, e->shard), link->slot);
+        recall_begin(m, recall_get_shard(m, e->capability, e->shard), link->slot);
 }
 
 void recalls_on_recalled(struct node_link *link, const struct envelope *e)
@@ -320,19 +320,19 @@ void recalls_on_recalled(struct node_link *link, const struct envelope *e)
 /* Routes a returned request's id to the node that the peer named, unless this node's own view is more recent. */
 static void recall_follow_name(struct membership *m, struct recall_shard *s, struct request *q, mesh_bytes node)
 {
-    const struct cluster_request question = {.key = {q->capability, q->module, q->id, q->shard}};
+    const struct cluster_request query = {.key = {q->capability, q->module, q->id, q->shard}};
     uint16_t named = 0, own = 0;
     int error;
     if (!cluster_peer(m->cluster, node, &named)) {
         q->relayed = s->rounds > RECALL_QUICK_ROUNDS; /* still no link to that node */
         return;
     }
-    if (named == 0 || !recall_is_sent(cluster_route(m->cluster, &question, &own, &error)) || own == named)
+    if (named == 0 || !recall_is_sent(cluster_route(m->cluster, &query, &own, &error)) || own == named)
         return;
-    if (!recall_is_known_to(m, named))
+    if (!recall_is_supported(m, named))
         q->hint = named;
     else if (cluster_lists(m->cluster, q->capability, named))
-        q->relayed = !recall_add_detour(m, s, q, named);
+        q->relayed = !recall_add_override(m, s, q, named);
 }
 
 bool recalls_take_back(struct node_link *link, struct request *q, mesh_bytes node)
@@ -365,14 +365,14 @@ void recalls_on_link_down(struct membership *m, uint16_t slot)
                     cap->routes[shard].peer = 0;
     for (struct list *at = m->recalls.shards.next; at != &m->recalls.shards; at = at->next) {
         struct recall_shard *s = (struct recall_shard *)at;
-        recall_drop_detours(m, s, slot);
+        recall_drop_overrides(m, s, slot);
         if (recall_is_open(s, slot))
             recall_end(m, s, slot);
     }
 }
 
 /* Resumes a suspended shard without the missing replies, and returns their number. */
-static uint32_t recall_give_up(struct membership *m, struct recall_shard *s)
+static uint32_t recall_expire(struct membership *m, struct recall_shard *s)
 {
     const uint32_t missing = s->open_count;
     memset(s->open, 0, sizeof s->open);
@@ -398,10 +398,10 @@ uint32_t recalls_run(struct membership *m, uint64_t now_ns)
             continue;
         }
         if (s->due_ns <= now_ns && s->suspended)
-            missing += recall_give_up(m, s);
-        const bool ends_detours = s->due_ns <= now_ns && !recalls->leaving;
-        while (ends_detours && s->detours != NULL)
-            recall_begin(m, s, s->detours->peer);
+            missing += recall_expire(m, s);
+        const bool ends_overrides = s->due_ns <= now_ns && !recalls->leaving;
+        while (ends_overrides && s->overrides != NULL)
+            recall_begin(m, s, s->overrides->peer);
         due_ns = s->due_ns < due_ns ? s->due_ns : due_ns;
     }
     recalls->due_ns = due_ns > soonest_ns ? due_ns : soonest_ns;
@@ -414,9 +414,9 @@ void recalls_close(struct membership *m)
         struct recall_shard *s = (struct recall_shard *)at;
         next = at->next;
         if (s->suspended)
-            (void)recall_give_up(m, s);
-        while (s->detours != NULL)
-            recall_drop_detours(m, s, s->detours->peer);
+            (void)recall_expire(m, s);
+        while (s->overrides != NULL)
+            recall_drop_overrides(m, s, s->overrides->peer);
         recall_free_shard(s);
     }
     for (size_t i = 0; i < RECALL_BUCKETS; i++)
@@ -430,21 +430,21 @@ void recalls_close(struct membership *m)
 
 /* ---- at the receiver of a request ---- */
 
-bool returns_is_recallable(const struct membership *m, const struct request *q)
+bool recalls_is_recallable(const struct membership *m, const struct request *q)
 {
     return q->direct && q->from->slot != 0 && cluster_knows(m->cluster, q->from->slot, CLUSTER_RECALLS);
 }
 
-void returns_redirect(struct membership *m, struct request *q, uint16_t peer)
+void recalls_redirect(struct membership *m, struct request *q, uint16_t peer)
 {
     q->hint = peer;
     request_enlist(m, q, REQUEST_PARKED);
     if (!q->redirected)
-        event_put_shard(q->from, EVENT_SEND_REDIRECT, q->capability, q->shard, ++m->last_number);
+        event_enqueue_shard(q->from, EVENT_SEND_REDIRECT, q->capability, q->shard, ++m->last_number);
     q->redirected = true;
 }
 
-void returns_collect(struct membership *m, struct link_event *recall)
+void recalls_collect(struct membership *m, struct link_event *recall)
 {
     const mesh_bytes capability = event_capability(recall);
     struct list *parked = request_bucket(m, capability, recall->shard);
@@ -459,14 +459,14 @@ void returns_collect(struct membership *m, struct link_event *recall)
     }
 }
 
-void returns_adopt(struct membership *m, struct node_link *link)
+void recalls_adopt(struct membership *m, struct node_link *link)
 {
     for (struct list *parked = m->requests.parked; parked < m->requests.parked + REQUEST_BUCKETS; parked++) {
         bool any = false;
         for (struct list *at = parked->next; at != parked; at = at->next) {
             struct request *q = (struct request *)at;
             if (q->from == link && q->direct && q->cast) {
-                request_make_own(q);
+                request_make_local(q);
                 any = true;
             }
         }
@@ -478,7 +478,7 @@ void returns_adopt(struct membership *m, struct node_link *link)
 }
 
 /* Names the node that a returned request belongs at, or its origin if that is unknown. */
-static void returns_name_node(struct membership *m, const struct request *q, char name[MESH_NAME_SIZE])
+static void recall_name_target(struct membership *m, const struct request *q, char name[MESH_NAME_SIZE])
 {
     pthread_mutex_lock(&m->lock);
     const struct node_link *to = q->hint != 0 && m->links[q->hint] != NULL ? m->links[q->hint] : q->from;
@@ -486,19 +486,19 @@ static void returns_name_node(struct membership *m, const struct request *q, cha
     pthread_mutex_unlock(&m->lock);
 }
 
-void returns_send(struct membership *m, struct link_event *recall)
+void recalls_return(struct membership *m, struct link_event *recall)
 {
     for (struct list *at = recall->returned.next, *next; at != &recall->returned; at = next) {
         struct request *q = (struct request *)at;
         char node[MESH_NAME_SIZE];
         next = at->next;
-        returns_name_node(m, q, node);
+        recall_name_target(m, q, node);
         if (!q->cast)
-            relay_moved(m, q->from, q->from_number, q->trace, mesh_str(node));
+            relay_send_moved(m, q->from, q->from_number, q->trace, mesh_str(node));
         else if (relay_return_cast(m, q, mesh_str(node)) != MESH_OK)
             request_count_dropped(m);
         request_free(q);
     }
     list_init(&recall->returned);
-    relay_about_shard(recall->link, ENVELOPE_RECALLED, event_capability(recall), recall->shard, recall->number);
+    relay_send_recall_op(recall->link, ENVELOPE_RECALLED, event_capability(recall), recall->shard, recall->number);
 }

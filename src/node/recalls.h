@@ -44,7 +44,7 @@ struct recalls {
     struct recall_capability *capabilities[RECALL_BUCKETS]; /* hash table by name */
     struct list shards;                                     /* of struct recall_shard */
     uint32_t suspended;                                     /* number of shards */
-    uint32_t detours;
+    uint32_t overrides;
     uint64_t due_ns; /* earliest work for recalls_run, or UINT64_MAX */
     bool leaving;    /* the node is stopping: only a changed route starts a recall */
     struct log_limit log_limit;
@@ -58,7 +58,7 @@ void recalls_close(struct membership *m);
 /* Adjusts the cluster's route (`way` and *peer) for a local request: CLUSTER_WAIT while its shard is suspended, or its
  * override's peer. May start a recall. *cacheable is set if the result holds for all ids of the shard (routes.h). */
 enum cluster_way recalls_route(struct membership *m, const struct request *q, enum cluster_way way, uint16_t *peer,
-                               bool *alike);
+                               bool *cacheable);
 
 /* Recalls from the last peer of a shard that this node is about to hold, before local senders can reach its
  * processes. */
@@ -79,18 +79,18 @@ uint32_t recalls_run(struct membership *m, uint64_t now_ns);
 
 /* ---- at the receiver of a request ---- */
 
-bool returns_is_recallable(const struct membership *m, const struct request *q);
+bool recalls_is_recallable(const struct membership *m, const struct request *q);
 
 /* Parks a recallable request that belongs at `peer`, and sends its origin `redirect`. */
-void returns_redirect(struct membership *m, struct request *q, uint16_t peer);
+void recalls_redirect(struct membership *m, struct request *q, uint16_t peer);
 
 /* Moves the parked requests that an EVENT_RECALL covers to its list `returned`. */
-void returns_collect(struct membership *m, struct link_event *recall);
+void recalls_collect(struct membership *m, struct link_event *recall);
 
 /* Makes this node the origin of a dead link's parked casts. The caller must hold a reference to the link. */
-void returns_adopt(struct membership *m, struct node_link *link);
+void recalls_adopt(struct membership *m, struct node_link *link);
 
 /* Sends back and frees the collected requests, then sends `recalled`. Call without the lock. */
-void returns_send(struct membership *m, struct link_event *recall);
+void recalls_return(struct membership *m, struct link_event *recall);
 
 #endif

@@ -13,7 +13,7 @@
 #include "node/recalls.h"
 #include "node/request_routing.h"
 #include "node/requests.h"
-#include "node/wire/brief.h"
+#include "node/wire/compact.h"
 #include "runtime/result.h"
 #include "runtime/route.h"
 #include "runtime/runtime.h"
@@ -22,22 +22,22 @@
 
 /* ---- sending requests ---- */
 
-static void relay_give_up(const struct lane_pass *pass)
+static void relay_cancel(const struct reservation *res)
 {
-    lane_leave(pass);
-    lane_done(pass);
+    pending_cancel(res);
+    pending_release(res);
 }
 
 /* Whether a cached route may have changed since it was read. Checked while holding a reservation: a recall waits for
  * all reservations, so a request is either sent before the recall or rerouted. */
-static ON_PATH bool relay_is_stale(struct membership *m, uint64_t opening)
+static ON_PATH bool relay_is_stale(struct membership *m, uint64_t version)
 {
-    return __builtin_expect(routes_state(&m->routes) != opening, 0);
+    return __builtin_expect(routes_state(&m->routes) != version, 0);
 }
 
 /* Checks that the peer supports an exactly-once call, which it would otherwise handle on every retry. A BEAM node never
  * does, since its processes are not durable. */
-static int relay_can_once(struct membership *m, const struct node_link *link, uint8_t once)
+static int relay_check_once(struct membership *m, const struct node_link *link, uint8_t once)
 {
     if (once == MESSAGE_ONCE_NOT || once == MESSAGE_ONCE_AGAIN)
         return MESH_OK;
@@ -59,48 +59,48 @@ static uint64_t relay_left_ms(uint64_t deadline_ns, uint64_t now_ns)
 }
 
 /* force: as in struct send_options. Used for casts that were queued here, which request_may_wait bounds. */
-static int relay_send_cast(struct membership *m, const struct lane_pass *pass, uint32_t hash,
-                           const struct letter *letter, bool must)
+static int relay_send_cast(struct membership *m, const struct reservation *res, uint32_t hash,
+                           const struct encoded_message *encoded, bool force)
 {
-    return m->transport.ops->send(pass->link->peer, letter->bytes, letter->block,
-                                  (struct postage){.order = relay_order(hash), .must = must});
+    return m->transport.ops->send(res->link->peer, encoded->bytes, encoded->block,
+                                  (struct send_options){.order = relay_order(hash), .force = force});
 }
 
-struct worker *relay_waits(const struct message *message, struct worker *w)
+struct worker *relay_batch_worker(const struct message *message, struct worker *w)
 {
     return message->waiter == WAITER_COROUTINE && message->home == w ? w : NULL;
 }
 
 /* MESH_OK takes ownership of q. After an error, nothing was sent. */
-static ON_PATH int relay_send_call(struct membership *m, struct request *q, const struct lane_pass *pass,
-                                   const struct letter *letter, struct worker *waits)
+static ON_PATH int relay_send_call(struct membership *m, struct request *q, const struct reservation *res,
+                                   const struct encoded_message *encoded, struct worker *batch)
 {
     uint64_t due_ns = UINT64_MAX;
     /* Read q first: once in the table, it may end at any moment. */
-    const struct postage postage = {relay_order(q->hash), .waits = waits};
-    if (!lane_keep(pass, q, &due_ns))
+    const struct send_options opts = {relay_order(q->hash), .batch = batch};
+    if (!pending_insert(res, q, &due_ns))
         return MESH_EMOVED;
-    runner_remind(m, due_ns);
-    int rc = m->transport.ops->send(pass->link->peer, letter->bytes, letter->block, postage);
-    if (rc == MESH_OK || lane_take(pass->lane, pass->number) == NULL) /* sent, or ended by another thread */
+    runner_schedule(m, due_ns);
+    int rc = m->transport.ops->send(res->link->peer, encoded->bytes, encoded->block, opts);
+    if (rc == MESH_OK || pending_take(res->calls, res->number) == NULL) /* sent, or ended by another thread */
         return MESH_OK;
     return rc;
 }
 
 /* Encodes a local message for its first hop. */
 static int relay_write_message(struct membership *m, struct worker *w, const struct route *r,
-                               const struct lane_pass *pass, struct letter *letter)
+                               const struct reservation *res, struct encoded_message *encoded)
 {
     const struct message *message = r->message;
     uint64_t now_ns = w != NULL ? w->now_ns : clock_now_ns();
     struct envelope e;
-    envelope_clear(&e, pass->call ? ENVELOPE_CALL : ENVELOPE_CAST);
-    e.number = pass->call ? pass->number : 0;
+    envelope_clear(&e, res->call ? ENVELOPE_CALL : ENVELOPE_CAST);
+    e.number = res->call ? res->number : 0;
     e.clock = membership_clock(m);
-    e.trace = m->self_hash + pass->number;
+    e.trace = m->self_hash + res->number;
     e.once = message->once;
     e.traceparent = tracing_of_message(message);
-    e.left_ms = pass->call ? relay_left_ms(message->deadline_ns, now_ns) : CAST_WAIT_MS;
+    e.left_ms = res->call ? relay_left_ms(message->deadline_ns, now_ns) : CAST_WAIT_MS;
     e.hops = 1;
     e.capability = r->class->capability_name;
     e.module = r->class->module_name;
@@ -110,19 +110,19 @@ static int relay_write_message(struct membership *m, struct worker *w, const str
         e.init_arg = payload_term(&message->init_arg);
     e.chain_count = message->chain_count;
     relay_copy_chain(m->self_hash, message->chain, message->chain_count, e.chain);
-    return envelope_write(&e, letter);
+    return envelope_write(&e, encoded);
 }
 
 static int relay_begin_call(struct membership *m, struct worker *w, const struct route *r, uint32_t hash,
-                            const struct lane_pass *pass, const struct letter *letter)
+                            const struct reservation *res, const struct encoded_message *encoded)
 {
     struct request *q = request_from_message(r, hash);
     if (q == NULL) {
-        lane_leave(pass);
+        pending_cancel(res);
         return MESH_ENOMEM;
     }
-    q->trace = m->self_hash + pass->number;
-    int rc = relay_send_call(m, q, pass, letter, relay_waits(r->message, w));
+    q->trace = m->self_hash + res->number;
+    int rc = relay_send_call(m, q, res, encoded, relay_batch_worker(r->message, w));
     if (rc != MESH_OK)
         request_free(q); /* the caller keeps the message */
     return rc;
@@ -130,60 +130,60 @@ static int relay_begin_call(struct membership *m, struct worker *w, const struct
 
 /* Casts to a BEAM node also get a table entry, because they may have to wait. */
 static OFF_PATH int relay_begin_beam(struct membership *m, struct worker *w, const struct route *r, uint32_t hash,
-                                     const struct lane_pass *pass)
+                                     const struct reservation *res)
 {
     struct request *q = request_from_message(r, hash);
     if (q == NULL) {
-        lane_leave(pass);
+        pending_cancel(res);
         return MESH_ENOMEM;
     }
-    q->trace = m->self_hash + pass->number;
-    int rc = beam_send(m, w, q, pass);
+    q->trace = m->self_hash + res->number;
+    int rc = beam_send(m, w, q, res);
     if (rc != MESH_OK)
         request_free(q); /* the caller keeps the message */
     return rc;
 }
 
-static OFF_PATH int relay_begin_as_term(struct membership *m, struct worker *w, const struct route *r, uint32_t hash,
-                                        struct lane *lane, uint64_t opening)
+static OFF_PATH int relay_send_as_term(struct membership *m, struct worker *w, const struct route *r, uint32_t hash,
+                                       struct pending_calls *calls, uint64_t version)
 {
-    struct lane_pass pass;
-    struct letter letter;
+    struct reservation res;
+    struct encoded_message encoded;
     const bool call = r->message->kind == MESSAGE_CALL;
-    int rc = lane_enter(lane, call ? r->message->home : w, call, m->max_requests, &pass);
+    int rc = pending_reserve(calls, call ? r->message->home : w, call, m->max_requests, &res);
     if (rc != MESH_OK)
         return rc;
-    rc = relay_is_stale(m, opening) ? MESH_EMOVED : relay_can_once(m, pass.link, r->message->once);
+    rc = relay_is_stale(m, version) ? MESH_EMOVED : relay_check_once(m, res.link, r->message->once);
     if (rc != MESH_OK) {
-        relay_give_up(&pass);
+        relay_cancel(&res);
         return rc;
     }
-    if (pass.link->kind == CLUSTER_BEAM) {
-        rc = relay_begin_beam(m, w, r, hash, &pass);
-        lane_done(&pass);
+    if (res.link->kind == CLUSTER_BEAM) {
+        rc = relay_begin_beam(m, w, r, hash, &res);
+        pending_release(&res);
         return rc;
     }
-    rc = relay_write_message(m, w, r, &pass, &letter);
+    rc = relay_write_message(m, w, r, &res, &encoded);
     if (rc != MESH_OK) {
-        relay_give_up(&pass);
+        relay_cancel(&res);
         return rc;
     }
-    rc = pass.call ? relay_begin_call(m, w, r, hash, &pass, &letter) : relay_send_cast(m, &pass, hash, &letter, false);
-    if (rc == MESH_OK && !pass.call)
+    rc = res.call ? relay_begin_call(m, w, r, hash, &res, &encoded) : relay_send_cast(m, &res, hash, &encoded, false);
+    if (rc == MESH_OK && !res.call)
         message_unref(m->runtime, w, r->message);
-    lane_done(&pass);
-    letter_fini(&letter);
+    pending_release(&res);
+    encoded_fini(&encoded);
     return rc == MESH_ENOPROCESS ? MESH_EMOVED : rc;
 }
 
 /* Encodes a local message as a compact frame, except for its number. Returns 0 if it needs a term. */
-static ON_PATH size_t relay_write_brief(struct membership *m, struct worker *w, const struct route *r, uint8_t *to)
+static ON_PATH size_t relay_write_compact(struct membership *m, struct worker *w, const struct route *r, uint8_t *to)
 {
     const struct message *message = r->message;
     const bool call = message->kind == MESSAGE_CALL;
-    if (message->once != MESSAGE_ONCE_NOT || message->traced || r->id.len > LANE_ID_MAX)
+    if (message->once != MESSAGE_ONCE_NOT || message->traced || r->id.len > PENDING_ID_MAX)
         return 0;
-    const struct brief_request request = {
+    const struct compact_request request = {
         .call = call,
         .clock = membership_clock(m),
         .left_ms = call ? relay_left_ms(message->deadline_ns, w != NULL ? w->now_ns : clock_now_ns()) : CAST_WAIT_MS,
@@ -195,79 +195,79 @@ static ON_PATH size_t relay_write_brief(struct membership *m, struct worker *w, 
         .chain = message->chain,
         .chain_count = message->chain_count,
         .chain_hash = m->self_hash};
-    return brief_put_request(to, &request);
+    return compact_put_request(to, &request);
 }
 
 /* Takes back an unsent call. Returns false if another thread has ended it. */
-static OFF_PATH bool relay_take_back(const struct lane_pass *pass)
+static OFF_PATH bool relay_take_back(const struct reservation *res)
 {
-    struct request *q = lane_take(pass->lane, pass->number);
+    struct request *q = pending_take(res->calls, res->number);
     if (q != NULL)
         request_free(q); /* the caller keeps the message */
     return q != NULL;
 }
 
-static ON_PATH int relay_call_briefly(struct membership *m, struct worker *w, const struct route *r, uint32_t hash,
-                                      struct lane *lane, uint64_t opening, uint8_t *brief, size_t len)
+static ON_PATH int relay_call_compact(struct membership *m, struct worker *w, const struct route *r, uint32_t hash,
+                                      struct pending_calls *calls, uint64_t version, uint8_t *frame, size_t len)
 {
-    struct lane_pass pass;
+    struct reservation res;
     uint64_t due_ns = UINT64_MAX;
     /* Read the message first: once in the table, the call may end at any moment. */
-    const struct postage postage = {relay_order(hash), .brief = true, .waits = relay_waits(r->message, w)};
-    int rc = lane_put(lane, r, postage.waits != NULL ? r->message->coroutine : NULL, m->max_requests, &pass, &due_ns);
+    const struct send_options opts = {relay_order(hash), .frame = true, .batch = relay_batch_worker(r->message, w)};
+    int rc = pending_put(calls, r, opts.batch != NULL ? r->message->coroutine : NULL, m->max_requests, &res, &due_ns);
     if (rc != MESH_OK)
         return rc;
     if (due_ns != UINT64_MAX)
-        runner_remind(m, due_ns);
-    brief_put_number(brief, pass.number);
-    rc = relay_is_stale(m, opening) ? MESH_EMOVED
-                                    : m->transport.ops->send(pass.link->peer, (mesh_bytes){brief, len}, NULL, postage);
-    if (rc != MESH_OK && !relay_take_back(&pass))
+        runner_schedule(m, due_ns);
+    compact_put_number(frame, res.number);
+    rc = relay_is_stale(m, version) ? MESH_EMOVED
+                                    : m->transport.ops->send(res.link->peer, (mesh_bytes){frame, len}, NULL, opts);
+    if (rc != MESH_OK && !relay_take_back(&res))
         rc = MESH_OK;
-    lane_done(&pass);
+    pending_release(&res);
     return rc;
 }
 
-static ON_PATH int relay_cast_briefly(struct membership *m, struct worker *w, const struct route *r, uint32_t hash,
-                                      struct lane *lane, uint64_t opening, uint8_t *brief, size_t len)
+static ON_PATH int relay_cast_compact(struct membership *m, struct worker *w, const struct route *r, uint32_t hash,
+                                      struct pending_calls *calls, uint64_t version, uint8_t *frame, size_t len)
 {
-    struct lane_pass pass;
-    int rc = lane_enter(lane, w, false, m->max_requests, &pass);
+    struct reservation res;
+    int rc = pending_reserve(calls, w, false, m->max_requests, &res);
     if (rc != MESH_OK)
         return rc;
-    if (relay_is_stale(m, opening) || !pass.link->briefs) { /* the link may have been replaced */
-        relay_give_up(&pass);
+    if (relay_is_stale(m, version) || !res.link->compact) { /* the link may have been replaced */
+        relay_cancel(&res);
         return MESH_EMOVED;
     }
-    brief_put_number(brief, pass.number);
-    rc = m->transport.ops->send(pass.link->peer, (mesh_bytes){brief, len}, NULL,
-                                (struct postage){relay_order(hash), .brief = true});
+    compact_put_number(frame, res.number);
+    rc = m->transport.ops->send(res.link->peer, (mesh_bytes){frame, len}, NULL,
+                                (struct send_options){relay_order(hash), .frame = true});
     if (rc == MESH_OK)
         message_unref(m->runtime, w, r->message);
-    lane_done(&pass);
+    pending_release(&res);
     return rc;
 }
 
 /* Returns MESH_ENOMATCH if the message needs a term. Not inlined, so that both paths' buffers never share the stack. */
-static OFF_PATH int relay_begin_briefly(struct membership *m, struct worker *w, const struct route *r, uint32_t hash,
-                                        struct lane *lane, uint64_t opening)
+static OFF_PATH int relay_send_compact(struct membership *m, struct worker *w, const struct route *r, uint32_t hash,
+                                       struct pending_calls *calls, uint64_t version)
 {
-    uint8_t brief[BRIEF_MAX_BYTES];
-    const size_t len = relay_write_brief(m, w, r, brief);
+    uint8_t frame[COMPACT_MAX_BYTES];
+    const size_t len = relay_write_compact(m, w, r, frame);
     if (len == 0)
         return MESH_ENOMATCH;
-    const int rc = r->message->kind == MESSAGE_CALL ? relay_call_briefly(m, w, r, hash, lane, opening, brief, len)
-                                                    : relay_cast_briefly(m, w, r, hash, lane, opening, brief, len);
+    const int rc = r->message->kind == MESSAGE_CALL ? relay_call_compact(m, w, r, hash, calls, version, frame, len)
+                                                    : relay_cast_compact(m, w, r, hash, calls, version, frame, len);
     return rc == MESH_ENOPROCESS ? MESH_EMOVED : rc;
 }
 
-ON_PATH int relay_begin(struct membership *m, struct worker *w, const struct route *r, uint32_t hash, struct lane *lane,
-                        uint64_t opening)
+ON_PATH int relay_send(struct membership *m, struct worker *w, const struct route *r, uint32_t hash,
+                       struct pending_calls *calls, uint64_t version)
 {
-    const int rc = atomic_load_explicit(&lane->briefs, memory_order_relaxed)
-                       ? relay_begin_briefly(m, w, r, hash, lane, opening)
+    const int rc = atomic_load_explicit(&calls->compact, memory_order_relaxed)
+                       ? relay_send_compact(m, w, r, hash, calls, version)
                        : MESH_ENOMATCH;
-    return rc != MESH_ENOMATCH ? rc : relay_begin_as_term(m, w, r, hash, lane, opening);
+    return rc != MESH_ENOMATCH ? rc : relay_send_as_term(m, w, r, hash, calls, version);
 }
 
 static void relay_fill_envelope(struct membership *m, const struct request *q, struct envelope *e)
@@ -291,61 +291,61 @@ static void relay_fill_envelope(struct membership *m, const struct request *q, s
         memcpy(e->chain, q->chain, q->chain_count * sizeof *q->chain);
 }
 
-static int relay_write_request(struct membership *m, const struct request *q, const struct lane_pass *pass, bool follow,
-                               struct letter *letter)
+static int relay_write_request(struct membership *m, const struct request *q, const struct reservation *res,
+                               bool follow, struct encoded_message *encoded)
 {
     struct envelope e;
     relay_fill_envelope(m, q, &e);
-    e.number = pass->call ? pass->number : 0;
+    e.number = res->call ? res->number : 0;
     e.followed = follow;
-    e.way = e.hops == 1 && !q->ordered ? ENVELOPE_RELAYED : ENVELOPE_USUAL;
-    return envelope_write(&e, letter);
+    e.way = e.hops == 1 && !q->ordered ? ENVELOPE_RELAYED : ENVELOPE_DEFAULT;
+    return envelope_write(&e, encoded);
 }
 
 /* Uses order 0, like `moved` and `recalled`. The number of parked requests bounds these forced sends. */
 int relay_return_cast(struct membership *m, const struct request *q, mesh_bytes node)
 {
     struct envelope e;
-    struct letter letter;
+    struct encoded_message encoded;
     relay_fill_envelope(m, q, &e);
     e.way = ENVELOPE_RETURNED;
     e.node = node;
-    int rc = envelope_write(&e, &letter);
+    int rc = envelope_write(&e, &encoded);
     if (rc != MESH_OK)
         return rc;
-    rc = m->transport.ops->send(q->from->peer, letter.bytes, letter.block, (struct postage){.must = true});
-    letter_fini(&letter);
+    rc = m->transport.ops->send(q->from->peer, encoded.bytes, encoded.block, (struct send_options){.force = true});
+    encoded_fini(&encoded);
     return rc;
 }
 
-int relay_forward(struct membership *m, struct request *q, const struct lane_pass *pass, bool follow)
+int relay_forward(struct membership *m, struct request *q, const struct reservation *res, bool follow)
 {
-    struct letter letter;
-    int rc = relay_can_once(m, pass->link, q->once);
+    struct encoded_message encoded;
+    int rc = relay_check_once(m, res->link, q->once);
     if (rc != MESH_OK) {
-        relay_give_up(pass);
+        relay_cancel(res);
         return rc;
     }
-    if (pass->link->kind == CLUSTER_BEAM) {
-        int sent = beam_send(m, NULL, q, pass);
-        lane_done(pass);
+    if (res->link->kind == CLUSTER_BEAM) {
+        int sent = beam_send(m, NULL, q, res);
+        pending_release(res);
         return sent;
     }
-    rc = relay_write_request(m, q, pass, follow, &letter);
+    rc = relay_write_request(m, q, res, follow, &encoded);
     if (rc != MESH_OK) {
-        lane_leave(pass);
-        lane_done(pass);
+        pending_cancel(res);
+        pending_release(res);
         return rc;
     }
-    rc = pass->call ? relay_send_call(m, q, pass, &letter, NULL)
-                    : relay_send_cast(m, pass, q->hash, &letter, q->accepted && q->from == NULL);
-    if (rc == MESH_OK && !pass->call) {
+    rc = res->call ? relay_send_call(m, q, res, &encoded, NULL)
+                   : relay_send_cast(m, res, q->hash, &encoded, q->accepted && q->from == NULL);
+    if (rc == MESH_OK && !res->call) {
         if (q->message != NULL)
             message_unref(m->runtime, NULL, q->message);
         request_free(q);
     }
-    lane_done(pass);
-    letter_fini(&letter);
+    pending_release(res);
+    encoded_fini(&encoded);
     return rc == MESH_ENOPROCESS ? MESH_EMOVED : rc;
 }
 
@@ -375,11 +375,11 @@ void relay_end(struct membership *m, struct worker *w, struct request *q, int er
         result_pid_at((mesh_bytes){place->bytes, place->len}, number, &reply.pid);
         block_release(place);
     }
-    relay_send_answer(m, q->from, &reply);
+    relay_send_envelope(m, q->from, &reply);
     request_free(q);
 }
 
-static OFF_PATH void relay_pass_reply_on(struct node_link *from, struct request *q, const struct envelope *e)
+static OFF_PATH void relay_forward_reply(struct node_link *from, struct request *q, const struct envelope *e)
 {
     struct envelope reply;
     envelope_clear(&reply, ENVELOPE_REPLY);
@@ -389,17 +389,17 @@ static OFF_PATH void relay_pass_reply_on(struct node_link *from, struct request 
     reply.value = e->value;
     reply.pid = link_is_of_peer(from, &e->pid) ? from->self : e->pid;
     reply.pid.number = e->pid.number;
-    relay_send_answer(from->m, q->from, &reply);
+    relay_send_envelope(from->m, q->from, &reply);
     request_free(q);
 }
 
-static ON_PATH void relay_end_own(struct membership *m, struct node_link *from, struct worker *w,
-                                  struct message *message, const struct envelope *e)
+static ON_PATH void relay_end_local(struct membership *m, struct node_link *from, struct worker *w,
+                                    struct message *message, const struct envelope *e)
 {
     if (e->error == MESH_OK && from->place != NULL && link_is_of_peer(from, &e->pid) &&
         ticket_end_shortly(m->runtime, w, message, e->value, e->pid.number, from->place))
         return;
-    struct block *place = link_note_node(from, &e->pid);
+    struct block *place = link_place_of(from, &e->pid);
     ticket_end(m->runtime, w, message, relay_known_error(e->error), e->value, place != NULL ? e->pid.number : 0, place);
 }
 
@@ -411,7 +411,7 @@ static OFF_PATH void relay_on_moved(struct node_link *from, struct worker *w, st
     uint16_t peer = 0;
     struct request_decision d;
     if (q->from != NULL) {
-        relay_moved(m, q->from, q->from_number, q->trace, e->node);
+        relay_send_moved(m, q->from, q->from_number, q->trace, e->node);
         request_free(q);
         return;
     }
@@ -423,27 +423,27 @@ static OFF_PATH void relay_on_moved(struct node_link *from, struct worker *w, st
         q->woken = false;
         q->followed = false;
         q->hops++;
-        request_enter(m, q, &d);
+        request_submit(m, q, &d);
     }
     pthread_mutex_unlock(&m->lock);
-    int rc = request_carry_out(m, w, q, &d);
+    int rc = request_execute(m, w, q, &d);
     if (rc != MESH_OK)
         request_end(m, w, q, rc);
 }
 
-ON_PATH void relay_answered(struct node_link *from, struct worker *w, const struct envelope *e)
+ON_PATH void relay_handle_reply(struct node_link *from, struct worker *w, const struct envelope *e)
 {
-    struct lane *lane = link_lane(from);
+    struct pending_calls *calls = link_pending(from);
     struct membership *m = from->m;
     struct message *message = NULL;
     struct request *q = NULL;
-    membership_clock_seen(m, e->clock);
-    if (lane != NULL)
-        q = e->op == ENVELOPE_MOVED ? lane_take(lane, e->number) : lane_answered(lane, e->number, &message);
+    membership_observe_clock(m, e->clock);
+    if (calls != NULL)
+        q = e->op == ENVELOPE_MOVED ? pending_take(calls, e->number) : pending_take_replied(calls, e->number, &message);
     if (message != NULL)
-        relay_end_own(m, from, w, message, e);
+        relay_end_local(m, from, w, message, e);
     else if (q != NULL && e->op == ENVELOPE_MOVED)
         relay_on_moved(from, w, q, e);
     else if (q != NULL)
-        relay_pass_reply_on(from, q, e);
+        relay_forward_reply(from, q, e);
 }

@@ -8,7 +8,7 @@
 #include "node/membership.h"
 #include "node/relay.h"
 #include "node/requests.h"
-#include "node/wire/brief.h"
+#include "node/wire/compact.h"
 #include "runtime/result.h"
 #include "runtime/route_table.h"
 #include "runtime/runtime.h"
@@ -23,75 +23,76 @@ static uint64_t relay_reply_order(uint64_t number)
     return UINT64_C(2) << 32 | (uint32_t)number;
 }
 
-void relay_send_answer(struct membership *m, struct node_link *to, struct envelope *e)
+void relay_send_envelope(struct membership *m, struct node_link *to, struct envelope *e)
 {
-    struct letter letter;
+    struct encoded_message encoded;
     e->clock = membership_clock(m);
-    if (atomic_load_explicit(&to->told_down, memory_order_relaxed)) /* `send` would fail too */
+    if (atomic_load_explicit(&to->is_down, memory_order_relaxed)) /* `send` would fail too */
         return;
-    if (envelope_write(e, &letter) != MESH_OK) {
+    if (envelope_write(e, &encoded) != MESH_OK) {
         e->error = e->error != MESH_OK ? e->error : MESH_ENOREPLY; /* the call was handled */
         e->value = (mesh_term){0};
-        if (envelope_write(e, &letter) != MESH_OK) {
+        if (envelope_write(e, &encoded) != MESH_OK) {
             m->transport.ops->close(to->peer); /* so that the caller learns that the outcome is unknown */
             return;
         }
     }
     const uint64_t order = e->op == ENVELOPE_REPLY ? relay_reply_order(e->number) : 0;
     /* RECALL and SYNCED must arrive after all earlier requests. */
-    const struct postage postage = {order, .must = true, .fence = e->op == ENVELOPE_RECALL || e->op == ENVELOPE_SYNCED};
-    if (m->transport.ops->send(to->peer, letter.bytes, letter.block, postage) != MESH_OK)
+    const struct send_options opts = {order, .force = true,
+                                      .fence = e->op == ENVELOPE_RECALL || e->op == ENVELOPE_SYNCED};
+    if (m->transport.ops->send(to->peer, encoded.bytes, encoded.block, opts) != MESH_OK)
         m->transport.ops->close(to->peer);
-    letter_fini(&letter);
+    encoded_fini(&encoded);
 }
 
-static void relay_begin_answer(struct envelope *e, enum envelope_op op, uint64_t number, uint64_t trace)
+static void relay_init_envelope(struct envelope *e, enum envelope_op op, uint64_t number, uint64_t trace)
 {
     envelope_clear(e, op);
     e->number = number;
     e->trace = trace;
 }
 
-static void relay_answer(struct membership *m, struct node_link *to, enum envelope_op op, uint64_t number,
-                         uint64_t trace, int error)
+static void relay_send_status(struct membership *m, struct node_link *to, enum envelope_op op, uint64_t number,
+                              uint64_t trace, int error)
 {
     struct envelope e;
-    relay_begin_answer(&e, op, number, trace);
+    relay_init_envelope(&e, op, number, trace);
     e.error = error;
-    relay_send_answer(m, to, &e);
+    relay_send_envelope(m, to, &e);
 }
 
 /* A stopping node has not handled the call. After a drain the peer already has the new holder, from the same link, so
  * it gets MOVED with its own name, which means "route again". */
-void relay_refuse(struct membership *m, struct node_link *to, uint64_t number, uint64_t trace, int error)
+void relay_reject(struct membership *m, struct node_link *to, uint64_t number, uint64_t trace, int error)
 {
     if (error == MESH_ESTOPPING && atomic_load_explicit(&m->drained, memory_order_relaxed))
-        relay_moved(m, to, number, trace, mesh_str(to->self.node));
+        relay_send_moved(m, to, number, trace, mesh_str(to->self.node));
     else
-        relay_answer(m, to, ENVELOPE_REPLY, number, trace, error);
+        relay_send_status(m, to, ENVELOPE_REPLY, number, trace, error);
 }
 
-void relay_moved(struct membership *m, struct node_link *to, uint64_t number, uint64_t trace, mesh_bytes node)
+void relay_send_moved(struct membership *m, struct node_link *to, uint64_t number, uint64_t trace, mesh_bytes node)
 {
     struct envelope e;
-    relay_begin_answer(&e, ENVELOPE_MOVED, number, trace);
+    relay_init_envelope(&e, ENVELOPE_MOVED, number, trace);
     e.node = node;
-    relay_send_answer(m, to, &e);
+    relay_send_envelope(m, to, &e);
 }
 
-void relay_sync(struct membership *m, struct node_link *to, uint64_t number, bool reply)
+void relay_send_sync(struct membership *m, struct node_link *to, uint64_t number, bool reply)
 {
-    relay_answer(m, to, reply ? ENVELOPE_SYNCED : ENVELOPE_SYNC, number, 0, MESH_OK);
+    relay_send_status(m, to, reply ? ENVELOPE_SYNCED : ENVELOPE_SYNC, number, 0, MESH_OK);
 }
 
-void relay_about_shard(struct node_link *to, enum envelope_op op, mesh_bytes capability, uint32_t shard,
-                       uint64_t number)
+void relay_send_recall_op(struct node_link *to, enum envelope_op op, mesh_bytes capability, uint32_t shard,
+                          uint64_t number)
 {
     struct envelope e;
-    relay_begin_answer(&e, op, number, 0);
+    relay_init_envelope(&e, op, number, 0);
     e.capability = capability;
     e.shard = shard;
-    relay_send_answer(to->m, to, &e);
+    relay_send_envelope(to->m, to, &e);
 }
 
 /* ---- serving ---- */
@@ -101,49 +102,49 @@ static OFF_PATH void relay_reply_as_term(struct node_link *to, const uint64_t ta
 {
     struct envelope e;
     if (error == MESH_ESTOPPING) {
-        relay_refuse(to->m, to, tags[0], tags[1], error);
+        relay_reject(to->m, to, tags[0], tags[1], error);
         return;
     }
-    relay_begin_answer(&e, ENVELOPE_REPLY, tags[0], tags[1]);
+    relay_init_envelope(&e, ENVELOPE_REPLY, tags[0], tags[1]);
     e.error = error;
     if (error == MESH_OK || error == MESH_ECRASHED || error == MESH_EINIT || error == MESH_ECYCLE)
         e.value = result->value;
     e.pid.number = result->pid.number;
     e.pid.creation = result->pid.creation;
     memcpy(e.pid.node, result->pid.node, strlen(result->pid.node) + 1);
-    relay_send_answer(to->m, to, &e);
+    relay_send_envelope(to->m, to, &e);
 }
 
 /* Returns false if the reply needs a term. Not inlined, so that both paths' buffers never share the stack. */
-static OFF_PATH bool relay_reply_briefly(struct node_link *to, uint64_t number, const mesh_result *result)
+static OFF_PATH bool relay_reply_compact(struct node_link *to, uint64_t number, const mesh_result *result)
 {
     struct membership *m = to->m;
-    uint8_t brief[BRIEF_MAX_BYTES];
-    if (!to->briefs || !result_is_from_here(result))
+    uint8_t frame[COMPACT_MAX_BYTES];
+    if (!to->compact || !result_is_from_here(result))
         return false;
-    const size_t len = brief_put_reply(brief, number, membership_clock(m), result->pid.number,
-                                       (mesh_bytes){result->value.data, result->value.len});
-    const struct postage postage = {relay_reply_order(number), .must = true, .brief = true};
-    if (len > 0 && m->transport.ops->send(to->peer, (mesh_bytes){brief, len}, NULL, postage) != MESH_OK)
+    const size_t len = compact_put_reply(frame, number, membership_clock(m), result->pid.number,
+                                         (mesh_bytes){result->value.data, result->value.len});
+    const struct send_options opts = {relay_reply_order(number), .force = true, .frame = true};
+    if (len > 0 && m->transport.ops->send(to->peer, (mesh_bytes){frame, len}, NULL, opts) != MESH_OK)
         m->transport.ops->close(to->peer);
     return len > 0;
 }
 
 /* Completion callback of a peer's call. tags are the call's number and trace. */
-static void relay_on_answer(void *context, const uint64_t tags[2], int error, const mesh_result *result)
+static void relay_on_reply(void *context, const uint64_t tags[2], int error, const mesh_result *result)
 {
     struct node_link *to = context;
-    if (error != MESH_OK || !relay_reply_briefly(to, tags[0], result))
+    if (error != MESH_OK || !relay_reply_compact(to, tags[0], result))
         relay_reply_as_term(to, tags, error, result);
     link_drop(to);
 }
 
 /* Also frees the call's share of the peer's limit on durable calls. */
-static void relay_on_durable_answer(void *context, const uint64_t tags[2], int error, const mesh_result *result)
+static void relay_on_durable_reply(void *context, const uint64_t tags[2], int error, const mesh_result *result)
 {
     struct node_link *to = context;
     half_leave(&to->durable);
-    relay_on_answer(context, tags, error, result);
+    relay_on_reply(context, tags, error, result);
 }
 
 /* A request's reply address. */
@@ -163,7 +164,7 @@ static ON_PATH int relay_serve_message(struct membership *m, struct worker *w, s
     relay_copy_chain(m->self_hash, chain, s->chain_count, own);
     s->chain = own;
     if (sender->number != 0) {
-        s->done = durable ? relay_on_durable_answer : relay_on_answer;
+        s->done = durable ? relay_on_durable_reply : relay_on_reply;
         s->context = link_hold(sender->from);
         s->tags[0] = sender->number;
         s->tags[1] = sender->trace;
@@ -212,22 +213,23 @@ static ON_PATH bool relay_is_named(mesh_bytes name, mesh_bytes bytes)
 }
 
 /* Looks up a request's class, nearly always in the link's cache. */
-static ON_PATH int relay_find_usual_class(struct node_link *from, const struct envelope *e, struct class **class)
+static ON_PATH int relay_find_cached_class(struct node_link *from, const struct envelope *e, struct class **class)
 {
     const uint8_t *last = (const uint8_t *)e->module.data + e->module.len - 1;
-    struct class **usual = &from->usual[(*last + e->module.len + e->capability.len) % LINK_CLASSES];
-    if (*usual != NULL && relay_is_named((*usual)->module_name, e->module) &&
-        relay_is_named((*usual)->capability_name, e->capability)) {
-        *class = *usual;
+    struct class **class_cache = &from->class_cache[(*last + e->module.len + e->capability.len) % LINK_CLASSES];
+    if (*class_cache != NULL && relay_is_named((*class_cache)->module_name, e->module) &&
+        relay_is_named((*class_cache)->capability_name, e->capability)) {
+        *class = *class_cache;
         return MESH_OK;
     }
     int rc = relay_find_class(from->m, e->module, e->capability, class);
     if (rc == MESH_OK)
-        *usual = *class;
+        *class_cache = *class;
     return rc;
 }
 
-ON_PATH int relay_serve_read(struct node_link *from, struct worker *w, const struct envelope *e, uint64_t deadline_ns)
+ON_PATH int relay_serve_envelope(struct node_link *from, struct worker *w, const struct envelope *e,
+                                 uint64_t deadline_ns)
 {
     struct served s = {.id = e->id,
                        .payload = e->payload,
@@ -239,7 +241,7 @@ ON_PATH int relay_serve_read(struct node_link *from, struct worker *w, const str
                        .chain_count = e->chain_count};
     const struct relay_sender sender = {from, e->op == ENVELOPE_CALL ? e->number : 0, e->trace};
     /* If this node lacks the class, the cluster routes the request. */
-    if (relay_find_usual_class(from, e, &s.class) != MESH_OK)
+    if (relay_find_cached_class(from, e, &s.class) != MESH_OK)
         return MESH_EMOVED;
     return relay_serve_message(from->m, w, &s, &sender, e->chain);
 }

@@ -20,7 +20,7 @@
 
 /* Builds the cluster's routing query. A request woken from parking gets at least one more hop. A recallable one can
  * always be redirected, to any node. */
-static struct cluster_request request_question(struct request *q, bool recallable)
+static struct cluster_request request_build_query(struct request *q, bool recallable)
 {
     struct cluster_request r = {
         .key = {q->capability, q->module, q->id, q->shard}, .hint = q->hint, .hops = q->hops, .followed = q->followed};
@@ -42,13 +42,13 @@ static struct cluster_request request_question(struct request *q, bool recallabl
 }
 
 /* Also sets q->shard, q->ordered and the shard count *shards. */
-static enum cluster_way request_ask_cluster(struct membership *m, struct request *q, uint32_t *shards, uint16_t *peer,
-                                            int *error)
+static enum cluster_way request_query_cluster(struct membership *m, struct request *q, uint32_t *shards, uint16_t *peer,
+                                              int *error)
 {
-    const bool recallable = returns_is_recallable(m, q);
-    membership_tell_time(m);
+    const bool recallable = recalls_is_recallable(m, q);
+    membership_refresh(m);
     *shards = request_find_shard(m, q);
-    const struct cluster_request r = request_question(q, recallable);
+    const struct cluster_request r = request_build_query(q, recallable);
     const enum cluster_way where = cluster_route(m->cluster, &r, peer, error);
     if (where == CLUSTER_TO && q->from == NULL && cluster_needs_relay(m->cluster, q->capability, q->shard))
         q->relayed = true; /* a recall would only name an unconnected node */
@@ -87,13 +87,14 @@ static bool request_decide_behind(struct membership *m, struct request *q, struc
 }
 
 /* Routes an ordered local request, and caches the route if it holds for the whole shard. */
-static enum cluster_way request_route_own(struct membership *m, struct request *q, enum cluster_way where,
-                                          uint32_t shards, uint16_t *peer)
+static enum cluster_way request_route_local(struct membership *m, struct request *q, enum cluster_way where,
+                                            uint32_t shards, uint16_t *peer)
 {
-    bool alike;
-    where = recalls_route(m, q, where, peer, &alike);
-    if (where == CLUSTER_TO && alike && q->class != NULL && cluster_routes_alike(m->cluster, q->capability, q->shard))
-        routes_note(&m->routes, q->class, shards, q->shard, *peer);
+    bool cacheable;
+    where = recalls_route(m, q, where, peer, &cacheable);
+    if (where == CLUSTER_TO && cacheable && q->class != NULL &&
+        cluster_routes_alike(m->cluster, q->capability, q->shard))
+        routes_store(&m->routes, q->class, shards, q->shard, *peer);
     return where;
 }
 
@@ -104,7 +105,7 @@ static void request_decide_send(struct membership *m, struct request *q, uint16_
         request_enlist(m, q, REQUEST_PARKED);
         return;
     }
-    int rc = lane_enter(lanes_find(&m->lanes, peer), NULL, !q->cast, m->max_requests, &d->pass);
+    int rc = pending_reserve(pending_tables_find(&m->pending, peer), NULL, !q->cast, m->max_requests, &d->res);
     if (rc == MESH_EMOVED) { /* the link is down, and its event is queued */
         request_requeue(m, q);
     } else {
@@ -128,15 +129,15 @@ void request_decide(struct membership *m, struct request *q, struct request_deci
     uint16_t peer = 0;
     uint32_t shards;
     uint64_t epoch;
-    enum cluster_way where = request_ask_cluster(m, q, &shards, &peer, &d->error);
+    enum cluster_way where = request_query_cluster(m, q, &shards, &peer, &d->error);
     d->by_runner = false;
     if (q->ordered && where != CLUSTER_REFUSED && request_decide_behind(m, q, d))
         return;
     if (q->ordered && q->from == NULL) {
-        where = request_route_own(m, q, where, shards, &peer);
+        where = request_route_local(m, q, where, shards, &peer);
     } else if (q->ordered && (where == CLUSTER_MOVED || where == CLUSTER_FOLLOW)) {
         d->kind = DECISION_KEPT;
-        returns_redirect(m, q, peer);
+        recalls_redirect(m, q, peer);
         return;
     }
     switch (where) {
@@ -165,7 +166,7 @@ void request_decide(struct membership *m, struct request *q, struct request_deci
     }
 }
 
-void request_enter(struct membership *m, struct request *q, struct request_decision *d)
+void request_submit(struct membership *m, struct request *q, struct request_decision *d)
 {
     if (m->closed) {
         d->kind = DECISION_REFUSED;
@@ -187,25 +188,25 @@ static bool request_may_wait(struct membership *m, struct request *q)
     int error;
     if (!m->runner.running || !q->cast || q->from != NULL)
         return true;
-    const enum cluster_way where = request_ask_cluster(m, q, &shards, &peer, &error);
+    const enum cluster_way where = request_query_cluster(m, q, &shards, &peer, &error);
     const struct node_link *link = where == CLUSTER_TO || where == CLUSTER_FOLLOW ? m->links[peer] : NULL;
     return link == NULL || m->transport.ops->has_room == NULL || m->transport.ops->has_room(link->peer, q->payload.len);
 }
 
 /* Like request_submit, but enforces max_requests. */
-static void request_enter_new(struct membership *m, struct request *q, struct request_decision *d)
+static void request_submit_new(struct membership *m, struct request *q, struct request_decision *d)
 {
     if (!m->closed && (m->requests.count >= m->max_requests || !request_may_wait(m, q))) {
         d->kind = DECISION_REFUSED;
         d->error = MESH_EBUSY;
     } else {
-        request_enter(m, q, d);
+        request_submit(m, q, d);
     }
 }
 
 /* ---- executing; without the lock ---- */
 
-static int request_serve_own(struct membership *m, struct worker *w, struct request *q, uint64_t permit)
+static int request_serve_local(struct membership *m, struct worker *w, struct request *q, uint64_t permit)
 {
     struct route r = {.class = q->class, .id = q->id, .init_arg = q->init_arg, .message = q->message, .permit = permit};
     if (r.class->absent) { /* the module or capability may have been registered since the message was built */
@@ -224,7 +225,7 @@ static int request_serve_own(struct membership *m, struct worker *w, struct requ
 
 static int request_serve(struct membership *m, struct worker *w, struct request *q, uint64_t permit)
 {
-    int rc = q->message != NULL ? request_serve_own(m, w, q, permit) : relay_serve(m, w, q, permit);
+    int rc = q->message != NULL ? request_serve_local(m, w, q, permit) : relay_serve(m, w, q, permit);
     if (rc == MESH_OK)
         request_free(q);
     return rc;
@@ -248,7 +249,7 @@ static int request_keep_place(struct membership *m, struct request *q, const str
     return rc;
 }
 
-int request_carry_out(struct membership *m, struct worker *w, struct request *q, const struct request_decision *d)
+int request_execute(struct membership *m, struct worker *w, struct request *q, const struct request_decision *d)
 {
     int rc = MESH_OK;
     switch (d->kind) {
@@ -257,7 +258,7 @@ int request_carry_out(struct membership *m, struct worker *w, struct request *q,
     case DECISION_REFUSED:
         return d->error;
     case DECISION_MOVED:
-        relay_moved(m, q->from, q->from_number, q->trace, mesh_str(d->name));
+        relay_send_moved(m, q->from, q->from_number, q->trace, mesh_str(d->name));
         request_free(q);
         return MESH_OK;
     case DECISION_SERVE:
@@ -266,25 +267,25 @@ int request_carry_out(struct membership *m, struct worker *w, struct request *q,
             return request_keep_place(m, q, d);
         break;
     case DECISION_SEND:
-        rc = relay_forward(m, q, &d->pass, d->follow);
+        rc = relay_forward(m, q, &d->res, d->follow);
         break;
     }
     if (rc == MESH_EMOVED) /* the decision is stale */
-        return request_again(m, q) ? MESH_OK : MESH_ESTOPPING;
+        return request_reroute(m, q) ? MESH_OK : MESH_ESTOPPING;
     return rc;
 }
 
 /* ---- entry points ---- */
 
-int request_take(void *context, struct worker *w, const struct route *r)
+int request_route_message(void *context, struct worker *w, const struct route *r)
 {
     struct membership *m = context;
     struct request_decision d;
     uint32_t hash = phash2_binary(r->id);
-    const uint64_t opening = routes_state(&m->routes);
+    const uint64_t version = routes_state(&m->routes);
     uint16_t peer = routes_find(&m->routes, r->class, hash);
     if (peer != 0) {
-        int begun = relay_begin(m, w, r, hash, lanes_find(&m->lanes, peer), opening);
+        int begun = relay_send(m, w, r, hash, pending_tables_find(&m->pending, peer), version);
         if (begun != MESH_EMOVED)
             return begun;
     }
@@ -293,15 +294,15 @@ int request_take(void *context, struct worker *w, const struct route *r)
         return MESH_ENOMEM;
     pthread_mutex_lock(&m->lock);
     q->trace = m->self_hash + ++m->last_number;
-    request_enter_new(m, q, &d);
+    request_submit_new(m, q, &d);
     pthread_mutex_unlock(&m->lock);
-    int rc = request_carry_out(m, w, q, &d);
+    int rc = request_execute(m, w, q, &d);
     if (rc != MESH_OK)
         request_free(q); /* the caller keeps the message */
     return rc;
 }
 
-bool request_must_ask(struct membership *m, uint64_t now_ns)
+bool request_needs_cluster(struct membership *m, uint64_t now_ns)
 {
     return !routes_serve(&m->routes) || now_ns >= atomic_load_explicit(&m->fresh_until_ns, memory_order_relaxed);
 }
@@ -311,21 +312,21 @@ bool request_must_ask(struct membership *m, uint64_t now_ns)
 static bool request_serve_at_once(struct node_link *from, struct worker *w, const struct envelope *e)
 {
     struct membership *m = from->m;
-    struct lane *lane = link_lane(from);
+    struct pending_calls *calls = link_pending(from);
     uint64_t now_ns = w != NULL ? w->now_ns : clock_now_ns(); /* when the bytes were read */
-    if (lane == NULL || request_must_ask(m, now_ns))
+    if (calls == NULL || request_needs_cluster(m, now_ns))
         return false;
     if (elsewhere_has_any(&m->runtime->elsewhere) && request_any_waiting(m, phash2_binary(e->id)))
         return false;
-    int rc = relay_serve_read(from, w, e, e->op == ENVELOPE_CAST ? 0 : request_deadline_ns(e, now_ns));
+    int rc = relay_serve_envelope(from, w, e, e->op == ENVELOPE_CAST ? 0 : request_deadline_ns(e, now_ns));
     if (rc == MESH_EMOVED)
         return false;
-    membership_clock_seen(m, e->clock);
-    lane_count(&lane->came);
+    membership_observe_clock(m, e->clock);
+    pending_increment(&calls->received);
     if (rc == MESH_OK)
-        lane_count(&lane->served);
+        pending_increment(&calls->served);
     else if (e->op == ENVELOPE_CALL)
-        relay_refuse(m, from, e->number, e->trace, rc);
+        relay_reject(m, from, e->number, e->trace, rc);
     else
         request_count_dropped(m);
     return true;
@@ -340,7 +341,7 @@ static OFF_PATH bool request_take_returned(struct node_link *from, mesh_bytes by
     if (q == NULL)
         return false;
     pthread_mutex_lock(&m->lock);
-    request_make_own(q);
+    request_make_local(q);
     const bool taken = m->requests.count < 2 * (uint64_t)m->max_requests && recalls_take_back(from, q, e->node);
     pthread_mutex_unlock(&m->lock);
     if (!taken)
@@ -356,7 +357,7 @@ void request_receive(struct node_link *from, struct worker *w, mesh_bytes bytes,
         return;
     if (m->node->rights != NULL && !rights_may_call(m->node->rights, mesh_str(from->self.node), e->capability)) {
         if (e->op == ENVELOPE_CALL)
-            relay_refuse(m, from, e->number, e->trace, MESH_EDENIED);
+            relay_reject(m, from, e->number, e->trace, MESH_EDENIED);
         else
             request_count_dropped(m);
         return;
@@ -366,15 +367,15 @@ void request_receive(struct node_link *from, struct worker *w, mesh_bytes bytes,
     struct request *q = request_from_peer(from, bytes, e);
     if (q == NULL) {
         if (e->op == ENVELOPE_CALL)
-            relay_refuse(m, from, e->number, e->trace, MESH_ENOMEM);
+            relay_reject(m, from, e->number, e->trace, MESH_ENOMEM);
         return;
     }
     pthread_mutex_lock(&m->lock);
-    membership_clock_seen(m, e->clock);
-    m->stats.came++;
-    request_enter_new(m, q, &d);
+    membership_observe_clock(m, e->clock);
+    m->stats.received++;
+    request_submit_new(m, q, &d);
     pthread_mutex_unlock(&m->lock);
-    int rc = request_carry_out(m, w, q, &d);
+    int rc = request_execute(m, w, q, &d);
     if (rc != MESH_OK)
         request_end(m, w, q, rc);
 } // NOLINT(clang-analyzer-unix.Malloc): q is in a list

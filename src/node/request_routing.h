@@ -14,7 +14,7 @@
 
 #include <mesh/bytes.h>
 
-#include "node/lane.h"
+#include "node/pending_calls.h"
 #include "node/wire/envelope.h"
 
 struct membership;
@@ -39,7 +39,7 @@ struct request_decision {
     uint64_t reopenings; /* DECISION_SERVE: requests->reopenings at the time of the decision */
     union {
         uint64_t permit; /* as in struct route */
-        struct lane_pass pass;
+        struct reservation res;
         char name[MESH_NAME_SIZE];
     };
 };
@@ -49,20 +49,20 @@ void request_decide(struct membership *m, struct request *q, struct request_deci
 
 /* Like request_decide, for threads other than the runner. Queues the request while the runner is active, since earlier
  * work may have to go first, and rejects it if the membership is closed. Requires the lock. */
-void request_enter(struct membership *m, struct request *q, struct request_decision *d);
+void request_submit(struct membership *m, struct request *q, struct request_decision *d);
 
 /* Executes a decision. w is the entered worker, or NULL. MESH_OK takes ownership of q; otherwise the caller fails q
  * with the returned error. Call without the lock. */
-int request_carry_out(struct membership *m, struct worker *w, struct request *q, const struct request_decision *d);
+int request_execute(struct membership *m, struct worker *w, struct request *q, const struct request_decision *d);
 
 /* The runtime's hook for routing a local message that has no local process. */
-int request_take(void *context, struct worker *w, const struct route *r);
+int request_route_message(void *context, struct worker *w, const struct route *r);
 
 /* Routes a peer's request. *e was decoded from `bytes`. Call without the lock. */
 void request_receive(struct node_link *from, struct worker *w, mesh_bytes bytes, const struct envelope *e);
 
 /* Whether a peer's request needs the cluster's consent even for an active local process, because the runner is active
  * or the node may have been paused. now_ns is from clock_now_ns. Any thread. */
-bool request_must_ask(struct membership *m, uint64_t now_ns);
+bool request_needs_cluster(struct membership *m, uint64_t now_ns);
 
 #endif

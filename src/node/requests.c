@@ -9,9 +9,9 @@
 #include "base/clock.h"
 #include "base/container_of.h"
 #include "node/beam.h"
-#include "node/lane.h"
 #include "node/links.h"
 #include "node/membership.h"
+#include "node/pending_calls.h"
 #include "node/relay.h"
 #include "placement/phash2.h"
 #include "runtime/route.h"
@@ -41,7 +41,7 @@ static struct request *request_alloc(size_t room)
 
 void request_free(struct request *q)
 {
-    beam_leave(q);
+    beam_detach(q);
     link_drop(q->from);
     if (q->block != NULL)
         block_release(q->block);
@@ -122,7 +122,7 @@ struct request *request_from_peer(struct node_link *from, mesh_bytes bytes, cons
     q->trace = e->trace;
     q->hops = (uint8_t)e->hops;
     q->followed = e->followed;
-    q->direct = e->hops == 1 && e->way == ENVELOPE_USUAL;
+    q->direct = e->hops == 1 && e->way == ENVELOPE_DEFAULT;
     q->woken = e->way == ENVELOPE_RETURNED; /* after an expired recall it may go on, even back to the peer */
     q->deadline_ns = request_deadline_ns(e, clock_now_ns());
     q->capability = request_in_copy(e->capability, bytes, copy);
@@ -147,14 +147,14 @@ void request_count_dropped(struct membership *m)
     pthread_mutex_unlock(&m->lock);
 }
 
-bool request_is_of_peer(const struct message *call)
+bool request_is_remote_call(const struct message *call)
 {
     return call->waiter == WAITER_PEER && call->once != MESSAGE_ONCE_POST;
 }
 
-bool request_is_passed_on(const struct request *q)
+bool request_has_remote_caller(const struct request *q)
 {
-    return !q->cast && (q->from != NULL || request_is_of_peer(q->message));
+    return !q->cast && (q->from != NULL || request_is_remote_call(q->message));
 }
 
 void request_end(struct membership *m, struct worker *w, struct request *q, int error)
@@ -164,7 +164,7 @@ void request_end(struct membership *m, struct worker *w, struct request *q, int 
         if (q->message != NULL)
             stats_note(m->runtime, w, q->class->index, COUNT_DROPPED);
     } else if (q->from != NULL) {
-        relay_refuse(m, q->from, q->from_number, q->trace, error);
+        relay_reject(m, q->from, q->from_number, q->trace, error);
     }
     if (q->message != NULL)
         ticket_end(m->runtime, w, q->message, error, (mesh_term){0}, 0, NULL);
@@ -226,7 +226,7 @@ uint32_t request_find_shard(struct membership *m, struct request *q)
     return shards;
 }
 
-void request_make_own(struct request *q)
+void request_make_local(struct request *q)
 {
     link_drop(q->from);
     q->from = NULL;
@@ -285,7 +285,7 @@ void request_requeue(struct membership *m, struct request *q)
     }
 }
 
-bool request_again(struct membership *m, struct request *q)
+bool request_reroute(struct membership *m, struct request *q)
 {
     pthread_mutex_lock(&m->lock);
     const bool open = !m->closed;
@@ -365,11 +365,11 @@ void request_wake(struct membership *m, mesh_bytes capability, uint32_t shard)
     list_put_before(&m->runner.queue, &woken);
 }
 
-void request_collect_late(struct membership *m, uint64_t now_ns, struct list *out)
+void request_collect_expired(struct membership *m, uint64_t now_ns, struct list *out)
 {
     uint16_t slot = 0;
-    for (struct lane *lane; (lane = lanes_next(&m->lanes, &slot)) != NULL;)
-        lane_collect_late(lane, now_ns, out);
+    for (struct pending_calls *calls; (calls = pending_tables_next(&m->pending, &slot)) != NULL;)
+        pending_collect_expired(calls, now_ns, out);
     wheel_advance(&m->requests.deadlines, now_ns);
     for (struct timer *t; (t = wheel_pop(&m->requests.deadlines)) != NULL;) {
         struct request *q = container_of(t, struct request, timer);
@@ -393,8 +393,8 @@ static void request_collect_from(struct membership *m, struct list *list, struct
 void request_collect_all(struct membership *m, struct list *waiting, struct list *sent)
 {
     uint16_t slot = 0;
-    for (struct lane *lane; (lane = lanes_next(&m->lanes, &slot)) != NULL;)
-        lane_close(lane, sent); /* m->links holds the link reference that this requires */
+    for (struct pending_calls *calls; (calls = pending_tables_next(&m->pending, &slot)) != NULL;)
+        pending_close(calls, sent); /* m->links holds the link reference that this requires */
     for (size_t i = 0; i < REQUEST_BUCKETS; i++)
         request_collect_from(m, &m->requests.parked[i], waiting);
     request_collect_from(m, &m->runner.queue, waiting);

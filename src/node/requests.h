@@ -81,7 +81,7 @@ struct request {
     bool counted;        /* by request_count_waiting */
 
     /* For an actor on a BEAM node (beam_state.h). */
-    uint8_t part;             /* enum beam_stage */
+    uint8_t stage;            /* enum beam_stage */
     uint8_t pauses;           /* back-offs because the shard's owner was absent */
     struct beam_actor *actor; /* holds a reference; may be NULL */
     struct list of_actor;
@@ -135,13 +135,13 @@ void request_end_all(struct membership *m, struct list *requests, int error);
 void request_count_dropped(struct membership *m);
 
 /* Queues an owned request for rerouting. Returns false, and leaves q with the caller, if the membership is closed. */
-bool request_again(struct membership *m, struct request *q);
+bool request_reroute(struct membership *m, struct request *q);
 
 /* Whether a call's caller is on another node: it came from a peer, directly or through a migrated process's mailbox. */
-bool request_is_passed_on(const struct request *q);
+bool request_has_remote_caller(const struct request *q);
 
 /* Like request_has_remote_caller, for a local message. */
-bool request_is_of_peer(const struct message *call);
+bool request_is_remote_call(const struct message *call);
 
 /* Increments or decrements the counter of a hash or shard in requests->waiting. The lock is optional. */
 void request_count_waiting(struct membership *m, uint32_t key, bool waits);
@@ -165,7 +165,7 @@ bool request_is_in(const struct request *q, mesh_bytes capability, uint32_t shar
 const struct request *request_parked_before(struct membership *m, const struct request *q);
 
 /* Makes this node the origin of a peer's cast. The caller must hold a reference to that link. */
-void request_make_own(struct request *q);
+void request_make_local(struct request *q);
 
 /* Whether stopping now would lose casts, or requests that a peer is about to recall. */
 bool request_any_unsettled(struct membership *m);
@@ -181,7 +181,7 @@ void request_requeue(struct membership *m, struct request *q);
 void request_wake(struct membership *m, mesh_bytes capability, uint32_t shard);
 
 /* Moves all expired requests, wherever they wait, to `out`. */
-void request_collect_late(struct membership *m, uint64_t now_ns, struct list *out);
+void request_collect_expired(struct membership *m, uint64_t now_ns, struct list *out);
 
 /* Closes the pending-call tables and moves their requests to `sent`, and all others to `waiting`. */
 void request_collect_all(struct membership *m, struct list *waiting, struct list *sent);

@@ -13,9 +13,10 @@ static uint64_t routes_entry(uint64_t state, const struct class *class, uint32_t
     return ((state >> 1) << ROUTES_TAG_BITS | tag) << ROUTES_SLOT_BITS;
 }
 
-_Static_assert(CLASSES_MAX << (ROUTES_SHARD_BITS - ROUTES_CELL_BITS) == 1 << ROUTES_TAG_BITS, "the tag must fit every class and shard");
+_Static_assert(CLASSES_MAX << (ROUTES_SHARD_BITS - ROUTES_CELL_BITS) == 1 << ROUTES_TAG_BITS,
+               "the tag must fit every class and shard");
 
-void routes_note(struct routes *routes, const struct class *class, uint32_t shards, uint32_t shard, uint16_t slot)
+void routes_store(struct routes *routes, const struct class *class, uint32_t shards, uint32_t shard, uint16_t slot)
 {
     uint64_t state = routes_state(routes);
     if (state == 0)

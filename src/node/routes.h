@@ -31,7 +31,7 @@ enum {
 
 struct routes {
     _Atomic uint64_t state; /* 0 if closed; else 2 × generation, + 1 if this node may run processes */
-    uint64_t openings;      /* the latest; guarded by membership->lock */
+    uint64_t generation;    /* the latest; guarded by membership->lock */
     _Atomic uint64_t cells[1 << ROUTES_CELL_BITS];
     _Atomic uint64_t shards[CLASSES_MAX]; /* by class: generation, and shard count - 1 */
 };
@@ -44,10 +44,10 @@ static inline void routes_close(struct routes *routes)
 
 /* invalidate: start a new generation. serves: this node may run processes (cluster_serves). Release: pairs with the
  * acquire in routes_state, and publishes the pending-call tables. Requires the lock. */
-static inline void routes_open(struct routes *routes, bool anew, bool serves)
+static inline void routes_open(struct routes *routes, bool invalidate, bool serves)
 {
-    routes->openings += anew || routes->openings == 0;
-    atomic_store_explicit(&routes->state, routes->openings << 1 | serves, memory_order_release);
+    routes->generation += invalidate || routes->generation == 0;
+    atomic_store_explicit(&routes->state, routes->generation << 1 | serves, memory_order_release);
 }
 
 static inline uint64_t routes_state(struct routes *routes)
@@ -62,7 +62,7 @@ static inline bool routes_serve(struct routes *routes)
 }
 
 /* Caches a shard's peer slot, if the cache is open. shards is the shard count. Requires the lock. */
-void routes_note(struct routes *routes, const struct class *class, uint32_t shards, uint32_t shard, uint16_t slot);
+void routes_store(struct routes *routes, const struct class *class, uint32_t shards, uint32_t shard, uint16_t slot);
 
 /* Returns the cached peer slot for an id's hash, or 0 on a miss or if the cache is closed. Any thread. */
 uint16_t routes_find(struct routes *routes, const struct class *class, uint32_t hash);

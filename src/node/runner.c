@@ -75,13 +75,13 @@ static bool runner_take_item(struct membership *m, struct runner_step *step)
 
 static void runner_run_cluster(struct membership *m)
 {
-    m->runner.cluster_waits = false;
-    m->runner.anything_new = true;
+    m->runner.needs_run = false;
+    m->runner.changed = true;
     m->actions.cluster_ran = true;
-    membership_tell_time(m);
+    membership_refresh(m);
     cluster_run(m->cluster);
     membership_update_lease(m, false); /* before the actions, which may release shards */
-    membership_clock_seen(m, cluster_clock(m->cluster));
+    membership_observe_clock(m, cluster_clock(m->cluster));
     epochs_observe(m->runtime, membership_clock(m));
 }
 
@@ -90,7 +90,7 @@ static void runner_run_cluster(struct membership *m)
 static bool runner_decide(struct membership *m, struct runner_step *step)
 {
     while (!step->acting || !cluster_next(m->cluster, &step->action)) {
-        step->acting = !m->closed && (m->runner.cluster_waits || cluster_wake_ms(m->cluster) <= clock_boot_ms());
+        step->acting = !m->closed && (m->runner.needs_run || cluster_wake_ms(m->cluster) <= clock_boot_ms());
         if (!step->acting)
             return runner_take_item(m, step);
         runner_run_cluster(m);
@@ -100,7 +100,7 @@ static bool runner_decide(struct membership *m, struct runner_step *step)
 }
 
 /* Call without the lock. */
-static void runner_carry_out(struct membership *m, struct runner_step *step)
+static void runner_execute(struct membership *m, struct runner_step *step)
 {
     int rc = MESH_OK;
     switch (step->kind) {
@@ -112,7 +112,7 @@ static void runner_carry_out(struct membership *m, struct runner_step *step)
         event_finish(m, step->event);
         break;
     case RUNNER_STEP_REQUEST:
-        rc = request_carry_out(m, NULL, step->request, &step->decision);
+        rc = request_execute(m, NULL, step->request, &step->decision);
         if (rc != MESH_OK)
             request_end(m, NULL, step->request, rc);
         if (step->counted)
@@ -132,8 +132,8 @@ static void runner_set_tick(struct membership *m)
     runner_wake_at(m, wheel_next_ns(&m->requests.deadlines));
     runner_wake_at(m, yields_due_ns(m));
     runner_wake_at(m, m->recalls.due_ns);
-    for (struct lane *lane; (lane = lanes_next(&m->lanes, &slot)) != NULL;)
-        runner_wake_at(m, lane_due(lane));
+    for (struct pending_calls *calls; (calls = pending_tables_next(&m->pending, &slot)) != NULL;)
+        runner_wake_at(m, pending_due_ns(calls));
     if (wake_ms != UINT64_MAX)
         runner_wake_at(m, clock_now_ns() + (wake_ms > now_ms ? wake_ms - now_ms : 0) * 1000000);
 }
@@ -144,13 +144,13 @@ static void runner_end(struct membership *m, uint64_t next_ns)
     struct runner *runner = &m->runner;
     pthread_mutex_lock(&m->lock);
     runner->running = false;
-    if (runner->cluster_waits || !list_is_empty(&runner->queue)) {
+    if (runner->needs_run || !list_is_empty(&runner->queue)) {
         runner_wake(m);
     } else if (!m->closed) {
         runner_set_tick(m);
         runner_wake_at(m, next_ns);
-        routes_open(&m->routes, runner->anything_new, cluster_serves(m->cluster));
-        runner->anything_new = false;
+        routes_open(&m->routes, runner->changed, cluster_serves(m->cluster));
+        runner->changed = false;
     }
     pthread_cond_broadcast(&m->changed);
     pthread_mutex_unlock(&m->lock);
@@ -160,25 +160,25 @@ static int runner_work(mesh_node *node, void *arg)
 {
     struct membership *m = arg;
     struct runner_step step = {.acting = false};
-    struct list late, yields;
+    struct list expired, yields;
     uint32_t unanswered = 0;
     bool more;
     (void)node;
-    list_init(&late);
+    list_init(&expired);
     list_init(&yields);
     do {
         pthread_mutex_lock(&m->lock);
         more = runner_decide(m, &step);
         if (!more && !m->closed) {
-            request_collect_late(m, clock_now_ns(), &late);
+            request_collect_expired(m, clock_now_ns(), &expired);
             yields_collect(m, false, &yields);
             unanswered = recalls_run(m, clock_now_ns());
         }
         pthread_mutex_unlock(&m->lock);
         if (more)
-            runner_carry_out(m, &step);
+            runner_execute(m, &step);
     } while (more);
-    request_end_all(m, &late, MESH_ETIMEOUT);
+    request_end_all(m, &expired, MESH_ETIMEOUT);
     yields_end(m, &yields);
     if (unanswered > 0)
         log_limited(&m->runtime->log, &m->recalls.log_limit, clock_now_ns(), MESH_LOG_WARN,
@@ -198,7 +198,7 @@ void runner_wake(struct membership *m)
 
 void runner_wake_for_cluster(struct membership *m)
 {
-    m->runner.cluster_waits = true;
+    m->runner.needs_run = true;
     runner_wake(m);
 }
 
@@ -235,7 +235,7 @@ void runner_wake_at(struct membership *m, uint64_t at_ns)
     worker_post(&m->runtime->workers[0], &m->runner.post);
 }
 
-void runner_remind(struct membership *m, uint64_t at_ns)
+void runner_schedule(struct membership *m, uint64_t at_ns)
 {
     if (at_ns == UINT64_MAX)
         return;

@@ -23,14 +23,14 @@ struct worker;
 /* Opaque to the transport, and valid from node_link_up to node_link_down. */
 struct node_link;
 
-struct postage {
+struct send_options {
     uint64_t order; /* messages with the same value arrive in order; 0 for cluster messages */
-    bool must;      /* never reject with MESH_EBUSY; the node bounds such messages */
-    bool brief;     /* a compact frame (compact.h), not a term */
+    bool force;     /* never reject with MESH_EBUSY; the node bounds such messages */
+    bool frame;     /* a compact frame (compact.h), not a term */
     bool fence;     /* a short message that arrives after all earlier ones, whatever their order */
     /* If set, the message may be batched until this worker's next poll; NULL sends at once. Only for a call sent by
      * that worker from inside the runtime, whose caller sends nothing more before the reply. */
-    struct worker *waits;
+    struct worker *batch;
 };
 
 /* Implemented by the transport. Called concurrently, on any thread. Only `stop` may block. */
@@ -39,15 +39,15 @@ struct transport_ops {
      * one. block contains the message, and the transport takes a reference to keep it; if NULL, the message is short
      * (ENCODED_INLINE_BYTES) and must be copied. Errors: MESH_EBUSY (backlog full), MESH_ETOOBIG, MESH_ENOMEM,
      * MESH_ENOPROCESS (the link is down, and node_link_down was or will be called). */
-    int (*send)(void *peer, mesh_bytes message, struct block *block, struct postage postage);
+    int (*send)(void *peer, mesh_bytes message, struct block *block, struct send_options opts);
     /* Sends a control message from PIDS_REQUESTS to a BEAM node. Its terms are valid only during the call. Errors as
      * for `send`. NULL if the transport has no BEAM peers. */
-    int (*tell)(void *peer, const struct control *message, struct postage postage);
+    int (*send_control)(void *peer, const struct control *message, struct send_options opts);
     /* Whether `send` would accept this many bytes without MESH_EBUSY. Takes only a leaf lock, so it may be called under
      * membership->lock. NULL means always. */
     bool (*has_room)(void *peer, size_t bytes);
     /* Whether the peer supports compact frames. NULL means never. */
-    bool (*has_briefs)(void *peer);
+    bool (*has_compact)(void *peer);
     /* Reports that a BEAM node's reply took PATIENCE_LONG_NS or more, so another millisecond does not matter and the
      * link may be read less often (distribution/patience.h). Called inside the runtime. May be NULL. */
     void (*waited_long)(void *peer);

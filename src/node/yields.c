@@ -18,7 +18,7 @@ struct yields_waiter {
     void *context;
 };
 
-static struct yields_waiter *yields_make(const struct yield_shards *sets, size_t count, uint64_t until_ns)
+static struct yields_waiter *yields_create(const struct yield_shards *sets, size_t count, uint64_t until_ns)
 {
     struct yields_waiter *y = must_calloc(1, sizeof *y);
     y->until_ns = until_ns;
@@ -55,13 +55,13 @@ static bool yields_is_vacant(const struct membership *m, const struct yields_wai
 int yields_begin(struct membership *m, const struct yield_shards *sets, size_t count, uint32_t timeout_ms,
                  void (*done)(void *context, bool vacant), void *context)
 {
-    struct yields_waiter *y = yields_make(sets, count, clock_now_ns() + (uint64_t)timeout_ms * 1000000);
+    struct yields_waiter *y = yields_create(sets, count, clock_now_ns() + (uint64_t)timeout_ms * 1000000);
     y->done = done;
     y->context = context;
     pthread_mutex_lock(&m->lock);
     const bool closed = m->closed;
     if (!closed) {
-        membership_tell_time(m);
+        membership_refresh(m);
         for (size_t i = 0; i < count; i++)
             cluster_yield(m->cluster, sets[i].capability, sets[i].bits, sets[i].shards,
                           clock_boot_ms() + timeout_ms + YIELD_MS);

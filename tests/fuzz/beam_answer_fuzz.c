@@ -24,7 +24,7 @@ static struct runtime runtime = {.name = "c@127.0.0.1", .name_size = sizeof "c@1
 static void read_mark(mesh_term bytes)
 {
     mesh_reader r = mesh_reader_of(bytes);
-    uint64_t number = 0, again = 0;
+    uint64_t number = 0, retry = 0;
     enum ref_tag_kind kind = ref_tag_read(&r, &runtime, &number);
     if (kind == REF_TAG_NONE) {
         must(r.at == bytes.data);
@@ -34,7 +34,7 @@ static void read_mark(mesh_term bytes)
     mesh_buf_init(&buf);
     must(number >> REF_TAG_BITS == 0 && ref_tag_put(&buf, &runtime, kind, number) == MESH_OK);
     r = mesh_reader_of(mesh_buf_term(&buf));
-    must(ref_tag_read(&r, &runtime, &again) == kind && again == number);
+    must(ref_tag_read(&r, &runtime, &retry) == kind && retry == number);
     mesh_buf_fini(&buf);
 }
 
@@ -50,7 +50,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     beam_outcome_read(bytes, &o, &space);
     must(o.value.len == 0 || is_term(o.value));
     must(o.pid.len == 0 || (is_term(o.pid) && o.error == MESH_OK));
-    must(!o.again || o.error != MESH_OK);
+    must(!o.retry || o.error != MESH_OK);
     mesh_buf_fini(&space);
     return 0;
 }

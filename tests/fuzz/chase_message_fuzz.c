@@ -4,7 +4,7 @@
 
 #include <stdlib.h>
 
-#include "node/wire/chase_message.h"
+#include "node/wire/probe_message.h"
 
 static void must(bool ok)
 {
@@ -42,13 +42,13 @@ static void walk(struct chase q)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct chase_message message, again;
-    if (chase_message_read((mesh_bytes){data, size}, &message) != MESH_OK)
+    struct probe_message message, again;
+    if (probe_message_read((mesh_bytes){data, size}, &message) != MESH_OK)
         return 0;
     mesh_buf out;
     mesh_buf_init(&out);
-    must(chase_message_write(&message, &out) == MESH_OK);
-    must(chase_message_read(mesh_buf_bytes(&out), &again) == MESH_OK);
+    must(probe_message_write(&message, &out) == MESH_OK);
+    must(probe_message_read(mesh_buf_bytes(&out), &again) == MESH_OK);
     must_be_same(&message.question, &again.question);
     mesh_buf_fini(&out);
     walk(message.question.chase);

@@ -52,7 +52,7 @@ static void must_be_same(const struct envelope *e, const struct envelope *again)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct envelope e, again;
-    struct letter letter;
+    struct encoded_message encoded;
     int rc = envelope_read((mesh_bytes){data, size}, MAX_BYTES, &e);
     must(envelope_read_any((mesh_bytes){data, size}, MAX_BYTES, &again) == rc);
     if (rc != MESH_OK)
@@ -60,9 +60,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     must_be_same(&e, &again);
     if (e.op == ENVELOPE_OTHER)
         return 0;
-    must(envelope_write(&e, &letter) == MESH_OK);
-    must(envelope_read(letter.bytes, MAX_BYTES, &again) == MESH_OK);
+    must(envelope_write(&e, &encoded) == MESH_OK);
+    must(envelope_read(encoded.bytes, MAX_BYTES, &again) == MESH_OK);
     must_be_same(&e, &again);
-    letter_fini(&letter);
+    encoded_fini(&encoded);
     return 0;
 }

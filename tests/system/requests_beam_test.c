@@ -348,7 +348,7 @@ static void a_beam_is_stopped(void **state)
     expect_many(&m, MESH_ETIMEOUT);
     kill(p->beam.pid, SIGCONT);
     expect(p, "sync", "{:echo, 1}", "1"); /* late answers have found nobody */
-    assert_true(counts_of(p).stray >= MANY / 2);
+    assert_true(counts_of(p).late_replies >= MANY / 2);
     assert_int_equal(mesh_disconnect(p->node, BEAM), MESH_OK);
     await_nothing(p);
     assert_int_equal(mesh_connect(p->node, BEAM, PATIENCE_MS), MESH_OK);

@@ -53,7 +53,7 @@ struct exports_call {
 };
 
 /* Whether a module's name is reserved for the node's built-in functions. */
-static bool exports_is_own(const char *module)
+static bool exports_is_reserved(const char *module)
 {
     static const char *const own[] = {"mesh", "mesh_admin", "global", "erpc", "rpc", "Elixir.Process", "Elixir.Mesh"};
     static const char below[] = "Elixir.Mesh.";
@@ -75,7 +75,7 @@ static struct exports_entry *exports_find(const struct exports *e, const char *m
 
 /* ---- calls ---- */
 
-static void exports_let_go(struct exports_call *o)
+static void exports_release_call(struct exports_call *o)
 {
     /* Acquire-release: the other holder's accesses happen before the free. */
     if (atomic_fetch_sub_explicit(&o->refs, 1, memory_order_acq_rel) == 1)
@@ -89,7 +89,7 @@ static void exports_put_error(mesh_buf *out, int error)
     (void)mesh_put_atom(out, service_error(error, name)); /* fits the inline buffer, so it cannot fail */
 }
 
-static void exports_on_answer(void *context, const uint64_t tags[2], int error, const mesh_result *result)
+static void exports_on_reply(void *context, const uint64_t tags[2], int error, const mesh_result *result)
 {
     struct exports_call *o = context;
     struct exports *e = o->export->exports;
@@ -108,7 +108,7 @@ static void exports_on_answer(void *context, const uint64_t tags[2], int error, 
     list_remove(&o->in);
     e->open_count--;
     pthread_mutex_unlock(&e->lock);
-    exports_let_go(o);
+    exports_release_call(o);
 }
 
 static void exports_count_returned(struct exports_entry *x)
@@ -126,7 +126,7 @@ static int exports_run_task(mesh_node *node, void *arg)
     int rc = o->fn(o->context, node, o->from, (mesh_term){o->args, o->args_len, MESH_TERM_SOUND});
     served_returned(o->from, rc);
     exports_count_returned(o->export);
-    exports_let_go(o);
+    exports_release_call(o);
     return MESH_OK;
 }
 
@@ -151,7 +151,7 @@ static enum spawn_outcome exports_begin(struct exports_entry *x, struct exports_
     return outcome;
 }
 
-static struct exports_call *exports_make_call(struct exports_entry *x, const struct spawn_call *call)
+static struct exports_call *exports_create_call(struct exports_entry *x, const struct spawn_call *call)
 {
     struct exports_call *o = malloc(sizeof *o + call->args.len);
     if (o == NULL)
@@ -159,7 +159,7 @@ static struct exports_call *exports_make_call(struct exports_entry *x, const str
     *o = (struct exports_call){.export = x, .asker = call->asker, .token = call->token, .args_len = call->args.len};
     atomic_init(&o->refs, 2);
     memcpy(o->args, call->args.data, call->args.len);
-    if (served_open(x->exports->runtime, call->worker, exports_on_answer, o, &o->from) == MESH_OK)
+    if (served_open(x->exports->runtime, call->worker, exports_on_reply, o, &o->from) == MESH_OK)
         return o;
     free(o);
     return NULL;
@@ -167,7 +167,7 @@ static struct exports_call *exports_make_call(struct exports_entry *x, const str
 
 static enum spawn_outcome exports_start(struct exports_entry *x, const struct spawn_call *call)
 {
-    struct exports_call *o = exports_make_call(x, call);
+    struct exports_call *o = exports_create_call(x, call);
     if (o == NULL)
         return SPAWN_ERROR;
     enum spawn_outcome outcome = exports_begin(x, o);
@@ -228,7 +228,7 @@ static int exports_insert(struct exports *e, const char *module, const char *fun
 int exports_add(struct exports *e, const char *module, const char *function, uint32_t arity, mesh_export_fn fn,
                 void *context)
 {
-    if (exports_is_own(module))
+    if (exports_is_reserved(module))
         return MESH_EEXISTS;
     pthread_mutex_lock(&e->lock);
     struct exports_entry *x = exports_find(e, module, function, arity);
@@ -261,7 +261,7 @@ int exports_remove(struct exports *e, const char *module, const char *function, 
     return rc;
 }
 
-static bool exports_is(const char *name, mesh_bytes text)
+static bool exports_name_equals(const char *name, mesh_bytes text)
 {
     return strlen(name) == text.len && memcmp(name, text.data, text.len) == 0;
 }
@@ -270,8 +270,8 @@ bool exports_has(struct exports *e, mesh_bytes module, mesh_bytes function, uint
 {
     pthread_mutex_lock(&e->lock);
     const struct exports_entry *x = e->all;
-    while (x != NULL && (x->fn == NULL || !exports_is(x->module, module) ||
-                         (function.len > 0 && (x->arity != arity || !exports_is(x->function, function)))))
+    while (x != NULL && (x->fn == NULL || !exports_name_equals(x->module, module) ||
+                         (function.len > 0 && (x->arity != arity || !exports_name_equals(x->function, function)))))
         x = x->next;
     pthread_mutex_unlock(&e->lock);
     return x != NULL;

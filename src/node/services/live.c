@@ -7,14 +7,14 @@
 struct live_set live_sets[LIVE_SETS];
 
 /* Runs in a forked child, which has none of the nodes' threads. */
-static void live_forget_all(void)
+static void live_clear(void)
 {
     memset(live_sets, 0, sizeof live_sets);
 }
 
 static void live_watch_forks(void)
 {
-    (void)pthread_atfork(NULL, NULL, live_forget_all); /* if out of memory, calls in a child hang */
+    (void)pthread_atfork(NULL, NULL, live_clear); /* if out of memory, calls in a child hang */
 }
 
 /* Replaces `from` with `to` in a set, where NULL is a free entry. Returns false if `from` is absent. */
@@ -35,12 +35,12 @@ void live_add(const struct mesh_node *node)
     (void)pthread_once(&watched, live_watch_forks);
     struct live_set *set = live_set_of(node);
     if (!live_replace(set, NULL, node))
-        atomic_fetch_add_explicit(&set->more, 1, memory_order_relaxed);
+        atomic_fetch_add_explicit(&set->overflow, 1, memory_order_relaxed);
 }
 
 void live_remove(const struct mesh_node *node)
 {
     struct live_set *set = live_set_of(node);
     if (!live_replace(set, node, NULL))
-        atomic_fetch_sub_explicit(&set->more, 1, memory_order_relaxed);
+        atomic_fetch_sub_explicit(&set->overflow, 1, memory_order_relaxed);
 }

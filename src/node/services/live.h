@@ -19,7 +19,7 @@ enum { LIVE_SETS = 256, LIVE_WAYS = 7 };
 
 struct live_set {
     _Alignas(64) _Atomic(const struct mesh_node *) nodes[LIVE_WAYS];
-    _Atomic uint32_t more;
+    _Atomic uint32_t overflow;
 };
 
 extern struct live_set live_sets[LIVE_SETS];
@@ -30,13 +30,13 @@ static inline struct live_set *live_set_of(const struct mesh_node *node)
 }
 
 /* Relaxed: a thread can only have obtained a node's address after the node was added. */
-static inline bool live_has(const struct mesh_node *node)
+static inline bool live_contains(const struct mesh_node *node)
 {
     struct live_set *set = live_set_of(node);
     for (size_t i = 0; i < LIVE_WAYS; i++)
         if (atomic_load_explicit(&set->nodes[i], memory_order_relaxed) == node)
             return true;
-    return atomic_load_explicit(&set->more, memory_order_relaxed) > 0;
+    return atomic_load_explicit(&set->overflow, memory_order_relaxed) > 0;
 }
 
 void live_add(const struct mesh_node *node);

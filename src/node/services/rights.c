@@ -146,7 +146,7 @@ void rights_peer_up(struct rights *r, mesh_bytes peer, bool (*is_named)(const vo
 
 void rights_peer_down(struct rights *r, mesh_bytes peer)
 {
-    struct rights_peer *gone = NULL;
+    struct rights_peer *removed = NULL;
     if (r == NULL)
         return;
     pthread_rwlock_wrlock(&r->lock);
@@ -154,17 +154,17 @@ void rights_peer_down(struct rights *r, mesh_bytes peer)
     while (*at != NULL && !rights_same(mesh_str((*at)->name), peer))
         at = &(*at)->next;
     if (*at != NULL) {
-        gone = *at;
-        *at = gone->next;
+        removed = *at;
+        *at = removed->next;
         r->peer_count--;
     }
     pthread_rwlock_unlock(&r->lock);
-    if (gone != NULL)
-        free(gone->name);
-    free(gone);
+    if (removed != NULL)
+        free(removed->name);
+    free(removed);
 }
 
-void rights_self(struct rights *r, bool (*is_named)(const void *of, mesh_bytes name), const void *of)
+void rights_set_self(struct rights *r, bool (*is_named)(const void *of, mesh_bytes name), const void *of)
 {
     if (r == NULL)
         return;
@@ -219,7 +219,7 @@ static bool rights_allow_list(struct rights *r, mesh_bytes peer, const struct cl
     return allowed;
 }
 
-bool rights_may_say(struct rights *r, mesh_bytes peer, mesh_bytes message)
+bool rights_may_send(struct rights *r, mesh_bytes peer, mesh_bytes message)
 {
     struct cluster_message m;
     if (rights_may_serve(r, peer, (mesh_bytes){NULL, 0}) || message_read(message, &m) != MESH_OK)

@@ -28,7 +28,7 @@ void rights_peer_up(struct rights *r, mesh_bytes peer, bool (*is_named)(const vo
 void rights_peer_down(struct rights *r, mesh_bytes peer);
 
 /* Records this node's own certificate. Call it before rights_may_serve_here. */
-void rights_self(struct rights *r, bool (*is_named)(const void *of, mesh_bytes name), const void *of);
+void rights_set_self(struct rights *r, bool (*is_named)(const void *of, mesh_bytes name), const void *of);
 bool rights_may_serve_here(const struct rights *r, mesh_bytes capability);
 
 /* Whether a peer may call or serve a capability, or all capabilities if its data is NULL. */
@@ -37,6 +37,6 @@ bool rights_may_call(struct rights *r, mesh_bytes peer, mesh_bytes capability);
 bool rights_may_serve(struct rights *r, mesh_bytes peer, mesh_bytes capability);
 
 /* Whether a C node's cluster message (cluster/message.h) concerns only capabilities that the node may serve. */
-bool rights_may_say(struct rights *r, mesh_bytes peer, mesh_bytes message);
+bool rights_may_send(struct rights *r, mesh_bytes peer, mesh_bytes message);
 
 #endif

@@ -8,10 +8,10 @@ static bool beam_outcome_is_call_exit(mesh_term reason, mesh_term *inner, mesh_t
 {
     mesh_bytes module;
     mesh_term rest = {0};
-    bool is = mesh_match(reason, "{~t, {~a, :call, [~t | ~t]}}", inner, &module, callee, &rest) == MESH_OK &&
-              (service_same(module, mesh_str("Elixir.GenServer")) || service_same(module, mesh_str("gen_server")));
+    bool matches = mesh_match(reason, "{~t, {~a, :call, [~t | ~t]}}", inner, &module, callee, &rest) == MESH_OK &&
+                   (service_same(module, mesh_str("Elixir.GenServer")) || service_same(module, mesh_str("gen_server")));
     mesh_term_release(&rest);
-    return is;
+    return matches;
 }
 
 /* Decodes the exit of the erpc process that called the shard owner. */
@@ -27,7 +27,7 @@ static void beam_outcome_read_exit(mesh_term reason, struct beam_outcome *o)
     o->value = reason;
     /* noproc at depth one means that the owner was absent, because GenServer.call monitors before it sends. At depth
      * two it proves nothing: the actor may have handled the request and then exited with that reason. */
-    o->again = calls == 1 && mesh_match(callee, "{:via, _, _}") == MESH_OK && mesh_match(reason, ":noproc") == MESH_OK;
+    o->retry = calls == 1 && mesh_match(callee, "{:via, _, _}") == MESH_OK && mesh_match(reason, ":noproc") == MESH_OK;
     if (calls > 0 && mesh_match(reason, ":timeout") == MESH_OK)
         o->error = MESH_ETIMEOUT; /* Elixir Mesh's own 5 s timeout */
 }
@@ -39,7 +39,7 @@ static void beam_outcome_read_refusal(mesh_term reason, struct beam_outcome *o)
     o->value = reason;
     o->error = MESH_EINIT;
     if (mesh_match(reason, "{:rebalancing, _}") == MESH_OK)
-        o->again = true;
+        o->retry = true;
     else if (mesh_match(reason, "{:undef, [{_, :start_link, _, _} | ~t]}", &stack) == MESH_OK ||
              mesh_match(reason, "{:EXIT, {:undef, [{_, :start_link, _, _} | ~t]}}", &stack) == MESH_OK)
         o->error = MESH_ENOMODULE;

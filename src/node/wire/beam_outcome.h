@@ -15,7 +15,7 @@
 
 struct beam_outcome {
     int error;
-    bool again;      /* the failed request was certainly not handled, and is safe to retry */
+    bool retry;      /* the failed request was certainly not handled, and is safe to retry */
     mesh_term value; /* the reply or the error reason; may be empty */
     mesh_term pid;   /* the actor that replied; empty if unknown */
 };

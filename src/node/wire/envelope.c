@@ -114,7 +114,7 @@ static uint8_t *envelope_put_request(uint8_t *p, const struct envelope *e, uint3
         p = envelope_put_bytes(p, KEY_TRACEPARENT, traceparent_bytes(e->traceparent));
         ++*pairs;
     }
-    if (__builtin_expect(e->way != ENVELOPE_USUAL, 0))
+    if (__builtin_expect(e->way != ENVELOPE_DEFAULT, 0))
         p = envelope_put_way(p, e, pairs);
     *pairs +=
         4u + (e->left_ms != 0) + e->followed + (e->payload.len != 0) + (e->init_arg.len != 0) + (e->chain_count != 0);
@@ -163,7 +163,7 @@ static uint8_t *envelope_put_all(uint8_t *p, const struct envelope *e)
 }
 
 /* Returns an upper bound of the encoded size, or 0 if the message is too large. */
-static size_t envelope_room(const struct envelope *e)
+static size_t envelope_max_size(const struct envelope *e)
 {
     size_t room = ENVELOPE_FRAME_BYTES;
     if (e->op <= ENVELOPE_CAST) {
@@ -183,23 +183,23 @@ static size_t envelope_room(const struct envelope *e)
     return room <= MESH_BUF_MAX_BYTES ? room : 0;
 }
 
-int envelope_write(const struct envelope *e, struct letter *letter)
+int envelope_write(const struct envelope *e, struct encoded_message *encoded)
 {
-    size_t room = envelope_room(e);
-    uint8_t *start = letter->few;
+    size_t room = envelope_max_size(e);
+    uint8_t *start = encoded->space;
     if (room == 0)
         return MESH_ETOOBIG;
-    letter->block = NULL;
-    if (room > sizeof letter->few) {
-        letter->block = block_create(room);
-        if (letter->block == NULL)
+    encoded->block = NULL;
+    if (room > sizeof encoded->space) {
+        encoded->block = block_create(room);
+        if (encoded->block == NULL)
             return MESH_ENOMEM;
-        start = letter->block->bytes;
+        start = encoded->block->bytes;
     }
     size_t len = (size_t)(envelope_put_all(start, e) - start);
-    if (letter->block != NULL)
-        letter->block->len = len;
-    letter->bytes = (mesh_bytes){start, len};
+    if (encoded->block != NULL)
+        encoded->block->len = len;
+    encoded->bytes = (mesh_bytes){start, len};
     return MESH_OK;
 }
 
@@ -233,7 +233,7 @@ static ON_PATH bool envelope_take_name(struct envelope_cursor *c, const struct e
     return true;
 }
 
-static ON_PATH bool envelope_take_number(struct envelope_cursor *c, uint64_t most, uint64_t *out)
+static ON_PATH bool envelope_take_number(struct envelope_cursor *c, uint64_t max, uint64_t *out)
 {
     const uint8_t *p = c->at;
     size_t len = 0, left = envelope_left(c);
@@ -248,20 +248,20 @@ static ON_PATH bool envelope_take_number(struct envelope_cursor *c, uint64_t mos
         number = p[1] == 8 ? load_le64(p + 3) : load_le_part(p + 3, p[1]);
         len = 3u + p[1];
     }
-    if (len == 0 || number > most)
+    if (len == 0 || number > max)
         return false;
     c->at += len;
     *out = number;
     return true;
 }
 
-static ON_PATH bool envelope_take_bytes(struct envelope_cursor *c, size_t most, mesh_bytes *out)
+static ON_PATH bool envelope_take_bytes(struct envelope_cursor *c, size_t max, mesh_bytes *out)
 {
     size_t left = envelope_left(c);
     if (left < 5 || c->at[0] != TAG_BINARY)
         return false;
     uint32_t len = wire_u32(c->at + 1);
-    if (len == 0 || len > most || left - 5 < len)
+    if (len == 0 || len > max || left - 5 < len)
         return false;
     *out = (mesh_bytes){c->at + 5, len};
     c->at += 5 + (size_t)len;
@@ -331,10 +331,10 @@ static ON_PATH bool envelope_take_pid(struct envelope_cursor *c, mesh_pid *pid)
 /* Consumes a key if it is next, and sets its bit in *have. The caller consumes the value. */
 static ON_PATH bool envelope_take_key(struct envelope_cursor *c, enum envelope_key key, uint32_t *have)
 {
-    bool is = envelope_take_name(c, &envelope_keys[key]);
-    *have |= (uint32_t)is << key;
-    c->keys += is;
-    return is;
+    bool matches = envelope_take_name(c, &envelope_keys[key]);
+    *have |= (uint32_t)matches << key;
+    c->keys += matches;
+    return matches;
 }
 
 static ON_PATH bool envelope_take_request(struct envelope_cursor *c, struct envelope *e, uint32_t *have)
@@ -377,7 +377,7 @@ static ON_PATH bool envelope_take_all(struct envelope_cursor *c, struct envelope
         return false;
     uint32_t pairs = wire_u32(c->at + 1);
     c->at += 5;
-    envelope_clear_read(e, op);
+    envelope_clear_for_op(e, op);
     op = e->op;
     bool fits = (!envelope_take_key(c, KEY_NUMBER, &have) || envelope_take_number(c, UINT64_MAX, &e->number)) &&
                 envelope_take_key(c, KEY_CLOCK, &have) && envelope_take_number(c, UINT64_MAX, &e->clock) &&
@@ -388,10 +388,10 @@ static ON_PATH bool envelope_take_all(struct envelope_cursor *c, struct envelope
         fits = fits && envelope_take_reply(c, e, &have);
     else if (op == ENVELOPE_MOVED)
         fits = fits && envelope_take_key(c, KEY_NODE, &have) && envelope_take_text(c, &e->node);
-    return fits && envelope_left(c) == 0 && c->keys == pairs && envelope_is_whole(e, have);
+    return fits && envelope_left(c) == 0 && c->keys == pairs && envelope_is_complete(e, have);
 }
 
-uint64_t envelope_answers(mesh_bytes bytes)
+uint64_t envelope_reply_number(mesh_bytes bytes)
 {
     enum { ENVELOPE_SHORT_BYTES = 1024 };
     struct envelope_cursor c = {bytes.data, (const uint8_t *)bytes.data + bytes.len, 0};

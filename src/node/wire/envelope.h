@@ -18,7 +18,7 @@
 
 #define ENVELOPE_VERSION 1u
 #define ENVELOPE_LEFT_MAX_MS UINT64_C(0x7ffffffe) /* a longer timeout means no deadline */
-#define ENVELOPE_ROOM_BYTES 16384u                /* maximum overhead beyond an envelope's terms */
+#define ENVELOPE_OVERHEAD_BYTES 16384u            /* maximum overhead beyond an envelope's terms */
 
 enum envelope_op {
     ENVELOPE_CALL,
@@ -37,7 +37,7 @@ enum envelope_op {
 
 /* How the receiver treats a request, between nodes that support recalls. */
 enum envelope_way {
-    ENVELOPE_USUAL,
+    ENVELOPE_DEFAULT,
     ENVELOPE_RELAYED,  /* not recallable: the receiver forwards it, or replies `moved` */
     ENVELOPE_RETURNED, /* the receiver's own cast, returned after a recall; `node` is its new target */
 };
@@ -81,7 +81,7 @@ static ON_PATH void envelope_clear(struct envelope *e, enum envelope_op op)
     e->followed = false;
     e->traceparent = NULL;
     e->once = MESSAGE_ONCE_NOT;
-    e->way = ENVELOPE_USUAL;
+    e->way = ENVELOPE_DEFAULT;
     e->capability = (mesh_bytes){NULL, 0};
     e->module = (mesh_bytes){NULL, 0};
     e->id = (mesh_bytes){NULL, 0};
@@ -100,24 +100,24 @@ static ON_PATH void envelope_clear(struct envelope *e, enum envelope_op op)
 int envelope_read(mesh_bytes bytes, size_t max_bytes, struct envelope *e);
 
 /* Returns the call number of a short reply in the fast-path form, or 0 for any other message. */
-uint64_t envelope_answers(mesh_bytes bytes);
+uint64_t envelope_reply_number(mesh_bytes bytes);
 
-enum { LETTER_FEW_BYTES = 768 };
+enum { ENCODED_INLINE_BYTES = 768 };
 
 /* A message ready to be sent. Do not copy it: `bytes` may point into the struct. */
-struct letter {
+struct encoded_message {
     mesh_bytes bytes;
     struct block *block; /* holds the bytes; NULL if they are in `space` */
-    uint8_t few[LETTER_FEW_BYTES];
+    uint8_t space[ENCODED_INLINE_BYTES];
 };
 
 /* Encodes a message. On success the caller must call encoded_fini. Errors: MESH_ENOMEM, MESH_ETOOBIG. */
-int envelope_write(const struct envelope *e, struct letter *letter);
+int envelope_write(const struct envelope *e, struct encoded_message *encoded);
 
-static inline void letter_fini(struct letter *letter)
+static inline void encoded_fini(struct encoded_message *encoded)
 {
-    if (letter->block != NULL)
-        block_release(letter->block);
+    if (encoded->block != NULL)
+        block_release(encoded->block);
 }
 
 #endif

@@ -5,19 +5,19 @@
 #include "node/wire/envelope_layout.h"
 #include "trace/traceparent.h"
 
-static int envelope_any_read_number(mesh_reader *r, uint64_t most, uint64_t *out)
+static int envelope_any_read_number(mesh_reader *r, uint64_t max, uint64_t *out)
 {
     uint64_t number;
-    if (mesh_read_uint(r, &number) != MESH_OK || number > most)
+    if (mesh_read_uint(r, &number) != MESH_OK || number > max)
         return MESH_EBADTERM;
     *out = number;
     return MESH_OK;
 }
 
-static int envelope_any_read_bytes(mesh_reader *r, size_t most, mesh_bytes *out)
+static int envelope_any_read_bytes(mesh_reader *r, size_t max, mesh_bytes *out)
 {
     mesh_bytes bytes;
-    if (mesh_read_binary(r, &bytes) != MESH_OK || bytes.len == 0 || bytes.len > most)
+    if (mesh_read_binary(r, &bytes) != MESH_OK || bytes.len == 0 || bytes.len > max)
         return MESH_EBADTERM;
     *out = bytes;
     return MESH_OK;
@@ -177,11 +177,11 @@ int envelope_read_any(mesh_bytes bytes, size_t max_bytes, struct envelope *e)
         return MESH_OK;
     if (version == 0 || version > ENVELOPE_VERSION)
         return MESH_EBADTERM;
-    const mesh_limits limits = {.bytes = max_bytes + ENVELOPE_ROOM_BYTES, .elements = MESH_TERM_MAX_ELEMENTS + 256};
+    const mesh_limits limits = {.bytes = max_bytes + ENVELOPE_OVERHEAD_BYTES, .elements = MESH_TERM_MAX_ELEMENTS + 256};
     int rc = mesh_term_check(bytes.data, bytes.len, &limits, NULL);
     if (rc != MESH_OK)
         return rc;
-    envelope_clear_read(e, op);
+    envelope_clear_for_op(e, op);
     rc = envelope_any_read_pairs(&r, e, &have);
-    return rc == MESH_OK && envelope_is_whole(e, have) ? MESH_OK : MESH_EBADTERM;
+    return rc == MESH_OK && envelope_is_complete(e, have) ? MESH_OK : MESH_EBADTERM;
 }

@@ -31,7 +31,7 @@ static inline enum envelope_op envelope_written_op(const struct envelope *e)
     return e->once == MESSAGE_ONCE_POST ? ENVELOPE_POST : e->once == MESSAGE_ONCE_KEY ? ENVELOPE_ONCE : e->op;
 }
 
-static inline void envelope_clear_read(struct envelope *e, enum envelope_op op)
+static inline void envelope_clear_for_op(struct envelope *e, enum envelope_op op)
 {
     const bool once = op == ENVELOPE_POST || op == ENVELOPE_ONCE;
     envelope_clear(e, once ? ENVELOPE_CALL : op);
@@ -71,7 +71,7 @@ static const struct envelope_name envelope_keys[KEY_COUNT] = {
 };
 
 /* Whether a message has all keys that its op requires. `have` has a bit for each key read. */
-static inline bool envelope_is_whole(const struct envelope *e, uint32_t have)
+static inline bool envelope_is_complete(const struct envelope *e, uint32_t have)
 {
 #define ENVELOPE_BIT(key) (1U << KEY_##key)
     enum { ABOUT_SHARD = ENVELOPE_BIT(NUMBER) | ENVELOPE_BIT(CLOCK) | ENVELOPE_BIT(CAPABILITY) | ENVELOPE_BIT(SHARD) };

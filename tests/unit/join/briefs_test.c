@@ -1,10 +1,10 @@
 /* Calls between two nodes, of sizes on both sides of what a brief holds. */
 #include "unit/join/nodes.h"
 
-#include "node/lane.h"
-#include "node/wire/brief.h"
+#include "node/pending_calls.h"
+#include "node/wire/compact.h"
 
-enum { LONGEST = BRIEF_MAX_BYTES + 8, SHORT_CALLS = 200 };
+enum { LONGEST = COMPACT_MAX_BYTES + 8, SHORT_CALLS = 200 };
 
 static mesh_node *caller, *server;
 
@@ -37,9 +37,9 @@ static int call_all_sizes(mesh_node *node, void *arg)
     int wrong = 0;
     (void)node;
     (void)arg;
-    for (size_t len = 0; len <= LONGEST; len += len < 70 || len > BRIEF_MAX_BYTES - 60 ? 1 : 91)
+    for (size_t len = 0; len <= LONGEST; len += len < 70 || len > COMPACT_MAX_BYTES - 60 ? 1 : 91)
         wrong += !is_echoed(3, len);
-    for (size_t id_len = 1; id_len <= LANE_ID_MAX + 2; id_len++)
+    for (size_t id_len = 1; id_len <= PENDING_ID_MAX + 2; id_len++)
         wrong += !is_echoed(id_len, 3);
     return wrong;
 }

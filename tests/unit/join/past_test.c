@@ -5,10 +5,10 @@
 
 #include "base/clock.h"
 #include "node/node.h"
-#include "node/services/past.h"
+#include "node/services/stats_history.h"
 #include "unit/join/nodes.h"
 
-#define EVERY_NS ((uint64_t)PAST_EVERY_MS * 1000000)
+#define EVERY_NS ((uint64_t)STATS_HISTORY_EVERY_MS * 1000000)
 
 /* A list of numbers; each has to be as many as the others. */
 static uint32_t column(mesh_term history, const char *pattern, uint64_t *last)
@@ -41,20 +41,20 @@ static void an_hour_is_kept(void **state)
     uint64_t now_ns = clock_now_ns(), at_ms, number;
     mesh_buf value;
     nodes_connect(nodes[0], nodes[1]);
-    for (int i = 0; i < PAST_SAMPLES + 10; i++) {
-        past_tick(nodes[0]->past, now_ns += EVERY_NS);
-        past_tick(nodes[0]->past, now_ns + EVERY_NS / 2); /* too early */
+    for (int i = 0; i < STATS_HISTORY_SAMPLES + 10; i++) {
+        stats_history_tick(nodes[0]->history, now_ns += EVERY_NS);
+        stats_history_tick(nodes[0]->history, now_ns + EVERY_NS / 2); /* too early */
     }
     assert_int_equal(ask_history(nodes[1], "a@127.0.0.1", "[3600]", &value), MESH_OK);
     const mesh_term history = mesh_buf_term(&value);
-    assert_int_equal(column(history, "%{at_ms: ~t}", &at_ms), PAST_SAMPLES);
-    assert_true(at_ms > clock_wall_ms() + (uint64_t)PAST_SAMPLES * PAST_EVERY_MS);
-    assert_int_equal(column(history, "%{span_ms: ~t}", &number), PAST_SAMPLES);
-    assert_int_equal(number, PAST_EVERY_MS);
-    assert_int_equal(column(history, "%{calls: ~t}", &number), PAST_SAMPLES);
-    assert_int_equal(column(history, "%{call_p99_ns: ~t}", &number), PAST_SAMPLES);
-    assert_int_equal(column(history, "%{unsaved: ~t}", &number), PAST_SAMPLES);
-    assert_int_equal(column(history, "%{memory_bytes: ~t}", &number), PAST_SAMPLES);
+    assert_int_equal(column(history, "%{at_ms: ~t}", &at_ms), STATS_HISTORY_SAMPLES);
+    assert_true(at_ms > clock_wall_ms() + (uint64_t)STATS_HISTORY_SAMPLES * STATS_HISTORY_EVERY_MS);
+    assert_int_equal(column(history, "%{span_ms: ~t}", &number), STATS_HISTORY_SAMPLES);
+    assert_int_equal(number, STATS_HISTORY_EVERY_MS);
+    assert_int_equal(column(history, "%{calls: ~t}", &number), STATS_HISTORY_SAMPLES);
+    assert_int_equal(column(history, "%{call_p99_ns: ~t}", &number), STATS_HISTORY_SAMPLES);
+    assert_int_equal(column(history, "%{unsaved: ~t}", &number), STATS_HISTORY_SAMPLES);
+    assert_int_equal(column(history, "%{memory_bytes: ~t}", &number), STATS_HISTORY_SAMPLES);
     assert_true(number > 1 << 20);
     mesh_buf_fini(&value);
     static const char *const bad[] = {"[0]", "[3601]", "[:a]", "[-1]"};

@@ -33,12 +33,12 @@ static struct {
 
 /* ---- the transport ---- */
 
-static int on_send(void *context, mesh_bytes message, struct block *block, struct postage postage)
+static int on_send(void *context, mesh_bytes message, struct block *block, struct send_options opts)
 {
     (void)context;
     (void)message;
     (void)block;
-    (void)postage;
+    (void)opts;
     return MESH_OK;
 }
 
@@ -49,11 +49,11 @@ static void copy(mesh_buf *to, mesh_term term)
         (void)mesh_put_term(to, term);
 }
 
-static int on_tell(void *context, const struct control *c, struct postage postage)
+static int on_tell(void *context, const struct control *c, struct send_options opts)
 {
     (void)context;
     pthread_mutex_lock(&peer.lock);
-    int rc = postage.must ? MESH_OK : peer.refuse;
+    int rc = opts.force ? MESH_OK : peer.refuse;
     if (rc == MESH_OK && peer.count < SAID_MAX) {
         struct said *s = &peer.said[peer.count++];
         s->kind = c->kind;
@@ -92,7 +92,7 @@ static void on_stop(void *context)
 }
 
 static const struct transport_ops ops = {
-    .send = on_send, .tell = on_tell, .close = on_close, .release = on_release, .stop = on_stop};
+    .send = on_send, .send_control = on_tell, .close = on_close, .release = on_release, .stop = on_stop};
 
 /* ---- what comes from there ---- */
 
@@ -399,7 +399,7 @@ static void test_replies_come_before_the_end(void **state)
     (void)state;
     for (uint32_t i = 0; i < node->runtime.worker_count; i++)
         end_while_called(&node->runtime.workers[i]);
-    assert_int_equal(counts().stray, 0);
+    assert_int_equal(counts().late_replies, 0);
 }
 
 static void test_a_process_that_ends(void **state)
@@ -413,7 +413,7 @@ static void test_a_process_that_ends(void **state)
     expect_end(&a, MESH_ECRASHED, -1);
     assert_string_equal(a.text, ":noproc");
     come_reply(sent, 1);
-    assert_int_equal(counts().stray, 1);
+    assert_int_equal(counts().late_replies, 1);
     assert_int_equal(counts().known, 0);
     call(&a, "x", PATIENCE_MS);
     come_owned(expect(CONTROL_SPAWN), 6, 7);
@@ -428,7 +428,7 @@ static void test_a_process_that_ends(void **state)
     expect_end(&a, MESH_OK, 8);
 }
 
-static void test_what_the_owner_says(void **state)
+static void test_owner_results(void **state)
 {
     (void)state;
     const struct {
@@ -494,7 +494,7 @@ static void test_deadlines_and_refusals(void **state)
     assert_int_equal(s->kind, CONTROL_SPAWN);
     /* The second one may have had its turn when the first was given up. */
     come_owned(s, 5, 1);
-    assert_int_equal(counts().stray, 1);
+    assert_int_equal(counts().late_replies, 1);
     assert_int_equal(counts().known, 0);
     peer.refuse = MESH_EBUSY;
     mesh_result result;
@@ -557,7 +557,7 @@ static void test_casts(void **state)
     mesh_buf_fini(&ok);
 }
 
-static void test_what_is_known_is_bounded(void **state)
+static void test_pid_cache_is_bounded(void **state)
 {
     (void)state;
     agent_stop(node);
@@ -628,7 +628,7 @@ static void *use(void *arg)
     return NULL;
 }
 
-static void test_all_at_once(void **state)
+static void test_concurrent_requests(void **state)
 {
     (void)state;
     static _Atomic int ended;
@@ -656,12 +656,12 @@ int main(void)
         BEAM_TEST(test_the_owner_first_then_the_process),
         BEAM_TEST(test_replies_come_before_the_end),
         BEAM_TEST(test_a_process_that_ends),
-        BEAM_TEST(test_what_the_owner_says),
+        BEAM_TEST(test_owner_results),
         BEAM_TEST(test_deadlines_and_refusals),
         BEAM_TEST(test_a_link_that_breaks),
         BEAM_TEST(test_casts),
-        BEAM_TEST(test_what_is_known_is_bounded),
-        BEAM_TEST(test_all_at_once),
+        BEAM_TEST(test_pid_cache_is_bounded),
+        BEAM_TEST(test_concurrent_requests),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

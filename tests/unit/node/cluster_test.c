@@ -48,7 +48,7 @@ static int64_t add(mesh_node *node, const char *id)
     return n;
 }
 
-static void test_a_node_alone_serves(void **state)
+static void test_single_node_serves(void **state)
 {
     (void)state;
     struct memnet *net = memnet_create();
@@ -60,7 +60,7 @@ static void test_a_node_alone_serves(void **state)
     memnet_destroy(net);
 }
 
-static void test_calls_go_to_the_node_that_has_it(void **state)
+static void test_calls_reach_the_holder(void **state)
 {
     (void)state;
     struct memnet *net = memnet_create();
@@ -236,7 +236,7 @@ static bool has_no_requests(const struct membership_stats *stats, uint64_t n)
 }
 
 /* What nobody waits for any more is forgotten, whether or not it is answered. */
-static void test_late_calls_are_forgotten(void **state)
+static void test_expired_calls_are_removed(void **state)
 {
     (void)state;
     struct memnet *net = memnet_create();
@@ -257,7 +257,7 @@ static void test_late_calls_are_forgotten(void **state)
     memnet_destroy(net);
 }
 
-static void test_a_cut_ends_calls(void **state)
+static void test_link_loss_fails_calls(void **state)
 {
     (void)state;
     struct memnet *net = memnet_create();
@@ -357,7 +357,7 @@ static void test_ids_are_spread(void **state)
 }
 
 /* A large message to one process holds up what goes to that process, and no other: distribution/outbox.h. */
-static void test_each_process_has_its_order(void **state)
+static void test_order_is_per_process(void **state)
 {
     (void)state;
     struct memnet *net = memnet_create();
@@ -537,7 +537,7 @@ static void test_a_drain_under_load(void **state)
 }
 
 /* What was passivated moves as well. */
-static void test_passivated_ones_move(void **state)
+static void test_passivated_processes_move(void **state)
 {
     (void)state;
     struct memnet *net = memnet_create();
@@ -611,7 +611,7 @@ static bool releases_nothing(const struct membership_stats *s, uint64_t linked)
     return s->cluster.linked == linked && s->cluster.claiming == 0 && s->cluster.releasing == 0;
 }
 
-static void test_busy_ones_move_later(void **state)
+static void test_busy_processes_move_later(void **state)
 {
     (void)state;
     enum { BUSY = 8 };
@@ -663,7 +663,7 @@ static bool awaits(const struct membership_stats *s, uint64_t n)
 }
 
 /* The new holder loses the node where they run, and hears of them again when the link is back. */
-static void test_busy_ones_outlive_a_link(void **state)
+static void test_busy_processes_outlive_a_link(void **state)
 {
     (void)state;
     enum { BUSY = 8 };
@@ -713,7 +713,7 @@ static void test_busy_ones_outlive_a_link(void **state)
 }
 
 /* A process that owes an answer goes when it has given it: a move fails no call. */
-static void test_debtors_move_later(void **state)
+static void test_deferred_reply_delays_move(void **state)
 {
     (void)state;
     enum { DEBTORS = 8 };
@@ -771,7 +771,7 @@ static bool has_all(const struct membership_stats *s, uint64_t held)
 }
 
 /* A caller at another node that has given up is owed nothing, and holds no move up. */
-static void test_late_debts_are_forgiven(void **state)
+static void test_expired_deferred_reply_allows_move(void **state)
 {
     (void)state;
     struct memnet *net = memnet_create();
@@ -829,7 +829,7 @@ static void test_unregister_moves_all(void **state)
     memnet_destroy(net);
 }
 
-static void test_a_cut_that_heals(void **state)
+static void test_partition_heals(void **state)
 {
     (void)state;
     struct memnet *net = memnet_create();
@@ -854,7 +854,7 @@ static void test_a_cut_that_heals(void **state)
 }
 
 /* Both sides of a cut have counted; where the module wants to know, nothing of that is lost. */
-static void test_what_was_cut_off_is_merged(void **state)
+static void test_partitioned_state_is_merged(void **state)
 {
     (void)state;
     struct memnet *net = memnet_create();
@@ -894,7 +894,7 @@ static int64_t add_to(mesh_node *node, int i)
 
 /* Two nodes were never linked, and both have processes of some ids. Those of the one that was there first stay, whether
  * they live or sleep, though the others were changed last. */
-static void test_a_newcomer_replaces_nothing(void **state)
+static void test_new_node_replaces_no_state(void **state)
 {
     (void)state;
     struct memnet *net = memnet_create();
@@ -1082,27 +1082,27 @@ static void *run_stop(void *node)
     return (void *)(intptr_t)mesh_node_stop(node);
 }
 
-static struct lane *lane_to(struct membership *m, const char *peer)
+static struct pending_calls *pending_to(struct membership *m, const char *peer)
 {
-    struct lane *lane = NULL;
+    struct pending_calls *lane = NULL;
     pthread_mutex_lock(&m->lock);
     for (size_t slot = 0; slot < CLUSTER_MEMBERS_MAX && lane == NULL; slot++)
         if (m->links[slot] != NULL && strcmp(m->links[slot]->self.node, peer) == 0)
-            lane = lanes_find(&m->lanes, (uint16_t)slot);
+            lane = pending_tables_find(&m->pending, (uint16_t)slot);
     pthread_mutex_unlock(&m->lock);
     return lane;
 }
 
-static struct lane *old_lane;
+static struct pending_calls *old_lane;
 
 /* In place of request_take: a thread that has found the route long ago, and goes on only now. */
 static int take_late(void *context, struct worker *w, const struct route *r)
 {
     struct membership *m = context;
-    return relay_begin(m, w, r, phash2_binary(r->id), old_lane, routes_state(&m->routes));
+    return relay_send(m, w, r, phash2_binary(r->id), old_lane, routes_state(&m->routes));
 }
 
-static void test_a_call_that_comes_after_a_drain_goes_on(void **state)
+static void test_call_after_drain_is_rerouted(void **state)
 {
     (void)state;
     struct memnet *net = memnet_create();
@@ -1116,7 +1116,7 @@ static void test_a_call_that_comes_after_a_drain_goes_on(void **state)
     memnet_await(nodes[0], splits, 2);
     memnet_await(nodes[1], splits, 2);
     memnet_await_linked(client, 2);
-    old_lane = lane_to(client->membership, "n1@test");
+    old_lane = pending_to(client->membership, "n1@test");
     assert_non_null(old_lane);
     assert_int_equal(mesh_spawn(nodes[1], run_work, &chore, NULL), MESH_OK); /* its links stay as long */
     gate_await(&chore.begun, 1);
@@ -1138,9 +1138,9 @@ static void test_a_call_that_comes_after_a_drain_goes_on(void **state)
 
 /* ---- A peer that says nothing ---- */
 
-static int mute_send(void *peer, mesh_bytes message, struct block *block, struct postage postage)
+static int mute_send(void *peer, mesh_bytes message, struct block *block, struct send_options opts)
 {
-    (void)peer, (void)message, (void)block, (void)postage;
+    (void)peer, (void)message, (void)block, (void)opts;
     return MESH_OK;
 }
 
@@ -1160,7 +1160,7 @@ static void quiet(void *context, const mesh_log_event *event)
 }
 
 /* The program has seen the link: what it registers is asked of the peer, however little time has gone by. */
-static void test_a_link_counts_before_what_follows(void **state)
+static void test_link_up_precedes_later_events(void **state)
 {
     (void)state;
     static const struct transport_ops mute = {
@@ -1211,34 +1211,34 @@ static void test_malformed_messages(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_node_alone_serves),
-        cmocka_unit_test(test_calls_go_to_the_node_that_has_it),
+        cmocka_unit_test(test_single_node_serves),
+        cmocka_unit_test(test_calls_reach_the_holder),
         cmocka_unit_test(test_errors_come_back),
         cmocka_unit_test(test_a_full_queue_is_busy),
         cmocka_unit_test(test_accepted_casts_are_sent),
         cmocka_unit_test(test_requests_are_limited),
-        cmocka_unit_test(test_late_calls_are_forgotten),
-        cmocka_unit_test(test_a_cut_ends_calls),
+        cmocka_unit_test(test_expired_calls_are_removed),
+        cmocka_unit_test(test_link_loss_fails_calls),
         cmocka_unit_test(test_a_caller_becomes_a_holder),
         cmocka_unit_test(test_ids_are_spread),
-        cmocka_unit_test(test_each_process_has_its_order),
+        cmocka_unit_test(test_order_is_per_process),
         cmocka_unit_test(test_a_join_under_load),
         cmocka_unit_test(test_a_drain_under_load),
-        cmocka_unit_test(test_passivated_ones_move),
-        cmocka_unit_test(test_busy_ones_move_later),
-        cmocka_unit_test(test_busy_ones_outlive_a_link),
-        cmocka_unit_test(test_debtors_move_later),
-        cmocka_unit_test(test_late_debts_are_forgiven),
+        cmocka_unit_test(test_passivated_processes_move),
+        cmocka_unit_test(test_busy_processes_move_later),
+        cmocka_unit_test(test_busy_processes_outlive_a_link),
+        cmocka_unit_test(test_deferred_reply_delays_move),
+        cmocka_unit_test(test_expired_deferred_reply_allows_move),
         cmocka_unit_test(test_unregister_moves_all),
-        cmocka_unit_test(test_a_cut_that_heals),
-        cmocka_unit_test(test_what_was_cut_off_is_merged),
-        cmocka_unit_test(test_a_newcomer_replaces_nothing),
+        cmocka_unit_test(test_partition_heals),
+        cmocka_unit_test(test_partitioned_state_is_merged),
+        cmocka_unit_test(test_new_node_replaces_no_state),
         cmocka_unit_test(test_a_cycle_across_nodes),
         cmocka_unit_test(test_casts_keep_their_order),
         cmocka_unit_test(test_stop_with_calls_in_flight),
         cmocka_unit_test(test_stop_of_the_server),
-        cmocka_unit_test(test_a_call_that_comes_after_a_drain_goes_on),
-        cmocka_unit_test(test_a_link_counts_before_what_follows),
+        cmocka_unit_test(test_call_after_drain_is_rerouted),
+        cmocka_unit_test(test_link_up_precedes_later_events),
         cmocka_unit_test(test_malformed_messages),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -38,7 +38,7 @@ static void check_call(mesh_node *from, const char *id)
     mesh_buf_fini(&message);
 }
 
-static void test_processes_live_where_the_function_says(void **state)
+static void test_processes_follow_custom_placement(void **state)
 {
     (void)state;
     struct memnet *net = memnet_create();
@@ -79,6 +79,6 @@ static void test_processes_live_where_the_function_says(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_processes_live_where_the_function_says)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_processes_follow_custom_placement)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

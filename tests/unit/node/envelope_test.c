@@ -50,11 +50,11 @@ static struct envelope a_call(mesh_term payload, mesh_term init_arg)
     return e;
 }
 
-static struct envelope again(const struct envelope *e, struct letter *letter)
+static struct envelope again(const struct envelope *e, struct encoded_message *encoded)
 {
     struct envelope out;
-    assert_int_equal(envelope_write(e, letter), MESH_OK);
-    assert_int_equal(envelope_read(letter->bytes, MAX_BYTES, &out), MESH_OK);
+    assert_int_equal(envelope_write(e, encoded), MESH_OK);
+    assert_int_equal(envelope_read(encoded->bytes, MAX_BYTES, &out), MESH_OK);
     return out;
 }
 
@@ -62,9 +62,9 @@ static void test_a_call(void **state)
 {
     (void)state;
     mesh_buf one, two;
-    struct letter letter;
+    struct encoded_message encoded;
     struct envelope e = a_call(term_of(&one, "%{action: :join}"), term_of(&two, "[1, 2]"));
-    struct envelope out = again(&e, &letter);
+    struct envelope out = again(&e, &encoded);
     assert_int_equal(out.op, ENVELOPE_CALL);
     assert_true(out.number == UINT64_MAX && out.clock == 1 && out.trace == 7 && out.left_ms == 4999);
     assert_true(out.hops == 2 && out.followed && out.chain_count == MESSAGE_CHAIN_MAX);
@@ -72,48 +72,48 @@ static void test_a_call(void **state)
     assert_memory_equal(out.chain, e.chain, sizeof e.chain);
     assert_true(out.id.len == 2 && memcmp(out.id.data, "r1", 2) == 0);
     assert_true(mesh_term_equal(out.payload, e.payload) && mesh_term_equal(out.init_arg, e.init_arg));
-    letter_fini(&letter);
+    encoded_fini(&encoded);
     mesh_buf_fini(&one);
     mesh_buf_fini(&two);
 }
 
 /* It is a call to those who know it, and nothing to others. */
-static void test_what_is_handled_once(void **state)
+static void test_exactly_once_calls(void **state)
 {
     static const enum message_once kinds[] = {MESSAGE_ONCE_NOT, MESSAGE_ONCE_POST, MESSAGE_ONCE_KEY};
     static const char *const names[] = {"call", "post", "once"};
-    struct letter letter;
+    struct encoded_message encoded;
     struct envelope e = a_call((mesh_term){0}, (mesh_term){0});
     (void)state;
     for (int i = 0; i < 3; i++) {
         mesh_bytes op;
         e.once = (uint8_t)kinds[i];
-        const struct envelope out = again(&e, &letter);
+        const struct envelope out = again(&e, &encoded);
         assert_int_equal(out.op, ENVELOPE_CALL);
         assert_int_equal(out.once, kinds[i]);
-        const mesh_term term = {.data = letter.bytes.data, .len = letter.bytes.len};
+        const mesh_term term = {.data = encoded.bytes.data, .len = encoded.bytes.len};
         assert_int_equal(mesh_match(term, "{:mesh, 1, ~a, _}", &op), MESH_OK);
         assert_true(op.len == 4 && memcmp(op.data, names[i], 4) == 0);
-        letter_fini(&letter);
+        encoded_fini(&encoded);
     }
 }
 
 static void test_recalls(void **state)
 {
     (void)state;
-    struct letter letter;
+    struct encoded_message encoded;
     struct envelope e = a_call((mesh_term){0}, (mesh_term){0}), out;
     e.op = ENVELOPE_CAST;
     e.way = ENVELOPE_RETURNED;
     e.node = mesh_str("b@test");
-    out = again(&e, &letter);
+    out = again(&e, &encoded);
     assert_true(out.op == ENVELOPE_CAST && out.way == ENVELOPE_RETURNED && out.node.len == e.node.len);
-    letter_fini(&letter);
+    encoded_fini(&encoded);
     for (enum envelope_op op = ENVELOPE_REDIRECT; op <= ENVELOPE_RECALLED; op++) {
         e = (struct envelope){.op = op, .number = 9, .capability = mesh_str("game"), .shard = UINT16_MAX};
-        out = again(&e, &letter);
+        out = again(&e, &encoded);
         assert_true(out.op == op && out.number == 9 && out.capability.len == 4 && out.shard == UINT16_MAX);
-        letter_fini(&letter);
+        encoded_fini(&encoded);
     }
     assert_int_equal(read_text("{:mesh, 1, :recall, %{number: 1, clock: 1, capability: \"g\"}}", &out), MESH_EBADTERM);
     assert_int_equal(read_text("{:mesh, 1, :recall, %{number: 1, clock: 1, capability: \"g\", shard: 65536}}", &out),
@@ -124,28 +124,28 @@ static void test_a_reply(void **state)
 {
     (void)state;
     mesh_buf buf;
-    struct letter letter;
+    struct encoded_message encoded;
     struct envelope e = {.op = ENVELOPE_REPLY,
                          .number = 3,
                          .clock = 9,
                          .error = MESH_ECRASHED,
                          .value = term_of(&buf, ":oops"),
                          .pid = {.number = 5, .creation = 6, .node = "a@b"}};
-    struct envelope out = again(&e, &letter);
+    struct envelope out = again(&e, &encoded);
     assert_int_equal(out.op, ENVELOPE_REPLY);
     assert_int_equal(out.error, MESH_ECRASHED);
     assert_true(mesh_term_equal(out.value, e.value) && mesh_pid_equal(&out.pid, &e.pid));
-    letter_fini(&letter);
+    encoded_fini(&encoded);
     e = (struct envelope){.op = ENVELOPE_MOVED, .number = 4, .clock = 9, .node = mesh_str("c@d")};
-    out = again(&e, &letter);
+    out = again(&e, &encoded);
     assert_true(out.op == ENVELOPE_MOVED && out.number == 4 && out.node.len == 3);
-    letter_fini(&letter);
+    encoded_fini(&encoded);
     mesh_buf_fini(&buf);
 }
 
 #define CALL "number: 1, clock: 1, hops: 1, capability: \"c\", module: \"m\", id: \"i\""
 
-static void test_what_is_accepted(void **state)
+static void test_accepted_variants(void **state)
 {
     (void)state;
     struct envelope e;
@@ -159,7 +159,7 @@ static void test_what_is_accepted(void **state)
     assert_int_equal(e.op, ENVELOPE_OTHER);
 }
 
-static void test_what_is_malformed(void **state)
+static void test_malformed_messages(void **state)
 {
     (void)state;
     static const char *const texts[] = {
@@ -220,18 +220,18 @@ static void must_read_alike(mesh_bytes bytes, int rc, const struct envelope *e)
 /* A byte of what is usual is changed. */
 static void change_each(const struct envelope *e)
 {
-    struct letter letter;
+    struct encoded_message encoded;
     struct envelope out;
-    assert_int_equal(envelope_write(e, &letter), MESH_OK);
-    assert_null(letter.block);
-    for (size_t at = 0; at < letter.bytes.len; at++)
+    assert_int_equal(envelope_write(e, &encoded), MESH_OK);
+    assert_null(encoded.block);
+    for (size_t at = 0; at < encoded.bytes.len; at++)
         for (int change = 0; change < 256; change += 5) {
-            letter.few[at] ^= (uint8_t)change;
-            int rc = envelope_read(letter.bytes, MAX_BYTES, &out);
-            must_read_alike(letter.bytes, rc, &out);
-            letter.few[at] ^= (uint8_t)change;
+            encoded.space[at] ^= (uint8_t)change;
+            int rc = envelope_read(encoded.bytes, MAX_BYTES, &out);
+            must_read_alike(encoded.bytes, rc, &out);
+            encoded.space[at] ^= (uint8_t)change;
         }
-    letter_fini(&letter);
+    encoded_fini(&encoded);
 }
 
 static void test_both_readers_agree(void **state)
@@ -257,19 +257,19 @@ static void test_both_readers_agree(void **state)
 }
 
 /* What is long goes into a block, and is read as well. */
-static void test_a_long_one(void **state)
+static void test_long_message(void **state)
 {
     (void)state;
     mesh_buf buf;
-    struct letter letter;
+    struct encoded_message encoded;
     mesh_buf_init(&buf);
     static uint8_t bytes[100000];
     assert_int_equal(mesh_put_binary(&buf, (mesh_bytes){bytes, sizeof bytes}), MESH_OK);
-    struct envelope e = a_call(mesh_buf_term(&buf), (mesh_term){0}), out = again(&e, &letter);
-    assert_non_null(letter.block);
-    assert_int_equal(letter.block->len, letter.bytes.len);
+    struct envelope e = a_call(mesh_buf_term(&buf), (mesh_term){0}), out = again(&e, &encoded);
+    assert_non_null(encoded.block);
+    assert_int_equal(encoded.block->len, encoded.bytes.len);
     assert_true(mesh_term_equal(out.payload, e.payload));
-    letter_fini(&letter);
+    encoded_fini(&encoded);
     mesh_buf_fini(&buf);
 }
 
@@ -278,28 +278,28 @@ static void test_broken_bytes(void **state)
 {
     (void)state;
     mesh_buf one, two;
-    struct letter letter;
+    struct encoded_message encoded;
     struct envelope e = a_call(term_of(&one, "%{action: :join}"), term_of(&two, "[1, 2]")), out;
-    assert_int_equal(envelope_write(&e, &letter), MESH_OK);
+    assert_int_equal(envelope_write(&e, &encoded), MESH_OK);
     int refused = 0;
-    for (size_t len = 0; len < letter.bytes.len; len++) {
+    for (size_t len = 0; len < encoded.bytes.len; len++) {
         uint8_t *copy = malloc(len + 1);
-        memcpy(copy, letter.bytes.data, len);
+        memcpy(copy, encoded.bytes.data, len);
         int rc = envelope_read((mesh_bytes){copy, len}, MAX_BYTES, &out);
         refused += rc != MESH_OK || out.op == ENVELOPE_OTHER;
         free(copy);
     }
-    assert_int_equal(refused, letter.bytes.len);
-    uint8_t *bytes = letter.few;
-    for (size_t at = 0; at < letter.bytes.len; at++)
+    assert_int_equal(refused, encoded.bytes.len);
+    uint8_t *bytes = encoded.space;
+    for (size_t at = 0; at < encoded.bytes.len; at++)
         for (int change = 1; change < 256; change += 37) {
             bytes[at] ^= (uint8_t)change;
-            int rc = envelope_read(letter.bytes, MAX_BYTES, &out);
+            int rc = envelope_read(encoded.bytes, MAX_BYTES, &out);
             assert_true(rc == MESH_OK || rc == MESH_EBADTERM || rc == MESH_ETOOBIG);
-            must_read_alike(letter.bytes, rc, &out);
+            must_read_alike(encoded.bytes, rc, &out);
             bytes[at] ^= (uint8_t)change;
         }
-    letter_fini(&letter);
+    encoded_fini(&encoded);
     mesh_buf_fini(&one);
     mesh_buf_fini(&two);
 }
@@ -307,11 +307,15 @@ static void test_broken_bytes(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_call),           cmocka_unit_test(test_what_is_handled_once),
-        cmocka_unit_test(test_a_reply),          cmocka_unit_test(test_recalls),
-        cmocka_unit_test(test_what_is_accepted), cmocka_unit_test(test_what_is_malformed),
-        cmocka_unit_test(test_broken_bytes),     cmocka_unit_test(test_both_readers_agree),
-        cmocka_unit_test(test_a_long_one),
+        cmocka_unit_test(test_a_call),
+        cmocka_unit_test(test_exactly_once_calls),
+        cmocka_unit_test(test_a_reply),
+        cmocka_unit_test(test_recalls),
+        cmocka_unit_test(test_accepted_variants),
+        cmocka_unit_test(test_malformed_messages),
+        cmocka_unit_test(test_broken_bytes),
+        cmocka_unit_test(test_both_readers_agree),
+        cmocka_unit_test(test_long_message),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -142,7 +142,7 @@ static int call_in(void *context, mesh_node *node, mesh_from from, mesh_term arg
 
 /* ---- tests ---- */
 
-static void names_are_checked(void **state)
+static void test_names_are_validated(void **state)
 {
     mesh_node *node = agent_node(NULL);
     int one = 1;
@@ -172,7 +172,7 @@ static void names_are_checked(void **state)
 }
 
 /* A name that was exported once counts for good. */
-static void there_are_so_many_at_most(void **state)
+static void test_export_limit(void **state)
 {
     mesh_node *node = agent_node(NULL);
     int one = 1;
@@ -189,7 +189,7 @@ static void there_are_so_many_at_most(void **state)
     agent_stop(node);
 }
 
-static void a_call_ends_in_each_way(void **state)
+static void test_call_outcomes(void **state)
 {
     struct asker a = ASKER_INIT;
     struct place p = {.entered = GATE_INIT, .leave = GATE_INIT};
@@ -222,7 +222,7 @@ static void a_call_ends_in_each_way(void **state)
     assert_int_equal(gate_count(&a.gate), 5);
 }
 
-static void who_takes_it_back_waits_for_what_runs(void **state)
+static void test_unexport_waits_for_running_calls(void **state)
 {
     struct asker a = ASKER_INIT;
     struct place p = {.entered = GATE_INIT, .leave = GATE_INIT};
@@ -242,7 +242,7 @@ static void who_takes_it_back_waits_for_what_runs(void **state)
     agent_stop(node);
 }
 
-static void calls_that_nobody_answers_end_with_the_node(void **state)
+static void test_shutdown_fails_unanswered_calls(void **state)
 {
     struct asker a = ASKER_INIT;
     struct place p = {.entered = GATE_INIT, .leave = GATE_INIT};
@@ -273,7 +273,7 @@ static void *ask_on(void *arg)
     return NULL;
 }
 
-static void calls_and_changes_may_meet(void **state)
+static void test_concurrent_calls_and_changes(void **state)
 {
     struct crowd c = {.asker = ASKER_INIT, .one = 1};
     pthread_t threads[3];
@@ -294,11 +294,11 @@ static void calls_and_changes_may_meet(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(names_are_checked),
-                                       cmocka_unit_test(there_are_so_many_at_most),
-                                       cmocka_unit_test(a_call_ends_in_each_way),
-                                       cmocka_unit_test(who_takes_it_back_waits_for_what_runs),
-                                       cmocka_unit_test(calls_that_nobody_answers_end_with_the_node),
-                                       cmocka_unit_test(calls_and_changes_may_meet)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_names_are_validated),
+                                       cmocka_unit_test(test_export_limit),
+                                       cmocka_unit_test(test_call_outcomes),
+                                       cmocka_unit_test(test_unexport_waits_for_running_calls),
+                                       cmocka_unit_test(test_shutdown_fails_unanswered_calls),
+                                       cmocka_unit_test(test_concurrent_calls_and_changes)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

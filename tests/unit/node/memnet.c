@@ -122,20 +122,20 @@ static struct block *keep(struct memnet *net, mesh_bytes message, struct block *
     return copy;
 }
 
-static int memnet_send(void *peer, mesh_bytes message, struct block *block, struct postage postage)
+static int memnet_send(void *peer, mesh_bytes message, struct block *block, struct send_options opts)
 {
     struct end *e = peer;
     struct memnet *net = e->at->net;
     struct block *kept = keep(net, message, block);
     int rc = MESH_OK;
     pthread_mutex_lock(&net->lock);
-    if (postage.order != 0 && !postage.must)
-        net->order = postage.order; /* nothing passes here */
+    if (opts.order != 0 && !opts.force)
+        net->order = opts.order; /* nothing passes here */
     if (kept == NULL)
         rc = MESH_ENOMEM;
     else if (!e->up)
         rc = MESH_ENOPROCESS;
-    else if (!postage.must && net->count >= net->most)
+    else if (!opts.force && net->count >= net->most)
         rc = MESH_EBUSY;
     else
         put(net, e->other, kept, false);
@@ -216,14 +216,14 @@ static bool memnet_has_room(void *peer, size_t bytes)
 }
 
 /* The links of n2 have none, as if it were of an earlier version: tests of three nodes have both kinds. */
-static bool memnet_has_briefs(void *peer)
+static bool memnet_has_compact(void *peer)
 {
     const struct end *e = peer;
     return strcmp(e->name, "n2@test") != 0 && strcmp(e->other->name, "n2@test") != 0;
 }
 
 static const struct transport_ops ops = {.send = memnet_send,
-                                         .has_briefs = memnet_has_briefs,
+                                         .has_compact = memnet_has_compact,
                                          .has_room = memnet_has_room,
                                          .close = memnet_close,
                                          .release = memnet_release,

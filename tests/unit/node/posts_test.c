@@ -66,7 +66,7 @@ static void ask(mesh_node *node, const char *what)
     mesh_buf_fini(&message);
 }
 
-static void a_node_that_knows_no_posts_is_sent_none(void **state)
+static void test_no_posts_to_unsupporting_node(void **state)
 {
     struct fake fake;
     (void)state;
@@ -115,7 +115,7 @@ static void count_answer(void *context, int error, const mesh_result *result)
     gate_add(error == MESH_OK ? &a->ok : error == MESH_EBUSY ? &a->busy : &a->other);
 }
 
-static void calls_that_wait_for_a_disk_leave_room_for_others(void **state)
+static void test_durable_calls_leave_capacity(void **state)
 {
     enum { MOST = 8 };
     struct fake fake;
@@ -161,7 +161,7 @@ static void calls_that_wait_for_a_disk_leave_room_for_others(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(a_node_that_knows_no_posts_is_sent_none),
-                                       cmocka_unit_test(calls_that_wait_for_a_disk_leave_room_for_others)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_no_posts_to_unsupporting_node),
+                                       cmocka_unit_test(test_durable_calls_leave_capacity)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

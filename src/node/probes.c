@@ -1,5 +1,5 @@
 /* Sending and receiving of the probes that detect deadlocked calls across C nodes. */
-#include "node/chases.h"
+#include "node/probes.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -7,7 +7,7 @@
 #include "base/alloc.h"
 #include "node/links.h"
 #include "node/membership.h"
-#include "node/wire/chase_message.h"
+#include "node/wire/probe_message.h"
 #include "placement/phash2.h"
 #include "placement/ring.h"
 #include "runtime/actor.h"
@@ -15,10 +15,10 @@
 #include "runtime/route.h"
 #include "runtime/runtime.h"
 
-enum { CHASES_HOPS_MAX = 4 }; /* forwarding limit while looking for one process */
+enum { PROBES_HOPS_MAX = 4 }; /* forwarding limit while looking for one process */
 
 /* Returns a new reference to the link to a process's node, or NULL if that is unknown or does not support probes. */
-static struct node_link *chases_find_link(struct membership *m, const struct class *class, mesh_bytes id)
+static struct node_link *probes_find_link(struct membership *m, const struct class *class, mesh_bytes id)
 {
     const uint32_t hash = phash2_binary(id);
     struct cluster_request r = {.key = {mesh_str(class->capability->name), mesh_str(class->module->ops.name), id, 0}};
@@ -28,7 +28,7 @@ static struct node_link *chases_find_link(struct membership *m, const struct cla
     pthread_mutex_lock(&m->lock);
     const struct ring *ring = cluster_ring(m->cluster, r.key.capability);
     if (!m->closed && ring != NULL) {
-        membership_tell_time(m);
+        membership_refresh(m);
         r.key.shard = hash % ring_shards(ring);
         const enum cluster_way way = cluster_route(m->cluster, &r, &peer, &error);
         if ((way == CLUSTER_TO || way == CLUSTER_FOLLOW) && cluster_chases(m->cluster, peer))
@@ -41,41 +41,42 @@ static struct node_link *chases_find_link(struct membership *m, const struct cla
 }
 
 /* Errors are ignored, since a lost probe is repeated. */
-static void chases_write_and_send(struct node_link *to, const struct chase_message *message)
+static void probes_transmit(struct node_link *to, const struct probe_message *message)
 {
     mesh_buf out;
     mesh_buf_init(&out);
     struct block *block = NULL;
-    if (chase_message_write(message, &out) == MESH_OK)
+    if (probe_message_write(message, &out) == MESH_OK)
         block = block_create(out.len);
     if (block != NULL) {
         memcpy(block->bytes, out.data, out.len);
-        (void)to->m->transport.ops->send(to->peer, (mesh_bytes){block->bytes, out.len}, block, (struct postage){0});
+        (void)to->m->transport.ops->send(to->peer, (mesh_bytes){block->bytes, out.len}, block,
+                                         (struct send_options){0});
         block_release(block);
     }
     mesh_buf_fini(&out);
 }
 
-void chases_send(void *context, struct worker *w, const struct class *class, mesh_bytes id,
+void probes_send(void *context, struct worker *w, const struct class *class, mesh_bytes id,
                  const struct deadlock_question *q)
 {
     struct membership *m = context;
     (void)w;
-    if (q->hops >= CHASES_HOPS_MAX)
+    if (q->hops >= PROBES_HOPS_MAX)
         return;
-    struct node_link *to = chases_find_link(m, class, id);
+    struct node_link *to = probes_find_link(m, class, id);
     if (to == NULL)
         return;
-    struct chase_message message = {
+    struct probe_message message = {
         .capability = mesh_str(class->capability->name), .module = mesh_str(class->module->ops.name), .id = id};
     message.question = *q;
     message.question.hops++;
-    chases_write_and_send(to, &message);
+    probes_transmit(to, &message);
     link_drop(to);
 }
 
 /* Like probes_find_link, by node name. */
-static struct node_link *chases_find_node(struct membership *m, const char *name)
+static struct node_link *probes_find_node(struct membership *m, const char *name)
 {
     uint16_t peer = 0;
     struct node_link *link = NULL;
@@ -88,33 +89,33 @@ static struct node_link *chases_find_node(struct membership *m, const char *name
     return link;
 }
 
-void chases_send_to_server(void *context, const struct route *r, const struct deadlock_question *q)
+void probes_send_to_server(void *context, const struct route *r, const struct deadlock_question *q)
 {
     struct membership *m = context;
     const struct abroad_hooks *remote = &m->runtime->abroad;
     const mesh_pid *pid = r->server->pid;
-    struct node_link *to = pid != NULL && remote->put_asked != NULL ? chases_find_node(m, pid->node) : NULL;
+    struct node_link *to = pid != NULL && remote->put_asked != NULL ? probes_find_node(m, pid->node) : NULL;
     if (to == NULL)
         return;
-    struct chase_message message = {.server = pid->number};
+    struct probe_message message = {.server = pid->number};
     mesh_buf asked;
     mesh_buf_init(&asked);
     message.question = *q;
     if (remote->put_asked(remote->context, r->asked, &asked) == MESH_OK) {
         message.asked = mesh_buf_term(&asked);
-        chases_write_and_send(to, &message);
+        probes_transmit(to, &message);
     }
     mesh_buf_fini(&asked);
     link_drop(to);
 }
 
-static void chases_copy_name(char out[MESH_NAME_SIZE], mesh_bytes name)
+static void probes_copy_name(char out[MESH_NAME_SIZE], mesh_bytes name)
 {
     memcpy(out, name.data, name.len); /* the decoder has checked the length */
     out[name.len] = '\0';
 }
 
-static void chases_follow_to_server(struct runtime *rt, const struct chase_message *message)
+static void probes_follow_to_server(struct runtime *rt, const struct probe_message *message)
 {
     const struct abroad_hooks *remote = &rt->abroad;
     uint64_t from = 0, ref = 0;
@@ -127,12 +128,12 @@ static void chases_follow_to_server(struct runtime *rt, const struct chase_messa
     deadlock_follow_to(rt, message->server, q);
 }
 
-static void chases_follow(struct runtime *rt, struct worker *w, const struct chase_message *message)
+static void probes_follow(struct runtime *rt, struct worker *w, const struct probe_message *message)
 {
     char module[MESH_NAME_SIZE], capability[MESH_NAME_SIZE];
     struct class *class;
-    chases_copy_name(module, message->module);
-    chases_copy_name(capability, message->capability);
+    probes_copy_name(module, message->module);
+    probes_copy_name(capability, message->capability);
     if (runtime_class_here(rt, module, capability, &class) != MESH_OK)
         return;
     struct deadlock_question *q = must_calloc(1, sizeof *q);
@@ -140,15 +141,15 @@ static void chases_follow(struct runtime *rt, struct worker *w, const struct cha
     deadlock_follow(rt, w, class, message->id, q);
 }
 
-int chases_receive(struct node_link *from, struct worker *w, mesh_bytes bytes)
+int probes_receive(struct node_link *from, struct worker *w, mesh_bytes bytes)
 {
-    struct chase_message message;
-    int rc = chase_message_read(bytes, &message);
+    struct probe_message message;
+    int rc = probe_message_read(bytes, &message);
     if (rc != MESH_OK)
         return rc;
     if (message.server != 0)
-        chases_follow_to_server(from->m->runtime, &message);
+        probes_follow_to_server(from->m->runtime, &message);
     else
-        chases_follow(from->m->runtime, w, &message);
+        probes_follow(from->m->runtime, w, &message);
     return MESH_OK;
 }

@@ -3,11 +3,11 @@
 
 #include <string.h>
 
-#include "node/wire/chase_message.h"
+#include "node/wire/probe_message.h"
 
-static struct chase_message example(void)
+static struct probe_message example(void)
 {
-    struct chase_message m = {.capability = mesh_str("game"), .module = mesh_str("Room"), .id = mesh_str("lobby")};
+    struct probe_message m = {.capability = mesh_str("game"), .module = mesh_str("Room"), .id = mesh_str("lobby")};
     struct deadlock_question *q = &m.question;
     chase_begin(&q->chase, &(const struct chase_wait){UINT64_C(1) << 40, UINT64_MAX, 1789000000000000}, 77, 100000);
     q->chase.stage = CHASE_CONFIRM;
@@ -28,16 +28,16 @@ static void name(struct deadlock_question *q, const char *id)
     mesh_buf_fini(&buf);
 }
 
-static void test_what_is_written_is_read(void **state)
+static void test_round_trip(void **state)
 {
     (void)state;
-    struct chase_message m = example(), read;
+    struct probe_message m = example(), read;
     mesh_buf out;
     mesh_buf_init(&out);
     for (int named = 0; named < 3; named++) {
-        assert_int_equal(chase_message_write(&m, &out), MESH_OK);
+        assert_int_equal(probe_message_write(&m, &out), MESH_OK);
         memset(&read, 0xff, sizeof read);
-        assert_int_equal(chase_message_read(mesh_buf_bytes(&out), &read), MESH_OK);
+        assert_int_equal(probe_message_read(mesh_buf_bytes(&out), &read), MESH_OK);
         assert_int_equal(read.id.len, 5);
         assert_memory_equal(read.id.data, "lobby", 5);
         assert_int_equal(read.question.chase.stage, CHASE_CONFIRM);
@@ -54,13 +54,13 @@ static void test_what_is_written_is_read(void **state)
 static void test_by_pid(void **state)
 {
     (void)state;
-    struct chase_message m = example(), read;
+    struct probe_message m = example(), read;
     mesh_buf out;
     mesh_buf_init(&out);
     m.server = 7;
     m.asked = term_nil();
-    assert_int_equal(chase_message_write(&m, &out), MESH_OK);
-    assert_int_equal(chase_message_read(mesh_buf_bytes(&out), &read), MESH_OK);
+    assert_int_equal(probe_message_write(&m, &out), MESH_OK);
+    assert_int_equal(probe_message_read(mesh_buf_bytes(&out), &read), MESH_OK);
     assert_int_equal(read.server, 7);
     assert_int_equal(mesh_match(read.asked, "nil"), MESH_OK);
     assert_null(read.module.data);
@@ -69,7 +69,7 @@ static void test_by_pid(void **state)
 
 static int read_pattern(const char *ring, uint32_t stage, uint32_t left)
 {
-    struct chase_message read;
+    struct probe_message read;
     mesh_buf out;
     mesh_term names;
     mesh_buf_init(&out);
@@ -83,31 +83,31 @@ static int read_pattern(const char *ring, uint32_t stage, uint32_t left)
                                 "waits: {{1, 2, 3}, {1, 2, 3}, {0, 0, 0}, {1, 2, 3}}, ring: ~t}}",
                                 stage, left, names),
                      MESH_OK);
-    int rc = chase_message_read(mesh_buf_bytes(&out), &read);
+    int rc = probe_message_read(mesh_buf_bytes(&out), &read);
     mesh_buf_fini(&out);
     mesh_buf_fini(&parsed);
     return rc;
 }
 
-static void test_what_does_not_fit_is_refused(void **state)
+static void test_malformed_is_rejected(void **state)
 {
     (void)state;
-    struct chase_message read;
+    struct probe_message read;
     assert_int_equal(read_pattern("[]", 0, 1), MESH_OK); /* with a key that it does not know */
     assert_int_equal(read_pattern("[{\"M\", \"i\"}]", 2, 1), MESH_OK);
     assert_int_equal(read_pattern("[{\"M\", 1}]", 2, 1), MESH_EBADTERM);
     assert_int_equal(read_pattern("[{\"M\", \"i\"} | 1]", 2, 1), MESH_EBADTERM);
     assert_int_equal(read_pattern("[]", 3, 1), MESH_EBADTERM);
     assert_int_equal(read_pattern("[]", 0, UINT32_MAX), MESH_EBADTERM);
-    assert_int_equal(chase_message_read(mesh_str("h"), &read), MESH_ENOMATCH);
+    assert_int_equal(probe_message_read(mesh_str("h"), &read), MESH_ENOMATCH);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_what_is_written_is_read),
+        cmocka_unit_test(test_round_trip),
         cmocka_unit_test(test_by_pid),
-        cmocka_unit_test(test_what_does_not_fit_is_refused),
+        cmocka_unit_test(test_malformed_is_rejected),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

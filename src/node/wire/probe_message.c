@@ -1,11 +1,11 @@
 /* Encoder and decoder of deadlock probes between C nodes: the `chase` message of docs/wire.md. */
-#include "node/wire/chase_message.h"
+#include "node/wire/probe_message.h"
 
 #include <string.h>
 
 /* ---- encoding ---- */
 
-static int chase_message_put_wait(mesh_buf *out, const struct chase_wait *wait)
+static int probe_message_put_wait(mesh_buf *out, const struct chase_wait *wait)
 {
     int rc = mesh_put_tuple(out, 3);
     rc = rc == MESH_OK ? mesh_put_uint(out, wait->pid) : rc;
@@ -13,16 +13,16 @@ static int chase_message_put_wait(mesh_buf *out, const struct chase_wait *wait)
     return rc == MESH_OK ? mesh_put_uint(out, wait->since_us) : rc;
 }
 
-static int chase_message_put_waits(mesh_buf *out, const struct chase *c)
+static int probe_message_put_waits(mesh_buf *out, const struct chase *c)
 {
     const struct chase_wait *waits[] = {&c->at, &c->mark, &c->victim, &c->asker};
     int rc = mesh_put_tuple(out, 4);
     for (int i = 0; i < 4 && rc == MESH_OK; i++)
-        rc = chase_message_put_wait(out, waits[i]);
+        rc = probe_message_put_wait(out, waits[i]);
     return rc;
 }
 
-static int chase_message_put_ring(mesh_buf *out, const struct deadlock_question *q)
+static int probe_message_put_ring(mesh_buf *out, const struct deadlock_question *q)
 {
     int rc = q->named > 0 ? mesh_put_list(out, q->named) : MESH_OK;
     for (uint32_t at = 0; rc == MESH_OK && at < q->names_len;) {
@@ -35,14 +35,14 @@ static int chase_message_put_ring(mesh_buf *out, const struct deadlock_question 
     return rc == MESH_OK ? mesh_put_empty(out) : rc;
 }
 
-static int chase_message_put_to(mesh_buf *out, const struct chase_message *message)
+static int probe_message_put_to(mesh_buf *out, const struct probe_message *message)
 {
     if (message->server != 0)
         return mesh_build(out, "{~u, ~t}", message->server, message->asked);
     return mesh_build(out, "{~b, ~b, ~b}", message->capability, message->module, message->id);
 }
 
-int chase_message_write(const struct chase_message *message, mesh_buf *out)
+int probe_message_write(const struct probe_message *message, mesh_buf *out)
 {
     const struct deadlock_question *q = &message->question;
     const struct chase *c = &q->chase;
@@ -50,9 +50,9 @@ int chase_message_write(const struct chase_message *message, mesh_buf *out)
     mesh_buf_init(&to);
     mesh_buf_init(&waits);
     mesh_buf_init(&ring);
-    int rc = chase_message_put_to(&to, message);
-    rc = rc == MESH_OK ? chase_message_put_waits(&waits, c) : rc;
-    rc = rc == MESH_OK ? chase_message_put_ring(&ring, q) : rc;
+    int rc = probe_message_put_to(&to, message);
+    rc = rc == MESH_OK ? probe_message_put_waits(&waits, c) : rc;
+    rc = rc == MESH_OK ? probe_message_put_ring(&ring, q) : rc;
     if (rc == MESH_OK)
         rc = mesh_build(out,
                         "{:mesh, 1, :chase, %{to: ~t, hops: ~u, stage: ~u, left: ~u, steps: ~u, span: ~u, node: ~u, "
@@ -67,12 +67,12 @@ int chase_message_write(const struct chase_message *message, mesh_buf *out)
 
 /* ---- decoding ---- */
 
-static bool chase_message_is_name(mesh_bytes name)
+static bool probe_message_is_name(mesh_bytes name)
 {
     return name.len > 0 && name.len < MESH_NAME_SIZE && memchr(name.data, 0, name.len) == NULL;
 }
 
-static bool chase_message_read_waits(mesh_term term, struct chase *c)
+static bool probe_message_read_waits(mesh_term term, struct chase *c)
 {
     return mesh_match(term, "{{~u, ~u, ~u}, {~u, ~u, ~u}, {~u, ~u, ~u}, {~u, ~u, ~u}}", &c->at.pid, &c->at.call,
                       &c->at.since_us, &c->mark.pid, &c->mark.call, &c->mark.since_us, &c->victim.pid, &c->victim.call,
@@ -80,7 +80,7 @@ static bool chase_message_read_waits(mesh_term term, struct chase *c)
 }
 
 /* Copies the cycle's {Module, Id} terms verbatim, for the error reason. Fails if they are too long or malformed. */
-static bool chase_message_read_ring(mesh_term ring, struct deadlock_question *q)
+static bool probe_message_read_ring(mesh_term ring, struct deadlock_question *q)
 {
     mesh_reader r = mesh_reader_of(ring);
     uint32_t count = 0;
@@ -98,16 +98,16 @@ static bool chase_message_read_ring(mesh_term ring, struct deadlock_question *q)
     return mesh_read_empty(&r) == MESH_OK;
 }
 
-static bool chase_message_read_to(mesh_term to, struct chase_message *message)
+static bool probe_message_read_to(mesh_term to, struct probe_message *message)
 {
     if (mesh_match(to, "{~u, ~t}", &message->server, &message->asked) == MESH_OK)
         return message->server != 0;
     return mesh_match(to, "{~b, ~b, ~b}", &message->capability, &message->module, &message->id) == MESH_OK &&
-           chase_message_is_name(message->capability) && chase_message_is_name(message->module) &&
+           probe_message_is_name(message->capability) && probe_message_is_name(message->module) &&
            message->id.len > 0 && message->id.len <= MESH_ID_MAX;
 }
 
-static bool chase_message_read_all(mesh_term term, struct chase_message *message)
+static bool probe_message_read_all(mesh_term term, struct probe_message *message)
 {
     struct deadlock_question *q = &message->question;
     struct chase *c = &q->chase;
@@ -120,11 +120,11 @@ static bool chase_message_read_all(mesh_term term, struct chase_message *message
                    &waits, &ring) != MESH_OK)
         return false;
     c->stage = (enum chase_stage)stage;
-    return stage <= CHASE_CONFIRM && c->left <= 4 * CHASE_RING_MAX && chase_message_read_to(to, message) &&
-           chase_message_read_waits(waits, c) && chase_message_read_ring(ring, q);
+    return stage <= CHASE_CONFIRM && c->left <= 4 * CHASE_RING_MAX && probe_message_read_to(to, message) &&
+           probe_message_read_waits(waits, c) && probe_message_read_ring(ring, q);
 }
 
-int chase_message_read(mesh_bytes bytes, struct chase_message *message)
+int probe_message_read(mesh_bytes bytes, struct probe_message *message)
 {
     uint32_t arity;
     uint64_t version;
@@ -134,10 +134,10 @@ int chase_message_read(mesh_bytes bytes, struct chase_message *message)
     if (mesh_read_tuple(&r, &arity) != MESH_OK || arity != 4 || mesh_read_atom_named(&r, "mesh") != MESH_OK ||
         mesh_read_uint(&r, &version) != MESH_OK || mesh_read_atom_named(&r, "chase") != MESH_OK)
         return MESH_ENOMATCH;
-    const mesh_limits limits = {.bytes = CHASE_MESSAGE_MAX};
+    const mesh_limits limits = {.bytes = PROBE_MESSAGE_MAX};
     int rc = mesh_term_check(bytes.data, bytes.len, &limits, NULL);
     if (rc != MESH_OK)
         return rc;
-    *message = (struct chase_message){.question.task = NULL}; /* zeroes the fields that are not on the wire */
-    return chase_message_read_all(term, message) ? MESH_OK : MESH_EBADTERM;
+    *message = (struct probe_message){.question.task = NULL}; /* zeroes the fields that are not on the wire */
+    return probe_message_read_all(term, message) ? MESH_OK : MESH_EBADTERM;
 }

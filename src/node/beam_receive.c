@@ -42,18 +42,18 @@ static int beam_wait_for_owner(struct membership *m, struct request *q)
 {
     struct beam_actor *a = q->actor;
     uint64_t due_ns = UINT64_MAX, wait_ms = (uint64_t)BEAM_RETRY_MS << q->pauses;
-    struct lane_pass pass;
-    int rc = lane_enter(link_lane(a->link), NULL, true, LANE_CALLS_MAX, &pass);
+    struct reservation res;
+    int rc = pending_reserve(link_pending(a->link), NULL, true, PENDING_CALLS_MAX, &res);
     if (rc != MESH_OK)
         return rc;
     if (wait_ms < BEAM_RETRY_MAX_MS)
         q->pauses++;
     beam_hold(a); /* once q is in the pending-call table, it may end and drop its reference */
     beam_lock(a);
-    a->asking = NULL;
-    q->part = BEAM_PART_WAITS;
+    a->at_owner = NULL;
+    q->stage = BEAM_STAGE_QUEUED;
     list_append(a->waiting.next, &q->of_actor);
-    if (!lane_keep(&pass, q, &due_ns)) {
+    if (!pending_insert(&res, q, &due_ns)) {
         list_remove(&q->of_actor);
         rc = MESH_EMOVED;
     } else if (!a->pausing) {
@@ -61,21 +61,21 @@ static int beam_wait_for_owner(struct membership *m, struct request *q)
         due_ns = resume_ns < due_ns ? resume_ns : due_ns;
         beam_pause(a, resume_ns);
     }
-    const struct beam_monitor over = beam_tidy(a);
+    const struct beam_monitor unused = beam_cleanup(a);
     beam_unlock(a);
-    beam_end_monitor(a, over);
-    runner_remind(m, due_ns);
-    lane_done(&pass);
+    beam_end_monitor(a, unused);
+    runner_schedule(m, due_ns);
+    pending_release(&res);
     beam_drop(a);
     return rc;
 }
 
-static void beam_try_later(struct membership *m, struct worker *w, struct request *q)
+static void beam_retry_later(struct membership *m, struct worker *w, struct request *q)
 {
     int rc = beam_wait_for_owner(m, q);
     if (rc == MESH_EMOVED) {
-        beam_leave(q);
-        rc = request_again(m, q) ? MESH_OK : MESH_ESTOPPING;
+        beam_detach(q);
+        rc = request_reroute(m, q) ? MESH_OK : MESH_ESTOPPING;
     }
     if (rc != MESH_OK)
         request_end(m, w, q, rc);
@@ -85,7 +85,7 @@ static void beam_try_later(struct membership *m, struct worker *w, struct reques
 
 /* Monitors the actor that replied, if it is on that peer, and sends a liveness check. beam_on_check then marks it
  * known. */
-static void beam_learn(struct beam_actor *a, const mesh_pid *pid, mesh_term term)
+static void beam_cache_pid(struct beam_actor *a, const mesh_pid *pid, mesh_term term)
 {
     if (pid->creation != a->link->self.creation || strcmp(pid->node, a->link->self.node) != 0)
         return;
@@ -103,9 +103,9 @@ static void beam_learn(struct beam_actor *a, const mesh_pid *pid, mesh_term term
     a->checking = checking && a->listed;
     a->monitor = (struct beam_monitor){monitor, copy};
     a->number = pid->number;
-    const struct beam_monitor over = beam_tidy(a); /* returns the new monitor if `a` was evicted meanwhile */
+    const struct beam_monitor unused = beam_cleanup(a); /* returns the new monitor if `a` was evicted meanwhile */
     beam_unlock(a);
-    beam_end_monitor(a, over);
+    beam_end_monitor(a, unused);
 }
 
 static bool beam_has_monitor(struct beam_actor *a)
@@ -128,12 +128,12 @@ static void beam_on_owner(struct node_link *link, struct worker *w, struct reque
     beam_outcome_read(down, &o, &space);
     mesh_reader r = mesh_reader_of(o.pid);
     if (o.pid.len > 0 && mesh_read_pid(&r, &pid) == MESH_OK) {
-        place = link_note_node(link, &pid);
+        place = link_place_of(link, &pid);
         if (!beam_has_monitor(q->actor))
-            beam_learn(q->actor, &pid, o.pid);
+            beam_cache_pid(q->actor, &pid, o.pid);
     }
-    if (o.again)
-        beam_try_later(m, w, q);
+    if (o.retry)
+        beam_retry_later(m, w, q);
     else
         beam_finish(m, w, q, &o, pid.number, place);
     mesh_buf_fini(&space);
@@ -144,10 +144,11 @@ static void beam_on_owner(struct node_link *link, struct worker *w, struct reque
 /* Takes a request from the pending-call table by its short number. Returns NULL if it has ended. */
 static struct request *beam_take_request(struct node_link *link, uint64_t number)
 {
-    struct lane *lane = link_lane(link);
-    struct request *q = lane != NULL ? lane_take(lane, (uint64_t)lane->slot << LANE_SLOT_SHIFT | number) : NULL;
+    struct pending_calls *calls = link_pending(link);
+    struct request *q =
+        calls != NULL ? pending_take(calls, (uint64_t)calls->slot << PENDING_SLOT_SHIFT | number) : NULL;
     if (q == NULL)
-        atomic_fetch_add_explicit(&link->m->beams->stray, 1, memory_order_relaxed);
+        atomic_fetch_add_explicit(&link->m->beams->late_replies, 1, memory_order_relaxed);
     return q;
 }
 
@@ -157,12 +158,12 @@ static uint64_t beam_read_reply(mesh_term reply, mesh_term *value)
     mesh_reader r = mesh_reader_of(reply);
     uint32_t arity;
     int64_t number;
-    bool is = mesh_read_tuple(&r, &arity) == MESH_OK && arity == 2 && mesh_read_int(&r, &number) == MESH_OK &&
-              number > 0 && mesh_read_term(&r, value) == MESH_OK;
-    return is ? beam_short_number((uint64_t)number) : 0;
+    bool matches = mesh_read_tuple(&r, &arity) == MESH_OK && arity == 2 && mesh_read_int(&r, &number) == MESH_OK &&
+                   number > 0 && mesh_read_term(&r, value) == MESH_OK;
+    return matches ? beam_short_number((uint64_t)number) : 0;
 }
 
-static void beam_note_wait(const struct node_link *link, const struct worker *w, const struct message *m)
+static void beam_report_slow_reply(const struct node_link *link, const struct worker *w, const struct message *m)
 {
     const struct transport_ops *ops = link->m->transport.ops;
     if (m != NULL && w != NULL && w->now_ns >= m->since_ns + PATIENCE_LONG_NS && ops->waited_long != NULL)
@@ -176,7 +177,7 @@ static void beam_end_direct(struct node_link *link, struct worker *w, uint64_t n
     struct request *q = beam_take_request(link, number);
     if (q == NULL)
         return;
-    beam_note_wait(link, w, q->message);
+    beam_report_slow_reply(link, w, q->message);
     struct block *place = q->callee != 0 && link->place != NULL ? block_hold(link->place) : NULL;
     beam_finish(link->m, w, q, &o, q->callee, place);
 }
@@ -185,11 +186,11 @@ static void beam_on_reply(struct node_link *link, struct worker *w, mesh_term re
 {
     mesh_term value;
     const uint64_t number = beam_read_reply(reply, &value);
-    if (number != 0 && !trays_leave(link, w, number, (mesh_bytes){reply.data, reply.len}))
+    if (number != 0 && !reply_batches_add(link, w, number, (mesh_bytes){reply.data, reply.len}))
         beam_end_direct(link, w, number, value);
 }
 
-void beam_answered(struct node_link *link, struct worker *w, mesh_bytes reply)
+void beam_handle_reply(struct node_link *link, struct worker *w, mesh_bytes reply)
 {
     mesh_term value;
     const uint64_t number = beam_read_reply((mesh_term){reply.data, reply.len, MESH_TERM_SOUND}, &value);
@@ -216,32 +217,32 @@ static void beam_on_check(struct node_link *link, struct worker *w, uint64_t num
     beam_lock(a);
     a->known = lives && a->checking;
     a->checking = false;
-    const struct beam_monitor over = beam_tidy(a);
+    const struct beam_monitor unused = beam_cleanup(a);
     beam_unlock(a);
-    beam_end_monitor(a, over);
+    beam_end_monitor(a, unused);
     beam_advance(a, w);
     beam_drop(a);
 }
 
 /* Handles an actor's exit. Its direct requests may have been handled, so they fail and are not retried. */
-static void beam_on_end(struct node_link *link, struct worker *w, uint64_t number, mesh_term reason)
+static void beam_on_exit(struct node_link *link, struct worker *w, uint64_t number, mesh_term reason)
 {
-    struct beam_actor *a = beam_find_monitored(link, number), *had;
+    struct beam_actor *a = beam_find_monitored(link, number), *slot_ref;
     const struct beam_outcome o = {.error = MESH_ECRASHED, .value = reason};
     struct list sent;
     if (a == NULL)
         return;
-    trays_settle(&link->m->trays, w); /* deliver its last replies first */
-    had = beam_slot_free(link->m->beams, number);
-    if (had != NULL)
-        beam_drop(had);
+    reply_batches_flush(&link->m->replies, w); /* deliver its last replies first */
+    slot_ref = beam_slot_free(link->m->beams, number);
+    if (slot_ref != NULL)
+        beam_drop(slot_ref);
     list_init(&sent);
     beam_lock(a);
     struct block *pid = a->monitor.pid;
     a->known = a->checking = false;
     a->monitor = (struct beam_monitor){0};
     beam_take_direct(a, &sent);
-    (void)beam_tidy(a); /* no monitor is left to return */
+    (void)beam_cleanup(a); /* no monitor is left to return */
     beam_unlock(a);
     if (pid != NULL)
         block_release(pid);
@@ -263,7 +264,7 @@ static void beam_on_down(struct node_link *link, struct worker *w, const struct 
     if (q != NULL)
         beam_on_owner(link, w, q, c->message);
     else if (kind == REF_TAG_MONITOR)
-        beam_on_end(link, w, number, c->message);
+        beam_on_exit(link, w, number, c->message);
     else if (kind == REF_TAG_CHECK)
         beam_on_check(link, w, number, mesh_match(c->message, "{_, :return, :true}") == MESH_OK);
 }

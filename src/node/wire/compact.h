@@ -9,8 +9,8 @@
  *    reply    u8 3, u64 number, u64 clock, u64 pid, the rest value
  *
  * Integers are big-endian, and an empty term is nil. All functions are pure. */
-#ifndef NODE_WIRE_BRIEF_H
-#define NODE_WIRE_BRIEF_H
+#ifndef NODE_WIRE_COMPACT_H
+#define NODE_WIRE_COMPACT_H
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -20,17 +20,17 @@
 
 #include "node/wire/envelope.h"
 
-enum brief_kind { BRIEF_CALL = 1, BRIEF_CAST, BRIEF_REPLY };
+enum compact_kind { COMPACT_CALL = 1, COMPACT_CAST, COMPACT_REPLY };
 
-enum { BRIEF_MAX_BYTES = LETTER_FEW_BYTES };
+enum { COMPACT_MAX_BYTES = ENCODED_INLINE_BYTES };
 
-static inline bool brief_is(mesh_bytes bytes)
+static inline bool compact_is_frame(mesh_bytes bytes)
 {
-    return bytes.len > 0 && *(const uint8_t *)bytes.data - (unsigned)BRIEF_CALL <= BRIEF_REPLY - BRIEF_CALL;
+    return bytes.len > 0 && *(const uint8_t *)bytes.data - (unsigned)COMPACT_CALL <= COMPACT_REPLY - COMPACT_CALL;
 }
 
 /* A request on its first hop. The fields are those of struct envelope. */
-struct brief_request {
+struct compact_request {
     bool call;
     uint64_t clock, left_ms;
     mesh_bytes capability, module, id;
@@ -41,19 +41,20 @@ struct brief_request {
 };
 
 /* Encodes a request except for its number. Returns the length, or 0 if it does not fit. */
-size_t brief_put_request(uint8_t to[BRIEF_MAX_BYTES], const struct brief_request *r);
+size_t compact_put_request(uint8_t to[COMPACT_MAX_BYTES], const struct compact_request *r);
 
 /* Fills in the number of an encoded request. */
-void brief_put_number(uint8_t *request, uint64_t number);
+void compact_put_number(uint8_t *request, uint64_t number);
 
 /* Encodes the reply of the local process with number `pid`. Returns the length, or 0 if it does not fit. */
-size_t brief_put_reply(uint8_t to[BRIEF_MAX_BYTES], uint64_t number, uint64_t clock, uint64_t pid, mesh_bytes value);
+size_t compact_put_reply(uint8_t to[COMPACT_MAX_BYTES], uint64_t number, uint64_t clock, uint64_t pid,
+                         mesh_bytes value);
 
 /* Decodes a frame, like envelope_read. A reply's pid has only its number set, since its node is the sender. Errors:
  * MESH_EBADTERM, MESH_ETOOBIG, MESH_ENOMEM. */
-int brief_read(mesh_bytes bytes, struct envelope *e);
+int compact_read(mesh_bytes bytes, struct envelope *e);
 
 /* Returns the call number in a reply frame, or 0 for any other message. */
-uint64_t brief_answers(mesh_bytes bytes);
+uint64_t compact_reply_number(mesh_bytes bytes);
 
 #endif

@@ -5,8 +5,8 @@
  * adjacent cache lines instead of a dozen scattered ones.
  *
  * A batched reply holds no reference to its link. Instead, all batches are flushed before a link ends. */
-#ifndef NODE_TRAYS_H
-#define NODE_TRAYS_H
+#ifndef NODE_REPLY_BATCH_H
+#define NODE_REPLY_BATCH_H
 
 #include <mesh/term.h>
 
@@ -15,31 +15,31 @@
 
 struct node_link;
 
-enum { TRAY_BYTES = 16384 };
+enum { REPLY_BATCH_BYTES = 16384 };
 
-struct tray {
+struct reply_batch {
     _Alignas(64) struct spin lock; /* leaf lock */
     uint8_t *in;                   /* the buffer being filled, up to `len` */
     size_t len;
-    uint8_t *out;         /* the buffer being delivered */
-    _Atomic bool working; /* a thread is delivering, and owns `out`; set under the lock */
-    bool posted;          /* the deferred callback is in flight */
-    struct post post;     /* makes the worker deliver the batch */
+    uint8_t *out;            /* the buffer being delivered */
+    _Atomic bool delivering; /* a thread is delivering, and owns `out`; set under the lock */
+    bool posted;             /* the deferred callback is in flight */
+    struct post post;        /* makes the worker deliver the batch */
 };
 
-struct trays {
-    struct tray *tray; /* one per worker */
+struct reply_batches {
+    struct reply_batch *batch; /* one per worker */
     uint32_t count;
 };
 
-void trays_init(struct trays *trays, uint32_t workers);
-void trays_fini(struct trays *trays);
+void reply_batches_init(struct reply_batches *replies, uint32_t workers);
+void reply_batches_fini(struct reply_batches *replies);
 
 /* Adds a reply that w has read to the batch of the worker that made call `number`. Returns false if w must deliver it
  * itself: the call came from w or a plain thread, or the batch is full. */
-bool trays_leave(struct node_link *link, const struct worker *w, uint64_t number, mesh_bytes answer);
+bool reply_batches_add(struct node_link *link, const struct worker *w, uint64_t number, mesh_bytes reply);
 
 /* Delivers all batched replies before it returns. Call on a link's worker, so that the link adds none meanwhile. */
-void trays_settle(struct trays *trays, struct worker *w);
+void reply_batches_flush(struct reply_batches *replies, struct worker *w);
 
 #endif

@@ -7,29 +7,29 @@
  * at_ms is Unix time. The next six cover the interval since the previous sample: errors counts timeouts, full
  * mailboxes, rejections and crashes, and percentiles are 0 without calls. The last three are gauges; unsaved counts
  * states that the store has not committed. Later versions may add keys. All functions but destroy are thread-safe. */
-#ifndef NODE_SERVICES_PAST_H
-#define NODE_SERVICES_PAST_H
+#ifndef NODE_SERVICES_STATS_HISTORY_H
+#define NODE_SERVICES_STATS_HISTORY_H
 
 #include <stdint.h>
 
 #include <mesh/term.h>
 
-struct past;
+struct stats_history;
 struct runtime;
 
-enum { PAST_SAMPLES = 360, PAST_EVERY_MS = 10000, PAST_FIRST_MS = 1000 };
+enum { STATS_HISTORY_SAMPLES = 360, STATS_HISTORY_EVERY_MS = 10000, STATS_HISTORY_FIRST_MS = 1000 };
 
-struct past *past_create(struct runtime *rt);
+struct stats_history *stats_history_create(struct runtime *rt);
 
-void past_destroy(struct past *p);
+void stats_history_destroy(struct stats_history *p);
 
 /* Takes a sample if one is due; call it more often than STATS_HISTORY_EVERY_MS. now_ns is from clock_now_ns. */
-void past_tick(struct past *p, uint64_t now_ns);
+void stats_history_tick(struct stats_history *p, uint64_t now_ns);
 
 /* Encodes the samples of the last `seconds` into an empty buffer, as shown above. Errors: MESH_ENOMEM. */
-int past_put(struct past *p, uint32_t seconds, mesh_buf *out);
+int stats_history_put(struct stats_history *p, uint32_t seconds, mesh_buf *out);
 
 /* Returns the program's resident memory in bytes, or 0 if unknown. */
-uint64_t past_read_memory(void);
+uint64_t stats_history_read_memory(void);
 
 #endif

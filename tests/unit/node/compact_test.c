@@ -6,7 +6,7 @@
 
 #include <mesh.h>
 
-#include "node/wire/brief.h"
+#include "node/wire/compact.h"
 
 #define BYTES(text) ((mesh_bytes){text, sizeof(text) - 1})
 
@@ -29,25 +29,25 @@ static const char a_reply[] = "\3"
                               "\0\0\0\1\0\0\0\x40"
                               "a\5";
 
-static struct brief_request a_request(void)
+static struct compact_request a_request(void)
 {
-    return (struct brief_request){.call = true,
-                                  .clock = 9,
-                                  .left_ms = 4999,
-                                  .capability = mesh_str("game"),
-                                  .module = mesh_str("Room"),
-                                  .id = mesh_str("r1"),
-                                  .payload = BYTES("h\2a\1w\2ok"),
-                                  .init_arg = BYTES("a\7"),
-                                  .chain = a_chain,
-                                  .chain_count = 1,
-                                  .chain_hash = 1};
+    return (struct compact_request){.call = true,
+                                    .clock = 9,
+                                    .left_ms = 4999,
+                                    .capability = mesh_str("game"),
+                                    .module = mesh_str("Room"),
+                                    .id = mesh_str("r1"),
+                                    .payload = BYTES("h\2a\1w\2ok"),
+                                    .init_arg = BYTES("a\7"),
+                                    .chain = a_chain,
+                                    .chain_count = 1,
+                                    .chain_hash = 1};
 }
 
-static mesh_bytes put(uint8_t *to, const struct brief_request *r)
+static mesh_bytes put(uint8_t *to, const struct compact_request *r)
 {
-    const size_t len = brief_put_request(to, r);
-    brief_put_number(to, UINT64_C(0x0102030405060708));
+    const size_t len = compact_put_request(to, r);
+    compact_put_number(to, UINT64_C(0x0102030405060708));
     return (mesh_bytes){to, len};
 }
 
@@ -57,14 +57,14 @@ static void assert_bytes(mesh_bytes is, mesh_bytes expected)
     assert_memory_equal(is.data, expected.data, is.len);
 }
 
-static void a_call_has_its_bytes_and_is_read(void **state)
+static void test_call_round_trip(void **state)
 {
     (void)state;
-    uint8_t bytes[BRIEF_MAX_BYTES];
-    const struct brief_request r = a_request();
+    uint8_t bytes[COMPACT_MAX_BYTES];
+    const struct compact_request r = a_request();
     struct envelope e;
     assert_bytes(put(bytes, &r), BYTES(a_call));
-    assert_int_equal(brief_read(BYTES(a_call), &e), MESH_OK);
+    assert_int_equal(compact_read(BYTES(a_call), &e), MESH_OK);
     assert_true(e.op == ENVELOPE_CALL && e.number == UINT64_C(0x0102030405060708) && e.trace == e.number);
     assert_true(e.clock == 9 && e.left_ms == 4999 && e.hops == 1 && !e.followed && e.traceparent == NULL);
     assert_true(e.chain_count == 1 && e.chain[0].pid == 1 && e.chain[0].call == 3);
@@ -73,66 +73,66 @@ static void a_call_has_its_bytes_and_is_read(void **state)
     assert_bytes(e.id, r.id);
     assert_int_equal(mesh_match(e.payload, "{1, :ok}"), MESH_OK);
     assert_int_equal(mesh_match(e.init_arg, "7"), MESH_OK);
-    assert_int_equal(brief_answers(BYTES(a_call)), 0);
+    assert_int_equal(compact_reply_number(BYTES(a_call)), 0);
 }
 
-static void a_cast_has_no_number_and_nil_no_bytes(void **state)
+static void test_cast_with_nil_payload(void **state)
 {
     (void)state;
-    uint8_t bytes[BRIEF_MAX_BYTES];
-    struct brief_request r = a_request();
+    uint8_t bytes[COMPACT_MAX_BYTES];
+    struct compact_request r = a_request();
     struct envelope e;
     r.call = false;
     r.payload = r.init_arg = (mesh_bytes){NULL, 0};
     r.left_ms = UINT64_C(1) << 32 | 5; /* no end, and not 5 ms */
-    assert_int_equal(brief_read(put(bytes, &r), &e), MESH_OK);
+    assert_int_equal(compact_read(put(bytes, &r), &e), MESH_OK);
     assert_true(e.op == ENVELOPE_CAST && e.number == 0 && e.left_ms == 0);
     assert_true(e.payload.data == NULL && e.init_arg.data == NULL);
 }
 
-static void a_reply_has_its_bytes_and_is_read(void **state)
+static void test_reply_round_trip(void **state)
 {
     (void)state;
-    uint8_t bytes[BRIEF_MAX_BYTES];
+    uint8_t bytes[COMPACT_MAX_BYTES];
     const uint64_t pid = UINT64_C(1) << 32 | 64;
     struct envelope e;
-    assert_bytes((mesh_bytes){bytes, brief_put_reply(bytes, 256, 9, pid, BYTES("a\5"))}, BYTES(a_reply));
-    assert_int_equal(brief_read(BYTES(a_reply), &e), MESH_OK);
+    assert_bytes((mesh_bytes){bytes, compact_put_reply(bytes, 256, 9, pid, BYTES("a\5"))}, BYTES(a_reply));
+    assert_int_equal(compact_read(BYTES(a_reply), &e), MESH_OK);
     assert_true(e.op == ENVELOPE_REPLY && e.number == 256 && e.clock == 9 && e.error == MESH_OK);
     assert_true(e.pid.number == pid && e.pid.node[0] == '\0');
     assert_int_equal(mesh_match(e.value, "5"), MESH_OK);
-    assert_int_equal(brief_answers(BYTES(a_reply)), 256);
+    assert_int_equal(compact_reply_number(BYTES(a_reply)), 256);
 }
 
-static void what_is_long_is_not_written(void **state)
+static void test_long_message_does_not_fit(void **state)
 {
     (void)state;
-    static const uint8_t zeros[BRIEF_MAX_BYTES];
-    uint8_t *bytes = malloc(BRIEF_MAX_BYTES); /* a sanitizer sees its end */
-    struct brief_request r = a_request();
-    const size_t room = BRIEF_MAX_BYTES - BYTES(a_call).len + r.payload.len;
+    static const uint8_t zeros[COMPACT_MAX_BYTES];
+    uint8_t *bytes = malloc(COMPACT_MAX_BYTES); /* a sanitizer sees its end */
+    struct compact_request r = a_request();
+    const size_t room = COMPACT_MAX_BYTES - BYTES(a_call).len + r.payload.len;
     r.payload = (mesh_bytes){zeros, room};
-    assert_int_equal(brief_put_request(bytes, &r), BRIEF_MAX_BYTES);
+    assert_int_equal(compact_put_request(bytes, &r), COMPACT_MAX_BYTES);
     r.payload.len++;
-    assert_int_equal(brief_put_request(bytes, &r), 0);
-    assert_int_equal(brief_put_reply(bytes, 1, 1, 1, (mesh_bytes){zeros, BRIEF_MAX_BYTES - 25}), BRIEF_MAX_BYTES);
-    assert_int_equal(brief_put_reply(bytes, 1, 1, 1, (mesh_bytes){zeros, BRIEF_MAX_BYTES - 24}), 0);
+    assert_int_equal(compact_put_request(bytes, &r), 0);
+    assert_int_equal(compact_put_reply(bytes, 1, 1, 1, (mesh_bytes){zeros, COMPACT_MAX_BYTES - 25}), COMPACT_MAX_BYTES);
+    assert_int_equal(compact_put_reply(bytes, 1, 1, 1, (mesh_bytes){zeros, COMPACT_MAX_BYTES - 24}), 0);
     free(bytes);
 }
 
 /* Reads a brief in which so many bytes from a place on have another value. */
-static int read_changed(mesh_bytes brief, size_t at, size_t count, uint8_t value)
+static int read_changed(mesh_bytes frame, size_t at, size_t count, uint8_t value)
 {
     struct envelope e;
-    uint8_t *copy = malloc(brief.len + 1);
-    memcpy(copy + 1, brief.data, brief.len);
+    uint8_t *copy = malloc(frame.len + 1);
+    memcpy(copy + 1, frame.data, frame.len);
     memset(copy + 1 + at, value, count);
-    const int rc = brief_read((mesh_bytes){copy + 1, brief.len}, &e);
+    const int rc = compact_read((mesh_bytes){copy + 1, frame.len}, &e);
     free(copy);
     return rc;
 }
 
-static void what_is_malformed_is_refused(void **state)
+static void test_malformed_is_rejected(void **state)
 {
     (void)state;
     static const struct {
@@ -164,9 +164,9 @@ static void what_is_malformed_is_refused(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_call_has_its_bytes_and_is_read),  cmocka_unit_test(a_cast_has_no_number_and_nil_no_bytes),
-        cmocka_unit_test(a_reply_has_its_bytes_and_is_read), cmocka_unit_test(what_is_long_is_not_written),
-        cmocka_unit_test(what_is_malformed_is_refused),
+        cmocka_unit_test(test_call_round_trip),       cmocka_unit_test(test_cast_with_nil_payload),
+        cmocka_unit_test(test_reply_round_trip),      cmocka_unit_test(test_long_message_does_not_fit),
+        cmocka_unit_test(test_malformed_is_rejected),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,8 +2,8 @@
  *
  * A probe is routed to the callee's holder like a request, but is dropped where a request would be parked, because its
  * sender probes again. */
-#ifndef NODE_CHASES_H
-#define NODE_CHASES_H
+#ifndef NODE_PROBES_H
+#define NODE_PROBES_H
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -17,12 +17,12 @@ struct route;
 struct worker;
 
 /* The runtime's hooks for probing a remote callee that was called by id, and by pid. */
-void chases_send(void *context, struct worker *w, const struct class *class, mesh_bytes id,
+void probes_send(void *context, struct worker *w, const struct class *class, mesh_bytes id,
                  const struct deadlock_question *q);
 
-void chases_send_to_server(void *context, const struct route *r, const struct deadlock_question *q);
+void probes_send_to_server(void *context, const struct route *r, const struct deadlock_question *q);
 
 /* Handles a peer's message if it is a probe. Returns the errors of probe_message_read, such as MESH_ENOMATCH. */
-int chases_receive(struct node_link *from, struct worker *w, mesh_bytes bytes);
+int probes_receive(struct node_link *from, struct worker *w, mesh_bytes bytes);
 
 #endif

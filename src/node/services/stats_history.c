@@ -1,5 +1,5 @@
 /* Ring buffer with the last hour of a node's statistics, sampled every ten seconds. Thread-safe. */
-#include "node/services/past.h"
+#include "node/services/stats_history.h"
 
 #include <pthread.h>
 #include <stdio.h>
@@ -14,7 +14,7 @@
 #include "store/store.h"
 
 /* The sampled values. Each name is also its key in the reply. */
-#define PAST_COLUMNS(X)                                                                                                \
+#define STATS_HISTORY_COLUMNS(X)                                                                                       \
     X(span_ms)                                                                                                         \
     X(calls)                                                                                                           \
     X(errors)                                                                                                          \
@@ -25,38 +25,38 @@
     X(memory_bytes)                                                                                                    \
     X(unsaved)
 
-struct past_sample {
+struct stats_sample {
     uint64_t at_ns;
-#define PAST_FIELD(name) uint64_t name;
-    PAST_COLUMNS(PAST_FIELD)
-#undef PAST_FIELD
+#define STATS_HISTORY_FIELD(name) uint64_t name;
+    STATS_HISTORY_COLUMNS(STATS_HISTORY_FIELD)
+#undef STATS_HISTORY_FIELD
 };
 
 static const struct {
     const char *key;
     size_t at;
-} past_columns[] = {
-#define PAST_COLUMN(name) {#name, offsetof(struct past_sample, name)},
-    PAST_COLUMNS(PAST_COLUMN)
-#undef PAST_COLUMN
+} stats_history_columns[] = {
+#define STATS_HISTORY_COLUMN(name) {#name, offsetof(struct stats_sample, name)},
+    STATS_HISTORY_COLUMNS(STATS_HISTORY_COLUMN)
+#undef STATS_HISTORY_COLUMN
 };
 
-enum { PAST_COLUMN_COUNT = sizeof past_columns / sizeof past_columns[0] };
+enum { STATS_HISTORY_COLUMN_COUNT = sizeof stats_history_columns / sizeof stats_history_columns[0] };
 
-struct past {
+struct stats_history {
     struct runtime *runtime;
     pthread_mutex_t lock; /* guards the fields below */
     uint64_t last_ns;     /* time of the last sample, or of creation */
     uint64_t calls, errors;
     struct stats_histograms times; /* with calls and errors: the totals at last_ns */
     size_t count;                  /* samples ever taken; indexes the ring */
-    struct past_sample samples[PAST_SAMPLES];
+    struct stats_sample samples[STATS_HISTORY_SAMPLES];
 };
 
 /* ---- sampling ---- */
 
 /* The second field of /proc/self/statm is the resident size in pages. */
-uint64_t past_read_memory(void)
+uint64_t stats_history_read_memory(void)
 {
     unsigned long size, resident = 0;
     FILE *file = fopen("/proc/self/statm", "re");
@@ -68,7 +68,7 @@ uint64_t past_read_memory(void)
     return (uint64_t)resident * (uint64_t)sysconf(_SC_PAGESIZE);
 }
 
-static uint64_t past_read_unsaved(const struct runtime *rt)
+static uint64_t stats_history_read_unsaved(const struct runtime *rt)
 {
     struct store_health health = {.waiting = 0};
     if (rt->durable != NULL)
@@ -77,7 +77,7 @@ static uint64_t past_read_unsaved(const struct runtime *rt)
 }
 
 /* Turns the cumulative histogram *times into the difference from *last, and updates *last. */
-static void past_subtract(struct histogram_snapshot *times, struct histogram_snapshot *last)
+static void stats_history_subtract(struct histogram_snapshot *times, struct histogram_snapshot *last)
 {
     times->count = 0;
     for (size_t i = 0; i < HISTOGRAM_BUCKETS; i++) {
@@ -87,32 +87,32 @@ static void past_subtract(struct histogram_snapshot *times, struct histogram_sna
     }
 }
 
-static void past_read_times(struct past *p, struct past_sample *sample)
+static void stats_history_read_times(struct stats_history *p, struct stats_sample *sample)
 {
     struct stats_histograms *times = stats_read_histograms(p->runtime);
-    past_subtract(&times->calls, &p->times.calls);
-    past_subtract(&times->handlers, &p->times.handlers);
+    stats_history_subtract(&times->calls, &p->times.calls);
+    stats_history_subtract(&times->handlers, &p->times.handlers);
     sample->call_p50_ns = histogram_percentile(&times->calls, 50);
     sample->call_p99_ns = histogram_percentile(&times->calls, 99);
     sample->handler_p99_ns = histogram_percentile(&times->handlers, 99);
     free(times);
 }
 
-static void past_take(struct past *p, uint64_t now_ns)
+static void stats_history_take(struct stats_history *p, uint64_t now_ns)
 {
-    struct past_sample *sample = &p->samples[p->count % PAST_SAMPLES];
+    struct stats_sample *sample = &p->samples[p->count % STATS_HISTORY_SAMPLES];
     mesh_stats s;
     if (stats_read(p->runtime, NULL, NULL, &s) != MESH_OK)
         return;
     const uint64_t errors = s.timeouts + s.busy + s.refused + s.crashes;
-    *sample = (struct past_sample){.at_ns = now_ns,
-                                   .span_ms = (now_ns - p->last_ns) / 1000000,
-                                   .calls = s.calls - p->calls,
-                                   .errors = errors - p->errors,
-                                   .processes = s.processes,
-                                   .memory_bytes = past_read_memory(),
-                                   .unsaved = past_read_unsaved(p->runtime)};
-    past_read_times(p, sample);
+    *sample = (struct stats_sample){.at_ns = now_ns,
+                                    .span_ms = (now_ns - p->last_ns) / 1000000,
+                                    .calls = s.calls - p->calls,
+                                    .errors = errors - p->errors,
+                                    .processes = s.processes,
+                                    .memory_bytes = stats_history_read_memory(),
+                                    .unsaved = stats_history_read_unsaved(p->runtime)};
+    stats_history_read_times(p, sample);
     p->calls = s.calls;
     p->errors = errors;
     p->last_ns = now_ns;
@@ -121,67 +121,67 @@ static void past_take(struct past *p, uint64_t now_ns)
 
 /* ---- reporting ---- */
 
-static const struct past_sample *past_sample_at(const struct past *p, size_t number)
+static const struct stats_sample *stats_history_at(const struct stats_history *p, size_t number)
 {
-    return &p->samples[number % PAST_SAMPLES];
+    return &p->samples[number % STATS_HISTORY_SAMPLES];
 }
 
 /* Returns the first sample at or after since_ns, or p->count if there is none. */
-static size_t past_find(const struct past *p, uint64_t since_ns)
+static size_t stats_history_find(const struct stats_history *p, uint64_t since_ns)
 {
-    size_t first = p->count > PAST_SAMPLES ? p->count - PAST_SAMPLES : 0;
-    while (first < p->count && past_sample_at(p, first)->at_ns < since_ns)
+    size_t first = p->count > STATS_HISTORY_SAMPLES ? p->count - STATS_HISTORY_SAMPLES : 0;
+    while (first < p->count && stats_history_at(p, first)->at_ns < since_ns)
         first++;
     return first;
 }
 
-static int past_put_list(const struct past *p, size_t first, const char *key, size_t at, uint64_t plus_ms,
-                         mesh_buf *out)
+static int stats_history_put_list(const struct stats_history *p, size_t first, const char *key, size_t at,
+                                  uint64_t plus_ms, mesh_buf *out)
 {
     int rc = mesh_put_atom(out, mesh_str(key));
     if (first < p->count)
         rc = rc ? rc : mesh_put_list(out, (uint32_t)(p->count - first));
     for (size_t i = first; i < p->count && rc == MESH_OK; i++) {
-        const uint64_t number = *(const uint64_t *)((const char *)past_sample_at(p, i) + at);
-        rc = mesh_put_uint(out, at == offsetof(struct past_sample, at_ns) ? number / 1000000 + plus_ms : number);
+        const uint64_t number = *(const uint64_t *)((const char *)stats_history_at(p, i) + at);
+        rc = mesh_put_uint(out, at == offsetof(struct stats_sample, at_ns) ? number / 1000000 + plus_ms : number);
     }
     return rc ? rc : mesh_put_empty(out);
 }
 
-int past_put(struct past *p, uint32_t seconds, mesh_buf *out)
+int stats_history_put(struct stats_history *p, uint32_t seconds, mesh_buf *out)
 {
     const uint64_t now_ns = clock_now_ns(), before_ns = (uint64_t)seconds * 1000000000;
     const uint64_t plus_ms = clock_wall_ms() - now_ns / 1000000;
     pthread_mutex_lock(&p->lock);
-    const size_t first = past_find(p, now_ns > before_ns ? now_ns - before_ns : 0);
-    int rc = mesh_put_map(out, 2 + PAST_COLUMN_COUNT);
+    const size_t first = stats_history_find(p, now_ns > before_ns ? now_ns - before_ns : 0);
+    int rc = mesh_put_map(out, 2 + STATS_HISTORY_COLUMN_COUNT);
     rc = rc ? rc : mesh_put_atom(out, mesh_str("now_ms"));
     rc = rc ? rc : mesh_put_uint(out, now_ns / 1000000 + plus_ms);
-    rc = rc ? rc : past_put_list(p, first, "at_ms", offsetof(struct past_sample, at_ns), plus_ms, out);
-    for (size_t i = 0; i < PAST_COLUMN_COUNT && rc == MESH_OK; i++)
-        rc = past_put_list(p, first, past_columns[i].key, past_columns[i].at, 0, out);
+    rc = rc ? rc : stats_history_put_list(p, first, "at_ms", offsetof(struct stats_sample, at_ns), plus_ms, out);
+    for (size_t i = 0; i < STATS_HISTORY_COLUMN_COUNT && rc == MESH_OK; i++)
+        rc = stats_history_put_list(p, first, stats_history_columns[i].key, stats_history_columns[i].at, 0, out);
     pthread_mutex_unlock(&p->lock);
     return rc;
 }
 
-struct past *past_create(struct runtime *rt)
+struct stats_history *stats_history_create(struct runtime *rt)
 {
-    struct past *p = must_calloc(1, sizeof *p);
+    struct stats_history *p = must_calloc(1, sizeof *p);
     p->runtime = rt;
     p->last_ns = clock_now_ns();
     pthread_mutex_init(&p->lock, NULL);
     return p;
 }
 
-void past_tick(struct past *p, uint64_t now_ns)
+void stats_history_tick(struct stats_history *p, uint64_t now_ns)
 {
     pthread_mutex_lock(&p->lock);
-    if (now_ns >= p->last_ns + (uint64_t)(p->count == 0 ? PAST_FIRST_MS : PAST_EVERY_MS) * 1000000)
-        past_take(p, now_ns);
+    if (now_ns >= p->last_ns + (uint64_t)(p->count == 0 ? STATS_HISTORY_FIRST_MS : STATS_HISTORY_EVERY_MS) * 1000000)
+        stats_history_take(p, now_ns);
     pthread_mutex_unlock(&p->lock);
 }
 
-void past_destroy(struct past *p)
+void stats_history_destroy(struct stats_history *p)
 {
     pthread_mutex_destroy(&p->lock);
     free(p);

@@ -1,5 +1,5 @@
 /* Encoder and decoder of compact frames, the fixed-layout form of common requests and replies between C nodes. */
-#include "node/wire/brief.h"
+#include "node/wire/compact.h"
 
 #include <string.h>
 
@@ -10,29 +10,29 @@
 #include "term/wire.h"
 
 enum {
-    BRIEF_REQUEST_BYTES = 28, /* header, before the chain */
-    BRIEF_NUMBER_AT = 12,     /* offset in the header */
-    BRIEF_LINK_BYTES = 16,
-    BRIEF_REPLY_BYTES = 25, /* header, before the value */
+    COMPACT_REQUEST_BYTES = 28, /* header, before the chain */
+    COMPACT_NUMBER_AT = 12,     /* offset in the header */
+    COMPACT_LINK_BYTES = 16,
+    COMPACT_REPLY_BYTES = 25, /* header, before the value */
 };
 
 _Static_assert(MESH_NAME_SIZE - 1 <= UINT8_MAX, "the length of a name is one byte");
 
 /* ---- encoding ---- */
 
-static ON_PATH uint8_t *brief_put_bytes(uint8_t *to, mesh_bytes bytes)
+static ON_PATH uint8_t *compact_put_bytes(uint8_t *to, mesh_bytes bytes)
 {
     copy_bytes(to, bytes.data, bytes.len);
     return to + bytes.len;
 }
 
-ON_PATH size_t brief_put_request(uint8_t to[BRIEF_MAX_BYTES], const struct brief_request *r)
+ON_PATH size_t compact_put_request(uint8_t to[COMPACT_MAX_BYTES], const struct compact_request *r)
 {
-    const size_t len = BRIEF_REQUEST_BYTES + (size_t)r->chain_count * BRIEF_LINK_BYTES + r->capability.len +
+    const size_t len = COMPACT_REQUEST_BYTES + (size_t)r->chain_count * COMPACT_LINK_BYTES + r->capability.len +
                        r->module.len + r->id.len + r->init_arg.len + r->payload.len;
-    if (len > BRIEF_MAX_BYTES)
+    if (len > COMPACT_MAX_BYTES)
         return 0;
-    to[0] = r->call ? BRIEF_CALL : BRIEF_CAST;
+    to[0] = r->call ? COMPACT_CALL : COMPACT_CAST;
     to[1] = (uint8_t)r->capability.len;
     to[2] = (uint8_t)r->module.len;
     to[3] = (uint8_t)r->chain_count;
@@ -40,42 +40,42 @@ ON_PATH size_t brief_put_request(uint8_t to[BRIEF_MAX_BYTES], const struct brief
     wire_put_u16(to + 6, (uint16_t)r->init_arg.len);
     wire_put_u32(to + 8, r->left_ms <= ENVELOPE_LEFT_MAX_MS ? (uint32_t)r->left_ms : 0);
     wire_put_u64(to + 20, r->clock);
-    to += BRIEF_REQUEST_BYTES;
-    for (uint32_t i = 0; i < r->chain_count; i++, to += BRIEF_LINK_BYTES) {
+    to += COMPACT_REQUEST_BYTES;
+    for (uint32_t i = 0; i < r->chain_count; i++, to += COMPACT_LINK_BYTES) {
         wire_put_u64(to, r->chain[i].pid);
         wire_put_u64(to + 8, r->chain[i].call ^ r->chain_hash);
     }
-    to = brief_put_bytes(to, r->capability);
-    to = brief_put_bytes(to, r->module);
-    to = brief_put_bytes(to, r->id);
+    to = compact_put_bytes(to, r->capability);
+    to = compact_put_bytes(to, r->module);
+    to = compact_put_bytes(to, r->id);
     if (r->init_arg.len > 0)
-        to = brief_put_bytes(to, r->init_arg);
-    brief_put_bytes(to, r->payload);
+        to = compact_put_bytes(to, r->init_arg);
+    compact_put_bytes(to, r->payload);
     return len;
 }
 
-ON_PATH void brief_put_number(uint8_t *request, uint64_t number)
+ON_PATH void compact_put_number(uint8_t *request, uint64_t number)
 {
-    wire_put_u64(request + BRIEF_NUMBER_AT, number);
+    wire_put_u64(request + COMPACT_NUMBER_AT, number);
 }
 
-ON_PATH size_t brief_put_reply(uint8_t to[BRIEF_MAX_BYTES], uint64_t number, uint64_t clock, uint64_t pid,
-                               mesh_bytes value)
+ON_PATH size_t compact_put_reply(uint8_t to[COMPACT_MAX_BYTES], uint64_t number, uint64_t clock, uint64_t pid,
+                                 mesh_bytes value)
 {
-    if (value.len > BRIEF_MAX_BYTES - BRIEF_REPLY_BYTES)
+    if (value.len > COMPACT_MAX_BYTES - COMPACT_REPLY_BYTES)
         return 0;
-    to[0] = BRIEF_REPLY;
+    to[0] = COMPACT_REPLY;
     wire_put_u64(to + 1, number);
     wire_put_u64(to + 9, clock);
     wire_put_u64(to + 17, pid);
-    brief_put_bytes(to + BRIEF_REPLY_BYTES, value);
-    return BRIEF_REPLY_BYTES + value.len;
+    compact_put_bytes(to + COMPACT_REPLY_BYTES, value);
+    return COMPACT_REPLY_BYTES + value.len;
 }
 
 /* ---- decoding ---- */
 
 /* Validates that `bytes` is empty or exactly one term. */
-static ON_PATH int brief_take_term(mesh_bytes bytes, mesh_term *out)
+static ON_PATH int compact_take_term(mesh_bytes bytes, mesh_term *out)
 {
     if (bytes.len == 0)
         return MESH_OK;
@@ -84,16 +84,16 @@ static ON_PATH int brief_take_term(mesh_bytes bytes, mesh_term *out)
                                                             : mesh_term_check(bytes.data, bytes.len, NULL, NULL);
 }
 
-static ON_PATH int brief_read_request(struct cursor *c, struct envelope *e)
+static ON_PATH int compact_read_request(struct cursor *c, struct envelope *e)
 {
-    const uint8_t *head = cursor_take(c, BRIEF_REQUEST_BYTES);
+    const uint8_t *head = cursor_take(c, COMPACT_REQUEST_BYTES);
     if (head == NULL || head[3] > MESSAGE_CHAIN_MAX)
         return MESH_EBADTERM;
-    envelope_clear(e, head[0] == BRIEF_CALL ? ENVELOPE_CALL : ENVELOPE_CAST);
+    envelope_clear(e, head[0] == COMPACT_CALL ? ENVELOPE_CALL : ENVELOPE_CAST);
     e->hops = 1;
     e->left_ms = wire_u32(head + 8);
-    e->trace = wire_u64(head + BRIEF_NUMBER_AT);
-    e->number = head[0] == BRIEF_CALL ? e->trace : 0;
+    e->trace = wire_u64(head + COMPACT_NUMBER_AT);
+    e->number = head[0] == COMPACT_CALL ? e->trace : 0;
     e->clock = wire_u64(head + 20);
     e->chain_count = head[3];
     for (uint32_t i = 0; i < e->chain_count; i++) {
@@ -107,32 +107,32 @@ static ON_PATH int brief_read_request(struct cursor *c, struct envelope *e)
     if (c->failed || e->trace == 0 || e->capability.len == 0 || e->module.len == 0 || e->id.len == 0 ||
         memchr(e->capability.data, 0, e->capability.len + e->module.len) != NULL)
         return MESH_EBADTERM;
-    const int rc = brief_take_term(init_arg, &e->init_arg);
-    return rc == MESH_OK ? brief_take_term(cursor_rest(c), &e->payload) : rc;
+    const int rc = compact_take_term(init_arg, &e->init_arg);
+    return rc == MESH_OK ? compact_take_term(cursor_rest(c), &e->payload) : rc;
 }
 
-static ON_PATH int brief_read_reply(struct cursor *c, struct envelope *e)
+static ON_PATH int compact_read_reply(struct cursor *c, struct envelope *e)
 {
-    const uint8_t *head = cursor_take(c, BRIEF_REPLY_BYTES);
+    const uint8_t *head = cursor_take(c, COMPACT_REPLY_BYTES);
     if (head == NULL)
         return MESH_EBADTERM;
     envelope_clear(e, ENVELOPE_REPLY);
     e->number = wire_u64(head + 1);
     e->clock = wire_u64(head + 9);
     e->pid.number = wire_u64(head + 17);
-    return e->number != 0 ? brief_take_term(cursor_rest(c), &e->value) : MESH_EBADTERM;
+    return e->number != 0 ? compact_take_term(cursor_rest(c), &e->value) : MESH_EBADTERM;
 }
 
-ON_PATH int brief_read(mesh_bytes bytes, struct envelope *e)
+ON_PATH int compact_read(mesh_bytes bytes, struct envelope *e)
 {
     struct cursor c = cursor_of(bytes);
-    if (!brief_is(bytes) || bytes.len > BRIEF_MAX_BYTES)
+    if (!compact_is_frame(bytes) || bytes.len > COMPACT_MAX_BYTES)
         return MESH_EBADTERM;
-    return *c.at == BRIEF_REPLY ? brief_read_reply(&c, e) : brief_read_request(&c, e);
+    return *c.at == COMPACT_REPLY ? compact_read_reply(&c, e) : compact_read_request(&c, e);
 }
 
-ON_PATH uint64_t brief_answers(mesh_bytes bytes)
+ON_PATH uint64_t compact_reply_number(mesh_bytes bytes)
 {
     const uint8_t *p = bytes.data;
-    return bytes.len >= BRIEF_REPLY_BYTES && p[0] == BRIEF_REPLY ? wire_u64(p + 1) : 0;
+    return bytes.len >= COMPACT_REPLY_BYTES && p[0] == COMPACT_REPLY ? wire_u64(p + 1) : 0;
 }

@@ -4,9 +4,9 @@
 #include <stdlib.h>
 
 #include "base/alloc.h"
-#include "node/lane.h"
 #include "node/links.h"
 #include "node/membership.h"
+#include "node/pending_calls.h"
 #include "node/requests.h"
 #include "runtime/runtime.h"
 
@@ -15,9 +15,9 @@ enum { WORKERS = 3, MOST = 1000 };
 static int sent;
 
 /* What ends is passed on, so that it can be counted. */
-static int count_sent(void *peer, mesh_bytes message, struct block *block, struct postage postage)
+static int count_sent(void *peer, mesh_bytes message, struct block *block, struct send_options opts)
 {
-    (void)peer, (void)message, (void)block, (void)postage;
+    (void)peer, (void)message, (void)block, (void)opts;
     sent++;
     return MESH_OK;
 }
@@ -33,13 +33,13 @@ struct fixture {
     struct runtime *rt;
     struct membership *m;
     struct node_link *link;
-    struct lane *lane;
+    struct pending_calls *table;
 };
 
 static struct fixture begin(void)
 {
     struct fixture f = {must_calloc(1, sizeof *f.rt), must_calloc(1, sizeof *f.m), must_calloc(1, sizeof *f.link),
-                        lane_create(1, WORKERS)};
+                        pending_create(1, WORKERS)};
     f.rt->options.max_message = MESH_BUF_MAX_BYTES;
     f.rt->workers = must_align(_Alignof(struct worker), WORKERS * sizeof *f.rt->workers);
     for (uint32_t i = 0; i < WORKERS; i++) {
@@ -48,11 +48,11 @@ static struct fixture begin(void)
     }
     f.m->runtime = f.rt;
     f.m->transport.ops = &ops;
-    trays_init(&f.m->trays, WORKERS);
+    reply_batches_init(&f.m->replies, WORKERS);
     f.link->m = f.m;
     atomic_init(&f.link->refs, 1);
-    atomic_init(&f.link->lane, f.lane);
-    lane_open(f.lane, f.link);
+    atomic_init(&f.link->calls, f.table);
+    pending_open(f.table, f.link);
     sent = 0;
     return f;
 }
@@ -61,11 +61,11 @@ static void end(struct fixture *f)
 {
     struct list rest;
     list_init(&rest);
-    lane_close(f->lane, &rest);
+    pending_close(f->table, &rest);
     assert_true(list_is_empty(&rest));
     link_drop(f->link);
-    lane_destroy(f->lane);
-    trays_fini(&f->m->trays);
+    pending_destroy(f->table);
+    reply_batches_fini(&f->m->replies);
     free(f->rt->workers);
     free(f->rt);
     free(f->m);
@@ -74,29 +74,29 @@ static void end(struct fixture *f)
 /* A call that waits, made by a worker, or by nobody: its number. */
 static uint64_t call(struct fixture *f, const struct worker *w)
 {
-    struct lane_pass pass;
+    struct reservation res;
     uint64_t due_ns = UINT64_MAX;
     struct request *q = must_calloc(1, sizeof *q);
     q->from = link_hold(f->link);
-    assert_int_equal(lane_enter(f->lane, w, true, MOST, &pass), MESH_OK);
-    assert_true(lane_keep(&pass, q, &due_ns));
-    lane_done(&pass);
-    return pass.number;
+    assert_int_equal(pending_reserve(f->table, w, true, MOST, &res), MESH_OK);
+    assert_true(pending_insert(&res, q, &due_ns));
+    pending_release(&res);
+    return res.number;
 }
 
 static bool leave(struct fixture *f, const struct worker *reader, uint64_t number, enum envelope_op op)
 {
     struct envelope e;
-    struct letter letter;
+    struct encoded_message encoded;
     envelope_clear(&e, op);
     e.number = number;
-    assert_int_equal(envelope_write(&e, &letter), MESH_OK);
-    bool left = trays_leave(f->link, reader, envelope_answers(letter.bytes), letter.bytes);
-    letter_fini(&letter);
+    assert_int_equal(envelope_write(&e, &encoded), MESH_OK);
+    bool left = reply_batches_add(f->link, reader, envelope_reply_number(encoded.bytes), encoded.bytes);
+    encoded_fini(&encoded);
     return left;
 }
 
-static void test_whose_answers_are_left(void **state)
+static void test_replies_go_to_calling_worker(void **state)
 {
     (void)state;
     struct fixture f = begin();
@@ -115,7 +115,7 @@ static void test_whose_answers_are_left(void **state)
     assert_int_equal(sent, 1);
     worker_deliver(&w[0]);
     assert_int_equal(sent, 2);
-    request_free(lane_take(f.lane, nobodys));
+    request_free(pending_take(f.table, nobodys));
     end(&f);
 }
 
@@ -128,7 +128,7 @@ static void test_a_link_that_ends(void **state)
     assert_true(leave(&f, &w[0], call(&f, &w[1]), ENVELOPE_REPLY));
     assert_true(leave(&f, &w[0], call(&f, &w[1]), ENVELOPE_REPLY));
     assert_true(leave(&f, &w[0], call(&f, &w[2]), ENVELOPE_REPLY));
-    trays_settle(&f.m->trays, &w[0]);
+    reply_batches_flush(&f.m->replies, &w[0]);
     assert_int_equal(sent, 3);
     /* The post is still on its way, and brings what has come since. */
     assert_true(leave(&f, &w[0], call(&f, &w[1]), ENVELOPE_REPLY));
@@ -140,7 +140,7 @@ static void test_a_link_that_ends(void **state)
 }
 
 /* What has no room is not left. */
-static void test_a_full_tray(void **state)
+static void test_full_batch(void **state)
 {
     (void)state;
     struct fixture f = begin();
@@ -161,7 +161,7 @@ static void test_a_full_tray(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_whose_answers_are_left),
-                                       cmocka_unit_test(test_a_link_that_ends), cmocka_unit_test(test_a_full_tray)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_replies_go_to_calling_worker),
+                                       cmocka_unit_test(test_a_link_that_ends), cmocka_unit_test(test_full_batch)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
