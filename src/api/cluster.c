@@ -111,7 +111,7 @@ static int api_cluster_check_peer(const mesh_node *node, const char *name)
         return MESH_ESTOPPED;
     if (node == NULL || name == NULL || join_of(node) == NULL)
         return MESH_EINVAL;
-    return names_full(mesh_str(name)) ? MESH_OK : MESH_EBADNAME;
+    return names_valid_node(mesh_str(name)) ? MESH_OK : MESH_EBADNAME;
 }
 
 static void api_cluster_run_connect(void *arg)

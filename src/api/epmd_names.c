@@ -70,7 +70,7 @@ static bool epmd_names_is_name(mesh_bytes alive)
     memcpy(full, alive.data, alive.len);
     full[alive.len] = '@';
     full[alive.len + 1] = 'h';
-    return names_full((mesh_bytes){full, alive.len + 2});
+    return names_valid_node((mesh_bytes){full, alive.len + 2});
 }
 
 /* text: the lines of a reply, of which each that is used is at least 16 bytes long. */

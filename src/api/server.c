@@ -31,7 +31,7 @@ static int api_server_resolve_name(mesh_node *node, const mesh_server *server, s
 {
     to->name = mesh_str(server->name);
     to->node = mesh_str(server->node);
-    if (check_name(server->name) != MESH_OK || !names_full(to->node))
+    if (check_name(server->name) != MESH_OK || !names_valid_node(to->node))
         return MESH_EBADNAME;
     if (strcmp(server->node, node->runtime.name) != 0)
         return MESH_OK;

@@ -22,7 +22,7 @@ static int api_supervisor_check_abroad(const mesh_node *node, const mesh_child *
     if (child->function == NULL || child->node == NULL || child->module == NULL || child->name != NULL ||
         child->global.data != NULL || join_of(node) == NULL)
         return MESH_EINVAL;
-    if (!names_full(mesh_str(child->node)))
+    if (!names_valid_node(mesh_str(child->node)))
         return MESH_EBADNAME;
     uint32_t count;
     mesh_reader r = mesh_reader_of(child->init_arg);

@@ -1,14 +1,14 @@
-# One file a line. What ends in _io knows libuv; the others are pure.
+# One file per line. Files that end in _io use sockets or libuv; the others do no I/O.
 mesh_sources(
-    ask.c
-    ask_io.c
     dns.c
     dns_io.c
     dns_query_io.c
     dns_reply_io.c
-    drive_io.c
+    driver_io.c
     epmd_list.c
     epmd_list_io.c
+    epmd_poll.c
+    epmd_poll_io.c
     gossip.c
     gossip_codec.c
     gossip_io.c
@@ -18,6 +18,6 @@ mesh_sources(
     options.c
     reason.c
     roster.c
+    schedule.c
     source.c
-    strategy.c
-    turn.c)
+    strategy.c)

@@ -10,15 +10,15 @@
 #include "base/alloc.h"
 #include "discovery/dns.h"
 #include "discovery/node_name.h"
-#include "discovery/turn.h"
+#include "discovery/schedule.h"
 
 struct dns {
     struct source source;
     uint32_t interval_ms;
-    uint64_t asked, failed, good, cut, records, bad_names;
+    uint64_t queries, failed, good, truncated, records, bad_names;
     size_t count;
     enum dns_type types[DNS_TYPES_MAX];
-    struct turn turns[DNS_TYPES_MAX];
+    struct schedule schedules[DNS_TYPES_MAX];
     char base[DNS_BASE_MAX_BYTES + 1];
 };
 
@@ -66,9 +66,9 @@ static int dns_refuse(const struct dns_options *o, const char *option, const cha
                       struct discovery_reason *reason)
 {
     if (got == NULL)
-        reason_say(reason, "%s: %s: expected %s, got none", o->strategy, option, expected);
+        discovery_explain(reason, "%s: %s: expected %s, got none", o->strategy, option, expected);
     else
-        reason_say(reason, "%s: %s: expected %s, got \"%.100s\"", o->strategy, option, expected, got);
+        discovery_explain(reason, "%s: %s: expected %s, got \"%.100s\"", o->strategy, option, expected, got);
     return MESH_EINVAL;
 }
 
@@ -96,7 +96,7 @@ int dns_options_check(const struct dns_options *o, struct discovery_reason *reas
 {
     static const char one_label[] = "1 to 63 letters, digits, - and _";
     if (o->srv && (o->name == NULL || !dns_is_label(o->name)))
-        return dns_refuse(o, o->name_is, one_label, o->name, reason);
+        return dns_refuse(o, o->name_option, one_label, o->name, reason);
     const bool given = o->cluster != NULL && dns_given_domain(o->cluster) != NULL;
     if (o->srv && (o->cluster == NULL || !(given ? dns_is_domain(o->cluster) : dns_is_label(o->cluster))))
         return dns_refuse(o, "namespace", one_label, o->cluster, reason);
@@ -105,10 +105,10 @@ int dns_options_check(const struct dns_options *o, struct discovery_reason *reas
         return dns_refuse(o, given ? "cluster_domain" : "CLUSTER_DOMAIN", "a name in DNS such as cluster.local", domain,
                           reason);
     if (o->name == NULL || !dns_is_domain(o->name))
-        return dns_refuse(o, o->name_is, "a name in DNS such as game.example.com", o->name, reason);
+        return dns_refuse(o, o->name_option, "a name in DNS such as game.example.com", o->name, reason);
     if (o->base == NULL || !dns_is_label(o->base))
-        return dns_refuse(o, o->base_is, one_label, o->base, reason);
-    return discovery_check_timing(o->strategy, o->interval_is, o->interval_ms, o->per_second, reason);
+        return dns_refuse(o, o->base_option, one_label, o->base, reason);
+    return discovery_check_timing(o->strategy, o->interval_option, o->interval_ms, o->per_second, reason);
 }
 
 void dns_options_name(const struct dns_options *o, char out[DNS_NAME_MAX_BYTES + 2])
@@ -126,39 +126,39 @@ void dns_options_name(const struct dns_options *o, char out[DNS_NAME_MAX_BYTES +
 static bool dns_next(struct source *s, uint64_t now_ms, struct source_action *out)
 {
     struct dns *d = (struct dns *)s;
-    size_t question;
-    if (!turn_begins(d->turns, d->count, now_ms, &question))
+    size_t index;
+    if (!schedule_start_due(d->schedules, d->count, now_ms, &index))
         return false;
-    d->asked++;
-    *out = (struct source_action){.kind = ACTION_ASK, .host = question};
+    d->queries++;
+    *out = (struct source_action){.kind = ACTION_QUERY, .host = index};
     return true;
 }
 
 static uint64_t dns_next_ms(const struct source *s)
 {
     const struct dns *d = (const struct dns *)s;
-    return turn_next_ms(d->turns, d->count);
+    return schedule_next_ms(d->schedules, d->count);
 }
 
 static size_t dns_counts(const struct source *s, struct discovery_count *out, size_t max)
 {
     const struct dns *d = (const struct dns *)s;
-    size_t n = source_count(out, max, 0, "questions_asked", d->asked);
+    size_t n = source_count(out, max, 0, "questions_asked", d->queries);
     n = source_count(out, max, n, "questions_failed", d->failed);
     n = source_count(out, max, n, "answers_good", d->good);
-    n = source_count(out, max, n, "answers_cut", d->cut);
+    n = source_count(out, max, n, "answers_cut", d->truncated);
     n = source_count(out, max, n, "records", d->records);
     return source_count(out, max, n, "names_bad", d->bad_names);
 }
 
-static bool dns_heard(const struct source *s)
+static bool dns_is_ready(const struct source *s)
 {
     const struct dns *d = (const struct dns *)s;
-    return turns_heard(d->turns, d->count);
+    return schedule_all_answered(d->schedules, d->count);
 }
 
 static const struct source_ops dns_ops = {
-    .next = dns_next, .next_ms = dns_next_ms, .heard = dns_heard, .counts = dns_counts};
+    .next = dns_next, .next_ms = dns_next_ms, .ready = dns_is_ready, .counts = dns_counts};
 
 int dns_create(const struct discovery_env *env, const struct dns_options *o, const enum dns_type *types, size_t count,
                struct source **out)
@@ -179,51 +179,51 @@ int dns_create(const struct discovery_env *env, const struct dns_options *o, con
     return MESH_OK;
 }
 
-enum dns_type dns_type_of(const struct source *s, size_t question)
+enum dns_type dns_type_of(const struct source *s, size_t index)
 {
-    return ((const struct dns *)s)->types[question];
+    return ((const struct dns *)s)->types[index];
 }
 
-static void dns_ask_again(struct dns *d, size_t question, uint64_t now_ms)
+static void dns_reschedule(struct dns *d, size_t index, uint64_t now_ms)
 {
     const struct roster_options *o = &d->source.roster.options;
-    turn_ends(&d->turns[question], d->interval_ms, o->random(o->context), now_ms);
+    schedule_finish(&d->schedules[index], d->interval_ms, o->random(o->context), now_ms);
 }
 
 /* Lists BASE@HOST, if that is a valid node name, until an answer omits it. */
-static void dns_list(struct dns *d, size_t question, const char *host, uint64_t now_ms)
+static void dns_list(struct dns *d, size_t index, const char *host, uint64_t now_ms)
 {
-    char whole[NODE_NAME_MAX_BYTES + 1];
-    int len = snprintf(whole, sizeof whole, "%s@%s", d->base, host);
+    char node[NODE_NAME_MAX_BYTES + 1];
+    int len = snprintf(node, sizeof node, "%s@%s", d->base, host);
     d->records++;
-    if (len > NODE_NAME_MAX_BYTES || !node_name_valid(mesh_str(whole)))
+    if (len > NODE_NAME_MAX_BYTES || !node_name_valid(mesh_str(node)))
         d->bad_names++;
     else
-        source_list(&d->source, mesh_str(whole), (uint16_t)question, now_ms, ROSTER_FOREVER);
+        source_list(&d->source, mesh_str(node), (uint16_t)index, now_ms, ROSTER_FOREVER);
 }
 
-void dns_answer(struct source *s, size_t question, mesh_bytes hosts, bool whole, uint64_t now_ms)
+void dns_answer(struct source *s, size_t index, mesh_bytes hosts, bool complete, uint64_t now_ms)
 {
     struct dns *d = (struct dns *)s;
     const char *host = hosts.data;
-    dns_ask_again(d, question, now_ms);
-    d->turns[question].heard = true;
-    d->good += whole;
-    d->cut += !whole;
-    if (whole)
-        roster_unlist(&s->roster, (uint16_t)question);
+    dns_reschedule(d, index, now_ms);
+    d->schedules[index].answered = true;
+    d->good += complete;
+    d->truncated += !complete;
+    if (complete)
+        roster_unlist(&s->roster, (uint16_t)index);
     for (size_t at = 0; at < hosts.len; at += strlen(host + at) + 1)
-        dns_list(d, question, host + at, now_ms);
+        dns_list(d, index, host + at, now_ms);
 }
 
-void dns_may_be_none(struct source *s, size_t question)
+void dns_note_maybe_absent(struct source *s, size_t index)
 {
-    ((struct dns *)s)->turns[question].heard = true;
+    ((struct dns *)s)->schedules[index].answered = true;
 }
 
-void dns_failed(struct source *s, size_t question, uint64_t now_ms)
+void dns_failed(struct source *s, size_t index, uint64_t now_ms)
 {
     struct dns *d = (struct dns *)s;
     d->failed++;
-    dns_ask_again(d, question, now_ms);
+    dns_reschedule(d, index, now_ms);
 }

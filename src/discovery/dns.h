@@ -17,12 +17,12 @@ enum dns_type { DNS_A = 1, DNS_AAAA = 28, DNS_SRV = 33 };
 /* The options of all three strategies. Each *_option field has an option's name, for error messages. */
 struct dns_options {
     const char *strategy;
-    const char *name_is, *name; /* the name to resolve: service or query */
-    const char *base_is, *base; /* application_name or node_basename */
-    const char *cluster;        /* the namespace, for Kubernetes.DNSSRV; else NULL */
-    bool srv;                   /* query SRV records of a name built from service and namespace */
-    bool search;                /* apply the system's search list to a name without a final dot */
-    const char *interval_is;
+    const char *name_option, *name; /* the name to resolve: service or query */
+    const char *base_option, *base; /* application_name or node_basename */
+    const char *cluster;            /* the namespace, for Kubernetes.DNSSRV; else NULL */
+    bool srv;                       /* query SRV records of a name built from service and namespace */
+    bool search;                    /* apply the system's search list to a name without a final dot */
+    const char *interval_option;
     uint32_t interval_ms;
     const char *server;
     uint32_t per_second;
@@ -40,14 +40,14 @@ int dns_create(const struct discovery_env *env, const struct dns_options *o, con
                struct source **out);
 
 /* Returns the record type for the index of an ACTION_QUERY. */
-enum dns_type dns_type_of(const struct source *s, size_t question);
+enum dns_type dns_type_of(const struct source *s, size_t index);
 
 /* Call exactly one of these for each ACTION_QUERY. hosts has zero or more NUL-terminated strings, one per record. Names
  * missing from it are unlisted only if the answer is `complete`. */
-void dns_answer(struct source *s, size_t question, mesh_bytes hosts, bool whole, uint64_t now_ms);
-void dns_failed(struct source *s, size_t question, uint64_t now_ms);
+void dns_answer(struct source *s, size_t index, mesh_bytes hosts, bool complete, uint64_t now_ms);
+void dns_failed(struct source *s, size_t index, uint64_t now_ms);
 
 /* Call before dns_failed if the name may not exist. Unlists nothing, but counts as an answer for source_is_ready. */
-void dns_may_be_none(struct source *s, size_t question);
+void dns_note_maybe_absent(struct source *s, size_t index);
 
 #endif

@@ -7,12 +7,12 @@
 
 #include "base/alloc.h"
 #include "discovery/dns_query_io.h"
-#include "discovery/drive_io.h"
+#include "discovery/driver_io.h"
 #include "discovery/node_name.h"
 
 enum { SERVER_MAX_BYTES = 63 };
 
-enum dns_io_health { HEALTH_GOOD, HEALTH_CUT, HEALTH_FAILING };
+enum dns_io_health { HEALTH_GOOD, HEALTH_TRUNCATED, HEALTH_FAILING };
 
 struct dns_io_slot {
     struct dns_io *io;
@@ -33,7 +33,7 @@ struct dns_io {
 /* ---- Queries ---- */
 
 /* Logs each change between complete answers, truncated answers and failures. */
-static void dns_io_note_health(struct dns_io_slot *slot, enum dns_io_health health, const char *why)
+static void dns_io_log_health(struct dns_io_slot *slot, enum dns_io_health health, const char *why)
 {
     struct logger *logger = slot->io->base.env.logger;
     const mesh_bytes name = mesh_str(slot->io->name);
@@ -44,32 +44,32 @@ static void dns_io_note_health(struct dns_io_slot *slot, enum dns_io_health heal
     if (health == HEALTH_FAILING)
         log_write(logger, MESH_LOG_WARN, "DNS does not answer", log_name("name", name),
                   log_bytes("why", mesh_str(why)));
-    else if (health == HEALTH_CUT)
+    else if (health == HEALTH_TRUNCATED)
         log_write(logger, MESH_LOG_WARN, "DNS has more records than an answer holds; the rest is not seen",
                   log_name("name", name));
     else
         log_write(logger, MESH_LOG_INFO, "DNS answers again", log_name("name", name));
 }
 
-static void dns_io_answered(void *context, const char *error, mesh_bytes hosts, bool whole)
+static void dns_io_answered(void *context, const char *error, mesh_bytes hosts, bool complete)
 {
     struct dns_io_slot *slot = context;
     struct discovery *d = &slot->io->base;
     slot->query = NULL;
     if (error == NULL)
-        dns_answer(d->source, slot->index, hosts, whole, drive_now_ms(d));
-    if (error != NULL && whole)
-        dns_may_be_none(d->source, slot->index);
+        dns_answer(d->source, slot->index, hosts, complete, driver_now_ms(d));
+    if (error != NULL && complete)
+        dns_note_maybe_absent(d->source, slot->index);
     if (error != NULL)
-        dns_failed(d->source, slot->index, drive_now_ms(d));
-    dns_io_note_health(slot, error != NULL ? HEALTH_FAILING : whole ? HEALTH_GOOD : HEALTH_CUT, error);
-    drive_soon(d);
+        dns_failed(d->source, slot->index, driver_now_ms(d));
+    dns_io_log_health(slot, error != NULL ? HEALTH_FAILING : complete ? HEALTH_GOOD : HEALTH_TRUNCATED, error);
+    driver_schedule(d);
 }
 
 static void dns_io_closed(void *context)
 {
     struct dns_io_slot *slot = context;
-    drive_release(&slot->io->base);
+    driver_release(&slot->io->base);
 }
 
 static const struct dns_query_fns dns_io_query_fns = {.answered = dns_io_answered, .closed = dns_io_closed};
@@ -78,7 +78,7 @@ static void dns_io_perform(struct discovery *d, const struct source_action *acti
 {
     struct dns_io *io = (struct dns_io *)d;
     struct dns_io_slot *slot = &io->slots[action->host];
-    drive_hold(d);
+    driver_hold(d);
     slot->query = dns_query_start(d->env.loop, &slot->question, &dns_io_query_fns, slot);
 }
 
@@ -90,7 +90,7 @@ static void dns_io_close_queries(struct discovery *d)
             dns_query_cancel(io->slots[i].query);
 }
 
-static const struct drive_ops dns_io_ops = {.perform = dns_io_perform, .close = dns_io_close_queries};
+static const struct driver_ops dns_io_ops = {.perform = dns_io_perform, .close = dns_io_close_queries};
 
 /* ---- Shared by the three strategies ---- */
 
@@ -99,8 +99,8 @@ static int dns_io_check(const struct dns_options *o, struct discovery_reason *re
     int error = dns_options_check(o, reason);
     if (error != MESH_OK || o->server == NULL || (strlen(o->server) <= SERVER_MAX_BYTES && dns_server_valid(o->server)))
         return error;
-    reason_say(reason, "%s: server: expected ADDRESS, ADDRESS:PORT or [ADDRESS]:PORT, got \"%.100s\"", o->strategy,
-               o->server);
+    discovery_explain(reason, "%s: server: expected ADDRESS, ADDRESS:PORT or [ADDRESS]:PORT, got \"%.100s\"",
+                      o->strategy, o->server);
     return MESH_EINVAL;
 }
 
@@ -123,18 +123,18 @@ static size_t dns_io_types_for(const struct dns_options *o, const char *node, en
 static int dns_io_start(const struct discovery_env *given, const struct dns_options *o, struct discovery **out,
                         struct discovery_reason *reason)
 {
-    struct discovery_env env = drive_env(given);
+    struct discovery_env env = driver_env(given);
     enum dns_type types[DNS_TYPES_MAX];
     struct source *source;
     int error = dns_io_check(o, reason);
     if (error != MESH_OK)
         return error;
     if (!node_name_valid(mesh_str(env.node)))
-        return drive_refuse(o->strategy, given, MESH_EBADNAME, reason);
+        return driver_fail(o->strategy, given, MESH_EBADNAME, reason);
     size_t count = dns_io_types_for(o, env.node, types);
     error = dns_create(&env, o, types, count, &source);
     if (error != MESH_OK)
-        return drive_refuse(o->strategy, given, error, reason);
+        return driver_fail(o->strategy, given, error, reason);
     struct dns_io *io = must_calloc(1, sizeof *io);
     dns_options_name(o, io->name);
     if (o->server != NULL)
@@ -147,7 +147,7 @@ static int dns_io_start(const struct discovery_env *given, const struct dns_opti
                                                          .type = types[i],
                                                          .search = o->search,
                                                          .server = o->server != NULL ? io->server : NULL}};
-    drive_open(&io->base, &dns_io_ops, &env, source);
+    driver_open(&io->base, &dns_io_ops, &env, source);
     *out = &io->base;
     return MESH_OK;
 }
@@ -157,12 +157,12 @@ static int dns_io_start(const struct discovery_env *given, const struct dns_opti
 static struct dns_options dns_io_kubernetes_dns(const mesh_kubernetes_dns_options *o)
 {
     return (struct dns_options){.strategy = "kubernetes_dns",
-                                .name_is = "service",
+                                .name_option = "service",
                                 .name = o->service,
-                                .base_is = "application_name",
+                                .base_option = "application_name",
                                 .base = o->application_name,
                                 .search = true,
-                                .interval_is = "polling_interval",
+                                .interval_option = "polling_interval",
                                 .interval_ms = o->polling_interval_ms,
                                 .server = o->server,
                                 .per_second = o->per_second};
@@ -186,13 +186,13 @@ static int dns_io_kubernetes_dns_start(const struct discovery_env *env, const vo
 static struct dns_options dns_io_kubernetes_dns_srv(const mesh_kubernetes_dns_srv_options *o)
 {
     return (struct dns_options){.strategy = "kubernetes_dns_srv",
-                                .name_is = "service",
+                                .name_option = "service",
                                 .name = o->service,
-                                .base_is = "application_name",
+                                .base_option = "application_name",
                                 .base = o->application_name,
                                 .cluster = o->in_namespace,
                                 .srv = true,
-                                .interval_is = "polling_interval",
+                                .interval_option = "polling_interval",
                                 .interval_ms = o->polling_interval_ms,
                                 .server = o->server,
                                 .per_second = o->per_second};
@@ -216,11 +216,11 @@ static int dns_io_kubernetes_dns_srv_start(const struct discovery_env *env, cons
 static struct dns_options dns_io_dns_poll(const mesh_dns_poll_options *o)
 {
     return (struct dns_options){.strategy = "dns_poll",
-                                .name_is = "query",
+                                .name_option = "query",
                                 .name = o->query,
-                                .base_is = "node_basename",
+                                .base_option = "node_basename",
                                 .base = o->node_basename,
-                                .interval_is = "poll_interval",
+                                .interval_option = "poll_interval",
                                 .interval_ms = o->poll_interval_ms,
                                 .server = o->server,
                                 .per_second = o->per_second};
@@ -242,17 +242,17 @@ static int dns_io_dns_poll_start(const struct discovery_env *env, const void *op
 const struct discovery_strategy discovery_kubernetes_dns = {.name = "kubernetes_dns",
                                                             .check = dns_io_kubernetes_dns_check,
                                                             .start = dns_io_kubernetes_dns_start,
-                                                            .stop = drive_close,
-                                                            .counts = drive_counts};
+                                                            .stop = driver_close,
+                                                            .counts = driver_counts};
 
 const struct discovery_strategy discovery_kubernetes_dns_srv = {.name = "kubernetes_dns_srv",
                                                                 .check = dns_io_kubernetes_dns_srv_check,
                                                                 .start = dns_io_kubernetes_dns_srv_start,
-                                                                .stop = drive_close,
-                                                                .counts = drive_counts};
+                                                                .stop = driver_close,
+                                                                .counts = driver_counts};
 
 const struct discovery_strategy discovery_dns_poll = {.name = "dns_poll",
                                                       .check = dns_io_dns_poll_check,
                                                       .start = dns_io_dns_poll_start,
-                                                      .stop = drive_close,
-                                                      .counts = drive_counts};
+                                                      .stop = driver_close,
+                                                      .counts = driver_counts};

@@ -31,10 +31,10 @@ struct dns_query {
     ares_channel channel;
     struct dns_socket *sockets;
     unsigned handles;
-    bool asked;     /* `channel` is initialized */
-    bool done;      /* no further result will be reported */
-    bool has_reply; /* the following fields are set */
-    bool whole;
+    bool has_channel; /* `channel` is initialized */
+    bool done;        /* no further result will be reported */
+    bool has_reply;   /* the following fields are set */
+    bool complete;
     const char *error;
     mesh_buf hosts;
 };
@@ -67,10 +67,10 @@ static void dns_query_on_poll_closed(uv_handle_t *handle)
 }
 
 /* Closes all handles. `answered` is not called by later events. */
-static void dns_query_shut(struct dns_query *q)
+static void dns_query_close(struct dns_query *q)
 {
     q->done = true;
-    if (q->asked)
+    if (q->has_channel)
         ares_destroy(q->channel); /* closes its sockets, and calls dns_query_on_socket for each */
     assert(q->sockets == NULL);
     uv_close((uv_handle_t *)&q->timer, dns_query_on_timer_closed);
@@ -78,13 +78,13 @@ static void dns_query_shut(struct dns_query *q)
 
 static void dns_query_finish(struct dns_query *q, const char *error)
 {
-    dns_query_shut(q);
-    q->fns->answered(q->context, error, mesh_buf_bytes(&q->hosts), q->whole);
+    dns_query_close(q);
+    q->fns->answered(q->context, error, mesh_buf_bytes(&q->hosts), q->complete);
 }
 
 /* ---- c-ares callbacks ---- */
 
-static bool dns_query_is_completed(const struct dns_question *q)
+static bool dns_query_uses_search_list(const struct dns_question *q)
 {
     size_t len = strlen(q->name);
     return q->search && len > 0 && q->name[len - 1] != '.';
@@ -104,13 +104,13 @@ static void dns_query_on_reply(void *context, int status, int timeouts, unsigned
         q->error = "The answer is truncated and has no records";
         return;
     }
-    q->whole = none;
-    if (status != ARES_SUCCESS && !(none && !dns_query_is_completed(q->question)))
+    q->complete = none;
+    if (status != ARES_SUCCESS && !(none && !dns_query_uses_search_list(q->question)))
         q->error = ares_strerror(status);
     if (status != ARES_SUCCESS)
         return;
     enum dns_reply_kind kind = dns_reply_read(message, q->question->type, &q->hosts);
-    q->whole = kind != DNS_REPLY_CUT;
+    q->complete = kind != DNS_REPLY_TRUNCATED;
     if (kind == DNS_REPLY_BAD)
         q->error = "The answer makes no sense";
 }
@@ -145,7 +145,7 @@ static struct dns_socket *dns_query_watch(struct dns_query *q, ares_socket_t fd)
 static void dns_query_on_socket(void *context, ares_socket_t fd, int readable, int writable)
 {
     struct dns_query *q = context;
-    struct dns_socket **place = dns_query_find(q, fd), *s = *place;
+    struct dns_socket **slot = dns_query_find(q, fd), *s = *slot;
     if (s == NULL && (readable || writable))
         s = dns_query_watch(q, fd);
     if (s == NULL)
@@ -154,7 +154,7 @@ static void dns_query_on_socket(void *context, ares_socket_t fd, int readable, i
         uv_poll_start(&s->poll, (readable ? UV_READABLE : 0) | (writable ? UV_WRITABLE : 0), dns_query_on_event);
         return;
     }
-    *place = s->next;
+    *slot = s->next;
     uv_close((uv_handle_t *)&s->poll, dns_query_on_poll_closed);
 }
 
@@ -170,8 +170,8 @@ static void dns_query_settle(struct dns_query *q)
         return;
     }
     uint64_t now_ms = uv_now(q->timer.loop), left_ms = q->deadline_ms > now_ms ? q->deadline_ms - now_ms : 0;
-    struct timeval most = {.tv_sec = (time_t)(left_ms / 1000), .tv_usec = (suseconds_t)(left_ms % 1000 * 1000)}, wait;
-    const struct timeval *t = ares_timeout(q->channel, &most, &wait);
+    struct timeval max = {.tv_sec = (time_t)(left_ms / 1000), .tv_usec = (suseconds_t)(left_ms % 1000 * 1000)}, wait;
+    const struct timeval *t = ares_timeout(q->channel, &max, &wait);
     uv_timer_start(&q->timer, dns_query_on_timer, (uint64_t)t->tv_sec * 1000 + ((uint64_t)t->tv_usec + 999) / 1000, 0);
 }
 
@@ -203,8 +203,8 @@ static int dns_query_open_channel(struct dns_query *q)
     int status = ares_init_options(&q->channel, &options,
                                    ARES_OPT_FLAGS | ARES_OPT_TIMEOUTMS | ARES_OPT_TRIES | ARES_OPT_EDNSPSZ |
                                        ARES_OPT_SOCK_STATE_CB);
-    q->asked = status == ARES_SUCCESS;
-    if (q->asked && q->question->server != NULL)
+    q->has_channel = status == ARES_SUCCESS;
+    if (q->has_channel && q->question->server != NULL)
         status = ares_set_servers_ports_csv(q->channel, q->question->server);
     return status;
 }
@@ -214,11 +214,11 @@ static void dns_query_on_timer(uv_timer_t *timer)
 {
     struct dns_query *q = timer->data;
     const struct dns_question *question = q->question;
-    if (q->asked && uv_now(timer->loop) >= q->deadline_ms) {
+    if (q->has_channel && uv_now(timer->loop) >= q->deadline_ms) {
         dns_query_finish(q, ares_strerror(ARES_ETIMEOUT));
         return;
     }
-    if (q->asked) {
+    if (q->has_channel) {
         ares_process_fd(q->channel, ARES_SOCKET_BAD, ARES_SOCKET_BAD);
     } else {
         int status = dns_query_open_channel(q);
@@ -226,7 +226,7 @@ static void dns_query_on_timer(uv_timer_t *timer)
             dns_query_finish(q, ares_strerror(status));
             return;
         }
-        if (dns_query_is_completed(question))
+        if (dns_query_uses_search_list(question))
             ares_search(q->channel, question->name, CLASS_IN, (int)question->type, dns_query_on_reply, q);
         else
             ares_query(q->channel, question->name, CLASS_IN, (int)question->type, dns_query_on_reply, q);
@@ -254,7 +254,7 @@ struct dns_query *dns_query_start(uv_loop_t *loop, const struct dns_question *qu
 void dns_query_cancel(struct dns_query *q)
 {
     if (!q->done)
-        dns_query_shut(q);
+        dns_query_close(q);
 }
 
 /* ---- Server addresses ---- */

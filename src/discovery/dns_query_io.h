@@ -25,7 +25,7 @@ struct dns_query_fns {
      *
      * With a search list, a missing name is an error with `complete` set, because c-ares cannot distinguish it from a
      * server failure in one of the domains. */
-    void (*answered)(void *context, const char *error, mesh_bytes hosts, bool whole);
+    void (*answered)(void *context, const char *error, mesh_bytes hosts, bool complete);
 
     /* Always called last, after the query has been freed. */
     void (*closed)(void *context);

@@ -80,5 +80,5 @@ enum dns_reply_kind dns_reply_read(mesh_bytes reply, enum dns_type type, mesh_bu
         hosts->len = before;
         return DNS_REPLY_BAD;
     }
-    return dns_reply_is_truncated(reply) ? DNS_REPLY_CUT : DNS_REPLY_WHOLE;
+    return dns_reply_is_truncated(reply) ? DNS_REPLY_TRUNCATED : DNS_REPLY_COMPLETE;
 }

@@ -8,9 +8,9 @@
 #include "discovery/dns.h"
 
 enum dns_reply_kind {
-    DNS_REPLY_WHOLE,
-    DNS_REPLY_CUT, /* the records exceed one message (64 KiB, about 4,000 records) */
-    DNS_REPLY_BAD, /* malformed, without a record of this type, or out of memory */
+    DNS_REPLY_COMPLETE,
+    DNS_REPLY_TRUNCATED, /* the records exceed one message (64 KiB, about 4,000 records) */
+    DNS_REPLY_BAD,       /* malformed, without a record of this type, or out of memory */
 };
 
 /* Appends a NUL-terminated string to hosts for each record of this type, in message order: a numeric address, or a host

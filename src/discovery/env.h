@@ -35,7 +35,7 @@ struct discovery_env {
 
     /* Called once, when the first round of queries is answered and its nodes are reported, or immediately for a source
      * without queries. May be NULL. */
-    void (*heard)(void *context);
+    void (*ready)(void *context);
 
     /* 64 random bits, for jitter and intervals (not for keys). NULL: the kernel's generator. */
     uint64_t (*random)(void *context);

@@ -2,10 +2,10 @@
 #include <mesh/error.h>
 
 #include "base/alloc.h"
-#include "discovery/drive_io.h"
+#include "discovery/driver_io.h"
 #include "discovery/epmd_list.h"
 
-static const struct drive_ops epmd_list_drive_ops = {0};
+static const struct driver_ops epmd_list_drive_ops = {0};
 
 static int epmd_list_check_options(const void *options, struct discovery_reason *reason)
 {
@@ -15,21 +15,21 @@ static int epmd_list_check_options(const void *options, struct discovery_reason 
 static int epmd_list_start(const struct discovery_env *given, const void *options, struct discovery **out,
                            struct discovery_reason *reason)
 {
-    struct discovery_env env = drive_env(given);
+    struct discovery_env env = driver_env(given);
     struct source *source;
     int error = epmd_list_check(options, reason);
     if (error != MESH_OK)
         return error;
     error = epmd_list_create(&env, options, &source);
     if (error != MESH_OK)
-        return drive_refuse("epmd", given, error, reason);
+        return driver_fail("epmd", given, error, reason);
     *out = must_calloc(1, sizeof **out);
-    drive_open(*out, &epmd_list_drive_ops, &env, source);
+    driver_open(*out, &epmd_list_drive_ops, &env, source);
     return MESH_OK;
 }
 
 const struct discovery_strategy discovery_epmd = {.name = "epmd",
                                                   .check = epmd_list_check_options,
                                                   .start = epmd_list_start,
-                                                  .stop = drive_close,
-                                                  .counts = drive_counts};
+                                                  .stop = driver_close,
+                                                  .counts = driver_counts};

@@ -24,7 +24,7 @@ static bool gossip_next(struct source *s, uint64_t now_ms, struct source_action 
     if (now_ms < g->send_ms)
         return false;
     g->send_ms = now_ms + 1 + s->roster.options.random(s->roster.options.context) % GOSSIP_EVERY_MS;
-    bool ready = g->codec.seal == NULL || random_bytes(iv, sizeof iv) == 0;
+    bool ready = g->codec.encrypt == NULL || random_bytes(iv, sizeof iv) == 0;
     size_t len = ready ? gossip_encode(&g->codec, s->own, iv, g->packet) : 0;
     g->sent += len != 0;
     g->failed += len == 0;

@@ -23,19 +23,19 @@ enum {
 static int gossip_codec_make_contexts(struct gossip_codec *c, const char *secret)
 {
     uint8_t hash[EVP_MAX_MD_SIZE];
-    EVP_CIPHER_CTX *seal = EVP_CIPHER_CTX_new(), *open = EVP_CIPHER_CTX_new();
-    int error = seal == NULL || open == NULL ? MESH_ENOMEM : MESH_OK;
+    EVP_CIPHER_CTX *encrypt = EVP_CIPHER_CTX_new(), *decrypt = EVP_CIPHER_CTX_new();
+    int error = encrypt == NULL || decrypt == NULL ? MESH_ENOMEM : MESH_OK;
     if (error == MESH_OK && (EVP_Digest(secret, strlen(secret), hash, NULL, EVP_sha256(), NULL) != 1 ||
-                             EVP_EncryptInit_ex(seal, EVP_aes_256_cbc(), NULL, hash, NULL) != 1 ||
-                             EVP_DecryptInit_ex(open, EVP_aes_256_cbc(), NULL, hash, NULL) != 1))
+                             EVP_EncryptInit_ex(encrypt, EVP_aes_256_cbc(), NULL, hash, NULL) != 1 ||
+                             EVP_DecryptInit_ex(decrypt, EVP_aes_256_cbc(), NULL, hash, NULL) != 1))
         error = MESH_ESYSTEM;
     OPENSSL_cleanse(hash, sizeof hash);
     if (error != MESH_OK) {
-        EVP_CIPHER_CTX_free(seal);
-        EVP_CIPHER_CTX_free(open);
+        EVP_CIPHER_CTX_free(encrypt);
+        EVP_CIPHER_CTX_free(decrypt);
         return error;
     }
-    *c = (struct gossip_codec){seal, open};
+    *c = (struct gossip_codec){encrypt, decrypt};
     return MESH_OK;
 }
 
@@ -52,8 +52,8 @@ int gossip_codec_init(struct gossip_codec *c, const char *secret)
 
 void gossip_codec_fini(struct gossip_codec *c)
 {
-    EVP_CIPHER_CTX_free(c->seal);
-    EVP_CIPHER_CTX_free(c->open);
+    EVP_CIPHER_CTX_free(c->encrypt);
+    EVP_CIPHER_CTX_free(c->decrypt);
     *c = (struct gossip_codec){NULL, NULL};
 }
 
@@ -83,31 +83,32 @@ size_t gossip_encode(struct gossip_codec *c, const char *name, const uint8_t iv[
 {
     uint8_t plain[GOSSIP_PLAIN_MAX_BYTES];
     int len = 0, last = 0;
-    if (c->seal == NULL)
+    if (c->encrypt == NULL)
         return gossip_codec_encode_plain(name, out);
     size_t plain_len = gossip_codec_encode_plain(name, plain);
     memcpy(out, iv, GOSSIP_IV_BYTES);
-    uint8_t *sealed = out + GOSSIP_IV_BYTES;
+    uint8_t *ciphertext = out + GOSSIP_IV_BYTES;
     ERR_set_mark();
-    bool done = EVP_EncryptInit_ex(c->seal, NULL, NULL, NULL, iv) == 1 &&
-                EVP_EncryptUpdate(c->seal, sealed, &len, plain, (int)plain_len) == 1 &&
-                EVP_EncryptFinal_ex(c->seal, sealed + len, &last) == 1;
+    bool done = EVP_EncryptInit_ex(c->encrypt, NULL, NULL, NULL, iv) == 1 &&
+                EVP_EncryptUpdate(c->encrypt, ciphertext, &len, plain, (int)plain_len) == 1 &&
+                EVP_EncryptFinal_ex(c->encrypt, ciphertext + len, &last) == 1;
     ERR_pop_to_mark();
     return done ? GOSSIP_IV_BYTES + (size_t)len + (size_t)last : 0;
 }
 
 /* Decrypts a packet into at most its own length. Returns false if the length or the padding is invalid. */
-static bool gossip_codec_unseal(struct gossip_codec *c, mesh_bytes packet, uint8_t out[GOSSIP_PACKET_MAX_BYTES],
-                                size_t *out_len)
+static bool gossip_codec_decrypt(struct gossip_codec *c, mesh_bytes packet, uint8_t out[GOSSIP_PACKET_MAX_BYTES],
+                                 size_t *out_len)
 {
     const uint8_t *iv = packet.data;
     int len = 0, last = 0;
     if (packet.len < GOSSIP_IV_BYTES + BLOCK_BYTES || packet.len % BLOCK_BYTES != 0)
         return false;
     ERR_set_mark();
-    bool done = EVP_DecryptInit_ex(c->open, NULL, NULL, NULL, iv) == 1 &&
-                EVP_DecryptUpdate(c->open, out, &len, iv + GOSSIP_IV_BYTES, (int)(packet.len - GOSSIP_IV_BYTES)) == 1 &&
-                EVP_DecryptFinal_ex(c->open, out + len, &last) == 1;
+    bool done =
+        EVP_DecryptInit_ex(c->decrypt, NULL, NULL, NULL, iv) == 1 &&
+        EVP_DecryptUpdate(c->decrypt, out, &len, iv + GOSSIP_IV_BYTES, (int)(packet.len - GOSSIP_IV_BYTES)) == 1 &&
+        EVP_DecryptFinal_ex(c->decrypt, out + len, &last) == 1;
     ERR_pop_to_mark();
     *out_len = (size_t)len + (size_t)last;
     return done;
@@ -158,9 +159,9 @@ enum gossip_verdict gossip_decode(struct gossip_codec *c, mesh_bytes packet, cha
     if (packet.len > GOSSIP_PACKET_MAX_BYTES)
         return GOSSIP_LONG;
     if (packet.len == 0)
-        return c->open == NULL ? GOSSIP_FOREIGN : GOSSIP_UNDECIPHERED;
-    if (c->open == NULL)
+        return c->decrypt == NULL ? GOSSIP_FOREIGN : GOSSIP_UNDECIPHERED;
+    if (c->decrypt == NULL)
         return gossip_codec_decode_plain(packet.data, packet.len, name);
-    return gossip_codec_unseal(c, packet, plain, &len) ? gossip_codec_decode_plain(plain, len, name)
-                                                       : GOSSIP_UNDECIPHERED;
+    return gossip_codec_decrypt(c, packet, plain, &len) ? gossip_codec_decode_plain(plain, len, name)
+                                                        : GOSSIP_UNDECIPHERED;
 }

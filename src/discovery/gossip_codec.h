@@ -42,7 +42,7 @@ enum gossip_verdict {
 };
 
 struct gossip_codec {
-    void *seal, *open; /* OpenSSL cipher contexts; NULL without a secret */
+    void *encrypt, *decrypt; /* OpenSSL cipher contexts; NULL without a secret */
 };
 
 /* secret is NULL for plain packets. After MESH_ENOMEM or MESH_ESYSTEM (OpenSSL failed) there is nothing to free. */

@@ -15,7 +15,7 @@
 #include <mesh/error.h>
 
 #include "base/alloc.h"
-#include "discovery/drive_io.h"
+#include "discovery/driver_io.h"
 #include "discovery/gossip.h"
 
 struct gossip_io {
@@ -26,7 +26,7 @@ struct gossip_io {
     char received[GOSSIP_PACKET_MAX_BYTES + 1]; /* one extra byte detects an oversized packet */
 };
 
-static void gossip_io_give_buffer(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
+static void gossip_io_on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
 {
     struct gossip_io *io = handle->data;
     (void)suggested;
@@ -40,8 +40,8 @@ static void gossip_io_on_packet(uv_udp_t *socket, ssize_t n, const uv_buf_t *buf
     (void)flags;               /* a truncated packet fills the buffer, and so counts as too long */
     if (from == NULL || n < 0) /* nothing more to read, or an error of an earlier send (ICMP) */
         return;
-    gossip_receive(io->base.source, (mesh_bytes){buf->base, (size_t)n}, drive_now_ms(&io->base));
-    drive_soon(&io->base);
+    gossip_receive(io->base.source, (mesh_bytes){buf->base, (size_t)n}, driver_now_ms(&io->base));
+    driver_schedule(&io->base);
 }
 
 static void gossip_io_perform(struct discovery *d, const struct source_action *action)
@@ -59,7 +59,7 @@ static void gossip_io_perform(struct discovery *d, const struct source_action *a
 static void gossip_io_on_socket_closed(uv_handle_t *handle)
 {
     struct gossip_io *io = handle->data;
-    drive_release(&io->base);
+    driver_release(&io->base);
 }
 
 static void gossip_io_close_socket(struct discovery *d)
@@ -67,7 +67,7 @@ static void gossip_io_close_socket(struct discovery *d)
     uv_close((uv_handle_t *)&((struct gossip_io *)d)->socket, gossip_io_on_socket_closed);
 }
 
-static const struct drive_ops gossip_io_ops = {.perform = gossip_io_perform, .close = gossip_io_close_socket};
+static const struct driver_ops gossip_io_ops = {.perform = gossip_io_perform, .close = gossip_io_close_socket};
 
 static struct sockaddr_in gossip_io_address_of(const uint8_t ip[4], uint16_t port)
 {
@@ -81,7 +81,7 @@ static int gossip_io_step(int error, const char *option, const char *value, stru
 {
     if (error == 0)
         return MESH_OK;
-    reason_say(reason, "gossip: %s %s: %s", option, value, uv_strerror(error));
+    discovery_explain(reason, "gossip: %s %s: %s", option, value, uv_strerror(error));
     return MESH_ESYSTEM;
 }
 
@@ -96,16 +96,17 @@ static int gossip_io_refuse_other_groups(uv_udp_t *socket)
 
 /* UV_ENODEV means that no interface has the address multicast_if, or that there is no route to the group, as on a
  * machine without a network. */
-static int gossip_io_enter(uv_udp_t *socket, const char *group, const char *interface, struct discovery_reason *reason)
+static int gossip_io_join_group(uv_udp_t *socket, const char *group, const char *interface,
+                                struct discovery_reason *reason)
 {
     const int error = uv_udp_set_membership(socket, group, interface, UV_JOIN_GROUP);
     if (interface != NULL)
         return gossip_io_step(error, "multicast_if", interface, reason);
     if (error != UV_ENODEV)
         return gossip_io_step(error, "multicast_addr", group, reason);
-    reason_say(reason,
-               "gossip: there is no route to %s: expected multicast_if, which is 127.0.0.1 for nodes of one machine",
-               group);
+    discovery_explain(
+        reason, "gossip: there is no route to %s: expected multicast_if, which is 127.0.0.1 for nodes of one machine",
+        group);
     return MESH_ESYSTEM;
 }
 
@@ -115,7 +116,7 @@ static int gossip_io_join(struct gossip_io *io, const mesh_gossip_options *o, ui
     const char *group = o->multicast_addr != NULL ? o->multicast_addr : GOSSIP_MULTICAST_ADDR;
     int error = gossip_io_step(gossip_io_refuse_other_groups(&io->socket), "multicast", "", reason);
     if (error == MESH_OK)
-        error = gossip_io_enter(&io->socket, group, o->multicast_if, reason);
+        error = gossip_io_join_group(&io->socket, group, o->multicast_if, reason);
     if (error == MESH_OK && o->multicast_if != NULL)
         error = gossip_io_step(uv_udp_set_multicast_interface(&io->socket, o->multicast_if), "multicast_if",
                                o->multicast_if, reason);
@@ -139,7 +140,7 @@ static int gossip_io_open_socket(struct gossip_io *io, const mesh_gossip_options
     if (error == MESH_OK && !o->broadcast_only)
         error = gossip_io_join(io, o, a->ttl, reason);
     if (error == MESH_OK)
-        error = gossip_io_step(uv_udp_recv_start(&io->socket, gossip_io_give_buffer, gossip_io_on_packet), "port", port,
+        error = gossip_io_step(uv_udp_recv_start(&io->socket, gossip_io_on_alloc, gossip_io_on_packet), "port", port,
                                reason);
     return error;
 }
@@ -153,7 +154,7 @@ static int gossip_io_start(const struct discovery_env *given, const void *option
                            struct discovery_reason *reason)
 {
     const mesh_gossip_options *o = options;
-    struct discovery_env env = drive_env(given);
+    struct discovery_env env = driver_env(given);
     struct gossip_addresses addresses;
     struct source *source;
     int error = gossip_options_check(o, &addresses, reason);
@@ -161,21 +162,24 @@ static int gossip_io_start(const struct discovery_env *given, const void *option
         return error;
     error = gossip_create(&env, o, &source);
     if (error != MESH_OK)
-        return drive_refuse("gossip", given, error, reason);
+        return driver_fail("gossip", given, error, reason);
     struct gossip_io *io = must_calloc(1, sizeof *io);
     io->target = gossip_io_address_of(addresses.multicast_addr, addresses.port);
     io->socket.data = io;
-    drive_open(&io->base, &gossip_io_ops, &env, source);
-    drive_hold(&io->base);
+    driver_open(&io->base, &gossip_io_ops, &env, source);
+    driver_hold(&io->base);
     uv_udp_init(env.loop, &io->socket); /* opens nothing yet, and so cannot fail */
     error = gossip_io_open_socket(io, o, &addresses, reason);
     if (error != MESH_OK) {
-        drive_close(&io->base, NULL, NULL);
+        driver_close(&io->base, NULL, NULL);
         return error;
     }
     *out = &io->base;
     return MESH_OK;
 }
 
-const struct discovery_strategy discovery_gossip = {
-    .name = "gossip", .check = gossip_io_check, .start = gossip_io_start, .stop = drive_close, .counts = drive_counts};
+const struct discovery_strategy discovery_gossip = {.name = "gossip",
+                                                    .check = gossip_io_check,
+                                                    .start = gossip_io_start,
+                                                    .stop = driver_close,
+                                                    .counts = driver_counts};

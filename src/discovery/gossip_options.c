@@ -30,7 +30,7 @@ static bool gossip_options_is_group(const uint8_t address[4])
 static int gossip_options_refuse_address(const char *option, const char *text, const char *expected,
                                          struct discovery_reason *reason)
 {
-    reason_say(reason, "gossip: %s: expected %s, got \"%s\"", option, expected, text);
+    discovery_explain(reason, "gossip: %s: expected %s, got \"%s\"", option, expected, text);
     return MESH_EINVAL;
 }
 
@@ -59,10 +59,10 @@ static int gossip_options_check_target(const mesh_gossip_options *o, struct goss
                                        struct discovery_reason *reason)
 {
     const char *target = o->multicast_addr != NULL ? o->multicast_addr : GOSSIP_MULTICAST_ADDR;
-    bool sound = gossip_options_parse_ipv4(target, a->multicast_addr);
-    if (!o->broadcast_only && (!sound || !gossip_options_is_group(a->multicast_addr)))
+    bool valid = gossip_options_parse_ipv4(target, a->multicast_addr);
+    if (!o->broadcast_only && (!valid || !gossip_options_is_group(a->multicast_addr)))
         return gossip_options_refuse_address("multicast_addr", target, "a group, 224.0.0.0 to 239.255.255.255", reason);
-    if (o->broadcast_only && (!sound || gossip_options_is_group(a->multicast_addr)))
+    if (o->broadcast_only && (!valid || gossip_options_is_group(a->multicast_addr)))
         return gossip_options_refuse_address("multicast_addr", target,
                                              "with broadcast_only a broadcast address such as 255.255.255.255", reason);
     return MESH_OK;
@@ -74,11 +74,12 @@ int gossip_options_check(const mesh_gossip_options *o, struct gossip_addresses *
                                  .ttl = (uint8_t)(o->multicast_ttl != 0 ? o->multicast_ttl : 1)};
     int error = discovery_check_port("gossip", "port", o->port, reason);
     if (error == MESH_OK && o->multicast_ttl > 255) {
-        reason_say(reason, "gossip: multicast_ttl: expected 1 to 255, got %u", o->multicast_ttl);
+        discovery_explain(reason, "gossip: multicast_ttl: expected 1 to 255, got %u", o->multicast_ttl);
         error = MESH_EINVAL;
     }
     if (error == MESH_OK && o->secret != NULL && o->secret[0] == 0) {
-        reason_say(reason, "gossip: secret: expected one character or more, got none (leave it out for plain packets)");
+        discovery_explain(reason,
+                          "gossip: secret: expected one character or more, got none (leave it out for plain packets)");
         error = MESH_EINVAL;
     }
     if (error == MESH_OK)

@@ -7,12 +7,13 @@ int discovery_check_timing(const char *strategy, const char *interval, uint32_t 
                            struct discovery_reason *reason)
 {
     if (interval_ms != 0 && (interval_ms < DISCOVERY_INTERVAL_MIN_MS || interval_ms > DISCOVERY_INTERVAL_MAX_MS)) {
-        reason_say(reason, "%s: %s: expected %d to %d ms, got %u", strategy, interval, DISCOVERY_INTERVAL_MIN_MS,
-                   DISCOVERY_INTERVAL_MAX_MS, interval_ms);
+        discovery_explain(reason, "%s: %s: expected %d to %d ms, got %u", strategy, interval, DISCOVERY_INTERVAL_MIN_MS,
+                          DISCOVERY_INTERVAL_MAX_MS, interval_ms);
         return MESH_EINVAL;
     }
     if (per_second > DISCOVERY_PER_SECOND_MAX) {
-        reason_say(reason, "%s: per_second: expected 1 to %d, got %u", strategy, DISCOVERY_PER_SECOND_MAX, per_second);
+        discovery_explain(reason, "%s: per_second: expected 1 to %d, got %u", strategy, DISCOVERY_PER_SECOND_MAX,
+                          per_second);
         return MESH_EINVAL;
     }
     return MESH_OK;
@@ -22,6 +23,6 @@ int discovery_check_port(const char *strategy, const char *option, uint32_t port
 {
     if (port <= 65535)
         return MESH_OK;
-    reason_say(reason, "%s: %s: expected 1 to 65535, got %u", strategy, option, port);
+    discovery_explain(reason, "%s: %s: expected 1 to 65535, got %u", strategy, option, port);
     return MESH_EINVAL;
 }

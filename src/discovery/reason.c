@@ -4,7 +4,7 @@
 
 #include "discovery/reason.h"
 
-void reason_say(struct discovery_reason *reason, const char *format, ...)
+void discovery_explain(struct discovery_reason *reason, const char *format, ...)
 {
     va_list arguments;
     if (reason == NULL)

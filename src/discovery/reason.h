@@ -7,6 +7,6 @@ struct discovery_reason {
 };
 
 /* Writes the sentence, as printf does. reason may be NULL: then nothing happens. Any thread. */
-void reason_say(struct discovery_reason *reason, const char *format, ...) __attribute__((format(printf, 2, 3)));
+void discovery_explain(struct discovery_reason *reason, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
 #endif

@@ -25,7 +25,7 @@ enum { ROSTER_SAMPLE = 32 };
 
 void roster_init(struct roster *r, const struct roster_options *options)
 {
-    assert(options->first_ms > 0 && options->first_ms <= options->most_ms && options->per_second > 0);
+    assert(options->first_ms > 0 && options->first_ms <= options->max_ms && options->per_second > 0);
     memset(r, 0, sizeof *r);
     r->options = *options;
 }
@@ -70,13 +70,13 @@ static bool roster_grow(struct roster *r)
 }
 
 /* Samples untrusted entries, and returns the one whose listing expires first, or r->count if there is none. */
-static size_t roster_choose_old(struct roster *r)
+static size_t roster_choose_victim(struct roster *r)
 {
     size_t found = r->count;
     unsigned sampled = 0;
-    for (size_t looked = 0; looked < r->count && sampled < ROSTER_SAMPLE; looked++) {
-        size_t i = r->hand < r->count ? r->hand : 0;
-        r->hand = i + 1;
+    for (size_t scanned = 0; scanned < r->count && sampled < ROSTER_SAMPLE; scanned++) {
+        size_t i = r->evict_cursor < r->count ? r->evict_cursor : 0;
+        r->evict_cursor = i + 1;
         if (r->peer[i].trusted)
             continue;
         sampled++;
@@ -87,20 +87,20 @@ static size_t roster_choose_old(struct roster *r)
 }
 
 /* Chooses the index for a new name. */
-static enum roster_outcome roster_make_place(struct roster *r, size_t *place)
+static enum roster_outcome roster_find_index(struct roster *r, size_t *index)
 {
     if (r->count < ROSTER_MAX) {
         if (r->count == r->cap && !roster_grow(r))
             return ROSTER_FULL;
-        *place = r->count;
+        *index = r->count;
         return ROSTER_LISTED;
     }
-    *place = roster_choose_old(r);
-    return *place == r->count ? ROSTER_FULL : ROSTER_DISPLACED;
+    *index = roster_choose_victim(r);
+    return *index == r->count ? ROSTER_FULL : ROSTER_EVICTED;
 }
 
 /* Maintains trusted_ms after an entry's due time has changed. */
-static void roster_expect(struct roster *r, const struct roster_peer *peer)
+static void roster_track_trusted(struct roster *r, const struct roster_peer *peer)
 {
     if (peer->trusted && peer->due_ms < r->trusted_ms)
         r->trusted_ms = peer->due_ms;
@@ -109,21 +109,21 @@ static void roster_expect(struct roster *r, const struct roster_peer *peer)
 static enum roster_outcome roster_add(struct roster *r, mesh_bytes name, uint32_t hash,
                                       const struct roster_peer *values)
 {
-    size_t place;
-    enum roster_outcome outcome = roster_make_place(r, &place);
+    size_t index;
+    enum roster_outcome outcome = roster_find_index(r, &index);
     char *copy = outcome == ROSTER_FULL ? NULL : malloc(name.len + 1);
     if (copy == NULL)
         return ROSTER_FULL;
     memcpy(copy, name.data, name.len);
     copy[name.len] = 0;
-    if (outcome == ROSTER_DISPLACED)
-        free(r->peer[place].name);
+    if (outcome == ROSTER_EVICTED)
+        free(r->peer[index].name);
     else
         r->count++;
-    r->hashes[place] = hash;
-    r->peer[place] = *values;
-    r->peer[place].name = copy;
-    roster_expect(r, &r->peer[place]);
+    r->hashes[index] = hash;
+    r->peer[index] = *values;
+    r->peer[index].name = copy;
+    roster_track_trusted(r, &r->peer[index]);
     return outcome;
 }
 
@@ -144,7 +144,7 @@ static enum roster_outcome roster_list_peer(struct roster *r, mesh_bytes name, u
         peer->trusted = r->options.connected(r->options.context, peer->name);
     if (peer->attempts == 0)
         peer->due_ms = now_ms;
-    roster_expect(r, peer);
+    roster_track_trusted(r, peer);
     return ROSTER_LISTED;
 }
 
@@ -178,11 +178,11 @@ static uint64_t roster_later(struct roster *r, uint64_t now_ms, uint64_t delay_m
 static uint64_t roster_delay_of(const struct roster *r, uint8_t attempts)
 {
     uint64_t delay_ms = (uint64_t)r->options.first_ms << (attempts < 16 ? attempts : 16);
-    return delay_ms < r->options.most_ms ? delay_ms : r->options.most_ms;
+    return delay_ms < r->options.max_ms ? delay_ms : r->options.max_ms;
 }
 
 /* Removes entry i, and returns its name, which is valid until the next roster_next. */
-static const char *roster_take_out(struct roster *r, size_t i)
+static const char *roster_remove(struct roster *r, size_t i)
 {
     r->removed = r->peer[i].name;
     r->count--;
@@ -192,20 +192,20 @@ static const char *roster_take_out(struct roster *r, size_t i)
 }
 
 /* Returns the event for entry i, which is due, and reschedules or removes it. */
-static enum roster_news roster_judge(struct roster *r, size_t i, uint64_t now_ms, const char **name)
+static enum roster_event roster_process(struct roster *r, size_t i, uint64_t now_ms, const char **name)
 {
     struct roster_peer *peer = &r->peer[i];
     if (r->options.connected(r->options.context, peer->name)) {
         peer->trusted = true;
         peer->attempts = 0;
         if (r->round_ms <= now_ms)
-            r->round_ms = roster_later(r, now_ms, r->options.most_ms);
+            r->round_ms = roster_later(r, now_ms, r->options.max_ms);
         peer->due_ms = r->round_ms;
-        roster_expect(r, peer);
+        roster_track_trusted(r, peer);
         return ROSTER_NOTHING;
     }
     if (peer->until_ms <= now_ms) {
-        *name = roster_take_out(r, i);
+        *name = roster_remove(r, i);
         return ROSTER_GONE;
     }
     r->reported++;
@@ -216,31 +216,31 @@ static enum roster_news roster_judge(struct roster *r, size_t i, uint64_t now_ms
 }
 
 /* Returns the first event among the trusted or the untrusted entries. */
-static enum roster_news roster_look(struct roster *r, uint64_t now_ms, bool trusted, const char **name)
+static enum roster_event roster_scan(struct roster *r, uint64_t now_ms, bool trusted, const char **name)
 {
     for (size_t left = r->count; left > 0; left--) {
         size_t i = r->cursor < r->count ? r->cursor : 0;
         r->cursor = i + 1;
         if (r->peer[i].due_ms > now_ms || r->peer[i].trusted != trusted)
             continue;
-        enum roster_news news = roster_judge(r, i, now_ms, name);
-        if (news != ROSTER_NOTHING)
-            return news;
+        enum roster_event event = roster_process(r, i, now_ms, name);
+        if (event != ROSTER_NOTHING)
+            return event;
     }
     return ROSTER_NOTHING;
 }
 
 /* Trusted entries are few or rarely due, so trusted_ms avoids scanning for them on every call. */
-static enum roster_news roster_look_trusted(struct roster *r, uint64_t now_ms, const char **name)
+static enum roster_event roster_scan_trusted(struct roster *r, uint64_t now_ms, const char **name)
 {
     if (now_ms < r->trusted_ms)
         return ROSTER_NOTHING;
-    enum roster_news news = roster_look(r, now_ms, true, name);
-    if (news != ROSTER_NOTHING)
-        return news;
+    enum roster_event event = roster_scan(r, now_ms, true, name);
+    if (event != ROSTER_NOTHING)
+        return event;
     r->trusted_ms = ROSTER_FOREVER;
     for (size_t i = 0; i < r->count; i++)
-        roster_expect(r, &r->peer[i]);
+        roster_track_trusted(r, &r->peer[i]);
     return ROSTER_NOTHING;
 }
 
@@ -249,7 +249,7 @@ static bool roster_may_report(const struct roster *r)
     return r->reported < r->options.per_second;
 }
 
-enum roster_news roster_next(struct roster *r, uint64_t now_ms, const char **name)
+enum roster_event roster_next(struct roster *r, uint64_t now_ms, const char **name)
 {
     free(r->removed);
     r->removed = NULL;
@@ -259,8 +259,8 @@ enum roster_news roster_next(struct roster *r, uint64_t now_ms, const char **nam
     }
     if (!roster_may_report(r))
         return ROSTER_NOTHING;
-    enum roster_news news = roster_look_trusted(r, now_ms, name);
-    return news != ROSTER_NOTHING ? news : roster_look(r, now_ms, false, name);
+    enum roster_event event = roster_scan_trusted(r, now_ms, name);
+    return event != ROSTER_NOTHING ? event : roster_scan(r, now_ms, false, name);
 }
 
 uint64_t roster_next_ms(const struct roster *r)

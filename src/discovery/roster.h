@@ -25,7 +25,7 @@ struct roster_peer;
 
 struct roster_options {
     const char *own; /* this node's name, which is never reported; must outlive the roster */
-    uint32_t first_ms, most_ms;
+    uint32_t first_ms, max_ms;
     uint32_t per_second;
     bool (*connected)(void *context, const char *name);
     uint64_t (*random)(void *context);
@@ -37,7 +37,7 @@ struct roster {
     uint32_t *hashes; /* hashes[i] belongs to peer[i]; separate, for a compact search */
     struct roster_peer *peer;
     size_t count, cap;
-    size_t hand;         /* start of the next eviction sample */
+    size_t evict_cursor; /* start of the next eviction sample */
     size_t cursor;       /* start of the next scan, for fairness */
     uint64_t trusted_ms; /* no trusted name is due before this */
     uint64_t round_ms;   /* next check of the connected names */
@@ -50,10 +50,10 @@ void roster_init(struct roster *r, const struct roster_options *options);
 void roster_fini(struct roster *r);
 
 enum roster_outcome {
-    ROSTER_LISTED,    /* added or refreshed */
-    ROSTER_OWN,       /* this node's name: ignored */
-    ROSTER_DISPLACED, /* added, by evicting another name */
-    ROSTER_FULL,      /* not added: no name can be evicted, or out of memory */
+    ROSTER_LISTED,  /* added or refreshed */
+    ROSTER_OWN,     /* this node's name: ignored */
+    ROSTER_EVICTED, /* added, by evicting another name */
+    ROSTER_FULL,    /* not added: no name can be evicted, or out of memory */
 };
 
 /* Lists a valid node name, which is copied, until until_ms. group is any number, for roster_unlist. A name that is not
@@ -67,11 +67,11 @@ enum roster_outcome roster_list_fixed(struct roster *r, mesh_bytes name, uint64_
 /* Expires all names in a group. Names that are listed again before they are due are unaffected. */
 void roster_unlist(struct roster *r, uint16_t group);
 
-enum roster_news { ROSTER_NOTHING, ROSTER_SEEN, ROSTER_GONE };
+enum roster_event { ROSTER_NOTHING, ROSTER_SEEN, ROSTER_GONE };
 
 /* Returns the next event, with *name valid until the next call on the roster. Call it until ROSTER_NOTHING. After
  * per_second ROSTER_SEEN events, it returns ROSTER_NOTHING for the rest of that second. */
-enum roster_news roster_next(struct roster *r, uint64_t now_ms, const char **name);
+enum roster_event roster_next(struct roster *r, uint64_t now_ms, const char **name);
 
 /* When roster_next is next due; ROSTER_FOREVER if the roster is empty. */
 uint64_t roster_next_ms(const struct roster *r);

@@ -18,10 +18,10 @@ int source_init(struct source *s, const struct source_ops *ops, const struct dis
         return MESH_EBADNAME;
     s->ops = ops;
     s->own = must_copy(env->node, strlen(env->node));
-    uint32_t most_ms = interval_ms != 0 ? interval_ms : DISCOVERY_INTERVAL_MS;
+    uint32_t max_ms = interval_ms != 0 ? interval_ms : DISCOVERY_INTERVAL_MS;
     roster_init(&s->roster, &(struct roster_options){.own = s->own,
-                                                     .first_ms = most_ms < FIRST_RETRY_MS ? most_ms : FIRST_RETRY_MS,
-                                                     .most_ms = most_ms,
+                                                     .first_ms = max_ms < FIRST_RETRY_MS ? max_ms : FIRST_RETRY_MS,
+                                                     .max_ms = max_ms,
                                                      .per_second = per_second != 0 ? per_second : DISCOVERY_PER_SECOND,
                                                      .connected = env->connected,
                                                      .random = env->random,
@@ -44,7 +44,7 @@ void source_destroy(struct source *s)
 enum roster_outcome source_list(struct source *s, mesh_bytes name, uint16_t group, uint64_t now_ms, uint64_t until_ms)
 {
     enum roster_outcome outcome = roster_list(&s->roster, name, group, now_ms, until_ms);
-    s->displaced += outcome == ROSTER_DISPLACED;
+    s->evicted += outcome == ROSTER_EVICTED;
     s->full += outcome == ROSTER_FULL;
     return outcome;
 }
@@ -53,16 +53,16 @@ bool source_next(struct source *s, uint64_t now_ms, struct source_action *out)
 {
     if (s->ops->next != NULL && s->ops->next(s, now_ms, out))
         return true;
-    enum roster_news news = roster_next(&s->roster, now_ms, &out->name);
-    s->seen += news == ROSTER_SEEN;
-    s->gone += news == ROSTER_GONE;
-    out->kind = news == ROSTER_GONE ? ACTION_GONE : ACTION_SEEN;
-    return news != ROSTER_NOTHING;
+    enum roster_event event = roster_next(&s->roster, now_ms, &out->name);
+    s->seen += event == ROSTER_SEEN;
+    s->gone += event == ROSTER_GONE;
+    out->kind = event == ROSTER_GONE ? ACTION_GONE : ACTION_SEEN;
+    return event != ROSTER_NOTHING;
 }
 
-bool source_heard(const struct source *s)
+bool source_is_ready(const struct source *s)
 {
-    return s->ops->heard == NULL || s->ops->heard(s);
+    return s->ops->ready == NULL || s->ops->ready(s);
 }
 
 uint64_t source_next_ms(const struct source *s)
@@ -84,6 +84,6 @@ size_t source_counts(const struct source *s, struct discovery_count *out, size_t
     size_t n = s->ops->counts != NULL ? s->ops->counts(s, out, max) : 0;
     n = source_count(out, max, n, "nodes_seen", s->seen);
     n = source_count(out, max, n, "nodes_gone", s->gone);
-    n = source_count(out, max, n, "names_displaced", s->displaced);
+    n = source_count(out, max, n, "names_displaced", s->evicted);
     return source_count(out, max, n, "names_without_room", s->full);
 }

@@ -10,10 +10,10 @@
 #include "discovery/roster.h"
 
 enum action_kind {
-    ACTION_SEEN, /* report `name` as seen */
-    ACTION_GONE, /* report `name` as gone */
-    ACTION_SEND, /* multicast or broadcast `packet` */
-    ACTION_ASK,  /* query epmd (epmd_poll.h) or DNS (dns.h), and pass the result back */
+    ACTION_SEEN,  /* report `name` as seen */
+    ACTION_GONE,  /* report `name` as gone */
+    ACTION_SEND,  /* multicast or broadcast `packet` */
+    ACTION_QUERY, /* query epmd (epmd_poll.h) or DNS (dns.h), and pass the result back */
 };
 
 struct source_action {
@@ -33,7 +33,7 @@ struct source_ops {
     uint64_t (*next_ms)(const struct source *s);
 
     /* Whether each query has been answered at least once. NULL if the source has no queries. */
-    bool (*heard)(const struct source *s);
+    bool (*ready)(const struct source *s);
 
     /* Writes the source's own counters, like discovery_strategy.counts. May be NULL. */
     size_t (*counts)(const struct source *s, struct discovery_count *out, size_t max);
@@ -47,8 +47,8 @@ struct source {
     const struct source_ops *ops;
     struct roster roster;
     char *own;
-    uint64_t seen, gone;      /* reports made */
-    uint64_t displaced, full; /* names evicted, and names rejected for lack of room */
+    uint64_t seen, gone;    /* reports made */
+    uint64_t evicted, full; /* names evicted, and names rejected for lack of room */
 };
 
 /* Initializes a zeroed, heap-allocated s. env->random must not be NULL. Returns MESH_EBADNAME if env->node is invalid;
@@ -66,7 +66,7 @@ enum roster_outcome source_list(struct source *s, mesh_bytes name, uint16_t grou
 bool source_next(struct source *s, uint64_t now_ms, struct source_action *out);
 
 /* Whether the first round of queries is answered. Its nodes have been reported once source_next returns false. */
-bool source_heard(const struct source *s);
+bool source_is_ready(const struct source *s);
 
 /* When source_next is next due, unless input arrives earlier. */
 uint64_t source_next_ms(const struct source *s);

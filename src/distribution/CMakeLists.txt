@@ -1,8 +1,9 @@
-# One file a line. What ends in _io knows sockets; the others are pure.
+# One file per line. Files that end in _io use sockets or libuv; the others do no I/O.
 mesh_sources(
     acceptor_io.c
     atoms_in.c
     atoms_out.c
+    buffer_pool.c
     connect_io.c
     control.c
     control_put.c
@@ -14,21 +15,20 @@ mesh_sources(
     epmd_server_io.c
     frame.c
     handshake.c
+    link_request.c
     names.c
-    net_again_io.c
+    net_attempt_io.c
     net_dial_io.c
     net_io.c
     net_link_io.c
+    net_resume_io.c
     net_send_io.c
-    net_shake_io.c
-    net_shard_io.c
-    opening.c
+    net_worker_io.c
     outbox.c
     outbox_sent.c
-    patience.c
     peers.c
+    read_delay.c
     refusal.c
     socket_io.c
-    spares.c
-    stump.c
-    tls_io.c)
+    tls_io.c
+    truncated.c)

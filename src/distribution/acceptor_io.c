@@ -7,7 +7,7 @@
 
 #include "distribution/socket_io.h"
 
-enum { AT_ONCE = 64 };
+enum { ACCEPTS_PER_POLL = 64 };
 
 static void acceptor_on_readable(uv_poll_t *poll, int status, int events);
 
@@ -17,11 +17,11 @@ static void acceptor_resume(uv_timer_t *timer)
     uv_poll_start(&a->poll, UV_READABLE, acceptor_on_readable);
 }
 
-static void acceptor_pause_for(struct acceptor *a, int error)
+static void acceptor_pause(struct acceptor *a, int error)
 {
     uv_poll_stop(&a->poll);
-    uv_update_time(a->again.loop);
-    uv_timer_start(&a->again, acceptor_resume, ACCEPTOR_PAUSE_MS, 0);
+    uv_update_time(a->retry_timer.loop);
+    uv_timer_start(&a->retry_timer, acceptor_resume, ACCEPTOR_PAUSE_MS, 0);
     if (a->fns->paused != NULL)
         a->fns->paused(a->context, error);
 }
@@ -31,15 +31,15 @@ static void acceptor_on_readable(uv_poll_t *poll, int status, int events)
     struct acceptor *a = poll->data;
     (void)events;
     if (status < 0) {
-        acceptor_pause_for(a, -status);
+        acceptor_pause(a, -status);
         return;
     }
-    for (int i = 0; i < AT_ONCE && !a->closing; i++) {
+    for (int i = 0; i < ACCEPTS_PER_POLL && !a->closing; i++) {
         int fd = socket_accept(a->fd);
         if (fd >= 0) {
             a->fns->accepted(a->context, fd);
         } else if (fd == -EMFILE || fd == -ENFILE || fd == -ENOBUFS || fd == -ENOMEM) {
-            acceptor_pause_for(a, -fd);
+            acceptor_pause(a, -fd);
             return;
         } else if (fd == -EAGAIN || fd == -EWOULDBLOCK) {
             return;
@@ -52,8 +52,8 @@ int acceptor_open(struct acceptor *a, uv_loop_t *loop, int fd, const struct acce
     *a = (struct acceptor){.fns = fns, .context = context, .fd = fd};
     if (uv_poll_init(loop, &a->poll, fd) != 0)
         return MESH_ESYSTEM;
-    uv_timer_init(loop, &a->again);
-    a->poll.data = a->again.data = a;
+    uv_timer_init(loop, &a->retry_timer);
+    a->poll.data = a->retry_timer.data = a;
     a->handles = 2;
     uv_poll_start(&a->poll, UV_READABLE, acceptor_on_readable);
     return MESH_OK;
@@ -70,6 +70,6 @@ void acceptor_close(struct acceptor *a)
 {
     a->closing = true;
     uv_close((uv_handle_t *)&a->poll, acceptor_on_closed);
-    uv_close((uv_handle_t *)&a->again, acceptor_on_closed);
+    uv_close((uv_handle_t *)&a->retry_timer, acceptor_on_closed);
     socket_close(a->fd);
 }

@@ -23,7 +23,7 @@ struct acceptor {
     const struct acceptor_fns *fns;
     void *context;
     uv_poll_t poll;
-    uv_timer_t again;
+    uv_timer_t retry_timer;
     int fd;
     unsigned handles;
     bool closing;

@@ -14,7 +14,7 @@ struct atoms_in_entry {
 };
 
 struct atoms_in {
-    struct atoms_in_entry *places[ATOMS_PLACES]; /* NULL: never defined */
+    struct atoms_in_entry *slots[ATOMS_SLOTS]; /* NULL: never defined */
 };
 
 enum { ATOMS_IN_FLAG_NEW = 8, FLAG_SEGMENT = 7, FLAG_LONG = 1, SHORT_TEXT_BYTES = 255, CHARACTERS_MAX = 255 };
@@ -57,8 +57,8 @@ void atoms_in_destroy(struct atoms_in *in)
 {
     if (in == NULL)
         return;
-    for (uint32_t i = 0; i < ATOMS_PLACES; i++)
-        atoms_in_atom_release(in->places[i]);
+    for (uint32_t i = 0; i < ATOMS_SLOTS; i++)
+        atoms_in_atom_release(in->slots[i]);
     free(in);
 }
 
@@ -74,7 +74,7 @@ void atoms_refs_free(struct atoms_refs *refs)
 /* ---- distribution header ----------------------------------------------------------------------------------------- */
 
 /* Reads the text of a new atom into its cache slot. */
-static enum refusal atoms_in_define(struct atoms_in_entry **place, struct cursor *c, bool is_long)
+static enum refusal atoms_in_define(struct atoms_in_entry **slot, struct cursor *c, bool is_long)
 {
     size_t characters = 0;
     const size_t len = is_long ? cursor_u16(c) : cursor_u8(c);
@@ -86,25 +86,25 @@ static enum refusal atoms_in_define(struct atoms_in_entry **place, struct cursor
     struct atoms_in_entry *atom = atoms_in_atom_create(text);
     if (atom == NULL)
         return REFUSAL_MEMORY;
-    atoms_in_atom_release(*place);
-    *place = atom;
+    atoms_in_atom_release(*slot);
+    *slot = atom;
     return REFUSAL_NONE;
 }
 
 static enum refusal atoms_in_read_reference(struct atoms_in *in, struct cursor *c, uint8_t flags, bool is_long,
                                             struct atoms_refs *refs)
 {
-    struct atoms_in_entry **place = &in->places[(size_t)(flags & FLAG_SEGMENT) << 8 | cursor_u8(c)];
+    struct atoms_in_entry **slot = &in->slots[(size_t)(flags & FLAG_SEGMENT) << 8 | cursor_u8(c)];
     enum refusal why = c->failed ? REFUSAL_MALFORMED : REFUSAL_NONE;
     if (why == REFUSAL_NONE && flags & ATOMS_IN_FLAG_NEW)
-        why = atoms_in_define(place, c, is_long);
-    if (why == REFUSAL_NONE && *place == NULL)
+        why = atoms_in_define(slot, c, is_long);
+    if (why == REFUSAL_NONE && *slot == NULL)
         why = REFUSAL_ATOM_UNKNOWN;
     if (why != REFUSAL_NONE)
         return why;
-    (*place)->refs++;
-    refs->list[refs->count++] = *place;
-    refs->bytes += (*place)->len;
+    (*slot)->refs++;
+    refs->list[refs->count++] = *slot;
+    refs->bytes += (*slot)->len;
     return REFUSAL_NONE;
 }
 
@@ -142,7 +142,7 @@ struct atoms_in_expansion {
     const struct atoms_refs *refs;
     const uint8_t *at, *end;
     const uint8_t *from; /* the input from here to `at` is not yet copied */
-    size_t most;
+    size_t max;
     struct block *block;
     size_t len;                /* of the output */
     struct atoms_in_fun *funs; /* the funs that enclose `at`, innermost last */
@@ -150,16 +150,16 @@ struct atoms_in_expansion {
 };
 
 /* Reserves n bytes of output, plus TOKEN_SLACK_BYTES. */
-static enum refusal atoms_in_make_room(struct atoms_in_expansion *x, size_t n)
+static enum refusal atoms_in_reserve(struct atoms_in_expansion *x, size_t n)
 {
-    if (n > x->most - x->len)
+    if (n > x->max - x->len)
         return REFUSAL_TOO_BIG;
     const size_t needed = x->len + n + TOKEN_SLACK_BYTES;
     if (needed <= x->block->len)
         return REFUSAL_NONE;
     size_t len = 2 * needed;
-    if (len > x->most + TOKEN_SLACK_BYTES)
-        len = x->most + TOKEN_SLACK_BYTES;
+    if (len > x->max + TOKEN_SLACK_BYTES)
+        len = x->max + TOKEN_SLACK_BYTES;
     struct block *grown = block_resize(x->block, len);
     if (grown == NULL)
         return REFUSAL_MEMORY;
@@ -168,14 +168,14 @@ static enum refusal atoms_in_make_room(struct atoms_in_expansion *x, size_t n)
 }
 
 /* Copies the input scanned so far, and reserves n more bytes. */
-static enum refusal atoms_in_catch_up(struct atoms_in_expansion *x, size_t n)
+static enum refusal atoms_in_copy_pending(struct atoms_in_expansion *x, size_t n)
 {
-    const size_t passed = (size_t)(x->at - x->from);
-    enum refusal why = atoms_in_make_room(x, passed + n);
+    const size_t pending = (size_t)(x->at - x->from);
+    enum refusal why = atoms_in_reserve(x, pending + n);
     if (why != REFUSAL_NONE)
         return why;
-    token_copy(x->block->bytes + x->len, x->from, passed, (size_t)(x->end - x->from));
-    x->len += passed;
+    token_copy(x->block->bytes + x->len, x->from, pending, (size_t)(x->end - x->from));
+    x->len += pending;
     x->from = x->at;
     return REFUSAL_NONE;
 }
@@ -188,7 +188,7 @@ static enum refusal atoms_in_put_atom(struct atoms_in_expansion *x)
     if (x->at[1] >= x->refs->count)
         return REFUSAL_ATOM_UNKNOWN;
     const struct atoms_in_entry *atom = x->refs->list[x->at[1]];
-    enum refusal why = atoms_in_catch_up(x, atom->len);
+    enum refusal why = atoms_in_copy_pending(x, atom->len);
     if (why != REFUSAL_NONE)
         return why;
     token_copy(x->block->bytes + x->len, atom->bytes, atom->len, TOKEN_SLACK_BYTES);
@@ -199,7 +199,7 @@ static enum refusal atoms_in_put_atom(struct atoms_in_expansion *x)
 }
 
 /* Advances over the node atom of a pid, port or reference, and the `tail` bytes after it. */
-static enum refusal atoms_in_pass_node(struct atoms_in_expansion *x, size_t tail)
+static enum refusal atoms_in_scan_node(struct atoms_in_expansion *x, size_t tail)
 {
     struct token atom;
     if (x->at < x->end && *x->at == TAG_CACHED_ATOM) {
@@ -220,9 +220,9 @@ static enum refusal atoms_in_pass_node(struct atoms_in_expansion *x, size_t tail
 /* x->at points to a fun's tag, and at least TOKEN_FUN_BYTES are available. */
 static enum refusal atoms_in_begin_fun(struct atoms_in_expansion *x)
 {
-    const uint8_t *inside_of = x->fun_count > 0 ? x->funs[x->fun_count - 1].end : x->end;
+    const uint8_t *limit = x->fun_count > 0 ? x->funs[x->fun_count - 1].end : x->end;
     const uint32_t size = wire_u32(x->at + 1);
-    if (size < TOKEN_FUN_BYTES - 1 || size > (size_t)(inside_of - x->at - 1))
+    if (size < TOKEN_FUN_BYTES - 1 || size > (size_t)(limit - x->at - 1))
         return REFUSAL_TERM;
     if (x->fun_count == x->fun_cap) {
         struct atoms_in_fun *funs = alloc_grow(x->funs, &x->fun_cap, 4, sizeof *funs);
@@ -230,7 +230,7 @@ static enum refusal atoms_in_begin_fun(struct atoms_in_expansion *x)
             return REFUSAL_MEMORY;
         x->funs = funs;
     }
-    enum refusal why = atoms_in_catch_up(x, 0);
+    enum refusal why = atoms_in_copy_pending(x, 0);
     x->funs[x->fun_count++] = (struct atoms_in_fun){x->at + 1 + size, x->len + 1};
     return why;
 }
@@ -240,7 +240,7 @@ static enum refusal atoms_in_close_funs(struct atoms_in_expansion *x)
 {
     while (x->fun_count > 0 && x->at >= x->funs[x->fun_count - 1].end) {
         const struct atoms_in_fun *fun = &x->funs[--x->fun_count];
-        enum refusal why = x->at > fun->end ? REFUSAL_TERM : atoms_in_catch_up(x, 0);
+        enum refusal why = x->at > fun->end ? REFUSAL_TERM : atoms_in_copy_pending(x, 0);
         if (why != REFUSAL_NONE)
             return why;
         wire_put_u32(x->block->bytes + fun->size_at, (uint32_t)(x->len - fun->size_at));
@@ -248,7 +248,7 @@ static enum refusal atoms_in_close_funs(struct atoms_in_expansion *x)
     return REFUSAL_NONE;
 }
 
-static enum refusal atoms_in_pass_other(struct atoms_in_expansion *x)
+static enum refusal atoms_in_scan_token(struct atoms_in_expansion *x)
 {
     struct token token;
     enum refusal why = REFUSAL_NONE;
@@ -257,38 +257,38 @@ static enum refusal atoms_in_pass_other(struct atoms_in_expansion *x)
     if (*x->at == TAG_NEW_FUN)
         why = atoms_in_begin_fun(x);
     x->at += token.len;
-    return why == REFUSAL_NONE && token.tail > 0 ? atoms_in_pass_node(x, token.tail) : why;
+    return why == REFUSAL_NONE && token.tail > 0 ? atoms_in_scan_node(x, token.tail) : why;
 }
 
 static enum refusal atoms_in_expand(struct atoms_in_expansion *x)
 {
     enum refusal why = REFUSAL_NONE;
     while (x->at < x->end && why == REFUSAL_NONE) {
-        why = *x->at == TAG_CACHED_ATOM ? atoms_in_put_atom(x) : atoms_in_pass_other(x);
+        why = *x->at == TAG_CACHED_ATOM ? atoms_in_put_atom(x) : atoms_in_scan_token(x);
         if (x->fun_count > 0 && why == REFUSAL_NONE)
             why = atoms_in_close_funs(x);
     }
-    return why == REFUSAL_NONE ? atoms_in_catch_up(x, 0) : why;
+    return why == REFUSAL_NONE ? atoms_in_copy_pending(x, 0) : why;
 }
 
 /* Initializes x, with an output block of the estimated size. */
-static bool atoms_in_begin(struct atoms_in_expansion *x, const struct atoms_refs *refs, mesh_bytes terms, size_t most,
-                           struct spares *spares)
+static bool atoms_in_begin(struct atoms_in_expansion *x, const struct atoms_refs *refs, mesh_bytes terms, size_t max,
+                           struct buffer_pool *pool)
 {
     const uint8_t *data = terms.data;
     const size_t guess = terms.len + terms.len / 2 + 2 * refs->bytes + TOKEN_SLACK_BYTES;
-    const size_t room = guess < most + TOKEN_SLACK_BYTES ? guess : most + TOKEN_SLACK_BYTES;
-    *x = (struct atoms_in_expansion){.refs = refs, .at = data, .end = data + terms.len, .from = data, .most = most};
-    x->block = spares_take(spares, room);
+    const size_t room = guess < max + TOKEN_SLACK_BYTES ? guess : max + TOKEN_SLACK_BYTES;
+    *x = (struct atoms_in_expansion){.refs = refs, .at = data, .end = data + terms.len, .from = data, .max = max};
+    x->block = buffer_pool_take(pool, room);
     x->block = x->block != NULL ? x->block : block_create(room);
     return x->block != NULL;
 }
 
-enum refusal atoms_expand(const struct atoms_refs *refs, mesh_bytes terms, size_t most, struct spares *spares,
+enum refusal atoms_expand(const struct atoms_refs *refs, mesh_bytes terms, size_t max, struct buffer_pool *pool,
                           struct block **out)
 {
     struct atoms_in_expansion x;
-    if (!atoms_in_begin(&x, refs, terms, most, spares))
+    if (!atoms_in_begin(&x, refs, terms, max, pool))
         return REFUSAL_MEMORY;
     enum refusal why = atoms_in_expand(&x);
     free(x.funs);
@@ -296,19 +296,19 @@ enum refusal atoms_expand(const struct atoms_refs *refs, mesh_bytes terms, size_
         block_release(x.block);
         return why;
     }
-    *out = spares_trim(x.block, x.len);
+    *out = buffer_pool_trim(x.block, x.len);
     return REFUSAL_NONE;
 }
 
-struct block *atoms_expand_cut(const struct atoms_refs *refs, mesh_bytes terms)
+struct block *atoms_expand_truncated(const struct atoms_refs *refs, mesh_bytes terms)
 {
     struct atoms_in_expansion x;
     if (!atoms_in_begin(&x, refs, terms, (ATOMS_TEXT_BYTES + 3) * terms.len, NULL))
         return NULL;
     (void)atoms_in_expand(&x); /* fails at the point of truncation */
-    (void)atoms_in_catch_up(&x, 0);
+    (void)atoms_in_copy_pending(&x, 0);
     if (x.fun_count > 0) /* drop an incomplete fun, whose size is unknown */
         x.len = x.funs[0].size_at - 1;
     free(x.funs);
-    return spares_trim(x.block, x.len);
+    return buffer_pool_trim(x.block, x.len);
 }

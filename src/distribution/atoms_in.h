@@ -18,12 +18,12 @@
 #ifndef DISTRIBUTION_ATOMS_IN_H
 #define DISTRIBUTION_ATOMS_IN_H
 
+#include "distribution/buffer_pool.h"
 #include "distribution/cursor.h"
 #include "distribution/refusal.h"
-#include "distribution/spares.h"
 #include "term/block.h"
 
-#define ATOMS_PLACES 2048u
+#define ATOMS_SLOTS 2048u
 #define ATOMS_REFERENCES 255u                           /* maximum per packet */
 #define ATOMS_TEXT_BYTES 1020u                          /* 255 characters */
 #define ATOMS_HEADER_BYTES (128u + 255u * (3u + 1020u)) /* maximum, excluding N */
@@ -50,10 +50,10 @@ void atoms_refs_free(struct atoms_refs *refs);
 
 /* Expands the cache references in terms into a new block, taken from pool (may be NULL) if one fits. Returns
  * REFUSAL_TOO_BIG if the result exceeds max, or REFUSAL_TERM. This is not a full validation of the terms. */
-enum refusal atoms_expand(const struct atoms_refs *refs, mesh_bytes terms, size_t most, struct spares *spares,
+enum refusal atoms_expand(const struct atoms_refs *refs, mesh_bytes terms, size_t max, struct buffer_pool *pool,
                           struct block **out);
 
 /* Expands truncated terms, up to the last complete token. Returns NULL if out of memory. */
-struct block *atoms_expand_cut(const struct atoms_refs *refs, mesh_bytes terms);
+struct block *atoms_expand_truncated(const struct atoms_refs *refs, mesh_bytes terms);
 
 #endif

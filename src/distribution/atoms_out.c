@@ -10,13 +10,13 @@
 /* The atoms chosen for a packet's header, as pointers into its terms. */
 struct atoms_out_picks {
     uint32_t count;
-    uint8_t number[ATOMS_PLACES]; /* per slot: 1-based index in `atoms`; 0 if unused by this packet */
-    uint16_t places[ATOMS_REFERENCES];
+    uint8_t number[ATOMS_SLOTS]; /* per slot: 1-based index in `atoms`; 0 if unused by this packet */
+    uint16_t slots[ATOMS_REFERENCES];
     const uint8_t *atoms[ATOMS_REFERENCES];
 };
 
 struct atoms_out {
-    uint8_t *texts[ATOMS_PLACES]; /* the peer's cache: length byte and text, or NULL */
+    uint8_t *texts[ATOMS_SLOTS];  /* the peer's cache: length byte and text, or NULL */
     struct atoms_out_picks picks; /* for the packet being encoded; otherwise empty */
 };
 
@@ -26,7 +26,7 @@ struct atoms_out_walk {
     uint32_t tail; /* raw bytes that follow the next atom */
 };
 
-struct atoms_cut {
+struct atoms_fragmenter {
     struct atoms_out_picks picks;
     struct atoms_out_walk walk;
 };
@@ -42,25 +42,25 @@ void atoms_out_destroy(struct atoms_out *out)
 {
     if (out == NULL)
         return;
-    for (uint32_t i = 0; i < ATOMS_PLACES; i++)
+    for (uint32_t i = 0; i < ATOMS_SLOTS; i++)
         free(out->texts[i]);
     free(out);
 }
 
-struct atoms_cut *atoms_cut_create(void)
+struct atoms_fragmenter *atoms_fragmenter_create(void)
 {
-    return calloc(1, sizeof(struct atoms_cut));
+    return calloc(1, sizeof(struct atoms_fragmenter));
 }
 
-void atoms_cut_destroy(struct atoms_cut *cut)
+void atoms_fragmenter_destroy(struct atoms_fragmenter *fragmenter)
 {
-    free(cut);
+    free(fragmenter);
 }
 
 /* ---- cache slots ------------------------------------------------------------------------------------------------- */
 
 /* Collisions only cost time, so the hash needs no secret key. */
-static uint32_t atoms_out_place_of(const uint8_t *atom)
+static uint32_t atoms_out_slot_of(const uint8_t *atom)
 {
     const uint64_t odd = UINT64_C(0x9E3779B97F4A7C15);
     const uint8_t *text = atom + ATOMS_OUT_HEAD;
@@ -69,7 +69,7 @@ static uint32_t atoms_out_place_of(const uint8_t *atom)
     for (; left >= 8; left -= 8, text += 8)
         h = (h ^ load_le64(text)) * odd ^ h >> 32;
     h = (h ^ load_le_part(text, left)) * odd;
-    return (uint32_t)(h >> 40) % ATOMS_PLACES;
+    return (uint32_t)(h >> 40) % ATOMS_SLOTS;
 }
 
 /* Compares two length-prefixed texts. Most are short, so this avoids a call to memcmp. */
@@ -84,46 +84,46 @@ static bool atoms_out_same_text(const uint8_t *a, const uint8_t *b)
     return load_le_part(a, left) == load_le_part(b, left);
 }
 
-static bool atoms_out_is_known(const struct atoms_out *out, uint32_t place, const uint8_t *atom)
+static bool atoms_out_is_cached(const struct atoms_out *out, uint32_t slot, const uint8_t *atom)
 {
-    return out->texts[place] != NULL && atoms_out_same_text(out->texts[place], atom + 1);
+    return out->texts[slot] != NULL && atoms_out_same_text(out->texts[slot], atom + 1);
 }
 
 /* Returns the atom's 1-based index in the packet's header, or 0. */
-static unsigned atoms_out_find_pick(const struct atoms_out_picks *p, uint32_t place, const uint8_t *atom)
+static unsigned atoms_out_find_pick(const struct atoms_out_picks *p, uint32_t slot, const uint8_t *atom)
 {
-    const unsigned number = p->number[place];
+    const unsigned number = p->number[slot];
     return number != 0 && atoms_out_same_text(p->atoms[number - 1] + 1, atom + 1) ? number : 0;
 }
 
 /* Chooses between the atom's two slots, preferring one that caches it, then an empty one. ATOMS_SLOTS: both in use. */
-static uint32_t atoms_out_choose(const struct atoms_out *out, const struct atoms_out_picks *p, uint32_t place,
+static uint32_t atoms_out_choose(const struct atoms_out *out, const struct atoms_out_picks *p, uint32_t slot,
                                  const uint8_t *atom)
 {
-    const uint32_t other = place ^ 1;
-    if (p->number[place] != 0)
-        return p->number[other] != 0 ? ATOMS_PLACES : other;
-    if (p->number[other] != 0 || atoms_out_is_known(out, place, atom))
-        return place;
-    return atoms_out_is_known(out, other, atom) || (out->texts[other] == NULL && out->texts[place] != NULL) ? other
-                                                                                                            : place;
+    const uint32_t other = slot ^ 1;
+    if (p->number[slot] != 0)
+        return p->number[other] != 0 ? ATOMS_SLOTS : other;
+    if (p->number[other] != 0 || atoms_out_is_cached(out, slot, atom))
+        return slot;
+    return atoms_out_is_cached(out, other, atom) || (out->texts[other] == NULL && out->texts[slot] != NULL) ? other
+                                                                                                            : slot;
 }
 
 /* Returns the atom's 1-based index in the header, adding it unless out is NULL. 0: the atom must be sent in full. */
 static unsigned atoms_out_pick(const struct atoms_out *out, struct atoms_out_picks *p, const uint8_t *atom)
 {
-    uint32_t place = atoms_out_place_of(atom);
-    unsigned number = atoms_out_find_pick(p, place, atom);
+    uint32_t slot = atoms_out_slot_of(atom);
+    unsigned number = atoms_out_find_pick(p, slot, atom);
     if (number == 0)
-        number = atoms_out_find_pick(p, place ^ 1, atom);
+        number = atoms_out_find_pick(p, slot ^ 1, atom);
     if (number != 0 || out == NULL || p->count == ATOMS_REFERENCES)
         return number;
-    place = atoms_out_choose(out, p, place, atom);
-    if (place == ATOMS_PLACES)
+    slot = atoms_out_choose(out, p, slot, atom);
+    if (slot == ATOMS_SLOTS)
         return 0;
-    p->places[p->count] = (uint16_t)place;
+    p->slots[p->count] = (uint16_t)slot;
     p->atoms[p->count] = atom;
-    p->number[place] = (uint8_t)++p->count;
+    p->number[slot] = (uint8_t)++p->count;
     return p->count;
 }
 
@@ -135,7 +135,7 @@ static bool atoms_out_is_short_atom(const uint8_t *at, size_t left)
 }
 
 /* Marks a token to be copied unchanged. After an invalid token, all remaining bytes are copied. */
-static void atoms_out_pass(struct atoms_out_walk *w, const uint8_t *at, size_t left)
+static void atoms_out_skip_token(struct atoms_out_walk *w, const uint8_t *at, size_t left)
 {
     struct token token = {left, 0};
     if (token_read(at, left, &token) && *at == TAG_NEW_FUN)
@@ -147,11 +147,11 @@ static void atoms_out_pass(struct atoms_out_walk *w, const uint8_t *at, size_t l
 /* Encodes a piece of terms, which `following` more bytes follow, and returns the end of the output. The output is no
  * longer than the piece, but up to TOKEN_SLACK_BYTES more may be overwritten. */
 static uint8_t *atoms_out_put_terms(const struct atoms_out *out, struct atoms_out_picks *p, struct atoms_out_walk *w,
-                                    mesh_bytes piece, size_t behind, uint8_t *to)
+                                    mesh_bytes piece, size_t following, uint8_t *to)
 {
     if (piece.len == 0) /* its data may be NULL */
         return to;
-    const uint8_t *at = piece.data, *from = at, *stop = at + piece.len, *end = stop + behind;
+    const uint8_t *at = piece.data, *from = at, *stop = at + piece.len, *end = stop + following;
     while (at < stop) {
         unsigned number = 0;
         if (w->raw > 0) {
@@ -167,26 +167,26 @@ static uint8_t *atoms_out_put_terms(const struct atoms_out *out, struct atoms_ou
             w->raw = w->tail;
             w->tail = 0;
         } else {
-            atoms_out_pass(w, at, (size_t)(end - at));
+            atoms_out_skip_token(w, at, (size_t)(end - at));
         }
     }
     return token_copy(to, from, (size_t)(at - from), (size_t)(end - from));
 }
 
 /* Writes one header reference, with the text if the peer lacks it, and returns its flags. */
-static uint8_t atoms_out_put_reference(struct atoms_out *out, uint32_t place, const uint8_t *atom, uint8_t **to)
+static uint8_t atoms_out_put_reference(struct atoms_out *out, uint32_t slot, const uint8_t *atom, uint8_t **to)
 {
     const size_t len = (size_t)1 + atom[1];
-    *(*to)++ = (uint8_t)place;
-    if (atoms_out_is_known(out, place, atom))
-        return (uint8_t)(place >> 8);
-    free(out->texts[place]);
-    out->texts[place] = malloc(len); /* on failure the text is sent again next time */
-    if (out->texts[place] != NULL)
-        memcpy(out->texts[place], atom + 1, len);
+    *(*to)++ = (uint8_t)slot;
+    if (atoms_out_is_cached(out, slot, atom))
+        return (uint8_t)(slot >> 8);
+    free(out->texts[slot]);
+    out->texts[slot] = malloc(len); /* on failure the text is sent again next time */
+    if (out->texts[slot] != NULL)
+        memcpy(out->texts[slot], atom + 1, len);
     memcpy(*to, atom + 1, len);
     *to += len;
-    return (uint8_t)(place >> 8 | ATOMS_OUT_FLAG_NEW);
+    return (uint8_t)(slot >> 8 | ATOMS_OUT_FLAG_NEW);
 }
 
 static uint8_t *atoms_out_put_header(struct atoms_out *out, const struct atoms_out_picks *p, uint8_t *to)
@@ -198,7 +198,7 @@ static uint8_t *atoms_out_put_header(struct atoms_out *out, const struct atoms_o
     memset(flags, 0, p->count / 2 + 1);
     to += p->count / 2 + 1;
     for (uint32_t i = 0; i < p->count; i++)
-        flags[i / 2] |= (uint8_t)(atoms_out_put_reference(out, p->places[i], p->atoms[i], &to) << 4 * (i % 2));
+        flags[i / 2] |= (uint8_t)(atoms_out_put_reference(out, p->slots[i], p->atoms[i], &to) << 4 * (i % 2));
     return to;
 }
 
@@ -215,28 +215,30 @@ size_t atoms_put(struct atoms_out *out, mesh_bytes terms, uint8_t *to, uint8_t *
     struct atoms_out_picks *p = &out->picks;
     struct atoms_out_walk walk = {0, 0};
     const size_t len = (size_t)(atoms_out_put_terms(out, p, &walk, terms, 0, scratch) - scratch);
-    const size_t made = atoms_out_put_packet(out, p, to, scratch, len);
+    const size_t encoded = atoms_out_put_packet(out, p, to, scratch, len);
     for (uint32_t i = 0; i < p->count; i++)
-        p->number[p->places[i]] = 0;
+        p->number[p->slots[i]] = 0;
     p->count = 0;
-    return made;
+    return encoded;
 }
 
-size_t atoms_cut_first(struct atoms_out *out, struct atoms_cut *cut, mesh_bytes control, mesh_bytes piece,
-                       size_t behind, uint8_t *to, uint8_t *scratch)
+size_t atoms_put_first_fragment(struct atoms_out *out, struct atoms_fragmenter *fragmenter, mesh_bytes control,
+                                mesh_bytes piece, size_t following, uint8_t *to, uint8_t *scratch)
 {
     struct atoms_out_walk walk = {0, 0};
-    uint8_t *end = atoms_out_put_terms(out, &cut->picks, &walk, control, 0, scratch);
-    end = atoms_out_put_terms(out, &cut->picks, &cut->walk, piece, behind, end);
-    return atoms_out_put_packet(out, &cut->picks, to, scratch, (size_t)(end - scratch));
+    uint8_t *end = atoms_out_put_terms(out, &fragmenter->picks, &walk, control, 0, scratch);
+    end = atoms_out_put_terms(out, &fragmenter->picks, &fragmenter->walk, piece, following, end);
+    return atoms_out_put_packet(out, &fragmenter->picks, to, scratch, (size_t)(end - scratch));
 }
 
-void atoms_cut_next(struct atoms_cut *cut, mesh_bytes piece, size_t behind, uint8_t *to, mesh_bytes *made)
+void atoms_put_next_fragment(struct atoms_fragmenter *fragmenter, mesh_bytes piece, size_t following, uint8_t *to,
+                             mesh_bytes *encoded)
 {
-    *made = piece;
-    if (cut->walk.raw >= piece.len) {
-        cut->walk.raw -= piece.len;
+    *encoded = piece;
+    if (fragmenter->walk.raw >= piece.len) {
+        fragmenter->walk.raw -= piece.len;
         return;
     }
-    *made = (mesh_bytes){to, (size_t)(atoms_out_put_terms(NULL, &cut->picks, &cut->walk, piece, behind, to) - to)};
+    *encoded = (mesh_bytes){
+        to, (size_t)(atoms_out_put_terms(NULL, &fragmenter->picks, &fragmenter->walk, piece, following, to) - to)};
 }

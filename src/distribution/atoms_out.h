@@ -17,14 +17,14 @@
 
 #include <mesh/bytes.h>
 
-struct atoms_out; /* a connection's cache of sent atoms */
-struct atoms_cut; /* encoder state of a fragmented message */
+struct atoms_out;        /* a connection's cache of sent atoms */
+struct atoms_fragmenter; /* encoder state of a fragmented message */
 
 /* Maximum encoded size of len bytes of terms, including the header. */
-#define ATOMS_MADE_BYTES(len) ((len) + 656u)
+#define ATOMS_ENCODED_BYTES(len) ((len) + 656u)
 
 /* Maximum encoded size of several packets of len bytes in total, each with at least 3 bytes of framing. */
-#define ATOMS_ALL_MADE_BYTES(len) (2u * (len) + 16u)
+#define ATOMS_CHUNK_ENCODED_BYTES(len) (2u * (len) + 16u)
 
 /* The create functions return NULL if out of memory. The destroy functions accept NULL. */
 struct atoms_out *atoms_out_create(void);
@@ -35,16 +35,17 @@ void atoms_out_destroy(struct atoms_out *out);
  * and returns the length. scratch must be 16 bytes longer than the terms. */
 size_t atoms_put(struct atoms_out *out, mesh_bytes terms, uint8_t *to, uint8_t *scratch);
 
-struct atoms_cut *atoms_cut_create(void);
+struct atoms_fragmenter *atoms_fragmenter_create(void);
 
-void atoms_cut_destroy(struct atoms_cut *cut);
+void atoms_fragmenter_destroy(struct atoms_fragmenter *fragmenter);
 
 /* Like atoms_put, for a first fragment: the control tuple and the first piece of the message, which has `following`
  * more bytes. The message must outlive the fragmenter. */
-size_t atoms_cut_first(struct atoms_out *out, struct atoms_cut *cut, mesh_bytes control, mesh_bytes piece,
-                       size_t behind, uint8_t *to, uint8_t *scratch);
+size_t atoms_put_first_fragment(struct atoms_out *out, struct atoms_fragmenter *fragmenter, mesh_bytes control,
+                                mesh_bytes piece, size_t following, uint8_t *to, uint8_t *scratch);
 
 /* Encodes the next piece. *encoded points into `to`, or is the piece itself if it needs no change. */
-void atoms_cut_next(struct atoms_cut *cut, mesh_bytes piece, size_t behind, uint8_t *to, mesh_bytes *made);
+void atoms_put_next_fragment(struct atoms_fragmenter *fragmenter, mesh_bytes piece, size_t following, uint8_t *to,
+                             mesh_bytes *encoded);
 
 #endif

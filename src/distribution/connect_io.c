@@ -12,18 +12,18 @@
 enum { ADDRESSES_MAX = 8 };
 
 /* A poll handle is bound to one descriptor, so each attempt allocates its own. */
-struct attempt_poll {
+struct connect_poll {
     uv_poll_t poll;
-    struct connecting *owner;
+    struct connector *owner;
 };
 
-struct connecting {
+struct connector {
     const struct connect_fns *fns;
     void *context;
     uv_loop_t *loop;
-    uv_timer_t soon;
+    uv_timer_t start_timer;
     uv_getaddrinfo_t resolve;
-    struct attempt_poll *attempt; /* in progress, or NULL */
+    struct connect_poll *attempt; /* in progress, or NULL */
     int fd;                       /* the attempt's socket */
     union socket_address addresses[ADDRESSES_MAX];
     unsigned count, tried, handles;
@@ -32,9 +32,9 @@ struct connecting {
     bool resolving, done, is_self;
 };
 
-static void connect_try_next(struct connecting *c);
+static void connect_try_next(struct connector *c);
 
-static void connect_release(struct connecting *c)
+static void connect_release(struct connector *c)
 {
     assert(c->handles > 0);
     if (--c->handles > 0)
@@ -52,42 +52,42 @@ static void connect_on_timer_closed(uv_handle_t *handle)
 
 static void connect_on_poll_closed(uv_handle_t *handle)
 {
-    struct attempt_poll *a = (struct attempt_poll *)handle;
-    struct connecting *c = a->owner;
+    struct connect_poll *a = (struct connect_poll *)handle;
+    struct connector *c = a->owner;
     free(a);
     connect_release(c);
 }
 
 /* Stops polling the current attempt, and returns its descriptor, still open. */
-static int connect_detach(struct connecting *c)
+static int connect_detach(struct connector *c)
 {
     uv_close((uv_handle_t *)&c->attempt->poll, connect_on_poll_closed);
     c->attempt = NULL;
     return c->fd;
 }
 
-static void connect_shut(struct connecting *c)
+static void connect_close(struct connector *c)
 {
     c->done = true;
     if (c->resolving)
         uv_cancel((uv_req_t *)&c->resolve); /* may fail; the callback runs either way */
-    uv_close((uv_handle_t *)&c->soon, connect_on_timer_closed);
+    uv_close((uv_handle_t *)&c->start_timer, connect_on_timer_closed);
 }
 
-static void connect_finish(struct connecting *c, int fd)
+static void connect_finish(struct connector *c, int fd)
 {
-    connect_shut(c);
+    connect_close(c);
     c->fns->connected(c->context, fd, c->tried > 0 ? &c->addresses[c->tried - 1] : NULL);
 }
 
-static void connect_on_soon(uv_timer_t *timer)
+static void connect_on_timer(uv_timer_t *timer)
 {
     connect_try_next(timer->data);
 }
 
 static void connect_on_writable(uv_poll_t *poll, int status, int events)
 {
-    struct connecting *c = ((struct attempt_poll *)poll)->owner;
+    struct connector *c = ((struct connect_poll *)poll)->owner;
     (void)events;
     int error = socket_error(c->fd);
     if (error == 0 && status < 0)
@@ -102,7 +102,7 @@ static void connect_on_writable(uv_poll_t *poll, int status, int events)
     connect_try_next(c);
 }
 
-static void connect_try_next(struct connecting *c)
+static void connect_try_next(struct connector *c)
 {
     for (; c->tried < c->count; c->error = c->fd) {
         c->fd = socket_connect(&c->addresses[c->tried++]);
@@ -124,10 +124,10 @@ static void connect_try_next(struct connecting *c)
     connect_finish(c, c->error);
 }
 
-static void connect_try_soon(struct connecting *c)
+static void connect_try_later(struct connector *c)
 {
     uv_update_time(c->loop);
-    uv_timer_start(&c->soon, connect_on_soon, 0, 0);
+    uv_timer_start(&c->start_timer, connect_on_timer, 0, 0);
 }
 
 /* Whether host is this machine's name. 127.0.0.1 is then tried last, because the name may have no address, or one
@@ -140,9 +140,9 @@ static bool connect_is_self(const char *host)
            (self[len] == '\0' || self[len] == '.');
 }
 
-static void connect_take_family(struct connecting *c, const struct addrinfo *found, int family, unsigned most)
+static void connect_add_family(struct connector *c, const struct addrinfo *found, int family, unsigned max)
 {
-    for (const struct addrinfo *a = found; a != NULL && c->count < most; a = a->ai_next) {
+    for (const struct addrinfo *a = found; a != NULL && c->count < max; a = a->ai_next) {
         union socket_address *address = &c->addresses[c->count];
         if (a->ai_family != family)
             continue;
@@ -154,10 +154,10 @@ static void connect_take_family(struct connecting *c, const struct addrinfo *fou
 
 static void connect_on_resolved(uv_getaddrinfo_t *resolve, int error, struct addrinfo *found)
 {
-    struct connecting *c = resolve->data;
+    struct connector *c = resolve->data;
     c->resolving = false;
-    connect_take_family(c, found, AF_INET, ADDRESSES_MAX / 2); /* first, because BEAM nodes listen on IPv4 */
-    connect_take_family(c, found, AF_INET6, ADDRESSES_MAX - 1);
+    connect_add_family(c, found, AF_INET, ADDRESSES_MAX / 2); /* first, because BEAM nodes listen on IPv4 */
+    connect_add_family(c, found, AF_INET6, ADDRESSES_MAX - 1);
     uv_freeaddrinfo(found);
     if (c->is_self && socket_parse("127.0.0.1", c->port, &c->addresses[c->count]))
         c->count++;
@@ -168,36 +168,36 @@ static void connect_on_resolved(uv_getaddrinfo_t *resolve, int error, struct add
     connect_release(c);
 }
 
-static struct connecting *connect_create(uv_loop_t *loop, const struct connect_fns *fns, void *context)
+static struct connector *connect_create(uv_loop_t *loop, const struct connect_fns *fns, void *context)
 {
-    struct connecting *c = must_calloc(1, sizeof *c);
+    struct connector *c = must_calloc(1, sizeof *c);
     c->fns = fns;
     c->context = context;
     c->loop = loop;
-    c->soon.data = c->resolve.data = c;
-    uv_timer_init(loop, &c->soon);
+    c->start_timer.data = c->resolve.data = c;
+    uv_timer_init(loop, &c->start_timer);
     c->handles = 1;
     return c;
 }
 
-struct connecting *connect_start_to(uv_loop_t *loop, const union socket_address *address, const struct connect_fns *fns,
-                                    void *context)
+struct connector *connect_start_to(uv_loop_t *loop, const union socket_address *address, const struct connect_fns *fns,
+                                   void *context)
 {
-    struct connecting *c = connect_create(loop, fns, context);
+    struct connector *c = connect_create(loop, fns, context);
     c->addresses[0] = *address;
     c->count = 1;
-    connect_try_soon(c);
+    connect_try_later(c);
     return c;
 }
 
-struct connecting *connect_start(uv_loop_t *loop, const char *host, uint16_t port, const struct connect_fns *fns,
-                                 void *context)
+struct connector *connect_start(uv_loop_t *loop, const char *host, uint16_t port, const struct connect_fns *fns,
+                                void *context)
 {
     const struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM};
     union socket_address address;
     if (socket_parse(host, port, &address))
         return connect_start_to(loop, &address, fns, context);
-    struct connecting *c = connect_create(loop, fns, context);
+    struct connector *c = connect_create(loop, fns, context);
     c->port = port;
     c->is_self = connect_is_self(host);
     c->error = uv_getaddrinfo(loop, &c->resolve, connect_on_resolved, host, NULL, &hints);
@@ -205,15 +205,15 @@ struct connecting *connect_start(uv_loop_t *loop, const char *host, uint16_t por
         c->resolving = true;
         c->handles++;
     } else {
-        connect_try_soon(c);
+        connect_try_later(c);
     }
     return c;
 }
 
-void connect_cancel(struct connecting *c)
+void connect_cancel(struct connector *c)
 {
     assert(!c->done);
     if (c->attempt != NULL)
         socket_close(connect_detach(c));
-    connect_shut(c);
+    connect_close(c);
 }

@@ -7,7 +7,7 @@
 
 #include "distribution/socket_io.h"
 
-struct connecting;
+struct connector;
 
 struct connect_fns {
     /* Called once from uv_run, unless cancelled. fd is a connected socket that the callback owns, a negative errno, or
@@ -19,14 +19,14 @@ struct connect_fns {
 };
 
 /* Starts connecting; fns must outlive the connector. Never fails or calls back synchronously. */
-struct connecting *connect_start(uv_loop_t *loop, const char *host, uint16_t port, const struct connect_fns *fns,
-                                 void *context);
+struct connector *connect_start(uv_loop_t *loop, const char *host, uint16_t port, const struct connect_fns *fns,
+                                void *context);
 
 /* Like connect_start, for a single address and port. */
-struct connecting *connect_start_to(uv_loop_t *loop, const union socket_address *address, const struct connect_fns *fns,
-                                    void *context);
+struct connector *connect_start_to(uv_loop_t *loop, const union socket_address *address, const struct connect_fns *fns,
+                                   void *context);
 
 /* Must not be called after `connected`. */
-void connect_cancel(struct connecting *c);
+void connect_cancel(struct connector *c);
 
 #endif

@@ -154,22 +154,22 @@ static enum refusal control_read_pid_or_atom(mesh_reader *r, mesh_term *out)
     return control_read_scalar(r, MESH_TYPE_PID, MESH_TYPE_ATOM, out);
 }
 
-static enum refusal control_read_number(mesh_reader *r, uint64_t least, uint64_t most, uint64_t *out)
+static enum refusal control_read_number(mesh_reader *r, uint64_t min, uint64_t max, uint64_t *out)
 {
     uint64_t value;
     int error = mesh_read_uint(r, &value);
     if (error)
         return error == MESH_EBADTERM ? REFUSAL_TERM : REFUSAL_SHAPE;
-    if (value < least || value > most)
+    if (value < min || value > max)
         return REFUSAL_SHAPE;
     *out = value;
     return REFUSAL_NONE;
 }
 
-static enum refusal control_read_small(mesh_reader *r, uint32_t most, uint32_t *out)
+static enum refusal control_read_small(mesh_reader *r, uint32_t max, uint32_t *out)
 {
     uint64_t value = 0;
-    enum refusal refusal = control_read_number(r, 0, most, &value);
+    enum refusal refusal = control_read_number(r, 0, max, &value);
     if (!refusal)
         *out = (uint32_t)value;
     return refusal;
@@ -250,7 +250,7 @@ static enum refusal control_read_element(mesh_reader *r, enum control_element el
 }
 
 /* Whether the pid belongs to the named node. */
-static bool control_is_of(mesh_term pid, mesh_bytes node)
+static bool control_pid_is_on(mesh_term pid, mesh_bytes node)
 {
     struct head h, atom;
     char scratch[HEAD_ATOM_SCRATCH];
@@ -260,32 +260,32 @@ static bool control_is_of(mesh_term pid, mesh_bytes node)
     return name.len == node.len && memcmp(name.data, node.data, name.len) == 0;
 }
 
-struct control_reading {
+struct control_parser {
     mesh_reader r;
     mesh_bytes peer;
     const mesh_limits *limits;
 };
 
-static enum refusal control_read_elements(struct control_reading *in, const uint8_t *elements, uint32_t arity,
+static enum refusal control_read_elements(struct control_parser *in, const uint8_t *elements, uint32_t arity,
                                           struct control *c)
 {
-    uint32_t wanted = 0;
-    while (wanted < ELEMENTS_MAX && elements[wanted] != CONTROL_END)
-        wanted++;
-    if (arity != wanted)
+    uint32_t expected = 0;
+    while (expected < ELEMENTS_MAX && elements[expected] != CONTROL_END)
+        expected++;
+    if (arity != expected)
         return REFUSAL_SHAPE;
-    for (uint32_t i = 0; i < wanted; i++) {
+    for (uint32_t i = 0; i < expected; i++) {
         enum refusal refusal = control_read_element(&in->r, elements[i], in->limits, c);
         if (refusal)
             return refusal;
-        if (elements[i] == FROM_PEER && !control_is_of(c->from, in->peer))
+        if (elements[i] == FROM_PEER && !control_pid_is_on(c->from, in->peer))
             return REFUSAL_NOT_OF_PEER;
     }
     return REFUSAL_NONE;
 }
 
 /* 37: {Flags, From, To} or {Flags, From, To, Token}. */
-static enum refusal control_read_altact(struct control_reading *in, uint32_t arity, struct control *c)
+static enum refusal control_read_altact(struct control_parser *in, uint32_t arity, struct control *c)
 {
     uint32_t flags = 0;
     enum refusal refusal = arity < 1 ? REFUSAL_SHAPE : control_read_small(&in->r, ALTACT_KNOWN, &flags);
@@ -304,7 +304,7 @@ static enum refusal control_read_altact(struct control_reading *in, uint32_t ari
     return control_read_elements(in, elements, arity - 1, c);
 }
 
-static enum refusal control_read_tuple(struct control_reading *in, struct control *c, bool *message)
+static enum refusal control_read_tuple(struct control_parser *in, struct control *c, bool *message)
 {
     uint32_t arity;
     uint64_t op = 0;
@@ -326,14 +326,15 @@ static enum refusal control_read_tuple(struct control_reading *in, struct contro
 
 enum refusal control_read(mesh_bytes body, mesh_bytes peer, const mesh_limits *limits, struct control *out)
 {
-    struct control_reading in = {mesh_reader_of((mesh_term){body.data, body.len, NULL}), peer, limits};
+    struct control_parser in = {mesh_reader_of((mesh_term){body.data, body.len, NULL}), peer, limits};
     struct control c = {.kind = CONTROL_SEND};
     bool message = false;
     enum refusal refusal = control_read_tuple(&in, &c, &message);
     if (refusal)
         return refusal;
-    const bool again = in.r.at < in.r.end && *in.r.at == TAG_VERSION; /* sent by nodes without fragments: frame.h */
-    mesh_term rest = {in.r.at + again, (size_t)(in.r.end - in.r.at) - again, NULL};
+    const bool has_version =
+        in.r.at < in.r.end && *in.r.at == TAG_VERSION; /* sent by nodes without fragments: frame.h */
+    mesh_term rest = {in.r.at + has_version, (size_t)(in.r.end - in.r.at) - has_version, NULL};
     if (message != (rest.len > 0))
         return message ? REFUSAL_NO_MESSAGE : REFUSAL_EXTRA_MESSAGE;
     if (message) {

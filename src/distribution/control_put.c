@@ -183,12 +183,12 @@ static bool control_put_has_message(enum control_kind kind, uint64_t flags)
 int control_put(mesh_buf *out, const struct control *c, uint64_t flags, mesh_bytes *message)
 {
     size_t before = out->len;
-    bool behind = control_put_has_message(c->kind, flags);
-    int error = behind && c->message.len == 0 ? MESH_EINVAL : control_put_tuple(out, c, flags);
+    bool has_message = control_put_has_message(c->kind, flags);
+    int error = has_message && c->message.len == 0 ? MESH_EINVAL : control_put_tuple(out, c, flags);
     if (error) {
         out->len = before;
         return error;
     }
-    *message = behind ? (mesh_bytes){c->message.data, c->message.len} : (mesh_bytes){NULL, 0};
+    *message = has_message ? (mesh_bytes){c->message.data, c->message.len} : (mesh_bytes){NULL, 0};
     return MESH_OK;
 }

@@ -34,21 +34,21 @@ struct credentials {
     SSL_CTX *context;
 };
 
-static int credentials_complain(struct credentials_trouble *trouble, const char *path, const char *why)
+static int credentials_fail(struct credentials_error *error, const char *path, const char *why)
 {
-    snprintf(trouble->text, sizeof trouble->text, "%s: %s", path, why);
+    snprintf(error->text, sizeof error->text, "%s: %s", path, why);
     return MESH_EINVAL;
 }
 
 /* Reports OpenSSL's first queued error, which is closest to the cause. */
-static int credentials_complain_of(struct credentials_trouble *trouble, const char *path, const char *otherwise)
+static int credentials_fail_openssl(struct credentials_error *error, const char *path, const char *fallback)
 {
     const char *why = ERR_reason_error_string(ERR_peek_error());
     ERR_clear_error();
-    return credentials_complain(trouble, path, why != NULL ? why : otherwise);
+    return credentials_fail(error, path, why != NULL ? why : fallback);
 }
 
-bool credentials_is_for(X509 *certificate, mesh_bytes host)
+bool credentials_match_host(X509 *certificate, mesh_bytes host)
 {
     char text[NAME_MAX_BYTES + 1];
     if (host.len == 0 || host.len > NAME_MAX_BYTES)
@@ -61,17 +61,17 @@ bool credentials_is_for(X509 *certificate, mesh_bytes host)
                                                                    X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS, NULL) == 1);
 }
 
-static int credentials_check(const struct credentials *c, SSL_CTX *context, struct credentials_trouble *trouble)
+static int credentials_check(const struct credentials *c, SSL_CTX *context, struct credentials_error *error)
 {
     const char *path = c->paths[CREDENTIALS_CERT];
     X509 *certificate = SSL_CTX_get0_certificate(context);
     char why[NAME_MAX_BYTES + 64];
     if (X509_cmp_current_time(X509_get0_notAfter(certificate)) < 0)
-        return credentials_complain(trouble, path, "the certificate has expired");
-    if (credentials_is_for(certificate, mesh_str(c->host)))
+        return credentials_fail(error, path, "the certificate has expired");
+    if (credentials_match_host(certificate, mesh_str(c->host)))
         return MESH_OK;
     snprintf(why, sizeof why, "the certificate is not for %s, the host in the node's name", c->host);
-    return credentials_complain(trouble, path, why);
+    return credentials_fail(error, path, why);
 }
 
 /* Keeps OpenSSL from prompting on the terminal for a key's password. */
@@ -97,21 +97,21 @@ static SSL_CTX *credentials_make_context(void)
     return context;
 }
 
-static int credentials_fill(const struct credentials *c, SSL_CTX *context, struct credentials_trouble *trouble)
+static int credentials_load(const struct credentials *c, SSL_CTX *context, struct credentials_error *error)
 {
     char *const *paths = c->paths;
     if (SSL_CTX_use_certificate_chain_file(context, paths[CREDENTIALS_CERT]) != 1)
-        return credentials_complain_of(trouble, paths[CREDENTIALS_CERT], "there is no certificate in it");
+        return credentials_fail_openssl(error, paths[CREDENTIALS_CERT], "there is no certificate in it");
     if (SSL_CTX_use_PrivateKey_file(context, paths[CREDENTIALS_KEY], SSL_FILETYPE_PEM) != 1)
-        return credentials_complain_of(trouble, paths[CREDENTIALS_KEY], "there is no key in it");
+        return credentials_fail_openssl(error, paths[CREDENTIALS_KEY], "there is no key in it");
     if (SSL_CTX_load_verify_locations(context, paths[CREDENTIALS_CA], NULL) != 1)
-        return credentials_complain_of(trouble, paths[CREDENTIALS_CA], "there is no certificate in it");
-    return credentials_check(c, context, trouble);
+        return credentials_fail_openssl(error, paths[CREDENTIALS_CA], "there is no certificate in it");
+    return credentials_check(c, context, error);
 }
 
 /* Reads the stamps of all files. Also reports why a file cannot be opened, which OpenSSL does not. */
 static int credentials_read_stamps(const struct credentials *c, struct credentials_stamp *stamps,
-                                   struct credentials_trouble *trouble)
+                                   struct credentials_error *error)
 {
     int rc = MESH_OK;
     for (int i = 0; i < CREDENTIALS_FILES; i++) {
@@ -119,9 +119,9 @@ static int credentials_read_stamps(const struct credentials *c, struct credentia
         const int fd = open(c->paths[i], O_RDONLY | O_CLOEXEC | O_NONBLOCK);
         memset(&stamps[i], 0, sizeof stamps[i]);
         if (fd < 0 || fstat(fd, &s) != 0)
-            rc = credentials_complain(trouble, c->paths[i], strerror(errno));
+            rc = credentials_fail(error, c->paths[i], strerror(errno));
         else if (!S_ISREG(s.st_mode))
-            rc = credentials_complain(trouble, c->paths[i], "it is not a file");
+            rc = credentials_fail(error, c->paths[i], "it is not a file");
         else
             stamps[i] = (struct credentials_stamp){s.st_mtim, s.st_ctim, s.st_size, s.st_ino, s.st_dev};
         if (fd >= 0)
@@ -146,35 +146,35 @@ static bool credentials_have_changed(const struct credentials *c, const struct c
     return false;
 }
 
-enum credentials_news credentials_look(struct credentials *c, struct credentials_trouble *trouble)
+enum credentials_result credentials_reload(struct credentials *c, struct credentials_error *error)
 {
     struct credentials_stamp stamps[CREDENTIALS_FILES];
-    int rc = credentials_read_stamps(c, stamps, trouble);
+    int rc = credentials_read_stamps(c, stamps, error);
     if (c->context != NULL && !credentials_have_changed(c, stamps))
-        return CREDENTIALS_SAME;
+        return CREDENTIALS_UNCHANGED;
     memcpy(c->stamps, stamps, sizeof stamps);
     SSL_CTX *context = rc == MESH_OK ? credentials_make_context() : NULL;
     if (rc == MESH_OK)
-        rc = context != NULL ? credentials_fill(c, context, trouble)
-                             : credentials_complain_of(trouble, "OpenSSL", "no memory");
+        rc = context != NULL ? credentials_load(c, context, error)
+                             : credentials_fail_openssl(error, "OpenSSL", "no memory");
     if (rc != MESH_OK) {
         SSL_CTX_free(context);
-        return CREDENTIALS_WRONG;
+        return CREDENTIALS_INVALID;
     }
     SSL_CTX_free(c->context);
     c->context = context;
-    return CREDENTIALS_NEW;
+    return CREDENTIALS_RELOADED;
 }
 
 int credentials_create(const struct credentials_files *files, mesh_bytes host, struct credentials **out,
-                       struct credentials_trouble *trouble)
+                       struct credentials_error *error)
 {
     const char *const paths[CREDENTIALS_FILES] = {files->cert, files->key, files->ca};
     struct credentials *c = must_calloc(1, sizeof *c);
     memcpy(c->host, host.data, host.len < NAME_MAX_BYTES ? host.len : NAME_MAX_BYTES);
     for (int i = 0; i < CREDENTIALS_FILES; i++)
         c->paths[i] = must_copy(paths[i], strlen(paths[i]));
-    if (credentials_look(c, trouble) == CREDENTIALS_NEW) {
+    if (credentials_reload(c, error) == CREDENTIALS_RELOADED) {
         *out = c;
         return MESH_OK;
     }

@@ -21,24 +21,24 @@ struct credentials_files {
 };
 
 /* A human-readable error that names the file. */
-struct credentials_trouble {
+struct credentials_error {
     char text[480];
 };
 
 /* Loads the files for a node on `host`; the paths are copied. Returns MESH_EINVAL if a file is unreadable or malformed,
  * the key does not match the certificate, or the certificate has expired or is for another host. */
 int credentials_create(const struct credentials_files *files, mesh_bytes host, struct credentials **out,
-                       struct credentials_trouble *trouble);
+                       struct credentials_error *error);
 void credentials_destroy(struct credentials *c);
 
-enum credentials_news {
-    CREDENTIALS_SAME, /* also if the files are still invalid, which was reported before */
-    CREDENTIALS_NEW,
-    CREDENTIALS_WRONG, /* the old credentials stay in use; *error has the reason */
+enum credentials_result {
+    CREDENTIALS_UNCHANGED, /* also if the files are still invalid, which was reported before */
+    CREDENTIALS_RELOADED,
+    CREDENTIALS_INVALID, /* the old credentials stay in use; *error has the reason */
 };
 
 /* Reads the files again if they have changed. */
-enum credentials_news credentials_look(struct credentials *c, struct credentials_trouble *trouble);
+enum credentials_result credentials_reload(struct credentials *c, struct credentials_error *error);
 
 /* The context for new connections, and its certificate. Both are valid until the next credentials_reload. */
 SSL_CTX *credentials_context(const struct credentials *c);
@@ -49,6 +49,6 @@ X509 *credentials_certificate(const struct credentials *c);
 int64_t credentials_days_left(const struct credentials *c);
 
 /* Whether the certificate is valid for a host name (wildcards allowed) or an IP address. */
-bool credentials_is_for(X509 *certificate, mesh_bytes host);
+bool credentials_match_host(X509 *certificate, mesh_bytes host);
 
 #endif

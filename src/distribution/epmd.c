@@ -93,7 +93,7 @@ static uint8_t *epmd_grow(mesh_buf *out, size_t len, int *error)
 int epmd_put_register(mesh_buf *out, const struct epmd_node *node)
 {
     int error;
-    if (!names_alive(node->name))
+    if (!names_valid_alive(node->name))
         return MESH_EBADNAME;
     if (node->extra.len > EPMD_EXTRA_MAX_BYTES)
         return MESH_EINVAL;
@@ -110,7 +110,7 @@ int epmd_put_register(mesh_buf *out, const struct epmd_node *node)
 int epmd_put_lookup(mesh_buf *out, mesh_bytes name)
 {
     int error;
-    if (!names_alive(name))
+    if (!names_valid_alive(name))
         return MESH_EBADNAME;
     uint8_t *p = epmd_grow(out, 3 + name.len, &error);
     if (p) {
@@ -156,7 +156,7 @@ enum refusal epmd_read_request(mesh_bytes body, struct epmd_request *out)
     default:
         return REFUSAL_UNEXPECTED;
     }
-    if (!names_alive(request.node.name))
+    if (!names_valid_alive(request.node.name))
         return REFUSAL_NAME;
     *out = request;
     return REFUSAL_NONE;
@@ -164,9 +164,9 @@ enum refusal epmd_read_request(mesh_bytes body, struct epmd_request *out)
 
 /* ---- replies ----------------------------------------------------------------------------------------------------- */
 
-int epmd_put_registered(mesh_buf *out, bool taken, uint32_t creation, uint16_t highest)
+int epmd_put_registered(mesh_buf *out, bool in_use, uint32_t creation, uint16_t highest)
 {
-    uint8_t reply[6] = {highest >= 6 ? REPLY_REGISTERED_32 : REPLY_REGISTERED_16, taken};
+    uint8_t reply[6] = {highest >= 6 ? REPLY_REGISTERED_32 : REPLY_REGISTERED_16, in_use};
     if (highest < 6) {
         wire_put_u16(reply + 2, (uint16_t)(creation % 3 + 1));
         return mesh_buf_append(out, reply, 4);
@@ -274,7 +274,7 @@ static bool epmd_read_line(mesh_bytes line, mesh_bytes *name, uint16_t *port)
             continue;
         mesh_bytes found = {text + head_len, at - head_len};
         uint16_t number = epmd_read_port(text + at + middle_len, line.len - at - middle_len);
-        if (number == 0 || !names_alive(found))
+        if (number == 0 || !names_valid_alive(found))
             return false;
         *name = found;
         *port = number;

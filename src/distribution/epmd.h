@@ -85,7 +85,7 @@ struct epmd_request {
 enum refusal epmd_read_request(mesh_bytes body, struct epmd_request *out);
 
 /* Each appends a reply. Errors of mesh_buf_reserve. */
-int epmd_put_registered(mesh_buf *out, bool taken, uint32_t creation, uint16_t highest);
+int epmd_put_registered(mesh_buf *out, bool in_use, uint32_t creation, uint16_t highest);
 int epmd_put_found(mesh_buf *out, const struct epmd_node *node); /* NULL: no such node */
 int epmd_put_name_line(mesh_buf *out, const struct epmd_node *node);
 

@@ -15,7 +15,7 @@ struct epmd_query {
     void *context;
     uv_timer_t timer;
     uv_poll_t poll;
-    struct connecting *connecting; /* NULL unless connecting */
+    struct connector *connector; /* NULL unless connecting */
     union socket_address address;
     mesh_buf request, reply;
     unsigned handles;
@@ -47,12 +47,12 @@ static void epmd_query_on_connect_closed(void *context)
 }
 
 /* Closes all handles. `answered` is not called by later events. */
-static void epmd_query_shut(struct epmd_query *q)
+static void epmd_query_close(struct epmd_query *q)
 {
     q->done = true;
-    if (q->connecting != NULL)
-        connect_cancel(q->connecting);
-    q->connecting = NULL;
+    if (q->connector != NULL)
+        connect_cancel(q->connector);
+    q->connector = NULL;
     if (q->fd >= 0) {
         uv_close((uv_handle_t *)&q->poll, epmd_query_on_closed);
         socket_close(q->fd);
@@ -62,7 +62,7 @@ static void epmd_query_shut(struct epmd_query *q)
 
 static void epmd_query_finish(struct epmd_query *q, int error)
 {
-    epmd_query_shut(q);
+    epmd_query_close(q);
     q->fns->answered(q->context, error, mesh_buf_bytes(&q->reply), &q->address);
 }
 
@@ -102,7 +102,7 @@ static void epmd_query_on_connected(void *context, int fd, const union socket_ad
 {
     struct epmd_query *q = context;
     const mesh_bytes request = mesh_buf_bytes(&q->request);
-    q->connecting = NULL;
+    q->connector = NULL;
     if (fd < 0) {
         epmd_query_finish(q, fd);
         return;
@@ -139,12 +139,12 @@ struct epmd_query *epmd_query_start(uv_loop_t *loop, const char *host, uint16_t 
     /* A request that could not be encoded fails as an immediate timeout. */
     uv_timer_start(&q->timer, epmd_query_on_timer, error == MESH_OK ? EPMD_QUERY_MS : 0, 0);
     q->handles = 2;
-    q->connecting = connect_start(loop, host, port, &epmd_query_connect_fns, q);
+    q->connector = connect_start(loop, host, port, &epmd_query_connect_fns, q);
     return q;
 }
 
 void epmd_query_cancel(struct epmd_query *q)
 {
     if (!q->done)
-        epmd_query_shut(q);
+        epmd_query_close(q);
 }

@@ -14,7 +14,7 @@
  * starting an epmd. */
 enum { FIRST_TRIES = 4 };
 
-struct reg_conn {
+struct epmd_register_conn {
     uv_poll_t poll;
     struct epmd_registration *owner;
     int fd;
@@ -27,19 +27,19 @@ struct epmd_registration {
     void *context;
     uv_loop_t *loop;
     uv_timer_t timer;
-    struct connecting *connecting; /* NULL unless connecting */
-    struct reg_conn *conn;         /* NULL unless connected */
-    struct epmd_io *server;        /* the embedded epmd, or NULL */
+    struct connector *connector;     /* NULL unless connecting */
+    struct epmd_register_conn *conn; /* NULL unless connected */
+    struct epmd_io *server;          /* the embedded epmd, or NULL */
     mesh_buf request;
     char *addresses;
     struct logger *logger;
     unsigned handles, tries;
-    uint32_t pause_ms;
+    uint32_t backoff_ms;
     uint16_t epmd_port;
     bool may_serve;
-    bool ever;       /* at least once */
-    bool registered; /* currently */
-    bool over;       /* stopped, or failed permanently */
+    bool was_registered; /* at least once */
+    bool registered;     /* currently */
+    bool stopped;        /* stopped, or failed permanently */
 };
 
 static void epmd_register_attempt(struct epmd_registration *r);
@@ -80,7 +80,7 @@ static void epmd_register_stop_server(struct epmd_registration *r)
 
 static void epmd_register_on_conn_closed(uv_handle_t *handle)
 {
-    struct reg_conn *c = (struct reg_conn *)handle;
+    struct epmd_register_conn *c = (struct epmd_register_conn *)handle;
     struct epmd_registration *r = c->owner;
     free(c);
     epmd_register_release(r);
@@ -88,9 +88,9 @@ static void epmd_register_on_conn_closed(uv_handle_t *handle)
 
 static void epmd_register_disconnect(struct epmd_registration *r)
 {
-    if (r->connecting != NULL)
-        connect_cancel(r->connecting);
-    r->connecting = NULL;
+    if (r->connector != NULL)
+        connect_cancel(r->connector);
+    r->connector = NULL;
     if (r->conn != NULL) {
         uv_close((uv_handle_t *)&r->conn->poll, epmd_register_on_conn_closed);
         socket_close(r->conn->fd);
@@ -99,7 +99,7 @@ static void epmd_register_disconnect(struct epmd_registration *r)
     uv_timer_stop(&r->timer);
 }
 
-static void epmd_register_on_again(uv_timer_t *timer)
+static void epmd_register_on_retry(uv_timer_t *timer)
 {
     epmd_register_attempt(timer->data);
 }
@@ -107,37 +107,37 @@ static void epmd_register_on_again(uv_timer_t *timer)
 static void epmd_register_try_later(struct epmd_registration *r, uint32_t after_ms)
 {
     uv_update_time(r->loop);
-    uv_timer_start(&r->timer, epmd_register_on_again, after_ms, 0);
+    uv_timer_start(&r->timer, epmd_register_on_retry, after_ms, 0);
 }
 
 /* Handles a failed attempt or a lost registration: retries with back-off, or gives up. */
-static void epmd_register_miss(struct epmd_registration *r, int error)
+static void epmd_register_fail(struct epmd_registration *r, int error)
 {
-    bool hopeless = error == -ECONNREFUSED || (error != -EEXIST && error != -EADDRINUSE && r->tries > 1);
+    bool permanent = error == -ECONNREFUSED || (error != -EEXIST && error != -EADDRINUSE && r->tries > 1);
     epmd_register_disconnect(r);
     r->registered = false;
     r->tries++;
-    if (!r->ever && (hopeless || r->tries >= FIRST_TRIES)) {
-        r->over = true;
+    if (!r->was_registered && (permanent || r->tries >= FIRST_TRIES)) {
+        r->stopped = true;
         r->fns->failed(r->context, error);
         return;
     }
-    if (r->ever)
+    if (r->was_registered)
         r->fns->lost(r->context, error);
-    if (r->over)
+    if (r->stopped)
         return;
-    epmd_register_try_later(r, r->pause_ms);
-    r->pause_ms = 2 * r->pause_ms < EPMD_AGAIN_MAX_MS ? 2 * r->pause_ms : EPMD_AGAIN_MAX_MS;
+    epmd_register_try_later(r, r->backoff_ms);
+    r->backoff_ms = 2 * r->backoff_ms < EPMD_RETRY_MAX_MS ? 2 * r->backoff_ms : EPMD_RETRY_MAX_MS;
 }
 
-static void epmd_register_on_late(uv_timer_t *timer)
+static void epmd_register_on_timeout(uv_timer_t *timer)
 {
-    epmd_register_miss(timer->data, -ETIMEDOUT);
+    epmd_register_fail(timer->data, -ETIMEDOUT);
 }
 
 static void epmd_register_on_readable(uv_poll_t *poll, int status, int events)
 {
-    struct reg_conn *c = (struct reg_conn *)poll;
+    struct epmd_register_conn *c = (struct epmd_register_conn *)poll;
     struct epmd_registration *r = c->owner;
     uint32_t creation = 0;
     enum refusal why;
@@ -147,7 +147,7 @@ static void epmd_register_on_readable(uv_poll_t *poll, int status, int events)
     if (n == -EAGAIN)
         return;
     if (n <= 0 || r->registered) {
-        epmd_register_miss(r, n < 0 ? (int)n : n == 0 ? -ECONNRESET : -EPROTO);
+        epmd_register_fail(r, n < 0 ? (int)n : n == 0 ? -ECONNRESET : -EPROTO);
         return;
     }
     c->len += (size_t)n;
@@ -156,16 +156,16 @@ static void epmd_register_on_readable(uv_poll_t *poll, int status, int events)
         return;
     case EPMD_COMPLETE:
         uv_timer_stop(&r->timer);
-        r->registered = r->ever = true;
+        r->registered = r->was_registered = true;
         r->tries = 0;
-        r->pause_ms = EPMD_AGAIN_MIN_MS;
+        r->backoff_ms = EPMD_RETRY_MIN_MS;
         r->fns->registered(r->context, creation);
         return;
     case EPMD_DENIED:
-        epmd_register_miss(r, -EEXIST);
+        epmd_register_fail(r, -EEXIST);
         return;
     default:
-        epmd_register_miss(r, -EPROTO);
+        epmd_register_fail(r, -EPROTO);
     }
 }
 
@@ -192,7 +192,7 @@ static void epmd_register_on_connected(void *context, int fd, const union socket
     struct epmd_registration *r = context;
     const mesh_bytes request = mesh_buf_bytes(&r->request);
     (void)address;
-    r->connecting = NULL;
+    r->connector = NULL;
     if (fd == -ECONNREFUSED) {
         fd = epmd_register_serve(r);
         if (fd == 0) {
@@ -201,16 +201,16 @@ static void epmd_register_on_connected(void *context, int fd, const union socket
         }
     }
     if (fd < 0) {
-        epmd_register_miss(r, fd);
+        epmd_register_fail(r, fd);
         return;
     }
-    struct reg_conn *c = must_calloc(1, sizeof *c);
+    struct epmd_register_conn *c = must_calloc(1, sizeof *c);
     ssize_t n = socket_write(fd, &request, 1); /* fits into a new socket's send buffer */
     int error = n < 0 ? (int)n : (size_t)n < request.len ? -EIO : uv_poll_init(r->loop, &c->poll, fd);
     if (error != 0) {
         free(c);
         socket_close(fd);
-        epmd_register_miss(r, error);
+        epmd_register_fail(r, error);
         return;
     }
     c->owner = r;
@@ -226,9 +226,9 @@ static const struct connect_fns epmd_register_connect_fns = {.connected = epmd_r
 static void epmd_register_attempt(struct epmd_registration *r)
 {
     uv_update_time(r->loop);
-    uv_timer_start(&r->timer, epmd_register_on_late, EPMD_QUERY_MS, 0);
+    uv_timer_start(&r->timer, epmd_register_on_timeout, EPMD_QUERY_MS, 0);
     r->handles++;
-    r->connecting = connect_start(r->loop, "127.0.0.1", r->epmd_port, &epmd_register_connect_fns, r);
+    r->connector = connect_start(r->loop, "127.0.0.1", r->epmd_port, &epmd_register_connect_fns, r);
 }
 
 struct epmd_registration *epmd_register_start(uv_loop_t *loop, const struct epmd_register_options *options,
@@ -240,7 +240,7 @@ struct epmd_registration *epmd_register_start(uv_loop_t *loop, const struct epmd
     r->fns = fns;
     r->context = context;
     r->loop = loop;
-    r->pause_ms = EPMD_AGAIN_MIN_MS;
+    r->backoff_ms = EPMD_RETRY_MIN_MS;
     r->epmd_port = options->epmd_port;
     r->may_serve = options->serve;
     r->logger = options->logger;
@@ -259,7 +259,7 @@ struct epmd_registration *epmd_register_start(uv_loop_t *loop, const struct epmd
 
 void epmd_register_stop(struct epmd_registration *r)
 {
-    r->over = true;
+    r->stopped = true;
     epmd_register_disconnect(r);
     epmd_register_stop_server(r);
     uv_close((uv_handle_t *)&r->timer, epmd_register_on_timer_closed);

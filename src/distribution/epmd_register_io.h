@@ -9,8 +9,8 @@
 #include "base/log.h"
 #include "distribution/epmd.h"
 
-#define EPMD_AGAIN_MIN_MS 50u
-#define EPMD_AGAIN_MAX_MS 5000u
+#define EPMD_RETRY_MIN_MS 50u
+#define EPMD_RETRY_MAX_MS 5000u
 
 struct epmd_registration;
 

@@ -125,12 +125,12 @@ static enum epmd_action epmd_server_do_register(struct epmd_server *server, stru
 {
     if (!conn->local)
         return epmd_server_refuse(conn, REFUSAL_REMOTE, why);
-    bool taken = epmd_server_find(server, node->name) != NULL;
-    if (!taken && server->count == EPMD_NODES_MAX)
+    bool in_use = epmd_server_find(server, node->name) != NULL;
+    if (!in_use && server->count == EPMD_NODES_MAX)
         return epmd_server_refuse(conn, REFUSAL_FULL, why);
-    uint32_t creation = taken ? 0 : epmd_server_next_creation(server);
-    int error = epmd_put_registered(out, taken, creation, node->highest);
-    if (taken || error)
+    uint32_t creation = in_use ? 0 : epmd_server_next_creation(server);
+    int error = epmd_put_registered(out, in_use, creation, node->highest);
+    if (in_use || error)
         return epmd_server_finish(conn, error, EPMD_CLOSE, why);
     conn->entry = epmd_server_add(server, node);
     server->waiting--;
@@ -178,7 +178,7 @@ static enum epmd_action epmd_server_answer(struct epmd_server *server, struct ep
 }
 
 /* The value of the request's length field, whose two bytes must have arrived. */
-static size_t epmd_server_announced(const struct epmd_conn *conn)
+static size_t epmd_server_request_len(const struct epmd_conn *conn)
 {
     return wire_u16(conn->request);
 }
@@ -199,13 +199,14 @@ enum epmd_action epmd_conn_feed(struct epmd_server *server, struct epmd_conn *co
         conn->request[conn->len++] = bytes[used];
         if (conn->len < 2)
             continue;
-        if (epmd_server_announced(conn) == 0 || epmd_server_announced(conn) > EPMD_REQUEST_MAX_BYTES)
+        if (epmd_server_request_len(conn) == 0 || epmd_server_request_len(conn) > EPMD_REQUEST_MAX_BYTES)
             return epmd_server_refuse(conn, REFUSAL_LENGTH, why);
-        if (conn->len < 2 + epmd_server_announced(conn))
+        if (conn->len < 2 + epmd_server_request_len(conn))
             continue;
         if (used + 1 < in.len)
             return epmd_server_refuse(conn, REFUSAL_UNEXPECTED, why);
-        enum refusal reason = epmd_read_request((mesh_bytes){conn->request + 2, epmd_server_announced(conn)}, &request);
+        enum refusal reason =
+            epmd_read_request((mesh_bytes){conn->request + 2, epmd_server_request_len(conn)}, &request);
         return reason ? epmd_server_refuse(conn, reason, why) : epmd_server_answer(server, conn, &request, out, why);
     }
     return EPMD_WAIT;

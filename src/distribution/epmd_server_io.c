@@ -37,7 +37,7 @@ struct epmd_io {
     struct acceptor acceptors[EPMD_ADDRESSES_MAX];
     unsigned acceptor_count;
     struct epmd_server server;
-    struct epmd_io_client *links;
+    struct epmd_io_client *clients;
     struct logger *logger;
     struct log_limit refusals, pauses;
     void (*killed)(void *context);
@@ -74,31 +74,31 @@ static void epmd_io_on_timer_closed(uv_handle_t *handle)
     epmd_io_release(handle->data);
 }
 
-static void epmd_io_on_link_closed(uv_handle_t *handle)
+static void epmd_io_on_client_closed(uv_handle_t *handle)
 {
-    struct epmd_io_client *link = handle->data;
-    struct epmd_io *io = link->io;
-    free(link);
+    struct epmd_io_client *client = handle->data;
+    struct epmd_io *io = client->io;
+    free(client);
     epmd_io_release(io);
 }
 
 /* Unlinks and closes the client, which frees its registered name. */
-static void epmd_io_close_link(struct epmd_io_client *link)
+static void epmd_io_close_client(struct epmd_io_client *client)
 {
-    struct epmd_io *io = link->io;
-    epmd_conn_closed(&io->server, &link->conn);
-    if (link->next != NULL)
-        link->next->previous = link->previous;
-    *(link->previous != NULL ? &link->previous->next : &io->links) = link->next;
-    mesh_buf_fini(&link->out);
-    uv_close((uv_handle_t *)&link->poll, epmd_io_on_link_closed);
-    socket_close(link->fd);
+    struct epmd_io *io = client->io;
+    epmd_conn_closed(&io->server, &client->conn);
+    if (client->next != NULL)
+        client->next->previous = client->previous;
+    *(client->previous != NULL ? &client->previous->next : &io->clients) = client->next;
+    mesh_buf_fini(&client->out);
+    uv_close((uv_handle_t *)&client->poll, epmd_io_on_client_closed);
+    socket_close(client->fd);
 }
 
-static void epmd_io_shut(struct epmd_io *io)
+static void epmd_io_close(struct epmd_io *io)
 {
-    while (io->links != NULL)
-        epmd_io_close_link(io->links);
+    while (io->clients != NULL)
+        epmd_io_close_client(io->clients);
     for (unsigned i = 0; i < io->acceptor_count; i++)
         acceptor_close(&io->acceptors[i]);
     uv_close((uv_handle_t *)&io->timer, epmd_io_on_timer_closed);
@@ -110,98 +110,98 @@ void epmd_io_stop(struct epmd_io *io, void (*stopped)(void *context), void *cont
     io->stopped = stopped;
     io->stopped_context = context;
     log_text(io->logger, MESH_LOG_INFO, "epmd stops");
-    epmd_io_shut(io);
+    epmd_io_close(io);
 }
 
 /* ---- Clients ----------------------------------------------------------------------------------------------------- */
 
-static void epmd_io_tell_refusal(struct epmd_io *io, enum refusal why)
+static void epmd_io_log_refusal(struct epmd_io *io, enum refusal why)
 {
     log_limited(io->logger, &io->refusals, clock_now_ns(), MESH_LOG_WARN, "epmd refused a request",
                 log_bytes("reason", mesh_str(refusal_text(why))));
 }
 
 /* Logs the message with the client's name and port, if it is registered. */
-static void epmd_io_tell_name(const struct epmd_io_client *link, const char *message)
+static void epmd_io_log_name(const struct epmd_io_client *client, const char *message)
 {
     mesh_bytes name;
     uint16_t port;
-    if (epmd_conn_registered(&link->conn, &name, &port))
-        log_write(link->io->logger, MESH_LOG_INFO, message, log_name("name", name), log_number("port", port));
+    if (epmd_conn_registered(&client->conn, &name, &port))
+        log_write(client->io->logger, MESH_LOG_INFO, message, log_name("name", name), log_number("port", port));
 }
 
-static void epmd_io_leave(struct epmd_io_client *link)
+static void epmd_io_disconnect(struct epmd_io_client *client)
 {
-    epmd_io_tell_name(link, "a node has gone from epmd");
-    epmd_io_close_link(link);
+    epmd_io_log_name(client, "a node has gone from epmd");
+    epmd_io_close_client(client);
 }
 
 static void epmd_io_on_ready(uv_poll_t *poll, int status, int events);
 
 /* Writes pending output until the socket is full; then closes the client or resumes reading. */
-static void epmd_io_write_out(struct epmd_io_client *link)
+static void epmd_io_write_out(struct epmd_io_client *client)
 {
-    while (link->written < link->out.len) {
-        const mesh_bytes rest = {link->out.data + link->written, link->out.len - link->written};
-        ssize_t n = socket_write(link->fd, &rest, 1);
+    while (client->written < client->out.len) {
+        const mesh_bytes rest = {client->out.data + client->written, client->out.len - client->written};
+        ssize_t n = socket_write(client->fd, &rest, 1);
         if (n == -EAGAIN) {
-            uv_poll_start(&link->poll, UV_WRITABLE, epmd_io_on_ready);
+            uv_poll_start(&client->poll, UV_WRITABLE, epmd_io_on_ready);
             return;
         }
         if (n < 0) {
-            epmd_io_leave(link);
+            epmd_io_disconnect(client);
             return;
         }
-        link->written += (size_t)n;
+        client->written += (size_t)n;
     }
-    if (link->last) {
-        epmd_io_close_link(link);
+    if (client->last) {
+        epmd_io_close_client(client);
         return;
     }
-    mesh_buf_clear(&link->out);
-    link->written = 0;
-    uv_poll_start(&link->poll, UV_READABLE, epmd_io_on_ready);
+    mesh_buf_clear(&client->out);
+    client->written = 0;
+    uv_poll_start(&client->poll, UV_READABLE, epmd_io_on_ready);
 }
 
-static void epmd_io_read_in(struct epmd_io_client *link)
+static void epmd_io_read_in(struct epmd_io_client *client)
 {
-    struct epmd_io *io = link->io;
+    struct epmd_io *io = client->io;
     uint8_t bytes[2 + EPMD_REQUEST_MAX_BYTES];
     enum refusal why = REFUSAL_NONE;
-    ssize_t n = socket_read(link->fd, bytes, sizeof bytes);
+    ssize_t n = socket_read(client->fd, bytes, sizeof bytes);
     if (n == -EAGAIN)
         return;
     if (n <= 0) {
-        epmd_io_leave(link);
+        epmd_io_disconnect(client);
         return;
     }
-    enum epmd_action action =
-        epmd_conn_feed(&io->server, &link->conn, (mesh_bytes){bytes, (size_t)n}, epmd_io_now_ms(), &link->out, &why);
+    enum epmd_action action = epmd_conn_feed(&io->server, &client->conn, (mesh_bytes){bytes, (size_t)n},
+                                             epmd_io_now_ms(), &client->out, &why);
     if (why != REFUSAL_NONE) {
-        epmd_io_tell_refusal(io, why);
-        epmd_io_leave(link);
+        epmd_io_log_refusal(io, why);
+        epmd_io_disconnect(client);
         return;
     }
     if (action == EPMD_WAIT)
         return;
     if (action == EPMD_KEEP)
-        epmd_io_tell_name(link, "a node has registered with epmd");
-    link->last = action != EPMD_KEEP;
-    epmd_io_write_out(link);
+        epmd_io_log_name(client, "a node has registered with epmd");
+    client->last = action != EPMD_KEEP;
+    epmd_io_write_out(client);
     if (action == EPMD_STOP && io->killed != NULL)
         io->killed(io->context);
 }
 
 static void epmd_io_on_ready(uv_poll_t *poll, int status, int events)
 {
-    struct epmd_io_client *link = poll->data;
+    struct epmd_io_client *client = poll->data;
     (void)events;
     if (status < 0)
-        epmd_io_leave(link);
-    else if (link->out.len > 0)
-        epmd_io_write_out(link);
+        epmd_io_disconnect(client);
+    else if (client->out.len > 0)
+        epmd_io_write_out(client);
     else
-        epmd_io_read_in(link);
+        epmd_io_read_in(client);
 }
 
 /* ---- Accepting --------------------------------------------------------------------------------------------------- */
@@ -210,11 +210,11 @@ static void epmd_io_on_ready(uv_poll_t *poll, int status, int events)
 static void epmd_io_on_sweep(uv_timer_t *timer)
 {
     struct epmd_io *io = timer->data;
-    for (struct epmd_io_client *next, *link = io->links; link != NULL; link = next) {
-        next = link->next;
-        if (epmd_conn_expired(&link->conn, epmd_io_now_ms())) {
-            epmd_io_tell_refusal(io, REFUSAL_TIMEOUT);
-            epmd_io_close_link(link);
+    for (struct epmd_io_client *next, *client = io->clients; client != NULL; client = next) {
+        next = client->next;
+        if (epmd_conn_expired(&client->conn, epmd_io_now_ms())) {
+            epmd_io_log_refusal(io, REFUSAL_TIMEOUT);
+            epmd_io_close_client(client);
         }
     }
     if (io->server.waiting == 0)
@@ -224,27 +224,27 @@ static void epmd_io_on_sweep(uv_timer_t *timer)
 static void epmd_io_on_accepted(void *context, int fd)
 {
     struct epmd_io *io = context;
-    struct epmd_io_client *link = must_calloc(1, sizeof *link);
-    bool open = epmd_conn_open(&io->server, &link->conn, socket_is_local(fd), epmd_io_now_ms());
-    if (!open || uv_poll_init(io->loop, &link->poll, fd) != 0) {
+    struct epmd_io_client *client = must_calloc(1, sizeof *client);
+    bool open = epmd_conn_open(&io->server, &client->conn, socket_is_local(fd), epmd_io_now_ms());
+    if (!open || uv_poll_init(io->loop, &client->poll, fd) != 0) {
         if (open)
-            epmd_conn_closed(&io->server, &link->conn);
+            epmd_conn_closed(&io->server, &client->conn);
         else
-            epmd_io_tell_refusal(io, REFUSAL_FULL);
-        free(link);
+            epmd_io_log_refusal(io, REFUSAL_FULL);
+        free(client);
         socket_close(fd);
         return;
     }
-    mesh_buf_init(&link->out);
-    link->poll.data = link;
-    link->io = io;
-    link->fd = fd;
-    link->next = io->links;
-    if (link->next != NULL)
-        link->next->previous = link;
-    io->links = link;
+    mesh_buf_init(&client->out);
+    client->poll.data = client;
+    client->io = io;
+    client->fd = fd;
+    client->next = io->clients;
+    if (client->next != NULL)
+        client->next->previous = client;
+    io->clients = client;
     io->handles++;
-    uv_poll_start(&link->poll, UV_READABLE, epmd_io_on_ready);
+    uv_poll_start(&client->poll, UV_READABLE, epmd_io_on_ready);
     if (!uv_is_active((uv_handle_t *)&io->timer)) {
         uv_update_time(io->loop);
         uv_timer_start(&io->timer, epmd_io_on_sweep, EPMD_IO_SWEEP_MS, EPMD_IO_SWEEP_MS);
@@ -353,7 +353,7 @@ int epmd_io_start(uv_loop_t *loop, const struct epmd_io_options *options, struct
     for (unsigned i = 0; i < s.count; i++, io->acceptor_count++, io->handles++) {
         if (acceptor_open(&io->acceptors[i], loop, s.fds[i], &epmd_io_acceptor_fns, io) != MESH_OK) {
             epmd_io_close_from(&s, i);
-            epmd_io_shut(io);
+            epmd_io_close(io);
             return UV_EIO;
         }
     }

@@ -48,11 +48,11 @@
 #define DIST_MESH (UINT64_C(1) << 62)
 
 /* A link can resume on a new connection (docs/wire.md, "A link and its connections"). */
-#define DIST_LASTS (UINT64_C(1) << 61)
+#define DIST_RESUME (UINT64_C(1) << 61)
 
 /* A packet body may be a compact frame (docs/wire.md), whose first byte is below DIST_COMPACT_END. */
-#define DIST_BRIEFS (UINT64_C(1) << 60)
-#define DIST_BRIEF_END 4u
+#define DIST_COMPACT (UINT64_C(1) << 60)
+#define DIST_COMPACT_END 4u
 
 /* The flags that OTP 25 requires of its peers, and those that OTP 26 adds. */
 #define DIST_MANDATORY_25                                                                                              \
@@ -91,8 +91,8 @@ static inline uint64_t flags_negotiate(uint64_t ours, uint64_t theirs)
 {
     const uint64_t both = ours & flags_expand(theirs);
     if (!(both & DIST_MESH))
-        return both & ~(DIST_LASTS | DIST_BRIEFS);
-    return both & ~(DIST_HDR_ATOM_CACHE | (both & DIST_PUBLISHED ? 0 : DIST_LASTS | DIST_BRIEFS));
+        return both & ~(DIST_RESUME | DIST_COMPACT);
+    return both & ~(DIST_HDR_ATOM_CACHE | (both & DIST_PUBLISHED ? 0 : DIST_RESUME | DIST_COMPACT));
 }
 
 #endif

@@ -13,7 +13,7 @@
 #include "distribution/cursor.h"
 
 enum {
-    PACKET_TAKEN = 1,
+    PACKET_ACK = 1,
     PACKET_END = 2,
     PACKET_PLAIN = 112,
     PLAIN_HEADER_BYTES = 2,
@@ -55,11 +55,11 @@ void frame_reader_init(struct frame_reader *reader, const struct frame_limits *l
 static void frame_release(struct frame_reader *reader, struct block **block)
 {
     if (*block)
-        spares_leave(reader->spares, *block);
+        buffer_pool_release(reader->pool, *block);
     *block = NULL;
 }
 
-bool frame_reader_take_atoms(struct frame_reader *reader)
+bool frame_reader_enable_atoms(struct frame_reader *reader)
 {
     reader->atoms = atoms_in_create();
     return reader->atoms != NULL;
@@ -97,13 +97,13 @@ static enum frame_event frame_refuse(struct frame_reader *reader, enum refusal r
 
 /* Grows *block, which has `used` bytes, to at least `needed`. It allocates twice that, up to max, so that appending is
  * cheap and memory stays within twice the bytes received. */
-static bool frame_make_room(struct block **block, size_t used, size_t needed, size_t most)
+static bool frame_reserve(struct block **block, size_t used, size_t needed, size_t max)
 {
     if (*block && (*block)->len >= needed)
         return true;
     size_t len = 2 * needed < PACKET_FIRST_BYTES ? PACKET_FIRST_BYTES : 2 * needed;
-    if (len > most)
-        len = most;
+    if (len > max)
+        len = max;
     assert(used <= needed && needed <= len);
     struct block *grown = *block ? block_resize(*block, len) : block_create(len);
     if (grown)
@@ -132,15 +132,15 @@ static enum frame_event frame_deliver(struct frame_reader *reader, struct block 
 }
 
 /* Returns the retained prefix of an oversized message. Frees refs. */
-static enum frame_event frame_skip(struct frame_reader *reader, mesh_bytes kept, size_t size, struct atoms_refs *refs,
+static enum frame_event frame_skip(struct frame_reader *reader, mesh_bytes stored, size_t size, struct atoms_refs *refs,
                                    enum refusal why, struct frame *out)
 {
-    kept.len = kept.len < FRAME_STUMP_BYTES ? kept.len : FRAME_STUMP_BYTES;
-    out->body = kept;
+    stored.len = stored.len < FRAME_PREFIX_BYTES ? stored.len : FRAME_PREFIX_BYTES;
+    out->body = stored;
     out->size = size;
     reader->skipped = why;
     if (refs != NULL) {
-        struct block *block = atoms_expand_cut(refs, kept);
+        struct block *block = atoms_expand_truncated(refs, stored);
         out->body = (mesh_bytes){NULL, 0};
         if (block != NULL)
             frame_deliver(reader, block, block->len, out);
@@ -154,7 +154,7 @@ static enum frame_event frame_deliver_expanded(struct frame_reader *reader, mesh
                                                struct frame *out)
 {
     struct block *block = NULL;
-    enum refusal why = atoms_expand(refs, body, reader->limits.max_message, reader->spares, &block);
+    enum refusal why = atoms_expand(refs, body, reader->limits.max_message, reader->pool, &block);
     if (why == REFUSAL_TOO_BIG || why == REFUSAL_MEMORY)
         return frame_skip(reader, body, body.len, refs, why, out);
     atoms_refs_free(refs);
@@ -185,22 +185,22 @@ static struct frame_unfinished *frame_add(struct frame_reader *reader, uint64_t 
 }
 
 /* Removes the entry. The caller owns its block and refs. */
-static struct frame_unfinished frame_take_out(struct frame_reader *reader, struct frame_unfinished *u)
+static struct frame_unfinished frame_remove(struct frame_reader *reader, struct frame_unfinished *u)
 {
-    const struct frame_unfinished taken = *u;
+    const struct frame_unfinished removed = *u;
     reader->unfinished_bytes -= (u->skipped == REFUSAL_NONE ? u->len : 0) + (u->refs ? u->refs->bytes : 0);
     *u = reader->unfinished[--reader->unfinished_count];
-    return taken;
+    return removed;
 }
 
 /* Delivers a message whose last fragment has arrived. */
 static enum frame_event frame_complete(struct frame_reader *reader, struct frame_unfinished *u, struct frame *out)
 {
-    struct frame_unfinished whole = frame_take_out(reader, u);
+    struct frame_unfinished whole = frame_remove(reader, u);
     const mesh_bytes body = {whole.block != NULL ? whole.block->bytes : NULL, whole.len};
     enum frame_event event;
     if (whole.refs == NULL && whole.skipped == REFUSAL_NONE)
-        return frame_deliver(reader, spares_trim(whole.block, whole.len), whole.len, out);
+        return frame_deliver(reader, buffer_pool_trim(whole.block, whole.len), whole.len, out);
     if (whole.skipped == REFUSAL_NONE) {
         event = frame_deliver_expanded(reader, body, whole.refs, out);
     } else {
@@ -211,12 +211,12 @@ static enum frame_event frame_complete(struct frame_reader *reader, struct frame
         }
     }
     if (whole.block != NULL)
-        spares_leave(reader->spares, whole.block);
+        buffer_pool_release(reader->pool, whole.block);
     return event;
 }
 
 /* Appends a piece to its message, if the limits allow. */
-static enum refusal frame_keep(struct frame_reader *reader, struct frame_unfinished *u, mesh_bytes piece)
+static enum refusal frame_store(struct frame_reader *reader, struct frame_unfinished *u, mesh_bytes piece)
 {
     const size_t max = reader->limits.max_message;
     if (reader->dropped > 0 || piece.len > max - u->len)
@@ -224,8 +224,9 @@ static enum refusal frame_keep(struct frame_reader *reader, struct frame_unfinis
     if (reader->unfinished_bytes + piece.len > reader->limits.unfinished_bytes)
         return REFUSAL_UNFINISHED;
     if (u->block == NULL)
-        u->block = spares_take(reader->spares, u->left < max / FRAME_PIECE_BYTES ? u->left * FRAME_PIECE_BYTES : max);
-    if (!frame_make_room(&u->block, u->len, u->len + piece.len, max))
+        u->block =
+            buffer_pool_take(reader->pool, u->left < max / FRAME_PIECE_BYTES ? u->left * FRAME_PIECE_BYTES : max);
+    if (!frame_reserve(&u->block, u->len, u->len + piece.len, max))
         return REFUSAL_MEMORY;
     memcpy(u->block->bytes + u->len, piece.data, piece.len);
     u->len += piece.len;
@@ -234,19 +235,19 @@ static enum refusal frame_keep(struct frame_reader *reader, struct frame_unfinis
 }
 
 /* Reduces an oversized message, including the next piece, to a short prefix that does not count toward the limits. */
-static void frame_cut(struct frame_reader *reader, struct frame_unfinished *u, mesh_bytes piece)
+static void frame_truncate(struct frame_reader *reader, struct frame_unfinished *u, mesh_bytes piece)
 {
-    const size_t whole = u->len + piece.len, len = whole < FRAME_STUMP_BYTES ? whole : FRAME_STUMP_BYTES;
+    const size_t whole = u->len + piece.len, len = whole < FRAME_PREFIX_BYTES ? whole : FRAME_PREFIX_BYTES;
     const size_t old = u->len < len ? u->len : len;
-    struct block *stump = block_create(len);
-    if (stump != NULL && u->block != NULL)
-        memcpy(stump->bytes, u->block->bytes, old);
-    if (stump != NULL && len > old)
-        memcpy(stump->bytes + old, piece.data, len - old);
+    struct block *prefix = block_create(len);
+    if (prefix != NULL && u->block != NULL)
+        memcpy(prefix->bytes, u->block->bytes, old);
+    if (prefix != NULL && len > old)
+        memcpy(prefix->bytes + old, piece.data, len - old);
     frame_release(reader, &u->block);
     reader->unfinished_bytes -= u->len;
-    u->block = stump;
-    u->len = stump != NULL ? len : 0;
+    u->block = prefix;
+    u->len = prefix != NULL ? len : 0;
 }
 
 /* Returns FRAME_MORE unless the piece completes its message. */
@@ -255,9 +256,9 @@ static enum frame_event frame_append(struct frame_reader *reader, struct frame_u
 {
     u->size += piece.len + reader->dropped;
     if (u->skipped == REFUSAL_NONE) {
-        u->skipped = frame_keep(reader, u, piece);
+        u->skipped = frame_store(reader, u, piece);
         if (u->skipped != REFUSAL_NONE)
-            frame_cut(reader, u, piece);
+            frame_truncate(reader, u, piece);
     }
     return u->left > 1 ? FRAME_MORE : frame_complete(reader, u, out);
 }
@@ -270,7 +271,7 @@ static enum refusal frame_may_begin(const struct frame_reader *reader, uint64_t 
 }
 
 /* Stores a message's atom references. If they exceed the limit, the message is skipped without a readable prefix. */
-static void frame_keep_references(struct frame_reader *reader, struct frame_unfinished *u, struct atoms_refs *refs)
+static void frame_store_references(struct frame_reader *reader, struct frame_unfinished *u, struct atoms_refs *refs)
 {
     if (reader->unfinished_bytes + refs->bytes > reader->limits.unfinished_bytes) {
         atoms_refs_free(refs);
@@ -282,7 +283,7 @@ static void frame_keep_references(struct frame_reader *reader, struct frame_unfi
 }
 
 /* Whether `count` fragments exceed the limit, assuming that all but the last are full. */
-static bool frame_is_too_many(const struct frame_reader *reader, uint64_t count)
+static bool frame_count_exceeds_limit(const struct frame_reader *reader, uint64_t count)
 {
     return count - 1 >= (reader->limits.max_message + FRAME_PIECE_BYTES - 1) / FRAME_PIECE_BYTES;
 }
@@ -306,10 +307,10 @@ static enum frame_event frame_first_fragment(struct frame_reader *reader, struct
         return frame_refuse(reader, why);
     }
     if (refs != NULL)
-        frame_keep_references(reader, u, refs);
-    if (u->skipped == REFUSAL_NONE && frame_is_too_many(reader, count)) {
+        frame_store_references(reader, u, refs);
+    if (u->skipped == REFUSAL_NONE && frame_count_exceeds_limit(reader, count)) {
         u->skipped = REFUSAL_TOO_BIG;
-        frame_cut(reader, u, piece);
+        frame_truncate(reader, u, piece);
     }
     return frame_append(reader, u, piece, out);
 }
@@ -331,8 +332,8 @@ static enum frame_event frame_next_fragment(struct frame_reader *reader, struct 
 /* ---- packets ----------------------------------------------------------------------------------------------------- */
 
 /* Delivers the body after a header, whose parsing gave why and refs. Frees refs. */
-static enum frame_event frame_give(struct frame_reader *reader, struct cursor *c, enum refusal why,
-                                   struct atoms_refs *refs, struct frame *out)
+static enum frame_event frame_deliver_body(struct frame_reader *reader, struct cursor *c, enum refusal why,
+                                           struct atoms_refs *refs, struct frame *out)
 {
     const size_t size = cursor_left(c) + reader->dropped;
     if (why == REFUSAL_NONE && size == 0)
@@ -353,37 +354,38 @@ static enum frame_event frame_whole(struct frame_reader *reader, struct cursor *
 {
     struct atoms_refs *refs;
     const enum refusal why = frame_read_references(reader, c, &refs);
-    return frame_give(reader, c, why, refs, out);
+    return frame_deliver_body(reader, c, why, refs, out);
 }
 
 static enum frame_event frame_plain(struct frame_reader *reader, struct cursor *c, struct frame *out)
 {
     const uint8_t kind = cursor_u8(c), version = cursor_u8(c);
-    return frame_give(reader, c, kind == PACKET_PLAIN && version == TAG_VERSION ? REFUSAL_NONE : REFUSAL_HEADER, NULL,
-                      out);
+    return frame_deliver_body(reader, c, kind == PACKET_PLAIN && version == TAG_VERSION ? REFUSAL_NONE : REFUSAL_HEADER,
+                              NULL, out);
 }
 
 /* Handles the acknowledgement and end packets of a resumable link. */
-static enum frame_event frame_take_word(struct frame_reader *reader, uint8_t word, struct cursor *c, struct frame *out)
+static enum frame_event frame_read_link_packet(struct frame_reader *reader, uint8_t type, struct cursor *c,
+                                               struct frame *out)
 {
-    if (!reader->lasts || (word != PACKET_TAKEN && word != PACKET_END))
+    if (!reader->resumable || (type != PACKET_ACK && type != PACKET_END))
         return frame_refuse(reader, REFUSAL_HEADER);
-    if (word == PACKET_END)
+    if (type == PACKET_END)
         return FRAME_END;
-    out->taken = cursor_u64(c);
-    return c->failed ? frame_refuse(reader, REFUSAL_MALFORMED) : FRAME_TAKEN;
+    out->received = cursor_u64(c);
+    return c->failed ? frame_refuse(reader, REFUSAL_MALFORMED) : FRAME_ACK;
 }
 
-static enum frame_event frame_take_packet(struct frame_reader *reader, mesh_bytes bytes, struct frame *out)
+static enum frame_event frame_parse_packet(struct frame_reader *reader, mesh_bytes bytes, struct frame *out)
 {
     struct cursor c = cursor_of(bytes);
     if (reader->plain)
         return frame_plain(reader, &c, out);
     uint8_t version = cursor_u8(&c);
     if (version != TAG_VERSION)
-        return frame_take_word(reader, version, &c, out);
+        return frame_read_link_packet(reader, version, &c, out);
     uint8_t header = cursor_u8(&c);
-    reader->taken += sizeof reader->length + reader->packet_len;
+    reader->received += sizeof reader->length + reader->packet_len;
     switch (header) {
     case HEADER_WHOLE:
         return frame_whole(reader, &c, out);
@@ -396,19 +398,19 @@ static enum frame_event frame_take_packet(struct frame_reader *reader, mesh_byte
     }
 }
 
-static mesh_bytes frame_take(mesh_bytes *in, size_t n)
+static mesh_bytes frame_consume(mesh_bytes *in, size_t n)
 {
-    mesh_bytes taken = {in->data, n};
+    mesh_bytes part = {in->data, n};
     in->data = (const uint8_t *)in->data + n;
     in->len -= n;
-    return taken;
+    return part;
 }
 
 /* Reads the next packet's length. Returns FRAME_MORE if the length is incomplete or a body follows. */
-static enum frame_event frame_take_length(struct frame_reader *reader, mesh_bytes *in)
+static enum frame_event frame_read_length(struct frame_reader *reader, mesh_bytes *in)
 {
     while (reader->length_len < sizeof reader->length && in->len > 0)
-        reader->length[reader->length_len++] = *(const uint8_t *)frame_take(in, 1).data;
+        reader->length[reader->length_len++] = *(const uint8_t *)frame_consume(in, 1).data;
     if (reader->length_len < sizeof reader->length)
         return FRAME_MORE;
     reader->packet_len = wire_u32(reader->length);
@@ -421,19 +423,20 @@ static enum frame_event frame_take_length(struct frame_reader *reader, mesh_byte
 }
 
 /* How many bytes of the packet to store: all, or only a prefix if its message is certainly too large. */
-static size_t frame_kept_len(const struct frame_reader *reader)
+static size_t frame_stored_len(const struct frame_reader *reader)
 {
     const size_t headers = FRAME_OVERHEAD_BYTES + (reader->atoms ? ATOMS_HEADER_BYTES : 0);
     const bool fits = reader->packet_len <= reader->limits.max_message + headers;
-    return fits || reader->packet_len < headers + FRAME_STUMP_BYTES ? reader->packet_len : headers + FRAME_STUMP_BYTES;
+    return fits || reader->packet_len < headers + FRAME_PREFIX_BYTES ? reader->packet_len
+                                                                     : headers + FRAME_PREFIX_BYTES;
 }
 
 /* Appends the next part of a packet, discarding bytes beyond max. */
-static bool frame_keep_part(struct frame_reader *reader, mesh_bytes part, size_t most)
+static bool frame_store_part(struct frame_reader *reader, mesh_bytes part, size_t max)
 {
-    const size_t from = reader->filled < most ? reader->filled : most;
-    const size_t to = part.len < most - from ? from + part.len : most;
-    if (!frame_make_room(&reader->packet, from, to, most))
+    const size_t from = reader->filled < max ? reader->filled : max;
+    const size_t to = part.len < max - from ? from + part.len : max;
+    if (!frame_reserve(&reader->packet, from, to, max))
         return false;
     if (to > from)
         memcpy(reader->packet->bytes + from, part.data, to - from);
@@ -444,16 +447,16 @@ static bool frame_keep_part(struct frame_reader *reader, mesh_bytes part, size_t
 /* Assembles a packet that spans several reads in a block, and delivers its body from there. */
 static enum frame_event frame_fill(struct frame_reader *reader, mesh_bytes *in, struct frame *out)
 {
-    const size_t missing = reader->packet_len - reader->filled, kept = frame_kept_len(reader);
-    if (!frame_keep_part(reader, frame_take(in, in->len < missing ? in->len : missing), kept))
+    const size_t missing = reader->packet_len - reader->filled, stored = frame_stored_len(reader);
+    if (!frame_store_part(reader, frame_consume(in, in->len < missing ? in->len : missing), stored))
         return frame_refuse(reader, REFUSAL_MEMORY);
     if (reader->filled < reader->packet_len)
         return FRAME_MORE;
     struct block *block = reader->packet;
     reader->packet = NULL;
     reader->length_len = 0;
-    reader->dropped = reader->packet_len - kept;
-    enum frame_event event = frame_take_packet(reader, (mesh_bytes){block->bytes, kept}, out);
+    reader->dropped = reader->packet_len - stored;
+    enum frame_event event = frame_parse_packet(reader, (mesh_bytes){block->bytes, stored}, out);
     reader->dropped = 0;
     if ((event == FRAME_MESSAGE || event == FRAME_SKIPPED) && !out->block) {
         out->block = reader->delivered = block;
@@ -467,18 +470,18 @@ static enum frame_event frame_fill(struct frame_reader *reader, mesh_bytes *in, 
 static enum frame_event frame_read_one(struct frame_reader *reader, mesh_bytes *in, struct frame *out)
 {
     if (reader->length_len < sizeof reader->length) {
-        enum frame_event event = frame_take_length(reader, in);
+        enum frame_event event = frame_read_length(reader, in);
         if (event != FRAME_MORE || in->len == 0)
             return event;
     }
     if (reader->filled > 0 || in->len < reader->packet_len)
         return frame_fill(reader, in, out);
     reader->length_len = 0;
-    return frame_take_packet(reader, frame_take(in, reader->packet_len), out);
+    return frame_parse_packet(reader, frame_consume(in, reader->packet_len), out);
 }
 
 /* Fast path: a complete, unfragmented message without cached atoms. */
-static ON_PATH bool frame_read_usual(struct frame_reader *reader, mesh_bytes *in, struct frame *out)
+static ON_PATH bool frame_read_fast(struct frame_reader *reader, mesh_bytes *in, struct frame *out)
 {
     const uint8_t *p = in->data;
     if (in->len <= FRAME_WHOLE_BYTES || reader->length_len != 0 || reader->delivered != NULL || reader->refused ||
@@ -488,12 +491,12 @@ static ON_PATH bool frame_read_usual(struct frame_reader *reader, mesh_bytes *in
     if (len <= FRAME_WHOLE_BYTES || len > in->len || len > reader->limits.max_message)
         return false;
     *out = (struct frame){.body = {p + FRAME_WHOLE_BYTES, len - FRAME_WHOLE_BYTES}};
-    reader->taken += frame_take(in, len).len;
+    reader->received += frame_consume(in, len).len;
     return true;
 }
 
-static OFF_PATH enum frame_event frame_read_any(struct frame_reader *reader, mesh_bytes *in, struct frame *out,
-                                                enum refusal *why)
+static OFF_PATH enum frame_event frame_read_slow(struct frame_reader *reader, mesh_bytes *in, struct frame *out,
+                                                 enum refusal *why)
 {
     struct frame found = {{NULL, 0}, NULL, 0, 0};
     enum frame_event event = FRAME_MORE;
@@ -506,14 +509,14 @@ static OFF_PATH enum frame_event frame_read_any(struct frame_reader *reader, mes
         *why = reader->refused;
     if (event == FRAME_SKIPPED)
         *why = reader->skipped;
-    if (event == FRAME_MESSAGE || event == FRAME_SKIPPED || event == FRAME_TAKEN)
+    if (event == FRAME_MESSAGE || event == FRAME_SKIPPED || event == FRAME_ACK)
         *out = found;
     return event;
 }
 
 ON_PATH enum frame_event frame_read(struct frame_reader *reader, mesh_bytes *in, struct frame *out, enum refusal *why)
 {
-    return frame_read_usual(reader, in, out) ? FRAME_MESSAGE : frame_read_any(reader, in, out, why);
+    return frame_read_fast(reader, in, out) ? FRAME_MESSAGE : frame_read_slow(reader, in, out, why);
 }
 
 /* ---- writing ----------------------------------------------------------------------------------------------------- */
@@ -523,9 +526,10 @@ int frame_writer_init(struct frame_writer *writer, mesh_bytes control, mesh_byte
     if (control.len > MESH_BUF_MAX_BYTES || message.len > MESH_BUF_MAX_BYTES - control.len)
         return MESH_ETOOBIG;
     size_t len = control.len + message.len;
-    bool cut = len > FRAME_PIECE_BYTES;
-    *writer = (struct frame_writer){.control = control, .message = message, .sequence = sequence, .cut = cut};
-    writer->left = cut ? (len + FRAME_PIECE_BYTES - 1) / FRAME_PIECE_BYTES : 1;
+    bool fragmented = len > FRAME_PIECE_BYTES;
+    *writer =
+        (struct frame_writer){.control = control, .message = message, .sequence = sequence, .fragmented = fragmented};
+    writer->left = fragmented ? (len + FRAME_PIECE_BYTES - 1) / FRAME_PIECE_BYTES : 1;
     return MESH_OK;
 }
 
@@ -566,17 +570,17 @@ static mesh_bytes frame_part_of(mesh_bytes bytes, size_t start, size_t from, siz
     return part;
 }
 
-void frame_put_taken(uint8_t to[FRAME_TAKEN_BYTES], uint64_t taken)
+void frame_put_ack(uint8_t to[FRAME_ACK_BYTES], uint64_t received)
 {
-    wire_put_u32(to, FRAME_TAKEN_BYTES - 4);
-    to[4] = PACKET_TAKEN;
-    wire_put_u64(to + 5, taken);
+    wire_put_u32(to, FRAME_ACK_BYTES - 4);
+    to[4] = PACKET_ACK;
+    wire_put_u64(to + 5, received);
 }
 
 static size_t frame_put_header(uint8_t *p, const struct frame_writer *writer)
 {
     p[0] = TAG_VERSION;
-    if (!writer->cut) {
+    if (!writer->fragmented) {
         p[1] = HEADER_WHOLE;
         p[2] = 0;
         return WHOLE_HEADER_BYTES;

@@ -44,8 +44,8 @@
 #define FRAME_UNFINISHED_MESSAGES 16u /* default of frame_limits.unfinished_bytes, in units of max_message */
 #define FRAME_OVERHEAD_BYTES 19u      /* the longest header, without length and references */
 #define FRAME_WHOLE_BYTES 7u          /* length and header of an unfragmented message without references */
-#define FRAME_TAKEN_BYTES 13u         /* size of an acknowledgement packet */
-#define FRAME_STUMP_BYTES 4096u       /* retained prefix of a skipped message; exceeds a control term */
+#define FRAME_ACK_BYTES 13u           /* size of an acknowledgement packet */
+#define FRAME_PREFIX_BYTES 4096u      /* retained prefix of a skipped message; exceeds a control term */
 
 /* Limits on the memory used for one peer. 0 selects the default. */
 struct frame_limits {
@@ -61,7 +61,7 @@ enum frame_event {
     FRAME_TICK,
     FRAME_MESSAGE,
     FRAME_SKIPPED, /* a message exceeded the limit in *why; out->body is its prefix */
-    FRAME_TAKEN,   /* the peer has acknowledged out->received bytes */
+    FRAME_ACK,     /* the peer has acknowledged out->received bytes */
     FRAME_END,     /* the peer has ended the link */
     FRAME_REFUSED, /* close the connection; the reason is in *why */
 };
@@ -71,7 +71,7 @@ enum frame_event {
 struct frame {
     mesh_bytes body;
     struct block *block; /* or NULL */
-    uint64_t taken;      /* FRAME_ACK only */
+    uint64_t received;   /* FRAME_ACK only */
     size_t size;         /* FRAME_SKIPPED only: size of the whole body on the wire */
 };
 
@@ -90,20 +90,20 @@ struct frame_reader {
     uint32_t unfinished_count;
     size_t unfinished_cap;
     size_t unfinished_bytes;
-    struct atoms_in *atoms; /* NULL: the cache is not negotiated */
-    struct spares *spares;  /* for large blocks; set by the owner, or NULL */
-    enum refusal refused;   /* sticky */
-    enum refusal skipped;   /* why the last message was skipped */
-    bool plain;             /* the peer lacks fragments; set by the owner before the first read */
-    bool lasts;             /* the link is resumable; set by the owner before the first read */
-    uint64_t taken;         /* bytes of complete packets, excluding tick, ack and end packets */
+    struct atoms_in *atoms;   /* NULL: the cache is not negotiated */
+    struct buffer_pool *pool; /* for large blocks; set by the owner, or NULL */
+    enum refusal refused;     /* sticky */
+    enum refusal skipped;     /* why the last message was skipped */
+    bool plain;               /* the peer lacks fragments; set by the owner before the first read */
+    bool resumable;           /* the link is resumable; set by the owner before the first read */
+    uint64_t received;        /* bytes of complete packets, excluding tick, ack and end packets */
 };
 
 /* limits may be NULL for the defaults. Allocates nothing. */
 void frame_reader_init(struct frame_reader *reader, const struct frame_limits *limits);
 
 /* Enables the atom cache, before the first read. Returns false if out of memory. */
-bool frame_reader_take_atoms(struct frame_reader *reader);
+bool frame_reader_enable_atoms(struct frame_reader *reader);
 
 void frame_reader_fini(struct frame_reader *reader);
 
@@ -120,7 +120,7 @@ enum frame_event frame_read(struct frame_reader *reader, mesh_bytes *in, struct 
 #define FRAME_TICK_BYTES "\0\0\0\0"  /* sent without the literal's terminating NUL */
 #define FRAME_END_BYTES "\0\0\0\1\2" /* sent without the literal's terminating NUL */
 
-void frame_put_taken(uint8_t to[FRAME_TAKEN_BYTES], uint64_t taken);
+void frame_put_ack(uint8_t to[FRAME_ACK_BYTES], uint64_t received);
 
 /* Encodes an unfragmented packet, which is FRAME_WHOLE_BYTES longer than control and message together. */
 void frame_put_whole(uint8_t *to, mesh_bytes control, mesh_bytes message);
@@ -137,7 +137,7 @@ struct frame_writer {
     uint64_t sequence;
     uint64_t left; /* packets remaining */
     size_t at;     /* bytes of control and message already emitted */
-    bool cut;
+    bool fragmented;
 };
 
 /* One packet as three segments for writev: the header, and parts of control and message, which may be empty. */

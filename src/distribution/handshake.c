@@ -39,15 +39,15 @@ static bool handshake_make_digest(const struct handshake *h, uint32_t challenge,
     unsigned len = 0;
     int digits = snprintf(text, sizeof text, "%lu", (unsigned long)challenge);
     EVP_MD_CTX *md = EVP_MD_CTX_new();
-    bool made = md && EVP_DigestInit_ex(md, EVP_md5(), NULL) == 1 &&
-                EVP_DigestUpdate(md, h->config->cookie.data, h->config->cookie.len) == 1 &&
-                EVP_DigestUpdate(md, text, (size_t)digits) == 1 && EVP_DigestFinal_ex(md, digest, &len) == 1;
+    bool ok = md && EVP_DigestInit_ex(md, EVP_md5(), NULL) == 1 &&
+              EVP_DigestUpdate(md, h->config->cookie.data, h->config->cookie.len) == 1 &&
+              EVP_DigestUpdate(md, text, (size_t)digits) == 1 && EVP_DigestFinal_ex(md, digest, &len) == 1;
     EVP_MD_CTX_free(md);
-    return made && len == HANDSHAKE_DIGEST_BYTES;
+    return ok && len == HANDSHAKE_DIGEST_BYTES;
 }
 
 /* Verifies the peer's digest of this side's challenge, in constant time. */
-static enum refusal handshake_judge_digest(const struct handshake *h, const uint8_t *theirs)
+static enum refusal handshake_verify_digest(const struct handshake *h, const uint8_t *theirs)
 {
     uint8_t ours[HANDSHAKE_DIGEST_BYTES];
     if (!handshake_make_digest(h, h->challenge, ours))
@@ -57,7 +57,7 @@ static enum refusal handshake_judge_digest(const struct handshake *h, const uint
 
 /* ---- output ------------------------------------------------------------------------------------------------------ */
 
-static size_t handshake_head(const struct handshake *h)
+static size_t handshake_length_bytes(const struct handshake *h)
 {
     return h->config->tls ? 4 : 2;
 }
@@ -65,7 +65,7 @@ static size_t handshake_head(const struct handshake *h)
 /* Appends a length field to the output, and returns space for the len bytes of the message. */
 static uint8_t *handshake_put_message(struct handshake *h, size_t len)
 {
-    const size_t head = handshake_head(h);
+    const size_t head = handshake_length_bytes(h);
     assert(h->out_len + head + len <= sizeof h->out);
     uint8_t *p = h->out + h->out_len;
     if (h->config->tls)
@@ -85,7 +85,7 @@ static void handshake_put_status(struct handshake *h, const char *status)
 }
 
 /* Sends the status that assigns a name to the peer. */
-static void handshake_put_given(struct handshake *h)
+static void handshake_put_assigned_name(struct handshake *h)
 {
     static const char named[] = "snamed:";
     const size_t word = sizeof named - 1, len = strlen(h->peer);
@@ -99,7 +99,7 @@ static void handshake_put_given(struct handshake *h)
 /* The flags to offer. A peer that requests a name accepts it only from a node that also sets DIST_NAME_ME. */
 static uint64_t handshake_offer(const struct handshake *h)
 {
-    return h->names ? (h->config->flags & ~DIST_PUBLISHED) | DIST_NAME_ME : h->config->flags;
+    return h->assigns_name ? (h->config->flags & ~DIST_PUBLISHED) | DIST_NAME_ME : h->config->flags;
 }
 
 /* 'N': flags, the challenge when accepting, creation, name. */
@@ -131,10 +131,10 @@ mesh_bytes handshake_output(struct handshake *h)
 static void handshake_start(struct handshake *h, const struct handshake_config *config, uint32_t challenge,
                             uint64_t now_ms)
 {
-    assert(names_full(config->name));
+    assert(names_valid_node(config->name));
     h->config = config;
     h->why = REFUSAL_NONE;
-    h->names = h->any_name = false;
+    h->assigns_name = h->any_name = false;
     h->challenge = challenge;
     h->deadline_ms = now_ms + HANDSHAKE_TIMEOUT_MS;
     h->peer[0] = '\0';
@@ -189,27 +189,27 @@ static mesh_bytes handshake_read_name(struct cursor *c, uint64_t flags, char spa
 }
 
 /* Assigns a random name and creation to a peer on `host`. */
-static enum refusal handshake_give_name(struct handshake *h, mesh_bytes host)
+static enum refusal handshake_assign_name(struct handshake *h, mesh_bytes host)
 {
     struct {
         uint64_t name;
         uint32_t creation;
     } random = {0, 0};
     char name[2 * NAME_MAX_BYTES];
-    if (!names_alive(host)) /* also rejects an @ */
+    if (!names_valid_alive(host)) /* also rejects an @ */
         return REFUSAL_NAME;
     if (random_bytes(&random, sizeof random) != MESH_OK)
         return REFUSAL_MEMORY;
     snprintf(name, sizeof name, "%016" PRIX64 "@%.*s", random.name, (int)host.len, (const char *)host.data);
-    if (!names_full(mesh_str(name)))
+    if (!names_valid_node(mesh_str(name)))
         return REFUSAL_NAME;
-    h->names = true;
+    h->assigns_name = true;
     h->peer_creation = random.creation | 1; /* never 0 */
     handshake_set_peer(h, mesh_str(name));
     return REFUSAL_NONE;
 }
 
-static enum handshake_event handshake_take_name(struct handshake *h, struct cursor c)
+static enum handshake_event handshake_on_name(struct handshake *h, struct cursor c)
 {
     uint8_t tag = cursor_u8(&c);
     if (tag != 'N')
@@ -221,11 +221,11 @@ static enum handshake_event handshake_take_name(struct handshake *h, struct curs
     if (c.failed)
         return handshake_fail(h, REFUSAL_MALFORMED);
     if (flags & DIST_NAME_ME) {
-        const enum refusal why = handshake_give_name(h, name);
+        const enum refusal why = handshake_assign_name(h, name);
         if (why != REFUSAL_NONE)
             return handshake_fail(h, why);
     } else {
-        if (!names_full(name))
+        if (!names_valid_node(name))
             return handshake_fail(h, REFUSAL_NAME);
         handshake_set_peer(h, name);
         h->peer_creation = creation;
@@ -241,8 +241,8 @@ static enum handshake_event handshake_take_name(struct handshake *h, struct curs
 enum handshake_event handshake_answer(struct handshake *h, enum handshake_status status)
 {
     assert(h->state == HANDSHAKE_AWAITS_ANSWER);
-    if (h->names && status == HANDSHAKE_OK)
-        handshake_put_given(h);
+    if (h->assigns_name && status == HANDSHAKE_OK)
+        handshake_put_assigned_name(h);
     else
         handshake_put_status(h, handshake_statuses[status]);
     switch (status) {
@@ -251,7 +251,7 @@ enum handshake_event handshake_answer(struct handshake *h, enum handshake_status
         handshake_put_name(h);
         return handshake_await(h, HANDSHAKE_AWAITS_REPLY, HANDSHAKE_MORE);
     case HANDSHAKE_ALIVE:
-        return handshake_await(h, HANDSHAKE_AWAITS_INSISTENCE, HANDSHAKE_MORE);
+        return handshake_await(h, HANDSHAKE_AWAITS_CONFIRMATION, HANDSHAKE_MORE);
     case HANDSHAKE_NOK:
         return handshake_fail(h, REFUSAL_SUPERSEDED);
     default:
@@ -271,7 +271,7 @@ static bool handshake_is_text(mesh_bytes bytes, const char *text)
     return bytes.len == strlen(text) && memcmp(bytes.data, text, bytes.len) == 0;
 }
 
-static enum handshake_event handshake_take_insistence(struct handshake *h, struct cursor c)
+static enum handshake_event handshake_on_confirmation(struct handshake *h, struct cursor c)
 {
     mesh_bytes text = handshake_status_text(c);
     if (!text.data)
@@ -284,7 +284,7 @@ static enum handshake_event handshake_take_insistence(struct handshake *h, struc
     return handshake_await(h, HANDSHAKE_AWAITS_REPLY, HANDSHAKE_MORE);
 }
 
-static enum handshake_event handshake_take_reply(struct handshake *h, struct cursor c)
+static enum handshake_event handshake_on_reply(struct handshake *h, struct cursor c)
 {
     if (cursor_u8(&c) != 'r')
         return handshake_fail(h, REFUSAL_UNEXPECTED);
@@ -294,12 +294,12 @@ static enum handshake_event handshake_take_reply(struct handshake *h, struct cur
         return handshake_fail(h, REFUSAL_MALFORMED);
     if (handshake_reflected(h, challenge))
         return handshake_fail(h, REFUSAL_REFLECTED);
-    enum refusal why = handshake_judge_digest(h, digest);
+    enum refusal why = handshake_verify_digest(h, digest);
     if (!why && !handshake_make_digest(h, challenge, h->ack))
         why = REFUSAL_NO_MD5;
     if (why)
         return handshake_fail(h, why);
-    return handshake_await(h, HANDSHAKE_AWAITS_FINISH, HANDSHAKE_PROVEN);
+    return handshake_await(h, HANDSHAKE_AWAITS_FINISH, HANDSHAKE_AUTHENTICATED);
 }
 
 /* ---- dialling ---------------------------------------------------------------------------------------------------- */
@@ -309,7 +309,7 @@ enum handshake_event handshake_dial(struct handshake *h, const struct handshake_
 {
     handshake_start(h, config, challenge, now_ms);
     h->dialling = true;
-    if (!names_full(peer))
+    if (!names_valid_node(peer))
         return handshake_fail(h, REFUSAL_NAME);
     if (!config->allowed(config->context, peer))
         return handshake_fail(h, REFUSAL_FORBIDDEN);
@@ -318,7 +318,7 @@ enum handshake_event handshake_dial(struct handshake *h, const struct handshake_
     return handshake_await(h, HANDSHAKE_AWAITS_STATUS, HANDSHAKE_MORE);
 }
 
-static enum handshake_event handshake_take_status(struct handshake *h, struct cursor c)
+static enum handshake_event handshake_on_status(struct handshake *h, struct cursor c)
 {
     mesh_bytes text = handshake_status_text(c);
     if (!text.data)
@@ -327,7 +327,7 @@ static enum handshake_event handshake_take_status(struct handshake *h, struct cu
         handshake_is_text(text, handshake_statuses[HANDSHAKE_OK_SIMULTANEOUS]))
         return handshake_await(h, HANDSHAKE_AWAITS_CHALLENGE, HANDSHAKE_MORE);
     if (handshake_is_text(text, handshake_statuses[HANDSHAKE_ALIVE]))
-        return handshake_await(h, HANDSHAKE_AWAITS_DECISION, HANDSHAKE_ASKED);
+        return handshake_await(h, HANDSHAKE_AWAITS_DECISION, HANDSHAKE_MUST_CONFIRM);
     if (handshake_is_text(text, handshake_statuses[HANDSHAKE_NOK]))
         return handshake_fail(h, REFUSAL_PEER_NOK);
     return handshake_fail(h, handshake_is_text(text, handshake_statuses[HANDSHAKE_NOT_ALLOWED])
@@ -335,26 +335,26 @@ static enum handshake_event handshake_take_status(struct handshake *h, struct cu
                                  : REFUSAL_STATUS);
 }
 
-enum handshake_event handshake_insist(struct handshake *h, bool still)
+enum handshake_event handshake_confirm(struct handshake *h, bool current)
 {
     assert(h->state == HANDSHAKE_AWAITS_DECISION);
-    handshake_put_status(h, still ? "true" : "false");
-    return still ? handshake_await(h, HANDSHAKE_AWAITS_CHALLENGE, HANDSHAKE_MORE)
-                 : handshake_fail(h, REFUSAL_SUPERSEDED);
+    handshake_put_status(h, current ? "true" : "false");
+    return current ? handshake_await(h, HANDSHAKE_AWAITS_CHALLENGE, HANDSHAKE_MORE)
+                   : handshake_fail(h, REFUSAL_SUPERSEDED);
 }
 
 /* Whether the node that answered is the dialled one or, with any_name, an allowed one. */
-static bool handshake_meets(struct handshake *h, mesh_bytes name)
+static bool handshake_accept_name(struct handshake *h, mesh_bytes name)
 {
     if (handshake_is_peer(h, name))
         return true;
-    if (!h->any_name || !names_full(name) || !h->config->allowed(h->config->context, name))
+    if (!h->any_name || !names_valid_node(name) || !h->config->allowed(h->config->context, name))
         return false;
     handshake_set_peer(h, name);
     return true;
 }
 
-static enum handshake_event handshake_take_challenge(struct handshake *h, struct cursor c)
+static enum handshake_event handshake_on_challenge(struct handshake *h, struct cursor c)
 {
     if (cursor_u8(&c) != 'N')
         return handshake_fail(h, REFUSAL_UNEXPECTED);
@@ -365,7 +365,7 @@ static enum handshake_event handshake_take_challenge(struct handshake *h, struct
     mesh_bytes name = handshake_read_name(&c, flags, space);
     if (c.failed)
         return handshake_fail(h, REFUSAL_MALFORMED);
-    if (!handshake_meets(h, name))
+    if (!handshake_accept_name(h, name))
         return handshake_fail(h, REFUSAL_OTHER_NAME);
     if (!flags_suffice(flags))
         return handshake_fail(h, REFUSAL_FLAGS);
@@ -383,15 +383,15 @@ static enum handshake_event handshake_take_challenge(struct handshake *h, struct
     return handshake_await(h, HANDSHAKE_AWAITS_ACK, HANDSHAKE_MORE);
 }
 
-static enum handshake_event handshake_take_ack(struct handshake *h, struct cursor c)
+static enum handshake_event handshake_on_ack(struct handshake *h, struct cursor c)
 {
     if (cursor_u8(&c) != 'a')
         return handshake_fail(h, REFUSAL_UNEXPECTED);
     const uint8_t *digest = cursor_take(&c, HANDSHAKE_DIGEST_BYTES);
     if (!digest || cursor_left(&c) > 0)
         return handshake_fail(h, REFUSAL_MALFORMED);
-    enum refusal why = handshake_judge_digest(h, digest);
-    return why ? handshake_fail(h, why) : handshake_await(h, HANDSHAKE_AWAITS_FINISH, HANDSHAKE_PROVEN);
+    enum refusal why = handshake_verify_digest(h, digest);
+    return why ? handshake_fail(h, why) : handshake_await(h, HANDSHAKE_AWAITS_FINISH, HANDSHAKE_AUTHENTICATED);
 }
 
 /* ---- state machine ----------------------------------------------------------------------------------------------- */
@@ -407,35 +407,35 @@ enum handshake_event handshake_finish(struct handshake *h)
     return handshake_await(h, HANDSHAKE_ENDED, HANDSHAKE_DONE);
 }
 
-static enum handshake_event handshake_take_message(struct handshake *h, mesh_bytes message)
+static enum handshake_event handshake_on_message(struct handshake *h, mesh_bytes message)
 {
     struct cursor c = cursor_of(message);
     switch (h->state) {
     case HANDSHAKE_AWAITS_NAME:
-        return handshake_take_name(h, c);
-    case HANDSHAKE_AWAITS_INSISTENCE:
-        return handshake_take_insistence(h, c);
+        return handshake_on_name(h, c);
+    case HANDSHAKE_AWAITS_CONFIRMATION:
+        return handshake_on_confirmation(h, c);
     case HANDSHAKE_AWAITS_REPLY:
-        return handshake_take_reply(h, c);
+        return handshake_on_reply(h, c);
     case HANDSHAKE_AWAITS_STATUS:
-        return handshake_take_status(h, c);
+        return handshake_on_status(h, c);
     case HANDSHAKE_AWAITS_CHALLENGE:
-        return handshake_take_challenge(h, c);
+        return handshake_on_challenge(h, c);
     default:
-        return handshake_take_ack(h, c);
+        return handshake_on_ack(h, c);
     }
 }
 
 /* The event to repeat in a state that consumes no input; otherwise HANDSHAKE_MORE. */
-static enum handshake_event handshake_standing(const struct handshake *h)
+static enum handshake_event handshake_pending_event(const struct handshake *h)
 {
     switch (h->state) {
     case HANDSHAKE_AWAITS_ANSWER:
         return HANDSHAKE_NAMED;
     case HANDSHAKE_AWAITS_DECISION:
-        return HANDSHAKE_ASKED;
+        return HANDSHAKE_MUST_CONFIRM;
     case HANDSHAKE_AWAITS_FINISH:
-        return HANDSHAKE_PROVEN;
+        return HANDSHAKE_AUTHENTICATED;
     case HANDSHAKE_ENDED:
         return HANDSHAKE_DONE;
     case HANDSHAKE_BROKEN:
@@ -469,7 +469,7 @@ static bool handshake_fill(struct handshake *h, mesh_bytes *in, size_t until)
 }
 
 /* Detects a TLS record. As a message length, its first two bytes would exceed the maximum. */
-static bool handshake_hears_tls(const struct handshake *h)
+static bool handshake_detect_tls(const struct handshake *h)
 {
     return !h->config->tls && (h->in[0] == HANDSHAKE_TLS_HELLO || h->in[0] == HANDSHAKE_TLS_ALERT) &&
            h->in[1] == HANDSHAKE_TLS_VERSION;
@@ -486,7 +486,7 @@ static enum handshake_event handshake_refuse_tls(struct handshake *h)
 }
 
 /* A Mesh node that requires TLS adds that reason after its not_allowed status. */
-static void handshake_hear_why(struct handshake *h, mesh_bytes rest)
+static void handshake_read_reason(struct handshake *h, mesh_bytes rest)
 {
     const mesh_bytes tls = {HANDSHAKE_WHY_TLS_BYTES, sizeof HANDSHAKE_WHY_TLS_BYTES - 1};
     if (h->why == REFUSAL_PEER_NOT_ALLOWED && rest.len == tls.len && memcmp(rest.data, tls.data, tls.len) == 0)
@@ -495,15 +495,15 @@ static void handshake_hear_why(struct handshake *h, mesh_bytes rest)
 
 enum handshake_event handshake_feed(struct handshake *h, mesh_bytes *in, uint64_t now_ms)
 {
-    const size_t head = handshake_head(h);
+    const size_t head = handshake_length_bytes(h);
     if (handshake_tick(h, now_ms) == HANDSHAKE_FAILED)
         return HANDSHAKE_FAILED;
-    enum handshake_event event = handshake_standing(h);
+    enum handshake_event event = handshake_pending_event(h);
     if (event != HANDSHAKE_MORE || in->len == 0)
         return event;
     if (h->in_len < head && !handshake_fill(h, in, head))
         return HANDSHAKE_MORE;
-    if (handshake_hears_tls(h))
+    if (handshake_detect_tls(h))
         return handshake_refuse_tls(h);
     const size_t len = h->config->tls ? wire_u32(h->in) : wire_u16(h->in);
     if (len == 0 || len > HANDSHAKE_MESSAGE_MAX_BYTES)
@@ -511,8 +511,8 @@ enum handshake_event handshake_feed(struct handshake *h, mesh_bytes *in, uint64_
     if (!handshake_fill(h, in, head + len))
         return HANDSHAKE_MORE;
     h->in_len = 0;
-    event = handshake_take_message(h, (mesh_bytes){h->in + head, len});
+    event = handshake_on_message(h, (mesh_bytes){h->in + head, len});
     if (event == HANDSHAKE_FAILED)
-        handshake_hear_why(h, *in);
+        handshake_read_reason(h, *in);
     return event;
 }

@@ -75,18 +75,18 @@ enum handshake_status {
 };
 
 enum handshake_event {
-    HANDSHAKE_MORE,   /* more input is needed */
-    HANDSHAKE_NAMED,  /* accepting: the peer's name is known; call handshake_answer */
-    HANDSHAKE_ASKED,  /* dialling: the peer already has a connection; call handshake_confirm */
-    HANDSHAKE_PROVEN, /* the cookie matches: end any old connection, then call handshake_finish */
-    HANDSHAKE_DONE,   /* all further input is packets (frame.h) */
-    HANDSHAKE_FAILED, /* write any output, then close; the reason is h->why */
+    HANDSHAKE_MORE,          /* more input is needed */
+    HANDSHAKE_NAMED,         /* accepting: the peer's name is known; call handshake_answer */
+    HANDSHAKE_MUST_CONFIRM,  /* dialling: the peer already has a connection; call handshake_confirm */
+    HANDSHAKE_AUTHENTICATED, /* the cookie matches: end any old connection, then call handshake_finish */
+    HANDSHAKE_DONE,          /* all further input is packets (frame.h) */
+    HANDSHAKE_FAILED,        /* write any output, then close; the reason is h->why */
 };
 
 enum handshake_state {
     HANDSHAKE_AWAITS_NAME,
     HANDSHAKE_AWAITS_ANSWER, /* from the caller */
-    HANDSHAKE_AWAITS_INSISTENCE,
+    HANDSHAKE_AWAITS_CONFIRMATION,
     HANDSHAKE_AWAITS_REPLY,
     HANDSHAKE_AWAITS_STATUS,
     HANDSHAKE_AWAITS_DECISION, /* from the caller */
@@ -102,7 +102,7 @@ struct handshake {
     enum handshake_state state;
     enum refusal why; /* after HANDSHAKE_FAILED */
     bool dialling;
-    bool names;         /* accepting: this node assigns the peer's name */
+    bool assigns_name;  /* accepting: this node assigns the peer's name */
     bool any_name;      /* dialling: accept a peer with any name; set after handshake_dial */
     uint32_t challenge; /* issued by this side */
     uint64_t deadline_ms;
@@ -135,7 +135,7 @@ enum handshake_event handshake_feed(struct handshake *h, mesh_bytes *in, uint64_
 enum handshake_event handshake_answer(struct handshake *h, enum handshake_status status);
 
 /* Answers HANDSHAKE_MUST_CONFIRM with whether the attempt is still current. Returns HANDSHAKE_MORE or _FAILED. */
-enum handshake_event handshake_insist(struct handshake *h, bool still);
+enum handshake_event handshake_confirm(struct handshake *h, bool current);
 
 /* Answers HANDSHAKE_AUTHENTICATED: the connection may come up. Returns HANDSHAKE_DONE. */
 enum handshake_event handshake_finish(struct handshake *h);

@@ -27,13 +27,13 @@ static int distribution_names_count_at(mesh_bytes name)
     return at;
 }
 
-bool names_full(mesh_bytes name)
+bool names_valid_node(mesh_bytes name)
 {
     const char *text = name.data;
     return name.len >= 3 && distribution_names_count_at(name) == 1 && text[0] != '@' && text[name.len - 1] != '@';
 }
 
-bool names_alive(mesh_bytes name)
+bool names_valid_alive(mesh_bytes name)
 {
     return name.len >= 1 && distribution_names_count_at(name) == 0;
 }

@@ -11,10 +11,10 @@
 
 /* Whether name is alive@host: 3 to NAME_MAX_BYTES bytes of UTF-8 without control characters, with exactly one @, which
  * is neither first nor last. */
-bool names_full(mesh_bytes name);
+bool names_valid_node(mesh_bytes name);
 
 /* Whether name is a valid part before the @, by which epmd identifies a node: 1 to NAME_MAX_BYTES bytes, no @. */
-bool names_alive(mesh_bytes name);
+bool names_valid_alive(mesh_bytes name);
 
 /* Convert between a BEAM's Latin-1 names and Mesh's UTF-8, into out. The first returns NULL data if the result is too
  * long. The second returns name unchanged if Latin-1 cannot represent it. */

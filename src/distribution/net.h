@@ -124,7 +124,7 @@ struct net_options {
 };
 
 /* A human-readable error. */
-struct net_trouble {
+struct net_error {
     char text[512];
 };
 
@@ -134,7 +134,7 @@ struct net_trouble {
  * Errors, with details in *detail: MESH_EBADNAME, MESH_EINVAL (an option), MESH_EEXISTS (the name is registered),
  * MESH_ESYSTEM (the port or epmd). Returns MESH_ECONTEXT unless called from a plain thread. */
 int net_create(struct runtime *rt, const struct net_options *options, const struct net_ops *ops, void *context,
-               struct net **out, struct net_trouble *trouble);
+               struct net **out, struct net_error *detail);
 
 /* Stops the net. New dials and sends are rejected, pending dials fail (dial_failed), and waiting senders return. Links
  * close after their output is flushed, within 2 s (`down` with NET_STOPPING). On return, no callback is running or will
@@ -153,7 +153,7 @@ uint32_t net_creation(const struct net *net);
 uint16_t net_port(const struct net *net);
 
 /* Whether this node's certificate is valid for the host `name`. Call on worker 0. */
-bool net_is_named(const struct net *net, mesh_bytes name);
+bool net_certificate_matches(const struct net *net, mesh_bytes name);
 
 /* Requests a link to a node. After MESH_OK, the link is already up, or `up` or `dial_failed` follows within 15 s.
  * Returns MESH_ESTOPPED after net_stop. Thread-safe. */
@@ -172,7 +172,7 @@ uint32_t net_link_creation(const struct net_link *link);
 uint64_t net_link_flags(const struct net_link *link); /* negotiated; for control_put */
 
 /* Whether the certificate that the peer connected with is valid for the host `name`. Thread-safe. */
-bool net_link_is_named(const struct net_link *link, mesh_bytes name);
+bool net_link_certificate_matches(const struct net_link *link, mesh_bytes name);
 
 /* A pointer for the layer above. Access it only on the link's worker, from `up` on. */
 void net_link_set_user(struct net_link *link, void *user);
@@ -200,17 +200,17 @@ bool net_has_room(struct net_link *link, size_t body_bytes);
 
 /* Records that a received reply took READ_DELAY_SLOW_NS or longer. If most do, the link is read less often
  * (read_delay.h). Thread-safe. */
-void net_waited_long(struct net_link *link);
+void net_note_slow_reply(struct net_link *link);
 
 /* Records a reply sent to a remote caller's monitor alias. If such callers consume their replies slowly, the link is
  * read less often (read_delay.h). Thread-safe. */
-void net_answers(struct net_link *link, mesh_term alias);
+void net_note_reply_sent(struct net_link *link, mesh_term alias);
 
 struct net_stats {
     uint64_t accepted, dialled;
-    uint64_t turned_away; /* connections over the half-open limit */
+    uint64_t rejected; /* connections over the half-open limit */
     uint64_t ups, downs;
-    uint64_t agains; /* connections that replaced a broken one */
+    uint64_t resumptions; /* connections that replaced a broken one */
     uint64_t bytes_in, bytes_out, messages_in;
     uint64_t skipped;                 /* messages over a limit */
     uint64_t refusals[REFUSAL_KINDS]; /* by kind, in handshakes and on links */

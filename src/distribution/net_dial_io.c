@@ -12,77 +12,77 @@ enum { DIAL_YIELD_MS = 500 }; /* time for the peer's dial to arrive before this 
 
 /* ---- dial requests ----------------------------------------------------------------------------------------------- */
 
-static struct net_want **dial_find_want(struct net *net, mesh_bytes name)
+static struct dial_request **dial_find_entry(struct net *net, mesh_bytes name)
 {
-    struct net_want **at = &net->wants;
+    struct dial_request **at = &net->dials;
     while (*at != NULL && (strlen((*at)->name) != name.len || memcmp((*at)->name, name.data, name.len) != 0))
         at = &(*at)->next;
     return at;
 }
 
-struct net_want *dial_find(struct net *net, const char *name)
+struct dial_request *dial_find(struct net *net, const char *name)
 {
-    return *dial_find_want(net, mesh_str(name));
+    return *dial_find_entry(net, mesh_str(name));
 }
 
-static void dial_drop_want(struct net *net, struct net_want **at)
+static void dial_remove(struct net *net, struct dial_request **at)
 {
-    struct net_want *want = *at;
-    if (want == NULL)
+    struct dial_request *request = *at;
+    if (request == NULL)
         return;
-    *at = want->next;
-    net->want_count--;
-    free(want);
+    *at = request->next;
+    net->dial_count--;
+    free(request);
 }
 
-static void dial_fail(struct net *net, const char *name, enum net_why why, enum refusal refusal)
+static void dial_report_failure(struct net *net, const char *name, enum net_why why, enum refusal refusal)
 {
     const struct net_reason reason = {why, refusal};
     net->ops->dial_failed(net->context, name, &reason);
 }
 
-static void dial_fail_want(struct net *net, struct net_want **at, enum net_why why, enum refusal refusal)
+static void dial_fail(struct net *net, struct dial_request **at, enum net_why why, enum refusal refusal)
 {
-    struct net_want *want = *at;
-    *at = want->next;
-    net->want_count--;
-    dial_fail(net, want->name, why, refusal);
-    free(want);
+    struct dial_request *request = *at;
+    *at = request->next;
+    net->dial_count--;
+    dial_report_failure(net, request->name, why, refusal);
+    free(request);
 }
 
-static void dial_try_want(struct net *net, struct net_want **at);
+static void dial_try(struct net *net, struct dial_request **at);
 
-void dial_reconsider(struct net *net, const char *name, bool retry, enum net_why why, enum refusal refusal)
+void dial_continue(struct net *net, const char *name, bool retry, enum net_why why, enum refusal refusal)
 {
-    struct net_want **at = dial_find_want(net, mesh_str(name));
+    struct dial_request **at = dial_find_entry(net, mesh_str(name));
     if (*at == NULL || peers_find(&net->peers, mesh_str(name)) != NULL)
         return; /* another attempt is in progress, and its end calls this again */
     if (net_is_stopping(net)) {
-        dial_fail_want(net, at, NET_STOPPING, REFUSAL_NONE);
+        dial_fail(net, at, NET_STOPPING, REFUSAL_NONE);
     } else if (retry) {
-        dial_try_want(net, at);
+        dial_try(net, at);
     } else if (refusal == REFUSAL_PEER_NOK) {
         uint64_t until = net_now_ms() + HANDSHAKE_TIMEOUT_MS; /* the peer's own attempt is in progress */
         (*at)->deadline_ms = until < (*at)->deadline_ms ? until : (*at)->deadline_ms;
         (*at)->redial_ms = net_now_ms() + DIAL_YIELD_MS;
     } else {
-        dial_fail_want(net, at, why, refusal);
+        dial_fail(net, at, why, refusal);
     }
 }
 
-void dial_up(struct net *net, const char *name)
+void dial_complete(struct net *net, const char *name)
 {
-    dial_drop_want(net, dial_find_want(net, mesh_str(name)));
+    dial_remove(net, dial_find_entry(net, mesh_str(name)));
 }
 
-void dial_look(struct net *net, uint64_t now_ms)
+void dial_check_deadlines(struct net *net, uint64_t now_ms)
 {
-    for (struct net_want **at = &net->wants; *at != NULL;) {
+    for (struct dial_request **at = &net->dials; *at != NULL;) {
         if ((*at)->deadline_ms <= now_ms) {
-            dial_fail_want(net, at, NET_TIMEOUT, REFUSAL_NONE);
+            dial_fail(net, at, NET_TIMEOUT, REFUSAL_NONE);
         } else if ((*at)->redial_ms != 0 && (*at)->redial_ms <= now_ms) {
             (*at)->redial_ms = 0;
-            dial_try_want(net, at);
+            dial_try(net, at);
         } else {
             at = &(*at)->next;
         }
@@ -91,35 +91,35 @@ void dial_look(struct net *net, uint64_t now_ms)
 
 void dial_stop(struct net *net)
 {
-    while (net->wants != NULL)
-        dial_fail_want(net, &net->wants, NET_STOPPING, REFUSAL_NONE);
+    while (net->dials != NULL)
+        dial_fail(net, &net->dials, NET_STOPPING, REFUSAL_NONE);
 }
 
 /* ---- dialling ---------------------------------------------------------------------------------------------------- */
 
 static void dial_on_connected(void *context, int fd, const union socket_address *address)
 {
-    struct shake *s = context;
-    s->connecting = NULL;
+    struct attempt *s = context;
+    s->connector = NULL;
     if (fd < 0) {
-        shake_fail(s, fd, descriptors_exhausted(fd) ? NET_DESCRIPTORS : NET_UNREACHED, REFUSAL_NONE);
+        attempt_fail(s, fd, descriptors_exhausted(fd) ? NET_DESCRIPTORS : NET_UNREACHED, REFUSAL_NONE);
         return;
     }
     s->address = *address;
-    shake_dialled(s, fd);
+    attempt_start_handshake(s, fd);
 }
 
-static const struct connect_fns dial_connect_fns = {.connected = dial_on_connected, .closed = shake_part_closed};
+static const struct connect_fns dial_connect_fns = {.connected = dial_on_connected, .closed = attempt_on_handle_closed};
 
 static void dial_on_answered(void *context, int error, mesh_bytes reply, const union socket_address *address)
 {
-    struct shake *s = context;
+    struct attempt *s = context;
     (void)address; /* the node may listen on another address of its host */
     struct epmd_node node;
     enum refusal why = REFUSAL_NONE;
     s->query = NULL;
     if (error != 0) {
-        shake_fail(s, error, descriptors_exhausted(error) ? NET_DESCRIPTORS : NET_HOST, REFUSAL_NONE);
+        attempt_fail(s, error, descriptors_exhausted(error) ? NET_DESCRIPTORS : NET_HOST, REFUSAL_NONE);
         return;
     }
     const mesh_bytes alive = {s->name, strcspn(s->name, "@")};
@@ -127,32 +127,33 @@ static void dial_on_answered(void *context, int error, mesh_bytes reply, const u
     case EPMD_COMPLETE:
         break;
     case EPMD_DENIED:
-        shake_end(s, NET_UNKNOWN, REFUSAL_NONE);
+        attempt_end(s, NET_UNKNOWN, REFUSAL_NONE);
         return;
     default:
-        shake_end(s, NET_HOST, why != REFUSAL_NONE ? why : REFUSAL_LENGTH);
+        attempt_end(s, NET_HOST, why != REFUSAL_NONE ? why : REFUSAL_LENGTH);
         return;
     }
-    s->stage = SHAKE_CONNECTS;
+    s->stage = ATTEMPT_CONNECTING;
     s->handles++;
-    s->connecting = connect_start(s->net->look.loop, strchr(s->name, '@') + 1, node.port, &dial_connect_fns, s);
+    s->connector =
+        connect_start(s->net->deadline_timer.loop, strchr(s->name, '@') + 1, node.port, &dial_connect_fns, s);
 }
 
-static const struct epmd_query_fns dial_query_fns = {.answered = dial_on_answered, .closed = shake_part_closed};
+static const struct epmd_query_fns dial_query_fns = {.answered = dial_on_answered, .closed = attempt_on_handle_closed};
 
 static void dial_begin(struct net *net, const char *name, uint32_t challenge)
 {
-    struct shake *s = shake_create(net, challenge);
+    struct attempt *s = attempt_create(net, challenge);
     const struct net_options *o = &net->options;
     const size_t at = strcspn(name, "@");
-    uv_loop_t *loop = net->look.loop;
+    uv_loop_t *loop = net->deadline_timer.loop;
     s->dialling = true;
     memcpy(s->name, name, strlen(name));
     s->handles++;
     net_count(&net->dialled, 1);
     if (o->no_epmd) {
-        s->stage = SHAKE_CONNECTS;
-        s->connecting = connect_start(loop, name + at + 1, o->dial_port, &dial_connect_fns, s);
+        s->stage = ATTEMPT_CONNECTING;
+        s->connector = connect_start(loop, name + at + 1, o->dial_port, &dial_connect_fns, s);
     } else {
         s->query = epmd_query_start(loop, name + at + 1, o->epmd_port, (mesh_bytes){name, at}, &dial_query_fns, s);
     }
@@ -163,15 +164,15 @@ static bool dial_is_ending(struct net *net, const char *name)
     struct net_link *link = net->links;
     while (link != NULL && strcmp(link->peer, name) != 0)
         link = link->next;
-    return link == NULL || atomic_load_explicit(&link->end_asked, memory_order_relaxed);
+    return link == NULL || atomic_load_explicit(&link->end_requested, memory_order_relaxed);
 }
 
-static void dial_try_want(struct net *net, struct net_want **at)
+static void dial_try(struct net *net, struct dial_request **at)
 {
     const char *name = (*at)->name;
     uint32_t challenge;
     if (random_bytes(&challenge, sizeof challenge) != MESH_OK) {
-        dial_fail_want(net, at, NET_BROKEN, REFUSAL_NONE);
+        dial_fail(net, at, NET_BROKEN, REFUSAL_NONE);
         return;
     }
     switch (peers_dial(&net->peers, mesh_str(name), ++net->last_conn, challenge)) {
@@ -182,40 +183,40 @@ static void dial_try_want(struct net *net, struct net_want **at)
         return;
     case PEERS_IS_UP:
         if (!dial_is_ending(net, name))
-            dial_drop_want(net, at);
+            dial_remove(net, at);
         return; /* otherwise the end of the old link triggers a retry */
     case PEERS_FULL:
-        dial_fail_want(net, at, NET_FULL, REFUSAL_NONE);
+        dial_fail(net, at, NET_FULL, REFUSAL_NONE);
         return;
     case PEERS_IS_SELF:
-        dial_fail_want(net, at, NET_NAME, REFUSAL_NONE);
+        dial_fail(net, at, NET_NAME, REFUSAL_NONE);
         return;
     }
 }
 
-void dial_want(struct net *net, const char *name)
+void dial_add(struct net *net, const char *name)
 {
     const mesh_bytes bytes = mesh_str(name);
     if (net_is_stopping(net)) {
-        dial_fail(net, name, NET_STOPPING, REFUSAL_NONE);
+        dial_report_failure(net, name, NET_STOPPING, REFUSAL_NONE);
         return;
     }
-    if (!names_full(bytes) || !net->config.allowed(net, bytes)) {
-        dial_fail(net, name, NET_NAME, REFUSAL_NONE);
+    if (!names_valid_node(bytes) || !net->config.allowed(net, bytes)) {
+        dial_report_failure(net, name, NET_NAME, REFUSAL_NONE);
         return;
     }
-    if (*dial_find_want(net, bytes) != NULL)
+    if (*dial_find_entry(net, bytes) != NULL)
         return;
-    if (net->want_count == NET_WANTS_MAX) {
-        dial_fail(net, name, NET_FULL, REFUSAL_NONE);
+    if (net->dial_count == NET_DIALS_MAX) {
+        dial_report_failure(net, name, NET_FULL, REFUSAL_NONE);
         return;
     }
-    struct net_want *want = must_calloc(1, sizeof *want);
-    memcpy(want->name, bytes.data, bytes.len);
-    want->deadline_ms = net_now_ms() + NET_DIAL_MS;
-    want->next = net->wants;
-    net->wants = want;
-    net->want_count++;
-    net_look_on(net);
-    dial_try_want(net, &net->wants);
+    struct dial_request *request = must_calloc(1, sizeof *request);
+    memcpy(request->name, bytes.data, bytes.len);
+    request->deadline_ms = net_now_ms() + NET_DIAL_MS;
+    request->next = net->dials;
+    net->dials = request;
+    net->dial_count++;
+    net_start_deadline_timer(net);
+    dial_try(net, &net->dials);
 }

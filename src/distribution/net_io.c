@@ -47,54 +47,54 @@ void net_refused(struct net *net, mesh_bytes peer, enum refusal refusal)
 
 /* ---- worker 0: deadlines ----------------------------------------------------------------------------------------- */
 
-static void net_on_look(uv_timer_t *timer)
+static void net_on_deadline_timer(uv_timer_t *timer)
 {
     struct net *net = timer->data;
     const uint64_t now_ms = net_now_ms();
-    shake_look(net, now_ms);
-    dial_look(net, now_ms);
-    if (!again_look(net, now_ms) && net->shakes == NULL && net->wants == NULL)
+    attempt_check_deadlines(net, now_ms);
+    dial_check_deadlines(net, now_ms);
+    if (!resume_redial_due(net, now_ms) && net->attempts == NULL && net->dials == NULL)
         uv_timer_stop(timer);
 }
 
-void net_look_on(struct net *net)
+void net_start_deadline_timer(struct net *net)
 {
-    if (uv_is_active((uv_handle_t *)&net->look) || uv_is_closing((uv_handle_t *)&net->look))
+    if (uv_is_active((uv_handle_t *)&net->deadline_timer) || uv_is_closing((uv_handle_t *)&net->deadline_timer))
         return;
-    uv_update_time(net->look.loop);
-    uv_timer_start(&net->look, net_on_look, NET_LOOK_MS, NET_LOOK_MS);
+    uv_update_time(net->deadline_timer.loop);
+    uv_timer_start(&net->deadline_timer, net_on_deadline_timer, NET_DEADLINE_CHECK_MS, NET_DEADLINE_CHECK_MS);
 }
 
 /* ---- worker 0: credentials --------------------------------------------------------------------------------------- */
 
-void net_look_at_credentials(struct net *net)
+void net_reload_credentials(struct net *net)
 {
-    struct credentials_trouble trouble;
-    switch (credentials_look(net->credentials, &trouble)) {
-    case CREDENTIALS_NEW:
+    struct credentials_error detail;
+    switch (credentials_reload(net->credentials, &detail)) {
+    case CREDENTIALS_RELOADED:
         log_write(&net->runtime->log, MESH_LOG_INFO, "new TLS certificates are used from now on",
                   log_number("days", credentials_days_left(net->credentials)));
         break;
-    case CREDENTIALS_WRONG:
+    case CREDENTIALS_INVALID:
         log_write(&net->runtime->log, MESH_LOG_ERROR,
                   "the TLS certificates have changed and cannot be used; the old ones stay",
-                  log_bytes("why", mesh_str(trouble.text)));
+                  log_bytes("why", mesh_str(detail.text)));
         break;
     default:
         break;
     }
 }
 
-static void net_on_renewal(uv_timer_t *timer)
+static void net_on_reload_timer(uv_timer_t *timer)
 {
-    net_look_at_credentials(timer->data);
+    net_reload_credentials(timer->data);
 }
 
 /* ---- worker 0: start --------------------------------------------------------------------------------------------- */
 
 static void net_on_accepted(void *context, int fd)
 {
-    shake_accept(context, fd);
+    attempt_accept(context, fd);
 }
 
 static void net_on_paused(void *context, int error)
@@ -107,14 +107,14 @@ static void net_on_paused(void *context, int error)
 
 static void net_on_closed(void *context)
 {
-    net_part_closed(context);
+    net_note_closed(context);
 }
 
 static const struct acceptor_fns net_acceptor_fns = {
     .accepted = net_on_accepted, .paused = net_on_paused, .closed = net_on_closed};
 
 /* Reports the result of the start to net_create. error is 0 or a negative errno. */
-static void net_tell_started(struct net *net, int error)
+static void net_report_start(struct net *net, int error)
 {
     pthread_mutex_lock(&net->lock);
     net->started = error == 0;
@@ -124,32 +124,32 @@ static void net_tell_started(struct net *net, int error)
 }
 
 /* Starts accepting connections, once the creation is known. */
-static void net_begin(struct net *net, uint32_t creation)
+static void net_start_accepting(struct net *net, uint32_t creation)
 {
     uv_loop_t *loop = &net->runtime->workers[0].loop;
     net->config.creation = creation;
     int error = acceptor_open(&net->acceptor, loop, net->listener, &net_acceptor_fns, net) == MESH_OK ? 0 : -EIO;
     if (error == 0) {
         net->listener = -1;
-        net->parts++;
+        net->open_count++;
     }
     if (error == 0 && net->ops->created != NULL)
         net->refused = net->ops->created(net->context, net, creation);
-    net_tell_started(net, net->refused != MESH_OK ? -ECANCELED : error);
+    net_report_start(net, net->refused != MESH_OK ? -ECANCELED : error);
 }
 
 static void net_on_registered(void *context, uint32_t creation)
 {
     struct net *net = context;
     if (net->config.creation == 0)
-        net_begin(net, creation);
+        net_start_accepting(net, creation);
     else /* keep the old creation, which existing pids contain */
         log_text(&net->runtime->log, MESH_LOG_INFO, "registered at epmd again");
 }
 
 static void net_on_failed(void *context, int error)
 {
-    net_tell_started(context, error);
+    net_report_start(context, error);
 }
 
 static void net_on_lost(void *context, int error)
@@ -174,18 +174,18 @@ static void net_run_start(struct worker *w, struct errand *e)
 {
     struct net *net = container_of(e, struct net, start);
     const struct net_options *o = &net->options;
-    uv_timer_init(&w->loop, &net->look);
-    uv_timer_init(&w->loop, &net->renewal);
-    net->look.data = net->renewal.data = net;
-    net->parts = 2;
+    uv_timer_init(&w->loop, &net->deadline_timer);
+    uv_timer_init(&w->loop, &net->reload_timer);
+    net->deadline_timer.data = net->reload_timer.data = net;
+    net->open_count = 2;
     if (net->credentials != NULL)
-        uv_timer_start(&net->renewal, net_on_renewal, NET_RENEWAL_MS, NET_RENEWAL_MS);
+        uv_timer_start(&net->reload_timer, net_on_reload_timer, NET_RELOAD_MS, NET_RELOAD_MS);
     if (o->no_epmd || o->unregistered) {
         uint32_t creation = net_random_creation();
         if (creation == 0)
-            net_tell_started(net, -EIO);
+            net_report_start(net, -EIO);
         else
-            net_begin(net, creation);
+            net_start_accepting(net, creation);
         return;
     }
     const struct epmd_register_options registration = {.alive = {o->name, strcspn(o->name, "@")},
@@ -195,7 +195,7 @@ static void net_run_start(struct worker *w, struct errand *e)
                                                        .serve = !o->no_epmd_server,
                                                        .addresses = o->epmd_address,
                                                        .logger = &net->runtime->log};
-    net->parts++;
+    net->open_count++;
     net->registration = epmd_register_start(&w->loop, &registration, &net_register_fns, net);
 }
 
@@ -203,7 +203,7 @@ static void net_run_start(struct worker *w, struct errand *e)
 
 static void net_on_timer_closed(uv_handle_t *handle)
 {
-    net_part_closed(handle->data);
+    net_note_closed(handle->data);
 }
 
 static void net_run_stop(struct worker *w, struct errand *e)
@@ -216,31 +216,31 @@ static void net_run_stop(struct worker *w, struct errand *e)
         acceptor_close(&net->acceptor);
     if (net->registration != NULL)
         epmd_register_stop(net->registration);
-    shake_stop(net);
+    attempt_end_all(net);
     dial_stop(net);
     for (struct net_link *link = net->links; link != NULL; link = link->next)
-        link_ask_end(link, NET_STOPPING);
-    uv_close((uv_handle_t *)&net->renewal, net_on_timer_closed);
-    uv_close((uv_handle_t *)&net->look, net_on_timer_closed);
+        link_schedule_end(link, NET_STOPPING);
+    uv_close((uv_handle_t *)&net->reload_timer, net_on_timer_closed);
+    uv_close((uv_handle_t *)&net->deadline_timer, net_on_timer_closed);
 }
 
-static void net_close_parts_when_over(struct net *net)
+static void net_continue_stop(struct net *net)
 {
-    if (!net_is_stopping(net) || net->parts > 0 || net->links != NULL)
+    if (!net_is_stopping(net) || net->open_count > 0 || net->links != NULL)
         return;
-    for (uint32_t i = 0; i < net->shard_count; i++)
-        worker_errand(net->shards[i].worker, &net->shards[i].close);
+    for (uint32_t i = 0; i < net->part_count; i++)
+        worker_errand(net->parts[i].worker, &net->parts[i].close);
 }
 
-void net_part_closed(struct net *net)
+void net_note_closed(struct net *net)
 {
-    net->parts--;
-    net_close_parts_when_over(net);
+    net->open_count--;
+    net_continue_stop(net);
 }
 
-void net_link_over(struct worker *w, struct errand *e)
+void net_unlist_link(struct worker *w, struct errand *e)
 {
-    struct net_link *link = container_of(e, struct net_link, over);
+    struct net_link *link = container_of(e, struct net_link, unlist);
     struct net *net = link->net;
     (void)w;
     pthread_mutex_lock(&net->lock);
@@ -249,9 +249,9 @@ void net_link_over(struct worker *w, struct errand *e)
         at = &(*at)->next;
     *at = link->next;
     pthread_mutex_unlock(&net->lock);
-    shake_link_over(net, link->peer, link->conn);
+    attempt_on_link_ended(net, link->peer, link->conn);
     net_link_release(link);
-    net_close_parts_when_over(net);
+    net_continue_stop(net);
 }
 
 /* ---- create ------------------------------------------------------------------------------------------------------ */
@@ -268,9 +268,9 @@ static bool net_is_outstanding(void *context, uint32_t challenge)
     return peers_outstanding(&net->peers, challenge);
 }
 
-static int net_complain(struct net_trouble *trouble, int error, const char *what, const char *why)
+static int net_fail(struct net_error *detail, int error, const char *subject, const char *why)
 {
-    snprintf(trouble->text, sizeof trouble->text, "%s: %s", what, why);
+    snprintf(detail->text, sizeof detail->text, "%s: %s", subject, why);
     return error;
 }
 
@@ -280,19 +280,19 @@ static char *net_copy_text(const char *text)
 }
 
 /* Validates the options and fills in defaults, some from the environment. */
-static int net_fill_in(struct net_options *o, struct net_trouble *trouble)
+static int net_resolve_options(struct net_options *o, struct net_error *detail)
 {
     const char *text;
-    if (!names_full(mesh_str(o->name)))
-        return net_complain(trouble, MESH_EBADNAME, "name", "expected alive@host");
+    if (!names_valid_node(mesh_str(o->name)))
+        return net_fail(detail, MESH_EBADNAME, "name", "expected alive@host");
     if (o->cookie.len == 0)
-        return net_complain(trouble, MESH_EINVAL, "cookie", "it is empty");
+        return net_fail(detail, MESH_EINVAL, "cookie", "it is empty");
     if (!epmd_port(o->epmd_port, &o->epmd_port, &text))
-        return net_complain(trouble, MESH_EINVAL, "ERL_EPMD_PORT: expected 1 to 65535", text);
+        return net_fail(detail, MESH_EINVAL, "ERL_EPMD_PORT: expected 1 to 65535", text);
     if (o->ticktime_ms == 0)
         o->ticktime_ms = NET_TICKTIME_MS;
     if (o->ticktime_ms < NET_TICKTIME_MIN_MS)
-        return net_complain(trouble, MESH_EINVAL, "ticktime_ms", "expected 1000 or more");
+        return net_fail(detail, MESH_EINVAL, "ticktime_ms", "expected 1000 or more");
     if (o->probe_ms == 0)
         o->probe_ms = NET_PROBE_MS;
     if (o->probe_ms > o->ticktime_ms)
@@ -302,32 +302,31 @@ static int net_fill_in(struct net_options *o, struct net_trouble *trouble)
     return MESH_OK;
 }
 
-static int net_open_listener(const struct net_options *o, int *fd, struct net_trouble *trouble)
+static int net_open_listener(const struct net_options *o, int *fd, struct net_error *detail)
 {
     union socket_address address;
-    char what[96];
+    char subject[96];
     if (o->listen != NULL && !socket_parse(o->listen, o->port, &address))
-        return net_complain(trouble, MESH_EINVAL, "listen: expected an address", o->listen);
+        return net_fail(detail, MESH_EINVAL, "listen: expected an address", o->listen);
     *fd = o->listen != NULL ? socket_listen(&address) : socket_listen_all(o->port);
     if (*fd >= 0)
         return MESH_OK;
-    snprintf(what, sizeof what, "cannot listen on %s%sport %u", o->listen != NULL ? o->listen : "",
+    snprintf(subject, sizeof subject, "cannot listen on %s%sport %u", o->listen != NULL ? o->listen : "",
              o->listen != NULL ? " " : "", (unsigned)o->port);
-    return net_complain(trouble, MESH_ESYSTEM, what, descriptors_explain(*fd).text);
+    return net_fail(detail, MESH_ESYSTEM, subject, descriptors_explain(*fd).text);
 }
 
-static int net_read_credentials(const struct net_options *o, struct credentials **out, struct net_trouble *trouble)
+static int net_read_credentials(const struct net_options *o, struct credentials **out, struct net_error *detail)
 {
     const struct credentials_files files = {o->tls_cert, o->tls_key, o->tls_ca};
-    struct credentials_trouble why;
+    struct credentials_error why;
     *out = NULL;
     if (files.cert == NULL && files.key == NULL && files.ca == NULL)
         return MESH_OK;
     if (files.cert == NULL || files.key == NULL || files.ca == NULL)
-        return net_complain(trouble, MESH_EINVAL, "TLS",
-                            "expected a certificate, its key, and who signs those of others");
+        return net_fail(detail, MESH_EINVAL, "TLS", "expected a certificate, its key, and who signs those of others");
     const int error = credentials_create(&files, names_host(mesh_str(o->name)), out, &why);
-    return error == MESH_OK ? MESH_OK : net_complain(trouble, error, "TLS", why.text);
+    return error == MESH_OK ? MESH_OK : net_fail(detail, error, "TLS", why.text);
 }
 
 static struct net *net_make(struct runtime *rt, const struct net_options *o, const struct net_ops *ops, void *context,
@@ -357,7 +356,7 @@ static struct net *net_make(struct runtime *rt, const struct net_options *o, con
         (struct handshake_config){.name = mesh_str(net->options.name),
                                   .cookie = net->options.cookie,
                                   .flags = (o->hidden ? DIST_OFFERED & ~DIST_PUBLISHED : DIST_OFFERED) | DIST_NEWER |
-                                           DIST_HDR_ATOM_CACHE | DIST_MESH | DIST_LASTS | DIST_BRIEFS,
+                                           DIST_HDR_ATOM_CACHE | DIST_MESH | DIST_RESUME | DIST_COMPACT,
                                   .tls = credentials != NULL,
                                   .allowed = net_is_allowed,
                                   .outstanding = net_is_outstanding,
@@ -369,50 +368,50 @@ static struct net *net_make(struct runtime *rt, const struct net_options *o, con
         (struct log_limit)LOG_LIMIT(LOGS_PER_SECOND);
     net->start.run = net_run_start;
     net->stop.run = net_run_stop;
-    net->shard_count = rt->worker_count;
-    atomic_init(&net->open_shards, rt->worker_count);
-    net->shards = must_calloc(net->shard_count, sizeof *net->shards);
-    for (uint32_t i = 0; i < net->shard_count; i++)
-        shard_init(&net->shards[i], net, &rt->workers[i]);
+    net->part_count = rt->worker_count;
+    atomic_init(&net->open_parts, rt->worker_count);
+    net->parts = must_calloc(net->part_count, sizeof *net->parts);
+    for (uint32_t i = 0; i < net->part_count; i++)
+        net_worker_init(&net->parts[i], net, &rt->workers[i]);
     return net;
 }
 
-static int net_explain(const struct net *net, int error, struct net_trouble *trouble)
+static int net_explain(const struct net *net, int error, struct net_error *detail)
 {
-    char what[320];
+    char subject[320];
     if (error == -ECANCELED)
         return net->refused;
     if (error == -EEXIST) {
-        snprintf(what, sizeof what, "the name %s", net->options.name);
-        return net_complain(trouble, MESH_EEXISTS, what, "epmd knows another node of this name");
+        snprintf(subject, sizeof subject, "the name %s", net->options.name);
+        return net_fail(detail, MESH_EEXISTS, subject, "epmd knows another node of this name");
     }
-    snprintf(what, sizeof what, "cannot register at epmd, port %u", (unsigned)net->options.epmd_port);
-    return net_complain(trouble, MESH_ESYSTEM, what, descriptors_explain(error).text);
+    snprintf(subject, sizeof subject, "cannot register at epmd, port %u", (unsigned)net->options.epmd_port);
+    return net_fail(detail, MESH_ESYSTEM, subject, descriptors_explain(error).text);
 }
 
 int net_create(struct runtime *rt, const struct net_options *options, const struct net_ops *ops, void *context,
-               struct net **out, struct net_trouble *trouble)
+               struct net **out, struct net_error *detail)
 {
     struct net_options filled = *options;
     struct credentials *credentials;
     int listener;
-    trouble->text[0] = '\0';
+    detail->text[0] = '\0';
     if (seat_current() != NULL)
         return MESH_ECONTEXT;
-    int error = net_fill_in(&filled, trouble);
+    int error = net_resolve_options(&filled, detail);
     if (error == MESH_OK)
-        error = net_read_credentials(&filled, &credentials, trouble);
+        error = net_read_credentials(&filled, &credentials, detail);
     if (error != MESH_OK)
         return error;
-    error = net_open_listener(&filled, &listener, trouble);
+    error = net_open_listener(&filled, &listener, detail);
     if (error != MESH_OK) {
         credentials_destroy(credentials);
         return error;
     }
     struct net *net = net_make(rt, &filled, ops, context, listener, credentials);
     *out = net;
-    for (uint32_t i = 0; i < net->shard_count; i++)
-        worker_errand(net->shards[i].worker, &net->shards[i].open);
+    for (uint32_t i = 0; i < net->part_count; i++)
+        worker_errand(net->parts[i].worker, &net->parts[i].open);
     worker_errand(&rt->workers[0], &net->start);
     pthread_mutex_lock(&net->lock);
     while (!net->started && net->start_error == 0)
@@ -421,7 +420,7 @@ int net_create(struct runtime *rt, const struct net_options *options, const stru
     pthread_mutex_unlock(&net->lock);
     if (error == 0)
         return MESH_OK;
-    error = net_explain(net, error, trouble);
+    error = net_explain(net, error, detail);
     *out = NULL;
     net_stop(net);
     net_destroy(net);
@@ -444,12 +443,12 @@ int net_stop(struct net *net)
 
 void net_destroy(struct net *net)
 {
-    assert(net->stopped && net->links == NULL && net->shakes == NULL && net->wants == NULL);
+    assert(net->stopped && net->links == NULL && net->attempts == NULL && net->dials == NULL);
     peers_fini(&net->peers);
     credentials_destroy(net->credentials);
-    for (uint32_t i = 0; i < net->shard_count; i++)
-        free(net->shards[i].buffer);
-    free(net->shards);
+    for (uint32_t i = 0; i < net->part_count; i++)
+        free(net->parts[i].buffer);
+    free(net->parts);
     pthread_mutex_destroy(&net->lock);
     pthread_cond_destroy(&net->changed);
     free((void *)(uintptr_t)net->options.name);
@@ -470,9 +469,9 @@ uint32_t net_creation(const struct net *net)
     return net->config.creation;
 }
 
-bool net_is_named(const struct net *net, mesh_bytes name)
+bool net_certificate_matches(const struct net *net, mesh_bytes name)
 {
-    return net->credentials != NULL && credentials_is_for(credentials_certificate(net->credentials), name);
+    return net->credentials != NULL && credentials_match_host(credentials_certificate(net->credentials), name);
 }
 
 uint16_t net_port(const struct net *net)
@@ -481,7 +480,7 @@ uint16_t net_port(const struct net *net)
 }
 
 /* A call of net_dial, deferred to worker 0. */
-struct dial_errand {
+struct net_dial_call {
     struct errand errand;
     struct net *net;
     char name[];
@@ -489,16 +488,16 @@ struct dial_errand {
 
 static void net_run_dial(struct worker *w, struct errand *e)
 {
-    struct dial_errand *d = (struct dial_errand *)e;
+    struct net_dial_call *d = (struct net_dial_call *)e;
     (void)w;
-    dial_want(d->net, d->name);
+    dial_add(d->net, d->name);
     free(d);
 }
 
 int net_dial(struct net *net, const char *name)
 {
     const size_t len = strlen(name);
-    struct dial_errand *d = must_calloc(1, sizeof *d + len + 1);
+    struct net_dial_call *d = must_calloc(1, sizeof *d + len + 1);
     d->errand.run = net_run_dial;
     d->net = net;
     memcpy(d->name, name, len);
@@ -529,23 +528,23 @@ struct net_link *net_find(struct net *net, mesh_bytes name)
     return link;
 }
 
-static uint64_t net_number(_Atomic uint64_t *n)
+static uint64_t net_load_counter(_Atomic uint64_t *n)
 {
     return atomic_load_explicit(n, memory_order_relaxed);
 }
 
 void net_read_stats(struct net *net, struct net_stats *out)
 {
-    *out = (struct net_stats){.accepted = net_number(&net->accepted),
-                              .dialled = net_number(&net->dialled),
-                              .turned_away = net_number(&net->turned_away),
-                              .ups = net_number(&net->ups),
-                              .downs = net_number(&net->downs),
-                              .agains = net_number(&net->agains),
-                              .bytes_in = net_number(&net->bytes_in),
-                              .bytes_out = net_number(&net->bytes_out),
-                              .messages_in = net_number(&net->messages_in),
-                              .skipped = net_number(&net->skipped)};
+    *out = (struct net_stats){.accepted = net_load_counter(&net->accepted),
+                              .dialled = net_load_counter(&net->dialled),
+                              .rejected = net_load_counter(&net->rejected),
+                              .ups = net_load_counter(&net->ups),
+                              .downs = net_load_counter(&net->downs),
+                              .resumptions = net_load_counter(&net->resumptions),
+                              .bytes_in = net_load_counter(&net->bytes_in),
+                              .bytes_out = net_load_counter(&net->bytes_out),
+                              .messages_in = net_load_counter(&net->messages_in),
+                              .skipped = net_load_counter(&net->skipped)};
     for (size_t i = 0; i < REFUSAL_KINDS; i++)
-        out->refusals[i] = net_number(&net->refusals[i]);
+        out->refusals[i] = net_load_counter(&net->refusals[i]);
 }

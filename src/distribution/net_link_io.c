@@ -17,76 +17,76 @@
 #include "base/wait.h"
 #include "distribution/flags.h"
 #include "distribution/net_io.h"
-#include "distribution/stump.h"
+#include "distribution/truncated.h"
 #include "runtime/worker.h"
 
 enum {
-    READS_AT_ONCE = 4,         /* reads of NET_READ_BYTES before yielding to the worker's other work */
-    FLUSH_BYTES = 1024 * 1024, /* bytes written before yielding */
-    TAKEN_BYTES = 64 * 1024,   /* bytes received between acknowledgements */
-    TAKEN_LARGE = 4            /* multiplies that during a large message, whose end is always acknowledged */
+    READS_PER_POLL = 4,          /* reads of NET_READ_BYTES before yielding to the worker's other work */
+    FLUSH_BYTES = 1024 * 1024,   /* bytes written before yielding */
+    ACK_EVERY_BYTES = 64 * 1024, /* bytes received between acknowledgements */
+    ACK_LARGE_FACTOR = 4         /* multiplies that during a large message, whose end is always acknowledged */
 };
 
 /* ---- creation and accessors -------------------------------------------------------------------------------------- */
 
 static void net_link_read_stream(struct stream *s);
 static void net_link_start(struct worker *w, struct errand *e);
-static void net_link_flush_errand(struct worker *w, struct errand *e);
-static void net_link_end_errand(struct worker *w, struct errand *e);
+static void net_link_run_flush(struct worker *w, struct errand *e);
+static void net_link_run_end(struct worker *w, struct errand *e);
 static void net_link_on_ready(uv_poll_t *poll, int status, int events);
 
-struct net_link *link_create(struct net *net, struct line line, const struct handshake *h, uint64_t conn,
-                             mesh_bytes early, mesh_bytes late)
+struct net_link *link_create(struct net *net, struct channel channel, const struct handshake *h, uint64_t conn,
+                             mesh_bytes early, mesh_bytes unsent)
 {
     struct net_link *link = must_align(_Alignof(struct net_link), sizeof *link);
     const mesh_bytes name = mesh_str(h->peer);
     atomic_init(&link->refs, 1);
     link->net = net;
-    link->conn = link->carrier = link->connection = conn;
+    link->conn = link->assigned_conn = link->connection = conn;
     link->flags = h->flags;
-    link->lasts = (h->flags & DIST_LASTS) != 0;
+    link->resumable = (h->flags & DIST_RESUME) != 0;
     link->creation = h->peer_creation;
     link->hash = net_hash(name);
-    link->shard = &net->shards[link->hash % net->shard_count];
+    link->part = &net->parts[link->hash % net->part_count];
     memcpy(link->peer, name.data, name.len);
     pthread_mutex_init(&link->room_lock, NULL);
     wait_init_cond(&link->room);
     outbox_init(&link->outbox, &net->options.send);
-    if (link->lasts)
-        outbox_keep(&link->outbox);
-    if (late.len > 0)
-        outbox_put_raw(&link->outbox, late);
-    link->line = line;
-    link->certificate = line.tls != NULL ? tls_certificate(line.tls) : NULL;
+    if (link->resumable)
+        outbox_retain(&link->outbox);
+    if (unsent.len > 0)
+        outbox_put_raw(&link->outbox, unsent);
+    link->channel = channel;
+    link->certificate = channel.tls != NULL ? tls_certificate(channel.tls) : NULL;
     frame_reader_init(&link->reader, &net->options.receive);
-    link->reader.spares = link->outbox.spares = &link->shard->spares;
-    link->reader.lasts = link->lasts;
+    link->reader.pool = link->outbox.pool = &link->part->pool;
+    link->reader.resumable = link->resumable;
     link->reader.plain = link->outbox.plain = !(link->flags & DIST_FRAGMENTS);
     if (link->flags & DIST_HDR_ATOM_CACHE) {
         link->atoms = atoms_out_create();
-        if (link->atoms == NULL || !frame_reader_take_atoms(&link->reader))
-            link->short_of_memory = true; /* net_link_start ends the link */
+        if (link->atoms == NULL || !frame_reader_enable_atoms(&link->reader))
+            link->out_of_memory = true; /* net_link_start ends the link */
     }
     mesh_buf_init(&link->early);
     mesh_buf_init(&link->expected);
     if (mesh_buf_append(&link->early, early.data, early.len) != MESH_OK)
-        link->short_of_memory = true;
-    link->packs = must_align(_Alignof(struct net_pack), net->shard_count * sizeof *link->packs);
-    for (uint32_t i = 0; i < net->shard_count; i++) {
-        link->packs[i].errand.run = link_take_pack;
+        link->out_of_memory = true;
+    link->packs = must_align(_Alignof(struct net_pack), net->part_count * sizeof *link->packs);
+    for (uint32_t i = 0; i < net->part_count; i++) {
+        link->packs[i].errand.run = link_run_pack;
         link->packs[i].link = link;
     }
     link->stream.read = net_link_read_stream;
     link->start.run = net_link_start;
-    link->flush.run = net_link_flush_errand;
-    link->end.run = net_link_end_errand;
-    link->over.run = net_link_over;
+    link->flush.run = net_link_run_flush;
+    link->end.run = net_link_run_end;
+    link->unlist.run = net_unlist_link;
     return link;
 }
 
 void link_start(struct net_link *link)
 {
-    worker_errand(link->shard->worker, &link->start);
+    worker_errand(link->part->worker, &link->start);
 }
 
 struct net_link *net_link_hold(struct net_link *link)
@@ -115,9 +115,9 @@ const char *net_link_peer(const struct net_link *link)
     return link->peer;
 }
 
-bool net_link_is_named(const struct net_link *link, mesh_bytes name)
+bool net_link_certificate_matches(const struct net_link *link, mesh_bytes name)
 {
-    return link->certificate != NULL && credentials_is_for(link->certificate, name);
+    return link->certificate != NULL && credentials_match_host(link->certificate, name);
 }
 
 uint32_t net_link_creation(const struct net_link *link)
@@ -157,9 +157,9 @@ static void net_link_on_poll_closed(uv_handle_t *handle)
 /* Adds the channel to the worker's loop. */
 static bool net_link_connect(struct net_link *link)
 {
-    struct worker *w = link->shard->worker;
+    struct worker *w = link->part->worker;
     uv_poll_t *poll = must_calloc(1, sizeof *poll);
-    if (uv_poll_init(&w->loop, poll, link->line.fd) != 0) {
+    if (uv_poll_init(&w->loop, poll, link->channel.fd) != 0) {
         free(poll);
         return false;
     }
@@ -170,27 +170,27 @@ static bool net_link_connect(struct net_link *link)
     return true;
 }
 
-static void net_link_let_go(struct net_link *link)
+static void net_link_close_channel(struct net_link *link)
 {
     if (link->poll != NULL) {
-        if (!link->pauses)
-            worker_read_no_more(link->shard->worker, &link->stream);
+        if (!link->paused)
+            worker_read_no_more(link->part->worker, &link->stream);
         uv_close((uv_handle_t *)link->poll, net_link_on_poll_closed);
     }
-    line_close(&link->line);
+    channel_close(&link->channel);
     link->poll = NULL;
-    link->pauses = false;
+    link->paused = false;
 }
 
 /* ---- ending ------------------------------------------------------------------------------------------------------ */
 
 /* Sends the end packet, unless the peer has replaced the link or a packet is partly written. A peer that misses it gets
  * it when it redials. */
-static void net_link_say_end(struct net_link *link, enum net_why why)
+static void net_link_send_end(struct net_link *link, enum net_why why)
 {
     const mesh_bytes end = {FRAME_END_BYTES, sizeof FRAME_END_BYTES - 1};
-    if (link->lasts && link->poll != NULL && link->batch.at == link->batch.count && why != NET_REPLACED)
-        (void)line_write(&link->line, &end, 1);
+    if (link->resumable && link->poll != NULL && link->batch.at == link->batch.count && why != NET_REPLACED)
+        (void)channel_write(&link->channel, &end, 1);
 }
 
 void link_end(struct net_link *link, enum net_why why, enum refusal refusal)
@@ -200,62 +200,62 @@ void link_end(struct net_link *link, enum net_why why, enum refusal refusal)
     if (link->ended)
         return;
     link->ended = true;
-    atomic_store_explicit(&link->end_asked, true, memory_order_relaxed); /* suppresses later requests */
+    atomic_store_explicit(&link->end_requested, true, memory_order_relaxed); /* suppresses later requests */
     atomic_store_explicit(&link->up, false, memory_order_release);
-    net_link_say_end(link, why);
+    net_link_send_end(link, why);
     spin_lock(&link->lock);
     link_close_outbox(link);
     outbox_finish(&link->outbox, &link->batch);
     outbox_fini(&link->outbox);
     spin_unlock(&link->lock);
-    link_tell_of_room(link);
-    net_shard_leave(link);
-    if (why == NET_SILENT && line_is_there(&link->line))
-        socket_abort(link->line.fd); /* reset: a FIN would queue behind data that the peer may never acknowledge */
-    net_link_let_go(link);
+    link_notify_room(link);
+    net_worker_remove_link(link);
+    if (why == NET_SILENT && channel_is_open(&link->channel))
+        socket_abort(link->channel.fd); /* reset: a FIN would queue behind data that the peer may never acknowledge */
+    net_link_close_channel(link);
     frame_reader_fini(&link->reader);
-    if (link->shard->links == NULL)
-        spares_fini(&link->shard->spares);
+    if (link->part->links == NULL)
+        buffer_pool_fini(&link->part->pool);
     atoms_out_destroy(link->atoms);
     link->atoms = NULL;
     net_count(&net->downs, 1);
     net->ops->down(net->context, link, &reason);
-    worker_errand(&net->runtime->workers[0], &link->over);
+    worker_errand(&net->runtime->workers[0], &link->unlist);
 }
 
 /* Handles a lost connection. A resumable link survives, unless this node is stopping or the peer has been silent for
  * half its limit. In that case the peer has probably ended the link itself, and is unreachable from here. */
 static void net_link_break(struct net_link *link, enum net_why why)
 {
-    const uint64_t silent_ms = uv_now(&link->shard->worker->loop) - link->heard_ms;
-    if (!link->lasts || link->leaving_ms != 0 || silent_ms >= net_shard_silence_ms(link) / 2) {
+    const uint64_t silent_ms = uv_now(&link->part->worker->loop) - link->received_ms;
+    if (!link->resumable || link->closing_ms != 0 || silent_ms >= net_worker_silence_ms(link) / 2) {
         link_end(link, why, REFUSAL_NONE);
         return;
     }
-    net_link_let_go(link);
-    link->broken_ms = uv_now(&link->shard->worker->loop);
-    again_tell(link, why);
+    net_link_close_channel(link);
+    link->broken_ms = uv_now(&link->part->worker->loop);
+    resume_notify_broken(link, why);
 }
 
-void link_ask_end(struct net_link *link, enum net_why why)
+void link_schedule_end(struct net_link *link, enum net_why why)
 {
-    if (atomic_exchange_explicit(&link->end_asked, true, memory_order_relaxed))
+    if (atomic_exchange_explicit(&link->end_requested, true, memory_order_relaxed))
         return;
     link->end_why = why; /* only the first requester writes; the deferred callback publishes it */
     net_link_hold(link);
-    worker_errand(link->shard->worker, &link->end);
+    worker_errand(link->part->worker, &link->end);
 }
 
 void net_disconnect(struct net_link *link)
 {
-    link_ask_end(link, NET_DISCONNECTED);
+    link_schedule_end(link, NET_DISCONNECTED);
 }
 
 /* ---- writing ----------------------------------------------------------------------------------------------------- */
 
 static void net_link_set_polled(struct net_link *link, int events)
 {
-    if (link->pauses)
+    if (link->paused)
         events &= ~UV_READABLE;
     if (link->polled == events)
         return;
@@ -264,12 +264,12 @@ static void net_link_set_polled(struct net_link *link, int events)
 }
 
 /* Enqueues an acknowledgement, so that the peer can free its sent data. Requires link->lock. */
-static void net_link_put_taken(struct net_link *link)
+static void net_link_put_ack(struct net_link *link)
 {
-    uint8_t packet[FRAME_TAKEN_BYTES];
-    link->tells = false;
-    link->told = link->reader.taken;
-    frame_put_taken(packet, link->told);
+    uint8_t packet[FRAME_ACK_BYTES];
+    link->ack_due = false;
+    link->acked = link->reader.received;
+    frame_put_ack(packet, link->acked);
     outbox_put_raw(&link->outbox, (mesh_bytes){packet, sizeof packet});
 }
 
@@ -279,15 +279,15 @@ static bool net_link_next_batch(struct net_link *link)
     spin_lock(&link->lock);
     bool had = link->batch.count > 0;
     outbox_finish(&link->outbox, &link->batch);
-    if (link->tells)
-        net_link_put_taken(link);
-    bool more = !link->awaits && outbox_fill(&link->outbox, &link->batch);
-    link_note_packs(link);
+    if (link->ack_due)
+        net_link_put_ack(link);
+    bool more = !link->awaits_ack && outbox_fill(&link->outbox, &link->batch);
+    link_update_takes_packs(link);
     spin_unlock(&link->lock);
     if (had)
-        link_tell_of_room(link);
+        link_notify_room(link);
     if (more && link->atoms != NULL)
-        outbox_cache_atoms(&link->batch, link->atoms, link->shard->buffer);
+        outbox_cache_atoms(&link->batch, link->atoms, link->part->buffer);
     return more;
 }
 
@@ -298,15 +298,15 @@ void link_flush(struct net_link *link)
         return;
     for (size_t written = 0; written < FLUSH_BYTES;) {
         if (batch->at == batch->count && !net_link_next_batch(link)) {
-            if (line_push(&link->line) != 0)
+            if (channel_flush(&link->channel) != 0)
                 break; /* the next read reports any error */
-            if (link->leaving_ms != 0)
+            if (link->closing_ms != 0)
                 link_end(link, link->end_why, REFUSAL_NONE);
             else
                 net_link_set_polled(link, UV_READABLE);
             return;
         }
-        ssize_t n = line_write(&link->line, batch->stretches + batch->at, batch->count - batch->at);
+        ssize_t n = channel_write(&link->channel, batch->segments + batch->at, batch->count - batch->at);
         if (n == -EAGAIN)
             break;
         if (n < 0) {
@@ -321,46 +321,46 @@ void link_flush(struct net_link *link)
     net_link_set_polled(link, UV_READABLE | UV_WRITABLE);
 }
 
-static void net_link_flush_errand(struct worker *w, struct errand *e)
+static void net_link_run_flush(struct worker *w, struct errand *e)
 {
     struct net_link *link = container_of(e, struct net_link, flush);
     (void)w;
     spin_lock(&link->lock);
-    link->flush_given = false;
+    link->flush_queued = false;
     spin_unlock(&link->lock);
     if (!link->ended)
         link_flush(link);
     net_link_release(link);
 }
 
-static bool net_link_waits(struct net_link *link)
+static bool net_link_has_output(struct net_link *link)
 {
     spin_lock(&link->lock);
     bool any = link->batch.at < link->batch.count || !outbox_is_empty(&link->outbox);
     spin_unlock(&link->lock);
-    return any || line_waits(&link->line);
+    return any || channel_has_output(&link->channel);
 }
 
 /* Starts the final flush when the node stops with output pending, such as a large reply. No more messages are accepted,
  * and the link ends when all are written or after NET_LINGER_MS. */
-static void net_link_leave(struct net_link *link)
+static void net_link_linger(struct net_link *link)
 {
     spin_lock(&link->lock);
     link_close_outbox(link);
     spin_unlock(&link->lock);
-    link_tell_of_room(link);
-    uv_update_time(&link->shard->worker->loop);
-    link->leaving_ms = uv_now(&link->shard->worker->loop);
+    link_notify_room(link);
+    uv_update_time(&link->part->worker->loop);
+    link->closing_ms = uv_now(&link->part->worker->loop);
 }
 
-static void net_link_end_errand(struct worker *w, struct errand *e)
+static void net_link_run_end(struct worker *w, struct errand *e)
 {
     struct net_link *link = container_of(e, struct net_link, end);
     (void)w;
     if (!link->ended && link->end_why != NET_REPLACED)
         link_flush(link);
-    if (link->poll != NULL && link->end_why == NET_STOPPING && net_link_waits(link))
-        net_link_leave(link);
+    if (link->poll != NULL && link->end_why == NET_STOPPING && net_link_has_output(link))
+        net_link_linger(link);
     else
         link_end(link, link->end_why, REFUSAL_NONE);
     net_link_release(link);
@@ -381,11 +381,11 @@ static bool net_link_is_expected(const struct net_link *link, mesh_bytes body)
 }
 
 /* Reports a message that exceeds a limit. The message is lost, but the link stays up. */
-static void net_link_pass_over(struct net_link *link, mesh_bytes stump, size_t size, enum refusal why)
+static void net_link_skip_message(struct net_link *link, mesh_bytes prefix, size_t size, enum refusal why)
 {
     struct net *net = link->net;
     struct control control;
-    mesh_buf mended;
+    mesh_buf repaired;
     net_count(&net->skipped, 1);
     log_limited(&net->runtime->log, &net->log_skipped, clock_now_ns(), MESH_LOG_WARN, "a message was skipped",
                 log_bytes("peer", mesh_str(link->peer)), log_number("bytes", (int64_t)size),
@@ -393,15 +393,15 @@ static void net_link_pass_over(struct net_link *link, mesh_bytes stump, size_t s
                 log_bytes("why", mesh_str(refusal_text(why))));
     if (net->ops->skipped == NULL)
         return;
-    mesh_buf_init(&mended);
-    stump.len = stump.len < FRAME_STUMP_BYTES ? stump.len : FRAME_STUMP_BYTES;
-    if (stump_mend(stump, "toobig", &mended) == MESH_OK &&
-        control_read(mesh_buf_bytes(&mended), mesh_str(link->peer), &net->terms, &control) == REFUSAL_NONE)
+    mesh_buf_init(&repaired);
+    prefix.len = prefix.len < FRAME_PREFIX_BYTES ? prefix.len : FRAME_PREFIX_BYTES;
+    if (truncated_repair(prefix, "toobig", &repaired) == MESH_OK &&
+        control_read(mesh_buf_bytes(&repaired), mesh_str(link->peer), &net->terms, &control) == REFUSAL_NONE)
         net->ops->skipped(net->context, link, &control);
-    mesh_buf_fini(&mended);
+    mesh_buf_fini(&repaired);
 }
 
-static OFF_PATH enum refusal net_link_tell_term(struct net_link *link, const struct frame *frame)
+static OFF_PATH enum refusal net_link_deliver_term(struct net_link *link, const struct frame *frame)
 {
     struct net *net = link->net;
     struct control control;
@@ -413,45 +413,45 @@ static OFF_PATH enum refusal net_link_tell_term(struct net_link *link, const str
     enum refusal why = control_read(frame->body, mesh_str(link->peer), &net->terms, &control);
     control.message.owner = frame->block;
     if (why == REFUSAL_NONE && control.kind == CONTROL_DEMONITOR)
-        patience_heard(&link->patience, control.ref);
+        read_delay_note_demonitor(&link->read_delay, control.ref);
     if (why == REFUSAL_NONE)
         net->ops->message(net->context, link, &control, frame->block);
     return why;
 }
 
-static ON_PATH enum refusal net_link_tell(struct net_link *link, const struct frame *frame)
+static ON_PATH enum refusal net_link_deliver(struct net_link *link, const struct frame *frame)
 {
     struct net *net = link->net;
-    if (link->flags & DIST_BRIEFS && link->expected.len > 0 && frame->body.len > 0 &&
-        *(const uint8_t *)frame->body.data < DIST_BRIEF_END)
+    if (link->flags & DIST_COMPACT && link->expected.len > 0 && frame->body.len > 0 &&
+        *(const uint8_t *)frame->body.data < DIST_COMPACT_END)
         return net->ops->expected(net->context, link, frame->body, frame->block);
-    return net_link_tell_term(link, frame);
+    return net_link_deliver_term(link, frame);
 }
 
 /* Handles an acknowledgement. The first on a new connection sets the offset from which output is resent. */
-static enum refusal net_link_hear_taken(struct net_link *link, uint64_t taken)
+static enum refusal net_link_on_ack(struct net_link *link, uint64_t received)
 {
-    const bool first = link->awaits;
-    bool possible = true;
+    const bool first = link->awaits_ack;
+    bool valid = true;
     spin_lock(&link->lock);
     if (first)
-        possible = outbox_rewind(&link->outbox, taken);
+        valid = outbox_rewind(&link->outbox, received);
     else
-        outbox_arrived(&link->outbox, taken);
-    link_note_packs(link);
+        outbox_acknowledge(&link->outbox, received);
+    link_update_takes_packs(link);
     spin_unlock(&link->lock);
-    link_tell_of_room(link);
-    link->awaits = false;
+    link_notify_room(link);
+    link->awaits_ack = false;
     if (first)
-        link_ask_flush(link);
-    return possible ? REFUSAL_NONE : REFUSAL_MALFORMED;
+        link_schedule_flush(link);
+    return valid ? REFUSAL_NONE : REFUSAL_MALFORMED;
 }
 
-static bool net_link_is_to_tell(const struct net_link *link, bool large)
+static bool net_link_needs_ack(const struct net_link *link, bool large)
 {
-    const uint64_t news = link->reader.taken - link->told;
-    const uint64_t enough = link->reader.unfinished_count > 0 ? TAKEN_LARGE * TAKEN_BYTES : TAKEN_BYTES;
-    return link->lasts && !link->tells && (large || news >= enough);
+    const uint64_t unacked = link->reader.received - link->acked;
+    const uint64_t enough = link->reader.unfinished_count > 0 ? ACK_LARGE_FACTOR * ACK_EVERY_BYTES : ACK_EVERY_BYTES;
+    return link->resumable && !link->ack_due && (large || unacked >= enough);
 }
 
 static void net_link_feed(struct net_link *link, mesh_bytes in)
@@ -461,57 +461,57 @@ static void net_link_feed(struct net_link *link, mesh_bytes in)
     enum frame_event event = FRAME_TICK;
     uint64_t messages = 0;
     bool large = false;
-    worker_clock(link->shard->worker); /* refresh once for all this input; deadlines start from it */
+    worker_clock(link->part->worker); /* refresh once for all this input; deadlines start from it */
     while (why == REFUSAL_NONE && event != FRAME_END) {
         event = frame_read(&link->reader, &in, &frame, &why);
         if (event == FRAME_MORE)
             break;
-        if (event == FRAME_TAKEN)
-            why = net_link_hear_taken(link, frame.taken);
+        if (event == FRAME_ACK)
+            why = net_link_on_ack(link, frame.received);
         if (event != FRAME_MESSAGE && event != FRAME_SKIPPED)
             continue; /* a tick, an ack, or an event that ends the loop */
         large |= event == FRAME_SKIPPED || frame.body.len > FRAME_PIECE_BYTES;
         if (event == FRAME_MESSAGE)
-            why = net_link_tell(link, &frame);
+            why = net_link_deliver(link, &frame);
         messages += why == REFUSAL_NONE;
         if (event == FRAME_SKIPPED || why == REFUSAL_TOO_BIG || why == REFUSAL_TERM_LIMITS) {
-            net_link_pass_over(link, frame.body, event == FRAME_SKIPPED ? frame.size : frame.body.len, why);
+            net_link_skip_message(link, frame.body, event == FRAME_SKIPPED ? frame.size : frame.body.len, why);
             why = REFUSAL_NONE;
         }
     }
-    link->patience.told += (uint32_t)messages;
+    link->read_delay.messages += (uint32_t)messages;
     if (messages > 0) {
-        worker_stir(link->shard->worker);
+        worker_stir(link->part->worker);
         net_count(&link->net->messages_in, messages);
     }
     if (why != REFUSAL_NONE) {
         net_link_refuse(link, why);
     } else if (event == FRAME_END) {
         link_end(link, NET_CLOSED, REFUSAL_NONE);
-    } else if (net_link_is_to_tell(link, large)) {
-        link->tells = true;
-        link_ask_flush(link);
+    } else if (net_link_needs_ack(link, large)) {
+        link->ack_due = true;
+        link_schedule_flush(link);
     }
 }
 
-void net_waited_long(struct net_link *link)
+void net_note_slow_reply(struct net_link *link)
 {
-    atomic_fetch_add_explicit(&link->patience.waited, 1, memory_order_relaxed);
+    atomic_fetch_add_explicit(&link->read_delay.slow_replies, 1, memory_order_relaxed);
 }
 
-void net_answers(struct net_link *link, mesh_term alias)
+void net_note_reply_sent(struct net_link *link, mesh_term alias)
 {
-    patience_answer(&link->patience, alias);
+    read_delay_note_reply(&link->read_delay, alias);
 }
 
 static void net_link_on_pause_over(uv_timer_t *timer)
 {
-    struct net_shard *shard = timer->data;
-    for (struct net_link *link = shard->links; link != NULL; link = link->shard_next) {
-        if (!link->pauses)
+    struct net_worker *part = timer->data;
+    for (struct net_link *link = part->links; link != NULL; link = link->part_next) {
+        if (!link->paused)
             continue;
-        link->pauses = false;
-        worker_read_on(shard->worker, &link->stream);
+        link->paused = false;
+        worker_read_on(part->worker, &link->stream);
         net_link_set_polled(link, link->polled | UV_READABLE);
     }
 }
@@ -519,20 +519,20 @@ static void net_link_on_pause_over(uv_timer_t *timer)
 /* Stops reading for a moment. Paused links share one timer, so this one may resume a little early. */
 static void net_link_pause_reading(struct net_link *link)
 {
-    struct net_shard *shard = link->shard;
-    link->pauses = true;
-    worker_read_no_more(shard->worker, &link->stream);
+    struct net_worker *part = link->part;
+    link->paused = true;
+    worker_read_no_more(part->worker, &link->stream);
     net_link_set_polled(link, link->polled);
-    if (!uv_is_active((uv_handle_t *)&shard->pause))
-        uv_timer_start(&shard->pause, net_link_on_pause_over, PATIENCE_MS, 0);
+    if (!uv_is_active((uv_handle_t *)&part->pause))
+        uv_timer_start(&part->pause, net_link_on_pause_over, READ_DELAY_MS, 0);
 }
 
 bool link_read_some(struct net_link *link)
 {
-    uint8_t *buffer = link->shard->buffer;
+    uint8_t *buffer = link->part->buffer;
     bool any = false;
-    for (int i = 0; i < READS_AT_ONCE && link->poll != NULL; i++) {
-        ssize_t n = line_read(&link->line, buffer, NET_READ_BYTES);
+    for (int i = 0; i < READS_PER_POLL && link->poll != NULL; i++) {
+        ssize_t n = channel_read(&link->channel, buffer, NET_READ_BYTES);
         if (n == -EAGAIN)
             break;
         if (n <= 0) {
@@ -540,10 +540,10 @@ bool link_read_some(struct net_link *link)
             break;
         }
         any = true;
-        link->heard_ms = uv_now(&link->shard->worker->loop);
+        link->received_ms = uv_now(&link->part->worker->loop);
         net_count(&link->net->bytes_in, (uint64_t)n);
         net_link_feed(link, (mesh_bytes){buffer, (size_t)n});
-        if (!line_has_more(&link->line, n, NET_READ_BYTES))
+        if (!channel_has_more(&link->channel, n, NET_READ_BYTES))
             break;
     }
     return any;
@@ -552,9 +552,9 @@ bool link_read_some(struct net_link *link)
 static void net_link_read(struct net_link *link)
 {
     link_read_some(link);
-    if (link->poll != NULL && line_waits(&link->line)) /* TLS has generated or buffered output */
+    if (link->poll != NULL && channel_has_output(&link->channel)) /* TLS has generated or buffered output */
         net_link_set_polled(link, link->polled | UV_WRITABLE);
-    if (link->poll != NULL && patience_look(&link->patience, uv_now(&link->shard->worker->loop)))
+    if (link->poll != NULL && read_delay_should_pause(&link->read_delay, uv_now(&link->part->worker->loop)))
         net_link_pause_reading(link);
 }
 
@@ -588,12 +588,12 @@ static void net_link_start(struct worker *w, struct errand *e)
     struct net_link *link = container_of(e, struct net_link, start);
     struct net *net = link->net;
     uv_update_time(&w->loop);
-    link->heard_ms = link->ticked_ms = uv_now(&w->loop);
-    net_shard_enter(link);
+    link->received_ms = link->ticked_ms = uv_now(&w->loop);
+    net_worker_add_link(link);
     net_count(&net->ups, 1);
     atomic_store_explicit(&link->up, true, memory_order_release);
     net->ops->up(net->context, link);
-    if (link->short_of_memory || !net_link_connect(link)) {
+    if (link->out_of_memory || !net_link_connect(link)) {
         link_end(link, NET_BROKEN, REFUSAL_NONE);
         return;
     }
@@ -607,76 +607,77 @@ static void net_link_start(struct worker *w, struct errand *e)
 /* ---- resuming ---------------------------------------------------------------------------------------------------- */
 
 /* A new connection, passed from worker 0 to the link's worker. */
-struct net_carrier {
+struct net_link_resumption {
     struct errand errand;
     struct net_link *link; /* a counted reference */
-    struct line line;
+    struct channel channel;
     uint64_t conn;
     bool dialled;
-    uint64_t taken;
+    uint64_t received;
     mesh_buf early;
 };
 
-static void net_link_go_on(struct net_link *link, const struct net_carrier *c)
+static void net_link_switch_channel(struct net_link *link, const struct net_link_resumption *c)
 {
     struct net *net = link->net;
-    uv_loop_t *loop = &link->shard->worker->loop;
+    uv_loop_t *loop = &link->part->worker->loop;
     uv_update_time(loop);
-    const uint64_t now_ms = uv_now(loop), since_ms = line_is_there(&link->line) ? 0 : now_ms - link->broken_ms;
-    net_link_let_go(link); /* the peer may have noticed the break first */
-    link->line = c->line;
+    const uint64_t now_ms = uv_now(loop), since_ms = channel_is_open(&link->channel) ? 0 : now_ms - link->broken_ms;
+    net_link_close_channel(link); /* the peer may have noticed the break first */
+    link->channel = c->channel;
     link->connection = c->conn;
-    link->awaits = c->dialled;
-    link->heard_ms = now_ms;
+    link->awaits_ack = c->dialled;
+    link->received_ms = now_ms;
     frame_reader_rewind(&link->reader);
     spin_lock(&link->lock);
     outbox_finish(&link->outbox, &link->batch);
-    const bool possible = c->dialled || outbox_rewind(&link->outbox, c->taken);
+    const bool valid = c->dialled || outbox_rewind(&link->outbox, c->received);
     spin_unlock(&link->lock);
-    if (!possible || !net_link_connect(link)) {
+    if (!valid || !net_link_connect(link)) {
         link_end(link, NET_BROKEN, REFUSAL_NONE);
         return;
     }
-    net_count(&net->agains, 1);
+    net_count(&net->resumptions, 1);
     log_write(&net->runtime->log, MESH_LOG_INFO, "a connection broke; its link goes on over another one",
               log_name("peer", mesh_str(link->peer)), log_number("ms", (int64_t)since_ms));
-    link->told = link->reader.taken; /* acknowledged by the link request, or below */
+    link->acked = link->reader.received; /* acknowledged by the link request, or below */
     if (!c->dialled) {
-        frame_put_taken(link->first, link->told);
-        outbox_begin(&link->batch, (mesh_bytes){link->first, sizeof link->first});
+        frame_put_ack(link->first_ack, link->acked);
+        outbox_begin(&link->batch, (mesh_bytes){link->first_ack, sizeof link->first_ack});
     }
     link_flush(link);
     if (link->poll != NULL)
         net_link_feed(link, mesh_buf_bytes(&c->early));
 }
 
-static void net_link_carrier_errand(struct worker *w, struct errand *e)
+static void net_link_run_resume(struct worker *w, struct errand *e)
 {
-    struct net_carrier *c = (struct net_carrier *)e;
+    struct net_link_resumption *c = (struct net_link_resumption *)e;
     struct net_link *link = c->link;
     (void)w;
     if (link->ended)
-        line_close(&c->line); /* the peer redials, and gets the end packet */
+        channel_close(&c->channel); /* the peer redials, and gets the end packet */
     else
-        net_link_go_on(link, c);
+        net_link_switch_channel(link, c);
     mesh_buf_fini(&c->early);
     free(c);
     net_link_release(link);
 }
 
-void link_go_on(struct net_link *link, struct line line, uint64_t conn, bool dialled, uint64_t taken, mesh_bytes early)
+void link_resume(struct net_link *link, struct channel channel, uint64_t conn, bool dialled, uint64_t received,
+                 mesh_bytes early)
 {
-    struct net_carrier *c = must_calloc(1, sizeof *c);
-    *c = (struct net_carrier){.errand.run = net_link_carrier_errand,
-                              .link = net_link_hold(link),
-                              .line = line,
-                              .conn = conn,
-                              .dialled = dialled,
-                              .taken = taken};
+    struct net_link_resumption *c = must_calloc(1, sizeof *c);
+    *c = (struct net_link_resumption){.errand.run = net_link_run_resume,
+                                      .link = net_link_hold(link),
+                                      .channel = channel,
+                                      .conn = conn,
+                                      .dialled = dialled,
+                                      .received = received};
     mesh_buf_init(&c->early);
     if (mesh_buf_append(&c->early, early.data, early.len) != MESH_OK)
-        shutdown(line.fd, SHUT_RDWR); /* force another reconnection */
-    link->carrier = conn;
+        shutdown(channel.fd, SHUT_RDWR); /* force another reconnection */
+    link->assigned_conn = conn;
     link->broken = false;
-    worker_errand(link->shard->worker, &c->errand);
+    worker_errand(link->part->worker, &c->errand);
 }

@@ -12,16 +12,16 @@
 
 /* No wake-up is lost: a waiter that checked before the change held the spin lock earlier, so its count is visible here,
  * and room_lock is available only once it sleeps. */
-void link_tell_of_room(struct net_link *link)
+void link_notify_room(struct net_link *link)
 {
-    if (atomic_load_explicit(&link->awaiting, memory_order_relaxed) == 0)
+    if (atomic_load_explicit(&link->room_waiters, memory_order_relaxed) == 0)
         return;
     pthread_mutex_lock(&link->room_lock);
     pthread_cond_broadcast(&link->room);
     pthread_mutex_unlock(&link->room_lock);
 }
 
-void link_note_packs(struct net_link *link)
+void link_update_takes_packs(struct net_link *link)
 {
     const bool takes = !link->closed && outbox_takes_packs(&link->outbox);
     if (takes != atomic_load_explicit(&link->takes_packs, memory_order_relaxed))
@@ -34,60 +34,60 @@ void link_close_outbox(struct net_link *link)
     atomic_store_explicit(&link->takes_packs, false, memory_order_relaxed);
 }
 
-static void net_link_give_flush(struct net_link *link)
+static void net_link_queue_flush(struct net_link *link)
 {
     net_link_hold(link);
-    worker_errand(link->shard->worker, &link->flush);
+    worker_errand(link->part->worker, &link->flush);
 }
 
-void link_ask_flush(struct net_link *link)
+void link_schedule_flush(struct net_link *link)
 {
     spin_lock(&link->lock);
-    bool give = !link->flush_given;
-    link->flush_given = true;
+    bool enqueue = !link->flush_queued;
+    link->flush_queued = true;
     spin_unlock(&link->lock);
-    if (give)
-        net_link_give_flush(link);
+    if (enqueue)
+        net_link_queue_flush(link);
 }
 
 static int net_link_put(struct net_link *link, const struct outbox_message *m)
 {
     spin_lock(&link->lock);
     int error = link->closed ? MESH_ESTOPPED : outbox_put(&link->outbox, m);
-    bool give = error == MESH_OK && !link->flush_given;
-    if (give)
-        link->flush_given = true;
-    link_note_packs(link);
+    bool enqueue = error == MESH_OK && !link->flush_queued;
+    if (enqueue)
+        link->flush_queued = true;
+    link_update_takes_packs(link);
     spin_unlock(&link->lock);
-    if (give)
-        net_link_give_flush(link);
+    if (enqueue)
+        net_link_queue_flush(link);
     return error;
 }
 
 static void net_link_put_pack(struct net_link *link, struct outbox_pack *pack)
 {
-    bool give = false;
+    bool enqueue = false;
     if (pack->chunk == NULL)
         return;
     spin_lock(&link->lock);
     if (!link->closed) {
         outbox_put_pack(&link->outbox, pack);
-        give = !link->flush_given;
-        link->flush_given = true;
-        link_note_packs(link);
+        enqueue = !link->flush_queued;
+        link->flush_queued = true;
+        link_update_takes_packs(link);
     }
     spin_unlock(&link->lock);
     outbox_pack_fini(pack); /* drops the messages if the link has ended */
-    if (give)
-        net_link_give_flush(link);
+    if (enqueue)
+        net_link_queue_flush(link);
 }
 
-void link_take_pack(struct worker *w, struct errand *e)
+void link_run_pack(struct worker *w, struct errand *e)
 {
     struct net_pack *p = container_of(e, struct net_pack, errand);
     struct net_link *link = p->link;
     (void)w;
-    p->given = false;
+    p->queued = false;
     net_link_put_pack(link, &p->pack);
     net_link_release(link);
 }
@@ -99,15 +99,15 @@ int net_send_packed(struct net_link *link, struct worker *w, const struct outbox
         net_link_put_pack(link, &p->pack);
         return net_link_put(link, m);
     }
-    if (w == link->shard->worker)
+    if (w == link->part->worker)
         return net_link_put(link, m);
     if (!outbox_pack_add(&p->pack, m)) {
         net_link_put_pack(link, &p->pack); /* the pack is full or the message too large; keep the order */
         if (!outbox_pack_add(&p->pack, m))
             return net_link_put(link, m);
     }
-    if (!p->given) {
-        p->given = true;
+    if (!p->queued) {
+        p->queued = true;
         net_link_hold(link);
         worker_errand(w, &p->errand);
     }
@@ -135,10 +135,10 @@ static void net_link_await_room(void *arg)
     struct net_link *link = a->link;
     int error = 0;
     pthread_mutex_lock(&link->room_lock);
-    atomic_fetch_add_explicit(&link->awaiting, 1, memory_order_relaxed); /* published by the spin lock */
+    atomic_fetch_add_explicit(&link->room_waiters, 1, memory_order_relaxed); /* published by the spin lock */
     while (error == 0 && !net_has_room(link, a->body_bytes))
         error = wait_for_change(&link->room, &link->room_lock, a->until_ns);
-    atomic_fetch_sub_explicit(&link->awaiting, 1, memory_order_relaxed);
+    atomic_fetch_sub_explicit(&link->room_waiters, 1, memory_order_relaxed);
     pthread_mutex_unlock(&link->room_lock);
 }
 

@@ -23,16 +23,16 @@
 #include "distribution/frame.h"
 
 #define OUTBOX_BYTES (4u << 20)           /* default of outbox_limits.bytes */
-#define OUTBOX_CUT_BYTES (64u << 20)      /* default of outbox_limits.large_bytes */
-#define OUTBOX_CUT_MAX 64u                /* large messages queued */
-#define OUTBOX_CUTTING 8u                 /* large messages in flight: half of FRAME_UNFINISHED_MESSAGES */
-#define OUTBOX_STRETCHES 32u              /* per batch */
-#define OUTBOX_UNDER_WAY_BYTES (1u << 20) /* unacknowledged bytes above this count as queued */
+#define OUTBOX_LARGE_BYTES (64u << 20)    /* default of outbox_limits.large_bytes */
+#define OUTBOX_LARGE_MAX 64u              /* large messages queued */
+#define OUTBOX_ACTIVE_MAX 8u              /* large messages in flight: half of FRAME_UNFINISHED_MESSAGES */
+#define OUTBOX_SEGMENTS 32u               /* per batch */
+#define OUTBOX_IN_FLIGHT_BYTES (1u << 20) /* unacknowledged bytes above this count as queued */
 #define OUTBOX_BATCH_BYTES 262144u        /* of small messages per batch; exceeded by one chunk at most */
 
 struct outbox_limits {
     size_t bytes;       /* of queued small messages; 0: OUTBOX_BYTES */
-    size_t cut_bytes;   /* of queued large messages; 0: OUTBOX_LARGE_BYTES */
+    size_t large_bytes; /* of queued large messages; 0: OUTBOX_LARGE_BYTES */
     size_t max_message; /* control plus message; 0: FRAME_MAX_MESSAGE */
 };
 
@@ -45,24 +45,24 @@ struct outbox_list {
 
 struct outbox {
     struct outbox_limits limits;
-    struct outbox_list ready;   /* chunks */
-    struct outbox_list cutting; /* large messages in flight, in round-robin order */
-    struct outbox_list uncut;   /* large messages that wait to become active */
-    struct outbox_list fences;  /* fences that wait for earlier large messages */
-    uint32_t cutting_count, cut_count;
-    uint64_t put, taken;      /* total bytes that have entered and left `ready` */
-    size_t bytes, cut_bytes;  /* counted toward the limits, including the current batch */
-    uint64_t sequence;        /* of the last message */
-    struct outbox_item *over; /* large messages whose last fragment is in the batch */
-    struct spares *spares;    /* receives released blocks; or NULL */
+    struct outbox_list ready;  /* chunks */
+    struct outbox_list active; /* large messages in flight, in round-robin order */
+    struct outbox_list queued; /* large messages that wait to become active */
+    struct outbox_list fences; /* fences that wait for earlier large messages */
+    uint32_t active_count, large_count;
+    uint64_t enqueued, dequeued;  /* total bytes that have entered and left `ready` */
+    size_t bytes, large_bytes;    /* counted toward the limits, including the current batch */
+    uint64_t sequence;            /* of the last message */
+    struct outbox_item *finished; /* large messages whose last fragment is in the batch */
+    struct buffer_pool *pool;     /* receives released blocks; or NULL */
 
-    bool plain;               /* the peer lacks fragments; set by the owner before the first message */
-    bool keeps;               /* written data is retained until acknowledged */
-    struct outbox_list sent;  /* retained chunks and fragments, in wire order */
-    struct outbox_list again; /* retained items after those, to be written again */
-    size_t sent_bytes;        /* of the chunks in both lists */
-    uint64_t sent_from;       /* stream offset of the first retained item */
-    uint64_t arrived;         /* stream offset acknowledged by the peer */
+    bool plain;                /* the peer lacks fragments; set by the owner before the first message */
+    bool retains;              /* written data is retained until acknowledged */
+    struct outbox_list sent;   /* retained chunks and fragments, in wire order */
+    struct outbox_list resend; /* retained items after those, to be written again */
+    size_t sent_bytes;         /* of the chunks in both lists */
+    uint64_t sent_from;        /* stream offset of the first retained item */
+    uint64_t acked;            /* stream offset acknowledged by the peer */
 };
 
 struct outbox_message {
@@ -70,20 +70,20 @@ struct outbox_message {
     mesh_bytes message;  /* may be empty */
     struct block *block; /* contains message; if NULL, a large message is copied */
     uint64_t sender;     /* ordering key: any number, including 0 */
-    bool must;           /* ignores the queue limits; the sender bounds it otherwise */
+    bool force;          /* ignores the queue limits; the sender bounds it otherwise */
     bool fence;          /* overtakes no message of any sender; must be small */
 };
 
 /* The next bytes to write: segments at..count-1, of which the first may be partly written. All zero means empty. */
 struct outbox_batch {
-    mesh_bytes stretches[OUTBOX_STRETCHES];
+    mesh_bytes segments[OUTBOX_SEGMENTS];
     uint32_t at, count;
     struct outbox_list chunks; /* back the first segments, one each; if o->retains, also the fragment's record */
     size_t chunk_bytes;
     struct frame_packet packet; /* the fragment, in the last segments */
-    struct outbox_item *cut;    /* the fragment's message, or NULL */
-    uint32_t cut_at;            /* the fragment's first segment */
-    uint8_t *made;              /* the fragment's payload with cached atoms, or NULL */
+    struct outbox_item *large;  /* the fragment's message, or NULL */
+    uint32_t fragment_at;       /* the fragment's first segment */
+    uint8_t *encoded;           /* the fragment's payload with cached atoms, or NULL */
 };
 
 #define OUTBOX_SCRATCH_BYTES (FRAME_PIECE_BYTES + 16u)
@@ -124,7 +124,7 @@ bool outbox_fill(struct outbox *o, struct outbox_batch *batch);
 /* Fills an empty batch with the first bytes of a new connection, which must stay valid until the batch is finished. */
 static inline void outbox_begin(struct outbox_batch *batch, mesh_bytes bytes)
 {
-    batch->stretches[0] = bytes;
+    batch->segments[0] = bytes;
     batch->at = 0;
     batch->count = 1;
 }
@@ -141,10 +141,10 @@ void outbox_finish(struct outbox *o, struct outbox_batch *batch);
 
 /* Retains written data until it is acknowledged. Call before the first message. Bytes from outbox_put_raw are neither
  * retained nor counted in stream offsets. */
-void outbox_keep(struct outbox *o);
+void outbox_retain(struct outbox *o);
 
 /* Records that the peer has received this many bytes of packets since the link began. */
-void outbox_arrived(struct outbox *o, uint64_t bytes);
+void outbox_acknowledge(struct outbox *o, uint64_t bytes);
 
 /* Resends from stream offset `bytes` on a new connection. Call after outbox_finish. Returns false if the offset is
  * beyond the written data, or below an earlier acknowledgement. */
@@ -153,7 +153,7 @@ bool outbox_rewind(struct outbox *o, uint64_t bytes);
 /* Ignores the current batch. */
 static inline bool outbox_is_empty(const struct outbox *o)
 {
-    return o->again.first == NULL && o->ready.first == NULL && o->cutting.first == NULL && o->uncut.first == NULL;
+    return o->resend.first == NULL && o->ready.first == NULL && o->active.first == NULL && o->queued.first == NULL;
 }
 
 bool outbox_has_room(const struct outbox *o, size_t body_bytes);

@@ -9,7 +9,7 @@
 
 struct outbox_item {
     struct outbox_item *next;
-    bool cut;
+    bool large;
     bool raw;   /* not to be encoded with cached atoms; for a large message, from now on */
     size_t len; /* used part of `bytes`; for a large message, control plus message */
     size_t cap;
@@ -20,8 +20,8 @@ struct outbox_item {
     uint64_t after; /* the message starts when outbox.dequeued reaches this */
     struct frame_writer writer;
     struct block *block;
-    struct atoms_cut *atoms; /* created with the first fragment, if atoms are cached */
-    struct outbox_list behind;
+    struct atoms_fragmenter *atoms; /* created with the first fragment, if atoms are cached */
+    struct outbox_list following;
 
     /* Record of a written fragment that may be resent: writer is the state before it, and cap is its payload size. */
     bool piece;
@@ -71,39 +71,39 @@ static inline void outbox_list_move(struct outbox_list *to, struct outbox_list *
 }
 
 /* Frees a large message, and returns its block to the pool (may be NULL). */
-void outbox_free_cut(struct outbox_item *item, struct spares *spares);
+void outbox_free_large(struct outbox_item *item, struct buffer_pool *pool);
 
 /* Whether the batch has room for another chunk and a fragment after it. */
-static inline bool outbox_takes_more(const struct outbox_batch *batch)
+static inline bool outbox_batch_has_room(const struct outbox_batch *batch)
 {
-    enum { OF_FRAGMENT = 3 };
-    return batch->count + OF_FRAGMENT < OUTBOX_STRETCHES && batch->chunk_bytes < OUTBOX_BATCH_BYTES;
+    enum { FRAGMENT_SEGMENTS = 3 };
+    return batch->count + FRAGMENT_SEGMENTS < OUTBOX_SEGMENTS && batch->chunk_bytes < OUTBOX_BATCH_BYTES;
 }
 
-static inline void outbox_add_stretch(struct outbox_batch *batch, mesh_bytes bytes)
+static inline void outbox_add_segment(struct outbox_batch *batch, mesh_bytes bytes)
 {
     if (bytes.len > 0)
-        batch->stretches[batch->count++] = bytes;
+        batch->segments[batch->count++] = bytes;
 }
 
 static inline void outbox_add_packet(struct outbox_batch *batch, struct frame_writer *writer)
 {
     frame_writer_next(writer, &batch->packet);
-    outbox_add_stretch(batch, (mesh_bytes){batch->packet.header, batch->packet.header_len});
-    outbox_add_stretch(batch, batch->packet.control);
-    outbox_add_stretch(batch, batch->packet.message);
+    outbox_add_segment(batch, (mesh_bytes){batch->packet.header, batch->packet.header_len});
+    outbox_add_segment(batch, batch->packet.control);
+    outbox_add_segment(batch, batch->packet.message);
 }
 
 /* ---- outbox_sent.c ----------------------------------------------------------------------------------------------- */
 
 /* Frees a chunk or a fragment record. The last fragment also frees its message. */
-void outbox_free_sent(struct outbox_item *item, struct spares *spares);
+void outbox_free_sent(struct outbox_item *item, struct buffer_pool *pool);
 
 /* Adds a record of batch->packet, a fragment of item, to the batch. */
-void outbox_sent_note(struct outbox_batch *batch, struct outbox_item *item);
+void outbox_sent_record(struct outbox_batch *batch, struct outbox_item *item);
 
 /* Retains the batch's items. */
-void outbox_sent_keep(struct outbox *o, struct outbox_batch *batch);
+void outbox_sent_retain(struct outbox *o, struct outbox_batch *batch);
 
 /* Fills a batch with items to resend. Returns false if there are none. */
 bool outbox_sent_fill(struct outbox *o, struct outbox_batch *batch);

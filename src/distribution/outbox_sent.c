@@ -11,19 +11,19 @@
 
 enum { OUTBOX_COPIED_BYTES = 4096 };
 
-void outbox_keep(struct outbox *o)
+void outbox_retain(struct outbox *o)
 {
-    o->keeps = true;
+    o->retains = true;
 }
 
-void outbox_free_sent(struct outbox_item *item, struct spares *spares)
+void outbox_free_sent(struct outbox_item *item, struct buffer_pool *pool)
 {
     if (item->piece && item->ends != NULL)
-        outbox_free_cut(item->ends, spares);
+        outbox_free_large(item->ends, pool);
     free(item);
 }
 
-void outbox_sent_note(struct outbox_batch *batch, struct outbox_item *item)
+void outbox_sent_record(struct outbox_batch *batch, struct outbox_item *item)
 {
     const size_t body = batch->packet.control.len + batch->packet.message.len;
     struct outbox_item *piece = must_calloc(1, sizeof *piece);
@@ -55,18 +55,18 @@ static void outbox_sent_add(struct outbox *o, struct outbox_item *item)
 /* Frees the items that are fully acknowledged. */
 static void outbox_sent_drop(struct outbox *o)
 {
-    while (o->sent.first != NULL && o->sent.first->len <= o->arrived - o->sent_from) {
+    while (o->sent.first != NULL && o->sent.first->len <= o->acked - o->sent_from) {
         struct outbox_item *item = outbox_list_take(&o->sent);
         o->sent_from += item->len;
         if (item->piece)
-            o->cut_bytes -= item->cap;
+            o->large_bytes -= item->cap;
         else
             o->sent_bytes -= item->len;
-        outbox_free_sent(item, o->spares);
+        outbox_free_sent(item, o->pool);
     }
 }
 
-void outbox_sent_keep(struct outbox *o, struct outbox_batch *batch)
+void outbox_sent_retain(struct outbox *o, struct outbox_batch *batch)
 {
     while (batch->chunks.first != NULL) {
         struct outbox_item *item = outbox_list_take(&batch->chunks);
@@ -78,45 +78,45 @@ void outbox_sent_keep(struct outbox *o, struct outbox_batch *batch)
     outbox_sent_drop(o);
 }
 
-void outbox_arrived(struct outbox *o, uint64_t bytes)
+void outbox_acknowledge(struct outbox *o, uint64_t bytes)
 {
-    if (bytes <= o->arrived)
+    if (bytes <= o->acked)
         return; /* a stale acknowledgement, queued before the connection broke */
-    o->arrived = bytes;
+    o->acked = bytes;
     outbox_sent_drop(o);
 }
 
 bool outbox_rewind(struct outbox *o, uint64_t bytes)
 {
-    if (bytes < o->arrived)
+    if (bytes < o->acked)
         return false;
-    outbox_list_move(&o->sent, &o->again);
-    outbox_arrived(o, bytes);
-    outbox_list_move(&o->again, &o->sent);
-    struct outbox_item *first = o->again.first;
-    const size_t over = (size_t)(bytes - o->sent_from); /* acknowledged bytes within the first item */
-    if (over == 0)
+    outbox_list_move(&o->sent, &o->resend);
+    outbox_acknowledge(o, bytes);
+    outbox_list_move(&o->resend, &o->sent);
+    struct outbox_item *first = o->resend.first;
+    const size_t offset = (size_t)(bytes - o->sent_from); /* acknowledged bytes within the first item */
+    if (offset == 0)
         return true;
     if (first == NULL || first->piece)
         return false;
-    first->len -= over;
-    memmove(first->bytes, first->bytes + over, first->len);
-    o->sent_bytes -= over;
+    first->len -= offset;
+    memmove(first->bytes, first->bytes + offset, first->len);
+    o->sent_bytes -= offset;
     o->sent_from = bytes;
     return true;
 }
 
 bool outbox_sent_fill(struct outbox *o, struct outbox_batch *batch)
 {
-    while (o->again.first != NULL && outbox_takes_more(batch)) {
-        struct outbox_item *item = outbox_list_take(&o->again);
+    while (o->resend.first != NULL && outbox_batch_has_room(batch)) {
+        struct outbox_item *item = outbox_list_take(&o->resend);
         outbox_list_append(&batch->chunks, item);
         if (item->piece) {
             struct frame_writer writer = item->writer;
             outbox_add_packet(batch, &writer);
             break; /* a batch has room for one fragment */
         }
-        outbox_add_stretch(batch, (mesh_bytes){item->bytes, item->len});
+        outbox_add_segment(batch, (mesh_bytes){item->bytes, item->len});
         batch->chunk_bytes += item->len;
         o->bytes += item->len;
         o->sent_bytes -= item->len;

@@ -6,11 +6,11 @@
 
 #include "base/alloc.h"
 
-static const struct attempt peers_no_attempt = {0, 0};
+static const struct peers_attempt peers_no_attempt = {0, 0};
 
 void peers_init(struct peers *peers, mesh_bytes self, uint32_t half_open_max)
 {
-    assert(names_full(self));
+    assert(names_valid_node(self));
     *peers = (struct peers){.half_open_max = half_open_max ? half_open_max : PEERS_HALF_OPEN_MAX};
     memcpy(peers->self, self.data, self.len);
 }
@@ -38,7 +38,7 @@ const struct net_peer *peers_find(const struct peers *peers, mesh_bytes name)
 /* Adds an entry for a new name. The number of connections bounds the number of entries. */
 static struct net_peer *peers_add(struct peers *peers, mesh_bytes name)
 {
-    assert(names_full(name));
+    assert(names_valid_node(name));
     if (peers->count == peers->cap) {
         size_t cap = peers->cap ? 2 * peers->cap : 8;
         struct net_peer *list = must_calloc(cap, sizeof *list);
@@ -54,7 +54,7 @@ static struct net_peer *peers_add(struct peers *peers, mesh_bytes name)
     return p;
 }
 
-static void peers_tidy(struct peers *peers, struct net_peer *p)
+static void peers_remove_if_empty(struct peers *peers, struct net_peer *p)
 {
     if (p->out.conn == 0 && p->in.conn == 0 && p->up == 0)
         *p = peers->list[--peers->count];
@@ -88,17 +88,17 @@ enum peers_answer peers_dial(struct peers *peers, mesh_bytes name, uint64_t conn
         return p->up ? PEERS_IS_UP : PEERS_IS_PENDING;
     if (!peers_admit(peers))
         return PEERS_FULL;
-    peers_add(peers, name)->out = (struct attempt){conn, challenge};
+    peers_add(peers, name)->out = (struct peers_attempt){conn, challenge};
     return PEERS_GO;
 }
 
-enum peers_answer peers_dial_again(struct peers *peers, mesh_bytes name, uint64_t conn, uint32_t challenge)
+enum peers_answer peers_redial(struct peers *peers, mesh_bytes name, uint64_t conn, uint32_t challenge)
 {
     struct net_peer *p = peers_look_up(peers, name);
     assert(conn != 0 && p != NULL && p->up != 0);
     if (p->out.conn || p->in.conn)
         return PEERS_IS_PENDING;
-    p->out = (struct attempt){conn, challenge};
+    p->out = (struct peers_attempt){conn, challenge};
     return PEERS_GO;
 }
 
@@ -132,17 +132,17 @@ enum handshake_status peers_accept(struct peers *peers, mesh_bytes name, uint64_
         *abort = p->in.conn;
         status = p->up ? HANDSHAKE_ALIVE : HANDSHAKE_OK;
     }
-    p->in = (struct attempt){conn, challenge};
+    p->in = (struct peers_attempt){conn, challenge};
     return status;
 }
 
-bool peers_wants(const struct peers *peers, mesh_bytes name, uint64_t conn)
+bool peers_is_current(const struct peers *peers, mesh_bytes name, uint64_t conn)
 {
     const struct net_peer *p = peers_look_up(peers, name);
     return p && p->out.conn == conn;
 }
 
-bool peers_proven(const struct peers *peers, mesh_bytes name, uint64_t conn, uint64_t *old)
+bool peers_authenticated(const struct peers *peers, mesh_bytes name, uint64_t conn, uint64_t *old)
 {
     const struct net_peer *p = peers_look_up(peers, name);
     if (!p || (p->out.conn != conn && p->in.conn != conn))
@@ -177,6 +177,6 @@ bool peers_closed(struct peers *peers, mesh_bytes name, uint64_t conn)
     if (p && p->in.conn == conn)
         p->in = peers_no_attempt;
     if (p)
-        peers_tidy(peers, p);
+        peers_remove_if_empty(peers, p);
     return was_up;
 }

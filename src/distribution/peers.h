@@ -34,15 +34,15 @@
 #define PEERS_HALF_OPEN_MAX 512 /* default limit on concurrent handshakes */
 
 /* A connection in its handshake, and the challenge issued on it. */
-struct attempt {
+struct peers_attempt {
     uint64_t conn;
     uint32_t challenge;
 };
 
 struct net_peer {
     char name[NAME_MAX_BYTES + 1];
-    struct attempt out;
-    struct attempt in;
+    struct peers_attempt out;
+    struct peers_attempt in;
     uint64_t up;
 };
 
@@ -76,7 +76,7 @@ enum peers_answer peers_dial(struct peers *peers, mesh_bytes name, uint64_t conn
 
 /* Like peers_dial, to resume a link to a peer that is up. conn must be admitted and already connected: a dial that
  * hangs must not block the peer's own attempt. */
-enum peers_answer peers_dial_again(struct peers *peers, mesh_bytes name, uint64_t conn, uint32_t challenge);
+enum peers_answer peers_redial(struct peers *peers, mesh_bytes name, uint64_t conn, uint32_t challenge);
 
 /* Reserves room for a half-open connection, until peers_closed. Returns false at the limit. */
 bool peers_admit(struct peers *peers);
@@ -87,11 +87,11 @@ enum handshake_status peers_accept(struct peers *peers, mesh_bytes name, uint64_
                                    uint64_t *abort);
 
 /* Whether conn is still this node's outgoing attempt (HANDSHAKE_MUST_CONFIRM). */
-bool peers_wants(const struct peers *peers, mesh_bytes name, uint64_t conn);
+bool peers_is_current(const struct peers *peers, mesh_bytes name, uint64_t conn);
 
 /* Call on HANDSHAKE_AUTHENTICATED. False: conn has been superseded, and must be closed. True: first end *old, unless it
  * is 0, including its notifications and peers_closed; then call peers_set_up and handshake_finish. */
-bool peers_proven(const struct peers *peers, mesh_bytes name, uint64_t conn, uint64_t *old);
+bool peers_authenticated(const struct peers *peers, mesh_bytes name, uint64_t conn, uint64_t *old);
 void peers_set_up(struct peers *peers, mesh_bytes name, uint64_t conn);
 
 /* Removes a closed connection; name is empty if the peer was unknown. Call once for each PEERS_GO of peers_dial and

@@ -8,7 +8,7 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
-enum { SOCKET_BACKLOG = 1024, UNSENT_BYTES = 262144, STRETCHES_MAX = 64 };
+enum { SOCKET_BACKLOG = 1024, UNSENT_BYTES = 262144, SEGMENTS_MAX = 64 };
 
 bool socket_parse(const char *text, uint16_t port, union socket_address *out)
 {
@@ -136,15 +136,15 @@ void socket_text(const union socket_address *address, char text[SOCKET_TEXT_BYTE
 
 bool socket_is_local(int fd)
 {
-    union socket_address here = {.v6 = {.sin6_family = AF_UNSPEC}}, there = here;
-    socklen_t here_len = sizeof here, there_len = sizeof there;
-    if (getsockname(fd, &here.any, &here_len) != 0 || getpeername(fd, &there.any, &there_len) != 0)
+    union socket_address local = {.v6 = {.sin6_family = AF_UNSPEC}}, remote = local;
+    socklen_t local_len = sizeof local, remote_len = sizeof remote;
+    if (getsockname(fd, &local.any, &local_len) != 0 || getpeername(fd, &remote.any, &remote_len) != 0)
         return false;
-    const uint8_t *h = socket_ipv4_of(&here), *t = socket_ipv4_of(&there);
+    const uint8_t *h = socket_ipv4_of(&local), *t = socket_ipv4_of(&remote);
     if (t != NULL)
         return t[0] == IN_LOOPBACKNET || (h != NULL && memcmp(h, t, 4) == 0);
-    return IN6_IS_ADDR_LOOPBACK(&there.v6.sin6_addr) ||
-           (h == NULL && memcmp(&here.v6.sin6_addr, &there.v6.sin6_addr, 16) == 0);
+    return IN6_IS_ADDR_LOOPBACK(&remote.v6.sin6_addr) ||
+           (h == NULL && memcmp(&local.v6.sin6_addr, &remote.v6.sin6_addr, 16) == 0);
 }
 
 void socket_tune(int fd, uint32_t timeout_ms)
@@ -166,12 +166,12 @@ void socket_close(int fd)
     close(fd);
 }
 
-ssize_t socket_write(int fd, const mesh_bytes *stretches, uint32_t count)
+ssize_t socket_write(int fd, const mesh_bytes *segments, uint32_t count)
 {
-    struct iovec vec[STRETCHES_MAX];
+    struct iovec vec[SEGMENTS_MAX];
     struct msghdr message = {.msg_iov = vec};
-    for (; message.msg_iovlen < count && message.msg_iovlen < STRETCHES_MAX; message.msg_iovlen++) {
-        const mesh_bytes *s = &stretches[message.msg_iovlen];
+    for (; message.msg_iovlen < count && message.msg_iovlen < SEGMENTS_MAX; message.msg_iovlen++) {
+        const mesh_bytes *s = &segments[message.msg_iovlen];
         vec[message.msg_iovlen] = (struct iovec){(void *)(uintptr_t)s->data, s->len};
     }
     ssize_t n;

@@ -57,7 +57,7 @@ void socket_abort(int fd);
 void socket_close(int fd);
 
 /* Never block or raise SIGPIPE. Return the byte count or a negative errno; a read returns 0 at EOF. */
-ssize_t socket_write(int fd, const mesh_bytes *stretches, uint32_t count);
+ssize_t socket_write(int fd, const mesh_bytes *segments, uint32_t count);
 ssize_t socket_read(int fd, void *into, size_t size);
 
 #endif

@@ -37,8 +37,8 @@ struct tls {
     mesh_bytes in; /* ciphertext that OpenSSL has not read; valid only within tls_read */
     mesh_buf out;
     size_t out_at;
-    bool heard;  /* any bytes from the peer */
-    bool inside; /* any application data from the peer */
+    bool got_bytes; /* any bytes from the peer */
+    bool got_data;  /* any application data from the peer */
     bool more;
     bool ended; /* closed by the peer, or failed: nothing more is read */
     enum refusal refusal;
@@ -89,7 +89,7 @@ static BIO *tls_make_bio(struct tls *t)
 
 /* ---- errors ------------------------------------------------------------------------------------------------------ */
 
-static enum refusal tls_judge_certificate(long verified)
+static enum refusal tls_classify_certificate_error(long verified)
 {
     switch (verified) {
     case X509_V_ERR_CERT_HAS_EXPIRED:
@@ -110,7 +110,7 @@ static enum refusal tls_judge_certificate(long verified)
     }
 }
 
-static enum refusal tls_judge_alert(int alert)
+static enum refusal tls_classify_alert(int alert)
 {
     switch (alert) {
     case SSL_AD_PROTOCOL_VERSION: /* sent by a Mesh node without TLS: handshake.c */
@@ -129,28 +129,28 @@ static enum refusal tls_judge_alert(int alert)
     }
 }
 
-static enum refusal tls_judge(const struct tls *t)
+static enum refusal tls_classify_error(const struct tls *t)
 {
     const unsigned long error = ERR_peek_error();
     const int reason = ERR_GET_REASON(error);
     if (ERR_GET_LIB(error) != ERR_LIB_SSL)
         return REFUSAL_TLS;
     if (reason == SSL_R_CERTIFICATE_VERIFY_FAILED)
-        return tls_judge_certificate(SSL_get_verify_result(t->ssl));
+        return tls_classify_certificate_error(SSL_get_verify_result(t->ssl));
     if (reason == SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE)
         return REFUSAL_NO_CERTIFICATE;
-    return reason > SSL_AD_REASON_OFFSET ? tls_judge_alert(reason - SSL_AD_REASON_OFFSET) : REFUSAL_TLS;
+    return reason > SSL_AD_REASON_OFFSET ? tls_classify_alert(reason - SSL_AD_REASON_OFFSET) : REFUSAL_TLS;
 }
 
 /* Ends the session if a failed OpenSSL call cannot be retried. */
-static void tls_take_error(struct tls *t, int result)
+static void tls_handle_error(struct tls *t, int result)
 {
     const int error = SSL_get_error(t->ssl, result);
     if (error == SSL_ERROR_WANT_READ || error == SSL_ERROR_WANT_WRITE)
         return;
     t->ended = true;
     if (error != SSL_ERROR_ZERO_RETURN)
-        t->refusal = tls_judge(t);
+        t->refusal = tls_classify_error(t);
 }
 
 /* ---- creation and destruction ------------------------------------------------------------------------------------ */
@@ -199,10 +199,10 @@ struct tls *tls_create(const struct credentials *credentials, mesh_bytes host)
 
 void tls_destroy(struct tls *t, int fd)
 {
-    if (fd >= 0 && !t->ended && !tls_waits(t) && SSL_is_init_finished(t->ssl)) {
+    if (fd >= 0 && !t->ended && !tls_has_output(t) && SSL_is_init_finished(t->ssl)) {
         ERR_clear_error();
         SSL_shutdown(t->ssl);
-        (void)tls_push(t, fd);
+        (void)tls_flush(t, fd);
     }
     SSL_free(t->ssl);
     BIO_meth_free(t->method);
@@ -212,14 +212,14 @@ void tls_destroy(struct tls *t, int fd)
 
 /* ---- writing ----------------------------------------------------------------------------------------------------- */
 
-bool tls_waits(const struct tls *t)
+bool tls_has_output(const struct tls *t)
 {
     return t->out_at < t->out.len;
 }
 
-int tls_push(struct tls *t, int fd)
+int tls_flush(struct tls *t, int fd)
 {
-    while (tls_waits(t)) {
+    while (tls_has_output(t)) {
         const mesh_bytes rest = {t->out.data + t->out_at, t->out.len - t->out_at};
         const ssize_t n = socket_write(fd, &rest, 1);
         if (n < 0)
@@ -235,7 +235,7 @@ int tls_push(struct tls *t, int fd)
 
 /* Position of the next record in the segments. */
 struct tls_source {
-    const mesh_bytes *stretches;
+    const mesh_bytes *segments;
     uint32_t left;
     size_t at; /* offset in the first segment */
 };
@@ -245,13 +245,13 @@ static mesh_bytes tls_gather(struct tls_source *s, uint8_t copy[TLS_RECORD_BYTES
 {
     size_t len = 0;
     while (s->left > 0 && len < TLS_RECORD_BYTES) {
-        const uint8_t *from = (const uint8_t *)s->stretches->data + s->at;
-        const size_t rest = s->stretches->len - s->at, room = TLS_RECORD_BYTES - len;
+        const uint8_t *from = (const uint8_t *)s->segments->data + s->at;
+        const size_t rest = s->segments->len - s->at, room = TLS_RECORD_BYTES - len;
         const size_t n = rest < room ? rest : room;
         const bool whole = len == 0 && (n == TLS_RECORD_BYTES || s->left == 1);
         s->at += n;
         if (n == rest) {
-            s->stretches++;
+            s->segments++;
             s->left--;
             s->at = 0;
         }
@@ -263,12 +263,12 @@ static mesh_bytes tls_gather(struct tls_source *s, uint8_t copy[TLS_RECORD_BYTES
     return (mesh_bytes){copy, len};
 }
 
-ssize_t tls_write(struct tls *t, int fd, const mesh_bytes *stretches, uint32_t count)
+ssize_t tls_write(struct tls *t, int fd, const mesh_bytes *segments, uint32_t count)
 {
     uint8_t copy[TLS_RECORD_BYTES];
-    struct tls_source source = {stretches, count, 0};
-    size_t taken = 0;
-    int rc = tls_push(t, fd);
+    struct tls_source source = {segments, count, 0};
+    size_t accepted = 0;
+    int rc = tls_flush(t, fd);
     if (rc != 0)
         return rc;
     if (t->ended)
@@ -280,24 +280,24 @@ ssize_t tls_write(struct tls *t, int fd, const mesh_bytes *stretches, uint32_t c
             break;
         const int n = SSL_write(t->ssl, record.data, (int)record.len);
         if (n <= 0) {
-            tls_take_error(t, n);
+            tls_handle_error(t, n);
             break;
         }
-        taken += record.len;
+        accepted += record.len;
     }
-    rc = tls_push(t, fd);
-    if (taken > 0 && (rc == 0 || rc == -EAGAIN))
-        return (ssize_t)taken;
+    rc = tls_flush(t, fd);
+    if (accepted > 0 && (rc == 0 || rc == -EAGAIN))
+        return (ssize_t)accepted;
     return rc != 0 ? rc : t->ended ? -EPROTO : -EAGAIN;
 }
 
 /* ---- reading ----------------------------------------------------------------------------------------------------- */
 
 /* Detects TLS from the peer's first byte. An accepted peer without TLS is rejected in the plain handshake protocol. */
-static bool tls_hears_tls(struct tls *t, uint8_t first)
+static bool tls_check_first_byte(struct tls *t, uint8_t first)
 {
     const bool accepted = SSL_is_server(t->ssl);
-    t->heard = true;
+    t->got_bytes = true;
     if (first == HANDSHAKE_TLS_HELLO || first == HANDSHAKE_TLS_ALERT)
         return true;
     t->ended = true;
@@ -316,7 +316,7 @@ static size_t tls_decrypt(struct tls *t, uint8_t *into, size_t size)
         n = SSL_read(t->ssl, into + len, (int)(size - len));
         len += n > 0 ? (size_t)n : 0;
     }
-    tls_take_error(t, n);
+    tls_handle_error(t, n);
     assert(t->ended || t->in.len == 0);
     t->in.len = 0;
     return len;
@@ -332,16 +332,16 @@ ssize_t tls_read(struct tls *t, int fd, void *into, size_t size)
     const ssize_t n = socket_read(fd, at, size - TLS_HEAD_BYTES);
     t->more = n == (ssize_t)(size - TLS_HEAD_BYTES);
     if (n <= 0) {
-        if (n != -EAGAIN && !t->inside && (t->heard || !SSL_is_server(t->ssl)))
+        if (n != -EAGAIN && !t->got_data && (t->got_bytes || !SSL_is_server(t->ssl)))
             t->refusal = REFUSAL_TLS_ENDED;
         return n;
     }
-    if (t->heard || tls_hears_tls(t, at[0])) {
+    if (t->got_bytes || tls_check_first_byte(t, at[0])) {
         t->in = (mesh_bytes){at, (size_t)n};
         len = tls_decrypt(t, into, size);
     }
-    (void)tls_push(t, fd); /* handshake messages or an alert; the next read reports any error */
-    t->inside |= len > 0;
+    (void)tls_flush(t, fd); /* handshake messages or an alert; the next read reports any error */
+    t->got_data |= len > 0;
     if (len > 0)
         return (ssize_t)len;
     return !t->ended ? -EAGAIN : t->refusal != REFUSAL_NONE ? -EPROTO : 0;
@@ -357,12 +357,12 @@ enum refusal tls_refusal(const struct tls *t)
     return t->refusal;
 }
 
-bool tls_is_for(const struct tls *t, mesh_bytes host)
+bool tls_matches_host(const struct tls *t, mesh_bytes host)
 {
     X509 *certificate = SSL_get_peer_certificate(t->ssl);
-    const bool is_for = certificate != NULL && credentials_is_for(certificate, host);
+    const bool matches = certificate != NULL && credentials_match_host(certificate, host);
     X509_free(certificate);
-    return is_for;
+    return matches;
 }
 
 X509 *tls_certificate(const struct tls *t)

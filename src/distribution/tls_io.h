@@ -29,12 +29,12 @@ void tls_destroy(struct tls *t, int fd);
 
 /* Like socket_write; returns the bytes accepted. -EAGAIN: the socket is full or the handshake is incomplete. -EPROTO:
  * TLS failed. Accepted but unsent bytes are buffered until the next call or tls_flush. */
-ssize_t tls_write(struct tls *t, int fd, const mesh_bytes *stretches, uint32_t count);
+ssize_t tls_write(struct tls *t, int fd, const mesh_bytes *segments, uint32_t count);
 
 /* Sends buffered output. Returns 0 if none remains, -EAGAIN if the socket is full, or another negative errno. */
-int tls_push(struct tls *t, int fd);
+int tls_flush(struct tls *t, int fd);
 
-bool tls_waits(const struct tls *t);
+bool tls_has_output(const struct tls *t);
 
 /* Like socket_read; -EPROTO: TLS failed. size must be at least TLS_READ_MIN_BYTES. No plaintext stays buffered. */
 ssize_t tls_read(struct tls *t, int fd, void *into, size_t size);
@@ -46,7 +46,7 @@ bool tls_has_more(const struct tls *t);
 enum refusal tls_refusal(const struct tls *t);
 
 /* Whether the peer's certificate is valid for this host. Call after the handshake. */
-bool tls_is_for(const struct tls *t, mesh_bytes host);
+bool tls_matches_host(const struct tls *t, mesh_bytes host);
 
 /* The peer's certificate, which the caller frees with X509_free. */
 X509 *tls_certificate(const struct tls *t);

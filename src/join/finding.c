@@ -180,7 +180,7 @@ static int finding_start_one(struct join *j, const mesh_discovery *d, mesh_reaso
                                       .context = j,
                                       .connected = finding_on_connected,
                                       .seen = finding_on_seen,
-                                      .heard = finding_on_heard};
+                                      .ready = finding_on_heard};
     s->ops = discovery_strategy_of(d->strategy);
     int rc = s->ops->start(&env, finding_options(d), &s->running, &why);
     if (rc != MESH_OK) {

@@ -167,7 +167,7 @@ static void join_become_member(struct join *j, const mesh_cluster_options *o)
 
 static bool join_is_named(const void *net, mesh_bytes name)
 {
-    return net_is_named(net, name);
+    return net_certificate_matches(net, name);
 }
 
 int join_created(void *context, struct net *net, uint32_t creation)
@@ -244,7 +244,7 @@ static int join_check_strategies(const mesh_cluster_options *o, mesh_reason *rea
 
 int join_begin(struct mesh_node *node, const mesh_cluster_options *options, mesh_reason *reason)
 {
-    struct net_trouble trouble = {""};
+    struct net_error trouble = {""};
     int rc = join_check_strategies(options, reason);
     if (rc != MESH_OK)
         return rc;

@@ -58,7 +58,7 @@ static void join_link_tell_waiters(struct join *j, const char *name, bool up)
 
 static bool join_link_is_named(const void *link, mesh_bytes name)
 {
-    return net_link_is_named(link, name);
+    return net_link_certificate_matches(link, name);
 }
 
 /* Without memory for that its briefs could not be read. */
@@ -234,7 +234,7 @@ static int join_link_tell(struct net_link *link, struct worker *w, const struct 
     if (m->message.len == 0)
         m->block = NULL; /* for this peer it is in the control tuple */
     if (rc == MESH_OK && message->kind == CONTROL_SEND_ALIAS)
-        net_answers(link, message->to);
+        net_note_reply_sent(link, message->to);
     if (rc == MESH_OK)
         rc = join_link_known(w != NULL ? net_send_packed(link, w, m) : net_send(link, m, wait_ms));
     mesh_buf_fini(&control);
@@ -243,13 +243,13 @@ static int join_link_tell(struct net_link *link, struct worker *w, const struct 
 
 int link_tell(struct net_link *link, const struct control *message, uint64_t sender, bool must, uint32_t wait_ms)
 {
-    struct outbox_message m = {.block = join_link_block_of(message), .sender = sender, .must = must};
+    struct outbox_message m = {.block = join_link_block_of(message), .sender = sender, .force = must};
     return join_link_tell(link, NULL, message, &m, wait_ms);
 }
 
 int link_tell_block(struct net_link *link, const struct control *message, struct block *block, uint64_t sender)
 {
-    struct outbox_message m = {.block = block, .sender = sender, .must = true};
+    struct outbox_message m = {.block = block, .sender = sender, .force = true};
     return join_link_tell(link, NULL, message, &m, 0);
 }
 
@@ -292,7 +292,7 @@ static int join_link_transport_send(void *peer, mesh_bytes message, struct block
                                      .message = message,
                                      .block = block,
                                      .sender = opts.order != 0 ? SENDER_REQUESTS | opts.order : SENDER_MEMBERSHIP,
-                                     .must = opts.force,
+                                     .force = opts.force,
                                      .fence = opts.fence};
     return join_link_known(opts.batch != NULL ? net_send_packed(p->link, opts.batch, &m) : net_send(p->link, &m, 0));
 }
@@ -300,7 +300,7 @@ static int join_link_transport_send(void *peer, mesh_bytes message, struct block
 static int join_link_transport_tell(void *peer, const struct control *message, struct send_options opts)
 {
     struct outbox_message m = {
-        .block = join_link_block_of(message), .sender = SENDER_REQUESTS | opts.order, .must = opts.force};
+        .block = join_link_block_of(message), .sender = SENDER_REQUESTS | opts.order, .force = opts.force};
     return join_link_tell(((struct join_peer *)peer)->link, opts.batch, message, &m, 0);
 }
 
@@ -311,7 +311,7 @@ static bool join_link_transport_has_room(void *peer, size_t bytes)
 
 static bool join_link_transport_has_compact(void *peer)
 {
-    return (net_link_flags(((struct join_peer *)peer)->link) & DIST_BRIEFS) != 0;
+    return (net_link_flags(((struct join_peer *)peer)->link) & DIST_COMPACT) != 0;
 }
 
 static void join_link_transport_close(void *peer)
@@ -326,7 +326,7 @@ static void join_link_transport_release(void *peer)
 
 static void join_link_transport_waited_long(void *peer)
 {
-    net_waited_long(((struct join_peer *)peer)->link);
+    net_note_slow_reply(((struct join_peer *)peer)->link);
 }
 
 const struct transport_ops join_transport_ops = {.send = join_link_transport_send,

@@ -7,7 +7,7 @@
 
 #include "base/clock.h"
 #include "distribution/control.h"
-#include "distribution/patience.h"
+#include "distribution/read_delay.h"
 #include "node/beam_state.h"
 #include "node/links.h"
 #include "node/membership.h"
@@ -166,7 +166,7 @@ static uint64_t beam_read_reply(mesh_term reply, mesh_term *value)
 static void beam_report_slow_reply(const struct node_link *link, const struct worker *w, const struct message *m)
 {
     const struct transport_ops *ops = link->m->transport.ops;
-    if (m != NULL && w != NULL && w->now_ns >= m->since_ns + PATIENCE_LONG_NS && ops->waited_long != NULL)
+    if (m != NULL && w != NULL && w->now_ns >= m->since_ns + READ_DELAY_SLOW_NS && ops->waited_long != NULL)
         ops->waited_long(link->peer);
 }
 

@@ -48,8 +48,8 @@ struct transport_ops {
     bool (*has_room)(void *peer, size_t bytes);
     /* Whether the peer supports compact frames. NULL means never. */
     bool (*has_compact)(void *peer);
-    /* Reports that a BEAM node's reply took PATIENCE_LONG_NS or more, so another millisecond does not matter and the
-     * link may be read less often (distribution/patience.h). Called inside the runtime. May be NULL. */
+    /* Reports that a BEAM node's reply took READ_DELAY_SLOW_NS or more, so another millisecond does not matter and the
+     * link may be read less often (distribution/read_delay.h). Called inside the runtime. May be NULL. */
     void (*waited_long)(void *peer);
     /* Ends the link; node_link_down follows. Earlier messages are still flushed, if that is quick. Idempotent. */
     void (*close)(void *peer);

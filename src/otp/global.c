@@ -133,7 +133,7 @@ struct peer_state *peer_find(const struct global *g, mesh_bytes name)
 struct peer_state *peer_get(struct global *g, mesh_bytes name)
 {
     struct peer_state *p = peer_find(g, name);
-    if (p || !names_full(name) || global_is_self(g, name))
+    if (p || !names_valid_node(name) || global_is_self(g, name))
         return p;
     if (g->peer_count >= GLOBAL_PEERS_MAX) {
         g->counts.refused++;

@@ -87,7 +87,7 @@ void lost_connection(struct global *g, mesh_term message)
     int64_t incarnation, op;
     mesh_buf request;
     if (mesh_match(message, "{:lost_connection, ~a, ~i, ~i, ~a}", &a, &incarnation, &op, &b) != MESH_OK ||
-        !names_full(a) || !names_full(b)) {
+        !names_valid_node(a) || !names_valid_node(b)) {
         g->counts.dropped++;
         return;
     }

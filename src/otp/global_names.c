@@ -92,7 +92,7 @@ void name_insert(struct global *g, mesh_term name, mesh_term pid, mesh_term meth
     uint64_t number;
     size_t at;
     const mesh_bytes node = service_node(pid);
-    if (service_type(pid) != MESH_TYPE_PID || !names_full(node)) {
+    if (service_type(pid) != MESH_TYPE_PID || !names_valid_node(node)) {
         g->counts.dropped++;
         return;
     }

@@ -39,7 +39,7 @@ static struct result read_all(const uint8_t *data, size_t size, size_t portion)
     struct result r = {0, 0, REFUSAL_NONE};
     struct frame_reader reader;
     frame_reader_init(&reader, &limits);
-    check(frame_reader_take_atoms(&reader));
+    check(frame_reader_enable_atoms(&reader));
     for (size_t at = 0; at < size && !r.why; at += portion) {
         mesh_bytes in = {data + at, size - at < portion ? size - at : portion};
         struct frame f;
@@ -93,10 +93,10 @@ struct sending {
     struct atoms_in *in;
     struct atoms_out *out, *unread;
     uint8_t scratch[FRAME_PIECE_BYTES + 16];
-    uint8_t made[ATOMS_MADE_BYTES(FRAME_PIECE_BYTES)];
+    uint8_t made[ATOMS_ENCODED_BYTES(FRAME_PIECE_BYTES)];
 
     /* The message that is cut. */
-    struct atoms_cut *cut;
+    struct atoms_fragmenter *cut;
     mesh_bytes terms;
     size_t at; /* so many of these are out */
     struct atoms_refs *refs;
@@ -107,7 +107,7 @@ static void send_whole(struct sending *s, mesh_bytes terms)
 {
     const bool sound = are_terms(terms);
     const size_t len = atoms_put(sound ? s->out : s->unread, terms, s->made, s->scratch);
-    check(len <= ATOMS_MADE_BYTES(terms.len));
+    check(len <= ATOMS_ENCODED_BYTES(terms.len));
     if (!sound)
         return;
     struct cursor c = cursor_of((mesh_bytes){s->made, len});
@@ -132,7 +132,7 @@ static void send_first(struct sending *s, mesh_bytes terms)
     s->terms = terms;
     const mesh_bytes piece = next_piece(s, 1 + terms.len % 50);
     const size_t len =
-        atoms_cut_first(s->out, s->cut, (mesh_bytes){NULL, 0}, piece, terms.len - s->at, s->made, s->scratch);
+        atoms_put_first_fragment(s->out, s->cut, (mesh_bytes){NULL, 0}, piece, terms.len - s->at, s->made, s->scratch);
     struct cursor c = cursor_of((mesh_bytes){s->made, len});
     s->refs = read_header(s->in, &c);
     const mesh_bytes come = cursor_rest(&c);
@@ -145,7 +145,7 @@ static void send_next(struct sending *s, size_t len)
     if (s->at == s->terms.len) /* there is none, or it is out */
         return;
     const mesh_bytes piece = next_piece(s, len);
-    atoms_cut_next(s->cut, piece, s->terms.len - s->at, s->made, &made);
+    atoms_put_next_fragment(s->cut, piece, s->terms.len - s->at, s->made, &made);
     check(made.len <= piece.len && mesh_buf_append(&s->come, made.data, made.len) == MESH_OK);
 }
 
@@ -159,8 +159,10 @@ static void send_all(mesh_bytes messages)
 {
     static struct sending s;
     struct cursor c = cursor_of(messages);
-    s = (struct sending){
-        .in = atoms_in_create(), .out = atoms_out_create(), .unread = atoms_out_create(), .cut = atoms_cut_create()};
+    s = (struct sending){.in = atoms_in_create(),
+                         .out = atoms_out_create(),
+                         .unread = atoms_out_create(),
+                         .cut = atoms_fragmenter_create()};
     mesh_buf_init(&s.come);
     check(s.in != NULL && s.out != NULL && s.unread != NULL && s.cut != NULL);
     send_first(&s, next_terms(&c));
@@ -172,7 +174,7 @@ static void send_all(mesh_bytes messages)
     check_same(s.refs, mesh_buf_bytes(&s.come), (mesh_bytes){s.terms.data, s.at});
     atoms_refs_free(s.refs);
     mesh_buf_fini(&s.come);
-    atoms_cut_destroy(s.cut);
+    atoms_fragmenter_destroy(s.cut);
     atoms_out_destroy(s.unread);
     atoms_out_destroy(s.out);
     atoms_in_destroy(s.in);

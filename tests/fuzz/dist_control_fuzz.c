@@ -4,7 +4,7 @@
 
 #include "distribution/control.h"
 #include "distribution/flags.h"
-#include "distribution/stump.h"
+#include "distribution/truncated.h"
 #include "fuzz/fuzz.h"
 
 static bool same(mesh_term a, mesh_term b)
@@ -34,7 +34,7 @@ static void mend_and_read(mesh_bytes stump, mesh_bytes peer, const mesh_limits *
     mesh_buf out;
     struct control c;
     mesh_buf_init(&out);
-    if (stump_mend(stump, "toobig", &out) == MESH_OK) {
+    if (truncated_repair(stump, "toobig", &out) == MESH_OK) {
         if (out.len > stump.len + (size_t)ATOMS_MAX * sizeof "\0toobig")
             abort();
         (void)control_read(mesh_buf_bytes(&out), peer, limits, &c);

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "distribution/frame.h"
-#include "distribution/opening.h"
+#include "distribution/link_request.h"
 #include "fuzz/fuzz.h"
 
 struct result {
@@ -37,10 +37,10 @@ static struct result read_all(const uint8_t *data, size_t size, size_t portion, 
         enum frame_event event;
         while ((event = frame_read(&reader, &in, &f, &r.why)) != FRAME_MORE && event != FRAME_REFUSED) {
             r.ticks += event == FRAME_TICK;
-            if (event == FRAME_TAKEN)
+            if (event == FRAME_ACK)
                 r.hash = add(r.hash, (mesh_bytes){&f.taken, sizeof f.taken});
             if (event == FRAME_SKIPPED) {
-                if (f.body.len > FRAME_STUMP_BYTES || f.size <= f.body.len / 2)
+                if (f.body.len > FRAME_PREFIX_BYTES || f.size <= f.body.len / 2)
                     abort();
                 r.hash = add(add(r.hash, f.body), (mesh_bytes){&f.size, sizeof f.size}) + r.why;
                 r.why = REFUSAL_NONE;
@@ -63,9 +63,9 @@ static struct result read_all(const uint8_t *data, size_t size, size_t portion, 
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct opening opening;
+    struct link_request opening;
     mesh_bytes in = {data, size};
-    const bool lasts = opening_read(&in, &opening) == OPENING_READ;
+    const bool lasts = link_request_read(&in, &opening) == LINK_REQUEST_READ;
     data = in.data;
     size = in.len;
     const bool plain = !lasts && size > 4 && data[4] == 112;

@@ -9,7 +9,7 @@
 static bool allowed(void *context, mesh_bytes peer)
 {
     (void)context;
-    return names_full(peer) && memcmp(peer.data, "no", 2) != 0;
+    return names_valid_node(peer) && memcmp(peer.data, "no", 2) != 0;
 }
 
 static bool outstanding(void *context, uint32_t challenge)
@@ -23,9 +23,9 @@ static enum handshake_event answer(struct handshake *h, enum handshake_event eve
     switch (event) {
     case HANDSHAKE_NAMED:
         return handshake_answer(h, (enum handshake_status)(choice >> 1 & 3));
-    case HANDSHAKE_ASKED:
-        return handshake_insist(h, !(choice & 8));
-    case HANDSHAKE_PROVEN:
+    case HANDSHAKE_MUST_CONFIRM:
+        return handshake_confirm(h, !(choice & 8));
+    case HANDSHAKE_AUTHENTICATED:
         return handshake_finish(h);
     default:
         return event;
@@ -64,7 +64,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         }
     if ((event == HANDSHAKE_FAILED) != (h.why != REFUSAL_NONE))
         abort();
-    if (event == HANDSHAKE_DONE && !names_full(mesh_str(h.peer)))
+    if (event == HANDSHAKE_DONE && !names_valid_node(mesh_str(h.peer)))
         abort();
     return 0;
 }

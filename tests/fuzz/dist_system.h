@@ -57,7 +57,7 @@ static void on_send(void *context, mesh_bytes peer, const struct control *c)
 static void on_connect(void *context, mesh_bytes peer)
 {
     (void)context;
-    if (!names_full(peer))
+    if (!names_valid_node(peer))
         abort();
 }
 

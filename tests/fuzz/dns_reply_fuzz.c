@@ -31,7 +31,7 @@ static void check(mesh_bytes reply, enum dns_type type)
     if (kind == DNS_REPLY_BAD)
         dns_failed(s, 0, 0);
     else
-        dns_answer(s, 0, mesh_buf_bytes(&hosts), kind == DNS_REPLY_WHOLE, 0);
+        dns_answer(s, 0, mesh_buf_bytes(&hosts), kind == DNS_REPLY_COMPLETE, 0);
     while (source_next(s, 0, &action))
         if (action.kind != ACTION_SEEN || strncmp(action.name, "game@", 5) != 0)
             abort();

@@ -44,7 +44,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     while (epmd_next_name(&text, &name, &port, &bad)) {
         const uint8_t *at = name.data;
         found++;
-        if (!names_alive(name) || port == 0 || at < data + 4 || at + name.len >= data + size)
+        if (!names_valid_alive(name) || port == 0 || at < data + 4 || at + name.len >= data + size)
             abort();
         check_again(name, port);
     }

@@ -36,7 +36,7 @@ static struct wire *setup(uint64_t seed)
     w->random.state = seed;
     outbox_init(&w->box, NULL);
     frame_reader_init(&w->reader, NULL);
-    assert_true(frame_reader_take_atoms(&w->reader));
+    assert_true(frame_reader_enable_atoms(&w->reader));
     w->atoms = atoms_out_create();
     assert_non_null(w->atoms);
     return w;
@@ -70,7 +70,7 @@ static void write_batch(struct wire *w)
 {
     outbox_cache_atoms(&w->batch, w->atoms, w->scratch);
     for (bool all = false; !all;) {
-        mesh_bytes next = w->batch.stretches[w->batch.at];
+        mesh_bytes next = w->batch.segments[w->batch.at];
         if (random_below(&w->random, 2))
             next.len = 1 + random_below(&w->random, (uint32_t)next.len);
         w->written += next.len;
@@ -97,7 +97,7 @@ static void put(struct wire *w, unsigned sender, const mesh_buf *message)
 {
     const uint8_t control[] = {TAG_SMALL_TUPLE, 1, TAG_SMALL_INTEGER, (uint8_t)sender};
     const struct outbox_message m = {
-        .control = {control, sizeof control}, .message = mesh_buf_bytes(message), .sender = sender, .must = true};
+        .control = {control, sizeof control}, .message = mesh_buf_bytes(message), .sender = sender, .force = true};
     assert_true(w->count[sender] < WAITING_MAX);
     struct waiting *waiting = &w->waiting[sender][w->count[sender]++];
     waiting->len = sizeof control + message->len;

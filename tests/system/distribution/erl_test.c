@@ -28,7 +28,7 @@ struct cluster {
 static bool anybody(void *context, mesh_bytes peer)
 {
     (void)context;
-    return names_full(peer);
+    return names_valid_node(peer);
 }
 
 static bool none_outstanding(void *context, uint32_t challenge)

@@ -169,9 +169,9 @@ enum handshake_event link_shake(struct link *link)
         event = handshake_feed(h, &link->left, beam_now_ms());
         if (event == HANDSHAKE_NAMED)
             event = handshake_answer(h, HANDSHAKE_OK);
-        else if (event == HANDSHAKE_ASKED)
-            event = handshake_insist(h, true);
-        else if (event == HANDSHAKE_PROVEN)
+        else if (event == HANDSHAKE_MUST_CONFIRM)
+            event = handshake_confirm(h, true);
+        else if (event == HANDSHAKE_AUTHENTICATED)
             event = handshake_finish(h);
     }
 }

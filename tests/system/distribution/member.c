@@ -141,7 +141,7 @@ static bool on_deliver(void *context, mesh_bytes peer, const struct control *mes
 static bool anybody(void *context, mesh_bytes peer)
 {
     (void)context;
-    return names_full(peer);
+    return names_valid_node(peer);
 }
 
 static bool none_outstanding(void *context, uint32_t challenge)

@@ -45,17 +45,17 @@ static void names_addresses_and_services(void **state)
 {
     (void)state;
     struct reply a = recorded("a"), aaaa = recorded("aaaa"), alias = recorded("alias"), srv = recorded("srv");
-    reads(&a, DNS_A, DNS_REPLY_WHOLE, "127.0.0.2 127.0.0.3");
-    reads(&aaaa, DNS_AAAA, DNS_REPLY_WHOLE, "fd00::2");
-    reads(&alias, DNS_A, DNS_REPLY_WHOLE, "127.0.0.3 127.0.0.2");
-    reads(&srv, DNS_SRV, DNS_REPLY_WHOLE, "game-1.game.prod.svc.cluster.local game-0.game.prod.svc.cluster.local");
+    reads(&a, DNS_A, DNS_REPLY_COMPLETE, "127.0.0.2 127.0.0.3");
+    reads(&aaaa, DNS_AAAA, DNS_REPLY_COMPLETE, "fd00::2");
+    reads(&alias, DNS_A, DNS_REPLY_COMPLETE, "127.0.0.3 127.0.0.2");
+    reads(&srv, DNS_SRV, DNS_REPLY_COMPLETE, "game-1.game.prod.svc.cluster.local game-0.game.prod.svc.cluster.local");
 }
 
 static void says_what_is_cut(void **state)
 {
     (void)state;
     struct reply cut = recorded("cut");
-    reads(&cut, DNS_A, DNS_REPLY_CUT, "127.0.0.2 127.0.0.3");
+    reads(&cut, DNS_A, DNS_REPLY_TRUNCATED, "127.0.0.2 127.0.0.3");
 }
 
 static void has_nothing_of_another_type(void **state)

@@ -13,7 +13,7 @@ static void start(struct roster *r, struct world *w)
     *w = (struct world){.random = 1};
     roster_init(r, &(struct roster_options){.own = "own@host",
                                             .first_ms = FIRST_MS,
-                                            .most_ms = MOST_MS,
+                                            .max_ms = MOST_MS,
                                             .per_second = PER_SECOND,
                                             .connected = world_connected,
                                             .random = world_random,
@@ -29,7 +29,7 @@ static enum roster_outcome list(struct roster *r, const char *name, uint64_t now
 static unsigned take(struct roster *r, struct world *w, uint64_t now_ms)
 {
     const char *name;
-    enum roster_news news;
+    enum roster_event news;
     unsigned seen = 0;
     while ((news = roster_next(r, now_ms, &name)) != ROSTER_NOTHING) {
         seen += news == ROSTER_SEEN;
@@ -252,7 +252,7 @@ static void a_full_table_displaces_what_was_listed_longest_ago_but_nobody_who_wa
     }
     for (unsigned i = 0; i < 2 * ROSTER_MAX; i++) {
         snprintf(name, sizeof name, "more%u@h", i);
-        assert_int_equal(list(&r, name, 0, 10000 + i), ROSTER_DISPLACED);
+        assert_int_equal(list(&r, name, 0, 10000 + i), ROSTER_EVICTED);
     }
     assert_int_equal(r.count, ROSTER_MAX);
     world_connect(&w, NULL);

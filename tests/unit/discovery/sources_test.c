@@ -8,9 +8,9 @@
 
 #include <mesh/error.h>
 
-#include "discovery/ask.h"
 #include "discovery/dns.h"
 #include "discovery/epmd_list.h"
+#include "discovery/epmd_poll.h"
 #include "discovery/gossip.h"
 #include "unit/check.h"
 #include "unit/discovery/world.h"
@@ -76,7 +76,7 @@ static struct source *make_local(struct run *r, const struct discovery_env *env)
     struct source *s = NULL;
     const mesh_bytes host = mesh_str("127.0.0.1");
     (void)r;
-    assert_int_equal(ask_create(env, &host, 1, 0, 0, &s), MESH_OK);
+    assert_int_equal(epmd_poll_create(env, &host, 1, 0, 0, &s), MESH_OK);
     return s;
 }
 
@@ -85,7 +85,7 @@ static struct source *make_hosts(struct run *r, const struct discovery_env *env)
     struct source *s = NULL;
     const mesh_bytes hosts[] = {mesh_str("db1.example.com"), mesh_str("127.0.0.1"), mesh_str("db2.example.com")};
     (void)r;
-    assert_int_equal(ask_create(env, hosts, 3, 0, 0, &s), MESH_OK);
+    assert_int_equal(epmd_poll_create(env, hosts, 3, 0, 0, &s), MESH_OK);
     return s;
 }
 
@@ -156,7 +156,7 @@ static void show_secret(struct run *r)
 static void epmd_answers(struct run *r, size_t host)
 {
     static char reply[MANY * 64]; /* starts with four bytes for the port, which nobody reads */
-    const char *text = ask_host(r->source, host);
+    const char *text = epmd_poll_host(r->source, host);
     size_t len = 4;
     for (size_t i = 0; i < r->alive_count; i++) {
         const char *at = strchr(r->alive[i], '@');
@@ -164,7 +164,7 @@ static void epmd_answers(struct run *r, size_t host)
             len += (size_t)snprintf(reply + len, sizeof reply - len, "name %.*s at port 4000\n",
                                     (int)(at - r->alive[i]), r->alive[i]);
     }
-    ask_answer(r->source, host, (mesh_bytes){reply, len}, r->now_ms);
+    epmd_poll_answer(r->source, host, (mesh_bytes){reply, len}, r->now_ms);
 }
 
 /* The answer of DNS: the living nodes, of which the first type of records of two has none. */
@@ -236,7 +236,7 @@ static void turn(struct run *r)
             note_seen(r, action.name);
         else if (action.kind == ACTION_GONE)
             world_gone(&r->world, plain_name(action.name, plain));
-        else if (action.kind == ACTION_ASK)
+        else if (action.kind == ACTION_QUERY)
             r->subject->answer(r, action.host);
         else
             r->sent++;
@@ -395,7 +395,7 @@ static void refuses_a_name_of_our_own_that_is_none(const struct subject *subject
         assert_int_equal(dns_create(&env, &(struct dns_options){.base = "game"}, (const enum dns_type[]){DNS_A}, 1, &s),
                          MESH_EBADNAME);
     else
-        assert_int_equal(ask_create(&env, &host, 1, 0, 0, &s), MESH_EBADNAME);
+        assert_int_equal(epmd_poll_create(&env, &host, 1, 0, 0, &s), MESH_EBADNAME);
     assert_null(s);
 }
 
@@ -483,21 +483,21 @@ static void what_epmd_cannot_mean_is_counted(void **state)
     struct discovery_count counts[32];
     begin(&r, &subjects[3], NULL, 0);
     assert_true(source_next(r.source, r.now_ms, &action));
-    assert_int_equal(action.kind, ACTION_ASK);
+    assert_int_equal(action.kind, ACTION_QUERY);
     assert_false(source_next(r.source, r.now_ms, &action)); /* not again before it is answered */
     assert_true(source_next_ms(r.source) == ROSTER_FOREVER);
-    assert_false(source_heard(r.source));
+    assert_false(source_is_ready(r.source));
     static const char reply[] = "\0\0\x11\x11name good at port 1\nname b d at port 1\nnonsense\n";
-    ask_answer(r.source, 0, (mesh_bytes){reply, sizeof reply - 1}, r.now_ms);
+    epmd_poll_answer(r.source, 0, (mesh_bytes){reply, sizeof reply - 1}, r.now_ms);
     assert_true(source_next(r.source, r.now_ms, &action));
     assert_string_equal(action.name, "good@127.0.0.1");
     assert_false(source_next(r.source, r.now_ms, &action));
-    assert_true(source_heard(r.source));
+    assert_true(source_is_ready(r.source));
     r.now_ms += DISCOVERY_INTERVAL_MS;
     while (source_next(r.source, r.now_ms, &action))
-        if (action.kind == ACTION_ASK)
+        if (action.kind == ACTION_QUERY)
             break;
-    ask_answer(r.source, 0, (mesh_bytes){"cut", 3}, r.now_ms);
+    epmd_poll_answer(r.source, 0, (mesh_bytes){"cut", 3}, r.now_ms);
     size_t n = source_counts(r.source, counts, 32);
     assert_int_equal(world_count(counts, n, "questions_asked"), 2);
     assert_int_equal(world_count(counts, n, "answers_good"), 1);
@@ -535,9 +535,9 @@ static void names_outlive_three_failures_of_their_epmd(void **state)
         while (source_next(r.source, r.now_ms, &action)) {
             if (action.kind == ACTION_GONE)
                 world_gone(&r.world, action.name);
-            if (action.kind == ACTION_ASK)
-                ask_failed(r.source, action.host, r.now_ms);
-            failures += action.kind == ACTION_ASK;
+            if (action.kind == ACTION_QUERY)
+                epmd_poll_failed(r.source, action.host, r.now_ms);
+            failures += action.kind == ACTION_QUERY;
         }
     }
     assert_in_range(failures, 3, 5);
@@ -559,9 +559,9 @@ static void names_outlive_all_failures_of_dns(void **state)
         while (source_next(r.source, r.now_ms, &action)) {
             assert_int_not_equal(action.kind, ACTION_GONE);
             r.world.all_seen += action.kind == ACTION_SEEN;
-            if (action.kind == ACTION_ASK && r.now_ms % 2 == 0)
+            if (action.kind == ACTION_QUERY && r.now_ms % 2 == 0)
                 dns_failed(r.source, action.host, r.now_ms);
-            else if (action.kind == ACTION_ASK)
+            else if (action.kind == ACTION_QUERY)
                 dns_answer(r.source, action.host, (mesh_bytes){"a.b", 4}, false, r.now_ms);
         }
     assert_true(r.world.all_seen > 60 * MINUTE_MS / DISCOVERY_INTERVAL_MS);
@@ -592,9 +592,9 @@ static void an_answer_counts_for_its_type_of_records_alone(void **state)
         while (source_next(s, now_ms, &action))
             if (action.kind == ACTION_GONE)
                 world_gone(&w, action.name);
-            else if (action.kind == ACTION_ASK && action.host == 1)
+            else if (action.kind == ACTION_QUERY && action.host == 1)
                 dns_answer(s, 1, (mesh_bytes){"fd00::1", 8}, true, now_ms);
-            else if (action.kind == ACTION_ASK)
+            else if (action.kind == ACTION_QUERY)
                 dns_answer(s, 0, (mesh_bytes){"10.0.0.1", round == 0 ? 9 : 0}, true, now_ms);
     assert_int_equal(w.gone[0], 1);
     assert_int_equal(w.gone[1], 0);
@@ -613,7 +613,7 @@ static void what_dns_cannot_mean_is_counted(void **state)
     memset(hosts, 'a', sizeof hosts);
     hosts[0] = hosts[sizeof hosts - 1] = 0;
     assert_true(source_next(r.source, r.now_ms, &action));
-    assert_int_equal(action.kind, ACTION_ASK);
+    assert_int_equal(action.kind, ACTION_QUERY);
     dns_answer(r.source, 0, (mesh_bytes){hosts, sizeof hosts}, true, r.now_ms);
     assert_false(source_next(r.source, r.now_ms, &action));
     size_t n = source_counts(r.source, counts, 32);

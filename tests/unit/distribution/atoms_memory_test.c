@@ -49,8 +49,8 @@ static void write_all(struct run *r)
     while (outbox_fill(&r->box, &r->batch)) {
         outbox_cache_atoms(&r->batch, r->atoms, scratch);
         for (uint32_t i = 0; i < r->batch.count; i++)
-            hear(r, r->batch.stretches[i]);
-        while (!outbox_wrote(&r->batch, r->batch.stretches[r->batch.at].len))
+            hear(r, r->batch.segments[i]);
+        while (!outbox_wrote(&r->batch, r->batch.segments[r->batch.at].len))
             ;
         outbox_finish(&r->box, &r->batch);
     }
@@ -64,7 +64,7 @@ static void send_all(void)
     outbox_init(&r.box, NULL);
     frame_reader_init(&r.reader, NULL);
     r.atoms = atoms_out_create();
-    if (frame_reader_take_atoms(&r.reader) && r.atoms != NULL) {
+    if (frame_reader_enable_atoms(&r.reader) && r.atoms != NULL) {
         for (unsigned i = 0; i < MESSAGES; i++) {
             const struct outbox_message m = {
                 .control = {control, sizeof control}, .message = mesh_buf_bytes(message(i)), .sender = i};

@@ -14,13 +14,13 @@ enum { PACKETS_MAX = 64, BEAM_PACKETS = 31, CHANGED_BYTES = 200 };
 struct packets {
     mesh_buf list[PACKETS_MAX];
     size_t count;
-    struct spares spares;
+    struct buffer_pool pool;
 };
 
 static void beam_packets(struct packets *p)
 {
     p->count = 0;
-    p->spares = (struct spares){.count = 0};
+    p->pool = (struct buffer_pool){.count = 0};
     char line[4096];
     bool here = false;
     FILE *file = vectors_open("distribution.txt");
@@ -49,13 +49,13 @@ static void free_packets(struct packets *p)
 {
     for (size_t i = 0; i < p->count; i++)
         mesh_buf_fini(&p->list[i]);
-    spares_fini(&p->spares);
+    buffer_pool_fini(&p->pool);
 }
 
 static void setup(struct frame_reader *reader, const struct frame_limits *limits)
 {
     frame_reader_init(reader, limits);
-    assert_true(frame_reader_take_atoms(reader));
+    assert_true(frame_reader_enable_atoms(reader));
 }
 
 /* One packet, at the end of an allocation, `portion` bytes at a time. */
@@ -116,7 +116,7 @@ static void what_a_beam_sends_is_read_in_any_portions(void **state)
     for (size_t portion = 1; portion < 400; portion = 2 * portion + 1) {
         struct frame_reader reader;
         setup(&reader, NULL);
-        reader.spares = &p.spares; /* from the second turn on large messages are read into blocks of the one before */
+        reader.pool = &p.pool; /* from the second turn on large messages are read into blocks of the one before */
         unsigned messages = 0;
         for (size_t i = 0; i < p.count; i++) {
             struct frame frame;
@@ -137,7 +137,7 @@ static void what_a_beam_sends_is_read_in_any_portions(void **state)
         }
         assert_int_equal(messages, BEAM_PACKETS - 2);
         frame_reader_fini(&reader);
-        assert_true(p.spares.count > 0);
+        assert_true(p.pool.count > 0);
     }
     free_packets(&p);
 }
@@ -146,14 +146,14 @@ static void what_a_beam_sends_is_read_in_any_portions(void **state)
 static void read_before(struct frame_reader *reader, struct packets *p, size_t number)
 {
     struct frame frame;
-    reader->spares = &p->spares;
+    reader->pool = &p->pool;
     enum refusal why = REFUSAL_NONE;
     for (size_t i = 0; i < number; i++) {
         mesh_bytes in = mesh_buf_bytes(&p->list[i]);
         assert_int_not_equal(frame_read(reader, &in, &frame, &why), FRAME_REFUSED);
         assert_int_equal(in.len, 0);
     }
-    reader->spares = NULL;
+    reader->pool = NULL;
 }
 
 static size_t changed_bytes(const mesh_buf *packet)

@@ -22,20 +22,20 @@ static void names_are_judged(void **state)
     memset(longest, 'x', 256);
     longest[256] = '\0';
     longest[100] = '@';
-    assert_true(names_full(mesh_str("a@b")));
-    assert_true(names_full(mesh_str("\xC3\xA9@127.0.0.1")));
-    assert_true(names_full((mesh_bytes){longest, 255}));
-    assert_false(names_full((mesh_bytes){longest, 256}));
+    assert_true(names_valid_node(mesh_str("a@b")));
+    assert_true(names_valid_node(mesh_str("\xC3\xA9@127.0.0.1")));
+    assert_true(names_valid_node((mesh_bytes){longest, 255}));
+    assert_false(names_valid_node((mesh_bytes){longest, 256}));
     static const char *const bad[] = {"",      "a",       "@",           "a@",     "@b",         "a@b@c",
                                       "a\n@b", "a@b\x7F", "a@b\xC2\x80", "a@\xFF", "a@\xC0\x80", "ab"};
     for (size_t i = 0; i < sizeof bad / sizeof *bad; i++)
-        assert_false(names_full(mesh_str(bad[i])));
-    assert_false(names_full((mesh_bytes){"a\0@b", 4}));
-    assert_true(names_alive(mesh_str("a")));
-    assert_false(names_alive(mesh_str("")));
-    assert_false(names_alive(mesh_str("a@b")));
-    assert_false(names_alive((mesh_bytes){"a\0", 2}));
-    assert_false(names_alive((mesh_bytes){longest, 100 + 156}));
+        assert_false(names_valid_node(mesh_str(bad[i])));
+    assert_false(names_valid_node((mesh_bytes){"a\0@b", 4}));
+    assert_true(names_valid_alive(mesh_str("a")));
+    assert_false(names_valid_alive(mesh_str("")));
+    assert_false(names_valid_alive(mesh_str("a@b")));
+    assert_false(names_valid_alive((mesh_bytes){"a\0", 2}));
+    assert_false(names_valid_alive((mesh_bytes){longest, 100 + 156}));
 }
 
 static void requests_are_what_a_real_epmd_took(void **state)
@@ -156,7 +156,7 @@ static bool read_as_any(mesh_bytes bytes)
     assert_true(reg != EPMD_REFUSED || why != REFUSAL_NONE);
     if (epmd_read_names(bytes, &text, &why) == EPMD_COMPLETE)
         while (epmd_next_name(&text, &name, &port, NULL))
-            assert_true(names_alive(name) && port != 0);
+            assert_true(names_valid_alive(name) && port != 0);
     return lookup == EPMD_COMPLETE || reg == EPMD_COMPLETE;
 }
 

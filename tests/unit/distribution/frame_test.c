@@ -54,7 +54,7 @@ static void feed(struct reading *r, mesh_bytes in)
             r->over = r->why;
             r->why = REFUSAL_NONE;
             mesh_buf_clear(&r->body);
-            assert_true(f.body.len <= FRAME_STUMP_BYTES);
+            assert_true(f.body.len <= FRAME_PREFIX_BYTES);
             assert_int_equal(mesh_buf_append(&r->body, f.body.data, f.body.len), MESH_OK);
             break;
         default:
@@ -434,7 +434,7 @@ static void bytes_count_and_not_announcements(void **state)
     assert_int_equal(r.skipped, 1);
     assert_int_equal(r.over, REFUSAL_TOO_BIG);
     assert_int_equal(r.size, 120000);
-    assert_int_equal(r.body.len, FRAME_STUMP_BYTES);
+    assert_int_equal(r.body.len, FRAME_PREFIX_BYTES);
     teardown(&r);
 }
 
@@ -451,17 +451,17 @@ static void a_large_packet_takes_no_room(void **state)
     for (size_t i = 0; i < sizeof portions / sizeof *portions; i++) {
         struct reading r;
         setup(&r, &limits);
-        r.reader.lasts = true;
+        r.reader.resumable = true;
         for (size_t at = 0; at < sizeof packet; at += portions[i]) {
             const size_t left = sizeof packet - at;
             feed(&r, (mesh_bytes){packet + at, left < portions[i] ? left : portions[i]});
-            assert_true(r.reader.packet == NULL || r.reader.packet->len <= (size_t)2 * FRAME_STUMP_BYTES);
-            assert_int_equal(r.reader.taken, at + portions[i] < sizeof packet ? 0 : sizeof packet);
+            assert_true(r.reader.packet == NULL || r.reader.packet->len <= (size_t)2 * FRAME_PREFIX_BYTES);
+            assert_int_equal(r.reader.received, at + portions[i] < sizeof packet ? 0 : sizeof packet);
         }
         assert_int_equal(r.skipped, 1);
         assert_int_equal(r.over, REFUSAL_TOO_BIG);
         assert_int_equal(r.size, LEN);
-        assert_int_equal(r.body.len, FRAME_STUMP_BYTES);
+        assert_int_equal(r.body.len, FRAME_PREFIX_BYTES);
         assert_memory_equal(r.body.data, "ab", 2);
         FEED(&r, "\0\0\0\4\x83\x44\0z");
         assert_int_equal(r.messages, 1);
@@ -535,30 +535,30 @@ static void words_about_the_link_are_told(void **state)
 {
     (void)state;
     static const char whole[] = "\0\0\0\5\x83\x44\0\x61\1";
-    uint8_t taken[FRAME_TAKEN_BYTES];
+    uint8_t taken[FRAME_ACK_BYTES];
     struct reading r;
-    struct frame f = {.taken = 0};
+    struct frame f = {.received = 0};
     setup(&r, NULL);
-    frame_put_taken(taken, 0x0102030405);
+    frame_put_ack(taken, 0x0102030405);
     mesh_bytes in = {taken, sizeof taken};
     assert_int_equal(frame_read(&r.reader, &in, &f, &r.why), FRAME_REFUSED);
     assert_int_equal(r.why, REFUSAL_HEADER);
     teardown(&r);
 
     setup(&r, NULL);
-    r.reader.lasts = true;
+    r.reader.resumable = true;
     feed_literal(&r, whole, sizeof whole - 1);
-    assert_int_equal(r.reader.taken, sizeof whole - 1);
+    assert_int_equal(r.reader.received, sizeof whole - 1);
     in = (mesh_bytes){taken, sizeof taken};
-    assert_int_equal(frame_read(&r.reader, &in, &f, &r.why), FRAME_TAKEN);
-    assert_int_equal(f.taken, 0x0102030405);
+    assert_int_equal(frame_read(&r.reader, &in, &f, &r.why), FRAME_ACK);
+    assert_int_equal(f.received, 0x0102030405);
     in = (mesh_bytes){FRAME_END_BYTES, sizeof FRAME_END_BYTES - 1};
     assert_int_equal(frame_read(&r.reader, &in, &f, &r.why), FRAME_END);
     feed_literal(&r, whole, 7); /* the connection breaks here, and it comes again */
     frame_reader_rewind(&r.reader);
     feed_literal(&r, whole, sizeof whole - 1);
     assert_int_equal(r.messages, 2);
-    assert_int_equal(r.reader.taken, 2 * (sizeof whole - 1));
+    assert_int_equal(r.reader.received, 2 * (sizeof whole - 1));
     feed_literal(&r, "\0\0\0\3\1\0\0", 7);
     assert_int_equal(r.why, REFUSAL_MALFORMED);
     teardown(&r);

@@ -43,9 +43,9 @@ static enum handshake_event feed(struct handshake *h, mesh_bytes in)
         event = handshake_feed(h, &in, 1);
         if (event == HANDSHAKE_NAMED)
             event = handshake_answer(h, HANDSHAKE_OK);
-        else if (event == HANDSHAKE_ASKED)
-            event = handshake_insist(h, true);
-        else if (event == HANDSHAKE_PROVEN)
+        else if (event == HANDSHAKE_MUST_CONFIRM)
+            event = handshake_confirm(h, true);
+        else if (event == HANDSHAKE_AUTHENTICATED)
             event = handshake_finish(h);
     } while (event == HANDSHAKE_MORE && in.len > 0);
     return event;
@@ -225,8 +225,8 @@ static void two_of_ours_agree(void **state)
         assert_int_equal(early.len, 4);
         assert_int_equal(handshake_answer(&p.b, statuses[i]), HANDSHAKE_MORE);
         if (statuses[i] == HANDSHAKE_ALIVE) {
-            assert_int_equal(say(&p.b, &p.a), HANDSHAKE_ASKED);
-            assert_int_equal(handshake_insist(&p.a, true), HANDSHAKE_MORE);
+            assert_int_equal(say(&p.b, &p.a), HANDSHAKE_MUST_CONFIRM);
+            assert_int_equal(handshake_confirm(&p.a, true), HANDSHAKE_MORE);
             assert_int_equal(say(&p.a, &p.b), HANDSHAKE_MORE);
             assert_int_equal(say(&p.b, &p.a), HANDSHAKE_MORE);
         } else {
@@ -235,10 +235,10 @@ static void two_of_ours_agree(void **state)
             assert_int_equal(handshake_feed(&p.a, &out, 1), HANDSHAKE_MORE);
             assert_int_equal(out.len, 0);
         }
-        assert_int_equal(say(&p.a, &p.b), HANDSHAKE_PROVEN);
+        assert_int_equal(say(&p.a, &p.b), HANDSHAKE_AUTHENTICATED);
         assert_int_equal(handshake_output(&p.b).len, 0); /* nothing before the old connection is gone */
         assert_int_equal(handshake_finish(&p.b), HANDSHAKE_DONE);
-        assert_int_equal(say(&p.b, &p.a), HANDSHAKE_PROVEN);
+        assert_int_equal(say(&p.b, &p.a), HANDSHAKE_AUTHENTICATED);
         assert_int_equal(handshake_finish(&p.a), HANDSHAKE_DONE);
         mesh_bytes packets = {"\0\0\0\0", 4};
         assert_int_equal(handshake_feed(&p.a, &packets, 1), HANDSHAKE_DONE);
@@ -272,8 +272,8 @@ static void statuses_that_refuse_end_both(void **state)
     setup(&p, "c", "c");
     say(&p.a, &p.b);
     assert_int_equal(handshake_answer(&p.b, HANDSHAKE_ALIVE), HANDSHAKE_MORE);
-    assert_int_equal(say(&p.b, &p.a), HANDSHAKE_ASKED);
-    assert_int_equal(handshake_insist(&p.a, false), HANDSHAKE_FAILED);
+    assert_int_equal(say(&p.b, &p.a), HANDSHAKE_MUST_CONFIRM);
+    assert_int_equal(handshake_confirm(&p.a, false), HANDSHAKE_FAILED);
     assert_int_equal(p.a.why, REFUSAL_SUPERSEDED);
     assert_int_equal(say(&p.a, &p.b), HANDSHAKE_FAILED);
     assert_int_equal(p.b.why, REFUSAL_PEER_GAVE_UP);
@@ -439,11 +439,11 @@ static void each_mandatory_flag_is(void **state)
     assert_true(flags_negotiate(ours, DIST_OFFERED | DIST_HDR_ATOM_CACHE) == (DIST_OFFERED | DIST_HDR_ATOM_CACHE));
     assert_true(flags_negotiate(ours, DIST_OFFERED) == DIST_OFFERED);
     assert_true(flags_negotiate(ours, ours) == (DIST_OFFERED | DIST_MESH));
-    const uint64_t briefs = ours | DIST_BRIEFS; /* between visible nodes of this kind that both know them */
-    assert_true(flags_negotiate(briefs, briefs) & DIST_BRIEFS);
-    assert_false(flags_negotiate(briefs, ours) & DIST_BRIEFS);
-    assert_false(flags_negotiate(briefs, briefs & ~DIST_MESH) & DIST_BRIEFS);
-    assert_false(flags_negotiate(briefs, briefs & ~DIST_PUBLISHED) & DIST_BRIEFS);
+    const uint64_t briefs = ours | DIST_COMPACT; /* between visible nodes of this kind that both know them */
+    assert_true(flags_negotiate(briefs, briefs) & DIST_COMPACT);
+    assert_false(flags_negotiate(briefs, ours) & DIST_COMPACT);
+    assert_false(flags_negotiate(briefs, briefs & ~DIST_MESH) & DIST_COMPACT);
+    assert_false(flags_negotiate(briefs, briefs & ~DIST_PUBLISHED) & DIST_COMPACT);
     assert_true(flags_negotiate(DIST_OFFERED, digest) == (DIST_MANDATORY_25 | digest));
 }
 
@@ -485,7 +485,7 @@ static void who_has_no_name_is_given_one(void **state)
         mesh_bytes in = {m.bytes, m.len};
         handshake_accept(&h, &config, 1, 0);
         assert_int_equal(handshake_feed(&h, &in, 0), HANDSHAKE_NAMED);
-        assert_true(names_full(mesh_str(h.peer)));
+        assert_true(names_valid_node(mesh_str(h.peer)));
         assert_string_equal(strchr(h.peer, '@'), "@host");
         assert_string_not_equal(h.peer, last);
         memcpy(last, h.peer, sizeof last);

@@ -641,11 +641,11 @@ static void silent_strangers_do_not_matter(void **state)
     /* All but those that are in are turned away; each timeout of a handshake has made room for as many again. The
      * last one is counted as accepted a moment before it is counted as turned away. */
     const uint64_t in = PEERS_HALF_OPEN_MAX * (1 + (party_now_ms() - begin) / HANDSHAKE_TIMEOUT_MS);
-    while (stats_of(&a).turned_away + in < STRANGERS) {
+    while (stats_of(&a).rejected + in < STRANGERS) {
         assert_true(party_now_ms() - begin < PARTY_PATIENCE_MS);
         echo(to_b, to_a, ++number);
     }
-    assert_true(stats_of(&a).turned_away + PEERS_HALF_OPEN_MAX <= STRANGERS);
+    assert_true(stats_of(&a).rejected + PEERS_HALF_OPEN_MAX <= STRANGERS);
     /* The first that came is in, for as long as a handshake may take. */
     assert_int_equal(recv(fds[0], &byte, 1, 0), 0);
     assert_true(party_now_ms() - begin >= HANDSHAKE_TIMEOUT_MS - 1);

@@ -10,7 +10,7 @@
 #include "unit/distribution/relay.h"
 
 /* Where the messages of a handshake end, with the names below. A resuming one has 10 bytes more: "alive" and "true". */
-enum { NAME_END = 28, STATUS_END = 33, CHALLENGE_END = 65, REPLY_END = 88, OPENING_END = 107, ACK_END = 126 };
+enum { NAME_END = 28, STATUS_END = 33, CHALLENGE_END = 65, REPLY_END = 88, LINK_REQUEST_END = 107, ACK_END = 126 };
 enum { RESUME_EXTRA = 10, BYTES_MAX = ACK_END + RESUME_EXTRA + 40, BURST = 3 };
 
 static const char lesser[] = "a@127.0.0.1", greater[] = "b@127.0.0.1"; /* the greater wins simultaneous dials */
@@ -83,7 +83,8 @@ static void survive(void)
 
 static bool is_tried(size_t bytes, size_t extra)
 {
-    static const size_t ends[] = {STATUS_END, CHALLENGE_END, REPLY_END, OPENING_END, ACK_END - 1, ACK_END, ACK_END + 5};
+    static const size_t ends[] = {STATUS_END,  CHALLENGE_END, REPLY_END,  LINK_REQUEST_END,
+                                  ACK_END - 1, ACK_END,       ACK_END + 5};
     bool tried = rounds_of(false, true) || bytes == 0 || bytes == NAME_END;
     for (size_t i = 0; i < sizeof ends / sizeof ends[0]; i++)
         tried |= bytes == ends[i] + extra;
@@ -182,7 +183,7 @@ static void a_reset_that_the_dialler_misses_is_survived(void **state)
 {
     enum { SILENCE_MS = 5000 }; /* less than a handshake's timeout */
     (void)state;
-    reset_resuming(greater, RELAY_BACK, (struct relay_fault){.after_bytes = NAME_END, .spares_dialler = true},
+    reset_resuming(greater, RELAY_BACK, (struct relay_fault){.after_bytes = NAME_END, .buffer_pool_dialler = true},
                    SILENCE_MS);
 }
 

@@ -30,9 +30,9 @@ static void begin(struct ends *e, uint32_t seed, const struct outbox_limits *lim
     memset(e, 0, sizeof *e);
     e->random = seed;
     outbox_init(&e->box, limits);
-    outbox_keep(&e->box);
+    outbox_retain(&e->box);
     frame_reader_init(&e->reader, NULL);
-    e->reader.lasts = true;
+    e->reader.resumable = true;
 }
 
 static void end(struct ends *e)
@@ -96,7 +96,7 @@ static bool write_some(struct ends *e)
         if (!outbox_fill(&e->box, &e->batch))
             return false;
     }
-    mesh_bytes next = e->batch.stretches[e->batch.at];
+    mesh_bytes next = e->batch.segments[e->batch.at];
     if (chance(e, 4) == 0)
         next.len = 1 + chance(e, (uint32_t)next.len);
     hear(e, next);
@@ -108,7 +108,7 @@ static void break_off(struct ends *e)
 {
     outbox_finish(&e->box, &e->batch);
     frame_reader_rewind(&e->reader);
-    assert_true(outbox_rewind(&e->box, e->reader.taken));
+    assert_true(outbox_rewind(&e->box, e->reader.received));
 }
 
 static void everything_arrives_once(void **state)
@@ -124,7 +124,7 @@ static void everything_arrives_once(void **state)
             else if (what < 90)
                 write_some(&e);
             else if (what < 93)
-                outbox_arrived(&e.box, e.reader.taken);
+                outbox_acknowledge(&e.box, e.reader.received);
             else if (what < 95)
                 outbox_put_raw(&e.box, (mesh_bytes){FRAME_TICK_BYTES, 4});
             else if (what < 98)
@@ -134,8 +134,8 @@ static void everything_arrives_once(void **state)
             ;
         for (uint32_t i = 0; i < SENDERS; i++)
             assert_int_equal(e.heard[i], e.put[i]);
-        outbox_arrived(&e.box, e.reader.taken);
-        assert_int_equal(e.box.bytes + e.box.sent_bytes + e.box.cut_bytes + e.box.cut_count, 0);
+        outbox_acknowledge(&e.box, e.reader.received);
+        assert_int_equal(e.box.bytes + e.box.sent_bytes + e.box.large_bytes + e.box.large_count, 0);
         assert_true(outbox_is_empty(&e.box) && e.box.sent.first == NULL);
         end(&e);
     }
@@ -146,7 +146,7 @@ static void what_has_not_arrived_is_bounded(void **state)
 {
     (void)state;
     static struct ends e;
-    const struct outbox_limits limits = {.bytes = 65536, .cut_bytes = 2 * (size_t)LARGE};
+    const struct outbox_limits limits = {.bytes = 65536, .large_bytes = 2 * (size_t)LARGE};
     int error[SENDERS] = {MESH_OK};
     begin(&e, 1, &limits);
     for (int i = 0; i < 100000 && (error[0] == MESH_OK || error[1] == MESH_OK); i++) {
@@ -156,9 +156,9 @@ static void what_has_not_arrived_is_bounded(void **state)
     }
     assert_int_equal(error[0], MESH_EBUSY);
     assert_int_equal(error[1], MESH_EBUSY);
-    assert_true(e.box.sent_bytes < OUTBOX_UNDER_WAY_BYTES + 2 * limits.bytes);
-    assert_true(e.box.cut_bytes < 4 * (size_t)LARGE);
-    outbox_arrived(&e.box, e.reader.taken);
+    assert_true(e.box.sent_bytes < OUTBOX_IN_FLIGHT_BYTES + 2 * limits.bytes);
+    assert_true(e.box.large_bytes < 4 * (size_t)LARGE);
+    outbox_acknowledge(&e.box, e.reader.received);
     assert_int_equal(put(&e, 0), MESH_OK);
     end(&e);
 }
@@ -172,11 +172,11 @@ static void a_peer_cannot_have_more_or_less_than_it_got(void **state)
         assert_int_equal(put(&e, 0), MESH_OK);
     while (write_some(&e))
         ;
-    outbox_arrived(&e.box, 100);
-    outbox_arrived(&e.box, 50); /* said earlier */
-    assert_int_equal(e.box.arrived, 100);
+    outbox_acknowledge(&e.box, 100);
+    outbox_acknowledge(&e.box, 50); /* said earlier */
+    assert_int_equal(e.box.acked, 100);
     assert_false(outbox_rewind(&e.box, 99));
-    assert_false(outbox_rewind(&e.box, e.reader.taken + 1));
+    assert_false(outbox_rewind(&e.box, e.reader.received + 1));
     end(&e);
 }
 

@@ -57,7 +57,7 @@ static bool write_one(struct wire *w)
     if (!outbox_fill(&w->box, &w->batch))
         return false;
     for (bool all = false; !all;) {
-        mesh_bytes next = w->batch.stretches[w->batch.at];
+        mesh_bytes next = w->batch.segments[w->batch.at];
         w->random = w->random * 1103515245 + 12345;
         if (next.len > 1 && w->random >> 30 != 0)
             next.len = 1 + w->random % (next.len - 1);
@@ -74,8 +74,8 @@ static void write_all(struct wire *w)
         ;
     assert_true(outbox_is_empty(&w->box));
     assert_int_equal(w->box.bytes, 0);
-    assert_int_equal(w->box.cut_bytes, 0);
-    assert_int_equal(w->box.cut_count, 0);
+    assert_int_equal(w->box.large_bytes, 0);
+    assert_int_equal(w->box.large_count, 0);
 }
 
 /* A message of len times the byte c, copied or in a block. */
@@ -185,7 +185,7 @@ static void bounds_are_kept_apart(void **state)
 {
     (void)state;
     struct wire w;
-    const struct outbox_limits limits = {.bytes = 100, .cut_bytes = 2 * (size_t)LARGE, .max_message = LARGE + 100};
+    const struct outbox_limits limits = {.bytes = 100, .large_bytes = 2 * (size_t)LARGE, .max_message = LARGE + 100};
     begin(&w, &limits);
     assert_int_equal(put(&w, 'L', LARGE, 1), MESH_OK);
     assert_int_equal(put(&w, 'M', LARGE, 2), MESH_OK);
@@ -208,15 +208,15 @@ static void few_are_cut_at_a_time(void **state)
 {
     (void)state;
     struct wire w;
-    const struct frame_limits narrow = {.unfinished = OUTBOX_CUTTING};
+    const struct frame_limits narrow = {.unfinished = OUTBOX_ACTIVE_MAX};
     begin(&w, NULL);
     frame_reader_fini(&w.reader);
     frame_reader_init(&w.reader, &narrow);
-    for (uint32_t i = 0; i < OUTBOX_CUT_MAX; i++)
+    for (uint32_t i = 0; i < OUTBOX_LARGE_MAX; i++)
         assert_int_equal(put(&w, (char)('A' + i % 26), 3 * (size_t)PIECE + i, i), MESH_OK);
     assert_int_equal(put(&w, 'x', LARGE, 99), MESH_EBUSY);
     write_all(&w);
-    assert_int_equal(w.count, OUTBOX_CUT_MAX);
+    assert_int_equal(w.count, OUTBOX_LARGE_MAX);
     end(&w);
 }
 
@@ -332,7 +332,7 @@ static void a_peer_without_fragments_gets_whole_messages(void **state)
                 outbox_finish(&w.box, &w.batch);
                 assert_true(outbox_fill(&w.box, &w.batch));
             }
-            in = w.batch.stretches[w.batch.at];
+            in = w.batch.segments[w.batch.at];
             outbox_wrote(&w.batch, in.len);
         }
         assert_int_equal(why, REFUSAL_NONE);

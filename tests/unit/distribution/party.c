@@ -81,7 +81,7 @@ static void message(void *context, struct net_link *link, const struct control *
     (void)hold;
     pthread_mutex_lock(&p->lock);
     if (p->waits_long)
-        net_waited_long(link);
+        net_note_slow_reply(link);
     note(p, 'm');
     p->messages++;
     if (mesh_match(control->message, "{~i, ~i}", &sender, &number) == MESH_OK) {
@@ -167,7 +167,7 @@ int party_try(struct party *p, const char *name, const struct net_options *optio
                                             .log = log_noted,
                                             .log_context = p};
     pthread_condattr_t monotonic;
-    struct net_trouble trouble;
+    struct net_error trouble;
     memset(p, 0, sizeof *p);
     pthread_mutex_init(&p->lock, NULL);
     pthread_condattr_init(&monotonic);

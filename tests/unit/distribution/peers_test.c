@@ -24,12 +24,12 @@ static void a_peer_is_dialled_once(void **state)
     assert_int_equal(peers_dial(&p, name("z@h"), 3, 33), PEERS_GO);
     assert_true(peers_outstanding(&p, 11));
     assert_false(peers_outstanding(&p, 22));
-    assert_true(peers_wants(&p, name("a@h"), 1));
-    assert_false(peers_wants(&p, name("a@h"), 2));
+    assert_true(peers_is_current(&p, name("a@h"), 1));
+    assert_false(peers_is_current(&p, name("a@h"), 2));
     assert_false(peers_closed(&p, name("z@h"), 3));
     assert_null(peers_find(&p, name("z@h")));
     uint64_t old = 9;
-    assert_true(peers_proven(&p, name("a@h"), 1, &old));
+    assert_true(peers_authenticated(&p, name("a@h"), 1, &old));
     assert_int_equal(old, 0);
     peers_set_up(&p, name("a@h"), 1);
     assert_false(peers_outstanding(&p, 11));
@@ -51,7 +51,7 @@ static void attempts_that_meet_are_decided_by_name(void **state)
     assert_int_equal(peers_accept(&p, name("a@h"), 2, 0, &abort), HANDSHAKE_NOK);
     assert_int_equal(abort, 0);
     assert_false(peers_closed(&p, name("a@h"), 2));
-    assert_true(peers_wants(&p, name("a@h"), 1));
+    assert_true(peers_is_current(&p, name("a@h"), 1));
 
     assert_int_equal(peers_dial(&p, name("z@h"), 3, 33), PEERS_GO);
     assert_true(peers_admit(&p));
@@ -59,11 +59,11 @@ static void attempts_that_meet_are_decided_by_name(void **state)
     assert_int_equal(abort, 3);
     assert_false(peers_outstanding(&p, 33));
     assert_true(peers_outstanding(&p, 44));
-    assert_false(peers_wants(&p, name("z@h"), 3));
+    assert_false(peers_is_current(&p, name("z@h"), 3));
     uint64_t old;
-    assert_false(peers_proven(&p, name("z@h"), 3, &old));
+    assert_false(peers_authenticated(&p, name("z@h"), 3, &old));
     assert_false(peers_closed(&p, name("z@h"), 3));
-    assert_true(peers_proven(&p, name("z@h"), 4, &old));
+    assert_true(peers_authenticated(&p, name("z@h"), 4, &old));
     assert_int_equal(p.half_open, 2);
     peers_fini(&p);
 }
@@ -78,18 +78,18 @@ static void a_peer_that_is_up_is_dialled_again(void **state)
     assert_int_equal(peers_dial(&p, name("z@h"), 1, 0), PEERS_GO);
     peers_set_up(&p, name("z@h"), 1);
     assert_true(peers_admit(&p));
-    assert_int_equal(peers_dial_again(&p, name("z@h"), 2, 22), PEERS_GO);
-    assert_int_equal(peers_dial_again(&p, name("z@h"), 3, 33), PEERS_IS_PENDING);
+    assert_int_equal(peers_redial(&p, name("z@h"), 2, 22), PEERS_GO);
+    assert_int_equal(peers_redial(&p, name("z@h"), 3, 33), PEERS_IS_PENDING);
     assert_int_equal(peers_dial(&p, name("z@h"), 3, 33), PEERS_IS_UP);
-    assert_true(peers_wants(&p, name("z@h"), 2) && peers_proven(&p, name("z@h"), 2, &old));
+    assert_true(peers_is_current(&p, name("z@h"), 2) && peers_authenticated(&p, name("z@h"), 2, &old));
     assert_int_equal(old, 1);
 
     assert_true(peers_admit(&p)); /* the peer dials, too */
     assert_int_equal(peers_accept(&p, name("z@h"), 4, 44, &abort), HANDSHAKE_OK_SIMULTANEOUS);
     assert_int_equal(abort, 2);
     assert_false(peers_closed(&p, name("z@h"), 2));
-    assert_int_equal(peers_dial_again(&p, name("z@h"), 5, 55), PEERS_IS_PENDING);
-    assert_true(peers_proven(&p, name("z@h"), 4, &old));
+    assert_int_equal(peers_redial(&p, name("z@h"), 5, 55), PEERS_IS_PENDING);
+    assert_true(peers_authenticated(&p, name("z@h"), 4, &old));
     assert_false(peers_closed(&p, name("z@h"), 4)); /* the link has its connection */
     assert_int_equal(p.half_open, 0);
     assert_int_equal(peers_find(&p, name("z@h"))->up, 1);
@@ -134,7 +134,7 @@ static void an_old_connection_ends_before_a_new_one_is_up(void **state)
     assert_int_equal(peers_accept(&p, name("a@h"), 3, 0, &abort), HANDSHAKE_ALIVE);
     assert_int_equal(abort, 2);
     assert_false(peers_closed(&p, name("a@h"), 2));
-    assert_true(peers_proven(&p, name("a@h"), 3, &old));
+    assert_true(peers_authenticated(&p, name("a@h"), 3, &old));
     assert_int_equal(old, 1);
     assert_true(peers_closed(&p, name("a@h"), 1));
     peers_set_up(&p, name("a@h"), 3);
@@ -216,7 +216,7 @@ static const char *const names[2] = {"a@h", "b@h"};
 static bool allowed(void *context, mesh_bytes peer)
 {
     (void)context;
-    return names_full(peer);
+    return names_valid_node(peer);
 }
 
 static bool outstanding(void *peers, uint32_t challenge)
@@ -302,7 +302,7 @@ static enum handshake_event prove(struct world *w, struct conn *c, int n)
 {
     struct end *e = &c->ends[n];
     uint64_t old;
-    if (!peers_proven(&w->peers[n], name(e->handshake.peer), id_of(w, c), &old))
+    if (!peers_authenticated(&w->peers[n], name(e->handshake.peer), id_of(w, c), &old))
         return HANDSHAKE_FAILED;
     if (old) {
         close_end(w, &w->conns[old - 1], n);
@@ -323,9 +323,9 @@ static void handle(struct world *w, struct conn *c, int n, enum handshake_event 
         event = handshake_answer(h, status);
         if (abort)
             close_end(w, &w->conns[abort - 1], n);
-    } else if (event == HANDSHAKE_ASKED) {
-        event = handshake_insist(h, peers_wants(&w->peers[n], name(h->peer), id_of(w, c)));
-    } else if (event == HANDSHAKE_PROVEN) {
+    } else if (event == HANDSHAKE_MUST_CONFIRM) {
+        event = handshake_confirm(h, peers_is_current(&w->peers[n], name(h->peer), id_of(w, c)));
+    } else if (event == HANDSHAKE_AUTHENTICATED) {
         event = prove(w, c, n);
     }
     flush(c, n);

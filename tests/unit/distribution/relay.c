@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "distribution/cursor.h"
-#include "distribution/opening.h"
+#include "distribution/link_request.h"
 #include "system/distribution/link.h"
 #include "unit/check.h"
 
@@ -56,8 +56,8 @@ static void accept_pair(struct relay *r, enum relay_way way)
 /* A dialler writes its challenge reply and its opening packet together. */
 static void inspect(struct relay *r, enum relay_way way, uint8_t *bytes, size_t len)
 {
-    static const uint8_t taken[] = {0, 0, 0, FRAME_TAKEN_BYTES - 4, 1};
-    if (len == REPLY_BYTES + OPENING_BYTES && bytes[2] == 'r')
+    static const uint8_t taken[] = {0, 0, 0, FRAME_ACK_BYTES - 4, 1};
+    if (len == REPLY_BYTES + LINK_REQUEST_BYTES && bytes[2] == 'r')
         wire_put_u16(bytes + len - 2, r->ports[way == RELAY_FORTH ? RELAY_BACK : RELAY_FORTH]);
     r->acknowledgements += memmem(bytes, len, taken, sizeof taken) != NULL;
 }
@@ -67,7 +67,7 @@ static void fire(struct relay *r, struct relay_pair *p)
     r->armed = false;
     memcpy(r->stalls, r->fault.stalls, sizeof r->stalls);
     reset_end(&p->fds[1]);
-    if (!r->fault.spares_dialler)
+    if (!r->fault.buffer_pool_dialler)
         reset_end(&p->fds[0]);
 }
 

@@ -17,7 +17,7 @@ enum { RELAY_PAIRS_MAX = 16 };
 /* A reset that waits for its byte. Only connections that are accepted after relay_arm count. */
 struct relay_fault {
     size_t after_bytes;        /* forwarded, in both directions together */
-    bool spares_dialler;       /* the dialler's end stays open and silent, as when its RST is lost */
+    bool buffer_pool_dialler;  /* the dialler's end stays open and silent, as when its RST is lost */
     bool stalls[RELAY_WAYS];   /* from the reset on, dials of this way connect and get no answer */
     bool resets_present_first; /* the connections that exist are reset at once */
 };

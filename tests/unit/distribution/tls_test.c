@@ -8,8 +8,8 @@
 
 #include <openssl/ssl.h>
 
+#include "distribution/channel_io.h"
 #include "distribution/flags.h"
-#include "distribution/line_io.h"
 #include "node/node.h"
 #include "term/wire.h"
 #include "unit/check.h"
@@ -79,7 +79,7 @@ static void everything_arrives(void **state)
     net_link_release(to_a);
     struct net_stats stats;
     net_read_stats(b.net, &stats);
-    assert_true(stats.agains > 0);
+    assert_true(stats.resumptions > 0);
     assert_int_equal(party_count(&a, &a.downs) + party_count(&b, &b.downs), 0);
     stop_both();
     assert_int_equal(a.disorder + b.disorder, 0);
@@ -207,7 +207,7 @@ static void assert_no_start(const char *cert, const char *key, const char *ca, c
     char paths[3][CERTIFICATES_PATH];
     const struct credentials_files files = {certificates_path(cert, paths[0]), certificates_path(key, paths[1]),
                                             certificates_path(ca, paths[2])};
-    struct credentials_trouble trouble;
+    struct credentials_error trouble;
     struct credentials *c;
     assert_int_equal(credentials_create(&files, mesh_str("127.0.0.1"), &c, &trouble), MESH_EINVAL);
     if (strstr(trouble.text, why) == NULL)

@@ -1,5 +1,5 @@
 /* Messages that were cut off become terms again, wherever that was, and say who waits. */
-#include "distribution/stump.h"
+#include "distribution/truncated.h"
 
 #include "unit/distribution/recorded.h"
 
@@ -19,7 +19,7 @@ static const char *mended(const mesh_buf *whole, size_t control, size_t len)
     mesh_buf out;
     mesh_buf_init(&out);
     uint8_t *cut = exact_copy(whole->data, len);
-    assert_int_equal(stump_mend((mesh_bytes){cut, len}, "toobig", &out), MESH_OK);
+    assert_int_equal(truncated_repair((mesh_bytes){cut, len}, "toobig", &out), MESH_OK);
     free(cut);
     assert_true(out.len > control);
     assert_memory_equal(out.data, whole->data, control);
@@ -65,7 +65,7 @@ static void without_its_control_term_it_is_nothing(void **state)
     append(&whole, "{6, :from, :\"\", :name}");
     for (size_t len = 0; len < whole.len; len++) {
         uint8_t *cut = exact_copy(whole.data, len);
-        assert_int_equal(stump_mend((mesh_bytes){cut, len}, "toobig", &out), MESH_EBADTERM);
+        assert_int_equal(truncated_repair((mesh_bytes){cut, len}, "toobig", &out), MESH_EBADTERM);
         assert_int_equal(out.len, 0);
         free(cut);
     }

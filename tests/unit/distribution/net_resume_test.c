@@ -5,7 +5,7 @@
 #include <unistd.h>
 
 #include "distribution/flags.h"
-#include "distribution/opening.h"
+#include "distribution/link_request.h"
 #include "node/node.h"
 #include "system/distribution/link.h"
 #include "unit/check.h"
@@ -37,7 +37,7 @@ static uint64_t agains_of(struct party *p)
 {
     struct net_stats stats;
     net_read_stats(p->net, &stats);
-    return stats.agains;
+    return stats.resumptions;
 }
 
 /* ---- under load -------------------------------------------------------------------------------------------------- */
@@ -148,10 +148,10 @@ static void shake_hands(struct link *raw, int listener, uint32_t creation, uint6
 }
 
 /* What a node says first on a connection that it has dialled. */
-static struct opening hear_opening(struct link *raw)
+static struct link_request hear_opening(struct link *raw)
 {
-    uint8_t bytes[OPENING_BYTES];
-    struct opening opening;
+    uint8_t bytes[LINK_REQUEST_BYTES];
+    struct link_request opening;
     size_t have = raw->left.len < sizeof bytes ? raw->left.len : sizeof bytes;
     if (have > 0)
         memcpy(bytes, raw->left.data, have);
@@ -161,7 +161,7 @@ static struct opening hear_opening(struct link *raw)
         have += (size_t)n;
     }
     mesh_bytes in = {bytes, sizeof bytes};
-    assert_int_equal(opening_read(&in, &opening), OPENING_READ);
+    assert_int_equal(link_request_read(&in, &opening), LINK_REQUEST_READ);
     return opening;
 }
 
@@ -179,12 +179,12 @@ static int dial_raw(void)
     return listener;
 }
 
-static int be_dialled(struct link *raw, struct opening *opening)
+static int be_dialled(struct link *raw, struct link_request *opening)
 {
     const int listener = dial_raw();
-    shake_hands(raw, listener, 7, DIST_MESH | DIST_LASTS);
+    shake_hands(raw, listener, 7, DIST_MESH | DIST_RESUME);
     *opening = hear_opening(raw);
-    assert_true(opening->begins);
+    assert_true(opening->is_new);
     assert_int_equal(opening->port, net_port(b.net));
     party_await(&b, &b.ups, 1);
     return listener;
@@ -194,7 +194,7 @@ static void who_refuses_is_down_at_once(void **state)
 {
     (void)state;
     static struct link raw;
-    struct opening opening;
+    struct link_request opening;
     const int listener = be_dialled(&raw, &opening);
     close(listener);
     link_close(&raw);
@@ -222,7 +222,7 @@ static void a_dial_without_an_answer_gets_a_second(void **state)
 {
     (void)state;
     static struct link raw, filler;
-    struct opening opening;
+    struct link_request opening;
     silence_ms = 2 * WAIT_MS;
     const int listener = be_dialled(&raw, &opening);
     silence_ms = 1000;
@@ -243,7 +243,7 @@ static void who_is_silent_on_any_connection_is_down(void **state)
 {
     (void)state;
     static struct link raw;
-    struct opening opening;
+    struct link_request opening;
     const int listener = be_dialled(&raw, &opening);
     const uint64_t before = party_now_ms();
     link_close(&raw);
@@ -269,9 +269,9 @@ static void a_break_after_silence_is_an_end(void **state)
     enum { TICKS = 3 }; /* a quarter of the time each */
     (void)state;
     static struct link raw;
-    struct opening opening;
+    struct link_request opening;
     struct net_stats stats;
-    uint8_t ticks[TICKS * FRAME_TAKEN_BYTES];
+    uint8_t ticks[TICKS * FRAME_ACK_BYTES];
     const int listener = be_dialled(&raw, &opening);
     assert_int_equal(recv(raw.fd, ticks, sizeof ticks, MSG_WAITALL), (ssize_t)sizeof ticks);
     link_close(&raw);
@@ -286,12 +286,12 @@ static void another_creation_is_another_link(void **state)
 {
     (void)state;
     static struct link raw;
-    struct opening first, second;
+    struct link_request first, second;
     const int listener = be_dialled(&raw, &first);
     link_close(&raw);
-    shake_hands(&raw, listener, 8, DIST_MESH | DIST_LASTS);
+    shake_hands(&raw, listener, 8, DIST_MESH | DIST_RESUME);
     second = hear_opening(&raw);
-    assert_true(second.begins);
+    assert_true(second.is_new);
     assert_int_not_equal(first.link, second.link);
     party_await(&b, &b.ups, 2);
     assert_int_equal(party_count(&b, &b.downs), 1);
@@ -307,14 +307,14 @@ static void nonsense_ends_the_link(void **state)
 {
     (void)state;
     static struct link raw;
-    struct opening first, second;
-    uint8_t taken[FRAME_TAKEN_BYTES];
+    struct link_request first, second;
+    uint8_t taken[FRAME_ACK_BYTES];
     const int listener = be_dialled(&raw, &first);
     link_close(&raw);
-    shake_hands(&raw, listener, 7, DIST_MESH | DIST_LASTS);
+    shake_hands(&raw, listener, 7, DIST_MESH | DIST_RESUME);
     second = hear_opening(&raw);
-    assert_true(!second.begins && second.link == first.link && second.taken == 0);
-    frame_put_taken(taken, 1000);
+    assert_true(!second.is_new && second.link == first.link && second.received == 0);
+    frame_put_ack(taken, 1000);
     assert_int_equal(send(raw.fd, taken, sizeof taken, MSG_NOSIGNAL), (ssize_t)sizeof taken);
     party_await(&b, &b.downs, 1);
     assert_int_equal(party_reason(&b).why, NET_REFUSED);

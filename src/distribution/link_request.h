@@ -6,33 +6,33 @@
  *
  * received counts the bytes of packets that the sender has received on the link, and port is its listening port. n is
  * 15; later versions may append fields. All numbers are big-endian. The functions are pure and thread-safe. */
-#ifndef DISTRIBUTION_OPENING_H
-#define DISTRIBUTION_OPENING_H
+#ifndef DISTRIBUTION_LINK_REQUEST_H
+#define DISTRIBUTION_LINK_REQUEST_H
 
 #include <stdbool.h>
 #include <stdint.h>
 
 #include <mesh/bytes.h>
 
-#define OPENING_BYTES 19u
-#define OPENING_MAX_BYTES 256u /* allows for later versions */
+#define LINK_REQUEST_BYTES 19u
+#define LINK_REQUEST_MAX_BYTES 256u /* allows for later versions */
 
-struct opening {
-    bool begins;
+struct link_request {
+    bool is_new;
     uint32_t link;
-    uint64_t taken;
+    uint64_t received;
     uint16_t port;
 };
 
-enum opening_state {
-    OPENING_MORE, /* more input is needed */
-    OPENING_READ,
-    OPENING_BAD,
+enum link_request_state {
+    LINK_REQUEST_MORE, /* more input is needed */
+    LINK_REQUEST_READ,
+    LINK_REQUEST_BAD,
 };
 
-void opening_put(uint8_t to[OPENING_BYTES], const struct opening *opening);
+void link_request_put(uint8_t to[LINK_REQUEST_BYTES], const struct link_request *link_request);
 
 /* Parses a request at the start of *in, and on success advances *in past it. */
-enum opening_state opening_read(mesh_bytes *in, struct opening *out);
+enum link_request_state link_request_read(mesh_bytes *in, struct link_request *out);
 
 #endif

@@ -1,48 +1,48 @@
 /* Repair of a truncated message: descends past the complete elements to the truncated one, then closes every open
  * container. */
-#include "distribution/stump.h"
+#include "distribution/truncated.h"
 
 #include <mesh/error.h>
 
 #include "term/head.h"
 
-enum { STUMP_LEVELS = 8, STUMP_CHILDREN = 64 }; /* deeper or wider terms are replaced as a whole */
+enum { TRUNCATED_LEVELS = 8, TRUNCATED_CHILDREN = 64 }; /* deeper or wider terms are replaced as a whole */
 
 /* A container with missing elements. */
-struct stump_level {
+struct truncated_level {
     const uint8_t *at; /* its first byte */
     bool is_map;
     uint32_t count; /* pairs, for a map */
     uint64_t left;  /* missing elements, excluding a truncated child with its own level */
 };
 
-struct stump_levels {
-    struct stump_level list[STUMP_LEVELS];
+struct truncated_levels {
+    struct truncated_level list[TRUNCATED_LEVELS];
     size_t count;
 };
 
 /* Advances *at past complete elements. Returns true if it has entered a truncated container as a new level. */
-static bool stump_descend(struct stump_levels *levels, const uint8_t **at, const uint8_t *end)
+static bool truncated_descend(struct truncated_levels *levels, const uint8_t **at, const uint8_t *end)
 {
     struct head h;
-    struct stump_level *level = levels->count > 0 ? &levels->list[levels->count - 1] : NULL;
+    struct truncated_level *level = levels->count > 0 ? &levels->list[levels->count - 1] : NULL;
     while (level != NULL && level->left > 0 && head_skip(at, end) == MESH_OK)
         level->left--;
     if (level != NULL && level->left == 0) /* nothing is missing */
         return false;
-    if (levels->count == STUMP_LEVELS || head_read(*at, end, &h) != MESH_OK || head_children(&h) == 0 ||
-        head_children(&h) > STUMP_CHILDREN)
+    if (levels->count == TRUNCATED_LEVELS || head_read(*at, end, &h) != MESH_OK || head_children(&h) == 0 ||
+        head_children(&h) > TRUNCATED_CHILDREN)
         return false;
     if (level != NULL)
         level->left--;
-    levels->list[levels->count++] =
-        (struct stump_level){.at = *at, .is_map = h.type == MESH_TYPE_MAP, .count = h.count, .left = head_children(&h)};
+    levels->list[levels->count++] = (struct truncated_level){
+        .at = *at, .is_map = h.type == MESH_TYPE_MAP, .count = h.count, .left = head_children(&h)};
     *at = h.next;
     return true;
 }
 
 /* Completes a container at the end of out, whose first byte is at offset `start`. */
-static int stump_close(const struct stump_level *level, size_t start, const char *atom, mesh_buf *out)
+static int truncated_close(const struct truncated_level *level, size_t start, const char *atom, mesh_buf *out)
 {
     uint64_t atoms = level->is_map ? level->left % 2 : level->left; /* a key without its value gets a placeholder */
     int rc = MESH_OK;
@@ -53,21 +53,21 @@ static int stump_close(const struct stump_level *level, size_t start, const char
     return rc;
 }
 
-int stump_mend(mesh_bytes stump, const char *atom, mesh_buf *out)
+int truncated_repair(mesh_bytes prefix, const char *atom, mesh_buf *out)
 {
-    const uint8_t *data = stump.data, *end = data + stump.len, *at = data;
-    struct stump_levels levels = {.count = 0};
-    if (stump.len == 0 || head_skip(&at, end) != MESH_OK)
+    const uint8_t *data = prefix.data, *end = data + prefix.len, *at = data;
+    struct truncated_levels levels = {.count = 0};
+    if (prefix.len == 0 || head_skip(&at, end) != MESH_OK)
         return MESH_EBADTERM;
-    while (stump_descend(&levels, &at, end))
+    while (truncated_descend(&levels, &at, end))
         ;
     const size_t before = out->len;
     int rc = mesh_buf_append(out, data, (size_t)(at - data));
     if (rc == MESH_OK && levels.count == 0)
         rc = mesh_put_atom(out, mesh_str(atom));
     while (levels.count > 0 && rc == MESH_OK) {
-        const struct stump_level *level = &levels.list[--levels.count];
-        rc = stump_close(level, before + (size_t)(level->at - data), atom, out);
+        const struct truncated_level *level = &levels.list[--levels.count];
+        rc = truncated_close(level, before + (size_t)(level->at - data), atom, out);
     }
     return rc;
 }

@@ -2,12 +2,12 @@
  * caller. This turns the prefix into a valid control tuple and message: missing or truncated elements become a
  * placeholder atom, and maps lose their missing keys. The normal parsers can then find the caller to notify. Pure and
  * thread-safe. */
-#ifndef DISTRIBUTION_STUMP_H
-#define DISTRIBUTION_STUMP_H
+#ifndef DISTRIBUTION_TRUNCATED_H
+#define DISTRIBUTION_TRUNCATED_H
 
 #include <mesh/term.h>
 
 /* Appends both terms to out. Returns MESH_EBADTERM if even the control tuple is incomplete, or MESH_ENOMEM. */
-int stump_mend(mesh_bytes stump, const char *atom, mesh_buf *out);
+int truncated_repair(mesh_bytes prefix, const char *atom, mesh_buf *out);
 
 #endif

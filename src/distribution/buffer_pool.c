@@ -1,19 +1,19 @@
 /* Pool of free blocks for large messages, which avoids page faults on fresh memory. */
-#include "distribution/spares.h"
+#include "distribution/buffer_pool.h"
 
 #include <malloc.h>
 
 /* The block's usable size, which may exceed its length. */
-static size_t spares_room_of(struct block *block)
+static size_t buffer_pool_capacity_of(struct block *block)
 {
     return malloc_usable_size(block) - sizeof *block;
 }
 
-struct block *spares_take(struct spares *s, size_t len)
+struct block *buffer_pool_take(struct buffer_pool *s, size_t len)
 {
-    if (s == NULL || len < SPARES_LEAST_BYTES)
+    if (s == NULL || len < BUFFER_POOL_MIN_BYTES)
         return NULL;
-    s->wanted = true;
+    s->requested = true;
     for (uint32_t i = 0; i < s->count; i++) {
         struct block *block = s->list[i];
         if (block->len < len || block->len - len > len / 2)
@@ -25,10 +25,10 @@ struct block *spares_take(struct spares *s, size_t len)
     return NULL;
 }
 
-void spares_leave(struct spares *s, struct block *block)
+void buffer_pool_release(struct buffer_pool *s, struct block *block)
 {
-    const size_t size = s != NULL && block->len >= SPARES_LEAST_BYTES ? spares_room_of(block) : 0;
-    if (size == 0 || s->count == SPARES_MAX || size > SPARES_BYTES - s->bytes || !block_is_unique(block)) {
+    const size_t size = s != NULL && block->len >= BUFFER_POOL_MIN_BYTES ? buffer_pool_capacity_of(block) : 0;
+    if (size == 0 || s->count == BUFFER_POOL_MAX || size > BUFFER_POOL_BYTES - s->bytes || !block_is_unique(block)) {
         block_release(block);
         return;
     }
@@ -37,9 +37,9 @@ void spares_leave(struct spares *s, struct block *block)
     s->bytes += size;
 }
 
-struct block *spares_trim(struct block *block, size_t len)
+struct block *buffer_pool_trim(struct block *block, size_t len)
 {
-    if (len < SPARES_LEAST_BYTES || block->len - len > len / 2) {
+    if (len < BUFFER_POOL_MIN_BYTES || block->len - len > len / 2) {
         struct block *exact = block_resize(block, len);
         block = exact != NULL ? exact : block;
     }
@@ -47,14 +47,14 @@ struct block *spares_trim(struct block *block, size_t len)
     return block;
 }
 
-void spares_look(struct spares *s)
+void buffer_pool_expire(struct buffer_pool *s)
 {
-    if (!s->wanted)
-        spares_fini(s);
-    s->wanted = false;
+    if (!s->requested)
+        buffer_pool_fini(s);
+    s->requested = false;
 }
 
-void spares_fini(struct spares *s)
+void buffer_pool_fini(struct buffer_pool *s)
 {
     while (s->count > 0)
         block_release(s->list[--s->count]);

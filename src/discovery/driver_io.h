@@ -3,8 +3,8 @@
  *
  * A strategy calls driver_hold before it opens a handle, and driver_release when that has closed. driver_close closes
  * the timer and the strategy's handles. After the last has closed, the strategy is freed and `stopped` is called. */
-#ifndef DISCOVERY_DRIVE_IO_H
-#define DISCOVERY_DRIVE_IO_H
+#ifndef DISCOVERY_DRIVER_IO_H
+#define DISCOVERY_DRIVER_IO_H
 
 #include <uv.h>
 
@@ -12,7 +12,7 @@
 #include "discovery/source.h"
 #include "discovery/strategy.h"
 
-struct drive_ops {
+struct driver_ops {
     /* Performs ACTION_SEND or ACTION_QUERY. NULL if the source produces neither. */
     void (*perform)(struct discovery *d, const struct source_action *action);
 
@@ -22,43 +22,43 @@ struct drive_ops {
 
 /* The first member of each running strategy, which is a single heap allocation. */
 struct discovery {
-    const struct drive_ops *ops;
+    const struct driver_ops *ops;
     struct discovery_env env; /* env.node is NULL */
     struct source *source;
     uv_timer_t timer;
     unsigned handles; /* not closed yet */
     bool stopping;
-    bool heard; /* env.ready has been called */
+    bool ready; /* env.ready has been called */
     void (*stopped)(void *context);
     void *stopped_context;
 };
 
 /* Returns a copy of env with the default random source filled in. */
-struct discovery_env drive_env(const struct discovery_env *env);
+struct discovery_env driver_env(const struct discovery_env *env);
 
 /* Describes an error from creating a source in *reason, and returns it. */
-int drive_refuse(const char *strategy, const struct discovery_env *env, int error, struct discovery_reason *reason);
+int driver_fail(const char *strategy, const struct discovery_env *env, int error, struct discovery_reason *reason);
 
 /* Initializes a zeroed d on env's loop, and takes ownership of the source, which first runs in the next iteration. */
-void drive_open(struct discovery *d, const struct drive_ops *ops, const struct discovery_env *env,
-                struct source *source);
+void driver_open(struct discovery *d, const struct driver_ops *ops, const struct discovery_env *env,
+                 struct source *source);
 
 /* The loop's time, which is the source's clock. */
-uint64_t drive_now_ms(const struct discovery *d);
+uint64_t driver_now_ms(const struct discovery *d);
 
 /* Schedules the source for the next loop iteration, after it was given input. Repeated calls are coalesced. */
-void drive_soon(struct discovery *d);
+void driver_schedule(struct discovery *d);
 
-static inline void drive_hold(struct discovery *d)
+static inline void driver_hold(struct discovery *d)
 {
     d->handles++;
 }
 
 /* May free d. */
-void drive_release(struct discovery *d);
+void driver_release(struct discovery *d);
 
 /* The `stop` and `counts` functions of every strategy; see strategy.h. */
-void drive_close(struct discovery *d, void (*stopped)(void *context), void *context);
-size_t drive_counts(const struct discovery *d, struct discovery_count *out, size_t max);
+void driver_close(struct discovery *d, void (*stopped)(void *context), void *context);
+size_t driver_counts(const struct discovery *d, struct discovery_count *out, size_t max);
 
 #endif

@@ -1,43 +1,43 @@
 /* When a link may be left alone for a moment. */
-#include "distribution/patience.h"
+#include "distribution/read_delay.h"
 
 #include <stdatomic.h>
 
 #include "unit/check.h"
 
-enum { MANY = 4 * PATIENCE_LEAST };
+enum { MANY = 4 * READ_DELAY_MIN_MESSAGES };
 
 /* A link that brings so many messages in a millisecond, for so many who had waited long. */
-static bool look(struct patience *p, uint32_t messages, uint32_t waited)
+static bool look(struct read_delay *p, uint32_t messages, uint32_t waited)
 {
-    p->told += messages;
-    atomic_fetch_add(&p->waited, waited);
-    return patience_look(p, p->looked_ms + 1);
+    p->messages += messages;
+    atomic_fetch_add(&p->slow_replies, waited);
+    return read_delay_should_pause(p, p->checked_ms + 1);
 }
 
 static void only_where_nearly_all_have_waited(void **state)
 {
-    struct patience p = {.told = 0};
+    struct read_delay p = {.messages = 0};
     (void)state;
     assert_false(look(&p, 0, 0));
     assert_true(look(&p, MANY, MANY));
     assert_true(look(&p, MANY, MANY * 3 / 4));
     assert_false(look(&p, MANY, MANY * 3 / 4 - 1));
-    assert_false(look(&p, PATIENCE_LEAST - 1, PATIENCE_LEAST - 1)); /* it is not worth it */
-    assert_true(look(&p, PATIENCE_LEAST, PATIENCE_LEAST));
+    assert_false(look(&p, READ_DELAY_MIN_MESSAGES - 1, READ_DELAY_MIN_MESSAGES - 1)); /* it is not worth it */
+    assert_true(look(&p, READ_DELAY_MIN_MESSAGES, READ_DELAY_MIN_MESSAGES));
     assert_false(look(&p, 0, 0));
 }
 
 /* Within a millisecond the answer stays, and what comes counts for the next one. */
 static void a_millisecond_at_a_time(void **state)
 {
-    struct patience p = {.told = 0};
+    struct read_delay p = {.messages = 0};
     (void)state;
     assert_true(look(&p, MANY, MANY));
-    p.told += MANY;
-    assert_true(patience_look(&p, p.looked_ms));
+    p.messages += MANY;
+    assert_true(read_delay_should_pause(&p, p.checked_ms));
     assert_false(look(&p, 0, 0));
-    assert_false(patience_look(&p, p.looked_ms));
+    assert_false(read_delay_should_pause(&p, p.checked_ms));
 }
 
 /* ---- answers that are followed ---- */
@@ -51,49 +51,49 @@ static mesh_term alias(mesh_buf *buf, uint32_t number)
 }
 
 /* An answer of which its caller hears after so long, and the next look. */
-static bool answer(struct patience *p, uint32_t number, uint64_t ns)
+static bool answer(struct read_delay *p, uint32_t number, uint64_t ns)
 {
     mesh_buf buf;
     const mesh_term ref = alias(&buf, number);
-    patience_answer(p, ref);
-    p->answered_ns -= ns;
-    patience_heard(p, ref);
+    read_delay_note_reply(p, ref);
+    p->replied_ns -= ns;
+    read_delay_note_demonitor(p, ref);
     mesh_buf_fini(&buf);
     return look(p, MANY, 0);
 }
 
 static void callers_there_who_hear_late_are_in_no_hurry(void **state)
 {
-    struct patience p = {.told = 0};
-    const uint64_t late_ns = PATIENCE_LONG_NS + PATIENCE_MS * UINT64_C(1000000);
+    struct read_delay p = {.messages = 0};
+    const uint64_t late_ns = READ_DELAY_SLOW_NS + READ_DELAY_MS * UINT64_C(1000000);
     (void)state;
     assert_false(answer(&p, 1, 0));
     assert_true(answer(&p, 2, late_ns));
     assert_true(look(&p, MANY, 0));
-    assert_false(look(&p, PATIENCE_LEAST - 1, 0));
+    assert_false(look(&p, READ_DELAY_MIN_MESSAGES - 1, 0));
     assert_false(answer(&p, 3, 0));
 }
 
 /* One at a time, until its own caller has heard; a caller that never says so is forgotten. */
 static void one_answer_is_followed(void **state)
 {
-    struct patience p = {.told = 0};
+    struct read_delay p = {.messages = 0};
     mesh_buf bufs[2];
     const mesh_term first = alias(&bufs[0], 1), second = alias(&bufs[1], 2);
     (void)state;
     assert_true(answer(&p, 3, UINT64_C(1000000000)));
-    patience_answer(&p, first);
-    patience_answer(&p, second);
-    p.answered_ns = 0;
-    patience_heard(&p, second);
-    for (int ms = 1; ms < PATIENCE_LOST_MS; ms++)
+    read_delay_note_reply(&p, first);
+    read_delay_note_reply(&p, second);
+    p.replied_ns = 0;
+    read_delay_note_demonitor(&p, second);
+    for (int ms = 1; ms < READ_DELAY_SAMPLE_TIMEOUT_MS; ms++)
         assert_true(look(&p, MANY, 0));
     assert_false(look(&p, MANY, 0));
-    patience_heard(&p, first); /* too late to count */
+    read_delay_note_demonitor(&p, first); /* too late to count */
     assert_false(look(&p, MANY, 0));
-    patience_answer(&p, second);
-    p.answered_ns = 0;
-    patience_heard(&p, second);
+    read_delay_note_reply(&p, second);
+    p.replied_ns = 0;
+    read_delay_note_demonitor(&p, second);
     assert_true(look(&p, MANY, 0));
     mesh_buf_fini(&bufs[0]);
     mesh_buf_fini(&bufs[1]);
