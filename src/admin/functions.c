@@ -82,7 +82,7 @@ static enum spawn_outcome functions_info(void *context, const struct spawn_call 
 
 /* ---- capabilities ------------------------------------------------------------------------------------------------ */
 
-static int functions_put_capability(mesh_buf *item, const char *name, const struct cluster_sight *s)
+static int functions_put_capability(mesh_buf *item, const char *name, const struct cluster_view *s)
 {
     return mesh_build(item, "%{name: ~s, shards: ~u, strategy: ~a, nodes: ~u, held: ~u, disagree: ~o}", name, s->shards,
                       strategy_of(s->strategy)->name, s->nodes, s->held, s->disagree);
@@ -97,7 +97,7 @@ static int functions_put_capabilities(mesh_buf *result, const mesh_names *names,
     mesh_buf_init(&items);
     mesh_buf_init(&item);
     for (size_t i = 0; i < names->count && rc == MESH_OK; i++) {
-        struct cluster_sight sight;
+        struct cluster_view sight;
         if (!view_sight(node, names->name[i], &sight, NULL))
             continue;
         rc = functions_put_capability(&item, names->name[i], &sight);

@@ -336,7 +336,7 @@ static int jobs_put_nodes(mesh_buf *out, const struct ring *ring, const struct s
     return rc == MESH_OK ? mesh_put_empty(out) : rc;
 }
 
-static enum spawn_outcome jobs_put_ring(const struct ring *ring, const struct cluster_sight *sight, mesh_buf *result)
+static enum spawn_outcome jobs_put_ring(const struct ring *ring, const struct cluster_view *sight, mesh_buf *result)
 {
     mesh_buf nodes, owners;
     mesh_buf_init(&nodes);
@@ -352,7 +352,7 @@ static enum spawn_outcome jobs_put_ring(const struct ring *ring, const struct cl
     return outcome_of(rc, result);
 }
 
-static enum spawn_outcome jobs_put_leave(const struct ring *ring, const struct cluster_sight *sight, const char *node,
+static enum spawn_outcome jobs_put_leave(const struct ring *ring, const struct cluster_view *sight, const char *node,
                                          mesh_buf *result)
 {
     const mesh_term no_reason = {NULL, 0, NULL};
@@ -376,7 +376,7 @@ static enum spawn_outcome jobs_put_leave(const struct ring *ring, const struct c
 }
 
 /* The ring that a capability has, to be released; NULL: it has none, and result says so. */
-static struct ring *jobs_ring_of(struct functions *f, const char *capability, struct cluster_sight *sight,
+static struct ring *jobs_ring_of(struct functions *f, const char *capability, struct cluster_view *sight,
                                  mesh_buf *result)
 {
     struct ring *ring = NULL;
@@ -393,7 +393,7 @@ static struct ring *jobs_ring_of(struct functions *f, const char *capability, st
 static enum spawn_outcome jobs_do_ring(struct functions *f, mesh_term args, mesh_buf *result)
 {
     struct name_argument name;
-    struct cluster_sight sight;
+    struct cluster_view sight;
     if (!arguments_name(args, &name))
         return outcome_badarg(result);
     struct ring *ring = jobs_ring_of(f, name.text, &sight, result);
@@ -407,7 +407,7 @@ static enum spawn_outcome jobs_do_ring(struct functions *f, mesh_term args, mesh
 static enum spawn_outcome jobs_do_leave(struct functions *f, mesh_term args, mesh_buf *result)
 {
     struct name_argument name, node;
-    struct cluster_sight sight;
+    struct cluster_view sight;
     if (!arguments_name_node(args, &name, &node))
         return outcome_badarg(result);
     struct ring *ring = jobs_ring_of(f, name.text, &sight, result);

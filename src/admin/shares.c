@@ -6,7 +6,7 @@
 #include "base/alloc.h"
 
 /* The ring of all nodes but one; they keep their order. */
-static int shares_make_without(const struct ring *ring, const struct cluster_sight *sight, size_t leaver,
+static int shares_make_without(const struct ring *ring, const struct cluster_view *sight, size_t leaver,
                                struct ring **out)
 {
     size_t count = ring_nodes(ring), n = 0;
@@ -24,7 +24,7 @@ static int shares_make_without(const struct ring *ring, const struct cluster_sig
     return rc;
 }
 
-int shares_without(const struct ring *ring, const struct cluster_sight *sight, size_t leaver, struct share *shares,
+int shares_without(const struct ring *ring, const struct cluster_view *sight, size_t leaver, struct share *shares,
                    uint32_t *moved)
 {
     struct ring *rest;

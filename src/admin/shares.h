@@ -14,7 +14,7 @@ struct share {
  * how many shards get another owner. sight: how the ring was made. MESH_EINVAL: the ring has no other node, or the
  * program's own function is not here, or gives what it may not; MESH_ENOMEM. After an error nothing is changed.
  * Builds a ring, which costs some 10 ms with 1,000 nodes. */
-int shares_without(const struct ring *ring, const struct cluster_sight *sight, size_t leaver, struct share *shares,
+int shares_without(const struct ring *ring, const struct cluster_view *sight, size_t leaver, struct share *shares,
                    uint32_t *moved);
 
 #endif

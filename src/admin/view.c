@@ -12,7 +12,7 @@ int view_names(struct mesh_node *node, mesh_names **names)
                                     : capabilities_names(&node->capabilities, names);
 }
 
-bool view_sight(struct mesh_node *node, const char *capability, struct cluster_sight *sight, struct ring **ring)
+bool view_sight(struct mesh_node *node, const char *capability, struct cluster_view *sight, struct ring **ring)
 {
     if (node->membership != NULL)
         return membership_placement(node->membership, capability, sight, ring);
@@ -21,7 +21,7 @@ bool view_sight(struct mesh_node *node, const char *capability, struct cluster_s
     if (own == NULL)
         return false;
     *sight =
-        (struct cluster_sight){.strategy = strategy, .shards = ring_shards(own), .nodes = 1, .held = ring_shards(own)};
+        (struct cluster_view){.strategy = strategy, .shards = ring_shards(own), .nodes = 1, .held = ring_shards(own)};
     if (ring != NULL)
         *ring = own;
     else

@@ -11,7 +11,7 @@
 int view_names(struct mesh_node *node, mesh_names **names);
 
 /* How a capability is placed; false: no node has it. ring: NULL, or gets a ring to be released, or NULL. */
-bool view_sight(struct mesh_node *node, const char *capability, struct cluster_sight *sight, struct ring **ring);
+bool view_sight(struct mesh_node *node, const char *capability, struct cluster_view *sight, struct ring **ring);
 
 /* Which node serves an id; without an id, one of those that serve the capability. MESH_ENOCAPABILITY. */
 int view_owner(struct mesh_node *node, const char *capability, mesh_bytes id, char owner[MESH_NAME_SIZE]);

@@ -6,21 +6,21 @@ mesh_sources(
     check.c
     claims.c
     cluster.c
-    echoes.c
+    conflicts.c
+    duplicates.c
     fencing.c
-    founded.c
     grants.c
     handoff.c
-    left.c
-    look.c
+    heal.c
     members.c
     message.c
-    parcel.c
+    migration.c
+    origin.c
+    orphans.c
     partial.c
     plan.c
-    reunion.c
+    query.c
     rings.c
-    rivals.c
     route.c
     shards.c
     tables.c

@@ -93,8 +93,8 @@ void action_send_set(struct cluster *c, uint16_t peer, enum op op, const struct 
     if (op != OP_KEEP && op != OP_LEFT)
         writer_number(&w, F_CLOCK, cluster_clock(c));
     writer_bytes(&w, F_CAP, capability_name(cap));
-    writer_number(&w, F_SHARDS, cap->row_count);
-    writer_set(&w, F_SET, set, cap->row_count);
+    writer_number(&w, F_SHARDS, cap->record_count);
+    writer_set(&w, F_SET, set, cap->record_count);
     if (peer == NOBODY)
         action_broadcast(c, &w);
     else

@@ -14,17 +14,17 @@
 
 static bool backing_applies(const struct cluster *c, uint16_t slot)
 {
-    return c->config.majority_of != 0 && met(c, slot) && c->members[slot].knows & CLUSTER_BACKING &&
+    return c->config.majority_of != 0 && is_ready(c, slot) && c->members[slot].features & CLUSTER_BACKING &&
            !rule_off(c, RULE_BACKING);
 }
 
 static struct backing *backing_of(struct cluster_cap *cap)
 {
-    assert(cap->rows != NULL);
+    assert(cap->records != NULL);
     if (cap->backing == NULL) {
         cap->backing = must_calloc(1, sizeof *cap->backing);
-        cap->backing->reported = must_calloc(cap->row_count, sizeof *cap->backing->reported);
-        for (uint32_t s = 0; s < cap->row_count; s++)
+        cap->backing->reported = must_calloc(cap->record_count, sizeof *cap->backing->reported);
+        for (uint32_t s = 0; s < cap->record_count; s++)
             cap->backing->reported[s] = NOBODY;
     }
     return cap->backing;
@@ -44,8 +44,8 @@ void backing_fini(struct cluster_cap *cap)
 static void backing_send(struct cluster *c, struct cluster_cap *cap, uint16_t slot)
 {
     struct shards set = {NULL, 0, 0};
-    for (uint32_t s = 0; s < cap->row_count; s++)
-        if (cap->rows[s].promise == slot)
+    for (uint32_t s = 0; s < cap->record_count; s++)
+        if (cap->records[s].promise == slot)
             shards_push(&set, s);
     action_send_set(c, slot, OP_BACKS, cap, &set);
     shards_fini(&set);
@@ -54,12 +54,12 @@ static void backing_send(struct cluster *c, struct cluster_cap *cap, uint16_t sl
 void backing_report(struct cluster *c, struct cluster_cap *cap, uint16_t grantee)
 {
     uint64_t affected[CLUSTER_WORDS] = {0};
-    if (c->config.majority_of == 0 || cap->rows == NULL || (!cap->promises_changed && grantee == NOBODY))
+    if (c->config.majority_of == 0 || cap->records == NULL || (!cap->promises_changed && grantee == NOBODY))
         return;
     cap->promises_changed = false;
     uint16_t *reported = backing_of(cap)->reported;
-    for (uint32_t s = 0; s < cap->row_count; s++) {
-        const uint16_t promise = cap->rows[s].promise;
+    for (uint32_t s = 0; s < cap->record_count; s++) {
+        const uint16_t promise = cap->records[s].promise;
         if (reported[s] != promise && reported[s] != NOBODY)
             bit_set(affected, reported[s]);
         if (reported[s] != promise && promise != NOBODY)
@@ -75,14 +75,14 @@ int backing_receive(struct cluster *c, uint16_t slot, const struct cluster_messa
 {
     struct cluster_cap *cap = capability_find(c, message_bytes(m, F_CAP));
     struct shards set = {NULL, 0, 0};
-    if (!backing_applies(c, slot) || cap == NULL || cap->row_count == 0 ||
-        cap->row_count != message_number(m, F_SHARDS))
+    if (!backing_applies(c, slot) || cap == NULL || cap->record_count == 0 ||
+        cap->record_count != message_number(m, F_SHARDS))
         return MESH_OK;
-    const int error = shards_read(message_bytes(m, F_SET), cap->row_count, &set);
+    const int error = shards_read(message_bytes(m, F_SET), cap->record_count, &set);
     if (!error) {
         struct backing *b = backing_of(cap);
         free(b->backed[slot]);
-        b->backed[slot] = must_calloc((cap->row_count + 63) / 64, sizeof(uint64_t));
+        b->backed[slot] = must_calloc((cap->record_count + 63) / 64, sizeof(uint64_t));
         for (uint32_t i = 0; i < set.count; i++)
             bit_set(b->backed[slot], set.at[i]);
         b->check_ms = 0;
@@ -101,7 +101,7 @@ void backing_link_changed(struct cluster *c, uint16_t slot)
             continue;
         free(b->backed[slot]);
         b->backed[slot] = NULL;
-        for (uint32_t s = 0; s < cap->row_count; s++)
+        for (uint32_t s = 0; s < cap->record_count; s++)
             b->reported[s] = b->reported[s] == slot ? NOBODY : b->reported[s];
         b->check_ms = 0;
     }
@@ -118,16 +118,16 @@ static bool backing_release_unbacked(struct cluster *c, struct cluster_cap *cap)
 {
     struct shards lost = {NULL, 0, 0};
     bool incomplete = false;
-    for (uint32_t s = 0; s < cap->row_count; s++) {
+    for (uint32_t s = 0; s < cap->record_count; s++) {
         uint32_t backers = 1;
-        if (cap->rows[s].state != ROW_HELD)
+        if (cap->records[s].state != SHARD_HELD)
             continue;
         for (uint16_t slot = 1; slot < c->member_count; slot++)
-            backers += met(c, slot) && backing_from(c, cap, s, slot);
+            backers += is_ready(c, slot) && backing_from(c, cap, s, slot);
         if (2 * backers <= c->config.majority_of)
             shards_push(&lost, s);
         else
-            incomplete = incomplete || backers <= c->met;
+            incomplete = incomplete || backers <= c->ready;
     }
     if (lost.count > 0) {
         action_note(c, CLUSTER_NOTE_UNBACKED, 0, cap, lost.count, "");
@@ -145,8 +145,8 @@ static void backing_repeat_holds(struct cluster *c, struct cluster_cap *cap)
     struct shards set = {NULL, 0, 0};
     for (uint16_t slot = 1; slot < c->member_count; slot++) {
         shards_clear(&set);
-        for (uint32_t s = 0; backing_applies(c, slot) && s < cap->row_count; s++)
-            if (cap->rows[s].state == ROW_HELD && !backing_from(c, cap, s, slot))
+        for (uint32_t s = 0; backing_applies(c, slot) && s < cap->record_count; s++)
+            if (cap->records[s].state == SHARD_HELD && !backing_from(c, cap, s, slot))
                 shards_push(&set, s);
         action_send_set(c, slot, OP_HOLD, cap, &set);
     }
@@ -169,7 +169,7 @@ static void backing_check(struct cluster *c, struct cluster_cap *cap, struct bac
 
 void backing_run(struct cluster *c, struct cluster_cap *cap)
 {
-    if (c->config.majority_of == 0 || cap->rows == NULL)
+    if (c->config.majority_of == 0 || cap->records == NULL)
         return;
     struct backing *b = backing_of(cap);
     if (c->now_ms >= b->check_ms)

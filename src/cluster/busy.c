@@ -10,62 +10,62 @@
 #include <stdlib.h>
 #include <string.h>
 
-const struct cluster_state busy_nothing = {.epoch = 0};
+const struct cluster_state busy_cancelled = {.epoch = 0};
 
-static bool busy_is(const struct busy *b, const struct cluster_key *key)
+static bool busy_has_key(const struct busy *b, const struct cluster_key *key)
 {
     return b->shard == key->shard && b->module_len == key->module.len && b->id_len == key->id.len &&
            memcmp(b->bytes, key->module.data, key->module.len) == 0 &&
            memcmp(b->bytes + b->module_len, key->id.data, key->id.len) == 0;
 }
 
-struct busy **busy_place(const struct cluster_cap *cap, const struct cluster_key *key)
+struct busy **busy_find(const struct cluster_cap *cap, const struct cluster_key *key)
 {
     if (cap->busy == NULL)
         return NULL;
     struct busy **at = &cap->busy[key->shard % BUSY_BUCKETS];
-    while (*at != NULL && !busy_is(*at, key))
+    while (*at != NULL && !busy_has_key(*at, key))
         at = &(*at)->next;
     return at;
 }
 
-void busy_add(struct cluster_cap *cap, const struct cluster_key *key, uint16_t giver, uint16_t at_node, bool out)
+void busy_add(struct cluster_cap *cap, const struct cluster_key *key, uint16_t source, uint16_t at_node, bool local)
 {
     if (cap->busy == NULL)
         cap->busy = must_calloc(BUSY_BUCKETS, sizeof(struct busy *));
-    struct busy **at = busy_place(cap, key);
+    struct busy **at = busy_find(cap, key);
     if (*at != NULL)
         return;
     struct busy *b = must_calloc(1, sizeof *b + key->module.len + key->id.len);
-    *b = (struct busy){.shard = key->shard, .giver = giver, .at = at_node, .then = NOBODY, .out = out};
+    *b = (struct busy){.shard = key->shard, .source = source, .node = at_node, .second_source = NOBODY, .local = local};
     b->module_len = (uint32_t)key->module.len;
     b->id_len = (uint32_t)key->id.len;
     memcpy(b->bytes, key->module.data, key->module.len);
     memcpy(b->bytes + key->module.len, key->id.data, key->id.len);
-    if (!out)
-        bit_set(b->naming, giver);
+    if (!local)
+        bit_set(b->senders, source);
     *at = b;
-    *(out ? &cap->busy_out : &cap->busy_in) += 1;
+    *(local ? &cap->busy_local : &cap->busy_remote) += 1;
 }
 
-void busy_own(struct cluster_cap *cap, struct busy *b)
+void busy_make_local(struct cluster_cap *cap, struct busy *b)
 {
-    if (b->out || !b->lives)
+    if (b->local || !b->has_twin)
         return;
-    b->then = b->giver;
-    b->then_at = b->at;
-    b->giver = b->at = SELF;
-    b->out = true;
-    b->lives = false;
-    cap->busy_in--;
-    cap->busy_out++;
+    b->second_source = b->source;
+    b->second_node = b->node;
+    b->source = b->node = SELF;
+    b->local = true;
+    b->has_twin = false;
+    cap->busy_remote--;
+    cap->busy_local++;
 }
 
 void busy_remove(struct cluster_cap *cap, struct busy **at)
 {
     struct busy *b = *at;
-    assert((b->out ? cap->busy_out : cap->busy_in) > 0);
-    *(b->out ? &cap->busy_out : &cap->busy_in) -= 1;
+    assert((b->local ? cap->busy_local : cap->busy_remote) > 0);
+    *(b->local ? &cap->busy_local : &cap->busy_remote) -= 1;
     *at = b->next;
     free(b);
 }
@@ -77,12 +77,12 @@ void busy_clear(struct cluster_cap *cap)
             busy_remove(cap, &cap->busy[i]);
 }
 
-uint16_t busy_where(const struct cluster_cap *cap, const struct cluster_key *key)
+uint16_t busy_source(const struct cluster_cap *cap, const struct cluster_key *key)
 {
-    if (cap->busy_in + cap->busy_out == 0)
+    if (cap->busy_remote + cap->busy_local == 0)
         return NOBODY;
-    struct busy **at = busy_place(cap, key);
-    return *at == NULL ? NOBODY : (*at)->out ? SELF : (*at)->giver;
+    struct busy **at = busy_find(cap, key);
+    return *at == NULL ? NOBODY : (*at)->local ? SELF : (*at)->source;
 }
 
 static struct cluster_key busy_key_of(const struct cluster_cap *cap, const struct busy *b)
@@ -93,7 +93,7 @@ static struct cluster_key busy_key_of(const struct cluster_cap *cap, const struc
 }
 
 /* Returns the first slot in the bitmap from `slot` on, or NOBODY. */
-static uint16_t busy_next_of(const uint64_t *members, uint32_t slot)
+static uint16_t busy_next_slot(const uint64_t *members, uint32_t slot)
 {
     for (; slot < CLUSTER_MEMBERS_MAX; slot++) {
         if (members[slot / 64] >> slot % 64 == 0)
@@ -104,59 +104,60 @@ static uint16_t busy_next_of(const uint64_t *members, uint32_t slot)
     return NOBODY;
 }
 
-bool busy_pass(struct cluster *c, struct cluster_cap *cap, struct busy *b, const struct cluster_state *state)
+bool busy_forward(struct cluster *c, struct cluster_cap *cap, struct busy *b, const struct cluster_state *state)
 {
     const struct cluster_key key = busy_key_of(cap, b);
-    uint16_t first = busy_next_of(b->waiting, 0);
-    for (uint16_t slot = first; slot != NOBODY; slot = busy_next_of(b->waiting, slot + 1U))
+    uint16_t first = busy_next_slot(b->receivers, 0);
+    for (uint16_t slot = first; slot != NOBODY; slot = busy_next_slot(b->receivers, slot + 1U))
         handoff_add_busy(c, cap, &key, state, slot);
-    memset(b->waiting, 0, sizeof b->waiting);
+    memset(b->receivers, 0, sizeof b->receivers);
     return first != NOBODY;
 }
 
-bool busy_comes_by(struct busy *b, uint16_t slot, const struct cluster_state *state)
+bool busy_ends_wait(struct busy *b, uint16_t slot, const struct cluster_state *state)
 {
-    const bool named = bit_get(b->naming, slot);
-    bit_clear(b->naming, slot);
-    const uint16_t other = busy_next_of(b->naming, 0);
-    if (b->giver == slot && state->epoch == 0 && other != NOBODY)
-        b->giver = other;
-    return b->giver == slot || (named && state->epoch != 0);
+    const bool handle = bit_get(b->senders, slot);
+    bit_clear(b->senders, slot);
+    const uint16_t other = busy_next_slot(b->senders, 0);
+    if (b->source == slot && state->epoch == 0 && other != NOBODY)
+        b->source = other;
+    return b->source == slot || (handle && state->epoch != 0);
 }
 
 /* Cancels the peer's wait for this process, if it waits. */
-static void busy_send_not(struct cluster *c, struct cluster_cap *cap, struct busy *b, uint16_t slot)
+static void busy_cancel(struct cluster *c, struct cluster_cap *cap, struct busy *b, uint16_t slot)
 {
     const struct cluster_key key = busy_key_of(cap, b);
-    if (bit_get(b->waiting, slot))
-        handoff_add_busy(c, cap, &key, &busy_nothing, slot); /* ahead, or the snapshot could overtake it */
-    bit_clear(b->waiting, slot);
+    if (bit_get(b->receivers, slot))
+        handoff_add_busy(c, cap, &key, &busy_cancelled, slot); /* ahead, or the snapshot could overtake it */
+    bit_clear(b->receivers, slot);
 }
 
-static void busy_stays(struct cluster *c, struct cluster_cap *cap, struct busy *b)
+static void busy_cancel_all(struct cluster *c, struct cluster_cap *cap, struct busy *b)
 {
-    for (uint16_t slot = busy_next_of(b->waiting, 0); slot != NOBODY; slot = busy_next_of(b->waiting, slot + 1U))
-        busy_send_not(c, cap, b, slot);
+    for (uint16_t slot = busy_next_slot(b->receivers, 0); slot != NOBODY;
+         slot = busy_next_slot(b->receivers, slot + 1U))
+        busy_cancel(c, cap, b, slot);
 }
 
 /* The shard is granted to a peer, which becomes the receiver of its busy processes that have none. */
 void busy_redirect(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t to)
 {
-    if (cap->busy_out + cap->busy_in == 0)
+    if (cap->busy_local + cap->busy_remote == 0)
         return;
     for (struct busy *b = cap->busy[shard % BUSY_BUCKETS]; b != NULL; b = b->next)
-        if (b->shard == shard && met(c, to) && busy_next_of(b->waiting, 0) == NOBODY)
-            bit_set(b->waiting, to);
+        if (b->shard == shard && is_ready(c, to) && busy_next_slot(b->receivers, 0) == NOBODY)
+            bit_set(b->receivers, to);
 }
 
 /* This node holds the shard, so the snapshots of its busy processes stay here. */
 void busy_held(struct cluster *c, struct cluster_cap *cap, uint32_t shard)
 {
-    if (cap->busy_out + cap->busy_in == 0)
+    if (cap->busy_local + cap->busy_remote == 0)
         return;
     for (struct busy *b = cap->busy[shard % BUSY_BUCKETS]; b != NULL; b = b->next) {
         if (b->shard == shard)
-            busy_stays(c, cap, b);
+            busy_cancel_all(c, cap, b);
     }
 }
 
@@ -167,12 +168,12 @@ static void busy_put_one(struct cluster *c, struct writer *w, const struct clust
     writer_must(mesh_put_uint(&w->buf, key.shard));
     writer_must(mesh_put_binary(&w->buf, key.module));
     writer_must(mesh_put_binary(&w->buf, key.id));
-    writer_must(mesh_put_binary(&w->buf, b->at == NOBODY ? (mesh_bytes){NULL, 0} : member_name(c, b->at)));
+    writer_must(mesh_put_binary(&w->buf, b->node == NOBODY ? (mesh_bytes){NULL, 0} : member_name(c, b->node)));
 }
 
 static bool busy_goes_to(const struct busy *b, const struct shards *set, uint16_t to)
 {
-    return bit_get(b->waiting, to) && shards_find(set, b->shard) >= 0;
+    return bit_get(b->receivers, to) && shards_find(set, b->shard) >= 0;
 }
 
 void busy_put(struct cluster *c, struct writer *w, const struct cluster_cap *cap, const struct shards *set, uint16_t to)
@@ -192,18 +193,19 @@ void busy_put(struct cluster *c, struct writer *w, const struct cluster_cap *cap
 }
 
 /* Begins a message that lists count processes. The caller appends them and mesh_put_empty. */
-static void busy_begin_naming(struct writer *w, const struct cluster_cap *cap, enum op op, uint32_t count)
+static void busy_begin_list(struct writer *w, const struct cluster_cap *cap, enum op op, uint32_t count)
 {
     writer_begin(w, MESSAGE_VERSION, op);
     writer_bytes(w, F_CAP, capability_name(cap));
-    writer_number(w, F_SHARDS, cap->row_count);
+    writer_number(w, F_SHARDS, cap->record_count);
     writer_list(w, F_BUSY, count);
 }
 
 /* Returns whether b is local, in one of the peer's shards, and not covered by a grant to that peer. */
-static bool busy_untold(const struct cluster_cap *cap, const struct busy *b, const struct shards *set, uint16_t slot)
+static bool busy_is_unreported(const struct cluster_cap *cap, const struct busy *b, const struct shards *set,
+                               uint16_t slot)
 {
-    return b->out && !bit_get(b->waiting, slot) && cap->rows[b->shard].state != ROW_HELD &&
+    return b->local && !bit_get(b->receivers, slot) && cap->records[b->shard].state != SHARD_HELD &&
            shards_find(set, b->shard) >= 0;
 }
 
@@ -211,19 +213,19 @@ void busy_offer(struct cluster *c, struct cluster_cap *cap, const struct shards 
 {
     struct writer w;
     uint32_t count = 0;
-    if (cap->busy_out == 0)
+    if (cap->busy_local == 0)
         return;
     for (size_t i = 0; i < BUSY_BUCKETS; i++)
         for (const struct busy *b = cap->busy[i]; b != NULL; b = b->next)
-            count += busy_untold(cap, b, set, slot);
+            count += busy_is_unreported(cap, b, set, slot);
     if (count == 0)
         return;
-    busy_begin_naming(&w, cap, OP_STILL, count);
+    busy_begin_list(&w, cap, OP_STILL, count);
     for (size_t i = 0; i < BUSY_BUCKETS; i++)
         for (struct busy *b = cap->busy[i]; b != NULL; b = b->next)
-            if (busy_untold(cap, b, set, slot)) {
+            if (busy_is_unreported(cap, b, set, slot)) {
                 busy_put_one(c, &w, cap, b);
-                bit_set(b->waiting, slot);
+                bit_set(b->receivers, slot);
             }
     writer_must(mesh_put_empty(&w.buf));
     action_send(c, slot, &w);
@@ -232,28 +234,28 @@ void busy_offer(struct cluster *c, struct cluster_cap *cap, const struct shards 
 void busy_fetch(struct cluster *c, struct cluster_cap *cap, struct busy *b)
 {
     struct writer w;
-    b->giver = b->at;
-    bit_set(b->naming, b->at);
-    busy_begin_naming(&w, cap, OP_FETCH, 1);
+    b->source = b->node;
+    bit_set(b->senders, b->node);
+    busy_begin_list(&w, cap, OP_FETCH, 1);
     busy_put_one(c, &w, cap, b);
     writer_must(mesh_put_empty(&w.buf));
-    action_send(c, b->at, &w);
+    action_send(c, b->node, &w);
 }
 
 void busy_supersede(struct cluster *c, struct cluster_cap *cap, uint16_t peer)
 {
-    if (cap->busy_out == 0)
+    if (cap->busy_local == 0)
         return;
-    uint64_t *told = must_calloc((cap->row_count + 63) / 64, sizeof *told);
+    uint64_t *superseded = must_calloc((cap->record_count + 63) / 64, sizeof *superseded);
     for (size_t i = 0; i < BUSY_BUCKETS; i++)
         for (const struct busy *b = cap->busy[i]; b != NULL; b = b->next) {
-            if (!b->out || (peer != NOBODY && !bit_get(b->waiting, peer)) || cap->rows[b->shard].state == ROW_HELD ||
-                bit_get(told, b->shard))
+            if (!b->local || (peer != NOBODY && !bit_get(b->receivers, peer)) ||
+                cap->records[b->shard].state == SHARD_HELD || bit_get(superseded, b->shard))
                 continue;
-            bit_set(told, b->shard);
+            bit_set(superseded, b->shard);
             action_shard(c, CLUSTER_SUPERSEDE, cap, b->shard, 0);
         }
-    free(told);
+    free(superseded);
 }
 
 /* Fetches or abandons the snapshots that the lost peer owed. Abandoning one cancels the waits of its receivers. */
@@ -265,20 +267,20 @@ void busy_link_down(struct cluster *c, struct cluster_cap *cap, uint16_t peer)
     for (size_t i = 0; cap->busy != NULL && i < BUSY_BUCKETS; i++)
         for (struct busy **at = &cap->busy[i]; *at != NULL;) {
             struct busy *b = *at;
-            bit_clear(b->waiting, peer);
-            bit_clear(b->naming, peer);
-            if (b->then == peer)
-                b->then = NOBODY;
-            if (b->out || b->giver != peer) {
+            bit_clear(b->receivers, peer);
+            bit_clear(b->senders, peer);
+            if (b->second_source == peer)
+                b->second_source = NOBODY;
+            if (b->local || b->source != peer) {
                 at = &b->next;
                 continue;
             }
-            if (b->at != peer && met(c, b->at)) {
+            if (b->node != peer && is_ready(c, b->node)) {
                 busy_fetch(c, cap, b);
                 at = &b->next;
                 continue;
             }
-            busy_stays(c, cap, b);
+            busy_cancel_all(c, cap, b);
             if (!busy_end(c, cap, at))
                 at = &b->next;
             any = true;
@@ -290,7 +292,7 @@ void busy_link_down(struct cluster *c, struct cluster_cap *cap, uint16_t peer)
 struct cluster_key busy_read_key(struct items *it, const struct cluster_cap *cap, int *error)
 {
     struct cluster_key key = {.capability = capability_name(cap)};
-    key.shard = (uint32_t)items_number(it, cap->row_count - 1, error);
+    key.shard = (uint32_t)items_number(it, cap->record_count - 1, error);
     key.module = items_bytes(it, error);
     key.id = items_bytes(it, error);
     if (*error == MESH_OK && (key.module.len > RING_NAME_MAX_BYTES || key.id.len == 0 || key.id.len > 4096))
@@ -298,109 +300,110 @@ struct cluster_key busy_read_key(struct items *it, const struct cluster_cap *cap
     return key;
 }
 
-static bool busy_comes_to_hold(const struct cluster_cap *cap, uint32_t shard)
+static bool busy_is_held_or_claimed(const struct cluster_cap *cap, uint32_t shard)
 {
-    return cap->rows[shard].state == ROW_HELD || cap->rows[shard].state == ROW_CLAIMING;
+    return cap->records[shard].state == SHARD_HELD || cap->records[shard].state == SHARD_CLAIMING;
 }
 
 /* A peer reports an id that is already tracked: the same process, or a second one that must be awaited too. */
-static void busy_meet_known(struct cluster *c, struct cluster_cap *cap, struct busy *known, uint16_t slot, uint16_t at)
+static void busy_update_known(struct cluster *c, struct cluster_cap *cap, struct busy *known, uint16_t slot,
+                              uint16_t at)
 {
-    if (busy_comes_to_hold(cap, known->shard))
-        busy_stays(c, cap, known);
+    if (busy_is_held_or_claimed(cap, known->shard))
+        busy_cancel_all(c, cap, known);
     else /* the peer is returning the shard, and must not wait for this node */
-        busy_send_not(c, cap, known, slot);
-    if (known->at == NOBODY) /* it was reported before its node was known here */
-        known->at = at;
-    if (at != known->at && at != NOBODY) {
-        known->then = slot;
-        known->then_at = at;
-    } else if (!known->out) {
-        bit_set(known->naming, slot);
+        busy_cancel(c, cap, known, slot);
+    if (known->node == NOBODY) /* it was reported before its node was known here */
+        known->node = at;
+    if (at != known->node && at != NOBODY) {
+        known->second_source = slot;
+        known->second_node = at;
+    } else if (!known->local) {
+        bit_set(known->senders, slot);
     }
 }
 
 bool busy_end(struct cluster *c, struct cluster_cap *cap, struct busy **at)
 {
     struct busy *b = *at;
-    if (!met(c, b->then)) {
+    if (!is_ready(c, b->second_source)) {
         busy_remove(cap, at);
         return true;
     }
-    cap->busy_out -= b->out;
-    cap->busy_in += b->out;
-    b->out = false;
-    b->giver = b->then;
-    b->at = b->then_at;
-    b->then = NOBODY;
-    memset(b->waiting, 0, sizeof b->waiting);
-    memset(b->naming, 0, sizeof b->naming);
-    bit_set(b->naming, b->giver);
+    cap->busy_local -= b->local;
+    cap->busy_remote += b->local;
+    b->local = false;
+    b->source = b->second_source;
+    b->node = b->second_node;
+    b->second_source = NOBODY;
+    memset(b->receivers, 0, sizeof b->receivers);
+    memset(b->senders, 0, sizeof b->senders);
+    bit_set(b->senders, b->source);
     return false;
 }
 
-static void busy_meet_new(struct cluster *c, struct cluster_cap *cap, const struct cluster_key *key, uint16_t slot,
-                          uint16_t at)
+static void busy_add_remote(struct cluster *c, struct cluster_cap *cap, const struct cluster_key *key, uint16_t slot,
+                            uint16_t at)
 {
     busy_add(cap, key, slot, at, false);
-    if (cap->rows[key->shard].state == ROW_HELD)
-        action_snapshot(c, CLUSTER_ABSENT, slot, key, &busy_nothing);
+    if (cap->records[key->shard].state == SHARD_HELD)
+        action_snapshot(c, CLUSTER_BUSY_ELSEWHERE, slot, key, &busy_cancelled);
 }
 
-void cluster_lives(struct cluster *c, const struct cluster_key *key)
+void cluster_report_local(struct cluster *c, const struct cluster_key *key)
 {
     struct cluster_cap *cap = capability_find(c, key->capability);
-    struct busy **at = cap != NULL ? busy_place(cap, key) : NULL;
-    if (at == NULL || *at == NULL || (*at)->out || cap->rows[key->shard].state != ROW_HELD)
+    struct busy **at = cap != NULL ? busy_find(cap, key) : NULL;
+    if (at == NULL || *at == NULL || (*at)->local || cap->records[key->shard].state != SHARD_HELD)
         return;
-    (*at)->lives = true;
+    (*at)->has_twin = true;
 }
 
-static void busy_named_by_grant(struct cluster *c, struct cluster_cap *cap, const struct cluster_key *key,
-                                uint16_t slot, uint16_t at_node)
+static void busy_handle_grant(struct cluster *c, struct cluster_cap *cap, const struct cluster_key *key, uint16_t slot,
+                              uint16_t at_node)
 {
-    struct busy **at = busy_place(cap, key);
+    struct busy **at = busy_find(cap, key);
     struct busy *known = at != NULL ? *at : NULL;
     if (known == NULL)
-        busy_meet_new(c, cap, key, slot, at_node);
-    else if (known->out || known->giver != slot)
-        busy_meet_known(c, cap, known, slot, at_node);
+        busy_add_remote(c, cap, key, slot, at_node);
+    else if (known->local || known->source != slot)
+        busy_update_known(c, cap, known, slot, at_node);
 }
 
-static void busy_named_by_still(struct cluster *c, struct cluster_cap *cap, const struct cluster_key *key,
-                                uint16_t slot, uint16_t at_node)
+static void busy_handle_still(struct cluster *c, struct cluster_cap *cap, const struct cluster_key *key, uint16_t slot,
+                              uint16_t at_node)
 {
-    struct busy **at = busy_place(cap, key);
+    struct busy **at = busy_find(cap, key);
     struct busy *known = at != NULL ? *at : NULL;
-    if (at_node != slot || !busy_comes_to_hold(cap, key->shard))
+    if (at_node != slot || !busy_is_held_or_claimed(cap, key->shard))
         return;
-    if (known != NULL && !known->out && known->at == slot) {
-        known->giver = slot; /* bypass the forwarders */
-        bit_set(known->naming, slot);
+    if (known != NULL && !known->local && known->node == slot) {
+        known->source = slot; /* bypass the forwarders */
+        bit_set(known->senders, slot);
     } else if (known != NULL) {
-        busy_meet_known(c, cap, known, slot, at_node);
+        busy_update_known(c, cap, known, slot, at_node);
     } else {
-        busy_meet_new(c, cap, key, slot, at_node);
+        busy_add_remote(c, cap, key, slot, at_node);
     }
 }
 
-static void busy_named_by_fetch(struct cluster *c, struct cluster_cap *cap, const struct cluster_key *key,
-                                uint16_t slot, uint16_t at_node)
+static void busy_handle_fetch(struct cluster *c, struct cluster_cap *cap, const struct cluster_key *key, uint16_t slot,
+                              uint16_t at_node)
 {
-    struct busy **at = busy_place(cap, key);
+    struct busy **at = busy_find(cap, key);
     (void)at_node;
-    if (at == NULL || *at == NULL || !(*at)->out) {
-        handoff_add(c, cap, key, &busy_nothing, slot);
+    if (at == NULL || *at == NULL || !(*at)->local) {
+        handoff_add(c, cap, key, &busy_cancelled, slot);
         return;
     }
-    bit_set((*at)->waiting, slot);
+    bit_set((*at)->receivers, slot);
 }
 
-typedef void (*named_fn)(struct cluster *c, struct cluster_cap *cap, const struct cluster_key *key, uint16_t slot,
-                         uint16_t at_node);
+typedef void (*busy_handler_fn)(struct cluster *c, struct cluster_cap *cap, const struct cluster_key *key,
+                                uint16_t slot, uint16_t at_node);
 
 static int busy_read_list(struct cluster *c, struct cluster_cap *cap, uint16_t slot, const struct cluster_message *m,
-                          named_fn named)
+                          busy_handler_fn handle)
 {
     struct items it = message_items(m, F_BUSY);
     uint32_t arity;
@@ -409,24 +412,24 @@ static int busy_read_list(struct cluster *c, struct cluster_cap *cap, uint16_t s
         struct cluster_key key = busy_read_key(&it, cap, &error);
         mesh_bytes at_node = items_bytes(&it, &error);
         items_close(&it, arity, 4, &error);
-        if (!error && cap->busy_in >= BUSY_MAX)
+        if (!error && cap->busy_remote >= BUSY_MAX)
             error = MESH_ETOOBIG;
         if (error)
             break;
-        named(c, cap, &key, slot, member_find(c, at_node));
+        handle(c, cap, &key, slot, member_find(c, at_node));
     }
     return error;
 }
 
 int busy_granted(struct cluster *c, struct cluster_cap *cap, uint16_t slot, const struct cluster_message *m)
 {
-    return busy_read_list(c, cap, slot, m, busy_named_by_grant);
+    return busy_read_list(c, cap, slot, m, busy_handle_grant);
 }
 
-int busy_told(struct cluster *c, uint16_t slot, const struct cluster_message *m)
+int busy_receive(struct cluster *c, uint16_t slot, const struct cluster_message *m)
 {
     struct cluster_cap *cap = capability_find(c, message_bytes(m, F_CAP));
-    if (cap == NULL || cap->row_count == 0 || cap->row_count != message_number(m, F_SHARDS))
+    if (cap == NULL || cap->record_count == 0 || cap->record_count != message_number(m, F_SHARDS))
         return MESH_OK;
-    return busy_read_list(c, cap, slot, m, m->op == OP_FETCH ? busy_named_by_fetch : busy_named_by_still);
+    return busy_read_list(c, cap, slot, m, m->op == OP_FETCH ? busy_handle_fetch : busy_handle_still);
 }

@@ -74,11 +74,11 @@ static void cluster_run_capability(struct cluster *c, struct cluster_cap *cap)
     plan_run(c, cap);
     claims_run(c, cap);
     backing_run(c, cap);
-    reunion_run(c, cap);
-    rivals_run(c, cap);
-    c->dirty |= plan_goes_on(cap);
+    heal_run(c, cap);
+    conflicts_run(c, cap);
+    c->dirty |= plan_has_next_batch(cap);
     grants_notify(c, cap);
-    handoff_offer_strays(c, cap);
+    handoff_announce_orphans(c, cap);
 }
 
 void cluster_run(struct cluster *c)
@@ -111,23 +111,12 @@ uint64_t cluster_wake_ms(const struct cluster *c)
 }
 
 static int (*const cluster_handlers[OP_COUNT])(struct cluster *c, uint16_t peer, const struct cluster_message *m) = {
-    [OP_HELLO] = tables_receive_hello,
-    [OP_TABLE] = tables_receive_table,
-    [OP_LINKS] = members_links,
-    [OP_LIST] = members_list,
-    [OP_CLAIM] = grants_claim,
-    [OP_GRANT] = claims_granted,
-    [OP_AGAIN] = claims_again,
-    [OP_HOLD] = grants_hold,
-    [OP_YIELD] = grants_yield,
-    [OP_BACKS] = backing_receive,
-    [OP_KEEP] = tables_receive_keep,
-    [OP_LEFT] = left_told,
-    [OP_PARCEL] = handoff_receive,
-    [OP_FETCH] = busy_told,
-    [OP_STILL] = busy_told,
-    [OP_ACK] = handoff_ack,
-    [OP_PROBE] = members_probe,
+    [OP_HELLO] = tables_receive_hello, [OP_TABLE] = tables_receive_table,  [OP_LINKS] = members_receive_links,
+    [OP_LIST] = members_receive_list,  [OP_CLAIM] = grants_receive_claim,  [OP_GRANT] = claims_receive_grant,
+    [OP_AGAIN] = claims_receive_again, [OP_HOLD] = grants_receive_hold,    [OP_YIELD] = grants_receive_yield,
+    [OP_BACKS] = backing_receive,      [OP_KEEP] = tables_receive_keep,    [OP_LEFT] = orphans_receive,
+    [OP_PARCEL] = handoff_receive,     [OP_FETCH] = busy_receive,          [OP_STILL] = busy_receive,
+    [OP_ACK] = handoff_receive_ack,    [OP_PROBE] = members_receive_probe,
 };
 
 int cluster_receive(struct cluster *c, uint16_t peer, mesh_bytes bytes)
@@ -141,16 +130,16 @@ int cluster_receive(struct cluster *c, uint16_t peer, mesh_bytes bytes)
     if (message_has(&m, F_CLOCK))
         cluster_clock_seen(c, message_number(&m, F_CLOCK));
     if (message_has(&m, F_NOW))
-        members_time(c, peer, message_number(&m, F_NOW), message_number(&m, F_CLOCK));
+        members_update_delay(c, peer, message_number(&m, F_NOW), message_number(&m, F_CLOCK));
     if (m.op == OP_HELLO && m.version != MESSAGE_HELLO_VERSION)
         return MESH_EBADTERM;
     /* Only a probe may precede the hello. Lower versions are valid: the sender may not have had our hello yet. */
-    if (m.op != OP_HELLO && m.op != OP_PROBE && (!met(c, peer) || m.version > c->members[peer].version))
+    if (m.op != OP_HELLO && m.op != OP_PROBE && (!is_ready(c, peer) || m.version > c->members[peer].version))
         return MESH_EBADTERM;
     return cluster_handlers[m.op](c, peer, &m);
 }
 
-bool cluster_serves(const struct cluster *c)
+bool cluster_is_serving(const struct cluster *c)
 {
     return !c->suspect && c->quorum;
 }
@@ -158,8 +147,8 @@ bool cluster_serves(const struct cluster *c)
 uint64_t cluster_epoch(const struct cluster *c, mesh_bytes capability, uint32_t shard)
 {
     const struct cluster_cap *cap = capability_find(c, capability);
-    bool held = cap != NULL && shard < cap->row_count && cap->rows[shard].state == ROW_HELD;
-    return held ? cap->rows[shard].epoch : 0;
+    bool held = cap != NULL && shard < cap->record_count && cap->records[shard].state == SHARD_HELD;
+    return held ? cap->records[shard].epoch : 0;
 }
 
 const struct ring *cluster_ring(struct cluster *c, mesh_bytes capability)
@@ -171,9 +160,9 @@ const struct ring *cluster_ring(struct cluster *c, mesh_bytes capability)
 mesh_bytes cluster_holder(const struct cluster *c, mesh_bytes capability, uint32_t shard)
 {
     const struct cluster_cap *cap = capability_find(c, capability);
-    if (cap == NULL || shard >= cap->row_count || cap->rows[shard].promise == NOBODY)
+    if (cap == NULL || shard >= cap->record_count || cap->records[shard].promise == NOBODY)
         return (mesh_bytes){NULL, 0};
-    return member_name(c, cap->rows[shard].promise);
+    return member_name(c, cap->records[shard].promise);
 }
 
 bool cluster_peer(const struct cluster *c, mesh_bytes name, uint16_t *peer)
@@ -190,17 +179,17 @@ mesh_bytes cluster_name(const struct cluster *c, uint16_t peer)
     return peer == SELF || linked(c, peer) ? member_name(c, peer) : (mesh_bytes){NULL, 0};
 }
 
-bool cluster_met(const struct cluster *c, uint16_t peer)
+bool cluster_peer_is_ready(const struct cluster *c, uint16_t peer)
 {
-    return met(c, peer);
+    return is_ready(c, peer);
 }
 
 void cluster_read_stats(const struct cluster *c, struct cluster_stats *stats)
 {
-    *stats = (struct cluster_stats){.linked = c->met,
+    *stats = (struct cluster_stats){.linked = c->ready,
                                     .synced = c->synced,
-                                    .joins = founded_joins(c),
-                                    .boots = members_boot(c),
+                                    .joins = origin_is_joining(c),
+                                    .boots = members_is_booting(c),
                                     .claims = c->claims,
                                     .claims_forced = c->claims_forced,
                                     .conflicts = c->conflicts};
@@ -210,8 +199,8 @@ void cluster_read_stats(const struct cluster *c, struct cluster_stats *stats)
         stats->held += cap->held;
         stats->claiming += cap->claiming;
         stats->releasing += cap->releasing;
-        stats->awaited += cap->busy_in;
+        stats->awaited += cap->busy_remote;
     }
     for (uint16_t slot = 1; slot < c->member_count; slot++)
-        stats->parcels_waiting += c->members[slot].out.count;
+        stats->handoffs_queued += c->members[slot].out.count;
 }

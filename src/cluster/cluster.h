@@ -70,11 +70,11 @@ void cluster_run(struct cluster *c);
 uint64_t cluster_wake_ms(const struct cluster *c);
 
 /* Discovery has delivered its first result, and those nodes are being dialled. */
-void cluster_heard(struct cluster *c);
+void cluster_discovered(struct cluster *c);
 
 /* After cluster_discovered: this node is linked to all nodes that its peers know. If none is a C node, claims may start
  * at once (rule 8). */
-void cluster_introduced(struct cluster *c);
+void cluster_all_linked(struct cluster *c);
 
 enum cluster_kind {
     CLUSTER_C,      /* speaks the protocol of docs/wire.md */
@@ -103,7 +103,7 @@ struct cluster_capability {
 
 /* Sets the store's path or server (without a password; "" for none), which peers with a different store show in their
  * error. Call it before the first registration with a store. */
-void cluster_name_store(struct cluster *c, mesh_bytes name);
+void cluster_set_store_name(struct cluster *c, mesh_bytes name);
 
 /* Registers a capability, or reactivates a leaving one. Returns MESH_EINVAL, MESH_EBADNAME, MESH_ELIMIT, MESH_EEXISTS
  * if it is registered with other options, or MESH_ESTOPPING during a drain. */
@@ -126,7 +126,7 @@ void cluster_yield(struct cluster *c, mesh_bytes capability, const uint64_t *bit
 void cluster_yield_until(struct cluster *c, mesh_bytes capability, uint64_t until_ms);
 
 /* Returns whether this node holds none of these shards and runs none of their processes, not even a busy one. */
-bool cluster_vacant(const struct cluster *c, mesh_bytes capability, const uint64_t *bits, uint32_t shards);
+bool cluster_is_vacant(const struct cluster *c, mesh_bytes capability, const uint64_t *bits, uint32_t shards);
 
 /* Hands over all shards and claims no more. CLUSTER_DRAINED reports the end. */
 void cluster_drain(struct cluster *c);
@@ -164,32 +164,32 @@ void cluster_released(struct cluster *c, mesh_bytes capability, uint32_t shard);
 
 /* Answers CLUSTER_BUSY_ELSEWHERE if a partition has left a process with this id here too. Requests still go to the
  * remote process until it ends; its state then arrives as CLUSTER_CONFLICT. */
-void cluster_lives(struct cluster *c, const struct cluster_key *key);
+void cluster_report_local(struct cluster *c, const struct cluster_key *key);
 
 /* Queues the state of a CLUSTER_ADOPT whose process already has a state here. It is delivered as CLUSTER_CONFLICT at
  * the shard's holder, now or later. Returns false if it cannot be queued; the caller must then choose a state. */
-bool cluster_rival(struct cluster *c, const struct cluster_key *key, const struct cluster_state *state);
+bool cluster_queue_conflict(struct cluster *c, const struct cluster_key *key, const struct cluster_state *state);
 
 /* Queues a conflicting state again whose process ended before merging it. If that fails, it comes as CLUSTER_ADOPT. */
-void cluster_unmet(struct cluster *c, const struct cluster_key *key, const struct cluster_state *state);
+void cluster_requeue_conflict(struct cluster *c, const struct cluster_key *key, const struct cluster_state *state);
 
 /* ---- actions ---------------------------------------------------------------------------------------------------- */
 
 enum cluster_action_kind {
-    CLUSTER_SEND,      /* send message to peer, in order */
-    CLUSTER_HOLD,      /* processes may start in shard, under epoch */
-    CLUSTER_RENEW,     /* raise the fencing tokens of capability's held shards to epoch */
-    CLUSTER_RELEASE,   /* end shard's processes; answer with cluster_busy, _snapshot, then _released */
-    CLUSTER_PAUSE,     /* serve nothing in shard while cluster_needs_routing is true */
-    CLUSTER_SUPERSEDE, /* shard's remaining processes may run elsewhere too: end them before their next handler */
-    CLUSTER_ADOPT,     /* save state for key, unless a more recently changed one is here */
-    CLUSTER_CONFLICT,  /* merge state with key's local state: the later change wins, `conflict` gets the other */
-    CLUSTER_OUTDATE,   /* mark shard's local states as older than any other */
-    CLUSTER_ABSENT,    /* key is busy at another node; call cluster_report_local if it runs here too */
-    CLUSTER_WAKE,      /* route the requests parked in shard (or CLUSTER_ALL) again */
-    CLUSTER_CLOSE,     /* close the link to peer */
-    CLUSTER_LOG,       /* log note, about peer, capability or both */
-    CLUSTER_DRAINED,   /* the drain is complete; requests in flight may still be forwarded */
+    CLUSTER_SEND,           /* send message to peer, in order */
+    CLUSTER_HOLD,           /* processes may start in shard, under epoch */
+    CLUSTER_RENEW,          /* raise the fencing tokens of capability's held shards to epoch */
+    CLUSTER_RELEASE,        /* end shard's processes; answer with cluster_busy, _snapshot, then _released */
+    CLUSTER_PAUSE,          /* serve nothing in shard while cluster_needs_routing is true */
+    CLUSTER_SUPERSEDE,      /* shard's remaining processes may run elsewhere too: end them before their next handler */
+    CLUSTER_ADOPT,          /* save state for key, unless a more recently changed one is here */
+    CLUSTER_CONFLICT,       /* merge state with key's local state: the later change wins, `conflict` gets the other */
+    CLUSTER_OUTDATE,        /* mark shard's local states as older than any other */
+    CLUSTER_BUSY_ELSEWHERE, /* key is busy at another node; call cluster_report_local if it runs here too */
+    CLUSTER_WAKE,           /* route the requests parked in shard (or CLUSTER_ALL) again */
+    CLUSTER_CLOSE,          /* close the link to peer */
+    CLUSTER_LOG,            /* log note, about peer, capability or both */
+    CLUSTER_DRAINED,        /* the drain is complete; requests in flight may still be forwarded */
 };
 
 #define CLUSTER_ALL UINT32_MAX
@@ -207,7 +207,7 @@ enum cluster_note {
     CLUSTER_NOTE_SERVING,  /* the probes are answered */
     CLUSTER_NOTE_UNBACKED, /* `number` shards were released for lack of a backing majority */
     CLUSTER_NOTE_PARTIAL,  /* `number` peers have had other links than this node for some time */
-    CLUSTER_NOTE_WHOLE,    /* all peers have the same links again */
+    CLUSTER_NOTE_HEALED,   /* all peers have the same links again */
 };
 
 /* The bytes in an action are valid until the next call of cluster_next. */
@@ -241,7 +241,7 @@ struct cluster_request {
     uint64_t waited_ms; /* since the first CLUSTER_WAIT for a call at this node; 0 for a cast */
 };
 
-enum cluster_way {
+enum cluster_decision {
     CLUSTER_SERVE,   /* here */
     CLUSTER_TO,      /* forward to *peer, with one more hop */
     CLUSTER_FOLLOW,  /* forward as `followed`: *peer has released the shard but still runs the process */
@@ -252,10 +252,11 @@ enum cluster_way {
 
 enum {
     CLUSTER_HOPS_MAX = 2,
-    CLUSTER_DETOUR_HOPS_MAX = 4, /* for a request whose sender has other links than this node */
+    CLUSTER_RELAY_HOPS_MAX = 4, /* for a request whose sender has other links than this node */
 };
 
-enum cluster_way cluster_route(struct cluster *c, const struct cluster_request *request, uint16_t *peer, int *error);
+enum cluster_decision cluster_route(struct cluster *c, const struct cluster_request *request, uint16_t *peer,
+                                    int *error);
 
 /* Returns whether a shard's holder may be unreachable, so that a peer has to forward requests to it. */
 bool cluster_needs_relay(const struct cluster *c, mesh_bytes capability, uint32_t shard);
@@ -263,32 +264,32 @@ bool cluster_needs_relay(const struct cluster *c, mesh_bytes capability, uint32_
 /* ---- queries ---- */
 
 /* Returns whether this node may run processes: it is not suspect after a pause, and has its quorum. */
-bool cluster_serves(const struct cluster *c);
+bool cluster_is_serving(const struct cluster *c);
 
 /* Returns when the latest partition began, or 0 if there is none. A partition lasts from the loss of a peer that had
  * capabilities until claim_ms after its return; both sides may change the same process meanwhile. */
-uint64_t cluster_apart_ms(const struct cluster *c);
+uint64_t cluster_partitioned_ms(const struct cluster *c);
 
 /* Optional protocol features, which a node announces in its hello. */
-enum cluster_knowledge {
+enum cluster_feature {
     CLUSTER_POSTS = 1,   /* durable/posts.h */
     CLUSTER_KEYS = 2,    /* durable/keys.h */
     CLUSTER_RECALLS = 4, /* node/recalls.h */
     CLUSTER_BACKING = 8, /* has the policy `majority` and reports its promises */
 };
 
-bool cluster_knows(const struct cluster *c, uint16_t peer, enum cluster_knowledge what);
+bool cluster_supports(const struct cluster *c, uint16_t peer, enum cluster_feature feature);
 
-bool cluster_chases(const struct cluster *c, uint16_t peer);
+bool cluster_supports_deadlock_probes(const struct cluster *c, uint16_t peer);
 
 /* Returns the epoch of a held shard, otherwise 0. */
 uint64_t cluster_epoch(const struct cluster *c, mesh_bytes capability, uint32_t shard);
 
 /* Returns whether the shard is being released, and its idle processes have not all ended. */
-bool cluster_releases(const struct cluster *c, mesh_bytes capability, uint32_t shard);
+bool cluster_is_releasing(const struct cluster *c, mesh_bytes capability, uint32_t shard);
 
 /* Returns whether a peer is linked and has the capability, even as leaving. */
-bool cluster_lists(const struct cluster *c, mesh_bytes capability, uint16_t peer);
+bool cluster_peer_has(const struct cluster *c, mesh_bytes capability, uint16_t peer);
 
 /* Returns the epoch under which a process may start; 0 if its shard is not held or it is busy from an earlier hold. */
 uint64_t cluster_start_epoch(const struct cluster *c, const struct cluster_key *key);
@@ -314,19 +315,19 @@ mesh_bytes cluster_name(const struct cluster *c, uint16_t peer);
 
 /* Returns whether each start in a held shard must go through cluster_route, because a process is busy from an earlier
  * hold or snapshots are awaited. */
-bool cluster_asks(const struct cluster *c, mesh_bytes capability, uint32_t shard);
+bool cluster_needs_routing(const struct cluster *c, mesh_bytes capability, uint32_t shard);
 
 /* Returns whether cluster_route decides alike for all ids of a shard: no process is busy from an earlier hold. */
-bool cluster_routes_alike(const struct cluster *c, mesh_bytes capability, uint32_t shard);
+bool cluster_routes_uniformly(const struct cluster *c, mesh_bytes capability, uint32_t shard);
 
 /* Iterates over the known capabilities, from index 0 until *exists is false. The name is empty if no node has it. */
 mesh_bytes cluster_capability_name(const struct cluster *c, uint32_t index, bool *exists);
 
 /* Returns whether the peer's hello has arrived. */
-bool cluster_met(const struct cluster *c, uint16_t peer);
+bool cluster_peer_is_ready(const struct cluster *c, uint16_t peer);
 
 /* This node's view of a capability. */
-struct cluster_sight {
+struct cluster_view {
     enum mesh_strategy strategy;
     mesh_place_fn place; /* of MESH_CUSTOM; NULL: this node lacks it */
     void *context;
@@ -337,7 +338,7 @@ struct cluster_sight {
 };
 
 /* Returns false if no node has the capability, not even as leaving. */
-bool cluster_see(struct cluster *c, mesh_bytes capability, struct cluster_sight *sight);
+bool cluster_get_view(struct cluster *c, mesh_bytes capability, struct cluster_view *view);
 
 /* Shards in transit to or from this node. An unknown node has an empty name. Names are valid until the next event. */
 struct cluster_move {
@@ -357,7 +358,7 @@ struct cluster_stats {
     bool boots;                         /* it has capabilities, and rule 8 delays their claims */
     uint64_t claims, claims_forced;     /* shards, since the start */
     uint64_t conflicts;                 /* shards that had two holders and were released here */
-    uint64_t parcels_waiting;           /* entries of the hand-off queues */
+    uint64_t handoffs_queued;           /* entries of the hand-off queues */
     uint32_t awaited;                   /* processes that are still busy at an earlier holder */
 };
 

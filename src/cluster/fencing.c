@@ -18,7 +18,7 @@ void fencing_link_up(struct cluster *c)
 
 static bool fencing_may_renew(const struct cluster *c)
 {
-    return members_may_claim(c) && c->differing == 0 && c->met + 1 > c->parted;
+    return members_may_claim(c) && c->differing == 0 && c->ready + 1 > c->lost;
 }
 
 void fencing_run(struct cluster *c)

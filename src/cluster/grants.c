@@ -45,9 +45,9 @@ static int grants_read_releases(struct cluster *c, const struct cluster_cap *cap
     struct items it = message_items(m, F_RELEASES);
     uint32_t arity;
     int error = MESH_OK;
-    if (it.left > CLUSTER_MEMBERS_MAX)
+    if (it.remaining > CLUSTER_MEMBERS_MAX)
         return MESH_EBADTERM;
-    r->at = must_calloc(it.left + 1, sizeof *r->at);
+    r->at = must_calloc(it.remaining + 1, sizeof *r->at);
     while (items_next(&it, 3, &arity, &error)) {
         struct grants_released *release = &r->at[r->count++];
         mesh_bytes name = items_bytes(&it, &error);
@@ -56,15 +56,15 @@ static int grants_read_releases(struct cluster *c, const struct cluster_cap *cap
         items_close(&it, arity, 3, &error);
         release->slot = error ? NOBODY : member_find(c, name);
         if (!error)
-            error = shards_read(bytes, cap->row_count, &release->set);
+            error = shards_read(bytes, cap->record_count, &release->set);
     }
     return error;
 }
 
-static bool grants_has_released(const struct grants_released_list *r, const struct cluster_row *row, uint32_t shard)
+static bool grants_has_released(const struct grants_released_list *r, const struct shard_record *record, uint32_t shard)
 {
     for (uint32_t i = 0; i < r->count; i++)
-        if (r->at[i].slot == row->promise && r->at[i].seq >= row->seq && shards_find(&r->at[i].set, shard) >= 0)
+        if (r->at[i].slot == record->promise && r->at[i].seq >= record->seq && shards_find(&r->at[i].set, shard) >= 0)
             return true;
     return false;
 }
@@ -79,28 +79,28 @@ static bool grants_view_names(struct cluster *c, struct cluster_cap *cap, uint32
     return owner == slot;
 }
 
-static bool grants_promised_elsewhere(const struct cluster *c, const struct cluster_row *row, uint32_t shard,
+static bool grants_promised_elsewhere(const struct cluster *c, const struct shard_record *record, uint32_t shard,
                                       uint16_t slot, const struct grants_released_list *r)
 {
-    return row->promise != NOBODY && row->promise != slot && linked(c, row->promise) &&
-           !grants_has_released(r, row, shard) && !rule_off(c, RULE_PROMISE);
+    return record->promise != NOBODY && record->promise != slot && linked(c, record->promise) &&
+           !grants_has_released(r, record, shard) && !rule_off(c, RULE_PROMISE);
 }
 
 void grants_release(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t to, uint32_t seq)
 {
-    struct cluster_row *row = &cap->rows[shard];
-    assert(row->state == ROW_HELD ? cap->held > 0 : row->state == ROW_FREE);
-    assert(to == NOBODY || met(c, to));
-    cap->held -= row->state == ROW_HELD;
-    cap->regiven += row->state != ROW_HELD;
+    struct shard_record *record = &cap->records[shard];
+    assert(record->state == SHARD_HELD ? cap->held > 0 : record->state == SHARD_FREE);
+    assert(to == NOBODY || is_ready(c, to));
+    cap->held -= record->state == SHARD_HELD;
+    cap->orphan_releases += record->state != SHARD_HELD;
     cap->releasing++;
-    row->state = ROW_RELEASING;
-    row->flags = (uint8_t)((row->flags & ROW_MIXED) | (to != NOBODY ? ROW_GIVEN : 0));
-    row_promise(cap, row, to);
-    row->seq = seq;
-    reunion_forget(c, cap, shard, to);
+    record->state = SHARD_RELEASING;
+    record->flags = (uint8_t)((record->flags & SHARD_MIXED) | (to != NOBODY ? SHARD_GIVEN : 0));
+    record_promise(cap, record, to);
+    record->seq = seq;
+    heal_forget(c, cap, shard, to);
     busy_redirect(c, cap, shard, to);
-    action_shard(c, CLUSTER_RELEASE, cap, shard, row->epoch);
+    action_shard(c, CLUSTER_RELEASE, cap, shard, record->epoch);
     c->dirty = true;
 }
 
@@ -108,33 +108,33 @@ void grants_release(struct cluster *c, struct cluster_cap *cap, uint32_t shard, 
 static enum grants_verdict grants_judge(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t slot,
                                         uint32_t seq, const struct grants_released_list *r, bool leaving)
 {
-    struct cluster_row *row = &cap->rows[shard];
-    if (!grants_view_names(c, cap, shard, slot) || row->flags & ROW_WAITS)
+    struct shard_record *record = &cap->records[shard];
+    if (!grants_view_names(c, cap, shard, slot) || record->flags & SHARD_PAUSED)
         return VERDICT_REFUSED;
-    if (row->state == ROW_HELD) {
+    if (record->state == SHARD_HELD) {
         grants_release(c, cap, shard, slot, seq);
         return VERDICT_MOVING;
     }
-    if (row->state == ROW_RELEASING || row->flags & ROW_DEFERRED) {
-        if (row->promise == NOBODY)
-            row_promise(cap, row, slot);
-        if (row->promise != slot)
+    if (record->state == SHARD_RELEASING || record->flags & SHARD_DEFERRED) {
+        if (record->promise == NOBODY)
+            record_promise(cap, record, slot);
+        if (record->promise != slot)
             return VERDICT_PROMISED;
-        row->seq = seq;
+        record->seq = seq;
         busy_redirect(c, cap, shard, slot);
         return VERDICT_MOVING;
     }
-    if (grants_promised_elsewhere(c, row, shard, slot, r))
+    if (grants_promised_elsewhere(c, record, shard, slot, r))
         return VERDICT_PROMISED;
-    if (row->state == ROW_CLAIMING) /* two claimers that promised it to each other would both wait */
+    if (record->state == SHARD_CLAIMING) /* two claimers that promised it to each other would both wait */
         return VERDICT_REFUSED;
-    if (leaving && row->seq != 0) /* until the last claimer has acknowledged them, or they are taken back */
+    if (leaving && record->seq != 0) /* until the last claimer has acknowledged them, or they are taken back */
         return VERDICT_REFUSED;
-    assert(row->state == ROW_FREE && !(row->flags & (ROW_DEFERRED | ROW_WAITS)));
-    row_promise(cap, row, slot);
-    row->seq = seq;
-    row->epoch = cluster_clock(c);
-    if (row->flags & ROW_PARCELS) {
+    assert(record->state == SHARD_FREE && !(record->flags & (SHARD_DEFERRED | SHARD_PAUSED)));
+    record_promise(cap, record, slot);
+    record->seq = seq;
+    record->epoch = cluster_clock(c);
+    if (record->flags & SHARD_ORPHANS) {
         grants_release(c, cap, shard, slot, seq);
         return VERDICT_MOVING;
     }
@@ -145,7 +145,7 @@ static enum grants_verdict grants_judge(struct cluster *c, struct cluster_cap *c
 static bool grants_holds_all(const struct cluster_cap *cap, const struct shards *set)
 {
     for (uint32_t i = 0; i < set->count; i++)
-        if (cap->rows[set->at[i]].state != ROW_HELD)
+        if (cap->records[set->at[i]].state != SHARD_HELD)
             return false;
     return true;
 }
@@ -153,25 +153,26 @@ static bool grants_holds_all(const struct cluster_cap *cap, const struct shards 
 /* Sorts the shards of a claim by verdict. Snapshots sent without a claim, as in a heal, may be in flight to a node that
  * has already granted the shard, so the claimer gets copies. A grant never overtakes queued snapshots. */
 static void grants_judge_all(struct cluster *c, struct cluster_cap *cap, uint16_t slot, uint32_t seq,
-                             const struct shards *asked, const struct grants_released_list *r, struct shards *verdicts)
+                             const struct shards *requested, const struct grants_released_list *r,
+                             struct shards *verdicts)
 {
-    uint8_t *verdict_of = must_calloc(asked->count + 1, sizeof *verdict_of);
-    uint64_t *leaving = grants_holds_all(cap, asked) ? NULL : handoff_leaving(c, cap);
+    uint8_t *verdict_of = must_calloc(requested->count + 1, sizeof *verdict_of);
+    uint64_t *leaving = grants_holds_all(cap, requested) ? NULL : handoff_queued_shards(c, cap);
     struct shards unclaimed = {NULL, 0, 0};
-    for (uint32_t i = 0; i < asked->count; i++) {
-        const uint32_t shard = asked->at[i];
-        const bool leaves = leaving != NULL && bit_get(leaving, shard), unasked = cap->rows[shard].seq == 0;
+    for (uint32_t i = 0; i < requested->count; i++) {
+        const uint32_t shard = requested->at[i];
+        const bool leaves = leaving != NULL && bit_get(leaving, shard), unsolicited = cap->records[shard].seq == 0;
         verdict_of[i] = (uint8_t)grants_judge(c, cap, shard, slot, seq, r, leaves);
-        if (leaves && unasked && (verdict_of[i] == VERDICT_GRANTED || verdict_of[i] == VERDICT_MOVING))
+        if (leaves && unsolicited && (verdict_of[i] == VERDICT_GRANTED || verdict_of[i] == VERDICT_MOVING))
             shards_push(&unclaimed, shard);
     }
     handoff_copy(c, cap, &unclaimed, slot);
-    for (uint32_t i = 0; i < asked->count; i++) {
+    for (uint32_t i = 0; i < requested->count; i++) {
         if (verdict_of[i] == VERDICT_GRANTED && c->members[slot].out.unsent != NULL) {
-            handoff_marker(c, cap, asked->at[i], slot, seq);
+            handoff_marker(c, cap, requested->at[i], slot, seq);
             verdict_of[i] = VERDICT_MOVING;
         }
-        shards_push(&verdicts[verdict_of[i]], asked->at[i]);
+        shards_push(&verdicts[verdict_of[i]], requested->at[i]);
     }
     shards_fini(&unclaimed);
     free(leaving);
@@ -190,16 +191,16 @@ static void grants_put_verdict(struct writer *w, enum cluster_field f, const str
 static bool grants_next_group(const struct cluster_cap *cap, const struct shards *promised, uint32_t i,
                               struct shards *group)
 {
-    const struct cluster_row *first = &cap->rows[promised->at[i]];
+    const struct shard_record *first = &cap->records[promised->at[i]];
     for (uint32_t j = 0; j < i; j++) {
-        const struct cluster_row *row = &cap->rows[promised->at[j]];
-        if (row->promise == first->promise && row->seq == first->seq)
+        const struct shard_record *record = &cap->records[promised->at[j]];
+        if (record->promise == first->promise && record->seq == first->seq)
             return false;
     }
     shards_clear(group);
     for (uint32_t j = i; j < promised->count; j++) {
-        const struct cluster_row *row = &cap->rows[promised->at[j]];
-        if (row->promise == first->promise && row->seq == first->seq)
+        const struct shard_record *record = &cap->records[promised->at[j]];
+        if (record->promise == first->promise && record->seq == first->seq)
             shards_push(group, promised->at[j]);
     }
     return true;
@@ -216,9 +217,9 @@ static void grants_put_promised(struct cluster *c, const struct cluster_cap *cap
         return;
     writer_list(w, F_PROMISED, count);
     for (uint32_t i = 0; i < promised->count; i++) {
-        const struct cluster_row *row = &cap->rows[promised->at[i]];
+        const struct shard_record *record = &cap->records[promised->at[i]];
         if (grants_next_group(cap, promised, i, &group))
-            writer_set_item(w, member_name(c, row->promise), row->seq, &group, cap->row_count);
+            writer_set_item(w, member_name(c, record->promise), record->seq, &group, cap->record_count);
     }
     writer_must(mesh_put_empty(&w->buf));
     shards_fini(&group);
@@ -249,14 +250,14 @@ static void grants_answer(struct cluster *c, struct cluster_cap *cap, uint16_t s
     action_send(c, slot, &w);
 }
 
-int grants_claim(struct cluster *c, uint16_t slot, const struct cluster_message *m)
+int grants_receive_claim(struct cluster *c, uint16_t slot, const struct cluster_message *m)
 {
     uint64_t total = message_number(m, F_SHARDS);
-    struct shards asked = {NULL, 0, 0}, verdicts[4] = {{NULL, 0, 0}};
+    struct shards requested = {NULL, 0, 0}, verdicts[4] = {{NULL, 0, 0}};
     struct grants_released_list releases = {NULL, 0};
     if (total == 0 || total > RING_SHARDS_MAX || message_number(m, F_SEQ) > UINT32_MAX)
         return MESH_EBADTERM;
-    int error = shards_read(message_bytes(m, F_SET), (uint32_t)total, &asked);
+    int error = shards_read(message_bytes(m, F_SET), (uint32_t)total, &requested);
     struct cluster_cap *cap = capability_find(c, message_bytes(m, F_CAP));
     if (!error && cap != NULL) {
         views_refresh(c, cap);
@@ -264,24 +265,24 @@ int grants_claim(struct cluster *c, uint16_t slot, const struct cluster_message 
             cap = NULL; /* the claimer has another shard count */
     }
     if (!error && cap != NULL) {
-        views_rows(cap);
+        views_records(cap);
         error = grants_read_releases(c, cap, m, &releases);
     }
     if (!error && cap != NULL)
-        grants_judge_all(c, cap, slot, (uint32_t)message_number(m, F_SEQ), &asked, &releases, verdicts);
-    for (uint32_t i = 0; !error && cap == NULL && i < asked.count; i++)
-        shards_push(&verdicts[VERDICT_REFUSED], asked.at[i]);
+        grants_judge_all(c, cap, slot, (uint32_t)message_number(m, F_SEQ), &requested, &releases, verdicts);
+    for (uint32_t i = 0; !error && cap == NULL && i < requested.count; i++)
+        shards_push(&verdicts[VERDICT_REFUSED], requested.at[i]);
     if (!error) {
         grants_answer(c, cap, slot, m, verdicts);
         if (cap != NULL && verdicts[VERDICT_REFUSED].count + verdicts[VERDICT_PROMISED].count > 0)
-            bit_set(cap->owed, slot);
+            bit_set(cap->blocked, slot);
         if (cap != NULL)
             action_shard(c, CLUSTER_WAKE, cap, CLUSTER_ALL, 0);
     }
     grants_free_releases(&releases);
     for (size_t v = 0; v < 4; v++)
         shards_fini(&verdicts[v]);
-    shards_fini(&asked);
+    shards_fini(&requested);
     return error;
 }
 
@@ -293,27 +294,27 @@ void grants_notify(struct cluster *c, struct cluster_cap *cap)
         return;
     cap->notify = false;
     for (uint16_t slot = 1; slot < c->member_count; slot++) {
-        if (!bit_get(cap->owed, slot) || !met(c, slot))
+        if (!bit_get(cap->blocked, slot) || !is_ready(c, slot))
             continue;
         struct writer w;
         writer_begin(&w, MESSAGE_VERSION, OP_AGAIN);
         writer_bytes(&w, F_CAP, capability_name(cap));
         action_send(c, slot, &w);
     }
-    memset(cap->owed, 0, sizeof cap->owed);
+    memset(cap->blocked, 0, sizeof cap->blocked);
 }
 
-void grants_deferred(struct cluster *c, struct cluster_cap *cap, uint32_t shard)
+void grants_resume_deferred(struct cluster *c, struct cluster_cap *cap, uint32_t shard)
 {
-    struct cluster_row *row = &cap->rows[shard];
-    if (!(row->flags & ROW_DEFERRED))
+    struct shard_record *record = &cap->records[shard];
+    if (!(record->flags & SHARD_DEFERRED))
         return;
-    row->flags &= (uint8_t)~ROW_DEFERRED;
-    if (row->flags & ROW_PARCELS) {
-        grants_release(c, cap, shard, row->promise, row->seq);
-    } else if (met(c, row->promise)) {
-        busy_redirect(c, cap, shard, row->promise);
-        handoff_marker(c, cap, shard, row->promise, row->seq);
+    record->flags &= (uint8_t)~SHARD_DEFERRED;
+    if (record->flags & SHARD_ORPHANS) {
+        grants_release(c, cap, shard, record->promise, record->seq);
+    } else if (is_ready(c, record->promise)) {
+        busy_redirect(c, cap, shard, record->promise);
+        handoff_marker(c, cap, shard, record->promise, record->seq);
     }
 }
 
@@ -321,19 +322,19 @@ void grants_deferred(struct cluster *c, struct cluster_cap *cap, uint32_t shard)
  * is added to *given, to be yielded. */
 static void grants_end_promise(struct cluster_cap *cap, uint32_t shard, struct shards *given)
 {
-    struct cluster_row *row = &cap->rows[shard];
-    if (row->flags & ROW_GIVEN)
+    struct shard_record *record = &cap->records[shard];
+    if (record->flags & SHARD_GIVEN)
         shards_push(given, shard);
-    row_promise(cap, row, NOBODY);
-    row->flags &= (uint8_t) ~(ROW_DEFERRED | ROW_GIVEN);
+    record_promise(cap, record, NOBODY);
+    record->flags &= (uint8_t) ~(SHARD_DEFERRED | SHARD_GIVEN);
     cap->replan = cap->notify = true;
 }
 
 static void grants_end_promises(struct cluster *c, struct cluster_cap *cap, uint16_t slot)
 {
     struct shards given = {NULL, 0, 0};
-    for (uint32_t s = 0; s < cap->row_count; s++)
-        if (cap->rows[s].promise == slot)
+    for (uint32_t s = 0; s < cap->record_count; s++)
+        if (cap->records[s].promise == slot)
             grants_end_promise(cap, s, &given);
     action_send_set(c, NOBODY, OP_YIELD, cap, &given);
     shards_fini(&given);
@@ -343,7 +344,7 @@ static void grants_end_promises(struct cluster *c, struct cluster_cap *cap, uint
 void grants_link_down(struct cluster *c, uint16_t slot)
 {
     for (uint32_t i = 0; i < c->capability_count; i++)
-        if (c->capabilities[i]->rows != NULL)
+        if (c->capabilities[i]->records != NULL)
             grants_end_promises(c, c->capabilities[i], slot);
 }
 
@@ -354,77 +355,78 @@ void grants_give_up(struct cluster *c, struct cluster_cap *cap, const struct sha
     action_send_set(c, NOBODY, OP_YIELD, cap, set);
 }
 
-int grants_given(struct cluster *c, struct cluster_cap *cap, uint16_t slot, const struct cluster_message *m)
+int grants_receive_unclaimed(struct cluster *c, struct cluster_cap *cap, uint16_t slot, const struct cluster_message *m)
 {
     struct shards set = {NULL, 0, 0}, declined = {NULL, 0, 0};
-    int error = message_has(m, F_SET) ? shards_read(message_bytes(m, F_SET), cap->row_count, &set) : MESH_OK;
+    int error = message_has(m, F_SET) ? shards_read(message_bytes(m, F_SET), cap->record_count, &set) : MESH_OK;
     for (uint32_t i = 0; !error && i < set.count; i++) {
-        const struct cluster_row *row = &cap->rows[set.at[i]];
-        if (row->state == ROW_FREE || row->state == ROW_RELEASING)
+        const struct shard_record *record = &cap->records[set.at[i]];
+        if (record->state == SHARD_FREE || record->state == SHARD_RELEASING)
             shards_push(&declined, set.at[i]);
     }
     if (!error && message_number(m, F_SEQ) == 0)
-        reunion_granted(c, cap, slot, &set);
+        heal_granted(c, cap, slot, &set);
     action_send_set(c, slot, OP_YIELD, cap, &declined);
     shards_fini(&set);
     shards_fini(&declined);
     return error;
 }
 
-bool grants_believe(struct cluster *c, struct cluster_cap *cap, struct cluster_row *row, uint16_t slot, uint64_t clock)
+bool grants_accept_hold(struct cluster *c, struct cluster_cap *cap, struct shard_record *record, uint16_t slot,
+                        uint64_t clock)
 {
-    bool mine = row->state == ROW_HELD || row->state == ROW_RELEASING || row->flags & ROW_DEFERRED;
-    bool promised = row->promise != NOBODY && linked(c, row->promise);
-    if (mine || (promised && clock < row->epoch))
+    bool mine = record->state == SHARD_HELD || record->state == SHARD_RELEASING || record->flags & SHARD_DEFERRED;
+    bool promised = record->promise != NOBODY && linked(c, record->promise);
+    if (mine || (promised && clock < record->epoch))
         return false;
-    if (row->promise != slot)
-        row->seq = 0;
-    row_promise(cap, row, slot);
-    row->epoch = clock;
-    row->flags &= (uint8_t)~ROW_GIVEN;
+    if (record->promise != slot)
+        record->seq = 0;
+    record_promise(cap, record, slot);
+    record->epoch = clock;
+    record->flags &= (uint8_t)~SHARD_GIVEN;
     return true;
 }
 
 /* Decodes a `hold` or `yield` into *set. Returns its capability, or NULL if it is ignored or *error is set. */
-static struct cluster_cap *grants_told(struct cluster *c, const struct cluster_message *m, struct shards *set,
-                                       int *error)
+static struct cluster_cap *grants_read_set(struct cluster *c, const struct cluster_message *m, struct shards *set,
+                                           int *error)
 {
     struct cluster_cap *cap = capability_find(c, message_bytes(m, F_CAP));
     *error = MESH_OK;
     if (cap == NULL)
         return NULL;
     views_refresh(c, cap);
-    if (views_rows(cap) == NULL || cap->row_count != message_number(m, F_SHARDS))
+    if (views_records(cap) == NULL || cap->record_count != message_number(m, F_SHARDS))
         return NULL;
-    *error = shards_read(message_bytes(m, F_SET), cap->row_count, set);
+    *error = shards_read(message_bytes(m, F_SET), cap->record_count, set);
     return *error ? NULL : cap;
 }
 
-int grants_hold(struct cluster *c, uint16_t slot, const struct cluster_message *m)
+int grants_receive_hold(struct cluster *c, uint16_t slot, const struct cluster_message *m)
 {
     struct shards set = {NULL, 0, 0};
     int error;
-    struct cluster_cap *cap = grants_told(c, m, &set, &error);
+    struct cluster_cap *cap = grants_read_set(c, m, &set, &error);
     if (cap != NULL)
-        tables_meet(c, cap, &set, slot, message_number(m, F_CLOCK)); /* after a forced claim, both may hold it */
+        tables_merge_holds(c, cap, &set, slot, message_number(m, F_CLOCK)); /* after a forced claim, both may hold it */
     shards_fini(&set);
     return error;
 }
 
-int grants_yield(struct cluster *c, uint16_t slot, const struct cluster_message *m)
+int grants_receive_yield(struct cluster *c, uint16_t slot, const struct cluster_message *m)
 {
     struct shards set = {NULL, 0, 0}, kept = {NULL, 0, 0}, given = {NULL, 0, 0};
     int error;
-    struct cluster_cap *cap = grants_told(c, m, &set, &error);
+    struct cluster_cap *cap = grants_read_set(c, m, &set, &error);
     if (cap != NULL && !views_listed(c, cap, slot))
         handoff_take_back(c, cap, &set, slot);
     for (uint32_t i = 0; cap != NULL && i < set.count; i++) {
-        struct cluster_row *row = &cap->rows[set.at[i]];
-        if (row->flags & ROW_CONTESTED) {
-            row->flags &= (uint8_t)~ROW_CONTESTED;
+        struct shard_record *record = &cap->records[set.at[i]];
+        if (record->flags & SHARD_CONTESTED) {
+            record->flags &= (uint8_t)~SHARD_CONTESTED;
             shards_push(&kept, set.at[i]); /* others may have accepted the peer's hold */
         }
-        if (row->promise != slot || row->state == ROW_RELEASING || row->flags & ROW_DEFERRED)
+        if (record->promise != slot || record->state == SHARD_RELEASING || record->flags & SHARD_DEFERRED)
             continue;
         grants_end_promise(cap, set.at[i], &given);
     }

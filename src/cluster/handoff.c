@@ -15,7 +15,7 @@
 #include <string.h>
 
 #include "cluster/busy.h"
-#include "cluster/parcel.h"
+#include "cluster/migration.h"
 #include "cluster/state.h"
 
 enum {
@@ -24,7 +24,7 @@ enum {
 };
 
 /* Inserts p at the end of the queue, or among its first unsent entries. */
-static void handoff_put(struct cluster *c, struct handoff *out, struct parcel **at, struct parcel *p)
+static void handoff_put(struct cluster *c, struct handoff *out, struct migration **at, struct migration *p)
 {
     p->next = *at;
     if (p->next == NULL)
@@ -33,38 +33,38 @@ static void handoff_put(struct cluster *c, struct handoff *out, struct parcel **
         out->unsent = p;
     *at = p;
     out->count++;
-    p->cap->parcels++;
+    p->cap->queued++;
     c->dirty = true;
 }
 
-static void handoff_append(struct cluster *c, uint16_t to, struct parcel *p)
+static void handoff_append(struct cluster *c, uint16_t to, struct migration *p)
 {
     struct handoff *out = &c->members[to].out;
-    assert(met(c, to));
+    assert(is_ready(c, to));
     handoff_put(c, out, out->last != NULL ? &out->last->next : &out->first, p);
 }
 
 void handoff_add_busy(struct cluster *c, struct cluster_cap *cap, const struct cluster_key *key,
                       const struct cluster_state *state, uint16_t to)
 {
-    struct parcel *p = parcel_of(c, cap, key, state);
+    struct migration *p = migration_create(c, cap, key, state);
     struct handoff *out = &c->members[to].out;
-    struct parcel **at = out->early != NULL ? &out->early->next : &out->first;
-    while (out->early == NULL && *at != out->unsent)
+    struct migration **at = out->priority != NULL ? &out->priority->next : &out->first;
+    while (out->priority == NULL && *at != out->unsent)
         at = &(*at)->next;
-    assert(met(c, to));
+    assert(is_ready(c, to));
     handoff_put(c, out, at, p);
-    out->early = p;
+    out->priority = p;
 }
 
 void handoff_marker(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t to, uint32_t seq)
 {
-    struct parcel *p = must_calloc(1, sizeof *p);
+    struct migration *p = must_calloc(1, sizeof *p);
     p->cap = cap;
     p->shard = shard;
     p->seq = seq;
-    p->mine = c->claim_seq;
-    p->run = cap->regiven;
+    p->last_claim = c->claim_seq;
+    p->run = cap->orphan_releases;
     p->marker = true;
     handoff_append(c, to, p);
 }
@@ -72,26 +72,26 @@ void handoff_marker(struct cluster *c, struct cluster_cap *cap, uint32_t shard, 
 void handoff_add(struct cluster *c, struct cluster_cap *cap, const struct cluster_key *key,
                  const struct cluster_state *state, uint16_t to)
 {
-    handoff_append(c, to, parcel_of(c, cap, key, state));
+    handoff_append(c, to, migration_create(c, cap, key, state));
 }
 
 static void handoff_drop_first(struct handoff *out)
 {
-    struct parcel *p = out->first;
-    assert(out->count > 0 && p->cap->parcels > 0);
+    struct migration *p = out->first;
+    assert(out->count > 0 && p->cap->queued > 0);
     out->first = p->next;
     if (out->first == NULL)
         out->last = NULL;
     out->count--;
-    p->cap->parcels--;
+    p->cap->queued--;
     free(p);
 }
 
 /* ---- sending ---- */
 
-static void handoff_put_parcel(const struct cluster *c, struct writer *w, const struct parcel *p)
+static void handoff_put_item(const struct cluster *c, struct writer *w, const struct migration *p)
 {
-    const struct cluster_state state = parcel_state(c, p);
+    const struct cluster_state state = migration_state(c, p);
     writer_must(mesh_put_tuple(&w->buf, p->snapshot_len == 0 ? 4 : p->exact ? 8 : p->awake ? 7 : 6));
     writer_must(mesh_put_uint(&w->buf, p->shard));
     writer_must(mesh_put_binary(&w->buf, (mesh_bytes){p->bytes, p->module_len}));
@@ -108,35 +108,35 @@ static void handoff_put_parcel(const struct cluster *c, struct writer *w, const 
 }
 
 /* Sends one `parcel` message, starting at out->unsent. */
-static void handoff_send_parcels(struct cluster *c, uint16_t to, struct handoff *out)
+static void handoff_send_items(struct cluster *c, uint16_t to, struct handoff *out)
 {
     struct cluster_cap *cap = out->unsent->cap;
-    const struct parcel *end = out->unsent;
+    const struct migration *end = out->unsent;
     uint32_t count = 0;
     size_t bytes = 0;
     for (; end != NULL && !end->marker && end->cap == cap && count < CHUNK_ITEMS; end = end->next) {
-        if (count > 0 && bytes + parcel_cost(end) > HANDOFF_CHUNK_BYTES)
+        if (count > 0 && bytes + migration_cost(end) > HANDOFF_CHUNK_BYTES)
             break;
-        bytes += parcel_cost(end);
+        bytes += migration_cost(end);
         count++;
     }
     struct writer w;
     writer_begin(&w, MESSAGE_VERSION, OP_PARCEL);
     writer_number(&w, F_CLOCK, cluster_clock(c));
     writer_bytes(&w, F_CAP, capability_name(cap));
-    writer_number(&w, F_SHARDS, cap->row_count);
+    writer_number(&w, F_SHARDS, cap->record_count);
     writer_number(&w, F_SEQ, ++out->run);
     writer_number(&w, F_NOW, c->now_ms);
-    founded_put_elder(c, &w);
+    origin_put_oldest(c, &w);
     writer_list(&w, F_ITEMS, count);
     for (; out->unsent != end; out->unsent = out->unsent->next) {
-        handoff_put_parcel(c, &w, out->unsent);
+        handoff_put_item(c, &w, out->unsent);
         out->unsent->run = out->run;
-        if (out->early == out->unsent)
-            out->early = NULL;
+        if (out->priority == out->unsent)
+            out->priority = NULL;
     }
     writer_must(mesh_put_empty(&w.buf));
-    out->flying_bytes += bytes;
+    out->in_flight_bytes += bytes;
     action_send(c, to, &w);
 }
 
@@ -145,7 +145,7 @@ static int handoff_compare_shards(const void *a, const void *b)
     return *(const uint16_t *)a - *(const uint16_t *)b;
 }
 
-static void handoff_send_grant(struct cluster *c, uint16_t to, const struct parcel *first, struct shards *set)
+static void handoff_send_grant(struct cluster *c, uint16_t to, const struct migration *first, struct shards *set)
 {
     struct cluster_cap *cap = first->cap;
     struct writer w;
@@ -156,10 +156,10 @@ static void handoff_send_grant(struct cluster *c, uint16_t to, const struct parc
     writer_number(&w, F_CLOCK, cluster_clock(c));
     writer_number(&w, F_DIGEST, c->digest);
     writer_bytes(&w, F_CAP, capability_name(cap));
-    writer_number(&w, F_SHARDS, cap->row_count);
+    writer_number(&w, F_SHARDS, cap->record_count);
     writer_number(&w, F_SEQ, first->seq);
-    writer_number(&w, F_MINE, first->mine);
-    writer_set(&w, F_SET, set, cap->row_count);
+    writer_number(&w, F_MINE, first->last_claim);
+    writer_set(&w, F_SET, set, cap->record_count);
     busy_put(c, &w, cap, set, to);
     action_send(c, to, &w);
 }
@@ -175,15 +175,15 @@ static void handoff_sort_markers(uint16_t *at, uint32_t count, uint32_t total, s
 
 /* Removes from set the shards that received snapshots while their marker was queued, and releases them again, because a
  * peer that awaits a grant ignores `left`. */
-static void handoff_give_again(struct cluster *c, uint16_t to, const struct parcel *marker, struct shards *set)
+static void handoff_release_again(struct cluster *c, uint16_t to, const struct migration *marker, struct shards *set)
 {
-    const bool overtaken = marker->run != marker->cap->regiven; /* such snapshots may be queued behind it */
+    const bool overtaken = marker->run != marker->cap->orphan_releases; /* such snapshots may be queued behind it */
     uint32_t count = 0;
     for (uint32_t i = 0; i < set->count; i++) {
-        const struct cluster_row *row = &marker->cap->rows[set->at[i]];
-        if (marker->seq == 0 && (row->flags & ROW_PARCELS || row->state == ROW_RELEASING || overtaken))
-            left_give(c, marker->cap, set->at[i], to);
-        else if (row->flags & ROW_PARCELS && row->state == ROW_FREE)
+        const struct shard_record *record = &marker->cap->records[set->at[i]];
+        if (marker->seq == 0 && (record->flags & SHARD_ORPHANS || record->state == SHARD_RELEASING || overtaken))
+            orphans_send(c, marker->cap, set->at[i], to);
+        else if (record->flags & SHARD_ORPHANS && record->state == SHARD_FREE)
             grants_release(c, marker->cap, set->at[i], to, marker->seq);
         else
             set->at[count++] = set->at[i];
@@ -194,8 +194,8 @@ static void handoff_give_again(struct cluster *c, uint16_t to, const struct parc
 /* Sends one grant for the next run of markers of the same claim, and frees them. */
 static void handoff_send_markers(struct cluster *c, uint16_t to, struct handoff *out)
 {
-    const struct parcel first = *out->unsent;
-    struct parcel **at = &out->first, *before = NULL;
+    const struct migration first = *out->unsent;
+    struct migration **at = &out->first, *before = NULL;
     uint16_t shards[CHUNK_ITEMS];
     uint32_t count = 0;
     while (*at != out->unsent) {
@@ -203,12 +203,12 @@ static void handoff_send_markers(struct cluster *c, uint16_t to, struct handoff 
         at = &(*at)->next;
     }
     while (*at != NULL && (*at)->marker && (*at)->cap == first.cap && (*at)->seq == first.seq &&
-           (*at)->mine == first.mine && (*at)->run == first.run && count < CHUNK_ITEMS) {
-        struct parcel *p = *at;
+           (*at)->last_claim == first.last_claim && (*at)->run == first.run && count < CHUNK_ITEMS) {
+        struct migration *p = *at;
         shards[count++] = (uint16_t)p->shard;
         *at = p->next;
         out->count--;
-        p->cap->parcels--;
+        p->cap->queued--;
         free(p);
     }
     out->unsent = *at;
@@ -216,8 +216,8 @@ static void handoff_send_markers(struct cluster *c, uint16_t to, struct handoff 
         out->last = before;
     c->dirty = c->dirty || first.cap->leaving; /* the capability may have left now */
     struct shards set = {NULL, 0, 0};
-    handoff_sort_markers(shards, count, first.cap->row_count, &set);
-    handoff_give_again(c, to, &first, &set);
+    handoff_sort_markers(shards, count, first.cap->record_count, &set);
+    handoff_release_again(c, to, &first, &set);
     handoff_send_grant(c, to, &first, &set);
     shards_fini(&set);
 }
@@ -225,51 +225,51 @@ static void handoff_send_markers(struct cluster *c, uint16_t to, struct handoff 
 void handoff_run(struct cluster *c, uint16_t slot)
 {
     struct handoff *out = &c->members[slot].out;
-    while (out->unsent != NULL && met(c, slot)) {
+    while (out->unsent != NULL && is_ready(c, slot)) {
         if (out->unsent->marker)
             handoff_send_markers(c, slot, out);
-        else if (out->flying_bytes < c->config.window_bytes)
-            handoff_send_parcels(c, slot, out);
+        else if (out->in_flight_bytes < c->config.window_bytes)
+            handoff_send_items(c, slot, out);
         else
             break;
     }
 }
 
-int handoff_ack(struct cluster *c, uint16_t slot, const struct cluster_message *m)
+int handoff_receive_ack(struct cluster *c, uint16_t slot, const struct cluster_message *m)
 {
     struct handoff *out = &c->members[slot].out;
     while (out->first != NULL && out->first != out->unsent && out->first->run <= message_number(m, F_SEQ)) {
         struct cluster_cap *cap = out->first->cap;
-        assert(!out->first->marker && out->flying_bytes >= parcel_cost(out->first));
-        out->flying_bytes -= parcel_cost(out->first);
+        assert(!out->first->marker && out->in_flight_bytes >= migration_cost(out->first));
+        out->in_flight_bytes -= migration_cost(out->first);
         handoff_drop_first(out);
-        cap->notify = cap->notify || cap->parcels == 0; /* claims may have been refused until now */
+        cap->notify = cap->notify || cap->queued == 0; /* claims may have been refused until now */
     }
     c->dirty = true;
     return MESH_OK;
 }
 
-void handoff_note_kept(struct cluster_cap *cap, uint32_t shard)
+void handoff_flag_orphans(struct cluster_cap *cap, uint32_t shard)
 {
-    if (cap->rows == NULL)
-        cap->kept = true;
-    else if (shard < cap->row_count && cap->rows[shard].state != ROW_HELD) {
-        cap->rows[shard].flags |= ROW_PARCELS;
-        cap->parcelled = true;
-        cap->strays = true;
+    if (cap->records == NULL)
+        cap->unmapped_orphans = true;
+    else if (shard < cap->record_count && cap->records[shard].state != SHARD_HELD) {
+        cap->records[shard].flags |= SHARD_ORPHANS;
+        cap->has_orphans = true;
+        cap->announce_orphans = true;
     }
 }
 
-void handoff_keep(struct cluster *c, struct cluster_cap *cap, uint16_t from, const struct cluster_key *key,
-                  const struct cluster_state *state)
+void handoff_store(struct cluster *c, struct cluster_cap *cap, uint16_t from, const struct cluster_key *key,
+                   const struct cluster_state *state)
 {
     if (state->snapshot.len == 0)
         return;
     action_snapshot(c, CLUSTER_ADOPT, from, key, state);
-    handoff_note_kept(cap, key->shard);
+    handoff_flag_orphans(cap, key->shard);
 }
 
-static bool handoff_is_of(const struct parcel *p, const struct cluster_cap *cap, const struct shards *set)
+static bool handoff_is_in_set(const struct migration *p, const struct cluster_cap *cap, const struct shards *set)
 {
     return p->cap == cap && !p->marker && p->snapshot_len > 0 && shards_find(set, p->shard) >= 0;
 }
@@ -278,52 +278,52 @@ static bool handoff_is_of(const struct parcel *p, const struct cluster_cap *cap,
 void handoff_take_back(struct cluster *c, struct cluster_cap *cap, const struct shards *set, uint16_t slot)
 {
     struct handoff *out = &c->members[slot].out;
-    struct parcel *before = NULL;
+    struct migration *before = NULL;
     bool sent = true;
-    for (struct parcel **at = &out->first; cap->parcels > 0 && *at != NULL;) {
-        struct parcel *p = *at;
+    for (struct migration **at = &out->first; cap->queued > 0 && *at != NULL;) {
+        struct migration *p = *at;
         sent = sent && p != out->unsent;
-        if (!handoff_is_of(p, cap, set)) {
+        if (!handoff_is_in_set(p, cap, set)) {
             before = p;
             at = &p->next;
             continue;
         }
-        const struct cluster_key key = parcel_key(p);
-        const struct cluster_state state = parcel_state(c, p);
-        handoff_keep(c, cap, SELF, &key, &state);
-        out->flying_bytes -= sent ? parcel_cost(p) : 0;
+        const struct cluster_key key = migration_key(p);
+        const struct cluster_state state = migration_state(c, p);
+        handoff_store(c, cap, SELF, &key, &state);
+        out->in_flight_bytes -= sent ? migration_cost(p) : 0;
         *at = p->next;
         if (out->last == p)
             out->last = before;
-        if (out->early == p)
-            out->early = out->unsent == p ? NULL : before;
+        if (out->priority == p)
+            out->priority = out->unsent == p ? NULL : before;
         if (out->unsent == p)
             out->unsent = p->next;
         out->count--;
-        cap->parcels--;
+        cap->queued--;
         free(p);
         c->dirty = true;
     }
 }
 
-uint64_t *handoff_leaving(const struct cluster *c, const struct cluster_cap *cap)
+uint64_t *handoff_queued_shards(const struct cluster *c, const struct cluster_cap *cap)
 {
-    uint64_t *bits = must_calloc(cap->row_count / 64 + 1, sizeof *bits);
-    for (uint16_t slot = 1; cap->parcels > 0 && slot < c->member_count; slot++)
-        for (const struct parcel *p = c->members[slot].out.first; p != NULL; p = p->next)
-            if (p->cap == cap && !p->marker && p->snapshot_len > 0 && p->shard < cap->row_count)
+    uint64_t *bits = must_calloc(cap->record_count / 64 + 1, sizeof *bits);
+    for (uint16_t slot = 1; cap->queued > 0 && slot < c->member_count; slot++)
+        for (const struct migration *p = c->members[slot].out.first; p != NULL; p = p->next)
+            if (p->cap == cap && !p->marker && p->snapshot_len > 0 && p->shard < cap->record_count)
                 bit_set(bits, p->shard);
     return bits;
 }
 
 void handoff_copy(struct cluster *c, struct cluster_cap *cap, const struct shards *set, uint16_t to)
 {
-    for (uint16_t slot = 1; cap->parcels > 0 && set->count > 0 && slot < c->member_count; slot++)
-        for (const struct parcel *p = slot != to ? c->members[slot].out.first : NULL; p != NULL; p = p->next) {
-            if (!handoff_is_of(p, cap, set) || cap->rows[p->shard].state == ROW_HELD)
+    for (uint16_t slot = 1; cap->queued > 0 && set->count > 0 && slot < c->member_count; slot++)
+        for (const struct migration *p = slot != to ? c->members[slot].out.first : NULL; p != NULL; p = p->next) {
+            if (!handoff_is_in_set(p, cap, set) || cap->records[p->shard].state == SHARD_HELD)
                 continue;
-            const struct cluster_key key = parcel_key(p);
-            const struct cluster_state state = parcel_state(c, p);
+            const struct cluster_key key = migration_key(p);
+            const struct cluster_state state = migration_state(c, p);
             handoff_add(c, cap, &key, &state, to);
         }
 }
@@ -331,8 +331,8 @@ void handoff_copy(struct cluster *c, struct cluster_cap *cap, const struct shard
 void handoff_outdate(struct cluster *c)
 {
     for (uint16_t slot = 1; slot < c->member_count; slot++)
-        for (struct parcel *p = c->members[slot].out.first; p != NULL; p = p->next)
-            parcel_outdate(c, p);
+        for (struct migration *p = c->members[slot].out.first; p != NULL; p = p->next)
+            migration_outdate(c, p);
 }
 
 /* ---- events from the runtime ---- */
@@ -340,32 +340,33 @@ void handoff_outdate(struct cluster *c)
 void cluster_busy(struct cluster *c, const struct cluster_key *key)
 {
     struct cluster_cap *cap = capability_find(c, key->capability);
-    if (cap == NULL || key->shard >= cap->row_count || cap->busy_out >= BUSY_MAX)
+    if (cap == NULL || key->shard >= cap->record_count || cap->busy_local >= BUSY_MAX)
         return;
     busy_add(cap, key, SELF, SELF, true);
-    busy_own(cap, *busy_place(cap, key));
-    busy_redirect(c, cap, key->shard, cap->rows[key->shard].promise);
+    busy_make_local(cap, *busy_find(cap, key));
+    busy_redirect(c, cap, key->shard, cap->records[key->shard].promise);
 }
 
 /* Forwards or stores the state of a process that has ended. Returns whether the process was busy. */
-static bool handoff_leave(struct cluster *c, struct cluster_cap *cap, const struct cluster_key *key,
-                          const struct cluster_state *state)
+static bool handoff_pass_on(struct cluster *c, struct cluster_cap *cap, const struct cluster_key *key,
+                            const struct cluster_state *state)
 {
-    struct busy **at = busy_place(cap, key);
-    bool was_busy = at != NULL && *at != NULL && (*at)->out;
-    echoes_forget(cap, key, state, NOBODY);
-    const struct cluster_row *row = key->shard < cap->row_count ? &cap->rows[key->shard] : NULL;
-    bool passed = was_busy && busy_pass(c, cap, *at, state);
-    if (row != NULL && row->state == ROW_RELEASING && !was_busy)
-        left_copy(c, cap, key, state);
+    struct busy **at = busy_find(cap, key);
+    bool was_busy = at != NULL && *at != NULL && (*at)->local;
+    duplicates_forget(cap, key, state, NOBODY);
+    const struct shard_record *record = key->shard < cap->record_count ? &cap->records[key->shard] : NULL;
+    bool passed = was_busy && busy_forward(c, cap, *at, state);
+    if (record != NULL && record->state == SHARD_RELEASING && !was_busy)
+        orphans_copy(c, cap, key, state);
     if (was_busy)
         busy_end(c, cap, at);
-    else if (row != NULL && row->state == ROW_RELEASING && met(c, row->promise) && state->snapshot.len > 0) {
-        handoff_add(c, cap, key, state, row->promise);
+    else if (record != NULL && record->state == SHARD_RELEASING && is_ready(c, record->promise) &&
+             state->snapshot.len > 0) {
+        handoff_add(c, cap, key, state, record->promise);
         passed = true;
     }
     if (!passed)
-        handoff_keep(c, cap, SELF, key, state);
+        handoff_store(c, cap, SELF, key, state);
     if (was_busy)
         action_shard(c, CLUSTER_WAKE, cap, key->shard, 0); /* after the snapshot that it restarts from */
     c->dirty = true;
@@ -377,32 +378,32 @@ bool cluster_snapshot(struct cluster *c, const struct cluster_key *key, const st
     struct cluster_cap *cap = capability_find(c, key->capability);
     if (cap == NULL)
         return false;
-    struct cluster_state left = *state;
-    left.epoch = state->exact ? state->epoch : echoes_epoch(cap, key, state);
-    return handoff_leave(c, cap, key, &left);
+    struct cluster_state outgoing = *state;
+    outgoing.epoch = state->exact ? state->epoch : duplicates_epoch(cap, key, state);
+    return handoff_pass_on(c, cap, key, &outgoing);
 }
 
 void cluster_released(struct cluster *c, mesh_bytes capability, uint32_t shard)
 {
     struct cluster_cap *cap = capability_find(c, capability);
-    if (cap == NULL || shard >= cap->row_count || cap->rows[shard].state != ROW_RELEASING)
+    if (cap == NULL || shard >= cap->record_count || cap->records[shard].state != SHARD_RELEASING)
         return;
-    struct cluster_row *row = &cap->rows[shard];
-    if (reunion_awaits(cap, shard)) {
-        row->flags |= ROW_WAITS;
+    struct shard_record *record = &cap->records[shard];
+    if (heal_awaits(cap, shard)) {
+        record->flags |= SHARD_PAUSED;
         return;
     }
-    rivals_released(c, cap, shard);
-    assert(cap->releasing > 0 && !(row->flags & ROW_WAITS));
-    row->state = ROW_FREE;
+    conflicts_released(c, cap, shard);
+    assert(cap->releasing > 0 && !(record->flags & SHARD_PAUSED));
+    record->state = SHARD_FREE;
     cap->releasing--;
-    bool wanted = met(c, row->promise);
-    if (wanted && row->flags & ROW_PARCELS)
-        grants_release(c, cap, shard, row->promise, row->seq); /* orphans from before the claim */
+    bool wanted = is_ready(c, record->promise);
+    if (wanted && record->flags & SHARD_ORPHANS)
+        grants_release(c, cap, shard, record->promise, record->seq); /* orphans from before the claim */
     else if (wanted)
-        handoff_marker(c, cap, shard, row->promise, row->seq);
-    if (row->state == ROW_FREE)
-        left_released(c, cap, shard);
+        handoff_marker(c, cap, shard, record->promise, record->seq);
+    if (record->state == SHARD_FREE)
+        orphans_released(c, cap, shard);
     cap->replan = true;
     c->dirty = true;
     action_shard(c, CLUSTER_WAKE, cap, shard, 0);
@@ -412,60 +413,60 @@ void cluster_released(struct cluster *c, mesh_bytes capability, uint32_t shard)
 
 /* Raises the hold's epoch above that of a received snapshot. Otherwise a process that resumes from it would produce
  * states that look older than copies of that snapshot on other nodes. */
-static void handoff_outrun(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint64_t epoch)
+static void handoff_raise_epoch(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint64_t epoch)
 {
-    struct cluster_row *row = &cap->rows[shard];
-    if (row->state != ROW_HELD || epoch <= row->epoch)
+    struct shard_record *record = &cap->records[shard];
+    if (record->state != SHARD_HELD || epoch <= record->epoch)
         return;
-    row->epoch = cluster_clock(c);
-    action_shard(c, CLUSTER_HOLD, cap, shard, row->epoch);
+    record->epoch = cluster_clock(c);
+    action_shard(c, CLUSTER_HOLD, cap, shard, record->epoch);
     action_shard(c, CLUSTER_WAKE, cap, shard, 0);
 }
 
-void handoff_take(struct cluster *c, struct cluster_cap *cap, uint16_t slot, const struct cluster_key *key,
-                  const struct cluster_state *state, bool away)
+void handoff_accept(struct cluster *c, struct cluster_cap *cap, uint16_t slot, const struct cluster_key *key,
+                    const struct cluster_state *state, bool away)
 {
-    if (state->snapshot.len == 0 || echoes_has(cap, key, state))
+    if (state->snapshot.len == 0 || duplicates_has(cap, key, state))
         return;
-    const bool held = cap->rows[key->shard].state == ROW_HELD;
-    handoff_outrun(c, cap, key->shard, state->epoch);
-    if (held && !away && busy_where(cap, key) != SELF) /* a busy process is ending, and cannot merge */
+    const bool held = cap->records[key->shard].state == SHARD_HELD;
+    handoff_raise_epoch(c, cap, key->shard, state->epoch);
+    if (held && !away && busy_source(cap, key) != SELF) /* a busy process is ending, and cannot merge */
         action_snapshot(c, CLUSTER_CONFLICT, slot, key, state);
     else
-        handoff_keep(c, cap, slot, key, state);
+        handoff_store(c, cap, slot, key, state);
     if (away || held)
-        echoes_add(c, cap, key, state, NOBODY);
+        duplicates_add(c, cap, key, state, NOBODY);
 }
 
 /* Epoch 0 is a cancellation; a holder or claimer then fetches the snapshot from the node that runs the process. */
 static void handoff_receive_item(struct cluster *c, struct cluster_cap *cap, uint16_t slot,
                                  const struct cluster_key *key, const struct cluster_state *state)
 {
-    struct cluster_row *row = &cap->rows[key->shard];
-    struct busy **at = busy_place(cap, key);
-    row->flags |= ROW_MIXED;
-    if (echoes_forget(cap, key, state, slot))
-        state = &busy_nothing; /* a duplicate, but its sender may have reported the process again */
-    const bool known = at != NULL && *at != NULL, away = known && !(*at)->out;
-    const bool lives = away && (*at)->lives;
-    bool awaited = away && busy_comes_by(*at, slot, state);
-    if (awaited && state->epoch == 0 && (*at)->at != slot && met(c, (*at)->at) &&
-        (row->state == ROW_HELD || row->state == ROW_CLAIMING)) {
+    struct shard_record *record = &cap->records[key->shard];
+    struct busy **at = busy_find(cap, key);
+    record->flags |= SHARD_MIXED;
+    if (duplicates_forget(cap, key, state, slot))
+        state = &busy_cancelled; /* a duplicate, but its sender may have reported the process again */
+    const bool known = at != NULL && *at != NULL, away = known && !(*at)->local;
+    const bool has_twin = away && (*at)->has_twin;
+    bool awaited = away && busy_ends_wait(*at, slot, state);
+    if (awaited && state->epoch == 0 && (*at)->node != slot && is_ready(c, (*at)->node) &&
+        (record->state == SHARD_HELD || record->state == SHARD_CLAIMING)) {
         busy_fetch(c, cap, *at);
         return;
     }
-    const bool passed = awaited && busy_pass(c, cap, *at, state);
+    const bool passed = awaited && busy_forward(c, cap, *at, state);
     if (awaited) {
         for (uint16_t other = 1; state->epoch != 0 && other < c->member_count; other++)
-            if (bit_get((*at)->naming, other))
-                echoes_add(c, cap, key, state, other);
+            if (bit_get((*at)->senders, other))
+                duplicates_add(c, cap, key, state, other);
         busy_end(c, cap, at);
-    } else if (known && (*at)->then == slot) {
-        (*at)->then = NOBODY;
+    } else if (known && (*at)->second_source == slot) {
+        (*at)->second_source = NOBODY;
         awaited = true;
     }
     if (!passed)
-        handoff_take(c, cap, slot, key, state, (away || awaited) && !lives);
+        handoff_accept(c, cap, slot, key, state, (away || awaited) && !has_twin);
     if (awaited)
         action_shard(c, CLUSTER_WAKE, cap, key->shard, 0);
 }
@@ -498,7 +499,7 @@ static int handoff_read_state(const struct cluster *c, uint64_t late_ms, struct 
 static void handoff_decline(struct cluster *c, struct cluster_cap *cap, uint16_t slot, const struct cluster_message *m)
 {
     struct items it = message_items(m, F_ITEMS);
-    uint64_t *bits = must_calloc((cap->row_count + 63) / 64, sizeof *bits);
+    uint64_t *bits = must_calloc((cap->record_count + 63) / 64, sizeof *bits);
     struct shards set = {NULL, 0, 0};
     uint32_t arity;
     int error = MESH_OK;
@@ -506,7 +507,7 @@ static void handoff_decline(struct cluster *c, struct cluster_cap *cap, uint16_t
         bit_set(bits, busy_read_key(&it, cap, &error).shard);
         items_close(&it, arity, 3, &error);
     }
-    for (uint32_t s = 0; s < cap->row_count; s++)
+    for (uint32_t s = 0; s < cap->record_count; s++)
         if (bit_get(bits, s))
             shards_push(&set, s);
     action_send_set(c, slot, OP_YIELD, cap, &set);
@@ -521,12 +522,12 @@ int handoff_receive(struct cluster *c, uint16_t slot, const struct cluster_messa
     const uint64_t late_ms = message_has(m, F_NOW) ? c->members[slot].late_ms : 0;
     uint32_t arity;
     int error = MESH_OK;
-    founded_hear(c, slot, m);
+    origin_receive(c, slot, m);
     if (cap != NULL) {
         views_refresh(c, cap);
-        views_rows(cap);
+        views_records(cap);
     }
-    bool known = cap != NULL && cap->row_count != 0 && cap->row_count == message_number(m, F_SHARDS);
+    bool known = cap != NULL && cap->record_count != 0 && cap->record_count == message_number(m, F_SHARDS);
     while (known && items_next(&it, 4, &arity, &error)) {
         struct cluster_key key = busy_read_key(&it, cap, &error);
         struct cluster_state state;
@@ -538,14 +539,14 @@ int handoff_receive(struct cluster *c, uint16_t slot, const struct cluster_messa
         return error;
     if (cap != NULL) {
         claims_progress(c, cap, slot);
-        reunion_progress(c, cap, slot);
+        heal_progress(c, cap, slot);
     }
     if (known && c->drained && c->members[slot].merges) {
         handoff_decline(c, cap, slot, m);
         return MESH_OK;
     }
     if (known)
-        handoff_offer_strays(c, cap); /* before the `ack`, after which a claiming sender holds them */
+        handoff_announce_orphans(c, cap); /* before the `ack`, after which a claiming sender holds them */
     struct writer w;
     writer_begin(&w, MESSAGE_VERSION, OP_ACK);
     writer_number(&w, F_SEQ, message_number(m, F_SEQ));
@@ -559,43 +560,43 @@ void handoff_link_down(struct cluster *c, uint16_t slot)
 {
     struct handoff *out = &c->members[slot].out;
     while (out->first != NULL) {
-        struct parcel *p = out->first;
+        struct migration *p = out->first;
         if (!p->marker && p->snapshot_len > 0) {
-            const struct cluster_key key = parcel_key(p);
-            const struct cluster_state state = parcel_state(c, p);
-            handoff_keep(c, p->cap, SELF, &key, &state);
+            const struct cluster_key key = migration_key(p);
+            const struct cluster_state state = migration_state(c, p);
+            handoff_store(c, p->cap, SELF, &key, &state);
         }
         handoff_drop_first(out);
     }
     *out = (struct handoff){.run = 0};
     for (uint32_t i = 0; i < c->capability_count; i++) {
         busy_link_down(c, c->capabilities[i], slot);
-        echoes_link_down(c->capabilities[i], slot);
+        duplicates_link_down(c->capabilities[i], slot);
     }
-    left_link_down(c, slot);
+    orphans_link_down(c, slot);
 }
 
 /* Offers orphaned snapshots to a peer. If it supports `keep`, they stay here until it requests them: it may have passed
  * the shards on, and no claimer would find snapshots in flight to it. */
 void handoff_offer(struct cluster *c, struct cluster_cap *cap, uint16_t slot)
 {
-    struct shards left = {NULL, 0, 0};
-    if (!cap->parcelled) /* called often, and there are thousands of records */
+    struct shards orphans = {NULL, 0, 0};
+    if (!cap->has_orphans) /* called often, and there are thousands of records */
         return;
-    cap->parcelled = false;
-    for (uint32_t s = 0; s < cap->row_count; s++) {
-        const struct cluster_row *row = &cap->rows[s];
-        const bool its = row->promise == slot;
-        cap->parcelled = cap->parcelled || row->flags & ROW_PARCELS;
-        if (!(row->flags & ROW_PARCELS) || row->flags & ROW_DEFERRED)
+    cap->has_orphans = false;
+    for (uint32_t s = 0; s < cap->record_count; s++) {
+        const struct shard_record *record = &cap->records[s];
+        const bool its = record->promise == slot;
+        cap->has_orphans = cap->has_orphans || record->flags & SHARD_ORPHANS;
+        if (!(record->flags & SHARD_ORPHANS) || record->flags & SHARD_DEFERRED)
             continue;
-        if (c->members[slot].merges && (row->state == ROW_FREE || (row->state == ROW_CLAIMING && its)))
-            shards_push(&left, s);
-        else if (row->state == ROW_FREE && its)
+        if (c->members[slot].merges && (record->state == SHARD_FREE || (record->state == SHARD_CLAIMING && its)))
+            shards_push(&orphans, s);
+        else if (record->state == SHARD_FREE && its)
             grants_release(c, cap, s, slot, 0);
     }
-    action_send_set(c, slot, OP_LEFT, cap, &left);
-    shards_fini(&left);
+    action_send_set(c, slot, OP_LEFT, cap, &orphans);
+    shards_fini(&orphans);
 }
 
 /* Elixir Mesh nodes take no snapshots. */
@@ -606,33 +607,34 @@ static bool handoff_takes_snapshots(struct cluster *c, struct cluster_cap *cap, 
 }
 
 /* Returns whether orphans are stored here that another node could take. */
-bool handoff_keeps(struct cluster *c, struct cluster_cap *cap)
+bool handoff_has_orphans(struct cluster *c, struct cluster_cap *cap)
 {
     views_refresh(c, cap);
-    if (cap->kept && cap->node_count > 0)
-        views_rows(cap);
-    for (uint32_t s = 0; cap->node_count > 0 && s < cap->row_count; s++)
-        if (cap->rows[s].state == ROW_FREE && cap->rows[s].flags & ROW_PARCELS && handoff_takes_snapshots(c, cap, s))
+    if (cap->unmapped_orphans && cap->node_count > 0)
+        views_records(cap);
+    for (uint32_t s = 0; cap->node_count > 0 && s < cap->record_count; s++)
+        if (cap->records[s].state == SHARD_FREE && cap->records[s].flags & SHARD_ORPHANS &&
+            handoff_takes_snapshots(c, cap, s))
             return true;
     return false;
 }
 
 /* Offers the orphans of free shards to all peers: the presumed holder may have yielded, or a claim may be open. */
-void handoff_offer_strays(struct cluster *c, struct cluster_cap *cap)
+void handoff_announce_orphans(struct cluster *c, struct cluster_cap *cap)
 {
     uint64_t holders[CLUSTER_WORDS] = {0};
     bool unclaimed = false;
-    if (!cap->strays)
+    if (!cap->announce_orphans)
         return;
-    cap->strays = false;
-    for (uint32_t s = 0; s < cap->row_count; s++) {
-        const struct cluster_row *row = &cap->rows[s];
-        if (row->flags & ROW_PARCELS && met(c, row->promise))
-            bit_set(holders, row->promise);
-        unclaimed = unclaimed || (row->flags & ROW_PARCELS && row->state == ROW_FREE);
+    cap->announce_orphans = false;
+    for (uint32_t s = 0; s < cap->record_count; s++) {
+        const struct shard_record *record = &cap->records[s];
+        if (record->flags & SHARD_ORPHANS && is_ready(c, record->promise))
+            bit_set(holders, record->promise);
+        unclaimed = unclaimed || (record->flags & SHARD_ORPHANS && record->state == SHARD_FREE);
     }
     for (uint16_t slot = 1; slot < c->member_count; slot++)
-        if (met(c, slot) && (unclaimed || bit_get(holders, slot)))
+        if (is_ready(c, slot) && (unclaimed || bit_get(holders, slot)))
             handoff_offer(c, cap, slot);
 }
 

@@ -22,13 +22,13 @@ enum {
     ANNOUNCE_MS = 20,     /* minimum batching delay for link changes */
     ANNOUNCE_PEER_MS = 8, /* under churn it grows up to this per peer */
     ANNOUNCE_MAX_MS = 640,
-    CALM_MS = 100,            /* the first links have settled when none is new for this time */
-    CHECK_MS = 50,            /* between checks of rule 3 while digests differ */
-    MEMBER_PATIENCE_MS = 100, /* digests may differ this long before a list is requested */
-    ASK_MS = 500,             /* between two requests for a peer's list */
-    ASKED_MAX = 8,            /* consecutive peers asked for the same list in one check */
-    FLAP_MS = 60000,          /* older link failures are forgotten */
-    REST_MAX_MS = 30000,
+    BOOT_SETTLE_MS = 100,  /* the first links have settled when none is new for this time */
+    CHECK_MS = 50,         /* between checks of rule 3 while digests differ */
+    LIST_DELAY_MS = 100,   /* digests may differ this long before a list is requested */
+    LIST_RETRY_MS = 500,   /* between two requests for a peer's list */
+    LIST_REQUESTS_MAX = 8, /* consecutive peers asked for the same list in one check */
+    FLAP_MS = 60000,       /* older link failures are forgotten */
+    DAMPING_MAX_MS = 30000,
     INDEX_SIZE = 4096,
 };
 
@@ -40,7 +40,7 @@ int compare_names(mesh_bytes a, mesh_bytes b)
     return order != 0 ? order : (a.len > b.len) - (a.len < b.len);
 }
 
-static uint64_t cluster_member_identity_of(uint64_t name_hash, uint32_t creation)
+static uint64_t members_identity_of(uint64_t name_hash, uint32_t creation)
 {
     const uint64_t both[2] = {name_hash, creation};
     uint64_t identity = siphash24(member_no_key, both, sizeof both);
@@ -49,7 +49,7 @@ static uint64_t cluster_member_identity_of(uint64_t name_hash, uint32_t creation
 
 /* ---- slots ---- */
 
-static uint16_t *cluster_member_index_place(const struct cluster *c, mesh_bytes name, uint64_t hash)
+static uint16_t *members_index_cell(const struct cluster *c, mesh_bytes name, uint64_t hash)
 {
     for (uint32_t i = (uint32_t)hash % INDEX_SIZE;; i = (i + 1) % INDEX_SIZE) {
         uint16_t slot = c->index[i];
@@ -60,19 +60,19 @@ static uint16_t *cluster_member_index_place(const struct cluster *c, mesh_bytes 
 
 uint16_t member_find(const struct cluster *c, mesh_bytes name)
 {
-    return name.len == 0 ? NOBODY : *cluster_member_index_place(c, name, siphash24(member_no_key, name.data, name.len));
+    return name.len == 0 ? NOBODY : *members_index_cell(c, name, siphash24(member_no_key, name.data, name.len));
 }
 
 /* Rebuilds the index after a slot was reused. */
-static void cluster_member_reindex(struct cluster *c)
+static void members_reindex(struct cluster *c)
 {
     memset(c->index, 0xff, INDEX_SIZE * sizeof *c->index);
     for (uint16_t slot = 0; slot < c->member_count; slot++)
-        *cluster_member_index_place(c, member_name(c, slot), c->members[slot].name_hash) = slot;
+        *members_index_cell(c, member_name(c, slot), c->members[slot].name_hash) = slot;
 }
 
 /* Frees and returns the slot that has been down longest, or NOBODY if all are linked. */
-static uint16_t cluster_member_reuse_slot(struct cluster *c)
+static uint16_t members_reuse_slot(struct cluster *c)
 {
     uint16_t oldest = NOBODY;
     for (uint16_t slot = 1; slot < c->member_count; slot++)
@@ -80,17 +80,17 @@ static uint16_t cluster_member_reuse_slot(struct cluster *c)
             (oldest == NOBODY || c->members[slot].down_ms < c->members[oldest].down_ms))
             oldest = slot;
     if (oldest != NOBODY) {
-        c->parted -= c->members[oldest].parted;
+        c->lost -= c->members[oldest].lost;
         free(c->members[oldest].name);
         c->members[oldest] = (struct member){.name = NULL};
     }
     return oldest;
 }
 
-static uint16_t cluster_member_add_slot(struct cluster *c, mesh_bytes name)
+static uint16_t members_add_slot(struct cluster *c, mesh_bytes name)
 {
     bool reused = c->member_count == CLUSTER_MEMBERS_MAX;
-    uint16_t slot = reused ? cluster_member_reuse_slot(c) : c->member_count;
+    uint16_t slot = reused ? members_reuse_slot(c) : c->member_count;
     if (slot == NOBODY)
         return NOBODY;
     struct member *m = &c->members[slot];
@@ -98,9 +98,9 @@ static uint16_t cluster_member_add_slot(struct cluster *c, mesh_bytes name)
     m->len = (uint32_t)name.len;
     m->name_hash = siphash24(member_no_key, name.data, name.len);
     if (reused) {
-        cluster_member_reindex(c);
+        members_reindex(c);
     } else {
-        *cluster_member_index_place(c, name, m->name_hash) = slot;
+        *members_index_cell(c, name, m->name_hash) = slot;
         c->member_count++;
     }
     return slot;
@@ -111,14 +111,14 @@ void members_init(struct cluster *c, mesh_bytes name, uint32_t creation)
     c->members = must_calloc(CLUSTER_MEMBERS_MAX, sizeof *c->members);
     c->index = must_calloc(INDEX_SIZE, sizeof *c->index);
     memset(c->index, 0xff, INDEX_SIZE * sizeof *c->index);
-    cluster_member_add_slot(c, name);
+    members_add_slot(c, name);
     struct member *self = &c->members[SELF];
     self->creation = creation;
-    self->identity = cluster_member_identity_of(self->name_hash, creation);
+    self->identity = members_identity_of(self->name_hash, creation);
     c->digest = c->announced = self->identity;
     c->announce_ms = c->check_ms = UINT64_MAX;
     c->synced = true;
-    founded_init(c);
+    origin_init(c);
 }
 
 void members_fini(struct cluster *c)
@@ -129,9 +129,9 @@ void members_fini(struct cluster *c)
         free(c->members[slot].store);
         free(c->members[slot].missing);
     }
-    for (uint32_t i = 0; i < c->stranger_count; i++)
-        free(c->strangers[i].name);
-    free(c->strangers);
+    for (uint32_t i = 0; i < c->unlinked_count; i++)
+        free(c->unlinked[i].name);
+    free(c->unlinked);
     if (c->links != NULL)
         block_release(c->links);
     free(c->members);
@@ -141,20 +141,20 @@ void members_fini(struct cluster *c)
 /* ---- digests ---- */
 
 /* Schedules a recount of c->differing, after a change of this node's digest or peers. */
-static void cluster_member_recount(struct cluster *c)
+static void members_recount(struct cluster *c)
 {
     c->recount = true;
     c->check_ms = c->now_ms;
     c->dirty = true;
 }
 
-static void cluster_member_count_differing(struct cluster *c)
+static void members_count_differing(struct cluster *c)
 {
     c->recount = false;
     c->differing = 0;
     for (uint16_t slot = 1; slot < c->member_count; slot++) {
         struct member *m = &c->members[slot];
-        if (!met(c, slot))
+        if (!is_ready(c, slot))
             continue;
         bool differs = m->digest != c->digest;
         if (!differs)
@@ -166,44 +166,43 @@ static void cluster_member_count_differing(struct cluster *c)
 }
 
 /* Returns the last batching delay while link changes keep coming, otherwise 0. */
-static uint64_t cluster_member_flood_ms(const struct cluster *c)
+static uint64_t members_churn_ms(const struct cluster *c)
 {
-    return c->now_ms < c->announced_ms + 2 * (uint64_t)c->collect_ms ? c->collect_ms : 0;
+    return c->now_ms < c->announced_ms + 2 * (uint64_t)c->batch_ms ? c->batch_ms : 0;
 }
 
 /* When N nodes start at once, each has N changes to announce to N peers. So the delay doubles under churn. */
-static uint32_t cluster_member_collect_ms(const struct cluster *c)
+static uint32_t members_batch_ms(const struct cluster *c)
 {
-    const uint64_t longer_ms = 2 * cluster_member_flood_ms(c),
-                   most_ms = (uint64_t)ANNOUNCE_PEER_MS * (c->open + c->met);
-    const uint64_t ms = longer_ms < most_ms ? longer_ms : most_ms;
+    const uint64_t longer_ms = 2 * members_churn_ms(c), max_ms = (uint64_t)ANNOUNCE_PEER_MS * (c->open + c->ready);
+    const uint64_t ms = longer_ms < max_ms ? longer_ms : max_ms;
     return ms < ANNOUNCE_MS ? ANNOUNCE_MS : ms < ANNOUNCE_MAX_MS ? (uint32_t)ms : ANNOUNCE_MAX_MS;
 }
 
-static void cluster_member_collect(struct cluster *c)
+static void members_schedule_announce(struct cluster *c)
 {
     if (c->announce_ms != UINT64_MAX)
         return;
-    c->collect_ms = cluster_member_collect_ms(c);
-    c->announce_ms = c->now_ms + c->collect_ms;
+    c->batch_ms = members_batch_ms(c);
+    c->announce_ms = c->now_ms + c->batch_ms;
 }
 
 void members_announce(struct cluster *c)
 {
     c->announced = 0;
-    cluster_member_collect(c);
+    members_schedule_announce(c);
     c->dirty = true;
 }
 
-static void cluster_member_links_changed(struct cluster *c, uint64_t by)
+static void members_links_changed(struct cluster *c, uint64_t by)
 {
     c->digest += by;
     c->links_ms = c->topology_ms = c->now_ms;
-    cluster_member_collect(c);
-    cluster_member_recount(c);
+    members_schedule_announce(c);
+    members_recount(c);
 }
 
-void members_digest(struct cluster *c, uint16_t slot, uint64_t digest)
+void members_set_digest(struct cluster *c, uint16_t slot, uint64_t digest)
 {
     struct member *m = &c->members[slot];
     bool differed = m->digest != c->digest, differs = digest != c->digest;
@@ -221,13 +220,13 @@ void members_digest(struct cluster *c, uint16_t slot, uint64_t digest)
     }
 }
 
-static void cluster_member_send_digest(struct cluster *c, uint16_t slot, bool ask)
+static void members_send_digest(struct cluster *c, uint16_t slot, bool ask)
 {
     struct writer w;
     writer_begin(&w, MESSAGE_VERSION, OP_LINKS);
     writer_number(&w, F_DIGEST, c->digest);
     writer_number(&w, F_CLOCK, cluster_clock(c));
-    founded_put(c, &w);
+    origin_put(c, &w);
     if (ask)
         writer_number(&w, F_ASK, 1);
     if (slot == NOBODY)
@@ -237,7 +236,7 @@ static void cluster_member_send_digest(struct cluster *c, uint16_t slot, bool as
 }
 
 /* Encodes the `list` message: the names and creations of all linked C nodes. */
-static struct block *cluster_member_list(const struct cluster *c)
+static struct block *members_encode_list(const struct cluster *c)
 {
     struct writer w;
     uint32_t count = 0;
@@ -258,29 +257,29 @@ static struct block *cluster_member_list(const struct cluster *c)
     return action_message(&w);
 }
 
-static void cluster_member_send_list(struct cluster *c, uint16_t to)
+static void members_send_list(struct cluster *c, uint16_t to)
 {
     if (c->links == NULL || c->links_digest != c->digest) {
         if (c->links != NULL)
             block_release(c->links);
-        c->links = cluster_member_list(c);
+        c->links = members_encode_list(c);
         c->links_digest = c->digest;
     }
     action_send_block(c, to, block_hold(c->links));
 }
 
-int members_links(struct cluster *c, uint16_t slot, const struct cluster_message *m)
+int members_receive_links(struct cluster *c, uint16_t slot, const struct cluster_message *m)
 {
-    members_digest(c, slot, message_number(m, F_DIGEST));
-    founded_hear(c, slot, m);
+    members_set_digest(c, slot, message_number(m, F_DIGEST));
+    origin_receive(c, slot, m);
     if (message_number(m, F_ASK) == 1)
-        cluster_member_send_list(c, slot);
+        members_send_list(c, slot);
     return MESH_OK;
 }
 
 /* ---- unlinked nodes ---- */
 
-static bool cluster_member_identity_linked(const struct cluster *c, uint64_t identity)
+static bool members_identity_linked(const struct cluster *c, uint64_t identity)
 {
     for (uint16_t slot = 0; slot < c->member_count; slot++)
         if (c->members[slot].identity == identity && (slot == SELF || c->members[slot].link != LINK_DOWN))
@@ -289,7 +288,7 @@ static bool cluster_member_identity_linked(const struct cluster *c, uint64_t ide
 }
 
 /* Uses the index, because scanning the slots for each entry of a list would be quadratic. */
-static bool cluster_member_hash_linked(const struct cluster *c, uint64_t hash, uint64_t identity)
+static bool members_hash_linked(const struct cluster *c, uint64_t hash, uint64_t identity)
 {
     for (uint32_t i = (uint32_t)hash % INDEX_SIZE; c->index[i] != NOBODY; i = (i + 1) % INDEX_SIZE) {
         const uint16_t slot = c->index[i];
@@ -299,51 +298,52 @@ static bool cluster_member_hash_linked(const struct cluster *c, uint64_t hash, u
     return false;
 }
 
-const struct stranger *members_stranger(const struct cluster *c, uint64_t identity)
+const struct unlinked_node *members_find_unlinked(const struct cluster *c, uint64_t identity)
 {
-    for (uint32_t i = 0; i < c->stranger_count; i++)
-        if (c->strangers[i].identity == identity)
-            return &c->strangers[i];
+    for (uint32_t i = 0; i < c->unlinked_count; i++)
+        if (c->unlinked[i].identity == identity)
+            return &c->unlinked[i];
     return NULL;
 }
 
-static void cluster_member_meet_stranger(struct cluster *c, uint64_t identity, mesh_bytes name)
+static void members_add_unlinked(struct cluster *c, uint64_t identity, mesh_bytes name)
 {
-    if (members_stranger(c, identity) != NULL || c->stranger_count == CLUSTER_MEMBERS_MAX)
+    if (members_find_unlinked(c, identity) != NULL || c->unlinked_count == CLUSTER_MEMBERS_MAX)
         return;
-    if (c->strangers == NULL)
-        c->strangers = must_calloc(CLUSTER_MEMBERS_MAX, sizeof *c->strangers);
-    c->strangers[c->stranger_count++] = (struct stranger){identity, must_copy(name.data, name.len), c->now_ms, false};
+    if (c->unlinked == NULL)
+        c->unlinked = must_calloc(CLUSTER_MEMBERS_MAX, sizeof *c->unlinked);
+    c->unlinked[c->unlinked_count++] =
+        (struct unlinked_node){identity, must_copy(name.data, name.len), c->now_ms, false};
 }
 
 /* Removes the nodes that are linked by now, or that no peer lists any more. */
-static void cluster_member_forget_strangers(struct cluster *c)
+static void members_prune_unlinked(struct cluster *c)
 {
     uint32_t kept = 0;
-    for (uint32_t i = 0; i < c->stranger_count; i++) {
+    for (uint32_t i = 0; i < c->unlinked_count; i++) {
         bool named = false;
         for (uint16_t slot = 1; slot < c->member_count && !named; slot++) {
             const struct member *m = &c->members[slot];
-            for (uint32_t j = 0; met(c, slot) && m->listed == m->digest && j < m->missing_count; j++)
-                named = named || m->missing[j] == c->strangers[i].identity;
+            for (uint32_t j = 0; is_ready(c, slot) && m->listed == m->digest && j < m->missing_count; j++)
+                named = named || m->missing[j] == c->unlinked[i].identity;
         }
-        if (named && !cluster_member_identity_linked(c, c->strangers[i].identity))
-            c->strangers[kept++] = c->strangers[i];
+        if (named && !members_identity_linked(c, c->unlinked[i].identity))
+            c->unlinked[kept++] = c->unlinked[i];
         else
-            free(c->strangers[i].name);
+            free(c->unlinked[i].name);
     }
-    c->stranger_count = kept;
+    c->unlinked_count = kept;
 }
 
-int members_list(struct cluster *c, uint16_t slot, const struct cluster_message *msg)
+int members_receive_list(struct cluster *c, uint16_t slot, const struct cluster_message *msg)
 {
     struct member *m = &c->members[slot];
     struct items it = message_items(msg, F_NODES);
     uint32_t count = 0, arity;
     int error = MESH_OK;
-    if (it.left > CLUSTER_MEMBERS_MAX)
+    if (it.remaining > CLUSTER_MEMBERS_MAX)
         return MESH_EBADTERM;
-    uint64_t *missing = must_calloc(it.left + 1, sizeof *missing);
+    uint64_t *missing = must_calloc(it.remaining + 1, sizeof *missing);
     while (items_next(&it, 2, &arity, &error)) {
         mesh_bytes name = items_bytes(&it, &error);
         uint32_t creation = (uint32_t)items_number(&it, UINT32_MAX, &error);
@@ -353,10 +353,10 @@ int members_list(struct cluster *c, uint16_t slot, const struct cluster_message 
             return MESH_EBADTERM;
         }
         const uint64_t hash = siphash24(member_no_key, name.data, name.len),
-                       identity = cluster_member_identity_of(hash, creation);
-        if (!cluster_member_hash_linked(c, hash, identity)) {
+                       identity = members_identity_of(hash, creation);
+        if (!members_hash_linked(c, hash, identity)) {
             missing[count++] = identity;
-            cluster_member_meet_stranger(c, identity, name);
+            members_add_unlinked(c, identity, name);
         }
     }
     free(m->missing);
@@ -364,7 +364,7 @@ int members_list(struct cluster *c, uint16_t slot, const struct cluster_message 
     m->missing_count = count;
     m->listed = message_number(msg, F_DIGEST);
     m->relist = false;
-    members_digest(c, slot, m->listed);
+    members_set_digest(c, slot, m->listed);
     c->check_ms = c->now_ms;
     c->dirty = true;
     return error;
@@ -373,11 +373,11 @@ int members_list(struct cluster *c, uint16_t slot, const struct cluster_message 
 /* ---- rule 3 ---- */
 
 /* Reuses the list of another peer with the same digest, so that few peers have to be asked. */
-static bool cluster_member_copy_list(struct cluster *c, struct member *m)
+static bool members_copy_list(struct cluster *c, struct member *m)
 {
     for (uint16_t slot = 1; slot < c->member_count; slot++) {
         const struct member *other = &c->members[slot];
-        if (other == m || !met(c, slot) || other->listed != m->digest || other->digest != m->digest)
+        if (other == m || !is_ready(c, slot) || other->listed != m->digest || other->digest != m->digest)
             continue;
         free(m->missing);
         m->missing = must_calloc(other->missing_count + 1, sizeof *m->missing);
@@ -391,71 +391,71 @@ static bool cluster_member_copy_list(struct cluster *c, struct member *m)
 }
 
 /* The digest whose list was last requested in one check, and from how many peers. */
-struct member_asked {
+struct member_requests {
     uint64_t digest;
     uint32_t count;
 };
 
 /* Requests a peer's list, unless enough peers were just asked for the same one. The next check tries other peers. */
-static void cluster_member_ask(struct cluster *c, uint16_t slot, struct member_asked *asked)
+static void members_request_list(struct cluster *c, uint16_t slot, struct member_requests *requested)
 {
     struct member *m = &c->members[slot];
-    if (m->asked_ms != 0 && c->now_ms < m->asked_ms + ASK_MS)
+    if (m->requested_ms != 0 && c->now_ms < m->requested_ms + LIST_RETRY_MS)
         return;
-    if (asked->digest != m->digest)
-        *asked = (struct member_asked){m->digest, 0};
-    if (asked->count == ASKED_MAX)
+    if (requested->digest != m->digest)
+        *requested = (struct member_requests){m->digest, 0};
+    if (requested->count == LIST_REQUESTS_MAX)
         return;
-    asked->count++;
-    m->asked_ms = c->now_ms;
-    cluster_member_send_digest(c, slot, true);
+    requested->count++;
+    m->requested_ms = c->now_ms;
+    members_send_digest(c, slot, true);
 }
 
 /* Returns whether this node is linked to all of a peer's peers, or has waited join_ms for them. */
-static bool cluster_member_satisfied(struct cluster *c, uint16_t slot, struct member_asked *asked)
+static bool members_is_synced_with(struct cluster *c, uint16_t slot, struct member_requests *requested)
 {
     struct member *m = &c->members[slot];
     if (m->digest == c->digest)
         return true;
-    if (m->listed != m->digest && c->now_ms < m->differs_ms + MEMBER_PATIENCE_MS + 2 * cluster_member_flood_ms(c))
+    if (m->listed != m->digest && c->now_ms < m->differs_ms + LIST_DELAY_MS + 2 * members_churn_ms(c))
         return false; /* most differences are transient */
-    if (m->listed != m->digest && !cluster_member_copy_list(c, m)) {
-        cluster_member_ask(c, slot, asked);
+    if (m->listed != m->digest && !members_copy_list(c, m)) {
+        members_request_list(c, slot, requested);
         return false;
     }
     if (m->relist)
-        cluster_member_ask(c, slot, asked);
+        members_request_list(c, slot, requested);
     for (uint32_t i = 0; i < m->missing_count; i++) {
-        const struct stranger *s = members_stranger(c, m->missing[i]);
-        if (s != NULL && c->now_ms < s->since_ms + c->config.join_ms && !cluster_member_identity_linked(c, s->identity))
+        const struct unlinked_node *s = members_find_unlinked(c, m->missing[i]);
+        if (s != NULL && c->now_ms < s->since_ms + c->config.join_ms && !members_identity_linked(c, s->identity))
             return false;
     }
     return true;
 }
 
-static void cluster_member_tell_strangers(struct cluster *c)
+static void members_log_unlinked(struct cluster *c)
 {
-    for (uint32_t i = 0; i < c->stranger_count; i++) {
-        struct stranger *s = &c->strangers[i];
-        if (s->told || c->now_ms < s->since_ms + c->config.join_ms)
+    for (uint32_t i = 0; i < c->unlinked_count; i++) {
+        struct unlinked_node *s = &c->unlinked[i];
+        if (s->reported || c->now_ms < s->since_ms + c->config.join_ms)
             continue;
-        s->told = true;
+        s->reported = true;
         action_note(c, CLUSTER_NOTE_UNREACHABLE, 0, NULL, 0, s->name);
     }
 }
 
-static void cluster_member_check_synced(struct cluster *c)
+static void members_check_synced(struct cluster *c)
 {
-    struct member_asked asked = {0, 0};
+    struct member_requests requested = {0, 0};
     bool synced = c->open == 0;
     if (c->recount)
-        cluster_member_count_differing(c);
-    if (c->differing > 0 || c->stranger_count > 0)
-        cluster_member_forget_strangers(c);
+        members_count_differing(c);
+    if (c->differing > 0 || c->unlinked_count > 0)
+        members_prune_unlinked(c);
     for (uint16_t slot = 1; c->differing > 0 && slot < c->member_count; slot++)
-        if (met(c, slot) && !cluster_member_satisfied(c, slot, &asked))
+        if (is_ready(c, slot) && !members_is_synced_with(c, slot, &requested))
             synced = false;
-    cluster_member_tell_strangers(c);
+    members_log_unlinked(c);
     synced = synced || rule_off(c, RULE_SYNCED);
     if (synced && !c->synced)
         for (uint32_t i = 0; i < c->capability_count; i++)
@@ -466,26 +466,26 @@ static void cluster_member_check_synced(struct cluster *c)
 }
 
 /* Estimates from the two wall clocks how long a message waited unread during this node's pause. */
-static int64_t cluster_member_lain_ms(const struct cluster *c, uint64_t clock)
+static int64_t members_unread_ms(const struct cluster *c, uint64_t clock)
 {
     const int64_t ms = (int64_t)(c->wall_ms - (clock >> 16));
-    const int64_t stood_ms = (int64_t)c->stood_ms;
-    if (clock == 0 || c->now_ms >= c->resumed_ms + c->stood_ms || ms <= 0 || ms > 2 * stood_ms)
+    const int64_t pause_ms = (int64_t)c->pause_ms;
+    if (clock == 0 || c->now_ms >= c->resumed_ms + c->pause_ms || ms <= 0 || ms > 2 * pause_ms)
         return 0; /* the clocks differ too much to tell */
-    return ms < stood_ms ? ms : stood_ms;
+    return ms < pause_ms ? ms : pause_ms;
 }
 
 /* Estimates a message's delay beyond that of the link's fastest one, by which the ages in it are corrected. */
-void members_time(struct cluster *c, uint16_t slot, uint64_t sent_ms, uint64_t clock)
+void members_update_delay(struct cluster *c, uint16_t slot, uint64_t sent_ms, uint64_t clock)
 {
     struct member *m = &c->members[slot];
     const int64_t shift_ms = (int64_t)(c->now_ms - sent_ms);
-    const int64_t lain_ms = cluster_member_lain_ms(c, clock);
-    const bool fresh = clock != 0 && (uint64_t)lain_ms <= c->now_ms - c->resumed_ms; /* sent after the pause */
+    const int64_t unread_ms = members_unread_ms(c, clock);
+    const bool fresh = clock != 0 && (uint64_t)unread_ms <= c->now_ms - c->resumed_ms; /* sent after the pause */
     /* An estimate from the wall clocks includes their skew, and is used only until a fresh message arrives. */
     if (m->shift_ms == INT64_MAX || (m->shift_guessed && fresh)) {
-        m->shift_guessed = !fresh && lain_ms > 0;
-        m->shift_ms = shift_ms - (m->shift_guessed ? lain_ms : 0);
+        m->shift_guessed = !fresh && unread_ms > 0;
+        m->shift_ms = shift_ms - (m->shift_guessed ? unread_ms : 0);
     }
     m->shift_ms = shift_ms < m->shift_ms ? shift_ms : m->shift_ms;
     m->late_ms = (uint64_t)(shift_ms - m->shift_ms);
@@ -493,17 +493,17 @@ void members_time(struct cluster *c, uint16_t slot, uint64_t sent_ms, uint64_t c
 
 /* ---- links ---- */
 
-static uint64_t cluster_member_rest(const struct cluster *c, uint64_t downs)
+static uint64_t members_damped_until(const struct cluster *c, uint64_t downs)
 {
     if (downs < 2)
         return 0;
     uint64_t ms = (uint64_t)c->config.quiet_ms << (downs < 8 ? downs - 1 : 7);
-    return c->now_ms + (ms < REST_MAX_MS ? ms : REST_MAX_MS);
+    return c->now_ms + (ms < DAMPING_MAX_MS ? ms : DAMPING_MAX_MS);
 }
 
-static void cluster_member_check_quorum(struct cluster *c)
+static void members_check_quorum(struct cluster *c)
 {
-    bool quorum = c->config.majority_of == 0 || 2 * (c->met + 1) > c->config.majority_of;
+    bool quorum = c->config.majority_of == 0 || 2 * (c->ready + 1) > c->config.majority_of;
     if (quorum == c->quorum)
         return;
     c->quorum = quorum;
@@ -524,18 +524,18 @@ int cluster_link_up(struct cluster *c, mesh_bytes name, uint32_t creation, enum 
     if (slot == SELF || (slot != NOBODY && c->members[slot].link != LINK_DOWN))
         return MESH_EEXISTS;
     if (slot == NOBODY)
-        slot = cluster_member_add_slot(c, name);
+        slot = members_add_slot(c, name);
     if (slot == NOBODY)
         return MESH_ELIMIT;
     struct member *m = &c->members[slot];
     m->creation = creation;
-    m->identity = cluster_member_identity_of(m->name_hash, creation);
+    m->identity = members_identity_of(m->name_hash, creation);
     m->kind = kind;
-    m->link = kind == CLUSTER_C ? LINK_OPEN : LINK_MET;
-    m->counter = m->digest = m->listed = m->asked_ms = 0;
-    m->rest_ms = c->now_ms - m->down_ms < FLAP_MS ? cluster_member_rest(c, m->downs) : 0;
+    m->link = kind == CLUSTER_C ? LINK_OPEN : LINK_READY;
+    m->counter = m->digest = m->listed = m->requested_ms = 0;
+    m->damped_ms = c->now_ms - m->down_ms < FLAP_MS ? members_damped_until(c, m->downs) : 0;
     m->probed = false;
-    m->elder = false;
+    m->older = false;
     m->shift_ms = INT64_MAX;
     if (kind == CLUSTER_C) {
         c->first_link_ms = c->ever_linked ? c->first_link_ms : c->now_ms;
@@ -543,8 +543,8 @@ int cluster_link_up(struct cluster *c, mesh_bytes name, uint32_t creation, enum 
         c->ever_linked = true;
         fencing_link_up(c);
         c->open++;
-        cluster_member_links_changed(c, m->identity);
-        tables_hello(c, slot);
+        members_links_changed(c, m->identity);
+        tables_send_hello(c, slot);
         claims_link_up(c, slot);
     }
     c->dirty = true;
@@ -558,15 +558,15 @@ void cluster_link_down(struct cluster *c, uint16_t peer)
     if (!linked(c, peer))
         return;
     if (m->kind == CLUSTER_C)
-        *(m->link == LINK_OPEN ? &c->open : &c->met) -= 1;
+        *(m->link == LINK_OPEN ? &c->open : &c->ready) -= 1;
     m->link = LINK_DOWN;
     m->downs = c->now_ms - m->down_ms < FLAP_MS && m->downs > 0 ? m->downs + 1 : 1;
     m->down_ms = c->now_ms;
     m->missing_count = 0;
     if (m->kind == CLUSTER_C && m->entry_count > 0) {
-        c->parted += !m->parted;
-        m->parted = true;
-        c->parted_ms = c->now_ms;
+        c->lost += !m->lost;
+        m->lost = true;
+        c->lost_ms = c->now_ms;
     }
     if (m->probed) {
         m->probed = false;
@@ -580,9 +580,9 @@ void cluster_link_down(struct cluster *c, uint16_t peer)
         handoff_link_down(c, peer);
         grants_link_down(c, peer);
         claims_link_down(c, peer);
-        reunion_link_down(c, peer);
-        cluster_member_links_changed(c, 0 - m->identity);
-        cluster_member_check_quorum(c);
+        heal_link_down(c, peer);
+        members_links_changed(c, 0 - m->identity);
+        members_check_quorum(c);
     } else if (m->kind == CLUSTER_BEAM) {
         grants_link_down(c, peer);
     }
@@ -590,36 +590,36 @@ void cluster_link_down(struct cluster *c, uint16_t peer)
 }
 
 /* The peer's hello has arrived. */
-void members_met(struct cluster *c, uint16_t slot, uint32_t version, uint64_t digest, uint64_t downs)
+void members_set_ready(struct cluster *c, uint16_t slot, uint32_t version, uint64_t digest, uint64_t downs)
 {
     struct member *m = &c->members[slot];
-    m->link = LINK_MET;
+    m->link = LINK_READY;
     m->version = version;
     c->open--;
-    c->met++;
-    if (m->parted) {
-        m->parted = false;
-        c->parted--;
-        c->reunited_ms = c->now_ms + c->config.claim_ms;
+    c->ready++;
+    if (m->lost) {
+        m->lost = false;
+        c->lost--;
+        c->healed_ms = c->now_ms + c->config.claim_ms;
     }
     m->digest = digest;
     m->digest_ms = c->now_ms;
     backing_link_changed(c, slot);
-    cluster_member_recount(c);
+    members_recount(c);
     struct member *self = &c->members[SELF];
-    if (downs < FLAP_MS && cluster_member_rest(c, downs) > self->rest_ms)
-        self->rest_ms = cluster_member_rest(c, downs);
-    cluster_member_check_quorum(c);
+    if (downs < FLAP_MS && members_damped_until(c, downs) > self->damped_ms)
+        self->damped_ms = members_damped_until(c, downs);
+    members_check_quorum(c);
 }
 
-uint64_t cluster_apart_ms(const struct cluster *c)
+uint64_t cluster_partitioned_ms(const struct cluster *c)
 {
-    return c->parted > 0 || c->now_ms < c->reunited_ms ? c->parted_ms : 0;
+    return c->lost > 0 || c->now_ms < c->healed_ms ? c->lost_ms : 0;
 }
 
 /* ---- probes ---- */
 
-static void cluster_member_send_probe(struct cluster *c, uint16_t slot, uint64_t ask, uint64_t nonce)
+static void members_send_probe(struct cluster *c, uint16_t slot, uint64_t ask, uint64_t nonce)
 {
     struct writer w;
     writer_begin(&w, MESSAGE_VERSION, OP_PROBE);
@@ -633,7 +633,7 @@ void members_suspect(struct cluster *c, uint64_t gap_ms)
 {
     const bool was_suspect = c->suspect;
     c->suspect = true;
-    c->stood_ms = gap_ms;
+    c->pause_ms = gap_ms;
     c->resumed_ms = c->now_ms;
     c->nonce++;
     c->probes = 0;
@@ -643,22 +643,22 @@ void members_suspect(struct cluster *c, uint64_t gap_ms)
         m->probed = linked(c, slot) && m->kind == CLUSTER_C;
         c->probes += m->probed;
         if (m->probed)
-            cluster_member_send_probe(c, slot, 1, c->nonce);
+            members_send_probe(c, slot, 1, c->nonce);
     }
-    for (uint32_t i = 0; i < c->stranger_count; i++)
-        c->strangers[i].since_ms += gap_ms;
-    claims_excuse(c, gap_ms);
+    for (uint32_t i = 0; i < c->unlinked_count; i++)
+        c->unlinked[i].since_ms += gap_ms;
+    claims_extend_timeouts(c, gap_ms);
     c->dirty = true;
     c->expects_peers = c->probes > 0 || (c->config.discovery && c->ever_linked) || (was_suspect && c->expects_peers);
     if (c->probes > 0 || c->config.discovery)
         action_note(c, CLUSTER_NOTE_SUSPECT, 0, NULL, gap_ms, "");
 }
 
-int members_probe(struct cluster *c, uint16_t slot, const struct cluster_message *msg)
+int members_receive_probe(struct cluster *c, uint16_t slot, const struct cluster_message *msg)
 {
     struct member *m = &c->members[slot];
     if (message_number(msg, F_ASK) == 1) {
-        cluster_member_send_probe(c, slot, 0, message_number(msg, F_NONCE));
+        members_send_probe(c, slot, 0, message_number(msg, F_NONCE));
     } else if (m->probed && message_number(msg, F_NONCE) == c->nonce) {
         m->probed = false;
         c->probes--;
@@ -667,25 +667,25 @@ int members_probe(struct cluster *c, uint16_t slot, const struct cluster_message
     return MESH_OK;
 }
 
-static bool cluster_member_awaits_states(const struct cluster *c)
+static bool members_awaits_states(const struct cluster *c)
 {
     for (uint32_t i = 0; i < c->capability_count; i++)
-        if (reunion_is_pending(c->capabilities[i]))
+        if (heal_is_pending(c->capabilities[i]))
             return true;
     return false;
 }
 
 /* Suspicion ends when every link has answered or ended. A lost peer may have taken this node's shards, so the node also
  * waits up to boot_ms until it is synced again, and then for the snapshots of pending heals. */
-static void cluster_member_check_suspect(struct cluster *c)
+static void members_check_suspect(struct cluster *c)
 {
     if (!c->suspect || c->probes > 0)
         return;
-    if (((c->met == 0 && c->expects_peers) || c->open > 0 || !c->synced) && c->now_ms < c->alone_ms) {
+    if (((c->ready == 0 && c->expects_peers) || c->open > 0 || !c->synced) && c->now_ms < c->alone_ms) {
         wake_by(c, c->alone_ms);
         return;
     }
-    if (cluster_member_awaits_states(c))
+    if (members_awaits_states(c))
         return;
     c->suspect = false;
     action_note(c, CLUSTER_NOTE_SERVING, 0, NULL, 0, "");
@@ -698,66 +698,66 @@ static void cluster_member_check_suspect(struct cluster *c)
 /* ---- start-up and the run ---- */
 
 /* Returns when rule 8 allows the first claim, as far as is known now, or UINT64_MAX. */
-static uint64_t cluster_member_boots_ms(const struct cluster *c)
+static uint64_t members_boot_deadline(const struct cluster *c)
 {
-    const uint64_t calm_ms = c->last_link_ms + CALM_MS, late_ms = c->first_link_ms + c->config.boot_ms;
+    const uint64_t settled_ms = c->last_link_ms + BOOT_SETTLE_MS, late_ms = c->first_link_ms + c->config.boot_ms;
     if (c->ever_linked)
-        return calm_ms < late_ms ? calm_ms : late_ms;
-    return c->heard ? c->heard_ms + c->config.boot_ms : UINT64_MAX;
+        return settled_ms < late_ms ? settled_ms : late_ms;
+    return c->discovered ? c->discovered_ms + c->config.boot_ms : UINT64_MAX;
 }
 
-static bool cluster_member_booted(const struct cluster *c)
+static bool members_has_booted(const struct cluster *c)
 {
     return !c->config.discovery || c->booted;
 }
 
-static void cluster_member_boot(struct cluster *c)
+static void members_check_boot(struct cluster *c)
 {
-    const uint64_t boots_ms = cluster_member_boots_ms(c);
-    if (cluster_member_booted(c))
+    const uint64_t boots_ms = members_boot_deadline(c);
+    if (members_has_booted(c))
         return;
     c->booted = c->now_ms >= boots_ms;
     if (!c->booted)
         wake_by(c, boots_ms);
 }
 
-void cluster_introduced(struct cluster *c)
+void cluster_all_linked(struct cluster *c)
 {
     c->booted |= !c->ever_linked;
     c->dirty = true;
 }
 
-void cluster_heard(struct cluster *c)
+void cluster_discovered(struct cluster *c)
 {
-    c->heard_ms = c->heard ? c->heard_ms : c->now_ms;
-    c->heard = c->dirty = true;
+    c->discovered_ms = c->discovered ? c->discovered_ms : c->now_ms;
+    c->discovered = c->dirty = true;
 }
 
-bool members_boot(const struct cluster *c)
+bool members_is_booting(const struct cluster *c)
 {
-    return !cluster_member_booted(c) && c->members[SELF].entry_count > 0;
+    return !members_has_booted(c) && c->members[SELF].entry_count > 0;
 }
 
 bool members_may_claim(const struct cluster *c)
 {
-    return c->synced && cluster_member_booted(c) && c->quorum && !c->suspect && !c->draining;
+    return c->synced && members_has_booted(c) && c->quorum && !c->suspect && !c->draining;
 }
 
 void members_run(struct cluster *c)
 {
-    cluster_member_boot(c);
+    members_check_boot(c);
     if (c->announce_ms <= c->now_ms) {
         c->announce_ms = UINT64_MAX;
         c->announced_ms = c->now_ms;
         if (c->announced != c->digest) {
             c->announced = c->digest;
-            cluster_member_send_digest(c, NOBODY, false);
+            members_send_digest(c, NOBODY, false);
         }
     }
     if (c->check_ms <= c->now_ms)
-        cluster_member_check_synced(c);
-    cluster_member_check_suspect(c);
-    founded_run(c);
+        members_check_synced(c);
+    members_check_suspect(c);
+    origin_run(c);
     wake_by(c, c->announce_ms);
     wake_by(c, c->check_ms);
 }

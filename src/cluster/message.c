@@ -10,7 +10,7 @@
 
 #include "term/wire.h"
 
-enum cluster_message_kind { KIND_NUMBER, KIND_BYTES, KIND_LIST };
+enum message_field_kind { KIND_NUMBER, KIND_BYTES, KIND_LIST };
 
 static const char *const message_op_names[OP_COUNT] = {
 #define OP_NAME(name, text) text,
@@ -21,17 +21,17 @@ static const char *const message_op_names[OP_COUNT] = {
 static const struct {
     const char *name;
     uint8_t len, kind;
-} cluster_message_fields[F_COUNT] = {
-#define CLUSTER_MESSAGE_FIELD(name, text, kind) {text, sizeof(text) - 1, KIND_##kind},
-    MESSAGE_FIELDS(CLUSTER_MESSAGE_FIELD)
-#undef CLUSTER_MESSAGE_FIELD
+} message_fields[F_COUNT] = {
+#define MESSAGE_FIELD(name, text, kind) {text, sizeof(text) - 1, KIND_##kind},
+    MESSAGE_FIELDS(MESSAGE_FIELD)
+#undef MESSAGE_FIELD
 };
 
 #define REQUIRE(f) (1U << F_##f)
 #define REQUIRE_SET (REQUIRE(CAP) | REQUIRE(SHARDS) | REQUIRE(SET))
 
 /* The required fields of each operation. */
-static const uint32_t cluster_message_needed[OP_COUNT] = {
+static const uint32_t message_required[OP_COUNT] = {
     [OP_HELLO] =
         REQUIRE(CLOCK) | REQUIRE(VERSIONS) | REQUIRE(COUNTER) | REQUIRE(ENTRIES) | REQUIRE(DIGEST) | REQUIRE(HOLDS),
     [OP_TABLE] = REQUIRE(COUNTER) | REQUIRE(ENTRIES),
@@ -52,16 +52,15 @@ static const uint32_t cluster_message_needed[OP_COUNT] = {
     [OP_PROBE] = REQUIRE(ASK) | REQUIRE(NONCE),
 };
 
-static enum cluster_field cluster_message_field_of(mesh_bytes name)
+static enum cluster_field message_field_of(mesh_bytes name)
 {
     for (enum cluster_field f = 0; f < F_COUNT; f++)
-        if (cluster_message_fields[f].len == name.len &&
-            memcmp(cluster_message_fields[f].name, name.data, name.len) == 0)
+        if (message_fields[f].len == name.len && memcmp(message_fields[f].name, name.data, name.len) == 0)
             return f;
     return F_COUNT;
 }
 
-static bool cluster_message_proper_list(mesh_term list)
+static bool message_proper_list(mesh_term list)
 {
     mesh_reader r = mesh_reader_of(list);
     uint32_t count;
@@ -73,23 +72,23 @@ static bool cluster_message_proper_list(mesh_term list)
     return mesh_read_empty(&r) == MESH_OK;
 }
 
-static int cluster_message_read_value(mesh_reader *r, enum cluster_field f, struct cluster_message *m)
+static int message_read_value(mesh_reader *r, enum cluster_field f, struct cluster_message *m)
 {
     int error;
-    if (cluster_message_fields[f].kind == KIND_NUMBER)
+    if (message_fields[f].kind == KIND_NUMBER)
         error = mesh_read_uint(r, &m->field[f].number);
-    else if (cluster_message_fields[f].kind == KIND_BYTES)
+    else if (message_fields[f].kind == KIND_BYTES)
         error = mesh_read_binary(r, &m->field[f].bytes);
     else
         error = mesh_read_term(r, &m->field[f].list);
-    if (!error && cluster_message_fields[f].kind == KIND_LIST && !cluster_message_proper_list(m->field[f].list))
+    if (!error && message_fields[f].kind == KIND_LIST && !message_proper_list(m->field[f].list))
         error = MESH_EBADTERM;
     if (!error)
         m->have |= 1U << f;
     return error;
 }
 
-static int cluster_message_read_fields(mesh_reader *r, struct cluster_message *m)
+static int message_read_fields(mesh_reader *r, struct cluster_message *m)
 {
     uint32_t pairs;
     int error = mesh_read_map(r, &pairs);
@@ -97,16 +96,16 @@ static int cluster_message_read_fields(mesh_reader *r, struct cluster_message *m
         mesh_bytes name;
         enum cluster_field f = F_COUNT;
         if (mesh_read_atom(r, &name) == MESH_OK)
-            f = cluster_message_field_of(name);
+            f = message_field_of(name);
         else
             error = mesh_read_skip(r);
         if (!error)
-            error = f < F_COUNT ? cluster_message_read_value(r, f, m) : mesh_read_skip(r);
+            error = f < F_COUNT ? message_read_value(r, f, m) : mesh_read_skip(r);
     }
     return error;
 }
 
-static enum op cluster_message_op_of(mesh_bytes name)
+static enum op message_op_of(mesh_bytes name)
 {
     for (enum op op = 0; op < OP_COUNT; op++)
         if (strlen(message_op_names[op]) == name.len && memcmp(message_op_names[op], name.data, name.len) == 0)
@@ -129,11 +128,11 @@ int message_read(mesh_bytes bytes, struct cluster_message *m)
         mesh_read_atom(&r, &op) != MESH_OK)
         return MESH_EBADTERM;
     read.version = (uint32_t)version;
-    read.op = cluster_message_op_of(op);
+    read.op = message_op_of(op);
     if (read.op == OP_COUNT)
         return MESH_ENOMATCH;
-    if (cluster_message_read_fields(&r, &read) != MESH_OK ||
-        (read.have & cluster_message_needed[read.op]) != cluster_message_needed[read.op])
+    if (message_read_fields(&r, &read) != MESH_OK ||
+        (read.have & message_required[read.op]) != message_required[read.op])
         return MESH_EBADTERM;
     *m = read;
     return MESH_OK;
@@ -142,18 +141,18 @@ int message_read(mesh_bytes bytes, struct cluster_message *m)
 struct items message_items(const struct cluster_message *m, enum cluster_field f)
 {
     struct items it = {mesh_reader_of(m->field[f].list), 0, 0};
-    if (message_has(m, f) && mesh_read_list(&it.reader, &it.left) != MESH_OK)
-        it.left = 0;
+    if (message_has(m, f) && mesh_read_list(&it.reader, &it.remaining) != MESH_OK)
+        it.remaining = 0;
     return it;
 }
 
-bool items_next(struct items *it, uint32_t least, uint32_t *arity, int *error)
+bool items_next(struct items *it, uint32_t min, uint32_t *arity, int *error)
 {
     uint32_t n;
-    if (*error != MESH_OK || it->left == 0)
+    if (*error != MESH_OK || it->remaining == 0)
         return false;
-    it->left--;
-    if (mesh_read_tuple(&it->reader, &n) != MESH_OK || n < least) {
+    it->remaining--;
+    if (mesh_read_tuple(&it->reader, &n) != MESH_OK || n < min) {
         *error = MESH_EBADTERM;
         return false;
     }
@@ -183,10 +182,10 @@ mesh_bytes items_atom(struct items *it, int *error)
     return bytes;
 }
 
-uint64_t items_number(struct items *it, uint64_t most, int *error)
+uint64_t items_number(struct items *it, uint64_t max, int *error)
 {
     uint64_t number = 0;
-    if (*error == MESH_OK && (mesh_read_uint(&it->reader, &number) != MESH_OK || number > most)) {
+    if (*error == MESH_OK && (mesh_read_uint(&it->reader, &number) != MESH_OK || number > max)) {
         *error = MESH_EBADTERM;
         number = 0;
     }
@@ -213,27 +212,27 @@ void writer_begin(struct writer *w, uint32_t version, enum op op)
     writer_must(mesh_put_map(&w->buf, 0));
 }
 
-static void cluster_message_key(struct writer *w, enum cluster_field f)
+static void message_key(struct writer *w, enum cluster_field f)
 {
     w->pairs++;
-    writer_must(mesh_put_atom(&w->buf, mesh_str(cluster_message_fields[f].name)));
+    writer_must(mesh_put_atom(&w->buf, mesh_str(message_fields[f].name)));
 }
 
 void writer_number(struct writer *w, enum cluster_field f, uint64_t number)
 {
-    assert(cluster_message_fields[f].kind == KIND_NUMBER);
-    cluster_message_key(w, f);
+    assert(message_fields[f].kind == KIND_NUMBER);
+    message_key(w, f);
     writer_must(mesh_put_uint(&w->buf, number));
 }
 
 void writer_bytes(struct writer *w, enum cluster_field f, mesh_bytes bytes)
 {
-    assert(cluster_message_fields[f].kind == KIND_BYTES);
-    cluster_message_key(w, f);
+    assert(message_fields[f].kind == KIND_BYTES);
+    message_key(w, f);
     writer_must(mesh_put_binary(&w->buf, bytes));
 }
 
-static void cluster_message_put_set(struct writer *w, const struct shards *set, uint32_t total)
+static void message_put_set(struct writer *w, const struct shards *set, uint32_t total)
 {
     mesh_buf bytes;
     mesh_buf_init(&bytes);
@@ -244,8 +243,8 @@ static void cluster_message_put_set(struct writer *w, const struct shards *set, 
 
 void writer_set(struct writer *w, enum cluster_field f, const struct shards *set, uint32_t total)
 {
-    cluster_message_key(w, f);
-    cluster_message_put_set(w, set, total);
+    message_key(w, f);
+    message_put_set(w, set, total);
 }
 
 void writer_set_item(struct writer *w, mesh_bytes name, uint64_t number, const struct shards *set, uint32_t total)
@@ -253,13 +252,13 @@ void writer_set_item(struct writer *w, mesh_bytes name, uint64_t number, const s
     writer_must(mesh_put_tuple(&w->buf, 3));
     writer_must(mesh_put_binary(&w->buf, name));
     writer_must(mesh_put_uint(&w->buf, number));
-    cluster_message_put_set(w, set, total);
+    message_put_set(w, set, total);
 }
 
 void writer_list(struct writer *w, enum cluster_field f, uint32_t count)
 {
-    assert(cluster_message_fields[f].kind == KIND_LIST);
-    cluster_message_key(w, f);
+    assert(message_fields[f].kind == KIND_LIST);
+    message_key(w, f);
     writer_must(count > 0 ? mesh_put_list(&w->buf, count) : mesh_put_empty(&w->buf));
 }
 

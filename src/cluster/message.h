@@ -2,8 +2,8 @@
  *
  * A field has the same key and type in every operation, so one decoder serves all. Unknown keys are skipped and unknown
  * operations are distinguished from malformed ones, so later versions can extend the protocol. Pure functions. */
-#ifndef CLUSTER_MESSAGE_H
-#define CLUSTER_MESSAGE_H
+#ifndef MESSAGE_H
+#define MESSAGE_H
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -112,7 +112,7 @@ int message_read(mesh_bytes bytes, struct cluster_message *m);
 /* Iterator over a list of tuples, to which later versions may append elements. */
 struct items {
     mesh_reader reader;
-    uint32_t left;
+    uint32_t remaining;
     uint32_t extra; /* elements of the open tuple that this version does not know */
 };
 
@@ -120,14 +120,14 @@ struct items message_items(const struct cluster_message *m, enum cluster_field f
 
 /* Opens the next tuple, of at least `least` elements. Returns false at the end of the list, or if *error is or gets
  * set. */
-bool items_next(struct items *it, uint32_t least, uint32_t *arity, int *error);
+bool items_next(struct items *it, uint32_t min, uint32_t *arity, int *error);
 
 /* Skips the elements of the open tuple beyond the first `read`. */
 void items_close(struct items *it, uint32_t arity, uint32_t read, int *error);
 
 /* Read one element of the open tuple. They set *error on failure, and return an empty result if it is set. */
 mesh_bytes items_bytes(struct items *it, int *error);
-uint64_t items_number(struct items *it, uint64_t most, int *error);
+uint64_t items_number(struct items *it, uint64_t max, int *error);
 mesh_bytes items_atom(struct items *it, int *error);
 
 /* A message being encoded: begin, fields in any order, end. A failed allocation aborts. */

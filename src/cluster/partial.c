@@ -15,7 +15,7 @@ enum {
 
 bool partial_differs(const struct cluster *c, uint16_t slot)
 {
-    const struct member *m = met(c, slot) ? &c->members[slot] : NULL;
+    const struct member *m = is_ready(c, slot) ? &c->members[slot] : NULL;
     return m != NULL && m->digest != c->digest && m->listed == m->digest;
 }
 
@@ -23,7 +23,7 @@ bool partial_is_bridge(const struct cluster *c, uint16_t slot)
 {
     const struct member *m = &c->members[slot];
     for (uint32_t i = 0; partial_differs(c, slot) && i < m->missing_count; i++) {
-        const struct stranger *s = members_stranger(c, m->missing[i]);
+        const struct unlinked_node *s = members_find_unlinked(c, m->missing[i]);
         if (s != NULL && c->now_ms >= s->since_ms + c->config.join_ms / PARTIAL_BRIDGE_PART)
             return true;
     }
@@ -32,7 +32,7 @@ bool partial_is_bridge(const struct cluster *c, uint16_t slot)
 
 uint16_t partial_find_bridge(const struct cluster *c, uint16_t except)
 {
-    for (uint16_t slot = 1; c->stranger_count > 0 && slot < c->member_count; slot++)
+    for (uint16_t slot = 1; c->unlinked_count > 0 && slot < c->member_count; slot++)
         if (slot != except && partial_is_bridge(c, slot))
             return slot;
     return NOBODY;
@@ -52,7 +52,7 @@ void partial_run(struct cluster *c)
 {
     const bool partitioned = c->differing > 0 && (c->partitioned || partial_has_lasted(c));
     if (partitioned != c->partitioned)
-        action_note(c, partitioned ? CLUSTER_NOTE_PARTIAL : CLUSTER_NOTE_WHOLE, 0, NULL, c->differing, "");
+        action_note(c, partitioned ? CLUSTER_NOTE_PARTIAL : CLUSTER_NOTE_HEALED, 0, NULL, c->differing, "");
     c->partitioned = partitioned;
     if (c->now_ms < c->reroute_ms || (!partitioned && partial_find_bridge(c, NOBODY) == NOBODY))
         return;

@@ -10,13 +10,13 @@
 enum { RINGS_MAX = 8 };
 
 struct rings {
-    struct kept_ring {
+    struct cached_ring {
         struct ring *ring; /* NULL: unused */
         uint64_t view;
         uint64_t used; /* `lookups` at its last use */
         enum mesh_strategy strategy;
-    } kept[RINGS_MAX];
-    uint64_t questions;
+    } cached[RINGS_MAX];
+    uint64_t lookups;
     uint64_t built;
 };
 

@@ -14,14 +14,14 @@ enum { FORM_RANGES, FORM_BITMAP };
 void shards_push(struct shards *s, uint32_t shard)
 {
     assert(shard <= UINT16_MAX && (s->count == 0 || s->at[s->count - 1] < shard));
-    if (s->count == s->room) {
-        uint32_t room = s->room ? 2 * s->room : 16;
-        uint16_t *at = must_calloc(room, sizeof *at);
+    if (s->count == s->capacity) {
+        uint32_t capacity = s->capacity ? 2 * s->capacity : 16;
+        uint16_t *at = must_calloc(capacity, sizeof *at);
         if (s->count > 0)
             memcpy(at, s->at, s->count * sizeof *at);
         free(s->at);
         s->at = at;
-        s->room = room;
+        s->capacity = capacity;
     }
     s->at[s->count++] = (uint16_t)shard;
 }

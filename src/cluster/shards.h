@@ -18,7 +18,7 @@
 /* A zeroed struct is the empty set. */
 struct shards {
     uint16_t *at; /* strictly ascending */
-    uint32_t count, room;
+    uint32_t count, capacity;
 };
 
 /* Appends a shard, which must be greater than all in the set. */

@@ -17,8 +17,8 @@ enum {
     RULE_SYNCED = 3,
     RULE_PROMISE = 5,
     RULE_CONFLICT = 6,
-    RULE_REUNION = 9,
-    RULE_FOUNDED = 10,
+    RULE_HEAL = 9,
+    RULE_ORIGIN = 10,
     RULE_BACKING = 11,
     BEAM_SHARDS = 4096,
     CLUSTER_WORDS = CLUSTER_MEMBERS_MAX / 64,
@@ -27,7 +27,7 @@ enum {
 enum member_link {
     LINK_DOWN,
     LINK_OPEN, /* up; the hello has not arrived */
-    LINK_MET,
+    LINK_READY,
 };
 
 /* A capability in a node's table. */
@@ -45,14 +45,14 @@ struct cluster_entry {
 
 enum { STORE_NAME_MAX = 160 }; /* bytes; a longer name is truncated */
 
-struct parcel;
+struct migration;
 
 /* The hand-off queue to one peer: sent and unacknowledged snapshots, followed by unsent snapshots and grant markers. */
 struct handoff {
-    struct parcel *first, *last;
-    struct parcel *unsent; /* the first unsent entry, or NULL */
-    struct parcel *early;  /* the last unsent entry of handoff_add_busy, or NULL */
-    size_t flying_bytes;   /* sent, not acknowledged */
+    struct migration *first, *last;
+    struct migration *unsent;   /* the first unsent entry, or NULL */
+    struct migration *priority; /* the last unsent entry of handoff_add_busy, or NULL */
+    size_t in_flight_bytes;     /* sent, not acknowledged */
     uint32_t count;
     uint32_t run; /* sequence number of the last `parcel` message */
 };
@@ -78,17 +78,17 @@ struct member {
     uint64_t listed;    /* the digest that `missing` belongs to; 0: none */
     uint64_t *missing;  /* identities in its list of links that were not linked here */
     uint32_t missing_count;
-    uint64_t differs_ms; /* since when its digest differs from ours */
-    uint64_t asked_ms;   /* when its list was last requested */
+    uint64_t differs_ms;   /* since when its digest differs from ours */
+    uint64_t requested_ms; /* when its list was last requested */
 
     uint32_t downs; /* recent link failures */
     uint64_t down_ms;
-    uint64_t rest_ms;   /* flap damping: no rebalancing because of it until then */
+    uint64_t damped_ms; /* flap damping: no rebalancing because of it until then */
     bool probed;        /* our probe is unanswered */
-    uint64_t knows;     /* enum cluster_feature */
+    uint64_t features;  /* enum cluster_feature */
     bool merges;        /* it supports `left` and `keep` */
-    bool parted;        /* its link is down, and it may still be serving */
-    bool elder;         /* it has announced an older cluster than ours */
+    bool lost;          /* its link is down, and it may still be serving */
+    bool older;         /* it has announced an older cluster than ours */
     int64_t shift_ms;   /* our clock minus its clock, by the fastest message on this link */
     bool shift_guessed; /* shift_ms comes from a message that waited during our pause */
     uint64_t late_ms;   /* delay of the last message beyond the fastest */
@@ -97,33 +97,33 @@ struct member {
 };
 
 /* A node that peers are linked to and this node is not. */
-struct stranger {
+struct unlinked_node {
     uint64_t identity;
     char *name;
     uint64_t since_ms;
-    bool told;
+    bool reported;
 };
 
-enum row_state {
-    ROW_FREE,      /* not held here */
-    ROW_CLAIMING,  /* in an open claim */
-    ROW_HELD,      /* processes may start */
-    ROW_RELEASING, /* processes end, and their snapshots go to `promise`, if any */
+enum record_state {
+    SHARD_FREE,      /* not held here */
+    SHARD_CLAIMING,  /* in an open claim */
+    SHARD_HELD,      /* processes may start */
+    SHARD_RELEASING, /* processes end, and their snapshots go to `promise`, if any */
 };
 
-enum row_flags {
-    ROW_PARCELS = 1,   /* orphaned snapshots are stored here */
-    ROW_DEFERRED = 2,  /* the claim was dropped; `promise` holds the shard, and gets the orphans once it ends */
-    ROW_CONTESTED = 4, /* a peer has announced that it holds the shard too */
-    ROW_YIELDED = 8,   /* not to be claimed before the view changes, or yield_ms */
-    ROW_GIVEN = 16,    /* handed to `promise`, which has not announced its hold yet */
-    ROW_WAITS = 32,    /* a heal awaits a peer's snapshots: serving and the end of a release wait */
-    ROW_MIXED = 64,    /* snapshots of other nodes have arrived since an older cluster was found */
+enum record_flags {
+    SHARD_ORPHANS = 1,   /* orphaned snapshots are stored here */
+    SHARD_DEFERRED = 2,  /* the claim was dropped; `promise` holds the shard, and gets the orphans once it ends */
+    SHARD_CONTESTED = 4, /* a peer has announced that it holds the shard too */
+    SHARD_YIELDED = 8,   /* not to be claimed before the view changes, or yield_ms */
+    SHARD_GIVEN = 16,    /* handed to `promise`, which has not announced its hold yet */
+    SHARD_PAUSED = 32,   /* a heal awaits a peer's snapshots: serving and the end of a release wait */
+    SHARD_MIXED = 64,    /* snapshots of other nodes have arrived since an older cluster was found */
 };
 
 /* This node's record of one shard. promise is the presumed holder: SELF while held, otherwise the grantee (rule 5), and
  * seq the number of its claim. A promise ends with the grantee's link. check.c lists the legal flags of each state. */
-struct cluster_row {
+struct shard_record {
     uint64_t epoch; /* of the hold; otherwise the clock of the promise */
     uint32_t seq;
     uint16_t promise;
@@ -131,7 +131,7 @@ struct cluster_row {
     uint8_t flags;
 };
 
-enum { BUSY_BUCKETS = 64, ECHO_BUCKETS = 64 };
+enum { BUSY_BUCKETS = 64, DUPLICATE_BUCKETS = 64 };
 
 struct backing {
     uint16_t *reported;                    /* by shard: its promise as of the last reports */
@@ -140,8 +140,8 @@ struct backing {
     uint64_t repeat_ms; /* when `hold` is repeated to the peers that do not back it; 0: there are none */
 };
 
-struct echo {
-    struct echo *next;
+struct duplicate {
+    struct duplicate *next;
     uint64_t epoch, until_ms;
     uint64_t hash; /* of the snapshot */
     uint32_t shard, module_len, id_len;
@@ -150,14 +150,14 @@ struct echo {
 };
 
 /* Each bucket is in order of arrival. */
-struct echoes {
-    struct echo *first[ECHO_BUCKETS];
-    uint32_t count[ECHO_BUCKETS];
+struct duplicates {
+    struct duplicate *first[DUPLICATE_BUCKETS];
+    uint32_t count[DUPLICATE_BUCKETS];
 };
 
-struct rivals {
+struct conflicts {
     size_t bytes;
-    struct parcel *of_shard[];
+    struct migration *of_shard[];
 };
 
 struct cluster_cap {
@@ -184,38 +184,38 @@ struct cluster_cap {
     uint16_t *nodes; /* active members, sorted by name once the ring is built */
     uint32_t node_count;
     uint64_t active[CLUSTER_WORDS];    /* `nodes` as a bitmap */
-    uint64_t rest_ms;                  /* the latest damped_ms among them */
+    uint64_t damped_ms;                /* the latest damped_ms among them */
     uint64_t changed_ms, unsettled_ms; /* the last change; the first since the view was stable */
     struct ring *ring;                 /* NULL: not built yet */
     uint32_t my_index;                 /* in the ring; UINT32_MAX: not in it */
 
-    struct cluster_row *rows; /* one for each shard, or NULL */
-    uint32_t row_count;
+    struct shard_record *records; /* one for each shard, or NULL */
+    uint32_t record_count;
     uint32_t held, claiming, releasing;
-    bool replan;                  /* claims may have to be opened or dropped */
-    uint64_t move_ms;             /* when rebalancing is due; UINT64_MAX: never */
-    uint64_t yield_ms;            /* when yielded shards may be claimed again; 0: there are none */
-    bool moves_on;                /* more moves wait for those in progress */
-    uint64_t owed[CLUSTER_WORDS]; /* peers whose claims were refused or blocked */
-    bool notify;                  /* send them `again` */
-    bool promises_changed;        /* since backing_report */
-    struct backing *backing;      /* or NULL */
+    bool replan;                     /* claims may have to be opened or dropped */
+    uint64_t move_ms;                /* when rebalancing is due; UINT64_MAX: never */
+    uint64_t yield_ms;               /* when yielded shards may be claimed again; 0: there are none */
+    bool moves_pending;              /* more moves wait for those in progress */
+    uint64_t blocked[CLUSTER_WORDS]; /* peers whose claims were refused or blocked */
+    bool notify;                     /* send them `again` */
+    bool promises_changed;           /* since backing_report */
+    struct backing *backing;         /* or NULL */
     struct claim *claims;
-    struct peer_set *reunions;
-    struct peer_set *left; /* shards being released whose snapshots are copied to a peer */
-    struct busy **busy;    /* BUSY_BUCKETS chains, or NULL */
-    struct echoes *echoes; /* or NULL */
-    struct rivals *rivals; /* or NULL */
-    uint32_t busy_in, busy_out;
-    uint32_t parcels; /* entries in the hand-off queues */
-    uint32_t regiven; /* releases of shards that were not held, to pass on orphans */
-    bool kept;        /* orphans are here, but there are no records to flag */
-    bool strays;      /* handoff_announce_orphans has work to do */
-    bool parcelled;   /* some record may have SHARD_ORPHANS */
+    struct peer_set *heals;
+    struct peer_set *copies;       /* shards being released whose snapshots are copied to a peer */
+    struct busy **busy;            /* BUSY_BUCKETS chains, or NULL */
+    struct duplicates *duplicates; /* or NULL */
+    struct conflicts *conflicts;   /* or NULL */
+    uint32_t busy_remote, busy_local;
+    uint32_t queued;          /* entries in the hand-off queues */
+    uint32_t orphan_releases; /* releases of shards that were not held, to pass on orphans */
+    bool unmapped_orphans;    /* orphans are here, but there are no records to flag */
+    bool announce_orphans;    /* handoff_announce_orphans has work to do */
+    bool has_orphans;         /* some record may have SHARD_ORPHANS */
 };
 
 /* The origin of a cluster: its first node, and when that started. */
-struct founding {
+struct origin {
     uint64_t founder; /* a member's identity */
     int64_t ms;       /* by this node's clock; may be negative */
 };
@@ -233,35 +233,35 @@ struct cluster {
     struct member *members; /* CLUSTER_MEMBERS_MAX slots */
     uint16_t member_count;  /* slots in use are below it */
     uint16_t *index;        /* hash table of slots by name; NOBODY: empty */
-    uint32_t open, met;     /* linked C peers before and after their hello */
+    uint32_t open, ready;   /* linked C peers before and after their hello */
     bool recount;           /* differing is out of date */
     uint32_t differing;     /* ready peers whose digest differs from ours */
     uint64_t digest, announced;
     uint64_t announce_ms;  /* UINT64_MAX: nothing to announce */
     uint64_t announced_ms; /* the last announcement */
-    uint32_t collect_ms;   /* its batching delay */
+    uint32_t batch_ms;     /* its batching delay */
     uint64_t check_ms;     /* the next check of rule 3; UINT64_MAX: none */
     bool synced;
     bool ever_linked;
     uint64_t first_link_ms, last_link_ms; /* when the first and the latest link came up */
     bool booted;                          /* rule 8 is satisfied */
-    bool heard;                           /* discovery has delivered a result */
-    uint64_t heard_ms;
-    uint32_t parted;                 /* members with `lost` set */
-    uint64_t parted_ms, reunited_ms; /* the latest loss; until when a returned peer's snapshots are expected */
-    struct block *links;             /* cached `list` message, which many peers may request */
-    uint64_t links_digest;           /* the digest that it belongs to */
-    struct stranger *strangers;
-    uint32_t stranger_count;
+    bool discovered;                      /* discovery has delivered a result */
+    uint64_t discovered_ms;
+    uint32_t lost;               /* members with `lost` set */
+    uint64_t lost_ms, healed_ms; /* the latest loss; until when a returned peer's snapshots are expected */
+    struct block *links;         /* cached `list` message, which many peers may request */
+    uint64_t links_digest;       /* the digest that it belongs to */
+    struct unlinked_node *unlinked;
+    uint32_t unlinked_count;
     uint64_t links_ms;    /* the last change of this node's links to C nodes */
     uint64_t topology_ms; /* the last change of those, or of a peer's */
     bool partitioned;     /* a partial partition is in effect */
     uint64_t reroute_ms;  /* when parked requests are routed again during it */
 
-    struct founding founded, elder; /* of this node's cluster; of the oldest one found, which it is joining */
-    uint64_t elder_met_ms;
+    struct origin origin, oldest; /* of this node's cluster; of the oldest one found, which it is joining */
+    uint64_t oldest_seen_ms;
 
-    uint64_t stood_ms, resumed_ms; /* length and end of this node's last pause */
+    uint64_t pause_ms, resumed_ms; /* length and end of this node's last pause */
     bool suspect;
     uint32_t probes; /* unanswered */
     uint64_t nonce;
@@ -288,9 +288,9 @@ static inline bool rule_off(const struct cluster *c, unsigned rule)
 }
 
 /* Returns whether the peer takes part in claims and grants: a C node whose hello has arrived. */
-static inline bool met(const struct cluster *c, uint16_t slot)
+static inline bool is_ready(const struct cluster *c, uint16_t slot)
 {
-    return slot != SELF && slot < c->member_count && c->members[slot].link == LINK_MET &&
+    return slot != SELF && slot < c->member_count && c->members[slot].link == LINK_READY &&
            c->members[slot].kind == CLUSTER_C;
 }
 
@@ -309,10 +309,10 @@ static inline mesh_bytes capability_name(const struct cluster_cap *cap)
     return (mesh_bytes){cap->name, cap->len};
 }
 
-static inline void row_promise(struct cluster_cap *cap, struct cluster_row *row, uint16_t slot)
+static inline void record_promise(struct cluster_cap *cap, struct shard_record *record, uint16_t slot)
 {
-    cap->promises_changed |= row->promise != slot;
-    row->promise = slot;
+    cap->promises_changed |= record->promise != slot;
+    record->promise = slot;
 }
 
 static inline void wake_by(struct cluster *c, uint64_t ms)
@@ -341,28 +341,29 @@ void action_plain(struct cluster *c, enum cluster_action_kind kind, uint16_t pee
 void actions_fini(struct cluster *c);
 
 /* members.c */
-uint16_t member_find(const struct cluster *c, mesh_bytes name);                      /* or NOBODY */
-const struct stranger *members_stranger(const struct cluster *c, uint64_t identity); /* or NULL */
+uint16_t member_find(const struct cluster *c, mesh_bytes name);                                /* or NOBODY */
+const struct unlinked_node *members_find_unlinked(const struct cluster *c, uint64_t identity); /* or NULL */
 void members_run(struct cluster *c);
-void members_met(struct cluster *c, uint16_t slot, uint32_t version, uint64_t digest, uint64_t downs);
+void members_set_ready(struct cluster *c, uint16_t slot, uint32_t version, uint64_t digest, uint64_t downs);
 void members_announce(struct cluster *c); /* schedules `links`, even if no link has changed */
-void members_digest(struct cluster *c, uint16_t slot, uint64_t digest);
-int members_links(struct cluster *c, uint16_t slot, const struct cluster_message *m);
-int members_list(struct cluster *c, uint16_t slot, const struct cluster_message *m);
-int members_probe(struct cluster *c, uint16_t slot, const struct cluster_message *m);
+void members_set_digest(struct cluster *c, uint16_t slot, uint64_t digest);
+int members_receive_links(struct cluster *c, uint16_t slot, const struct cluster_message *m);
+int members_receive_list(struct cluster *c, uint16_t slot, const struct cluster_message *m);
+int members_receive_probe(struct cluster *c, uint16_t slot, const struct cluster_message *m);
 void members_suspect(struct cluster *c, uint64_t gap_ms);
-void members_time(struct cluster *c, uint16_t slot, uint64_t sent_ms, uint64_t clock);
-bool members_boot(const struct cluster *c);      /* rule 8 delays this node's claims */
-bool members_may_claim(const struct cluster *c); /* rules 3 and 8, quorum, not suspect, not draining */
+void members_update_delay(struct cluster *c, uint16_t slot, uint64_t sent_ms, uint64_t clock);
+bool members_is_booting(const struct cluster *c); /* rule 8 delays this node's claims */
+bool members_may_claim(const struct cluster *c);  /* rules 3 and 8, quorum, not suspect, not draining */
 void members_init(struct cluster *c, mesh_bytes name, uint32_t creation);
 void members_fini(struct cluster *c);
 
 /* tables.c */
 struct cluster_cap *capability_find(const struct cluster *c, mesh_bytes name);
-void tables_hello(struct cluster *c, uint16_t slot);
+void tables_send_hello(struct cluster *c, uint16_t slot);
 int tables_receive_hello(struct cluster *c, uint16_t slot, const struct cluster_message *m);
 int tables_receive_table(struct cluster *c, uint16_t slot, const struct cluster_message *m);
-void tables_meet(struct cluster *c, struct cluster_cap *cap, const struct shards *set, uint16_t slot, uint64_t clock);
+void tables_merge_holds(struct cluster *c, struct cluster_cap *cap, const struct shards *set, uint16_t slot,
+                        uint64_t clock);
 int tables_receive_keep(struct cluster *c, uint16_t slot, const struct cluster_message *m);
 void tables_forget(struct cluster *c, uint16_t slot); /* when its link is down */
 void tables_run(struct cluster *c);
@@ -373,9 +374,9 @@ void views_refresh(struct cluster *c, struct cluster_cap *cap);
 struct ring *views_ring(struct cluster *c, struct cluster_cap *cap); /* builds it if needed; may return NULL */
 bool views_listed(const struct cluster *c, const struct cluster_cap *cap, uint16_t slot); /* even as leaving */
 uint16_t views_owner(struct cluster *c, struct cluster_cap *cap, uint32_t shard);         /* or NOBODY */
-struct cluster_row *views_rows(struct cluster_cap *cap);                                  /* allocates them if needed */
-void views_reset_rows(struct cluster *c, struct cluster_cap *cap);
-void views_unring(struct cluster_cap *cap);
+struct shard_record *views_records(struct cluster_cap *cap);                              /* allocates them if needed */
+void views_reset_records(struct cluster *c, struct cluster_cap *cap);
+void views_release_ring(struct cluster_cap *cap);
 
 /* Returns whether BEAM nodes use a custom strategy, which excludes all C nodes. */
 static inline bool views_is_closed(const struct cluster_cap *cap)
@@ -385,7 +386,7 @@ static inline bool views_is_closed(const struct cluster_cap *cap)
 
 /* plan.c */
 void plan_run(struct cluster *c, struct cluster_cap *cap);
-bool plan_goes_on(const struct cluster_cap *cap); /* enough moves have finished to start more */
+bool plan_has_next_batch(const struct cluster_cap *cap); /* enough moves have finished to start more */
 
 /* yield.c */
 void yield_end(struct cluster_cap *cap);                    /* the view has changed */
@@ -395,35 +396,36 @@ void yield_run(struct cluster *c, struct cluster_cap *cap); /* before the plan *
 /* takes ownership of set's contents */
 void claims_open(struct cluster *c, struct cluster_cap *cap, struct shards *set);
 void claims_drop(struct cluster *c, struct cluster_cap *cap, bool may);
-void claims_ask_again(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t slot);
+void claims_request_again(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t slot);
 void claims_drop_one(struct cluster *c, struct cluster_cap *cap, uint32_t shard);
 /* Drops the shards that a peer has refused or promised elsewhere, from the claims opened up to since_ms. */
 void claims_drop_blocked(struct cluster *c, struct cluster_cap *cap, uint64_t since_ms);
 /* Returns the peer that blocks this shard's claim and can route towards its holder, or NOBODY. */
-uint16_t claims_detour(const struct cluster *c, const struct cluster_cap *cap, uint32_t shard);
+uint16_t claims_find_relay(const struct cluster *c, const struct cluster_cap *cap, uint32_t shard);
 void claims_run(struct cluster *c, struct cluster_cap *cap);
-int claims_granted(struct cluster *c, uint16_t slot, const struct cluster_message *m);
-int claims_again(struct cluster *c, uint16_t slot, const struct cluster_message *m);
+int claims_receive_grant(struct cluster *c, uint16_t slot, const struct cluster_message *m);
+int claims_receive_again(struct cluster *c, uint16_t slot, const struct cluster_message *m);
 void claims_link_up(struct cluster *c, uint16_t slot);
-void claims_met(struct cluster *c);
+void claims_peer_ready(struct cluster *c);
 void claims_link_down(struct cluster *c, uint16_t slot);
-bool claims_stuck(const struct cluster_cap *cap, uint32_t shard);
-void claims_excuse(struct cluster *c, uint64_t gap_ms); /* after a pause of this node */
+bool claims_is_stuck(const struct cluster_cap *cap, uint32_t shard);
+void claims_extend_timeouts(struct cluster *c, uint64_t gap_ms); /* after a pause of this node */
 void claims_progress(struct cluster *c, struct cluster_cap *cap, uint16_t slot);
 void claims_fini(struct cluster_cap *cap);
 
 /* grants.c */
-int grants_claim(struct cluster *c, uint16_t slot, const struct cluster_message *m);
-int grants_given(struct cluster *c, struct cluster_cap *cap, uint16_t slot,
-                 const struct cluster_message *m); /* a late grant, or one without a claim */
-int grants_hold(struct cluster *c, uint16_t slot, const struct cluster_message *m);
-int grants_yield(struct cluster *c, uint16_t slot, const struct cluster_message *m);
+int grants_receive_claim(struct cluster *c, uint16_t slot, const struct cluster_message *m);
+int grants_receive_unclaimed(struct cluster *c, struct cluster_cap *cap, uint16_t slot,
+                             const struct cluster_message *m); /* a late grant, or one without a claim */
+int grants_receive_hold(struct cluster *c, uint16_t slot, const struct cluster_message *m);
+int grants_receive_yield(struct cluster *c, uint16_t slot, const struct cluster_message *m);
 void grants_notify(struct cluster *c, struct cluster_cap *cap);
 void grants_link_down(struct cluster *c, uint16_t slot);
-void grants_deferred(struct cluster *c, struct cluster_cap *cap, uint32_t shard); /* a dropped claim has ended */
+void grants_resume_deferred(struct cluster *c, struct cluster_cap *cap, uint32_t shard); /* a dropped claim has ended */
 void grants_release(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t to, uint32_t seq);
 /* Accepts the peer's `hold`, made at this clock, unless a later promise is known. Returns whether it did. */
-bool grants_believe(struct cluster *c, struct cluster_cap *cap, struct cluster_row *row, uint16_t slot, uint64_t clock);
+bool grants_accept_hold(struct cluster *c, struct cluster_cap *cap, struct shard_record *record, uint16_t slot,
+                        uint64_t clock);
 /* Releases held shards that no node has claimed, and notifies all peers. */
 void grants_give_up(struct cluster *c, struct cluster_cap *cap, const struct shards *set);
 
@@ -456,94 +458,96 @@ void handoff_add(struct cluster *c, struct cluster_cap *cap, const struct cluste
 void handoff_add_busy(struct cluster *c, struct cluster_cap *cap, const struct cluster_key *key,
                       const struct cluster_state *state, uint16_t to);
 /* Flags the shard as having orphaned snapshots, for its next claimer. */
-void handoff_note_kept(struct cluster_cap *cap, uint32_t shard);
+void handoff_flag_orphans(struct cluster_cap *cap, uint32_t shard);
 /* Stores a snapshot on this node, as an orphan unless the shard is held. */
-void handoff_keep(struct cluster *c, struct cluster_cap *cap, uint16_t from, const struct cluster_key *key,
-                  const struct cluster_state *state);
+void handoff_store(struct cluster *c, struct cluster_cap *cap, uint16_t from, const struct cluster_key *key,
+                   const struct cluster_state *state);
 /* Stores or merges an incoming snapshot, unless it is a duplicate. away: the process was busy elsewhere, and is not
  * here. */
-void handoff_take(struct cluster *c, struct cluster_cap *cap, uint16_t slot, const struct cluster_key *key,
-                  const struct cluster_state *state, bool away);
+void handoff_accept(struct cluster *c, struct cluster_cap *cap, uint16_t slot, const struct cluster_key *key,
+                    const struct cluster_state *state, bool away);
 void handoff_marker(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t to, uint32_t seq);
 void handoff_run(struct cluster *c, uint16_t slot);
 /* Returns a bitmap of the shards with snapshots in the hand-off queues. The caller frees it. */
-uint64_t *handoff_leaving(const struct cluster *c, const struct cluster_cap *cap);
+uint64_t *handoff_queued_shards(const struct cluster *c, const struct cluster_cap *cap);
 /* Copies the unacknowledged snapshots of these shards to another peer, except for shards that are held here again. */
 void handoff_copy(struct cluster *c, struct cluster_cap *cap, const struct shards *set, uint16_t to);
 /* Applies migration_outdate to all queued snapshots. */
 void handoff_outdate(struct cluster *c);
 void handoff_take_back(struct cluster *c, struct cluster_cap *cap, const struct shards *set, uint16_t slot);
-int handoff_ack(struct cluster *c, uint16_t slot, const struct cluster_message *m);
+int handoff_receive_ack(struct cluster *c, uint16_t slot, const struct cluster_message *m);
 int handoff_receive(struct cluster *c, uint16_t slot, const struct cluster_message *m);
 void handoff_link_down(struct cluster *c, uint16_t slot);
 void handoff_offer(struct cluster *c, struct cluster_cap *cap, uint16_t slot);
-bool handoff_keeps(struct cluster *c, struct cluster_cap *cap);
-void handoff_offer_strays(struct cluster *c, struct cluster_cap *cap);
+bool handoff_has_orphans(struct cluster *c, struct cluster_cap *cap);
+void handoff_announce_orphans(struct cluster *c, struct cluster_cap *cap);
 void handoff_fini(struct cluster *c);
 
 /* duplicates.c */
 /* Records a received snapshot. from: the peer that will send a second copy; NOBODY: it stays here, so drop any copy. */
-void echoes_add(const struct cluster *c, struct cluster_cap *cap, const struct cluster_key *key,
-                const struct cluster_state *state, uint16_t from);
+void duplicates_add(const struct cluster *c, struct cluster_cap *cap, const struct cluster_key *key,
+                    const struct cluster_state *state, uint16_t from);
 /* Returns the epoch for an outgoing snapshot: the one that it arrived with, if it is unchanged. */
-uint64_t echoes_epoch(const struct cluster_cap *cap, const struct cluster_key *key, const struct cluster_state *state);
-bool echoes_has(const struct cluster_cap *cap, const struct cluster_key *key, const struct cluster_state *state);
+uint64_t duplicates_epoch(const struct cluster_cap *cap, const struct cluster_key *key,
+                          const struct cluster_state *state);
+bool duplicates_has(const struct cluster_cap *cap, const struct cluster_key *key, const struct cluster_state *state);
 /* Removes an entry, because the snapshot leaves unchanged (NOBODY) or its copy has arrived. Returns whether it
  * existed. */
-bool echoes_forget(struct cluster_cap *cap, const struct cluster_key *key, const struct cluster_state *state,
-                   uint16_t from);
-void echoes_link_down(struct cluster_cap *cap, uint16_t slot);
-void echoes_fini(struct cluster_cap *cap);
+bool duplicates_forget(struct cluster_cap *cap, const struct cluster_key *key, const struct cluster_state *state,
+                       uint16_t from);
+void duplicates_link_down(struct cluster_cap *cap, uint16_t slot);
+void duplicates_fini(struct cluster_cap *cap);
 
 /* origin.c */
-void founded_init(struct cluster *c);
+void origin_init(struct cluster *c);
 /* Write to a message the origin of this node's cluster, or of the oldest cluster found. */
-void founded_put(const struct cluster *c, struct writer *w);
-void founded_put_elder(const struct cluster *c, struct writer *w);
-void founded_hear(struct cluster *c, uint16_t slot, const struct cluster_message *m);
-bool founded_joins(const struct cluster *c); /* an older cluster was found, and is not joined yet */
-void founded_run(struct cluster *c);
+void origin_put(const struct cluster *c, struct writer *w);
+void origin_put_oldest(const struct cluster *c, struct writer *w);
+void origin_receive(struct cluster *c, uint16_t slot, const struct cluster_message *m);
+bool origin_is_joining(const struct cluster *c); /* an older cluster was found, and is not joined yet */
+void origin_run(struct cluster *c);
 
 /* heal.c */
 /* Pauses a held shard until the peer's snapshots of it have arrived. Returns false if they are already awaited. */
-bool reunion_await(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t peer);
+bool heal_await(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t peer);
 /* All of the peer's snapshots of these shards have arrived. */
-void reunion_granted(struct cluster *c, struct cluster_cap *cap, uint16_t peer, const struct shards *set);
-void reunion_progress(struct cluster *c, struct cluster_cap *cap, uint16_t peer);
-void reunion_link_down(struct cluster *c, uint16_t peer);
-bool reunion_is_pending(const struct cluster_cap *cap); /* any shard is awaited */
-bool reunion_awaits(const struct cluster_cap *cap, uint32_t shard);
+void heal_granted(struct cluster *c, struct cluster_cap *cap, uint16_t peer, const struct shards *set);
+void heal_progress(struct cluster *c, struct cluster_cap *cap, uint16_t peer);
+void heal_link_down(struct cluster *c, uint16_t peer);
+bool heal_is_pending(const struct cluster_cap *cap); /* any shard is awaited */
+bool heal_awaits(const struct cluster_cap *cap, uint32_t shard);
 /* Stops waiting for the peer, which itself waits for this shard's release. */
-void reunion_forget(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t peer);
-void reunion_run(struct cluster *c, struct cluster_cap *cap);
-void reunion_fini(struct cluster_cap *cap);
+void heal_forget(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t peer);
+void heal_run(struct cluster *c, struct cluster_cap *cap);
+void heal_fini(struct cluster_cap *cap);
 
 /* conflicts.c */
-void rivals_run(struct cluster *c, struct cluster_cap *cap); /* delivers those whose process can run */
+void conflicts_run(struct cluster *c, struct cluster_cap *cap); /* delivers those whose process can run */
 /* sends them after the shard's other snapshots */
-void rivals_released(struct cluster *c, struct cluster_cap *cap, uint32_t shard);
-void rivals_outdate(const struct cluster *c, struct cluster_cap *cap);
-void rivals_end(struct cluster *c, struct cluster_cap *cap); /* before the records are freed; the later change wins */
-void rivals_fini(struct cluster_cap *cap);
+void conflicts_released(struct cluster *c, struct cluster_cap *cap, uint32_t shard);
+void conflicts_outdate(const struct cluster *c, struct cluster_cap *cap);
+void conflicts_flush(struct cluster *c,
+                     struct cluster_cap *cap); /* before the records are freed; the later change wins */
+void conflicts_fini(struct cluster_cap *cap);
 
 /* orphans.c */
-void left_collect(const struct cluster *c, const struct cluster_cap *cap, struct shards *set); /* for the hello */
-void left_hear(struct cluster *c, struct cluster_cap *cap, const struct shards *set, uint16_t slot);
-int left_told(struct cluster *c, uint16_t slot, const struct cluster_message *m);
+void orphans_collect(const struct cluster *c, const struct cluster_cap *cap, struct shards *set); /* for the hello */
+void orphans_await(struct cluster *c, struct cluster_cap *cap, const struct shards *set, uint16_t slot);
+int orphans_receive(struct cluster *c, uint16_t slot, const struct cluster_message *m);
 /* Answers `keep` for a shard that is not held here: sends the peer its orphans, and then a grant. */
-void left_give(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t slot);
+void orphans_send(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t slot);
 /* Copies a snapshot of a shard being released to the peers that orphans_send has recorded. */
-void left_copy(struct cluster *c, struct cluster_cap *cap, const struct cluster_key *key,
-               const struct cluster_state *state);
-void left_released(struct cluster *c, struct cluster_cap *cap, uint32_t shard);
-void left_link_down(struct cluster *c, uint16_t slot);
-void left_fini(struct cluster_cap *cap);
+void orphans_copy(struct cluster *c, struct cluster_cap *cap, const struct cluster_key *key,
+                  const struct cluster_state *state);
+void orphans_released(struct cluster *c, struct cluster_cap *cap, uint32_t shard);
+void orphans_link_down(struct cluster *c, uint16_t slot);
+void orphans_fini(struct cluster_cap *cap);
 
 /* busy.c; see also busy.h */
-int busy_told(struct cluster *c, uint16_t slot, const struct cluster_message *m); /* `fetch` and `still` */
+int busy_receive(struct cluster *c, uint16_t slot, const struct cluster_message *m); /* `fetch` and `still` */
 int busy_granted(struct cluster *c, struct cluster_cap *cap, uint16_t slot, const struct cluster_message *m);
 /* Returns the peer that owes a busy process's snapshot, SELF if it is busy here, or NOBODY if it is not busy. */
-uint16_t busy_where(const struct cluster_cap *cap, const struct cluster_key *key);
+uint16_t busy_source(const struct cluster_cap *cap, const struct cluster_key *key);
 /* Lists in a grant the busy processes of these shards whose snapshots the peer awaits. */
 void busy_put(struct cluster *c, struct writer *w, const struct cluster_cap *cap, const struct shards *set,
               uint16_t to);

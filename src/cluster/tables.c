@@ -12,7 +12,7 @@
 #include "cluster/state.h"
 #include "placement/strategy.h"
 
-static bool cluster_table_valid_name(mesh_bytes name)
+static bool tables_valid_name(mesh_bytes name)
 {
     size_t characters;
     return name.len > 0 && name.len <= (size_t)4 * MESH_ATOM_MAX_CHARS &&
@@ -21,14 +21,14 @@ static bool cluster_table_valid_name(mesh_bytes name)
 
 enum { CAPABILITY_INDEX_SIZE = 2 * CLUSTER_CAPABILITIES_MAX };
 
-static uint64_t cluster_table_hash(mesh_bytes name)
+static uint64_t tables_hash(mesh_bytes name)
 {
     const struct siphash_key no_key = {0, 0};
     return siphash24(no_key, name.data, name.len);
 }
 
 /* Returns the name's cell in the index, or the empty cell for it. */
-static uint16_t *cluster_table_index_place(const struct cluster *c, mesh_bytes name, uint64_t hash)
+static uint16_t *tables_index_cell(const struct cluster *c, mesh_bytes name, uint64_t hash)
 {
     for (size_t i = hash % CAPABILITY_INDEX_SIZE;; i = (i + 1) % CAPABILITY_INDEX_SIZE) {
         uint16_t *at = &c->capability_index[i];
@@ -43,47 +43,46 @@ struct cluster_cap *capability_find(const struct cluster *c, mesh_bytes name)
 {
     if (c->capability_count == 0)
         return NULL;
-    const uint16_t at = *cluster_table_index_place(c, name, cluster_table_hash(name));
+    const uint16_t at = *tables_index_cell(c, name, tables_hash(name));
     return at != 0 ? c->capabilities[at - 1] : NULL;
 }
 
 /* Rebuilds the index after a record was reused. */
-static void cluster_table_reindex(struct cluster *c)
+static void tables_reindex(struct cluster *c)
 {
     memset(c->capability_index, 0, CAPABILITY_INDEX_SIZE * sizeof *c->capability_index);
     for (uint32_t i = 0; i < c->capability_count; i++)
-        *cluster_table_index_place(c, capability_name(c->capabilities[i]), c->capabilities[i]->name_hash) =
-            (uint16_t)(i + 1);
+        *tables_index_cell(c, capability_name(c->capabilities[i]), c->capabilities[i]->name_hash) = (uint16_t)(i + 1);
 }
 
-static void cluster_table_free_capability(struct cluster_cap *cap)
+static void tables_free_capability(struct cluster_cap *cap)
 {
     claims_fini(cap);
-    reunion_fini(cap);
+    heal_fini(cap);
     backing_fini(cap);
-    left_fini(cap);
-    rivals_fini(cap);
+    orphans_fini(cap);
+    conflicts_fini(cap);
     busy_clear(cap);
-    echoes_fini(cap);
-    views_unring(cap);
+    duplicates_fini(cap);
+    views_release_ring(cap);
     free(cap->busy);
     free(cap->nodes);
-    free(cap->rows);
+    free(cap->records);
     free(cap->name);
     free(cap);
 }
 
-static bool cluster_table_forgotten(const struct cluster_cap *cap)
+static bool tables_is_unused(const struct cluster_cap *cap)
 {
     return cap->entries == 0 && !cap->registered && cap->held + cap->releasing + cap->claiming == 0 &&
-           cap->claims == NULL && cap->busy_in + cap->busy_out + cap->parcels == 0;
+           cap->claims == NULL && cap->busy_remote + cap->busy_local + cap->queued == 0;
 }
 
-static struct cluster_cap *cluster_table_make_capability(mesh_bytes name)
+static struct cluster_cap *tables_make_capability(mesh_bytes name)
 {
     struct cluster_cap *cap = must_calloc(1, sizeof *cap);
     cap->name = must_copy(name.data, name.len);
-    cap->name_hash = cluster_table_hash(name);
+    cap->name_hash = tables_hash(name);
     cap->len = (uint32_t)name.len;
     cap->move_ms = UINT64_MAX;
     cap->my_index = UINT32_MAX;
@@ -91,7 +90,7 @@ static struct cluster_cap *cluster_table_make_capability(mesh_bytes name)
 }
 
 /* Finds or creates a capability; NULL if too many are known. An unreferenced one may be freed by the next call. */
-static struct cluster_cap *cluster_table_capability_get(struct cluster *c, mesh_bytes name)
+static struct cluster_cap *tables_capability_get(struct cluster *c, mesh_bytes name)
 {
     struct cluster_cap *cap = capability_find(c, name);
     if (cap != NULL)
@@ -101,59 +100,58 @@ static struct cluster_cap *cluster_table_capability_get(struct cluster *c, mesh_
         c->capability_index = must_calloc(CAPABILITY_INDEX_SIZE, sizeof *c->capability_index);
     }
     if (c->capability_count < CLUSTER_CAPABILITIES_MAX) {
-        cap = cluster_table_make_capability(name);
-        uint16_t *at = cluster_table_index_place(c, name, cap->name_hash);
+        cap = tables_make_capability(name);
+        uint16_t *at = tables_index_cell(c, name, cap->name_hash);
         c->capabilities[c->capability_count++] = cap;
         *at = (uint16_t)c->capability_count;
         return cap;
     }
     uint32_t place = 0;
-    while (place < c->capability_count && !cluster_table_forgotten(c->capabilities[place]))
+    while (place < c->capability_count && !tables_is_unused(c->capabilities[place]))
         place++;
     if (place == c->capability_count)
         return NULL;
-    cluster_table_free_capability(c->capabilities[place]);
-    c->capabilities[place] = cap = cluster_table_make_capability(name);
-    cluster_table_reindex(c);
+    tables_free_capability(c->capabilities[place]);
+    c->capabilities[place] = cap = tables_make_capability(name);
+    tables_reindex(c);
     return cap;
 }
 
 void tables_fini(struct cluster *c)
 {
     for (uint32_t i = 0; i < c->capability_count; i++)
-        cluster_table_free_capability(c->capabilities[i]);
+        tables_free_capability(c->capabilities[i]);
     free(c->capability_index);
     free(c->capabilities);
 }
 
-static void cluster_table_touch(struct cluster *c, struct cluster_cap *cap)
+static void tables_touch(struct cluster *c, struct cluster_cap *cap)
 {
     cap->stale = true;
     c->dirty = true;
 }
 
 /* Drops the entries' references, and frees the array. */
-static void cluster_table_drop_entries(struct cluster *c, struct cluster_entry *entries, uint32_t count)
+static void tables_drop_entries(struct cluster *c, struct cluster_entry *entries, uint32_t count)
 {
     for (uint32_t i = 0; i < count; i++) {
         entries[i].capability->entries--;
-        cluster_table_touch(c, entries[i].capability);
+        tables_touch(c, entries[i].capability);
     }
     free(entries);
 }
 
 /* The caller has already counted the new entries' references, so that none was reused while the others were read. */
-static void cluster_table_set_entries(struct cluster *c, struct member *m, struct cluster_entry *entries,
-                                      uint32_t count)
+static void tables_set_entries(struct cluster *c, struct member *m, struct cluster_entry *entries, uint32_t count)
 {
     for (uint32_t i = 0; i < count; i++)
-        cluster_table_touch(c, entries[i].capability);
-    cluster_table_drop_entries(c, m->entries, m->entry_count);
+        tables_touch(c, entries[i].capability);
+    tables_drop_entries(c, m->entries, m->entry_count);
     m->entries = entries;
     m->entry_count = count;
 }
 
-static void cluster_table_set_store(struct member *m, mesh_bytes name)
+static void tables_set_store(struct member *m, mesh_bytes name)
 {
     free(m->store);
     m->store = name.len > 0 ? must_copy(name.data, name.len < STORE_NAME_MAX ? name.len : STORE_NAME_MAX) : NULL;
@@ -161,14 +159,14 @@ static void cluster_table_set_store(struct member *m, mesh_bytes name)
 
 void tables_forget(struct cluster *c, uint16_t slot)
 {
-    cluster_table_set_store(&c->members[slot], (mesh_bytes){NULL, 0});
-    cluster_table_set_entries(c, &c->members[slot], NULL, 0);
+    tables_set_store(&c->members[slot], (mesh_bytes){NULL, 0});
+    tables_set_entries(c, &c->members[slot], NULL, 0);
 }
 
 /* ---- this node's own table ---- */
 
 /* Rebuilds this node's entries from its registrations, and schedules their announcement. */
-static void cluster_table_announce_own(struct cluster *c)
+static void tables_announce_own(struct cluster *c)
 {
     uint32_t count = 0;
     struct cluster_entry *entries = must_calloc(CLUSTER_ENTRIES_MAX, sizeof *entries);
@@ -181,13 +179,13 @@ static void cluster_table_announce_own(struct cluster *c)
             (struct cluster_entry){cap,          cap->own.shards, (uint8_t)cap->own.strategy, (uint8_t)cap->own.weight,
                                    cap->leaving, cap->own.store,  cap->store_since_ms};
     }
-    cluster_table_set_entries(c, &c->members[SELF], entries, count);
+    tables_set_entries(c, &c->members[SELF], entries, count);
     c->members[SELF].counter++;
     c->table_changed = true;
     c->dirty = true;
 }
 
-static uint32_t cluster_table_registered_count(const struct cluster *c)
+static uint32_t tables_registered_count(const struct cluster *c)
 {
     uint32_t count = 0;
     for (uint32_t i = 0; i < c->capability_count; i++)
@@ -195,9 +193,9 @@ static uint32_t cluster_table_registered_count(const struct cluster *c)
     return count;
 }
 
-void cluster_name_store(struct cluster *c, mesh_bytes name)
+void cluster_set_store_name(struct cluster *c, mesh_bytes name)
 {
-    cluster_table_set_store(&c->members[SELF], name);
+    tables_set_store(&c->members[SELF], name);
 }
 
 int cluster_register(struct cluster *c, mesh_bytes name, const struct cluster_capability *capability)
@@ -206,12 +204,12 @@ int cluster_register(struct cluster *c, mesh_bytes name, const struct cluster_ca
     if (own->shards == 0 || own->shards > RING_SHARDS_MAX || own->weight == 0 || own->weight > RING_WEIGHT_MAX ||
         strategy_of(own->strategy) == NULL || (own->strategy == MESH_CUSTOM && own->place == NULL))
         return MESH_EINVAL;
-    if (!cluster_table_valid_name(name))
+    if (!tables_valid_name(name))
         return MESH_EBADNAME;
     if (c->draining)
         return MESH_ESTOPPING;
-    struct cluster_cap *cap = cluster_table_capability_get(c, name);
-    if (cap == NULL || (!cap->registered && cluster_table_registered_count(c) == CLUSTER_ENTRIES_MAX))
+    struct cluster_cap *cap = tables_capability_get(c, name);
+    if (cap == NULL || (!cap->registered && tables_registered_count(c) == CLUSTER_ENTRIES_MAX))
         return MESH_ELIMIT;
     if (cap->registered && (cap->own.shards != own->shards || cap->own.strategy != own->strategy))
         return MESH_EEXISTS;
@@ -222,7 +220,7 @@ int cluster_register(struct cluster *c, mesh_bytes name, const struct cluster_ca
     cap->own = *own;
     cap->registered = true;
     cap->leaving = false;
-    cluster_table_announce_own(c);
+    tables_announce_own(c);
     return MESH_OK;
 }
 
@@ -233,7 +231,7 @@ int cluster_unregister(struct cluster *c, mesh_bytes name)
         return MESH_ENOCAPABILITY;
     if (!cap->leaving) {
         cap->leaving = true;
-        cluster_table_announce_own(c);
+        tables_announce_own(c);
     }
     return MESH_OK;
 }
@@ -249,7 +247,7 @@ void cluster_drain(struct cluster *c)
         cap->leaving = true;
         cap->replan = true;
     }
-    cluster_table_announce_own(c);
+    tables_announce_own(c);
 }
 
 void cluster_undrain(struct cluster *c)
@@ -265,50 +263,50 @@ void cluster_undrain(struct cluster *c)
         cap->leaving = cap->drained = false;
         cap->replan = true;
     }
-    cluster_table_announce_own(c);
+    tables_announce_own(c);
 }
 
 /* A leaving capability is gone once no shard, busy process or snapshot for other nodes remains here. */
-static bool cluster_table_has_left(struct cluster *c, struct cluster_cap *cap)
+static bool tables_has_left(struct cluster *c, struct cluster_cap *cap)
 {
-    return cap->held + cap->releasing + cap->claiming + cap->busy_out + cap->busy_in + cap->parcels == 0 &&
-           !handoff_keeps(c, cap);
+    return cap->held + cap->releasing + cap->claiming + cap->busy_local + cap->busy_remote + cap->queued == 0 &&
+           !handoff_has_orphans(c, cap);
 }
 
 /* Returns whether this node is excluded because its durable store differs from the cluster's. */
-static bool cluster_table_is_refused(const struct cluster_cap *cap)
+static bool tables_is_refused(const struct cluster_cap *cap)
 {
     return cap->registered && cap->excluded && cap->own.store != 0 && cap->store != cap->own.store;
 }
 
-static void cluster_table_note_refusals(struct cluster *c)
+static void tables_note_refusals(struct cluster *c)
 {
     bool refused = false;
     for (uint32_t i = 0; i < c->capability_count; i++) {
         struct cluster_cap *cap = c->capabilities[i];
-        if (cap->store_since_ms == STORE_REFUSED || !cluster_table_is_refused(cap))
+        if (cap->store_since_ms == STORE_REFUSED || !tables_is_refused(cap))
             continue;
         cap->store_since_ms = STORE_REFUSED;
         refused = true;
     }
     if (refused)
-        cluster_table_announce_own(c);
+        tables_announce_own(c);
 }
 
-static void cluster_table_end_leaving(struct cluster *c)
+static void tables_end_leaving(struct cluster *c)
 {
-    bool ended = false, left = false;
+    bool ended = false, remains = false;
     for (uint32_t i = 0; i < c->capability_count; i++) {
         struct cluster_cap *cap = c->capabilities[i];
-        if (cap->registered && cap->leaving && cluster_table_has_left(c, cap)) {
+        if (cap->registered && cap->leaving && tables_has_left(c, cap)) {
             cap->registered = false;
             ended = true;
         }
-        left = left || cap->registered || cap->releasing > 0 || (c->draining && !cluster_table_has_left(c, cap));
+        remains = remains || cap->registered || cap->releasing > 0 || (c->draining && !tables_has_left(c, cap));
     }
     if (ended)
-        cluster_table_announce_own(c);
-    if (c->draining && !left && !c->drained) {
+        tables_announce_own(c);
+    if (c->draining && !remains && !c->drained) {
         c->drained = true;
         action_plain(c, CLUSTER_DRAINED, 0);
     }
@@ -316,7 +314,7 @@ static void cluster_table_end_leaving(struct cluster *c)
 
 /* ---- on the wire ---- */
 
-static void cluster_table_put_entries(struct cluster *c, struct writer *w)
+static void tables_put_entries(struct cluster *c, struct writer *w)
 {
     const struct member *self = &c->members[SELF];
     writer_number(w, F_COUNTER, self->counter);
@@ -340,21 +338,21 @@ static void cluster_table_put_entries(struct cluster *c, struct writer *w)
         writer_must(mesh_put_empty(&w->buf));
 }
 
-static bool cluster_table_is(mesh_bytes text, const char *word)
+static bool tables_text_equals(mesh_bytes text, const char *word)
 {
     return text.len == strlen(word) && memcmp(text.data, word, text.len) == 0;
 }
 
 /* An unknown strategy counts as custom. */
-static enum mesh_strategy cluster_table_strategy_named(mesh_bytes name)
+static enum mesh_strategy tables_strategy_named(mesh_bytes name)
 {
     for (int which = MESH_CAPPED; which < MESH_CUSTOM; which++)
-        if (cluster_table_is(name, strategy_of((enum mesh_strategy)which)->name))
+        if (tables_text_equals(name, strategy_of((enum mesh_strategy)which)->name))
             return (enum mesh_strategy)which;
     return MESH_CUSTOM;
 }
 
-static int cluster_table_read_entry(struct cluster *c, struct items *it, uint32_t arity, struct cluster_entry *entry)
+static int tables_read_entry(struct cluster *c, struct items *it, uint32_t arity, struct cluster_entry *entry)
 {
     int error = MESH_OK;
     mesh_bytes name = items_bytes(it, &error), strategy = items_atom(it, &error);
@@ -365,23 +363,19 @@ static int cluster_table_read_entry(struct cluster *c, struct items *it, uint32_
     const uint64_t store = stores ? items_number(it, UINT64_MAX, &error) : 0;
     const uint64_t since_ms = stores ? items_number(it, UINT64_MAX, &error) : 0;
     items_close(it, arity, stores ? 7 : 5, &error);
-    if (error || !cluster_table_valid_name(name) || shards == 0 || weight == 0)
+    if (error || !tables_valid_name(name) || shards == 0 || weight == 0)
         return MESH_EBADTERM;
-    struct cluster_cap *cap = cluster_table_capability_get(c, name);
+    struct cluster_cap *cap = tables_capability_get(c, name);
     if (cap == NULL)
         return MESH_ELIMIT;
     cap->entries++;
-    *entry = (struct cluster_entry){cap,
-                                    shards,
-                                    (uint8_t)cluster_table_strategy_named(strategy),
-                                    (uint8_t)weight,
-                                    !cluster_table_is(state, "active"),
-                                    store,
-                                    since_ms};
+    *entry = (struct cluster_entry){
+        cap,   shards,  (uint8_t)tables_strategy_named(strategy), (uint8_t)weight, !tables_text_equals(state, "active"),
+        store, since_ms};
     return MESH_OK;
 }
 
-static bool cluster_table_doubled(const struct cluster_entry *entries, uint32_t count)
+static bool tables_has_duplicate(const struct cluster_entry *entries, uint32_t count)
 {
     for (uint32_t i = 0; i + 1 < count; i++)
         if (entries[i].capability == entries[count - 1].capability)
@@ -397,23 +391,23 @@ int tables_receive_table(struct cluster *c, uint16_t slot, const struct cluster_
     int error = MESH_OK;
     if (message_number(m, F_COUNTER) <= c->members[slot].counter)
         return MESH_OK;
-    if (it.left > CLUSTER_ENTRIES_MAX)
+    if (it.remaining > CLUSTER_ENTRIES_MAX)
         return MESH_EBADTERM;
-    struct cluster_entry *entries = must_calloc(it.left + 1, sizeof *entries);
+    struct cluster_entry *entries = must_calloc(it.remaining + 1, sizeof *entries);
     while (items_next(&it, 5, &arity, &error)) {
-        error = cluster_table_read_entry(c, &it, arity, &entries[count]);
-        if (error == MESH_OK && cluster_table_doubled(entries, ++count))
+        error = tables_read_entry(c, &it, arity, &entries[count]);
+        if (error == MESH_OK && tables_has_duplicate(entries, ++count))
             error = MESH_EBADTERM;
         if (error == MESH_ELIMIT)
             error = MESH_OK;
     }
     if (error) {
-        cluster_table_drop_entries(c, entries, count);
+        tables_drop_entries(c, entries, count);
         return error;
     }
     c->members[slot].counter = message_number(m, F_COUNTER);
-    cluster_table_set_store(&c->members[slot], message_bytes(m, F_STORE));
-    cluster_table_set_entries(c, &c->members[slot], entries, count);
+    tables_set_store(&c->members[slot], message_bytes(m, F_STORE));
+    tables_set_entries(c, &c->members[slot], entries, count);
     return MESH_OK;
 }
 
@@ -423,44 +417,44 @@ void cluster_beam_capabilities(struct cluster *c, uint16_t peer, const mesh_byte
     struct cluster_entry *entries = must_calloc(CLUSTER_ENTRIES_MAX, sizeof *entries);
     uint32_t kept = 0;
     for (size_t i = 0; i < count && kept < CLUSTER_ENTRIES_MAX; i++) {
-        struct cluster_cap *cap = cluster_table_valid_name(names[i]) ? cluster_table_capability_get(c, names[i]) : NULL;
+        struct cluster_cap *cap = tables_valid_name(names[i]) ? tables_capability_get(c, names[i]) : NULL;
         if (cap == NULL)
             continue;
         entries[kept++] = (struct cluster_entry){cap, shards != 0 ? shards : BEAM_SHARDS, strategy, 1, false, 0, 0};
-        if (cluster_table_doubled(entries, kept))
+        if (tables_has_duplicate(entries, kept))
             kept--;
         else
             cap->entries++;
     }
-    cluster_table_set_entries(c, &c->members[peer], entries, kept);
+    tables_set_entries(c, &c->members[peer], entries, kept);
 }
 
 /* ---- the hello ---- */
 
-static void cluster_table_held_shards(const struct cluster_cap *cap, struct shards *set)
+static void tables_held_shards(const struct cluster_cap *cap, struct shards *set)
 {
-    for (uint32_t s = 0; cap->held > 0 && s < cap->row_count; s++)
-        if (cap->rows[s].state == ROW_HELD)
+    for (uint32_t s = 0; cap->held > 0 && s < cap->record_count; s++)
+        if (cap->records[s].state == SHARD_HELD)
             shards_push(set, s);
 }
 
 /* Writes F_HOLDS or F_LEFT: one set of shards for each capability that has any. */
-static void cluster_table_put_sets(struct cluster *c, struct writer *w, enum cluster_field f)
+static void tables_put_sets(struct cluster *c, struct writer *w, enum cluster_field f)
 {
     struct shards *sets = must_calloc(c->capability_count + 1, sizeof *sets);
     uint32_t count = 0;
     for (uint32_t i = 0; i < c->capability_count; i++) {
         if (f == F_HOLDS)
-            cluster_table_held_shards(c->capabilities[i], &sets[i]);
+            tables_held_shards(c->capabilities[i], &sets[i]);
         else
-            left_collect(c, c->capabilities[i], &sets[i]);
+            orphans_collect(c, c->capabilities[i], &sets[i]);
         count += sets[i].count > 0;
     }
     writer_list(w, f, count);
     for (uint32_t i = 0; i < c->capability_count; i++) {
         const struct cluster_cap *cap = c->capabilities[i];
         if (sets[i].count > 0)
-            writer_set_item(w, capability_name(cap), cap->row_count, &sets[i], cap->row_count);
+            writer_set_item(w, capability_name(cap), cap->record_count, &sets[i], cap->record_count);
         shards_fini(&sets[i]);
     }
     if (count > 0)
@@ -468,62 +462,62 @@ static void cluster_table_put_sets(struct cluster *c, struct writer *w, enum clu
     free(sets);
 }
 
-void tables_hello(struct cluster *c, uint16_t slot)
+void tables_send_hello(struct cluster *c, uint16_t slot)
 {
     const struct member *m = &c->members[slot];
     struct writer w;
-    bool lately = m->downs > 0 && c->now_ms - m->down_ms < 60000;
+    bool recent = m->downs > 0 && c->now_ms - m->down_ms < 60000;
     writer_begin(&w, MESSAGE_HELLO_VERSION, OP_HELLO);
     writer_list(&w, F_VERSIONS, 1);
     writer_must(mesh_put_uint(&w.buf, MESSAGE_VERSION));
     writer_must(mesh_put_empty(&w.buf));
     writer_number(&w, F_CLOCK, cluster_clock(c));
     writer_number(&w, F_DIGEST, c->digest);
-    writer_number(&w, F_DOWNS, lately ? m->downs : 0);
+    writer_number(&w, F_DOWNS, recent ? m->downs : 0);
     writer_number(&w, F_NOW, c->now_ms);
-    founded_put(c, &w);
+    origin_put(c, &w);
     writer_number(&w, F_KNOWS,
                   CLUSTER_POSTS | CLUSTER_KEYS | CLUSTER_RECALLS | (c->config.majority_of != 0 ? CLUSTER_BACKING : 0));
-    cluster_table_put_entries(c, &w);
-    cluster_table_put_sets(c, &w, F_HOLDS);
-    cluster_table_put_sets(c, &w, F_LEFT);
+    tables_put_entries(c, &w);
+    tables_put_sets(c, &w, F_HOLDS);
+    tables_put_sets(c, &w, F_LEFT);
     action_send(c, slot, &w);
 }
 
-enum cluster_table_meeting {
-    MEETING_NONE, /* nothing to announce */
-    MEETING_KEPT,
-    MEETING_LOST,
-    MEETING_GIVEN, /* handed to a third node; peers may still take this node for the holder */
+enum tables_outcome {
+    OUTCOME_NONE, /* nothing to announce */
+    OUTCOME_KEPT,
+    OUTCOME_LOST,
+    OUTCOME_GIVEN, /* handed to a third node; peers may still take this node for the holder */
 };
 
 /* Applies rule 6 to one shard that a peer holds. */
-static enum cluster_table_meeting cluster_table_meet_hold(struct cluster *c, struct cluster_cap *cap, uint32_t shard,
-                                                          uint16_t slot, uint64_t clock)
+static enum tables_outcome tables_resolve_hold(struct cluster *c, struct cluster_cap *cap, uint32_t shard,
+                                               uint16_t slot, uint64_t clock)
 {
-    struct cluster_row *row = &cap->rows[shard];
-    if (row->state == ROW_HELD) {
+    struct shard_record *record = &cap->records[shard];
+    if (record->state == SHARD_HELD) {
         if (rule_off(c, RULE_CONFLICT))
-            return MEETING_NONE;
+            return OUTCOME_NONE;
         uint16_t owner = views_owner(c, cap, shard);
         bool mine = owner == SELF || (owner != slot && compare_names(member_name(c, SELF), member_name(c, slot)) < 0);
         if (mine) {
-            row->flags |= ROW_CONTESTED;
-            reunion_await(c, cap, shard, slot);
+            record->flags |= SHARD_CONTESTED;
+            heal_await(c, cap, shard, slot);
         }
-        return mine ? MEETING_KEPT : MEETING_LOST;
+        return mine ? OUTCOME_KEPT : OUTCOME_LOST;
     }
-    if (row->state == ROW_RELEASING && row->promise == NOBODY) { /* the remaining snapshots go to the peer */
-        row_promise(cap, row, slot);
-        row->seq = 0;
+    if (record->state == SHARD_RELEASING && record->promise == NOBODY) { /* the remaining snapshots go to the peer */
+        record_promise(cap, record, slot);
+        record->seq = 0;
         busy_redirect(c, cap, shard, slot);
     }
-    bool given = row->flags & ROW_GIVEN && row->promise != slot;
-    return grants_believe(c, cap, row, slot, clock) && given ? MEETING_GIVEN : MEETING_NONE;
+    bool given = record->flags & SHARD_GIVEN && record->promise != slot;
+    return grants_accept_hold(c, cap, record, slot, clock) && given ? OUTCOME_GIVEN : OUTCOME_NONE;
 }
 
 /* Releases shards to a peer that also holds them. */
-static void cluster_table_give_way(struct cluster *c, struct cluster_cap *cap, const struct shards *lost, uint16_t slot)
+static void tables_yield(struct cluster *c, struct cluster_cap *cap, const struct shards *lost, uint16_t slot)
 {
     if (lost->count == 0)
         return;
@@ -535,18 +529,19 @@ static void cluster_table_give_way(struct cluster *c, struct cluster_cap *cap, c
 }
 
 /* The peer has announced, in its hello or a `hold`, that it holds these shards. */
-void tables_meet(struct cluster *c, struct cluster_cap *cap, const struct shards *set, uint16_t slot, uint64_t clock)
+void tables_merge_holds(struct cluster *c, struct cluster_cap *cap, const struct shards *set, uint16_t slot,
+                        uint64_t clock)
 {
     struct shards lost = {NULL, 0, 0}, kept = {NULL, 0, 0}, given = {NULL, 0, 0};
-    struct shards *lists[] = {[MEETING_KEPT] = &kept, [MEETING_LOST] = &lost, [MEETING_GIVEN] = &given};
-    views_rows(cap);
+    struct shards *lists[] = {[OUTCOME_KEPT] = &kept, [OUTCOME_LOST] = &lost, [OUTCOME_GIVEN] = &given};
+    views_records(cap);
     for (uint32_t i = 0; i < set->count; i++) {
-        enum cluster_table_meeting meeting = cluster_table_meet_hold(c, cap, set->at[i], slot, clock);
-        if (meeting != MEETING_NONE)
-            shards_push(lists[meeting], set->at[i]);
+        enum tables_outcome outcome = tables_resolve_hold(c, cap, set->at[i], slot, clock);
+        if (outcome != OUTCOME_NONE)
+            shards_push(lists[outcome], set->at[i]);
     }
     action_send_set(c, NOBODY, OP_YIELD, cap, &given);
-    cluster_table_give_way(c, cap, &lost, slot);
+    tables_yield(c, cap, &lost, slot);
     action_send_set(c, slot, OP_KEEP, cap, &kept);
     shards_fini(&lost);
     shards_fini(&kept);
@@ -564,27 +559,27 @@ int tables_receive_keep(struct cluster *c, uint16_t slot, const struct cluster_m
 {
     struct cluster_cap *cap = capability_find(c, message_bytes(m, F_CAP));
     struct shards set = {NULL, 0, 0}, lost = {NULL, 0, 0}, kept = {NULL, 0, 0};
-    if (cap == NULL || cap->row_count == 0 || cap->row_count != message_number(m, F_SHARDS))
+    if (cap == NULL || cap->record_count == 0 || cap->record_count != message_number(m, F_SHARDS))
         return MESH_OK;
-    int error = shards_read(message_bytes(m, F_SET), cap->row_count, &set);
+    int error = shards_read(message_bytes(m, F_SET), cap->record_count, &set);
     bool lower = compare_names(member_name(c, slot), member_name(c, SELF)) < 0;
     if (!error)
         handoff_copy(c, cap, &set, slot);
     for (uint32_t i = 0; !error && i < set.count; i++) {
-        struct cluster_row *row = &cap->rows[set.at[i]];
-        if (row->state != ROW_HELD) {
-            left_give(c, cap, set.at[i], slot);
+        struct shard_record *record = &cap->records[set.at[i]];
+        if (record->state != SHARD_HELD) {
+            orphans_send(c, cap, set.at[i], slot);
             continue;
         }
         if (lower)
             shards_push(&lost, set.at[i]);
         else
-            reunion_await(c, cap, set.at[i], slot);
-        if (!lower && !(row->flags & ROW_CONTESTED))
+            heal_await(c, cap, set.at[i], slot);
+        if (!lower && !(record->flags & SHARD_CONTESTED))
             shards_push(&kept, set.at[i]); /* the peer has not had our `keep` yet */
-        row->flags |= ROW_CONTESTED;
+        record->flags |= SHARD_CONTESTED;
     }
-    cluster_table_give_way(c, cap, &lost, slot);
+    tables_yield(c, cap, &lost, slot);
     action_send_set(c, slot, OP_KEEP, cap, &kept);
     shards_fini(&set);
     shards_fini(&lost);
@@ -592,8 +587,7 @@ int tables_receive_keep(struct cluster *c, uint16_t slot, const struct cluster_m
     return error;
 }
 
-static int cluster_table_read_sets(struct cluster *c, uint16_t slot, const struct cluster_message *m,
-                                   enum cluster_field f)
+static int tables_read_sets(struct cluster *c, uint16_t slot, const struct cluster_message *m, enum cluster_field f)
 {
     struct items it = message_items(m, f);
     struct shards set = {NULL, 0, 0};
@@ -607,20 +601,20 @@ static int cluster_table_read_sets(struct cluster *c, uint16_t slot, const struc
         if (!error)
             error = total == 0 ? MESH_EBADTERM : shards_read(bytes, total, &set);
         struct cluster_cap *cap = error ? NULL : capability_find(c, name);
-        if (cap != NULL && f == F_LEFT && cap->row_count == total)
-            left_hear(c, cap, &set, slot);
+        if (cap != NULL && f == F_LEFT && cap->record_count == total)
+            orphans_await(c, cap, &set, slot);
         if (cap == NULL || f == F_LEFT)
             continue;
         views_refresh(c, cap);
         if (cap->shards == total)
-            tables_meet(c, cap, &set, slot, message_number(m, F_CLOCK));
+            tables_merge_holds(c, cap, &set, slot, message_number(m, F_CLOCK));
     }
     shards_fini(&set);
     return error;
 }
 
 /* Returns the highest common version, or 0. */
-static uint32_t cluster_table_agree(const struct cluster_message *m)
+static uint32_t tables_common_version(const struct cluster_message *m)
 {
     mesh_reader r = mesh_reader_of(m->field[F_VERSIONS].list);
     uint32_t count, best = 0;
@@ -638,7 +632,7 @@ static uint32_t cluster_table_agree(const struct cluster_message *m)
 
 int tables_receive_hello(struct cluster *c, uint16_t slot, const struct cluster_message *m)
 {
-    uint32_t version = cluster_table_agree(m);
+    uint32_t version = tables_common_version(m);
     if (c->members[slot].link != LINK_OPEN)
         return MESH_EBADTERM;
     if (version == 0) {
@@ -649,26 +643,26 @@ int tables_receive_hello(struct cluster *c, uint16_t slot, const struct cluster_
     int error = tables_receive_table(c, slot, m);
     if (error)
         return error;
-    members_met(c, slot, version, message_number(m, F_DIGEST), message_number(m, F_DOWNS));
+    members_set_ready(c, slot, version, message_number(m, F_DIGEST), message_number(m, F_DOWNS));
     c->members[slot].merges = message_has(m, F_LEFT);
-    founded_hear(c, slot, m);
-    c->members[slot].knows = message_number(m, F_KNOWS);
-    error = cluster_table_read_sets(c, slot, m, F_HOLDS);
-    error = error ? error : cluster_table_read_sets(c, slot, m, F_LEFT);
-    claims_met(c);
+    origin_receive(c, slot, m);
+    c->members[slot].features = message_number(m, F_KNOWS);
+    error = tables_read_sets(c, slot, m, F_HOLDS);
+    error = error ? error : tables_read_sets(c, slot, m, F_LEFT);
+    claims_peer_ready(c);
     return error;
 }
 
 void tables_run(struct cluster *c)
 {
-    cluster_table_note_refusals(c);
-    cluster_table_end_leaving(c);
+    tables_note_refusals(c);
+    tables_end_leaving(c);
     if (!c->table_changed)
         return;
     c->table_changed = false;
     struct writer w;
     writer_begin(&w, MESSAGE_VERSION, OP_TABLE);
     writer_number(&w, F_CLOCK, cluster_clock(c));
-    cluster_table_put_entries(c, &w);
+    tables_put_entries(c, &w);
     action_broadcast(c, &w);
 }

@@ -17,49 +17,51 @@
 #include "cluster/state.h"
 #include "placement/strategy.h"
 
-enum { PARTIES_MAX = 8 };
+enum { VIEW_GROUPS_MAX = 8 };
 
 /* Nodes with the same options for a capability. */
-struct views_party {
+struct views_group {
     uint32_t shards, nodes;
     uint8_t strategy;
     uint16_t lowest; /* the node with the lowest name */
 };
 
-struct cluster_row *views_rows(struct cluster_cap *cap)
+struct shard_record *views_records(struct cluster_cap *cap)
 {
-    if (cap->rows == NULL && cap->shards > 0) {
-        cap->rows = must_calloc(cap->shards, sizeof *cap->rows);
-        cap->row_count = cap->shards;
-        for (uint32_t s = 0; s < cap->row_count; s++)
-            cap->rows[s] = (struct cluster_row){.promise = NOBODY, .flags = cap->kept ? ROW_PARCELS : 0};
-        cap->parcelled = cap->kept;
-        cap->kept = false;
+    if (cap->records == NULL && cap->shards > 0) {
+        cap->records = must_calloc(cap->shards, sizeof *cap->records);
+        cap->record_count = cap->shards;
+        for (uint32_t s = 0; s < cap->record_count; s++)
+            cap->records[s] =
+                (struct shard_record){.promise = NOBODY, .flags = cap->unmapped_orphans ? SHARD_ORPHANS : 0};
+        cap->has_orphans = cap->unmapped_orphans;
+        cap->unmapped_orphans = false;
     }
-    return cap->rows;
+    return cap->records;
 }
 
 /* Releases all shards and frees their records, because the capability is gone or its shard count has changed. */
-void views_reset_rows(struct cluster *c, struct cluster_cap *cap)
+void views_reset_records(struct cluster *c, struct cluster_cap *cap)
 {
     claims_fini(cap);
-    reunion_fini(cap);
+    heal_fini(cap);
     backing_fini(cap);
-    rivals_end(c, cap);
-    for (uint32_t s = 0; s < cap->row_count; s++) {
-        const struct cluster_row *row = &cap->rows[s];
-        if (row->state == ROW_HELD)
+    conflicts_flush(c, cap);
+    for (uint32_t s = 0; s < cap->record_count; s++) {
+        const struct shard_record *record = &cap->records[s];
+        if (record->state == SHARD_HELD)
             action_shard(c, CLUSTER_RELEASE, cap, s, 0);
         /* Set now, because the next claim may arrive before the release has reported a snapshot. */
-        cap->kept = cap->kept || row->flags & ROW_PARCELS || row->state == ROW_RELEASING;
+        cap->unmapped_orphans =
+            cap->unmapped_orphans || record->flags & SHARD_ORPHANS || record->state == SHARD_RELEASING;
     }
-    free(cap->rows);
+    free(cap->records);
     busy_clear(cap);
-    cap->rows = NULL;
-    cap->row_count = cap->held = cap->claiming = cap->releasing = 0;
+    cap->records = NULL;
+    cap->record_count = cap->held = cap->claiming = cap->releasing = 0;
 }
 
-void views_unring(struct cluster_cap *cap)
+void views_release_ring(struct cluster_cap *cap)
 {
     ring_release(cap->ring);
     cap->ring = NULL;
@@ -78,7 +80,7 @@ static const struct cluster_entry *views_entry_of(const struct member *m, const 
 
 static const struct cluster_entry *views_visible(const struct cluster *c, const struct cluster_cap *cap, uint16_t slot)
 {
-    return slot == SELF || c->members[slot].link == LINK_MET ? views_entry_of(&c->members[slot], cap) : NULL;
+    return slot == SELF || c->members[slot].link == LINK_READY ? views_entry_of(&c->members[slot], cap) : NULL;
 }
 
 bool views_listed(const struct cluster *c, const struct cluster_cap *cap, uint16_t slot)
@@ -86,11 +88,11 @@ bool views_listed(const struct cluster *c, const struct cluster_cap *cap, uint16
     return views_visible(c, cap, slot) != NULL;
 }
 
-static uint32_t views_add_to_party(const struct cluster *c, struct views_party *parties, uint32_t count,
+static uint32_t views_add_to_group(const struct cluster *c, struct views_group *groups, uint32_t count,
                                    const struct cluster_entry *e, uint16_t slot)
 {
     for (uint32_t i = 0; i < count; i++) {
-        struct views_party *p = &parties[i];
+        struct views_group *p = &groups[i];
         if (p->shards != e->shards || p->strategy != e->strategy)
             continue;
         p->nodes++;
@@ -98,17 +100,17 @@ static uint32_t views_add_to_party(const struct cluster *c, struct views_party *
             p->lowest = slot;
         return count;
     }
-    if (count < PARTIES_MAX)
-        parties[count++] = (struct views_party){e->shards, 1, e->strategy, slot};
+    if (count < VIEW_GROUPS_MAX)
+        groups[count++] = (struct views_group){e->shards, 1, e->strategy, slot};
     return count;
 }
 
-static const struct views_party *views_largest(const struct cluster *c, const struct views_party *parties,
+static const struct views_group *views_largest(const struct cluster *c, const struct views_group *groups,
                                                uint32_t count)
 {
-    const struct views_party *best = &parties[0];
+    const struct views_group *best = &groups[0];
     for (uint32_t i = 1; i < count; i++) {
-        const struct views_party *p = &parties[i];
+        const struct views_group *p = &groups[i];
         if (p->nodes > best->nodes ||
             (p->nodes == best->nodes && compare_names(member_name(c, p->lowest), member_name(c, best->lowest)) < 0))
             best = p;
@@ -117,7 +119,7 @@ static const struct views_party *views_largest(const struct cluster *c, const st
 }
 
 /* Returns whether a node's entry has the chosen strategy and shard count. */
-static bool views_places_alike(const struct cluster_cap *cap, const struct member *m, const struct cluster_entry *e)
+static bool views_has_placement(const struct cluster_cap *cap, const struct member *m, const struct cluster_entry *e)
 {
     const bool follows = cap->beam && m->kind != CLUSTER_BEAM;
     return e->shards == cap->shards && (follows ? !views_is_closed(cap) : e->strategy == cap->strategy);
@@ -125,7 +127,7 @@ static bool views_places_alike(const struct cluster_cap *cap, const struct membe
 
 static bool views_fits(const struct cluster_cap *cap, const struct member *m, const struct cluster_entry *e)
 {
-    return views_places_alike(cap, m, e) && (e->store == 0 || e->store == cap->store);
+    return views_has_placement(cap, m, e) && (e->store == 0 || e->store == cap->store);
 }
 
 /* Chooses the earliest store among the nodes with the chosen placement. */
@@ -136,7 +138,7 @@ static void views_choose_store(const struct cluster *c, struct cluster_cap *cap)
     for (uint16_t slot = 0; slot < c->member_count; slot++) {
         const struct cluster_entry *e = views_visible(c, cap, slot);
         if (e == NULL || e->store == 0 || e->since_ms == STORE_REFUSED ||
-            !views_places_alike(cap, &c->members[slot], e))
+            !views_has_placement(cap, &c->members[slot], e))
             continue;
         if (e->since_ms < first_ms || (e->since_ms == first_ms && e->store < store)) {
             first_ms = e->since_ms;
@@ -150,11 +152,11 @@ static void views_choose_store(const struct cluster *c, struct cluster_cap *cap)
 static bool views_fits_but_store(const struct cluster *c, const struct cluster_cap *cap, uint16_t slot)
 {
     const struct cluster_entry *e = views_visible(c, cap, slot);
-    return e != NULL && views_places_alike(cap, &c->members[slot], e);
+    return e != NULL && views_has_placement(cap, &c->members[slot], e);
 }
 
 /* Returns the node with the lowest name among those with the chosen store. */
-static uint16_t views_whose_store(const struct cluster *c, const struct cluster_cap *cap)
+static uint16_t views_store_owner(const struct cluster *c, const struct cluster_cap *cap)
 {
     uint16_t lowest = NOBODY;
     for (uint16_t slot = 0; slot < c->member_count; slot++) {
@@ -167,25 +169,26 @@ static uint16_t views_whose_store(const struct cluster *c, const struct cluster_
 }
 
 /* Describes the store of an excluded node, and the store that it should have. */
-static void views_tell_store(const struct cluster *c, const struct cluster_cap *cap, uint16_t odd, char *text,
-                             size_t size)
+static void views_describe_store(const struct cluster *c, const struct cluster_cap *cap, uint16_t outlier, char *text,
+                                 size_t size)
 {
-    const uint16_t first = views_whose_store(c, cap);
+    const uint16_t first = views_store_owner(c, cap);
     const mesh_bytes whose = first != NOBODY ? member_name(c, first) : (mesh_bytes){"", 0};
-    const char *is = c->members[odd].store, *ought = first != NOBODY ? c->members[first].store : NULL;
+    const char *is = c->members[outlier].store, *expected = first != NOBODY ? c->members[first].store : NULL;
     int n = snprintf(text, size, "%s serves none of it: its durable processes are in ",
-                     odd == SELF ? "this node" : "a node");
-    if (is != NULL && ought != NULL)
+                     outlier == SELF ? "this node" : "a node");
+    if (is != NULL && expected != NULL)
         snprintf(text + n, size - (size_t)n,
                  "%s, and those of %.*s, which was there first, in %s; only a database can be shared (postgresql://)",
-                 is, (int)whose.len, (const char *)whose.data, ought);
+                 is, (int)whose.len, (const char *)whose.data, expected);
     else
         snprintf(text + n, size - (size_t)n, "another store than those of %.*s, which was there first", (int)whose.len,
                  (const char *)whose.data);
 }
 
 /* odd: one of the excluded nodes. */
-static void views_tell_agreement(struct cluster *c, struct cluster_cap *cap, bool disagree, bool excluded, uint16_t odd)
+static void views_log_agreement(struct cluster *c, struct cluster_cap *cap, bool disagree, bool excluded,
+                                uint16_t outlier)
 {
     char text[800];
     if (disagree) {
@@ -195,9 +198,9 @@ static void views_tell_agreement(struct cluster *c, struct cluster_cap *cap, boo
                      "BEAM nodes place it in a way that C nodes cannot follow: in their config :mesh "
                      "remove hash_strategy, and keep shards at most %d; or give the C nodes a capability of their own",
                      RING_SHARDS_MAX);
-        else if (views_fits_but_store(c, cap, excluded ? SELF : odd))
-            views_tell_store(c, cap, excluded ? SELF : odd, text, sizeof text);
-        else if (!excluded && c->members[odd].kind == CLUSTER_BEAM)
+        else if (views_fits_but_store(c, cap, excluded ? SELF : outlier))
+            views_describe_store(c, cap, excluded ? SELF : outlier, text, sizeof text);
+        else if (!excluded && c->members[outlier].kind == CLUSTER_BEAM)
             snprintf(text, sizeof text,
                      "a BEAM node differs from the others: in its config :mesh set shards to %u, and no hash_strategy",
                      cap->shards);
@@ -207,7 +210,7 @@ static void views_tell_agreement(struct cluster *c, struct cluster_cap *cap, boo
             snprintf(text, sizeof text, "%s: set shards to %u and strategy to %s",
                      excluded ? "this node differs from the others" : "a node differs from the others", cap->shards,
                      strategy);
-        action_note(c, CLUSTER_NOTE_DISAGREE, excluded ? SELF : odd, cap, cap->shards, text);
+        action_note(c, CLUSTER_NOTE_DISAGREE, excluded ? SELF : outlier, cap, cap->shards, text);
     } else if (cap->disagree) {
         action_note(c, CLUSTER_NOTE_AGREE, 0, cap, cap->shards, "");
     }
@@ -216,9 +219,9 @@ static void views_tell_agreement(struct cluster *c, struct cluster_cap *cap, boo
 }
 
 /* Chooses the capability's strategy, shard count and store. Returns false if no node has it. */
-static bool views_settle_placement(struct cluster *c, struct cluster_cap *cap)
+static bool views_choose_placement(struct cluster *c, struct cluster_cap *cap)
 {
-    struct views_party parties[PARTIES_MAX];
+    struct views_group groups[VIEW_GROUPS_MAX];
     uint32_t count = 0;
     bool beam = false;
     for (uint16_t slot = 0; slot < c->member_count; slot++) {
@@ -229,36 +232,36 @@ static bool views_settle_placement(struct cluster *c, struct cluster_cap *cap)
         if (is_beam && !beam)
             count = 0; /* the groups of C nodes do not count */
         beam = is_beam;
-        count = views_add_to_party(c, parties, count, e, slot);
+        count = views_add_to_group(c, groups, count, e, slot);
     }
     if (count == 0)
         return false;
-    const struct views_party *best = views_largest(c, parties, count);
+    const struct views_group *best = views_largest(c, groups, count);
     const uint32_t shards = best->shards;
     cap->strategy = (enum mesh_strategy)best->strategy;
     cap->beam = beam;
-    if (cap->row_count != 0 && cap->row_count != shards)
-        views_reset_rows(c, cap);
+    if (cap->record_count != 0 && cap->record_count != shards)
+        views_reset_records(c, cap);
     cap->shards = shards;
     views_choose_store(c, cap);
     bool disagree = false;
-    uint16_t odd = NOBODY;
+    uint16_t outlier = NOBODY;
     for (uint16_t slot = 0; slot < c->member_count; slot++) {
         const struct cluster_entry *e = views_visible(c, cap, slot);
         if (e == NULL || views_fits(cap, &c->members[slot], e))
             continue;
         disagree = true;
-        if (odd == NOBODY || compare_names(member_name(c, slot), member_name(c, odd)) < 0)
-            odd = slot;
+        if (outlier == NOBODY || compare_names(member_name(c, slot), member_name(c, outlier)) < 0)
+            outlier = slot;
     }
     if (!disagree && views_is_closed(cap) && best->nodes > 1) { /* it cannot even be called from here */
         disagree = true;
-        odd = best->lowest;
+        outlier = best->lowest;
     }
     const struct cluster_entry *own = views_visible(c, cap, SELF);
     bool excluded = own != NULL && !views_fits(cap, &c->members[SELF], own);
     if (disagree != cap->disagree || excluded != cap->excluded)
-        views_tell_agreement(c, cap, disagree, excluded, odd);
+        views_log_agreement(c, cap, disagree, excluded, outlier);
     return true;
 }
 
@@ -279,7 +282,7 @@ static uint64_t views_collect(struct cluster *c, struct cluster_cap *cap)
         cap->nodes = must_calloc(CLUSTER_MEMBERS_MAX, sizeof *cap->nodes);
     memset(cap->active, 0, sizeof cap->active);
     cap->node_count = 0;
-    cap->rest_ms = 0;
+    cap->damped_ms = 0;
     for (uint16_t slot = 0; slot < c->member_count; slot++) {
         const struct cluster_entry *e = views_visible(c, cap, slot);
         if (e == NULL || e->leaving || !views_fits(cap, &c->members[slot], e))
@@ -287,8 +290,8 @@ static uint64_t views_collect(struct cluster *c, struct cluster_cap *cap)
         cap->nodes[cap->node_count++] = slot;
         bit_set(cap->active, slot);
         view += views_weigh(&c->members[slot], e->weight);
-        if (c->members[slot].rest_ms > cap->rest_ms)
-            cap->rest_ms = c->members[slot].rest_ms;
+        if (c->members[slot].damped_ms > cap->damped_ms)
+            cap->damped_ms = c->members[slot].damped_ms;
     }
     if (cap->node_count == 0)
         return 0;
@@ -297,14 +300,14 @@ static uint64_t views_collect(struct cluster *c, struct cluster_cap *cap)
 }
 
 /* No node has the capability any more. A node that once registered it keeps its records, which locate its orphans. */
-static void views_vanish(struct cluster *c, struct cluster_cap *cap)
+static void views_clear(struct cluster *c, struct cluster_cap *cap)
 {
     if (!cap->any)
         return;
     cap->any = cap->disagree = cap->excluded = false;
-    views_unring(cap);
+    views_release_ring(cap);
     if (cap->own.shards == 0)
-        views_reset_rows(c, cap);
+        views_reset_records(c, cap);
     cap->node_count = cap->shards = 0;
     cap->view = 0;
     memset(cap->active, 0, sizeof cap->active);
@@ -316,15 +319,15 @@ void views_refresh(struct cluster *c, struct cluster_cap *cap)
     if (!cap->stale)
         return;
     cap->stale = false;
-    if (!views_settle_placement(c, cap)) {
-        views_vanish(c, cap);
+    if (!views_choose_placement(c, cap)) {
+        views_clear(c, cap);
         return;
     }
     bool first = !cap->any;
     cap->any = true;
     cap->replan = true;
     uint64_t view = views_collect(c, cap);
-    views_unring(cap); /* cap->nodes is unsorted now; the cache still has an unchanged ring */
+    views_release_ring(cap); /* cap->nodes is unsorted now; the cache still has an unchanged ring */
     if (view == cap->view && !first)
         return;
     cap->view = view;

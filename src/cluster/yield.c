@@ -20,15 +20,15 @@ void cluster_yield(struct cluster *c, mesh_bytes capability, const uint64_t *bit
         views_refresh(c, cap);
     if (cap == NULL || cap->shards != shards)
         return; /* the BEAM node has another shard count */
-    views_rows(cap);
-    for (uint32_t s = 0; s < cap->row_count; s++) {
+    views_records(cap);
+    for (uint32_t s = 0; s < cap->record_count; s++) {
         if (!cluster_yield_is_named(bits, shards, s))
             continue;
-        if (cap->rows[s].state == ROW_HELD) {
+        if (cap->records[s].state == SHARD_HELD) {
             grants_release(c, cap, s, NOBODY, 0);
             shards_push(&given, s);
         }
-        cap->rows[s].flags |= ROW_YIELDED;
+        cap->records[s].flags |= SHARD_YIELDED;
     }
     action_send_set(c, NOBODY, OP_YIELD, cap, &given); /* peers must stop taking this node for the holder */
     shards_fini(&given);
@@ -46,18 +46,18 @@ void cluster_yield_until(struct cluster *c, mesh_bytes capability, uint64_t unti
     c->dirty = true;
 }
 
-bool cluster_vacant(const struct cluster *c, mesh_bytes capability, const uint64_t *bits, uint32_t shards)
+bool cluster_is_vacant(const struct cluster *c, mesh_bytes capability, const uint64_t *bits, uint32_t shards)
 {
     const struct cluster_cap *cap = capability_find(c, capability);
     if (cap == NULL || cap->shards != shards)
         return true; /* nothing was yielded */
-    for (uint32_t s = 0; s < cap->row_count; s++)
+    for (uint32_t s = 0; s < cap->record_count; s++)
         if (cluster_yield_is_named(bits, shards, s) &&
-            (cap->rows[s].state == ROW_HELD || cap->rows[s].state == ROW_RELEASING))
+            (cap->records[s].state == SHARD_HELD || cap->records[s].state == SHARD_RELEASING))
             return false;
     for (size_t i = 0; cap->busy != NULL && i < BUSY_BUCKETS; i++)
         for (const struct busy *b = cap->busy[i]; b != NULL; b = b->next)
-            if (b->out && cluster_yield_is_named(bits, shards, b->shard))
+            if (b->local && cluster_yield_is_named(bits, shards, b->shard))
                 return false;
     return true;
 }
@@ -67,8 +67,8 @@ void yield_end(struct cluster_cap *cap)
     if (cap->yield_ms == 0)
         return;
     cap->yield_ms = 0;
-    for (uint32_t s = 0; s < cap->row_count; s++)
-        cap->rows[s].flags &= (uint8_t)~ROW_YIELDED;
+    for (uint32_t s = 0; s < cap->record_count; s++)
+        cap->records[s].flags &= (uint8_t)~SHARD_YIELDED;
     cap->replan = true;
 }
 

@@ -19,7 +19,7 @@ static const struct {
 
 const char *call_name(enum call_kind kind, enum elixir_step step)
 {
-    if (kind == CALL_TELL)
+    if (kind == CALL_ANNOUNCE)
         return "update_capabilities_from_remote";
     return step_calls[kind == CALL_STOP ? STEP_STOP : step].function;
 }
@@ -58,7 +58,7 @@ void call_settings(struct elixir *e, struct elixir_peer *p, uint64_t now_ms)
 }
 
 /* A round covers its capabilities even if one was unregistered since. Other calls cover the registered ones. */
-static bool elixir_call_is_meant(const struct elixir_own *own, bool round)
+static bool elixir_call_covers(const struct elixir_own *own, bool round)
 {
     return round ? own->round : own->count > 0;
 }
@@ -67,25 +67,25 @@ static int elixir_call_put_own(const struct elixir *e, bool round, mesh_buf *out
 {
     uint32_t count = 0;
     for (const struct elixir_own *own = e->own; own != NULL; own = own->next)
-        count += elixir_call_is_meant(own, round);
+        count += elixir_call_covers(own, round);
     int rc = mesh_put_list(out, count);
     for (const struct elixir_own *own = e->own; own != NULL && rc == MESH_OK; own = own->next)
-        if (elixir_call_is_meant(own, round))
+        if (elixir_call_covers(own, round))
             rc = mesh_put_atom(out, mesh_str(own->name));
     return rc == MESH_OK ? mesh_put_empty(out) : rc;
 }
 
-void call_tell(struct elixir *e, struct elixir_peer *p, uint64_t now_ms)
+void call_update(struct elixir *e, struct elixir_peer *p, uint64_t now_ms)
 {
     mesh_buf list, args;
     mesh_buf_init(&list);
     mesh_buf_init(&args);
-    p->telling = e->version;
+    p->announcing = e->version;
     int rc = elixir_call_put_own(e, false, &list);
     rc = rc ? rc : mesh_build(&args, "[~a, ~t]", (const char *)e->self, mesh_buf_term(&list));
     mesh_buf_fini(&list);
     elixir_call_start(
-        e, p, CALL_TELL, now_ms + STEP_MS,
+        e, p, CALL_ANNOUNCE, now_ms + STEP_MS,
         (struct elixir_call){.module = ELIXIR_CALL_CAPABILITIES, .function = "update_capabilities_from_remote"}, rc,
         &args);
 }
@@ -118,8 +118,8 @@ void call_checkup(struct elixir *e, struct elixir_peer *p, uint64_t now_ms)
     static const struct elixir_call calls[] = {
         [CHECKUP_COMPARE] = {.module = "Elixir.Mesh", .function = "nodes_for"},
         [CHECKUP_CONNECTED] = {.module = "Elixir.Node", .function = "list"},
-        [CHECKUP_STRIKE] = {.module = ELIXIR_CALL_CAPABILITIES, .function = "update_capabilities_from_remote"},
-        [CHECKUP_VOUCH] = {.module = ELIXIR_CALL_CAPABILITIES, .function = "update_capabilities_from_remote"},
+        [CHECKUP_REMOVE] = {.module = ELIXIR_CALL_CAPABILITIES, .function = "update_capabilities_from_remote"},
+        [CHECKUP_RESTORE] = {.module = ELIXIR_CALL_CAPABILITIES, .function = "update_capabilities_from_remote"},
         [CHECKUP_RELEASE] = {.module = ELIXIR_CALL_REBALANCING, .function = "exit_rebalancing_mode_local"},
     };
     const struct elixir_checkup *c = &p->checkup;
@@ -130,9 +130,10 @@ void call_checkup(struct elixir *e, struct elixir_peer *p, uint64_t now_ms)
         rc = mesh_build(&args, "[~a]", mesh_str(c->own->name));
     } else if (c->step == CHECKUP_CONNECTED) {
         rc = mesh_put_empty(&args);
-    } else if (c->step == CHECKUP_STRIKE || c->step == CHECKUP_VOUCH) {
-        const struct elixir_peer *odd = c->step == CHECKUP_VOUCH ? elixir_peer_find(e, mesh_str(c->odd)) : NULL;
-        rc = elixir_call_put_update(c->odd, odd != NULL ? odd->has : NULL, &args);
+    } else if (c->step == CHECKUP_REMOVE || c->step == CHECKUP_RESTORE) {
+        const struct elixir_peer *disputed =
+            c->step == CHECKUP_RESTORE ? elixir_peer_find(e, mesh_str(c->disputed)) : NULL;
+        rc = elixir_call_put_update(c->disputed, disputed != NULL ? disputed->has : NULL, &args);
     } else {
         rc = mesh_put_list(&args, 1);
         rc = rc ? rc : elixir_call_put_own(e, false, &args);

@@ -24,7 +24,7 @@ void checkup_plan(struct elixir *e, bool lost, uint64_t now_ms)
     }
 }
 
-bool checkup_go_on(struct elixir *e, struct elixir_peer *p, uint64_t now_ms)
+bool checkup_run(struct elixir *e, struct elixir_peer *p, uint64_t now_ms)
 {
     struct elixir_checkup *c = &p->checkup;
     if (c->tries == 0 || now_ms < c->due_ms || e->present == 0)
@@ -52,9 +52,9 @@ static void checkup_next(struct elixir_checkup *c, bool differs)
 static bool checkup_find_extra(struct elixir_checkup *c, const struct elixir_names *theirs)
 {
     for (size_t i = 0; i < theirs->count; i++) {
-        memcpy(c->odd, theirs->at[i].data, theirs->at[i].len);
-        c->odd[theirs->at[i].len] = '\0';
-        if (moves_find(c->own->nodes, c->own->count, c->odd) == c->own->count)
+        memcpy(c->disputed, theirs->at[i].data, theirs->at[i].len);
+        c->disputed[theirs->at[i].len] = '\0';
+        if (moves_find(c->own->nodes, c->own->count, c->disputed) == c->own->count)
             return true;
     }
     return false;
@@ -65,9 +65,9 @@ static bool checkup_find_missing(const struct elixir *e, struct elixir_checkup *
 {
     for (const struct elixir_peer *p = e->peers; p != NULL; p = p->next) {
         bool listed;
-        if (p->spoke && moves_find(c->own->nodes, c->own->count, p->name) < c->own->count &&
+        if (p->first_hand && moves_find(c->own->nodes, c->own->count, p->name) < c->own->count &&
             elixir_read_listed(list, p->name, &listed) && !listed) {
-            memcpy(c->odd, p->name, sizeof c->odd);
+            memcpy(c->disputed, p->name, sizeof c->disputed);
             return true;
         }
     }
@@ -79,13 +79,14 @@ static void checkup_compare(const struct elixir *e, struct elixir_peer *p, mesh_
     struct elixir_checkup *c = &p->checkup;
     struct elixir_names theirs = {.count = 0};
     bool listed;
-    if (elixir_read_listed(list, e->self, &listed) && !listed && p->told == e->version)
-        p->told = TOLD_WRONG;
+    if (elixir_read_listed(list, e->self, &listed) && !listed && p->announced == e->version)
+        p->announced = ANNOUNCED_WRONG;
     (void)elixir_read_names(list, &theirs); /* a malformed list counts as a difference */
     c->missing = checkup_find_missing(e, c, list);
-    const bool odd = c->missing || checkup_find_extra(c, &theirs);
-    const bool differs = odd || theirs.count != c->own->count;
-    if (odd && strcmp(c->odd, p->name) != 0 && c->repairs < CHECKUP_REPAIRS) { /* its own entry is authoritative */
+    const bool disputed = c->missing || checkup_find_extra(c, &theirs);
+    const bool differs = disputed || theirs.count != c->own->count;
+    if (disputed && strcmp(c->disputed, p->name) != 0 &&
+        c->repairs < CHECKUP_REPAIRS) { /* its own entry is authoritative */
         c->step = CHECKUP_CONNECTED;
         return;
     }
@@ -97,18 +98,18 @@ static void checkup_compare(const struct elixir *e, struct elixir_peer *p, mesh_
 /* A connected node's capability is removed only if this node may have restored it just as it was unregistered. */
 static void checkup_repair(const struct elixir *e, struct elixir_checkup *c, bool connected)
 {
-    struct elixir_peer *odd = elixir_peer_find(e, mesh_str(c->odd));
+    struct elixir_peer *disputed = elixir_peer_find(e, mesh_str(c->disputed));
     if (!connected && !c->missing) {
-        c->step = CHECKUP_STRIKE;
-    } else if (connected && odd != NULL && (c->missing || odd->vouched)) {
-        odd->vouched = true;
-        c->step = CHECKUP_VOUCH;
+        c->step = CHECKUP_REMOVE;
+    } else if (connected && disputed != NULL && (c->missing || disputed->restored)) {
+        disputed->restored = true;
+        c->step = CHECKUP_RESTORE;
     } else {
         checkup_next(c, true);
     }
 }
 
-void checkup_answered(const struct elixir *e, struct elixir_peer *p, bool ok, mesh_term value)
+void checkup_handle_reply(const struct elixir *e, struct elixir_peer *p, bool ok, mesh_term value)
 {
     struct elixir_checkup *c = &p->checkup;
     const enum checkup_step step = c->step;
@@ -120,7 +121,7 @@ void checkup_answered(const struct elixir *e, struct elixir_peer *p, bool ok, me
         checkup_compare(e, p, value);
     } else if (step == CHECKUP_RELEASE) {
         c->lost = false;
-    } else if (step == CHECKUP_CONNECTED && elixir_read_listed(value, c->odd, &connected)) {
+    } else if (step == CHECKUP_CONNECTED && elixir_read_listed(value, c->disputed, &connected)) {
         checkup_repair(e, c, connected);
     } else {
         c->repairs++;

@@ -59,14 +59,14 @@ static struct elixir_moved *moves_moved_of(struct elixir_peer *p, const struct e
 }
 
 /* The indexes of the peer and of this node among count nodes; count or more means absent. */
-struct moves_place {
+struct moves_position {
     size_t at, self, count;
 };
 
 /* Returns whether this node must stop the peer's actors in a shard that the peer does not own now. That includes every
  * shard that this node gains, because Elixir Mesh leaves actors running after a node's death or under an incomplete
  * table. */
-static bool moves_has_lost(const struct moves_place *was, bool fresh, uint32_t shard, bool is_ours)
+static bool moves_has_lost(const struct moves_position *was, bool fresh, uint32_t shard, bool is_ours)
 {
     if (is_ours)
         return was->at >= was->count || was->self >= was->count || shard % was->count != was->self;
@@ -74,7 +74,7 @@ static bool moves_has_lost(const struct moves_place *was, bool fresh, uint32_t s
 }
 
 /* Marks the shards that the peer has lost, and clears those it has regained. Returns whether any is marked. */
-static bool moves_mark(struct elixir_moved *m, const struct moves_place *now, const struct moves_place *was,
+static bool moves_mark(struct elixir_moved *m, const struct moves_position *now, const struct moves_position *was,
                        uint32_t shards)
 {
     bool any = false;
@@ -92,24 +92,24 @@ static bool moves_mark(struct elixir_moved *m, const struct moves_place *now, co
 
 /* Returns whether the peer already knew this node's capabilities when its own registration began. Otherwise it may have
  * started actors in this node's shards. */
-static bool moves_has_known(const struct elixir *e, const struct elixir_peer *p, uint64_t now_ms)
+static bool moves_was_informed(const struct elixir *e, const struct elixir_peer *p, uint64_t now_ms)
 {
-    return p->told == e->version && now_ms - p->told_ms >= REGISTER_MS;
+    return p->announced == e->version && now_ms - p->announced_ms >= REGISTER_MS;
 }
 
 void moves_plan(const struct elixir *e, struct elixir_peer *p, const struct elixir_own *own, char *const *before,
                 size_t count, uint64_t now_ms)
 {
     const size_t self = moves_find(own->nodes, own->count, e->self);
-    const struct moves_place now = {moves_find(own->nodes, own->count, p->name), self, own->count};
-    struct moves_place was = {moves_find(before, count, p->name), moves_find(before, count, e->self), count};
+    const struct moves_position now = {moves_find(own->nodes, own->count, p->name), self, own->count};
+    struct moves_position was = {moves_find(before, count, p->name), moves_find(before, count, e->self), count};
     if (now.at == now.count) {
         moves_drop(p, own);
         return;
     }
     if (own->fresh)
-        was = (struct moves_place){now.at - (self < now.at), SIZE_MAX, now.count - 1};
-    if (was.at == was.count && moves_has_known(e, p, now_ms))
+        was = (struct moves_position){now.at - (self < now.at), SIZE_MAX, now.count - 1};
+    if (was.at == was.count && moves_was_informed(e, p, now_ms))
         return;
     if (!moves_mark(moves_moved_of(p, own), &now, &was, p->shards))
         moves_drop(p, own);

@@ -99,7 +99,7 @@ static struct elixir_names *elixir_peer_copy_names(const struct elixir_names *na
 }
 
 /* Waits for the peer's settings: a guessed shard count would briefly exclude C nodes with the right one. */
-static void elixir_peer_has(struct elixir *e, struct elixir_peer *p, const struct elixir_names *names)
+static void elixir_peer_set_capabilities(struct elixir *e, struct elixir_peer *p, const struct elixir_names *names)
 {
     free(p->has);
     p->has = names->count > 0 ? elixir_peer_copy_names(names) : NULL;
@@ -141,7 +141,7 @@ static void elixir_peer_starts_mesh(struct elixir *e, struct elixir_peer *p, uin
     p->audit_ms = now_ms + AUDIT_NEW_MS;
     elixir_peer_audit_soon(e, now_ms);
     checkup_plan(e, false, now_ms);
-    p->told = TOLD_NOTHING;
+    p->announced = ANNOUNCED_NOTHING;
     for (const struct elixir_own *own = e->own; own != NULL; own = own->next)
         if (own->count > 0 && !own->fresh)
             moves_plan(e, p, own, NULL, 0, now_ms);
@@ -150,7 +150,7 @@ static void elixir_peer_starts_mesh(struct elixir *e, struct elixir_peer *p, uin
 static void elixir_peer_stops_mesh(struct elixir_peer *p, uint64_t now_ms)
 {
     p->runs = p->configured = false;
-    p->told = TOLD_NOTHING;
+    p->announced = ANNOUNCED_NOTHING;
     p->probe_ms = now_ms;
     p->backoff_ms = PROBE_MIN_MS;
     moves_drop(p, NULL);
@@ -165,31 +165,31 @@ static void elixir_peer_end_probe(struct elixir *e, struct elixir_peer *p, bool 
         elixir_peer_starts_mesh(e, p, now_ms);
         return;
     }
-    if (ok && p->spoke) { /* Elixir Mesh has stopped there */
+    if (ok && p->first_hand) { /* Elixir Mesh has stopped there */
         const struct elixir_names none = {.count = 0};
-        p->spoke = false;
-        elixir_peer_has(e, p, &none);
+        p->first_hand = false;
+        elixir_peer_set_capabilities(e, p, &none);
     }
     p->probe_ms = now_ms + p->backoff_ms;
     p->backoff_ms = p->backoff_ms * 2 < PROBE_MAX_MS ? p->backoff_ms * 2 : PROBE_MAX_MS;
 }
 
-static void elixir_peer_end_tell(struct elixir *e, struct elixir_peer *p, bool ok, mesh_term value, uint64_t now_ms)
+static void elixir_peer_end_announce(struct elixir *e, struct elixir_peer *p, bool ok, mesh_term value, uint64_t now_ms)
 {
     if (!ok) {
-        elixir_peer_note_failure(e, p, call_name(CALL_TELL, STEP_IDLE), value);
+        elixir_peer_note_failure(e, p, call_name(CALL_ANNOUNCE, STEP_IDLE), value);
         p->retry_ms = now_ms + ELIXIR_RETRY_MS;
         if (value.len > 0)
             elixir_peer_stops_mesh(p, now_ms);
         return;
     }
-    e->counts.told++;
-    e->counts.again += p->told == TOLD_WRONG;
-    for (const struct elixir_own *own = e->own; own != NULL && p->told == TOLD_WRONG; own = own->next)
+    e->counts.announced++;
+    e->counts.again += p->announced == ANNOUNCED_WRONG;
+    for (const struct elixir_own *own = e->own; own != NULL && p->announced == ANNOUNCED_WRONG; own = own->next)
         if (own->count > 0)
             moves_plan_all(p, own);
-    p->told = p->telling;
-    p->told_ms = now_ms;
+    p->announced = p->announcing;
+    p->announced_ms = now_ms;
 }
 
 static void elixir_peer_end_audit(struct elixir *e, struct elixir_peer *p, bool ok, mesh_term value, uint64_t now_ms)
@@ -198,9 +198,9 @@ static void elixir_peer_end_audit(struct elixir *e, struct elixir_peer *p, bool 
     p->audit_ms = now_ms + (now_ms - p->since_ms < NEW_MS ? AUDIT_NEW_MS : AUDIT_MS);
     if (!ok && value.len > 0)
         elixir_peer_stops_mesh(p, now_ms);
-    else if (ok && p->told == e->version && elixir_read_listed(value, e->self, &listed) &&
+    else if (ok && p->announced == e->version && elixir_read_listed(value, e->self, &listed) &&
              listed != (p->audited->count > 0))
-        p->told = TOLD_WRONG;
+        p->announced = ANNOUNCED_WRONG;
 }
 
 static void elixir_peer_end_step(struct elixir *e, struct elixir_peer *p, enum call_kind kind, bool ok, mesh_term value)
@@ -223,14 +223,14 @@ static void elixir_peer_end_call(struct elixir *e, struct elixir_peer *p, bool o
     case CALL_SETTINGS:
         elixir_peer_end_settings(e, p, ok, value, now_ms);
         break;
-    case CALL_TELL:
-        elixir_peer_end_tell(e, p, ok, value, now_ms);
+    case CALL_ANNOUNCE:
+        elixir_peer_end_announce(e, p, ok, value, now_ms);
         break;
     case CALL_AUDIT:
         elixir_peer_end_audit(e, p, ok, value, now_ms);
         break;
     case CALL_CHECKUP:
-        checkup_answered(e, p, ok, value);
+        checkup_handle_reply(e, p, ok, value);
         break;
     case CALL_STOP:
     case CALL_STEP:
@@ -300,7 +300,7 @@ static void elixir_peer_end_round(struct elixir *e)
         p->in_round = p->slow = false;
 }
 
-static void elixir_peer_go_on(struct elixir *e, uint64_t now_ms)
+static void elixir_peer_run_round(struct elixir *e, uint64_t now_ms)
 {
     while (!elixir_peer_step_is_open(e)) {
         if (e->step == STEP_IDLE && (!elixir_peer_round_is_due(e) || !elixir_peer_begin_round(e)))
@@ -315,9 +315,9 @@ static void elixir_peer_go_on(struct elixir *e, uint64_t now_ms)
 /* ---- scheduling ---- */
 
 /* An empty list is announced too, if the peer has had an earlier one. */
-static bool elixir_peer_wants_telling(const struct elixir *e, const struct elixir_peer *p)
+static bool elixir_peer_needs_update(const struct elixir *e, const struct elixir_peer *p)
 {
-    return p->told != e->version && (p->told != TOLD_NOTHING || e->present > 0);
+    return p->announced != e->version && (p->announced != ANNOUNCED_NOTHING || e->present > 0);
 }
 
 /* Audits the capabilities in turn. */
@@ -326,23 +326,23 @@ static const struct elixir_own *elixir_peer_next_audit(const struct elixir *e, c
     return p->audited != NULL && p->audited->next != NULL ? p->audited->next : e->own;
 }
 
-static void elixir_peer_go_on_with(struct elixir *e, struct elixir_peer *p, uint64_t now_ms)
+static void elixir_peer_start_call(struct elixir *e, struct elixir_peer *p, uint64_t now_ms)
 {
     const bool idle = e->step == STEP_IDLE;
     if (p->call != CALL_NONE || (!idle && p->in_round))
         return;
-    if (!p->configured && (p->runs || (p->has != NULL && !p->spoke))) {
+    if (!p->configured && (p->runs || (p->has != NULL && !p->first_hand))) {
         call_settings(e, p, now_ms);
     } else if (!p->runs) {
         if (e->present > 0 && now_ms >= p->probe_ms)
             call_probe(e, p, now_ms);
-    } else if (elixir_peer_wants_telling(e, p)) {
+    } else if (elixir_peer_needs_update(e, p)) {
         if (idle && now_ms >= p->retry_ms)
-            call_tell(e, p, now_ms);
+            call_update(e, p, now_ms);
     } else if (moves_are_due(p)) {
         e->epoch++;
         call_stop(e, p, CALL_STOP, now_ms);
-    } else if (!checkup_go_on(e, p, now_ms) && p->told != TOLD_NOTHING && now_ms >= p->audit_ms) {
+    } else if (!checkup_run(e, p, now_ms) && p->announced != ANNOUNCED_NOTHING && now_ms >= p->audit_ms) {
         call_audit(e, p, elixir_peer_next_audit(e, p), now_ms);
     }
 }
@@ -353,9 +353,9 @@ static void elixir_peer_run(struct elixir *e, uint64_t now_ms)
     for (struct elixir_peer *p = e->peers; p != NULL; p = p->next)
         if (p->call != CALL_NONE && now_ms >= p->until_ms)
             elixir_peer_end_call(e, p, false, nothing, now_ms);
-    elixir_peer_go_on(e, now_ms);
+    elixir_peer_run_round(e, now_ms);
     for (struct elixir_peer *p = e->peers; p != NULL; p = p->next)
-        elixir_peer_go_on_with(e, p, now_ms);
+        elixir_peer_start_call(e, p, now_ms);
 }
 
 /* ---- events ---- */
@@ -394,17 +394,17 @@ void elixir_update(struct elixir *e, mesh_bytes from, mesh_bytes origin, const s
     struct elixir_peer *sender = elixir_peer_find(e, from), *p = elixir_peer_find(e, origin);
     if (sender != NULL)
         elixir_peer_starts_mesh(e, sender, now_ms);
-    if (sender == NULL || p == NULL || (p != sender && p->spoke)) {
+    if (sender == NULL || p == NULL || (p != sender && p->first_hand)) {
         e->counts.stale++;
     } else {
-        p->spoke |= p == sender;
-        elixir_peer_has(e, p, names);
+        p->first_hand |= p == sender;
+        elixir_peer_set_capabilities(e, p, names);
         checkup_plan(e, false, now_ms);
     }
     elixir_peer_run(e, now_ms);
 }
 
-void elixir_asked(struct elixir *e, mesh_bytes from, uint64_t now_ms)
+void elixir_handle_lookup(struct elixir *e, mesh_bytes from, uint64_t now_ms)
 {
     struct elixir_peer *p = elixir_peer_find(e, from);
     if (p == NULL || p->runs)
@@ -414,7 +414,7 @@ void elixir_asked(struct elixir *e, mesh_bytes from, uint64_t now_ms)
     elixir_peer_run(e, now_ms);
 }
 
-void elixir_answered(struct elixir *e, uint32_t number, bool ok, mesh_term value, uint64_t now_ms)
+void elixir_handle_reply(struct elixir *e, uint32_t number, bool ok, mesh_term value, uint64_t now_ms)
 {
     struct elixir_peer *p = e->peers;
     while (p != NULL && (p->call == CALL_NONE || p->number != number))
@@ -492,7 +492,7 @@ static bool elixir_peer_is_among(const struct elixir_own *own, const struct elix
     return false;
 }
 
-void elixir_see_own(struct elixir *e, const struct elixir_view *views, size_t count, uint64_t now_ms)
+void elixir_set_own(struct elixir *e, const struct elixir_view *views, size_t count, uint64_t now_ms)
 {
     bool changed = false;
     for (struct elixir_own *own = e->own; own != NULL; own = own->next) {

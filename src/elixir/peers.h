@@ -58,11 +58,11 @@ struct elixir_note {
 };
 
 struct elixir_counts {
-    uint64_t told;   /* updates that peers have accepted */
-    uint64_t again;  /* of these, corrections of a wrong entry */
-    uint64_t rounds; /* registrations of shared capabilities */
-    uint64_t failed; /* failed steps, stops and updates */
-    uint64_t stale;  /* ignored updates */
+    uint64_t announced; /* updates that peers have accepted */
+    uint64_t again;     /* of these, corrections of a wrong entry */
+    uint64_t rounds;    /* registrations of shared capabilities */
+    uint64_t failed;    /* failed steps, stops and updates */
+    uint64_t stale;     /* ignored updates */
 };
 
 struct elixir;
@@ -81,13 +81,13 @@ void elixir_update(struct elixir *e, mesh_bytes from, mesh_bytes origin, const s
                    uint64_t now_ms);
 
 /* A node has looked up our Mesh.Cluster.Capabilities process, so it is about to send its table. */
-void elixir_asked(struct elixir *e, mesh_bytes from, uint64_t now_ms);
+void elixir_handle_lookup(struct elixir *e, mesh_bytes from, uint64_t now_ms);
 
 /* Replaces this node's capabilities with a copy of views. Names have at most ELIXIR_NAME_MAX_BYTES. */
-void elixir_see_own(struct elixir *e, const struct elixir_view *views, size_t count, uint64_t now_ms);
+void elixir_set_own(struct elixir *e, const struct elixir_view *views, size_t count, uint64_t now_ms);
 
 /* Delivers a call's return value, or unless ok its error. Unknown numbers are ignored. */
-void elixir_answered(struct elixir *e, uint32_t number, bool ok, mesh_term value, uint64_t now_ms);
+void elixir_handle_reply(struct elixir *e, uint32_t number, bool ok, mesh_term value, uint64_t now_ms);
 
 /* Call about every 100 ms. */
 void elixir_tick(struct elixir *e, uint64_t now_ms);

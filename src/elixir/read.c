@@ -97,7 +97,7 @@ uint32_t elixir_read_settings(mesh_term list)
 
 struct elixir_stopping {
     struct elixir_shards *sets;
-    size_t count, room;
+    size_t count, capacity;
     size_t last; /* the set of the previous entry, which usually matches */
 };
 
@@ -116,9 +116,9 @@ static struct elixir_shards *elixir_read_set_of(struct elixir_stopping *s, mesh_
             return &s->sets[s->last];
     if (s->count == ELIXIR_CAPABILITIES_MAX)
         return NULL;
-    if (s->count == s->room) {
-        s->room = s->room > 0 ? 2 * s->room : 4;
-        struct elixir_shards *larger = must_calloc(s->room, sizeof *larger);
+    if (s->count == s->capacity) {
+        s->capacity = s->capacity > 0 ? 2 * s->capacity : 4;
+        struct elixir_shards *larger = must_calloc(s->capacity, sizeof *larger);
         if (s->count > 0)
             memcpy(larger, s->sets, s->count * sizeof *larger);
         free(s->sets);

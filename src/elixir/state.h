@@ -21,8 +21,8 @@ enum {
     NOTES_MAX = 16,
 };
 
-#define TOLD_NOTHING 0u
-#define TOLD_WRONG UINT64_MAX /* an audit has found a wrong entry for this node */
+#define ANNOUNCED_NOTHING 0u
+#define ANNOUNCED_WRONG UINT64_MAX /* an audit has found a wrong entry for this node */
 
 /* A capability that this node has or once had. As in the runtime, the record lasts until the node stops. */
 struct elixir_own {
@@ -41,7 +41,7 @@ struct elixir_moved {
     uint64_t bits[ELIXIR_WORDS];
 };
 
-enum call_kind { CALL_NONE, CALL_PROBE, CALL_SETTINGS, CALL_TELL, CALL_STOP, CALL_AUDIT, CALL_CHECKUP, CALL_STEP };
+enum call_kind { CALL_NONE, CALL_PROBE, CALL_SETTINGS, CALL_ANNOUNCE, CALL_STOP, CALL_AUDIT, CALL_CHECKUP, CALL_STEP };
 
 /* The steps of a registration round. */
 enum elixir_step { STEP_IDLE, STEP_ENTER, STEP_STOP, STEP_SYNC, STEP_EXIT, STEP_END };
@@ -49,8 +49,8 @@ enum elixir_step { STEP_IDLE, STEP_ENTER, STEP_STOP, STEP_SYNC, STEP_EXIT, STEP_
 enum checkup_step {
     CHECKUP_COMPARE,   /* list the capability's nodes */
     CHECKUP_CONNECTED, /* ask whether the disputed node is connected */
-    CHECKUP_STRIKE,    /* clear its capabilities */
-    CHECKUP_VOUCH,     /* restore the capabilities that it announced here */
+    CHECKUP_REMOVE,    /* clear its capabilities */
+    CHECKUP_RESTORE,   /* restore the capabilities that it announced here */
     CHECKUP_RELEASE,   /* leave the rebalancing mode */
 };
 
@@ -58,32 +58,32 @@ struct elixir_checkup {
     uint32_t tries; /* remaining; 0: no check-up is due */
     uint64_t due_ms;
     enum checkup_step step;
-    const struct elixir_own *own;        /* being checked; NULL: all are done */
-    bool differs;                        /* in this attempt */
-    bool lost;                           /* a node was lost, perhaps during a registration */
-    uint32_t repairs;                    /* in this attempt */
-    char odd[ELIXIR_NAME_MAX_BYTES + 1]; /* a node that has `own` in only one of the two tables */
-    bool missing;                        /* the peer's table is the one that lacks it */
+    const struct elixir_own *own;             /* being checked; NULL: all are done */
+    bool differs;                             /* in this attempt */
+    bool lost;                                /* a node was lost, perhaps during a registration */
+    uint32_t repairs;                         /* in this attempt */
+    char disputed[ELIXIR_NAME_MAX_BYTES + 1]; /* a node that has `own` in only one of the two tables */
+    bool missing;                             /* the peer's table is the one that lacks it */
 };
 
 struct elixir_peer {
     struct elixir_peer *next;
     char name[ELIXIR_NAME_MAX_BYTES + 1];
-    bool runs;  /* it runs Elixir Mesh */
-    bool spoke; /* it has sent its own capabilities on this connection */
+    bool runs;       /* it runs Elixir Mesh */
+    bool first_hand; /* it has sent its own capabilities on this connection */
 
     bool configured;          /* its settings are known */
     uint32_t shards;          /* see elixir_read_settings */
     struct elixir_names *has; /* its capabilities, in one allocation; or NULL */
-    bool vouched;             /* this node has restored its entry at another peer */
+    bool restored;            /* this node has restored its entry at another peer */
 
     enum call_kind call; /* the open call */
     uint32_t number;
     uint64_t until_ms;
 
-    uint64_t told;    /* the version that it has accepted, or ANNOUNCED_* */
-    uint64_t telling; /* the version in flight */
-    uint64_t told_ms; /* when it accepted */
+    uint64_t announced;    /* the version that it has accepted, or ANNOUNCED_* */
+    uint64_t announcing;   /* the version in flight */
+    uint64_t announced_ms; /* when it accepted */
     uint64_t retry_ms;
     uint64_t probe_ms;
     uint32_t backoff_ms;
@@ -120,7 +120,7 @@ struct elixir_peer *elixir_peer_find(const struct elixir *e, mesh_bytes name);
 
 void call_probe(struct elixir *e, struct elixir_peer *p, uint64_t now_ms);
 void call_settings(struct elixir *e, struct elixir_peer *p, uint64_t now_ms);
-void call_tell(struct elixir *e, struct elixir_peer *p, uint64_t now_ms);
+void call_update(struct elixir *e, struct elixir_peer *p, uint64_t now_ms);
 void call_audit(struct elixir *e, struct elixir_peer *p, const struct elixir_own *own, uint64_t now_ms);
 void call_stop(struct elixir *e, struct elixir_peer *p, enum call_kind kind, uint64_t now_ms); /* if moves_are_due */
 void call_step(struct elixir *e, struct elixir_peer *p, uint64_t now_ms);    /* e->step, which is not STEP_STOP */
@@ -132,8 +132,8 @@ const char *call_name(enum call_kind kind, enum elixir_step step);
 /* Restarts all check-ups after a change. lost: a node has gone. */
 void checkup_plan(struct elixir *e, bool lost, uint64_t now_ms);
 /* Starts the peer's next check-up call if one is due, and returns whether it did. */
-bool checkup_go_on(struct elixir *e, struct elixir_peer *p, uint64_t now_ms);
-void checkup_answered(const struct elixir *e, struct elixir_peer *p, bool ok, mesh_term value);
+bool checkup_run(struct elixir *e, struct elixir_peer *p, uint64_t now_ms);
+void checkup_handle_reply(const struct elixir *e, struct elixir_peer *p, bool ok, mesh_term value);
 
 /* moves.c */
 

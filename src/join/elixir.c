@@ -53,7 +53,7 @@ static enum spawn_outcome join_elixir_whereis(void *context, const struct spawn_
     for (size_t i = 0; i < sizeof registered / sizeof *registered; i++) {
         if (!service_same(name, mesh_str(registered[i])))
             continue;
-        elixir_asked(j->elixir, call->peer, join_elixir_now_ms());
+        elixir_handle_lookup(j->elixir, call->peer, join_elixir_now_ms());
         return outcome_of(service_put_pid(&j->system.service, result, PIDS_SERVICES + SYSTEM_REX), result);
     }
     return tools_whereis(j->tools, call, result);
@@ -331,7 +331,7 @@ static void join_elixir_look(struct join *j)
     mesh_names **nodes = must_calloc(names->count + 1, sizeof(mesh_names *));
     for (size_t i = 0; i < names->count; i++)
         count += join_elixir_look_at(j, names->name[i], &views[count], &nodes[count]);
-    elixir_see_own(j->elixir, views, count, join_elixir_now_ms());
+    elixir_set_own(j->elixir, views, count, join_elixir_now_ms());
     while (count > 0)
         free(nodes[--count]);
     free(nodes);
@@ -378,7 +378,7 @@ void elixir_message(struct join *j, uint64_t pid, mesh_term message)
     mesh_term value;
     bool ok;
     if (j->elixir != NULL && rpc_read(pid, message, &ok, &value))
-        elixir_answered(j->elixir, (uint32_t)(pid >> 32), ok, value, join_elixir_now_ms());
+        elixir_handle_reply(j->elixir, (uint32_t)(pid >> 32), ok, value, join_elixir_now_ms());
 }
 
 void elixir_look(struct join *j)

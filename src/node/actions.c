@@ -174,7 +174,7 @@ static void action_renew(struct membership *m, const struct cluster_action *a)
  * is rounded up to the next tick, so that uses in the rest of the current tick count too. */
 static void action_update_partition(struct membership *m)
 {
-    const uint64_t apart_ms = cluster_apart_ms(m->cluster);
+    const uint64_t apart_ms = cluster_partitioned_ms(m->cluster);
     if (apart_ms == m->actions.apart_ms)
         return;
     m->actions.apart_ms = apart_ms;
@@ -187,7 +187,7 @@ static void action_unguard_shards(struct membership *m)
     uint32_t left = 0;
     for (uint32_t i = 0; i < m->actions.guarded_count; i++) {
         struct guarded_shard *at = &m->actions.guarded[i];
-        if (cluster_asks(m->cluster, mesh_str(at->capability->name), at->shard)) {
+        if (cluster_needs_routing(m->cluster, mesh_str(at->capability->name), at->shard)) {
             m->actions.guarded[left++] = *at;
         } else {
             shard_ask(at->capability, at->shard, false);
@@ -293,7 +293,7 @@ static void action_adopt(struct membership *m, const struct cluster_action *a, m
     bool waits = false;
     if (shard_has_rival(m->runtime, &key, &left)) {
         pthread_mutex_lock(&m->lock);
-        waits = cluster_rival(m->cluster, &a->key, &a->state);
+        waits = cluster_queue_conflict(m->cluster, &a->key, &a->state);
         pthread_mutex_unlock(&m->lock);
     }
     if (!waits)
@@ -308,7 +308,7 @@ void action_on_unmerged(void *context, const struct class *class, mesh_bytes id,
     const struct cluster_state state = action_state_of(left);
     pthread_mutex_lock(&m->lock);
     membership_update_clocks(m);
-    cluster_unmet(m->cluster, &key, &state);
+    cluster_requeue_conflict(m->cluster, &key, &state);
     runner_wake_for_cluster(m);
     pthread_mutex_unlock(&m->lock);
 }
@@ -352,7 +352,7 @@ static void action_absent(struct membership *m, const struct cluster_action *a)
         return;
     shard_pause(cap, a->shard);
     pthread_mutex_lock(&m->lock);
-    cluster_lives(m->cluster, &a->key);
+    cluster_report_local(m->cluster, &a->key);
     pthread_mutex_unlock(&m->lock);
 }
 
@@ -373,7 +373,7 @@ static const struct {
     [CLUSTER_NOTE_SUSPECT] = {MESH_LOG_WARN, "this node stood still; it asks its links before it serves"},
     [CLUSTER_NOTE_UNBACKED] = {MESH_LOG_WARN, "shards lost the backing of the majority and were released"},
     [CLUSTER_NOTE_PARTIAL] = {MESH_LOG_WARN, "the cluster is partially partitioned"},
-    [CLUSTER_NOTE_WHOLE] = {MESH_LOG_INFO, "the partial partition has ended"},
+    [CLUSTER_NOTE_HEALED] = {MESH_LOG_INFO, "the partial partition has ended"},
     [CLUSTER_NOTE_SERVING] = {MESH_LOG_INFO, "this node serves again"},
 };
 
@@ -421,7 +421,7 @@ void action_perform(struct membership *m, const struct cluster_action *a, struct
     case CLUSTER_CONFLICT:
         action_conflict(m, a, peer);
         break;
-    case CLUSTER_ABSENT:
+    case CLUSTER_BUSY_ELSEWHERE:
         action_absent(m, a);
         break;
     case CLUSTER_CLOSE:

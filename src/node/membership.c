@@ -42,7 +42,7 @@ void membership_update_lease(struct membership *m, bool settled)
     const uint64_t needed_ns = m->updated_ns + m->suspect_ns;
     if (m->closed)
         return;
-    if (!cluster_serves(m->cluster))
+    if (!cluster_is_serving(m->cluster))
         lease_revoke(rt);
     else if (until_ns != LEASE_FOREVER && until_ns >= needed_ns)
         lease_renew(rt, until_ns);
@@ -133,7 +133,7 @@ void membership_on_discovered(struct membership *m)
 {
     pthread_mutex_lock(&m->lock);
     membership_refresh(m);
-    cluster_heard(m->cluster);
+    cluster_discovered(m->cluster);
     runner_wake_for_cluster(m);
     pthread_mutex_unlock(&m->lock);
 }
@@ -142,7 +142,7 @@ void membership_introduced(struct membership *m)
 {
     pthread_mutex_lock(&m->lock);
     membership_refresh(m);
-    cluster_introduced(m->cluster);
+    cluster_all_linked(m->cluster);
     runner_wake_for_cluster(m);
     pthread_mutex_unlock(&m->lock);
 }
@@ -345,7 +345,7 @@ int membership_register(struct membership *m, const char *name, const mesh_capab
      * shards without claiming them. */
     event_apply_all(m, &applied);
     membership_refresh(m);
-    cluster_name_store(m->cluster, mesh_str(store));
+    cluster_set_store_name(m->cluster, mesh_str(store));
     int rc = cluster_register(m->cluster, mesh_str(name), &capability);
     runner_wake_for_cluster(m);
     pthread_mutex_unlock(&m->lock);

@@ -69,8 +69,8 @@ int membership_names(struct membership *m, mesh_names **names)
 /* Requires the lock. */
 static int membership_count_shards(struct membership *m, mesh_bytes capability, uint32_t *shards)
 {
-    struct cluster_sight sight;
-    if (!cluster_see(m->cluster, capability, &sight) || sight.nodes == 0)
+    struct cluster_view sight;
+    if (!cluster_get_view(m->cluster, capability, &sight) || sight.nodes == 0)
         return MESH_ENOCAPABILITY;
     *shards = sight.shards;
     return MESH_OK;
@@ -157,10 +157,10 @@ struct membership_move *membership_moves(struct membership *m, size_t *count)
     return moves;
 }
 
-bool membership_placement(struct membership *m, const char *capability, struct cluster_sight *sight, struct ring **ring)
+bool membership_placement(struct membership *m, const char *capability, struct cluster_view *sight, struct ring **ring)
 {
     pthread_mutex_lock(&m->lock);
-    bool any = cluster_see(m->cluster, mesh_str(capability), sight);
+    bool any = cluster_get_view(m->cluster, mesh_str(capability), sight);
     const struct ring *view = any && ring != NULL ? cluster_ring(m->cluster, mesh_str(capability)) : NULL;
     if (ring != NULL)
         *ring = view != NULL ? ring_hold((struct ring *)view) : NULL;

@@ -40,8 +40,7 @@ struct membership_link *membership_links(struct membership *m, size_t *count);
 
 /* Describes a capability's placement, or returns false if no node has it. Unless `ring` is NULL, it receives the ring,
  * which the caller releases, or NULL if there is none (cluster_ring). */
-bool membership_placement(struct membership *m, const char *capability, struct cluster_sight *sight,
-                          struct ring **ring);
+bool membership_placement(struct membership *m, const char *capability, struct cluster_view *sight, struct ring **ring);
 
 /* membership_moves returns the shards in transit to and from this node, grouped by capability and nodes, in an array
  * that the caller frees. An absent or unknown node is "". */

@@ -30,8 +30,8 @@ static struct node_link *probes_find_link(struct membership *m, const struct cla
     if (!m->closed && ring != NULL) {
         membership_refresh(m);
         r.key.shard = hash % ring_shards(ring);
-        const enum cluster_way way = cluster_route(m->cluster, &r, &peer, &error);
-        if ((way == CLUSTER_TO || way == CLUSTER_FOLLOW) && cluster_chases(m->cluster, peer))
+        const enum cluster_decision way = cluster_route(m->cluster, &r, &peer, &error);
+        if ((way == CLUSTER_TO || way == CLUSTER_FOLLOW) && cluster_supports_deadlock_probes(m->cluster, peer))
             link = m->links[peer];
     }
     if (link != NULL)
@@ -81,7 +81,8 @@ static struct node_link *probes_find_node(struct membership *m, const char *name
     uint16_t peer = 0;
     struct node_link *link = NULL;
     pthread_mutex_lock(&m->lock);
-    if (!m->closed && cluster_peer(m->cluster, mesh_str(name), &peer) && cluster_chases(m->cluster, peer))
+    if (!m->closed && cluster_peer(m->cluster, mesh_str(name), &peer) &&
+        cluster_supports_deadlock_probes(m->cluster, peer))
         link = m->links[peer];
     if (link != NULL)
         link_hold(link);

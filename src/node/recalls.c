@@ -238,23 +238,23 @@ static void recall_end(struct membership *m, struct recall_shard *s, uint16_t pe
 
 /* ---- routing ---- */
 
-static bool recall_is_sent(enum cluster_way way)
+static bool recall_is_sent(enum cluster_decision way)
 {
     return way == CLUSTER_TO || way == CLUSTER_FOLLOW;
 }
 
 static bool recall_is_supported(struct membership *m, uint16_t peer)
 {
-    return m->links[peer] != NULL && cluster_knows(m->cluster, peer, CLUSTER_RECALLS);
+    return m->links[peer] != NULL && cluster_supports(m->cluster, peer, CLUSTER_RECALLS);
 }
 
 /* An override is valid while the process is on another node, and its peer still has the capability. */
-static enum cluster_way recall_route_override(struct membership *m, struct recall_shard *s, uint16_t to,
-                                              enum cluster_way way, uint16_t *peer)
+static enum cluster_decision recall_route_override(struct membership *m, struct recall_shard *s, uint16_t to,
+                                                   enum cluster_decision way, uint16_t *peer)
 {
     if (way == CLUSTER_FOLLOW && *peer == to)
         return way;
-    if (recall_is_sent(way) && cluster_lists(m->cluster, s->capability->name, to)) {
+    if (recall_is_sent(way) && cluster_peer_has(m->cluster, s->capability->name, to)) {
         *peer = to;
         return CLUSTER_TO;
     }
@@ -262,8 +262,8 @@ static enum cluster_way recall_route_override(struct membership *m, struct recal
     return CLUSTER_WAIT;
 }
 
-enum cluster_way recalls_route(struct membership *m, const struct request *q, enum cluster_way way, uint16_t *peer,
-                               bool *cacheable)
+enum cluster_decision recalls_route(struct membership *m, const struct request *q, enum cluster_decision way,
+                                    uint16_t *peer, bool *cacheable)
 {
     const struct recall_route route = recall_route_of(m, q->capability, q->shard);
     const struct route_override *override = recall_find_override(route.changes, q);
@@ -276,7 +276,7 @@ enum cluster_way recalls_route(struct membership *m, const struct request *q, en
     if (override != NULL)
         return recall_route_override(m, route.changes, override->peer, way, peer);
     /* Until the release has closed all mailboxes, the sender's next request could still enter one. */
-    if (way == CLUSTER_WAIT || (way == CLUSTER_TO && cluster_releases(m->cluster, q->capability, q->shard)))
+    if (way == CLUSTER_WAIT || (way == CLUSTER_TO && cluster_is_releasing(m->cluster, q->capability, q->shard)))
         return CLUSTER_WAIT;
     /* A process that stayed behind gets its requests here, wherever its shard has moved. */
     if (way == CLUSTER_SERVE && cluster_epoch(m->cluster, q->capability, q->shard) == 0)
@@ -331,7 +331,7 @@ static void recall_follow_name(struct membership *m, struct recall_shard *s, str
         return;
     if (!recall_is_supported(m, named))
         q->hint = named;
-    else if (cluster_lists(m->cluster, q->capability, named))
+    else if (cluster_peer_has(m->cluster, q->capability, named))
         q->relayed = !recall_add_override(m, s, q, named);
 }
 
@@ -432,7 +432,7 @@ void recalls_close(struct membership *m)
 
 bool recalls_is_recallable(const struct membership *m, const struct request *q)
 {
-    return q->direct && q->from->slot != 0 && cluster_knows(m->cluster, q->from->slot, CLUSTER_RECALLS);
+    return q->direct && q->from->slot != 0 && cluster_supports(m->cluster, q->from->slot, CLUSTER_RECALLS);
 }
 
 void recalls_redirect(struct membership *m, struct request *q, uint16_t peer)

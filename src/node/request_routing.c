@@ -42,14 +42,14 @@ static struct cluster_request request_build_query(struct request *q, bool recall
 }
 
 /* Also sets q->shard, q->ordered and the shard count *shards. */
-static enum cluster_way request_query_cluster(struct membership *m, struct request *q, uint32_t *shards, uint16_t *peer,
-                                              int *error)
+static enum cluster_decision request_query_cluster(struct membership *m, struct request *q, uint32_t *shards,
+                                                   uint16_t *peer, int *error)
 {
     const bool recallable = recalls_is_recallable(m, q);
     membership_refresh(m);
     *shards = request_find_shard(m, q);
     const struct cluster_request r = request_build_query(q, recallable);
-    const enum cluster_way where = cluster_route(m->cluster, &r, peer, error);
+    const enum cluster_decision where = cluster_route(m->cluster, &r, peer, error);
     if (where == CLUSTER_TO && q->from == NULL && cluster_needs_relay(m->cluster, q->capability, q->shard))
         q->relayed = true; /* a recall would only name an unconnected node */
     q->ordered = recallable || (q->from == NULL && q->hint == 0 && q->hops == 0 && !q->relayed);
@@ -87,13 +87,13 @@ static bool request_decide_behind(struct membership *m, struct request *q, struc
 }
 
 /* Routes an ordered local request, and caches the route if it holds for the whole shard. */
-static enum cluster_way request_route_local(struct membership *m, struct request *q, enum cluster_way where,
-                                            uint32_t shards, uint16_t *peer)
+static enum cluster_decision request_route_local(struct membership *m, struct request *q, enum cluster_decision where,
+                                                 uint32_t shards, uint16_t *peer)
 {
     bool cacheable;
     where = recalls_route(m, q, where, peer, &cacheable);
     if (where == CLUSTER_TO && cacheable && q->class != NULL &&
-        cluster_routes_alike(m->cluster, q->capability, q->shard))
+        cluster_routes_uniformly(m->cluster, q->capability, q->shard))
         routes_store(&m->routes, q->class, shards, q->shard, *peer);
     return where;
 }
@@ -129,7 +129,7 @@ void request_decide(struct membership *m, struct request *q, struct request_deci
     uint16_t peer = 0;
     uint32_t shards;
     uint64_t epoch;
-    enum cluster_way where = request_query_cluster(m, q, &shards, &peer, &d->error);
+    enum cluster_decision where = request_query_cluster(m, q, &shards, &peer, &d->error);
     d->by_runner = false;
     if (q->ordered && where != CLUSTER_REFUSED && request_decide_behind(m, q, d))
         return;
@@ -188,7 +188,7 @@ static bool request_may_wait(struct membership *m, struct request *q)
     int error;
     if (!m->runner.running || !q->cast || q->from != NULL)
         return true;
-    const enum cluster_way where = request_query_cluster(m, q, &shards, &peer, &error);
+    const enum cluster_decision where = request_query_cluster(m, q, &shards, &peer, &error);
     const struct node_link *link = where == CLUSTER_TO || where == CLUSTER_FOLLOW ? m->links[peer] : NULL;
     return link == NULL || m->transport.ops->has_room == NULL || m->transport.ops->has_room(link->peer, q->payload.len);
 }

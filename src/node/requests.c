@@ -217,8 +217,8 @@ void request_on_reopened(void *context, const struct class *class, uint32_t shar
 
 uint32_t request_find_shard(struct membership *m, struct request *q)
 {
-    struct cluster_sight sight; /* not the ring, which a node without the custom strategy lacks */
-    const bool known = cluster_see(m->cluster, q->capability, &sight);
+    struct cluster_view sight; /* not the ring, which a node without the custom strategy lacks */
+    const bool known = cluster_get_view(m->cluster, q->capability, &sight);
     uint32_t shards = known ? sight.shards : 1;
     if (!known && q->message != NULL && q->class->capability->shards != 0)
         shards = q->class->capability->shards;

@@ -149,7 +149,7 @@ static void runner_end(struct membership *m, uint64_t next_ns)
     } else if (!m->closed) {
         runner_set_tick(m);
         runner_wake_at(m, next_ns);
-        routes_open(&m->routes, runner->changed, cluster_serves(m->cluster));
+        routes_open(&m->routes, runner->changed, cluster_is_serving(m->cluster));
         runner->changed = false;
     }
     pthread_cond_broadcast(&m->changed);

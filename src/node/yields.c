@@ -47,7 +47,7 @@ static void yields_free(struct yields_waiter *y)
 static bool yields_is_vacant(const struct membership *m, const struct yields_waiter *y)
 {
     for (size_t i = 0; i < y->count; i++)
-        if (!cluster_vacant(m->cluster, y->sets[i].capability, y->sets[i].bits, y->sets[i].shards))
+        if (!cluster_is_vacant(m->cluster, y->sets[i].capability, y->sets[i].bits, y->sets[i].shards))
             return false;
     return true;
 }

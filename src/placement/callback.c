@@ -3,7 +3,7 @@
 
 #include "placement/strategy.h"
 
-static int callback_ask_for_each(const struct placing *p, uint32_t *caps, uint16_t *owners)
+static int callback_place(const struct placement_input *p, uint32_t *caps, uint16_t *owners)
 {
     if (p->place == NULL)
         return MESH_EINVAL;
@@ -18,4 +18,4 @@ static int callback_ask_for_each(const struct placing *p, uint32_t *caps, uint16
     return MESH_OK;
 }
 
-const struct strategy strategy_custom = {"custom", callback_ask_for_each};
+const struct strategy strategy_custom = {"custom", callback_place};

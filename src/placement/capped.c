@@ -22,7 +22,7 @@
 /* A node that is not full. */
 struct capped_candidate {
     uint64_t hash;
-    uint32_t room; /* remaining capacity, at least 1 */
+    uint32_t capacity; /* remaining capacity, at least 1 */
     uint16_t node, weight;
 };
 
@@ -124,7 +124,7 @@ static size_t capped_nearest(const struct capped_candidate *open, size_t count, 
 }
 
 /* Fills open with all nodes, by descending weight and then by name, and returns their number. */
-static size_t capped_open_all(const struct placing *p, const uint32_t *caps, struct capped_candidate *open)
+static size_t capped_open_all(const struct placement_input *p, const uint32_t *caps, struct capped_candidate *open)
 {
     size_t count = 0;
     for (uint16_t weight = RING_WEIGHT_MAX; count < p->count; weight--) {
@@ -136,7 +136,7 @@ static size_t capped_open_all(const struct placing *p, const uint32_t *caps, str
     return count;
 }
 
-static int capped_place(const struct placing *p, uint32_t *caps, uint16_t *owners)
+static int capped_place(const struct placement_input *p, uint32_t *caps, uint16_t *owners)
 {
     struct capped_candidate *open = malloc(p->count * sizeof *open);
     if (open == NULL)
@@ -150,7 +150,7 @@ static int capped_place(const struct placing *p, uint32_t *caps, uint16_t *owner
     for (uint32_t shard = 0; shard < p->shards; shard++) {
         size_t best = capped_nearest(open, count, shard);
         owners[shard] = open[best].node;
-        if (--open[best].room == 0) {
+        if (--open[best].capacity == 0) {
             count--;
             memmove(&open[best], &open[best + 1], (count - best) * sizeof *open);
         }

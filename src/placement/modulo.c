@@ -6,7 +6,7 @@
 
 #include "placement/strategy.h"
 
-static int modulo_place_in_turn(const struct placing *p, uint32_t *caps, uint16_t *owners)
+static int modulo_place_in_turn(const struct placement_input *p, uint32_t *caps, uint16_t *owners)
 {
     uint32_t count = (uint32_t)p->count;
     assert(count > 0);

@@ -13,7 +13,7 @@
 #include "placement/strategy.h"
 
 struct ring {
-    atomic_uint holders;
+    atomic_uint references;
     uint32_t shards;
     size_t count;
     mesh_bytes *names; /* this and the following point into the ring's allocation */
@@ -119,15 +119,15 @@ int ring_create(enum mesh_strategy which, const mesh_bytes *nodes, const uint32_
     if (ring == NULL)
         return MESH_ENOMEM;
 
-    const struct placing placing = {ring->names, ring->weights, count, shards, place, context};
-    error = strategy->place(&placing, ring->caps, ring->owners);
+    const struct placement_input placement_input = {ring->names, ring->weights, count, shards, place, context};
+    error = strategy->place(&placement_input, ring->caps, ring->owners);
     if (error) {
         free(ring);
         return error;
     }
     for (uint32_t shard = 0; shard < shards; shard++)
         ring->owned[ring->owners[shard]]++;
-    atomic_init(&ring->holders, 1);
+    atomic_init(&ring->references, 1);
     *out = ring;
     return MESH_OK;
 }
@@ -135,7 +135,7 @@ int ring_create(enum mesh_strategy which, const mesh_bytes *nodes, const uint32_
 struct ring *ring_hold(struct ring *ring)
 {
     /* Relaxed: the caller already has a reference, so the increment orders nothing. */
-    unsigned before = atomic_fetch_add_explicit(&ring->holders, 1, memory_order_relaxed);
+    unsigned before = atomic_fetch_add_explicit(&ring->references, 1, memory_order_relaxed);
     assert(before > 0);
     (void)before;
     return ring;
@@ -146,7 +146,7 @@ void ring_release(struct ring *ring)
     if (ring == NULL)
         return;
     /* Acquire-release pairs with the other releases, so that all their reads precede the free. */
-    unsigned before = atomic_fetch_sub_explicit(&ring->holders, 1, memory_order_acq_rel);
+    unsigned before = atomic_fetch_sub_explicit(&ring->references, 1, memory_order_acq_rel);
     assert(before > 0);
     if (before == 1)
         free(ring);

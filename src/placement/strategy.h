@@ -9,7 +9,7 @@
 #include <mesh/placement.h>
 
 /* The validated arguments of ring_create. */
-struct placing {
+struct placement_input {
     const mesh_bytes *names; /* sorted bytewise, without duplicates */
     const uint32_t *weights; /* 1 to RING_WEIGHT_MAX each, in the order of names */
     size_t count;
@@ -22,7 +22,7 @@ struct strategy {
     const char *name; /* as written in the configuration and on the wire */
 
     /* Writes each shard's owner and each node's cap. After MESH_EINVAL or MESH_ENOMEM, both arrays are undefined. */
-    int (*place)(const struct placing *p, uint32_t *caps, uint16_t *owners);
+    int (*place)(const struct placement_input *p, uint32_t *caps, uint16_t *owners);
 };
 
 extern const struct strategy strategy_capped, strategy_modulo, strategy_custom;

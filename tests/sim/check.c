@@ -41,7 +41,7 @@ bool check_forced_lately(struct sim *sim, const struct node *a, const struct nod
 static bool comparable(struct sim *sim, const struct node *a, const struct node *b)
 {
     return a != b && b->state == NODE_UP && net_met(sim, a->number, b->number) && !check_forced_lately(sim, a, b) &&
-           cluster_serves(b->cluster);
+           cluster_is_serving(b->cluster);
 }
 
 /* The two have never been linked and are about to be: a third node, linked to both, knows of both, and join_ms has not
@@ -89,7 +89,7 @@ void check_hold(struct sim *sim, struct node *n, uint32_t cap, uint32_t shard)
 
 void check_start(struct sim *sim, struct node *n, uint32_t cap, uint32_t id)
 {
-    if (!cluster_serves(n->cluster))
+    if (!cluster_is_serving(n->cluster))
         check_broken(sim, &sim->result.doubled_processes, "%s starts a process though it may not serve", n->name);
     for (uint32_t i = 0; i < sim->node_count; i++) {
         struct node *other = &sim->nodes[i];
@@ -124,7 +124,7 @@ static void check_members(struct sim *sim)
         for (uint16_t j = 0; j < sim->node_count; j++)
             up += i != j && sim->nodes[j].cluster != NULL && net_met(sim, i, j);
         cluster_read_stats(a->cluster, &stats);
-        if (stats.linked != up || !stats.synced || stats.joins || !cluster_serves(a->cluster) ||
+        if (stats.linked != up || !stats.synced || stats.joins || !cluster_is_serving(a->cluster) ||
             (stats.claiming > 0 && check_rested(sim)))
             check_broken(sim, &sim->result.unsettled, "%s is linked to %u of %u, synced %d, claiming %u", a->name,
                          stats.linked, up, stats.synced, stats.claiming);
@@ -208,7 +208,7 @@ static bool none_serves(struct sim *sim)
     if (2 * up > sim->options.majority_of)
         return false;
     for (uint16_t i = 0; i < sim->node_count; i++)
-        if (sim->nodes[i].cluster != NULL && cluster_serves(sim->nodes[i].cluster))
+        if (sim->nodes[i].cluster != NULL && cluster_is_serving(sim->nodes[i].cluster))
             check_broken(sim, &sim->result.unsettled, "%s serves, one of %u", sim->nodes[i].name, up);
     return true;
 }

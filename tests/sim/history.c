@@ -37,10 +37,10 @@ bool history_is_apart(struct sim *sim, const struct node *n)
 static bool history_is_under_way(const struct sim *sim)
 {
     for (uint16_t i = 0; i < sim->node_count; i++) {
-        struct cluster_stats stats = {.parcels_waiting = 0};
+        struct cluster_stats stats = {.handoffs_queued = 0};
         if (sim->nodes[i].cluster != NULL)
             cluster_read_stats(sim->nodes[i].cluster, &stats);
-        if (stats.parcels_waiting > 0)
+        if (stats.handoffs_queued > 0)
             return true;
     }
     return false;

@@ -53,7 +53,7 @@ void node_start(struct sim *sim, uint16_t number, uint32_t caps)
                                           .rings = &sim->rings,
                                           .rules_off = sim->options.rules_off};
     n->cluster = cluster_create(&config, sim->now_ms, wall(sim, n));
-    cluster_heard(n->cluster);
+    cluster_discovered(n->cluster);
     n->peer_of = must_calloc(sim->node_count, sizeof *n->peer_of);
     n->node_of = must_calloc(CLUSTER_MEMBERS_MAX, sizeof *n->node_of);
     n->processes = must_calloc((size_t)SIM_CAPS_MAX * SIM_IDS_MAX, sizeof *n->processes);
@@ -282,7 +282,7 @@ static void route(struct sim *sim, struct node *n, const struct packet *request,
         r.from = NOWHERE; /* its sender is gone */
     uint16_t peer = 0;
     int error = MESH_OK;
-    enum cluster_way where = cluster_route(n->cluster, &r, &peer, &error);
+    enum cluster_decision where = cluster_route(n->cluster, &r, &peer, &error);
     trace(sim, "%s: call %u to %u/%u, %u hops, from %s: route %d, %s", n->name, request->call, call->cap, call->id,
           request->hops, local ? "here" : "elsewhere", (int)where, sim->nodes[n->node_of[peer]].name);
     switch (where) {
@@ -511,9 +511,9 @@ static void act(struct sim *sim, struct node *n, const struct cluster_action *a)
     case CLUSTER_SUPERSEDE: /* the model has no deferred replies, and finishes its short queue */
     case CLUSTER_RENEW:     /* the model has no fencing tokens */
         break;
-    case CLUSTER_ABSENT:
+    case CLUSTER_BUSY_ELSEWHERE:
         if (process_of(n, cap_number(a->key.capability), id_number(a->key.id))->live)
-            cluster_lives(n->cluster, &a->key);
+            cluster_report_local(n->cluster, &a->key);
         break;
     case CLUSTER_WAKE:
         n->woken |= 1U << cap_number(a->capability);

@@ -272,11 +272,11 @@ static void a_resumed_node_waits_for_all_peers(void **state)
     wire_of(sim, 0, 2)->not_before_ms = sim->now_ms + 3000 + 300;
     wait_ms(sim, 3000);
     for (uint32_t ms = 0; ms < 1000 && !net_met(sim, 0, 2); ms++) {
-        assert_false(cluster_serves(paused->cluster));
+        assert_false(cluster_is_serving(paused->cluster));
         wait_ms(sim, 1);
     }
     wait_ms(sim, 200);
-    assert_true(cluster_serves(paused->cluster));
+    assert_true(cluster_is_serving(paused->cluster));
     end_well(sim);
 }
 
@@ -288,8 +288,8 @@ static void a_minority_refuses(void **state)
     for (uint16_t i = 0; i < 2; i++)
         cut_off(sim, 2, i);
     wait_ms(sim, 3000);
-    assert_false(cluster_serves(sim->nodes[2].cluster));
-    assert_true(cluster_serves(sim->nodes[0].cluster));
+    assert_false(cluster_is_serving(sim->nodes[2].cluster));
+    assert_true(cluster_is_serving(sim->nodes[0].cluster));
     assert_true(sim->result.refused[MESH_ENOQUORUM] > 0);
     struct cluster_stats stats;
     cluster_read_stats(sim->nodes[2].cluster, &stats);

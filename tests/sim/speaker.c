@@ -124,7 +124,7 @@ static void speaker_answered(const struct speaker *s, const struct packet *p)
     } else {
         (void)mesh_put_atom(&value, mesh_str("ok"));
     }
-    elixir_answered(s->elixir, p->call, p->epoch != 0, mesh_buf_term(&value), s->sim->now_ms);
+    elixir_handle_reply(s->elixir, p->call, p->epoch != 0, mesh_buf_term(&value), s->sim->now_ms);
     mesh_buf_fini(&value);
 }
 
@@ -149,7 +149,8 @@ static bool speaker_is_vacant(const struct sim *sim, const struct node *n, const
 {
     bool vacant = true;
     for (uint32_t cap = 0; cap < sim->caps; cap++)
-        vacant = vacant && cluster_vacant(n->cluster, sim_capability(cap), mixed_words(stop->bits, cap), ELIXIR_SHARDS);
+        vacant =
+            vacant && cluster_is_vacant(n->cluster, sim_capability(cap), mixed_words(stop->bits, cap), ELIXIR_SHARDS);
     return vacant;
 }
 
@@ -184,7 +185,7 @@ static void speaker_asked(struct sim *sim, struct node *n, uint16_t from, const 
         return;
     }
     if (p->error == FUNCTION_WHEREIS) {
-        elixir_asked(n->speaker->elixir, mesh_str(sim->nodes[from].name), sim->now_ms);
+        elixir_handle_lookup(n->speaker->elixir, mesh_str(sim->nodes[from].name), sim->now_ms);
     } else if (p->error == FUNCTION_UPDATE) {
         for (uint32_t cap = 0; cap < sim->caps; cap++)
             if (p->version >> cap & 1)
@@ -216,7 +217,7 @@ static void speaker_look(struct sim *sim, struct node *n)
             count++;
         }
     }
-    elixir_see_own(n->speaker->elixir, views, count, sim->now_ms);
+    elixir_set_own(n->speaker->elixir, views, count, sim->now_ms);
 }
 
 static void speaker_plan(struct sim *sim, const struct node *n)

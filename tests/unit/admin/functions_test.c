@@ -15,7 +15,7 @@ struct pair {
 static bool splits(const struct membership_stats *s, uint64_t linked)
 {
     return s->cluster.linked == linked && s->cluster.claiming == 0 && s->cluster.releasing == 0 &&
-           s->cluster.held > 0 && s->cluster.held < SHARDS && s->cluster.parcels_waiting == 0;
+           s->cluster.held > 0 && s->cluster.held < SHARDS && s->cluster.handoffs_queued == 0;
 }
 
 static void pair_init(struct pair *p)

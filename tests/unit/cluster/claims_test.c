@@ -222,8 +222,8 @@ static void both_stores_are_named(void **state)
     struct pair p;
     pair_init(&p, 2);
     pair_link(&p, 0, 1);
-    cluster_name_store(p.node[0].cluster, mesh_str("a.db"));
-    cluster_name_store(p.node[1].cluster, mesh_str("b.db"));
+    cluster_set_store_name(p.node[0].cluster, mesh_str("a.db"));
+    cluster_set_store_name(p.node[1].cluster, mesh_str("b.db"));
     register_with_store(&p, 1, 11);
     pair_wait(&p, 100);
     register_with_store(&p, 0, 22);
@@ -296,7 +296,7 @@ static void nothing_is_claimed_before_boot(void **state)
     for (uint64_t ms = 1000; ms <= 9990; ms += 10) {
         cluster_begin(c, ms, ms);
         if (ms == 7000)
-            cluster_heard(c); /* discovery needs its time */
+            cluster_discovered(c); /* discovery needs its time */
         cluster_run(c);
     }
     cluster_read_stats(c, &stats);
@@ -322,10 +322,10 @@ static void a_node_that_stood_still_asks_first(void **state)
     pair_register(&p, 0);
     struct cluster *c = p.node[0].cluster;
     cluster_begin(c, p.now_ms + 1500, p.now_ms + 1500);
-    assert_false(cluster_serves(c));
+    assert_false(cluster_is_serving(c));
     p.now_ms += 1500;
     pair_run(&p);
-    assert_true(cluster_serves(c));
+    assert_true(cluster_is_serving(c));
     assert_non_null(pair_told(&p, 0, CLUSTER_NOTE_SUSPECT));
     pair_fini(&p);
 }

@@ -14,8 +14,8 @@ static mesh_bytes one(void)
     return (mesh_bytes){term, sizeof term};
 }
 
-static enum cluster_way route(struct pair *p, uint32_t i, const char *id, uint32_t shard, uint16_t from, uint8_t hops,
-                              uint16_t *peer)
+static enum cluster_decision route(struct pair *p, uint32_t i, const char *id, uint32_t shard, uint16_t from,
+                                   uint8_t hops, uint16_t *peer)
 {
     struct cluster_request r = {.key = key_of(id, shard), .from = from, .hops = hops, .moved = true};
     int error = MESH_OK;
@@ -68,7 +68,7 @@ static void snapshots_come_before_the_hold(void **state)
     released(&p, shard);
     assert_true(cluster_epoch(p.node[1].cluster, mesh_str("game"), shard) > 5);
     assert_int_equal(route(&p, 1, "c1", shard, 0, 0, &peer), CLUSTER_SERVE);
-    assert_int_equal(pair_stats(&p, 0).parcels_waiting, 0); /* acknowledged */
+    assert_int_equal(pair_stats(&p, 0).handoffs_queued, 0); /* acknowledged */
     pair_fini(&p);
 }
 
@@ -112,7 +112,8 @@ static void busy_ones_outlive_a_link(void **state)
     pair_link(&p, 0, 1);
     assert_int_equal(route(&p, 1, "busy", shard, 0, 0, &peer), CLUSTER_FOLLOW);
     assert_int_equal(peer, p.node[1].peer[0]);
-    assert_string_equal(pair_saw(&p, 1, CLUSTER_ABSENT)->id, "busy"); /* unless it was started again meanwhile */
+    assert_string_equal(pair_saw(&p, 1, CLUSTER_BUSY_ELSEWHERE)->id,
+                        "busy"); /* unless it was started again meanwhile */
     pair_leave(&p, 0, &key, 6, one());
     pair_wait(&p, 20);
     assert_int_equal(route(&p, 1, "busy", shard, 0, 0, &peer), CLUSTER_SERVE);
@@ -134,7 +135,7 @@ static void a_second_one_waits_too(void **state)
     pair_unlink(&p, 0, 1);
     pair_link(&p, 0, 1);
     released(&p, shard); /* both held it */
-    cluster_lives(p.node[1].cluster, &key);
+    cluster_report_local(p.node[1].cluster, &key);
     assert_int_equal(route(&p, 1, "busy", shard, 0, 0, &peer), CLUSTER_FOLLOW);
     pair_leave(&p, 0, &key, 6, one());
     pair_wait(&p, 20);

@@ -154,8 +154,8 @@ static void alone_hear(struct alone *a, uint16_t peer, uint32_t number)
 static bool alone_knows(struct alone *a, uint32_t number, uint32_t i)
 {
     char text[24];
-    struct cluster_sight sight;
-    return cluster_see(a->cluster, capability_of(number, i, text), &sight) && sight.nodes == 1;
+    struct cluster_view sight;
+    return cluster_get_view(a->cluster, capability_of(number, i, text), &sight) && sight.nodes == 1;
 }
 
 /* Each peer has other capabilities. Those beyond the limit are not known, until others are gone; nothing else happens.

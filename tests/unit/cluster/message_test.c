@@ -33,8 +33,8 @@ static void fields_come_back(void **state)
     assert_int_equal(message_bytes(&m, F_CAP).len, 4);
     assert_int_equal(message_number(&m, F_SHARDS), 4096);
     assert_false(message_has(&m, F_BUSY));
-    assert_int_equal(message_items(&m, F_RELEASES).left, 0);
-    assert_int_equal(message_items(&m, F_BUSY).left, 0);
+    assert_int_equal(message_items(&m, F_RELEASES).remaining, 0);
+    assert_int_equal(message_items(&m, F_BUSY).remaining, 0);
     mesh_buf_fini(&w.buf);
 }
 
@@ -116,7 +116,7 @@ static void recorded_hellos_are_understood(void **state)
         size_t len = from_hex(hex, bytes);
         assert_int_equal(cluster_link_up(c, mesh_str(name), 1, CLUSTER_C, &peer), MESH_OK);
         assert_int_equal(cluster_receive(c, peer, (mesh_bytes){bytes, len}), MESH_OK);
-        assert_true(cluster_met(c, peer));
+        assert_true(cluster_peer_is_ready(c, peer));
         cluster_run(c);
         const struct ring *ring = cluster_ring(c, mesh_str("game"));
         assert_non_null(ring);

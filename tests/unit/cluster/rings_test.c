@@ -6,7 +6,7 @@
 static void rings_are_shared(void **state)
 {
     (void)state;
-    struct rings rings = {.questions = 0};
+    struct rings rings = {.lookups = 0};
     const mesh_bytes nodes[] = {mesh_str("a@h"), mesh_str("b@h")};
     const uint32_t weights[] = {1, 1};
     struct ring *first = rings_get(&rings, 1, MESH_CAPPED, nodes, weights, 2, 64);

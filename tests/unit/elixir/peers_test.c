@@ -78,7 +78,7 @@ static void a_node_that_speaks_is_told_at_once(void **state)
                 world_answer(&w, k ? "y@h" : "x@h", "nil");
         world_wait(&w, 100);
     }
-    elixir_asked(w.elixir, mesh_str("x@h"), w.now_ms);
+    elixir_handle_lookup(w.elixir, mesh_str("x@h"), w.now_ms);
     world_play(&w, "x@h", "whereis", NULL, ":pid");
     world_play(&w, "x@h", TELL, "[:a@h, [:game]]", ":ok");
     assert_false(world_asks(&w, "y@h"));
@@ -103,7 +103,7 @@ static void an_answer_that_never_comes_is_not_waited_for(void **state)
     world_wait(&w, 6000);
     assert_int_equal(w.made, 2);
     const mesh_term nothing = {NULL, 0, NULL};
-    elixir_answered(w.elixir, late, true, nothing, w.now_ms); /* too late: it is nobody's */
+    elixir_handle_reply(w.elixir, late, true, nothing, w.now_ms); /* too late: it is nobody's */
     assert_int_equal(w.made, 2);
     world_end(&w);
 }
@@ -266,7 +266,7 @@ static void an_update_that_fails_is_repeated(void **state)
     assert_string_equal(note.why, "{:EXIT, :busy}");
     assert_false(elixir_take_note(w.elixir, &note));
     assert_int_equal(elixir_count(w.elixir)->failed, 1);
-    assert_int_equal(elixir_count(w.elixir)->told, 1);
+    assert_int_equal(elixir_count(w.elixir)->announced, 1);
     world_end(&w);
 }
 
@@ -315,7 +315,7 @@ static void an_audit_is_rare_once_all_is_well(void **state)
         world_wait(&w, 100);
     }
     assert_in_range(w.made - before, 9, 11);
-    assert_int_equal(elixir_count(w.elixir)->told, 1);
+    assert_int_equal(elixir_count(w.elixir)->announced, 1);
     world_end(&w);
 }
 

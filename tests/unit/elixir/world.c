@@ -68,7 +68,7 @@ static void refuse_asides(struct world *w)
     mesh_buf_init(&why);
     assert_int_equal(mesh_build(&why, ":undef"), MESH_OK);
     while (w->aside_count > 0)
-        elixir_answered(w->elixir, w->aside[--w->aside_count], false, mesh_buf_term(&why), w->now_ms);
+        elixir_handle_reply(w->elixir, w->aside[--w->aside_count], false, mesh_buf_term(&why), w->now_ms);
     mesh_buf_fini(&why);
 }
 
@@ -126,7 +126,7 @@ void world_own(struct world *w, const char *views)
             nodes[count][view[count].count++] = node;
         count++;
     }
-    elixir_see_own(w->elixir, view, count, w->now_ms);
+    elixir_set_own(w->elixir, view, count, w->now_ms);
 }
 
 static size_t oldest(const struct world *w, const char *peer)
@@ -170,7 +170,7 @@ static void answer(struct world *w, const char *peer, bool ok, const char *value
     } else {
         parse(value, &term);
     }
-    elixir_answered(w->elixir, number, ok, mesh_buf_term(&term), w->now_ms);
+    elixir_handle_reply(w->elixir, number, ok, mesh_buf_term(&term), w->now_ms);
     mesh_buf_fini(&term);
     refuse_asides(w);
 }

@@ -308,7 +308,7 @@ static void two(struct memnet *net, mesh_node *nodes[2])
 static bool splits(const struct membership_stats *s, uint64_t n)
 {
     return s->cluster.linked == n && s->cluster.claiming == 0 && s->cluster.releasing == 0 && s->cluster.held > 0 &&
-           s->cluster.held < SHARDS && s->cluster.parcels_waiting == 0;
+           s->cluster.held < SHARDS && s->cluster.handoffs_queued == 0;
 }
 
 /* Both know of each other, and hold what the ring says. */

@@ -395,7 +395,7 @@ void memnet_await(mesh_node *node, bool (*is)(const struct membership_stats *sta
         if (clock_now_ns() > until)
             fail_msg("%s: held %u, claiming %u, releasing %u, linked %u, requests %d, parked %d, parcels %d",
                      mesh_node_name(node), stats.cluster.held, stats.cluster.claiming, stats.cluster.releasing,
-                     stats.cluster.linked, (int)stats.requests, (int)stats.parked, (int)stats.cluster.parcels_waiting);
+                     stats.cluster.linked, (int)stats.requests, (int)stats.parked, (int)stats.cluster.handoffs_queued);
         wait_for_change(m);
     }
 }
@@ -403,7 +403,7 @@ void memnet_await(mesh_node *node, bool (*is)(const struct membership_stats *sta
 static bool settled(const struct membership_stats *s, uint64_t held)
 {
     return s->cluster.held == held && s->cluster.claiming == 0 && s->cluster.releasing == 0 &&
-           s->cluster.parcels_waiting == 0;
+           s->cluster.handoffs_queued == 0;
 }
 
 void memnet_await_held(mesh_node *node, uint32_t held)

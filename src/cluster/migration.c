@@ -1,19 +1,20 @@
 /* Migrating snapshots: conversion to and from a process's key and state. See migration.h. */
-#include "cluster/parcel.h"
+#include "cluster/migration.h"
 
 #include <string.h>
 
-enum { PARCEL_COST = 64 }; /* overhead per snapshot, in bytes */
+enum { MIGRATION_COST = 64 }; /* overhead per snapshot, in bytes */
 
-struct parcel *parcel_of(const struct cluster *c, struct cluster_cap *cap, const struct cluster_key *key,
-                         const struct cluster_state *state)
+struct migration *migration_create(const struct cluster *c, struct cluster_cap *cap, const struct cluster_key *key,
+                                   const struct cluster_state *state)
 {
     const mesh_bytes snapshot = state->snapshot;
-    struct parcel *p = must_calloc(1, sizeof *p + key->module.len + key->id.len + snapshot.len);
+    struct migration *p = must_calloc(1, sizeof *p + key->module.len + key->id.len + snapshot.len);
     p->cap = cap;
     p->shard = key->shard;
     p->epoch = state->epoch;
-    p->changed_ms = state->age_ms >= CLUSTER_UNCHANGED ? PARCEL_UNCHANGED : (int64_t)c->now_ms - (int64_t)state->age_ms;
+    p->changed_ms =
+        state->age_ms >= CLUSTER_UNCHANGED ? MIGRATION_UNCHANGED : (int64_t)c->now_ms - (int64_t)state->age_ms;
     p->module_len = (uint32_t)key->module.len;
     p->id_len = (uint32_t)key->id.len;
     p->snapshot_len = (uint32_t)snapshot.len;
@@ -26,16 +27,16 @@ struct parcel *parcel_of(const struct cluster *c, struct cluster_cap *cap, const
     return p;
 }
 
-struct cluster_key parcel_key(const struct parcel *p)
+struct cluster_key migration_key(const struct migration *p)
 {
     return (struct cluster_key){
         capability_name(p->cap), {p->bytes, p->module_len}, {p->bytes + p->module_len, p->id_len}, p->shard};
 }
 
-struct cluster_state parcel_state(const struct cluster *c, const struct parcel *p)
+struct cluster_state migration_state(const struct cluster *c, const struct migration *p)
 {
     return (struct cluster_state){.epoch = p->epoch,
-                                  .age_ms = p->changed_ms == PARCEL_UNCHANGED
+                                  .age_ms = p->changed_ms == MIGRATION_UNCHANGED
                                                 ? CLUSTER_UNCHANGED
                                                 : (uint64_t)((int64_t)c->now_ms - p->changed_ms),
                                   .snapshot = {p->bytes + p->module_len + p->id_len, p->snapshot_len},
@@ -43,14 +44,14 @@ struct cluster_state parcel_state(const struct cluster *c, const struct parcel *
                                   .exact = p->exact};
 }
 
-size_t parcel_cost(const struct parcel *p)
+size_t migration_cost(const struct migration *p)
 {
-    return PARCEL_COST + (size_t)p->module_len + p->id_len + p->snapshot_len;
+    return MIGRATION_COST + (size_t)p->module_len + p->id_len + p->snapshot_len;
 }
 
-void parcel_outdate(const struct cluster *c, struct parcel *p)
+void migration_outdate(const struct cluster *c, struct migration *p)
 {
-    if (!p->marker && p->changed_ms != PARCEL_UNCHANGED && p->shard < p->cap->row_count &&
-        !(p->cap->rows[p->shard].flags & ROW_MIXED))
+    if (!p->marker && p->changed_ms != MIGRATION_UNCHANGED && p->shard < p->cap->record_count &&
+        !(p->cap->records[p->shard].flags & SHARD_MIXED))
         p->changed_ms = (int64_t)c->now_ms - CLUSTER_ANCIENT;
 }

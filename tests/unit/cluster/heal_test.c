@@ -1,7 +1,7 @@
 /* Two nodes that both hold a shard: the one that keeps it waits for what the other has. */
 #include "unit/cluster/pair.h"
 
-static enum cluster_way route(struct pair *p, uint32_t shard)
+static enum cluster_decision route(struct pair *p, uint32_t shard)
 {
     const struct cluster_request r = {.key = {mesh_str("game"), mesh_str("Counter"), mesh_str("c1"), shard}};
     uint16_t peer = 0;
@@ -33,7 +33,7 @@ static void nothing_is_served_before_the_states_have_come(void **state)
     static const uint8_t one[] = {97, 1};
     const struct cluster_state left = {.epoch = 5, .age_ms = 700, .snapshot = {one, sizeof one}};
     assert_int_equal(route(&p, shard), CLUSTER_WAIT);
-    assert_true(cluster_asks(p.node[0].cluster, mesh_str("game"), shard));
+    assert_true(cluster_needs_routing(p.node[0].cluster, mesh_str("game"), shard));
     cluster_snapshot(p.node[1].cluster, &key, &left);
     pair_wait(&p, 20);
     assert_int_equal(route(&p, shard), CLUSTER_WAIT); /* there may be more */
@@ -67,10 +67,10 @@ static void nor_one_whose_link_ends(void **state)
     struct pair p;
     const uint32_t shard = meet(&p);
     assert_int_equal(route(&p, shard), CLUSTER_WAIT);
-    assert_true(cluster_apart_ms(p.node[0].cluster) == 0);
+    assert_true(cluster_partitioned_ms(p.node[0].cluster) == 0);
     pair_unlink(&p, 0, 1);
     assert_int_equal(route(&p, shard), CLUSTER_SERVE);
-    assert_true(cluster_apart_ms(p.node[0].cluster) != 0);
+    assert_true(cluster_partitioned_ms(p.node[0].cluster) != 0);
     pair_fini(&p);
 }
 
