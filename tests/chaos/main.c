@@ -1,7 +1,9 @@
 /* Plays scenarios with real nodes, and says whether what is promised was kept.
  *
  *   mesh_chaos --mesh PROGRAM --module FILE [--durable FILE] [--clock FILE] --out FOLDER [--brief] [--untimed]
- *              [SCENARIO...]
+ *              [--part N/M] [SCENARIO...]
+ *
+ * Without names, all scenarios are played; with --part, every M-th of them, starting with the N-th.
  *
  * The modules are built of account.c, and the clock of wall_clock.c. A scenario is left out if it lacks one of them, or
  * PostgreSQL. MESH_TEST_WORKERS gives every node that many workers; without it, MESH_TEST_SEED and the scenario choose.
@@ -36,7 +38,7 @@ static bool misuse(const char *what, const char *word)
     fprintf(stderr,
             "chaos: %s: %s\nusage: mesh_chaos --mesh PROGRAM --module FILE [--durable FILE] [--clock FILE] --out "
             "FOLDER [--brief] "
-            "[--untimed] [SCENARIO...]\n",
+            "[--untimed] [--part N/M] [SCENARIO...]\n",
             what, word);
     return false;
 }
@@ -52,10 +54,26 @@ static bool choose(struct wishes *w, const char *name)
     return misuse("no such scenario", name);
 }
 
+/* Chooses every M-th scenario, starting with the N-th. `part` is "N/M", with one digit each. */
+static bool choose_part(struct wishes *w, const char *part)
+{
+    if (strlen(part) != 3 || part[1] != '/' || part[0] < '1' || part[0] > part[2] || part[2] > '9')
+        return misuse("no such part", part);
+    int position = 0;
+    for (size_t i = 0; i < scenario_count; i++) {
+        if (w->options.brief && scenarios[i].brief.nodes == 0)
+            continue;
+        if (position++ % (part[2] - '0') == part[0] - '1')
+            w->chosen[w->count++] = &scenarios[i];
+    }
+    return true;
+}
+
 static bool read_words(struct wishes *w, int argc, char **argv)
 {
     struct args args;
     struct arg arg;
+    const char *part = "1/1";
     args_init(&args, argc - 1, argv + 1);
     w->options.timed = true;
     while (args_next(&args, &arg)) {
@@ -74,6 +92,8 @@ static bool read_words(struct wishes *w, int argc, char **argv)
             value = &w->options.clock;
         else if (strcmp(arg.flag, "out") == 0)
             value = &w->options.folder;
+        else if (strcmp(arg.flag, "part") == 0)
+            value = &part;
         else if (strcmp(arg.flag, "brief") == 0)
             w->options.brief = true;
         else if (strcmp(arg.flag, "untimed") == 0)
@@ -85,11 +105,7 @@ static bool read_words(struct wishes *w, int argc, char **argv)
     }
     if (w->options.program == NULL || w->options.module == NULL || w->options.folder == NULL)
         return misuse("a flag is missing", "--mesh, --module or --out");
-    const bool all = w->count == 0;
-    for (size_t i = 0; all && i < scenario_count; i++)
-        if (!w->options.brief || scenarios[i].brief.nodes > 0)
-            w->chosen[w->count++] = &scenarios[i];
-    return true;
+    return w->count > 0 || choose_part(w, part);
 }
 
 static void play_once(const struct scenario *s, const struct run_options *options, struct report *report)
