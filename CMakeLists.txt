@@ -69,6 +69,10 @@ if(CMAKE_BUILD_TYPE STREQUAL "RelWithDebInfo" AND NOT MESH_SANITIZE) # -O3 is fo
         TARGET_DIRECTORY mesh_objects PROPERTIES COMPILE_OPTIONS -O2)
     set_property(TARGET mesh_cli mesh_shell mesh_http APPEND PROPERTY COMPILE_OPTIONS -O2)
 endif()
+if(MESH_SANITIZE STREQUAL "thread") # the tests spend most of their time in this unit: cmake/flags.cmake
+    set_source_files_properties(${PROJECT_BINARY_DIR}/src/CMakeFiles/mesh_objects.dir/Unity/unity_core_c.c
+        TARGET_DIRECTORY mesh_objects PROPERTIES COMPILE_OPTIONS -O1)
+endif()
 if(NOT MESH_SANITIZE)
     include(cmake/install.cmake)
 endif()

@@ -37,7 +37,7 @@ add_executable(mesh_benchmark runner.c plan.c child.c results.c table.c chart.c)
 target_link_libraries(mesh_benchmark PRIVATE mesh_terminal mesh_flags m)
 if(MESH_TESTS)
     pkg_check_modules(CMOCKA REQUIRED IMPORTED_TARGET cmocka)
-    mesh_test(unit bench_runner runner_test.c plan.c child.c results.c table.c chart.c)
+    mesh_test(unit bench_runner runner_test.c plan.c child.c results.c table.c chart.c ONE_THREAD)
     target_link_libraries(unit_bench_runner PRIVATE m)
 endif()
 

@@ -8,11 +8,10 @@ set(CMAKE_POSITION_INDEPENDENT_CODE ON)
 # call. Names and lines are enough for backtraces, profiles and reports, and take a fifth less time
 # to compile than all that a debugger wants: the preset debug has that.
 set(optimise "-O3 -g1")
-if(MESH_SANITIZE)
-    set(optimise "-O1 -g1")
-    if(CMAKE_C_COMPILER_ID STREQUAL "GNU") # for which -O1 takes twice as long; the tests take 6 % longer
-        set(optimise "-Og -g1")
-    endif()
+if(MESH_SANITIZE STREQUAL "thread") # clang's -O1 compiles five times as long; only the core gets it: CMakeLists.txt
+    set(optimise "-O0 -g1")
+elseif(MESH_SANITIZE) # gcc's -O1 compiles twice as long; the tests take 6 % longer without it
+    set(optimise "-Og -g1")
 endif()
 # To optimise all of the library takes longer than the fuzz targets run. Without that some need twice the time for an
 # input, so `make fuzz` searches longer; to look through the coverage of all that is linked would cost most, and each has

@@ -6,14 +6,11 @@
 # and docs/), layers (the sources themselves: includes, headers, exports, format), install (what is installed, packages,
 # manual pages).
 #
-# All but docs, layers and install run in every preset that builds them; what needs a real erl says RELEASE_ONLY, and is built for
-# debug as well, where clang-tidy reads it.
+# Tests labelled chaos, docs, layers and install run in the release preset only; mesh_test decides for the others.
 pkg_check_modules(CMOCKA REQUIRED IMPORTED_TARGET GLOBAL cmocka)
 
-# What the sanitizers are told. They stop at the first finding, so that a test cannot pass with one. Freed memory is kept
-# back up to 32 MB: with the usual 256 MB a test that frees much spends its time in fresh pages.
-#
-# A BEAM does not spin while it waits.
+# Sanitizers stop at the first finding, so that a test cannot pass with one. The quarantine of freed memory is 32 MB: with
+# the default of 256 MB a test that frees much spends its time in page faults. The BEAM's schedulers do not busy-wait.
 set(MESH_TEST_ENVIRONMENT
     "ASAN_OPTIONS=quarantine_size_mb=32:detect_leaks=1:detect_stack_use_after_return=1:strict_string_checks=1:check_initialization_order=1"
     "UBSAN_OPTIONS=print_stacktrace=1:halt_on_error=1"
@@ -21,8 +18,13 @@ set(MESH_TEST_ENVIRONMENT
     "ERL_FLAGS=+sbwt none +sbwtdcpu none +sbwtdio none")
 set(MESH_TEST_ENVIRONMENT ${MESH_TEST_ENVIRONMENT} PARENT_SCOPE) # for the tests of examples/, bench/ and tests/chaos/
 
-# In a fresh build ctest knows no times, and would begin these too late: beside others they wait for a minute or two.
-set(MESH_TESTS_FIRST unit.remote_links unit.distribution_atoms stress.cluster system.discovery_beam)
+# Tests that take long in wall time. In a fresh build ctest knows no durations, and would start them too late.
+set(MESH_TESTS_FIRST "^(chaos|stress|install|sim)\\.|^layers\\.(tidy|headers|format|cpp_refused)$|^property\\.answered$"
+    "^docs\\.(snippets_selftest|docs_cpp|docs_elixir)$|^system\\.(.*_beam|mesh_peer)$|^unit\\.store_(postgres|size)$")
+list(JOIN MESH_TESTS_FIRST "|" MESH_TESTS_FIRST)
+set(MESH_TESTS_FIRST ${MESH_TESTS_FIRST} PARENT_SCOPE)
+
+add_custom_target(long_tests) # the programs of scripts/seeds.sh
 
 # mesh_add_test(LABEL NAME TIMEOUT COMMAND…): any command as a test. The timeout is for what hangs: half an hour, however
 # little a test takes when nothing else runs.
@@ -32,7 +34,7 @@ set(MESH_TESTS_FIRST unit.remote_links unit.distribution_atoms stress.cluster sy
 function(mesh_add_test label name timeout command)
     set(test ${MESH_PRESET}.${label}.${name})
     set(varies "^(system|stress|chaos)\\.|^unit\\.(example_bank|join.*|distribution_net.*)$")
-    set(exceptions "^system\\.(discovery_.*|distribution_(erl|services|epmd_io)|cli_usage)$|^chaos\\.brief$")
+    set(exceptions "^system\\.(discovery_.*|distribution_(erl|services|epmd_io)|cli_usage)$|^chaos\\.brief_")
     if("${label}.${name}" MATCHES "${varies}" AND NOT "${label}.${name}" MATCHES "${exceptions}")
         if(TARGET ${command})
             set(command ${CMAKE_CROSSCOMPILING_EMULATOR} $<TARGET_FILE:${command}>)
@@ -45,66 +47,87 @@ function(mesh_add_test label name timeout command)
     add_test(NAME ${test} COMMAND ${command} ${ARGN})
     set_tests_properties(${test} PROPERTIES LABELS ${label} TIMEOUT ${timeout}
         ENVIRONMENT "${MESH_TEST_ENVIRONMENT}")
-    if("${label}.${name}" IN_LIST MESH_TESTS_FIRST)
+    if("${label}.${name}" MATCHES "${MESH_TESTS_FIRST}")
         set_tests_properties(${test} PROPERTIES COST 30)
     endif()
 endfunction()
 
-# mesh_compile_test(TARGET LABEL): how the code of tests is compiled.
-function(mesh_compile_test target label)
+# mesh_compile_test(TARGET): the compiler options of test code.
+function(mesh_compile_test target)
     target_include_directories(${target} PRIVATE ${PROJECT_SOURCE_DIR}/src ${PROJECT_SOURCE_DIR}/tests)
     target_compile_definitions(${target} PRIVATE MESH_VECTORS="${PROJECT_SOURCE_DIR}/tests/vectors"
         MESH_TESTS="${PROJECT_SOURCE_DIR}/tests")
-    # Most run for less time than they would take to be optimised. gcc's guesses about snprintf need the optimiser, and so
-    # do the checked functions of glibc, which warns that they are missing.
-    target_compile_options(${target} PRIVATE $<$<C_COMPILER_ID:GNU>:-Wno-format-truncation>)
-    if(NOT label MATCHES "^(sim|property)$" AND NOT CMAKE_BUILD_TYPE STREQUAL "Debug")
-        target_compile_options(${target} PRIVATE -O0 -Wno-cpp)
-    endif()
+    # Tests run for less time than optimising them would take. gcc's estimates for snprintf need the optimiser, and so do
+    # glibc's fortified functions, whose headers warn without it.
+    target_compile_options(${target} PRIVATE -O0 -Wno-cpp $<$<C_COMPILER_ID:GNU>:-Wno-format-truncation>)
 endfunction()
 
-# mesh_helper(OUT LABEL FILE): the object of a file that tests share. It is compiled once for all tests of a label:
-# unit/api/agent.c is in 48.
-function(mesh_helper out label file)
+# mesh_helper(OUT FILE): the object of a source file that tests share, compiled once for all of them.
+function(mesh_helper out file)
     get_filename_component(path ${file} ABSOLUTE)
     file(RELATIVE_PATH name ${PROJECT_SOURCE_DIR} ${path})
-    string(MAKE_C_IDENTIFIER "${label}_with_${name}" helper)
+    string(MAKE_C_IDENTIFIER "with_${name}" helper)
     if(NOT TARGET ${helper})
         add_library(${helper} OBJECT EXCLUDE_FROM_ALL ${path})
         target_link_libraries(${helper} PRIVATE mesh_tested mesh_flags PkgConfig::CMOCKA)
-        mesh_compile_test(${helper} ${label})
+        mesh_compile_test(${helper})
     endif()
     set(${out} $<TARGET_OBJECTS:${helper}> PARENT_SCOPE)
 endfunction()
 
-# mesh_test(LABEL NAME FILE [HELPER…] [TIMEOUT seconds] [RELEASE_ONLY] [NOT_UNDER sanitizer] [STATIC]): one cmocka program,
-# one ctest entry. RELEASE_ONLY system tests have the label beam as well, by which scripts/test-newer-otp.sh finds them.
-# NOT_UNDER: it has one thread, or it takes long there and another test goes the same ways. STATIC: the library's own calls
-# of some function are to be replaced (--wrap), so it is linked as objects.
+# mesh_test(LABEL NAME FILE [HELPER…] [OPTION…]): one cmocka program and its ctest entry. By default it runs in release,
+# asan and tsan. Of the unit tests, release runs only those whose code is sensitive to the optimiser (atomics, stack
+# switching); its system and chaos tests cover the layers above. The preset debug runs every program, and aarch64 all but
+# the RELEASE_ONLY ones.
+#   ONE_THREAD      It starts no thread, so it runs in asan only. one_thread.c aborts it if it does start one.
+#   RELEASE_TOO     With ONE_THREAD: it runs in release as well, which plays more seeds in the same time.
+#   RELEASE_ONLY    It needs a real BEAM, or cannot run under a sanitizer or an emulator. Such system tests also get the
+#                   label beam, by which scripts/test-newer-otp.sh finds them.
+#   NOT_UNDER name  It is slow under that sanitizer (address or thread), and other tests cover the same code there.
+#   STATIC          It replaces functions that the library calls (--wrap), so it links the static library.
+# A preset that does not run the program still has its target. A program with a long form (rounds.h) also gets the label
+# long, by which scripts/seeds.sh finds it.
 function(mesh_test label name file)
-    cmake_parse_arguments(arg "RELEASE_ONLY;STATIC" "TIMEOUT;NOT_UNDER" "" ${ARGN})
-    if(arg_RELEASE_ONLY AND NOT MESH_PRESET MATCHES "^(release|debug)$")
-        return()
+    cmake_parse_arguments(arg "ONE_THREAD;RELEASE_TOO;RELEASE_ONLY;STATIC" "NOT_UNDER" "" ${ARGN})
+    set(skipping fuzz)
+    if(arg_RELEASE_ONLY)
+        list(APPEND skipping asan tsan aarch64)
+    elseif(arg_ONE_THREAD AND NOT arg_RELEASE_TOO)
+        list(APPEND skipping release)
+    elseif(label STREQUAL "unit" AND NOT name MATCHES "^(base|containers|runtime|api)_")
+        list(APPEND skipping release)
     endif()
-    if(arg_NOT_UNDER AND MESH_SANITIZE STREQUAL arg_NOT_UNDER)
-        return()
+    if(arg_NOT_UNDER STREQUAL "address")
+        list(APPEND skipping asan)
     endif()
-    if(NOT arg_TIMEOUT)
-        set(arg_TIMEOUT 1800)
+    if(arg_NOT_UNDER STREQUAL "thread" OR arg_ONE_THREAD)
+        list(APPEND skipping tsan)
+    endif()
+    if(arg_ONE_THREAD)
+        list(APPEND arg_UNPARSED_ARGUMENTS ${PROJECT_SOURCE_DIR}/tests/one_thread.c)
     endif()
     set(target ${label}_${name})
-    add_executable(${target} ${file})
+    add_executable(${target} EXCLUDE_FROM_ALL ${file})
     foreach(shared ${arg_UNPARSED_ARGUMENTS})
-        mesh_helper(objects ${label} ${shared})
+        mesh_helper(objects ${shared})
         target_sources(${target} PRIVATE ${objects})
     endforeach()
     target_link_libraries(${target} PRIVATE $<IF:$<BOOL:${arg_STATIC}>,mesh_static,mesh_tested> mesh_flags
         mesh_quick_link PkgConfig::CMOCKA)
-    mesh_compile_test(${target} ${label})
-    set_target_properties(${target} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests EXCLUDE_FROM_ALL OFF)
-    mesh_add_test(${label} ${name} ${arg_TIMEOUT} ${target})
+    mesh_compile_test(${target})
+    set_target_properties(${target} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
+    if(MESH_PRESET IN_LIST skipping)
+        return()
+    endif()
+    set_target_properties(${target} PROPERTIES EXCLUDE_FROM_ALL OFF)
+    mesh_add_test(${label} ${name} 1800 ${target})
     if(arg_RELEASE_ONLY AND label STREQUAL "system")
-        set_tests_properties(${MESH_PRESET}.${label}.${name} PROPERTIES LABELS "${label};beam")
+        set_property(TEST ${MESH_PRESET}.${label}.${name} APPEND PROPERTY LABELS beam)
+    endif()
+    file(STRINGS ${file} repeats REGEX "(rounds_of|rounds_scaled|random_seeds|branches_play)\\(")
+    if(repeats)
+        set_property(TEST ${MESH_PRESET}.${label}.${name} APPEND PROPERTY LABELS long)
+        add_dependencies(long_tests ${target})
     endif()
 endfunction()
 

@@ -38,15 +38,16 @@ foreach(script demo_beam.exs ../system/elixir/mesh_peer.exs)
 endforeach()
 
 if(MESH_TESTS)
-    mesh_test(unit chaos_history history_test.c history.c history_order.c)
+    mesh_test(unit chaos_history history_test.c history.c history_order.c ONE_THREAD)
     if(MESH_PRESET STREQUAL "release")
-        mesh_add_test(chaos brief 1800 mesh_chaos --brief --untimed --mesh $<TARGET_FILE:mesh>
-            --module $<TARGET_FILE:chaos_account> --durable $<TARGET_FILE:chaos_durable_account> --out ${CMAKE_BINARY_DIR}/chaos/brief)
+        foreach(part 1 2 3 4) # side by side, since scenarios mostly wait
+            mesh_add_test(chaos brief_${part} 1800 mesh_chaos --brief --untimed --part ${part}/4 --mesh $<TARGET_FILE:mesh>
+                --module $<TARGET_FILE:chaos_account> --durable $<TARGET_FILE:chaos_durable_account>
+                --out ${CMAKE_BINARY_DIR}/chaos/brief_${part})
+        endforeach()
         mesh_add_test(chaos demo_cluster 1800 ${PROJECT_SOURCE_DIR}/tests/system/demo_cluster_test.sh
             $<TARGET_FILE:mesh_demo_cluster> $<TARGET_FILE:mesh> $<TARGET_FILE:chaos_account>)
         mesh_add_test(layers elixir 1800 ${CMAKE_CURRENT_SOURCE_DIR}/mixed/check.sh ${CMAKE_BINARY_DIR}/chaos/checked)
-        # ctest begins with what costs most, and knows the seconds of the others from the run before.
-        set_tests_properties(${MESH_PRESET}.chaos.brief PROPERTIES COST 120)
         mesh_add_test(system demo_beam 1800 ${PROJECT_SOURCE_DIR}/tests/system/demo_beam_test.sh
             $<TARGET_FILE:mesh_demo_beam> $<TARGET_FILE:mesh> $<TARGET_FILE:greeter>
             ${CMAKE_BINARY_DIR}/chaos/demo_beam.exs)

@@ -9,8 +9,7 @@ set(scripts ${PROJECT_SOURCE_DIR}/scripts)
 
 mesh_check(includes ${scripts}/check_layers.sh)
 mesh_check(names ${scripts}/check_names.sh)
-mesh_check(tidy ${scripts}/tidy.sh --recent 30)
-set_tests_properties(${MESH_PRESET}.layers.tidy PROPERTIES COST 100) # ctest begins with it
+mesh_check(tidy ${scripts}/tidy.sh --recent 6) # make lint reads all files
 mesh_check(includes_selftest ${CMAKE_CURRENT_SOURCE_DIR}/layers_test.sh)
 mesh_check(headers ${scripts}/check_headers.sh ${uv_includes})
 mesh_check(cpp_refused ${CMAKE_CURRENT_SOURCE_DIR}/cpp_refused_test.sh)

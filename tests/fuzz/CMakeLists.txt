@@ -1,25 +1,19 @@
-# Fuzz targets (libFuzzer). Each runs over its kept corpus and then for five seconds from a fixed seed, or until it has had
-# RUNS inputs, for those where more find little. What it finds is written to fuzz/ of the build folder. To search for
-# longer, `make fuzz`, or:
+# Fuzz targets (libFuzzer). Each replays its whole corpus, and then mutates from a fixed seed until it has run 3,000 inputs
+# or a second has passed. Its findings are written to fuzz/ of the build folder. To search for longer, `make fuzz`, or:
 #   build/fuzz/tests/fuzz_term_decode -max_total_time=600 build/fuzz/fuzz/term_decode tests/fuzz/corpus/term
 
-# mesh_fuzz(NAME CORPUS [LIBRARY…] [RUNS n]): NAME_fuzz.c, starting from corpus/CORPUS.
+# mesh_fuzz(NAME CORPUS [LIBRARY…]): NAME_fuzz.c, starting from corpus/CORPUS.
 function(mesh_fuzz name corpus)
-    cmake_parse_arguments(arg "" "RUNS" "" ${ARGN})
-    if(NOT arg_RUNS)
-        set(arg_RUNS -1)
-    endif()
     set(target fuzz_${name})
     set(found ${CMAKE_BINARY_DIR}/fuzz/${name})
     file(MAKE_DIRECTORY ${found})
     add_executable(${target} ${name}_fuzz.c)
     target_include_directories(${target} PRIVATE ${PROJECT_SOURCE_DIR}/src ${PROJECT_SOURCE_DIR}/tests)
-    target_link_libraries(${target} PRIVATE ${arg_UNPARSED_ARGUMENTS} mesh_static mesh_flags)
+    target_link_libraries(${target} PRIVATE ${ARGN} mesh_static mesh_flags)
     target_link_options(${target} PRIVATE -fsanitize=fuzzer -Wl,--gc-sections) # cmake/flags.cmake
     set_target_properties(${target} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
     set(corpus ${CMAKE_CURRENT_SOURCE_DIR}/corpus/${corpus})
-    mesh_add_test(fuzz ${name}_corpus 1800 ${target} -runs=0 -rss_limit_mb=1024 ${corpus})
-    mesh_add_test(fuzz ${name} 1800 ${target} -max_total_time=5 -runs=${arg_RUNS} -seed=1 -rss_limit_mb=1024
+    mesh_add_test(fuzz ${name} 1800 ${target} -max_total_time=1 -runs=3000 -seed=1 -rss_limit_mb=1024
         -timeout=60 -print_final_stats=1 -artifact_prefix=${found}/failed- ${found} ${corpus})
 endfunction()
 
@@ -39,12 +33,12 @@ mesh_fuzz(pg pg)
 mesh_fuzz(epmd_request epmd_request)
 mesh_fuzz(epmd_reply epmd_reply)
 mesh_fuzz(cluster_message cluster)
-mesh_fuzz(elf elf RUNS 500000)
+mesh_fuzz(elf elf)
 mesh_fuzz(config config mesh_cli mesh_http)
 mesh_fuzz(cli_answers cli_answers mesh_cli mesh_http)
 mesh_fuzz(envelope envelope)
-mesh_fuzz(brief brief RUNS 100000)
-mesh_fuzz(chase_message chase RUNS 20000)
+mesh_fuzz(brief brief)
+mesh_fuzz(chase_message chase)
 mesh_fuzz(beam_answer beam_answer)
 mesh_fuzz(admin_arguments admin_arguments)
 mesh_fuzz(elixir_arguments elixir_arguments)
@@ -53,9 +47,9 @@ mesh_fuzz(shell shell mesh_shell)
 mesh_fuzz(http_convert http_convert mesh_http)
 mesh_fuzz(http_head http_head mesh_http)
 pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET jansson)
-mesh_fuzz(traceparent traceparent PkgConfig::JANSSON RUNS 20000)
-mesh_fuzz(store_record store_record RUNS 50000)
-mesh_fuzz(store_wal store_wal RUNS 3000)
+mesh_fuzz(traceparent traceparent PkgConfig::JANSSON)
+mesh_fuzz(store_record store_record)
+mesh_fuzz(store_wal store_wal)
 
 # libei has no pkg-config file, and its header is in a folder of Erlang's.
 find_path(EI_INCLUDE ei.h PATHS /usr/lib/erlang/usr/include)

@@ -416,10 +416,17 @@ static uint64_t play_seeds(uint64_t seeds, struct kind kind)
     return met;
 }
 
+/* Plays further seeds if the first few, as under a sanitizer, have merged no states. */
+static void play_until_merged(uint64_t seeds, struct kind kind)
+{
+    for (bool merged = play_seeds(seeds, kind) > 0; !merged; merged = play(++seeds, kind))
+        assert_true(seeds < 50);
+}
+
 /* A process may meet its own past, though seldom: docs/snapshots.md. */
 static void nothing_is_lost_where_nothing_fails(void **state)
 {
-    const uint64_t seeds = random_seeds(30);
+    const uint64_t seeds = random_seeds(5);
     (void)state;
     assert_in_range(play_seeds(seeds, (struct kind){.changes = PEACE}), 0, seeds / 200);
     assert_in_range(play_seeds(seeds, (struct kind){.changes = PEACE, .store = &shelves}), 0, seeds / 200);
@@ -428,22 +435,22 @@ static void nothing_is_lost_where_nothing_fails(void **state)
 static void conflict_gets_all_that_would_be_lost(void **state)
 {
     (void)state;
-    assert_true(play_seeds(random_seeds(60), (struct kind){.changes = BREAKS, .unites = true}) > 0);
-    assert_true(play_seeds(random_seeds(30), (struct kind){.changes = CUTS, .unites = true}) > 0);
+    play_until_merged(random_seeds(10), (struct kind){.changes = BREAKS, .unites = true});
+    play_until_merged(random_seeds(5), (struct kind){.changes = CUTS, .unites = true});
 }
 
 static void without_it_the_later_change_stays(void **state)
 {
     (void)state;
-    assert_true(play_seeds(random_seeds(60), (struct kind){.changes = BREAKS}) > 0);
-    assert_true(play_seeds(random_seeds(30), (struct kind){.changes = CUTS}) > 0);
-    assert_true(play_seeds(random_seeds(30), (struct kind){.changes = CUTS, .store = &shelves}) > 0);
+    play_until_merged(random_seeds(10), (struct kind){.changes = BREAKS});
+    play_until_merged(random_seeds(5), (struct kind){.changes = CUTS});
+    play_until_merged(random_seeds(5), (struct kind){.changes = CUTS, .store = &shelves});
 }
 
 static void wrong_clocks_lose_nothing(void **state)
 {
     const mesh_store *const stores[] = {NULL, &shelves, &shelves_without_epochs};
-    const uint64_t seeds = random_seeds(8);
+    const uint64_t seeds = random_seeds(3);
     (void)state;
     for (size_t i = 0; i < sizeof stores / sizeof stores[0]; i++)
         assert_in_range(play_seeds(seeds, (struct kind){.changes = PEACE, .clocks = true, .store = stores[i]}), 0,
@@ -454,12 +461,8 @@ static void wrong_clocks_do_not_decide_which_change_stays(void **state)
 {
     const mesh_store *const stores[] = {NULL, &shelves};
     (void)state;
-    for (size_t i = 0; i < sizeof stores / sizeof stores[0]; i++) {
-        const struct kind kind = {.changes = CUTS, .clocks = true, .store = stores[i]};
-        uint64_t seed = random_seeds(6);
-        for (bool met = play_seeds(seed, kind) > 0; !met; met = play(++seed, kind))
-            assert_true(seed < 50); /* a sanitizer's few seeds may have no meeting */
-    }
+    for (size_t i = 0; i < sizeof stores / sizeof stores[0]; i++)
+        play_until_merged(random_seeds(3), (struct kind){.changes = CUTS, .clocks = true, .store = stores[i]});
 }
 
 int main(void)

@@ -9,9 +9,7 @@
  * With weights from 1 to 3 the means and the caps must hold as well. There the least possible may be a small number of
  * shards, so that a few more are a large figure: nothing is promised of the worst.
  * The tables have figures up to 200 nodes, where nothing is promised. Seeds are fixed, so a run always draws the same.
- *
- * MOVES_SEEDS is how often each number of nodes is drawn with each kind of names. tests/property/CMakeLists.txt sets
- * it: fewer when MESH_SANITIZE is set, where a ring takes longer. */
+ */
 #include <stdio.h>
 #include <string.h>
 
@@ -19,11 +17,8 @@
 
 #include "placement/ring.h"
 #include "property/random.h"
+#include "rounds.h"
 #include "unit/check.h"
-
-#ifndef MOVES_SEEDS
-#error "set by tests/property/CMakeLists.txt"
-#endif
 
 enum { SHARDS = 4096, POOL = 256, NODES_MAX = 201 };
 
@@ -193,7 +188,7 @@ static void few_shards_move_when_a_node_comes_or_goes(void **state)
 {
     (void)state;
     struct tally tallies[BANDS] = {{0}};
-    draw_all(MOVES_SEEDS, 1, tallies);
+    draw_all((unsigned)rounds_of(1, 10), 1, tallies);
     print_table("equal weights", tallies);
     const struct tally to16 = up_to(tallies, 16), to64 = up_to(tallies, 64);
     assert_true(to16.sum <= 1.05 * (double)to16.draws);
@@ -206,7 +201,7 @@ static void weights_move_little_more(void **state)
 {
     (void)state;
     struct tally tallies[BANDS] = {{0}};
-    draw_all((MOVES_SEEDS + 3) / 4, 3, tallies);
+    draw_all((unsigned)rounds_of(1, 3), 3, tallies);
     print_table("weights 1 to 3", tallies);
     const struct tally to16 = up_to(tallies, 16), to64 = up_to(tallies, 64);
     assert_true(to16.sum <= 1.05 * (double)to16.draws);

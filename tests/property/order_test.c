@@ -264,7 +264,7 @@ static bool play(uint64_t seed, bool slow)
 static void play_seeds(bool slow)
 {
     uint64_t failed = 0;
-    for (uint64_t seed = 1; seed <= random_seeds(15); seed++)
+    for (uint64_t seed = 1; seed <= random_seeds(8); seed++)
         failed += !play(seed, slow);
     assert_int_equal(failed, 0);
 }

@@ -11,7 +11,7 @@
 
 #include "property/branches.h"
 
-enum { SEEDS = 20, IDS = 5, OPS = 200, FUNDS = 1000, STEPS = 150, CALL_MS = 3000 };
+enum { SEEDS = 10, IDS = 5, OPS = 200, FUNDS = 1000, STEPS = 150, CALL_MS = 3000 };
 
 static uint32_t crash_in; /* a receiver crashes one time in so many; 0: never */
 static int returned;

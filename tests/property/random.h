@@ -6,6 +6,8 @@
 #include <stdint.h>
 #include <stdlib.h>
 
+#include "rounds.h"
+
 static inline uint64_t random_next(uint64_t *state)
 {
     uint64_t x = *state += 0x9e3779b97f4a7c15U;
@@ -20,17 +22,14 @@ static inline size_t random_below(uint64_t *state, size_t below)
     return (size_t)(random_next(state) % below);
 }
 
-/* How many seeds a test plays: so many, under the sanitizers a fifth of them, or SEEDS of the environment
- * (scripts/seeds.sh). */
+/* The number of seeds that a test plays: SEEDS of the environment, or else `usual` in the short form and 500 in the
+ * long one. Sanitizer builds play a fifth of the short form and a twentieth of the long one. */
 static inline uint64_t random_seeds(uint64_t usual)
 {
     const char *wanted = getenv("SEEDS");
     if (wanted != NULL)
         return strtoull(wanted, NULL, 10);
-#ifdef MESH_PERTURB
-    usual /= 5;
-#endif
-    return usual;
+    return (uint64_t)rounds_scaled((int)usual, 500, rounds_of(5, 20));
 }
 
 #endif

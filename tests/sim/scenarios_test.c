@@ -197,7 +197,7 @@ static void grants_collected_across_changing_cuts(void **state)
 static void a_death_while_two_states_cross(void **state)
 {
     (void)state;
-    for (uint32_t ms = 0; ms < 30; ms += (uint32_t)rounds_of(SIM_STEP_MS, 1)) {
+    for (uint32_t ms = 0; ms < 30; ms += (uint32_t)rounds_of(10, 1)) {
         struct sim *sim = scene(3, 2, 0, 0);
         cut_off(sim, 0, 1);
         wait_ms(sim, 2500);

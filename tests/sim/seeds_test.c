@@ -5,6 +5,11 @@
 #include "sim/sim.h"
 #include "unit/check.h"
 
+static uint64_t seed_count(int short_form, int long_form)
+{
+    return (uint64_t)rounds_scaled(short_form, long_form, 20);
+}
+
 static void add(struct sim_result *sum, const struct sim_result *r)
 {
     sum->events += r->events;
@@ -28,8 +33,9 @@ static void every_seed_keeps_the_promises(void **state)
 {
     (void)state;
     struct sim_result sum = {.events = 0};
+    const uint64_t seeds = seed_count(200, 2000);
     uint32_t broken = 0;
-    for (uint64_t seed = 1; seed <= SIM_SEEDS; seed++) {
+    for (uint64_t seed = 1; seed <= seeds; seed++) {
         const struct sim_options options = sim_varied(seed);
         struct sim *sim = sim_create(&options);
         sim_run(sim);
@@ -42,7 +48,7 @@ static void every_seed_keeps_the_promises(void **state)
     }
     printf("%d seeds: %llu events, %llu messages, %llu faults, %llu holds, %llu forced; %llu calls, %llu replies, "
            "%llu timeouts, %llu activations, %llu snapshots moved, %llu conflicts; broken: %u\n",
-           SIM_SEEDS, (unsigned long long)sum.events, (unsigned long long)sum.messages, (unsigned long long)sum.faults,
+           (int)seeds, (unsigned long long)sum.events, (unsigned long long)sum.messages, (unsigned long long)sum.faults,
            (unsigned long long)sum.holds, (unsigned long long)sum.forced, (unsigned long long)sum.calls,
            (unsigned long long)sum.replies, (unsigned long long)sum.timeouts, (unsigned long long)sum.activations,
            (unsigned long long)sum.parcels, (unsigned long long)sum.conflicts, broken);
@@ -55,7 +61,7 @@ static void every_seed_keeps_the_promises(void **state)
 static void joins_and_drains_fail_no_call(void **state)
 {
     (void)state;
-    for (uint64_t seed = 1; seed <= SIM_SEEDS / 20 + 1; seed++) {
+    for (uint64_t seed = 1; seed <= seed_count(20, 100); seed++) {
         struct sim_options options = sim_varied(seed);
         options.faults = SIM_JOIN | SIM_DRAIN;
         options.majority_of = 0;
@@ -77,7 +83,7 @@ static void joins_and_drains_fail_no_call(void **state)
 static void changes_in_a_rush_lose_nothing(void **state)
 {
     (void)state;
-    const uint64_t seeds = (uint64_t)rounds_of(SIM_SEEDS / 10, SIM_SEEDS * 5);
+    const uint64_t seeds = seed_count(40, 10000);
     uint64_t doubled = 0; /* runs in which a state came to a shard that was served */
     for (uint64_t seed = 1; seed <= seeds; seed++) {
         const struct sim_result r = sim_play(sim_rushed(seed));
@@ -91,7 +97,7 @@ static void changes_in_a_rush_lose_nothing(void **state)
 static void nor_do_faults_in_a_rush(void **state)
 {
     (void)state;
-    for (uint64_t seed = 1; seed <= (uint64_t)rounds_of(SIM_SEEDS / 20, SIM_SEEDS); seed++) {
+    for (uint64_t seed = 1; seed <= seed_count(20, 2000); seed++) {
         const struct sim_result r = sim_play(sim_stormy(seed));
         if (sim_broken(&r))
             fail_msg("seed %llu: %s", (unsigned long long)seed, r.first);
@@ -104,7 +110,7 @@ static void partial_partitions_serve_or_refuse(void **state)
 {
     (void)state;
     uint64_t replies = 0, refusals = 0;
-    for (uint64_t seed = 1; seed <= (uint64_t)rounds_of(SIM_SEEDS / 25 + 2, SIM_SEEDS); seed++) {
+    for (uint64_t seed = 1; seed <= seed_count(24, 2000); seed++) {
         const struct sim_options o = sim_with_cuts(seed);
         const struct sim_result r = sim_play(o);
         if (sim_broken(&r))
@@ -123,7 +129,7 @@ static void nodes_that_flapped_get_their_shards_back(void **state)
 {
     (void)state;
     uint32_t flapped = 0;
-    for (uint64_t seed = 1; seed <= SIM_SEEDS / 100 + 1; seed++) {
+    for (uint64_t seed = 1; seed <= seed_count(3, 21); seed++) {
         const struct sim_options options = sim_defaults(seed);
         struct sim *sim = sim_create(&options);
         sim_run(sim);
@@ -140,7 +146,7 @@ static void nodes_that_flapped_get_their_shards_back(void **state)
 static void beside_elixir_nodes_every_id_is_served(void **state)
 {
     (void)state;
-    for (uint64_t seed = 1; seed <= SIM_SEEDS / 250 + 1; seed++) {
+    for (uint64_t seed = 1; seed <= seed_count(2, 9); seed++) {
         const struct sim_options options = sim_with_elixir(seed, false);
         struct sim *sim = sim_create(&options);
         sim_run(sim);

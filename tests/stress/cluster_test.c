@@ -12,11 +12,7 @@
 #include <stdio.h>
 
 #include "base/perturb.h"
-
-#ifndef CLUSTER_SEEDS
-#define CLUSTER_SEEDS 2
-#define CLUSTER_ROUNDS 12
-#endif
+#include "rounds.h"
 
 enum { SHARDS = 64, IDS = 30, CALLERS = 3, SERVERS = 3 };
 
@@ -190,7 +186,7 @@ static void run_seed(uint64_t seed)
         loads[i] = (struct load){.node = w.client, .first = i};
         assert_int_equal(pthread_create(&threads[i], NULL, run_load, &loads[i]), 0);
     }
-    for (int round = 0; round < CLUSTER_ROUNDS; round++) {
+    for (int round = 0; round < rounds_scaled(20, 30, 2); round++) {
         await_calls(&loads[round % CALLERS], 20);
         change(&w);
         await_view(&w);
@@ -218,7 +214,7 @@ static void run_seed(uint64_t seed)
 static void test_nodes_come_and_go(void **state)
 {
     (void)state;
-    for (uint64_t seed = 1; seed <= CLUSTER_SEEDS; seed++)
+    for (uint64_t seed = 1; seed <= (uint64_t)rounds_scaled(3, 10, 5); seed++)
         run_seed(seed);
 }
 
@@ -279,7 +275,7 @@ static void test_a_shard_comes_back_to_a_busy_process(void **state)
     mesh_node *node = memnet_node(net, 0, "test", SHARDS);
     int64_t count = 0;
     memnet_await_held(node, SHARDS);
-    for (int round = 0; round < CLUSTER_ROUNDS; round++) {
+    for (int round = 0; round < rounds_scaled(20, 30, 2); round++) {
         perturb_seed((uint64_t)round + 1);
         count += leave_a_held_shard(node) + 1;
         assert_int_equal(act_number(node, "x", act_add, NULL), count);

@@ -10,10 +10,18 @@
 
 #include "base/perturb.h"
 #include "property/random.h"
+#include "rounds.h"
 #include "stress/mix.h"
 #include "workers.h"
 
-static struct errand errands[SENDERS][MIX_TURNS];
+enum { TURNS_MAX = 3000 };
+
+static struct errand errands[SENDERS][TURNS_MAX];
+
+static int mix_turns(void)
+{
+    return rounds_scaled(2000, TURNS_MAX, 2);
+}
 
 static uint32_t below(struct sender *s, uint32_t n)
 {
@@ -150,7 +158,7 @@ static void disturb(struct sender *s)
 
 static void run(struct sender *s)
 {
-    for (int turn = 0; turn < MIX_TURNS; turn++) {
+    for (int turn = 0; turn < mix_turns(); turn++) {
         send_one(s, &errands[s->index][turn]);
         disturb(s);
     }
@@ -227,7 +235,7 @@ static void check(struct world *w)
         sent += w->sender[i].sent;
         acknowledged += w->sender[i].acknowledged;
         assert_int_equal(w->sender[i].outcomes, w->sender[i].calls);
-        for (int turn = 0; turn < MIX_TURNS; turn++)
+        for (int turn = 0; turn < mix_turns(); turn++)
             assert_int_equal(atomic_load(&errands[i][turn].outcomes), errands[i][turn].awaits);
     }
     assert_int_equal(atomic_load(&w->unexpected), 0);
@@ -245,7 +253,7 @@ static void check(struct world *w)
 static void test_mix(void **state)
 {
     (void)state;
-    for (uint64_t seed = 1; seed <= MIX_SEEDS; seed++) {
+    for (uint64_t seed = 1; seed <= (uint64_t)rounds_scaled(2, 6, 2); seed++) {
         struct world *w = calloc(1, sizeof *w);
         assert_non_null(w);
         print_message("seed %d\n", (int)seed);

@@ -3,12 +3,13 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "rounds.h"
 #include "system/distribution/beam.h"
 #include "unit/join/nodes.h"
 
 #define C_NODE "c@127.0.0.1"
 
-enum { TERMS = 1000000, STEP = 50000 };
+enum { STEP = 25000 };
 
 /* Reads one scalar or one header, and writes it. */
 static int copy_piece(mesh_reader *r, mesh_buf *out)
@@ -123,13 +124,14 @@ static void terms_come_back_and_print_the_same(void **state)
     beam_expect(&beam, "Node.ping(:\"" C_NODE "\")", ":pong");
     beam_expect(&beam, "Code.require_file(\"" MESH_TESTS "/system/elixir/terms.exs\"); :ok", ":ok");
     beam_expect(&beam, "Terms.atoms({:mesh, :\"" C_NODE "\"}, :test)", "true");
-    for (int first = 0; first < TERMS; first += STEP) {
+    const int terms = rounds_of(STEP, 1000000);
+    for (int first = 0; first < terms; first += STEP) {
         char line[200], wanted[40];
         snprintf(line, sizeof line, "Terms.trip({:mesh, :\"" C_NODE "\"}, :test, %d, %d)", first, STEP);
         snprintf(wanted, sizeof wanted, "{:ok, %d}", STEP);
         beam_expect(&beam, line, wanted);
     }
-    print_message("%d terms travelled and were printed\n", TERMS);
+    print_message("%d terms travelled and were printed\n", terms);
     agent_stop(node);
     beam_stop(&beam);
     beam_end(epmd);

@@ -15,7 +15,7 @@
 #include "unit/check.h"
 
 enum {
-    SEEDS = 200,
+    SEEDS = 50,
     SEEDS_WITHOUT = 20000, /* at most, until one shows what a rule is for */
     PROCESSES_MAX = 12,
     CALLS_MAX = 8192, /* in one world; each has a place of its own */

@@ -7,9 +7,13 @@
 #include <unistd.h>
 
 #include "property/term/random_term.h"
+#include "rounds.h"
 #include "unit/check.h"
 
-enum { TERMS = 20000 };
+static uint64_t term_count(void)
+{
+    return (uint64_t)rounds_of(4000, 20000);
+}
 
 /* minor_version 2: atoms in UTF-8, as between nodes; the default of OTP 25 and older for files is Latin-1.
  * deterministic: maps in the order of their keys; from OTP 26 on, atom keys are otherwise in no fixed order. */
@@ -119,14 +123,14 @@ static mesh_bytes get_counted(const mesh_buf *from, size_t *at)
     return bytes;
 }
 
-/* Writes TERMS encoded terms to the file, from seeds. */
+/* Writes the encoded terms to the file, from seeds. */
 static void put_terms(const struct files *f, const struct random *kind, unsigned depth)
 {
     mesh_buf all, term, encoded;
     mesh_buf_init(&all);
     mesh_buf_init(&term);
     mesh_buf_init(&encoded);
-    for (uint64_t seed = 0; seed < TERMS; seed++) {
+    for (uint64_t seed = 0; seed < term_count(); seed++) {
         struct random r = *kind;
         r.state = seed;
         mesh_buf_clear(&term);
@@ -168,7 +172,7 @@ static void a_beam_gives_back_the_same_bytes(void **state)
     mesh_buf in, out;
     run_erl(&f, erl_program, 4, &in, &out);
     size_t at = 0, back_at = 0;
-    for (uint64_t seed = 0; seed < TERMS; seed++) {
+    for (uint64_t seed = 0; seed < term_count(); seed++) {
         mesh_bytes bytes = get_counted(&in, &at);
         mesh_bytes back = get_counted(&out, &back_at);
         mesh_term term;
@@ -188,10 +192,10 @@ static void compare_order(unsigned depth)
     struct files f;
     mesh_buf in, out;
     run_erl(&f, order_program, depth, &in, &out);
-    assert_int_equal(out.len, TERMS - 1);
+    assert_int_equal(out.len, term_count() - 1);
     mesh_term last = {NULL, 0, NULL};
     size_t at = 0;
-    for (uint64_t seed = 0; seed < TERMS; seed++) {
+    for (uint64_t seed = 0; seed < term_count(); seed++) {
         mesh_term term;
         char a[256], b[256];
         assert_int_equal(mesh_decode(get_counted(&in, &at), NULL, &term, NULL), MESH_OK);
@@ -240,7 +244,7 @@ static void elixir_prints_the_same_text(void **state)
     get_file(f.out, &out);
     size_t at = 0, back_at = 0;
     unsigned compared = 0;
-    for (uint64_t seed = 0; seed < TERMS; seed++) {
+    for (uint64_t seed = 0; seed < term_count(); seed++) {
         mesh_bytes bytes = get_counted(&in, &at);
         mesh_bytes printed = get_counted(&out, &back_at);
         mesh_term t;
@@ -254,7 +258,7 @@ static void elixir_prints_the_same_text(void **state)
             fail_msg("seed %lu: %s, but Elixir prints %.*s", (unsigned long)seed, (char *)text.data, (int)printed.len,
                      (const char *)printed.data);
     }
-    assert_true(compared > TERMS / 2);
+    assert_true(compared > term_count() / 2);
     mesh_buf_fini(&in);
     mesh_buf_fini(&out);
     mesh_buf_fini(&text);

@@ -2,9 +2,13 @@
 #include <stdlib.h>
 
 #include "property/term/random_term.h"
+#include "rounds.h"
 #include "unit/check.h"
 
-enum { TERMS = 100000 };
+static uint64_t term_count(void)
+{
+    return (uint64_t)rounds_scaled(10000, 100000, 2);
+}
 
 static void every_term_prints_parses_and_matches(void **state)
 {
@@ -14,7 +18,7 @@ static void every_term_prints_parses_and_matches(void **state)
     mesh_buf_init(&text);
     mesh_buf_init(&back);
     mesh_buf_init(&both);
-    for (uint64_t seed = 0; seed < TERMS; seed++) {
+    for (uint64_t seed = 0; seed < term_count(); seed++) {
         struct random r = {.state = seed, .text_only = seed % 4 != 0};
         mesh_buf_clear(&b);
         random_term(&r, 4, &b);
@@ -50,7 +54,7 @@ static void the_order_is_an_order(void **state)
     mesh_buf t[3];
     for (int i = 0; i < 3; i++)
         mesh_buf_init(&t[i]);
-    for (uint64_t seed = 0; seed < TERMS / 5; seed++) {
+    for (uint64_t seed = 0; seed < term_count() / 5; seed++) {
         struct random r = {.state = seed};
         for (int i = 0; i < 3; i++) {
             mesh_buf_clear(&t[i]);
@@ -87,7 +91,7 @@ static void changed_bytes_are_refused_or_make_another_term(void **state)
     mesh_buf_init(&b);
     mesh_buf_init(&text);
     unsigned refused = 0;
-    for (uint64_t seed = 0; seed < TERMS; seed++) {
+    for (uint64_t seed = 0; seed < term_count(); seed++) {
         struct random r = {.state = seed};
         mesh_buf_clear(&b);
         random_term(&r, 3, &b);
@@ -110,7 +114,7 @@ static void changed_bytes_are_refused_or_make_another_term(void **state)
         }
         free(copy);
     }
-    assert_true(refused > TERMS / 10);
+    assert_true(refused > term_count() / 10);
     mesh_buf_fini(&b);
     mesh_buf_fini(&text);
 }

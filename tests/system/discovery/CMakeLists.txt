@@ -4,7 +4,5 @@ mesh_test(system discovery_ask ask_io_test.c fake_epmd.c)
 mesh_test(system discovery_gossip gossip_io_test.c)
 mesh_test(system discovery_dns dns_io_test.c cut_dns.c dnsmasq.c)
 mesh_test(system discovery_beam beam_test.c RELEASE_ONLY)
-if(TARGET system_discovery_beam)
-    target_compile_definitions(system_discovery_beam PRIVATE
-        MESH_GOSSIP_ESCRIPT="${CMAKE_CURRENT_SOURCE_DIR}/gossip.escript")
-endif()
+target_compile_definitions(system_discovery_beam PRIVATE
+    MESH_GOSSIP_ESCRIPT="${CMAKE_CURRENT_SOURCE_DIR}/gossip.escript")

@@ -4,6 +4,6 @@ function(http_test name)
     target_link_libraries(unit_http_${name} PRIVATE mesh_http mesh_tested) # in this order: it is a user of the library
 endfunction()
 
-http_test(convert ../../property/term/random_term.c)
-http_test(head)
+http_test(convert ../../property/term/random_term.c ONE_THREAD)
+http_test(head ONE_THREAD)
 http_test(server ../store/fake.c)

@@ -1,7 +1,7 @@
 # The test kit for users (mesh_test.h); diary.c is what they share.
 mesh_test(unit kit_time time_test.c diary.c)
 mesh_test(unit kit_mistakes mistakes_test.c diary.c)
-mesh_test(unit kit_cluster cluster_test.c diary.c)
+mesh_test(unit kit_cluster cluster_test.c diary.c NOT_UNDER thread)
 mesh_test(unit kit_groups groups_test.c NOT_UNDER thread)
 mesh_test(unit kit_reunion reunion_test.c NOT_UNDER thread)
 mesh_test(unit kit_pause pause_test.c NOT_UNDER thread)

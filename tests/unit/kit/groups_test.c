@@ -8,16 +8,10 @@
 #include <mesh_test.h>
 
 #include "node/node.h"
+#include "rounds.h"
 #include "unit/check.h"
 
 enum { NODES = 4, LINKED_MS = 6000 };
-
-/* Subscribers for each node: 100,000 in all; under a sanitizer just more than are told at once. */
-#ifdef MESH_PERTURB
-enum { EACH = 600 };
-#else
-enum { EACH = 25000 };
-#endif
 
 static mesh_node *nodes[NODES];
 static int heard[NODES], crossed, last;
@@ -124,7 +118,9 @@ static void a_published_message_crosses_to_each_node_once(void **state)
 {
     char id[16];
     (void)state;
-    for (int i = 0; i < NODES * EACH; i++) {
+    /* Even the short form has more for each node than it notifies in one batch. */
+    const int subscribers = NODES * rounds_of(600, 25000);
+    for (int i = 0; i < subscribers; i++) {
         snprintf(id, sizeof id, "%d", i);
         ask(nodes[0], id, "{:hear, \"prices\"}");
         if (i % 1000 == 0) /* only so many casts may be under way */
@@ -134,14 +130,14 @@ static void a_published_message_crosses_to_each_node_once(void **state)
     mesh_test_settle();
     assert_int_equal(mesh_publishf(nodes[1], mesh_str("prices"), "~i", 1), MESH_OK);
     mesh_test_settle();
-    assert_int_equal(heard_by_all(), NODES * EACH);
+    assert_int_equal(heard_by_all(), subscribers);
     for (int i = 0; i < NODES; i++)
         assert_true(heard[i] > 0);
     assert_int_equal(crossed, NODES - 1);
     for (int i = 2; i <= 10; i++)
         assert_int_equal(mesh_publishf(nodes[1], mesh_str("prices"), "~i", i), MESH_OK);
     mesh_test_settle();
-    assert_int_equal(heard_by_all(), 10 * NODES * EACH);
+    assert_int_equal(heard_by_all(), 10 * subscribers);
     assert_int_equal(last, 10); /* each in its order */
     assert_int_equal(crossed, 10 * (NODES - 1));
 }
