@@ -112,7 +112,7 @@ static void dns_query_on_reply(void *context, int status, int timeouts, unsigned
     enum dns_reply_kind kind = dns_reply_read(message, q->question->type, &q->hosts);
     q->complete = kind != DNS_REPLY_TRUNCATED;
     if (kind == DNS_REPLY_BAD)
-        q->error = "The answer makes no sense";
+        q->error = "Malformed DNS reply";
 }
 
 static struct dns_socket **dns_query_find(struct dns_query *q, ares_socket_t fd)

@@ -12,7 +12,7 @@ _Static_assert(EPMD_HOSTS_MAX <= ROSTER_MAX, "a whole list fits into the table")
 int epmd_list_check(const mesh_epmd_list_options *o, struct discovery_reason *reason)
 {
     if (o->hosts == NULL || o->count == 0 || o->count > EPMD_HOSTS_MAX) {
-        discovery_explain(reason, "epmd: hosts: expected 1 to %u names of nodes, got %zu", EPMD_HOSTS_MAX,
+        discovery_explain(reason, "epmd: hosts: expected 1 to %u node names, got %zu", EPMD_HOSTS_MAX,
                           o->hosts != NULL ? o->count : 0);
         return MESH_EINVAL;
     }

@@ -79,7 +79,7 @@ int gossip_options_check(const mesh_gossip_options *o, struct gossip_addresses *
     }
     if (error == MESH_OK && o->secret != NULL && o->secret[0] == 0) {
         discovery_explain(reason,
-                          "gossip: secret: expected one character or more, got none (leave it out for plain packets)");
+                          "gossip: secret: expected at least one character, got none (leave it out for plain packets)");
         error = MESH_EINVAL;
     }
     if (error == MESH_OK)

@@ -87,14 +87,14 @@ static const char *hosts_file_read(struct hosts_file_reader *c, mesh_bytes hosts
         if (!hosts_file_take_host(c, &host))
             return "a host in single quotes, such as 'db1.example.com'.";
         if (!hosts_file_take_dot(c))
-            return "a dot behind the host, and a new line behind the dot";
+            return "a dot after the host, and whitespace after the dot";
         if (hosts_file_listed(hosts, *count, host))
             continue;
         if (*count == HOSTS_MAX)
             return "at most 128 hosts";
         hosts[(*count)++] = host;
     }
-    return *count == 0 ? "one host or more" : NULL;
+    return *count == 0 ? "at least one host" : NULL;
 }
 
 int hosts_file_parse(mesh_bytes text, mesh_bytes hosts[HOSTS_MAX], size_t *count, size_t *line, const char **expected)

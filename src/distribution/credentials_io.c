@@ -101,11 +101,11 @@ static int credentials_load(const struct credentials *c, SSL_CTX *context, struc
 {
     char *const *paths = c->paths;
     if (SSL_CTX_use_certificate_chain_file(context, paths[CREDENTIALS_CERT]) != 1)
-        return credentials_fail_openssl(error, paths[CREDENTIALS_CERT], "there is no certificate in it");
+        return credentials_fail_openssl(error, paths[CREDENTIALS_CERT], "no certificate found");
     if (SSL_CTX_use_PrivateKey_file(context, paths[CREDENTIALS_KEY], SSL_FILETYPE_PEM) != 1)
-        return credentials_fail_openssl(error, paths[CREDENTIALS_KEY], "there is no key in it");
+        return credentials_fail_openssl(error, paths[CREDENTIALS_KEY], "no private key found");
     if (SSL_CTX_load_verify_locations(context, paths[CREDENTIALS_CA], NULL) != 1)
-        return credentials_fail_openssl(error, paths[CREDENTIALS_CA], "there is no certificate in it");
+        return credentials_fail_openssl(error, paths[CREDENTIALS_CA], "no certificate found");
     return credentials_check(c, context, error);
 }
 
@@ -121,7 +121,7 @@ static int credentials_read_stamps(const struct credentials *c, struct credentia
         if (fd < 0 || fstat(fd, &s) != 0)
             rc = credentials_fail(error, c->paths[i], strerror(errno));
         else if (!S_ISREG(s.st_mode))
-            rc = credentials_fail(error, c->paths[i], "it is not a file");
+            rc = credentials_fail(error, c->paths[i], "not a regular file");
         else
             stamps[i] = (struct credentials_stamp){s.st_mtim, s.st_ctim, s.st_size, s.st_ino, s.st_dev};
         if (fd >= 0)

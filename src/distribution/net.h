@@ -35,23 +35,23 @@ struct worker;
 
 /* Why a link ended, or could not be made. */
 #define NET_REASONS(X)                                                                                                 \
-    X(STOPPING, "this node stops")                                                                                     \
+    X(STOPPING, "this node is stopping")                                                                               \
     /* established links */                                                                                            \
     X(DISCONNECTED, "disconnected on request")                                                                         \
-    X(CLOSED, "the peer has closed the connection")                                                                    \
+    X(CLOSED, "the peer closed the connection")                                                                        \
     X(BROKEN, "the connection broke")                                                                                  \
-    X(SILENT, "nothing has come from the peer for the time of ticks")                                                  \
-    X(REPLACED, "the peer has connected anew")                                                                         \
-    X(REFUSED, "the peer sent what is refused")                                                                        \
+    X(SILENT, "the peer was silent for too long")                                                                      \
+    X(REPLACED, "the peer reconnected with a new link")                                                                \
+    X(REFUSED, "the peer violated the protocol")                                                                       \
     /* dialling */                                                                                                     \
-    X(NAME, "not the name of another node, or not an allowed one")                                                     \
-    X(FULL, "too many handshakes are under way")                                                                       \
+    X(NAME, "invalid, local or disallowed node name")                                                                  \
+    X(FULL, "too many handshakes in progress")                                                                         \
     X(DESCRIPTORS, "this node has reached its limit of open files (ulimit -n, LimitNOFILE)")                           \
-    X(HOST, "its host is not known, or no epmd answers there")                                                         \
-    X(UNKNOWN, "the epmd of its host does not know it")                                                                \
-    X(UNREACHED, "nobody answers at its port")                                                                         \
-    X(HANDSHAKE, "the peer has ended the handshake; maybe the cookies differ")                                         \
-    X(TIMEOUT, "it took too long")
+    X(HOST, "unknown host, or its epmd is unreachable")                                                                \
+    X(UNKNOWN, "not registered with the epmd on its host")                                                             \
+    X(UNREACHED, "the peer's port is unreachable")                                                                     \
+    X(HANDSHAKE, "the peer closed the handshake; maybe the cookies differ")                                            \
+    X(TIMEOUT, "timed out")
 
 enum net_why {
 #define NET_WHY_ENUM(name, text) NET_##name,

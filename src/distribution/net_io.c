@@ -286,7 +286,7 @@ static int net_resolve_options(struct net_options *o, struct net_error *detail)
     if (!names_valid_node(mesh_str(o->name)))
         return net_fail(detail, MESH_EBADNAME, "name", "expected alive@host");
     if (o->cookie.len == 0)
-        return net_fail(detail, MESH_EINVAL, "cookie", "it is empty");
+        return net_fail(detail, MESH_EINVAL, "cookie", "must not be empty");
     if (!epmd_port(o->epmd_port, &o->epmd_port, &text))
         return net_fail(detail, MESH_EINVAL, "ERL_EPMD_PORT: expected 1 to 65535", text);
     if (o->ticktime_ms == 0)
@@ -324,7 +324,7 @@ static int net_read_credentials(const struct net_options *o, struct credentials 
     if (files.cert == NULL && files.key == NULL && files.ca == NULL)
         return MESH_OK;
     if (files.cert == NULL || files.key == NULL || files.ca == NULL)
-        return net_fail(detail, MESH_EINVAL, "TLS", "expected a certificate, its key, and who signs those of others");
+        return net_fail(detail, MESH_EINVAL, "TLS", "expected a certificate, its key and a CA certificate");
     const int error = credentials_create(&files, names_host(mesh_str(o->name)), out, &why);
     return error == MESH_OK ? MESH_OK : net_fail(detail, error, "TLS", why.text);
 }
@@ -383,9 +383,9 @@ static int net_explain(const struct net *net, int error, struct net_error *detai
         return net->refused;
     if (error == -EEXIST) {
         snprintf(subject, sizeof subject, "the name %s", net->options.name);
-        return net_fail(detail, MESH_EEXISTS, subject, "epmd knows another node of this name");
+        return net_fail(detail, MESH_EEXISTS, subject, "already registered with epmd by another node");
     }
-    snprintf(subject, sizeof subject, "cannot register at epmd, port %u", (unsigned)net->options.epmd_port);
+    snprintf(subject, sizeof subject, "cannot register with epmd, port %u", (unsigned)net->options.epmd_port);
     return net_fail(detail, MESH_ESYSTEM, subject, descriptors_explain(error).text);
 }
 

@@ -5,55 +5,55 @@
 
 #define REFUSALS(X)                                                                                                    \
     /* any message */                                                                                                  \
-    X(MEMORY, "memory was refused for what the peer sent")                                                             \
-    X(TIMEOUT, "it took too long")                                                                                     \
-    X(LENGTH, "a length out of range")                                                                                 \
-    X(UNEXPECTED, "a message that does not belong here")                                                               \
-    X(MALFORMED, "a message whose fields do not fit")                                                                  \
+    X(MEMORY, "out of memory for the peer's data")                                                                     \
+    X(TIMEOUT, "timed out")                                                                                            \
+    X(LENGTH, "length out of range")                                                                                   \
+    X(UNEXPECTED, "unexpected message")                                                                                \
+    X(MALFORMED, "malformed message")                                                                                  \
     /* handshake */                                                                                                    \
-    X(OLD_HANDSHAKE, "the handshake of OTP 22 and older")                                                              \
-    X(NAME, "not a node name")                                                                                         \
-    X(OTHER_NAME, "another node answered than was dialled")                                                            \
+    X(OLD_HANDSHAKE, "unsupported handshake of OTP 22 or older")                                                       \
+    X(NAME, "invalid node name")                                                                                       \
+    X(OTHER_NAME, "a node with a different name answered")                                                             \
     X(FORBIDDEN, "the configuration does not allow this name")                                                         \
-    X(FLAGS, "the peer lacks flags that are mandatory")                                                                \
-    X(STATUS, "an unknown status")                                                                                     \
-    X(PEER_NOK, "the peer's own attempt goes first")                                                                   \
+    X(FLAGS, "the peer lacks mandatory distribution flags")                                                            \
+    X(STATUS, "unknown handshake status")                                                                              \
+    X(PEER_NOK, "superseded by the peer's connection attempt")                                                         \
     X(PEER_NOT_ALLOWED, "the peer does not allow this node")                                                           \
-    X(PEER_GAVE_UP, "the peer has given this attempt up")                                                              \
-    X(SUPERSEDED, "another connection to this peer goes first")                                                        \
-    X(REFLECTED, "the peer asks what this node has asked itself")                                                      \
+    X(PEER_GAVE_UP, "the peer abandoned this attempt")                                                                 \
+    X(SUPERSEDED, "superseded by another connection to this peer")                                                     \
+    X(REFLECTED, "the peer reflected this node's challenge")                                                           \
     X(DIGEST, "the cookies differ")                                                                                    \
-    X(NO_MD5, "OpenSSL computes no MD5 here, which the handshake needs")                                               \
+    X(NO_MD5, "the handshake needs MD5, which OpenSSL does not provide")                                               \
     /* TLS */                                                                                                          \
-    X(NO_TLS, "the peer speaks no TLS, and this node speaks nothing else")                                             \
-    X(NO_OWN_TLS, "the peer speaks TLS, for which this node has no certificate")                                       \
+    X(NO_TLS, "this node requires TLS, but the peer does not use it")                                                  \
+    X(NO_OWN_TLS, "the peer requires TLS, but this node has no certificate")                                           \
     X(TLS, "TLS failed")                                                                                               \
-    X(TLS_ENDED, "the peer has ended the TLS handshake: it speaks no TLS, or refuses this node")                       \
-    X(NO_CERTIFICATE, "the peer shows no certificate")                                                                 \
-    X(CERTIFICATE, "the certificate of the peer is not valid for this")                                                \
-    X(CERTIFICATE_AUTHORITY, "the certificate of the peer is signed by no authority that this node knows")             \
-    X(CERTIFICATE_TIME, "the certificate of the peer has expired, or is not valid yet")                                \
-    X(CERTIFICATE_HOST, "the certificate of the peer is not for the host in its name")                                 \
-    X(OWN_CERTIFICATE, "the peer refuses the certificate of this node")                                                \
+    X(TLS_ENDED, "the peer closed the TLS handshake: it does not use TLS, or rejects this node")                       \
+    X(NO_CERTIFICATE, "the peer sent no certificate")                                                                  \
+    X(CERTIFICATE, "the peer's certificate is invalid")                                                                \
+    X(CERTIFICATE_AUTHORITY, "the peer's certificate is not signed by a trusted CA")                                   \
+    X(CERTIFICATE_TIME, "the peer's certificate has expired or is not yet valid")                                      \
+    X(CERTIFICATE_HOST, "the peer's certificate does not match the host in its name")                                  \
+    X(OWN_CERTIFICATE, "the peer rejected this node's certificate")                                                    \
     /* packets */                                                                                                      \
-    X(HEADER, "an unknown packet header")                                                                              \
-    X(ATOM_CACHE, "an atom cache that was not negotiated")                                                             \
-    X(ATOM_UNKNOWN, "a reference to an atom that was never defined")                                                   \
-    X(ATOM_TEXT, "an atom that is not UTF-8, or too long")                                                             \
-    X(FRAGMENT, "a fragment out of order")                                                                             \
-    X(TOO_BIG, "a message over max_message")                                                                           \
+    X(HEADER, "unknown packet header")                                                                                 \
+    X(ATOM_CACHE, "atom cache used without negotiation")                                                               \
+    X(ATOM_UNKNOWN, "reference to an undefined cached atom")                                                           \
+    X(ATOM_TEXT, "atom is too long or not UTF-8")                                                                      \
+    X(FRAGMENT, "fragment out of order")                                                                               \
+    X(TOO_BIG, "message exceeds max_message")                                                                          \
     X(UNFINISHED, "too many unfinished messages")                                                                      \
     /* control messages */                                                                                             \
-    X(TERM_LIMITS, "a term with too many elements or levels")                                                          \
-    X(TERM, "an undecodable term")                                                                                     \
-    X(OPERATION, "an unknown operation")                                                                               \
-    X(SHAPE, "an operation with wrong arguments")                                                                      \
-    X(NOT_OF_PEER, "a process of another node than the peer")                                                          \
-    X(NO_MESSAGE, "an operation without its message")                                                                  \
-    X(EXTRA_MESSAGE, "a message behind an operation that has none")                                                    \
+    X(TERM_LIMITS, "term has too many elements or levels")                                                             \
+    X(TERM, "malformed term")                                                                                          \
+    X(OPERATION, "unknown control operation")                                                                          \
+    X(SHAPE, "control operation has invalid arguments")                                                                \
+    X(NOT_OF_PEER, "sender is not a process of the peer")                                                              \
+    X(NO_MESSAGE, "control operation lacks its message")                                                               \
+    X(EXTRA_MESSAGE, "control operation has an unexpected message")                                                    \
     /* epmd */                                                                                                         \
-    X(REMOTE, "a request that is allowed from this machine only")                                                      \
-    X(FULL, "the table is full")
+    X(REMOTE, "request is allowed only from this machine")                                                             \
+    X(FULL, "epmd's table is full")
 
 enum refusal {
     REFUSAL_NONE = 0,

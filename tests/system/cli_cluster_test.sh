@@ -167,9 +167,9 @@ run 1 "$program" nodes --cookie other
 has_error '^mesh nodes: epmd knows no node on this machine .* with this cookie; it knows a b c; --node names one$'
 has_error '^Check --cookie'
 run 1 "$program" nodes --node d@127.0.0.1
-has_error '^mesh nodes: cannot connect to d@127\.0\.0\.1: the epmd of its host does not know it$'
+has_error '^mesh nodes: cannot connect to d@127\.0\.0\.1: not registered with the epmd on its host$'
 run 1 "$program" nodes --node a@localhost
-has_error '^mesh nodes: cannot connect to a@localhost: another node answered than was dialled$'
+has_error '^mesh nodes: cannot connect to a@localhost: a node with a different name answered$'
 run 2 "$program" nodes --node 'a b'
 has_error '^mesh nodes: --node: expected '
 run 2 "$program" nodes --no-epmd --port 9000

@@ -58,8 +58,8 @@ await grep -q 'is ready; connected to 1 nodes' b.out
 # Who has none is told, and so is the other.
 "$program" run --name c@127.0.0.1 --connect a@127.0.0.1 >c.out 2>c.err &
 pids="$pids $!"
-await grep -q 'peer=a@127.0.0.1 why="the peer speaks TLS, for which this node has no certificate"' c.err
-await grep -q 'peer="127.0.0.1" why="the peer speaks no TLS, and this node speaks nothing else"' a.err
+await grep -q 'peer=a@127.0.0.1 why="the peer requires TLS, but this node has no certificate"' c.err
+await grep -q 'peer="127.0.0.1" why="this node requires TLS, but the peer does not use it"' a.err
 
 # Verbs ask in the same way; without the files they are told why they cannot.
 run 0 "$program" nodes --config made/mesh.yml
@@ -67,7 +67,7 @@ has '^b@127\.0\.0\.1 +c +up '
 run 0 "$program" nodes --node b@127.0.0.1 --tls-cert made/127.0.0.1.pem --tls-key made/127.0.0.1.key --tls-ca made/ca.pem
 has '^a@127\.0\.0\.1 +c +up '
 run 1 "$program" nodes --node a@127.0.0.1
-has_error 'cannot connect to a@127\.0\.0\.1: the peer speaks TLS, for which this node has no certificate'
+has_error 'cannot connect to a@127\.0\.0\.1: the peer requires TLS, but this node has no certificate'
 
 # So does each that has --node.
 for verb in $("$program" --help | sed -n 's/^  \([a-z-]*\)  .*/\1/p'); do

@@ -201,7 +201,7 @@ static void the_hosts_file_is_that_of_the_folder_or_else_of_home(void **state)
     expect_node("peer@127.0.0.1");
     write_file(".hosts.erlang", "'a'.\nb\n");
     refuses(&s, &discovery_erlang_hosts, &(mesh_erlang_hosts_options){0}, MESH_EINVAL,
-            "erlang_hosts: .hosts.erlang:3: expected a dot behind the host, and a new line behind the dot");
+            "erlang_hosts: .hosts.erlang:3: expected a dot after the host, and whitespace after the dot");
     refuses(&s, &discovery_erlang_hosts, &(mesh_erlang_hosts_options){.file = "other"}, MESH_ESYSTEM,
             "erlang_hosts: other: No such file or directory");
     refuses(&s, &discovery_erlang_hosts, &(mesh_erlang_hosts_options){.file = "."}, MESH_ESYSTEM,

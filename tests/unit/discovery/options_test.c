@@ -64,7 +64,7 @@ static void gossip_options_are_judged(void **state)
     refused(s, GOSSIP(.multicast_ttl = 256), "gossip: multicast_ttl: expected 1 to 255, got 256");
     refused(s, GOSSIP(.per_second = 10001), "gossip: per_second: expected 1 to 10000, got 10001");
     refused(s, GOSSIP(.secret = ""),
-            "gossip: secret: expected one character or more, got none (leave it out for plain packets)");
+            "gossip: secret: expected at least one character, got none (leave it out for plain packets)");
     refused(s, GOSSIP(.multicast_addr = "10.0.0.1"),
             "gossip: multicast_addr: expected a group, 224.0.0.0 to 239.255.255.255, got \"10.0.0.1\"");
     refused(s, GOSSIP(.broadcast_only = true),
@@ -97,9 +97,9 @@ static void epmd_options_are_judged(void **state)
     const struct discovery_strategy *s = &discovery_epmd;
     static const char *const good[] = {"a@127.0.0.1", "b@127.0.0.1"}, *const bad[] = {"a@127.0.0.1", "127.0.0.1"};
     accepted(s, &(mesh_epmd_list_options){.hosts = good, .count = 2});
-    refused(s, &(mesh_epmd_list_options){0}, "epmd: hosts: expected 1 to 1024 names of nodes, got 0");
+    refused(s, &(mesh_epmd_list_options){0}, "epmd: hosts: expected 1 to 1024 node names, got 0");
     refused(s, &(mesh_epmd_list_options){.hosts = good, .count = 1025},
-            "epmd: hosts: expected 1 to 1024 names of nodes, got 1025");
+            "epmd: hosts: expected 1 to 1024 node names, got 1025");
     refused(s, &(mesh_epmd_list_options){.hosts = bad, .count = 2},
             "epmd: hosts: expected names such as game@127.0.0.1, got \"127.0.0.1\" (number 2)");
     refused(s, &(mesh_epmd_list_options){.hosts = good, .count = 2, .timeout_ms = 9},

@@ -218,7 +218,7 @@ static void wrong_files_are_named(void **state)
 {
     (void)state;
     assert_no_start("none.pem", "one.key", "ca.pem", "none.pem: No such file");
-    assert_no_start("one.pem", "one.key", "", "/: it is not a file");
+    assert_no_start("one.pem", "one.key", "", "/: not a regular file");
     assert_no_start("one.pem", "other.key", "ca.pem", "other.key: key values mismatch");
     assert_no_start("one.key", "one.key", "ca.pem", "one.key: no start line");
     assert_no_start("one.pem", "one.pem", "ca.pem", "one.pem: ");
