@@ -16,7 +16,6 @@ mesh_sources(
     hosts_file.c
     node_name.c
     options.c
-    reason.c
     roster.c
     schedule.c
     source.c

@@ -1,7 +1,20 @@
 /* Option checks and error formatting shared by the discovery strategies. */
+#include <stdarg.h>
+#include <stdio.h>
+
 #include <mesh/error.h>
 
 #include "discovery/options.h"
+
+void discovery_explain(struct discovery_reason *reason, const char *format, ...)
+{
+    va_list arguments;
+    if (reason == NULL)
+        return;
+    va_start(arguments, format);
+    vsnprintf(reason->text, sizeof reason->text, format, arguments);
+    va_end(arguments);
+}
 
 int discovery_check_timing(const char *strategy, const char *interval, uint32_t interval_ms, uint32_t per_second,
                            struct discovery_reason *reason)

@@ -10,9 +10,15 @@
 #include <mesh/discovery.h>
 
 #include "discovery/env.h"
-#include "discovery/reason.h"
 
 #define EPMD_HOSTS_MAX 1024u
+
+struct discovery_reason {
+    char text[256]; /* a human-readable error, truncated if necessary */
+};
+
+/* Formats an error like printf. Does nothing if reason is NULL. */
+void discovery_explain(struct discovery_reason *reason, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
 /* Validates an interval and a rate. On MESH_EINVAL, *reason names the strategy and the option; `interval` is the
  * strategy's name for its interval option. */

@@ -14,7 +14,7 @@
 #define DISCOVERY_STRATEGY_H
 
 #include "discovery/env.h"
-#include "discovery/reason.h"
+#include "discovery/options.h"
 
 struct discovery;
 

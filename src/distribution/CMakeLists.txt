@@ -28,7 +28,6 @@ mesh_sources(
     outbox_sent.c
     peers.c
     read_delay.c
-    refusal.c
     socket_io.c
     tls_io.c
     truncated.c)
