@@ -1,7 +1,8 @@
-/* Cached atoms. The first byte says which way:
- * even: any packets, several for one cache, read at once and byte by byte: the same messages, the same refusal.
- * odd: any bytes as the terms of messages, each behind its u16 length, the first one cut into fragments that take turns
- * with the others: what is sent has to be read, byte for byte. What are no terms are only sent. */
+/* Fuzz target for the atom cache. The first byte selects the direction:
+ * - Even: the input is packets for one cache. Reading them at once and byte by byte must give the same messages and the
+ *   same refusal.
+ * - Odd: the input is message terms, each with a u16 length. The first is fragmented and interleaved with the others.
+ *   The receiver must get the same bytes; invalid terms are only encoded. */
 #include <stdlib.h>
 #include <string.h>
 

@@ -1,5 +1,5 @@
-/* Any body of a packet: what is accepted is written, with all flags and with few, and has to read the same again. What
- * is left of any body that was cut off is mended, and read or refused. */
+/* Fuzz target for control messages. An accepted body is encoded with all flags and with few, and must parse to the same
+ * message. The input is also repaired as a truncated message, and then parsed or refused. */
 #include <stdlib.h>
 
 #include "distribution/control.h"
@@ -28,14 +28,14 @@ static void write_and_read(const struct control *c, mesh_bytes peer, const mesh_
     mesh_buf_fini(&out);
 }
 
-static void mend_and_read(mesh_bytes stump, mesh_bytes peer, const mesh_limits *limits)
+static void repair_and_read(mesh_bytes prefix, mesh_bytes peer, const mesh_limits *limits)
 {
     enum { ATOMS_MAX = 8 * 64 };
     mesh_buf out;
     struct control c;
     mesh_buf_init(&out);
-    if (truncated_repair(stump, "toobig", &out) == MESH_OK) {
-        if (out.len > stump.len + (size_t)ATOMS_MAX * sizeof "\0toobig")
+    if (truncated_repair(prefix, "toobig", &out) == MESH_OK) {
+        if (out.len > prefix.len + (size_t)ATOMS_MAX * sizeof "\0toobig")
             abort();
         (void)control_read(mesh_buf_bytes(&out), peer, limits, &c);
     }
@@ -48,7 +48,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     const mesh_limits small = {.bytes = 1 << 16, .depth = 64, .elements = 1 << 12};
     const mesh_limits larger = {.bytes = 1 << 18, .depth = 65, .elements = 1 << 13};
     struct control c;
-    mend_and_read((mesh_bytes){data, size}, peer, &small);
+    repair_and_read((mesh_bytes){data, size}, peer, &small);
     if (control_read((mesh_bytes){data, size}, peer, &small, &c) != REFUSAL_NONE)
         return 0;
     write_and_read(&c, peer, &larger, DIST_OFFERED | DIST_MESH);

@@ -1,6 +1,6 @@
-/* Any packets, read at once and byte by byte: the same messages have to come out, the same be skipped, and the same
- * refusal. They may begin with the opening of a connection between C nodes, and have then what these say about their
- * links; or with a packet of a node without fragments. */
+/* Fuzz target for packet framing. Reading the input at once and byte by byte must deliver and skip the same messages,
+ * and give the same refusal. If the input starts with a link request, the link is resumable; if it starts with a packet
+ * of type 112, the peer lacks fragments. */
 #include <stdlib.h>
 
 #include "distribution/frame.h"
@@ -22,14 +22,14 @@ static uint64_t add(uint64_t hash, mesh_bytes bytes)
     return (hash ^ bytes.len) * UINT64_C(0x100000001B3);
 }
 
-static struct result read_all(const uint8_t *data, size_t size, size_t portion, bool lasts, bool plain)
+static struct result read_all(const uint8_t *data, size_t size, size_t portion, bool resumable, bool plain)
 {
     const struct frame_limits limits = {
         .max_message = (size_t)3 * FRAME_PIECE_BYTES, .unfinished = 3, .unfinished_bytes = 4096};
     struct result r = {0, 0, 0, REFUSAL_NONE};
     struct frame_reader reader;
     frame_reader_init(&reader, &limits);
-    reader.lasts = lasts;
+    reader.resumable = resumable;
     reader.plain = plain;
     for (size_t at = 0; at < size && !r.why; at += portion) {
         mesh_bytes in = {data + at, size - at < portion ? size - at : portion};
@@ -63,14 +63,14 @@ static struct result read_all(const uint8_t *data, size_t size, size_t portion, 
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct link_request opening;
+    struct link_request request;
     mesh_bytes in = {data, size};
-    const bool lasts = link_request_read(&in, &opening) == LINK_REQUEST_READ;
+    const bool resumable = link_request_read(&in, &request) == LINK_REQUEST_READ;
     data = in.data;
     size = in.len;
-    const bool plain = !lasts && size > 4 && data[4] == 112;
-    struct result whole = read_all(data, size, size + 1, lasts, plain);
-    struct result drip = read_all(data, size, 1, lasts, plain);
+    const bool plain = !resumable && size > 4 && data[4] == 112;
+    struct result whole = read_all(data, size, size + 1, resumable, plain);
+    struct result drip = read_all(data, size, 1, resumable, plain);
     if (whole.hash != drip.hash || whole.messages != drip.messages || whole.ticks != drip.ticks ||
         whole.why != drip.why)
         abort();

@@ -1,5 +1,5 @@
-/* Any peer: the first byte chooses our role and answers, the rest is what it says, in two portions. The node and its
- * challenge are those of the recorded exchanges, so that the kept inputs get through to the end. */
+/* Fuzz target for the handshake. The first byte selects this node's role and decisions; the rest is the peer's input,
+ * fed in two parts. Name and challenge match the recorded exchanges, so the corpus reaches the end. */
 #include <stdlib.h>
 
 #include "distribution/flags.h"

@@ -1,5 +1,5 @@
-/* Any DNS server: what it answers, read as each type of records and put into the source, which lists what is a node's
- * name. */
+/* Fuzz target for DNS replies. The input is parsed as each record type and fed to the DNS discovery source, which lists
+ * the valid node names. */
 #include <stdlib.h>
 #include <string.h>
 

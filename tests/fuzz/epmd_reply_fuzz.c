@@ -1,5 +1,4 @@
-/* Any epmd: what it answers, read as each of the replies. A name that is found, written as a line again, is read as the
- * same. */
+/* Fuzz target for epmd replies. The input is parsed as each kind of reply, and every name found must round-trip. */
 #include <stdlib.h>
 
 #include "distribution/epmd.h"

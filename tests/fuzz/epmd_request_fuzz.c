@@ -1,4 +1,4 @@
-/* Any client of our epmd: what it says, in two portions, from this machine or from another. */
+/* Fuzz target for the embedded epmd server. The input is a local or remote client's request, fed in two parts. */
 #include <stdlib.h>
 
 #include "distribution/epmd_server.h"

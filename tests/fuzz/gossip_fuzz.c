@@ -1,6 +1,6 @@
-/* Any datagrams for a node that gossips without a secret. The input is a row of them, each behind a byte for the time
- * that passes before it (in 100 ms) and two for its length. A name that is reported is a sound one, the table stays
- * within its bounds, and what is accepted is what we would send for that name, or an older form of it. */
+/* Fuzz target for gossip without a secret. The input is a series of datagrams, each preceded by a delay (one byte, in
+ * 100 ms) and a two-byte length. Reported names must be valid, the roster must stay bounded, and an accepted packet
+ * must be Mesh's encoding of that name or an older form of it. */
 #include <stdlib.h>
 
 #include <mesh/error.h>

@@ -1,5 +1,5 @@
-/* Any datagram for a node that gossips with a secret, twice: as it is, and sealed under the secret first, so that what
- * is behind the cipher is reached too. */
+/* Fuzz target for gossip with a secret. The input is decoded as it is, and again after encrypting it, so that the
+ * parser behind the cipher is reached too. */
 #include <stdlib.h>
 
 #include <openssl/err.h>

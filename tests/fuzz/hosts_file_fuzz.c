@@ -1,5 +1,5 @@
-/* Any text in the place of .hosts.erlang: hosts that are sound and all different, or a line that exists. Hosts written
- * in quotes again are read as the same. */
+/* Fuzz target for the .hosts.erlang parser. It must return valid, distinct hosts, or an error on an existing line. The
+ * hosts must round-trip when quoted. */
 #include <stdio.h>
 #include <stdlib.h>
 

@@ -1,4 +1,4 @@
-# Discovery: the pure parts, on a logical clock. What needs sockets is in tests/system/discovery/.
+# State machines and codecs, on a logical clock. Tests with sockets are in tests/system/discovery/.
 mesh_test(unit discovery_node_name node_name_test.c ONE_THREAD)
 mesh_test(unit discovery_roster roster_test.c ONE_THREAD)
 mesh_test(unit discovery_gossip_codec gossip_codec_test.c ONE_THREAD)

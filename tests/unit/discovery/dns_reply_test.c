@@ -1,4 +1,4 @@
-/* Answers of a DNS server, as recorded from dnsmasq (the inputs that the fuzz target starts from), whole and broken. */
+/* Tests of the DNS reply parser, with intact and corrupted replies recorded from dnsmasq (also the fuzzer's seeds). */
 #include <stdio.h>
 #include <string.h>
 
@@ -41,7 +41,7 @@ static void reads(const struct reply *r, enum dns_type type, enum dns_reply_kind
     mesh_buf_fini(&hosts);
 }
 
-static void names_addresses_and_services(void **state)
+static void extracts_addresses_and_services(void **state)
 {
     (void)state;
     struct reply a = recorded("a"), aaaa = recorded("aaaa"), alias = recorded("alias"), srv = recorded("srv");
@@ -51,14 +51,14 @@ static void names_addresses_and_services(void **state)
     reads(&srv, DNS_SRV, DNS_REPLY_COMPLETE, "game-1.game.prod.svc.cluster.local game-0.game.prod.svc.cluster.local");
 }
 
-static void says_what_is_cut(void **state)
+static void reports_truncation(void **state)
 {
     (void)state;
     struct reply cut = recorded("cut");
     reads(&cut, DNS_A, DNS_REPLY_TRUNCATED, "127.0.0.2 127.0.0.3");
 }
 
-static void has_nothing_of_another_type(void **state)
+static void ignores_records_of_another_type(void **state)
 {
     (void)state;
     struct reply a = recorded("a"), none = recorded("none"), nodata = recorded("nodata");
@@ -93,9 +93,9 @@ static void a_broken_reply_is_refused(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(names_addresses_and_services),
-        cmocka_unit_test(says_what_is_cut),
-        cmocka_unit_test(has_nothing_of_another_type),
+        cmocka_unit_test(extracts_addresses_and_services),
+        cmocka_unit_test(reports_truncation),
+        cmocka_unit_test(ignores_records_of_another_type),
         cmocka_unit_test(a_broken_reply_is_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,5 +1,4 @@
-/* The packets of gossip: those of a real BEAM, every truncation and every one-byte change of them, and what an enemy
- * would send. */
+/* Tests of the gossip codec: packets from a real BEAM, every truncation and one-byte change, and hostile input. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -75,7 +74,7 @@ static void packets_of_a_beam_are_read(void **state)
 }
 
 /* OTP 26 and later send what we send; so that packet is equal byte for byte, with the same IV if there is a secret. */
-static void we_send_what_a_new_beam_sends(void **state)
+static void encoding_matches_a_recent_beam(void **state)
 {
     (void)state;
     static const uint8_t new_atom[] = "\x77\x04node";
@@ -231,7 +230,7 @@ static const struct sample samples[] = {
     SAMPLE("Latin-1 in UTF-8's place", GOSSIP_BADNAME, "heartbeat::\x83\x74\0\0\0\1\x77\4node\x77\3\xFC@h"),
 };
 
-static void samples_are_judged(void **state)
+static void samples_are_classified(void **state)
 {
     (void)state;
     struct gossip_codec c;
@@ -262,7 +261,7 @@ static size_t seal(const char *secret, const void *plain, size_t len, bool paddi
     return GOSSIP_IV_BYTES + (size_t)n + (size_t)last;
 }
 
-static void sealed_samples_are_judged_as_plain_ones(void **state)
+static void encrypted_samples_are_classified_like_plain_ones(void **state)
 {
     (void)state;
     struct gossip_codec c;
@@ -337,12 +336,12 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(packets_of_a_beam_are_read),
-        cmocka_unit_test(we_send_what_a_new_beam_sends),
+        cmocka_unit_test(encoding_matches_a_recent_beam),
         cmocka_unit_test(every_truncation_is_ignored),
         cmocka_unit_test(every_one_byte_change_of_a_plain_packet_changes_the_name_or_is_ignored),
         cmocka_unit_test(every_one_byte_change_of_the_iv_is_ignored),
-        cmocka_unit_test(samples_are_judged),
-        cmocka_unit_test(sealed_samples_are_judged_as_plain_ones),
+        cmocka_unit_test(samples_are_classified),
+        cmocka_unit_test(encrypted_samples_are_classified_like_plain_ones),
         cmocka_unit_test(bad_padding_another_secret_and_plain_packets_are_ignored),
         cmocka_unit_test(packets_are_as_long_as_the_longest_name_needs_and_no_longer),
     };

@@ -1,4 +1,4 @@
-/* .hosts.erlang: what Erlang's own reader takes, and where it is told that something is wrong. */
+/* Tests of the .hosts.erlang parser: the syntax that Erlang accepts, and the line numbers of errors. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -46,7 +46,7 @@ static void hosts_are_atoms_with_a_dot(void **state)
     reads("a.\na.\n'a'.\n", "a ");
 }
 
-static void what_is_wrong_is_told_with_its_line(void **state)
+static void errors_report_their_line(void **state)
 {
     (void)state;
     refuses("", 1);
@@ -140,7 +140,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(hosts_are_atoms_with_a_dot),
-        cmocka_unit_test(what_is_wrong_is_told_with_its_line),
+        cmocka_unit_test(errors_report_their_line),
         cmocka_unit_test(hosts_and_files_are_bounded),
         cmocka_unit_test(every_truncation_and_one_byte_change_is_read_or_refused),
     };

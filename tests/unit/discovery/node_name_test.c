@@ -1,4 +1,4 @@
-/* Names of nodes: what may be one, and every way of not being one. */
+/* Tests of node name validation. */
 #include <string.h>
 
 #include "discovery/node_name.h"
@@ -9,7 +9,7 @@ static bool valid(const char *name)
     return node_name_valid(mesh_str(name));
 }
 
-static void names_as_erlang_has_them_are_valid(void **state)
+static void erlang_node_names_are_valid(void **state)
 {
     (void)state;
     assert_true(valid("a@127.0.0.1"));
@@ -20,7 +20,7 @@ static void names_as_erlang_has_them_are_valid(void **state)
     assert_string_equal(node_name_host("a@127.0.0.1"), "127.0.0.1");
 }
 
-static void exactly_one_at_with_something_on_both_sides(void **state)
+static void requires_one_at_sign_between_two_parts(void **state)
 {
     (void)state;
     assert_false(valid(""));
@@ -34,7 +34,7 @@ static void exactly_one_at_with_something_on_both_sides(void **state)
     assert_false(node_name_valid((mesh_bytes){NULL, 0}));
 }
 
-static void control_characters_and_space_have_no_place(void **state)
+static void control_characters_and_spaces_are_rejected(void **state)
 {
     (void)state;
     char name[] = "a?@host";
@@ -48,7 +48,7 @@ static void control_characters_and_space_have_no_place(void **state)
     assert_false(valid("a\xE2\x80\xA8@host")); /* U+2028 */
 }
 
-static void only_sound_utf_8(void **state)
+static void requires_valid_utf_8(void **state)
 {
     (void)state;
     assert_false(valid("a\xC3@host"));         /* cut */
@@ -70,10 +70,10 @@ static void at_most_255_bytes(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(names_as_erlang_has_them_are_valid),
-        cmocka_unit_test(exactly_one_at_with_something_on_both_sides),
-        cmocka_unit_test(control_characters_and_space_have_no_place),
-        cmocka_unit_test(only_sound_utf_8),
+        cmocka_unit_test(erlang_node_names_are_valid),
+        cmocka_unit_test(requires_one_at_sign_between_two_parts),
+        cmocka_unit_test(control_characters_and_spaces_are_rejected),
+        cmocka_unit_test(requires_valid_utf_8),
         cmocka_unit_test(at_most_255_bytes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

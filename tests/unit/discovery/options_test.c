@@ -1,4 +1,4 @@
-/* Options: what is accepted, and that a refusal names the option and what was expected. */
+/* Tests of discovery options: valid ones are accepted, and an error names the option and the expected value. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -52,7 +52,7 @@ static void gossip_has_the_defaults_of_libcluster(void **state)
 
 #define GOSSIP(...) (&(mesh_gossip_options){__VA_ARGS__})
 
-static void gossip_options_are_judged(void **state)
+static void gossip_options_are_validated(void **state)
 {
     (void)state;
     const struct discovery_strategy *s = &discovery_gossip;
@@ -91,7 +91,7 @@ static void addresses_are_four_numbers(void **state)
     }
 }
 
-static void epmd_options_are_judged(void **state)
+static void epmd_options_are_validated(void **state)
 {
     (void)state;
     const struct discovery_strategy *s = &discovery_epmd;
@@ -108,7 +108,7 @@ static void epmd_options_are_judged(void **state)
             "epmd: per_second: expected 1 to 10000, got 10001");
 }
 
-static void options_of_those_that_ask_epmd_are_judged(void **state)
+static void epmd_polling_options_are_validated(void **state)
 {
     (void)state;
     accepted(&discovery_local_epmd, &(mesh_local_epmd_options){0});
@@ -131,7 +131,7 @@ static void options_of_those_that_ask_epmd_are_judged(void **state)
 #define POLL(name, base, ms, address)                                                                                  \
     (&(mesh_dns_poll_options){.query = (name), .node_basename = (base), .poll_interval_ms = (ms), .server = (address)})
 
-static void options_of_those_that_ask_dns_are_judged(void **state)
+static void dns_options_are_validated(void **state)
 {
     (void)state;
     const struct discovery_strategy *dns = &discovery_kubernetes_dns, *srv = &discovery_kubernetes_dns_srv,
@@ -164,7 +164,7 @@ static void options_of_those_that_ask_dns_are_judged(void **state)
 }
 
 /* As libcluster has it. */
-static void the_domain_of_a_cluster_is_a_variable(void **state)
+static void the_cluster_domain_is_configurable(void **state)
 {
     (void)state;
     static const char *const domains[][2] = {{"cluster.local", "game.prod.svc.cluster.local."},
@@ -222,16 +222,11 @@ static void servers_are_addresses(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(strategies_are_found_by_name),
-        cmocka_unit_test(gossip_has_the_defaults_of_libcluster),
-        cmocka_unit_test(gossip_options_are_judged),
-        cmocka_unit_test(addresses_are_four_numbers),
-        cmocka_unit_test(epmd_options_are_judged),
-        cmocka_unit_test(options_of_those_that_ask_epmd_are_judged),
-        cmocka_unit_test(options_of_those_that_ask_dns_are_judged),
-        cmocka_unit_test(the_domain_of_a_cluster_is_a_variable),
-        cmocka_unit_test(names_in_dns_have_labels),
-        cmocka_unit_test(servers_are_addresses),
+        cmocka_unit_test(strategies_are_found_by_name), cmocka_unit_test(gossip_has_the_defaults_of_libcluster),
+        cmocka_unit_test(gossip_options_are_validated), cmocka_unit_test(addresses_are_four_numbers),
+        cmocka_unit_test(epmd_options_are_validated),   cmocka_unit_test(epmd_polling_options_are_validated),
+        cmocka_unit_test(dns_options_are_validated),    cmocka_unit_test(the_cluster_domain_is_configurable),
+        cmocka_unit_test(names_in_dns_have_labels),     cmocka_unit_test(servers_are_addresses),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,4 @@
-/* The table of names on a logical clock: when each is reported, and what bounds it. */
+/* Tests of the roster of discovered names, on a logical clock: the reporting schedule and its limits. */
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -38,7 +38,7 @@ static unsigned take(struct roster *r, struct world *w, uint64_t now_ms)
     return seen;
 }
 
-static void an_empty_table_says_nothing(void **state)
+static void an_empty_table_reports_nothing(void **state)
 {
     (void)state;
     struct world w;
@@ -72,7 +72,7 @@ static void a_new_name_is_due_at_once_and_then_backs_off(void **state)
     roster_fini(&r);
 }
 
-static void a_connected_name_is_silent_and_at_once_again_when_it_is_lost(void **state)
+static void a_connected_name_is_reported_only_after_its_loss(void **state)
 {
     (void)state;
     struct world w;
@@ -156,7 +156,7 @@ static void unlisting_a_group_leaves_the_others(void **state)
     roster_fini(&r);
 }
 
-static void reports_are_bounded_in_a_second_and_all_have_their_turn(void **state)
+static void reports_are_rate_limited_and_fair(void **state)
 {
     (void)state;
     enum { NAMES = 95 };
@@ -234,7 +234,7 @@ static void a_packet_of_a_connected_node_is_enough_to_come_first(void **state)
     roster_fini(&r);
 }
 
-static void a_full_table_displaces_what_was_listed_longest_ago_but_nobody_who_was_connected(void **state)
+static void a_full_table_evicts_the_oldest_untrusted_name(void **state)
 {
     (void)state;
     struct world w;
@@ -282,16 +282,16 @@ static void a_table_of_fixed_names_takes_no_more(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(an_empty_table_says_nothing),
+        cmocka_unit_test(an_empty_table_reports_nothing),
         cmocka_unit_test(a_new_name_is_due_at_once_and_then_backs_off),
-        cmocka_unit_test(a_connected_name_is_silent_and_at_once_again_when_it_is_lost),
+        cmocka_unit_test(a_connected_name_is_reported_only_after_its_loss),
         cmocka_unit_test(our_own_name_is_ignored),
         cmocka_unit_test(a_name_whose_listing_ends_is_gone_unless_connected),
         cmocka_unit_test(unlisting_a_group_leaves_the_others),
-        cmocka_unit_test(reports_are_bounded_in_a_second_and_all_have_their_turn),
+        cmocka_unit_test(reports_are_rate_limited_and_fair),
         cmocka_unit_test(names_that_were_connected_come_first),
         cmocka_unit_test(a_packet_of_a_connected_node_is_enough_to_come_first),
-        cmocka_unit_test(a_full_table_displaces_what_was_listed_longest_ago_but_nobody_who_was_connected),
+        cmocka_unit_test(a_full_table_evicts_the_oldest_untrusted_name),
         cmocka_unit_test(a_table_of_fixed_names_takes_no_more),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

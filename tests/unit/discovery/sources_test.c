@@ -1,7 +1,6 @@
-/* One set of tests over the pure part of every strategy, on a logical clock: what each must do, whatever its source is.
- *
- * A subject makes its source and lets nodes of the world show themselves to it: by packets every 2.5 s, by being
- * registered at the epmd that is asked, by having a record in DNS, or by standing in the list. */
+/* Conformance tests for the state machine (source) of every discovery strategy, on a logical clock. A `subject` adapts
+ * one strategy: it creates the source and makes simulated nodes visible to it, through packets every 2.5 s, an epmd
+ * registration, a DNS record, or the fixed list. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -360,7 +359,7 @@ static void many_nodes_are_all_reported_but_not_at_once(const struct subject *su
     end(&r);
 }
 
-static void counts_what_it_does(const struct subject *subject)
+static void counters_track_activity(const struct subject *subject)
 {
     struct run r;
     struct discovery_count counts[32];
@@ -379,7 +378,7 @@ static void counts_what_it_does(const struct subject *subject)
     end(&r);
 }
 
-static void refuses_a_name_of_our_own_that_is_none(const struct subject *subject)
+static void rejects_an_invalid_own_name(const struct subject *subject)
 {
     struct world w = {.random = 1};
     struct discovery_env env = world_env(&w, "nonode");
@@ -422,7 +421,7 @@ static void gossip_sends_at_start_and_then_every_2_5_seconds_on_average(void **s
 }
 
 /* A name per packet, never the same: neither memory nor reports follow, and a node that was there is found again. */
-static void a_flood_of_forged_names_is_bounded_and_keeps_nobody_away(void **state)
+static void a_flood_of_forged_names_is_bounded_and_blocks_no_real_node(void **state)
 {
     (void)state;
     struct run r;
@@ -475,7 +474,7 @@ static void a_replayed_packet_is_one_name_that_backs_off(void **state)
     end(&r);
 }
 
-static void what_epmd_cannot_mean_is_counted(void **state)
+static void invalid_epmd_replies_are_counted(void **state)
 {
     (void)state;
     struct run r;
@@ -508,7 +507,7 @@ static void what_epmd_cannot_mean_is_counted(void **state)
 }
 
 /* An answer without a name ends its listing at once: it is gone within two intervals, not three. */
-static void a_name_that_epmd_no_longer_tells_is_gone_soon(void **state)
+static void a_name_that_epmd_no_longer_lists_is_gone_soon(void **state)
 {
     (void)state;
     struct run r;
@@ -575,7 +574,7 @@ static void names_outlive_all_failures_of_dns(void **state)
 }
 
 /* Addresses of one family go; those of the other stay. */
-static void an_answer_counts_for_its_type_of_records_alone(void **state)
+static void an_answer_affects_only_its_record_type(void **state)
 {
     (void)state;
     static const enum dns_type types[] = {DNS_A, DNS_AAAA};
@@ -602,7 +601,7 @@ static void an_answer_counts_for_its_type_of_records_alone(void **state)
 }
 
 /* A target of a dot, and one that is too long. */
-static void what_dns_cannot_mean_is_counted(void **state)
+static void invalid_dns_records_are_counted(void **state)
 {
     (void)state;
     char hosts[1 + 254 + 2];
@@ -638,8 +637,8 @@ OVER_ALL(is_silent_while_connected_and_reports_again_after_a_loss)
 OVER_ALL(a_node_that_went_away_is_found_when_it_is_back)
 OVER_ALL(a_connected_node_that_the_source_forgets_is_gone_after_its_loss)
 OVER_ALL(many_nodes_are_all_reported_but_not_at_once)
-OVER_ALL(counts_what_it_does)
-OVER_ALL(refuses_a_name_of_our_own_that_is_none)
+OVER_ALL(counters_track_activity)
+OVER_ALL(rejects_an_invalid_own_name)
 
 int main(void)
 {
@@ -650,17 +649,17 @@ int main(void)
         cmocka_unit_test(a_node_that_went_away_is_found_when_it_is_back_all),
         cmocka_unit_test(a_connected_node_that_the_source_forgets_is_gone_after_its_loss_all),
         cmocka_unit_test(many_nodes_are_all_reported_but_not_at_once_all),
-        cmocka_unit_test(counts_what_it_does_all),
-        cmocka_unit_test(refuses_a_name_of_our_own_that_is_none_all),
+        cmocka_unit_test(counters_track_activity_all),
+        cmocka_unit_test(rejects_an_invalid_own_name_all),
         cmocka_unit_test(gossip_sends_at_start_and_then_every_2_5_seconds_on_average),
-        cmocka_unit_test(a_flood_of_forged_names_is_bounded_and_keeps_nobody_away),
+        cmocka_unit_test(a_flood_of_forged_names_is_bounded_and_blocks_no_real_node),
         cmocka_unit_test(a_replayed_packet_is_one_name_that_backs_off),
-        cmocka_unit_test(what_epmd_cannot_mean_is_counted),
-        cmocka_unit_test(a_name_that_epmd_no_longer_tells_is_gone_soon),
+        cmocka_unit_test(invalid_epmd_replies_are_counted),
+        cmocka_unit_test(a_name_that_epmd_no_longer_lists_is_gone_soon),
         cmocka_unit_test(names_outlive_three_failures_of_their_epmd),
         cmocka_unit_test(names_outlive_all_failures_of_dns),
-        cmocka_unit_test(an_answer_counts_for_its_type_of_records_alone),
-        cmocka_unit_test(what_dns_cannot_mean_is_counted),
+        cmocka_unit_test(an_answer_affects_only_its_record_type),
+        cmocka_unit_test(invalid_dns_records_are_counted),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

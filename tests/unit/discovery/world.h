@@ -1,4 +1,4 @@
-/* A world without sockets for strategies: who is connected, what was reported, and a random source with a seed. */
+/* Simulated environment for discovery strategies: the connected nodes, a record of reports, and seeded randomness. */
 #ifndef TESTS_UNIT_DISCOVERY_WORLD_H
 #define TESTS_UNIT_DISCOVERY_WORLD_H
 

@@ -1,4 +1,4 @@
-# The codecs and state machines of src/distribution: bytes in, bytes out.
+# Codecs and state machines, without I/O.
 mesh_test(unit distribution_epmd epmd_test.c ONE_THREAD)
 mesh_test(unit distribution_epmd_names epmd_names_test.c ONE_THREAD)
 mesh_test(unit distribution_outbox outbox_test.c ONE_THREAD)
@@ -15,7 +15,7 @@ mesh_test(unit distribution_control control_test.c ONE_THREAD)
 mesh_test(unit distribution_read_delay read_delay_test.c ONE_THREAD)
 mesh_test(unit distribution_buffer_pool buffer_pool_test.c ONE_THREAD)
 
-# The driver: several nodes in one program, on loopback.
+# The net: several nodes in one program, on loopback.
 set(peers ../../system/distribution)
 mesh_test(unit distribution_epmd_register_io epmd_register_io_test.c ${peers}/beam.c)
 mesh_test(unit distribution_net net_test.c party.c ${peers}/beam.c ${peers}/epmd_loop.c ${peers}/link.c)

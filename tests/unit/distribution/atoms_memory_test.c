@@ -1,5 +1,5 @@
-/* Memory that is refused while cached atoms are sent and read: each allocation fails once. What is sent is then sent in
- * full, what is read is refused for that reason, and nothing breaks or leaks (the leak sanitizer looks). */
+/* Tests of allocation failures in the atom cache: each allocation fails once. The sender falls back to full atoms, the
+ * reader reports the lack of memory, and the leak sanitizer finds no leak. */
 #include <mesh.h>
 
 #include <stdlib.h>

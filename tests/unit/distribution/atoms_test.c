@@ -1,5 +1,5 @@
-/* Cached atoms: what a BEAM sent with a cache, what is wrong with it at each byte, and packets by hand. That what is
- * sent can be read is in tests/property/dist. */
+/* Tests of reading cached atoms: packets recorded from a BEAM, corruptions of each byte, and handwritten packets. The
+ * round trip is tested in tests/property/distribution. */
 #include "distribution/atoms_in.h"
 #include "distribution/control.h"
 #include "distribution/frame.h"
@@ -108,7 +108,7 @@ static void check_message(size_t number, const struct control *c)
     }
 }
 
-static void what_a_beam_sends_is_read_in_any_portions(void **state)
+static void beam_packets_parse_at_any_split(void **state)
 {
     (void)state;
     struct packets p;
@@ -311,7 +311,7 @@ static const struct example examples[] = {
     WRONG(TERM, OLD "\x70\0\0\0\x40" FUN_HEAD REF "\x70\0\0\0\x21" FUN_HEAD REF REF REF),
 };
 
-static void packets_by_hand_are_read_or_refused(void **state)
+static void handwritten_packets_parse_or_are_refused(void **state)
 {
     (void)state;
     static const char define[] = "\0\0\0\x0B\x83\x44\1\x0A\7\2ab\x52\0\x6A";
@@ -343,7 +343,7 @@ static void packets_by_hand_are_read_or_refused(void **state)
 }
 
 /* Fragments of one message, and between them a packet that gives its atom's place to another one. */
-static void a_message_keeps_the_atoms_it_began_with(void **state)
+static void fragments_use_the_atoms_of_their_first_header(void **state)
 {
     (void)state;
     static const char packets[] = "\0\0\0\x1A\x83\x45" SEQ("\1")
@@ -392,7 +392,7 @@ static enum refusal read_repeated(const struct frame_limits *limits, size_t len,
     return why;
 }
 
-static void long_texts_count_with_their_length(void **state)
+static void size_limit_applies_after_expansion(void **state)
 {
     (void)state;
     const struct frame_limits limits = {.max_message = 10230};
@@ -406,7 +406,7 @@ static void long_texts_count_with_their_length(void **state)
     assert_int_equal(read_repeated(NULL, 1020, 16401, &len), REFUSAL_TOO_BIG);
 }
 
-static void references_of_what_is_unfinished_are_limited(void **state)
+static void references_of_unfinished_messages_are_limited(void **state)
 {
     (void)state;
     const struct frame_limits limits = {
@@ -433,13 +433,13 @@ static void references_of_what_is_unfinished_are_limited(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(what_a_beam_sends_is_read_in_any_portions),
+        cmocka_unit_test(beam_packets_parse_at_any_split),
         cmocka_unit_test(every_change_is_refused_or_read),
         cmocka_unit_test(every_truncation_is_refused),
-        cmocka_unit_test(packets_by_hand_are_read_or_refused),
-        cmocka_unit_test(a_message_keeps_the_atoms_it_began_with),
-        cmocka_unit_test(long_texts_count_with_their_length),
-        cmocka_unit_test(references_of_what_is_unfinished_are_limited),
+        cmocka_unit_test(handwritten_packets_parse_or_are_refused),
+        cmocka_unit_test(fragments_use_the_atoms_of_their_first_header),
+        cmocka_unit_test(size_limit_applies_after_expansion),
+        cmocka_unit_test(references_of_unfinished_messages_are_limited),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,4 @@
-/* Blocks that are kept for the next large message. */
+/* Tests of the buffer pool for large messages. */
 #include "distribution/buffer_pool.h"
 
 #include "unit/check.h"
@@ -13,7 +13,7 @@ static struct block *block_of(size_t len)
     return block;
 }
 
-static void what_is_left_is_taken_again(void **state)
+static void released_blocks_are_reused(void **state)
 {
     struct buffer_pool s = {.count = 0};
     struct block *block = block_of(2 * LARGE);
@@ -33,7 +33,7 @@ static void what_is_left_is_taken_again(void **state)
     buffer_pool_fini(&s);
 }
 
-static void not_everything_is_kept(void **state)
+static void the_pool_is_bounded(void **state)
 {
     struct buffer_pool s = {.count = 0};
     struct block *held = block_of(LARGE);
@@ -57,7 +57,7 @@ static void not_everything_is_kept(void **state)
     assert_null(buffer_pool_take(NULL, LARGE));
 }
 
-static void what_nobody_wants_is_freed(void **state)
+static void an_idle_pool_is_emptied(void **state)
 {
     struct buffer_pool s = {.count = 0};
     (void)state;
@@ -72,8 +72,8 @@ static void what_nobody_wants_is_freed(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(what_is_left_is_taken_again),
-                                       cmocka_unit_test(not_everything_is_kept),
-                                       cmocka_unit_test(what_nobody_wants_is_freed)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(released_blocks_are_reused),
+                                       cmocka_unit_test(the_pool_is_bounded),
+                                       cmocka_unit_test(an_idle_pool_is_emptied)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,4 @@
-/* By OpenSSL's own functions: a program for each certificate would take longer than the tests. */
+/* Generation of test certificates with the OpenSSL library. Running a program for each would dominate the test time. */
 #include "unit/distribution/certificates.h"
 
 #include <arpa/inet.h>

@@ -1,4 +1,4 @@
-/* Certificates for a test, made while it runs, in a folder of its own. */
+/* Test certificates, generated at run time in a temporary folder. */
 #ifndef TESTS_UNIT_DISTRIBUTION_CERTIFICATES_H
 #define TESTS_UNIT_DISTRIBUTION_CERTIFICATES_H
 

@@ -1,4 +1,5 @@
-/* Control messages: those of a BEAM both ways, every operation in every shape, and what is none. */
+/* Tests of control messages: round trips of those recorded from a BEAM, every operation and shape, and invalid
+ * input. */
 #include "distribution/control.h"
 
 #include "distribution/flags.h"
@@ -60,7 +61,7 @@ static void read_and_write(mesh_bytes body, mesh_bytes sender, void *context)
         assert_memory_equal(message.data, (const uint8_t *)body.data + seen->out.len, message.len);
 }
 
-static void what_a_beam_says_is_read_and_written_bit_by_bit(void **state)
+static void beam_messages_round_trip_exactly(void **state)
 {
     (void)state;
     static struct seen seen;
@@ -299,7 +300,7 @@ static void wrong_values_are_refused(void **state)
     }
 }
 
-static void the_newest_send_says_what_it_is(void **state)
+static void altact_send_takes_its_kind_from_its_flags(void **state)
 {
     (void)state;
     static const struct {
@@ -392,7 +393,7 @@ static void older_peers_get_older_forms(void **state)
 }
 
 /* OTP 28 has another operation for it, and a later one will have no other. */
-static void an_alias_is_reached_as_the_peer_has_it(void **state)
+static void alias_send_uses_the_form_that_the_peer_supports(void **state)
 {
     (void)state;
     static const uint8_t older[] = {104, 3, 97, 33}, newer[] = {104, 4, 97, 37, 97, 4};
@@ -415,7 +416,7 @@ static void an_alias_is_reached_as_the_peer_has_it(void **state)
     mesh_buf_fini(&out);
 }
 
-static void what_cannot_be_sent_leaves_nothing(void **state)
+static void encoding_errors_leave_the_buffer_unchanged(void **state)
 {
     (void)state;
     mesh_buf out;
@@ -434,16 +435,16 @@ static void what_cannot_be_sent_leaves_nothing(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(what_a_beam_says_is_read_and_written_bit_by_bit),
+        cmocka_unit_test(beam_messages_round_trip_exactly),
         cmocka_unit_test(any_change_is_refused_or_harmless),
         cmocka_unit_test(every_operation_is_read),
         cmocka_unit_test(wrong_shapes_are_refused),
         cmocka_unit_test(wrong_values_are_refused),
-        cmocka_unit_test(the_newest_send_says_what_it_is),
+        cmocka_unit_test(altact_send_takes_its_kind_from_its_flags),
         cmocka_unit_test(terms_are_bounded),
         cmocka_unit_test(older_peers_get_older_forms),
-        cmocka_unit_test(an_alias_is_reached_as_the_peer_has_it),
-        cmocka_unit_test(what_cannot_be_sent_leaves_nothing),
+        cmocka_unit_test(alias_send_uses_the_form_that_the_peer_supports),
+        cmocka_unit_test(encoding_errors_leave_the_buffer_unchanged),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

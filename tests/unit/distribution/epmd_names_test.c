@@ -1,5 +1,5 @@
-/* epmd's answer to who is there: one recorded from a real epmd, every truncation and every one-byte change of it, and
- * lines that are none. */
+/* Tests of parsing epmd's names reply: a recorded reply, every truncation and one-byte change of it, and malformed
+ * lines. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -113,7 +113,7 @@ static void every_one_byte_change_leaves_the_other_lines(void **state)
     }
 }
 
-static void lines_that_are_none_are_passed_over(void **state)
+static void malformed_lines_are_skipped(void **state)
 {
     (void)state;
     static const char *const lines[] = {
@@ -169,7 +169,7 @@ int main(void)
         cmocka_unit_test(an_epmd_without_nodes_sends_its_port_only),
         cmocka_unit_test(every_truncation_is_refused_or_ends_with_a_line),
         cmocka_unit_test(every_one_byte_change_leaves_the_other_lines),
-        cmocka_unit_test(lines_that_are_none_are_passed_over),
+        cmocka_unit_test(malformed_lines_are_skipped),
         cmocka_unit_test(an_answer_that_is_too_long_is_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,5 +1,5 @@
-/* Nodes that register where no epmd runs: one of them serves, and when it goes another one takes its place. All of them
- * on one loop, which the test turns. */
+/* Tests of registration where no epmd runs: one node embeds it, and another takes over when that node stops. All nodes
+ * share one loop, which the test runs. */
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -181,7 +181,7 @@ static void await_known(const struct node *n)
 
 /* ---- tests ---- */
 
-static void another_one_serves_when_the_server_goes(void **state)
+static void another_node_takes_over_when_the_server_stops(void **state)
 {
     (void)state;
     struct node a, b, c;
@@ -215,7 +215,7 @@ static void another_one_serves_when_the_server_goes(void **state)
 }
 
 /* Alone on its machine it takes its epmd with it; who knew it before must not take it for the one that was. */
-static void a_node_that_comes_back_at_once_is_another(void **state)
+static void an_immediate_restart_gets_a_new_creation(void **state)
 {
     (void)state;
     enum { TIMES = 5 };
@@ -233,7 +233,7 @@ static void a_node_that_comes_back_at_once_is_another(void **state)
 }
 
 /* Each of them goes, one after the other, whoever serves: those that are left are known. */
-static void as_long_as_one_is_left_epmd_is(void **state)
+static void epmd_is_available_while_any_node_runs(void **state)
 {
     (void)state;
     enum { NODES = 5 };
@@ -254,7 +254,7 @@ static void as_long_as_one_is_left_epmd_is(void **state)
 }
 
 /* A program asks a node's epmd to end, in the moment before the node itself is registered there. */
-static void an_epmd_that_is_killed_begins_again(void **state)
+static void a_killed_epmd_restarts(void **state)
 {
     (void)state;
     struct node a;
@@ -272,7 +272,7 @@ static void an_epmd_that_is_killed_begins_again(void **state)
 }
 
 /* Two nodes of one name: the second is told, and leaves the first as it is. */
-static void a_name_that_is_taken_fails(void **state)
+static void a_duplicate_name_fails(void **state)
 {
     (void)state;
     struct node a, other;
@@ -290,11 +290,11 @@ static void a_name_that_is_taken_fails(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(another_one_serves_when_the_server_goes, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_node_that_comes_back_at_once_is_another, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(as_long_as_one_is_left_epmd_is, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(an_epmd_that_is_killed_begins_again, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_name_that_is_taken_fails, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(another_node_takes_over_when_the_server_stops, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(an_immediate_restart_gets_a_new_creation, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(epmd_is_available_while_any_node_runs, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_killed_epmd_restarts, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_duplicate_name_fails, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

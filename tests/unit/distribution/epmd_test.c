@@ -1,4 +1,4 @@
-/* epmd: requests and replies against recorded ones, and the server as its clients see it. */
+/* Tests of the epmd codec against recorded traffic, and of the embedded server's responses to clients. */
 #include "distribution/epmd.h"
 
 #include "distribution/epmd_server.h"
@@ -15,7 +15,7 @@ static bool same(mesh_bytes bytes, const char *text)
     return bytes.len == strlen(text) && memcmp(bytes.data, text, bytes.len) == 0;
 }
 
-static void names_are_judged(void **state)
+static void names_are_validated(void **state)
 {
     (void)state;
     char longest[256 + 1];
@@ -38,7 +38,7 @@ static void names_are_judged(void **state)
     assert_false(names_valid_alive((mesh_bytes){longest, 100 + 156}));
 }
 
-static void requests_are_what_a_real_epmd_took(void **state)
+static void requests_match_the_recorded_ones(void **state)
 {
     (void)state;
     struct recording all = recorded_all();
@@ -125,7 +125,7 @@ static void old_registrations_are_read(void **state)
     assert_int_equal(epmd_read_register((mesh_bytes){"", 0}, &creation, &why), EPMD_MORE);
 }
 
-static void lines_that_are_none_are_left_out(void **state)
+static void malformed_lines_are_skipped(void **state)
 {
     (void)state;
     mesh_bytes text =
@@ -160,7 +160,7 @@ static bool read_as_any(mesh_bytes bytes)
     return lookup == EPMD_COMPLETE || reg == EPMD_COMPLETE;
 }
 
-static void replies_cut_or_changed_do_no_harm(void **state)
+static void truncated_or_corrupted_replies_are_harmless(void **state)
 {
     (void)state;
     struct recording all = recorded_all();
@@ -277,7 +277,7 @@ static void a_name_lives_as_long_as_its_connection(void **state)
     teardown(&c);
 }
 
-static void creations_skip_what_old_nodes_use(void **state)
+static void creations_skip_reserved_values(void **state)
 {
     (void)state;
     struct client c;
@@ -292,7 +292,7 @@ static void creations_skip_what_old_nodes_use(void **state)
     teardown(&c);
 }
 
-static void others_may_only_ask(void **state)
+static void remote_clients_cannot_register_or_kill(void **state)
 {
     (void)state;
     struct client c;
@@ -351,7 +351,7 @@ static void bad_requests_end_their_connection(void **state)
     teardown(&c);
 }
 
-static void a_registration_that_talks_on_is_ended(void **state)
+static void input_after_a_registration_closes_it(void **state)
 {
     (void)state;
     struct client c;
@@ -364,7 +364,7 @@ static void a_registration_that_talks_on_is_ended(void **state)
     teardown(&c);
 }
 
-static void dripping_requests_have_a_deadline(void **state)
+static void slow_requests_have_a_deadline(void **state)
 {
     (void)state;
     struct client c;
@@ -423,7 +423,7 @@ static void tables_are_bounded(void **state)
 }
 
 /* Every request that was recorded, cut at each place and with each byte changed: an answer, a refusal, or silence. */
-static void requests_cut_or_changed_do_no_harm(void **state)
+static void truncated_or_corrupted_requests_are_harmless(void **state)
 {
     (void)state;
     struct recording all = recorded_all();
@@ -457,21 +457,21 @@ static void requests_cut_or_changed_do_no_harm(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(names_are_judged),
-        cmocka_unit_test(requests_are_what_a_real_epmd_took),
+        cmocka_unit_test(names_are_validated),
+        cmocka_unit_test(requests_match_the_recorded_ones),
         cmocka_unit_test(replies_of_a_real_epmd_are_read),
         cmocka_unit_test(old_registrations_are_read),
-        cmocka_unit_test(lines_that_are_none_are_left_out),
-        cmocka_unit_test(replies_cut_or_changed_do_no_harm),
+        cmocka_unit_test(malformed_lines_are_skipped),
+        cmocka_unit_test(truncated_or_corrupted_replies_are_harmless),
         cmocka_unit_test(a_name_lives_as_long_as_its_connection),
-        cmocka_unit_test(creations_skip_what_old_nodes_use),
-        cmocka_unit_test(others_may_only_ask),
+        cmocka_unit_test(creations_skip_reserved_values),
+        cmocka_unit_test(remote_clients_cannot_register_or_kill),
         cmocka_unit_test(bad_requests_end_their_connection),
-        cmocka_unit_test(a_registration_that_talks_on_is_ended),
-        cmocka_unit_test(dripping_requests_have_a_deadline),
+        cmocka_unit_test(input_after_a_registration_closes_it),
+        cmocka_unit_test(slow_requests_have_a_deadline),
         cmocka_unit_test(requests_may_come_byte_by_byte),
         cmocka_unit_test(tables_are_bounded),
-        cmocka_unit_test(requests_cut_or_changed_do_no_harm),
+        cmocka_unit_test(truncated_or_corrupted_requests_are_harmless),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

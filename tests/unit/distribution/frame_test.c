@@ -1,4 +1,4 @@
-/* Packets: those of a BEAM in any portions, fragments in any order that is allowed, and what is not allowed. */
+/* Tests of packet framing: a BEAM's packets split at any byte, fragments in every valid order, and invalid input. */
 #include "distribution/frame.h"
 
 #include "term/wire.h"
@@ -76,7 +76,7 @@ static void feed_literal(struct reading *r, const char *bytes, size_t len)
 #define FIRST(len, seq, count, piece) "\0\0\0" len "\x83\x45" SEQ(seq) SEQ(count) "\0" piece
 #define NEXT(len, seq, count, piece) "\0\0\0" len "\x83\x46" SEQ(seq) SEQ(count) piece
 
-static void a_packet_is_read_in_any_portions(void **state)
+static void a_packet_parses_at_any_split(void **state)
 {
     (void)state;
     static const char packets[] = "\0\0\0\0"
@@ -99,7 +99,7 @@ static void a_packet_is_read_in_any_portions(void **state)
     }
 }
 
-static void what_is_whole_is_not_copied(void **state)
+static void a_complete_packet_is_not_copied(void **state)
 {
     (void)state;
     static const char packet[] = "\0\0\0\5\x83\x44\0ab";
@@ -123,7 +123,7 @@ static void what_is_whole_is_not_copied(void **state)
     block_release(f.block);
 }
 
-static void recorded_packets_are_read_and_written_bit_by_bit(void **state)
+static void recorded_packets_round_trip_exactly(void **state)
 {
     (void)state;
     struct recording all = recorded_all();
@@ -308,7 +308,7 @@ struct wrong {
         literal, sizeof(literal) - 1, REFUSAL_##why                                                                    \
     }
 
-static void what_is_wrong_is_refused_for_good(void **state)
+static void invalid_packets_are_refused_permanently(void **state)
 {
     (void)state;
     static const struct wrong wrong[] = {
@@ -411,7 +411,7 @@ static void limits_hold(void **state)
 }
 
 /* A message in more bytes than its count of pieces allows for, each piece within the limit of a packet. */
-static void bytes_count_and_not_announcements(void **state)
+static void limits_count_received_not_announced_bytes(void **state)
 {
     (void)state;
     enum { MAX = 100000 };
@@ -439,7 +439,7 @@ static void bytes_count_and_not_announcements(void **state)
 }
 
 /* One packet, far over the limit: little of it is kept, and what follows is read. */
-static void a_large_packet_takes_no_room(void **state)
+static void an_oversized_packet_is_not_buffered(void **state)
 {
     (void)state;
     enum { LEN = 300000 };
@@ -469,7 +469,7 @@ static void a_large_packet_takes_no_room(void **state)
     }
 }
 
-static void memory_grows_with_what_has_come(void **state)
+static void memory_grows_with_the_received_bytes(void **state)
 {
     (void)state;
     struct reading r;
@@ -483,7 +483,7 @@ static void memory_grows_with_what_has_come(void **state)
     teardown(&r);
 }
 
-static void what_is_too_long_is_not_written(void **state)
+static void an_oversized_message_is_not_written(void **state)
 {
     (void)state;
     struct frame_writer w;
@@ -494,7 +494,7 @@ static void what_is_too_long_is_not_written(void **state)
 }
 
 /* Two long messages of the writer and a short one between their packets. */
-static void writers_can_take_turns(void **state)
+static void writers_can_interleave(void **state)
 {
     (void)state;
     static uint8_t long_one[200000], long_two[150000];
@@ -531,7 +531,7 @@ static void writers_can_take_turns(void **state)
 }
 
 /* C nodes say two things about the link itself, which count as no bytes of it; others must not say them. */
-static void words_about_the_link_are_told(void **state)
+static void ack_and_end_packets_are_reported(void **state)
 {
     (void)state;
     static const char whole[] = "\0\0\0\5\x83\x44\0\x61\1";
@@ -567,20 +567,20 @@ static void words_about_the_link_are_told(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_packet_is_read_in_any_portions),
-        cmocka_unit_test(what_is_whole_is_not_copied),
-        cmocka_unit_test(recorded_packets_are_read_and_written_bit_by_bit),
+        cmocka_unit_test(a_packet_parses_at_any_split),
+        cmocka_unit_test(a_complete_packet_is_not_copied),
+        cmocka_unit_test(recorded_packets_round_trip_exactly),
         cmocka_unit_test(any_change_is_refused_or_harmless),
         cmocka_unit_test(fragments_interleave_in_every_order),
         cmocka_unit_test(one_fragment_is_a_message),
-        cmocka_unit_test(what_is_wrong_is_refused_for_good),
+        cmocka_unit_test(invalid_packets_are_refused_permanently),
         cmocka_unit_test(limits_hold),
-        cmocka_unit_test(bytes_count_and_not_announcements),
-        cmocka_unit_test(a_large_packet_takes_no_room),
-        cmocka_unit_test(memory_grows_with_what_has_come),
-        cmocka_unit_test(what_is_too_long_is_not_written),
-        cmocka_unit_test(writers_can_take_turns),
-        cmocka_unit_test(words_about_the_link_are_told),
+        cmocka_unit_test(limits_count_received_not_announced_bytes),
+        cmocka_unit_test(an_oversized_packet_is_not_buffered),
+        cmocka_unit_test(memory_grows_with_the_received_bytes),
+        cmocka_unit_test(an_oversized_message_is_not_written),
+        cmocka_unit_test(writers_can_interleave),
+        cmocka_unit_test(ack_and_end_packets_are_reported),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

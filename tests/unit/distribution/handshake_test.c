@@ -1,4 +1,4 @@
-/* The handshake, both roles: against what a BEAM said, and against everything that it would not say. */
+/* Tests of the distribution handshake in both roles, against exchanges recorded from a BEAM and invalid messages. */
 #include "distribution/handshake.h"
 
 #include "distribution/cursor.h"
@@ -91,7 +91,7 @@ static void start(struct handshake *h, const struct handshake_config *config, co
         handshake_accept(h, config, t->challenge, 0);
 }
 
-static void what_a_beam_said_is_answered_as_recorded(void **state)
+static void beam_messages_get_the_recorded_replies(void **state)
 {
     (void)state;
     struct recording all = recorded_all();
@@ -210,7 +210,7 @@ static enum handshake_event say(struct handshake *from, struct handshake *to)
     return handshake_feed(to, &out, 1);
 }
 
-static void two_of_ours_agree(void **state)
+static void two_mesh_nodes_complete_the_handshake(void **state)
 {
     (void)state;
     static const enum handshake_status statuses[] = {HANDSHAKE_OK, HANDSHAKE_OK_SIMULTANEOUS, HANDSHAKE_ALIVE};
@@ -249,7 +249,7 @@ static void two_of_ours_agree(void **state)
     }
 }
 
-static void statuses_that_refuse_end_both(void **state)
+static void a_refusing_status_fails_both_sides(void **state)
 {
     (void)state;
     static const struct {
@@ -279,7 +279,7 @@ static void statuses_that_refuse_end_both(void **state)
     assert_int_equal(p.b.why, REFUSAL_PEER_GAVE_UP);
 }
 
-static void other_cookies_are_found_out(void **state)
+static void a_wrong_cookie_is_detected(void **state)
 {
     (void)state;
     struct pair p;
@@ -300,7 +300,7 @@ static bool nobody(void *context, mesh_bytes peer)
     return false;
 }
 
-static void names_that_are_not_allowed_get_nothing(void **state)
+static void disallowed_names_are_refused(void **state)
 {
     (void)state;
     struct pair p;
@@ -318,7 +318,7 @@ static void names_that_are_not_allowed_get_nothing(void **state)
 }
 
 /* A stranger dials b and lets b dial it, to have b's challenge answered by b itself. */
-static void what_a_node_asks_it_does_not_answer(void **state)
+static void a_reflected_challenge_is_refused(void **state)
 {
     (void)state;
     struct handshake_config config = config_of("b@h", "secret", 6);
@@ -389,7 +389,7 @@ static enum refusal judge(const struct made *m)
     return h.why;
 }
 
-static void first_messages_are_judged(void **state)
+static void first_messages_are_validated(void **state)
 {
     (void)state;
     static struct made m;
@@ -424,7 +424,7 @@ static void first_messages_are_judged(void **state)
     assert_int_equal(judge(&m), REFUSAL_LENGTH);
 }
 
-static void each_mandatory_flag_is(void **state)
+static void each_mandatory_flag_is_required(void **state)
 {
     (void)state;
     static struct made m;
@@ -447,7 +447,7 @@ static void each_mandatory_flag_is(void **state)
     assert_true(flags_negotiate(DIST_OFFERED, digest) == (DIST_MANDATORY_25 | digest));
 }
 
-static void a_beam_says_names_in_latin_1(void **state)
+static void beam_names_are_latin_1(void **state)
 {
     (void)state;
     static struct made m;
@@ -473,7 +473,7 @@ static void a_beam_says_names_in_latin_1(void **state)
 }
 
 /* As `erl -sname undefined` dials: by its host alone, and with a flag that asks for a name. */
-static void who_has_no_name_is_given_one(void **state)
+static void a_nameless_peer_is_assigned_a_name(void **state)
 {
     (void)state;
     static struct made m;
@@ -532,7 +532,7 @@ static void messages_out_of_order_are_refused(void **state)
     }
 }
 
-static void another_node_than_was_dialled_is_refused(void **state)
+static void a_peer_with_a_different_name_is_refused(void **state)
 {
     (void)state;
     struct pair p;
@@ -546,7 +546,7 @@ static void another_node_than_was_dialled_is_refused(void **state)
     assert_int_equal(handshake_output(&p.a).len, 0);
 }
 
-static void the_deadline_is_for_the_whole(void **state)
+static void the_deadline_covers_the_whole_handshake(void **state)
 {
     (void)state;
     struct pair p;
@@ -564,7 +564,7 @@ static void the_deadline_is_for_the_whole(void **state)
 }
 
 /* One speaks TLS, and the other does not: each is told in its own words. */
-static void who_speaks_tls_is_told_apart(void **state)
+static void a_tls_peer_is_detected(void **state)
 {
     static const uint8_t hello[] = {22, 3, 1, 2, 0, 1}, alert[] = {21, 3, 3, 0, 2, 2, 70};
     (void)state;
@@ -590,21 +590,21 @@ static void who_speaks_tls_is_told_apart(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(what_a_beam_said_is_answered_as_recorded),
+        cmocka_unit_test(beam_messages_get_the_recorded_replies),
         cmocka_unit_test(any_change_is_refused_or_harmless),
-        cmocka_unit_test(two_of_ours_agree),
-        cmocka_unit_test(statuses_that_refuse_end_both),
-        cmocka_unit_test(other_cookies_are_found_out),
-        cmocka_unit_test(names_that_are_not_allowed_get_nothing),
-        cmocka_unit_test(what_a_node_asks_it_does_not_answer),
-        cmocka_unit_test(first_messages_are_judged),
-        cmocka_unit_test(each_mandatory_flag_is),
-        cmocka_unit_test(a_beam_says_names_in_latin_1),
-        cmocka_unit_test(who_has_no_name_is_given_one),
+        cmocka_unit_test(two_mesh_nodes_complete_the_handshake),
+        cmocka_unit_test(a_refusing_status_fails_both_sides),
+        cmocka_unit_test(a_wrong_cookie_is_detected),
+        cmocka_unit_test(disallowed_names_are_refused),
+        cmocka_unit_test(a_reflected_challenge_is_refused),
+        cmocka_unit_test(first_messages_are_validated),
+        cmocka_unit_test(each_mandatory_flag_is_required),
+        cmocka_unit_test(beam_names_are_latin_1),
+        cmocka_unit_test(a_nameless_peer_is_assigned_a_name),
         cmocka_unit_test(messages_out_of_order_are_refused),
-        cmocka_unit_test(another_node_than_was_dialled_is_refused),
-        cmocka_unit_test(the_deadline_is_for_the_whole),
-        cmocka_unit_test(who_speaks_tls_is_told_apart),
+        cmocka_unit_test(a_peer_with_a_different_name_is_refused),
+        cmocka_unit_test(the_deadline_covers_the_whole_handshake),
+        cmocka_unit_test(a_tls_peer_is_detected),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,12 +1,11 @@
-/* The first packet of a connection: as it is written, in any portions, with what later versions add, and what is none.
- */
+/* Tests of the link request codec: round trip, partial input, fields added by later versions, and invalid input. */
 #include "distribution/link_request.h"
 
 #include <string.h>
 
 #include "unit/check.h"
 
-static void it_is_read_as_written(void **state)
+static void a_request_round_trips(void **state)
 {
     (void)state;
     const struct link_request said = {
@@ -27,7 +26,7 @@ static void it_is_read_as_written(void **state)
     assert_true(!heard.is_new && heard.link == said.link && heard.received == said.received && heard.port == said.port);
 }
 
-static void later_versions_may_add(void **state)
+static void extra_fields_are_ignored(void **state)
 {
     (void)state;
     uint8_t bytes[4 + LINK_REQUEST_MAX_BYTES + 1] = {0};
@@ -41,7 +40,7 @@ static void later_versions_may_add(void **state)
     assert_true(heard.is_new && heard.link == 7 && heard.port == 9);
 }
 
-static void anything_else_is_refused(void **state)
+static void invalid_requests_are_refused(void **state)
 {
     (void)state;
     static const char *const bad[] = {"\0\0\0\16\4", "\0\1\0\0\4", "\0\0\1\1\4", "\0\0\0\17\5", "\0\0\0\17\x83"};
@@ -57,9 +56,9 @@ static void anything_else_is_refused(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(it_is_read_as_written),
-        cmocka_unit_test(later_versions_may_add),
-        cmocka_unit_test(anything_else_is_refused),
+        cmocka_unit_test(a_request_round_trips),
+        cmocka_unit_test(extra_fields_are_ignored),
+        cmocka_unit_test(invalid_requests_are_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

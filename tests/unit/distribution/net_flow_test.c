@@ -1,5 +1,5 @@
-/* What flows over a link, and what must not stop it: order, large messages, full queues, peers that say nothing, say
- * rubbish or do not read, silent strangers, and no descriptors. */
+/* Tests of traffic on a link: ordering, large messages, full queues, peers that are silent, send garbage or do not
+ * read, idle unauthenticated connections, and descriptor exhaustion. */
 #include <arpa/inet.h>
 #include <errno.h>
 #include <sched.h>
@@ -22,7 +22,7 @@ enum { LARGE_BYTES = 20 << 20 };
 #else
 enum { LARGE_BYTES = 100 << 20 };
 #endif
-enum { NUMBERS = 20000, WAIT_MS = PARTY_PATIENCE_MS };
+enum { NUMBERS = 20000, WAIT_MS = PARTY_TIMEOUT_MS };
 
 static struct party a, b;
 static struct net_options options;
@@ -139,7 +139,7 @@ static void senders_keep_their_order(void **state)
 }
 
 /* Where nobody is in a hurry links are read once in a while: then, too, all comes, in its order, and the end, too. */
-static void a_link_that_pauses_brings_everything(void **state)
+static void a_link_with_read_delay_delivers_everything(void **state)
 {
     (void)state;
     send_both_ways(true);
@@ -176,7 +176,7 @@ static void pack_numbers(struct worker *w, struct errand *e)
         atomic_fetch_sub(p->left, 1);
 }
 
-static void workers_pack_what_they_send(void **state)
+static void workers_batch_their_messages(void **state)
 {
     (void)state;
     static struct packer packers[PARTY_SENDERS];
@@ -361,7 +361,7 @@ static void a_peer_that_does_not_read_fills_its_queue_only(void **state)
 
 /* ---- peers that are silent, or not to be understood ---- */
 
-static void who_is_silent_for_ticktime_is_down(void **state)
+static void a_peer_silent_for_ticktime_is_down(void **state)
 {
     (void)state;
     static struct link raw;
@@ -407,12 +407,12 @@ static int count_ticks(int downs)
 
 /* Four looks in the time of silence, and a tick at each but the last. On a busy machine some come late: so it may take
  * several peers until one has had them all. */
-static void a_quiet_link_ticks_at_every_look(void **state)
+static void an_idle_link_ticks_at_every_interval(void **state)
 {
     (void)state;
     options.ticktime_ms = 1000;
     start_both();
-    const uint64_t until_ms = party_now_ms() + PARTY_PATIENCE_MS;
+    const uint64_t until_ms = party_now_ms() + PARTY_TIMEOUT_MS;
     for (int peers = 1; count_ticks(peers) < 3; peers++)
         assert_true(party_now_ms() < until_ms);
     stop_both();
@@ -440,7 +440,7 @@ static void send_number(struct link *raw, int64_t number)
 
 /* A node that stands still has nobody's word meanwhile, perhaps because all of its machine does: a peer has the time of
  * silence anew. */
-static void who_stands_still_does_not_blame_the_others(void **state)
+static void a_local_pause_does_not_count_as_peer_silence(void **state)
 {
     enum { STILL_MS = 1500 };
     (void)state;
@@ -492,7 +492,7 @@ static void a_second_connection_replaces_the_first(void **state)
     stop_both();
 }
 
-static void rubbish_ends_its_link_only(void **state)
+static void garbage_ends_only_its_own_link(void **state)
 {
     (void)state;
     static struct link raw;
@@ -530,7 +530,7 @@ static void send_packet(struct link *raw, const char *packet, size_t len)
 
 /* What is expected is not read as a control message, nor what stands behind it as a term; but it has to be all there,
  * with something behind it. */
-static void what_is_expected_is_told_as_it_is(void **state)
+static void expected_messages_are_delivered_unparsed(void **state)
 {
     (void)state;
     static struct link raw;
@@ -624,7 +624,7 @@ static struct net_stats stats_of(struct party *p)
     return stats;
 }
 
-static void silent_strangers_do_not_matter(void **state)
+static void idle_unauthenticated_connections_are_harmless(void **state)
 {
     (void)state;
     static int fds[STRANGERS];
@@ -635,14 +635,14 @@ static void silent_strangers_do_not_matter(void **state)
     const uint64_t friends = stats_of(&a).accepted, begin = party_now_ms();
     int64_t number = call_strangers(fds, to_b, to_a);
     while (stats_of(&a).accepted < friends + STRANGERS) {
-        assert_true(party_now_ms() - begin < PARTY_PATIENCE_MS);
+        assert_true(party_now_ms() - begin < PARTY_TIMEOUT_MS);
         echo(to_b, to_a, ++number);
     }
     /* All but those that are in are turned away; each timeout of a handshake has made room for as many again. The
      * last one is counted as accepted a moment before it is counted as turned away. */
     const uint64_t in = PEERS_HALF_OPEN_MAX * (1 + (party_now_ms() - begin) / HANDSHAKE_TIMEOUT_MS);
     while (stats_of(&a).rejected + in < STRANGERS) {
-        assert_true(party_now_ms() - begin < PARTY_PATIENCE_MS);
+        assert_true(party_now_ms() - begin < PARTY_TIMEOUT_MS);
         echo(to_b, to_a, ++number);
     }
     assert_true(stats_of(&a).rejected + PEERS_HALF_OPEN_MAX <= STRANGERS);
@@ -660,7 +660,7 @@ static void silent_strangers_do_not_matter(void **state)
     raise_descriptors(before);
 }
 
-static void no_descriptors_are_waited_for(void **state)
+static void accepting_resumes_after_descriptor_exhaustion(void **state)
 {
     (void)state;
     enum { CALLS = 64 };
@@ -689,7 +689,7 @@ static void no_descriptors_are_waited_for(void **state)
     stop_both();
 }
 
-static void a_dial_without_descriptors_says_so(void **state)
+static void a_dial_reports_descriptor_exhaustion(void **state)
 {
     (void)state;
     start_both();
@@ -705,20 +705,20 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(senders_keep_their_order),
-        cmocka_unit_test(a_link_that_pauses_brings_everything),
-        cmocka_unit_test(workers_pack_what_they_send),
+        cmocka_unit_test(a_link_with_read_delay_delivers_everything),
+        cmocka_unit_test(workers_batch_their_messages),
         cmocka_unit_test(small_messages_pass_a_large_one),
         cmocka_unit_test(few_bytes_are_ahead_of_a_small_message),
         cmocka_unit_test(a_peer_that_does_not_read_fills_its_queue_only),
-        cmocka_unit_test(who_is_silent_for_ticktime_is_down),
-        cmocka_unit_test(a_quiet_link_ticks_at_every_look),
-        cmocka_unit_test(who_stands_still_does_not_blame_the_others),
+        cmocka_unit_test(a_peer_silent_for_ticktime_is_down),
+        cmocka_unit_test(an_idle_link_ticks_at_every_interval),
+        cmocka_unit_test(a_local_pause_does_not_count_as_peer_silence),
         cmocka_unit_test(a_second_connection_replaces_the_first),
-        cmocka_unit_test(rubbish_ends_its_link_only),
-        cmocka_unit_test(what_is_expected_is_told_as_it_is),
-        cmocka_unit_test(silent_strangers_do_not_matter),
-        cmocka_unit_test(no_descriptors_are_waited_for),
-        cmocka_unit_test(a_dial_without_descriptors_says_so),
+        cmocka_unit_test(garbage_ends_only_its_own_link),
+        cmocka_unit_test(expected_messages_are_delivered_unparsed),
+        cmocka_unit_test(idle_unauthenticated_connections_are_harmless),
+        cmocka_unit_test(accepting_resumes_after_descriptor_exhaustion),
+        cmocka_unit_test(a_dial_reports_descriptor_exhaustion),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

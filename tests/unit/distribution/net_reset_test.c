@@ -45,7 +45,7 @@ static void send_burst(struct party *from, const struct party *to)
     party_await(from, &from->ups, 1);
     struct net_link *link = party_link(from, to->name);
     for (int64_t i = 1; i <= BURST; i++)
-        assert_int_equal(party_send(from, link, 0, sent + i, PARTY_PATIENCE_MS), MESH_OK);
+        assert_int_equal(party_send(from, link, 0, sent + i, PARTY_TIMEOUT_MS), MESH_OK);
     net_link_release(link);
 }
 
@@ -68,7 +68,7 @@ static void expect_one_link(struct party *p)
 /* Exchanges messages until the reset has happened, and once more. */
 static void survive(void)
 {
-    const uint64_t until_ms = party_now_ms() + PARTY_PATIENCE_MS;
+    const uint64_t until_ms = party_now_ms() + PARTY_TIMEOUT_MS;
     do {
         assert_true(party_now_ms() < until_ms);
         exchange();
@@ -95,7 +95,7 @@ static bool is_tried(size_t bytes, size_t extra)
 
 static void reset_first(const char *dialler_name, const struct relay_fault *fault, bool both_dial)
 {
-    start(dialler_name, PARTY_PATIENCE_MS);
+    start(dialler_name, PARTY_TIMEOUT_MS);
     relay_arm(&relay, fault);
     assert_int_equal(net_dial(dialler.net, listener.name), MESH_OK);
     if (both_dial)
@@ -127,12 +127,12 @@ static void a_dial_that_yields_to_a_failing_one_is_repeated(void **state)
     enum { NOK_BYTES = 6 };
     uint16_t closed_port;
     (void)state;
-    start(lesser, PARTY_PATIENCE_MS);
+    start(lesser, PARTY_TIMEOUT_MS);
     relay_route(&relay, RELAY_BACK, 0);
     relay_arm(&relay, &(struct relay_fault){.after_bytes = NAME_END + NOK_BYTES});
     assert_int_equal(net_dial(listener.net, dialler.name), MESH_OK);
     assert_int_equal(net_dial(dialler.net, listener.name), MESH_OK);
-    for (const uint64_t until_ms = party_now_ms() + PARTY_PATIENCE_MS; relay_is_armed(&relay); poll(NULL, 0, 1))
+    for (const uint64_t until_ms = party_now_ms() + PARTY_TIMEOUT_MS; relay_is_armed(&relay); poll(NULL, 0, 1))
         assert_true(party_now_ms() < until_ms);
     close(link_listen(&closed_port));
     relay_route(&relay, RELAY_BACK, closed_port);
@@ -172,9 +172,9 @@ static void a_resuming_handshake_survives_a_reset(void **state)
         const struct relay_fault fault = {.after_bytes = bytes};
         if (!is_tried(bytes, RESUME_EXTRA))
             continue;
-        reset_resuming(greater, RELAY_BACK, fault, PARTY_PATIENCE_MS);
-        reset_resuming(lesser, RELAY_FORTH, fault, PARTY_PATIENCE_MS);
-        reset_resuming(lesser, RELAY_WAYS, fault, PARTY_PATIENCE_MS);
+        reset_resuming(greater, RELAY_BACK, fault, PARTY_TIMEOUT_MS);
+        reset_resuming(lesser, RELAY_FORTH, fault, PARTY_TIMEOUT_MS);
+        reset_resuming(lesser, RELAY_WAYS, fault, PARTY_TIMEOUT_MS);
     }
 }
 
@@ -196,13 +196,13 @@ static void another_node_at_a_guessed_address_ends_no_link(void **state)
     static struct party other;
     struct net_stats stats = {0};
     (void)state;
-    start(greater, PARTY_PATIENCE_MS);
+    start(greater, PARTY_TIMEOUT_MS);
     party_start(&other, "c@127.0.0.1", &(struct net_options){.no_epmd = true, .listen = "127.0.0.1"});
     relay_route(&relay, RELAY_BACK, net_port(other.net));
     party_connect(&dialler, &listener);
     relay_route(&relay, RELAY_FORTH, 0);
     relay_arm(&relay, &(struct relay_fault){.after_bytes = BYTES_MAX, .resets_present_first = true});
-    for (const uint64_t until_ms = party_now_ms() + PARTY_PATIENCE_MS; stats.refusals[REFUSAL_OTHER_NAME] == 0;) {
+    for (const uint64_t until_ms = party_now_ms() + PARTY_TIMEOUT_MS; stats.refusals[REFUSAL_OTHER_NAME] == 0;) {
         assert_true(party_now_ms() < until_ms);
         poll(NULL, 0, 1);
         net_read_stats(listener.net, &stats);
@@ -213,7 +213,7 @@ static void another_node_at_a_guessed_address_ends_no_link(void **state)
 }
 
 /* A reset after half the time of silence ends a link. So a node skips no tick, not even after it has written. */
-static void a_node_that_writes_ticks_too(void **state)
+static void a_sending_node_skips_no_tick(void **state)
 {
     enum { SILENCE_MS = 2000 };
     (void)state;
@@ -238,7 +238,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(a_resuming_handshake_survives_a_reset),
         cmocka_unit_test(a_reset_that_the_dialler_misses_is_survived),
         cmocka_unit_test(another_node_at_a_guessed_address_ends_no_link),
-        cmocka_unit_test(a_node_that_writes_ticks_too),
+        cmocka_unit_test(a_sending_node_skips_no_tick),
     };
     if (argc > 1)
         cmocka_set_test_filter(argv[1]);

@@ -1,4 +1,4 @@
-/* Links between C nodes whose connections break: again and again, under load, and when the peer is gone for good. */
+/* Tests of resuming links between C nodes: repeated connection breaks, breaks under load, and a peer that is down. */
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -12,7 +12,7 @@
 #include "unit/cut.h"
 #include "unit/distribution/party.h"
 
-enum { WAIT_MS = PARTY_PATIENCE_MS };
+enum { WAIT_MS = PARTY_TIMEOUT_MS };
 
 static struct party a, b;
 static struct net_options options;
@@ -99,7 +99,7 @@ static void everything_arrives_over_broken_connections(void **state)
 /* ---- the end ----------------------------------------------------------------------------------------------------- */
 
 /* Whoever ends a link while it has no connection tells the other one when that dials. */
-static void an_end_is_told_without_a_connection(void **state)
+static void a_disconnect_during_a_break_reaches_the_peer(void **state)
 {
     (void)state;
     for (int i = 0; i < 10; i++) {
@@ -190,7 +190,7 @@ static int be_dialled(struct link *raw, struct link_request *opening)
     return listener;
 }
 
-static void who_refuses_is_down_at_once(void **state)
+static void a_refused_redial_ends_the_link_immediately(void **state)
 {
     (void)state;
     static struct link raw;
@@ -218,7 +218,7 @@ static int unanswered_at(uint16_t port)
 }
 
 /* A port with a full queue drops requests, as one may that is being closed. */
-static void a_dial_without_an_answer_gets_a_second(void **state)
+static void an_unanswered_dial_gets_a_parallel_one(void **state)
 {
     (void)state;
     static struct link raw, filler;
@@ -239,7 +239,7 @@ static void a_dial_without_an_answer_gets_a_second(void **state)
 }
 
 /* It accepts, and says nothing: as a machine that is cut off, or a node that stands still. */
-static void who_is_silent_on_any_connection_is_down(void **state)
+static void silence_across_connections_ends_the_link(void **state)
 {
     (void)state;
     static struct link raw;
@@ -258,13 +258,13 @@ static void who_is_silent_on_any_connection_is_down(void **state)
 static void silence_is_noticed_on_a_worker_without_sockets(void **state)
 {
     party_workers = 32;
-    who_is_silent_on_any_connection_is_down(state);
+    silence_across_connections_ends_the_link(state);
     party_workers = 0;
 }
 
 /* A peer that has said nothing for long, and then closes, has given up a node that it cannot hear: it is not dialled.
  */
-static void a_break_after_silence_is_an_end(void **state)
+static void a_break_after_silence_ends_the_link(void **state)
 {
     enum { TICKS = 3 }; /* a quarter of the time each */
     (void)state;
@@ -282,7 +282,7 @@ static void a_break_after_silence_is_an_end(void **state)
     party_stop(&b);
 }
 
-static void another_creation_is_another_link(void **state)
+static void a_new_creation_gets_a_new_link(void **state)
 {
     (void)state;
     static struct link raw;
@@ -303,7 +303,7 @@ static void another_creation_is_another_link(void **state)
 }
 
 /* The same creation goes on; what it says to have taken has to be possible. */
-static void nonsense_ends_the_link(void **state)
+static void invalid_input_ends_the_link(void **state)
 {
     (void)state;
     static struct link raw;
@@ -324,7 +324,7 @@ static void nonsense_ends_the_link(void **state)
 }
 
 /* A C node from before links outlived their connections. */
-static void an_older_node_is_down_with_its_connection(void **state)
+static void a_link_without_resumption_ends_with_its_connection(void **state)
 {
     (void)state;
     static struct link raw;
@@ -345,15 +345,15 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(everything_arrives_over_broken_connections),
-        cmocka_unit_test(an_end_is_told_without_a_connection),
-        cmocka_unit_test(who_refuses_is_down_at_once),
-        cmocka_unit_test(a_dial_without_an_answer_gets_a_second),
-        cmocka_unit_test(who_is_silent_on_any_connection_is_down),
+        cmocka_unit_test(a_disconnect_during_a_break_reaches_the_peer),
+        cmocka_unit_test(a_refused_redial_ends_the_link_immediately),
+        cmocka_unit_test(an_unanswered_dial_gets_a_parallel_one),
+        cmocka_unit_test(silence_across_connections_ends_the_link),
         cmocka_unit_test(silence_is_noticed_on_a_worker_without_sockets),
-        cmocka_unit_test(a_break_after_silence_is_an_end),
-        cmocka_unit_test(another_creation_is_another_link),
-        cmocka_unit_test(nonsense_ends_the_link),
-        cmocka_unit_test(an_older_node_is_down_with_its_connection),
+        cmocka_unit_test(a_break_after_silence_ends_the_link),
+        cmocka_unit_test(a_new_creation_gets_a_new_link),
+        cmocka_unit_test(invalid_input_ends_the_link),
+        cmocka_unit_test(a_link_without_resumption_ends_with_its_connection),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,5 +1,5 @@
-/* Nodes that meet: from start to stop, by epmd and without, with the right and the wrong cookie, both at once, again
- * and again. */
+/* Tests of connecting nodes, from start to stop: with and without epmd, with wrong cookies, and with simultaneous and
+ * repeated dials. */
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
@@ -37,7 +37,7 @@ static void assert_ordered(const struct party *p)
     }
 }
 
-static void two_nodes_meet_and_part(void **state)
+static void two_nodes_connect_and_disconnect(void **state)
 {
     (void)state;
     struct party a, b;
@@ -107,7 +107,7 @@ static void both_dial_at_once(void **state)
 
 /* Three nodes, everybody dials everybody at the same moment, and all links end from some side or other. Threads stand
  * aside where they meet. */
-static void three_nodes_storm(void **state)
+static void three_nodes_survive_a_reconnection_storm(void **state)
 {
     (void)state;
     enum { NODES = 3, ROUNDS = 30 };
@@ -141,7 +141,7 @@ static void three_nodes_storm(void **state)
 }
 
 /* Dials from the old link's end on, without waiting for it: up again, once. */
-static void a_dial_during_the_end_counts(void **state)
+static void a_dial_while_a_link_ends_is_not_lost(void **state)
 {
     (void)state;
     struct party a, b;
@@ -192,7 +192,7 @@ static bool only_c(void *context, mesh_bytes peer)
     return peer.len > 0 && *(const char *)peer.data == 'c';
 }
 
-static void names_are_asked_for(void **state)
+static void the_allowed_callback_filters_peers(void **state)
 {
     (void)state;
     struct party a, b;
@@ -220,7 +220,7 @@ static void names_are_asked_for(void **state)
 }
 
 /* epmd knows no hosts: who only asks takes whoever answers by the name before the @, and talks to it by its own. */
-static void who_only_asks_hears_the_right_name(void **state)
+static void an_unregistered_client_adopts_the_actual_name(void **state)
 {
     (void)state;
     struct party a, b, tool;
@@ -246,7 +246,7 @@ static void who_only_asks_hears_the_right_name(void **state)
     assert_string_equal(a.events, "ud");
 }
 
-static void a_name_is_given_once(void **state)
+static void a_duplicate_name_cannot_start(void **state)
 {
     (void)state;
     struct party a, again;
@@ -258,7 +258,7 @@ static void a_name_is_given_once(void **state)
     party_stop(&a);
 }
 
-static void what_cannot_start_says_so(void **state)
+static void start_errors_are_explained(void **state)
 {
     (void)state;
     struct party a, b;
@@ -279,7 +279,7 @@ static void what_cannot_start_says_so(void **state)
     assert_int_equal(party_descriptors(), before);
 }
 
-static void nodes_meet_without_epmd(void **state)
+static void nodes_connect_without_epmd(void **state)
 {
     (void)state;
     struct party a, b;
@@ -293,7 +293,7 @@ static void nodes_meet_without_epmd(void **state)
     party_stop(&a);
 }
 
-static void a_node_comes_back_under_its_name(void **state)
+static void a_node_restarts_with_the_same_name(void **state)
 {
     (void)state;
     struct party a, b;
@@ -315,7 +315,7 @@ static void a_node_comes_back_under_its_name(void **state)
 }
 
 /* An epmd beside the nodes dies, and another one starts: nodes register there. */
-static void epmd_dies_and_comes_back(void **state)
+static void nodes_survive_an_epmd_restart(void **state)
 {
     (void)state;
     struct party a, b;
@@ -360,7 +360,7 @@ static void epmd_is_taken_over(void **state)
 }
 
 /* The peer accepts, and says nothing. */
-static void dials_are_told_that_the_node_stops(void **state)
+static void pending_dials_fail_when_the_node_stops(void **state)
 {
     (void)state;
     struct party b;
@@ -399,7 +399,7 @@ static void a_node_stops_beside_a_forked_process(void **state)
     (void)state;
     struct party a, b;
     struct net_options o = on_port(free_port());
-    o.ticktime_ms = o.probe_ms = 10 * PARTY_PATIENCE_MS; /* silence tells nothing here */
+    o.ticktime_ms = o.probe_ms = 10 * PARTY_TIMEOUT_MS; /* silence tells nothing here */
     party_start(&a, "a@127.0.0.1", &o);
     o.port = free_port();
     party_start(&b, "b@127.0.0.1", &o);
@@ -425,20 +425,20 @@ static void a_node_stops_beside_a_forked_process(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(two_nodes_meet_and_part),
+        cmocka_unit_test(two_nodes_connect_and_disconnect),
         cmocka_unit_test(both_dial_at_once),
-        cmocka_unit_test(three_nodes_storm),
-        cmocka_unit_test(a_dial_during_the_end_counts),
+        cmocka_unit_test(three_nodes_survive_a_reconnection_storm),
+        cmocka_unit_test(a_dial_while_a_link_ends_is_not_lost),
         cmocka_unit_test(a_wrong_cookie_is_refused),
-        cmocka_unit_test(names_are_asked_for),
-        cmocka_unit_test(who_only_asks_hears_the_right_name),
-        cmocka_unit_test(a_name_is_given_once),
-        cmocka_unit_test(what_cannot_start_says_so),
-        cmocka_unit_test(nodes_meet_without_epmd),
-        cmocka_unit_test(a_node_comes_back_under_its_name),
-        cmocka_unit_test(epmd_dies_and_comes_back),
+        cmocka_unit_test(the_allowed_callback_filters_peers),
+        cmocka_unit_test(an_unregistered_client_adopts_the_actual_name),
+        cmocka_unit_test(a_duplicate_name_cannot_start),
+        cmocka_unit_test(start_errors_are_explained),
+        cmocka_unit_test(nodes_connect_without_epmd),
+        cmocka_unit_test(a_node_restarts_with_the_same_name),
+        cmocka_unit_test(nodes_survive_an_epmd_restart),
         cmocka_unit_test(epmd_is_taken_over),
-        cmocka_unit_test(dials_are_told_that_the_node_stops),
+        cmocka_unit_test(pending_dials_fail_when_the_node_stops),
         cmocka_unit_test(a_node_stops_beside_a_forked_process),
     };
     return cmocka_run_group_tests(tests, warm_up, NULL);

@@ -1,5 +1,5 @@
-/* Connections that break at any byte: what is written again is what the reader did not have, and every message comes
- * out once, whole, and in the order of its sender. */
+/* Tests of retransmission after a connection breaks at any byte: only missing data is resent, and every message arrives
+ * once, complete, and in its sender's order. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -142,7 +142,7 @@ static void everything_arrives_once(void **state)
 }
 
 /* A peer that takes nothing fills the outbox, as one that does not read. */
-static void what_has_not_arrived_is_bounded(void **state)
+static void unacknowledged_data_is_bounded(void **state)
 {
     (void)state;
     static struct ends e;
@@ -163,7 +163,7 @@ static void what_has_not_arrived_is_bounded(void **state)
     end(&e);
 }
 
-static void a_peer_cannot_have_more_or_less_than_it_got(void **state)
+static void impossible_resume_offsets_are_rejected(void **state)
 {
     (void)state;
     static struct ends e;
@@ -184,8 +184,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(everything_arrives_once),
-        cmocka_unit_test(what_has_not_arrived_is_bounded),
-        cmocka_unit_test(a_peer_cannot_have_more_or_less_than_it_got),
+        cmocka_unit_test(unacknowledged_data_is_bounded),
+        cmocka_unit_test(impossible_resume_offsets_are_rejected),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,5 +1,5 @@
-/* What is put in comes out again at a frame reader: every message whole, each sender's in order, small ones between the
- * fragments of large ones; bounds, and nothing left. */
+/* Tests of the outbox (a link's send queue), read back through a frame reader: complete messages, per-sender order,
+ * small messages between the fragments of large ones, limits, and cleanup. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -129,7 +129,7 @@ static void small_messages_pass_a_large_one(void **state)
     end(&w);
 }
 
-static void nobody_overtakes_himself(void **state)
+static void each_sender_keeps_its_order(void **state)
 {
     (void)state;
     struct wire w;
@@ -148,7 +148,7 @@ static void nobody_overtakes_himself(void **state)
     end(&w);
 }
 
-static void a_large_message_begins_behind_what_was_ready(void **state)
+static void a_large_message_starts_after_earlier_packets(void **state)
 {
     (void)state;
     struct wire w;
@@ -181,7 +181,7 @@ static void a_fence_waits_for_earlier_messages_only(void **state)
     end(&w);
 }
 
-static void bounds_are_kept_apart(void **state)
+static void small_and_large_messages_have_separate_limits(void **state)
 {
     (void)state;
     struct wire w;
@@ -204,7 +204,7 @@ static void bounds_are_kept_apart(void **state)
 }
 
 /* Many large messages at once: the reader has room for all that are under way. */
-static void few_are_cut_at_a_time(void **state)
+static void large_messages_in_flight_are_limited(void **state)
 {
     (void)state;
     struct wire w;
@@ -220,7 +220,7 @@ static void few_are_cut_at_a_time(void **state)
     end(&w);
 }
 
-static void what_is_left_is_freed(void **state)
+static void pending_messages_are_freed(void **state)
 {
     (void)state;
     struct wire w;
@@ -255,7 +255,7 @@ static bool add(struct outbox_pack *pack, char c, size_t len)
     return outbox_pack_add(pack, &m);
 }
 
-static void a_pack_goes_in_as_a_whole(void **state)
+static void a_pack_is_enqueued_as_a_whole(void **state)
 {
     (void)state;
     struct wire w;
@@ -287,7 +287,7 @@ static void a_pack_is_bounded(void **state)
 }
 
 /* Or they would pass a large message of their own sender, or what waits could grow without end. */
-static void packs_are_not_taken_by_what_is_full_or_cuts(void **state)
+static void packs_are_refused_when_full_or_fragmenting(void **state)
 {
     (void)state;
     struct wire w;
@@ -349,16 +349,16 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(small_messages_share_a_batch),
         cmocka_unit_test(small_messages_pass_a_large_one),
-        cmocka_unit_test(nobody_overtakes_himself),
-        cmocka_unit_test(a_large_message_begins_behind_what_was_ready),
+        cmocka_unit_test(each_sender_keeps_its_order),
+        cmocka_unit_test(a_large_message_starts_after_earlier_packets),
         cmocka_unit_test(a_fence_waits_for_earlier_messages_only),
-        cmocka_unit_test(bounds_are_kept_apart),
-        cmocka_unit_test(few_are_cut_at_a_time),
-        cmocka_unit_test(what_is_left_is_freed),
+        cmocka_unit_test(small_and_large_messages_have_separate_limits),
+        cmocka_unit_test(large_messages_in_flight_are_limited),
+        cmocka_unit_test(pending_messages_are_freed),
         cmocka_unit_test(raw_bytes_stay_in_order),
-        cmocka_unit_test(a_pack_goes_in_as_a_whole),
+        cmocka_unit_test(a_pack_is_enqueued_as_a_whole),
         cmocka_unit_test(a_pack_is_bounded),
-        cmocka_unit_test(packs_are_not_taken_by_what_is_full_or_cuts),
+        cmocka_unit_test(packs_are_refused_when_full_or_fragmenting),
         cmocka_unit_test(a_peer_without_fragments_gets_whole_messages),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

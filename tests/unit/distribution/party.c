@@ -1,4 +1,4 @@
-/* Ops that note what they are told. Assertions belong to the test's own thread. */
+/* Test node with net callbacks that record their events. Assertions run only on the test's own thread. */
 #include "unit/distribution/party.h"
 
 #include <arpa/inet.h>
@@ -163,7 +163,7 @@ int party_try(struct party *p, const char *name, const struct net_options *optio
     const mesh_node_options node_options = {.size = sizeof node_options,
                                             .name = name,
                                             .workers = party_workers != 0 ? party_workers : workers_or(2),
-                                            .drain_ms = PARTY_PATIENCE_MS,
+                                            .drain_ms = PARTY_TIMEOUT_MS,
                                             .log = log_noted,
                                             .log_context = p};
     pthread_condattr_t monotonic;
@@ -206,7 +206,7 @@ static struct timespec deadline(void)
 {
     struct timespec t;
     clock_gettime(CLOCK_MONOTONIC, &t);
-    t.tv_sec += PARTY_PATIENCE_MS / 1000;
+    t.tv_sec += PARTY_TIMEOUT_MS / 1000;
     return t;
 }
 

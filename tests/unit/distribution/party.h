@@ -1,5 +1,5 @@
-/* A node with connections, in a test: a runtime, a net on it, and what the net has told. Several stand in one program,
- * on an epmd port of their own. Every wait is for an event, and fails after PARTY_PATIENCE_MS. */
+/* Test fixture for one node: a runtime, its net (connections), and a record of the net's events. Several can run in one
+ * program, on a private epmd port. Every wait is for an event, and fails after PARTY_TIMEOUT_MS. */
 #ifndef TESTS_UNIT_DISTRIBUTION_PARTY_H
 #define TESTS_UNIT_DISTRIBUTION_PARTY_H
 
@@ -10,14 +10,14 @@
 #include "distribution/net.h"
 #include "unit/port.h"
 
-enum { PARTY_PATIENCE_MS = 60000, PARTY_SENDERS = 4, PARTY_EVENTS_MAX = 8192 };
+enum { PARTY_TIMEOUT_MS = 60000, PARTY_SENDERS = 4, PARTY_EVENTS_MAX = 8192 };
 
 struct party {
     mesh_node *node;
     struct net *net;
     char name[64];
     bool holds;      /* messages are held up in `message` as long as this is set: under the lock */
-    bool waits_long; /* each is for somebody who has waited long (net_waited_long): likewise */
+    bool waits_long; /* likewise: reports each message as a slow reply (net_note_slow_reply) */
 
     pthread_mutex_t lock; /* everything below */
     pthread_cond_t changed;

@@ -1,4 +1,4 @@
-/* The table of peers, decision by decision, and then two nodes that dial each other in every order that there is. */
+/* Tests of the peer table: each decision, then two nodes that dial each other in every possible interleaving. */
 #include "distribution/peers.h"
 
 #include <stdlib.h>
@@ -40,7 +40,7 @@ static void a_peer_is_dialled_once(void **state)
     peers_fini(&p);
 }
 
-static void attempts_that_meet_are_decided_by_name(void **state)
+static void simultaneous_attempts_are_decided_by_name(void **state)
 {
     (void)state;
     struct peers p;
@@ -446,7 +446,7 @@ static void restart(struct world *w, int n)
 }
 
 /* Random orders in which connections also break and nodes restart; afterwards both dial once more. */
-static void what_breaks_is_made_again(void **state)
+static void broken_connections_are_reestablished(void **state)
 {
     (void)state;
     static struct world w;
@@ -484,14 +484,14 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_peer_is_dialled_once),
-        cmocka_unit_test(attempts_that_meet_are_decided_by_name),
+        cmocka_unit_test(simultaneous_attempts_are_decided_by_name),
         cmocka_unit_test(a_peer_that_is_up_is_dialled_again),
         cmocka_unit_test(names_compare_by_bytes),
         cmocka_unit_test(an_old_connection_ends_before_a_new_one_is_up),
         cmocka_unit_test(a_second_attempt_of_a_peer_replaces_the_first),
         cmocka_unit_test(half_open_connections_are_counted),
         cmocka_unit_test(simultaneous_connects_leave_one_in_every_order),
-        cmocka_unit_test(what_breaks_is_made_again),
+        cmocka_unit_test(broken_connections_are_reestablished),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

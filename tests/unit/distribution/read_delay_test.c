@@ -1,4 +1,4 @@
-/* When a link may be left alone for a moment. */
+/* Tests of the heuristic that delays reads on a busy link. */
 #include "distribution/read_delay.h"
 
 #include <stdatomic.h>
@@ -15,7 +15,7 @@ static bool look(struct read_delay *p, uint32_t messages, uint32_t waited)
     return read_delay_should_pause(p, p->checked_ms + 1);
 }
 
-static void only_where_nearly_all_have_waited(void **state)
+static void pauses_only_if_most_replies_are_slow(void **state)
 {
     struct read_delay p = {.messages = 0};
     (void)state;
@@ -29,7 +29,7 @@ static void only_where_nearly_all_have_waited(void **state)
 }
 
 /* Within a millisecond the answer stays, and what comes counts for the next one. */
-static void a_millisecond_at_a_time(void **state)
+static void the_decision_lasts_one_millisecond(void **state)
 {
     struct read_delay p = {.messages = 0};
     (void)state;
@@ -62,7 +62,7 @@ static bool answer(struct read_delay *p, uint32_t number, uint64_t ns)
     return look(p, MANY, 0);
 }
 
-static void callers_there_who_hear_late_are_in_no_hurry(void **state)
+static void pauses_if_remote_callers_are_slow(void **state)
 {
     struct read_delay p = {.messages = 0};
     const uint64_t late_ns = READ_DELAY_SLOW_NS + READ_DELAY_MS * UINT64_C(1000000);
@@ -75,7 +75,7 @@ static void callers_there_who_hear_late_are_in_no_hurry(void **state)
 }
 
 /* One at a time, until its own caller has heard; a caller that never says so is forgotten. */
-static void one_answer_is_followed(void **state)
+static void one_reply_is_sampled_at_a_time(void **state)
 {
     struct read_delay p = {.messages = 0};
     mesh_buf bufs[2];
@@ -102,10 +102,10 @@ static void one_answer_is_followed(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(only_where_nearly_all_have_waited),
-        cmocka_unit_test(a_millisecond_at_a_time),
-        cmocka_unit_test(callers_there_who_hear_late_are_in_no_hurry),
-        cmocka_unit_test(one_answer_is_followed),
+        cmocka_unit_test(pauses_only_if_most_replies_are_slow),
+        cmocka_unit_test(the_decision_lasts_one_millisecond),
+        cmocka_unit_test(pauses_if_remote_callers_are_slow),
+        cmocka_unit_test(one_reply_is_sampled_at_a_time),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

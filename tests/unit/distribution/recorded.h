@@ -1,4 +1,4 @@
-/* tests/vectors/dist_otp25.txt: what a BEAM sent and what it accepted. */
+/* Reader of tests/vectors/dist_otp25.txt, which records the bytes that a BEAM sent and accepted. */
 #ifndef TESTS_UNIT_DISTRIBUTION_RECORDED_H
 #define TESTS_UNIT_DISTRIBUTION_RECORDED_H
 

@@ -1,4 +1,4 @@
-/* The relay. See relay.h. Its sockets block, since the nodes of a test read at once and send little. */
+/* TCP relay that resets connections for tests. Its sockets block, because test nodes read promptly and send little. */
 #include "unit/distribution/relay.h"
 
 #include <arpa/inet.h>

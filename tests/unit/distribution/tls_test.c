@@ -1,5 +1,5 @@
-/* Nodes that speak TLS with each other: with the right certificates and all kinds of wrong ones, with nodes that speak
- * none, while the files change, and over connections that break. */
+/* Tests of TLS between nodes: valid and invalid certificates, peers without TLS, reloading of changed files, and broken
+ * connections. */
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -17,7 +17,7 @@
 #include "unit/distribution/certificates.h"
 #include "unit/distribution/party.h"
 
-enum { WAIT_MS = PARTY_PATIENCE_MS };
+enum { WAIT_MS = PARTY_TIMEOUT_MS };
 
 static struct party a, b;
 
@@ -108,7 +108,7 @@ static void assert_refused(enum refusal at_b, enum refusal at_a)
     stop_both();
 }
 
-static void nodes_without_tls_are_told(void **state)
+static void nodes_without_tls_learn_the_reason(void **state)
 {
     (void)state;
     start_both("one", "ca", NULL, NULL);
@@ -117,7 +117,7 @@ static void nodes_without_tls_are_told(void **state)
     assert_refused(REFUSAL_NO_TLS, REFUSAL_NO_OWN_TLS);
 }
 
-static void strangers_are_refused(void **state)
+static void untrusted_certificates_are_refused(void **state)
 {
     (void)state;
     start_both("one", "ca", "other", "other_ca"); /* neither knows the other's authority */
@@ -177,7 +177,7 @@ static bool is_turned_away(const char *certificate, const char *name)
     return n <= 0 || strcmp((const char *)answer + 4, "snot_allowed") == 0;
 }
 
-static void clients_are_judged_by_their_certificates(void **state)
+static void client_certificates_are_verified(void **state)
 {
     static const struct {
         const char *certificate, *name;
@@ -214,7 +214,7 @@ static void assert_no_start(const char *cert, const char *key, const char *ca, c
         fail_msg("expected \"%s\" in: %s", why, trouble.text);
 }
 
-static void wrong_files_are_named(void **state)
+static void errors_name_the_invalid_file(void **state)
 {
     (void)state;
     assert_no_start("none.pem", "one.key", "ca.pem", "none.pem: No such file");
@@ -231,7 +231,7 @@ static void wrong_files_are_named(void **state)
 }
 
 /* All certificates of a cluster are exchanged while it runs, and once by broken ones. */
-static void files_change_under_a_node(void **state)
+static void changed_files_are_reloaded(void **state)
 {
     (void)state;
     certificates_host("now", "127.0.0.1", "ca", -1, 1);
@@ -254,12 +254,12 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(everything_arrives),
-        cmocka_unit_test(nodes_without_tls_are_told),
-        cmocka_unit_test(strangers_are_refused),
+        cmocka_unit_test(nodes_without_tls_learn_the_reason),
+        cmocka_unit_test(untrusted_certificates_are_refused),
         cmocka_unit_test(another_host_is_refused),
-        cmocka_unit_test(clients_are_judged_by_their_certificates),
-        cmocka_unit_test(wrong_files_are_named),
-        cmocka_unit_test(files_change_under_a_node),
+        cmocka_unit_test(client_certificates_are_verified),
+        cmocka_unit_test(errors_name_the_invalid_file),
+        cmocka_unit_test(changed_files_are_reloaded),
     };
     certificates_begin();
     certificates_authority("ca");

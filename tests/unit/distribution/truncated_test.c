@@ -1,4 +1,4 @@
-/* Messages that were cut off become terms again, wherever that was, and say who waits. */
+/* Tests of repairing truncated messages: a cut at any byte gives valid terms that still identify the caller. */
 #include "distribution/truncated.h"
 
 #include "unit/distribution/recorded.h"
@@ -29,7 +29,7 @@ static const char *mended(const mesh_buf *whole, size_t control, size_t len)
     return text;
 }
 
-static void a_cut_message_is_whole_again(void **state)
+static void a_truncated_message_is_repaired(void **state)
 {
     (void)state;
     static const struct {
@@ -56,7 +56,7 @@ static void a_cut_message_is_whole_again(void **state)
     }
 }
 
-static void without_its_control_term_it_is_nothing(void **state)
+static void an_incomplete_control_term_is_an_error(void **state)
 {
     (void)state;
     mesh_buf whole, out;
@@ -76,8 +76,8 @@ static void without_its_control_term_it_is_nothing(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_cut_message_is_whole_again),
-        cmocka_unit_test(without_its_control_term_it_is_nothing),
+        cmocka_unit_test(a_truncated_message_is_repaired),
+        cmocka_unit_test(an_incomplete_control_term_is_an_error),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
