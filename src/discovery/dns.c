@@ -22,8 +22,6 @@ struct dns {
     char base[DNS_BASE_MAX_BYTES + 1];
 };
 
-/* ---- Options ---- */
-
 static bool dns_is_word(char c)
 {
     return ('0' <= c && c <= '9') || ('a' <= c && c <= 'z') || ('A' <= c && c <= 'Z') || c == '_' || c == '-';
@@ -120,8 +118,6 @@ void dns_options_name(const struct dns_options *o, char out[DNS_NAME_MAX_BYTES +
     else
         snprintf(out, DNS_NAME_MAX_BYTES + 2, "%s", o->name);
 }
-
-/* ---- The source ---- */
 
 static bool dns_next(struct source *s, uint64_t now_ms, struct source_action *out)
 {

@@ -39,8 +39,6 @@ struct dns_query {
     mesh_buf hosts;
 };
 
-/* ---- Closing ---- */
-
 static void dns_query_release(struct dns_query *q)
 {
     assert(q->handles > 0);
@@ -81,8 +79,6 @@ static void dns_query_finish(struct dns_query *q, const char *error)
     dns_query_close(q);
     q->fns->answered(q->context, error, mesh_buf_bytes(&q->hosts), q->complete);
 }
-
-/* ---- c-ares callbacks ---- */
 
 static bool dns_query_uses_search_list(const struct dns_question *q)
 {
@@ -157,8 +153,6 @@ static void dns_query_on_socket(void *context, ares_socket_t fd, int readable, i
     *slot = s->next;
     uv_close((uv_handle_t *)&s->poll, dns_query_on_poll_closed);
 }
-
-/* ---- Loop callbacks ---- */
 
 static void dns_query_on_timer(uv_timer_t *timer);
 
@@ -256,8 +250,6 @@ void dns_query_cancel(struct dns_query *q)
     if (!q->done)
         dns_query_close(q);
 }
-
-/* ---- Server addresses ---- */
 
 static bool dns_query_is_port(const char *text)
 {

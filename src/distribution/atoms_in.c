@@ -19,8 +19,6 @@ struct atoms_in {
 
 enum { ATOMS_IN_FLAG_NEW = 8, FLAG_SEGMENT = 7, FLAG_LONG = 1, SHORT_TEXT_BYTES = 255, CHARACTERS_MAX = 255 };
 
-/* ---- cache entries ----------------------------------------------------------------------------------------------- */
-
 static struct atoms_in_entry *atoms_in_atom_create(mesh_bytes text)
 {
     const size_t head = text.len > SHORT_TEXT_BYTES ? 3 : 2;
@@ -70,8 +68,6 @@ void atoms_refs_free(struct atoms_refs *refs)
         atoms_in_atom_release(refs->list[i]);
     free(refs);
 }
-
-/* ---- distribution header ----------------------------------------------------------------------------------------- */
 
 /* Reads the text of a new atom into its cache slot. */
 static enum refusal atoms_in_define(struct atoms_in_entry **slot, struct cursor *c, bool is_long)
@@ -129,8 +125,6 @@ enum refusal atoms_read(struct atoms_in *in, struct cursor *c, uint8_t count, st
     *out = refs;
     return REFUSAL_NONE;
 }
-
-/* ---- expanding terms --------------------------------------------------------------------------------------------- */
 
 /* An encoded fun contains its own size, which must be updated when its atoms are expanded. */
 struct atoms_in_fun {

@@ -57,8 +57,6 @@ void atoms_fragmenter_destroy(struct atoms_fragmenter *fragmenter)
     free(fragmenter);
 }
 
-/* ---- cache slots ------------------------------------------------------------------------------------------------- */
-
 /* Collisions only cost time, so the hash needs no secret key. */
 static uint32_t atoms_out_slot_of(const uint8_t *atom)
 {
@@ -126,8 +124,6 @@ static unsigned atoms_out_pick(const struct atoms_out *out, struct atoms_out_pic
     p->number[slot] = (uint8_t)++p->count;
     return p->count;
 }
-
-/* ---- terms and header -------------------------------------------------------------------------------------------- */
 
 static bool atoms_out_is_short_atom(const uint8_t *at, size_t left)
 {

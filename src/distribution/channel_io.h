@@ -11,11 +11,7 @@ struct channel {
     struct tls *tls; /* NULL without TLS */
 };
 
-#define CHANNEL_NONE                                                                                                   \
-    (struct channel)                                                                                                   \
-    {                                                                                                                  \
-        -1, NULL                                                                                                       \
-    }
+#define CHANNEL_NONE ((struct channel){-1, NULL})
 
 static inline bool channel_is_open(const struct channel *channel)
 {

@@ -88,8 +88,6 @@ static uint8_t *epmd_grow(mesh_buf *out, size_t len, int *error)
     return out->data + out->len - len;
 }
 
-/* ---- requests ---------------------------------------------------------------------------------------------------- */
-
 int epmd_put_register(mesh_buf *out, const struct epmd_node *node)
 {
     int error;
@@ -161,8 +159,6 @@ enum refusal epmd_read_request(mesh_bytes body, struct epmd_request *out)
     *out = request;
     return REFUSAL_NONE;
 }
-
-/* ---- replies ----------------------------------------------------------------------------------------------------- */
 
 int epmd_put_registered(mesh_buf *out, bool in_use, uint32_t creation, uint16_t highest)
 {

@@ -53,8 +53,6 @@ static uint64_t epmd_io_now_ms(void)
     return clock_now_ns() / 1000000;
 }
 
-/* ---- Stopping ---------------------------------------------------------------------------------------------------- */
-
 static void epmd_io_release(void *context)
 {
     struct epmd_io *io = context;
@@ -112,8 +110,6 @@ void epmd_io_stop(struct epmd_io *io, void (*stopped)(void *context), void *cont
     log_text(io->logger, MESH_LOG_INFO, "epmd stops");
     epmd_io_close(io);
 }
-
-/* ---- Clients ----------------------------------------------------------------------------------------------------- */
 
 static void epmd_io_log_refusal(struct epmd_io *io, enum refusal why)
 {
@@ -204,8 +200,6 @@ static void epmd_io_on_ready(uv_poll_t *poll, int status, int events)
         epmd_io_read_in(client);
 }
 
-/* ---- Accepting --------------------------------------------------------------------------------------------------- */
-
 /* Closes clients that have missed their deadline. */
 static void epmd_io_on_sweep(uv_timer_t *timer)
 {
@@ -260,8 +254,6 @@ static void epmd_io_on_paused(void *context, int error)
 
 static const struct acceptor_fns epmd_io_acceptor_fns = {
     .accepted = epmd_io_on_accepted, .paused = epmd_io_on_paused, .closed = epmd_io_release};
-
-/* ---- Starting ---------------------------------------------------------------------------------------------------- */
 
 /* Parses the address list. at[0] is 127.0.0.1 or 0.0.0.0: binding it decides which server is this machine's epmd. */
 static int epmd_io_parse(const char *text, union socket_address *at, unsigned *count)

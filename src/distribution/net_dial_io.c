@@ -10,8 +10,6 @@
 
 enum { DIAL_YIELD_MS = 500 }; /* time for the peer's dial to arrive before this node redials */
 
-/* ---- dial requests ----------------------------------------------------------------------------------------------- */
-
 static struct dial_request **dial_find_entry(struct net *net, mesh_bytes name)
 {
     struct dial_request **at = &net->dials;
@@ -94,8 +92,6 @@ void dial_stop(struct net *net)
     while (net->dials != NULL)
         dial_fail(net, &net->dials, NET_STOPPING, REFUSAL_NONE);
 }
-
-/* ---- dialling ---------------------------------------------------------------------------------------------------- */
 
 static void dial_on_connected(void *context, int fd, const union socket_address *address)
 {

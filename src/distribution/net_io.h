@@ -269,7 +269,7 @@ void link_schedule_flush(struct net_link *link);
 /* The deferred callback of a net_pack. */
 void link_run_pack(struct worker *w, struct errand *e);
 
-/* ---- net_shard_io.c ---- */
+/* ---- net_worker_io.c ---- */
 
 /* How long the link's peer may be silent before it counts as down. */
 uint32_t net_worker_silence_ms(const struct net_link *link);

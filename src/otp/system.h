@@ -22,7 +22,7 @@
 enum { SYSTEM_NET_KERNEL, SYSTEM_REX, SYSTEM_LEADER, SYSTEM_SERVER, SYSTEM_LOCKER, SYSTEM_REGISTRAR, SYSTEM_PIDS };
 
 struct system_config {
-    mesh_bytes self; /* the node's full name: names_full holds */
+    mesh_bytes self; /* the node's full name: must satisfy names_valid_node */
     uint32_t creation;
     uint64_t first_pid; /* SYSTEM_PIDS numbers from here on are the services' */
     uint32_t ref_word;  /* the third word of all references of the services, and of no other */
