@@ -1,16 +1,14 @@
 # One file a line.
 mesh_sources(
-    hash_table.c
-    index_set.c
+    array.c
     clock.c
-    error.c
-    threads.c
-    utf8.c
-    wait.c
     cpus.c
     cycles.c
     descriptors.c
+    error.c
+    hash_table.c
     histogram.c
+    index_set.c
     literals.c
     log.c
     log_format.c
@@ -18,7 +16,10 @@ mesh_sources(
     quote.c
     random.c
     simulation.c
-    siphash.c)
+    siphash.c
+    threads.c
+    utf8.c
+    wait.c)
 if(MESH_SANITIZE)
     mesh_sources(perturb.c)
 endif()

@@ -25,15 +25,6 @@ void *must_align(size_t alignment, size_t size)
     return memset(alloc_must(aligned_alloc(alignment, size), 1, size), 0, size);
 }
 
-void *alloc_grow(void *array, size_t *room, size_t first, size_t size)
-{
-    const size_t more = *room > 0 ? 2 * *room : first;
-    void *grown = realloc(array, more * size);
-    if (grown != NULL)
-        *room = more;
-    return grown;
-}
-
 char *must_copy(const void *data, size_t len)
 {
     char *p = must_calloc(1, len + 1);

@@ -14,8 +14,4 @@ void *must_align(size_t alignment, size_t size);
 /* Returns a NUL-terminated copy of len bytes, allocated with must_calloc. */
 char *must_copy(const void *data, size_t len);
 
-/* A full array with room for twice as many elements of size bytes, or for `first` of them if it has none; the new ones
- * are undefined. NULL: there is no memory, and array and *room are as they were. */
-void *alloc_grow(void *array, size_t *room, size_t first, size_t size);
-
 #endif

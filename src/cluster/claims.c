@@ -12,8 +12,8 @@
  * snapshots, which must not arrive after the shard has moved on. */
 #include <assert.h>
 #include <stdlib.h>
-#include <string.h>
 
+#include "base/array.h"
 #include "cluster/claims.h"
 #include "cluster/state.h"
 
@@ -64,15 +64,8 @@ static struct claim_request *claims_find_request(struct claim *claim, uint16_t p
 
 static void claims_add_request(struct cluster *c, struct claim *claim, uint16_t peer)
 {
-    if (claim->count == claim->capacity) {
-        uint32_t capacity = claim->capacity ? 2 * claim->capacity : 4;
-        struct claim_request *requests = must_calloc(capacity, sizeof *requests);
-        if (claim->count > 0)
-            memcpy(requests, claim->requests, claim->count * sizeof *requests);
-        free(claim->requests);
-        claim->requests = requests;
-        claim->capacity = capacity;
-    }
+    if (claim->count == claim->capacity)
+        ARRAY_MUST_GROW(claim->requests, claim->capacity, 4);
     claim->requests[claim->count++] =
         (struct claim_request){.peer = peer,
                                .waited_ms = c->now_ms,

@@ -8,21 +8,15 @@
 #include <mesh/error.h>
 
 #include "base/alloc.h"
+#include "base/array.h"
 
 enum { FORM_RANGES, FORM_BITMAP };
 
 void shards_push(struct shards *s, uint32_t shard)
 {
     assert(shard <= UINT16_MAX && (s->count == 0 || s->at[s->count - 1] < shard));
-    if (s->count == s->capacity) {
-        uint32_t capacity = s->capacity ? 2 * s->capacity : 16;
-        uint16_t *at = must_calloc(capacity, sizeof *at);
-        if (s->count > 0)
-            memcpy(at, s->at, s->count * sizeof *at);
-        free(s->at);
-        s->at = at;
-        s->capacity = capacity;
-    }
+    if (s->count == s->capacity)
+        ARRAY_MUST_GROW(s->at, s->capacity, 16);
     s->at[s->count++] = (uint16_t)shard;
 }
 

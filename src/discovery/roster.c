@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/alloc.h"
+#include "base/array.h"
 #include "base/siphash.h"
 #include "discovery/roster.h"
 
@@ -58,15 +58,7 @@ static size_t roster_find(const struct roster *r, mesh_bytes name, uint32_t hash
 static bool roster_grow(struct roster *r)
 {
     size_t cap = r->cap;
-    uint32_t *hashes = alloc_grow(r->hashes, &cap, 16, sizeof *hashes);
-    if (hashes == NULL)
-        return false;
-    r->hashes = hashes;
-    struct roster_peer *peer = alloc_grow(r->peer, &r->cap, 16, sizeof *peer);
-    if (peer == NULL)
-        return false;
-    r->peer = peer;
-    return true;
+    return ARRAY_GROW(r->hashes, cap, 16) && ARRAY_GROW(r->peer, r->cap, 16);
 }
 
 /* Samples untrusted entries, and returns the one whose listing expires first, or r->count if there is none. */

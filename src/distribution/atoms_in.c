@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "base/alloc.h"
+#include "base/array.h"
 #include "base/utf8.h"
 #include "distribution/token.h"
 
@@ -218,12 +218,8 @@ static enum refusal atoms_in_begin_fun(struct atoms_in_expansion *x)
     const uint32_t size = wire_u32(x->at + 1);
     if (size < TOKEN_FUN_BYTES - 1 || size > (size_t)(limit - x->at - 1))
         return REFUSAL_TERM;
-    if (x->fun_count == x->fun_cap) {
-        struct atoms_in_fun *funs = alloc_grow(x->funs, &x->fun_cap, 4, sizeof *funs);
-        if (funs == NULL)
-            return REFUSAL_MEMORY;
-        x->funs = funs;
-    }
+    if (x->fun_count == x->fun_cap && !ARRAY_GROW(x->funs, x->fun_cap, 4))
+        return REFUSAL_MEMORY;
     enum refusal why = atoms_in_copy_pending(x, 0);
     x->funs[x->fun_count++] = (struct atoms_in_fun){x->at + 1 + size, x->len + 1};
     return why;

@@ -7,7 +7,7 @@
 #include <mesh/error.h>
 #include <mesh/term.h>
 
-#include "base/alloc.h"
+#include "base/array.h"
 #include "base/copy.h"
 #include "base/path.h"
 #include "distribution/cursor.h"
@@ -173,12 +173,9 @@ static struct frame_unfinished *frame_find(const struct frame_reader *reader, ui
 
 static struct frame_unfinished *frame_add(struct frame_reader *reader, uint64_t sequence, uint64_t count)
 {
-    if (reader->unfinished_count == reader->unfinished_cap) {
-        struct frame_unfinished *list = alloc_grow(reader->unfinished, &reader->unfinished_cap, 4, sizeof *list);
-        if (list == NULL)
-            return NULL;
-        reader->unfinished = list;
-    }
+    if (reader->unfinished_count == reader->unfinished_cap &&
+        !ARRAY_GROW(reader->unfinished, reader->unfinished_cap, 4))
+        return NULL;
     struct frame_unfinished *u = &reader->unfinished[reader->unfinished_count++];
     *u = (struct frame_unfinished){.sequence = sequence, .left = count};
     return u;

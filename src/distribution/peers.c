@@ -4,7 +4,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#include "base/alloc.h"
+#include "base/array.h"
 
 static const struct peers_attempt peers_no_attempt = {0, 0};
 
@@ -39,15 +39,8 @@ const struct net_peer *peers_find(const struct peers *peers, mesh_bytes name)
 static struct net_peer *peers_add(struct peers *peers, mesh_bytes name)
 {
     assert(names_valid_node(name));
-    if (peers->count == peers->cap) {
-        size_t cap = peers->cap ? 2 * peers->cap : 8;
-        struct net_peer *list = must_calloc(cap, sizeof *list);
-        if (peers->count)
-            memcpy(list, peers->list, peers->count * sizeof *list);
-        free(peers->list);
-        peers->list = list;
-        peers->cap = cap;
-    }
+    if (peers->count == peers->cap)
+        ARRAY_MUST_GROW(peers->list, peers->cap, 8);
     struct net_peer *p = &peers->list[peers->count++];
     *p = (struct net_peer){.up = 0};
     memcpy(p->name, name.data, name.len);

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/alloc.h"
+#include "base/array.h"
 
 static bool elixir_read_is_name(mesh_bytes name)
 {
@@ -116,14 +116,8 @@ static struct elixir_shards *elixir_read_set_of(struct elixir_stopping *s, mesh_
             return &s->sets[s->last];
     if (s->count == ELIXIR_CAPABILITIES_MAX)
         return NULL;
-    if (s->count == s->capacity) {
-        s->capacity = s->capacity > 0 ? 2 * s->capacity : 4;
-        struct elixir_shards *larger = must_calloc(s->capacity, sizeof *larger);
-        if (s->count > 0)
-            memcpy(larger, s->sets, s->count * sizeof *larger);
-        free(s->sets);
-        s->sets = larger;
-    }
+    if (s->count == s->capacity)
+        ARRAY_MUST_GROW(s->sets, s->capacity, 4);
     s->sets[s->count].capability = name;
     return &s->sets[s->count++];
 }

@@ -7,9 +7,9 @@
 #include "inspect/busiest.h"
 
 #include <stdlib.h>
-#include <string.h>
 #include <time.h>
 
+#include "base/array.h"
 #include "base/clock.h"
 #include "inspect/waiting.h"
 #include "runtime/actor.h"
@@ -46,13 +46,8 @@ struct busiest_longest {
 
 static void busiest_add(struct busiest_traces *t, struct busiest_trace trace)
 {
-    if (t->count == t->room && !t->failed) {
-        size_t room = t->room > 0 ? 2 * t->room : 1024;
-        struct busiest_trace *at = realloc(t->at, room * sizeof *at);
-        t->failed = at == NULL;
-        t->at = at != NULL ? at : t->at;
-        t->room = at != NULL ? room : t->room;
-    }
+    if (t->count == t->room && !t->failed)
+        t->failed = !ARRAY_GROW(t->at, t->room, 1024);
     if (!t->failed)
         t->at[t->count++] = trace;
 }

@@ -5,7 +5,7 @@
 
 #include <stdlib.h>
 
-#include "base/alloc.h"
+#include "base/array.h"
 #include "base/clock.h"
 #include "base/container_of.h"
 #include "distribution/frame.h"
@@ -65,17 +65,12 @@ static bool asks_make_room(struct asks *asks)
 {
     if (asks->count < asks->cap)
         return true;
-    if (asks->cap >= ASKS_MAX)
+    const uint32_t old = asks->cap;
+    if (old >= ASKS_MAX || !ARRAY_GROW(asks->places, asks->cap, ASKS_CAP_MIN))
         return false;
-    const uint32_t cap = asks->cap > 0 ? 2 * asks->cap : ASKS_CAP_MIN;
-    struct asks_place *places = realloc(asks->places, cap * sizeof *places);
-    if (places == NULL)
-        return false;
-    for (uint32_t i = asks->cap; i < cap; i++)
-        places[i] = (struct asks_place){.next = i + 1};
-    asks->unused = asks->cap;
-    asks->places = places;
-    asks->cap = cap;
+    for (uint32_t i = old; i < asks->cap; i++)
+        asks->places[i] = (struct asks_place){.next = i + 1};
+    asks->unused = old;
     return true;
 }
 

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/array.h"
 #include "base/clock.h"
 #include "durable/agenda.h"
 #include "node/links.h"
@@ -139,15 +140,8 @@ static void action_release(struct membership *m, const struct cluster_action *a)
 static void action_add_guarded(struct membership *m, struct capability *cap, uint32_t shard)
 {
     pthread_mutex_lock(&m->lock);
-    if (m->actions.guarded_count == m->actions.guarded_capacity) {
-        uint32_t room = m->actions.guarded_capacity == 0 ? 64 : 2 * m->actions.guarded_capacity;
-        struct guarded_shard *larger = must_calloc(room, sizeof *larger);
-        if (m->actions.guarded_count > 0)
-            memcpy(larger, m->actions.guarded, m->actions.guarded_count * sizeof *larger);
-        free(m->actions.guarded);
-        m->actions.guarded = larger;
-        m->actions.guarded_capacity = room;
-    }
+    if (m->actions.guarded_count == m->actions.guarded_capacity)
+        ARRAY_MUST_GROW(m->actions.guarded, m->actions.guarded_capacity, 64);
     m->actions.guarded[m->actions.guarded_count++] = (struct guarded_shard){cap, shard};
     pthread_mutex_unlock(&m->lock);
 }

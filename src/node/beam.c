@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/array.h"
 #include "node/beam_state.h"
 #include "node/links.h"
 #include "node/membership.h"
@@ -288,16 +289,11 @@ _Static_assert(32 + BEAM_INDEX_BITS <= REF_TAG_BITS, "a monitor number must fit 
 /* This and the next two require beams->lock. Slot 0 is unused, because number 0 means no monitor. */
 static bool beam_slot_grow(struct beams *b)
 {
-    uint32_t count = b->slot_count == 0 ? BEAM_SLOTS_FIRST : 2 * b->slot_count;
-    struct beam_slot *slots = count <= 1U << BEAM_INDEX_BITS ? realloc(b->slots, count * sizeof *slots) : NULL;
-    if (slots == NULL)
+    const uint32_t first = b->slot_count == 0 ? 1 : b->slot_count;
+    if (2 * b->slot_count > 1U << BEAM_INDEX_BITS || !ARRAY_GROW(b->slots, b->slot_count, BEAM_SLOTS_FIRST))
         return false;
-    uint32_t first = b->slot_count == 0 ? 1 : b->slot_count;
-    memset(slots + b->slot_count, 0, (count - b->slot_count) * sizeof *slots);
-    for (uint32_t i = first; i < count; i++)
-        slots[i].next_free = i + 1 < count ? i + 1 : 0;
-    b->slots = slots;
-    b->slot_count = count;
+    for (uint32_t i = first; i + 1 < b->slot_count; i++)
+        b->slots[i].next_free = i + 1;
     b->slot_free = first;
     return true;
 }

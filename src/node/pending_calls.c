@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/alloc.h"
+#include "base/array.h"
 #include "base/copy.h"
 #include "base/path.h"
 #include "node/links.h"
@@ -62,16 +63,11 @@ struct pending_calls *pending_tables_next(struct pending_tables *pending, uint16
 
 static OFF_PATH bool pending_grow(struct pending_part *t)
 {
-    uint32_t count = t->entry_count == 0 ? PENDING_ENTRIES_FIRST : 2 * t->entry_count;
-    if (count > PENDING_CALLS_MAX)
+    const uint32_t old = t->entry_count;
+    if (2 * old > PENDING_CALLS_MAX || !ARRAY_GROW(t->entries, t->entry_count, PENDING_ENTRIES_FIRST))
         return false;
-    struct pending_entry *entries = realloc(t->entries, count * sizeof *entries);
-    if (entries == NULL)
-        return false;
-    for (uint32_t i = t->entry_count; i < count; i++)
-        entries[i] = (struct pending_entry){.next_free = i + 1};
-    t->entries = entries;
-    t->entry_count = count; /* t->free equals the old count, which is the first new entry */
+    for (uint32_t i = old; i < t->entry_count; i++) /* t->free equals the old count, which is the first new entry */
+        t->entries[i] = (struct pending_entry){.next_free = i + 1};
     return true;
 }
 

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/array.h"
 #include "base/clock.h"
 #include "node/events.h"
 #include "node/links.h"
@@ -91,11 +92,7 @@ static struct recall_capability *recall_get_capability(struct membership *m, mes
     if (shard < cap->count)
         return cap;
     const uint32_t count = shard < RING_SHARDS_MAX / 2 ? 2 * shard + 1 : RING_SHARDS_MAX;
-    struct recall_route *routes = must_calloc(count, sizeof *routes);
-    if (cap->count > 0)
-        memcpy(routes, cap->routes, cap->count * sizeof *routes);
-    free(cap->routes);
-    cap->routes = routes;
+    cap->routes = array_must_resize(cap->routes, cap->count, count, sizeof *cap->routes);
     cap->count = count;
     return cap;
 }

@@ -5,7 +5,7 @@
 
 #include <stdlib.h>
 
-#include "base/alloc.h"
+#include "base/array.h"
 
 /* The pid in whose name it is done, in buf. */
 static mesh_term grab_own_pid(const struct global *g, const struct grab *grab, mesh_buf *buf)
@@ -32,15 +32,8 @@ void grab_add(struct grab *grab, mesh_bytes node, enum grab_step step)
 {
     if (grab_has(grab, node))
         return;
-    if (grab->count == grab->cap) {
-        const size_t cap = grab->cap ? 2 * grab->cap : 8; /* at most GLOBAL_PEERS_MAX + 1 */
-        struct grab_node *nodes = must_calloc(cap, sizeof *nodes);
-        if (grab->count > 0)
-            memcpy(nodes, grab->nodes, grab->count * sizeof *nodes);
-        free(grab->nodes);
-        grab->nodes = nodes;
-        grab->cap = cap;
-    }
+    if (grab->count == grab->cap)
+        ARRAY_MUST_GROW(grab->nodes, grab->cap, 8); /* at most GLOBAL_PEERS_MAX + 1 */
     struct grab_node *n = &grab->nodes[grab->count++];
     *n = (struct grab_node){.step = step};
     memcpy(n->name, node.data, node.len);

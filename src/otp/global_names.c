@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/alloc.h"
+#include "base/array.h"
 #include "term/wire.h"
 
 struct global_name {
@@ -63,19 +64,6 @@ static struct global_name *global_name_make(mesh_term name, mesh_term pid, mesh_
     return NULL;
 }
 
-static void global_name_room(struct global *g)
-{
-    if (g->name_count < g->name_cap)
-        return;
-    const size_t cap = g->name_cap ? 2 * g->name_cap : 16; /* at most GLOBAL_NAMES_MAX */
-    struct global_name **names = must_calloc(cap, sizeof *names);
-    if (g->name_count > 0)
-        memcpy(names, g->names, g->name_count * sizeof *names);
-    free(g->names);
-    g->names = names;
-    g->name_cap = cap;
-}
-
 /* Monitors the process, or asks for a connection to its node first. */
 static void global_names_watch(struct global *g, struct global_name *n)
 {
@@ -107,7 +95,8 @@ void name_insert(struct global *g, mesh_term name, mesh_term pid, mesh_term meth
         return;
     }
     global_names_watch(g, n);
-    global_name_room(g);
+    if (g->name_count == g->name_cap)
+        ARRAY_MUST_GROW(g->names, g->name_cap, 16); /* at most GLOBAL_NAMES_MAX */
     memmove(&g->names[at + 1], &g->names[at], (g->name_count - at) * sizeof *g->names);
     g->names[at] = n;
     g->name_count++;

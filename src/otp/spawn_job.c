@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/alloc.h"
+#include "base/array.h"
 
 struct spawn_peer {
     struct spawn_peer *next;
@@ -18,15 +19,8 @@ uint64_t job_token(struct spawn *spawn)
 {
     while (spawn->free < spawn->cap && spawn->jobs[spawn->free])
         spawn->free++;
-    if (spawn->free == spawn->cap) {
-        const uint32_t cap = spawn->cap ? 2 * spawn->cap : 64; /* bounded by the jobs that are kept */
-        struct spawn_job **jobs = must_calloc(cap, sizeof *jobs);
-        if (spawn->cap > 0)
-            memcpy(jobs, spawn->jobs, spawn->cap * sizeof *jobs);
-        free(spawn->jobs);
-        spawn->jobs = jobs;
-        spawn->cap = cap;
-    }
+    if (spawn->free == spawn->cap)
+        ARRAY_MUST_GROW(spawn->jobs, spawn->cap, 64); /* bounded by the jobs that are kept */
     if (++spawn->last == 0)
         spawn->last = 1;
     return (uint64_t)spawn->last << 32 | spawn->free;

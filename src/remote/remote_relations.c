@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/alloc.h"
+#include "base/array.h"
 #include "remote/remote_state.h"
 
 /* ---- handles ---- */
@@ -15,17 +15,13 @@
 uint64_t handle_table_add(struct handle_table *n, void *item)
 {
     if (n->free == 0) {
-        uint32_t count = n->count == 0 ? 64 : n->count * 2;
-        struct handle_slot *slots = realloc(n->slots, count * sizeof *slots);
-        if (slots == NULL)
+        const uint32_t old = n->count;
+        if (!ARRAY_GROW(n->slots, n->count, 64))
             return 0;
-        memset(slots + n->count, 0, (count - n->count) * sizeof *slots);
-        for (uint32_t i = count - 1; i >= n->count && i > 0; i--) { /* slot 0 stays unused */
-            slots[i].next = n->free;
+        for (uint32_t i = n->count - 1; i >= old && i > 0; i--) { /* slot 0 stays unused */
+            n->slots[i].next = n->free;
             n->free = i;
         }
-        n->slots = slots;
-        n->count = count;
     }
     uint32_t index = n->free;
     struct handle_slot *slot = &n->slots[index];

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/alloc.h"
+#include "base/array.h"
 #include "base/clock.h"
 #include "base/wait.h"
 #include "store/engine.h"
@@ -172,12 +172,8 @@ static int file_check_versions(struct file *f, struct store_save *batch, mesh_re
 {
     size_t n = 0;
     for (struct store_save *save = batch; save != NULL; save = save->next, n++) {
-        if (n == f->hash_capacity) {
-            uint64_t *hashes = alloc_grow(f->hashes, &f->hash_capacity, 64, sizeof *hashes);
-            if (hashes == NULL)
-                return store_explain(why, "%s: there is no memory for a commit", f->states.path);
-            f->hashes = hashes;
-        }
+        if (n == f->hash_capacity && !ARRAY_GROW(f->hashes, f->hash_capacity, 64))
+            return store_explain(why, "%s: there is no memory for a commit", f->states.path);
         f->hashes[n] = recent_hash(f->key, &save->of);
         version_cache_prefetch(&f->version_cache, f->hashes[n]);
     }

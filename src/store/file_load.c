@@ -1,8 +1,7 @@
 /* Read path of the file store: loads a process's rows from the table, overlaid with its unmerged changes. */
 #include <stdlib.h>
-#include <string.h>
 
-#include "base/alloc.h"
+#include "base/array.h"
 #include "store/engine.h"
 #include "store/file.h"
 
@@ -34,12 +33,8 @@ static bool file_view_add(struct file_view *view, const struct recent_process *p
     for (const struct recent_row *row = p->rows; row != NULL; row = row->next) {
         if (newer_p != NULL && recent_row_of(newer, newer_p, row->row.part, row->row.name) != NULL)
             continue;
-        if (view->row_count == view->capacity) {
-            struct store_row *rows = alloc_grow(view->rows, &view->capacity, 8, sizeof *rows);
-            if (rows == NULL)
-                return false;
-            view->rows = rows;
-        }
+        if (view->row_count == view->capacity && !ARRAY_GROW(view->rows, view->capacity, 8))
+            return false;
         view->rows[view->row_count++] = row->row;
     }
     return true;

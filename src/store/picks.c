@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/alloc.h"
+#include "base/array.h"
 #include "store/recent.h"
 
 static int picks_compare(const void *a, const void *b)
@@ -86,11 +86,9 @@ void picks_add(struct picks *p, const struct store_due *due)
 {
     if (p->count == 2 * p->max)
         picks_sort(p);
-    struct store_due *all = p->count < p->capacity ? p->all : alloc_grow(p->all, &p->capacity, 64, sizeof *all);
-    if (all != NULL) {
-        p->all = all;
-        all[p->count] = picks_copy(due);
-    }
-    p->failed = all == NULL || all[p->count].of.capability.data == NULL;
+    const bool fits = p->count < p->capacity || ARRAY_GROW(p->all, p->capacity, 64);
+    if (fits)
+        p->all[p->count] = picks_copy(due);
+    p->failed = !fits || p->all[p->count].of.capability.data == NULL;
     p->count += !p->failed;
 }

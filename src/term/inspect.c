@@ -7,7 +7,7 @@
 
 #include <mesh/pattern.h>
 
-#include "base/alloc.h"
+#include "base/array.h"
 #include "term/literal.h"
 #include "term/name.h"
 #include "term/order.h"
@@ -51,13 +51,9 @@ static struct inspect_frame *inspect_push(struct inspect_printer *p, enum inspec
         p->text.error = MESH_ETOOBIG;
         return NULL;
     }
-    if (p->depth == p->cap) {
-        struct inspect_frame *frames = alloc_grow(p->frames, &p->cap, 8, sizeof *frames);
-        if (frames == NULL) {
-            p->text.error = MESH_ENOMEM;
-            return NULL;
-        }
-        p->frames = frames;
+    if (p->depth == p->cap && !ARRAY_GROW(p->frames, p->cap, 8)) {
+        p->text.error = MESH_ENOMEM;
+        return NULL;
     }
     struct inspect_frame *f = &p->frames[p->depth++];
     *f = (struct inspect_frame){.kind = kind, .first = true};
