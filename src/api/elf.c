@@ -11,7 +11,7 @@ static_assert(sizeof(Elf64_Ehdr) == ELF_HEADER_BYTES && sizeof(Elf64_Phdr) == EL
 #if defined(__x86_64__)
 enum { ELF_MACHINE = EM_X86_64 };
 #elif defined(__aarch64__)
-enum { MACHINE = EM_AARCH64 };
+enum { ELF_MACHINE = EM_AARCH64 };
 #endif
 
 static bool elf_is_within(uint64_t offset, uint64_t bytes, uint64_t file_bytes)
