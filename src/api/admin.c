@@ -1,4 +1,5 @@
-/* mesh/admin.h: the epmd with a loop, and signals, of its own. */
+/* The functions of mesh/admin.h: running an epmd (Erlang port mapper), and querying one for its node names. Each runs
+ * its own libuv loop on a library thread while the caller waits. */
 #include <mesh/admin.h>
 
 #include <signal.h>
@@ -14,7 +15,7 @@ struct api_epmd_runner {
     struct epmd_io *io;
     struct epmd_io_options options;
     struct logger logger;
-    int error; /* libuv's */
+    int error; /* a libuv error code */
 };
 
 static void api_admin_end(struct api_epmd_runner *r)
@@ -52,7 +53,7 @@ static void api_admin_say(mesh_reason *reason, const char *address, uint16_t por
                  address ? address : "any address,", (unsigned)port, descriptors_explain(error).text);
 }
 
-/* On a thread of the library: see descriptors_init_loop. The caller's thread, which waits, takes the signals. */
+/* Runs on a library thread (see descriptors_init_loop). Signals are delivered to the waiting caller's thread. */
 static void api_admin_serve(void *arg)
 {
     struct api_epmd_runner *r = arg;

@@ -1,4 +1,4 @@
-/* mesh/call.h: checks of arguments in front of the runtime. */
+/* The functions of mesh/call.h. They validate their arguments, resolve server names, and forward to the runtime. */
 #include <mesh/call.h>
 
 #include "api/check.h"
@@ -13,7 +13,7 @@
 #include "runtime/ticket.h"
 #include "term/nil.h"
 
-/* What a call that is not made has for a result, if it is given one. */
+/* Fills in the result, if there is one, for a call that was rejected before it was sent. Returns rc. */
 static int api_call_refuse(int rc, mesh_result *result, size_t fault_at, bool in_init_arg)
 {
     if (result != NULL)
@@ -29,7 +29,7 @@ static OFF_PATH int api_call_check_fully(mesh_node *node, const char *function, 
     return __builtin_expect(rc == MESH_OK, 1) ? rc : api_call_refuse(rc, result, refused.at, refused.in_init_arg);
 }
 
-/* result: of function, or NULL; set after an error. */
+/* Validates a request. After an error, sets *result unless it is NULL. */
 static ON_PATH int api_call_check_request(mesh_node *node, const char *function, const mesh_request *r,
                                           mesh_result *result)
 {
@@ -37,14 +37,14 @@ static ON_PATH int api_call_check_request(mesh_node *node, const char *function,
                                                                 : api_call_check_fully(node, function, r, result);
 }
 
-/* A name that was not found may be no name at all. */
+/* Converts a runtime error to the public one. Names are validated only here, after a failed lookup, for speed. */
 static OFF_PATH int api_call_explain(const mesh_request *r, int rc)
 {
     if (rc == MESH_ENOMODULE && check_module_name(r->module) != MESH_OK)
         return MESH_EBADNAME;
     if (rc == MESH_ENOCAPABILITY && check_name(r->capability) != MESH_OK)
         return MESH_EBADNAME;
-    return rc == MESH_EMOVED ? MESH_ENOCAPABILITY : rc; /* on one node a shard is not held when nothing is */
+    return rc == MESH_EMOVED ? MESH_ENOCAPABILITY : rc; /* a standalone node holds all shards or none */
 }
 
 int mesh_call(mesh_node *node, const mesh_request *request, mesh_result *result)
@@ -82,7 +82,7 @@ int mesh_call_async(mesh_node *node, const mesh_request *request, mesh_done_fn d
     return rc == MESH_OK ? rc : api_call_explain(request, rc);
 }
 
-/* ---- With a key ---- */
+/* ---- Calls with an idempotency key ---- */
 
 static bool api_call_is_key(mesh_bytes key)
 {
@@ -145,7 +145,7 @@ int mesh_from_drop(mesh_from from)
     return from.call == NULL ? MESH_EINVAL : ticket_drop(from);
 }
 
-/* ---- Completions on a descriptor ---- */
+/* ---- Completion queues ---- */
 
 int mesh_queue_create(mesh_node *node, mesh_queue **queue)
 {

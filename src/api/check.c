@@ -1,4 +1,4 @@
-/* Checks of arguments: see check.h. */
+/* Validation of the names, terms and requests that programs pass to public functions. */
 #include "api/check.h"
 
 #include <string.h>

@@ -1,4 +1,5 @@
-/* mesh/cluster.h: checks of arguments in front of the join. */
+/* The functions of mesh/cluster.h. They validate their arguments and forward to src/join, moving blocking waits to a
+ * helper thread when the caller is a handler. */
 #include <mesh/cluster.h>
 
 #include <stdio.h>
@@ -48,15 +49,14 @@ static int api_cluster_check_options(mesh_node *node, const mesh_cluster_options
         return api_cluster_refuse(reason, MESH_EINVAL,
                                   "pubsub: expected a name such as Shop.PubSub, of at most 200 characters");
     if (!node_can_join(node))
-        return api_cluster_refuse(reason, MESH_EINVAL,
-                                  "the node has joined already, or has had a capability: joining comes first");
+        return api_cluster_refuse(reason, MESH_EINVAL, "a node can join only once, and before its first capability");
     return api_cluster_check_discovery(o, reason);
 }
 
-/* The options with all fields that there are now. */
+/* Copies options of any struct version into the current one. Returns false for NULL or an unknown size. */
 static bool api_cluster_take_options(const mesh_cluster_options *given, mesh_cluster_options *all)
 {
-    const size_t first = offsetof(mesh_cluster_options, tls_cert); /* the size of the first release */
+    const size_t first = offsetof(mesh_cluster_options, tls_cert); /* the struct's size in the first release */
     if (given == NULL || (given->size != sizeof *given && given->size != first))
         return false;
     *all = (mesh_cluster_options){.size = 0};
@@ -78,7 +78,7 @@ int mesh_cluster_join(mesh_node *node, const mesh_cluster_options *options, mesh
     if (seat_current() != NULL)
         return api_cluster_refuse(why, MESH_ECONTEXT, "a handler cannot join a cluster");
     if (node->runtime.simulation != NULL)
-        return api_cluster_refuse(why, MESH_ECONTEXT, "a node of a test has no network: it joins by mesh_test_join");
+        return api_cluster_refuse(why, MESH_ECONTEXT, "a node of the test kit has no network: use mesh_test_join");
     int rc = api_cluster_check_options(node, &all, why);
     if (rc != MESH_OK)
         return rc;
@@ -86,9 +86,9 @@ int mesh_cluster_join(mesh_node *node, const mesh_cluster_options *options, mesh
     return join_begin(node, &all, why);
 }
 
-/* ---- who is there ------------------------------------------------------------------------------------------------ */
+/* ---- Connections and membership ---- */
 
-/* What those functions that wait do: a handler does that on a helper thread. */
+/* The arguments and result of a blocking operation, which a handler runs on a helper thread. */
 struct api_wait_for {
     mesh_node *node;
     const char *name;
@@ -173,7 +173,7 @@ int mesh_drain(mesh_node *node, uint32_t timeout_ms)
     return node == NULL || node->membership == NULL ? MESH_EINVAL : api_cluster_blocking(&w, api_cluster_run_drain);
 }
 
-/* ---- functions of other nodes ------------------------------------------------------------------------------------ */
+/* ---- Remote procedure calls ---- */
 
 static void api_cluster_run_rpc(void *arg)
 {
@@ -184,7 +184,7 @@ static void api_cluster_run_rpc(void *arg)
         w->rc = join_rpc(join_of(w->node), w->name, w->module, w->function, w->args, w->timeout_ms, w->value);
 }
 
-/* Without a cluster a node has only its own mesh_admin to call. */
+/* Validates an rpc's target. Outside a cluster, a node may call only its own mesh_admin module. */
 static int api_cluster_check_callee(const mesh_node *node, const char *target, const char *module)
 {
     const int rc = api_cluster_check_peer(node, target);
@@ -211,7 +211,7 @@ int mesh_rpc(mesh_node *node, const char *target, const char *module, const char
     return rc == MESH_OK ? api_cluster_blocking(&w, api_cluster_run_rpc) : rc;
 }
 
-/* ---- functions for other nodes ----------------------------------------------------------------------------------- */
+/* ---- Exported functions ---- */
 
 enum { ARITY_MAX = 255 };
 
@@ -267,7 +267,7 @@ int mesh_cluster_stats_read(mesh_node *node, mesh_cluster_stats *stats)
     if (is_stopped(node))
         return MESH_ESTOPPED;
     struct join *j = node != NULL ? join_of(node) : NULL;
-    const size_t first = offsetof(mesh_cluster_stats, drained); /* the size of the first release */
+    const size_t first = offsetof(mesh_cluster_stats, drained); /* the struct's size in the first release */
     if (j == NULL || stats == NULL || (stats->size != sizeof *stats && stats->size != first))
         return MESH_EINVAL;
     const size_t size = stats->size;

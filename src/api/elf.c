@@ -1,4 +1,4 @@
-/* ELF, "Object File Format", for 64 bits, lowest byte first; the structs are those of the system's <elf.h>. */
+/* Validation of 64-bit little-endian ELF headers before dlopen. Source: the ELF specification, "Object File Format". */
 #include "api/elf.h"
 
 #include <assert.h>

@@ -1,9 +1,8 @@
-/* Whether a file is a whole shared object for this machine, told from its headers.
+/* ELF header checks that tell whether a file is a complete shared object for this architecture.
  *
- * The system's loader maps segments without looking whether the file is long enough for them, and a program that
- * touches what is missing ends by SIGBUS: a file that was copied halfway is common, and is refused here first. Pure
- * functions, for any bytes; whatever else can be wrong with an ELF file is left to the loader, which runs the file's
- * code in any case. */
+ * dlopen maps segments without checking the file's length, so a partly copied plugin would kill the program with
+ * SIGBUS. These pure functions reject it first, and accept any bytes as input. All other defects are left to dlopen,
+ * which runs the file's code anyway. */
 #ifndef API_ELF_H
 #define API_ELF_H
 
@@ -16,17 +15,17 @@
 #define ELF_SEGMENT_BYTES 56u
 #define ELF_SEGMENTS_MAX 256u
 
-/* Where the table of segments is. */
+/* The position of the segment table (program headers) in the file. */
 struct elf_table {
     uint64_t offset;
-    size_t bytes; /* at most ELF_SEGMENTS_MAX * ELF_SEGMENT_BYTES, and all of it inside of the file */
+    size_t bytes; /* at most ELF_SEGMENTS_MAX * ELF_SEGMENT_BYTES; the table lies within the file */
 };
 
-/* The beginning of a file of file_bytes: ELF_HEADER_BYTES of it, or all if it is shorter. MESH_PLUGIN_FINE and *table,
- * or MESH_PLUGIN_NOT_ELF, _NOT_SHARED, _TRUNCATED. */
+/* Checks the first ELF_HEADER_BYTES of a file (or all of a shorter one) whose length is file_bytes. Returns
+ * MESH_PLUGIN_FINE and sets *table, or returns MESH_PLUGIN_NOT_ELF, _NOT_SHARED or _TRUNCATED. */
 mesh_plugin_problem elf_check_header(mesh_bytes header, uint64_t file_bytes, struct elf_table *table);
 
-/* The table of segments itself. MESH_PLUGIN_FINE, or MESH_PLUGIN_TRUNCATED. */
+/* Checks that every loadable segment lies within the file. Returns MESH_PLUGIN_FINE or MESH_PLUGIN_TRUNCATED. */
 mesh_plugin_problem elf_check_segments(mesh_bytes segments, uint64_t file_bytes);
 
 #endif

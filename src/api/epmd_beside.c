@@ -1,5 +1,4 @@
-/* See epmd_beside.h. Both programs go into the background by themselves: the process that is waited for ends at once.
- */
+/* Starts an epmd (Erlang port mapper) as a separate daemon if none is running on this machine. */
 #include "api/epmd_beside.h"
 
 #include <fcntl.h>
@@ -16,7 +15,7 @@
 
 #include "distribution/epmd.h"
 
-enum { EPMD_BESIDE_LOOKS = 200, EPMD_BESIDE_PAUSE_NS = 10000000 }; /* two seconds */
+enum { EPMD_BESIDE_LOOKS = 200, EPMD_BESIDE_PAUSE_NS = 10000000 }; /* poll for up to two seconds */
 
 static bool epmd_beside_is_missing(uint16_t port)
 {
@@ -27,7 +26,8 @@ static bool epmd_beside_is_missing(uint16_t port)
     return rc == MESH_ESYSTEM && strstr(reason.text, "refused") != NULL;
 }
 
-/* With no signal blocked or ignored, and none of the files that the program has open but the first three. */
+/* Runs a command that daemonizes itself, with default signal handling and no inherited files beyond the standard three.
+ * Returns whether its foreground process exited successfully. */
 static bool epmd_beside_spawn(char *const *words)
 {
     posix_spawnattr_t attributes;
@@ -65,7 +65,7 @@ void epmd_beside_start(const mesh_cluster_options *o)
     if (address != NULL && address[0] != '\0' && strlen(address) < sizeof where - 12)
         snprintf(where, sizeof where, "--address=%s", address);
     char *const mesh[] = {"mesh", "epmd", "--while-used", "--port", number, where[0] != '\0' ? where : NULL, NULL};
-    char *const erlang[] = {"epmd", "-daemon", "-port", number, NULL}; /* knows the variable */
+    char *const erlang[] = {"epmd", "-daemon", "-port", number, NULL}; /* reads ERL_EPMD_ADDRESS itself */
     if (!epmd_beside_spawn(mesh) && !epmd_beside_spawn(erlang))
         return;
     for (int i = 0; i < EPMD_BESIDE_LOOKS && epmd_beside_is_missing(port); i++)

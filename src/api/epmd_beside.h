@@ -1,15 +1,14 @@
-/* The epmd of this machine, where none runs: a process of its own, started before a node joins.
+/* Starts an epmd (Erlang port mapper) as a separate daemon before a node joins, if none is running.
  *
- * A node can serve epmd itself, and does so where this fails. But what is registered there ends with its program, and
- * nodes of the BEAM before OTP 29 do not register anew: nobody would find them any more. So an epmd is started that
- * goes on without the program, as `erl` does. */
+ * If this fails, the node serves epmd in its own program. That is only the fallback: its registrations vanish when the
+ * program exits, and BEAM nodes before OTP 29 do not register again, so they could no longer be found. */
 #ifndef API_EPMD_BESIDE_H
 #define API_EPMD_BESIDE_H
 
 #include <mesh/cluster.h>
 
-/* Starts `mesh epmd`, which ends after the last node, or else Erlang's `epmd`, if the path has one, and waits until it
- * answers; unless there is one, or the options want none. */
+/* Starts `mesh epmd`, which exits after its last node, or else Erlang's `epmd`, and waits until it answers. Does
+ * nothing if an epmd is running, the options forbid it, or neither program is on the PATH. */
 void epmd_beside_start(const mesh_cluster_options *o);
 
 #endif

@@ -1,4 +1,4 @@
-/* mesh/admin.h: one question to an epmd, for which the calling thread waits. */
+/* ---- Listing an epmd's names ---- */
 #include <mesh/admin.h>
 
 #include <stdio.h>
@@ -16,7 +16,7 @@
 struct epmd_names_question {
     const char *host;
     uint16_t port;
-    int error; /* libuv's */
+    int error; /* a libuv error code */
     mesh_buf reply;
 };
 
@@ -36,7 +36,7 @@ static void epmd_names_closed(void *context)
 
 static const struct epmd_query_fns epmd_names_fns = {.answered = epmd_names_answered, .closed = epmd_names_closed};
 
-/* On a thread of the library: see descriptors_init_loop. */
+/* Runs on a library thread (see descriptors_init_loop). */
 static void epmd_names_ask(void *arg)
 {
     struct epmd_names_question *q = arg;
@@ -61,7 +61,7 @@ static int epmd_names_compare_texts(const void *a, const void *b)
     return strcmp(*(const char *const *)a, *(const char *const *)b);
 }
 
-/* epmd takes nearly any bytes. */
+/* Returns whether alive can precede the @ of a node name; epmd itself accepts almost any bytes. */
 static bool epmd_names_is_name(mesh_bytes alive)
 {
     char full[NAME_MAX_BYTES];
@@ -73,7 +73,8 @@ static bool epmd_names_is_name(mesh_bytes alive)
     return names_valid_node((mesh_bytes){full, alive.len + 2});
 }
 
-/* text: the lines of a reply, of which each that is used is at least 16 bytes long. */
+/* Builds the sorted list from the lines of epmd's reply. A valid line has at least 16 bytes, which bounds their
+ * number. */
 static int epmd_names_collect(mesh_bytes text, mesh_names **names)
 {
     size_t room = text.len / 8 + 1, count = 0;

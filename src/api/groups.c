@@ -1,4 +1,4 @@
-/* mesh/groups.h: checks of arguments in front of the groups. */
+/* The functions of mesh/groups.h. They validate their arguments and forward to src/groups. */
 #include <mesh/groups.h>
 
 #include <stdlib.h>
@@ -33,7 +33,7 @@ int mesh_unsubscribe(mesh_process *self, mesh_bytes topic)
     return MESH_OK;
 }
 
-/* What stands where a program has given no term. */
+/* Returns term, or nil if it is empty. */
 static mesh_term api_groups_term(mesh_term term)
 {
     return payload_term(&(struct payload){.data = term.data, .len = term.len});
@@ -49,7 +49,7 @@ int mesh_publish(mesh_node *node, mesh_bytes topic, mesh_term message)
     return rc == MESH_OK ? groups_publish(node->groups, topic, api_groups_term(message)) : rc;
 }
 
-/* *scope becomes the default, where it is NULL. */
+/* Validates a scope and a group, and replaces a NULL *scope by the default. */
 static int api_groups_check(struct runtime *rt, const char *function, const char **scope, mesh_term group)
 {
     if (*scope == NULL)

@@ -1,4 +1,4 @@
-/* mesh_log: checks of arguments in front of the node's logger. */
+/* mesh_log, which validates a program's own log event and passes it to the node's logger. */
 #include <mesh/node.h>
 
 #include "api/check.h"

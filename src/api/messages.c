@@ -1,4 +1,4 @@
-/* mesh/messages.h: building and sending in one call. */
+/* The functions behind the macros of mesh/messages.h, which build a term from a pattern and send it. */
 #include <mesh/messages.h>
 
 #include "term/nil.h"
@@ -14,7 +14,7 @@ int mesh_replyf_args(struct mesh_pattern *site, mesh_from from, const char *patt
     return rc;
 }
 
-/* A request with what the pattern makes as its payload, which is to be ended in any case. */
+/* Copies *to into *request, with a payload built from the pattern. The caller frees payload, even after an error. */
 static int api_messages_fill(struct mesh_pattern *site, const mesh_request *to, const char *pattern,
                              const mesh_arg *args, size_t count, mesh_buf *payload, mesh_request *request)
 {

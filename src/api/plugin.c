@@ -1,4 +1,4 @@
-/* mesh/plugin.h: from a path to registered modules, and the words for what is in the way. */
+/* mesh_load_modules: validates a plugin (shared object), loads it and registers its modules, or explains why not. */
 #include <mesh/plugin.h>
 
 #include <dlfcn.h>
@@ -16,7 +16,7 @@
 #include "api/elf.h"
 #include "node/node.h"
 
-/* Where problem and reason go; both may be NULL. */
+/* The caller's out-parameters for a rejection; either may be NULL. */
 struct plugin_verdict {
     mesh_plugin_problem *problem;
     mesh_reason *reason;
@@ -38,9 +38,9 @@ static int plugin_refuse(const struct plugin_verdict *v, mesh_plugin_problem pro
     return MESH_EPLUGIN;
 }
 
-/* ---- The file ---------------------------------------------------------------------------------------------------- */
+/* ---- Checking the file ---- */
 
-/* As many bytes as there are at offset, up to size; -1 for an error in errno. */
+/* Reads up to size bytes at offset, stopping only at the end of the file. Returns the count, or -1 with errno set. */
 static ssize_t plugin_read_at(int fd, void *buffer, size_t size, uint64_t offset)
 {
     size_t got = 0;
@@ -77,7 +77,7 @@ static mesh_plugin_problem plugin_check_bytes(int fd, uint64_t file_bytes)
 static int plugin_check_file(const char *path, const struct plugin_verdict *v)
 {
     struct stat s;
-    int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK); /* a pipe is refused below, not waited for */
+    int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK); /* do not block on a FIFO; it is rejected below */
     if (fd < 0)
         return plugin_refuse(v, MESH_PLUGIN_NOT_FOUND, "%s", strerror(errno));
     mesh_plugin_problem problem = MESH_PLUGIN_NOT_FOUND;
@@ -97,14 +97,14 @@ static int plugin_check_file(const char *path, const struct plugin_verdict *v)
     case MESH_PLUGIN_NOT_ELF:
         return plugin_refuse(v, problem, "not an ELF file: expected a shared object, built with -shared");
     case MESH_PLUGIN_TRUNCATED:
-        return plugin_refuse(v, problem, "the file is truncated: it has %" PRIu64 " bytes, its headers speak of more",
+        return plugin_refuse(v, problem, "the file is truncated: it has %" PRIu64 " bytes, fewer than its headers say",
                              (uint64_t)s.st_size);
     default:
         return plugin_refuse(v, problem, "not a shared object for this kind of machine");
     }
 }
 
-/* ---- What it exports --------------------------------------------------------------------------------------------- */
+/* ---- Loading and registering ---- */
 
 static int plugin_check_entry(const mesh_plugin *p, const struct plugin_verdict *v)
 {
@@ -119,7 +119,7 @@ static int plugin_check_entry(const mesh_plugin *p, const struct plugin_verdict 
         return plugin_refuse(v, MESH_PLUGIN_OTHER_SIZE, "its mesh_plugin has %" PRIu32 " bytes, this program's has %zu",
                              p->size, sizeof *p);
     if (p->modules == NULL || p->count == 0 || p->count > MESH_PLUGIN_MODULES_MAX)
-        return plugin_refuse(v, MESH_PLUGIN_BAD_MODULE, "it names %" PRIu64 " modules, expected 1 to %u", p->count,
+        return plugin_refuse(v, MESH_PLUGIN_BAD_MODULE, "it lists %" PRIu64 " modules, expected 1 to %u", p->count,
                              MESH_PLUGIN_MODULES_MAX);
     return MESH_OK;
 }
@@ -158,8 +158,8 @@ static int plugin_add(mesh_node *node, const mesh_plugin *p, const struct plugin
     return error != MESH_OK ? plugin_refuse_module(p, clash, error, v) : MESH_OK;
 }
 
-/* A module finds the library's functions among those that all see. A host that has loaded us for itself alone
- * (RTLD_LOCAL, as most do with their plugins) hides them; asked for once more, they are seen. */
+/* Makes this library's symbols global, so that a plugin can resolve them. They are hidden if the host program loaded
+ * the library with RTLD_LOCAL. */
 static void plugin_show_library(void)
 {
     Dl_info us;
@@ -167,7 +167,7 @@ static void plugin_show_library(void)
                        ? dlopen(us.dli_fname, RTLD_NOW | RTLD_NOLOAD | RTLD_GLOBAL)
                        : NULL;
     if (object != NULL)
-        dlclose(object); /* it stays: we run in it */
+        dlclose(object); /* drops only the extra reference */
 }
 
 int mesh_load_modules(mesh_node *node, const char *path, mesh_plugin_problem *problem, mesh_reason *reason)
@@ -180,7 +180,7 @@ int mesh_load_modules(mesh_node *node, const char *path, mesh_plugin_problem *pr
     if (node == NULL || path == NULL || path[0] == '\0')
         return MESH_EINVAL;
     plugin_refuse(&v, MESH_PLUGIN_FINE, "%s", "");
-    /* dlopen looks for a name without a slash in the library path: not meant here. */
+    /* Prefix "./" so that dlopen does not search the library path. */
     int len = snprintf(here, sizeof here, "%s%s", strchr(path, '/') != NULL ? "" : "./", path);
     if (len < 0 || (size_t)len >= sizeof here)
         return plugin_refuse(&v, MESH_PLUGIN_NOT_FOUND, "%s", strerror(ENAMETOOLONG));
@@ -193,13 +193,13 @@ int mesh_load_modules(mesh_node *node, const char *path, mesh_plugin_problem *pr
         const char *why = dlerror();
         const bool named = strncmp(why, here, (size_t)len) == 0 && strncmp(why + len, ": ", 2) == 0;
         return plugin_refuse(&v, MESH_PLUGIN_NOT_LOADABLE, "%s",
-                             named ? why + len + 2 : why); /* the caller knows the file */
+                             named ? why + len + 2 : why); /* omit the path, which the caller knows */
     }
     const mesh_plugin *p = dlsym(object, MESH_PLUGIN_SYMBOL);
     error = p != NULL ? plugin_add(node, p, &v)
                       : plugin_refuse(&v, MESH_PLUGIN_NO_SYMBOL,
                                       "it exports no " MESH_PLUGIN_SYMBOL ": expected MESH_PLUGIN(...) in its source");
     if (error != MESH_OK)
-        dlclose(object); /* nothing of it was kept; what was accepted stays for good */
+        dlclose(object); /* nothing was registered; an accepted plugin is never unloaded */
     return error;
 }

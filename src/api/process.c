@@ -1,4 +1,4 @@
-/* mesh/process.h: checks of arguments in front of the runtime. */
+/* The functions of mesh/process.h. They validate their arguments and forward to the runtime. */
 #include <mesh/process.h>
 
 #include "api/check.h"
@@ -54,7 +54,7 @@ int mesh_raise_epoch(mesh_process *self, uint64_t above)
 
 static int api_process_set_reason(mesh_process *self, mesh_term reason)
 {
-    if (self->ending) /* terminate has it, and it is too late for another */
+    if (self->ending) /* terminate is already running with the current reason */
         return MESH_OK;
     payload_drop(&self->reason);
     return payload_set(&self->reason, self->reason_space, reason);
@@ -154,7 +154,7 @@ int mesh_send_later(mesh_node *node, uint64_t delay_ms, const mesh_pid *pid, mes
     return rc == MESH_OK ? timers_send_after(&node->runtime, delay_ms, number, message, timer) : rc;
 }
 
-/* In parentheses, since the macro of this name is not meant. */
+/* The parentheses suppress the macro of the same name. */
 int(mesh_send_after)(mesh_node *node, uint32_t delay_ms, const mesh_pid *pid, mesh_term message, mesh_timer *timer)
 {
     return mesh_send_later(node, delay_ms, pid, message, timer);

@@ -1,4 +1,4 @@
-/* mesh/call.h, servers by pid and name: finds out who is meant, and checks arguments. */
+/* ---- Servers: processes by pid or name ---- */
 #include <mesh/call.h>
 
 #include <string.h>
@@ -23,7 +23,7 @@ static int api_server_resolve_pid(const mesh_node *node, const mesh_pid *pid, st
     to->pid = pid;
     to->number = runtime_number(rt, pid);
     if (to->number == 0 && strcmp(pid->node, rt->name) == 0)
-        return MESH_ENOPROCESS; /* of an earlier life of this node, or of none of its processes */
+        return MESH_ENOPROCESS; /* a pid from before this node restarted, or an invalid one */
     return MESH_OK;
 }
 
@@ -39,7 +39,7 @@ static int api_server_resolve_name(mesh_node *node, const mesh_server *server, s
     return to->number != 0 ? MESH_OK : MESH_ENOPROCESS;
 }
 
-/* Whom a program means. pid: where that of a global name is put. */
+/* Validates server and resolves it into *to. pid is storage for the pid of a global name, to which *to then points. */
 static int api_server_resolve(mesh_node *node, const char *function, const mesh_server *server, mesh_pid *pid,
                               struct call_server *to)
 {

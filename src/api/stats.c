@@ -1,4 +1,4 @@
-/* mesh/stats.h: checks of arguments in front of the runtime. */
+/* The functions of mesh/stats.h. They validate their arguments and forward to the runtime and src/inspect. */
 #include <mesh/stats.h>
 
 #include <stdlib.h>
@@ -15,7 +15,7 @@ int mesh_stats_read(mesh_node *node, const char *capability, const char *module,
 {
     if (is_stopped(node))
         return MESH_ESTOPPED;
-    const size_t first = offsetof(mesh_stats, snapshot_bytes); /* the size of the first release */
+    const size_t first = offsetof(mesh_stats, snapshot_bytes); /* the struct's size in the first release */
     if (node == NULL || stats == NULL || (stats->size != sizeof *stats && stats->size != first))
         return MESH_EINVAL;
     const size_t size = stats->size;
@@ -36,10 +36,10 @@ int mesh_times_read(mesh_node *node, const char *capability, const char *module,
     return stats_read_times(&node->runtime, capability, module, handlers, calls);
 }
 
-/* Asking the workers blocks: a handler does that on a helper thread. */
+/* A query of all workers. It blocks, so a handler runs it on a helper thread. */
 struct api_stats_question {
     struct runtime *runtime;
-    mesh_waits **waits; /* one of the two */
+    mesh_waits **waits; /* exactly one of waits and busy is set */
     mesh_busy_processes **busy;
     int rc;
 };

@@ -1,4 +1,5 @@
-/* mesh/supervisor.h: checks of arguments in front of the runtime. */
+/* The functions of mesh/supervisor.h. They validate supervisor specifications and names, and forward to src/supervisor,
+ * the local name table, or src/join for global names. */
 #include <mesh/supervisor.h>
 
 #include <string.h>
@@ -7,7 +8,7 @@
 #include "join/join.h"
 #include "supervisor/supervisor.h"
 
-/* The join of a node that takes part in names of the cluster, or NULL. */
+/* Returns the node's join if it can use global names (it is a visible cluster member), or NULL. */
 static struct join *api_supervisor_naming(const mesh_node *node)
 {
     struct join *j = node != NULL ? join_of(node) : NULL;
@@ -16,7 +17,7 @@ static struct join *api_supervisor_naming(const mesh_node *node)
 
 static int api_supervisor_check(mesh_node *node, const mesh_supervisor *s, int depth);
 
-/* One that another node starts. */
+/* Validates a child that runs on a BEAM node. */
 static int api_supervisor_check_abroad(const mesh_node *node, const mesh_child *child)
 {
     if (child->function == NULL || child->node == NULL || child->module == NULL || child->name != NULL ||
@@ -125,9 +126,9 @@ int mesh_whereis(mesh_node *node, const char *name, mesh_pid *pid)
     return MESH_OK;
 }
 
-/* ---- Names of the whole cluster ---- */
+/* ---- Global names ---- */
 
-/* A name has to be there, unlike other terms. */
+/* Validates a global name. Unlike other terms, it must not be empty. */
 static int api_supervisor_check_global(mesh_node *node, const char *function, mesh_term name)
 {
     if (api_supervisor_naming(node) == NULL || name.data == NULL)

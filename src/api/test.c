@@ -1,4 +1,4 @@
-/* mesh_test.h: in front of src/kit/. */
+/* The functions of mesh_test.h. They abort on misuse, and otherwise forward to the test kit in src/kit. */
 #include <mesh_test.h>
 
 #include <string.h>
@@ -38,7 +38,7 @@ uint64_t mesh_test_settle(void)
     return world_settle(world_here("mesh_test_settle"));
 }
 
-/* Ends the program unless it is a node of this test, and the names are there. */
+/* Aborts unless node is simulated and no part of the process's address is NULL. */
 static void api_test_check_place(const char *function, const mesh_node *node, const char *capability,
                                  const char *module, const char *id)
 {
@@ -57,7 +57,7 @@ const char *mesh_test_call(mesh_node *node, const char *capability, const char *
     mesh_result result = {0};
     mesh_buf_init(&payload);
     if (message == NULL || mesh_parse(message, strlen(message), &payload, NULL) != MESH_OK)
-        world_fail(world, "mesh_test_call", "expected a message as Elixir writes terms");
+        world_fail(world, "mesh_test_call", "expected a term in Elixir syntax");
     const mesh_request request = {
         .capability = capability, .module = module, .id = mesh_str(id), .payload = mesh_buf_term(&payload)};
     int error = mesh_call(node, &request, &result);
@@ -65,7 +65,7 @@ const char *mesh_test_call(mesh_node *node, const char *capability, const char *
     mesh_buf_clear(text);
     error = error == MESH_OK ? mesh_inspect(result.value, text) : mesh_buf_append(text, name, strlen(name));
     if (error != MESH_OK || mesh_buf_append(text, "", 1) != MESH_OK)
-        world_fail(world, "mesh_test_call", "there is no memory for the answer");
+        world_fail(world, "mesh_test_call", "out of memory for the reply");
     mesh_result_release(&result);
     mesh_buf_fini(&payload);
     return (const char *)text->data;
@@ -85,16 +85,16 @@ void mesh_test_join(mesh_node *node)
     struct world *world = world_here("mesh_test_join");
     if (node == NULL || node->runtime.simulation == NULL || !wires_join(world_wires(world), node))
         world_fail(world, "mesh_test_join", "expected a node of this test that has had no capability yet");
-    world_settle(world); /* else it would begin as if it were alone */
+    world_settle(world); /* bring the links up before the node claims any shard */
 }
 
-/* The links, for faults between two nodes. */
+/* Returns the simulated network. Aborts unless a and b are two different running members. */
 static struct wires *api_test_wires_between(const char *function, const mesh_node *a, const mesh_node *b)
 {
     struct world *world = world_here(function);
     struct wires *wires = world_wires(world);
     if (a == b || !wires_has(wires, a) || !wires_has(wires, b))
-        world_fail(world, function, "expected two nodes that have joined (mesh_test_join) and run");
+        world_fail(world, function, "expected two running nodes that have joined (mesh_test_join)");
     return wires;
 }
 
@@ -129,6 +129,6 @@ void mesh_test_crash(mesh_node *node)
 {
     struct world *world = world_here("mesh_test_crash");
     if (!wires_has(world_wires(world), node))
-        world_fail(world, "mesh_test_crash", "expected a node that has joined (mesh_test_join) and runs");
+        world_fail(world, "mesh_test_crash", "expected a running node that has joined (mesh_test_join)");
     world_crash(world, node);
 }

@@ -1,4 +1,5 @@
-/* mesh/trace.h: checks of arguments in front of the runtime and the exporter. */
+/* The functions of mesh/trace.h that set the current trace and export spans. They validate their arguments and forward
+ * to the runtime and src/trace. */
 #include <mesh/trace.h>
 
 #include <stdio.h>

@@ -1,4 +1,4 @@
-/* Reading mailboxes: see mailbox.h. No handler runs and there is no other thread, so nothing is locked. */
+/* Mailbox inspection for the test kit. It takes no locks, because a test has one thread and no handler is running. */
 #include "kit/mailbox.h"
 
 #include <string.h>
@@ -19,7 +19,7 @@ static struct actor *mailbox_find(const struct class *class, mesh_bytes id)
     return NULL;
 }
 
-/* False: what only the runtime itself sends. */
+/* Sets *kind to a message's public kind. Returns false for the runtime's internal messages. */
 static bool mailbox_read_kind(const struct message *m, mesh_test_kind *kind)
 {
     static const mesh_test_kind kinds[] = {
@@ -32,7 +32,7 @@ static bool mailbox_read_kind(const struct message *m, mesh_test_kind *kind)
     return true;
 }
 
-/* Writes a chain behind the first `at`; how many there are then. */
+/* Appends a chain of messages at index `at`, oldest first, and returns the new total. */
 static size_t mailbox_add(const struct message *chain, bool newest_first, size_t at, mesh_test_message *messages,
                           size_t max)
 {

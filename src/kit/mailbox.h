@@ -1,4 +1,4 @@
-/* A look into mailboxes, between two steps of a world (world.h). */
+/* Mailbox inspection for the test kit: lists the messages queued for a process between two simulation steps. */
 #ifndef KIT_MAILBOX_H
 #define KIT_MAILBOX_H
 
@@ -6,7 +6,7 @@
 
 struct runtime;
 
-/* The messages that wait for a process, the oldest first: up to max of them are written, all are counted. */
+/* Returns the number of messages queued for a process, and writes the oldest max of them. */
 size_t mailbox_look(struct runtime *rt, const char *module, const char *capability, mesh_bytes id,
                     mesh_test_message *messages, size_t max);
 

@@ -1,4 +1,4 @@
-/* Links in memory: see wires.h. */
+/* The test kit's simulated network: in-memory links between nodes, with delays, cuts and crashes. */
 #include "kit/wires.h"
 
 #include <stdlib.h>
@@ -19,7 +19,7 @@ struct wires_node {
     struct wires_node *next;
     struct wires *wires;
     struct mesh_node *node;
-    struct service service; /* who it is; its only action is to send */
+    struct service service; /* the node's name and creation; its only action is send */
     bool stopped, crashed;
 };
 
@@ -28,12 +28,12 @@ static bool wires_is_gone(const struct wires_node *m)
     return m->stopped || m->crashed;
 }
 
-/* One direction between two members, whatever links there are; made when something is to be noted of it. */
+/* The faults on one direction between two nodes. It is created on demand and is independent of any link. */
 struct wire_way {
     struct wire_way *next;
     const struct wires_node *from, *to;
     uint64_t delay_ns;
-    uint64_t cut_ns; /* since when nothing passes; 0: it does */
+    uint64_t cut_ns; /* when the path was cut; 0 if it is open */
 };
 
 enum packet_kind { PACKET_UP, PACKET_LETTER, PACKET_CONTROL, PACKET_DOWN };
@@ -41,24 +41,24 @@ enum packet_kind { PACKET_UP, PACKET_LETTER, PACKET_CONTROL, PACKET_DOWN };
 struct wire_packet {
     struct wire_packet *next;
     enum packet_kind kind;
-    struct block *block; /* of a letter or a control message */
+    struct block *block; /* the content of a request or control message */
     uint64_t number, due_ns;
 };
 
-/* A member's end of a link. */
+/* One node's end of a link. */
 struct wire_end {
     struct wire_end *next;
     struct wires_node *at;
     struct wire_end *other;
-    struct node_link *link;            /* the membership's */
-    struct wire_packet *first, **last; /* on their way here */
-    bool up;                           /* its node has been told that there is a link … */
-    bool over;                         /* … and that there is none any more, or will never hear of it */
-    bool closed;                       /* nothing more is taken from its node */
-    bool lost;                         /* all that still comes here is the end, and no way keeps it */
+    struct node_link *link;            /* the membership's handle for this link */
+    struct wire_packet *first, **last; /* FIFO of packets in flight to this end */
+    bool up;                           /* the node was notified that the link is up */
+    bool over;                         /* the node was notified that the link is down, or never will be */
+    bool closed;                       /* this end accepts no more sends */
+    bool lost;                         /* incoming packets were dropped; PACKET_DOWN arrives even across a cut */
 };
 
-/* A node wants a link that it does not have. */
+/* A node's pending request to connect to a peer. */
 struct wires_want {
     struct wires_want *next;
     struct wires_node *at;
@@ -68,14 +68,14 @@ struct wires_want {
 struct wires {
     struct wires_node *members;
     struct wire_way *ways;
-    struct wire_end *ends; /* all that there ever were */
+    struct wire_end *ends; /* including those of ended links */
     struct wires_want *wants;
     uint64_t packets;
-    bool look;  /* two members may have become able to link */
-    bool ended; /* … but none does any more */
+    bool look;  /* a new link may have become possible */
+    bool ended; /* the test is ending: create no more links */
 };
 
-/* ---- Ways ---- */
+/* ---- Paths ---- */
 
 static struct wire_way *wires_find_way(const struct wires *wires, const struct wires_node *from,
                                        const struct wires_node *to)
@@ -86,7 +86,7 @@ static struct wire_way *wires_find_way(const struct wires *wires, const struct w
     return way;
 }
 
-/* NULL: it has not joined, or is gone. */
+/* Returns NULL if the node has not joined, has stopped or has crashed. */
 static struct wires_node *wires_member_of(const struct wires *wires, const struct mesh_node *node)
 {
     struct wires_node *m = wires->members;
@@ -107,7 +107,7 @@ static struct wire_way *wires_make_way(struct wires *wires, const struct mesh_no
     return way;
 }
 
-/* Since when nothing gets from one to the other; 0: it does. */
+/* Returns when the path was cut, or 0 if it is open. */
 static uint64_t wires_cut_since(const struct wires *wires, const struct wires_node *from, const struct wires_node *to)
 {
     const struct wire_way *way = wires_find_way(wires, from, to);
@@ -125,7 +125,7 @@ static void wires_put(struct wire_end *to, enum packet_kind kind, struct block *
     to->last = &p->next;
 }
 
-/* Behind what was sent before. */
+/* Enqueues a packet for the other end, with the path's delay. */
 static void wires_send_on(struct wire_end *from, enum packet_kind kind, struct block *block)
 {
     const struct wire_way *way = wires_find_way(from->at->wires, from->at, from->other->at);
@@ -148,7 +148,7 @@ static void wires_drop(struct wire_packet *p)
     free(p);
 }
 
-/* What is on its way here is lost, and the link with it. */
+/* Drops the packets in flight to e, and enqueues the notice that its link is down. */
 static void wires_lose(struct wire_end *e)
 {
     while (e->first != NULL)
@@ -158,7 +158,7 @@ static void wires_lose(struct wire_end *e)
         wires_put(e, PACKET_DOWN, NULL, 0);
 }
 
-/* The node ends the link; what was sent on it before still comes. */
+/* Closes a link from e's side. The packets that e has already sent are still delivered. */
 static void wires_close_link(struct wire_end *e)
 {
     if (e->closed)
@@ -170,13 +170,13 @@ static void wires_close_link(struct wire_end *e)
     wires_lose(e);
 }
 
-/* ---- What nodes call ---- */
+/* ---- Transport callbacks ---- */
 
 static int wires_send_block(struct wire_end *e, enum packet_kind kind, struct block *block)
 {
     if (block == NULL)
         return MESH_ENOMEM;
-    if (e->closed || e->other->lost) { /* the second: it will hear of it */
+    if (e->closed || e->other->lost) { /* if only the peer's end is lost, e does not know yet */
         block_release(block);
         return e->closed ? MESH_ENOPROCESS : MESH_OK;
     }
@@ -197,7 +197,7 @@ static struct block *wires_copy(mesh_bytes a, mesh_bytes b)
 
 static int wires_on_letter(void *peer, mesh_bytes message, struct block *block, struct send_options opts)
 {
-    (void)block; /* may hold more than the message */
+    (void)block; /* may contain more than the message, so copy instead of sharing it */
     (void)opts;
     return wires_send_block(peer, PACKET_LETTER, wires_copy(message, (mesh_bytes){NULL, 0}));
 }
@@ -212,7 +212,7 @@ static void wires_on_release(void *peer)
     ((struct wire_end *)peer)->link = NULL;
 }
 
-/* The end that a node has of a link to another, from before that is up until it has been told down; or NULL. */
+/* Returns at's end of its link to peer, which may not be up yet, or NULL once it has been notified of the end. */
 static struct wire_end *wires_find_end(const struct wires_node *at, mesh_bytes peer)
 {
     struct wire_end *e = at->wires->ends;
@@ -246,20 +246,20 @@ static void wires_on_connect(void *context, mesh_bytes peer)
     at->wires->wants = want;
 }
 
-/* An answer for a process that is not there. */
+/* Sends a protocol reply, such as noproc or an unlink acknowledgement. */
 static void wires_on_answer(void *context, mesh_bytes peer, const struct control *message)
 {
     (void)wires_on_control(context, peer, message, 0);
 }
 
-/* ---- Delivering ---- */
+/* ---- Delivery ---- */
 
-/* As src/otp/system.c does it. */
+/* Dispatches a control message the way src/otp/system.c does in production. */
 static void wires_deliver_control(struct wires_node *at, mesh_bytes peer, mesh_bytes body)
 {
     struct control c;
     if (control_read(body, peer, NULL, &c) != REFUSAL_NONE)
-        abort(); /* what a node of this program has written */
+        abort(); /* cannot happen: this program encoded it */
     uint64_t number;
     if (!service_is_own(&at->service, c.to, &number))
         number = 0;
@@ -308,7 +308,7 @@ static void wires_deliver(struct wire_end *e, const struct wire_packet *p)
     }
 }
 
-/* ---- Links come and go ---- */
+/* ---- Creating and ending links ---- */
 
 static struct wire_end *wires_make_end(struct wires_node *at)
 {
@@ -326,8 +326,8 @@ static bool wires_may_link(const struct wires_node *a, const struct wires_node *
            wires_cut_since(wires, b, a) == 0;
 }
 
-/* As discovery and dialling do: a link for every two that have none. A node that has not yet heard of the end of the
- * one before, be it to another node of that name, comes later. */
+/* Links every pair of nodes that has no link, as discovery would. A node is skipped until it has been notified that its
+ * previous link to a node of that name is down. */
 static void wires_link_all(struct wires *wires)
 {
     wires->look = false;
@@ -344,7 +344,7 @@ static void wires_link_all(struct wires *wires)
         }
 }
 
-/* Whether a link to a node of that name is there, or comes by itself. */
+/* Returns whether a link to peer exists or will be created. */
 static bool wires_is_coming(const struct wires_node *at, mesh_bytes peer)
 {
     const struct wire_end *e = wires_find_end(at, peer);
@@ -363,20 +363,20 @@ static void wires_answer_want(struct wires *wires)
     free(want);
 }
 
-/* Since when an end that hears nothing has heard nothing; 0: it may hear something, or is over. */
+/* Returns since when a cut has kept e from receiving; 0 if it can receive, or its link has ended. */
 static uint64_t wires_silent_since(const struct wire_end *e)
 {
     return wires_is_gone(e->at) || e->over || e->lost ? 0 : wires_cut_since(e->at->wires, e->other->at, e->at);
 }
 
-/* The other end has given the link up, and nothing is on its way that says so. */
+/* Returns whether the other end has dropped the link, and no packet will notify e. */
 static bool wires_is_forsaken(const struct wire_end *e)
 {
     return !wires_is_gone(e->at) && !e->closed && e->other->lost;
 }
 
-/* An end that has heard nothing for too long gives its link up. The other one learns it as soon as anything gets there,
- * or notices by itself. */
+/* Ends links that have been silent for too long. The other end follows as soon as its path is open, or times out
+ * too. */
 static void wires_end_silent_links(struct wires *wires, uint64_t now_ns)
 {
     for (struct wire_end *e = wires->ends; e != NULL; e = e->next) {
@@ -434,7 +434,7 @@ uint64_t wires_next_ns(const struct wires *wires)
 
 /* ---- Members ---- */
 
-/* Of a node that ends: nothing is told to it from here on. */
+/* Closes all links of a stopping node, which receives nothing afterwards. */
 static void wires_on_stop(void *context)
 {
     struct wires_node *m = context;
@@ -522,13 +522,13 @@ void wires_end(struct wires *wires)
 {
     wires->ended = true;
     for (struct wires_node *m = wires->members; m != NULL; m = m->next)
-        m->crashed = false; /* it is about to be stopped, too, and has to hear that it is alone */
+        m->crashed = false; /* it is about to be stopped, and must see its links end first */
     for (struct wire_end *e = wires->ends; e != NULL; e = e->next)
         if (!e->lost)
             wires_lose(e);
 }
 
-/* ---- Life ---- */
+/* ---- Creation and destruction ---- */
 
 struct wires *wires_create(void)
 {

@@ -1,55 +1,54 @@
-/* The links between the nodes of a world (world.h): a cluster in memory, with faults.
+/* The test kit's simulated network: in-memory links between the nodes of a test, with fault injection.
  *
- * Every two nodes that have joined are linked, and linked anew when a link has ended, as discovery sees to it in
- * production. Each direction between two nodes is a *way*: it may take time, and it may be cut. What is sent on a way
- * that is cut waits; when a node has heard nothing for WIRES_SILENCE_MS its link ends, on both sides, and what waits is
- * lost. No new link comes up as long as one of the two ways is cut.
+ * Every pair of joined nodes is linked, and relinked after a link ends, as discovery does in production. Each direction
+ * between two nodes is a path, which can be delayed or cut. Packets on a cut path stay queued. After WIRES_SILENCE_MS
+ * of silence the link ends on both sides and they are dropped. No new link comes up while either path is cut.
  *
- * One packet is delivered at a time. Those to one end of a link stay in order. */
+ * Packets are delivered one at a time, in order for each end of a link. */
 #ifndef KIT_WIRES_H
 #define KIT_WIRES_H
 
 #include <stdbool.h>
 #include <stdint.h>
 
-enum { WIRES_SILENCE_MS = 3000 }; /* as NET_PROBE_MS of distribution/net.h */
+enum { WIRES_SILENCE_MS = 3000 }; /* equals NET_PROBE_MS in distribution/net.h */
 
 struct mesh_node;
 struct wires;
 
 struct wires *wires_create(void);
 
-/* Every node has stopped. */
+/* All nodes must have stopped. */
 void wires_destroy(struct wires *wires);
 
-/* Makes a node that is alone part of the cluster. False: it is not alone. */
+/* Adds a node to the cluster. Returns false if it has already joined one or has had a capability. */
 bool wires_join(struct wires *wires, struct mesh_node *node);
 
-/* Whether it has joined, and not crashed. */
+/* Returns whether the node has joined and is still running. */
 bool wires_has(const struct wires *wires, const struct mesh_node *node);
 
-/* Nothing gets from one node to another any more. */
+/* Blocks all packets in one direction. */
 void wires_cut(struct wires *wires, struct mesh_node *from, struct mesh_node *to);
 
-/* What is sent from here on takes so long. */
+/* Delays later packets in one direction. */
 void wires_delay(struct wires *wires, struct mesh_node *from, struct mesh_node *to, uint64_t delay_ns);
 
-/* The link between two nodes ends at once, and what is on its way is lost. */
+/* Ends the link between two nodes immediately, dropping the packets in flight. */
 void wires_break(struct wires *wires, struct mesh_node *a, struct mesh_node *b);
 
-/* All ways are open, and take no time. */
+/* Removes all cuts and delays. */
 void wires_heal(struct wires *wires);
 
-/* All links of a node end as by wires_break, but it does not learn it: no thread of it runs any more. */
+/* Breaks all links of a node and notifies only its peers. */
 void wires_crash(struct wires *wires, struct mesh_node *node);
 
-/* All links end, and there are no new ones. */
+/* Ends all links and prevents new ones. */
 void wires_end(struct wires *wires);
 
-/* Delivers one packet, any of those that could be next (0: the one that was sent first). False: there is none. */
+/* Delivers one due packet, chosen by `random` (0: the oldest). Returns false if none is due. */
 bool wires_step(struct wires *wires, uint64_t now_ns, uint64_t any);
 
-/* When there will be one; UINT64_MAX: when something is sent. */
+/* Returns the time of the next delivery or link timeout, or UINT64_MAX if none is pending. */
 uint64_t wires_next_ns(const struct wires *wires);
 
 #endif

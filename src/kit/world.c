@@ -1,4 +1,5 @@
-/* What happens next in a world, and when: see world.h. */
+/* The test kit's scheduler: picks the next event among a test's nodes, jobs and links, and advances the simulated
+ * clock. */
 #include "kit/world.h"
 
 #include <stdio.h>
@@ -13,46 +14,46 @@
 #include "runtime/seat.h"
 #include "runtime/worker.h"
 
-/* Nothing is ever before the beginning, not even what was an hour ago. */
+/* The clock starts at one hour, so that subtracting a timeout from the current time cannot underflow. */
 #define BEGIN_NS UINT64_C(3600000000000)
-/* For so long somebody who waits without end is let wait for the passivation of a process. */
+/* A wait without a timeout counts as hung if no event is due within this time after the last step. */
 #define PATIENCE_NS UINT64_C(3600000000000)
 
-enum { STEPS_MAX = 10000000 /* while the clock stands still */ };
+enum { STEPS_MAX = 10000000 /* without the clock advancing */ };
 
-/* A function that would have a thread of its own. */
+/* A function that would run on a helper thread in production. */
 struct world_job {
     struct world_job *next;
     void (*fn)(void *arg);
     void *arg;
-    int64_t skew_ms; /* of the wall clock of the node that started it */
+    int64_t skew_ms; /* wall-clock offset of the node that started the job */
 };
 
-/* A node, as the worker that it has. */
+/* A simulated node, which has exactly one worker. */
 struct world_member {
-    struct world_member *next; /* started before it */
+    struct world_member *next; /* the node started before this one */
     struct runtime *runtime;
-    int64_t skew_ms; /* of its wall clock */
+    int64_t skew_ms; /* offset of the node's wall clock */
     bool frozen;
 };
 
 struct world {
-    struct simulation simulation; /* first */
+    struct simulation simulation; /* must be the first member */
     uint64_t seed;
     struct world_member *members;
     uint32_t member_count;
     struct world_job *jobs, **jobs_tail;
     struct wires *wires;
-    uint32_t whose; /* turn it is: the jobs', the wires', and then the members' */
+    uint32_t whose; /* next event source to try: 0 jobs, 1 links, then the nodes */
     uint64_t steps, stepped_ns;
-    uint64_t acted_ns; /* when the program's own code ran last */
+    uint64_t acted_ns; /* when the program's own code last ran */
     mesh_buf text;
     bool failing;
 };
 
-/* ---- Mistakes ---- */
+/* ---- Reporting misuse ---- */
 
-/* Who waits for whom, as far as there is room for it. */
+/* Prints a node's suspended handlers and the operations that they wait for. */
 static void world_print_waits(struct runtime *rt)
 {
     mesh_waits *waits = NULL;
@@ -82,10 +83,10 @@ _Noreturn void world_fail(const struct world *world, const char *function, const
     abort();
 }
 
-/* The same when it is the processes that may tell why. */
+/* Like world_fail, and also lists the suspended handlers, which usually explain a hang. */
 static _Noreturn void world_fail_with_waits(struct world *world, const char *what)
 {
-    if (world->failing) /* asking them takes steps, too */
+    if (world->failing) /* listing them takes steps, which can fail again */
         abort();
     world->failing = true;
     world->steps = 0;
@@ -108,11 +109,11 @@ struct world *world_here(const char *function)
 {
     struct world *world = world_anywhere(function);
     if (seat_current() != NULL)
-        world_fail(world, function, "called in a handler; it is for the test itself");
+        world_fail(world, function, "called in a handler; only the test itself may call it");
     return world;
 }
 
-/* ---- One thing after the other ---- */
+/* ---- Scheduling ---- */
 
 static bool world_run_job(struct world *world)
 {
@@ -140,7 +141,7 @@ static void world_count_step(struct world *world)
 {
     world->stepped_ns = world->simulation.now_ns;
     if (++world->steps > STEPS_MAX)
-        world_fail_with_waits(world, "10,000,000 handlers have run at the same moment, and there are always more");
+        world_fail_with_waits(world, "livelock: 10,000,000 steps have run without the clock advancing");
 }
 
 static enum worker_did world_take_turn(struct world *world, uint32_t whose, uint64_t any)
@@ -154,7 +155,7 @@ static enum worker_did world_take_turn(struct world *world, uint32_t whose, uint
     return m->frozen ? TURN_IDLE : worker_turn(m->runtime->workers, any);
 }
 
-/* The next thing that happens, however small. */
+/* Runs one event, which may be internal to the runtime. */
 static enum worker_did world_next_turn(struct world *world)
 {
     const uint32_t count = world->member_count + 2;
@@ -184,7 +185,7 @@ bool world_step(struct world *world)
     return turn == TURN_USER;
 }
 
-/* When something happens by itself; UINT64_MAX: never. */
+/* Returns the time of the next timer or delivery, or UINT64_MAX if there is none. */
 static uint64_t world_next_ns(const struct world *world)
 {
     uint64_t next = wires_next_ns(world->wires);
@@ -203,20 +204,19 @@ static void world_move_clock(struct world *world, uint64_t to_ns)
     world->steps = 0;
 }
 
-/* ---- What the layers below ask for ---- */
+/* ---- Hooks for base/simulation.h ---- */
 
 static void world_wait_turn(struct simulation *s, uint64_t until_ns)
 {
     struct world *world = (struct world *)s;
     if (seat_current() != NULL)
-        world_fail(world, "mesh_test", "a handler waits as only a thread may, such as for a task of another node");
+        world_fail(world, "mesh_test", "a handler blocks its thread, for example by awaiting a task of another node");
     if (world_next_turn(world) != TURN_IDLE)
         return;
     const uint64_t next = world_next_ns(world);
     if (until_ns == UINT64_MAX && (next == UINT64_MAX || next > world->stepped_ns + PATIENCE_NS)) {
-        world->simulation.now_ns = world->acted_ns; /* it has only been waited since */
-        world_fail_with_waits(world,
-                              "the test waits without a timeout for what can never come: nothing is left to happen");
+        world->simulation.now_ns = world->acted_ns; /* report the time at which the hang began */
+        world_fail_with_waits(world, "deadlock: the test waits without a timeout, and no event is pending");
     }
     world_move_clock(world, next < until_ns ? next : until_ns);
 }
@@ -251,7 +251,7 @@ static void world_end(struct simulation *s, void *runtime)
     free(m);
 }
 
-/* ---- Its life ---- */
+/* ---- Life cycle and faults ---- */
 
 void world_create(uint64_t seed)
 {
@@ -277,7 +277,7 @@ void world_destroy(struct world *world)
     while (world->members != NULL) {
         world->members->frozen = false;
         if (node_destroy(world->members->runtime->owner) != MESH_OK)
-            world_fail(world, "mesh_test_end", "a node does not stop: the log says what still runs");
+            world_fail(world, "mesh_test_end", "a node does not stop: the log lists its running handlers");
     }
     wires_destroy(world->wires);
     simulation_set(NULL);
@@ -357,7 +357,7 @@ void world_advance(struct world *world, uint64_t ms)
     for (;;) {
         world_settle(world);
         const uint64_t next = world_next_ns(world);
-        if (world->simulation.now_ns >= until_ns) /* a function that waits may have moved the clock on */
+        if (world->simulation.now_ns >= until_ns) /* a blocking function may have advanced the clock further */
             return;
         world_move_clock(world, next < until_ns ? next : until_ns);
     }

@@ -1,12 +1,12 @@
-/* The world of a test: nodes that one thread runs, on a clock that only moves when nothing is left to do.
+/* The test kit's scheduler. A world is the set of nodes that one test thread runs, on a simulated clock that advances
+ * only when nothing is ready to run.
  *
- * The thread that creates a world simulates from there on (base/simulation.h): nodes that it starts are in the world.
- * A step is the smallest thing that can happen: one handler, or the next stretch of one that was suspended; a function
- * of mesh_blocking; a packet that reaches another node. Without a seed what came first is first; with one, chance
- * chooses among all that could be next, and the same seed chooses the same.
+ * Nodes started by the thread that created the world belong to it (base/simulation.h). A step runs a handler until it
+ * returns or suspends, runs a mesh_blocking function, or delivers one packet. Seed 0 runs steps in order of arrival;
+ * other seeds choose among the ready ones reproducibly at random.
  *
- * What only a mistake can bring about (nothing can ever happen again, and somebody waits) ends the program with a
- * message. All functions are for the thread of the world, outside of handlers. */
+ * Misuse, such as waiting for an event that can never occur, aborts with a message. Call these functions from the
+ * world's thread, outside handlers. */
 #ifndef KIT_WORLD_H
 #define KIT_WORLD_H
 
@@ -19,23 +19,22 @@ struct mesh_node;
 struct wires;
 struct world;
 
-/* The world of the calling thread. Ends the program if there is none, or if a handler runs; function: who asks. */
+/* Returns the calling thread's world. Aborts, naming function, if there is none or if a handler is running. */
 struct world *world_here(const char *function);
 
-/* The same, also in a handler. */
+/* Like world_here, but allowed in a handler. */
 struct world *world_anywhere(const char *function);
 
-/* seed 0: first in, first out. */
+/* Creates the calling thread's world. */
 void world_create(uint64_t seed);
 
-/* Cuts its nodes off from each other, and stops them, the latest first. */
+/* Disconnects the world's nodes, stops them (newest first), and frees the world. */
 void world_destroy(struct world *world);
 
-/* The links between its nodes. */
 struct wires *world_wires(const struct world *world);
 
-/* A node that has joined the others runs no more, and its store hears nothing of it. Its memory stays until the end of
- * the world, when its processes end as those of other nodes do: what they hold cannot be freed otherwise. */
+/* Freezes a joined node for good and detaches its store. Its processes terminate only in world_destroy, because nothing
+ * else can free their resources. */
 void world_crash(struct world *world, struct mesh_node *node);
 
 /* Pauses a node's worker as SIGSTOP would, or lets it continue. Its links are not affected. */
@@ -48,22 +47,22 @@ void world_pause(struct world *world, const struct mesh_node *node, bool paused)
  * itself, which is also read inside the functions that the test calls, and which a node inherits when it starts. */
 void world_set_skew(struct world *world, const struct mesh_node *node, int64_t skew_ms);
 
-/* For the text that a test is given. */
+/* Returns the buffer for the string that mesh_test_call returns. */
 mesh_buf *world_text(struct world *world);
 
-/* Milliseconds since it was created. */
+/* Returns the simulated milliseconds since the world was created. */
 uint64_t world_now_ms(const struct world *world);
 
-/* False: nothing is left that can happen at this moment. */
+/* Runs one step. Returns false if nothing is ready at the current time. */
 bool world_step(struct world *world);
 
-/* Steps until nothing is left; how many. */
+/* Runs steps until nothing is ready, and returns their number. */
 uint64_t world_settle(struct world *world);
 
-/* Settles, and moves the clock from one event to the next for so long, settling at each. */
+/* Advances the clock by ms, from event to event, settling at each. */
 void world_advance(struct world *world, uint64_t ms);
 
-/* Ends the program: a test has asked for what cannot be. */
+/* Reports misuse of the test kit, and aborts. */
 _Noreturn void world_fail(const struct world *world, const char *function, const char *what);
 
 #endif

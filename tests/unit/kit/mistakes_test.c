@@ -1,4 +1,4 @@
-/* Tests that ask for what cannot be end with a message, and do not hang. */
+/* Tests that misuse of the test kit aborts with a message instead of hanging. */
 #include "unit/kit/diary.h"
 #include "unit/runtime/child.h"
 
@@ -68,12 +68,12 @@ static void expect_end(void (*fn)(const char *arg), const char *said)
 static void each_mistake_is_named(void **state)
 {
     (void)state;
-    expect_end(wait_for_ever, "nothing is left to happen");
+    expect_end(wait_for_ever, "no event is pending");
     expect_end(wait_for_ever, "1500 ms after mesh_test_begin(7)");
     expect_end(wait_for_ever, "on nonode@nohost: Diary a waits in call Diary b");
     expect_end(step_in_a_handler, "mesh_test_step: called in a handler");
     expect_end(begin_twice, "mesh_test_begin: called before mesh_test_end");
-    expect_end(call_with_nonsense, "mesh_test_call: expected a message as Elixir writes terms");
+    expect_end(call_with_nonsense, "mesh_test_call: expected a term in Elixir syntax");
     expect_end(advance_without_beginning, "mesh_test_advance: this thread has not called mesh_test_begin");
 }
 
