@@ -1,4 +1,4 @@
-/* See agent.h. */
+/* The Agent test module, whose messages name C functions to run in a handler, and helpers that wait for its events. */
 #include "unit/api/agent.h"
 
 #include "workers.h"

@@ -1,10 +1,9 @@
-/* What the tests of the public API share: a module whose messages are functions to run, and events to wait for.
+/* The Agent test module and event helpers, shared by the tests of the public API.
  *
- * A message to an agent names a C function (an act) and its argument, so that a test has what a handler does next to
- * what it expects. The script records what happened to all agents of the program; script_reset begins a new one.
- *
- * Assertions belong to the test's own thread: acts note what they saw, and the test looks at it afterwards. Every wait
- * here is for an event, and fails after PATIENCE_MS: that is for what hangs, not for a machine that is busy. */
+ * A message to an agent names a C function (an act) and its argument, so a test can define a handler's behaviour next
+ * to its expectations. The script records the events of all agents in the program; script_reset clears it. Acts only
+ * record their observations, and the test asserts on them in its own thread. Every wait is for an event and fails after
+ * PATIENCE_MS, which is long enough to detect only hangs, not a busy machine. */
 #ifndef TESTS_UNIT_API_AGENT_H
 #define TESTS_UNIT_API_AGENT_H
 
@@ -21,7 +20,7 @@ enum { PATIENCE_MS = 60000, INFOS_MAX = 64, REASON_MAX = 200 };
 
 /* ---- Events ---- */
 
-/* A count that threads wait for. */
+/* A counter that threads can wait on. */
 struct gate {
     pthread_mutex_t lock;
     pthread_cond_t changed;
@@ -49,7 +48,7 @@ struct agent {
     void *memory; /* freed by terminate */
 };
 
-/* What an act sees. from.call is NULL in casts, infos and init. */
+/* The context passed to an act. from.call is NULL in casts, infos and init. */
 struct scene {
     mesh_process *self;
     mesh_node *node;
@@ -61,17 +60,17 @@ struct scene {
 
 typedef int (*act_fn)(struct scene *s);
 
-/* What happened, in all agents. Under lock, but for what the test sets before there is any: a test may stop one node,
- * which begins the script anew, while agents of another still run. */
+/* The events of all agents. Guarded by lock, except for fields that a test sets before any agent exists: a test may
+ * stop one node, which resets the script, while another node's agents still run. */
 struct script {
     pthread_mutex_t lock;
     pthread_cond_t changed;
     int inits, restores, terminates, saves, infos, strays;
-    char reason[REASON_MAX]; /* of the last terminate */
+    char reason[REASON_MAX]; /* the reason of the last terminate */
     mesh_term info[INFOS_MAX];
-    int64_t init_arg; /* the last, when it was an integer */
+    int64_t init_arg; /* the last init_arg that was an integer */
 
-    bool merges;    /* set by a test: agents that keep snapshots add those of others */
+    bool merges;    /* set by a test: conflict adds the other snapshot's n */
     act_fn on_init; /* set by a test: run by init, with init_arg as the term */
     act_fn on_terminate;
 };
@@ -83,34 +82,35 @@ void script_await(const int *count, int n);
 /* Reads a count. */
 int script_count(const int *count);
 
-/* A module named "Agent"; with_snapshot: it keeps agent.n in snapshots. */
+/* Returns the module "Agent". With with_snapshot, it saves agent.n in snapshots. */
 mesh_module agent_module(bool with_snapshot);
 
-/* A quiet node with the module and the capability "test". options: NULL, or with what differs from the defaults. */
+/* Starts a node that logs nothing, with the Agent module and the capability "test". options may be NULL. */
 mesh_node *agent_node(const mesh_node_options *options);
-/* Stops it; it must succeed. */
+/* Stops the node and asserts success. */
 void agent_stop(mesh_node *node);
 
-/* Passivates idle processes until n of them have ended: one whose answer has just come may still be in its handler. */
+/* Passivates idle processes until n have ended. It retries, because a process that has just replied may still be in its
+ * handler. */
 void agent_passivate(mesh_node *node, uint64_t n);
 
-/* The message that makes an agent run fn(arg): a binary, behind which more may stand. */
+/* Builds the message that makes an agent run fn(arg): a binary, to which more bytes may be appended. */
 void act_message(mesh_buf *buf, act_fn fn, const void *arg);
-/* Its timeout is PATIENCE_MS. */
+/* Returns a request to an agent, with the timeout PATIENCE_MS. */
 mesh_request act_request(const char *id, const mesh_buf *message);
 
-/* Has an agent run an act. result may be NULL. */
+/* Calls an agent to run an act. result may be NULL. */
 int act_call(mesh_node *node, const char *id, act_fn fn, const void *arg, mesh_result *result);
-/* The same; the reply must be an integer. */
+/* Like act_call, and returns the reply, which must be an integer, or the negated error. */
 int64_t act_number(mesh_node *node, const char *id, act_fn fn, const void *arg);
 int act_cast(mesh_node *node, const char *id, act_fn fn, const void *arg);
 int act_send(mesh_node *node, const mesh_pid *pid, act_fn fn, const void *arg);
 
 /* ---- Acts ---- */
 
-/* Answer with an integer. Callable from acts, and from any thread. */
+/* Replies with an integer. Callable from acts and from any thread. */
 int reply_number(mesh_from from, int64_t n);
-/* The same to a caller that has given up: the process may know that by now, or not. */
+/* Replies to a caller that has timed out, accepting both MESH_OK and MESH_EREPLIED. */
 void reply_late(mesh_from from);
 
 int act_ok(struct scene *s);   /* answers :ok */
@@ -120,7 +120,7 @@ int act_self(struct scene *s); /* writes its pid to *(mesh_pid *)arg; answers :o
 int act_stop(struct scene *s); /* answers :ok and stops: :normal */
 int act_crash(struct scene *s);
 
-/* A place where an agent leaves a call that it does not answer. */
+/* Storage for calls whose reply an agent defers. */
 struct parked {
     struct gate gate;
     mesh_from from[64];
@@ -136,8 +136,8 @@ struct parked {
     }
 int act_park(struct scene *s); /* arg: a struct parked */
 
-/* Parks a call whose caller has given up. Each timeout is twice the one before: a call that comes too late to a busy
- * agent is not handled. */
+/* Makes a call that is parked and then times out. Retries with a doubled timeout, because a call that expires in a busy
+ * agent's mailbox is never handled. */
 void act_abandon(mesh_node *node, const char *id, struct parked *p);
 
 #endif

@@ -1,4 +1,4 @@
-/* mesh_busiest: what is found, by what it does, and what is said of it. */
+/* Tests of mesh_busiest: hot, backlogged and stuck processes are listed, in order and with the right figures. */
 #include "unit/api/fixture.h"
 
 #include "node/node.h"

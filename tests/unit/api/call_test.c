@@ -1,5 +1,5 @@
-/* Calls and casts from threads: ids, payloads, init_arg, results, asynchronous calls, deadlines, and every error that
- * has no effect. */
+/* Tests of calls and casts from plain threads: ids, payloads, init_arg, results, asynchronous calls, deadlines, and
+ * every error that leaves no effect. */
 #include "unit/api/fixture.h"
 
 /* A request to an id of any bytes, with the payload 7: the agent answers with the payload. */

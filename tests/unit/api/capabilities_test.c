@@ -1,4 +1,4 @@
-/* Modules and capabilities: adding, taking away, asking. */
+/* Tests of registering, unregistering and querying modules and capabilities. */
 #include "unit/api/fixture.h"
 
 #include <stdio.h>

@@ -1,5 +1,5 @@
-/* Lives: one activation however many call first, passivation, limits, back-off, full mailboxes, what waits behind a
- * stop, snapshots and stores. */
+/* Tests of the process life cycle: a single activation under concurrent first calls, passivation, limits, back-off,
+ * full mailboxes, messages queued behind a stop, snapshots and stores. */
 #include "unit/api/fixture.h"
 
 #include <stdio.h>

@@ -1,6 +1,5 @@
-/* Memory that is refused while a node works: each allocation that a function makes for a size from outside fails once,
- * in the thread that calls it. The function says MESH_ENOMEM, nothing has begun or is lost, and the next one succeeds.
- */
+/* Tests of allocation failure in a running node. Each input-sized allocation of a public function fails once, in the
+ * calling thread. The function must return MESH_ENOMEM without any effect or loss, and the next call must succeed. */
 #include "unit/api/agent.h"
 
 #include "unit/refuse.h"

@@ -1,4 +1,4 @@
-/* mesh/messages.h: messages that are built where they are sent; and what a mistake in a pattern does. */
+/* Tests of the printf-style send macros in mesh/messages.h, including invalid patterns. */
 #include "unit/api/agent.h"
 
 #include <stdio.h>

@@ -1,5 +1,5 @@
-/* Calls inside handlers and tasks: answers, cycles, deadlines that are carried on, what stays valid while a handler is
- * suspended, and handlers whose process is to end meanwhile. */
+/* Tests of calls from handlers and tasks: replies, cycles, inherited deadlines, the lifetime of terms across a
+ * suspension, and suspended handlers whose process must end. */
 #include "unit/api/fixture.h"
 
 #include <errno.h>

@@ -1,5 +1,5 @@
-/* A node's start and stop: options, several in one program, what a stop does to processes, callers and tasks, and that
- * it leaves nothing behind. */
+/* Tests of starting and stopping nodes: options, several nodes in one program, the effect of a stop on processes,
+ * callers and tasks, and the absence of leaks. */
 #include "unit/api/agent.h"
 
 #include <dirent.h>

@@ -1,4 +1,4 @@
-/* Loading modules from shared objects: the example's, whole, and broken in every way that has a reason. */
+/* Tests of mesh_load_modules with the example plugin, both intact and corrupted to trigger each mesh_plugin_problem. */
 #include "unit/check.h"
 
 #include <fcntl.h>

@@ -1,11 +1,11 @@
-/* A node with one module whose processes do as they are told, for tests of what a node says of itself.
+/* A test node with one scripted module, for the tests of statistics and inspection. Its messages:
  *
- *   {:add, n}     answers n
- *   {:text, n}    answers a binary of n bytes
- *   :hold         does not answer: the handle is kept, see probe_answer
- *   {:ask, id}    calls :hold of another process, and answers what that answers
+ *   {:add, n}     replies n
+ *   {:text, n}    replies with a binary of n bytes
+ *   :hold         defers the reply; see probe_answer
+ *   {:ask, id}    calls another process with :hold, and forwards its reply
  *   :await        awaits a task that ends when probe.open is set
- *   :block        is in mesh_blocking until probe.open is set
+ *   :block        stays in mesh_blocking until probe.open is set
  *   :crash        crashes */
 #ifndef UNIT_API_PROBE_H
 #define UNIT_API_PROBE_H
@@ -21,7 +21,7 @@
 
 #include "unit/check.h"
 
-enum { PATIENCE_MS = 60000 }; /* only what hangs takes so long */
+enum { PATIENCE_MS = 60000 }; /* long enough that only a hang reaches it */
 
 static struct probe {
     mesh_node *node;
@@ -30,7 +30,7 @@ static struct probe {
     _Atomic bool open;
 } probe;
 
-/* Waits until a condition comes true; looks again and again without sleeping. */
+/* Polls, without sleeping, until a condition is true. */
 #define eventually(condition)                                                                                          \
     do {                                                                                                               \
         time_t probe_until = time(NULL) + PATIENCE_MS / 1000;                                                          \
@@ -127,7 +127,7 @@ static int probe_call(mesh_process *self, void *state, mesh_from from, mesh_term
     return MESH_OK;
 }
 
-/* Answers the newest call that is held. */
+/* Replies to the newest deferred call. */
 static inline void probe_answer(int64_t n)
 {
     int newest = atomic_fetch_sub(&probe.held, 1) - 1;
@@ -154,7 +154,7 @@ static int probe_stop(void **state)
     return mesh_node_stop(probe.node) == MESH_OK ? 0 : -1;
 }
 
-/* Calls a process from this thread; the error, and the number that was answered. */
+/* Calls a process from this thread. Returns the error, and sets *n to the integer reply. */
 static inline int probe_run(const char *id, const char *text, int64_t *n)
 {
     mesh_buf buf;

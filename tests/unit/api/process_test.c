@@ -1,4 +1,4 @@
-/* Processes: themselves, their ends, exit signals, monitors, links, infos and timers. */
+/* Tests of mesh/process.h: identity, stopping, exit signals, monitors, links, infos and timers. */
 #include "unit/api/fixture.h"
 
 #include <stdio.h>

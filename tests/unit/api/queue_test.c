@@ -1,4 +1,5 @@
-/* Completions on a descriptor: when it is readable, what is taken, and ends with calls under way. */
+/* Tests of completion queues: when the descriptor is readable, taking completions, and destroying a queue with calls in
+ * flight. */
 #include <poll.h>
 #include <pthread.h>
 

@@ -1,5 +1,5 @@
-/* Terms that are refused: malformed ones and those over the node's limit, given to every function that takes one. Each
- * has its error, the exact place of the fault, a log event, and no effect. */
+/* Tests that every function taking a term rejects malformed and oversized ones, with the right error, the exact offset,
+ * a log event and no effect. */
 #include "unit/api/fixture.h"
 
 #include <stdio.h>

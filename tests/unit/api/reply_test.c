@@ -1,4 +1,5 @@
-/* Answers given later: from other handlers and threads, twice, never; and what becomes of calls that are owed. */
+/* Tests of deferred replies: from other handlers and threads, duplicated, dropped, or outstanding when the process
+ * ends. */
 #include "unit/api/fixture.h"
 
 #include "base/perturb.h"

@@ -1,5 +1,5 @@
-/* Handlers that wait for each other in a ring of calls: it is found, one of the calls is taken back, and all others are
- * answered. On the clock of mesh_test.h, on one node and on several. */
+/* Tests of deadlock detection: when handlers call each other in a cycle, one call fails and all others are answered.
+ * They run on the simulated clock, on one node and on several. */
 #include "rounds.h"
 #include "unit/api/agent.h"
 

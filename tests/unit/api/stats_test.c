@@ -1,4 +1,4 @@
-/* mesh_stats_read: what is counted where, filters, and events of ordinary threads. */
+/* Tests of mesh_stats_read: the counters, the filters, and events that occur on plain threads. */
 #include "unit/api/probe.h"
 
 static mesh_stats read_stats(const char *capability, const char *module)

@@ -1,4 +1,4 @@
-/* mesh_store_open: processes of a node that is stopped go on in the next one. */
+/* Tests of mesh/store.h: process state survives a node restart, a backup and a rescue. */
 #include <stdio.h>
 #include <string.h>
 

@@ -1,4 +1,5 @@
-/* Supervisors of real processes: what starts and ends, in which order, with which reason; names; trees; timeouts. */
+/* Tests of supervisors with real processes: start and stop order, restart strategies, exit reasons, names, trees and
+ * timeouts. */
 #include "unit/api/fixture.h"
 
 #include <stdio.h>

@@ -1,4 +1,4 @@
-/* Tasks, awaiting them, and functions that block. */
+/* Tests of mesh_spawn, mesh_await and mesh_blocking. */
 #include "unit/api/fixture.h"
 
 static int forty_two(mesh_node *n, void *arg)

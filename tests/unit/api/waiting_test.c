@@ -1,4 +1,4 @@
-/* mesh_waiting: each kind of wait, with who waits and for whom, asked from threads and from handlers. */
+/* Tests of mesh_waiting: each kind of wait is listed with its waiter and target, whether a thread or a handler asks. */
 #include "unit/api/probe.h"
 
 static _Atomic int done_count;

@@ -1,7 +1,6 @@
-/* A node on a system without membarrier (some emulators and sandboxes): it says so, a handler that keeps its thread
- * keeps its worker too, and is reported all the same, without its name.
- *
- * The linker turns the library's system calls to the function below, which refuses that one. */
+/* Tests of a node on a system without membarrier, as in some emulators and sandboxes. The node logs this. An
+ * overrunning handler then blocks its worker, and is still reported, but without its name. The linker wraps the
+ * library's syscall() so that membarrier fails. */
 #include "unit/api/fixture.h"
 
 #include <errno.h>

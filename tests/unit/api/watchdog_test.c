@@ -1,4 +1,5 @@
-/* Handlers that keep their thread: others are served meanwhile, and whatever such a handler does afterwards works. */
+/* Tests of overrunning handlers: other processes are served meanwhile, and the handler's later operations still
+ * work. */
 #include "unit/api/fixture.h"
 
 /* What a handler does after it kept its thread for so long that others were served. */

@@ -1,4 +1,4 @@
-// What the tests of mesh.hpp share: a check that names its line, and a node that says nothing.
+// Helpers for the tests of mesh.hpp: a CHECK macro that reports its line, and options for a node that logs nothing.
 #ifndef MESH_TEST_CPP_CHECK_HPP
 #define MESH_TEST_CPP_CHECK_HPP
 

@@ -1,5 +1,5 @@
-// Exceptions in handlers: each kind becomes a crash of its process alone, and processes that share a thread, and wait
-// inside of catch blocks or while an exception is on its way, do not see each other's.
+// Tests of exceptions in C++ handlers. Each kind crashes only its own process, and processes that share a thread do not
+// see each other's exceptions when they suspend in a catch block or during unwinding.
 #include <exception>
 #include <stdexcept>
 

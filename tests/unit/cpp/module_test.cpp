@@ -1,5 +1,5 @@
-// Modules as classes, through a real node: what is set and what is not, the life of the object, every way to answer,
-// snapshots, tasks and functions that block.
+// Tests of C++ classes as modules on a real node: member detection, object lifetime, every way to reply, snapshots,
+// tasks and blocking functions.
 #include "unit/cpp/check.hpp"
 
 using namespace mesh::literals;

@@ -1,4 +1,4 @@
-// A store that a node in C++ is given: what its processes knew is there for the next one.
+// Tests of mesh::store: process state survives a node restart, and posts, reminders and idempotency keys work from C++.
 #include <chrono>
 #include <cstdlib>
 #include <string>

@@ -1,4 +1,4 @@
-// Terms and codecs of mesh.hpp: every type there and back, what does not match, and who owns what.
+// Tests of the terms and codecs of mesh.hpp: a round trip for every type, mismatches, and ownership.
 #include <cmath>
 #include <deque>
 #include <limits>

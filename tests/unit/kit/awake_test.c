@@ -1,5 +1,4 @@
-/* Processes that work by themselves: rooms that tick, by timers. Where their shard goes they go on at once, if their
- * module asks for it. */
+/* Tests of mesh_module.awake: timer-driven processes restart immediately on the node to which their shard moves. */
 #include "unit/check.h"
 
 #include <stdio.h>

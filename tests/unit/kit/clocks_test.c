@@ -1,4 +1,5 @@
-/* Epochs under wrong clocks and restarts: which snapshot a store keeps, and which process has the highest token. */
+/* Tests of epochs under wrong clocks and restarts: which snapshot a store keeps, and which process has the highest
+ * fencing token. */
 #include "unit/check.h"
 
 #include <stdio.h>

@@ -1,4 +1,4 @@
-/* Several nodes in the thread of a test, and what can go wrong between them. */
+/* Tests of the test kit's simulated cluster: routing, delays, cuts, broken links and crashes. */
 #include "unit/kit/diary.h"
 
 #include <stdio.h>

@@ -1,4 +1,4 @@
-/* See diary.h. */
+/* The Diary test module, whose processes append every message that they receive to a shared log. */
 #include "unit/kit/diary.h"
 
 #include <pthread.h>

@@ -1,5 +1,5 @@
-/* Topics and groups on four nodes in the thread of a test: who hears what, and how often it crosses. With BEAM nodes:
- * tests/system/groups_beam_test.c. */
+/* Tests of topics and groups on four simulated nodes: which processes receive a message, and how many copies cross each
+ * link. tests/system/groups_beam_test.c covers BEAM nodes. */
 #include "groups/groups_state.h"
 
 #include <stdio.h>

@@ -1,4 +1,4 @@
-/* A node is paused until its peers have taken its shards, and then resumes with its old processes. */
+/* Tests of a node that is paused until its peers have taken its shards, and then resumes with stale processes. */
 #include "unit/check.h"
 
 #include <stdio.h>

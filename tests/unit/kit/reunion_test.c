@@ -1,4 +1,4 @@
-/* Nodes that were cut from each other meet again: what was changed last is there. Told as a user would. */
+/* Tests through the public API that the latest state of each process survives the healing of a partition. */
 #include "unit/check.h"
 
 #include <stddef.h>

@@ -1,4 +1,4 @@
-/* One node in the thread of a test: its time, its steps, its mailboxes. */
+/* Tests of the test kit with one node: the simulated clock, single steps and mailbox inspection. */
 #include "unit/kit/diary.h"
 
 #include <stdio.h>
