@@ -6,8 +6,7 @@ mesh_sources(
     cluster.c
     durable.c
     elf.c
-    epmd_beside.c
-    epmd_names.c
+    epmd_daemon.c
     groups.c
     log.c
     messages.c
@@ -15,7 +14,6 @@ mesh_sources(
     placement.c
     plugin.c
     process.c
-    server.c
     stats.c
     store.c
     supervisor.c

@@ -1,9 +1,13 @@
 /* The functions of mesh/call.h. They validate their arguments, resolve server names, and forward to the runtime. */
 #include <mesh/call.h>
 
+#include <string.h>
+
 #include "api/check.h"
 #include "base/path.h"
+#include "distribution/names.h"
 #include "durable/keys.h"
+#include "join/join.h"
 #include "node/node.h"
 #include "runtime/call.h"
 #include "runtime/call_async.h"
@@ -11,10 +15,11 @@
 #include "runtime/queue.h"
 #include "runtime/result.h"
 #include "runtime/ticket.h"
+#include "runtime/tracing.h"
 #include "term/nil.h"
 
 /* Fills in the result, if there is one, for a call that was rejected before it was sent. Returns rc. */
-static int api_call_refuse(int rc, mesh_result *result, size_t fault_at, bool in_init_arg)
+static int api_call_reject(int rc, mesh_result *result, size_t fault_at, bool in_init_arg)
 {
     if (result != NULL)
         *result = (mesh_result){.value = term_nil(), .fault_at = fault_at, .fault_in_init_arg = in_init_arg};
@@ -24,21 +29,21 @@ static int api_call_refuse(int rc, mesh_result *result, size_t fault_at, bool in
 static OFF_PATH int api_call_check_fully(mesh_node *node, const char *function, const mesh_request *r,
                                          mesh_result *result)
 {
-    struct refused_term refused;
-    const int rc = check_request(node, function, r, &refused);
-    return __builtin_expect(rc == MESH_OK, 1) ? rc : api_call_refuse(rc, result, refused.at, refused.in_init_arg);
+    struct term_fault fault;
+    const int rc = check_request(node, function, r, &fault);
+    return __builtin_expect(rc == MESH_OK, 1) ? rc : api_call_reject(rc, result, fault.at, fault.in_init_arg);
 }
 
 /* Validates a request. After an error, sets *result unless it is NULL. */
 static ON_PATH int api_call_check_request(mesh_node *node, const char *function, const mesh_request *r,
                                           mesh_result *result)
 {
-    return __builtin_expect(check_is_sound_request(node, r), 1) ? MESH_OK
-                                                                : api_call_check_fully(node, function, r, result);
+    return __builtin_expect(check_is_trusted_request(node, r), 1) ? MESH_OK
+                                                                  : api_call_check_fully(node, function, r, result);
 }
 
 /* Converts a runtime error to the public one. Names are validated only here, after a failed lookup, for speed. */
-static OFF_PATH int api_call_explain(const mesh_request *r, int rc)
+static OFF_PATH int api_call_public_error(const mesh_request *r, int rc)
 {
     if (rc == MESH_ENOMODULE && check_module_name(r->module) != MESH_OK)
         return MESH_EBADNAME;
@@ -57,7 +62,7 @@ int mesh_call(mesh_node *node, const mesh_request *request, mesh_result *result)
     result->fault_at = 0;
     result->fault_in_init_arg = false;
     rc = call_run_inline(&node->runtime, request, result);
-    return __builtin_expect(rc == MESH_OK, 1) ? MESH_OK : api_call_explain(request, rc);
+    return __builtin_expect(rc == MESH_OK, 1) ? MESH_OK : api_call_public_error(request, rc);
 }
 
 void mesh_result_release(mesh_result *result)
@@ -71,7 +76,7 @@ int mesh_cast(mesh_node *node, const mesh_request *request)
     int rc = api_call_check_request(node, "mesh_cast", request, NULL);
     if (rc == MESH_OK)
         rc = call_cast(&node->runtime, request);
-    return rc == MESH_OK ? rc : api_call_explain(request, rc);
+    return rc == MESH_OK ? rc : api_call_public_error(request, rc);
 }
 
 int mesh_call_async(mesh_node *node, const mesh_request *request, mesh_done_fn done, void *context)
@@ -79,7 +84,7 @@ int mesh_call_async(mesh_node *node, const mesh_request *request, mesh_done_fn d
     int rc = done == NULL ? MESH_EINVAL : api_call_check_request(node, "mesh_call_async", request, NULL);
     if (rc == MESH_OK)
         rc = call_async(&node->runtime, request, done, context);
-    return rc == MESH_OK ? rc : api_call_explain(request, rc);
+    return rc == MESH_OK ? rc : api_call_public_error(request, rc);
 }
 
 /* ---- Calls with an idempotency key ---- */
@@ -98,13 +103,13 @@ int mesh_call_once(mesh_node *node, const mesh_request *request, mesh_bytes key,
     if (rc != MESH_OK)
         return rc;
     if (!api_call_is_key(key))
-        return api_call_refuse(MESH_EINVAL, result, 0, false);
+        return api_call_reject(MESH_EINVAL, result, 0, false);
     *result = (mesh_result){.value = term_nil()};
     rc = keys_make_request(request, key, &once);
     if (rc == MESH_OK)
         rc = call_run(&node->runtime, &once.request, result);
     mesh_buf_fini(&once.body);
-    return rc == MESH_OK ? MESH_OK : api_call_explain(request, rc);
+    return rc == MESH_OK ? MESH_OK : api_call_public_error(request, rc);
 }
 
 int mesh_call_once_async(mesh_node *node, const mesh_request *request, mesh_bytes key, mesh_done_fn done, void *context)
@@ -119,14 +124,14 @@ int mesh_call_once_async(mesh_node *node, const mesh_request *request, mesh_byte
     if (rc == MESH_OK)
         rc = call_async(&node->runtime, &once.request, done, context);
     mesh_buf_fini(&once.body);
-    return rc == MESH_OK ? MESH_OK : api_call_explain(request, rc);
+    return rc == MESH_OK ? MESH_OK : api_call_public_error(request, rc);
 }
 
 static OFF_PATH int api_call_reply(mesh_from from, const uint8_t *data, size_t len, void *owner)
 {
     const mesh_term value = {data, len, owner};
     const struct message *m = from.call;
-    const int rc = m == NULL ? MESH_EINVAL : check_given(m->runtime, "mesh_reply", "value", value);
+    const int rc = m == NULL ? MESH_EINVAL : check_term_argument(m->runtime, "mesh_reply", "value", value);
     return rc == MESH_OK ? ticket_answer(from, value) : rc;
 }
 
@@ -180,5 +185,79 @@ int mesh_call_queued(mesh_node *node, const mesh_request *request, mesh_queue *q
     int rc = queue == NULL ? MESH_EINVAL : api_call_check_request(node, "mesh_call_queued", request, NULL);
     if (rc == MESH_OK)
         rc = queue_call(&node->runtime, request, queue, tag);
-    return rc == MESH_OK ? rc : api_call_explain(request, rc);
+    return rc == MESH_OK ? rc : api_call_public_error(request, rc);
+}
+
+/* ---- Servers: processes by pid or name ---- */
+
+static int api_call_resolve_pid(const mesh_node *node, const mesh_pid *pid, struct call_server *to)
+{
+    const struct runtime *rt = &node->runtime;
+    to->pid = pid;
+    to->number = runtime_number(rt, pid);
+    if (to->number == 0 && strcmp(pid->node, rt->name) == 0)
+        return MESH_ENOPROCESS; /* a pid from before this node restarted, or an invalid one */
+    return MESH_OK;
+}
+
+static int api_call_resolve_name(mesh_node *node, const mesh_server *server, struct call_server *to)
+{
+    to->name = mesh_str(server->name);
+    to->node = mesh_str(server->node);
+    if (check_name(server->name) != MESH_OK || !names_valid_node(to->node))
+        return MESH_EBADNAME;
+    if (strcmp(server->node, node->runtime.name) != 0)
+        return MESH_OK;
+    to->number = registered_find(&node->runtime, to->name);
+    return to->number != 0 ? MESH_OK : MESH_ENOPROCESS;
+}
+
+/* Validates server and resolves it into *to. pid is storage for the pid of a global name, to which *to then points. */
+static int api_call_resolve(mesh_node *node, const char *function, const mesh_server *server, mesh_pid *pid,
+                            struct call_server *to)
+{
+    if (is_stopped(node))
+        return MESH_ESTOPPED;
+    if (node == NULL || server == NULL ||
+        (server->pid != NULL) + (server->name != NULL) + (server->global.data != NULL) != 1 ||
+        (server->name != NULL) != (server->node != NULL))
+        return MESH_EINVAL;
+    if (server->pid != NULL)
+        return api_call_resolve_pid(node, server->pid, to);
+    if (server->name != NULL)
+        return api_call_resolve_name(node, server, to);
+    int rc = check_term_argument(&node->runtime, function, "global", server->global);
+    if (rc == MESH_OK)
+        rc = join_of(node) != NULL ? join_whereis(join_of(node), server->global, pid) : MESH_ENOPROCESS;
+    return rc == MESH_OK ? api_call_resolve_pid(node, pid, to) : rc;
+}
+
+int mesh_gen_call(mesh_node *node, const mesh_server *to, mesh_term request, uint32_t timeout_ms, mesh_result *result)
+{
+    struct call_server server = {.message = request};
+    mesh_pid pid;
+    size_t at = 0;
+    if (result == NULL)
+        return MESH_EINVAL;
+    int rc = api_call_resolve(node, "mesh_gen_call", to, &pid, &server);
+    if (rc != MESH_OK)
+        return api_call_reject(rc, result, 0, false);
+    rc = check_term(request, node->runtime.options.max_message, &at);
+    if (rc != MESH_OK) {
+        log_rejected_term(&node->runtime, "mesh_gen_call", "request", rc, at);
+        return api_call_reject(rc, result, at, false);
+    }
+    result->fault_at = 0;
+    result->fault_in_init_arg = false;
+    return call_server_run(&node->runtime, &server, timeout_ms, result);
+}
+
+int mesh_gen_cast(mesh_node *node, const mesh_server *to, mesh_term message)
+{
+    struct call_server server = {.message = message, .trace = tracing_here()};
+    mesh_pid pid;
+    int rc = api_call_resolve(node, "mesh_gen_cast", to, &pid, &server);
+    if (rc == MESH_OK)
+        rc = check_term_argument(&node->runtime, "mesh_gen_cast", "message", message);
+    return rc == MESH_OK ? call_server_cast(&node->runtime, &server) : rc;
 }

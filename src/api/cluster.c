@@ -7,7 +7,7 @@
 
 #include "admin/functions.h"
 #include "api/check.h"
-#include "api/epmd_beside.h"
+#include "api/epmd_daemon.h"
 #include "groups/groups.h"
 #include "join/join.h"
 #include "node/membership.h"
@@ -18,7 +18,7 @@
 
 enum { API_CLUSTER_TICKTIME_MIN_MS = 1000 };
 
-static int api_cluster_refuse(mesh_reason *reason, int error, const char *text)
+static int api_cluster_reject(mesh_reason *reason, int error, const char *text)
 {
     snprintf(reason->text, sizeof reason->text, "%s", text);
     return error;
@@ -27,34 +27,34 @@ static int api_cluster_refuse(mesh_reason *reason, int error, const char *text)
 static int api_cluster_check_discovery(const mesh_cluster_options *o, mesh_reason *reason)
 {
     if (o->discovery_count > JOIN_STRATEGIES_MAX || (o->discovery == NULL && o->discovery_count > 0))
-        return api_cluster_refuse(reason, MESH_EINVAL, "discovery: expected at most 16 strategies");
+        return api_cluster_reject(reason, MESH_EINVAL, "discovery: expected at most 16 strategies");
     for (size_t i = 0; i < o->discovery_count; i++)
         if (o->discovery[i].strategy == NULL)
-            return api_cluster_refuse(reason, MESH_EINVAL, "discovery: expected the name of a strategy");
+            return api_cluster_reject(reason, MESH_EINVAL, "discovery: expected the name of a strategy");
     return MESH_OK;
 }
 
 static int api_cluster_check_options(mesh_node *node, const mesh_cluster_options *o, mesh_reason *reason)
 {
     if (o->cookie == NULL || o->cookie[0] == '\0')
-        return api_cluster_refuse(reason, MESH_EINVAL, "cookie: expected the secret that all nodes share");
+        return api_cluster_reject(reason, MESH_EINVAL, "cookie: expected the secret that all nodes share");
     if (o->net_ticktime_ms != 0 && o->net_ticktime_ms < API_CLUSTER_TICKTIME_MIN_MS)
-        return api_cluster_refuse(reason, MESH_EINVAL, "net_ticktime_ms: expected 1000 or more");
+        return api_cluster_reject(reason, MESH_EINVAL, "net_ticktime_ms: expected 1000 or more");
     if (o->no_epmd && o->dial_port == 0 && o->port == 0)
-        return api_cluster_refuse(reason, MESH_EINVAL,
+        return api_cluster_reject(reason, MESH_EINVAL,
                                   "no_epmd: expected the port that nodes listen on, as port or dial_port");
     if (o->majority_of > CLUSTER_MEMBERS_MAX)
-        return api_cluster_refuse(reason, MESH_EINVAL, "majority_of: expected at most 1024 nodes");
+        return api_cluster_reject(reason, MESH_EINVAL, "majority_of: expected at most 1024 nodes");
     if (o->pubsub != NULL && !groups_is_pubsub(o->pubsub))
-        return api_cluster_refuse(reason, MESH_EINVAL,
+        return api_cluster_reject(reason, MESH_EINVAL,
                                   "pubsub: expected a name such as Shop.PubSub, of at most 200 characters");
     if (!node_can_join(node))
-        return api_cluster_refuse(reason, MESH_EINVAL, "a node can join only once, and before its first capability");
+        return api_cluster_reject(reason, MESH_EINVAL, "a node can join only once, and before its first capability");
     return api_cluster_check_discovery(o, reason);
 }
 
 /* Copies options of any struct version into the current one. Returns false for NULL or an unknown size. */
-static bool api_cluster_take_options(const mesh_cluster_options *given, mesh_cluster_options *all)
+static bool api_cluster_copy_options(const mesh_cluster_options *given, mesh_cluster_options *all)
 {
     const size_t first = offsetof(mesh_cluster_options, tls_cert); /* the struct's size in the first release */
     if (given == NULL || (given->size != sizeof *given && given->size != first))
@@ -72,24 +72,24 @@ int mesh_cluster_join(mesh_node *node, const mesh_cluster_options *options, mesh
     mesh_reason *why = reason != NULL ? reason : &ignored;
     why->text[0] = '\0';
     if (is_stopped(node))
-        return api_cluster_refuse(why, MESH_ESTOPPED, "the node has been stopped");
-    if (node == NULL || !api_cluster_take_options(options, &all))
-        return api_cluster_refuse(why, MESH_EINVAL, "expected a node, and options of this version");
+        return api_cluster_reject(why, MESH_ESTOPPED, "the node has been stopped");
+    if (node == NULL || !api_cluster_copy_options(options, &all))
+        return api_cluster_reject(why, MESH_EINVAL, "expected a node, and options of this version");
     if (seat_current() != NULL)
-        return api_cluster_refuse(why, MESH_ECONTEXT, "a handler cannot join a cluster");
+        return api_cluster_reject(why, MESH_ECONTEXT, "a handler cannot join a cluster");
     if (node->runtime.simulation != NULL)
-        return api_cluster_refuse(why, MESH_ECONTEXT, "a node of the test kit has no network: use mesh_test_join");
+        return api_cluster_reject(why, MESH_ECONTEXT, "a node of the test kit has no network: use mesh_test_join");
     int rc = api_cluster_check_options(node, &all, why);
     if (rc != MESH_OK)
         return rc;
-    epmd_beside_start(&all);
+    epmd_daemon_start(&all);
     return join_begin(node, &all, why);
 }
 
 /* ---- Connections and membership ---- */
 
 /* The arguments and result of a blocking operation, which a handler runs on a helper thread. */
-struct api_wait_for {
+struct api_cluster_wait {
     mesh_node *node;
     const char *name;
     uint32_t count, arity, timeout_ms;
@@ -99,7 +99,7 @@ struct api_wait_for {
     int rc;
 };
 
-static int api_cluster_blocking(struct api_wait_for *w, void (*fn)(void *arg))
+static int api_cluster_blocking(struct api_cluster_wait *w, void (*fn)(void *arg))
 {
     int rc = task_blocking(&w->node->runtime, fn, w);
     return rc == MESH_OK ? w->rc : rc;
@@ -116,13 +116,13 @@ static int api_cluster_check_peer(const mesh_node *node, const char *name)
 
 static void api_cluster_run_connect(void *arg)
 {
-    struct api_wait_for *w = arg;
+    struct api_cluster_wait *w = arg;
     w->rc = join_connect(join_of(w->node), w->name, w->timeout_ms);
 }
 
 int mesh_connect(mesh_node *node, const char *name, uint32_t timeout_ms)
 {
-    struct api_wait_for w = {.node = node, .name = name, .timeout_ms = timeout_ms};
+    struct api_cluster_wait w = {.node = node, .name = name, .timeout_ms = timeout_ms};
     int rc = api_cluster_check_peer(node, name);
     if (rc != MESH_OK)
         return rc;
@@ -147,7 +147,7 @@ int mesh_nodes(mesh_node *node, bool hidden, mesh_names **names)
 
 static void api_cluster_run_wait_for(void *arg)
 {
-    struct api_wait_for *w = arg;
+    struct api_cluster_wait *w = arg;
     w->rc = membership_await(w->node->membership, w->count, w->timeout_ms);
 }
 
@@ -155,13 +155,13 @@ int mesh_wait_for(mesh_node *node, uint32_t count, uint32_t timeout_ms)
 {
     if (is_stopped(node))
         return MESH_ESTOPPED;
-    struct api_wait_for w = {.node = node, .count = count > 0 ? count - 1 : 0, .timeout_ms = timeout_ms};
+    struct api_cluster_wait w = {.node = node, .count = count > 0 ? count - 1 : 0, .timeout_ms = timeout_ms};
     return node == NULL || node->membership == NULL ? MESH_EINVAL : api_cluster_blocking(&w, api_cluster_run_wait_for);
 }
 
 static void api_cluster_run_drain(void *arg)
 {
-    struct api_wait_for *w = arg;
+    struct api_cluster_wait *w = arg;
     w->rc = membership_drain(w->node->membership, w->timeout_ms) ? MESH_OK : MESH_ETIMEOUT;
 }
 
@@ -169,7 +169,7 @@ int mesh_drain(mesh_node *node, uint32_t timeout_ms)
 {
     if (is_stopped(node))
         return MESH_ESTOPPED;
-    struct api_wait_for w = {.node = node, .timeout_ms = timeout_ms};
+    struct api_cluster_wait w = {.node = node, .timeout_ms = timeout_ms};
     return node == NULL || node->membership == NULL ? MESH_EINVAL : api_cluster_blocking(&w, api_cluster_run_drain);
 }
 
@@ -177,7 +177,7 @@ int mesh_drain(mesh_node *node, uint32_t timeout_ms)
 
 static void api_cluster_run_rpc(void *arg)
 {
-    struct api_wait_for *w = arg;
+    struct api_cluster_wait *w = arg;
     if (join_of(w->node) == NULL)
         w->rc = functions_call_alone(w->node, w->function, w->args, w->value);
     else
@@ -195,19 +195,19 @@ static int api_cluster_check_callee(const mesh_node *node, const char *target, c
 int mesh_rpc(mesh_node *node, const char *target, const char *module, const char *function, mesh_term args,
              uint32_t timeout_ms, mesh_buf *value)
 {
-    struct api_wait_for w = {.node = node,
-                             .name = target,
-                             .module = module,
-                             .function = function,
-                             .args = args,
-                             .timeout_ms = timeout_ms,
-                             .value = value};
+    struct api_cluster_wait w = {.node = node,
+                                 .name = target,
+                                 .module = module,
+                                 .function = function,
+                                 .args = args,
+                                 .timeout_ms = timeout_ms,
+                                 .value = value};
     if (value == NULL)
         return MESH_EINVAL;
     mesh_buf_init(value);
     int rc = module == NULL || function == NULL ? MESH_EINVAL : api_cluster_check_callee(node, target, module);
     if (rc == MESH_OK)
-        rc = check_given(&node->runtime, "mesh_rpc", "args", args);
+        rc = check_term_argument(&node->runtime, "mesh_rpc", "args", args);
     return rc == MESH_OK ? api_cluster_blocking(&w, api_cluster_run_rpc) : rc;
 }
 
@@ -243,7 +243,7 @@ int mesh_export(mesh_node *node, const char *module, const char *function, uint3
 
 static void api_cluster_run_unexport(void *arg)
 {
-    struct api_wait_for *w = arg;
+    struct api_cluster_wait *w = arg;
     w->rc = exports_remove(w->node->exports, w->module, w->function, w->arity, w->timeout_ms);
 }
 
@@ -251,7 +251,7 @@ int mesh_unexport(mesh_node *node, const char *module, const char *function, uin
 {
     if (is_stopped(node))
         return MESH_ESTOPPED;
-    struct api_wait_for w = {
+    struct api_cluster_wait w = {
         .node = node, .module = module, .function = function, .arity = arity, .timeout_ms = timeout_ms};
     int rc = api_cluster_check_function(node, module, function, arity);
     if (rc != MESH_OK)

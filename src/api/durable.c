@@ -20,10 +20,10 @@ static int api_durable_check(const mesh_process *self)
 
 int mesh_post(mesh_process *self, const mesh_request *request)
 {
-    struct refused_term refused;
+    struct term_fault fault;
     int rc = api_durable_check(self);
     if (rc == MESH_OK)
-        rc = check_request(self->runtime->owner, "mesh_post", request, &refused);
+        rc = check_request(self->runtime->owner, "mesh_post", request, &fault);
     if (rc == MESH_OK)
         rc = check_module_name(request->module);
     if (rc == MESH_OK)
@@ -39,7 +39,7 @@ int mesh_remind(mesh_process *self, const char *name, uint64_t at_ms, uint64_t e
     if (rc == MESH_OK)
         rc = check_name(name);
     if (rc == MESH_OK)
-        rc = check_given(self->runtime, "mesh_remind", "message", message);
+        rc = check_term_argument(self->runtime, "mesh_remind", "message", message);
     return rc == MESH_OK ? reminders_set(self->coroutine, mesh_str(name), at_ms, every_ms, message) : rc;
 }
 

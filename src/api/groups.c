@@ -45,7 +45,7 @@ int mesh_publish(mesh_node *node, mesh_bytes topic, mesh_term message)
         return MESH_ESTOPPED;
     if (node == NULL || !api_groups_is_topic(topic))
         return MESH_EINVAL;
-    const int rc = check_given(&node->runtime, "mesh_publish", "message", message);
+    const int rc = check_term_argument(&node->runtime, "mesh_publish", "message", message);
     return rc == MESH_OK ? groups_publish(node->groups, topic, api_groups_term(message)) : rc;
 }
 
@@ -57,7 +57,7 @@ static int api_groups_check(struct runtime *rt, const char *function, const char
     if (group.data == NULL)
         return MESH_EINVAL;
     const int rc = check_name(*scope);
-    return rc == MESH_OK ? check_given(rt, function, "group", group) : rc;
+    return rc == MESH_OK ? check_term_argument(rt, function, "group", group) : rc;
 }
 
 int mesh_group_join(mesh_process *self, const char *scope, mesh_term group)
@@ -105,7 +105,7 @@ int mesh_group_send(mesh_node *node, const char *scope, mesh_term group, mesh_te
     if (node == NULL)
         return MESH_EINVAL;
     int rc = api_groups_check(&node->runtime, "mesh_group_send", &scope, group);
-    rc = rc ? rc : check_given(&node->runtime, "mesh_group_send", "message", message);
+    rc = rc ? rc : check_term_argument(&node->runtime, "mesh_group_send", "message", message);
     rc = rc ? rc : groups_members(node->groups, scope, group, &view);
     if (rc != MESH_OK)
         return rc;

@@ -92,7 +92,7 @@ int check_module(const mesh_node *node, const mesh_module *module)
         return MESH_EINVAL;
     int rc = check_module_name(module->name);
     if (rc == MESH_OK)
-        rc = check_not_own(module->name);
+        rc = check_not_reserved(module->name);
     return rc == MESH_OK ? api_node_check_durable(node, module) : rc;
 }
 
@@ -139,7 +139,7 @@ int mesh_register_capability(mesh_node *node, const char *name, const mesh_capab
         return MESH_EINVAL;
     int rc = check_name(name);
     if (rc == MESH_OK)
-        rc = check_not_own(name);
+        rc = check_not_reserved(name);
     if (rc == MESH_OK)
         rc = api_node_complete(options, &o);
     return rc == MESH_OK ? capabilities_add(&node->capabilities, &name, 1, &o, false) : rc;
@@ -160,7 +160,7 @@ static int api_node_check_new_names(const mesh_node *node, const char *const *na
 {
     int rc = api_node_check_names(node, names, count);
     for (size_t i = 0; i < count && rc == MESH_OK; i++)
-        rc = check_not_own(names[i]);
+        rc = check_not_reserved(names[i]);
     return rc;
 }
 

@@ -17,15 +17,15 @@
 #include "node/node.h"
 
 /* The caller's out-parameters for a rejection; either may be NULL. */
-struct plugin_verdict {
+struct plugin_report {
     mesh_plugin_problem *problem;
     mesh_reason *reason;
 };
 
-static int plugin_refuse(const struct plugin_verdict *v, mesh_plugin_problem problem, const char *format, ...)
+static int plugin_reject(const struct plugin_report *v, mesh_plugin_problem problem, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
-static int plugin_refuse(const struct plugin_verdict *v, mesh_plugin_problem problem, const char *format, ...)
+static int plugin_reject(const struct plugin_report *v, mesh_plugin_problem problem, const char *format, ...)
 {
     if (v->problem != NULL)
         *v->problem = problem;
@@ -74,12 +74,12 @@ static mesh_plugin_problem plugin_check_bytes(int fd, uint64_t file_bytes)
                                       : MESH_PLUGIN_TRUNCATED;
 }
 
-static int plugin_check_file(const char *path, const struct plugin_verdict *v)
+static int plugin_check_file(const char *path, const struct plugin_report *v)
 {
     struct stat s;
     int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK); /* do not block on a FIFO; it is rejected below */
     if (fd < 0)
-        return plugin_refuse(v, MESH_PLUGIN_NOT_FOUND, "%s", strerror(errno));
+        return plugin_reject(v, MESH_PLUGIN_NOT_FOUND, "%s", strerror(errno));
     mesh_plugin_problem problem = MESH_PLUGIN_NOT_FOUND;
     if (fstat(fd, &s) == 0) {
         if (!S_ISREG(s.st_mode))
@@ -93,55 +93,55 @@ static int plugin_check_file(const char *path, const struct plugin_verdict *v)
     case MESH_PLUGIN_FINE:
         return MESH_OK;
     case MESH_PLUGIN_NOT_FOUND:
-        return plugin_refuse(v, problem, "%s", strerror(error));
+        return plugin_reject(v, problem, "%s", strerror(error));
     case MESH_PLUGIN_NOT_ELF:
-        return plugin_refuse(v, problem, "not an ELF file: expected a shared object, built with -shared");
+        return plugin_reject(v, problem, "not an ELF file: expected a shared object, built with -shared");
     case MESH_PLUGIN_TRUNCATED:
-        return plugin_refuse(v, problem, "the file is truncated: it has %" PRIu64 " bytes, fewer than its headers say",
+        return plugin_reject(v, problem, "the file is truncated: it has %" PRIu64 " bytes, fewer than its headers say",
                              (uint64_t)s.st_size);
     default:
-        return plugin_refuse(v, problem, "not a shared object for this kind of machine");
+        return plugin_reject(v, problem, "not a shared object for this kind of machine");
     }
 }
 
 /* ---- Loading and registering ---- */
 
-static int plugin_check_entry(const mesh_plugin *p, const struct plugin_verdict *v)
+static int plugin_check_entry(const mesh_plugin *p, const struct plugin_report *v)
 {
     if (p->magic != MESH_PLUGIN_MAGIC)
-        return plugin_refuse(v, MESH_PLUGIN_OTHER_SIZE,
+        return plugin_reject(v, MESH_PLUGIN_OTHER_SIZE,
                              "its " MESH_PLUGIN_SYMBOL " does not begin with MESH_PLUGIN_MAGIC");
     if (p->version != MESH_PLUGIN_VERSION)
-        return plugin_refuse(v, MESH_PLUGIN_OTHER_VERSION,
+        return plugin_reject(v, MESH_PLUGIN_OTHER_VERSION,
                              "built for version %" PRIu32 " of mesh/plugin.h, this program has version %u", p->version,
                              MESH_PLUGIN_VERSION);
     if (p->size != sizeof *p)
-        return plugin_refuse(v, MESH_PLUGIN_OTHER_SIZE, "its mesh_plugin has %" PRIu32 " bytes, this program's has %zu",
+        return plugin_reject(v, MESH_PLUGIN_OTHER_SIZE, "its mesh_plugin has %" PRIu32 " bytes, this program's has %zu",
                              p->size, sizeof *p);
     if (p->modules == NULL || p->count == 0 || p->count > MESH_PLUGIN_MODULES_MAX)
-        return plugin_refuse(v, MESH_PLUGIN_BAD_MODULE, "it lists %" PRIu64 " modules, expected 1 to %u", p->count,
+        return plugin_reject(v, MESH_PLUGIN_BAD_MODULE, "it lists %" PRIu64 " modules, expected 1 to %u", p->count,
                              MESH_PLUGIN_MODULES_MAX);
     return MESH_OK;
 }
 
-static int plugin_refuse_module(const mesh_plugin *p, size_t at, int error, const struct plugin_verdict *v)
+static int plugin_reject_module(const mesh_plugin *p, size_t at, int error, const struct plugin_report *v)
 {
     const mesh_module *m = p->modules[at];
     if (m == NULL)
-        plugin_refuse(v, MESH_PLUGIN_BAD_MODULE, "module %zu of %" PRIu64 " is NULL", at + 1, p->count);
+        plugin_reject(v, MESH_PLUGIN_BAD_MODULE, "module %zu of %" PRIu64 " is NULL", at + 1, p->count);
     else if (m->size != sizeof *m && m->size != MODULE_SIZE_1)
-        plugin_refuse(v, MESH_PLUGIN_BAD_MODULE,
+        plugin_reject(v, MESH_PLUGIN_BAD_MODULE,
                       "module %zu of %" PRIu64 " has a mesh_module of %zu bytes, this program's has %zu", at + 1,
                       p->count, m->size, sizeof *m);
     else if (error == MESH_EBADNAME)
-        plugin_refuse(v, MESH_PLUGIN_BAD_MODULE, "module %zu of %" PRIu64 ": %s", at + 1, p->count,
+        plugin_reject(v, MESH_PLUGIN_BAD_MODULE, "module %zu of %" PRIu64 ": %s", at + 1, p->count,
                       mesh_strerror(error));
     else
-        plugin_refuse(v, MESH_PLUGIN_BAD_MODULE, "module %s: %s", m->name, mesh_strerror(error));
+        plugin_reject(v, MESH_PLUGIN_BAD_MODULE, "module %s: %s", m->name, mesh_strerror(error));
     return error;
 }
 
-static int plugin_add(mesh_node *node, const mesh_plugin *p, const struct plugin_verdict *v)
+static int plugin_add(mesh_node *node, const mesh_plugin *p, const struct plugin_report *v)
 {
     int error = plugin_check_entry(p, v);
     if (error != MESH_OK)
@@ -149,22 +149,22 @@ static int plugin_add(mesh_node *node, const mesh_plugin *p, const struct plugin
     for (size_t i = 0; i < p->count; i++) {
         error = check_module(node, p->modules[i]);
         if (error != MESH_OK)
-            return plugin_refuse_module(p, i, error, v);
+            return plugin_reject_module(p, i, error, v);
     }
     size_t clash = 0;
     error = runtime_add_modules(&node->runtime, p->modules, p->count, &clash);
     if (error == MESH_OK && node->runtime.durable != NULL)
         capabilities_announce_store(&node->capabilities);
-    return error != MESH_OK ? plugin_refuse_module(p, clash, error, v) : MESH_OK;
+    return error != MESH_OK ? plugin_reject_module(p, clash, error, v) : MESH_OK;
 }
 
 /* Makes this library's symbols global, so that a plugin can resolve them. They are hidden if the host program loaded
  * the library with RTLD_LOCAL. */
-static void plugin_show_library(void)
+static void plugin_export_library(void)
 {
-    Dl_info us;
-    void *object = dladdr((const void *)(uintptr_t)mesh_load_modules, &us) != 0
-                       ? dlopen(us.dli_fname, RTLD_NOW | RTLD_NOLOAD | RTLD_GLOBAL)
+    Dl_info library;
+    void *object = dladdr((const void *)(uintptr_t)mesh_load_modules, &library) != 0
+                       ? dlopen(library.dli_fname, RTLD_NOW | RTLD_NOLOAD | RTLD_GLOBAL)
                        : NULL;
     if (object != NULL)
         dlclose(object); /* drops only the extra reference */
@@ -174,30 +174,30 @@ int mesh_load_modules(mesh_node *node, const char *path, mesh_plugin_problem *pr
 {
     if (is_stopped(node))
         return MESH_ESTOPPED;
-    struct plugin_verdict v = {NULL, reason};
+    struct plugin_report v = {NULL, reason};
     v.problem = problem;
-    char here[PATH_MAX];
+    char file[PATH_MAX];
     if (node == NULL || path == NULL || path[0] == '\0')
         return MESH_EINVAL;
-    plugin_refuse(&v, MESH_PLUGIN_FINE, "%s", "");
+    plugin_reject(&v, MESH_PLUGIN_FINE, "%s", "");
     /* Prefix "./" so that dlopen does not search the library path. */
-    int len = snprintf(here, sizeof here, "%s%s", strchr(path, '/') != NULL ? "" : "./", path);
-    if (len < 0 || (size_t)len >= sizeof here)
-        return plugin_refuse(&v, MESH_PLUGIN_NOT_FOUND, "%s", strerror(ENAMETOOLONG));
-    int error = plugin_check_file(here, &v);
+    int len = snprintf(file, sizeof file, "%s%s", strchr(path, '/') != NULL ? "" : "./", path);
+    if (len < 0 || (size_t)len >= sizeof file)
+        return plugin_reject(&v, MESH_PLUGIN_NOT_FOUND, "%s", strerror(ENAMETOOLONG));
+    int error = plugin_check_file(file, &v);
     if (error != MESH_OK)
         return error;
-    plugin_show_library();
-    void *object = dlopen(here, RTLD_NOW | RTLD_LOCAL);
+    plugin_export_library();
+    void *object = dlopen(file, RTLD_NOW | RTLD_LOCAL);
     if (object == NULL) {
         const char *why = dlerror();
-        const bool named = strncmp(why, here, (size_t)len) == 0 && strncmp(why + len, ": ", 2) == 0;
-        return plugin_refuse(&v, MESH_PLUGIN_NOT_LOADABLE, "%s",
+        const bool named = strncmp(why, file, (size_t)len) == 0 && strncmp(why + len, ": ", 2) == 0;
+        return plugin_reject(&v, MESH_PLUGIN_NOT_LOADABLE, "%s",
                              named ? why + len + 2 : why); /* omit the path, which the caller knows */
     }
     const mesh_plugin *p = dlsym(object, MESH_PLUGIN_SYMBOL);
     error = p != NULL ? plugin_add(node, p, &v)
-                      : plugin_refuse(&v, MESH_PLUGIN_NO_SYMBOL,
+                      : plugin_reject(&v, MESH_PLUGIN_NO_SYMBOL,
                                       "it exports no " MESH_PLUGIN_SYMBOL ": expected MESH_PLUGIN(...) in its source");
     if (error != MESH_OK)
         dlclose(object); /* nothing was registered; an accepted plugin is never unloaded */

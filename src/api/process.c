@@ -64,7 +64,7 @@ int mesh_stop(mesh_process *self, mesh_term reason)
 {
     if (self == NULL)
         return MESH_EINVAL;
-    int rc = check_given(self->runtime, "mesh_stop", "reason", reason);
+    int rc = check_term_argument(self->runtime, "mesh_stop", "reason", reason);
     if (rc == MESH_OK)
         rc = api_process_set_reason(self, reason);
     if (rc == MESH_OK)
@@ -74,7 +74,7 @@ int mesh_stop(mesh_process *self, mesh_term reason)
 
 int mesh_crash(mesh_process *self, mesh_term reason)
 {
-    if (self != NULL && check_given(self->runtime, "mesh_crash", "reason", reason) == MESH_OK)
+    if (self != NULL && check_term_argument(self->runtime, "mesh_crash", "reason", reason) == MESH_OK)
         api_process_set_reason(self, reason);
     return MESH_ECRASHED;
 }
@@ -93,7 +93,7 @@ int mesh_exit(mesh_node *node, const mesh_pid *pid, mesh_term reason)
         return MESH_ESTOPPED;
     if (node == NULL || pid == NULL || reason.data == NULL)
         return MESH_EINVAL;
-    int rc = check_given(&node->runtime, "mesh_exit", "reason", reason);
+    int rc = check_term_argument(&node->runtime, "mesh_exit", "reason", reason);
     return rc == MESH_OK ? signal_exit(&node->runtime, pid, reason) : rc;
 }
 
@@ -103,7 +103,7 @@ int mesh_send(mesh_node *node, const mesh_pid *pid, mesh_term message)
         return MESH_ESTOPPED;
     if (node == NULL || pid == NULL)
         return MESH_EINVAL;
-    int rc = check_given(&node->runtime, "mesh_send", "message", message);
+    int rc = check_term_argument(&node->runtime, "mesh_send", "message", message);
     return rc == MESH_OK ? signal_info(&node->runtime, pid, message) : rc;
 }
 
@@ -147,7 +147,7 @@ int mesh_send_later(mesh_node *node, uint64_t delay_ms, const mesh_pid *pid, mes
         return MESH_ESTOPPED;
     if (node == NULL || pid == NULL || delay_ms > API_PROCESS_DELAY_MAX_MS)
         return MESH_EINVAL;
-    int rc = check_given(&node->runtime, "mesh_send_later", "message", message);
+    int rc = check_term_argument(&node->runtime, "mesh_send_later", "message", message);
     uint64_t number = runtime_number(&node->runtime, pid);
     if (rc == MESH_OK && number == 0)
         rc = MESH_ENOPROCESS;

@@ -37,22 +37,22 @@ int mesh_times_read(mesh_node *node, const char *capability, const char *module,
 }
 
 /* A query of all workers. It blocks, so a handler runs it on a helper thread. */
-struct api_stats_question {
+struct api_stats_query {
     struct runtime *runtime;
     mesh_waits **waits; /* exactly one of waits and busy is set */
     mesh_busy_processes **busy;
     int rc;
 };
 
-static void api_stats_ask(void *arg)
+static void api_stats_run_query(void *arg)
 {
-    struct api_stats_question *q = arg;
+    struct api_stats_query *q = arg;
     q->rc = q->waits != NULL ? waiting_list(q->runtime, q->waits) : busiest_list(q->runtime, q->busy);
 }
 
-static int api_stats_ask_blocking(struct api_stats_question *q)
+static int api_stats_query_blocking(struct api_stats_query *q)
 {
-    int rc = task_blocking(q->runtime, api_stats_ask, q);
+    int rc = task_blocking(q->runtime, api_stats_run_query, q);
     return rc == MESH_OK ? q->rc : rc;
 }
 
@@ -62,7 +62,7 @@ int mesh_waiting(mesh_node *node, mesh_waits **waits)
         return MESH_ESTOPPED;
     if (node == NULL || waits == NULL)
         return MESH_EINVAL;
-    return api_stats_ask_blocking(&(struct api_stats_question){.runtime = &node->runtime, .waits = waits});
+    return api_stats_query_blocking(&(struct api_stats_query){.runtime = &node->runtime, .waits = waits});
 }
 
 void mesh_waits_free(mesh_waits *waits)
@@ -76,7 +76,7 @@ int mesh_busiest(mesh_node *node, mesh_busy_processes **busy)
         return MESH_ESTOPPED;
     if (node == NULL || busy == NULL)
         return MESH_EINVAL;
-    return api_stats_ask_blocking(&(struct api_stats_question){.runtime = &node->runtime, .busy = busy});
+    return api_stats_query_blocking(&(struct api_stats_query){.runtime = &node->runtime, .busy = busy});
 }
 
 void mesh_busiest_free(mesh_busy_processes *busy)

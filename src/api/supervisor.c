@@ -9,7 +9,7 @@
 #include "supervisor/supervisor.h"
 
 /* Returns the node's join if it can use global names (it is a visible cluster member), or NULL. */
-static struct join *api_supervisor_naming(const mesh_node *node)
+static struct join *api_supervisor_global_join(const mesh_node *node)
 {
     struct join *j = node != NULL ? join_of(node) : NULL;
     return j != NULL && !j->hidden ? j : NULL;
@@ -18,7 +18,7 @@ static struct join *api_supervisor_naming(const mesh_node *node)
 static int api_supervisor_check(mesh_node *node, const mesh_supervisor *s, int depth);
 
 /* Validates a child that runs on a BEAM node. */
-static int api_supervisor_check_abroad(const mesh_node *node, const mesh_child *child)
+static int api_supervisor_check_remote(const mesh_node *node, const mesh_child *child)
 {
     if (child->function == NULL || child->node == NULL || child->module == NULL || child->name != NULL ||
         child->global.data != NULL || join_of(node) == NULL)
@@ -38,8 +38,8 @@ static int api_supervisor_check_names(const mesh_node *node, const mesh_child *c
     if (rc == MESH_OK && child->name != NULL)
         rc = check_name(child->name);
     if (rc == MESH_OK && (child->function != NULL || child->node != NULL))
-        rc = api_supervisor_check_abroad(node, child);
-    if (rc == MESH_OK && child->global.data != NULL && api_supervisor_naming(node) == NULL)
+        rc = api_supervisor_check_remote(node, child);
+    if (rc == MESH_OK && child->global.data != NULL && api_supervisor_global_join(node) == NULL)
         rc = MESH_EINVAL;
     return rc;
 }
@@ -50,9 +50,9 @@ static int api_supervisor_check_child(mesh_node *node, const mesh_child *child, 
     if ((child->module == NULL) == (child->supervisor == NULL) || child->restart > MESH_TEMPORARY ||
         child->shutdown_ms > MESH_NEVER)
         return MESH_EINVAL;
-    int rc = check_given(&node->runtime, function, "init_arg", child->init_arg);
+    int rc = check_term_argument(&node->runtime, function, "init_arg", child->init_arg);
     if (rc == MESH_OK)
-        rc = check_given(&node->runtime, function, "global", child->global);
+        rc = check_term_argument(&node->runtime, function, "global", child->global);
     if (rc == MESH_OK)
         rc = api_supervisor_check_names(node, child);
     if (rc == MESH_OK && child->supervisor != NULL)
@@ -131,9 +131,9 @@ int mesh_whereis(mesh_node *node, const char *name, mesh_pid *pid)
 /* Validates a global name. Unlike other terms, it must not be empty. */
 static int api_supervisor_check_global(mesh_node *node, const char *function, mesh_term name)
 {
-    if (api_supervisor_naming(node) == NULL || name.data == NULL)
+    if (api_supervisor_global_join(node) == NULL || name.data == NULL)
         return MESH_EINVAL;
-    return check_given(&node->runtime, function, "name", name);
+    return check_term_argument(&node->runtime, function, "name", name);
 }
 
 int mesh_register_global(mesh_node *node, mesh_term name, const mesh_pid *pid, uint32_t timeout_ms)
@@ -141,7 +141,7 @@ int mesh_register_global(mesh_node *node, mesh_term name, const mesh_pid *pid, u
     if (is_stopped(node))
         return MESH_ESTOPPED;
     int rc = pid == NULL ? MESH_EINVAL : api_supervisor_check_global(node, "mesh_register_global", name);
-    return rc == MESH_OK ? join_register(api_supervisor_naming(node), name, pid, timeout_ms) : rc;
+    return rc == MESH_OK ? join_register(api_supervisor_global_join(node), name, pid, timeout_ms) : rc;
 }
 
 int mesh_unregister_global(mesh_node *node, mesh_term name, uint32_t timeout_ms)
@@ -149,7 +149,7 @@ int mesh_unregister_global(mesh_node *node, mesh_term name, uint32_t timeout_ms)
     if (is_stopped(node))
         return MESH_ESTOPPED;
     int rc = api_supervisor_check_global(node, "mesh_unregister_global", name);
-    return rc == MESH_OK ? join_unregister(api_supervisor_naming(node), name, timeout_ms) : rc;
+    return rc == MESH_OK ? join_unregister(api_supervisor_global_join(node), name, timeout_ms) : rc;
 }
 
 int mesh_whereis_global(mesh_node *node, mesh_term name, mesh_pid *pid)
@@ -157,5 +157,5 @@ int mesh_whereis_global(mesh_node *node, mesh_term name, mesh_pid *pid)
     if (is_stopped(node))
         return MESH_ESTOPPED;
     int rc = pid == NULL ? MESH_EINVAL : api_supervisor_check_global(node, "mesh_whereis_global", name);
-    return rc == MESH_OK ? join_whereis(api_supervisor_naming(node), name, pid) : rc;
+    return rc == MESH_OK ? join_whereis(api_supervisor_global_join(node), name, pid) : rc;
 }

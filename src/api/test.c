@@ -39,8 +39,8 @@ uint64_t mesh_test_settle(void)
 }
 
 /* Aborts unless node is simulated and no part of the process's address is NULL. */
-static void api_test_check_place(const char *function, const mesh_node *node, const char *capability,
-                                 const char *module, const char *id)
+static void api_test_check_address(const char *function, const mesh_node *node, const char *capability,
+                                   const char *module, const char *id)
 {
     const struct world *world = world_here(function);
     if (node == NULL || node->runtime.simulation == NULL || capability == NULL || module == NULL || id == NULL)
@@ -50,7 +50,7 @@ static void api_test_check_place(const char *function, const mesh_node *node, co
 const char *mesh_test_call(mesh_node *node, const char *capability, const char *module, const char *id,
                            const char *message)
 {
-    api_test_check_place("mesh_test_call", node, capability, module, id);
+    api_test_check_address("mesh_test_call", node, capability, module, id);
     struct world *world = world_here("mesh_test_call");
     mesh_buf *text = world_text(world);
     mesh_buf payload;
@@ -74,8 +74,8 @@ const char *mesh_test_call(mesh_node *node, const char *capability, const char *
 size_t mesh_test_mailbox(mesh_node *node, const char *capability, const char *module, const char *id,
                          mesh_test_message *messages, size_t max)
 {
-    api_test_check_place("mesh_test_mailbox", node, capability, module, id);
-    return mailbox_look(&node->runtime, module, capability, mesh_str(id), messages, max);
+    api_test_check_address("mesh_test_mailbox", node, capability, module, id);
+    return mailbox_inspect(&node->runtime, module, capability, mesh_str(id), messages, max);
 }
 
 /* ---- Clusters ---- */

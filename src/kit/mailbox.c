@@ -33,26 +33,26 @@ static bool mailbox_read_kind(const struct message *m, mesh_test_kind *kind)
 }
 
 /* Appends a chain of messages at index `at`, oldest first, and returns the new total. */
-static size_t mailbox_add(const struct message *chain, bool newest_first, size_t at, mesh_test_message *messages,
-                          size_t max)
+static size_t mailbox_append(const struct message *chain, bool newest_first, size_t at, mesh_test_message *messages,
+                             size_t max)
 {
     mesh_test_kind kind;
     size_t end = at;
     for (const struct message *m = chain; m != NULL; m = (const struct message *)m->post.next)
         end += mailbox_read_kind(m, &kind);
-    size_t place = newest_first ? end : at;
+    size_t next = newest_first ? end : at;
     for (const struct message *m = chain; m != NULL; m = (const struct message *)m->post.next) {
         if (!mailbox_read_kind(m, &kind))
             continue;
-        const size_t mine = newest_first ? --place : place++;
-        if (mine < max)
-            messages[mine] = (mesh_test_message){.kind = kind, .term = payload_term(&m->body)};
+        const size_t index = newest_first ? --next : next++;
+        if (index < max)
+            messages[index] = (mesh_test_message){.kind = kind, .term = payload_term(&m->body)};
     }
     return end;
 }
 
-size_t mailbox_look(struct runtime *rt, const char *module, const char *capability, mesh_bytes id,
-                    mesh_test_message *messages, size_t max)
+size_t mailbox_inspect(struct runtime *rt, const char *module, const char *capability, mesh_bytes id,
+                       mesh_test_message *messages, size_t max)
 {
     struct class *class;
     if (runtime_class_here(rt, module, capability, &class) != MESH_OK)
@@ -61,6 +61,6 @@ size_t mailbox_look(struct runtime *rt, const char *module, const char *capabili
     if (a == NULL)
         return 0;
     const struct message *newest = atomic_load_explicit(&a->inbox, memory_order_acquire);
-    const size_t count = mailbox_add(a->pending, false, 0, messages, max);
-    return inbox_is_empty(newest) ? count : mailbox_add(newest, true, count, messages, max);
+    const size_t count = mailbox_append(a->pending, false, 0, messages, max);
+    return inbox_is_empty(newest) ? count : mailbox_append(newest, true, count, messages, max);
 }

@@ -7,7 +7,7 @@
 struct runtime;
 
 /* Returns the number of messages queued for a process, and writes the oldest max of them. */
-size_t mailbox_look(struct runtime *rt, const char *module, const char *capability, mesh_bytes id,
-                    mesh_test_message *messages, size_t max);
+size_t mailbox_inspect(struct runtime *rt, const char *module, const char *capability, mesh_bytes id,
+                       mesh_test_message *messages, size_t max);
 
 #endif

@@ -29,14 +29,14 @@ static bool wires_is_gone(const struct wires_node *m)
 }
 
 /* The faults on one direction between two nodes. It is created on demand and is independent of any link. */
-struct wire_way {
-    struct wire_way *next;
+struct wire_path {
+    struct wire_path *next;
     const struct wires_node *from, *to;
     uint64_t delay_ns;
     uint64_t cut_ns; /* when the path was cut; 0 if it is open */
 };
 
-enum packet_kind { PACKET_UP, PACKET_LETTER, PACKET_CONTROL, PACKET_DOWN };
+enum packet_kind { PACKET_UP, PACKET_MESSAGE, PACKET_CONTROL, PACKET_DOWN };
 
 struct wire_packet {
     struct wire_packet *next;
@@ -53,37 +53,37 @@ struct wire_end {
     struct node_link *link;            /* the membership's handle for this link */
     struct wire_packet *first, **last; /* FIFO of packets in flight to this end */
     bool up;                           /* the node was notified that the link is up */
-    bool over;                         /* the node was notified that the link is down, or never will be */
+    bool down;                         /* the node was notified that the link is down, or never will be */
     bool closed;                       /* this end accepts no more sends */
     bool lost;                         /* incoming packets were dropped; PACKET_DOWN arrives even across a cut */
 };
 
 /* A node's pending request to connect to a peer. */
-struct wires_want {
-    struct wires_want *next;
+struct wires_dial {
+    struct wires_dial *next;
     struct wires_node *at;
     char peer[MESH_NAME_SIZE];
 };
 
 struct wires {
     struct wires_node *members;
-    struct wire_way *ways;
+    struct wire_path *paths;
     struct wire_end *ends; /* including those of ended links */
-    struct wires_want *wants;
+    struct wires_dial *dials;
     uint64_t packets;
-    bool look;  /* a new link may have become possible */
-    bool ended; /* the test is ending: create no more links */
+    bool relink; /* a new link may have become possible */
+    bool ended;  /* the test is ending: create no more links */
 };
 
 /* ---- Paths ---- */
 
-static struct wire_way *wires_find_way(const struct wires *wires, const struct wires_node *from,
-                                       const struct wires_node *to)
+static struct wire_path *wires_find_path(const struct wires *wires, const struct wires_node *from,
+                                         const struct wires_node *to)
 {
-    struct wire_way *way = wires->ways;
-    while (way != NULL && (way->from != from || way->to != to))
-        way = way->next;
-    return way;
+    struct wire_path *path = wires->paths;
+    while (path != NULL && (path->from != from || path->to != to))
+        path = path->next;
+    return path;
 }
 
 /* Returns NULL if the node has not joined, has stopped or has crashed. */
@@ -95,28 +95,28 @@ static struct wires_node *wires_member_of(const struct wires *wires, const struc
     return m;
 }
 
-static struct wire_way *wires_make_way(struct wires *wires, const struct mesh_node *from, const struct mesh_node *to)
+static struct wire_path *wires_make_path(struct wires *wires, const struct mesh_node *from, const struct mesh_node *to)
 {
     const struct wires_node *a = wires_member_of(wires, from), *b = wires_member_of(wires, to);
-    struct wire_way *way = wires_find_way(wires, a, b);
-    if (way != NULL)
-        return way;
-    way = must_calloc(1, sizeof *way);
-    *way = (struct wire_way){.next = wires->ways, .from = a, .to = b};
-    wires->ways = way;
-    return way;
+    struct wire_path *path = wires_find_path(wires, a, b);
+    if (path != NULL)
+        return path;
+    path = must_calloc(1, sizeof *path);
+    *path = (struct wire_path){.next = wires->paths, .from = a, .to = b};
+    wires->paths = path;
+    return path;
 }
 
 /* Returns when the path was cut, or 0 if it is open. */
 static uint64_t wires_cut_since(const struct wires *wires, const struct wires_node *from, const struct wires_node *to)
 {
-    const struct wire_way *way = wires_find_way(wires, from, to);
-    return way != NULL ? way->cut_ns : 0;
+    const struct wire_path *path = wires_find_path(wires, from, to);
+    return path != NULL ? path->cut_ns : 0;
 }
 
 /* ---- Packets ---- */
 
-static void wires_put(struct wire_end *to, enum packet_kind kind, struct block *block, uint64_t delay_ns)
+static void wires_enqueue(struct wire_end *to, enum packet_kind kind, struct block *block, uint64_t delay_ns)
 {
     struct wire_packet *p = must_calloc(1, sizeof *p);
     *p = (struct wire_packet){.kind = kind, .block = block, .number = ++to->at->wires->packets};
@@ -126,13 +126,13 @@ static void wires_put(struct wire_end *to, enum packet_kind kind, struct block *
 }
 
 /* Enqueues a packet for the other end, with the path's delay. */
-static void wires_send_on(struct wire_end *from, enum packet_kind kind, struct block *block)
+static void wires_send_packet(struct wire_end *from, enum packet_kind kind, struct block *block)
 {
-    const struct wire_way *way = wires_find_way(from->at->wires, from->at, from->other->at);
-    wires_put(from->other, kind, block, way != NULL ? way->delay_ns : 0);
+    const struct wire_path *path = wires_find_path(from->at->wires, from->at, from->other->at);
+    wires_enqueue(from->other, kind, block, path != NULL ? path->delay_ns : 0);
 }
 
-static struct wire_packet *wires_take(struct wire_end *e)
+static struct wire_packet *wires_dequeue(struct wire_end *e)
 {
     struct wire_packet *p = e->first;
     e->first = p->next;
@@ -141,7 +141,7 @@ static struct wire_packet *wires_take(struct wire_end *e)
     return p;
 }
 
-static void wires_drop(struct wire_packet *p)
+static void wires_free_packet(struct wire_packet *p)
 {
     if (p->block != NULL)
         block_release(p->block);
@@ -149,13 +149,13 @@ static void wires_drop(struct wire_packet *p)
 }
 
 /* Drops the packets in flight to e, and enqueues the notice that its link is down. */
-static void wires_lose(struct wire_end *e)
+static void wires_drop_link(struct wire_end *e)
 {
     while (e->first != NULL)
-        wires_drop(wires_take(e));
+        wires_free_packet(wires_dequeue(e));
     e->closed = e->lost = true;
-    if (!e->over)
-        wires_put(e, PACKET_DOWN, NULL, 0);
+    if (!e->down)
+        wires_enqueue(e, PACKET_DOWN, NULL, 0);
 }
 
 /* Closes a link from e's side. The packets that e has already sent are still delivered. */
@@ -165,9 +165,9 @@ static void wires_close_link(struct wire_end *e)
         return;
     e->closed = true;
     if (!e->other->closed && !e->other->lost)
-        wires_send_on(e, PACKET_DOWN, NULL);
+        wires_send_packet(e, PACKET_DOWN, NULL);
     e->other->closed = true;
-    wires_lose(e);
+    wires_drop_link(e);
 }
 
 /* ---- Transport callbacks ---- */
@@ -180,7 +180,7 @@ static int wires_send_block(struct wire_end *e, enum packet_kind kind, struct bl
         block_release(block);
         return e->closed ? MESH_ENOPROCESS : MESH_OK;
     }
-    wires_send_on(e, kind, block);
+    wires_send_packet(e, kind, block);
     return MESH_OK;
 }
 
@@ -195,11 +195,11 @@ static struct block *wires_copy(mesh_bytes a, mesh_bytes b)
     return block;
 }
 
-static int wires_on_letter(void *peer, mesh_bytes message, struct block *block, struct send_options opts)
+static int wires_on_send(void *peer, mesh_bytes message, struct block *block, struct send_options opts)
 {
     (void)block; /* may contain more than the message, so copy instead of sharing it */
     (void)opts;
-    return wires_send_block(peer, PACKET_LETTER, wires_copy(message, (mesh_bytes){NULL, 0}));
+    return wires_send_block(peer, PACKET_MESSAGE, wires_copy(message, (mesh_bytes){NULL, 0}));
 }
 
 static void wires_on_close(void *peer)
@@ -216,7 +216,7 @@ static void wires_on_release(void *peer)
 static struct wire_end *wires_find_end(const struct wires_node *at, mesh_bytes peer)
 {
     struct wire_end *e = at->wires->ends;
-    while (e != NULL && (e->at != at || e->over || !service_same(service_self(&e->other->at->service), peer)))
+    while (e != NULL && (e->at != at || e->down || !service_same(service_self(&e->other->at->service), peer)))
         e = e->next;
     return e;
 }
@@ -240,14 +240,14 @@ static int wires_on_control(void *context, mesh_bytes peer, const struct control
 static void wires_on_connect(void *context, mesh_bytes peer)
 {
     struct wires_node *at = context;
-    struct wires_want *want = must_calloc(1, sizeof *want);
-    *want = (struct wires_want){.next = at->wires->wants, .at = at};
-    memcpy(want->peer, peer.data, peer.len);
-    at->wires->wants = want;
+    struct wires_dial *dial = must_calloc(1, sizeof *dial);
+    *dial = (struct wires_dial){.next = at->wires->dials, .at = at};
+    memcpy(dial->peer, peer.data, peer.len);
+    at->wires->dials = dial;
 }
 
 /* Sends a protocol reply, such as noproc or an unlink acknowledgement. */
-static void wires_on_answer(void *context, mesh_bytes peer, const struct control *message)
+static void wires_on_reply(void *context, mesh_bytes peer, const struct control *message)
 {
     (void)wires_on_control(context, peer, message, 0);
 }
@@ -263,20 +263,20 @@ static void wires_deliver_control(struct wires_node *at, mesh_bytes peer, mesh_b
     uint64_t number;
     if (!service_is_own(&at->service, c.to, &number))
         number = 0;
-    bool there =
+    bool delivered =
         groups_deliver(at->node->groups, NULL, peer, number, &c) || remote_deliver(at->node->remote, NULL, peer, &c);
     if (c.kind == CONTROL_UNLINK) {
         const struct control ack = {.kind = CONTROL_UNLINK_ACK, .id = c.id, .from = c.to, .to = c.from};
-        wires_on_answer(at, peer, &ack);
-    } else if (!there && (c.kind == CONTROL_MONITOR || c.kind == CONTROL_LINK)) {
+        wires_on_reply(at, peer, &ack);
+    } else if (!delivered && (c.kind == CONTROL_MONITOR || c.kind == CONTROL_LINK)) {
         service_noproc(&at->service, peer, &c);
     }
 }
 
-static void wires_tell_down(struct wire_end *e)
+static void wires_notify_down(struct wire_end *e)
 {
     struct wires_node *at = e->at;
-    at->wires->look = e->over = true;
+    at->wires->relink = e->down = true;
     if (!e->up)
         return;
     node_link_down(e->link, NULL);
@@ -295,7 +295,7 @@ static void wires_deliver(struct wire_end *e, const struct wire_packet *p)
         remote_peer_up(at->node->remote, NULL, peer);
         node_link_up(at->node, peer, other->creation, CLUSTER_C, e, &e->link);
         break;
-    case PACKET_LETTER:
+    case PACKET_MESSAGE:
         if (node_link_message(e->link, NULL, body) != MESH_OK)
             wires_close_link(e);
         break;
@@ -303,7 +303,7 @@ static void wires_deliver(struct wire_end *e, const struct wire_packet *p)
         wires_deliver_control(at, peer, body);
         break;
     case PACKET_DOWN:
-        wires_tell_down(e);
+        wires_notify_down(e);
         break;
     }
 }
@@ -330,7 +330,7 @@ static bool wires_may_link(const struct wires_node *a, const struct wires_node *
  * previous link to a node of that name is down. */
 static void wires_link_all(struct wires *wires)
 {
-    wires->look = false;
+    wires->relink = false;
     for (struct wires_node *a = wires->members; a != NULL; a = a->next)
         for (struct wires_node *b = a->next; b != NULL; b = b->next) {
             if (!wires_may_link(a, b) || wires_find_end(a, service_self(&b->service)) != NULL ||
@@ -339,13 +339,13 @@ static void wires_link_all(struct wires *wires)
             struct wire_end *x = wires_make_end(a), *y = wires_make_end(b);
             x->other = y;
             y->other = x;
-            wires_put(x, PACKET_UP, NULL, 0);
-            wires_put(y, PACKET_UP, NULL, 0);
+            wires_enqueue(x, PACKET_UP, NULL, 0);
+            wires_enqueue(y, PACKET_UP, NULL, 0);
         }
 }
 
 /* Returns whether a link to peer exists or will be created. */
-static bool wires_is_coming(const struct wires_node *at, mesh_bytes peer)
+static bool wires_will_link(const struct wires_node *at, mesh_bytes peer)
 {
     const struct wire_end *e = wires_find_end(at, peer);
     for (const struct wires_node *m = at->wires->members; e == NULL && m != NULL; m = m->next)
@@ -354,23 +354,23 @@ static bool wires_is_coming(const struct wires_node *at, mesh_bytes peer)
     return e != NULL;
 }
 
-static void wires_answer_want(struct wires *wires)
+static void wires_resolve_dial(struct wires *wires)
 {
-    struct wires_want *want = wires->wants;
-    wires->wants = want->next;
-    if (!wires_is_gone(want->at) && !wires_is_coming(want->at, mesh_str(want->peer)))
-        remote_peer_down(want->at->node->remote, NULL, mesh_str(want->peer));
-    free(want);
+    struct wires_dial *dial = wires->dials;
+    wires->dials = dial->next;
+    if (!wires_is_gone(dial->at) && !wires_will_link(dial->at, mesh_str(dial->peer)))
+        remote_peer_down(dial->at->node->remote, NULL, mesh_str(dial->peer));
+    free(dial);
 }
 
 /* Returns since when a cut has kept e from receiving; 0 if it can receive, or its link has ended. */
 static uint64_t wires_silent_since(const struct wire_end *e)
 {
-    return wires_is_gone(e->at) || e->over || e->lost ? 0 : wires_cut_since(e->at->wires, e->other->at, e->at);
+    return wires_is_gone(e->at) || e->down || e->lost ? 0 : wires_cut_since(e->at->wires, e->other->at, e->at);
 }
 
 /* Returns whether the other end has dropped the link, and no packet will notify e. */
-static bool wires_is_forsaken(const struct wire_end *e)
+static bool wires_is_abandoned(const struct wire_end *e)
 {
     return !wires_is_gone(e->at) && !e->closed && e->other->lost;
 }
@@ -381,41 +381,41 @@ static void wires_end_silent_links(struct wires *wires, uint64_t now_ns)
 {
     for (struct wire_end *e = wires->ends; e != NULL; e = e->next) {
         const uint64_t since = wires_silent_since(e);
-        if (since != 0 ? now_ns >= since + SILENCE_NS : wires_is_forsaken(e))
-            wires_lose(e);
+        if (since != 0 ? now_ns >= since + SILENCE_NS : wires_is_abandoned(e))
+            wires_drop_link(e);
     }
 }
 
 /* ---- Steps ---- */
 
-static bool wires_is_held(const struct wire_end *e)
+static bool wires_is_blocked(const struct wire_end *e)
 {
     return wires_is_gone(e->at) || (!e->lost && wires_cut_since(e->at->wires, e->other->at, e->at) != 0);
 }
 
-bool wires_step(struct wires *wires, uint64_t now_ns, uint64_t any)
+bool wires_step(struct wires *wires, uint64_t now_ns, uint64_t random)
 {
     struct wire_end *chosen = NULL;
     uint32_t count = 0;
     wires_end_silent_links(wires, now_ns);
-    if (wires->look)
+    if (wires->relink)
         wires_link_all(wires);
-    if (wires->wants != NULL) {
-        wires_answer_want(wires);
+    if (wires->dials != NULL) {
+        wires_resolve_dial(wires);
         return true;
     }
     for (struct wire_end *e = wires->ends; e != NULL; e = e->next) {
-        if (e->first == NULL || e->first->due_ns > now_ns || wires_is_held(e))
+        if (e->first == NULL || e->first->due_ns > now_ns || wires_is_blocked(e))
             continue;
         count++;
-        if (chosen == NULL || (any == 0 ? e->first->number < chosen->first->number : any % count == 0))
+        if (chosen == NULL || (random == 0 ? e->first->number < chosen->first->number : random % count == 0))
             chosen = e;
     }
     if (chosen == NULL)
         return false;
-    struct wire_packet *p = wires_take(chosen);
+    struct wire_packet *p = wires_dequeue(chosen);
     wires_deliver(chosen, p);
-    wires_drop(p);
+    wires_free_packet(p);
     return true;
 }
 
@@ -425,7 +425,7 @@ uint64_t wires_next_ns(const struct wires *wires)
     for (const struct wire_end *e = wires->ends; e != NULL; e = e->next) {
         const uint64_t since = wires_silent_since(e);
         uint64_t at = since != 0 ? since + SILENCE_NS : UINT64_MAX;
-        if (e->first != NULL && !wires_is_held(e))
+        if (e->first != NULL && !wires_is_blocked(e))
             at = e->first->due_ns;
         next = at < next ? at : next;
     }
@@ -440,19 +440,19 @@ static void wires_on_stop(void *context)
     struct wires_node *m = context;
     m->stopped = true;
     for (struct wire_end *e = m->wires->ends; e != NULL; e = e->next) {
-        if (e->at != m || e->over)
+        if (e->at != m || e->down)
             continue;
         wires_close_link(e);
         while (e->first != NULL)
-            wires_drop(wires_take(e));
-        wires_tell_down(e);
+            wires_free_packet(wires_dequeue(e));
+        wires_notify_down(e);
     }
 }
 
 static const struct transport_ops wires_transport_ops = {
-    .send = wires_on_letter, .close = wires_on_close, .release = wires_on_release, .stop = wires_on_stop};
+    .send = wires_on_send, .close = wires_on_close, .release = wires_on_release, .stop = wires_on_stop};
 static const struct remote_ops wires_remote_ops = {.send = wires_on_control, .connect = wires_on_connect};
-static const struct service_actions wires_answers = {.send = wires_on_answer};
+static const struct service_actions wires_service_actions = {.send = wires_on_reply};
 
 bool wires_join(struct wires *wires, struct mesh_node *node)
 {
@@ -461,7 +461,7 @@ bool wires_join(struct wires *wires, struct mesh_node *node)
     const struct runtime *rt = &node->runtime;
     struct wires_node *m = must_calloc(1, sizeof *m);
     *m = (struct wires_node){.next = wires->members, .wires = wires, .node = node};
-    m->service = (struct service){.actions = &wires_answers, .context = m, .creation = rt->creation};
+    m->service = (struct service){.actions = &wires_service_actions, .context = m, .creation = rt->creation};
     memcpy(m->service.self, rt->name, rt->name_size);
     const struct transport transport = {&wires_transport_ops, m};
     const struct membership_options options = {.discovery = false};
@@ -469,7 +469,7 @@ bool wires_join(struct wires *wires, struct mesh_node *node)
     node_join_cluster(node, &options, &transport);
     groups_connect(node->groups, &(struct groups_transport){.send = wires_on_control, .context = m}, NULL);
     wires->members = m;
-    wires->look = true;
+    wires->relink = true;
     return true;
 }
 
@@ -482,14 +482,14 @@ bool wires_has(const struct wires *wires, const struct mesh_node *node)
 
 void wires_cut(struct wires *wires, struct mesh_node *from, struct mesh_node *to)
 {
-    struct wire_way *way = wires_make_way(wires, from, to);
-    if (way->cut_ns == 0)
-        way->cut_ns = clock_now_ns();
+    struct wire_path *path = wires_make_path(wires, from, to);
+    if (path->cut_ns == 0)
+        path->cut_ns = clock_now_ns();
 }
 
 void wires_delay(struct wires *wires, struct mesh_node *from, struct mesh_node *to, uint64_t delay_ns)
 {
-    wires_make_way(wires, from, to)->delay_ns = delay_ns;
+    wires_make_path(wires, from, to)->delay_ns = delay_ns;
 }
 
 void wires_break(struct wires *wires, struct mesh_node *a, struct mesh_node *b)
@@ -497,16 +497,16 @@ void wires_break(struct wires *wires, struct mesh_node *a, struct mesh_node *b)
     const struct wires_node *x = wires_member_of(wires, a), *y = wires_member_of(wires, b);
     for (struct wire_end *e = wires->ends; e != NULL; e = e->next)
         if (!e->lost && ((e->at == x && e->other->at == y) || (e->at == y && e->other->at == x)))
-            wires_lose(e);
+            wires_drop_link(e);
 }
 
 void wires_heal(struct wires *wires)
 {
-    for (struct wire_way *way; (way = wires->ways) != NULL;) {
-        wires->ways = way->next;
-        free(way);
+    for (struct wire_path *path; (path = wires->paths) != NULL;) {
+        wires->paths = path->next;
+        free(path);
     }
-    wires->look = true;
+    wires->relink = true;
 }
 
 void wires_crash(struct wires *wires, struct mesh_node *node)
@@ -514,7 +514,7 @@ void wires_crash(struct wires *wires, struct mesh_node *node)
     struct wires_node *m = wires_member_of(wires, node);
     for (struct wire_end *e = wires->ends; e != NULL; e = e->next)
         if (e->at == m && !e->other->lost)
-            wires_lose(e->other);
+            wires_drop_link(e->other);
     m->crashed = true;
 }
 
@@ -525,7 +525,7 @@ void wires_end(struct wires *wires)
         m->crashed = false; /* it is about to be stopped, and must see its links end first */
     for (struct wire_end *e = wires->ends; e != NULL; e = e->next)
         if (!e->lost)
-            wires_lose(e);
+            wires_drop_link(e);
 }
 
 /* ---- Creation and destruction ---- */
@@ -538,12 +538,12 @@ struct wires *wires_create(void)
 void wires_destroy(struct wires *wires)
 {
     wires_heal(wires);
-    while (wires->wants != NULL)
-        wires_answer_want(wires);
+    while (wires->dials != NULL)
+        wires_resolve_dial(wires);
     for (struct wire_end *e; (e = wires->ends) != NULL;) {
         wires->ends = e->next;
         while (e->first != NULL)
-            wires_drop(wires_take(e));
+            wires_free_packet(wires_dequeue(e));
         free(e);
     }
     for (struct wires_node *m; (m = wires->members) != NULL;) {

@@ -46,7 +46,7 @@ void wires_crash(struct wires *wires, struct mesh_node *node);
 void wires_end(struct wires *wires);
 
 /* Delivers one due packet, chosen by `random` (0: the oldest). Returns false if none is due. */
-bool wires_step(struct wires *wires, uint64_t now_ns, uint64_t any);
+bool wires_step(struct wires *wires, uint64_t now_ns, uint64_t random);
 
 /* Returns the time of the next delivery or link timeout, or UINT64_MAX if none is pending. */
 uint64_t wires_next_ns(const struct wires *wires);

@@ -17,7 +17,7 @@
 /* The clock starts at one hour, so that subtracting a timeout from the current time cannot underflow. */
 #define BEGIN_NS UINT64_C(3600000000000)
 /* A wait without a timeout counts as hung if no event is due within this time after the last step. */
-#define PATIENCE_NS UINT64_C(3600000000000)
+#define WORLD_HANG_NS UINT64_C(3600000000000)
 
 enum { STEPS_MAX = 10000000 /* without the clock advancing */ };
 
@@ -44,9 +44,9 @@ struct world {
     uint32_t member_count;
     struct world_job *jobs, **jobs_tail;
     struct wires *wires;
-    uint32_t whose; /* next event source to try: 0 jobs, 1 links, then the nodes */
+    uint32_t source; /* next event source to try: 0 jobs, 1 links, then the nodes */
     uint64_t steps, stepped_ns;
-    uint64_t acted_ns; /* when the program's own code last ran */
+    uint64_t user_code_ns; /* when the program's own code last ran */
     mesh_buf text;
     bool failing;
 };
@@ -69,28 +69,28 @@ static void world_print_waits(struct runtime *rt)
     free(waits);
 }
 
-static void world_say(const struct world *world, const char *function, const char *what)
+static void world_report(const struct world *world, const char *function, const char *message)
 {
-    fprintf(stderr, "%s: %s\n", function, what);
+    fprintf(stderr, "%s: %s\n", function, message);
     if (world != NULL)
         fprintf(stderr, "  %llu ms after mesh_test_begin(%llu)\n", (unsigned long long)world_now_ms(world),
                 (unsigned long long)world->seed);
 }
 
-_Noreturn void world_fail(const struct world *world, const char *function, const char *what)
+_Noreturn void world_fail(const struct world *world, const char *function, const char *message)
 {
-    world_say(world, function, what);
+    world_report(world, function, message);
     abort();
 }
 
 /* Like world_fail, and also lists the suspended handlers, which usually explain a hang. */
-static _Noreturn void world_fail_with_waits(struct world *world, const char *what)
+static _Noreturn void world_fail_with_waits(struct world *world, const char *message)
 {
     if (world->failing) /* listing them takes steps, which can fail again */
         abort();
     world->failing = true;
     world->steps = 0;
-    world_say(world, "mesh_test", what);
+    world_report(world, "mesh_test", message);
     for (struct world_member *m = world->members; m != NULL; m = m->next)
         if (!m->frozen)
             world_print_waits(m->runtime);
@@ -144,15 +144,15 @@ static void world_count_step(struct world *world)
         world_fail_with_waits(world, "livelock: 10,000,000 steps have run without the clock advancing");
 }
 
-static enum worker_did world_take_turn(struct world *world, uint32_t whose, uint64_t any)
+static enum worker_did world_take_turn(struct world *world, uint32_t source, uint64_t choice)
 {
-    if (whose == 0)
+    if (source == 0)
         return world_run_job(world) ? TURN_USER : TURN_IDLE;
-    if (whose == 1)
-        return wires_step(world->wires, world->simulation.now_ns, any) ? TURN_USER : TURN_IDLE;
-    const struct world_member *m = world_member_at(world, whose - 2);
+    if (source == 1)
+        return wires_step(world->wires, world->simulation.now_ns, choice) ? TURN_USER : TURN_IDLE;
+    const struct world_member *m = world_member_at(world, source - 2);
     world->simulation.skew_ms = m->skew_ms;
-    return m->frozen ? TURN_IDLE : worker_turn(m->runtime->workers, any);
+    return m->frozen ? TURN_IDLE : worker_turn(m->runtime->workers, choice);
 }
 
 /* Runs one event, which may be internal to the runtime. */
@@ -160,17 +160,17 @@ static enum worker_did world_next_turn(struct world *world)
 {
     const uint32_t count = world->member_count + 2;
     const int64_t own_skew_ms = world->simulation.skew_ms;
-    const uint64_t any = world->seed != 0 ? simulation_random(&world->simulation) : 0;
-    if (any != 0)
-        world->whose = (uint32_t)(any >> 32);
+    const uint64_t choice = world->seed != 0 ? simulation_random(&world->simulation) : 0;
+    if (choice != 0)
+        world->source = (uint32_t)(choice >> 32);
     for (uint32_t i = 0; i < count; i++) {
-        const enum worker_did turn = world_take_turn(world, world->whose++ % count, any);
+        const enum worker_did turn = world_take_turn(world, world->source++ % count, choice);
         world->simulation.skew_ms = own_skew_ms;
         if (turn == TURN_IDLE)
             continue;
         world_count_step(world);
         if (turn == TURN_USER)
-            world->acted_ns = world->simulation.now_ns;
+            world->user_code_ns = world->simulation.now_ns;
         return turn;
     }
     return TURN_IDLE;
@@ -214,8 +214,8 @@ static void world_wait_turn(struct simulation *s, uint64_t until_ns)
     if (world_next_turn(world) != TURN_IDLE)
         return;
     const uint64_t next = world_next_ns(world);
-    if (until_ns == UINT64_MAX && (next == UINT64_MAX || next > world->stepped_ns + PATIENCE_NS)) {
-        world->simulation.now_ns = world->acted_ns; /* report the time at which the hang began */
+    if (until_ns == UINT64_MAX && (next == UINT64_MAX || next > world->stepped_ns + WORLD_HANG_NS)) {
+        world->simulation.now_ns = world->user_code_ns; /* report the time at which the hang began */
         world_fail_with_waits(world, "deadlock: the test waits without a timeout, and no event is pending");
     }
     world_move_clock(world, next < until_ns ? next : until_ns);
@@ -258,7 +258,7 @@ void world_create(uint64_t seed)
     if (simulation_here() != NULL || seat_current() != NULL)
         world_fail(NULL, "mesh_test_begin", "called before mesh_test_end, or in a handler");
     struct world *world = must_calloc(1, sizeof *world);
-    *world = (struct world){.seed = seed, .stepped_ns = BEGIN_NS, .acted_ns = BEGIN_NS};
+    *world = (struct world){.seed = seed, .stepped_ns = BEGIN_NS, .user_code_ns = BEGIN_NS};
     world->simulation = (struct simulation){.now_ns = BEGIN_NS,
                                             .random = seed,
                                             .turn = world_wait_turn,

@@ -63,6 +63,6 @@ uint64_t world_settle(struct world *world);
 void world_advance(struct world *world, uint64_t ms);
 
 /* Reports misuse of the test kit, and aborts. */
-_Noreturn void world_fail(const struct world *world, const char *function, const char *what);
+_Noreturn void world_fail(const struct world *world, const char *function, const char *message);
 
 #endif

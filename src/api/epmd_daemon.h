@@ -2,13 +2,13 @@
  *
  * If this fails, the node serves epmd in its own program. That is only the fallback: its registrations vanish when the
  * program exits, and BEAM nodes before OTP 29 do not register again, so they could no longer be found. */
-#ifndef API_EPMD_BESIDE_H
-#define API_EPMD_BESIDE_H
+#ifndef API_EPMD_DAEMON_H
+#define API_EPMD_DAEMON_H
 
 #include <mesh/cluster.h>
 
 /* Starts `mesh epmd`, which exits after its last node, or else Erlang's `epmd`, and waits until it answers. Does
  * nothing if an epmd is running, the options forbid it, or neither program is on the PATH. */
-void epmd_beside_start(const mesh_cluster_options *o);
+void epmd_daemon_start(const mesh_cluster_options *o);
 
 #endif

@@ -1,5 +1,5 @@
 /* Starts an epmd (Erlang port mapper) as a separate daemon if none is running on this machine. */
-#include "api/epmd_beside.h"
+#include "api/epmd_daemon.h"
 
 #include <fcntl.h>
 #include <signal.h>
@@ -15,9 +15,9 @@
 
 #include "distribution/epmd.h"
 
-enum { EPMD_BESIDE_LOOKS = 200, EPMD_BESIDE_PAUSE_NS = 10000000 }; /* poll for up to two seconds */
+enum { EPMD_DAEMON_POLLS = 200, EPMD_DAEMON_PAUSE_NS = 10000000 }; /* poll for up to two seconds */
 
-static bool epmd_beside_is_missing(uint16_t port)
+static bool epmd_daemon_is_missing(uint16_t port)
 {
     mesh_names *names = NULL;
     mesh_reason reason = {""};
@@ -28,7 +28,7 @@ static bool epmd_beside_is_missing(uint16_t port)
 
 /* Runs a command that daemonizes itself, with default signal handling and no inherited files beyond the standard three.
  * Returns whether its foreground process exited successfully. */
-static bool epmd_beside_spawn(char *const *words)
+static bool epmd_daemon_spawn(char *const *argv)
 {
     posix_spawnattr_t attributes;
     posix_spawn_file_actions_t files;
@@ -47,27 +47,27 @@ static bool epmd_beside_spawn(char *const *words)
 #endif
     posix_spawn_file_actions_addopen(&files, 1, "/dev/null", O_WRONLY, 0);
     posix_spawn_file_actions_addopen(&files, 2, "/dev/null", O_WRONLY, 0);
-    const bool spawned = posix_spawnp(&pid, words[0], &files, &attributes, words, environ) == 0;
+    const bool spawned = posix_spawnp(&pid, argv[0], &files, &attributes, argv, environ) == 0;
     posix_spawn_file_actions_destroy(&files);
     posix_spawnattr_destroy(&attributes);
     return spawned && waitpid(pid, &status, 0) == pid && status == 0;
 }
 
-void epmd_beside_start(const mesh_cluster_options *o)
+void epmd_daemon_start(const mesh_cluster_options *o)
 {
     char number[8], where[512] = "";
     const char *wrong, *address = getenv("ERL_EPMD_ADDRESS");
     uint16_t port = o->epmd_port;
     if (o->no_epmd || o->no_epmd_start || o->unregistered || !epmd_port(port, &port, &wrong) ||
-        !epmd_beside_is_missing(port))
+        !epmd_daemon_is_missing(port))
         return;
     snprintf(number, sizeof number, "%u", (unsigned)port);
     if (address != NULL && address[0] != '\0' && strlen(address) < sizeof where - 12)
         snprintf(where, sizeof where, "--address=%s", address);
     char *const mesh[] = {"mesh", "epmd", "--while-used", "--port", number, where[0] != '\0' ? where : NULL, NULL};
     char *const erlang[] = {"epmd", "-daemon", "-port", number, NULL}; /* reads ERL_EPMD_ADDRESS itself */
-    if (!epmd_beside_spawn(mesh) && !epmd_beside_spawn(erlang))
+    if (!epmd_daemon_spawn(mesh) && !epmd_daemon_spawn(erlang))
         return;
-    for (int i = 0; i < EPMD_BESIDE_LOOKS && epmd_beside_is_missing(port); i++)
-        nanosleep(&(struct timespec){.tv_nsec = EPMD_BESIDE_PAUSE_NS}, NULL);
+    for (int i = 0; i < EPMD_DAEMON_POLLS && epmd_daemon_is_missing(port); i++)
+        nanosleep(&(struct timespec){.tv_nsec = EPMD_DAEMON_PAUSE_NS}, NULL);
 }
