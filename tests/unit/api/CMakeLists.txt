@@ -1,17 +1,17 @@
-# Tests through mesh.h alone; agent.c is what they share.
+# Tests that use only mesh.h, and the helpers in agent.c.
 function(api_test name)
     mesh_test(unit api_${name} ${name}_test.c agent.c ${ARGN})
 endfunction()
 
 api_test(call)
-api_test(refused)
+api_test(bad_terms)
 api_test(reply)
 api_test(messages)
 api_test(nested)
-api_test(rings NOT_UNDER thread)
+api_test(deadlock NOT_UNDER thread)
 api_test(node)
 api_test(process)
-api_test(life)
+api_test(lifecycle)
 api_test(task)
 api_test(supervisor)
 api_test(watchdog)

@@ -47,7 +47,7 @@ static int go_on(struct scene *s)
     return MESH_OK;
 }
 
-static void wrong_arguments_are_refused(void **state)
+static void invalid_arguments_are_rejected(void **state)
 {
     mesh_busy_processes *busy = NULL;
     (void)state;
@@ -56,7 +56,7 @@ static void wrong_arguments_are_refused(void **state)
     mesh_busiest_free(NULL);
 }
 
-static void an_idle_node_lists_nobody(void **state)
+static void an_idle_node_lists_no_process(void **state)
 {
     (void)state;
     assert_int_equal(act_number(node, "a", act_add, NULL), 1);
@@ -128,7 +128,7 @@ static int block_thread(struct scene *s)
     return MESH_OK;
 }
 
-static void stuck_ones_come_first(void **state)
+static void stuck_processes_are_listed_first(void **state)
 {
     static struct gate ended = GATE_INIT;
     mesh_busy_process p;
@@ -165,7 +165,7 @@ static int ask_inside(mesh_node *n, void *arg)
     return mesh_busiest(n, arg);
 }
 
-static void tasks_are_listed_and_may_ask(void **state)
+static void tasks_are_listed_and_may_query(void **state)
 {
     mesh_busy_processes *busy = NULL;
     mesh_task *computes, *asks;
@@ -195,7 +195,7 @@ static void *ask_again_and_again(void *arg)
 }
 
 /* Processes that end while they are looked at. */
-static void processes_come_and_go(void **state)
+static void processes_start_and_end_while_sampled(void **state)
 {
     pthread_t asker;
     char id[16];
@@ -228,7 +228,7 @@ static void check_queue(struct worker *w, uint32_t count, uint32_t step, uint32_
     assert_int_equal(seen, (count + step - 1) / step);
 }
 
-static void a_run_queue_is_looked_at_in_parts(void **state)
+static void a_run_queue_is_sampled_in_parts(void **state)
 {
     static struct hold hold = HOLD_INIT;
     enum { COUNT = 20 };
@@ -253,14 +253,14 @@ static void a_run_queue_is_looked_at_in_parts(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(wrong_arguments_are_refused, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(an_idle_node_lists_nobody, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(invalid_arguments_are_rejected, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(an_idle_node_lists_no_process, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_hot_process_is_found, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_long_mailbox_is_found, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(stuck_ones_come_first, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(tasks_are_listed_and_may_ask, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(processes_come_and_go, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_run_queue_is_looked_at_in_parts, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(stuck_processes_are_listed_first, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(tasks_are_listed_and_may_query, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(processes_start_and_end_while_sampled, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_run_queue_is_sampled_in_parts, set_up, tear_down),
     };
     node_options.workers = 2;
     node_options.stuck_ms = 30;

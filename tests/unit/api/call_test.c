@@ -273,7 +273,7 @@ static int crash_with_reason(struct scene *s)
     return rc;
 }
 
-static void test_crash_tells_the_caller_why(void **state)
+static void test_crash_reports_its_reason(void **state)
 {
     (void)state;
     mesh_result result;
@@ -293,7 +293,7 @@ static int refuse_by_error(struct scene *s)
     return MESH_ENOMATCH;
 }
 
-static void test_failing_init_tells_the_caller_why(void **state)
+static void test_failing_init_reports_its_reason(void **state)
 {
     (void)state;
     mesh_result result;
@@ -501,8 +501,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_names, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_max_message_above_the_default, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_null_arguments, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_crash_tells_the_caller_why, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_failing_init_tells_the_caller_why, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_crash_reports_its_reason, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_failing_init_reports_its_reason, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_dropped_call, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_empty_module, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_timeout, set_up, tear_down),

@@ -42,7 +42,7 @@ static void test_register_adds(void **state)
     assert_int_equal(call_on("game"), MESH_OK);
 }
 
-static void test_register_refuses(void **state)
+static void test_register_rejects_invalid_input(void **state)
 {
     (void)state;
     mesh_capability_options few = {.size = sizeof few, .shards = 16}, bad = few;
@@ -207,7 +207,7 @@ static size_t place(void *context, uint32_t shard, const mesh_bytes *nodes, size
     return asked->answer;
 }
 
-static void test_own_placement(void **state)
+static void test_custom_placement(void **state)
 {
     (void)state;
     struct asked asked = {.orderly = true, .answer = 1};
@@ -258,7 +258,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_register_adds, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_register_refuses, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_register_rejects_invalid_input, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_unregister, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_unregister_in_a_handler, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_set, set_up, tear_down),
@@ -266,7 +266,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_nodes_for, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_shards, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_owner_node, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_own_placement, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_custom_placement, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_modules, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -310,7 +310,7 @@ static void check_crash(int n)
     agent_stop(node);
 }
 
-static void test_crash_is_told(void **state)
+static void test_crash_is_reported(void **state)
 {
     (void)state;
     for (int n = 0; n < 8; n++)
@@ -323,7 +323,7 @@ int main(void)
         cmocka_unit_test(test_from_threads),
         cmocka_unit_test(test_reply_and_stop),
         cmocka_unit_test(test_call_in_a_handler),
-        cmocka_unit_test(test_crash_is_told),
+        cmocka_unit_test(test_crash_is_reported),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -10,7 +10,7 @@ static int reply_sum(struct scene *s)
     return mesh_replyf(s->from, "{:sum, ~i, ~s}", s->agent->n, "cents");
 }
 
-static void an_answer_is_built_and_given(void **state)
+static void a_reply_is_built_and_sent(void **state)
 {
     const int five = 5;
     int64_t n = 0;
@@ -80,7 +80,7 @@ static int answer_wrongly(struct scene *s)
     return mesh_replyf(s->from, "{:ok, ~i}", "text");
 }
 
-static void a_mistake_in_a_pattern_is_told_once(void **state)
+static void an_invalid_pattern_is_logged_once(void **state)
 {
     struct mistakes m = {.lock = PTHREAD_MUTEX_INITIALIZER};
     const mesh_node_options options = {.size = sizeof options, .log = note_mistake, .log_context = &m};
@@ -98,7 +98,7 @@ static void a_mistake_in_a_pattern_is_told_once(void **state)
     agent_stop(node);
 }
 
-static void what_is_missing_is_refused(void **state)
+static void null_arguments_are_rejected(void **state)
 {
     const mesh_request to = {.module = "Agent", .capability = "test", .id = mesh_str("a")};
     const mesh_pid nobody = {0};
@@ -118,10 +118,10 @@ static void what_is_missing_is_refused(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(an_answer_is_built_and_given),
+        cmocka_unit_test(a_reply_is_built_and_sent),
         cmocka_unit_test(calls_casts_and_messages_are_built_and_sent),
-        cmocka_unit_test(a_mistake_in_a_pattern_is_told_once),
-        cmocka_unit_test(what_is_missing_is_refused),
+        cmocka_unit_test(an_invalid_pattern_is_logged_once),
+        cmocka_unit_test(null_arguments_are_rejected),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

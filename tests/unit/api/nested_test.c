@@ -88,7 +88,7 @@ static void test_cycle_longer_than_the_chain(void **state)
 }
 
 /* b has returned, and owes a the answer, which anybody may give: so b may call a, and wait. */
-static void test_a_late_answer_is_no_cycle(void **state)
+static void test_a_deferred_reply_is_not_a_cycle(void **state)
 {
     (void)state;
     static struct parked parked = PARKED_INIT;
@@ -179,7 +179,7 @@ static void note_unanswered(void *context, const mesh_log_event *event)
 }
 
 /* So that a deadlock that nothing else shows can be found. */
-static void test_the_log_says_who_waited_for_whom(void **state)
+static void test_the_log_names_caller_and_callee(void **state)
 {
     (void)state;
     static struct parked parked = PARKED_INIT;
@@ -444,11 +444,11 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_cycle_of_two, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_long_cycles, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_cycle_longer_than_the_chain, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_a_late_answer_is_no_cycle, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_a_deferred_reply_is_not_a_cycle, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_casts_start_an_empty_chain, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_nested_call_ends_by_the_outer_deadline, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_nested_call_ends_by_its_own_deadline, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_the_log_says_who_waited_for_whom, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_the_log_names_caller_and_callee, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_expired_calls_are_not_handled, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_terms_live_until_the_handler_returns, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_large_replies_in_handlers, set_up, tear_down),

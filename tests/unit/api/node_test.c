@@ -170,7 +170,7 @@ static int count_entries(const char *folder)
     return count;
 }
 
-static void test_stop_leaves_nothing(void **state)
+static void test_stop_leaks_nothing(void **state)
 {
     (void)state;
     assert_int_equal(start(NULL), MESH_OK); /* what is made once in a program */
@@ -429,7 +429,7 @@ int main(void)
         cmocka_unit_test(test_workers_from_the_environment),
         cmocka_unit_test(test_several_nodes),
         cmocka_unit_test(test_pids_of_another_node),
-        cmocka_unit_test(test_stop_leaves_nothing),
+        cmocka_unit_test(test_stop_leaks_nothing),
         cmocka_unit_test(test_a_stopped_node),
         cmocka_unit_test(test_a_forked_child_has_no_node),
         cmocka_unit_test(test_no_descriptors),

@@ -109,7 +109,7 @@ static bool has_module(mesh_node *node, const char *name)
 
 /* ---- Tests ---- */
 
-static void its_modules_serve_calls(void **state)
+static void loaded_modules_serve_calls(void **state)
 {
     (void)state;
     mesh_node *node = start(), *second = start();
@@ -135,7 +135,7 @@ static void its_modules_serve_calls(void **state)
     assert_int_equal(mesh_node_stop(second), MESH_OK);
 }
 
-static void several_are_loaded_side_by_side(void **state)
+static void several_plugins_can_be_loaded(void **state)
 {
     (void)state;
     mesh_node *node = start();
@@ -151,7 +151,7 @@ static void several_are_loaded_side_by_side(void **state)
     assert_int_equal(mesh_node_stop(node), MESH_OK);
 }
 
-static void what_is_no_file_is_not_found(void **state)
+static void a_path_without_a_file_is_not_found(void **state)
 {
     (void)state;
     mesh_node *node = start();
@@ -168,7 +168,7 @@ static void what_is_no_file_is_not_found(void **state)
     assert_int_equal(mesh_node_stop(node), MESH_OK);
 }
 
-static void every_truncation_is_seen(void **state)
+static void every_truncation_is_detected(void **state)
 {
     (void)state;
     mesh_node *node = start();
@@ -185,7 +185,7 @@ static void every_truncation_is_seen(void **state)
     assert_int_equal(mesh_node_stop(node), MESH_OK);
 }
 
-static void other_kinds_of_files_are_refused(void **state)
+static void other_file_types_are_rejected(void **state)
 {
     (void)state;
     mesh_node *node = start();
@@ -202,7 +202,7 @@ static void other_kinds_of_files_are_refused(void **state)
     assert_int_equal(mesh_node_stop(node), MESH_OK);
 }
 
-static void what_it_lacks_is_named(void **state)
+static void missing_symbols_are_reported(void **state)
 {
     (void)state;
     mesh_node *node = start();
@@ -215,7 +215,7 @@ static void what_it_lacks_is_named(void **state)
     assert_int_equal(mesh_node_stop(node), MESH_OK);
 }
 
-static void other_versions_and_sizes_are_told(void **state)
+static void wrong_versions_and_sizes_are_reported(void **state)
 {
     (void)state;
     mesh_node *node = start();
@@ -239,7 +239,7 @@ static void other_versions_and_sizes_are_told(void **state)
     assert_int_equal(mesh_node_stop(node), MESH_OK);
 }
 
-static void all_modules_are_taken_or_none(void **state)
+static void all_modules_are_registered_or_none(void **state)
 {
     (void)state;
     mesh_node *node = start();
@@ -280,7 +280,7 @@ static void resize_module(struct file *f, size_t to)
     memcpy(at, &to, sizeof to);
 }
 
-static void modules_of_another_size_are_told(void **state)
+static void modules_of_a_wrong_size_are_reported(void **state)
 {
     (void)state;
     mesh_node *node = start();
@@ -296,7 +296,7 @@ static void modules_of_another_size_are_told(void **state)
 }
 
 /* What was built with the first version's headers. */
-static void modules_of_the_first_size_are_taken(void **state)
+static void modules_of_the_first_release_are_accepted(void **state)
 {
     (void)state;
     mesh_node *node = start();
@@ -325,11 +325,16 @@ static int remove_dir(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(its_modules_serve_calls),           cmocka_unit_test(several_are_loaded_side_by_side),
-        cmocka_unit_test(what_is_no_file_is_not_found),      cmocka_unit_test(every_truncation_is_seen),
-        cmocka_unit_test(other_kinds_of_files_are_refused),  cmocka_unit_test(what_it_lacks_is_named),
-        cmocka_unit_test(other_versions_and_sizes_are_told), cmocka_unit_test(all_modules_are_taken_or_none),
-        cmocka_unit_test(modules_of_another_size_are_told),  cmocka_unit_test(modules_of_the_first_size_are_taken),
+        cmocka_unit_test(loaded_modules_serve_calls),
+        cmocka_unit_test(several_plugins_can_be_loaded),
+        cmocka_unit_test(a_path_without_a_file_is_not_found),
+        cmocka_unit_test(every_truncation_is_detected),
+        cmocka_unit_test(other_file_types_are_rejected),
+        cmocka_unit_test(missing_symbols_are_reported),
+        cmocka_unit_test(wrong_versions_and_sizes_are_reported),
+        cmocka_unit_test(all_modules_are_registered_or_none),
+        cmocka_unit_test(modules_of_a_wrong_size_are_reported),
+        cmocka_unit_test(modules_of_the_first_release_are_accepted),
     };
     return cmocka_run_group_tests(tests, make_dir, remove_dir);
 }

@@ -328,7 +328,7 @@ static void test_monitor(void **state)
     assert_int_equal(script_count(&script.infos), 4);
 }
 
-static void test_monitors_of_nobody(void **state)
+static void test_monitor_of_a_missing_process(void **state)
 {
     (void)state;
     struct watched w = {.pid = pid_of("x")};
@@ -364,7 +364,7 @@ static void test_demonitor(void **state)
 }
 
 /* Many watchers of one process, some of which end before it. */
-static void test_many_watchers(void **state)
+static void test_many_monitors(void **state)
 {
     (void)state;
     enum { WATCHERS = 40 };
@@ -460,7 +460,7 @@ static void test_unlink(void **state)
     assert_int_equal(script_count(&script.terminates), 1);
 }
 
-static void test_link_to_nobody(void **state)
+static void test_link_to_a_missing_process(void **state)
 {
     (void)state;
     mesh_pid nobody = pid_of("b");
@@ -568,16 +568,16 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_trapped_exit, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_calls_around_an_exit, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_monitor, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_monitors_of_nobody, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_monitor_of_a_missing_process, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_two_monitors_are_two_messages, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_demonitor, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_many_watchers, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_many_monitors, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_link, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_link_works_both_ways, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_normal_end_of_a_link, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_trapped_link, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_unlink, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_link_to_nobody, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_link_to_a_missing_process, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_send, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_timer, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_cancelled_timer, set_up, tear_down),

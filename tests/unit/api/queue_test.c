@@ -44,7 +44,7 @@ static mesh_completion take(mesh_queue *queue)
     return c;
 }
 
-static void wrong_arguments_are_refused(void **state)
+static void invalid_arguments_are_rejected(void **state)
 {
     mesh_completion c;
     (void)state;
@@ -63,7 +63,7 @@ static void wrong_arguments_are_refused(void **state)
     mesh_queue_destroy(NULL);
 }
 
-static void another_nodes_queue_is_refused(void **state)
+static void another_nodes_queue_is_rejected(void **state)
 {
     (void)state;
     mesh_node *mine = probe.node, *other;
@@ -76,7 +76,7 @@ static void another_nodes_queue_is_refused(void **state)
     mesh_queue_destroy(queue);
 }
 
-static void it_is_readable_exactly_while_completions_wait(void **state)
+static void the_fd_is_readable_only_while_completions_are_queued(void **state)
 {
     (void)state;
     mesh_queue *queue = new_queue();
@@ -137,7 +137,7 @@ static void errors_are_completions_too(void **state)
     mesh_queue_destroy(queue);
 }
 
-static void a_queue_may_end_with_calls_under_way(void **state)
+static void a_queue_can_be_destroyed_with_calls_in_flight(void **state)
 {
     (void)state;
     mesh_queue *queue = new_queue();
@@ -201,12 +201,12 @@ static void completions_are_taken_on_any_thread(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(wrong_arguments_are_refused, probe_start, probe_stop),
-        cmocka_unit_test_setup_teardown(another_nodes_queue_is_refused, probe_start, probe_stop),
-        cmocka_unit_test_setup_teardown(it_is_readable_exactly_while_completions_wait, probe_start, probe_stop),
+        cmocka_unit_test_setup_teardown(invalid_arguments_are_rejected, probe_start, probe_stop),
+        cmocka_unit_test_setup_teardown(another_nodes_queue_is_rejected, probe_start, probe_stop),
+        cmocka_unit_test_setup_teardown(the_fd_is_readable_only_while_completions_are_queued, probe_start, probe_stop),
         cmocka_unit_test_setup_teardown(large_replies_outlive_the_queue, probe_start, probe_stop),
         cmocka_unit_test_setup_teardown(errors_are_completions_too, probe_start, probe_stop),
-        cmocka_unit_test_setup_teardown(a_queue_may_end_with_calls_under_way, probe_start, probe_stop),
+        cmocka_unit_test_setup_teardown(a_queue_can_be_destroyed_with_calls_in_flight, probe_start, probe_stop),
         cmocka_unit_test_setup_teardown(completions_are_taken_on_any_thread, probe_start, probe_stop),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

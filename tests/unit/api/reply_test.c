@@ -130,7 +130,7 @@ static void *race(void *arg)
     return NULL;
 }
 
-static void test_one_of_many_answers_counts(void **state)
+static void test_only_one_of_many_replies_succeeds(void **state)
 {
     (void)state;
     static struct parked parked = PARKED_INIT;
@@ -175,19 +175,19 @@ static void check_ends_owing(act_fn end, int end_rc)
     }
 }
 
-static void test_stop_owing(void **state)
+static void test_stop_with_a_deferred_reply(void **state)
 {
     (void)state;
     check_ends_owing(act_stop, MESH_OK);
 }
 
-static void test_crash_owing(void **state)
+static void test_crash_with_a_deferred_reply(void **state)
 {
     (void)state;
     check_ends_owing(act_crash, MESH_ECRASHED);
 }
 
-static void test_exit_owing(void **state)
+static void test_exit_with_a_deferred_reply(void **state)
 {
     (void)state;
     static struct parked parked = PARKED_INIT;
@@ -202,7 +202,7 @@ static void test_exit_owing(void **state)
     assert_int_equal(c.rc, MESH_ENOREPLY);
 }
 
-static void test_node_stops_owing(void **state)
+static void test_node_stop_with_a_deferred_reply(void **state)
 {
     (void)state;
     static struct parked parked = PARKED_INIT;
@@ -215,7 +215,7 @@ static void test_node_stops_owing(void **state)
     node = agent_node(NULL);
 }
 
-static void test_a_debtor_is_not_passivated(void **state)
+static void test_a_deferred_reply_prevents_passivation(void **state)
 {
     (void)state;
     static struct parked parked = PARKED_INIT;
@@ -238,7 +238,7 @@ static void test_a_debtor_is_not_passivated(void **state)
 }
 
 /* An answer that comes when the caller's time is over is no error, and frees the debtor. */
-static void test_late_answer(void **state)
+static void test_reply_after_the_timeout(void **state)
 {
     (void)state;
     static struct parked parked = PARKED_INIT;
@@ -319,7 +319,7 @@ static void end_while_answered(void)
     mesh_buf_fini(&message);
 }
 
-static void test_answers_while_the_debtor_ends(void **state)
+static void test_replies_race_with_the_process_ending(void **state)
 {
     (void)state;
     perturb_seed(1);
@@ -350,7 +350,7 @@ static void ask_mirror(const mesh_buf *message, mesh_result *result)
 }
 
 /* They last when the process has handled other messages, and has ended. */
-static void test_long_answers_outlive_the_request(void **state)
+static void test_large_replies_outlive_the_request(void **state)
 {
     static const mesh_module mirror = {.size = sizeof mirror, .name = "Mirror", .handle_call = handle_mirror};
     static uint8_t bytes[LONG];
@@ -392,15 +392,15 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_reply_twice, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_drop_then_reply, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_drop_from_a_thread, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_one_of_many_answers_counts, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_stop_owing, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_crash_owing, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_exit_owing, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_node_stops_owing, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_a_debtor_is_not_passivated, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_late_answer, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_answers_while_the_debtor_ends, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_long_answers_outlive_the_request, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_only_one_of_many_replies_succeeds, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_stop_with_a_deferred_reply, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_crash_with_a_deferred_reply, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_exit_with_a_deferred_reply, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_node_stop_with_a_deferred_reply, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_a_deferred_reply_prevents_passivation, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_reply_after_the_timeout, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_replies_race_with_the_process_ending, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_large_replies_outlive_the_request, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -8,7 +8,7 @@ static mesh_stats read_stats(const char *capability, const char *module)
     return stats;
 }
 
-static void wrong_arguments_are_refused(void **state)
+static void invalid_arguments_are_rejected(void **state)
 {
     (void)state;
     mesh_stats stats = {.size = sizeof stats - 1, .calls = 77};
@@ -21,7 +21,7 @@ static void wrong_arguments_are_refused(void **state)
     assert_int_equal(stats.calls, 77);
 }
 
-static void a_fresh_node_has_nothing(void **state)
+static void a_new_node_has_zero_counters(void **state)
 {
     (void)state;
     mesh_stats stats = read_stats(NULL, NULL), zero = {.size = sizeof zero};
@@ -50,7 +50,7 @@ static void calls_processes_and_latencies_are_counted(void **state)
     assert_int_equal(read_stats(NULL, "Probe").processes, 2);
 }
 
-static void filters_keep_capabilities_and_modules_apart(void **state)
+static void filters_separate_capabilities_and_modules(void **state)
 {
     (void)state;
     mesh_module other = {.size = sizeof other, .name = "Other", .handle_call = probe_call};
@@ -162,10 +162,10 @@ static void crashes_are_counted(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(wrong_arguments_are_refused, probe_start, probe_stop),
-        cmocka_unit_test_setup_teardown(a_fresh_node_has_nothing, probe_start, probe_stop),
+        cmocka_unit_test_setup_teardown(invalid_arguments_are_rejected, probe_start, probe_stop),
+        cmocka_unit_test_setup_teardown(a_new_node_has_zero_counters, probe_start, probe_stop),
         cmocka_unit_test_setup_teardown(calls_processes_and_latencies_are_counted, probe_start, probe_stop),
-        cmocka_unit_test_setup_teardown(filters_keep_capabilities_and_modules_apart, probe_start, probe_stop),
+        cmocka_unit_test_setup_teardown(filters_separate_capabilities_and_modules, probe_start, probe_stop),
         cmocka_unit_test_setup_teardown(ordinary_threads_count_timeouts_and_replies, probe_start, probe_stop),
         cmocka_unit_test_setup_teardown(ordinary_threads_count_refusals, probe_start, probe_stop),
         cmocka_unit_test_setup_teardown(crashes_are_counted, probe_start, probe_stop),

@@ -111,7 +111,7 @@ static void processes_outlive_their_node(void **state)
     }
 }
 
-static void many_are_passivated_and_come_back(void **state)
+static void many_processes_are_passivated_and_restored(void **state)
 {
     (void)state;
     enum { MANY = 2000 };
@@ -159,7 +159,7 @@ static void mesh_stop_forgets_a_snapshot(void **state)
 }
 
 /* A disk that takes nothing more holds up neither the end of a node nor that of its store. */
-static void a_node_ends_although_nothing_can_be_saved(void **state)
+static void a_node_stops_although_saves_fail(void **state)
 {
     (void)state;
     mesh_store *store = open_store("a.db");
@@ -198,7 +198,7 @@ static void a_simulated_node_has_a_real_store(void **state)
     }
 }
 
-static void a_copy_and_what_was_rescued_go_on(void **state)
+static void copied_and_rescued_stores_are_usable(void **state)
 {
     (void)state;
     mesh_store *store = open_store("a.db");
@@ -223,7 +223,7 @@ static void a_copy_and_what_was_rescued_go_on(void **state)
     }
 }
 
-static void what_is_wrong_is_said(void **state)
+static void errors_are_explained(void **state)
 {
     (void)state;
     mesh_store *store = NULL, own = {.size = sizeof own};
@@ -242,12 +242,12 @@ int main(void)
     disk_install();
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(processes_outlive_their_node, folder_make, folder_remove),
-        cmocka_unit_test_setup_teardown(many_are_passivated_and_come_back, folder_make, folder_remove),
+        cmocka_unit_test_setup_teardown(many_processes_are_passivated_and_restored, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(mesh_stop_forgets_a_snapshot, folder_make, folder_remove),
-        cmocka_unit_test_setup_teardown(a_node_ends_although_nothing_can_be_saved, folder_make, folder_remove),
+        cmocka_unit_test_setup_teardown(a_node_stops_although_saves_fail, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(a_simulated_node_has_a_real_store, folder_make, folder_remove),
-        cmocka_unit_test_setup_teardown(a_copy_and_what_was_rescued_go_on, folder_make, folder_remove),
-        cmocka_unit_test_setup_teardown(what_is_wrong_is_said, folder_make, folder_remove),
+        cmocka_unit_test_setup_teardown(copied_and_rescued_stores_are_usable, folder_make, folder_remove),
+        cmocka_unit_test_setup_teardown(errors_are_explained, folder_make, folder_remove),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

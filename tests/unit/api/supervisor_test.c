@@ -229,7 +229,7 @@ static void test_transient_may_end(void **state)
     journal_await("+a+b+cxb+bxb-c-a");
 }
 
-static void test_gives_up(void **state)
+static void test_restart_limit(void **state)
 {
     (void)state;
     mesh_pid pid = start();
@@ -311,7 +311,7 @@ static void test_tree(void **state)
     journal_await("+a+b+c+dxc-b+b+c-d-c-b-a");
 }
 
-static void test_killed_supervisor_takes_all_along(void **state)
+static void test_killing_a_supervisor_ends_its_children(void **state)
 {
     (void)state;
     static const uint8_t kill[] = {119, 4, 'k', 'i', 'l', 'l'};
@@ -338,7 +338,7 @@ static void test_linked_to_starting_process(void **state)
     journal_await("+a+b-b-a");
 }
 
-static void test_supervised_are_nobodys_else(void **state)
+static void test_only_the_supervisor_starts_its_children(void **state)
 {
     (void)state;
     mesh_pid pid = start();
@@ -383,7 +383,7 @@ static void test_names(void **state)
     assert_int_equal(mesh_register_name(node, "other", &a), MESH_ENOPROCESS);
 }
 
-static void test_keeps_its_own_names(void **state)
+static void test_reserved_names(void **state)
 {
     (void)state;
     static const char *const names[] = {"mesh_supervised", "mesh_supervisor"};
@@ -399,7 +399,7 @@ static void test_keeps_its_own_names(void **state)
     stop(&pid);
 }
 
-static void test_refuses_arguments(void **state)
+static void test_rejects_invalid_arguments(void **state)
 {
     (void)state;
     mesh_pid pid;
@@ -438,19 +438,19 @@ int main(void)
         TEST(test_restarts_all),
         TEST(test_restarts_rest),
         TEST(test_transient_may_end),
-        TEST(test_gives_up),
+        TEST(test_restart_limit),
         TEST(test_first_start_fails),
         TEST(test_trapping_worker_is_stopped),
         TEST(test_busy_worker_is_waited_for),
         TEST(test_kills_at_once),
         TEST(test_tree),
-        TEST(test_killed_supervisor_takes_all_along),
+        TEST(test_killing_a_supervisor_ends_its_children),
         TEST(test_linked_to_starting_process),
-        TEST(test_supervised_are_nobodys_else),
+        TEST(test_only_the_supervisor_starts_its_children),
         TEST(test_node_stops_with_supervisors),
         TEST(test_names),
-        TEST(test_keeps_its_own_names),
-        TEST(test_refuses_arguments),
+        TEST(test_reserved_names),
+        TEST(test_rejects_invalid_arguments),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -55,7 +55,7 @@ static const mesh_wait *find(const mesh_waits *waits, const char *id, const char
     return NULL;
 }
 
-static void wrong_arguments_are_refused(void **state)
+static void invalid_arguments_are_rejected(void **state)
 {
     mesh_waits *waits = NULL;
     (void)state;
@@ -64,14 +64,14 @@ static void wrong_arguments_are_refused(void **state)
     mesh_waits_free(NULL);
 }
 
-static void an_idle_node_lists_nobody(void **state)
+static void an_idle_node_lists_no_process(void **state)
 {
     (void)state;
     assert_int_equal(probe_run("a", "{:add, 1}", NULL), MESH_OK);
     assert_int_equal(count_waits(), 0);
 }
 
-static void calls_awaits_and_blocking_are_told_apart(void **state)
+static void calls_awaits_and_blocking_are_distinguished(void **state)
 {
     (void)state;
     atomic_store(&done_count, 0);
@@ -107,7 +107,7 @@ static void calls_awaits_and_blocking_are_told_apart(void **state)
     eventually(count_waits() == 0);
 }
 
-static void long_ids_are_cut_only_in_whom_one_waits_for(void **state)
+static void only_the_callees_id_is_truncated(void **state)
 {
     char id[101] = {0}, text[128];
     (void)state;
@@ -134,7 +134,7 @@ static int ask_inside(mesh_node *node, void *arg)
     return mesh_waiting(node, waits);
 }
 
-static void who_asks_inside_lists_itself(void **state)
+static void a_querying_handler_lists_itself(void **state)
 {
     mesh_task *task;
     mesh_waits *waits = NULL;
@@ -157,7 +157,7 @@ static int keep_thread(mesh_node *node, void *arg)
     return 0;
 }
 
-static void late_handlers_do_not_delay_the_list(void **state)
+static void overrunning_handlers_do_not_delay_the_list(void **state)
 {
     mesh_task *tasks[3];
     (void)state;
@@ -174,12 +174,12 @@ static void late_handlers_do_not_delay_the_list(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(wrong_arguments_are_refused, probe_start, probe_stop),
-        cmocka_unit_test_setup_teardown(an_idle_node_lists_nobody, probe_start, probe_stop),
-        cmocka_unit_test_setup_teardown(calls_awaits_and_blocking_are_told_apart, probe_start, probe_stop),
-        cmocka_unit_test_setup_teardown(long_ids_are_cut_only_in_whom_one_waits_for, probe_start, probe_stop),
-        cmocka_unit_test_setup_teardown(who_asks_inside_lists_itself, probe_start, probe_stop),
-        cmocka_unit_test_setup_teardown(late_handlers_do_not_delay_the_list, probe_start, probe_stop),
+        cmocka_unit_test_setup_teardown(invalid_arguments_are_rejected, probe_start, probe_stop),
+        cmocka_unit_test_setup_teardown(an_idle_node_lists_no_process, probe_start, probe_stop),
+        cmocka_unit_test_setup_teardown(calls_awaits_and_blocking_are_distinguished, probe_start, probe_stop),
+        cmocka_unit_test_setup_teardown(only_the_callees_id_is_truncated, probe_start, probe_stop),
+        cmocka_unit_test_setup_teardown(a_querying_handler_lists_itself, probe_start, probe_stop),
+        cmocka_unit_test_setup_teardown(overrunning_handlers_do_not_delay_the_list, probe_start, probe_stop),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -71,7 +71,7 @@ static void call_later(const char *id, act_fn fn, const void *arg, struct gate *
     mesh_buf_fini(&message);
 }
 
-static void test_it_says_so(void **state)
+static void test_missing_membarrier_is_logged(void **state)
 {
     (void)state;
     assert_int_equal(gate_count(&warned), 1);
@@ -93,7 +93,7 @@ static int call_within(const char *id, uint32_t timeout_ms)
 }
 
 /* Nobody else is served while a handler keeps the only worker; afterwards everybody is. */
-static void test_a_late_handler_keeps_its_worker(void **state)
+static void test_an_overrunning_handler_keeps_its_worker(void **state)
 {
     (void)state;
     static struct late late = {.in = GATE_INIT};
@@ -121,8 +121,8 @@ static void test_a_late_handler_keeps_its_worker(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(test_it_says_so, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_a_late_handler_keeps_its_worker, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_missing_membarrier_is_logged, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_an_overrunning_handler_keeps_its_worker, set_up, tear_down),
     };
     node_options = (mesh_node_options){.workers = 1, .stuck_ms = 20, .log = note, .log_level = MESH_LOG_WARN};
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -55,7 +55,7 @@ static void check_late(act_fn then, bool answers)
     mesh_buf_fini(&message);
 }
 
-static void test_late_reply(void **state)
+static void test_reply_after_overrun(void **state)
 {
     (void)state;
     for (int i = 0; i < 5; i++)
@@ -72,7 +72,7 @@ static int call_other(struct scene *s)
     return act_ok(s);
 }
 
-static void test_late_call(void **state)
+static void test_call_after_overrun(void **state)
 {
     (void)state;
     for (int i = 0; i < 5; i++)
@@ -94,7 +94,7 @@ static int cast_and_send(struct scene *s)
     return rc == MESH_OK ? act_ok(s) : rc;
 }
 
-static void test_late_cast(void **state)
+static void test_cast_after_overrun(void **state)
 {
     (void)state;
     for (int i = 0; i < 5; i++)
@@ -106,7 +106,7 @@ static int return_only(struct scene *s)
     return mesh_from_drop(s->from);
 }
 
-static void test_late_return(void **state)
+static void test_return_after_overrun(void **state)
 {
     (void)state;
     check_late(return_only, false);
@@ -135,7 +135,7 @@ static int block_and_await(struct scene *s)
     return rc == MESH_OK ? act_ok(s) : rc;
 }
 
-static void test_late_blocking_and_await(void **state)
+static void test_blocking_and_await_after_overrun(void **state)
 {
     (void)state;
     for (int i = 0; i < 3; i++)
@@ -171,11 +171,11 @@ static void test_delay(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(test_late_reply, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_late_call, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_late_cast, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_late_return, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_late_blocking_and_await, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_reply_after_overrun, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_call_after_overrun, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_cast_after_overrun, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_return_after_overrun, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_blocking_and_await_after_overrun, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_delay, set_up, tear_down),
     };
     node_options.workers = 1;

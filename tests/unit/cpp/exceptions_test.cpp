@@ -180,7 +180,7 @@ void interleaved(mesh::node_ref node)
 }
 
 // One that waits in a catch block beside one that never had an exception.
-void beside_none(mesh::node_ref node)
+void no_exception_leaks_to_others(mesh::node_ref node)
 {
     mesh::task<std::string> has = node.spawn([node] {
         return node.call<std::string>({"cpp", "Sufferer", "g"}, std::tuple("catch", 2));
@@ -241,7 +241,7 @@ int main()
     node.add_capability("cpp");
     crashes(node);
     interleaved(node);
-    beside_none(node);
+    no_exception_leaks_to_others(node);
     CHECK(node.call<std::string>({"cpp", "Late", "l"}, mesh::nil) == "late");
     node.stop();
     return failures != 0;

@@ -60,7 +60,7 @@ template <class... F> bool all_set(F *...functions)
     return ((functions != nullptr) && ...);
 }
 
-void what_is_set()
+void detected_members()
 {
     constexpr mesh::module<everything> full("Full");
     CHECK(all_set(full.init, full.handle_call, full.handle_cast, full.handle_info, full.terminate, full.snapshot,
@@ -160,7 +160,7 @@ void calls_and_casts(mesh::node_ref node)
     CHECK(error_of([&] { node.call<int>(apples, "log"_atom); }) == MESH_ENOMATCH);
 }
 
-void refusals(mesh::node_ref node)
+void failed_calls(mesh::node_ref node)
 {
     // Without exceptions.
     const mesh::answer none = node.try_call({"bank", "Nothing", "x"}, 1);
@@ -196,7 +196,7 @@ bool passivate(mesh::node_ref node)
     return ended == 1;
 }
 
-void lives(mesh::node_ref node)
+void object_lifetimes(mesh::node_ref node)
 {
     // Passivated, and restored by the next call.
     CHECK(passivate(node) && alive == 0);
@@ -407,7 +407,7 @@ void topics(mesh::node &node)
 
 int main()
 {
-    what_is_set();
+    detected_members();
     {
         mesh::node node(quiet(2));
         node.add(mesh::module<account>("Account"));
@@ -416,8 +416,8 @@ int main()
         node.add(mesh::module<blocker>("Blocker"));
         node.add_capability("bank");
         calls_and_casts(node);
-        refusals(node);
-        lives(node);
+        failed_calls(node);
+        object_lifetimes(node);
         answers(node);
         infos(node);
         tasks(node);

@@ -112,7 +112,7 @@ template <class T> void mismatch(const char *text)
     CHECK(error_of([&] { buf.view().as<T>(); }) == MESH_ENOMATCH);
 }
 
-void what_does_not_match()
+void mismatches()
 {
     mismatch<std::int8_t>("128");
     mismatch<std::uint8_t>("-1");
@@ -151,7 +151,7 @@ void what_does_not_match()
 }
 
 // A list of small integers may come as an old-style string.
-void strings_of_erlang()
+void erlang_strings()
 {
     const std::uint8_t old[] = {107, 0, 3, 1, 2, 255};
     const std::vector<int> read = mesh::term(mesh_term{old, sizeof old, nullptr}).as<std::vector<int>>();
@@ -177,7 +177,7 @@ void buffers_move()
     }
 }
 
-void terms_stay()
+void kept_terms()
 {
     mesh::kept_term kept;
     CHECK(kept.empty());
@@ -227,10 +227,10 @@ void errors()
 int main()
 {
     every_type();
-    what_does_not_match();
-    strings_of_erlang();
+    mismatches();
+    erlang_strings();
     buffers_move();
-    terms_stay();
+    kept_terms();
     patterns();
     errors();
     return failures != 0;

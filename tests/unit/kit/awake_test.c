@@ -176,7 +176,7 @@ static void play(const mesh_module *module, const mesh_store *store)
     mesh_test_end();
 }
 
-static void rooms_go_on_with_their_snapshots(void **state)
+static void awake_processes_restart_from_snapshots(void **state)
 {
     (void)state;
     const mesh_module module = room_module(true, true);
@@ -185,14 +185,14 @@ static void rooms_go_on_with_their_snapshots(void **state)
         assert_int_equal(lives[i], 1);
 }
 
-static void rooms_go_on_without_snapshots(void **state)
+static void awake_processes_restart_without_snapshots(void **state)
 {
     (void)state;
     const mesh_module module = room_module(true, false);
     play(&module, NULL);
 }
 
-static void rooms_go_on_with_a_store(void **state)
+static void awake_processes_restart_from_a_store(void **state)
 {
     (void)state;
     const mesh_module module = room_module(true, true);
@@ -207,7 +207,7 @@ static void rooms_go_on_with_a_store(void **state)
 }
 
 /* What went to sleep by itself stays asleep; and so do those whose module does not ask. */
-static void others_sleep(void **state)
+static void other_processes_stay_passivated(void **state)
 {
     (void)state;
     const mesh_module module = room_module(false, true);
@@ -240,10 +240,10 @@ static void others_sleep(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(rooms_go_on_with_their_snapshots),
-        cmocka_unit_test(rooms_go_on_without_snapshots),
-        cmocka_unit_test(rooms_go_on_with_a_store),
-        cmocka_unit_test(others_sleep),
+        cmocka_unit_test(awake_processes_restart_from_snapshots),
+        cmocka_unit_test(awake_processes_restart_without_snapshots),
+        cmocka_unit_test(awake_processes_restart_from_a_store),
+        cmocka_unit_test(other_processes_stay_passivated),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

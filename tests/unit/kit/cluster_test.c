@@ -68,7 +68,7 @@ static void calls_go_to_where_the_process_is(void **state)
     }
 }
 
-static void a_message_takes_as_long_as_its_way(void **state)
+static void a_message_is_delayed_by_its_path(void **state)
 {
     (void)state;
     const char *id = id_on(nodes[1]);
@@ -81,7 +81,7 @@ static void a_message_takes_as_long_as_its_way(void **state)
     assert_string_equal(ask(nodes[2], id, ":hello", 100), ":hello");
 }
 
-static void what_is_on_its_way_is_lost_with_the_link(void **state)
+static void messages_in_flight_are_lost_with_the_link(void **state)
 {
     (void)state;
     const char *id = id_on(nodes[1]);
@@ -106,7 +106,7 @@ static void a_node_that_stops_hands_its_processes_over(void **state)
 }
 
 /* A call that came too late for a process that leaves is handled where that goes on, however long it takes there. */
-static void a_node_that_stops_waits_for_what_it_passes_on(void **state)
+static void a_stopping_node_waits_for_forwarded_requests(void **state)
 {
     char first[64], late[96];
     (void)state;
@@ -132,7 +132,7 @@ static const char *who_answers(mesh_node *node, const char *id)
     return answered_by()->node;
 }
 
-static void each_side_of_a_cut_goes_on_and_one_process_stays(void **state)
+static void both_sides_of_a_cut_serve_and_one_process_survives(void **state)
 {
     (void)state;
     const char *id = id_on(nodes[2]);
@@ -161,7 +161,7 @@ static void a_cut_in_one_direction_ends_the_link_too(void **state)
     assert_non_null(strstr(read_diary(), ":hello"));
 }
 
-static void a_link_that_one_side_has_given_up_ends_on_the_other(void **state)
+static void a_link_dropped_by_one_side_ends_on_the_other(void **state)
 {
     (void)state;
     const char *id = id_on(nodes[1]);
@@ -210,7 +210,7 @@ static void a_pid_is_reached_wherever_it_is(void **state)
     assert_non_null(strstr(diary, ":again"));
 }
 
-static void others_take_over_from_a_node_that_crashed(void **state)
+static void peers_take_over_from_a_crashed_node(void **state)
 {
     char watch[64];
     (void)state;
@@ -274,7 +274,7 @@ static void play(uint64_t seed, char *diary, size_t size)
     read_diary();
 }
 
-static void a_seed_always_gives_the_same_story(void **state)
+static void a_seed_always_gives_the_same_events(void **state)
 {
     static char first[16384], again[16384];
     (void)state;
@@ -290,17 +290,17 @@ int main(void)
 #define WITH_NODES(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
     const struct CMUnitTest tests[] = {
         WITH_NODES(calls_go_to_where_the_process_is),
-        WITH_NODES(a_message_takes_as_long_as_its_way),
-        WITH_NODES(what_is_on_its_way_is_lost_with_the_link),
+        WITH_NODES(a_message_is_delayed_by_its_path),
+        WITH_NODES(messages_in_flight_are_lost_with_the_link),
         WITH_NODES(a_node_that_stops_hands_its_processes_over),
-        WITH_NODES(a_node_that_stops_waits_for_what_it_passes_on),
-        WITH_NODES(each_side_of_a_cut_goes_on_and_one_process_stays),
+        WITH_NODES(a_stopping_node_waits_for_forwarded_requests),
+        WITH_NODES(both_sides_of_a_cut_serve_and_one_process_survives),
         WITH_NODES(a_cut_in_one_direction_ends_the_link_too),
-        WITH_NODES(a_link_that_one_side_has_given_up_ends_on_the_other),
+        WITH_NODES(a_link_dropped_by_one_side_ends_on_the_other),
         WITH_NODES(a_cut_that_is_healed_in_time_only_delays),
         WITH_NODES(a_pid_is_reached_wherever_it_is),
-        WITH_NODES(others_take_over_from_a_node_that_crashed),
-        cmocka_unit_test(a_seed_always_gives_the_same_story),
+        WITH_NODES(peers_take_over_from_a_crashed_node),
+        cmocka_unit_test(a_seed_always_gives_the_same_events),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

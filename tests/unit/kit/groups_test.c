@@ -216,7 +216,7 @@ static void groups_are_known_on_all_nodes(void **state)
     assert_int_equal(members(nodes[1], "{:room, 1}"), 8 - heard[3]);
 }
 
-static void what_cannot_be_is_refused(void **state)
+static void invalid_arguments_are_rejected(void **state)
 {
     size_t count;
     mesh_buf group;
@@ -240,6 +240,6 @@ int main(void)
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {TEST(a_published_message_crosses_to_each_node_once),
                                        TEST(a_subscription_lasts_as_long_as_its_process),
-                                       TEST(groups_are_known_on_all_nodes), TEST(what_cannot_be_is_refused)};
+                                       TEST(groups_are_known_on_all_nodes), TEST(invalid_arguments_are_rejected)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

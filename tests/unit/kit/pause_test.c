@@ -190,7 +190,7 @@ static void ignore_outcome(void *context, int error, const mesh_result *result)
 }
 
 /* The processes owe a reply, and so stay behind when node 0 gives their shards away. Then it is paused. */
-static void a_process_that_stayed_behind_does_not_replace_the_later_state(void **state)
+static void a_stale_process_does_not_replace_the_later_state(void **state)
 {
     (void)state;
     int64_t sums[IDS];
@@ -258,7 +258,7 @@ int main(void)
         cmocka_unit_test(a_direct_call_waits_for_the_peers),
         cmocka_unit_test(an_overdue_timer_does_not_replace_the_later_state),
         cmocka_unit_test(an_interrupted_handler_does_not_replace_the_later_state),
-        cmocka_unit_test(a_process_that_stayed_behind_does_not_replace_the_later_state),
+        cmocka_unit_test(a_stale_process_does_not_replace_the_later_state),
         cmocka_unit_test(a_brief_pause_loses_and_reorders_nothing),
         cmocka_unit_test(a_node_stops_while_it_is_unconfirmed),
     };

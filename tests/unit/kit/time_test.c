@@ -26,7 +26,7 @@ static int tear_down(void **state)
     return 0;
 }
 
-static void a_call_is_answered_while_the_clock_stands(void **state)
+static void a_call_is_answered_without_advancing_the_clock(void **state)
 {
     (void)state;
     assert_string_equal(ask(node, "a", "{:hello, 1}", 0), "{:hello, 1}");
@@ -82,7 +82,7 @@ static void timers_fire_to_the_millisecond_and_in_order(void **state)
     assert_int_equal(mesh_test_now_ms(), 30000);
 }
 
-static void a_call_that_nobody_answers_ends_by_its_time_out(void **state)
+static void an_unanswered_call_times_out(void **state)
 {
     (void)state;
     assert_string_equal(ask(node, "a", ":silence", 0), "MESH_ETIMEOUT");
@@ -94,7 +94,7 @@ static void a_call_that_nobody_answers_ends_by_its_time_out(void **state)
     expect_diary("a@0 :silence, b@5000 {:ask, \"a\", :silence}, a@5000 :silence, b@5100 MESH_ETIMEOUT");
 }
 
-static void a_process_that_has_nothing_to_do_is_passivated(void **state)
+static void an_idle_process_is_passivated(void **state)
 {
     (void)state;
     mesh_test_end();
@@ -111,7 +111,7 @@ static void a_process_that_has_nothing_to_do_is_passivated(void **state)
     expect_diary("a@0 1, a@59000 2, a@118000 3, a@180000 restored 1, a@180000 4");
 }
 
-static void one_that_crashes_again_and_again_is_left_alone_for_a_while(void **state)
+static void repeated_crashes_cause_back_off(void **state)
 {
     int crashes = 0;
     (void)state;
@@ -123,7 +123,7 @@ static void one_that_crashes_again_and_again_is_left_alone_for_a_while(void **st
     assert_string_equal(ask(node, "a", "1", 0), "1");
 }
 
-static void monitors_tell(void **state)
+static void monitors_deliver_down_messages(void **state)
 {
     mesh_test_message m;
     (void)state;
@@ -139,7 +139,7 @@ static void monitors_tell(void **state)
     expect_diary("b@0 :crash, a@0 DOWN :crash");
 }
 
-static void what_blocks_runs_in_this_thread(void **state)
+static void blocking_functions_run_in_the_test_thread(void **state)
 {
     (void)state;
     assert_string_equal(ask(node, "a", ":block", 0), ":block"); /* the process looks */
@@ -227,7 +227,7 @@ static void a_timer_of_60_days_takes_60_days(void **state)
 }
 
 /* In a test it is that of the clock, which stands until it is moved; in production that of the machine. */
-static void the_time_of_day_goes_with_the_clock(void **state)
+static void the_wall_clock_follows_the_simulated_clock(void **state)
 {
     (void)state;
     const uint64_t begin_ms = mesh_now_ms();
@@ -285,16 +285,16 @@ int main(void)
 #define WITH_A_NODE(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_timer_of_60_days_takes_60_days, set_up, tear_down),
-        WITH_A_NODE(a_call_is_answered_while_the_clock_stands),
+        WITH_A_NODE(a_call_is_answered_without_advancing_the_clock),
         WITH_A_NODE(nothing_happens_before_a_step),
         WITH_A_NODE(timers_fire_to_the_millisecond_and_in_order),
-        WITH_A_NODE(a_call_that_nobody_answers_ends_by_its_time_out),
-        WITH_A_NODE(a_process_that_has_nothing_to_do_is_passivated),
-        WITH_A_NODE(one_that_crashes_again_and_again_is_left_alone_for_a_while),
-        WITH_A_NODE(the_time_of_day_goes_with_the_clock),
+        WITH_A_NODE(an_unanswered_call_times_out),
+        WITH_A_NODE(an_idle_process_is_passivated),
+        WITH_A_NODE(repeated_crashes_cause_back_off),
+        WITH_A_NODE(the_wall_clock_follows_the_simulated_clock),
         WITH_A_NODE(each_node_has_its_own_wall_clock),
-        WITH_A_NODE(monitors_tell),
-        WITH_A_NODE(what_blocks_runs_in_this_thread),
+        WITH_A_NODE(monitors_deliver_down_messages),
+        WITH_A_NODE(blocking_functions_run_in_the_test_thread),
         WITH_A_NODE(tasks_are_awaited),
         cmocka_unit_test(a_seed_always_gives_the_same_order),
     };

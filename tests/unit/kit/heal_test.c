@@ -119,7 +119,7 @@ static void heal(void)
 }
 
 /* Ids of both nodes are counted to 5 on one side. It does not matter whose they are. */
-static void what_was_changed_on_one_side_is_there(void **state)
+static void a_change_on_one_side_survives(void **state)
 {
     (void)state;
     for (int side = 0; side < 2; side++) {
@@ -137,7 +137,7 @@ static void what_was_changed_on_one_side_is_there(void **state)
 }
 
 /* A process that sleeps is as good as one that lives; and a look is no change, neither at a fresh process … */
-static void a_look_is_no_change(void **state)
+static void a_read_is_not_a_change(void **state)
 {
     (void)state;
     for (int side = 0; side < 2; side++) {
@@ -182,7 +182,7 @@ static void an_old_state_does_not_replace_a_later_one(void **state)
 
 /* Both sides have changed it, and both sleep. The later change is there, also where the other side's process is the
  * newer one: it began when its node took the shard over, after the cut. */
-static void the_later_change_stays_of_two_that_sleep(void **state)
+static void the_later_of_two_passivated_states_wins(void **state)
 {
     (void)state;
     for (int side = 0; side < 2; side++) {
@@ -203,7 +203,7 @@ static void the_later_change_stays_of_two_that_sleep(void **state)
 }
 
 /* Links are slow: what is called while the other state is on its way waits for it, also where a process lives. */
-static void a_call_waits_for_the_other_state(void **state)
+static void a_call_waits_for_the_conflicting_state(void **state)
 {
     int waited = 0;
     (void)state;
@@ -246,7 +246,7 @@ static int crash_later(mesh_process *self, void *state, mesh_term message)
 }
 
 /* The other side's state waits in the mailbox of a process, whose handler then fails. */
-static void a_crash_does_not_take_the_other_state_along(void **state)
+static void a_crash_does_not_lose_the_conflicting_state(void **state)
 {
     const mesh_module sink = {.size = sizeof sink, .name = "Sink", .handle_call = never_answer};
     mesh_module fragile = counter;
@@ -276,7 +276,7 @@ static void take_away(mesh_node *node)
 }
 
 /* The link ends before the giver has heard that its states have arrived, and it sends them again. */
-static void a_state_that_comes_again_is_no_conflict(void **state)
+static void a_duplicate_snapshot_is_not_a_conflict(void **state)
 {
     mesh_module merging = counter;
     (void)state;
@@ -366,7 +366,7 @@ static void change_on_both_sides(const mesh_store *shared, int later, int sleepi
 static const mesh_store now = {.size = sizeof now, .save = shelf_save, .load = shelf_load, .epoch_of = shelf_epoch_of};
 static const mesh_store first = {.size = offsetof(mesh_store, forget), .save = shelf_save, .load = shelf_load};
 
-static void the_later_change_stays_in_a_store(void **state)
+static void the_later_change_wins_in_a_store(void **state)
 {
     (void)state;
     for (int later = 0; later < 2; later++)
@@ -428,16 +428,16 @@ static void a_third_node_bridges_a_cut(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(what_was_changed_on_one_side_is_there),
-        cmocka_unit_test(a_look_is_no_change),
+        cmocka_unit_test(a_change_on_one_side_survives),
+        cmocka_unit_test(a_read_is_not_a_change),
         cmocka_unit_test(a_third_node_bridges_a_cut),
-        cmocka_unit_test(the_later_change_stays_of_two_that_sleep),
+        cmocka_unit_test(the_later_of_two_passivated_states_wins),
         cmocka_unit_test(an_old_state_does_not_replace_a_later_one),
-        cmocka_unit_test(a_call_waits_for_the_other_state),
-        cmocka_unit_test(a_crash_does_not_take_the_other_state_along),
-        cmocka_unit_test(a_state_that_comes_again_is_no_conflict),
+        cmocka_unit_test(a_call_waits_for_the_conflicting_state),
+        cmocka_unit_test(a_crash_does_not_lose_the_conflicting_state),
+        cmocka_unit_test(a_duplicate_snapshot_is_not_a_conflict),
         cmocka_unit_test(a_module_can_merge_both),
-        cmocka_unit_test(the_later_change_stays_in_a_store),
+        cmocka_unit_test(the_later_change_wins_in_a_store),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -82,7 +82,7 @@ static void test_first_calls_start_one_process(void **state)
 /* ---- Passivation ---- */
 
 /* A process that owes an answer stays, but not for a caller that has given up. */
-static void test_passivate_debtors(void **state)
+static void test_passivate_with_deferred_replies(void **state)
 {
     (void)state;
     static struct parked parked = PARKED_INIT;
@@ -145,7 +145,7 @@ static int die_slowly(struct scene *s)
     return mesh_blocking(s->node, await_burial, NULL);
 }
 
-static void test_passivate_says_what_is_left(void **state)
+static void test_passivate_reports_remaining_processes(void **state)
 {
     (void)state;
     mesh_node_options o = {.drain_ms = 50};
@@ -235,7 +235,7 @@ static int note_gone(struct scene *s)
 }
 
 /* At the limit the one that has been idle for longest leaves, whatever was used first, and nobody is refused. */
-static void test_the_idlest_leaves(void **state)
+static void test_the_longest_idle_process_is_evicted(void **state)
 {
     (void)state;
     mesh_node_options o = {.max_processes = 10};
@@ -714,7 +714,7 @@ static void begin_after_each_end(void)
     assert_int_equal(keeper_number("x", act_add), 1);
 }
 
-static void test_every_store_keeps_the_same(void **state)
+static void test_all_stores_behave_alike(void **state)
 {
     (void)state;
     struct store store = {0};
@@ -802,7 +802,7 @@ static void test_snapshots_have_a_limit(void **state)
     assert_int_equal(mesh_node_stop(first), MESH_OK);
 }
 
-static void test_bad_snapshots_refuse_the_start(void **state)
+static void test_bad_snapshots_fail_the_start(void **state)
 {
     (void)state;
     struct store store = {0};
@@ -829,7 +829,7 @@ static int restore_without_a_friend(mesh_process *self, void *state, mesh_term s
 }
 
 /* No error of restore is taken for a snapshot that is not there. */
-static void test_a_restore_that_misses_a_process_refuses_the_start(void **state)
+static void test_enoprocess_from_restore_fails_the_start(void **state)
 {
     (void)state;
     restart(NULL);
@@ -849,12 +849,12 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_first_calls_start_one_process, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_passivate, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_passivate_debtors, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_passivate_with_deferred_replies, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_passivate_many, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_passivate_says_what_is_left, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_passivate_reports_remaining_processes, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_passivate_in_a_handler, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_idle_timeout, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_the_idlest_leaves, set_up_clock, tear_down_clock),
+        cmocka_unit_test_setup_teardown(test_the_longest_idle_process_is_evicted, set_up_clock, tear_down_clock),
         cmocka_unit_test_setup_teardown(test_max_processes, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_first_calls_at_the_limit, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_max_shard, set_up, tear_down),
@@ -868,11 +868,11 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_snapshot_outlives_passivation, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_checkpoint_outlives_a_crash, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_store, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_every_store_keeps_the_same, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_all_stores_behave_alike, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_clock_that_is_behind, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_snapshots_have_a_limit, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_bad_snapshots_refuse_the_start, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_a_restore_that_misses_a_process_refuses_the_start, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_bad_snapshots_fail_the_start, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_enoprocess_from_restore_fails_the_start, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -148,7 +148,7 @@ static void begin(int count, uint64_t seed)
     mesh_test_advance(5000);
 }
 
-static void test_two_that_call_each_other(void **state)
+static void test_two_processes_call_each_other(void **state)
 {
     (void)state;
     begin(1, 0);
@@ -161,7 +161,7 @@ static void test_two_that_call_each_other(void **state)
     mesh_test_end();
 }
 
-static void test_rings_on_one_node(void **state)
+static void test_deadlocks_on_one_node(void **state)
 {
     (void)state;
     for (uint64_t seed = 0; seed < 20; seed++) {
@@ -172,7 +172,7 @@ static void test_rings_on_one_node(void **state)
     }
 }
 
-static void test_rings_across_nodes(void **state)
+static void test_deadlocks_across_nodes(void **state)
 {
     (void)state;
     for (uint64_t seed = 0; seed < 12; seed += (uint64_t)rounds_of(5, 1)) {
@@ -186,7 +186,7 @@ static void test_rings_across_nodes(void **state)
 
 /* A node joins, and takes shards about a second later, in which handlers wait for each other. Calls go the long way
  * round or wait for a moment, so that the ring may be found later. It is opened once even so. */
-static void test_rings_whose_processes_move(void **state)
+static void test_deadlocks_while_processes_move(void **state)
 {
     (void)state;
     for (uint64_t seed = 0; seed < 8; seed += (uint64_t)rounds_of(3, 1)) {
@@ -201,7 +201,7 @@ static void test_rings_whose_processes_move(void **state)
 }
 
 /* A handler that awaits a task waits for whom that has called. */
-static void test_rings_by_tasks(void **state)
+static void test_deadlocks_through_tasks(void **state)
 {
     (void)state;
     for (uint64_t seed = 0; seed < 12; seed += (uint64_t)rounds_of(5, 1)) {
@@ -213,7 +213,7 @@ static void test_rings_by_tasks(void **state)
     }
 }
 
-static void test_rings_by_pid(void **state)
+static void test_deadlocks_through_calls_by_pid(void **state)
 {
     (void)state;
     begin(1, 1);
@@ -231,7 +231,7 @@ static void test_rings_by_pid(void **state)
 }
 
 /* Not all of it can be named. */
-static void test_a_long_ring(void **state)
+static void test_a_long_deadlock_cycle(void **state)
 {
     (void)state;
     begin(3, 1);
@@ -244,7 +244,7 @@ static void test_a_long_ring(void **state)
 }
 
 /* A ring whose calls have less time than it takes to find it ends by that, as it would without anybody looking. */
-static void test_short_calls_end_by_their_time(void **state)
+static void test_short_calls_time_out(void **state)
 {
     (void)state;
     begin(1, 0);
@@ -298,7 +298,7 @@ static void start(const char *id, act_fn fn, const void *arg)
 }
 
 /* a waits for b, whose handler has returned and owes the answer; b calls a. Somebody else may answer, and does. */
-static void test_a_late_answer_is_no_ring(void **state)
+static void test_a_late_reply_is_not_a_deadlock(void **state)
 {
     (void)state;
     static struct parked parked = PARKED_INIT;
@@ -320,7 +320,7 @@ static void test_a_late_answer_is_no_ring(void **state)
 }
 
 /* Many wait for one that is slow, through others. */
-static void test_a_queue_is_no_ring(void **state)
+static void test_a_backlog_is_not_a_deadlock(void **state)
 {
     (void)state;
     static struct parked parked = PARKED_INIT;
@@ -345,16 +345,11 @@ static void test_a_queue_is_no_ring(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_two_that_call_each_other),
-        cmocka_unit_test(test_rings_on_one_node),
-        cmocka_unit_test(test_rings_across_nodes),
-        cmocka_unit_test(test_a_long_ring),
-        cmocka_unit_test(test_rings_by_tasks),
-        cmocka_unit_test(test_rings_by_pid),
-        cmocka_unit_test(test_rings_whose_processes_move),
-        cmocka_unit_test(test_short_calls_end_by_their_time),
-        cmocka_unit_test(test_a_late_answer_is_no_ring),
-        cmocka_unit_test(test_a_queue_is_no_ring),
+        cmocka_unit_test(test_two_processes_call_each_other),  cmocka_unit_test(test_deadlocks_on_one_node),
+        cmocka_unit_test(test_deadlocks_across_nodes),         cmocka_unit_test(test_a_long_deadlock_cycle),
+        cmocka_unit_test(test_deadlocks_through_tasks),        cmocka_unit_test(test_deadlocks_through_calls_by_pid),
+        cmocka_unit_test(test_deadlocks_while_processes_move), cmocka_unit_test(test_short_calls_time_out),
+        cmocka_unit_test(test_a_late_reply_is_not_a_deadlock), cmocka_unit_test(test_a_backlog_is_not_a_deadlock),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -65,7 +65,7 @@ static void expect_end(void (*fn)(const char *arg), const char *said)
     assert_says(&end, said);
 }
 
-static void each_mistake_is_named(void **state)
+static void each_misuse_is_reported(void **state)
 {
     (void)state;
     expect_end(wait_for_ever, "no event is pending");
@@ -79,6 +79,6 @@ static void each_mistake_is_named(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(each_mistake_is_named)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(each_misuse_is_reported)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
