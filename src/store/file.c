@@ -102,7 +102,8 @@ static int file_resolve(const char *where, char path[PATH_MAX], mesh_reason *why
         found = found || file_resolve_new(name, path);
     }
     if (found && stat(path, &s) == 0 && !S_ISREG(s.st_mode)) {
-        store_explain(why, S_ISDIR(s.st_mode) ? "%s is a folder: name a file in it" : "%s is no file: name one", where);
+        store_explain(why, S_ISDIR(s.st_mode) ? "%s is a directory: name a file in it" : "%s is not a regular file",
+                      where);
         return MESH_EINVAL;
     }
     if (found && (strlen(strrchr(path, '/') + 1) + FILE_SUFFIX_BYTES > NAME_MAX ||
@@ -112,8 +113,9 @@ static int file_resolve(const char *where, char path[PATH_MAX], mesh_reason *why
     }
     if (found)
         return MESH_OK;
-    store_explain(why, "%s: there can be no store: %s", where,
-                  errno == ENOENT ? "its folder is not there: make it, or name another file" : strerror(errno));
+    store_explain(why, "%s: cannot create a store: %s", where,
+                  errno == ENOENT ? "its directory does not exist: create it, or choose another path"
+                                  : strerror(errno));
     return MESH_EINVAL;
 }
 
@@ -125,16 +127,16 @@ static bool file_exists(const char *path)
 
 static int file_report_missing_table(const char *path, const char *journal, mesh_reason *why)
 {
-    return store_explain(why, "%s is missing, and its journal %s is there: put it back, or take the journal away", path,
+    return store_explain(why, "%s is missing, but its journal %s exists: restore the file, or remove the journal", path,
                          journal);
 }
 
 static int file_report_missing_journal(const char *path, const char *missing, mesh_reason *why)
 {
-    return store_explain(why,
-                         "%s was not closed in order, and %s is missing: put it back, or have `mesh rescue` make a new "
-                         "store without it",
-                         path, missing);
+    return store_explain(
+        why,
+        "%s was not closed cleanly, and %s is missing: restore it, or run `mesh rescue` to create a store without it",
+        path, missing);
 }
 
 /* Rejects a store that has lost a file, before opening the journal would create an empty replacement. A journal that is
@@ -169,11 +171,11 @@ static int file_replay_commit(void *context, uint64_t number, mesh_bytes commit,
     else if (!record_verify_checksum(commit, number) || !record_check(commit))
         wrong = "is damaged";
     if (wrong != NULL)
-        return store_explain(why, "%s: commit %llu %s; `mesh rescue` makes a new store of what is whole",
-                             f->journal.path, (unsigned long long)f->next, wrong);
+        return store_explain(why, "%s: commit %llu %s; run `mesh rescue` to recover the intact data", f->journal.path,
+                             (unsigned long long)f->next, wrong);
     uint8_t *own = malloc(commit.len);
     if (own == NULL)
-        return store_explain(why, "%s: there is no memory to read it", f->journal.path);
+        return store_explain(why, "%s: out of memory", f->journal.path);
     memcpy(own, commit.data, commit.len);
     recent_add(f->active, own, commit.len, number, NULL);
     f->next++;
@@ -192,7 +194,7 @@ static int file_open_table(struct file *f, const char *path, uint64_t store, mes
         error = f->states.was_open ? file_report_missing_journal(path, f->journal.path, why)
                                    : journal_create(&f->journal, f->states.store, why);
     if (error == MESH_OK && store != 0 && store != f->states.store)
-        error = store_explain(why, "%s is the journal of another store, not of %s: put the right one there",
+        error = store_explain(why, "%s is the journal of another store, not of %s: restore the matching journal",
                               f->journal.path, path);
     f->merged = f->states.merged;
     f->next = f->merged + 1;
@@ -201,8 +203,8 @@ static int file_open_table(struct file *f, const char *path, uint64_t store, mes
         error = journal_last(&f->journal, &last, why);
     if (error == MESH_OK && last != 0 && last < f->merged)
         error = store_explain(why,
-                              "%s or its -wal file is older than %s, or of another store: put the right ones there, or "
-                              "have `mesh rescue` make a new store without them",
+                              "%s or its -wal file is older than %s, or belongs to another store: restore the matching "
+                              "files, or run `mesh rescue` to create a store without them",
                               f->journal.path, path);
     if (error == MESH_OK)
         error = journal_read(&f->journal, f->merged, file_replay_commit, f, why);
@@ -242,8 +244,8 @@ int file_verify_paths(struct file *f, mesh_reason *why)
         snprintf(path, sizeof path, "%s%s", f->states.path, file_suffixes[i]);
         if (f->has_path[i] && (stat(path, &s) != 0 || s.st_ino != f->paths[i].st_ino || s.st_dev != f->paths[i].st_dev))
             return store_explain(why,
-                                 "%s was taken away while the store is open: put it back, or have `mesh backup` save "
-                                 "what this node has before it is stopped",
+                                 "%s was deleted or moved while the store is open: restore it, or run `mesh backup` "
+                                 "before stopping this node",
                                  path);
     }
     f->verified_ns = now_ns;

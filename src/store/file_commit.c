@@ -149,7 +149,7 @@ static int file_throttle(struct file *f, mesh_reason *why)
     if (full && f->why.text[0] != '\0')
         *why = f->why;
     else if (full)
-        store_explain(why, "%s: its disk is too slow for what is saved", f->states.path);
+        store_explain(why, "%s: the disk is too slow for the rate of saves", f->states.path);
     pthread_mutex_unlock(&f->lock);
     return full ? MESH_ESYSTEM : MESH_OK;
 }
@@ -173,7 +173,7 @@ static int file_check_versions(struct file *f, struct store_save *batch, mesh_re
     size_t n = 0;
     for (struct store_save *save = batch; save != NULL; save = save->next, n++) {
         if (n == f->hash_capacity && !ARRAY_GROW(f->hashes, f->hash_capacity, 64))
-            return store_explain(why, "%s: there is no memory for a commit", f->states.path);
+            return store_explain(why, "%s: out of memory for a commit", f->states.path);
         f->hashes[n] = recent_hash(f->key, &save->of);
         version_cache_prefetch(&f->version_cache, f->hashes[n]);
     }
@@ -209,7 +209,7 @@ static int file_encode(struct file *f, const struct store_save *batch, uint8_t *
         return MESH_OK;
     *commit = size <= INT_MAX ? malloc(size) : NULL;
     if (*commit == NULL)
-        return store_explain(why, "%s: there is no memory for %zu bytes of states", f->states.path, size);
+        return store_explain(why, "%s: out of memory for %zu bytes of states", f->states.path, size);
     uint8_t *end = *commit + RECORD_HEAD_BYTES;
     size_t n = 0, taken = 0;
     for (const struct store_save *save = batch; save != NULL; save = save->next, n++)

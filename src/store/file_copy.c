@@ -42,7 +42,7 @@ static int file_complete(const struct file *f, const struct file_pinned *h, cons
     struct recent *rest = file_new_recent(f);
     for (int i = 1; i >= 0 && error == MESH_OK; i--)
         if (!file_add_after(rest, h->lists[i].commits, copy.merged))
-            error = store_explain(why, "%s: there is no memory for the copy", path);
+            error = store_explain(why, "%s: out of memory for the copy", path);
     if (error == MESH_OK && rest->last != 0)
         error = states_merge(&copy, rest, why);
     if (error == MESH_OK)
@@ -59,7 +59,7 @@ int file_copy(void *context, const char *to, mesh_reason *why)
     struct file *f = context;
     char part[PATH_MAX];
     if (access(to, F_OK) == 0 || (size_t)snprintf(part, sizeof part, "%s.part", to) >= sizeof part) {
-        store_explain(why, "%s is there already, or its name is too long: name a new file", to);
+        store_explain(why, "%s already exists, or its name is too long: choose a new file", to);
         return MESH_EINVAL;
     }
     directory_remove_database(part); /* left by an interrupted backup */

@@ -28,7 +28,7 @@ static int file_list_order(struct file_list *list, int error, mesh_reason *why)
 {
     picks_sort(&list->picks);
     if (error == MESH_OK && list->picks.failed)
-        error = store_explain(why, "%s: there is no memory for a list of processes", list->file->states.path);
+        error = store_explain(why, "%s: out of memory for a list of processes", list->file->states.path);
     return error;
 }
 

@@ -74,7 +74,7 @@ int file_load(void *context, const struct store_id *of, struct store_version *ve
     struct file_view view = {.callback = row, .context = row_context};
     int error = MESH_OK;
     if (!file_view_begin(f, of, &view))
-        error = store_explain(why, "%s: there is no memory for a state", f->states.path);
+        error = store_explain(why, "%s: out of memory for a state", f->states.path);
     *version = (struct store_version){0};
     if (error == MESH_OK && !view.replaces_table)
         error = states_load(&f->states, of, version, file_deliver_row, &view, why);

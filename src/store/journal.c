@@ -22,7 +22,7 @@ static int journal_fail(struct journal *j, mesh_reason *why)
 {
     const int code = sql.extended_errcode(j->db) & 0xff;
     if (code == SQLITE_BUSY || code == SQLITE_LOCKED)
-        store_explain(why, "%.*s is open already: one program at a time can have a store in a file",
+        store_explain(why, "%.*s is already open: only one program at a time can use a file store",
                       (int)(strlen(j->path) - strlen(JOURNAL_SUFFIX)), j->path);
     else
         sqlite_explain(j->db, j->path, why);

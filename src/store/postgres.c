@@ -38,7 +38,7 @@ int postgres_connect(const struct postgres *p, PGconn **conn, mesh_reason *why)
         pq.setNoticeProcessor(*conn, postgres_ignore, NULL);
         return MESH_OK;
     }
-    postgres_explain(p, "", *conn != NULL ? pq.errorMessage(*conn) : "there is no memory", why);
+    postgres_explain(p, "", *conn != NULL ? pq.errorMessage(*conn) : "out of memory", why);
     if (*conn != NULL)
         pq.finish(*conn);
     *conn = NULL;
@@ -51,7 +51,7 @@ int postgres_begin_run(const struct postgres *p, PGconn *conn, const char *state
     params_end(params);
     int error = MESH_OK;
     if (params->failed)
-        error = store_explain(why, "%s: there is no memory for a statement, or it is too long", p->name);
+        error = store_explain(why, "%s: out of memory, or the statement is too large", p->name);
     else if (pq.sendQueryParams(conn, statement, params->count, params->types, params->values, params->lengths,
                                 params->formats, 1) == 0)
         error = postgres_explain(p, "", pq.errorMessage(conn), why);
@@ -162,12 +162,12 @@ static int postgres_find_risk(struct postgres *p, mesh_reason *why)
     char text[256] = "";
     if (standbys > 0)
         snprintf(text, sizeof text,
-                 "no save waits for the standbys, of which there are %llu: if one takes over, the last saves are "
-                 "missing; set synchronous_standby_names",
+                 "saves do not wait for standbys (%llu connected), so a failover can lose the latest saves: set "
+                 "synchronous_standby_names",
                  standbys);
     if (unsynced || standbys > 0)
         store_explain(&p->risk, "%s: %s%s%s", p->name,
-                      unsynced ? "fsync is off, so that a power cut damages the database: set it on" : "",
+                      unsynced ? "fsync is off, so a power cut can corrupt the database: turn it on" : "",
                       unsynced && standbys > 0 ? "; and " : "", text);
     return MESH_OK;
 }

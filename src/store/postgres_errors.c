@@ -34,9 +34,9 @@ int postgres_read_address(struct postgres *p, mesh_reason *why)
     } else if (wrong != NULL && strchr(p->where, '@') == NULL && strstr(p->where, "pass") == NULL) {
         postgres_explain(p, "", wrong, why);
     } else {
-        store_explain(why, "the address of the store cannot be read: it is "
-                           "postgresql://USER:PASSWORD@HOST:PORT/DATABASE?OPTION=VALUE, and in its parts @ is written "
-                           "%%40, : %%3A, / %%2F, ? %%3F and %% %%25");
+        store_explain(why, "invalid store URL: expected "
+                           "postgresql://USER:PASSWORD@HOST:PORT/DATABASE?OPTION=VALUE, with @ escaped as %%40, : as "
+                           "%%3A, / as %%2F, ? as %%3F and %% as %%25");
     }
     if (options != NULL)
         pq.conninfoFree(options);
@@ -45,8 +45,7 @@ int postgres_read_address(struct postgres *p, mesh_reason *why)
     return ok ? MESH_OK : MESH_EINVAL;
 }
 
-#define POSTGRES_TOO_MANY                                                                                              \
-    "raise max_connections there, or put a pool such as pgbouncer in between: a node has up to ten connections"
+#define POSTGRES_TOO_MANY "raise max_connections, or use a pooler such as pgbouncer: a node opens up to ten connections"
 
 /* Remedies, matched by SQLSTATE or by message text: connection failures have no SQLSTATE, and poolers use 08P01 for
  * everything. */
@@ -54,20 +53,18 @@ static const struct postgres_advice {
     const char *state, *words, *remedy;
 } postgres_advices[] = {
     {"42501", "permission denied",
-     "give the role of this node all rights on the tables whose names begin with mesh_, and, if there are none yet, "
-     "the right to make them"},
-    {"25006", "read-only",
-     "this server takes no changes, as a standby: give the address of the one that does, or of all of them"},
-    {"53100", "No space left", "make room on the disk of the server"},
+     "grant this node's role all privileges on the mesh_* tables, or the privilege to create them"},
+    {"25006", "read-only", "this server is read-only, like a standby: use the primary's address, or list all servers"},
+    {"53100", "No space left", "free disk space on the server"},
     {"53300", "too many clients", POSTGRES_TOO_MANY},
     {"53300", "connection slots", POSTGRES_TOO_MANY},
     {"08P01", "query_wait_timeout",
-     "the pool has no connection left: by sessions a node needs ten, by transactions (pool_mode) one is enough"},
+     "the pooler has no free connection: a node needs ten with pool_mode session, and one with transaction"},
     {"08P01", "statement pooling", "set pool_mode to transaction"},
-    {"28P01", "password", "the password comes from the address, from PGPASSWORD or from ~/.pgpass"},
-    {"3D000", "database", "make it with createdb, or give the address of another one"},
-    {"42P01", "relation \"mesh_", "the tables of the store are gone: restart the node, which makes new ones"},
-    {"42883", "function mesh_", "a function of the store is gone: restart the node, which makes it again"},
+    {"28P01", "password", "set the password in the URL, in PGPASSWORD or in ~/.pgpass"},
+    {"3D000", "database", "create it with createdb, or use another database"},
+    {"42P01", "relation \"mesh_", "the store's tables were dropped: restart the node to create new ones"},
+    {"42883", "function mesh_", "a function of the store was dropped: restart the node to recreate it"},
 };
 
 static const char *postgres_advise(const char *state, const char *line)

@@ -146,8 +146,8 @@ static int postgres_create(struct postgres *p, bool is_new, mesh_reason *why)
     const char *state = pq.resultErrorField(result, PQ_SQLSTATE), *message = pq.resultErrorMessage(result);
     if (!ok && !is_new && state != NULL && strcmp(state, "42501") == 0)
         store_explain(why,
-                      "%s: an older version of Mesh has made the tables there, and this role cannot bring them to this "
-                      "one: start a node once as the role that owns them (%.*s)",
+                      "%s: the tables are from an older version of Mesh, and this role cannot upgrade them: start a "
+                      "node once as the role that owns them (%.*s)",
                       p->name, (int)strcspn(message, "\n"), message);
     else if (!ok)
         postgres_explain(p, state != NULL ? state : "", message, why);
@@ -178,7 +178,7 @@ static int postgres_read_format(struct postgres *p, bool *is_new, bool *is_curre
     if (format <= POSTGRES_FORMAT)
         return MESH_OK;
     return store_explain(why,
-                         "%s: a newer version of Mesh has made the tables there (format %llu, and this one knows %d): "
+                         "%s: the tables are from a newer version of Mesh (format %llu; this version supports %d): "
                          "use that version, or another database",
                          p->name, (unsigned long long)format, POSTGRES_FORMAT);
 }

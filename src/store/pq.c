@@ -16,9 +16,7 @@ static void pq_find(void)
 {
     void *library = dlopen("libpq.so.5", RTLD_NOW | RTLD_LOCAL);
     if (library == NULL) {
-        store_explain(&pq_missing,
-                      "a store in PostgreSQL needs libpq.so.5: install Debian's libpq5, or what it is called "
-                      "elsewhere");
+        store_explain(&pq_missing, "a PostgreSQL store needs libpq.so.5: install Debian's libpq5 or its equivalent");
         return;
     }
 #define PQ_FIND(name) {"PQ" #name, &pq.name},

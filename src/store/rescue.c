@@ -101,7 +101,7 @@ static int rescue_merge(struct rescue *r, mesh_reason *why)
 static int rescue_add_commit(struct rescue *r, void *commit, size_t len, mesh_reason *why)
 {
     if (commit == NULL)
-        return store_explain(why, "%s: there is no memory for a state", r->to.path);
+        return store_explain(why, "%s: out of memory for a state", r->to.path);
     recent_add(r->rows, commit, len, ++r->number, NULL);
     return MESH_OK;
 }
@@ -256,7 +256,7 @@ int store_rescue(const char *from, const char *to, struct store_rescued *found, 
     if (access(from, R_OK) != 0 || access(to, F_OK) == 0 ||
         (size_t)snprintf(copies, sizeof copies, "%s.part.old", to) >= sizeof copies ||
         (size_t)snprintf(part, sizeof part, "%s.part", to) >= sizeof part) {
-        store_explain(why, "%s is not there, or %s is already: name a store, and a new file", from, to);
+        store_explain(why, "%s is unreadable, or %s already exists: name an existing store and a new file", from, to);
         return MESH_EINVAL;
     }
     int error = sqlite_load(why);
@@ -264,7 +264,7 @@ int store_rescue(const char *from, const char *to, struct store_rescued *found, 
     directory_remove_database(part);
     for (size_t i = 0; i < sizeof rescue_suffixes / sizeof *rescue_suffixes && error == MESH_OK; i++)
         if (!rescue_copy_file(from, copies, rescue_suffixes[i]))
-            error = store_explain(why, "%s%s cannot be copied: see that it can be read, and that there is room", from,
+            error = store_explain(why, "%s%s cannot be copied: check its permissions and the free disk space", from,
                                   rescue_suffixes[i]);
     struct rescue r = {.found = found};
     if (error == MESH_OK)

@@ -15,8 +15,8 @@
 #include "store/wal.h"
 
 #define SQLITE_MAGIC "SQLite format 3"
-#define SQLITE_RESCUE "; `mesh rescue` makes a new store of what is whole"
-#define SQLITE_NOT_WRITABLE "it may not be written: see to the rights of the file and its folder"
+#define SQLITE_RESCUE "; run `mesh rescue` to recover the intact data"
+#define SQLITE_NOT_WRITABLE "not writable: check the permissions of the file and its directory"
 
 /* SQLITE_FCNTL_RESERVE_BYTES needs 3.33; Debian 11 has 3.34. */
 enum { SQLITE_OLDEST = 3034000 };
@@ -28,11 +28,11 @@ static mesh_reason sqlite_missing; /* "" if loading succeeded */
 
 static void sqlite_find(void)
 {
-    static const char remedy[] = "install Debian's libsqlite3-0, or what it is called elsewhere";
+    static const char remedy[] = "install Debian's libsqlite3-0 or its equivalent";
     void *library = dlopen("libsqlite3.so.0", RTLD_NOW | RTLD_LOCAL);
     if (library == NULL) {
         const char *why = dlerror();
-        store_explain(&sqlite_missing, "a store in a file needs SQLite (%s): %s", why != NULL ? why : "", remedy);
+        store_explain(&sqlite_missing, "a file store needs SQLite (%s): %s", why != NULL ? why : "", remedy);
         return;
     }
 #define SQLITE_FIND(name) {"sqlite3_" #name, &sql.name},
@@ -45,14 +45,14 @@ static void sqlite_find(void)
         void *function = dlsym(library, functions[i].name);
         memcpy(functions[i].place, &function, sizeof function);
         if (function == NULL) {
-            store_explain(&sqlite_missing, "the library of SQLite lacks %s: %s", functions[i].name, remedy);
+            store_explain(&sqlite_missing, "the SQLite library lacks %s: %s", functions[i].name, remedy);
             return;
         }
     }
     if (sql.libversion_number() < SQLITE_OLDEST)
         store_explain(&sqlite_missing, "SQLite is %s, and a store needs 3.34 or newer: %s", sql.libversion(), remedy);
     else if (vfs_register_checksums() != SQLITE_OK)
-        store_explain(&sqlite_missing, "SQLite has no way to files of this system");
+        store_explain(&sqlite_missing, "SQLite has no VFS for this system");
 }
 
 int sqlite_load(mesh_reason *why)
@@ -70,36 +70,36 @@ static int sqlite_describe(const char *path, int code, int error, const char *te
     const char *message = NULL;
     switch (code & 0xff) {
     case SQLITE_FULL:
-        message = "its disk is full: make room there";
+        message = "the disk is full: free some space";
         break;
     case SQLITE_READONLY:
     case SQLITE_PERM:
         message = SQLITE_NOT_WRITABLE;
         break;
     case SQLITE_CANTOPEN:
-        message = "it cannot be opened or made: see that its folder is there and may be written";
+        message = "cannot open or create the file: check that its directory exists and is writable";
         break;
     case SQLITE_BUSY:
     case SQLITE_LOCKED:
-        message = "another program has it open: stop that one, or name another file";
+        message = "in use by another program: stop that program, or choose another file";
         break;
     case SQLITE_NOTADB:
     case SQLITE_CORRUPT:
-        message = "it is damaged" SQLITE_RESCUE;
+        message = "the file is damaged" SQLITE_RESCUE;
         break;
     default:
         break;
     }
     if (error == EFBIG)
-        message = "files may not be so long here: raise `ulimit -f`";
+        message = "file size limit exceeded: raise `ulimit -f`";
     if (error == EDQUOT)
-        message = "its owner may not use more of the disk: make room there";
+        message = "disk quota exceeded: free some space";
     if (code == SQLITE_IOERR_DATA)
-        message = "it is damaged: a page of it is not as it was written" SQLITE_RESCUE;
+        message = "the file is damaged: a page has a wrong checksum" SQLITE_RESCUE;
     if (message != NULL)
         return store_explain(why, "%s: %s", path, message);
     return store_explain(why, "%s: %s%s%s%s", path, text, error != 0 ? ", " : "", error != 0 ? strerror(error) : "",
-                         (code & 0xff) == SQLITE_IOERR ? ": see what the system's log says of this disk" : "");
+                         (code & 0xff) == SQLITE_IOERR ? ": check the system log for disk errors" : "");
 }
 
 int sqlite_explain(sqlite3 *db, const char *path, mesh_reason *why)
@@ -166,19 +166,19 @@ int sqlite_identify(sqlite3 *db, const char *path, uint32_t application, uint32_
 {
     uint8_t head[SQLITE_HEAD_BYTES] = {0};
     if (!sqlite_read_head(db, head))
-        return store_explain(why, "%s: it cannot be read", path);
+        return store_explain(why, "%s: cannot read the file", path);
     if (sqlite_is_blank(head))
         return MESH_OK;
     if (memcmp(head, SQLITE_MAGIC, sizeof SQLITE_MAGIC) != 0 ||
         sqlite_read_be32(head + SQLITE_HEAD_APPLICATION) != application)
-        return store_explain(why, "%s: it is no store, but a file of something else: name another file", path);
+        return store_explain(why, "%s: not a Mesh store: choose another file", path);
     const uint32_t found = sqlite_read_be32(head + SQLITE_HEAD_FORMAT);
     if (found <= *format) {
         *format = found;
         return MESH_OK;
     }
     return store_explain(
-        why, "%s: a newer version of Mesh has written it (format %u, and this one knows %u): use that version", path,
+        why, "%s: written by a newer version of Mesh (format %u; this version supports %u): use that version", path,
         found, *format);
 }
 
@@ -286,9 +286,8 @@ int sqlite_check_wal(const char *path, mesh_reason *why)
     fclose(file);
     if (!damaged)
         return MESH_OK;
-    return store_explain(
-        why, "%s: it is damaged at byte %llu, and states that were saved stand there or behind" SQLITE_RESCUE, name,
-        (unsigned long long)offset);
+    return store_explain(why, "%s: the file is damaged at byte %llu, which affects saved states" SQLITE_RESCUE, name,
+                         (unsigned long long)offset);
 }
 
 int sqlite_run(sqlite3 *db, const char *statements)

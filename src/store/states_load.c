@@ -60,9 +60,8 @@ bool states_read_row(sqlite3_stmt *rows, const struct store_id *of, struct store
 
 int states_report_damage(const struct states *s, mesh_reason *why)
 {
-    return store_explain(
-        why, "%s: the state is damaged: it is not as it was written; `mesh rescue` makes a new store of what is whole",
-        s->path);
+    return store_explain(why, "%s: the state is damaged: wrong checksum; run `mesh rescue` to recover the intact data",
+                         s->path);
 }
 
 /* ---- Loads ---- */

@@ -97,7 +97,7 @@ int states_merge(struct states *s, const struct recent *r, mesh_reason *why)
 {
     struct recent_process **sorted = recent_sort(r);
     if (sorted == NULL)
-        return store_explain(why, "%s: there is no memory to bring %u states into it", s->path, r->processes.count);
+        return store_explain(why, "%s: out of memory for merging %u states", s->path, r->processes.count);
     int rc = sqlite_run(s->db, "BEGIN IMMEDIATE");
     for (size_t i = 0; i < r->processes.count && rc == SQLITE_OK; i++) {
         if (i + 2 < r->processes.count)

@@ -307,8 +307,8 @@ static void one_file_without_the_other_is_refused(void **state)
     assert_int_equal(store_open(folder_path("b.db"), &store, &why), MESH_OK);
     store_close(store, LONG_MS);
     unlink(folder_path("a.db.journal-wal"));
-    assert_refused("a.db.journal-wal is missing: put it back");
-    assert_refused("a.db.journal-wal is missing: put it back"); /* the first look has made none */
+    assert_refused("a.db.journal-wal is missing: restore it");
+    assert_refused("a.db.journal-wal is missing: restore it"); /* the first look has made none */
     folder_copy(folder_path("b.db.journal"), folder_path("a.db.journal"));
     folder_copy("/dev/null", folder_path("a.db.journal-wal"));
     assert_refused("another store");

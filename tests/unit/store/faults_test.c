@@ -166,7 +166,7 @@ static void creation_fails_on_a_full_disk(void **state)
     disk.full = true;
     assert_int_equal(store_open(folder_path("a.db"), &store, &why), MESH_ESYSTEM);
     assert_non_null(strstr(why.text, folder_path("a.db")));
-    assert_non_null(strstr(why.text, "disk is full: make room there"));
+    assert_non_null(strstr(why.text, "disk is full: free some space"));
     disk.full = false;
     store_close(open_at("a.db"), LONG_MS);
 }
@@ -201,7 +201,7 @@ static void an_unwritable_store_does_not_open(void **state)
     store_close(store, LONG_MS);
     disk.read_only = true;
     assert_int_equal(store_open(folder_path("a.db"), &store, &why), MESH_ESYSTEM);
-    assert_non_null(strstr(why.text, "may not be written"));
+    assert_non_null(strstr(why.text, "not writable"));
     disk.read_only = false;
     assert_int_equal(count_saves("a.db"), 1);
 }

@@ -333,7 +333,7 @@ static void a_foreign_file_is_not_modified(void **state)
     static const char text[] = "name,amount\nada,12\n";
     const char *path = folder_path("table.csv");
     write_file(path, text);
-    assert_refused(path, "file of something else");
+    assert_refused(path, "not a Mesh store");
     char found[64] = "";
     FILE *file = fopen(path, "rb");
     assert_int_equal(fread(found, 1, sizeof found, file), sizeof text - 1);
@@ -351,7 +351,7 @@ static void a_database_of_another_program_is_left_alone(void **state)
     FILE *file = fopen(path, "wb");
     assert_int_equal(fwrite(head, sizeof head, 1, file), 1);
     fclose(file);
-    assert_refused(path, "music.db: it is no store, but a file of something else");
+    assert_refused(path, "music.db: not a Mesh store");
 }
 
 /* Opens a store as a user without rights, and returns whether the reason has these words. */
@@ -376,15 +376,16 @@ static bool is_refused_to_others(const char *path, const char *words)
 static void missing_write_permission_is_reported(void **state)
 {
     (void)state;
-    assert_refused(folder_path("none/a.db"), "none/a.db: there can be no store: its folder is not there: make it");
-    assert_refused(folder_path(""), "is a folder: name a file in it");
+    assert_refused(folder_path("none/a.db"),
+                   "none/a.db: cannot create a store: its directory does not exist: create it");
+    assert_refused(folder_path(""), "is a directory: name a file in it");
     store_close(open_file(), LONG_MS);
     assert_int_equal(chmod(folder_path(""), 0555), 0);
     assert_true(is_refused_to_others(folder_path("new.db"), "new.db"));
-    assert_true(is_refused_to_others(folder_path("new.db"), "its folder is there and may be written"));
+    assert_true(is_refused_to_others(folder_path("new.db"), "its directory exists and is writable"));
     assert_int_equal(chmod(folder_path("a.db"), 0444), 0);
     assert_int_equal(chmod(folder_path("a.db.journal"), 0444), 0);
-    assert_true(is_refused_to_others(folder_path("a.db"), "see to the rights of the file and its folder"));
+    assert_true(is_refused_to_others(folder_path("a.db"), "check the permissions of the file and its directory"));
     assert_int_equal(chmod(folder_path(""), 0755), 0);
 }
 
@@ -392,13 +393,13 @@ static void a_path_that_is_not_a_file_is_rejected(void **state)
 {
     (void)state;
     char name[300];
-    assert_refused("/dev/null", "/dev/null is no file: name one");
+    assert_refused("/dev/null", "/dev/null is not a regular file");
     assert_int_equal(mkfifo(folder_path("pipe"), 0600), 0);
-    assert_refused(folder_path("pipe"), "pipe is no file: name one");
+    assert_refused(folder_path("pipe"), "pipe is not a regular file");
     for (size_t len = 240; len < sizeof name; len += 10) { /* the journal's name is longer than that of the store */
         memset(name, 'n', len);
         name[len] = '\0';
-        assert_refused(folder_path(name), "there can be no store: File name too long");
+        assert_refused(folder_path(name), "cannot create a store: File name too long");
     }
     name[239] = '\0';
     struct store *store = NULL;
@@ -420,10 +421,10 @@ static void symbolic_links_are_resolved(void **state)
     struct store *store = NULL;
     assert_int_equal(store_open(folder_path("real.db"), &store, &(mesh_reason){""}), MESH_OK);
     step_assert(store, "0", 10, "90");
-    assert_refused(folder_path("a.db"), "open already");
+    assert_refused(folder_path("a.db"), "already open");
     store_close(store, LONG_MS);
     assert_int_equal(symlink("round.db", folder_path("round.db")), 0);
-    assert_refused(folder_path("round.db"), "round.db: there can be no store");
+    assert_refused(folder_path("round.db"), "round.db: cannot create a store");
 }
 
 /* ---- Files that go while they are open ---- */
@@ -458,7 +459,7 @@ static void saves_fail_while_a_file_is_missing(void **state)
         step_begin(store, &step, "a", count++, "away");
         const char *why = await_failure(store);
         assert_says(why, folder_path(names[i]));
-        assert_says(why, "was taken away while the store is open: put it back");
+        assert_says(why, "was deleted or moved while the store is open: restore it");
         assert_int_equal(rename(folder_path("elsewhere"), folder_path(names[i])), 0);
         assert_int_equal(step_end(&step), MESH_OK);
     }
@@ -483,7 +484,7 @@ static void a_deleted_store_can_be_backed_up(void **state)
         unlink(folder_path(names[i]));
     struct step step;
     step_begin(store, &step, "new", 1, "three");
-    assert_says(await_failure(store), "`mesh backup` save what this node has");
+    assert_says(await_failure(store), "run `mesh backup` before stopping");
     if (store_copy(store, folder_path("copy.db"), &why) != MESH_OK)
         fail_msg("%s", why.text);
     store_close(store, 0);
@@ -523,17 +524,17 @@ static void a_store_cannot_be_opened_twice(void **state)
     (void)state;
     struct store *store = open_file();
     assert_int_equal(step_do(store, "a", 0, "one"), MESH_OK);
-    assert_refused(folder_path("a.db"), "a.db is open already");
+    assert_refused(folder_path("a.db"), "a.db is already open");
     const pid_t pid = fork();
     if (pid == 0) {
         struct store *second = NULL;
         mesh_reason why = {""};
-        _exit(store_open(folder_path("a.db"), &second, &why) == MESH_OK || strstr(why.text, "open already") == NULL);
+        _exit(store_open(folder_path("a.db"), &second, &why) == MESH_OK || strstr(why.text, "already open") == NULL);
     }
     int status;
     assert_int_equal(waitpid(pid, &status, 0), pid);
     assert_int_equal(status, 0);
-    assert_refused(folder_path("a.db"), "a.db is open already"); /* the lock has outlived all that */
+    assert_refused(folder_path("a.db"), "a.db is already open"); /* the lock has outlived all that */
     assert_int_equal(step_do(store, "a", 1, "two"), MESH_OK);
     store_close(store, LONG_MS);
     store = open_file();

@@ -434,15 +434,15 @@ static void errors_name_their_cause(void **state)
 {
     (void)state;
     assert_refused(address_of("nobody", "postgres"), MESH_ESYSTEM, "role \"nobody\" does not exist");
-    assert_refused(address_of("postgres", "none"), MESH_ESYSTEM, "make it with createdb");
+    assert_refused(address_of("postgres", "none"), MESH_ESYSTEM, "create it with createdb");
     assert_refused("postgresql://nobody@/none?host=/nowhere", MESH_ESYSTEM, "PostgreSQL database none at /nowhere: ");
     server_ask("CREATE DATABASE still");
     server_ask("ALTER DATABASE still SET default_transaction_read_only=on");
-    assert_refused(address_of("postgres", "still"), MESH_ESYSTEM, "give the address of the one that does");
-    assert_refused("mysql://host/db", MESH_EINVAL, "mysql: there is no such store");
+    assert_refused(address_of("postgres", "still"), MESH_ESYSTEM, "use the primary's address");
+    assert_refused("mysql://host/db", MESH_EINVAL, "mysql: unknown kind of store");
     store_close(open_server(), LONG_MS);
     server_ask("UPDATE mesh_store SET format=3");
-    assert_refused(server_address(DATABASE_ITSELF), MESH_ESYSTEM, "a newer version of Mesh has made the tables there");
+    assert_refused(server_address(DATABASE_ITSELF), MESH_ESYSTEM, "the tables are from a newer version of Mesh");
 }
 
 /* Who may not make tables, and who may not use those that are there. */
@@ -450,11 +450,11 @@ static void missing_privileges_are_reported(void **state)
 {
     (void)state;
     server_ask("DROP ROLE IF EXISTS guest; CREATE ROLE guest LOGIN; REVOKE CREATE ON SCHEMA public FROM public");
-    assert_refused(address_of("guest", "postgres"), MESH_ESYSTEM, "permission denied for schema public: give");
-    assert_refused(address_of("guest", "postgres"), MESH_ESYSTEM, "the right to make them");
+    assert_refused(address_of("guest", "postgres"), MESH_ESYSTEM, "permission denied for schema public: grant");
+    assert_refused(address_of("guest", "postgres"), MESH_ESYSTEM, "the privilege to create them");
     store_close(open_server(), LONG_MS);
     assert_refused(address_of("guest", "postgres"), MESH_ESYSTEM, "permission denied for table mesh_store");
-    assert_refused(address_of("guest", "postgres"), MESH_ESYSTEM, "all rights on the tables");
+    assert_refused(address_of("guest", "postgres"), MESH_ESYSTEM, "all privileges on the mesh_* tables");
 }
 
 /* However wrong an address is, its password is in no message. Nothing is asked for these. */
@@ -540,7 +540,7 @@ static void unsafe_server_settings_cause_a_warning(void **state)
     assert_non_null(strstr(hear_warning(), "fsync is off")); /* so are those of tests */
     assert_null(strstr(hear_warning(), "standbys"));
     server_follow();
-    assert_non_null(strstr(hear_warning(), "no save waits for the standbys, of which there are 1"));
+    assert_non_null(strstr(hear_warning(), "saves do not wait for standbys (1 connected)"));
     server_unfollow();
 }
 
