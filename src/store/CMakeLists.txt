@@ -9,7 +9,6 @@ mesh_sources(
     journal.c
     version_cache.c
     params.c
-    picks.c
     postgres.c
     postgres_commit.c
     postgres_errors.c

@@ -5,14 +5,100 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "store/engine.h"
 #include "store/file.h"
-#include "store/picks.h"
+
+/* Top-k selection: the first `max` processes of an unordered stream, by due time (0 for ids) and then by name. */
+struct list_top {
+    size_t max;
+    bool full; /* `max` entries are known, so only earlier ones can still enter */
+    size_t count, capacity;
+    struct store_due *all;         /* own their names; cut back to `max` on reaching twice that */
+    const struct store_due *after; /* exclusive lower bound, or NULL */
+    bool failed;                   /* out of memory */
+};
+
+static int list_top_compare(const void *a, const void *b)
+{
+    const struct store_due *x = a, *y = b;
+    return x->due_ms != y->due_ms ? (x->due_ms > y->due_ms) - (x->due_ms < y->due_ms)
+                                  : recent_compare_ids(&x->of, &y->of);
+}
+
+static int list_top_compare_ids(const void *a, const void *b)
+{
+    const struct store_due *x = a, *y = b;
+    const int order = recent_compare_ids(&x->of, &y->of);
+    return order != 0 ? order : list_top_compare(a, b);
+}
+
+/* Copies an entry's names into one allocation. capability.data is NULL if out of memory. */
+static struct store_due list_top_copy(const struct store_due *due)
+{
+    const mesh_bytes names[] = {due->of.capability, due->of.module, due->of.id};
+    char *own = malloc(names[0].len + names[1].len + names[2].len + 1), *to = own;
+    mesh_bytes kept[3] = {{NULL, 0}};
+    for (int i = 0; i < 3 && own != NULL; i++) {
+        if (names[i].len > 0)
+            memcpy(to, names[i].data, names[i].len);
+        kept[i] = (mesh_bytes){to, names[i].len};
+        to += names[i].len;
+    }
+    return (struct store_due){{kept[0], kept[1], kept[2]}, due->due_ms};
+}
+
+static void list_top_free(struct store_due *due)
+{
+    free((void *)(uintptr_t)due->of.capability.data);
+}
+
+/* Sorts the entries, keeps the earliest of each process, and truncates to `max`. */
+static void list_top_sort(struct list_top *p)
+{
+    size_t kept = 0;
+    if (p->count == 0)
+        return;
+    qsort(p->all, p->count, sizeof *p->all, list_top_compare_ids);
+    for (size_t i = 0; i < p->count; i++)
+        if (kept > 0 && recent_compare_ids(&p->all[kept - 1].of, &p->all[i].of) == 0)
+            list_top_free(&p->all[i]);
+        else
+            p->all[kept++] = p->all[i];
+    qsort(p->all, kept, sizeof *p->all, list_top_compare);
+    for (; kept > p->max; kept--)
+        list_top_free(&p->all[kept - 1]);
+    p->count = kept;
+    p->full = kept == p->max;
+}
+
+/* Whether neither the entry nor any later one can be part of the result. */
+static bool list_top_ends_before(const struct list_top *p, const struct store_due *due)
+{
+    return p->max == 0 || p->failed || (p->full && list_top_compare(due, &p->all[p->max - 1]) >= 0);
+}
+
+/* Whether the entry can be part of the result. False is final. */
+static bool list_top_accepts(const struct list_top *p, const struct store_due *due)
+{
+    return !list_top_ends_before(p, due) && (p->after == NULL || list_top_compare(due, p->after) > 0);
+}
+
+static void list_top_add(struct list_top *p, const struct store_due *due)
+{
+    if (p->count == 2 * p->max)
+        list_top_sort(p);
+    const bool fits = p->count < p->capacity || ARRAY_GROW(p->all, p->capacity, 64);
+    if (fits)
+        p->all[p->count] = list_top_copy(due);
+    p->failed = !fits || p->all[p->count].of.capability.data == NULL;
+    p->count += !p->failed;
+}
 
 struct file_list {
     struct file *file;
     struct file_pinned pinned;
-    struct picks picks;
+    struct list_top top;
     const struct store_due_query *due; /* the query: either this */
     const struct store_id *like;       /* or this */
 };
@@ -20,21 +106,23 @@ struct file_list {
 static void file_list_begin(struct file_list *list, size_t max, const struct store_due *after)
 {
     file_pin(list->file, &list->pinned);
-    picks_init(&list->picks, max, after);
+    list->top = (struct list_top){.max = max, .after = after};
 }
 
 /* Sorts the results. Returns `error`, the status so far, or MESH_ESYSTEM if an allocation failed. */
 static int file_list_order(struct file_list *list, int error, mesh_reason *why)
 {
-    picks_sort(&list->picks);
-    if (error == MESH_OK && list->picks.failed)
+    list_top_sort(&list->top);
+    if (error == MESH_OK && list->top.failed)
         error = store_explain(why, "%s: out of memory for a list of processes", list->file->states.path);
     return error;
 }
 
 static void file_list_end(struct file_list *list)
 {
-    picks_fini(&list->picks);
+    for (size_t i = 0; i < list->top.count; i++)
+        list_top_free(&list->top.all[i]);
+    free(list->top.all);
     file_unpin(list->file, &list->pinned);
 }
 
@@ -54,16 +142,16 @@ static bool file_is_due(const struct file_list *list, const struct recent_due *d
 static bool file_visit_due(void *context, const struct store_due *due, const struct store_row *row, uint16_t shard)
 {
     struct file_list *list = context;
-    if (picks_ends_before(&list->picks, due))
+    if (list_top_ends_before(&list->top, due))
         return false;
     if (!store_query_has_part(list->due, row->part) || !store_has_shard(list->due->shards, shard) ||
-        !picks_accepts(&list->picks, due))
+        !list_top_accepts(&list->top, due))
         return true;
     pthread_mutex_lock(&list->file->lock);
     const bool is_newest = file_find_pinned(&list->pinned, &due->of, row->part, row->name) == NULL;
     pthread_mutex_unlock(&list->file->lock);
     if (is_newest)
-        picks_add(&list->picks, due);
+        list_top_add(&list->top, due);
     return true;
 }
 
@@ -76,15 +164,15 @@ int file_list_due(void *context, const struct store_due_query *query, store_due_
     for (int i = 0; i < 2; i++)
         for (const struct recent_due *d = list.pinned.lists[i].dues; d != NULL; d = d->next) {
             const struct store_due one = {d->process->of, d->due_ms};
-            if (one.due_ms <= query->until_ms && picks_accepts(&list.picks, &one) &&
+            if (one.due_ms <= query->until_ms && list_top_accepts(&list.top, &one) &&
                 store_compare(one.of.capability, query->capability) == 0 && file_is_due(&list, d))
-                picks_add(&list.picks, &one);
+                list_top_add(&list.top, &one);
         }
     int error = states_list_due(&list.file->states, query->after != NULL ? query->after : &first, query->until_ms,
                                 file_visit_due, &list, why);
     error = file_list_order(&list, error, why);
-    for (size_t i = 0; i < list.picks.count && error == MESH_OK; i++)
-        due(due_context, &list.picks.all[i]);
+    for (size_t i = 0; i < list.top.count && error == MESH_OK; i++)
+        due(due_context, &list.top.all[i]);
     file_list_end(&list);
     return error;
 }
@@ -112,10 +200,10 @@ static bool file_visit_id(void *context, const struct store_id *of)
     struct file_list *list = context;
     const struct store_due one = {*of, 0};
     bool known;
-    if (!file_has_prefix(of->id, list->like->id) || picks_ends_before(&list->picks, &one))
+    if (!file_has_prefix(of->id, list->like->id) || list_top_ends_before(&list->top, &one))
         return false;
-    if (picks_accepts(&list->picks, &one) && !file_has_state(list, of, &known) && !known)
-        picks_add(&list->picks, &one);
+    if (list_top_accepts(&list->top, &one) && !file_has_state(list, of, &known) && !known)
+        list_top_add(&list->top, &one);
     return true;
 }
 
@@ -157,13 +245,13 @@ int file_list_ids(void *context, const struct store_ids_query *query, store_id_f
             const struct store_due one = {p->of, 0};
             if (file_has_prefix(p->of.id, like->id) && store_compare(p->of.capability, like->capability) == 0 &&
                 (like->module.data == NULL || store_compare(p->of.module, like->module) == 0) &&
-                picks_accepts(&list.picks, &one) && file_has_state(&list, &p->of, &known))
-                picks_add(&list.picks, &one);
+                list_top_accepts(&list.top, &one) && file_has_state(&list, &p->of, &known))
+                list_top_add(&list.top, &one);
         }
     int error = file_list_table(&list, query->after, why);
     error = file_list_order(&list, error, why);
-    for (size_t i = 0; i < list.picks.count && error == MESH_OK; i++)
-        id(id_context, &list.picks.all[i].of);
+    for (size_t i = 0; i < list.top.count && error == MESH_OK; i++)
+        id(id_context, &list.top.all[i].of);
     file_list_end(&list);
     return error;
 }

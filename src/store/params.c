@@ -6,6 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "term/wire.h"
+
 enum {
     PARAMS_HEAD_BYTES = 20,
     PARAMS_COUNT_AT = 12,
@@ -14,24 +16,9 @@ enum {
     PARAMS_BYTES_ARRAY = 1001
 };
 
-static void params_write_be32(char *to, uint32_t n)
-{
-    for (int i = 0; i < 4; i++)
-        to[i] = (char)(n >> (24 - 8 * i));
-}
-
-static void params_write_be64(char *to, uint64_t n)
-{
-    params_write_be32(to, (uint32_t)(n >> 32));
-    params_write_be32(to + 4, (uint32_t)n);
-}
-
 uint64_t params_read_number(const char *value)
 {
-    uint64_t n = 0;
-    for (int i = 0; i < 8; i++)
-        n = n << 8 | (uint8_t)value[i];
-    return n;
+    return wire_u64((const uint8_t *)value);
 }
 
 void params_init(struct params *p)
@@ -46,7 +33,7 @@ void params_fini(struct params *p)
 }
 
 /* Extends the last parameter by len bytes and returns them, or NULL on failure. */
-static char *params_extend(struct params *p, size_t len)
+static uint8_t *params_extend(struct params *p, size_t len)
 {
     const int i = p->count - 1;
     if (p->failed || len > INT_MAX - p->used) {
@@ -55,7 +42,7 @@ static char *params_extend(struct params *p, size_t len)
     }
     if (p->used + len > p->capacity) {
         const size_t capacity = 2 * (p->used + len) + PARAMS_FIRST_BYTES;
-        char *bytes = realloc(p->bytes[i], capacity);
+        uint8_t *bytes = realloc(p->bytes[i], capacity);
         if (bytes == NULL) {
             p->failed = true;
             return NULL;
@@ -63,7 +50,7 @@ static char *params_extend(struct params *p, size_t len)
         p->bytes[i] = bytes;
         p->capacity = capacity;
     }
-    char *found = p->bytes[i] + p->used;
+    uint8_t *found = p->bytes[i] + p->used;
     p->used += len;
     return found;
 }
@@ -84,49 +71,50 @@ void params_end(struct params *p)
         return;
     const int i = p->count - 1;
     if (p->types[i] != PARAMS_INT8)
-        params_write_be32(p->bytes[i] + PARAMS_COUNT_AT, p->elements);
-    p->values[i] = p->bytes[i];
+        wire_put_u32(p->bytes[i] + PARAMS_COUNT_AT, p->elements);
+    p->values[i] = (const char *)p->bytes[i];
     p->lengths[i] = (int)p->used;
 }
 
 void params_number(struct params *p, uint64_t number)
 {
     params_begin(p, PARAMS_INT8);
-    char *to = params_extend(p, 8);
+    uint8_t *to = params_extend(p, 8);
     if (to != NULL)
-        params_write_be64(to, number);
+        wire_put_u64(to, number);
 }
 
 void params_array(struct params *p, enum params_type type)
 {
     params_begin(p, type == PARAMS_INT8 ? PARAMS_INT8_ARRAY : PARAMS_BYTES_ARRAY);
-    char *to = params_extend(p, PARAMS_HEAD_BYTES);
+    uint8_t *to = params_extend(p, PARAMS_HEAD_BYTES);
     const uint32_t head[] = {1, 1, type, 0, 1};
     for (size_t i = 0; i < 5 && to != NULL; i++)
-        params_write_be32(to + 4 * i, head[i]);
+        wire_put_u32(to + 4 * i, head[i]);
 }
 
 /* Appends an element's length field, and returns the space for its len bytes. */
-static char *params_add(struct params *p, size_t len, uint32_t length)
+static uint8_t *params_add(struct params *p, size_t len, uint32_t length)
 {
-    char *to = params_extend(p, 4 + len);
+    uint8_t *to = params_extend(p, 4 + len);
     if (to == NULL)
         return NULL;
-    params_write_be32(to, length);
+    wire_put_u32(to, length);
     p->elements++;
     return to + 4;
 }
 
 void params_add_number(struct params *p, uint64_t number)
 {
-    char *to = params_add(p, 8, 8);
+    uint8_t *to = params_add(p, 8, 8);
     if (to != NULL)
-        params_write_be64(to, number);
+        wire_put_u64(to, number);
 }
 
 void params_add_bytes(struct params *p, mesh_bytes bytes)
 {
-    char *to = params_add(p, bytes.data != NULL ? bytes.len : 0, bytes.data != NULL ? (uint32_t)bytes.len : UINT32_MAX);
+    uint8_t *to =
+        params_add(p, bytes.data != NULL ? bytes.len : 0, bytes.data != NULL ? (uint32_t)bytes.len : UINT32_MAX);
     if (to != NULL && bytes.data != NULL && bytes.len > 0)
         memcpy(to, bytes.data, bytes.len);
 }

@@ -18,10 +18,10 @@ struct params {
     unsigned types[PARAMS_MAX];
     const char *values[PARAMS_MAX];
     int lengths[PARAMS_MAX], formats[PARAMS_MAX];
-    char *bytes[PARAMS_MAX]; /* owned buffers */
-    size_t used, capacity;   /* of the last parameter */
-    uint32_t elements;       /* in the last array */
-    bool failed;             /* out of memory, or an array is too large for PostgreSQL */
+    uint8_t *bytes[PARAMS_MAX]; /* owned buffers */
+    size_t used, capacity;      /* of the last parameter */
+    uint32_t elements;          /* in the last array */
+    bool failed;                /* out of memory, or an array is too large for PostgreSQL */
 };
 
 void params_init(struct params *p);

@@ -13,6 +13,7 @@
 #include "store/engine.h"
 #include "store/vfs.h"
 #include "store/wal.h"
+#include "term/wire.h"
 
 #define SQLITE_MAGIC "SQLite format 3"
 #define SQLITE_RESCUE "; run `mesh rescue` to recover the intact data"
@@ -137,11 +138,6 @@ enum {
     SQLITE_HEAD_BYTES = 100,
 };
 
-static uint32_t sqlite_read_be32(const uint8_t *p)
-{
-    return (uint32_t)p[0] << 24 | (uint32_t)p[1] << 16 | (uint32_t)p[2] << 8 | p[3];
-}
-
 /* Reads the header without locking or recovery. A short file is padded with zeros. */
 static bool sqlite_read_head(sqlite3 *db, uint8_t head[SQLITE_HEAD_BYTES])
 {
@@ -158,8 +154,8 @@ static bool sqlite_is_blank(const uint8_t head[SQLITE_HEAD_BYTES])
     static const uint8_t nothing[SQLITE_HEAD_BYTES] = {0};
     return memcmp(head, nothing, sizeof nothing) == 0 ||
            (memcmp(head, SQLITE_MAGIC, sizeof SQLITE_MAGIC) == 0 && head[SQLITE_HEAD_LOG] == 1 &&
-            head[SQLITE_HEAD_RESERVED] == VFS_SUM_BYTES && sqlite_read_be32(head + SQLITE_HEAD_SCHEMA_CHANGES) == 0 &&
-            sqlite_read_be32(head + SQLITE_HEAD_APPLICATION) == 0);
+            head[SQLITE_HEAD_RESERVED] == VFS_SUM_BYTES && wire_u32(head + SQLITE_HEAD_SCHEMA_CHANGES) == 0 &&
+            wire_u32(head + SQLITE_HEAD_APPLICATION) == 0);
 }
 
 int sqlite_identify(sqlite3 *db, const char *path, uint32_t application, uint32_t *format, mesh_reason *why)
@@ -169,10 +165,9 @@ int sqlite_identify(sqlite3 *db, const char *path, uint32_t application, uint32_
         return store_explain(why, "%s: cannot read the file", path);
     if (sqlite_is_blank(head))
         return MESH_OK;
-    if (memcmp(head, SQLITE_MAGIC, sizeof SQLITE_MAGIC) != 0 ||
-        sqlite_read_be32(head + SQLITE_HEAD_APPLICATION) != application)
+    if (memcmp(head, SQLITE_MAGIC, sizeof SQLITE_MAGIC) != 0 || wire_u32(head + SQLITE_HEAD_APPLICATION) != application)
         return store_explain(why, "%s: not a Mesh store: choose another file", path);
-    const uint32_t found = sqlite_read_be32(head + SQLITE_HEAD_FORMAT);
+    const uint32_t found = wire_u32(head + SQLITE_HEAD_FORMAT);
     if (found <= *format) {
         *format = found;
         return MESH_OK;

@@ -69,86 +69,72 @@ static int vfs_write(sqlite3_file *file, const void *from, int len, sqlite3_int6
 
 static int vfs_close(sqlite3_file *file)
 {
-    sqlite3_file *real = vfs_real(file);
-    return real->pMethods->xClose(real);
+    return vfs_real(file)->pMethods->xClose(vfs_real(file));
 }
 
 static int vfs_truncate(sqlite3_file *file, sqlite3_int64 size)
 {
-    sqlite3_file *real = vfs_real(file);
-    return real->pMethods->xTruncate(real, size);
+    return vfs_real(file)->pMethods->xTruncate(vfs_real(file), size);
 }
 
 static int vfs_sync(sqlite3_file *file, int flags)
 {
-    sqlite3_file *real = vfs_real(file);
-    return real->pMethods->xSync(real, flags);
+    return vfs_real(file)->pMethods->xSync(vfs_real(file), flags);
 }
 
 static int vfs_size(sqlite3_file *file, sqlite3_int64 *size)
 {
-    sqlite3_file *real = vfs_real(file);
-    return real->pMethods->xFileSize(real, size);
+    return vfs_real(file)->pMethods->xFileSize(vfs_real(file), size);
 }
 
 static int vfs_lock(sqlite3_file *file, int level)
 {
-    sqlite3_file *real = vfs_real(file);
-    return real->pMethods->xLock(real, level);
+    return vfs_real(file)->pMethods->xLock(vfs_real(file), level);
 }
 
 static int vfs_unlock(sqlite3_file *file, int level)
 {
-    sqlite3_file *real = vfs_real(file);
-    return real->pMethods->xUnlock(real, level);
+    return vfs_real(file)->pMethods->xUnlock(vfs_real(file), level);
 }
 
 static int vfs_is_reserved(sqlite3_file *file, int *result)
 {
-    sqlite3_file *real = vfs_real(file);
-    return real->pMethods->xCheckReservedLock(real, result);
+    return vfs_real(file)->pMethods->xCheckReservedLock(vfs_real(file), result);
 }
 
 static int vfs_control(sqlite3_file *file, int operation, void *arg)
 {
-    sqlite3_file *real = vfs_real(file);
-    return real->pMethods->xFileControl(real, operation, arg);
+    return vfs_real(file)->pMethods->xFileControl(vfs_real(file), operation, arg);
 }
 
 static int vfs_sector(sqlite3_file *file)
 {
-    sqlite3_file *real = vfs_real(file);
-    return real->pMethods->xSectorSize(real);
+    return vfs_real(file)->pMethods->xSectorSize(vfs_real(file));
 }
 
 static int vfs_device(sqlite3_file *file)
 {
-    sqlite3_file *real = vfs_real(file);
-    return real->pMethods->xDeviceCharacteristics(real);
+    return vfs_real(file)->pMethods->xDeviceCharacteristics(vfs_real(file));
 }
 
 static int vfs_shm_map(sqlite3_file *file, int region, int size, int extend, void volatile **at)
 {
-    sqlite3_file *real = vfs_real(file);
-    return real->pMethods->xShmMap(real, region, size, extend, at);
+    return vfs_real(file)->pMethods->xShmMap(vfs_real(file), region, size, extend, at);
 }
 
 static int vfs_shm_lock(sqlite3_file *file, int offset, int n, int flags)
 {
-    sqlite3_file *real = vfs_real(file);
-    return real->pMethods->xShmLock(real, offset, n, flags);
+    return vfs_real(file)->pMethods->xShmLock(vfs_real(file), offset, n, flags);
 }
 
 static void vfs_shm_barrier(sqlite3_file *file)
 {
-    sqlite3_file *real = vfs_real(file);
-    real->pMethods->xShmBarrier(real);
+    vfs_real(file)->pMethods->xShmBarrier(vfs_real(file));
 }
 
 static int vfs_shm_unmap(sqlite3_file *file, int delete)
 {
-    sqlite3_file *real = vfs_real(file);
-    return real->pMethods->xShmUnmap(real, delete);
+    return vfs_real(file)->pMethods->xShmUnmap(vfs_real(file), delete);
 }
 
 /* ---- Files ---- */
@@ -175,38 +161,32 @@ static int vfs_open(sqlite3_vfs *self, const char *name, sqlite3_file *file, int
 
 static int vfs_delete(sqlite3_vfs *self, const char *name, int sync)
 {
-    sqlite3_vfs *below = vfs_below(self);
-    return below->xDelete(below, name, sync);
+    return vfs_below(self)->xDelete(vfs_below(self), name, sync);
 }
 
 static int vfs_access(sqlite3_vfs *self, const char *name, int flags, int *result)
 {
-    sqlite3_vfs *below = vfs_below(self);
-    return below->xAccess(below, name, flags, result);
+    return vfs_below(self)->xAccess(vfs_below(self), name, flags, result);
 }
 
 static int vfs_full_path(sqlite3_vfs *self, const char *name, int size, char *path)
 {
-    sqlite3_vfs *below = vfs_below(self);
-    return below->xFullPathname(below, name, size, path);
+    return vfs_below(self)->xFullPathname(vfs_below(self), name, size, path);
 }
 
 static int vfs_random(sqlite3_vfs *self, int len, char *to)
 {
-    sqlite3_vfs *below = vfs_below(self);
-    return below->xRandomness(below, len, to);
+    return vfs_below(self)->xRandomness(vfs_below(self), len, to);
 }
 
 static int vfs_sleep(sqlite3_vfs *self, int us)
 {
-    sqlite3_vfs *below = vfs_below(self);
-    return below->xSleep(below, us);
+    return vfs_below(self)->xSleep(vfs_below(self), us);
 }
 
 static int vfs_time(sqlite3_vfs *self, double *days)
 {
-    sqlite3_vfs *below = vfs_below(self);
-    return below->xCurrentTime(below, days);
+    return vfs_below(self)->xCurrentTime(vfs_below(self), days);
 }
 
 static int vfs_last_error(sqlite3_vfs *self, int size, char *text)

@@ -9,6 +9,7 @@
 
 #include "base/alloc.h"
 #include "store/vfs.h"
+#include "term/wire.h"
 
 enum { WAL_HEAD_BYTES = 32, WAL_FRAME_BYTES = 24, WAL_PAGE_MAX_BYTES = 65536 };
 
@@ -27,29 +28,19 @@ struct wal_walk {
     uint8_t frame[WAL_FRAME_BYTES + WAL_PAGE_MAX_BYTES];
 };
 
-static uint32_t wal_read_be32(const uint8_t *p)
-{
-    return (uint32_t)p[0] << 24 | (uint32_t)p[1] << 16 | (uint32_t)p[2] << 8 | p[3];
-}
-
-static uint32_t wal_read_le32(const uint8_t *p)
-{
-    return (uint32_t)p[3] << 24 | (uint32_t)p[2] << 16 | (uint32_t)p[1] << 8 | p[0];
-}
-
 /* Extends a checksum over len bytes, a multiple of 8. */
 static struct wal_sum wal_add(struct wal_sum sum, bool big_endian, const uint8_t *p, size_t len)
 {
     for (const uint8_t *end = p + len; p < end; p += 8) {
-        sum.a += (big_endian ? wal_read_be32(p) : wal_read_le32(p)) + sum.b;
-        sum.b += (big_endian ? wal_read_be32(p + 4) : wal_read_le32(p + 4)) + sum.a;
+        sum.a += (big_endian ? wire_u32(p) : load_le32(p)) + sum.b;
+        sum.b += (big_endian ? wire_u32(p + 4) : load_le32(p + 4)) + sum.a;
     }
     return sum;
 }
 
 static struct wal_sum wal_read_sum(const uint8_t *p)
 {
-    return (struct wal_sum){wal_read_be32(p), wal_read_be32(p + 4)};
+    return (struct wal_sum){wire_u32(p), wire_u32(p + 4)};
 }
 
 static bool wal_same(struct wal_sum a, struct wal_sum b)
@@ -63,8 +54,8 @@ static bool wal_begin(struct wal_walk *w)
     const uint8_t *head = w->head;
     if (fread(w->head, sizeof w->head, 1, w->file) != 1)
         return false;
-    const uint32_t magic = wal_read_be32(head);
-    w->page_bytes = wal_read_be32(head + 8);
+    const uint32_t magic = wire_u32(head);
+    w->page_bytes = wire_u32(head + 8);
     w->big_endian = (magic & 1) != 0;
     memcpy(w->salts, head + 16, sizeof w->salts);
     w->sum = wal_read_sum(head + 24);
@@ -93,7 +84,7 @@ static enum wal_kind wal_next(struct wal_walk *w, bool *ours)
     *ours = first || second;
     if (!first || !second || !wal_same(sum, w->sum))
         return WAL_OTHER;
-    return wal_read_be32(w->frame + 4) != 0 ? WAL_COMMIT : WAL_PAGE;
+    return wire_u32(w->frame + 4) != 0 ? WAL_COMMIT : WAL_PAGE;
 }
 
 /* Finds the first invalid frame, and sets *ends if it ends a commit. Returns false if all frames are valid. */
@@ -104,17 +95,11 @@ static bool wal_find_damage(struct wal_walk *w, uint64_t *offset, bool *ends)
     for (*offset = WAL_HEAD_BYTES; kind != WAL_END; *offset += WAL_FRAME_BYTES + w->page_bytes) {
         kind = wal_next(w, &ours);
         if (kind == WAL_OTHER) {
-            *ends = ours && wal_read_be32(w->frame + 4) != 0;
+            *ends = ours && wire_u32(w->frame + 4) != 0;
             return true;
         }
     }
     return false;
-}
-
-static void wal_write_be32(uint8_t *to, uint32_t n)
-{
-    for (int i = 0; i < 4; i++)
-        to[i] = (uint8_t)(n >> (24 - 8 * i));
 }
 
 /* ---- The header ---- */
@@ -138,11 +123,11 @@ static void wal_make_head(struct wal_walk *w)
 {
     static const uint32_t words[] = {0x377f0682, 3007000, VFS_PAGE_BYTES, 0};
     for (size_t i = 0; i < 4; i++)
-        wal_write_be32(w->head + 4 * i, words[i]);
+        wire_put_u32(w->head + 4 * i, words[i]);
     memcpy(w->head + 16, w->frame + 8, sizeof w->salts);
     const struct wal_sum sum = wal_add((struct wal_sum){0, 0}, false, w->head, 24);
-    wal_write_be32(w->head + 24, sum.a);
-    wal_write_be32(w->head + 28, sum.b);
+    wire_put_u32(w->head + 24, sum.a);
+    wire_put_u32(w->head + 28, sum.b);
     w->page_bytes = VFS_PAGE_BYTES;
     w->big_endian = false;
     memcpy(w->salts, w->head + 16, sizeof w->salts);
@@ -223,8 +208,8 @@ bool wal_repair(FILE *file, FILE *to)
         memcpy(w->frame + 8, w->salts, sizeof w->salts);
         sum = wal_add(sum, w->big_endian, w->frame, 8);
         sum = wal_add(sum, w->big_endian, w->frame + WAL_FRAME_BYTES, w->page_bytes);
-        wal_write_be32(w->frame + 16, sum.a);
-        wal_write_be32(w->frame + 20, sum.b);
+        wire_put_u32(w->frame + 16, sum.a);
+        wire_put_u32(w->frame + 20, sum.b);
         ok = fwrite(w->frame, WAL_FRAME_BYTES + w->page_bytes, 1, to) == 1;
     }
     free(w);

@@ -2,7 +2,6 @@
 mesh_sources(
     collector.c
     exporter.c
-    libcurl.c
     otlp.c
     spans.c
     traceparent.c)
