@@ -13,6 +13,7 @@
 #include "node/node.h"
 #include "runtime/seat.h"
 #include "runtime/worker.h"
+#include "store/store.h"
 
 /* The clock starts at one hour, so that subtracting a timeout from the current time cannot underflow. */
 #define BEGIN_NS UINT64_C(3600000000000)
@@ -137,6 +138,16 @@ static struct world_member *world_member_at(const struct world *world, uint32_t 
     return m;
 }
 
+static void world_check_stores(const struct world *world)
+{
+    for (const struct world_member *m = world->members; m != NULL; m = m->next) {
+        struct store *store = store_of(&m->runtime->store);
+        const char *violated = store != NULL ? store_check(store) : NULL;
+        if (violated != NULL)
+            world_fail(world, "mesh_test: invariant violated", violated);
+    }
+}
+
 static void world_count_step(struct world *world)
 {
     world->stepped_ns = world->simulation.now_ns;
@@ -169,6 +180,7 @@ static enum worker_did world_next_turn(struct world *world)
         if (turn == TURN_IDLE)
             continue;
         world_count_step(world);
+        world_check_stores(world);
         if (turn == TURN_USER)
             world->user_code_ns = world->simulation.now_ns;
         return turn;

@@ -78,6 +78,8 @@ struct store_engine {
 
     /* Optional: implements store_copy. */
     int (*copy)(void *context, const char *to, mesh_reason *why);
+    /* Optional: implements store_check. With `idle`, no commit runs during the call, so its state may be read too. */
+    const char *(*check)(void *context, bool idle);
 };
 
 extern const struct store_engine file_engine, postgres_engine;

@@ -38,6 +38,7 @@
  * still readable from the page cache; without the sync, replies and journal trimming would depend on them. */
 #include "store/file.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -300,6 +301,7 @@ static int file_open(const char *where, void **context, mesh_reason *why)
         file_free(f);
         return error;
     }
+    assert(f->active->last == 0 || f->active->last + 1 == f->next);
     journal_reset_wal(&f->journal);
     states_checkpoint(&f->states);
     file_record_paths(f);
@@ -326,4 +328,5 @@ const struct store_engine file_engine = {.open = file_open,
                                          .find = file_find,
                                          .list_due = file_list_due,
                                          .list_ids = file_list_ids,
-                                         .copy = file_copy};
+                                         .copy = file_copy,
+                                         .check = file_check};

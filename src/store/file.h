@@ -15,7 +15,7 @@
 enum { FILE_PATHS = 4 }; /* the table, the journal, and the -wal file of each */
 
 struct file {
-    struct journal journal; /* commit thread only, like the next four fields */
+    struct journal journal; /* store thread only, like the next four fields */
     uint64_t next;          /* number of the next commit */
     struct version_cache version_cache;
     uint64_t *hashes; /* process hash of each save in the current commit */
@@ -25,7 +25,7 @@ struct file {
     struct threads threads;        /* runs the merges */
     struct stat paths[FILE_PATHS]; /* identity of the open files; immutable */
     bool has_path[FILE_PATHS];
-    uint64_t verified_ns; /* time of the last file_verify_paths; commit thread only */
+    uint64_t verified_ns; /* time of the last file_verify_paths; store thread only */
 
     pthread_mutex_t lock;   /* guards the fields below; a leaf lock */
     pthread_cond_t changed; /* signaled when a merge ends or `closing` is set */
@@ -57,25 +57,22 @@ extern size_t file_merge_bytes;
 int file_commit(void *context, struct store_save *batch, bool retry, mesh_reason *why);
 int file_load(void *context, const struct store_id *of, struct store_version *version, store_row_fn row,
               void *row_context, mesh_reason *why);
-
 int file_find(void *context, const struct store_id *of, enum store_part part, mesh_bytes name, store_row_fn row,
               void *row_context, mesh_reason *why);
-
 int file_list_due(void *context, const struct store_due_query *query, store_due_fn due, void *due_context,
                   mesh_reason *why);
 int file_list_ids(void *context, const struct store_ids_query *query, store_id_fn id, void *id_context,
                   mesh_reason *why);
 int file_copy(void *context, const char *to, mesh_reason *why);
+const char *file_check(void *context, bool idle);
 
-/* Returns MESH_ESYSTEM if a file of the store was deleted or replaced. The commit thread checks at most once per
+/* Returns MESH_ESYSTEM if a file of the store was deleted or replaced. The store thread checks at most once per
  * file_verify_ms (0 in tests), which is safe for a moved file because it still receives the writes. */
 extern uint32_t file_verify_ms;
 int file_verify_paths(struct file *f, mesh_reason *why);
 
 /* Returns an empty set of changes with one reference. */
 struct recent *file_new_recent(const struct file *f);
-
-struct recent *file_unref(struct recent *r);
 
 /* Starts the merge thread if enough commits have accumulated. */
 void file_begin_merge(struct file *f);

@@ -1,5 +1,6 @@
 /* Write path of the file store. The store thread checks the versions of a batch, appends it to the journal and indexes
  * it in memory. The merge thread moves accumulated commits into the table. */
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -28,8 +29,10 @@ struct recent *file_new_recent(const struct file *f)
     return r;
 }
 
-struct recent *file_unref(struct recent *r)
+/* Drops a reference to r (may be NULL) under the lock. Returns r if the caller must free it, after unlocking. */
+static struct recent *file_unref(struct recent *r)
 {
+    assert(r == NULL || r->refs > 0);
     return r != NULL && --r->refs == 0 ? r : NULL;
 }
 
@@ -82,6 +85,7 @@ static void file_merge(void *arg)
             f->active = file_new_recent(f);
         }
         struct recent *merging = f->merging, *old = NULL;
+        assert(f->busy && f->merged == f->states.merged);
         pthread_mutex_unlock(&f->lock);
 
         mesh_reason why = {""};
@@ -217,6 +221,7 @@ static int file_encode(struct file *f, const struct store_save *batch, uint8_t *
             end = record_write(end, save);
             f->hashes[taken++] = f->hashes[n];
         }
+    assert(end == *commit + size);
     *len = size;
     record_seal(*commit, size, f->next);
     return MESH_OK;
@@ -250,10 +255,52 @@ int file_commit(void *context, struct store_save *batch, bool retry, mesh_reason
         if (file_is_written(save))
             version_cache_put(&f->version_cache, f->hashes[taken++], save->version);
     pthread_mutex_lock(&f->lock);
+    assert(f->active->last == 0 || f->active->last + 1 == f->next);
     recent_prefetch(f->active, f->hashes, taken);
     recent_add(f->active, commit, len, f->next, f->hashes);
     pthread_mutex_unlock(&f->lock);
     f->next++;
     file_begin_merge(f);
     return MESH_OK;
+}
+
+/* ---- Invariants ---- */
+
+/* Checks the fields of the store thread, which is idle. `newest` is the number of the last commit. */
+static const char *file_check_journal(const struct file *f, uint64_t newest)
+{
+    if (f->next != newest + 1)
+        return "journal: the next commit number follows the newest";
+    if (newest != f->merged && (f->journal.first == 0 || f->journal.first > f->merged + 1))
+        return "journal: unmerged commits are not trimmed";
+    const struct recent_process *p = f->active->lists.processes;
+    struct store_version cached;
+    for (int i = 0; p != NULL && i < STORE_CHECK_MAX; p = p->older, i++)
+        if (version_cache_find(&f->version_cache, p->hashed.hash, &cached) && !store_version_same(cached, p->version))
+            return "version cache: it agrees with the recent changes";
+    return NULL;
+}
+
+static const char *file_check_locked(const struct file *f, bool idle)
+{
+    if (f->merging != NULL ? !f->busy : f->why.text[0] != '\0')
+        return "merge: an unfinished merge has a thread, and a failed one is unfinished";
+    if (!f->busy && f->merged != f->states.merged)
+        return "merge: `merged` is the table's last commit";
+    const uint64_t before_active = f->merging != NULL ? f->merging->last : f->merged;
+    const char *violated = f->merging != NULL ? recent_check(f->merging, f->merged) : NULL;
+    if (violated == NULL)
+        violated = recent_check(f->active, before_active);
+    if (violated == NULL && idle)
+        violated = file_check_journal(f, f->active->last != 0 ? f->active->last : before_active);
+    return violated;
+}
+
+const char *file_check(void *context, bool idle)
+{
+    struct file *f = context;
+    pthread_mutex_lock(&f->lock);
+    const char *violated = file_check_locked(f, idle);
+    pthread_mutex_unlock(&f->lock);
+    return violated != NULL ? violated : states_check(&f->states);
 }

@@ -246,6 +246,18 @@ static uint64_t postgres_identity(const void *context)
     return ((const struct postgres *)context)->id;
 }
 
+static const char *postgres_check(void *context, bool idle)
+{
+    struct postgres *p = context;
+    for (const struct postgres_writer *w = p->writers; idle && w < p->writers + POSTGRES_WRITERS; w++) {
+        if (w->session != 0 && w->conn == NULL)
+            return "PostgreSQL: a session ends with its connection";
+        if (w->in_doubt && (w->session != 0 || w->done))
+            return "PostgreSQL: a batch in doubt has no outcome, and its session is closed";
+    }
+    return postgres_check_loads(p);
+}
+
 const struct store_engine postgres_engine = {.scheme = "postgres",
                                              .shared = true,
                                              .open = postgres_open,
@@ -256,4 +268,5 @@ const struct store_engine postgres_engine = {.scheme = "postgres",
                                              .commit = postgres_commit,
                                              .load = postgres_load,
                                              .list_due = postgres_list_due,
-                                             .list_ids = postgres_list_ids};
+                                             .list_ids = postgres_list_ids,
+                                             .check = postgres_check};

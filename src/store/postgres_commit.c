@@ -7,6 +7,7 @@
  *
  * A batch is limited by server CPU, and a connection uses one core there. So a large commit is split over several
  * writers, which is safe because each save is accepted or rejected on its own. */
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -284,6 +285,7 @@ static int postgres_send(const struct postgres *p, struct postgres_writer *w, co
     int error = w->session == 0 ? postgres_resume(p, w, batch, retry, why) : MESH_OK;
     if (error || w->done)
         return error;
+    assert(w->conn != NULL && !w->in_doubt); /* a new batch number must not follow an unknown outcome */
     params_init(&params);
     params_number(&params, w->number);
     params_number(&params, w->session);

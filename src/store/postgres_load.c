@@ -1,5 +1,6 @@
 /* Read path of the PostgreSQL store: loads and listings. Each query runs on the caller's thread, with a connection from
  * a small pool. */
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -24,6 +25,7 @@ static int postgres_get_reader(struct postgres *p, PGconn **conn, mesh_reason *w
 static void postgres_put_reader(struct postgres *p, PGconn *conn)
 {
     pthread_mutex_lock(&p->lock);
+    assert(p->used_count > 0 && p->free_count < POSTGRES_READERS);
     p->used_count--;
     if (conn != NULL)
         p->readers[p->free_count++] = conn;
@@ -200,6 +202,20 @@ int postgres_load(void *context, const struct store_id *of, struct store_version
     }
     postgres_release(context, load.shared);
     return error;
+}
+
+const char *postgres_check_loads(struct postgres *p)
+{
+    pthread_mutex_lock(&p->lock);
+    struct postgres_load_request **link = &p->loads;
+    while (*link != NULL && (*link)->shared == NULL)
+        link = &(*link)->next;
+    const bool queue_ok = *link == NULL && link == p->loads_tail && p->queries <= POSTGRES_QUERIES_MAX;
+    const bool pool_ok = p->free_count <= POSTGRES_READERS && p->used_count <= POSTGRES_READERS - p->free_count;
+    pthread_mutex_unlock(&p->lock);
+    if (!queue_ok)
+        return "PostgreSQL: the queue holds the unsent loads, and queries stay within their limit";
+    return pool_ok ? NULL : "PostgreSQL: idle and used connections fit the pool";
 }
 
 /* ---- Due work ---- */

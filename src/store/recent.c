@@ -2,6 +2,7 @@
  * arena that is freed as a whole. */
 #include "store/recent.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -283,10 +284,50 @@ struct recent_process **recent_sort(const struct recent *r)
     size_t count = 0;
     for (struct recent_process *p = r->lists.processes; p != NULL; p = p->older)
         ranks[count++] = recent_rank_of(r, p);
+    assert(count == r->processes.count);
     qsort(ranks, count, sizeof *ranks, recent_compare);
     struct recent_process **sorted = malloc((count + 1) * sizeof *sorted);
     for (size_t i = 0; sorted != NULL && i < count; i++)
         sorted[i] = ranks[i].process;
     free(ranks);
     return sorted;
+}
+
+/* ---- Invariants ---- */
+
+static const char *recent_check_index(const struct recent *r)
+{
+    size_t processes = 0, due_rows = 0, due_entries = 0;
+    for (const struct recent_process *p = r->lists.processes; p != NULL; p = p->older, processes++) {
+        if (recent_find(r, &p->of) != p)
+            return "recent changes: every process is in the hash table";
+        for (const struct recent_row *row = p->rows; row != NULL; row = row->next) {
+            if (recent_row_of(r, p, row->row.part, row->row.name) != row)
+                return "recent changes: every row is found by its part and name";
+            due_rows += row != &p->state_row && row->row.due_ms != 0;
+        }
+    }
+    for (const struct recent_due *due = r->lists.dues; due != NULL; due = due->next)
+        due_entries += due->due_ms == due->row->row.due_ms;
+    if (due_entries < due_rows)
+        return "recent changes: every due row is in the due list";
+    return processes != r->processes.count ? "recent changes: the hash table counts the processes" : NULL;
+}
+
+const char *recent_check(const struct recent *r, uint64_t after)
+{
+    const uint64_t commits = r->last != 0 ? r->last - after : 0;
+    size_t bytes = 0, count = 0;
+    for (const struct recent_commit *c = r->lists.commits; c != NULL && count <= STORE_CHECK_MAX; c = c->next) {
+        if (c->number != r->last - count++)
+            return "recent changes: commit numbers are consecutive";
+        bytes += c->len;
+    }
+    if (count > STORE_CHECK_MAX)
+        return NULL;
+    if (count != commits)
+        return "recent changes: they hold exactly the unmerged commits";
+    if (bytes != r->bytes)
+        return "recent changes: `bytes` is the size of the commits";
+    return r->processes.count + r->named.count <= STORE_CHECK_MAX ? recent_check_index(r) : NULL;
 }

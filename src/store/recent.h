@@ -91,4 +91,7 @@ const struct recent_row *recent_row_of(const struct recent *r, const struct rece
 int recent_compare_ids(const struct store_id *a, const struct store_id *b);
 int recent_compare_rows(const struct store_row *a, const struct store_row *b);
 
+/* Part of store_check. r must hold exactly the commits after number `after`. */
+const char *recent_check(const struct recent *r, uint64_t after);
+
 #endif

@@ -86,6 +86,9 @@ void states_checkpoint(struct states *s);
 /* Merges all changes in r in one transaction. After MESH_ESYSTEM, retry. */
 int states_merge(struct states *s, const struct recent *r, mesh_reason *why);
 
+/* Part of store_check. Thread-safe. */
+const char *states_check(struct states *s);
+
 /* ---- Internal to states*.c and rescue.c ---- */
 
 #define STATES_OF "capability=?1 AND module=?2 AND id=?3"

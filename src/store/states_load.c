@@ -132,6 +132,7 @@ void states_put_reader(struct states *s, struct states_reader *reader)
     reader->next = s->readers;
     s->readers = reader;
     pthread_cond_signal(&s->freed);
+    assert(!was_stale || s->stale_readers > 0);
     if (was_stale && --s->stale_readers == 0)
         pthread_cond_signal(&s->renewed);
     pthread_mutex_unlock(&s->lock);
@@ -156,6 +157,18 @@ bool states_renew_readers(struct states *s)
     const bool renewed = s->stale_readers == 0;
     pthread_mutex_unlock(&s->lock);
     return renewed;
+}
+
+const char *states_check(struct states *s)
+{
+    pthread_mutex_lock(&s->lock);
+    unsigned count = s->stale_readers;
+    const struct states_reader *reader = s->readers;
+    for (; reader != NULL && reader->merges == s->merges && count < STATES_READERS; reader = reader->next)
+        count++;
+    pthread_mutex_unlock(&s->lock);
+    return reader != NULL || count > STATES_READERS ? "table: idle readers are current, and not counted as stale"
+                                                    : NULL;
 }
 
 int states_version(struct states *s, const struct store_id *of, struct store_version *version, mesh_reason *why)

@@ -182,4 +182,10 @@ const char *store_name(const struct store *store);
 /* Whether other nodes may write to the store. If so, a reply to a read must wait for a version check. */
 bool store_is_shared(const struct store *store);
 
+/* For tests: verifies the bookkeeping of the store and its engine, and returns the first violated invariant or NULL.
+ * Thread-safe. It does no I/O, and skips recounts of more than STORE_CHECK_MAX items, so it can run after every step.
+ */
+enum { STORE_CHECK_MAX = 1024 };
+const char *store_check(struct store *store);
+
 #endif

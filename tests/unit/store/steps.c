@@ -1,6 +1,7 @@
 #include "unit/store/steps.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "unit/check.h"
@@ -22,11 +23,21 @@ static void step_done(struct store_save *save, int outcome)
     sem_post(&step->done);
 }
 
+void step_check(struct store *store)
+{
+    const char *violated = store_check(store);
+    if (violated == NULL)
+        return;
+    fprintf(stderr, "invariant violated: %s\n", violated);
+    abort(); /* cmocka's failures work in the main thread only */
+}
+
 void step_begin_save(struct store *store, struct step *step)
 {
     step->save.done = step_done;
     sem_init(&step->done, 0, 0);
     store_put(store, &step->save);
+    step_check(store);
 }
 
 void step_begin(struct store *store, struct step *step, const char *id, uint64_t follows, const char *value)
@@ -55,7 +66,9 @@ int step_do(struct store *store, const char *id, uint64_t follows, const char *v
 {
     struct step step;
     step_begin(store, &step, id, follows, value);
-    return step_end(&step);
+    const int outcome = step_end(&step);
+    step_check(store);
+    return outcome;
 }
 
 void step_save(struct store *store, const struct store_save *save, int outcome)
@@ -63,6 +76,7 @@ void step_save(struct store *store, const struct store_save *save, int outcome)
     struct step step = {.save = *save};
     step_begin_save(store, &step);
     assert_int_equal(step_end(&step), outcome);
+    step_check(store);
 }
 
 struct step_found {
@@ -86,6 +100,7 @@ void step_assert(struct store *store, const char *id, uint64_t count, const char
     struct store_version version;
     struct step_found found = {.rows = 0};
     assert_int_equal(store_load(store, &of, &version, step_keep, &found), MESH_OK);
+    step_check(store);
     assert_int_equal(version.count, count);
     assert_int_equal(version.life, count != 0);
     assert_int_equal(found.rows, count != 0);

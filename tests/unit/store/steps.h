@@ -39,4 +39,7 @@ void step_begin_save(struct store *store, struct step *step);
 /* Any save, which must have this outcome. */
 void step_save(struct store *store, const struct store_save *save, int outcome);
 
+/* Aborts if an invariant of the store is violated. The functions above call it after each operation. */
+void step_check(struct store *store);
+
 #endif
