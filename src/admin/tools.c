@@ -7,6 +7,7 @@
 
 #include "admin/tools_feed.h"
 #include "base/alloc.h"
+#include "base/bytes.h"
 #include "node/services/exports.h"
 #include "otp/service.h"
 
@@ -127,8 +128,8 @@ bool tool_exists(const struct tool_question *q, mesh_bytes module, mesh_bytes fu
 {
     for (size_t i = 0; i < q->tools->count; i++) {
         const struct tool *t = q->tools->entries[i].tool;
-        if (service_same(module, mesh_str(t->module)) &&
-            (function.len == 0 || (t->arity == arity && service_same(function, mesh_str(t->function)))))
+        if (bytes_equal(module, mesh_str(t->module)) &&
+            (function.len == 0 || (t->arity == arity && bytes_equal(function, mesh_str(t->function)))))
             return true;
     }
     return exports_has(q->node->exports, module, function, arity);

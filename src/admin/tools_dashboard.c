@@ -10,6 +10,7 @@
 
 #include "admin/tool.h"
 #include "base/alloc.h"
+#include "base/bytes.h"
 #include "inspect/busiest.h"
 #include "inspect/census.h"
 #include "otp/service.h"
@@ -285,7 +286,7 @@ static enum spawn_outcome dashboard_processes(const struct tool_question *q, mes
         c.by = DASHBOARD_MESSAGES;
     else if (mesh_match(by, ":reductions_diff") == MESH_OK || mesh_match(by, ":reductions") == MESH_OK)
         c.by = DASHBOARD_WORK;
-    c.ascending = service_same(direction, mesh_str("asc"));
+    c.ascending = bytes_equal(direction, mesh_str("asc"));
     (void)busiest_list(&q->node->runtime, &c.busy); /* without it all are shown as idle */
     c.rows = must_calloc(2 * (size_t)c.limit, sizeof *c.rows);
     dashboard_choose(&c);

@@ -7,6 +7,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/bytes.h"
 #include "base/clock.h"
 #include "inspect/census.h"
 #include "otp/system.h"
@@ -112,7 +113,7 @@ static uint64_t tools_find_name(const struct tool_question *q, mesh_bytes name)
 {
     struct look look;
     for (size_t i = 0; i < TOOLS_SERVICES; i++)
-        if (service_same(name, mesh_str(tools_services[i].name)))
+        if (bytes_equal(name, mesh_str(tools_services[i].name)))
             return tools_services[i].number;
     const uint64_t number = registered_find(&q->node->runtime, name);
     return number != 0 && route_look(&q->node->runtime, number, &look, NULL) && tool_may_see(q, &look) ? number : 0;

@@ -13,6 +13,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/bytes.h"
 #include "base/clock.h"
 #include "containers/slab.h"
 #include "otp/service.h"
@@ -79,7 +80,7 @@ static bool tool_find_pair(mesh_term pairs, mesh_bytes key, mesh_term *value)
         mesh_term pair;
         mesh_bytes name;
         if (mesh_read_term(&r, &pair) == MESH_OK && mesh_match(pair, "{~a, ~t}", &name, value) == MESH_OK &&
-            service_same(name, key))
+            bytes_equal(name, key))
             return true;
     }
     return false;

@@ -11,6 +11,7 @@
 
 #include "admin/living.h"
 #include "admin/tool.h"
+#include "base/bytes.h"
 #include "inspect/census.h"
 #include "node/services/rights.h"
 #include "otp/system.h"
@@ -255,7 +256,7 @@ bool tool_add_process_info(const struct tool_question *q, struct tool_subject *s
 /* Whether it is a pid of this node, dead or alive; else OTP has badarg. */
 static bool tool_is_own(const struct tool_question *q, mesh_term term)
 {
-    return service_type(term) == MESH_TYPE_PID && service_same(service_node(term), mesh_str(q->node->runtime.name));
+    return service_type(term) == MESH_TYPE_PID && bytes_equal(service_node(term), mesh_str(q->node->runtime.name));
 }
 
 /* The services live as long as the node. */

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/bytes.h"
 #include "base/descriptors.h"
 #include "base/threads.h"
 #include "distribution/epmd_query_io.h"
@@ -140,11 +141,6 @@ static int api_epmd_fail(mesh_reason *reason, int error, const char *why)
     return error;
 }
 
-static int api_epmd_compare_names(const void *a, const void *b)
-{
-    return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
-
 /* Returns whether alive can precede the @ of a node name; epmd itself accepts almost any bytes. */
 static bool api_epmd_is_valid_name(mesh_bytes alive)
 {
@@ -170,7 +166,7 @@ static int api_epmd_collect_names(mesh_bytes text, mesh_names **names)
     while (count < capacity && epmd_next_name(&text, &name, &port, NULL))
         if (api_epmd_is_valid_name(name))
             list[count++] = must_copy(name.data, name.len);
-    qsort(list, count, sizeof *list, api_epmd_compare_names);
+    qsort(list, count, sizeof *list, bytes_compare_texts);
     int rc = name_list_create((const char *const *)list, count, names);
     while (count > 0)
         free(list[--count]);

@@ -13,6 +13,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/bytes.h"
+
 enum { FILE_MAX_BYTES = 8192, AFFINITY_MAX_CPUS = 1 << 16 };
 
 /* Parses a decimal number at *at and advances. Returns false unless it has 1 to 18 digits. */
@@ -82,21 +84,16 @@ static mesh_bytes cpus_split(mesh_bytes *text, char mark)
     return head;
 }
 
-static bool cpus_equals(mesh_bytes a, const char *b)
-{
-    return a.len == strlen(b) && memcmp(a.data, b, a.len) == 0;
-}
-
 mesh_bytes cpus_group_path(mesh_bytes text, bool v2)
 {
     while (text.len > 0) {
         mesh_bytes path = cpus_split(&text, '\n'); /* NUMBER:CONTROLLERS:PATH; PATH may contain colons */
         mesh_bytes number = cpus_split(&path, ':');
         mesh_bytes controllers = cpus_split(&path, ':');
-        if (v2 && cpus_equals(number, "0") && controllers.len == 0)
+        if (v2 && bytes_equal_text(number, "0") && controllers.len == 0)
             return path;
         while (!v2 && controllers.len > 0)
-            if (cpus_equals(cpus_split(&controllers, ','), "cpu"))
+            if (bytes_equal_text(cpus_split(&controllers, ','), "cpu"))
                 return path;
     }
     return (mesh_bytes){.data = NULL, .len = 0};

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/bytes.h"
 #include "cluster/state.h"
 
 enum { SPARE_MAX = 256 };
@@ -41,16 +42,6 @@ static struct action_queued *action_add(struct cluster *c, struct block *block)
         c->last->next = a;
     c->last = a;
     return a;
-}
-
-/* Copies bytes to *at, and advances it. */
-static mesh_bytes action_store(uint8_t **at, mesh_bytes bytes)
-{
-    mesh_bytes copy = {*at, bytes.len};
-    if (bytes.len > 0)
-        memcpy(*at, bytes.data, bytes.len);
-    *at += bytes.len;
-    return copy;
 }
 
 struct block *action_message(struct writer *w)
@@ -108,7 +99,7 @@ void action_shard(struct cluster *c, enum cluster_action_kind kind, const struct
     uint8_t *at = block->bytes;
     struct action_queued *a = action_add(c, block);
     a->is = (struct cluster_action){
-        .kind = kind, .capability = action_store(&at, capability_name(cap)), .shard = shard, .epoch = epoch};
+        .kind = kind, .capability = bytes_pack(&at, capability_name(cap)), .shard = shard, .epoch = epoch};
 }
 
 void action_snapshot(struct cluster *c, enum cluster_action_kind kind, uint16_t peer, const struct cluster_key *key,
@@ -119,10 +110,10 @@ void action_snapshot(struct cluster *c, enum cluster_action_kind kind, uint16_t 
     struct action_queued *a = action_add(c, block);
     a->is = (struct cluster_action){.kind = kind, .peer = peer, .shard = key->shard, .state = *state};
     a->is.key.shard = key->shard;
-    a->is.capability = a->is.key.capability = action_store(&at, key->capability);
-    a->is.key.module = action_store(&at, key->module);
-    a->is.key.id = action_store(&at, key->id);
-    a->is.state.snapshot = action_store(&at, state->snapshot);
+    a->is.capability = a->is.key.capability = bytes_pack(&at, key->capability);
+    a->is.key.module = bytes_pack(&at, key->module);
+    a->is.key.id = bytes_pack(&at, key->id);
+    a->is.state.snapshot = bytes_pack(&at, state->snapshot);
 }
 
 void action_note(struct cluster *c, enum cluster_note note, uint16_t peer, const struct cluster_cap *cap,
@@ -134,8 +125,8 @@ void action_note(struct cluster *c, enum cluster_note note, uint16_t peer, const
     struct action_queued *a = action_add(c, block);
     a->is = (struct cluster_action){.kind = CLUSTER_LOG, .peer = peer, .note = note, .number = number};
     if (cap != NULL)
-        a->is.capability = action_store(&at, capability_name(cap));
-    a->is.text = action_store(&at, mesh_str(text));
+        a->is.capability = bytes_pack(&at, capability_name(cap));
+    a->is.text = bytes_pack(&at, mesh_str(text));
 }
 
 void action_plain(struct cluster *c, enum cluster_action_kind kind, uint16_t peer)

@@ -14,6 +14,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/siphash.h"
 #include "base/utf8.h"
 #include "cluster/state.h"
@@ -34,12 +35,6 @@ enum {
 
 static const struct siphash_key member_no_key = {0, 0};
 
-int compare_names(mesh_bytes a, mesh_bytes b)
-{
-    int order = memcmp(a.data, b.data, a.len < b.len ? a.len : b.len);
-    return order != 0 ? order : (a.len > b.len) - (a.len < b.len);
-}
-
 static uint64_t members_identity_of(uint64_t name_hash, uint32_t creation)
 {
     const uint64_t both[2] = {name_hash, creation};
@@ -53,7 +48,7 @@ static uint16_t *members_index_cell(const struct cluster *c, mesh_bytes name, ui
 {
     for (uint32_t i = (uint32_t)hash % INDEX_SIZE;; i = (i + 1) % INDEX_SIZE) {
         uint16_t slot = c->index[i];
-        if (slot == NOBODY || (c->members[slot].name_hash == hash && compare_names(member_name(c, slot), name) == 0))
+        if (slot == NOBODY || (c->members[slot].name_hash == hash && bytes_compare(member_name(c, slot), name) == 0))
             return &c->index[i];
     }
 }

@@ -8,7 +8,7 @@
 
 #include <mesh/error.h>
 
-#include "term/wire.h"
+#include "base/load.h"
 
 enum message_field_kind { KIND_NUMBER, KIND_BYTES, KIND_LIST };
 
@@ -264,6 +264,6 @@ void writer_list(struct writer *w, enum cluster_field f, uint32_t count)
 
 mesh_bytes writer_end(struct writer *w)
 {
-    wire_put_u32(w->buf.data + w->map_at + 1, w->pairs); /* after the map's tag */
+    store_be32(w->buf.data + w->map_at + 1, w->pairs); /* after the map's tag */
     return mesh_buf_bytes(&w->buf);
 }

@@ -1,6 +1,7 @@
 /* Read-only queries of the cluster state machine, for routing and inspection. See cluster.h. */
 #include <stdlib.h>
 
+#include "base/bytes.h"
 #include "cluster/busy.h"
 #include "cluster/state.h"
 
@@ -78,7 +79,7 @@ bool cluster_get_view(struct cluster *c, mesh_bytes capability, struct cluster_v
 
 static int cluster_query_compare(const void *a, const void *b)
 {
-    return compare_names(*(const mesh_bytes *)a, *(const mesh_bytes *)b);
+    return bytes_compare(*(const mesh_bytes *)a, *(const mesh_bytes *)b);
 }
 
 uint32_t cluster_nodes(struct cluster *c, mesh_bytes capability, mesh_bytes *names)

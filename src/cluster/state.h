@@ -321,8 +321,6 @@ static inline void wake_by(struct cluster *c, uint64_t ms)
         c->wake_ms = ms;
 }
 
-int compare_names(mesh_bytes a, mesh_bytes b);
-
 /* actions.c: each function enqueues an action, with a copy of its arguments */
 void action_send(struct cluster *c, uint16_t peer, struct writer *w); /* ends and frees the writer */
 struct block *action_message(struct writer *w);                       /* ends and frees it; returns a reference */

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/siphash.h"
 #include "base/utf8.h"
 #include "cluster/state.h"
@@ -338,16 +339,11 @@ static void tables_put_entries(struct cluster *c, struct writer *w)
         writer_must(mesh_put_empty(&w->buf));
 }
 
-static bool tables_text_equals(mesh_bytes text, const char *word)
-{
-    return text.len == strlen(word) && memcmp(text.data, word, text.len) == 0;
-}
-
 /* An unknown strategy counts as custom. */
 static enum mesh_strategy tables_strategy_named(mesh_bytes name)
 {
     for (int which = MESH_CAPPED; which < MESH_CUSTOM; which++)
-        if (tables_text_equals(name, strategy_of((enum mesh_strategy)which)->name))
+        if (bytes_equal_text(name, strategy_of((enum mesh_strategy)which)->name))
             return (enum mesh_strategy)which;
     return MESH_CUSTOM;
 }
@@ -370,7 +366,7 @@ static int tables_read_entry(struct cluster *c, struct items *it, uint32_t arity
         return MESH_ELIMIT;
     cap->entries++;
     *entry = (struct cluster_entry){
-        cap,   shards,  (uint8_t)tables_strategy_named(strategy), (uint8_t)weight, !tables_text_equals(state, "active"),
+        cap,   shards,  (uint8_t)tables_strategy_named(strategy), (uint8_t)weight, !bytes_equal_text(state, "active"),
         store, since_ms};
     return MESH_OK;
 }
@@ -500,7 +496,7 @@ static enum tables_outcome tables_resolve_hold(struct cluster *c, struct cluster
         if (rule_off(c, RULE_CONFLICT))
             return OUTCOME_NONE;
         uint16_t owner = views_owner(c, cap, shard);
-        bool mine = owner == SELF || (owner != slot && compare_names(member_name(c, SELF), member_name(c, slot)) < 0);
+        bool mine = owner == SELF || (owner != slot && bytes_compare(member_name(c, SELF), member_name(c, slot)) < 0);
         if (mine) {
             record->flags |= SHARD_CONTESTED;
             heal_await(c, cap, shard, slot);
@@ -562,7 +558,7 @@ int tables_receive_keep(struct cluster *c, uint16_t slot, const struct cluster_m
     if (cap == NULL || cap->record_count == 0 || cap->record_count != message_number(m, F_SHARDS))
         return MESH_OK;
     int error = shards_read(message_bytes(m, F_SET), cap->record_count, &set);
-    bool lower = compare_names(member_name(c, slot), member_name(c, SELF)) < 0;
+    bool lower = bytes_compare(member_name(c, slot), member_name(c, SELF)) < 0;
     if (!error)
         handoff_copy(c, cap, &set, slot);
     for (uint32_t i = 0; !error && i < set.count; i++) {

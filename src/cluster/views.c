@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/siphash.h"
 #include "cluster/state.h"
 #include "placement/strategy.h"
@@ -96,7 +97,7 @@ static uint32_t views_add_to_group(const struct cluster *c, struct views_group *
         if (p->shards != e->shards || p->strategy != e->strategy)
             continue;
         p->nodes++;
-        if (compare_names(member_name(c, slot), member_name(c, p->lowest)) < 0)
+        if (bytes_compare(member_name(c, slot), member_name(c, p->lowest)) < 0)
             p->lowest = slot;
         return count;
     }
@@ -112,7 +113,7 @@ static const struct views_group *views_largest(const struct cluster *c, const st
     for (uint32_t i = 1; i < count; i++) {
         const struct views_group *p = &groups[i];
         if (p->nodes > best->nodes ||
-            (p->nodes == best->nodes && compare_names(member_name(c, p->lowest), member_name(c, best->lowest)) < 0))
+            (p->nodes == best->nodes && bytes_compare(member_name(c, p->lowest), member_name(c, best->lowest)) < 0))
             best = p;
     }
     return best;
@@ -162,7 +163,7 @@ static uint16_t views_store_owner(const struct cluster *c, const struct cluster_
     for (uint16_t slot = 0; slot < c->member_count; slot++) {
         const struct cluster_entry *e = views_visible(c, cap, slot);
         if (e != NULL && e->store != 0 && e->store == cap->store &&
-            (lowest == NOBODY || compare_names(member_name(c, slot), member_name(c, lowest)) < 0))
+            (lowest == NOBODY || bytes_compare(member_name(c, slot), member_name(c, lowest)) < 0))
             lowest = slot;
     }
     return lowest;
@@ -251,7 +252,7 @@ static bool views_choose_placement(struct cluster *c, struct cluster_cap *cap)
         if (e == NULL || views_fits(cap, &c->members[slot], e))
             continue;
         disagree = true;
-        if (outlier == NOBODY || compare_names(member_name(c, slot), member_name(c, outlier)) < 0)
+        if (outlier == NOBODY || bytes_compare(member_name(c, slot), member_name(c, outlier)) < 0)
             outlier = slot;
     }
     if (!disagree && views_is_closed(cap) && best->nodes > 1) { /* it cannot even be called from here */
@@ -349,7 +350,7 @@ struct views_named {
 
 static int views_compare_named(const void *a, const void *b)
 {
-    return compare_names(((const struct views_named *)a)->name, ((const struct views_named *)b)->name);
+    return bytes_compare(((const struct views_named *)a)->name, ((const struct views_named *)b)->name);
 }
 
 /* Sorts cap->nodes by name, as the ring numbers them, and writes names and weights in that order. */

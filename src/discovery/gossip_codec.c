@@ -72,7 +72,7 @@ static size_t gossip_codec_encode_plain(const char *name, uint8_t out[GOSSIP_PLA
     p += PREFIX_BYTES;
     *p++ = TAG_VERSION;
     *p++ = TAG_MAP;
-    wire_put_u32(p, 1);
+    store_be32(p, 1);
     p = gossip_codec_put_atom(p + 4, gossip_codec_key, KEY_BYTES);
     p = gossip_codec_put_atom(p, name, strlen(name));
     return (size_t)(p - out);

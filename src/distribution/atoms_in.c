@@ -30,7 +30,7 @@ static struct atoms_in_entry *atoms_in_atom_create(mesh_bytes text)
     atom->len = (uint32_t)len;
     if (head == 3) {
         atom->bytes[0] = TAG_ATOM_UTF8;
-        wire_put_u16(atom->bytes + 1, (uint16_t)text.len);
+        store_be16(atom->bytes + 1, (uint16_t)text.len);
     } else {
         atom->bytes[0] = TAG_SMALL_ATOM_UTF8;
         atom->bytes[1] = (uint8_t)text.len;
@@ -215,7 +215,7 @@ static enum refusal atoms_in_scan_node(struct atoms_in_expansion *x, size_t tail
 static enum refusal atoms_in_begin_fun(struct atoms_in_expansion *x)
 {
     const uint8_t *limit = x->fun_count > 0 ? x->funs[x->fun_count - 1].end : x->end;
-    const uint32_t size = wire_u32(x->at + 1);
+    const uint32_t size = load_be32(x->at + 1);
     if (size < TOKEN_FUN_BYTES - 1 || size > (size_t)(limit - x->at - 1))
         return REFUSAL_TERM;
     if (x->fun_count == x->fun_cap && !ARRAY_GROW(x->funs, x->fun_cap, 4))
@@ -233,7 +233,7 @@ static enum refusal atoms_in_close_funs(struct atoms_in_expansion *x)
         enum refusal why = x->at > fun->end ? REFUSAL_TERM : atoms_in_copy_pending(x, 0);
         if (why != REFUSAL_NONE)
             return why;
-        wire_put_u32(x->block->bytes + fun->size_at, (uint32_t)(x->len - fun->size_at));
+        store_be32(x->block->bytes + fun->size_at, (uint32_t)(x->len - fun->size_at));
     }
     return REFUSAL_NONE;
 }

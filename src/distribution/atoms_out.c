@@ -135,7 +135,7 @@ static void atoms_out_skip_token(struct atoms_out_walk *w, const uint8_t *at, si
 {
     struct token token = {left, 0};
     if (token_read(at, left, &token) && *at == TAG_NEW_FUN)
-        token.len = 1 + (size_t)wire_u32(at + 1);
+        token.len = 1 + (size_t)load_be32(at + 1);
     w->raw = token.len + w->tail;
     w->tail = token.tail;
 }

@@ -48,19 +48,19 @@ static inline uint8_t cursor_u8(struct cursor *c)
 static inline uint16_t cursor_u16(struct cursor *c)
 {
     const uint8_t *p = cursor_take(c, 2);
-    return p ? wire_u16(p) : 0;
+    return p ? load_be16(p) : 0;
 }
 
 static inline uint32_t cursor_u32(struct cursor *c)
 {
     const uint8_t *p = cursor_take(c, 4);
-    return p ? wire_u32(p) : 0;
+    return p ? load_be32(p) : 0;
 }
 
 static inline uint64_t cursor_u64(struct cursor *c)
 {
     const uint8_t *p = cursor_take(c, 8);
-    return p ? wire_u64(p) : 0;
+    return p ? load_be64(p) : 0;
 }
 
 /* Consumes n bytes; returns an empty view if fewer remain. */

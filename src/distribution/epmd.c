@@ -57,7 +57,7 @@ static void epmd_read_node(struct cursor *c, struct epmd_node *node)
 
 static uint8_t *epmd_put_counted(uint8_t *p, mesh_bytes bytes)
 {
-    wire_put_u16(p, (uint16_t)bytes.len);
+    store_be16(p, (uint16_t)bytes.len);
     if (bytes.len)
         memcpy(p + 2, bytes.data, bytes.len);
     return p + 2 + bytes.len;
@@ -70,11 +70,11 @@ static size_t epmd_node_bytes(const struct epmd_node *node)
 
 static void epmd_put_node(uint8_t *p, const struct epmd_node *node)
 {
-    wire_put_u16(p, node->port);
+    store_be16(p, node->port);
     p[2] = node->type;
     p[3] = node->protocol;
-    wire_put_u16(p + 4, node->highest);
-    wire_put_u16(p + 6, node->lowest);
+    store_be16(p + 4, node->highest);
+    store_be16(p + 6, node->lowest);
     epmd_put_counted(epmd_put_counted(p + FIXED_NODE_BYTES, node->name), node->extra);
 }
 
@@ -98,7 +98,7 @@ int epmd_put_register(mesh_buf *out, const struct epmd_node *node)
     size_t len = 1 + epmd_node_bytes(node);
     uint8_t *p = epmd_grow(out, 2 + len, &error);
     if (p) {
-        wire_put_u16(p, (uint16_t)len);
+        store_be16(p, (uint16_t)len);
         p[2] = EPMD_REGISTER;
         epmd_put_node(p + 3, node);
     }
@@ -112,7 +112,7 @@ int epmd_put_lookup(mesh_buf *out, mesh_bytes name)
         return MESH_EBADNAME;
     uint8_t *p = epmd_grow(out, 3 + name.len, &error);
     if (p) {
-        wire_put_u16(p, (uint16_t)(1 + name.len));
+        store_be16(p, (uint16_t)(1 + name.len));
         p[2] = EPMD_LOOKUP;
         memcpy(p + 3, name.data, name.len);
     }
@@ -164,10 +164,10 @@ int epmd_put_registered(mesh_buf *out, bool in_use, uint32_t creation, uint16_t 
 {
     uint8_t reply[6] = {highest >= 6 ? REPLY_REGISTERED_32 : REPLY_REGISTERED_16, in_use};
     if (highest < 6) {
-        wire_put_u16(reply + 2, (uint16_t)(creation % 3 + 1));
+        store_be16(reply + 2, (uint16_t)(creation % 3 + 1));
         return mesh_buf_append(out, reply, 4);
     }
-    wire_put_u32(reply + 2, creation);
+    store_be32(reply + 2, creation);
     return mesh_buf_append(out, reply, 6);
 }
 

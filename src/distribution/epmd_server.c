@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "base/alloc.h"
-#include "term/wire.h"
+#include "base/load.h"
 
 struct epmd_entry {
     struct epmd_entry *next;
@@ -141,7 +141,7 @@ static enum epmd_action epmd_server_do_names(const struct epmd_server *server, s
                                              enum refusal *why)
 {
     uint8_t port[4];
-    wire_put_u32(port, server->port);
+    store_be32(port, server->port);
     int error = mesh_buf_append(out, port, sizeof port);
     for (const struct epmd_entry *e = server->entries; e && !error; e = e->next)
         error = epmd_put_name_line(out, &e->node);
@@ -180,7 +180,7 @@ static enum epmd_action epmd_server_answer(struct epmd_server *server, struct ep
 /* The value of the request's length field, whose two bytes must have arrived. */
 static size_t epmd_server_request_len(const struct epmd_conn *conn)
 {
-    return wire_u16(conn->request);
+    return load_be16(conn->request);
 }
 
 enum epmd_action epmd_conn_feed(struct epmd_server *server, struct epmd_conn *conn, mesh_bytes in, uint64_t now_ms,

@@ -410,7 +410,7 @@ static enum frame_event frame_read_length(struct frame_reader *reader, mesh_byte
         reader->length[reader->length_len++] = *(const uint8_t *)frame_consume(in, 1).data;
     if (reader->length_len < sizeof reader->length)
         return FRAME_MORE;
-    reader->packet_len = wire_u32(reader->length);
+    reader->packet_len = load_be32(reader->length);
     reader->filled = 0;
     if (reader->packet_len == 0) {
         reader->length_len = 0;
@@ -484,7 +484,7 @@ static ON_PATH bool frame_read_fast(struct frame_reader *reader, mesh_bytes *in,
     if (in->len <= FRAME_WHOLE_BYTES || reader->length_len != 0 || reader->delivered != NULL || reader->refused ||
         reader->plain || p[4] != TAG_VERSION || p[5] != HEADER_WHOLE || p[6] != 0)
         return false;
-    const size_t len = sizeof reader->length + wire_u32(p);
+    const size_t len = sizeof reader->length + load_be32(p);
     if (len <= FRAME_WHOLE_BYTES || len > in->len || len > reader->limits.max_message)
         return false;
     *out = (struct frame){.body = {p + FRAME_WHOLE_BYTES, len - FRAME_WHOLE_BYTES}};
@@ -532,7 +532,7 @@ int frame_writer_init(struct frame_writer *writer, mesh_bytes control, mesh_byte
 
 ON_PATH void frame_put_whole(uint8_t *to, mesh_bytes control, mesh_bytes message)
 {
-    wire_put_u32(to, (uint32_t)(WHOLE_HEADER_BYTES + control.len + message.len));
+    store_be32(to, (uint32_t)(WHOLE_HEADER_BYTES + control.len + message.len));
     to[4] = TAG_VERSION;
     to[5] = HEADER_WHOLE;
     to[6] = 0;
@@ -547,7 +547,7 @@ size_t frame_plain_bytes(mesh_bytes control, mesh_bytes message)
 
 void frame_put_plain(uint8_t *to, mesh_bytes control, mesh_bytes message)
 {
-    wire_put_u32(to, (uint32_t)(frame_plain_bytes(control, message) - 4));
+    store_be32(to, (uint32_t)(frame_plain_bytes(control, message) - 4));
     to[4] = PACKET_PLAIN;
     to[5] = TAG_VERSION;
     memcpy(to + 6, control.data, control.len);
@@ -569,9 +569,9 @@ static mesh_bytes frame_part_of(mesh_bytes bytes, size_t start, size_t from, siz
 
 void frame_put_ack(uint8_t to[FRAME_ACK_BYTES], uint64_t received)
 {
-    wire_put_u32(to, FRAME_ACK_BYTES - 4);
+    store_be32(to, FRAME_ACK_BYTES - 4);
     to[4] = PACKET_ACK;
-    wire_put_u64(to + 5, received);
+    store_be64(to + 5, received);
 }
 
 static size_t frame_put_header(uint8_t *p, const struct frame_writer *writer)
@@ -583,8 +583,8 @@ static size_t frame_put_header(uint8_t *p, const struct frame_writer *writer)
         return WHOLE_HEADER_BYTES;
     }
     p[1] = writer->at == 0 ? HEADER_FIRST : HEADER_NEXT;
-    wire_put_u64(p + 2, writer->sequence);
-    wire_put_u64(p + 10, writer->left);
+    store_be64(p + 2, writer->sequence);
+    store_be64(p + 10, writer->left);
     if (writer->at > 0)
         return NEXT_HEADER_BYTES;
     p[18] = 0;
@@ -598,7 +598,7 @@ bool frame_writer_next(struct frame_writer *writer, struct frame_packet *packet)
         return false;
     size_t end = writer->left > 1 ? writer->at + FRAME_PIECE_BYTES : len;
     size_t header = frame_put_header(packet->header + 4, writer);
-    wire_put_u32(packet->header, (uint32_t)(header + end - writer->at));
+    store_be32(packet->header, (uint32_t)(header + end - writer->at));
     packet->header_len = 4 + header;
     packet->control = frame_part_of(writer->control, 0, writer->at, end);
     packet->message = frame_part_of(writer->message, writer->control.len, writer->at, end);

@@ -10,6 +10,7 @@
 
 #include <mesh/error.h>
 
+#include "base/bytes.h"
 #include "base/random.h"
 #include "distribution/cursor.h"
 #include "distribution/flags.h"
@@ -69,9 +70,9 @@ static uint8_t *handshake_put_message(struct handshake *h, size_t len)
     assert(h->out_len + head + len <= sizeof h->out);
     uint8_t *p = h->out + h->out_len;
     if (h->config->tls)
-        wire_put_u32(p, (uint32_t)len);
+        store_be32(p, (uint32_t)len);
     else
-        wire_put_u16(p, (uint16_t)len);
+        store_be16(p, (uint16_t)len);
     h->out_len += head + len;
     return p + head;
 }
@@ -91,9 +92,9 @@ static void handshake_put_assigned_name(struct handshake *h)
     const size_t word = sizeof named - 1, len = strlen(h->peer);
     uint8_t *p = handshake_put_message(h, word + 2 + len + 4);
     memcpy(p, named, word);
-    wire_put_u16(p + word, (uint16_t)len);
+    store_be16(p + word, (uint16_t)len);
     memcpy(p + word + 2, h->peer, len);
-    wire_put_u32(p + word + 2 + len, h->peer_creation);
+    store_be32(p + word + 2 + len, h->peer_creation);
 }
 
 /* The flags to offer. A peer that requests a name accepts it only from a node that also sets DIST_NAME_ME. */
@@ -112,10 +113,10 @@ static void handshake_put_name(struct handshake *h)
     size_t extra = h->dialling ? 0 : 4;
     uint8_t *p = handshake_put_message(h, 15 + extra + name.len);
     p[0] = 'N';
-    wire_put_u64(p + 1, handshake_offer(h));
-    wire_put_u32(p + 9, h->challenge); /* overwritten by the creation when dialling */
-    wire_put_u32(p + 9 + extra, h->config->creation);
-    wire_put_u16(p + 13 + extra, (uint16_t)name.len);
+    store_be64(p + 1, handshake_offer(h));
+    store_be32(p + 9, h->challenge); /* overwritten by the creation when dialling */
+    store_be32(p + 9 + extra, h->config->creation);
+    store_be16(p + 13 + extra, (uint16_t)name.len);
     memcpy(p + 15 + extra, name.data, name.len);
 }
 
@@ -266,19 +267,14 @@ static mesh_bytes handshake_status_text(struct cursor c)
     return cursor_u8(&c) == 's' ? cursor_rest(&c) : none;
 }
 
-static bool handshake_is_text(mesh_bytes bytes, const char *text)
-{
-    return bytes.len == strlen(text) && memcmp(bytes.data, text, bytes.len) == 0;
-}
-
 static enum handshake_event handshake_on_confirmation(struct handshake *h, struct cursor c)
 {
     mesh_bytes text = handshake_status_text(c);
     if (!text.data)
         return handshake_fail(h, REFUSAL_UNEXPECTED);
-    if (handshake_is_text(text, "false"))
+    if (bytes_equal_text(text, "false"))
         return handshake_fail(h, REFUSAL_PEER_GAVE_UP);
-    if (!handshake_is_text(text, "true"))
+    if (!bytes_equal_text(text, "true"))
         return handshake_fail(h, REFUSAL_STATUS);
     handshake_put_name(h);
     return handshake_await(h, HANDSHAKE_AWAITS_REPLY, HANDSHAKE_MORE);
@@ -323,14 +319,14 @@ static enum handshake_event handshake_on_status(struct handshake *h, struct curs
     mesh_bytes text = handshake_status_text(c);
     if (!text.data)
         return handshake_fail(h, REFUSAL_UNEXPECTED);
-    if (handshake_is_text(text, handshake_statuses[HANDSHAKE_OK]) ||
-        handshake_is_text(text, handshake_statuses[HANDSHAKE_OK_SIMULTANEOUS]))
+    if (bytes_equal_text(text, handshake_statuses[HANDSHAKE_OK]) ||
+        bytes_equal_text(text, handshake_statuses[HANDSHAKE_OK_SIMULTANEOUS]))
         return handshake_await(h, HANDSHAKE_AWAITS_CHALLENGE, HANDSHAKE_MORE);
-    if (handshake_is_text(text, handshake_statuses[HANDSHAKE_ALIVE]))
+    if (bytes_equal_text(text, handshake_statuses[HANDSHAKE_ALIVE]))
         return handshake_await(h, HANDSHAKE_AWAITS_DECISION, HANDSHAKE_MUST_CONFIRM);
-    if (handshake_is_text(text, handshake_statuses[HANDSHAKE_NOK]))
+    if (bytes_equal_text(text, handshake_statuses[HANDSHAKE_NOK]))
         return handshake_fail(h, REFUSAL_PEER_NOK);
-    return handshake_fail(h, handshake_is_text(text, handshake_statuses[HANDSHAKE_NOT_ALLOWED])
+    return handshake_fail(h, bytes_equal_text(text, handshake_statuses[HANDSHAKE_NOT_ALLOWED])
                                  ? REFUSAL_PEER_NOT_ALLOWED
                                  : REFUSAL_STATUS);
 }
@@ -378,7 +374,7 @@ static enum handshake_event handshake_on_challenge(struct handshake *h, struct c
         return handshake_fail(h, REFUSAL_NO_MD5);
     uint8_t *p = handshake_put_message(h, 5 + sizeof digest);
     p[0] = 'r';
-    wire_put_u32(p + 1, h->challenge);
+    store_be32(p + 1, h->challenge);
     memcpy(p + 5, digest, sizeof digest);
     return handshake_await(h, HANDSHAKE_AWAITS_ACK, HANDSHAKE_MORE);
 }
@@ -505,7 +501,7 @@ enum handshake_event handshake_feed(struct handshake *h, mesh_bytes *in, uint64_
         return HANDSHAKE_MORE;
     if (handshake_detect_tls(h))
         return handshake_refuse_tls(h);
-    const size_t len = h->config->tls ? wire_u32(h->in) : wire_u16(h->in);
+    const size_t len = h->config->tls ? load_be32(h->in) : load_be16(h->in);
     if (len == 0 || len > HANDSHAKE_MESSAGE_MAX_BYTES)
         return handshake_fail(h, REFUSAL_LENGTH);
     if (!handshake_fill(h, in, head + len))

@@ -7,11 +7,11 @@ enum { LINK_REQUEST_NEW = 3, LINK_REQUEST_RESUME = 4, LINK_REQUEST_LENGTH_BYTES 
 
 void link_request_put(uint8_t to[LINK_REQUEST_BYTES], const struct link_request *link_request)
 {
-    wire_put_u32(to, LINK_REQUEST_BYTES - LINK_REQUEST_LENGTH_BYTES);
+    store_be32(to, LINK_REQUEST_BYTES - LINK_REQUEST_LENGTH_BYTES);
     to[4] = link_request->is_new ? LINK_REQUEST_NEW : LINK_REQUEST_RESUME;
-    wire_put_u32(to + 5, link_request->link);
-    wire_put_u64(to + 9, link_request->received);
-    wire_put_u16(to + 17, link_request->port);
+    store_be32(to + 5, link_request->link);
+    store_be64(to + 9, link_request->received);
+    store_be16(to + 17, link_request->port);
 }
 
 enum link_request_state link_request_read(mesh_bytes *in, struct link_request *out)

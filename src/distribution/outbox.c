@@ -9,9 +9,10 @@
 #include <mesh/term.h>
 
 #include "base/alloc.h"
+#include "base/bytes.h"
+#include "base/load.h"
 #include "base/path.h"
 #include "distribution/outbox_item.h"
-#include "term/wire.h"
 
 enum { OUTBOX_CHUNK_BYTES = 16384, PACKED_BYTES = 1024 };
 
@@ -114,13 +115,6 @@ static ON_PATH uint8_t *outbox_reserve(struct outbox_list *list, size_t len)
     return last->bytes + last->len - len;
 }
 
-static uint8_t *outbox_put_bytes(uint8_t *to, const void *from, size_t len)
-{
-    if (len > 0)
-        memcpy(to, from, len);
-    return to + len;
-}
-
 static size_t outbox_whole_bytes(const struct outbox_message *m)
 {
     return FRAME_WHOLE_BYTES + m->control.len + m->message.len;
@@ -194,11 +188,11 @@ static OFF_PATH int outbox_put_large(struct outbox *o, const struct outbox_messa
     if (item == NULL)
         return MESH_ENOMEM;
     mesh_bytes control = {item->bytes, m->control.len}, message = m->message;
-    uint8_t *end = outbox_put_bytes(item->bytes, m->control.data, m->control.len);
+    uint8_t *end = bytes_put(item->bytes, m->control.data, m->control.len);
     item->block = m->block ? block_hold(m->block) : NULL;
     if (m->block == NULL) {
         message.data = end;
-        outbox_put_bytes(end, m->message.data, m->message.len);
+        bytes_put(end, m->message.data, m->message.len);
     }
     item->large = true;
     item->raw = item->piece = false;
@@ -309,7 +303,7 @@ void outbox_put_raw(struct outbox *o, mesh_bytes bytes)
     struct outbox_item *chunk = must_calloc(1, sizeof *chunk + bytes.len);
     chunk->raw = true;
     chunk->len = chunk->cap = bytes.len;
-    outbox_put_bytes(chunk->bytes, bytes.data, bytes.len);
+    bytes_put(chunk->bytes, bytes.data, bytes.len);
     outbox_list_append(&o->ready, chunk);
     o->bytes += bytes.len;
     o->enqueued += bytes.len;
@@ -399,11 +393,11 @@ static struct outbox_item *outbox_encode_chunk(struct outbox_item *chunk, struct
     uint8_t *to = encoded->bytes;
     for (size_t at = 0; at < chunk->len;) {
         const uint8_t *packet = chunk->bytes + at;
-        const size_t len = 4 + (size_t)wire_u32(packet);
+        const size_t len = 4 + (size_t)load_be32(packet);
         const mesh_bytes terms = {packet + FRAME_WHOLE_BYTES, len - FRAME_WHOLE_BYTES};
         const size_t following = atoms_put(atoms, terms, to + FRAME_WHOLE_BYTES - 1, scratch);
         memcpy(to + 4, packet + 4, FRAME_WHOLE_BYTES - 1 - 4);
-        wire_put_u32(to, (uint32_t)(FRAME_WHOLE_BYTES - 1 - 4 + following));
+        store_be32(to, (uint32_t)(FRAME_WHOLE_BYTES - 1 - 4 + following));
         to += FRAME_WHOLE_BYTES - 1 + following;
         at += len;
     }
@@ -446,7 +440,7 @@ static void outbox_encode_fragment(struct outbox_batch *batch, struct atoms_out 
         batch->large->raw = true; /* send this and all later fragments with full atoms */
         return;
     }
-    wire_put_u32(packet->header, (uint32_t)(packet->header_len - 4 + encoded.len));
+    store_be32(packet->header, (uint32_t)(packet->header_len - 4 + encoded.len));
     batch->count = batch->fragment_at;
     outbox_add_segment(batch, (mesh_bytes){packet->header, packet->header_len});
     outbox_add_segment(batch, encoded);

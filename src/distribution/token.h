@@ -53,13 +53,13 @@ static inline bool token_read(const uint8_t *at, size_t left, struct token *out)
     if (len == 0 || len > left)
         return false;
     if (form->width == 4)
-        len += wire_u32(at + 1);
+        len += load_be32(at + 1);
     else if (form->width == 2)
-        len += wire_u16(at + 1);
+        len += load_be16(at + 1);
     else if (form->width == 1)
         len += at[1];
     out->len = len;
-    out->tail = form->tail + (form->words ? 4u * wire_u16(at + 1) : 0);
+    out->tail = form->tail + (form->words ? 4u * load_be16(at + 1) : 0);
     return len <= left;
 }
 

@@ -47,7 +47,7 @@ static int truncated_close(const struct truncated_level *level, size_t start, co
     uint64_t atoms = level->is_map ? level->left % 2 : level->left; /* a key without its value gets a placeholder */
     int rc = MESH_OK;
     if (level->is_map)
-        wire_put_u32(out->data + start + 1, level->count - (uint32_t)(level->left / 2));
+        store_be32(out->data + start + 1, level->count - (uint32_t)(level->left / 2));
     for (; atoms > 0 && rc == MESH_OK; atoms--)
         rc = mesh_put_atom(out, mesh_str(atom));
     return rc;

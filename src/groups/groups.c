@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/bytes.h"
 #include "base/clock.h"
 #include "base/random.h"
 #include "base/wait.h"
@@ -121,7 +122,7 @@ static struct scope *groups_create_scope(struct groups *g, const char *name)
 static struct scope *groups_find_scope(const struct groups *g, mesh_bytes name)
 {
     struct scope *s = g->scopes;
-    while (s != NULL && !service_same(mesh_str(s->name), name))
+    while (s != NULL && !bytes_equal(mesh_str(s->name), name))
         s = s->next;
     return s;
 }
@@ -155,7 +156,7 @@ void groups_peer_down(struct groups *g, mesh_bytes peer)
 {
     pthread_mutex_lock(&g->lock);
     struct groups_peer **at = &g->peers;
-    while (*at != NULL && !service_same(mesh_str((*at)->topics.node), peer))
+    while (*at != NULL && !bytes_equal(mesh_str((*at)->topics.node), peer))
         at = &(*at)->next;
     struct groups_peer *p = *at;
     if (p != NULL) {

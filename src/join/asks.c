@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "base/array.h"
+#include "base/bytes.h"
 #include "base/clock.h"
 #include "base/container_of.h"
 #include "distribution/frame.h"
@@ -155,13 +156,6 @@ static void asks_refuse(const struct join_peer *p, const struct control *request
     asks_say_begun(p, request, 0, 0, mesh_put_atom(&atom, mesh_str("system_limit")), &atom);
 }
 
-static uint8_t *asks_put(uint8_t *to, const void *data, size_t len)
-{
-    if (len > 0)
-        memcpy(to, data, len);
-    return to + len;
-}
-
 /* {Res, return, Value}, in one piece; a large one in a block, which is written from there. */
 static int asks_word_return(mesh_buf *out, struct block **block, const struct asks_call *a,
                             const struct asks_outcome *o)
@@ -177,11 +171,11 @@ static int asks_word_return(mesh_buf *out, struct block **block, const struct as
     if (rc != MESH_OK || (len > FRAME_PIECE_BYTES && *block == NULL))
         return MESH_ENOMEM;
     uint8_t *to = *block != NULL ? (*block)->bytes : out->data;
-    to = asks_put(to, tuple, sizeof tuple);
-    to = asks_put(to, res.data, res.len);
-    to = asks_put(to, name, sizeof name);
-    to = asks_put(to, o->head.data, o->head.len);
-    asks_put(to, o->result.data, o->result.len);
+    to = bytes_put(to, tuple, sizeof tuple);
+    to = bytes_put(to, res.data, res.len);
+    to = bytes_put(to, name, sizeof name);
+    to = bytes_put(to, o->head.data, o->head.len);
+    bytes_put(to, o->result.data, o->result.len);
     out->len = *block != NULL ? 0 : len;
     return MESH_OK;
 }

@@ -12,6 +12,7 @@
 #include "admin/jobs.h"
 #include "admin/tools.h"
 #include "base/alloc.h"
+#include "base/bytes.h"
 #include "base/clock.h"
 #include "elixir/peers.h"
 #include "join/join.h"
@@ -51,7 +52,7 @@ static enum spawn_outcome join_elixir_whereis(void *context, const struct spawn_
     if (!elixir_read_name(call->args, &name))
         return outcome_badarg(result);
     for (size_t i = 0; i < sizeof registered / sizeof *registered; i++) {
-        if (!service_same(name, mesh_str(registered[i])))
+        if (!bytes_equal(name, mesh_str(registered[i])))
             continue;
         elixir_handle_lookup(j->elixir, call->peer, join_elixir_now_ms());
         return outcome_of(service_put_pid(&j->system.service, result, PIDS_SERVICES + SYSTEM_REX), result);
@@ -80,13 +81,6 @@ static int join_elixir_put_atoms(mesh_buf *out, const mesh_names *names)
     return rc == MESH_OK ? mesh_put_empty(out) : rc;
 }
 
-/* A view that ends with args, as a C string. */
-static void join_elixir_copy_name(char text[MESH_NAME_SIZE], mesh_bytes name)
-{
-    memcpy(text, name.data, name.len);
-    text[name.len] = '\0';
-}
-
 static enum spawn_outcome join_elixir_nodes_for(void *context, const struct spawn_call *call, mesh_buf *result)
 {
     const struct join *j = context;
@@ -95,7 +89,7 @@ static enum spawn_outcome join_elixir_nodes_for(void *context, const struct spaw
     mesh_names *names;
     if (!elixir_read_name(call->args, &name))
         return outcome_badarg(result);
-    join_elixir_copy_name(capability, name);
+    bytes_to_text(capability, name);
     int rc = membership_nodes_for(j->node->membership, capability, &names);
     if (rc == MESH_OK) {
         rc = join_elixir_put_atoms(result, names);
@@ -125,7 +119,7 @@ static enum spawn_outcome join_elixir_owner_node(void *context, const struct spa
     mesh_bytes name;
     if (mesh_match(call->args, "[~u, ~a]", &shard, &name) != MESH_OK || name.len == 0 || name.len >= MESH_NAME_SIZE)
         return outcome_badarg(result);
-    join_elixir_copy_name(capability, name);
+    bytes_to_text(capability, name);
     int rc = membership_owner(j->node->membership, capability, shard, owner, sizeof owner);
     if (rc == MESH_EINVAL)
         return outcome_badarg(result);

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/bytes.h"
 #include "base/clock.h"
 #include "join/join.h"
 #include "node/links.h"
@@ -272,7 +273,7 @@ struct node_link *link_member(struct join *j, mesh_bytes peer)
     struct node_link *member = NULL;
     pthread_mutex_lock(&j->lock);
     for (const struct join_peer *p = j->peers; p != NULL && member == NULL; p = p->next)
-        if (service_same(mesh_str(net_link_peer(p->link)), peer) && p->member != NULL)
+        if (bytes_equal(mesh_str(net_link_peer(p->link)), peer) && p->member != NULL)
             member = link_hold(p->member);
     pthread_mutex_unlock(&j->lock);
     return member;
@@ -390,11 +391,6 @@ int join_disconnect(struct join *j, const char *name)
     return MESH_OK;
 }
 
-static int join_link_compare_names(const void *a, const void *b)
-{
-    return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
-
 int join_nodes(struct join *j, bool hidden, mesh_names **names)
 {
     const char **list = NULL;
@@ -406,7 +402,7 @@ int join_nodes(struct join *j, bool hidden, mesh_names **names)
     for (const struct join_peer *p = j->peers; p != NULL; p = p->next)
         if (p->visible || hidden)
             list[count++] = net_link_peer(p->link);
-    qsort(list, count, sizeof *list, join_link_compare_names);
+    qsort(list, count, sizeof *list, bytes_compare_texts);
     int rc = name_list_create(list, count, names);
     pthread_mutex_unlock(&j->lock);
     free(list);

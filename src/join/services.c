@@ -6,6 +6,7 @@
 #include "admin/jobs.h"
 #include "admin/tools.h"
 #include "base/alloc.h"
+#include "base/bytes.h"
 #include "base/clock.h"
 #include "base/random.h"
 #include "join/children.h"
@@ -28,7 +29,7 @@ static void services_on_send(void *context, mesh_bytes peer, const struct contro
 {
     struct join *j = context;
     uint64_t number;
-    if (!service_same(peer, mesh_str(j->node->runtime.name)))
+    if (!bytes_equal(peer, mesh_str(j->node->runtime.name)))
         (void)link_owe(j, peer, message, SENDER_SERVICES);
     else if (service_is_own(&j->system.service, message->to, &number))
         rpc_answered(j, number, message->message);

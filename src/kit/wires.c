@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/bytes.h"
 #include "base/clock.h"
 #include "distribution/flags.h"
 #include "groups/groups.h"
@@ -216,7 +217,7 @@ static void wires_on_release(void *peer)
 static struct wire_end *wires_find_end(const struct wires_node *at, mesh_bytes peer)
 {
     struct wire_end *e = at->wires->ends;
-    while (e != NULL && (e->at != at || e->down || !service_same(service_self(&e->other->at->service), peer)))
+    while (e != NULL && (e->at != at || e->down || !bytes_equal(service_self(&e->other->at->service), peer)))
         e = e->next;
     return e;
 }
@@ -349,7 +350,7 @@ static bool wires_will_link(const struct wires_node *at, mesh_bytes peer)
 {
     const struct wire_end *e = wires_find_end(at, peer);
     for (const struct wires_node *m = at->wires->members; e == NULL && m != NULL; m = m->next)
-        if (m != at && service_same(service_self(&m->service), peer) && wires_may_link(at, m))
+        if (m != at && bytes_equal(service_self(&m->service), peer) && wires_may_link(at, m))
             return true;
     return e != NULL;
 }

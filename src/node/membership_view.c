@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/bytes.h"
 #include "base/clock.h"
 #include "base/wait.h"
 #include "node/links.h"
@@ -41,11 +42,6 @@ int membership_nodes_for(struct membership *m, const char *capability, mesh_name
     return rc;
 }
 
-static int membership_compare_names(const void *a, const void *b)
-{
-    return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
-
 int membership_names(struct membership *m, mesh_names **names)
 {
     char **list = must_calloc(CLUSTER_CAPABILITIES_MAX, sizeof *list);
@@ -58,7 +54,7 @@ int membership_names(struct membership *m, mesh_names **names)
             list[count++] = must_copy(name.data, name.len);
     }
     pthread_mutex_unlock(&m->lock);
-    qsort(list, count, sizeof *list, membership_compare_names);
+    qsort(list, count, sizeof *list, bytes_compare_texts);
     int rc = name_list_create((const char *const *)list, count, names);
     while (count > 0)
         free(list[--count]);

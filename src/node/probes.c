@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/bytes.h"
 #include "node/links.h"
 #include "node/membership.h"
 #include "node/wire/probe_message.h"
@@ -110,12 +111,6 @@ void probes_send_to_server(void *context, const struct route *r, const struct de
     link_drop(to);
 }
 
-static void probes_copy_name(char out[MESH_NAME_SIZE], mesh_bytes name)
-{
-    memcpy(out, name.data, name.len); /* the decoder has checked the length */
-    out[name.len] = '\0';
-}
-
 static void probes_follow_to_server(struct runtime *rt, const struct probe_message *message)
 {
     const struct abroad_hooks *remote = &rt->abroad;
@@ -133,8 +128,8 @@ static void probes_follow(struct runtime *rt, struct worker *w, const struct pro
 {
     char module[MESH_NAME_SIZE], capability[MESH_NAME_SIZE];
     struct class *class;
-    probes_copy_name(module, message->module);
-    probes_copy_name(capability, message->capability);
+    bytes_to_text(module, message->module);
+    bytes_to_text(capability, message->capability);
     if (runtime_class_here(rt, module, capability, &class) != MESH_OK)
         return;
     struct deadlock_question *q = must_calloc(1, sizeof *q);

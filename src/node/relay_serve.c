@@ -2,6 +2,7 @@
  * replies. */
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/half.h"
 #include "base/path.h"
 #include "node/links.h"
@@ -177,18 +178,12 @@ static ON_PATH int relay_serve_message(struct membership *m, struct worker *w, s
     return rc;
 }
 
-static void relay_copy_name(char out[MESH_NAME_SIZE], mesh_bytes name)
-{
-    memcpy(out, name.data, name.len); /* the decoder has checked the length */
-    out[name.len] = '\0';
-}
-
 static OFF_PATH int relay_find_class(struct membership *m, mesh_bytes module, mesh_bytes capability,
                                      struct class **class)
 {
     char module_name[MESH_NAME_SIZE], capability_name[MESH_NAME_SIZE];
-    relay_copy_name(module_name, module);
-    relay_copy_name(capability_name, capability);
+    bytes_to_text(module_name, module);
+    bytes_to_text(capability_name, capability);
     return runtime_class_here(m->runtime, module_name, capability_name, class);
 }
 

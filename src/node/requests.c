@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/bytes.h"
 #include "base/clock.h"
 #include "base/container_of.h"
 #include "node/beam.h"
@@ -301,11 +302,6 @@ bool request_is_in(const struct request *q, mesh_bytes capability, uint32_t shar
            memcmp(q->capability.data, capability.data, capability.len) == 0;
 }
 
-static bool request_same_bytes(mesh_bytes a, mesh_bytes b)
-{
-    return a.len == b.len && memcmp(a.data, b.data, a.len) == 0;
-}
-
 const struct request *request_parked_before(struct membership *m, const struct request *q)
 {
     if (m->requests.parked_by_hash[q->hash % REQUEST_CELLS] == 0)
@@ -313,9 +309,8 @@ const struct request *request_parked_before(struct membership *m, const struct r
     const struct list *bucket = request_bucket(m, q->capability, q->shard);
     for (const struct list *at = bucket->prev; at != bucket; at = at->prev) {
         const struct request *before = (const struct request *)at;
-        if (before->hash == q->hash && before->from == q->from && before->ordered &&
-            request_same_bytes(before->id, q->id) && request_same_bytes(before->module, q->module) &&
-            request_same_bytes(before->capability, q->capability))
+        if (before->hash == q->hash && before->from == q->from && before->ordered && bytes_equal(before->id, q->id) &&
+            bytes_equal(before->module, q->module) && bytes_equal(before->capability, q->capability))
             return before;
     }
     return NULL;

@@ -1,6 +1,7 @@
 /* Options are compared as bytes: a BEAM sends them in one form. */
 #include "otp/erpc.h"
 
+#include "base/bytes.h"
 #include "term/wire.h"
 
 static bool erpc_is_term(mesh_term term, const char *bytes, size_t len)
@@ -26,11 +27,11 @@ bool erpc_read(const struct control *request, struct erpc_call *out)
     static const char monitor[] = "\154\0\0\0\1\167\7monitor\152"; /* [monitor] */
     static const char none[] = "\152";
     struct erpc_call c = {.cast = request->arity == 3};
-    if (request->kind != CONTROL_SPAWN || !service_same(request->module, mesh_str("erpc")))
+    if (request->kind != CONTROL_SPAWN || !bytes_equal(request->module, mesh_str("erpc")))
         return false;
-    const bool known = c.cast ? service_same(request->function, mesh_str("execute_cast")) &&
+    const bool known = c.cast ? bytes_equal(request->function, mesh_str("execute_cast")) &&
                                     erpc_is_term(request->options, none, sizeof none - 1)
-                              : request->arity == 4 && service_same(request->function, mesh_str("execute_call")) &&
+                              : request->arity == 4 && bytes_equal(request->function, mesh_str("execute_call")) &&
                                     erpc_is_term(request->options, monitor, sizeof monitor - 1);
     if (!known || !erpc_read_call(request->message, &c))
         return false;

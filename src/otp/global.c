@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/alloc.h"
+#include "base/bytes.h"
 
 /* ---- lists of terms ---------------------------------------------------------------------------------------------- */
 
@@ -72,7 +73,7 @@ uint64_t global_random(struct global *g, uint64_t below)
 
 bool global_is_self(const struct global *g, mesh_bytes name)
 {
-    return service_same(service_self(g->service), name);
+    return bytes_equal(service_self(g->service), name);
 }
 
 int global_put_ref(struct global *g, mesh_buf *buf, uint64_t ref)

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/alloc.h"
+#include "base/bytes.h"
 
 struct lock_holder {
     struct lock_holder *next;
@@ -226,7 +227,7 @@ static bool global_locks_has_monitor(const struct lock_holder *holder, const voi
 
 static bool global_locks_is_of_node(const struct lock_holder *holder, const void *node)
 {
-    return service_same(service_node(holder->pid), *(const mesh_bytes *)node);
+    return bytes_equal(service_node(holder->pid), *(const mesh_bytes *)node);
 }
 
 bool lock_monitor_down(struct global *g, uint64_t ref)

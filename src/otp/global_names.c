@@ -6,6 +6,7 @@
 
 #include "base/alloc.h"
 #include "base/array.h"
+#include "base/bytes.h"
 #include "term/wire.h"
 
 struct global_name {
@@ -138,7 +139,7 @@ bool name_monitor_down(struct global *g, uint64_t ref)
 
 static bool global_names_is_of_node(const struct global_name *n, mesh_bytes node)
 {
-    return service_same(service_node(n->pid), node);
+    return bytes_equal(service_node(n->pid), node);
 }
 
 void name_node_down(struct global *g, mesh_bytes node)
@@ -314,16 +315,9 @@ void name_node_up(struct global *g, struct peer_state *p)
     names_forget_owed(p);
 }
 
-static int global_names_compare_bytes(mesh_bytes a, mesh_bytes b)
-{
-    const size_t len = a.len < b.len ? a.len : b.len;
-    const int order = len > 0 ? memcmp(a.data, b.data, len) : 0;
-    return order ? order : (a.len > b.len) - (a.len < b.len);
-}
-
 int global_resolve(struct global *g, mesh_term method, mesh_term name, mesh_term a, mesh_term b, mesh_buf *winner)
 {
-    const bool a_is_lower = global_names_compare_bytes(service_node(a), service_node(b)) < 0;
+    const bool a_is_lower = bytes_compare(service_node(a), service_node(b)) < 0;
     const mesh_term lower = a_is_lower ? a : b, greater = a_is_lower ? b : a;
     mesh_buf message;
     mesh_buf_init(&message);
@@ -408,7 +402,7 @@ static bool global_names_compare_one(struct global *g, struct peer_state *p, mes
         return true;
     }
     const struct global_name *ours = g->names[at];
-    if (mesh_term_equal(ours->pid, pid) || global_names_compare_bytes(service_self(g->service), mesh_str(p->name)) > 0)
+    if (mesh_term_equal(ours->pid, pid) || bytes_compare(service_self(g->service), mesh_str(p->name)) > 0)
         return true; /* the same, or the peer's to resolve */
     if (!global_is_self(g, service_node(ours->pid))) {
         if (global_names_ask_clash(g, p, name, pid, ours))

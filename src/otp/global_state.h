@@ -11,6 +11,7 @@
 #ifndef OTP_GLOBAL_STATE_H
 #define OTP_GLOBAL_STATE_H
 
+#include "base/bytes.h"
 #include "otp/global.h"
 
 /* Elements of a list that is being made. */
@@ -138,7 +139,7 @@ struct global {
 
 static inline bool name_equals(const char *name, mesh_bytes bytes)
 {
-    return service_same(mesh_str(name), bytes);
+    return bytes_equal(mesh_str(name), bytes);
 }
 
 /* global.c */

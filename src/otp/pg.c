@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/alloc.h"
+#include "base/bytes.h"
 #include "base/container_of.h"
 
 enum {
@@ -42,7 +43,7 @@ static uint64_t pg_hash_name(const struct pg *pg, mesh_bytes name)
 static struct pg_peer *pg_peer_find(const struct pg *pg, mesh_bytes name)
 {
     struct hash_node *b = hash_table_find(&pg->by_name, pg_hash_name(pg, name));
-    while (b != NULL && !service_same(mesh_str(((struct pg_peer *)b)->name), name))
+    while (b != NULL && !bytes_equal(mesh_str(((struct pg_peer *)b)->name), name))
         b = hash_table_find_next(b);
     return (struct pg_peer *)b;
 }

@@ -4,6 +4,7 @@
 #include <ctype.h>
 #include <stdio.h>
 
+#include "base/bytes.h"
 #include "distribution/frame.h"
 #include "term/block.h"
 #include "term/head.h"
@@ -174,7 +175,7 @@ void service_answer(const struct service *s, mesh_bytes peer, uint64_t from, con
 {
     mesh_buf message;
     mesh_buf_init(&message);
-    if (value.len < FRAME_PIECE_BYTES || service_same(peer, service_self(s))) {
+    if (value.len < FRAME_PIECE_BYTES || bytes_equal(peer, service_self(s))) {
         const int built = mesh_build(&message, "{~t, ~t}", call->tag, value);
         service_send_term(s, peer, from, service_reply_to(call), built, (mesh_bytes){NULL, 0}, mesh_buf_term(&message));
     } else {

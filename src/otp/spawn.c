@@ -1,4 +1,5 @@
 /* Calls from other nodes: what was asked is a struct job, how the outcome is worded depends on how it was asked. */
+#include "base/bytes.h"
 #include "otp/erpc.h"
 #include "otp/spawn_job.h"
 #include "term/wire.h"
@@ -181,7 +182,7 @@ static bool spawn_is_harmless(mesh_term option)
     if (mesh_match(option, "{~a, _}", &name) != MESH_OK)
         return false;
     for (size_t i = 0; i < sizeof names / sizeof *names; i++)
-        if (service_same(name, mesh_str(names[i])))
+        if (bytes_equal(name, mesh_str(names[i])))
             return true;
     return false;
 }
@@ -233,8 +234,8 @@ static void spawn_refuse(struct spawn *spawn, mesh_bytes peer, const struct cont
 
 static bool spawn_is_function(const struct control *request, const char *module, const char *function, uint32_t arity)
 {
-    return request->arity == arity && service_same(request->module, mesh_str(module)) &&
-           service_same(request->function, mesh_str(function));
+    return request->arity == arity && bytes_equal(request->module, mesh_str(module)) &&
+           bytes_equal(request->function, mesh_str(function));
 }
 
 /* What is to be run: the function itself, or the one that erpc is to apply. */

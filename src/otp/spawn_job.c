@@ -5,6 +5,7 @@
 
 #include "base/alloc.h"
 #include "base/array.h"
+#include "base/bytes.h"
 
 struct spawn_peer {
     struct spawn_peer *next;
@@ -38,7 +39,7 @@ struct spawn_job *job_find(const struct spawn *spawn, uint64_t token)
 static struct spawn_peer *spawn_job_peer_find(const struct spawn *spawn, mesh_bytes name)
 {
     for (struct spawn_peer *p = spawn->peers; p; p = p->next)
-        if (service_same(mesh_str(p->name), name))
+        if (bytes_equal(mesh_str(p->name), name))
             return p;
     return NULL;
 }
@@ -143,7 +144,7 @@ void spawn_peer_down(struct spawn *spawn, mesh_bytes peer)
 {
     for (struct spawn_peer **at = &spawn->peers; *at; at = &(*at)->next) {
         struct spawn_peer *p = *at;
-        if (service_same(mesh_str(p->name), peer)) {
+        if (bytes_equal(mesh_str(p->name), peer)) {
             *at = p->next;
             spawn_job_drop_all(spawn, p);
             return;

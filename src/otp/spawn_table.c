@@ -7,6 +7,7 @@
 #include <mesh/error.h>
 
 #include "base/alloc.h"
+#include "base/bytes.h"
 #include "base/container_of.h"
 #include "otp/spawn.h"
 
@@ -36,7 +37,7 @@ static struct spawn_entry *spawn_table_look_up(const struct spawn_table *t, uint
 {
     for (struct hash_node *n = hash_table_find(&t->entries, hash); n != NULL; n = hash_table_find_next(n)) {
         struct spawn_entry *e = container_of(n, struct spawn_entry, hashed);
-        if (e->function.arity == arity && service_same(e->name, name) && service_same(e->module, module))
+        if (e->function.arity == arity && bytes_equal(e->name, name) && bytes_equal(e->module, module))
             return e;
     }
     return NULL;

@@ -4,6 +4,8 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "base/bytes.h"
+
 static uint64_t system_number_of(const struct system *sys, unsigned which)
 {
     return sys->config.first_pid + which;
@@ -184,7 +186,7 @@ static bool system_deliver(struct system *sys, mesh_bytes peer, const struct con
 static void system_on_unlink(struct system *sys, mesh_bytes peer, const struct control *c, unsigned which)
 {
     const struct control ack = {.kind = CONTROL_UNLINK_ACK, .id = c->id, .from = c->to, .to = c->from};
-    if (!service_same(service_node(c->to), service_self(&sys->service))) {
+    if (!bytes_equal(service_node(c->to), service_self(&sys->service))) {
         system_drop(sys); /* nobody can answer for a process of another node */
         return;
     }

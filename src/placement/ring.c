@@ -9,6 +9,7 @@
 
 #include <mesh/error.h>
 
+#include "base/bytes.h"
 #include "placement/ring.h"
 #include "placement/strategy.h"
 
@@ -27,15 +28,9 @@ struct ring_entry {
     uint32_t weight;
 };
 
-static int ring_compare_bytes(mesh_bytes a, mesh_bytes b)
-{
-    int order = memcmp(a.data, b.data, a.len < b.len ? a.len : b.len);
-    return order != 0 ? order : (a.len > b.len) - (a.len < b.len);
-}
-
 static int ring_compare_entries(const void *a, const void *b)
 {
-    return ring_compare_bytes(((const struct ring_entry *)a)->name, ((const struct ring_entry *)b)->name);
+    return bytes_compare(((const struct ring_entry *)a)->name, ((const struct ring_entry *)b)->name);
 }
 
 static bool ring_valid(const mesh_bytes *nodes, const uint32_t *weights, size_t count, uint32_t shards)
@@ -197,7 +192,7 @@ bool ring_find(const struct ring *ring, mesh_bytes name, size_t *node)
     size_t low = 0, high = ring->count;
     while (low < high && name.len > 0) {
         size_t middle = low + (high - low) / 2;
-        int order = ring_compare_bytes(name, ring->names[middle]);
+        int order = bytes_compare(name, ring->names[middle]);
         if (order == 0) {
             *node = middle;
             return true;

@@ -3,9 +3,9 @@
 #include "remote/remote.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/alloc.h"
+#include "base/bytes.h"
 #include "base/container_of.h"
 #include "remote/remote_state.h"
 #include "runtime/actor.h"
@@ -101,7 +101,7 @@ static struct proxy *remote_proxy_of(struct remote *f, mesh_bytes peer, mesh_ter
 {
     mesh_reader r = mesh_reader_of(term);
     mesh_pid pid;
-    if (mesh_read_pid(&r, &pid) != MESH_OK || !service_same(mesh_str(pid.node), peer))
+    if (mesh_read_pid(&r, &pid) != MESH_OK || !bytes_equal(mesh_str(pid.node), peer))
         return NULL;
     return remote_proxy_find(f, &pid);
 }
@@ -178,7 +178,7 @@ static bool remote_on_monitor_or_link(struct remote *f, struct worker *w, mesh_b
         local = remote_named_number(f, c->to);
         name = c->to;
     }
-    if (local == 0 || mesh_read_pid(&r, &pid) != MESH_OK || !service_same(mesh_str(pid.node), peer))
+    if (local == 0 || mesh_read_pid(&r, &pid) != MESH_OK || !bytes_equal(mesh_str(pid.node), peer))
         return false;
     bool monitor = c->kind == CONTROL_MONITOR;
     struct proxy *s;
@@ -268,7 +268,7 @@ static void remote_on_down(struct remote *f, struct worker *w, mesh_bytes peer, 
     uint64_t number = mesh_read_ref(&r, &ref) == MESH_OK ? runtime_ref_number(f->runtime, &ref) : 0;
     struct remote_relation *rel =
         remote_relation_find(f, &(struct remote_relation){.kind = RELATION_MONITOR_OUT, .ref = number});
-    if (rel == NULL || !service_same(remote_peer_name(rel->proxy->peer), peer))
+    if (rel == NULL || !bytes_equal(remote_peer_name(rel->proxy->peer), peer))
         return;
     remote_push_down(f, w, rel, c->message);
     remote_relation_remove(f, rel);

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/bytes.h"
 #include "remote/ref_tag.h"
 #include "remote/remote_state.h"
 #include "runtime/call.h"
@@ -72,7 +73,7 @@ static struct outgoing_call *remote_client_remove(struct remote *f, uint64_t num
 {
     spin_lock(&f->outgoing.lock);
     struct outgoing_call *a = handle_table_at(&f->outgoing.numbers, number);
-    if (a != NULL && peer.len > 0 && !service_same(peer, remote_call_peer(a)))
+    if (a != NULL && peer.len > 0 && !bytes_equal(peer, remote_call_peer(a)))
         a = NULL;
     if (a != NULL) {
         handle_table_remove(&f->outgoing.numbers, number);
@@ -178,7 +179,7 @@ struct outgoing_call *remote_client_take(struct remote *f, mesh_bytes peer)
     spin_lock(&f->outgoing.lock);
     for (uint32_t i = 0; i < f->outgoing.numbers.count; i++) {
         struct outgoing_call *a = f->outgoing.numbers.slots[i].item;
-        if (a == NULL || (peer.len > 0 && !service_same(peer, remote_call_peer(a))))
+        if (a == NULL || (peer.len > 0 && !bytes_equal(peer, remote_call_peer(a))))
             continue;
         handle_table_remove(&f->outgoing.numbers, a->number);
         f->outgoing.count--;

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/bytes.h"
 #include "remote/remote_state.h"
 
 /* ---- handles ---- */
@@ -94,7 +95,7 @@ static struct remote_peer **remote_peer_bucket(struct remote *f, mesh_bytes name
 struct remote_peer *remote_peer_find(struct remote *f, mesh_bytes name)
 {
     struct remote_peer *peer = *remote_peer_bucket(f, name);
-    while (peer != NULL && !service_same(remote_peer_name(peer), name))
+    while (peer != NULL && !bytes_equal(remote_peer_name(peer), name))
         peer = peer->next;
     return peer;
 }

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/bytes.h"
 #include "remote/remote_state.h"
 
 #include "base/half.h"
@@ -43,7 +44,7 @@ static void remote_server_on_send(void *context, mesh_bytes peer, const struct c
     struct remote *f = context;
     uint64_t sender = 0, to;
     service_is_own(&f->service, message->from, &sender);
-    if (!service_same(peer, service_self(&f->service)))
+    if (!bytes_equal(peer, service_self(&f->service)))
         remote_send_reply(f, peer, message, sender);
     else if (service_is_own(&f->service, message->to, &to) && !pids_is_abroad(to))
         signal_push(f->runtime, NULL, to, &(struct signal){.kind = MESSAGE_INFO, .term = message->message});
@@ -242,7 +243,7 @@ static int remote_parse_request(mesh_term request, const char *op, struct named_
         mesh_match(request, "{~a, ~a, ~a, ~b, ~t, ~t}", &name, &capability, &module, &r->id, &r->payload,
                    &r->init_arg) != MESH_OK)
         return MESH_ENOMATCH;
-    if (!service_same(name, mesh_str(op)))
+    if (!bytes_equal(name, mesh_str(op)))
         return MESH_ENOMATCH;
     if (r->id.len == 0 || r->id.len > MESH_ID_MAX)
         return MESH_EBADID;

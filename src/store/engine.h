@@ -7,9 +7,6 @@
 
 #include "store/store.h"
 
-/* Compares like memcmp; a prefix sorts first. */
-int store_compare(mesh_bytes a, mesh_bytes b);
-
 /* Whether row is the state row, which also stores the version of the process. */
 static inline bool store_is_state(const struct store_row *row)
 {

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/bytes.h"
 #include "store/engine.h"
 #include "store/file.h"
 
@@ -165,7 +166,7 @@ int file_list_due(void *context, const struct store_due_query *query, store_due_
         for (const struct recent_due *d = list.pinned.lists[i].dues; d != NULL; d = d->next) {
             const struct store_due one = {d->process->of, d->due_ms};
             if (one.due_ms <= query->until_ms && list_top_accepts(&list.top, &one) &&
-                store_compare(one.of.capability, query->capability) == 0 && file_is_due(&list, d))
+                bytes_compare(one.of.capability, query->capability) == 0 && file_is_due(&list, d))
                 list_top_add(&list.top, &one);
         }
     int error = states_list_due(&list.file->states, query->after != NULL ? query->after : &first, query->until_ms,
@@ -181,7 +182,7 @@ int file_list_due(void *context, const struct store_due_query *query, store_due_
 
 static bool file_has_prefix(mesh_bytes id, mesh_bytes prefix)
 {
-    return id.len >= prefix.len && store_compare((mesh_bytes){id.data, prefix.len}, prefix) == 0;
+    return id.len >= prefix.len && bytes_compare((mesh_bytes){id.data, prefix.len}, prefix) == 0;
 }
 
 /* Whether the unmerged changes have a state for the process. Sets *known if they override the table. */
@@ -217,10 +218,10 @@ static int file_list_table(struct file_list *list, const struct store_id *after,
         const mesh_bytes older = module;
         error = states_next_module(&list->file->states, like->capability, &module, why);
         free((void *)(uintptr_t)older.data);
-        if (error || module.data == NULL || (like->module.data != NULL && store_compare(module, like->module) != 0))
+        if (error || module.data == NULL || (like->module.data != NULL && bytes_compare(module, like->module) != 0))
             continue;
-        const int order = after != NULL ? store_compare(module, after->module) : 1;
-        const bool proceed = order == 0 && store_compare(after->id, like->id) > 0;
+        const int order = after != NULL ? bytes_compare(module, after->module) : 1;
+        const bool proceed = order == 0 && bytes_compare(after->id, like->id) > 0;
         if (order >= 0)
             error = states_list_ids(&list->file->states,
                                     &(struct store_id){like->capability, module, proceed ? after->id : like->id},
@@ -243,8 +244,8 @@ int file_list_ids(void *context, const struct store_ids_query *query, store_id_f
     for (int i = 0; i < 2; i++)
         for (const struct recent_process *p = list.pinned.lists[i].processes; p != NULL; p = p->older) {
             const struct store_due one = {p->of, 0};
-            if (file_has_prefix(p->of.id, like->id) && store_compare(p->of.capability, like->capability) == 0 &&
-                (like->module.data == NULL || store_compare(p->of.module, like->module) == 0) &&
+            if (file_has_prefix(p->of.id, like->id) && bytes_compare(p->of.capability, like->capability) == 0 &&
+                (like->module.data == NULL || bytes_compare(p->of.module, like->module) == 0) &&
                 list_top_accepts(&list.top, &one) && file_has_state(&list, &p->of, &known))
                 list_top_add(&list.top, &one);
         }

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "term/wire.h"
+#include "base/load.h"
 
 enum {
     PARAMS_HEAD_BYTES = 20,
@@ -18,7 +18,7 @@ enum {
 
 uint64_t params_read_number(const char *value)
 {
-    return wire_u64((const uint8_t *)value);
+    return load_be64((const uint8_t *)value);
 }
 
 void params_init(struct params *p)
@@ -50,7 +50,7 @@ static uint8_t *params_extend(struct params *p, size_t len)
         p->bytes[i] = bytes;
         p->capacity = capacity;
     }
-    uint8_t *found = p->bytes[i] + p->used;
+    uint8_t *found = (uint8_t *)p->bytes[i] + p->used;
     p->used += len;
     return found;
 }
@@ -71,7 +71,7 @@ void params_end(struct params *p)
         return;
     const int i = p->count - 1;
     if (p->types[i] != PARAMS_INT8)
-        wire_put_u32(p->bytes[i] + PARAMS_COUNT_AT, p->elements);
+        store_be32((uint8_t *)p->bytes[i] + PARAMS_COUNT_AT, p->elements);
     p->values[i] = (const char *)p->bytes[i];
     p->lengths[i] = (int)p->used;
 }
@@ -81,7 +81,7 @@ void params_number(struct params *p, uint64_t number)
     params_begin(p, PARAMS_INT8);
     uint8_t *to = params_extend(p, 8);
     if (to != NULL)
-        wire_put_u64(to, number);
+        store_be64(to, number);
 }
 
 void params_array(struct params *p, enum params_type type)
@@ -90,7 +90,7 @@ void params_array(struct params *p, enum params_type type)
     uint8_t *to = params_extend(p, PARAMS_HEAD_BYTES);
     const uint32_t head[] = {1, 1, type, 0, 1};
     for (size_t i = 0; i < 5 && to != NULL; i++)
-        wire_put_u32(to + 4 * i, head[i]);
+        store_be32(to + 4 * i, head[i]);
 }
 
 /* Appends an element's length field, and returns the space for its len bytes. */
@@ -99,7 +99,7 @@ static uint8_t *params_add(struct params *p, size_t len, uint32_t length)
     uint8_t *to = params_extend(p, 4 + len);
     if (to == NULL)
         return NULL;
-    wire_put_u32(to, length);
+    store_be32(to, length);
     p->elements++;
     return to + 4;
 }
@@ -108,7 +108,7 @@ void params_add_number(struct params *p, uint64_t number)
 {
     uint8_t *to = params_add(p, 8, 8);
     if (to != NULL)
-        wire_put_u64(to, number);
+        store_be64(to, number);
 }
 
 void params_add_bytes(struct params *p, mesh_bytes bytes)

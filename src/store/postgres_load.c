@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/bytes.h"
 #include "store/postgres.h"
 
 /* ---- Connections ---- */
@@ -319,11 +320,11 @@ static int postgres_list_module(struct postgres *p, const struct store_ids_query
 {
     const struct store_id *like = query->like, *after = query->after;
     struct postgres_ids ids = {{like->capability, module, like->id}, like->id, *max};
-    const int order = after != NULL ? store_compare(module, after->module) : 1;
+    const int order = after != NULL ? bytes_compare(module, after->module) : 1;
     char *next = NULL;
     if (order < 0)
         return MESH_OK;
-    if (order == 0 && store_compare(after->id, like->id) >= 0) {
+    if (order == 0 && bytes_compare(after->id, like->id) >= 0) {
         next = must_copy(after->id.data, after->id.len); /* the next possible id has a NUL appended */
         ids.from.id = (mesh_bytes){next, after->id.len + 1};
     }

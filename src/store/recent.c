@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/bytes.h"
 #include "base/container_of.h"
 #include "base/copy.h"
 #include "base/path.h"
@@ -68,11 +69,6 @@ void recent_free(struct recent *r)
 
 /* ---- Processes ---- */
 
-static bool recent_same(mesh_bytes a, mesh_bytes b)
-{
-    return a.len == b.len && (a.len == 0 || memcmp(a.data, b.data, a.len) == 0);
-}
-
 uint64_t recent_hash(struct siphash_key key, const struct store_id *of)
 {
     const uint64_t names = siphash13(key, of->capability.data, of->capability.len);
@@ -85,8 +81,8 @@ static struct recent_process *recent_find_hashed(const struct recent *r, const s
 {
     for (struct hash_node *n = hash_table_find(&r->processes, hash); n != NULL; n = hash_table_find_next(n)) {
         struct recent_process *p = container_of(n, struct recent_process, hashed);
-        if (recent_same(p->of.id, of->id) && recent_same(p->of.module, of->module) &&
-            recent_same(p->of.capability, of->capability))
+        if (bytes_equal(p->of.id, of->id) && bytes_equal(p->of.module, of->module) &&
+            bytes_equal(p->of.capability, of->capability))
             return p;
     }
     return NULL;
@@ -141,7 +137,7 @@ static struct recent_row *recent_find_named(const struct recent *r, const struct
 {
     for (struct hash_node *n = hash_table_find(&r->named, hash); n != NULL; n = hash_table_find_next(n)) {
         struct recent_named *row = container_of(n, struct recent_named, hashed);
-        if (row->of == p && row->base.row.part == part && recent_same(row->base.row.name, name))
+        if (row->of == p && row->base.row.part == part && bytes_equal(row->base.row.name, name))
             return &row->base;
     }
     return NULL;
@@ -243,15 +239,15 @@ void recent_add(struct recent *r, void *commit, size_t len, uint64_t number, con
 
 int recent_compare_ids(const struct store_id *a, const struct store_id *b)
 {
-    int order = store_compare(a->capability, b->capability);
+    int order = bytes_compare(a->capability, b->capability);
     if (order == 0)
-        order = store_compare(a->module, b->module);
-    return order != 0 ? order : store_compare(a->id, b->id);
+        order = bytes_compare(a->module, b->module);
+    return order != 0 ? order : bytes_compare(a->id, b->id);
 }
 
 int recent_compare_rows(const struct store_row *a, const struct store_row *b)
 {
-    return a->part != b->part ? a->part - b->part : store_compare(a->name, b->name);
+    return a->part != b->part ? a->part - b->part : bytes_compare(a->name, b->name);
 }
 
 /* Sort key that orders most processes without following their pointers. */

@@ -1,8 +1,7 @@
 /* Encoder and bounds-checked decoder of the file store's journal records. record.h has the byte format. */
 #include "store/record.h"
 
-#include <string.h>
-
+#include "base/bytes.h"
 #include "base/load.h"
 #include "base/siphash.h"
 
@@ -31,16 +30,9 @@ static uint8_t *record_put_number(uint8_t *to, uint64_t n)
     return to;
 }
 
-static uint8_t *record_put(uint8_t *to, const void *data, size_t len)
-{
-    if (len > 0)
-        memcpy(to, data, len);
-    return to + len;
-}
-
 static uint8_t *record_put_bytes(uint8_t *to, mesh_bytes bytes)
 {
-    return record_put(record_put_number(to, bytes.len), bytes.data, bytes.len);
+    return bytes_put(record_put_number(to, bytes.len), bytes.data, bytes.len);
 }
 
 size_t record_size(const struct store_save *save)
@@ -76,7 +68,7 @@ uint8_t *record_write(uint8_t *to, const struct store_save *save)
         if (row->value.data == NULL)
             *to++ = 0;
         else
-            to = record_put(record_put_number(to, (uint64_t)row->value.len + 1), row->value.data, row->value.len);
+            to = bytes_put(record_put_number(to, (uint64_t)row->value.len + 1), row->value.data, row->value.len);
     }
     return to;
 }

@@ -9,11 +9,11 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/load.h"
 #include "store/directory.h"
 #include "store/engine.h"
 #include "store/vfs.h"
 #include "store/wal.h"
-#include "term/wire.h"
 
 #define SQLITE_MAGIC "SQLite format 3"
 #define SQLITE_RESCUE "; run `mesh rescue` to recover the intact data"
@@ -154,8 +154,8 @@ static bool sqlite_is_blank(const uint8_t head[SQLITE_HEAD_BYTES])
     static const uint8_t nothing[SQLITE_HEAD_BYTES] = {0};
     return memcmp(head, nothing, sizeof nothing) == 0 ||
            (memcmp(head, SQLITE_MAGIC, sizeof SQLITE_MAGIC) == 0 && head[SQLITE_HEAD_LOG] == 1 &&
-            head[SQLITE_HEAD_RESERVED] == VFS_SUM_BYTES && wire_u32(head + SQLITE_HEAD_SCHEMA_CHANGES) == 0 &&
-            wire_u32(head + SQLITE_HEAD_APPLICATION) == 0);
+            head[SQLITE_HEAD_RESERVED] == VFS_SUM_BYTES && load_be32(head + SQLITE_HEAD_SCHEMA_CHANGES) == 0 &&
+            load_be32(head + SQLITE_HEAD_APPLICATION) == 0);
 }
 
 int sqlite_identify(sqlite3 *db, const char *path, uint32_t application, uint32_t *format, mesh_reason *why)
@@ -165,9 +165,10 @@ int sqlite_identify(sqlite3 *db, const char *path, uint32_t application, uint32_
         return store_explain(why, "%s: cannot read the file", path);
     if (sqlite_is_blank(head))
         return MESH_OK;
-    if (memcmp(head, SQLITE_MAGIC, sizeof SQLITE_MAGIC) != 0 || wire_u32(head + SQLITE_HEAD_APPLICATION) != application)
+    if (memcmp(head, SQLITE_MAGIC, sizeof SQLITE_MAGIC) != 0 ||
+        load_be32(head + SQLITE_HEAD_APPLICATION) != application)
         return store_explain(why, "%s: not a Mesh store: choose another file", path);
-    const uint32_t found = wire_u32(head + SQLITE_HEAD_FORMAT);
+    const uint32_t found = load_be32(head + SQLITE_HEAD_FORMAT);
     if (found <= *format) {
         *format = found;
         return MESH_OK;

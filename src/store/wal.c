@@ -8,8 +8,8 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/load.h"
 #include "store/vfs.h"
-#include "term/wire.h"
 
 enum { WAL_HEAD_BYTES = 32, WAL_FRAME_BYTES = 24, WAL_PAGE_MAX_BYTES = 65536 };
 
@@ -32,15 +32,15 @@ struct wal_walk {
 static struct wal_sum wal_add(struct wal_sum sum, bool big_endian, const uint8_t *p, size_t len)
 {
     for (const uint8_t *end = p + len; p < end; p += 8) {
-        sum.a += (big_endian ? wire_u32(p) : load_le32(p)) + sum.b;
-        sum.b += (big_endian ? wire_u32(p + 4) : load_le32(p + 4)) + sum.a;
+        sum.a += (big_endian ? load_be32(p) : load_le32(p)) + sum.b;
+        sum.b += (big_endian ? load_be32(p + 4) : load_le32(p + 4)) + sum.a;
     }
     return sum;
 }
 
 static struct wal_sum wal_read_sum(const uint8_t *p)
 {
-    return (struct wal_sum){wire_u32(p), wire_u32(p + 4)};
+    return (struct wal_sum){load_be32(p), load_be32(p + 4)};
 }
 
 static bool wal_same(struct wal_sum a, struct wal_sum b)
@@ -54,8 +54,8 @@ static bool wal_begin(struct wal_walk *w)
     const uint8_t *head = w->head;
     if (fread(w->head, sizeof w->head, 1, w->file) != 1)
         return false;
-    const uint32_t magic = wire_u32(head);
-    w->page_bytes = wire_u32(head + 8);
+    const uint32_t magic = load_be32(head);
+    w->page_bytes = load_be32(head + 8);
     w->big_endian = (magic & 1) != 0;
     memcpy(w->salts, head + 16, sizeof w->salts);
     w->sum = wal_read_sum(head + 24);
@@ -84,7 +84,7 @@ static enum wal_kind wal_next(struct wal_walk *w, bool *ours)
     *ours = first || second;
     if (!first || !second || !wal_same(sum, w->sum))
         return WAL_OTHER;
-    return wire_u32(w->frame + 4) != 0 ? WAL_COMMIT : WAL_PAGE;
+    return load_be32(w->frame + 4) != 0 ? WAL_COMMIT : WAL_PAGE;
 }
 
 /* Finds the first invalid frame, and sets *ends if it ends a commit. Returns false if all frames are valid. */
@@ -95,7 +95,7 @@ static bool wal_find_damage(struct wal_walk *w, uint64_t *offset, bool *ends)
     for (*offset = WAL_HEAD_BYTES; kind != WAL_END; *offset += WAL_FRAME_BYTES + w->page_bytes) {
         kind = wal_next(w, &ours);
         if (kind == WAL_OTHER) {
-            *ends = ours && wire_u32(w->frame + 4) != 0;
+            *ends = ours && load_be32(w->frame + 4) != 0;
             return true;
         }
     }
@@ -123,11 +123,11 @@ static void wal_make_head(struct wal_walk *w)
 {
     static const uint32_t words[] = {0x377f0682, 3007000, VFS_PAGE_BYTES, 0};
     for (size_t i = 0; i < 4; i++)
-        wire_put_u32(w->head + 4 * i, words[i]);
+        store_be32(w->head + 4 * i, words[i]);
     memcpy(w->head + 16, w->frame + 8, sizeof w->salts);
     const struct wal_sum sum = wal_add((struct wal_sum){0, 0}, false, w->head, 24);
-    wire_put_u32(w->head + 24, sum.a);
-    wire_put_u32(w->head + 28, sum.b);
+    store_be32(w->head + 24, sum.a);
+    store_be32(w->head + 28, sum.b);
     w->page_bytes = VFS_PAGE_BYTES;
     w->big_endian = false;
     memcpy(w->salts, w->head + 16, sizeof w->salts);
@@ -208,8 +208,8 @@ bool wal_repair(FILE *file, FILE *to)
         memcpy(w->frame + 8, w->salts, sizeof w->salts);
         sum = wal_add(sum, w->big_endian, w->frame, 8);
         sum = wal_add(sum, w->big_endian, w->frame + WAL_FRAME_BYTES, w->page_bytes);
-        wire_put_u32(w->frame + 16, sum.a);
-        wire_put_u32(w->frame + 20, sum.b);
+        store_be32(w->frame + 16, sum.a);
+        store_be32(w->frame + 20, sum.b);
         ok = fwrite(w->frame, WAL_FRAME_BYTES + w->page_bytes, 1, to) == 1;
     }
     free(w);

@@ -100,7 +100,7 @@ static uint8_t *build_write_atom(uint8_t *p, mesh_bytes name)
         return build_write_counted(p + 2, name);
     }
     p[0] = TAG_ATOM_UTF8;
-    wire_put_u16(p + 1, (uint16_t)name.len);
+    store_be16(p + 1, (uint16_t)name.len);
     return build_write_counted(p + 3, name);
 }
 
@@ -108,20 +108,20 @@ static uint8_t *build_write_pid(uint8_t *p, const mesh_pid *pid)
 {
     *p = TAG_NEW_PID;
     p = build_write_atom(p + 1, mesh_str(pid->node));
-    wire_put_u32(p, (uint32_t)pid->number);
-    wire_put_u32(p + 4, (uint32_t)(pid->number >> 32));
-    wire_put_u32(p + 8, pid->creation);
+    store_be32(p, (uint32_t)pid->number);
+    store_be32(p + 4, (uint32_t)(pid->number >> 32));
+    store_be32(p + 8, pid->creation);
     return p + 12;
 }
 
 static uint8_t *build_write_ref(uint8_t *p, const mesh_ref *ref)
 {
     *p = TAG_NEWER_REFERENCE;
-    wire_put_u16(p + 1, (uint16_t)ref->count);
+    store_be16(p + 1, (uint16_t)ref->count);
     p = build_write_atom(p + 3, mesh_str(ref->node));
-    wire_put_u32(p, ref->creation);
+    store_be32(p, ref->creation);
     for (size_t i = 0; i < ref->count; i++)
-        wire_put_u32(p + 4 + 4 * i, ref->words[i]);
+        store_be32(p + 4 + 4 * i, ref->words[i]);
     return p + 4 + 4 * (size_t)ref->count;
 }
 
@@ -142,7 +142,7 @@ static inline uint8_t *build_write_hole(uint8_t *p, uint8_t hole, const mesh_arg
     case HOLE_TEXT:
         build_text_of(hole, arg, &text);
         p[0] = TAG_BINARY;
-        wire_put_u32(p + 1, (uint32_t)text.len);
+        store_be32(p + 1, (uint32_t)text.len);
         return build_write_counted(p + 5, text);
     case HOLE_ATOM:
         build_text_of(hole, arg, &text);
@@ -233,7 +233,7 @@ static inline bool build_small(const struct mesh_pattern *p, mesh_buf *buf, cons
         buf->len = buf->sound = 2;
     } else {
         buf->data[0] = TAG_INTEGER;
-        wire_put_u32(buf->data + 1, value);
+        store_be32(buf->data + 1, value);
         buf->len = buf->sound = 5;
     }
     return true;

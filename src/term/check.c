@@ -207,7 +207,7 @@ static int term_check_one(struct term_checker *c)
     if (top && top->left > top->values && h.type != MESH_TYPE_ATOM)
         return term_check_fail(c, c->at, MESH_EBADTERM);
     if (top && top->fun_end) {
-        uint64_t free_variables = wire_u32(top->start + 1 + FUN_FREE_AT);
+        uint64_t free_variables = load_be32(top->start + 1 + FUN_FREE_AT);
         if (h.next > top->fun_end || !term_check_fits_fun(top, &h, free_variables))
             return term_check_fail(c, c->at, MESH_EBADTERM);
     }
@@ -217,7 +217,7 @@ static int term_check_one(struct term_checker *c)
     uint64_t children = head_children(&h);
     const uint8_t *next = h.next;
     if (h.tag == TAG_NEW_FUN) {
-        children = 4 + (uint64_t)wire_u32(h.data + FUN_FREE_AT);
+        children = 4 + (uint64_t)load_be32(h.data + FUN_FREE_AT);
         next = h.data + FUN_FREE_AT + 4;
         if (children > (size_t)(h.next - next))
             return term_check_fail(c, c->at, MESH_EBADTERM);

@@ -27,7 +27,7 @@ static bool head_counted(struct head_span *s, unsigned width, unsigned extra, st
     const uint8_t *p = head_take(s, width + extra);
     if (!p)
         return false;
-    h->count = width == 1 ? p[0] : width == 2 ? wire_u16(p) : wire_u32(p);
+    h->count = width == 1 ? p[0] : width == 2 ? load_be16(p) : load_be32(p);
     h->data = head_take(s, h->count);
     return h->data != NULL;
 }
@@ -63,18 +63,18 @@ static bool head_node_with_suffix(struct head_span *s, size_t n, struct head *h)
 static bool head_reference(struct head_span *s, size_t creation, struct head *h)
 {
     const uint8_t *words = head_take(s, 2);
-    if (!words || wire_u16(words) < 1 || wire_u16(words) > 5)
+    if (!words || load_be16(words) < 1 || load_be16(words) > 5)
         return false;
-    return head_node_with_suffix(s, creation + (size_t)4 * wire_u16(words), h);
+    return head_node_with_suffix(s, creation + (size_t)4 * load_be16(words), h);
 }
 
 static bool head_fun(struct head_span *s, struct head *h)
 {
     h->data = s->at;
     const uint8_t *size = head_take(s, 4);
-    if (!size || wire_u32(size) < 4 + 1 + 16 + 4 + 4 || !head_take(s, wire_u32(size) - 4))
+    if (!size || load_be32(size) < 4 + 1 + 16 + 4 + 4 || !head_take(s, load_be32(size) - 4))
         return false;
-    h->count = wire_u32(size);
+    h->count = load_be32(size);
     return true;
 }
 
@@ -99,7 +99,7 @@ static bool head_container(struct head_span *s, unsigned width, enum mesh_type t
     if (!p)
         return false;
     h->type = type;
-    h->count = width == 1 ? p[0] : wire_u32(p);
+    h->count = width == 1 ? p[0] : load_be32(p);
     h->data = s->at;
     h->next = s->at;
     return head_children(h) <= (size_t)(s->end - s->at);
@@ -111,7 +111,7 @@ static bool head_record(struct head_span *s, struct head *h)
     if (!p)
         return false;
     h->type = MESH_TYPE_RECORD;
-    h->count = wire_u32(p);
+    h->count = load_be32(p);
     h->data = h->next = s->at;
     return head_children(h) <= (size_t)(s->end - s->at);
 }
@@ -250,7 +250,7 @@ static size_t head_common_size(const uint8_t *p, size_t left)
         n = 2 + (size_t)p[1];
         break;
     case TAG_BINARY:
-        n = 5 + (size_t)wire_u32(p + 1);
+        n = 5 + (size_t)load_be32(p + 1);
         break;
     default:
         break;
@@ -284,7 +284,7 @@ void head_integer(const struct head *h, struct integer *out)
         out->magnitude = h->data;
         out->len = h->count;
     } else {
-        int64_t value = h->tag == TAG_INTEGER ? (int32_t)wire_u32(h->data) : h->data[0];
+        int64_t value = h->tag == TAG_INTEGER ? (int32_t)load_be32(h->data) : h->data[0];
         uint64_t magnitude = value < 0 ? 0 - (uint64_t)value : (uint64_t)value;
         out->negative = value < 0;
         for (unsigned i = 0; i < 4; i++)
@@ -319,7 +319,7 @@ bool head_int64(const struct head *h, int64_t *out)
         return true;
     }
     if (h->tag == TAG_INTEGER) {
-        *out = (int32_t)wire_u32(h->data);
+        *out = (int32_t)load_be32(h->data);
         return true;
     }
     bool negative;
@@ -388,17 +388,17 @@ int head_pid(const struct head *h, mesh_pid *out)
     if (error)
         return error;
     if (h->tag == TAG_V4_PORT) {
-        out->number = wire_u64(p);
-        out->creation = wire_u32(p + 8);
+        out->number = load_be64(p);
+        out->creation = load_be32(p + 8);
         return MESH_OK;
     }
-    out->number = wire_u32(p);
+    out->number = load_be32(p);
     p += 4;
     if (h->type == MESH_TYPE_PID) {
-        out->number |= (uint64_t)wire_u32(p) << 32;
+        out->number |= (uint64_t)load_be32(p) << 32;
         p += 4;
     }
-    out->creation = h->tag == TAG_NEW_PID || h->tag == TAG_NEW_PORT ? wire_u32(p) : p[0];
+    out->creation = h->tag == TAG_NEW_PID || h->tag == TAG_NEW_PORT ? load_be32(p) : p[0];
     return MESH_OK;
 }
 
@@ -410,15 +410,15 @@ int head_ref(const struct head *h, mesh_ref *out)
         return error;
     if (h->tag == TAG_REFERENCE) {
         out->count = 1;
-        out->words[0] = wire_u32(p);
+        out->words[0] = load_be32(p);
         out->creation = p[4];
         return MESH_OK;
     }
     bool newer = h->tag == TAG_NEWER_REFERENCE;
-    out->count = wire_u16(h->data - 2);
-    out->creation = newer ? wire_u32(p) : p[0];
+    out->count = load_be16(h->data - 2);
+    out->creation = newer ? load_be32(p) : p[0];
     p += newer ? 4 : 1;
     for (size_t i = 0; i < out->count; i++)
-        out->words[i] = wire_u32(p + 4 * i);
+        out->words[i] = load_be32(p + 4 * i);
     return MESH_OK;
 }

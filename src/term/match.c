@@ -70,7 +70,7 @@ static inline bool match_capture_integer(struct capture *f, const uint8_t **t, c
         return true;
     }
     if (end - at >= 5 && at[0] == TAG_INTEGER && type == MESH_ARG_TO_INT64 && hole == HOLE_INT) {
-        f->as.i = (int32_t)wire_u32(at + 1);
+        f->as.i = (int32_t)load_be32(at + 1);
         *t = at + 5;
         return true;
     }
@@ -216,9 +216,9 @@ static int match_make_rest(const struct capture *f, mesh_term *out)
         return MESH_ENOMEM;
     block->bytes[0] = f->string ? TAG_STRING : TAG_LIST;
     if (f->string)
-        wire_put_u16(block->bytes + 1, (uint16_t)f->left);
+        store_be16(block->bytes + 1, (uint16_t)f->left);
     else
-        wire_put_u32(block->bytes + 1, f->left);
+        store_be32(block->bytes + 1, f->left);
     memcpy(block->bytes + head, f->as.at, len);
     *out = (mesh_term){block->bytes, head + len, block};
     return MESH_OK;
@@ -310,7 +310,7 @@ static inline bool match_small(const struct mesh_pattern *p, const mesh_term *te
     if (term->len == 2 && term->data[0] == TAG_SMALL_INTEGER)
         *(int64_t *)arg->as.to = term->data[1];
     else if (term->len == 5 && term->data[0] == TAG_INTEGER)
-        *(int64_t *)arg->as.to = (int32_t)wire_u32(term->data + 1);
+        *(int64_t *)arg->as.to = (int32_t)load_be32(term->data + 1);
     else
         return false;
     return true;

@@ -257,7 +257,7 @@ static int order_open_funs(struct order_walk *w, const struct head *a, const str
     int c = order_compare_bytes(w->o, a->data + 4, fixed, b->data + 4, fixed);
     struct order_frame *f = c ? NULL : order_push(w, ORDER_FRAME_TUPLE);
     if (f) {
-        f->left = 4 + wire_u32(a->data + fixed);
+        f->left = 4 + load_be32(a->data + fixed);
         w->a = a->data + 4 + fixed;
         w->b = b->data + 4 + fixed;
     }

@@ -155,7 +155,7 @@ static int parse_close(struct term_parser *p)
     } else if (f->kind == PARSE_FRAME_TUPLE && f->count <= 255) {
         header[1] = (uint8_t)f->count;
     } else {
-        wire_put_u32(header + 1, f->count);
+        store_be32(header + 1, f->count);
         if (f->kind >= PARSE_FRAME_MAP)
             error = parse_check_keys(p, f);
         else if (f->kind == PARSE_FRAME_LIST && f->expected != EXPECT_CLOSE)

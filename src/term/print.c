@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "base/bytes.h"
 #include "base/utf8.h"
 #include "term/name.h"
 #include "term/number.h"
@@ -94,24 +95,19 @@ void print_quoted(struct print *p, mesh_bytes text, char quote)
     print_bytes(p, &quote, 1);
 }
 
-static bool print_is_word(mesh_bytes name, const char *word)
-{
-    return name.len == strlen(word) && memcmp(name.data, word, name.len) == 0;
-}
-
 void print_atom(struct print *p, mesh_bytes name)
 {
     switch (name_kind_of(name)) {
     case NAME_ALIAS:
         /* Omit "Elixir.", unless the remainder would parse as a different atom. */
-        if (print_is_word(name, "Elixir") || print_is_word(name, "Elixir.Elixir") ||
+        if (bytes_equal_text(name, "Elixir") || bytes_equal_text(name, "Elixir.Elixir") ||
             (name.len > 14 && memcmp(name.data, "Elixir.Elixir.", 14) == 0))
             print_bytes(p, name.data, name.len);
         else
             print_bytes(p, (const char *)name.data + 7, name.len - 7);
         return;
     case NAME_PLAIN:
-        if (!print_is_word(name, "nil") && !print_is_word(name, "true") && !print_is_word(name, "false"))
+        if (!bytes_equal_text(name, "nil") && !bytes_equal_text(name, "true") && !bytes_equal_text(name, "false"))
             print_text(p, ":");
         print_bytes(p, name.data, name.len);
         return;

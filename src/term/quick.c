@@ -38,7 +38,7 @@ static ON_PATH size_t quick_scalar(const uint8_t *p, size_t left)
     case TAG_NIL:
         return 1;
     case TAG_BINARY:
-        return left >= 5 && left - 5 >= wire_u32(p + 1) ? 5 + (size_t)wire_u32(p + 1) : 0;
+        return left >= 5 && left - 5 >= load_be32(p + 1) ? 5 + (size_t)load_be32(p + 1) : 0;
     default:
         return quick_ascii_atom(p, left);
     }
@@ -69,9 +69,9 @@ static size_t quick_flat_pairs(const uint8_t *p, size_t left, uint32_t pairs)
 /* Returns the encoded size of a flat map, or 0. */
 static size_t quick_flat_map(const uint8_t *p, size_t left)
 {
-    if (p[0] != TAG_MAP || left < 5 || wire_u32(p + 1) > KEYS_MAX)
+    if (p[0] != TAG_MAP || left < 5 || load_be32(p + 1) > KEYS_MAX)
         return 0;
-    const uint32_t pairs = wire_u32(p + 1);
+    const uint32_t pairs = load_be32(p + 1);
     const size_t len = pairs == 0 ? 0 : quick_flat_pairs(p + 5, left - 5, pairs);
     return pairs == 0 || len > 0 ? 5 + len : 0;
 }
@@ -81,7 +81,7 @@ size_t quick_step(const uint8_t *data, size_t left, uint32_t *elements)
     size_t len = left > 0 ? quick_scalar(data, left) : 0;
     *elements = 1;
     if (len == 0 && left > 0 && (len = quick_flat_map(data, left)) != 0)
-        *elements = 1 + 2 * wire_u32(data + 1);
+        *elements = 1 + 2 * load_be32(data + 1);
     return len;
 }
 
@@ -100,9 +100,9 @@ size_t quick_length(const uint8_t *data, size_t len)
         } else if (step == 0 && p[0] == TAG_SMALL_TUPLE && left >= 2) {
             step = 2;
             remaining += p[1];
-        } else if (step == 0 && p[0] == TAG_LIST && left >= 5 && wire_u32(p + 1) - 1 < QUICK_ELEMENTS_MAX) {
+        } else if (step == 0 && p[0] == TAG_LIST && left >= 5 && load_be32(p + 1) - 1 < QUICK_ELEMENTS_MAX) {
             step = 5;
-            remaining += wire_u32(p + 1) + 1;
+            remaining += load_be32(p + 1) + 1;
         }
         if (step == 0)
             return 0;

@@ -18,7 +18,7 @@ static bool term_sort_small_integer(const uint8_t *p, int64_t *value)
         return true;
     }
     if (p[0] == TAG_INTEGER) {
-        *value = (int32_t)wire_u32(p + 1);
+        *value = (int32_t)load_be32(p + 1);
         return true;
     }
     if (p[0] != TAG_SMALL_BIG || p[1] > 7)
@@ -46,8 +46,8 @@ static bool term_sort_compare_common(struct order *o, const uint8_t *x, const ui
         y_len = y[1];
     } else if (x[0] == TAG_BINARY && y[0] == TAG_BINARY) {
         head = 5;
-        x_len = wire_u32(x + 1);
-        y_len = wire_u32(y + 1);
+        x_len = load_be32(x + 1);
+        y_len = load_be32(y + 1);
     } else {
         return false;
     }

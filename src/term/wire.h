@@ -1,4 +1,4 @@
-/* Tags of Erlang's external term format (ETF), and big-endian accessors. Each tag is followed by:
+/* Tags of Erlang's external term format (ETF), whose numbers are big-endian. Each tag is followed by:
  *
  *    97 u8   98 i32   110 u8 n, u8 sign, n bytes little-endian   111 u32 n, …   70 IEEE double   99 31 characters
  *    119 u8 n, UTF-8   118 u16 n, UTF-8   115 u8 n, Latin-1   100 u16 n, Latin-1
@@ -50,44 +50,9 @@ enum tag {
     TAG_VERSION = 131,
 };
 
-static inline uint16_t wire_u16(const uint8_t *p)
-{
-    return (uint16_t)(p[0] << 8 | p[1]);
-}
-
-static inline uint32_t wire_u32(const uint8_t *p)
-{
-    return (uint32_t)p[0] << 24 | (uint32_t)p[1] << 16 | (uint32_t)p[2] << 8 | p[3];
-}
-
-static inline uint64_t wire_u64(const uint8_t *p)
-{
-    return (uint64_t)wire_u32(p) << 32 | wire_u32(p + 4);
-}
-
-static inline void wire_put_u16(uint8_t *p, uint16_t v)
-{
-    p[0] = (uint8_t)(v >> 8);
-    p[1] = (uint8_t)v;
-}
-
-static inline void wire_put_u32(uint8_t *p, uint32_t v)
-{
-    p[0] = (uint8_t)(v >> 24);
-    p[1] = (uint8_t)(v >> 16);
-    p[2] = (uint8_t)(v >> 8);
-    p[3] = (uint8_t)v;
-}
-
-static inline void wire_put_u64(uint8_t *p, uint64_t v)
-{
-    wire_put_u32(p, (uint32_t)(v >> 32));
-    wire_put_u32(p + 4, (uint32_t)v);
-}
-
 static inline double wire_double(const uint8_t *p)
 {
-    uint64_t bits = wire_u64(p);
+    uint64_t bits = load_be64(p);
     double value;
     memcpy(&value, &bits, sizeof value);
     return value;
@@ -97,7 +62,7 @@ static inline void wire_put_double(uint8_t *p, double value)
 {
     uint64_t bits;
     memcpy(&bits, &value, sizeof bits);
-    wire_put_u64(p, bits);
+    store_be64(p, bits);
 }
 
 /* Space that wire_put_int and wire_put_uint need. They may overwrite all of it, even for a shorter result. */
@@ -123,7 +88,7 @@ static inline uint8_t *wire_put_int(uint8_t *p, int64_t v)
     }
     if (v >= INT32_MIN && v <= INT32_MAX) {
         p[0] = TAG_INTEGER;
-        wire_put_u32(p + 1, (uint32_t)v);
+        store_be32(p + 1, (uint32_t)v);
         return p + 5;
     }
     return v < 0 ? wire_put_magnitude(p, 0 - (uint64_t)v, 1) : wire_put_magnitude(p, (uint64_t)v, 0);

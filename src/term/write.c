@@ -19,9 +19,9 @@ static int term_write_put_counted(mesh_buf *buf, uint8_t tag, unsigned width, co
     if (width == 1)
         p[1] = (uint8_t)len;
     else if (width == 2)
-        wire_put_u16(p + 1, (uint16_t)len);
+        store_be16(p + 1, (uint16_t)len);
     else
-        wire_put_u32(p + 1, (uint32_t)len);
+        store_be32(p + 1, (uint32_t)len);
     if (len)
         memcpy(p + 1 + width, data, len);
     buf->len += 1 + width + len;
@@ -31,7 +31,7 @@ static int term_write_put_counted(mesh_buf *buf, uint8_t tag, unsigned width, co
 static int term_write_put_header(mesh_buf *buf, uint8_t tag, uint32_t count)
 {
     uint8_t bytes[5] = {tag};
-    wire_put_u32(bytes + 1, count);
+    store_be32(bytes + 1, count);
     return mesh_buf_append(buf, bytes, sizeof bytes);
 }
 
@@ -63,7 +63,7 @@ int mesh_put_bigint(mesh_buf *buf, bool negative, mesh_bytes magnitude)
         return MESH_ETOOBIG;
     uint8_t head[6] = {small ? TAG_SMALL_BIG : TAG_LARGE_BIG, (uint8_t)magnitude.len, negative};
     if (!small) {
-        wire_put_u32(head + 1, (uint32_t)magnitude.len);
+        store_be32(head + 1, (uint32_t)magnitude.len);
         head[5] = negative;
     }
     size_t head_len = small ? 3 : 6;
@@ -130,7 +130,7 @@ int mesh_put_bits(mesh_buf *buf, mesh_bytes bytes, unsigned last_bits)
         return error;
     uint8_t *p = buf->data + buf->len;
     p[0] = TAG_BIT_BINARY;
-    wire_put_u32(p + 1, (uint32_t)bytes.len);
+    store_be32(p + 1, (uint32_t)bytes.len);
     p[5] = (uint8_t)last_bits;
     memcpy(p + 6, bytes.data, bytes.len);
     p[5 + bytes.len] &= (uint8_t)(0xFF00u >> last_bits);
@@ -151,9 +151,9 @@ int mesh_put_pid(mesh_buf *buf, const mesh_pid *pid)
     size_t before = buf->len;
     uint8_t tail[12];
     const uint8_t tag = TAG_NEW_PID;
-    wire_put_u32(tail, (uint32_t)pid->number);
-    wire_put_u32(tail + 4, (uint32_t)(pid->number >> 32));
-    wire_put_u32(tail + 8, pid->creation);
+    store_be32(tail, (uint32_t)pid->number);
+    store_be32(tail + 4, (uint32_t)(pid->number >> 32));
+    store_be32(tail + 8, pid->creation);
     int error = mesh_buf_append(buf, &tag, 1);
     if (!error)
         error = mesh_put_atom(buf, mesh_str(pid->node));
@@ -169,10 +169,10 @@ int mesh_put_ref(mesh_buf *buf, const mesh_ref *ref)
     uint8_t tail[24];
     if (ref->count < 1 || ref->count > 5)
         return MESH_EINVAL;
-    wire_put_u16(head + 1, (uint16_t)ref->count);
-    wire_put_u32(tail, ref->creation);
+    store_be16(head + 1, (uint16_t)ref->count);
+    store_be32(tail, ref->creation);
     for (size_t i = 0; i < ref->count; i++)
-        wire_put_u32(tail + 4 + 4 * i, ref->words[i]);
+        store_be32(tail + 4 + 4 * i, ref->words[i]);
     int error = mesh_buf_append(buf, head, sizeof head);
     if (!error)
         error = mesh_put_atom(buf, mesh_str(ref->node));

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/bytes.h"
 #include "cluster/message.h"
 
 enum right { RIGHT_CALL, RIGHT_SERVE };
@@ -97,17 +98,12 @@ void rights_destroy(struct rights *r)
 
 /* ---- peers ---- */
 
-static bool rights_same(mesh_bytes a, mesh_bytes b)
-{
-    return a.len == b.len && memcmp(a.data, b.data, a.len) == 0;
-}
-
 /* Whether the capability has no rules, or the node matches one of them. */
 static bool rights_allow_one(const struct rights *r, const bool *named, enum right right, mesh_bytes capability)
 {
     bool ruled = false;
     for (size_t i = 0; i < r->count; i++) {
-        if (r->rules[i].right != right || !rights_same(r->rules[i].capability, capability))
+        if (r->rules[i].right != right || !bytes_equal(r->rules[i].capability, capability))
             continue;
         if (named[i])
             return true;
@@ -151,7 +147,7 @@ void rights_peer_down(struct rights *r, mesh_bytes peer)
         return;
     pthread_rwlock_wrlock(&r->lock);
     struct rights_peer **at = &r->peers;
-    while (*at != NULL && !rights_same(mesh_str((*at)->name), peer))
+    while (*at != NULL && !bytes_equal(mesh_str((*at)->name), peer))
         at = &(*at)->next;
     if (*at != NULL) {
         removed = *at;
@@ -185,7 +181,7 @@ static bool rights_allow(struct rights *r, mesh_bytes peer, enum right right, me
         return true;
     pthread_rwlock_rdlock(&r->lock);
     const struct rights_peer *p = r->peers;
-    while (p != NULL && !rights_same(mesh_str(p->name), peer))
+    while (p != NULL && !bytes_equal(mesh_str(p->name), peer))
         p = p->next;
     const bool allowed = p == NULL || (capability.data == NULL ? rights_allow_all(r, p->named, right)
                                                                : rights_allow_one(r, p->named, right, capability));

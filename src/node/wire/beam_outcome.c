@@ -1,6 +1,7 @@
 /* Decoder of the exit reasons in which an Elixir Mesh node reports the result of a call or cast. Pure functions. */
 #include "node/wire/beam_outcome.h"
 
+#include "base/bytes.h"
 #include "otp/service.h"
 
 /* Whether an exit reason is that of a failed GenServer.call. If so, returns the inner reason and the callee. */
@@ -9,7 +10,7 @@ static bool beam_outcome_is_call_exit(mesh_term reason, mesh_term *inner, mesh_t
     mesh_bytes module;
     mesh_term rest = {0};
     bool matches = mesh_match(reason, "{~t, {~a, :call, [~t | ~t]}}", inner, &module, callee, &rest) == MESH_OK &&
-                   (service_same(module, mesh_str("Elixir.GenServer")) || service_same(module, mesh_str("gen_server")));
+                   (bytes_equal(module, mesh_str("Elixir.GenServer")) || bytes_equal(module, mesh_str("gen_server")));
     mesh_term_release(&rest);
     return matches;
 }

@@ -4,10 +4,10 @@
 #include <string.h>
 
 #include "base/copy.h"
+#include "base/load.h"
 #include "base/path.h"
 #include "distribution/cursor.h"
 #include "term/quick.h"
-#include "term/wire.h"
 
 enum {
     COMPACT_REQUEST_BYTES = 28, /* header, before the chain */
@@ -36,14 +36,14 @@ ON_PATH size_t compact_put_request(uint8_t to[COMPACT_MAX_BYTES], const struct c
     to[1] = (uint8_t)r->capability.len;
     to[2] = (uint8_t)r->module.len;
     to[3] = (uint8_t)r->chain_count;
-    wire_put_u16(to + 4, (uint16_t)r->id.len);
-    wire_put_u16(to + 6, (uint16_t)r->init_arg.len);
-    wire_put_u32(to + 8, r->left_ms <= ENVELOPE_LEFT_MAX_MS ? (uint32_t)r->left_ms : 0);
-    wire_put_u64(to + 20, r->clock);
+    store_be16(to + 4, (uint16_t)r->id.len);
+    store_be16(to + 6, (uint16_t)r->init_arg.len);
+    store_be32(to + 8, r->left_ms <= ENVELOPE_LEFT_MAX_MS ? (uint32_t)r->left_ms : 0);
+    store_be64(to + 20, r->clock);
     to += COMPACT_REQUEST_BYTES;
     for (uint32_t i = 0; i < r->chain_count; i++, to += COMPACT_LINK_BYTES) {
-        wire_put_u64(to, r->chain[i].pid);
-        wire_put_u64(to + 8, r->chain[i].call ^ r->chain_hash);
+        store_be64(to, r->chain[i].pid);
+        store_be64(to + 8, r->chain[i].call ^ r->chain_hash);
     }
     to = compact_put_bytes(to, r->capability);
     to = compact_put_bytes(to, r->module);
@@ -56,7 +56,7 @@ ON_PATH size_t compact_put_request(uint8_t to[COMPACT_MAX_BYTES], const struct c
 
 ON_PATH void compact_put_number(uint8_t *request, uint64_t number)
 {
-    wire_put_u64(request + COMPACT_NUMBER_AT, number);
+    store_be64(request + COMPACT_NUMBER_AT, number);
 }
 
 ON_PATH size_t compact_put_reply(uint8_t to[COMPACT_MAX_BYTES], uint64_t number, uint64_t clock, uint64_t pid,
@@ -65,9 +65,9 @@ ON_PATH size_t compact_put_reply(uint8_t to[COMPACT_MAX_BYTES], uint64_t number,
     if (value.len > COMPACT_MAX_BYTES - COMPACT_REPLY_BYTES)
         return 0;
     to[0] = COMPACT_REPLY;
-    wire_put_u64(to + 1, number);
-    wire_put_u64(to + 9, clock);
-    wire_put_u64(to + 17, pid);
+    store_be64(to + 1, number);
+    store_be64(to + 9, clock);
+    store_be64(to + 17, pid);
     compact_put_bytes(to + COMPACT_REPLY_BYTES, value);
     return COMPACT_REPLY_BYTES + value.len;
 }
@@ -91,10 +91,10 @@ static ON_PATH int compact_read_request(struct cursor *c, struct envelope *e)
         return MESH_EBADTERM;
     envelope_clear(e, head[0] == COMPACT_CALL ? ENVELOPE_CALL : ENVELOPE_CAST);
     e->hops = 1;
-    e->left_ms = wire_u32(head + 8);
-    e->trace = wire_u64(head + COMPACT_NUMBER_AT);
+    e->left_ms = load_be32(head + 8);
+    e->trace = load_be64(head + COMPACT_NUMBER_AT);
     e->number = head[0] == COMPACT_CALL ? e->trace : 0;
-    e->clock = wire_u64(head + 20);
+    e->clock = load_be64(head + 20);
     e->chain_count = head[3];
     for (uint32_t i = 0; i < e->chain_count; i++) {
         e->chain[i].pid = cursor_u64(c);
@@ -102,8 +102,8 @@ static ON_PATH int compact_read_request(struct cursor *c, struct envelope *e)
     }
     e->capability = cursor_bytes(c, head[1]);
     e->module = cursor_bytes(c, head[2]);
-    e->id = cursor_bytes(c, wire_u16(head + 4));
-    const mesh_bytes init_arg = cursor_bytes(c, wire_u16(head + 6));
+    e->id = cursor_bytes(c, load_be16(head + 4));
+    const mesh_bytes init_arg = cursor_bytes(c, load_be16(head + 6));
     if (c->failed || e->trace == 0 || e->capability.len == 0 || e->module.len == 0 || e->id.len == 0 ||
         memchr(e->capability.data, 0, e->capability.len + e->module.len) != NULL)
         return MESH_EBADTERM;
@@ -117,9 +117,9 @@ static ON_PATH int compact_read_reply(struct cursor *c, struct envelope *e)
     if (head == NULL)
         return MESH_EBADTERM;
     envelope_clear(e, ENVELOPE_REPLY);
-    e->number = wire_u64(head + 1);
-    e->clock = wire_u64(head + 9);
-    e->pid.number = wire_u64(head + 17);
+    e->number = load_be64(head + 1);
+    e->clock = load_be64(head + 9);
+    e->pid.number = load_be64(head + 17);
     return e->number != 0 ? compact_take_term(cursor_rest(c), &e->value) : MESH_EBADTERM;
 }
 
@@ -134,5 +134,5 @@ ON_PATH int compact_read(mesh_bytes bytes, struct envelope *e)
 ON_PATH uint64_t compact_reply_number(mesh_bytes bytes)
 {
     const uint8_t *p = bytes.data;
-    return bytes.len >= COMPACT_REPLY_BYTES && p[0] == COMPACT_REPLY ? wire_u64(p + 1) : 0;
+    return bytes.len >= COMPACT_REPLY_BYTES && p[0] == COMPACT_REPLY ? load_be64(p + 1) : 0;
 }

@@ -48,7 +48,7 @@ static ON_PATH uint8_t *envelope_put_bytes(uint8_t *p, enum envelope_key key, me
 {
     p = envelope_put_name(p, &envelope_keys[key]);
     p[0] = TAG_BINARY;
-    wire_put_u32(p + 1, (uint32_t)bytes.len);
+    store_be32(p + 1, (uint32_t)bytes.len);
     return envelope_put_raw(p + 5, bytes.data, bytes.len);
 }
 
@@ -56,7 +56,7 @@ static uint8_t *envelope_put_chain(uint8_t *p, const struct envelope *e)
 {
     p = envelope_put_name(p, &envelope_keys[KEY_CHAIN]);
     p[0] = TAG_LIST;
-    wire_put_u32(p + 1, e->chain_count);
+    store_be32(p + 1, e->chain_count);
     p += 5;
     for (uint32_t i = 0; i < e->chain_count; i++) {
         p[0] = TAG_SMALL_TUPLE;
@@ -75,9 +75,9 @@ static uint8_t *envelope_put_pid(uint8_t *p, const mesh_pid *pid)
     p[1] = TAG_SMALL_ATOM_UTF8;
     p[2] = (uint8_t)len;
     p = envelope_put_raw(p + 3, pid->node, len);
-    wire_put_u32(p, (uint32_t)pid->number);
-    wire_put_u32(p + 4, (uint32_t)(pid->number >> 32));
-    wire_put_u32(p + 8, pid->creation);
+    store_be32(p, (uint32_t)pid->number);
+    store_be32(p + 4, (uint32_t)(pid->number >> 32));
+    store_be32(p + 8, pid->creation);
     return p + 12;
 }
 
@@ -158,7 +158,7 @@ static uint8_t *envelope_put_all(uint8_t *p, const struct envelope *e)
         p = envelope_put_number(envelope_put_bytes(p, KEY_CAPABILITY, e->capability), KEY_SHARD, e->shard);
         pairs += 2;
     }
-    wire_put_u32(map + 1, pairs);
+    store_be32(map + 1, pairs);
     return p;
 }
 
@@ -242,7 +242,7 @@ static ON_PATH bool envelope_take_number(struct envelope_cursor *c, uint64_t max
         number = p[1];
         len = 2;
     } else if (left >= 5 && p[0] == TAG_INTEGER && p[1] < 0x80) {
-        number = wire_u32(p + 1);
+        number = load_be32(p + 1);
         len = 5;
     } else if (left >= 3 && p[0] == TAG_SMALL_BIG && p[1] - 1u < 8 && p[2] == 0 && left - 3 >= p[1]) {
         number = p[1] == 8 ? load_le64(p + 3) : load_le_part(p + 3, p[1]);
@@ -260,7 +260,7 @@ static ON_PATH bool envelope_take_bytes(struct envelope_cursor *c, size_t max, m
     size_t left = envelope_left(c);
     if (left < 5 || c->at[0] != TAG_BINARY)
         return false;
-    uint32_t len = wire_u32(c->at + 1);
+    uint32_t len = load_be32(c->at + 1);
     if (len == 0 || len > max || left - 5 < len)
         return false;
     *out = (mesh_bytes){c->at + 5, len};
@@ -285,7 +285,7 @@ static ON_PATH bool envelope_take_chain(struct envelope_cursor *c, struct envelo
 {
     if (envelope_left(c) < 5 || c->at[0] != TAG_LIST)
         return false;
-    uint32_t count = wire_u32(c->at + 1);
+    uint32_t count = load_be32(c->at + 1);
     c->at += 5;
     if (count - 1 >= MESSAGE_CHAIN_MAX)
         return false;
@@ -322,8 +322,8 @@ static ON_PATH bool envelope_take_pid(struct envelope_cursor *c, mesh_pid *pid)
     envelope_put_raw((uint8_t *)pid->node, p, len);
     pid->node[len] = '\0';
     p += len;
-    pid->number = (uint64_t)wire_u32(p + 4) << 32 | wire_u32(p);
-    pid->creation = wire_u32(p + 8);
+    pid->number = (uint64_t)load_be32(p + 4) << 32 | load_be32(p);
+    pid->creation = load_be32(p + 8);
     c->at = p + 12;
     return (all & UINT64_C(0x8080808080808080)) == 0; /* the general decoder validates non-ASCII names */
 }
@@ -375,7 +375,7 @@ static ON_PATH bool envelope_take_all(struct envelope_cursor *c, struct envelope
         op++;
     if (op == ENVELOPE_OTHER || envelope_left(c) < 5 || c->at[0] != TAG_MAP)
         return false;
-    uint32_t pairs = wire_u32(c->at + 1);
+    uint32_t pairs = load_be32(c->at + 1);
     c->at += 5;
     envelope_clear_for_op(e, op);
     op = e->op;

@@ -118,7 +118,7 @@ static void put_fun(mesh_buf *out, const mesh_buf *inside)
                                   "\x77\3mod\x61\1\x61\2\x58\x77\3n@h"
                                   "0123456789ab";
     uint8_t tag[5] = {TAG_NEW_FUN};
-    wire_put_u32(tag + 1, (uint32_t)(4 + sizeof head - 1 + inside->len));
+    store_be32(tag + 1, (uint32_t)(4 + sizeof head - 1 + inside->len));
     assert_int_equal(mesh_buf_append(out, tag, sizeof tag), MESH_OK);
     assert_int_equal(mesh_buf_append(out, head, sizeof head - 1), MESH_OK);
     assert_int_equal(mesh_buf_append(out, inside->data, inside->len), MESH_OK);

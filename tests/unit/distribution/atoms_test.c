@@ -38,7 +38,7 @@ static void beam_packets(struct packets *p)
         line[14 + strspn(line + 14, "0123456789abcdef") / 2 * 2] = 0;
         recorded_bytes(line + 5, packet);
         recorded_bytes(line + 14, packet);
-        while (packet->len < wire_u32(packet->data) + 4)
+        while (packet->len < load_be32(packet->data) + 4)
             assert_int_equal(mesh_buf_append(packet, "\1", 1), MESH_OK);
     }
     fclose(file);
@@ -223,7 +223,7 @@ static void every_truncation_is_refused(void **state)
             setup(&reader, NULL);
             read_before(&reader, &p, i);
             uint8_t *cut = exact_copy(p.list[i].data, len);
-            wire_put_u32(cut, (uint32_t)(len - 4));
+            store_be32(cut, (uint32_t)(len - 4));
             mesh_bytes in = {cut, len};
             const enum frame_event event = frame_read(&reader, &in, &frame, &why);
             if (event == FRAME_MESSAGE) /* cut between terms: the tuple is there, and what it announces is not */
@@ -325,7 +325,7 @@ static void handwritten_packets_parse_or_are_refused(void **state)
         assert_int_equal(read_packet(&reader, define, sizeof define - 1, 100, &frame, &why), FRAME_MESSAGE);
         assert_int_equal(frame.body.len, 5);
         assert_memory_equal(frame.body.data, AB "\x6A", 5);
-        wire_put_u32(packet, (uint32_t)e->len);
+        store_be32(packet, (uint32_t)e->len);
         memcpy(packet + 4, e->bytes, e->len);
         uint8_t *copy = exact_copy(packet, 4 + e->len);
         mesh_bytes in = {copy, 4 + e->len};
@@ -376,9 +376,9 @@ static enum refusal read_repeated(const struct frame_limits *limits, size_t len,
     const size_t header = sizeof start + 2;
     uint8_t *packet = calloc(1, 4 + header + len + 2 * n);
     assert_non_null(packet);
-    wire_put_u32(packet, (uint32_t)(header + len + 2 * n));
+    store_be32(packet, (uint32_t)(header + len + 2 * n));
     memcpy(packet + 4, start, sizeof start);
-    wire_put_u16(packet + 9, (uint16_t)len);
+    store_be16(packet + 9, (uint16_t)len);
     for (size_t i = 0; i < len; i++)
         packet[11 + i] = (uint8_t) "\xF0\x9F\x98\x80"[i % 4];
     for (size_t i = 0; i < n; i++)

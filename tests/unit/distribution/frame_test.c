@@ -1,7 +1,7 @@
 /* Tests of packet framing: a BEAM's packets split at any byte, fragments in every valid order, and invalid input. */
+#include "base/load.h"
 #include "distribution/frame.h"
 
-#include "term/wire.h"
 #include "unit/distribution/recorded.h"
 
 /* The last message that was read, as a copy. */
@@ -144,7 +144,7 @@ static void recorded_packets_round_trip_exactly(void **state)
             continue;
         /* The packets since the last message are what the writer makes of this one, wherever its body is divided. */
         bool cut = written.data[5] == 69;
-        uint64_t sequence = cut ? wire_u64(written.data + 6) : 0;
+        uint64_t sequence = cut ? load_be64(written.data + 6) : 0;
         for (size_t control = 0; control <= r.body.len; control += cut ? r.body.len / 7 : 1) {
             struct frame_writer w;
             struct frame_packet p;
@@ -229,11 +229,11 @@ static void feed_fragment(struct reading *r, unsigned sender, unsigned piece)
     size_t header = first ? 19 : 18;
     p[0] = 131;
     p[1] = first ? 69 : 70;
-    wire_put_u64(p + 2, sender + 1);
-    wire_put_u64(p + 10, PIECES - piece);
+    store_be64(p + 2, sender + 1);
+    store_be64(p + 10, PIECES - piece);
     p[header] = (uint8_t)('a' + sender);
     p[header + 1] = (uint8_t)('0' + piece);
-    wire_put_u32(packet, (uint32_t)header + 2);
+    store_be32(packet, (uint32_t)header + 2);
     feed(r, (mesh_bytes){packet, 4 + header + 2});
 }
 
@@ -419,17 +419,17 @@ static void limits_count_received_not_announced_bytes(void **state)
     struct reading r;
     static uint8_t packet[4 + 19 + 60000];
     setup(&r, &limits);
-    wire_put_u32(packet, 19 + 60000);
+    store_be32(packet, 19 + 60000);
     packet[4] = 131;
     packet[5] = 69;
-    wire_put_u64(packet + 6, 1);
-    wire_put_u64(packet + 14, 2);
+    store_be64(packet + 6, 1);
+    store_be64(packet + 14, 2);
     feed(&r, (mesh_bytes){packet, sizeof packet});
     assert_int_equal(r.why, REFUSAL_NONE);
     assert_true(r.reader.unfinished_bytes == 60000);
-    wire_put_u32(packet, 18 + 60000);
+    store_be32(packet, 18 + 60000);
     packet[5] = 70;
-    wire_put_u64(packet + 14, 1);
+    store_be64(packet + 14, 1);
     feed(&r, (mesh_bytes){packet, sizeof packet - 1});
     assert_int_equal(r.skipped, 1);
     assert_int_equal(r.over, REFUSAL_TOO_BIG);
@@ -446,7 +446,7 @@ static void an_oversized_packet_is_not_buffered(void **state)
     const struct frame_limits limits = {.max_message = 1000};
     static uint8_t packet[4 + 3 + LEN];
     static const size_t portions[] = {1000, 70001, sizeof packet};
-    wire_put_u32(packet, 3 + LEN);
+    store_be32(packet, 3 + LEN);
     memcpy(packet + 4, (const uint8_t[]){131, 68, 0, 'a', 'b'}, 5);
     for (size_t i = 0; i < sizeof portions / sizeof *portions; i++) {
         struct reading r;

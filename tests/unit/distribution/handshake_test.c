@@ -497,10 +497,10 @@ static void a_nameless_peer_is_assigned_a_name(void **state)
         assert_memory_equal(said + 2, "snamed:", 7);
         assert_int_equal(said[10], len);
         assert_memory_equal(said + 11, h.peer, len);
-        assert_int_equal(wire_u32(said + 11 + len), h.peer_creation);
+        assert_int_equal(load_be32(said + 11 + len), h.peer_creation);
         assert_int_not_equal(h.peer_creation, 0);
         assert_int_equal(said[11 + len + 4 + 2], 'N');
-        assert_true(wire_u64(said + 11 + len + 4 + 3) & DIST_NAME_ME); /* or it would not take the name */
+        assert_true(load_be64(said + 11 + len + 4 + 3) & DIST_NAME_ME); /* or it would not take the name */
         assert_false(h.flags & DIST_PUBLISHED);
     }
     make_name(&m, 'N', DIST_OFFERED | DIST_NAME_ME, mesh_str("a@h"), 0);

@@ -58,7 +58,7 @@ static void inspect(struct relay *r, enum relay_way way, uint8_t *bytes, size_t 
 {
     static const uint8_t taken[] = {0, 0, 0, FRAME_ACK_BYTES - 4, 1};
     if (len == REPLY_BYTES + LINK_REQUEST_BYTES && bytes[2] == 'r')
-        wire_put_u16(bytes + len - 2, r->ports[way == RELAY_FORTH ? RELAY_BACK : RELAY_FORTH]);
+        store_be16(bytes + len - 2, r->ports[way == RELAY_FORTH ? RELAY_BACK : RELAY_FORTH]);
     r->acknowledgements += memmem(bytes, len, taken, sizeof taken) != NULL;
 }
 

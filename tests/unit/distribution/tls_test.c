@@ -8,10 +8,10 @@
 
 #include <openssl/ssl.h>
 
+#include "base/load.h"
 #include "distribution/channel_io.h"
 #include "distribution/flags.h"
 #include "node/node.h"
-#include "term/wire.h"
 #include "unit/check.h"
 #include "unit/cut.h"
 #include "unit/distribution/certificates.h"
@@ -164,9 +164,9 @@ static bool is_turned_away(const char *certificate, const char *name)
     SSL_set_fd(ssl, fd);
     hello[3] = (uint8_t)len;
     hello[4] = 'N';
-    wire_put_u64(hello + 5, DIST_OFFERED);
-    wire_put_u32(hello + 13, 7);
-    wire_put_u16(hello + 17, (uint16_t)strlen(name));
+    store_be64(hello + 5, DIST_OFFERED);
+    store_be32(hello + 13, 7);
+    store_be16(hello + 17, (uint16_t)strlen(name));
     memcpy(hello + 19, name, strlen(name));
     const bool shaken = SSL_connect(ssl) == 1 && SSL_write(ssl, hello, (int)len + 4) > 0;
     const int n = shaken ? SSL_read(ssl, answer, sizeof answer) : -1;

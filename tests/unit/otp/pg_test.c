@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/bytes.h"
 #include "unit/check.h"
 
 enum { NODES = 3, SCOPE = 32, QUEUE = 1 << 14 };
@@ -32,7 +33,7 @@ static size_t first, last;
 static struct node *node_of(mesh_bytes name)
 {
     for (size_t i = 0; i < NODES; i++)
-        if (service_same(mesh_str(nodes[i].service.self), name))
+        if (bytes_equal(mesh_str(nodes[i].service.self), name))
             return &nodes[i];
     return NULL;
 }

@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 
+#include "base/bytes.h"
 #include "otp/service.h"
 #include "remote/remote.h"
 
@@ -106,8 +107,8 @@ static int on_send(void *context, mesh_bytes peer, const struct control *message
     (void)context;
     (void)sender;
     pthread_mutex_lock(&wire.lock);
-    bool up = service_same(peer, mesh_str("beam@host")) ? wire.beam_up
-                                                        : service_same(peer, mesh_str("far@host")) && wire.far_up;
+    bool up = bytes_equal(peer, mesh_str("beam@host")) ? wire.beam_up
+                                                       : bytes_equal(peer, mesh_str("far@host")) && wire.far_up;
     if (up && wire.count < LINES_MAX) {
         put_line(wire.line[wire.count], peer, message, &wire.ref[wire.count]);
         wire.id[wire.count] = message->id;
