@@ -2,6 +2,7 @@
  * and report the runtime's progress back to the cluster. Actions run on the runner task. */
 #include "node/actions.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -94,6 +95,7 @@ static void action_on_released(void *context)
     const struct action_releasing *r = context;
     pthread_mutex_lock(&r->m->lock);
     cluster_released(r->m->cluster, mesh_str(r->capability->name), r->shard);
+    assert(r->m->actions.releasing > 0);
     r->m->actions.releasing--;
     runner_wake_for_cluster(r->m);
     pthread_mutex_unlock(&r->m->lock);

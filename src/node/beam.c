@@ -1,6 +1,7 @@
 /* Cache of the actors that this node calls on Elixir Mesh nodes: their entries, monitors, eviction and back-off. */
 #include "node/beam.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -227,6 +228,7 @@ void beam_link_down(struct membership *m, const struct node_link *link)
 void beam_pause(struct beam_actor *a, uint64_t resume_ns)
 {
     struct beams *b = a->beams;
+    assert(!a->pausing);
     a->pausing = true;
     spin_lock(&b->lock);
     a->resume_ns = resume_ns;

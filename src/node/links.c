@@ -2,6 +2,7 @@
  * a message or goes down. Dispatches each message to routing, recalls, deadlock probes or the cluster. */
 #include "node/links.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -103,6 +104,7 @@ void link_end_sync(struct node_link *link)
     struct membership *m = link->m;
     if (!link->syncing)
         return;
+    assert(m->syncs > 0);
     link->syncing = false;
     m->syncs--;
     pthread_cond_broadcast(&m->changed);

@@ -2,6 +2,7 @@
  * failure. */
 #include "node/requests.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -244,6 +245,7 @@ struct list *request_bucket(struct membership *m, mesh_bytes capability, uint32_
 void request_enlist(struct membership *m, struct request *q, enum request_state state)
 {
     struct list *list = &m->runner.queue;
+    assert(q->state == REQUEST_FREE && state != REQUEST_FREE);
     if (state == REQUEST_PARKED)
         list = request_bucket(m, q->capability, q->shard);
     if (state == REQUEST_PARKED && q->parked_ns == 0)
@@ -265,6 +267,7 @@ void request_enlist(struct membership *m, struct request *q, enum request_state 
 
 void request_delist(struct membership *m, struct request *q)
 {
+    assert(q->state != REQUEST_FREE && m->requests.count > 0);
     list_remove(&q->item.in);
     m->requests.count--;
     m->requests.parked_count -= q->state == REQUEST_PARKED;

@@ -2,6 +2,8 @@
  * request: it is chosen under the membership's lock, and executed without it. */
 #include "node/runner.h"
 
+#include <assert.h>
+
 #include "base/clock.h"
 #include "base/container_of.h"
 #include "node/actions.h"
@@ -143,6 +145,7 @@ static void runner_end(struct membership *m, uint64_t next_ns)
 {
     struct runner *runner = &m->runner;
     pthread_mutex_lock(&m->lock);
+    assert(runner->running);
     runner->running = false;
     if (runner->needs_run || !list_is_empty(&runner->queue)) {
         runner_wake(m);

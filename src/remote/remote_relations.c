@@ -40,6 +40,7 @@ void *handle_table_at(const struct handle_table *n, uint64_t number)
 void handle_table_remove(struct handle_table *n, uint64_t number)
 {
     uint32_t index = (uint32_t)(number & (PIDS_ABROAD - 1));
+    assert(index < n->count && n->slots[index].item != NULL);
     n->slots[index].item = NULL;
     n->slots[index].next = n->free;
     n->free = index;
