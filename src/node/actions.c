@@ -67,20 +67,20 @@ static uint32_t action_tick_of(uint64_t age_ms)
     return ticks + PROCESS_LONG_AGO < now ? (uint32_t)(now - ticks) : PROCESS_LONG_AGO + 1;
 }
 
-static struct cluster_state action_state_of(const struct remains *left)
+static struct cluster_state action_state_of(const struct remains *saved)
 {
-    return (struct cluster_state){.epoch = left->epoch,
-                                  .age_ms = action_age_of(left->changed),
-                                  .snapshot = {left->snapshot.data, left->snapshot.len},
-                                  .awake = left->awake,
-                                  .exact = left->exact};
+    return (struct cluster_state){.epoch = saved->epoch,
+                                  .age_ms = action_age_of(saved->changed),
+                                  .snapshot = {saved->snapshot.data, saved->snapshot.len},
+                                  .awake = saved->awake,
+                                  .exact = saved->exact};
 }
 
-static void action_on_snapshot(void *context, const mesh_store_key *key, const struct remains *left)
+static void action_on_snapshot(void *context, const mesh_store_key *key, const struct remains *saved)
 {
     const struct action_releasing *r = context;
     const struct cluster_key k = action_key(r, key);
-    const struct cluster_state state = action_state_of(left);
+    const struct cluster_state state = action_state_of(saved);
     pthread_mutex_lock(&r->m->lock);
     membership_update_clocks(r->m);
     if (cluster_snapshot(r->m->cluster, &k, &state))
@@ -180,19 +180,19 @@ static void action_update_partition(struct membership *m)
 
 static void action_unguard_shards(struct membership *m)
 {
-    uint32_t left = 0;
+    uint32_t remaining = 0;
     for (uint32_t i = 0; i < m->actions.guarded_count; i++) {
         struct guarded_shard *at = &m->actions.guarded[i];
         if (cluster_needs_routing(m->cluster, mesh_str(at->capability->name), at->shard)) {
-            m->actions.guarded[left++] = *at;
+            m->actions.guarded[remaining++] = *at;
         } else {
             shard_ask(at->capability, at->shard, false);
             awake_start(m->runtime, at->capability, at->shard);
         }
     }
-    if (left < m->actions.guarded_count)
+    if (remaining < m->actions.guarded_count)
         agenda_look(m->runtime);
-    m->actions.guarded_count = left;
+    m->actions.guarded_count = remaining;
 }
 
 void action_settle(struct membership *m)
@@ -238,8 +238,8 @@ static void action_store_snapshot(struct membership *m, const struct cluster_act
     bool both;
     if (!action_store_key(&a->key, &names, &key))
         return;
-    const struct remains left = action_remains(a);
-    int rc = shard_adopt(m->runtime, &key, &left, &both);
+    const struct remains saved = action_remains(a);
+    int rc = shard_adopt(m->runtime, &key, &saved, &both);
     if (both)
         shard_log_meeting(m->runtime, &key, peer, rc == MESH_OK);
     else if (rc != MESH_OK)
@@ -247,14 +247,14 @@ static void action_store_snapshot(struct membership *m, const struct cluster_act
                     "a snapshot that came from another node was not stored", log_name("capability", a->key.capability),
                     log_bytes("module", a->key.module), log_bytes("id", a->key.id),
                     log_name("error", mesh_str(mesh_error_name(rc))));
-    struct capability *cap = left.awake ? action_capability(m, a->capability) : NULL;
+    struct capability *cap = saved.awake ? action_capability(m, a->capability) : NULL;
     if (cap != NULL && a->shard < cap->shards)
         awake_start(m->runtime, cap, a->shard); /* it was busy when the shard moved, so it arrives late */
 }
 
 /* Whether a process must merge the received state itself: it is active, or passivated and has a conflict callback. */
 static bool action_needs_merge(struct membership *m, const struct cluster_action *a, const mesh_store_key *key,
-                               const struct remains *left)
+                               const struct remains *saved)
 {
     struct capability *cap = action_capability(m, a->capability);
     struct class *class;
@@ -262,7 +262,7 @@ static bool action_needs_merge(struct membership *m, const struct cluster_action
         runtime_class_here(m->runtime, key->module, key->capability, &class) != MESH_OK)
         return false;
     return shard_lives(cap, a->shard, key) ||
-           (class->module->ops.conflict != NULL && !class->durable && shard_may_have_other(m->runtime, key, left));
+           (class->module->ops.conflict != NULL && !class->durable && shard_may_have_other(m->runtime, key, saved));
 }
 
 static void action_conflict(struct membership *m, const struct cluster_action *a, mesh_bytes peer)
@@ -274,8 +274,8 @@ static void action_conflict(struct membership *m, const struct cluster_action *a
     pthread_mutex_unlock(&m->lock);
     if (!action_store_key(&a->key, &names, &key))
         return;
-    const struct remains left = action_remains(a);
-    if (!action_needs_merge(m, a, &key, &left) || shard_meet(m->runtime, &key, &left, peer) != MESH_OK)
+    const struct remains saved = action_remains(a);
+    if (!action_needs_merge(m, a, &key, &saved) || shard_meet(m->runtime, &key, &saved, peer) != MESH_OK)
         action_store_snapshot(m, a, peer);
 }
 
@@ -285,9 +285,9 @@ static void action_adopt(struct membership *m, const struct cluster_action *a, m
     mesh_store_key key;
     if (!action_store_key(&a->key, &names, &key))
         return;
-    const struct remains left = action_remains(a);
+    const struct remains saved = action_remains(a);
     bool waits = false;
-    if (shard_has_rival(m->runtime, &key, &left)) {
+    if (shard_has_rival(m->runtime, &key, &saved)) {
         pthread_mutex_lock(&m->lock);
         waits = cluster_queue_conflict(m->cluster, &a->key, &a->state);
         pthread_mutex_unlock(&m->lock);
@@ -296,12 +296,12 @@ static void action_adopt(struct membership *m, const struct cluster_action *a, m
         action_store_snapshot(m, a, peer);
 }
 
-void action_on_unmerged(void *context, const struct class *class, mesh_bytes id, const struct remains *left)
+void action_on_unmerged(void *context, const struct class *class, mesh_bytes id, const struct remains *saved)
 {
     struct membership *m = context;
     const struct cluster_key key = {mesh_str(class->capability->name), mesh_str(class->module->ops.name), id,
                                     phash2_range(id, class->capability->shards)};
-    const struct cluster_state state = action_state_of(left);
+    const struct cluster_state state = action_state_of(saved);
     pthread_mutex_lock(&m->lock);
     membership_update_clocks(m);
     cluster_requeue_conflict(m->cluster, &key, &state);

@@ -36,7 +36,7 @@ struct action_state {
 void action_perform(struct membership *m, const struct cluster_action *a, struct node_link *link);
 
 /* The runtime's callback for a conflicting snapshot that was not merged. context is the membership. Takes the lock. */
-void action_on_unmerged(void *context, const struct class *class, mesh_bytes id, const struct remains *left);
+void action_on_unmerged(void *context, const struct class *class, mesh_bytes id, const struct remains *saved);
 
 /* Unguards the shards that have no busy process left on a previous holder, and updates the lease. Call with the lock,
  * once all actions have been executed. */

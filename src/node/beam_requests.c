@@ -120,10 +120,10 @@ static bool beam_insert(struct beam_actor *a, struct request *q, const struct re
     if (q->stage == BEAM_STAGE_DIRECT && q->cast)
         return true;
     list_append(q->stage == BEAM_STAGE_DIRECT ? &a->direct : &a->waiting, &q->of_actor);
-    bool kept = pending_insert(res, q, due_ns);
-    if (!kept)
+    bool inserted = pending_insert(res, q, due_ns);
+    if (!inserted)
         list_remove(&q->of_actor);
-    return kept;
+    return inserted;
 }
 
 /* Takes a reference to `a`, which beam_execute drops. */

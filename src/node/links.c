@@ -233,12 +233,12 @@ static int link_receive(struct node_link *link, struct worker *w, mesh_bytes mes
 
 int node_link_message(struct node_link *link, struct worker *w, mesh_bytes message)
 {
-    const bool left =
+    const bool batched =
         link->m->replies.count > 1 &&
         reply_batches_add(link, w,
                           compact_is_frame(message) ? compact_reply_number(message) : envelope_reply_number(message),
                           message);
-    return left ? MESH_OK : link_receive(link, w, message);
+    return batched ? MESH_OK : link_receive(link, w, message);
 }
 
 void link_handle_reply(struct node_link *link, struct worker *w, mesh_bytes message)

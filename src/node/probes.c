@@ -70,8 +70,8 @@ void probes_send(void *context, struct worker *w, const struct class *class, mes
         return;
     struct probe_message message = {
         .capability = mesh_str(class->capability->name), .module = mesh_str(class->module->ops.name), .id = id};
-    message.question = *q;
-    message.question.hops++;
+    message.probe = *q;
+    message.probe.hops++;
     probes_transmit(to, &message);
     link_drop(to);
 }
@@ -100,14 +100,14 @@ void probes_send_to_server(void *context, const struct route *r, const struct de
     if (to == NULL)
         return;
     struct probe_message message = {.server = pid->number};
-    mesh_buf asked;
-    mesh_buf_init(&asked);
-    message.question = *q;
-    if (remote->put_asked(remote->context, r->asked, &asked) == MESH_OK) {
-        message.asked = mesh_buf_term(&asked);
+    mesh_buf call_id;
+    mesh_buf_init(&call_id);
+    message.probe = *q;
+    if (remote->put_asked(remote->context, r->asked, &call_id) == MESH_OK) {
+        message.call_id = mesh_buf_term(&call_id);
         probes_transmit(to, &message);
     }
-    mesh_buf_fini(&asked);
+    mesh_buf_fini(&call_id);
     link_drop(to);
 }
 
@@ -115,10 +115,10 @@ static void probes_follow_to_server(struct runtime *rt, const struct probe_messa
 {
     const struct abroad_hooks *remote = &rt->abroad;
     uint64_t from = 0, ref = 0;
-    if (remote->find_asked == NULL || !remote->find_asked(remote->context, message->asked, &from, &ref))
+    if (remote->find_asked == NULL || !remote->find_asked(remote->context, message->call_id, &from, &ref))
         return;
     struct deadlock_question *q = must_calloc(1, sizeof *q);
-    *q = message->question;
+    *q = message->probe;
     q->from = from;
     q->ref = ref;
     deadlock_follow_to(rt, message->server, q);
@@ -133,7 +133,7 @@ static void probes_follow(struct runtime *rt, struct worker *w, const struct pro
     if (runtime_class_here(rt, module, capability, &class) != MESH_OK)
         return;
     struct deadlock_question *q = must_calloc(1, sizeof *q);
-    *q = message->question;
+    *q = message->probe;
     deadlock_follow(rt, w, class, message->id, q);
 }
 

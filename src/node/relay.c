@@ -45,10 +45,10 @@ static int relay_check_once(struct membership *m, const struct node_link *link, 
         return message_not_durable(once);
     const bool is_post = once == MESSAGE_ONCE_POST;
     pthread_mutex_lock(&m->lock);
-    const bool knows =
+    const bool supported =
         link->slot != 0 && cluster_supports(m->cluster, link->slot, is_post ? CLUSTER_POSTS : CLUSTER_KEYS);
     pthread_mutex_unlock(&m->lock);
-    return knows ? MESH_OK : is_post ? MESH_ENOCAPABILITY : MESH_ENOTDURABLE;
+    return supported ? MESH_OK : is_post ? MESH_ENOCAPABILITY : MESH_ENOTDURABLE;
 }
 
 /* Returns the remaining time, rounded up, or 0 for no deadline. */

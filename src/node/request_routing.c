@@ -285,9 +285,9 @@ int request_route_message(void *context, struct worker *w, const struct route *r
     const uint64_t version = routes_state(&m->routes);
     uint16_t peer = routes_find(&m->routes, r->class, hash);
     if (peer != 0) {
-        int begun = relay_send(m, w, r, hash, pending_tables_find(&m->pending, peer), version);
-        if (begun != MESH_EMOVED)
-            return begun;
+        int sent = relay_send(m, w, r, hash, pending_tables_find(&m->pending, peer), version);
+        if (sent != MESH_EMOVED)
+            return sent;
     }
     struct request *q = request_from_message(r, hash);
     if (q == NULL)

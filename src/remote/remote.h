@@ -7,7 +7,7 @@
  * side is notified exactly once.
  *
  * Incoming: {'$gen_call', {Pid, Tag}, Request} is a call, whose reply goes to Pid or to the alias in Tag. {'$gen_cast',
- * Request} is a cast, {system, {Pid, Tag}, Request} is a sys request (runtime/system.c), and anything else is an info.
+ * Request} is a cast, {system, {Pid, Tag}, Request} is a sys request (runtime/sys.c), and anything else is an info.
  * A failed call gets no reply: the caller has a monitor or a timeout. The registered name `mesh` serves the requests of
  * docs/elixir.md. Outgoing calls (mesh_gen_call) are in remote_client.c.
  *

@@ -357,12 +357,12 @@ static void remote_notify_exit(struct remote *f, const struct signal *signal)
 {
     pthread_mutex_lock(&f->lock);
     struct remote_relation *rel = remote_relation_by_ref(f, signal->ref);
-    bool gone = rel != NULL && rel->kind == RELATION_WATCH && signal->kind == MESSAGE_DOWN;
-    uint64_t number = gone ? rel->local : 0;
-    if (gone)
+    bool exited = rel != NULL && rel->kind == RELATION_WATCH && signal->kind == MESSAGE_DOWN;
+    uint64_t number = exited ? rel->local : 0;
+    if (exited)
         remote_relation_remove(f, rel);
     pthread_mutex_unlock(&f->lock);
-    if (gone)
+    if (exited)
         f->ops.on_exit(f->context, number);
 }
 

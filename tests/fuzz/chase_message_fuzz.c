@@ -49,8 +49,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     mesh_buf_init(&out);
     must(probe_message_write(&message, &out) == MESH_OK);
     must(probe_message_read(mesh_buf_bytes(&out), &again) == MESH_OK);
-    must_be_same(&message.question, &again.question);
+    must_be_same(&message.probe, &again.probe);
     mesh_buf_fini(&out);
-    walk(message.question.chase);
+    walk(message.probe.chase);
     return 0;
 }

@@ -3,7 +3,7 @@
  *
  * The C node is this program again, as a process of its own. It takes commands on its standard input:
  *
- *     counts   prints: calls that are open, ties, stand-ins, what waits for connections, DOWNs that came with
+ *     counts   prints: calls that are open, relations, proxies, what waits for connections, DOWNs that came with
  *              :noconnection, descriptors, bytes on the heap
  *     pay      answers all calls; prints how many, whether there was somebody to tell or not
  */
@@ -216,7 +216,7 @@ static struct counts await_counts(const struct pair *p, unsigned calls, unsigned
         if (c.calls == calls && c.relations == relations && c.proxies == proxies && c.waiting == 0)
             return c;
         if (beam_now_ms() > deadline)
-            fail_msg("%u calls, %u ties, %u stand-ins, %u waiting; wanted are %u, %u, %u, 0", c.calls, c.relations,
+            fail_msg("%u calls, %u relations, %u proxies, %u waiting; wanted are %u, %u, %u, 0", c.calls, c.relations,
                      c.proxies, c.waiting, calls, relations, proxies);
         poll(NULL, 0, 5);
     }

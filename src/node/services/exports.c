@@ -187,8 +187,8 @@ static enum spawn_outcome exports_run(void *context, const struct spawn_call *ca
     struct runtime *rt = x->exports->runtime;
     /* Sequentially consistent: either runtime_stop sees this caller and waits, or this thread sees `stopping`. */
     atomic_fetch_add_explicit(&rt->callers, 1, memory_order_seq_cst);
-    bool stops = atomic_load_explicit(&rt->stopping, memory_order_seq_cst);
-    enum spawn_outcome outcome = stops ? SPAWN_EXIT : exports_start(x, call);
+    bool is_stopping = atomic_load_explicit(&rt->stopping, memory_order_seq_cst);
+    enum spawn_outcome outcome = is_stopping ? SPAWN_EXIT : exports_start(x, call);
     atomic_fetch_sub_explicit(&rt->callers, 1, memory_order_release);
     if (outcome == SPAWN_ERROR)
         (void)mesh_put_atom(result, mesh_str("system_limit"));

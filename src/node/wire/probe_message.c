@@ -38,13 +38,13 @@ static int probe_message_put_ring(mesh_buf *out, const struct deadlock_question 
 static int probe_message_put_to(mesh_buf *out, const struct probe_message *message)
 {
     if (message->server != 0)
-        return mesh_build(out, "{~u, ~t}", message->server, message->asked);
+        return mesh_build(out, "{~u, ~t}", message->server, message->call_id);
     return mesh_build(out, "{~b, ~b, ~b}", message->capability, message->module, message->id);
 }
 
 int probe_message_write(const struct probe_message *message, mesh_buf *out)
 {
-    const struct deadlock_question *q = &message->question;
+    const struct deadlock_question *q = &message->probe;
     const struct chase *c = &q->chase;
     mesh_buf to, waits, ring;
     mesh_buf_init(&to);
@@ -100,7 +100,7 @@ static bool probe_message_read_ring(mesh_term ring, struct deadlock_question *q)
 
 static bool probe_message_read_to(mesh_term to, struct probe_message *message)
 {
-    if (mesh_match(to, "{~u, ~t}", &message->server, &message->asked) == MESH_OK)
+    if (mesh_match(to, "{~u, ~t}", &message->server, &message->call_id) == MESH_OK)
         return message->server != 0;
     return mesh_match(to, "{~b, ~b, ~b}", &message->capability, &message->module, &message->id) == MESH_OK &&
            probe_message_is_name(message->capability) && probe_message_is_name(message->module) &&
@@ -109,7 +109,7 @@ static bool probe_message_read_to(mesh_term to, struct probe_message *message)
 
 static bool probe_message_read_all(mesh_term term, struct probe_message *message)
 {
-    struct deadlock_question *q = &message->question;
+    struct deadlock_question *q = &message->probe;
     struct chase *c = &q->chase;
     uint32_t stage = 0;
     mesh_term to, waits, ring;
@@ -138,6 +138,6 @@ int probe_message_read(mesh_bytes bytes, struct probe_message *message)
     int rc = mesh_term_check(bytes.data, bytes.len, &limits, NULL);
     if (rc != MESH_OK)
         return rc;
-    *message = (struct probe_message){.question.task = NULL}; /* zeroes the fields that are not on the wire */
+    *message = (struct probe_message){.probe.task = NULL}; /* zeroes the fields that are not on the wire */
     return probe_message_read_all(term, message) ? MESH_OK : MESH_EBADTERM;
 }

@@ -12,8 +12,8 @@ enum { PROBE_MESSAGE_MAX = 16384 }; /* bytes */
 struct probe_message {
     mesh_bytes capability, module, id; /* if the callee was called by id */
     uint64_t server;                   /* its pid's number, if called by pid */
-    mesh_term asked;                   /* with `server`: the {Pid, Tag} that identifies the call */
-    struct deadlock_question question; /* only the fields that are on the wire */
+    mesh_term call_id;                 /* with `server`: the {Pid, Tag} that identifies the call */
+    struct deadlock_question probe;    /* only the fields that are on the wire */
 };
 
 /* Replaces the content of `out` with the encoded message. Errors: MESH_ENOMEM. */

@@ -1084,13 +1084,13 @@ static void *run_stop(void *node)
 
 static struct pending_calls *pending_to(struct membership *m, const char *peer)
 {
-    struct pending_calls *lane = NULL;
+    struct pending_calls *calls = NULL;
     pthread_mutex_lock(&m->lock);
-    for (size_t slot = 0; slot < CLUSTER_MEMBERS_MAX && lane == NULL; slot++)
+    for (size_t slot = 0; slot < CLUSTER_MEMBERS_MAX && calls == NULL; slot++)
         if (m->links[slot] != NULL && strcmp(m->links[slot]->self.node, peer) == 0)
-            lane = pending_tables_find(&m->pending, (uint16_t)slot);
+            calls = pending_tables_find(&m->pending, (uint16_t)slot);
     pthread_mutex_unlock(&m->lock);
-    return lane;
+    return calls;
 }
 
 static struct pending_calls *old_lane;

@@ -120,7 +120,7 @@ static void test_long_message_does_not_fit(void **state)
     free(bytes);
 }
 
-/* Reads a brief in which so many bytes from a place on have another value. */
+/* Decodes a compact frame with some of its bytes overwritten. */
 static int read_changed(mesh_bytes frame, size_t at, size_t count, uint8_t value)
 {
     struct envelope e;

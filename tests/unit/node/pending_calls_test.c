@@ -23,7 +23,7 @@ static void release(void *peer)
 
 static const struct transport_ops ops = {.release = release};
 
-/* A lane with a link that is up. */
+/* A pending-call table whose link is up. */
 struct fixture {
     struct membership *m;
     struct node_link *link;

@@ -8,7 +8,7 @@
 static struct probe_message example(void)
 {
     struct probe_message m = {.capability = mesh_str("game"), .module = mesh_str("Room"), .id = mesh_str("lobby")};
-    struct deadlock_question *q = &m.question;
+    struct deadlock_question *q = &m.probe;
     chase_begin(&q->chase, &(const struct chase_wait){UINT64_C(1) << 40, UINT64_MAX, 1789000000000000}, 77, 100000);
     q->chase.stage = CHASE_CONFIRM;
     q->chase.victim = (struct chase_wait){5, 6, 7};
@@ -40,13 +40,13 @@ static void test_round_trip(void **state)
         assert_int_equal(probe_message_read(mesh_buf_bytes(&out), &read), MESH_OK);
         assert_int_equal(read.id.len, 5);
         assert_memory_equal(read.id.data, "lobby", 5);
-        assert_int_equal(read.question.chase.stage, CHASE_CONFIRM);
-        assert_true(read.question.chase.at.call == UINT64_MAX && read.question.chase.victim.since_us == 7);
-        assert_true(read.question.chase.sum == UINT64_MAX - 1 && read.question.chase.age_us == 100000);
-        assert_int_equal(read.question.named, named);
-        assert_int_equal(read.question.names_len, m.question.names_len);
-        assert_memory_equal(read.question.names, m.question.names, m.question.names_len);
-        name(&m.question, named == 0 ? "a" : "b\n");
+        assert_int_equal(read.probe.chase.stage, CHASE_CONFIRM);
+        assert_true(read.probe.chase.at.call == UINT64_MAX && read.probe.chase.victim.since_us == 7);
+        assert_true(read.probe.chase.sum == UINT64_MAX - 1 && read.probe.chase.age_us == 100000);
+        assert_int_equal(read.probe.named, named);
+        assert_int_equal(read.probe.names_len, m.probe.names_len);
+        assert_memory_equal(read.probe.names, m.probe.names, m.probe.names_len);
+        name(&m.probe, named == 0 ? "a" : "b\n");
     }
     mesh_buf_fini(&out);
 }
@@ -58,11 +58,11 @@ static void test_by_pid(void **state)
     mesh_buf out;
     mesh_buf_init(&out);
     m.server = 7;
-    m.asked = term_nil();
+    m.call_id = term_nil();
     assert_int_equal(probe_message_write(&m, &out), MESH_OK);
     assert_int_equal(probe_message_read(mesh_buf_bytes(&out), &read), MESH_OK);
     assert_int_equal(read.server, 7);
-    assert_int_equal(mesh_match(read.asked, "nil"), MESH_OK);
+    assert_int_equal(mesh_match(read.call_id, "nil"), MESH_OK);
     assert_null(read.module.data);
     mesh_buf_fini(&out);
 }

@@ -278,7 +278,7 @@ static void test_is_linked(void **state)
 
 struct held {
     struct gate inside, go;
-    struct relation_act tie;
+    struct relation_act relation;
     bool link_too;
 };
 
@@ -292,18 +292,18 @@ static int act_hold_and_unlink(struct scene *s)
         pthread_cond_wait(&h->go.changed, &h->go.lock);
     pthread_mutex_unlock(&h->go.lock);
     if (h->link_too)
-        mesh_link(s->self, &h->tie.pid);
-    mesh_unlink(s->self, &h->tie.pid);
+        mesh_link(s->self, &h->relation.pid);
+    mesh_unlink(s->self, &h->relation.pid);
     return act_ok(s);
 }
 
 static void test_unlinks_from_exited_process(void **state)
 {
     (void)state;
-    struct held h = {.inside = GATE_INIT, .go = GATE_INIT, .tie.pid = beam(1)};
+    struct held h = {.inside = GATE_INIT, .go = GATE_INIT, .relation.pid = beam(1)};
     mesh_pid x = pid_of("x"), b = beam(1);
     label(&b, "b");
-    act_on("x", act_link, &h.tie);
+    act_on("x", act_link, &h.relation);
     expect("beam@host link x b");
     assert_int_equal(act_cast(node, "x", act_hold_and_unlink, &h), MESH_OK);
     gate_await(&h.inside, 1);
@@ -320,7 +320,7 @@ static void test_unlinks_from_exited_process(void **state)
 static void test_signal_handled_late(void **state)
 {
     (void)state;
-    struct held h = {.inside = GATE_INIT, .go = GATE_INIT, .tie.pid = beam(1), .link_too = true};
+    struct held h = {.inside = GATE_INIT, .go = GATE_INIT, .relation.pid = beam(1), .link_too = true};
     mesh_pid x = pid_of("x"), b = beam(1);
     label(&b, "b");
     assert_int_equal(act_cast(node, "x", act_hold_and_unlink, &h), MESH_OK);

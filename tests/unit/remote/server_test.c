@@ -248,7 +248,7 @@ static void test_reply_precedes_down(void **state)
     expect_nothing();
 }
 
-/* A process that owes answers and ends pays them, without a word to callers abroad. */
+/* A process that exits with deferred replies sends remote callers no reply. */
 static void test_exit_without_reply(void **state)
 {
     (void)state;
