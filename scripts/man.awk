@@ -1,6 +1,6 @@
-# Writes the manual page of one verb, in mdoc(7), from its --help on standard input:
+# Writes the manual page of one command, in mdoc(7), from its --help on standard input:
 #
-#   usage: mesh VERB WORDS
+#   usage: mesh COMMAND WORDS
 #
 #   SUMMARY.
 #
@@ -60,17 +60,17 @@ function begin_entry(line,    at, flag, value) {
 }
 
 NR == 1 {
-    verb = $3
-    at = index($0, verb) + length(verb) + 1
+    command = $3
+    at = index($0, command) + length(command) + 1
     usage = substr($0, at)
     next
 }
 NR == 3 {
     summary = tolower(substr($0, 1, 1)) substr($0, 2)
     sub(/\.$/, "", summary)
-    printf ".Dd %s\n.Dt MESH-%s 1\n.Os Mesh %s\n", DATE, toupper(verb), VERSION
-    printf ".Sh NAME\n.Nm mesh-%s\n.Nd %s\n", verb, plain(summary)
-    printf ".Sh SYNOPSIS\n.Nm mesh %s\n%s", verb, usage == "" ? "" : ".Ar " argument(usage) "\n"
+    printf ".Dd %s\n.Dt MESH-%s 1\n.Os Mesh %s\n", DATE, toupper(command), VERSION
+    printf ".Sh NAME\n.Nm mesh-%s\n.Nd %s\n", command, plain(summary)
+    printf ".Sh SYNOPSIS\n.Nm mesh %s\n%s", command, usage == "" ? "" : ".Ar " argument(usage) "\n"
     print ".Sh DESCRIPTION"
     next
 }
@@ -92,7 +92,7 @@ END {
     flush_text()
     end_list()
     print ".Sh EXIT STATUS\n.Bl -tag -width Ds"
-    print ".It 0\nDone.\n.It 1\nIt was tried, and standard error says why it did not work."
+    print ".It 0\nSuccess.\n.It 1\nThe operation failed; the reason is on standard error."
     print ".It 2\nThe command line or the configuration is invalid.\n.El"
     while (EXAMPLES != "" && (getline line <EXAMPLES) > 0)
         print line

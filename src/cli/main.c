@@ -19,11 +19,11 @@ enum { MAIN_COMMANDS = sizeof main_commands / sizeof main_commands[0] };
 
 static void main_usage(FILE *to)
 {
-    fputs("usage: mesh VERB [FLAGS]\n\n", to);
+    fputs("usage: mesh COMMAND [FLAGS]\n\n", to);
     for (size_t i = 0; i < MAIN_COMMANDS; i++)
         fprintf(to, "  %-14s %s\n", main_commands[i]->name, main_commands[i]->summary);
-    fputs("\nmesh VERB --help says more about one; mesh --version\n"
-          "Exit code: 0 done, 1 failed, 2 the command line or the configuration is invalid\n",
+    fputs("\nSee 'mesh COMMAND --help' for details, and 'mesh --version' for the version.\n"
+          "Exit codes: 0 success, 1 failure, 2 invalid command line or configuration\n",
           to);
 }
 
@@ -61,11 +61,11 @@ static int main_unknown(const char *word)
     suggestion_init(&suggestion, word);
     for (size_t i = 0; i < MAIN_COMMANDS; i++)
         suggestion_consider(&suggestion, main_commands[i]->name);
-    fprintf(stderr, "mesh: there is no %s %s", word[0] == '-' ? "flag" : "verb",
+    fprintf(stderr, "mesh: unknown %s %s", word[0] == '-' ? "flag" : "command",
             text_quote(word, strlen(word), quote, sizeof quote));
     if (suggestion.best)
         fprintf(stderr, "; did you mean %s?", suggestion.best);
-    fputs("\nmesh --help lists the verbs\n", stderr);
+    fputs("\nSee 'mesh --help' for a list of commands.\n", stderr);
     return EXIT_USAGE;
 }
 

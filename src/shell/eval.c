@@ -72,7 +72,7 @@ static int eval_variable(struct evaluation *e, const struct shell_node *node, me
 {
     const char *name = eval_text_of(e, node);
     if (node->len == 1 && name[0] == '_')
-        return eval_fail(e, MESH_EINVAL, node->at, "\"_\" stands in patterns only");
+        return eval_fail(e, MESH_EINVAL, node->at, "\"_\" is allowed only in patterns");
     const struct shell_variable *v = eval_find(e->session->variables, e->session->count, name, node->len);
     if (v == NULL)
         return eval_fail(e, MESH_EINVAL, node->at, "undefined variable \"%.*s\"", (int)node->len, name);
@@ -105,7 +105,7 @@ static int eval_map(struct evaluation *e, const struct shell_node *node, mesh_bu
         return error;
     error = mesh_term_check(out->data + start, out->len - start, NULL, NULL);
     if (error == MESH_EBADTERM)
-        return eval_fail(e, error, node->at, "a key is in this map twice");
+        return eval_fail(e, error, node->at, "duplicate key in map");
     return eval_check(e, error, node);
 }
 
@@ -118,7 +118,7 @@ static int eval_no_function(struct evaluation *e, const struct shell_node *node,
     mesh_inspect_text(module, text, sizeof text);
     bool others = mesh_read_atom(&r, &atom) == MESH_OK && shell_function_exists(atom, name);
     return eval_fail(e, MESH_EINVAL, node->at, "function %s.%.*s/%u is undefined%s", text, (int)name.len,
-                     (const char *)name.data, arity, others ? ": it takes another count of arguments" : "");
+                     (const char *)name.data, arity, others ? ": wrong number of arguments" : "");
 }
 
 static int eval_call_with(struct evaluation *e, const struct shell_node *node, const struct shell_function *f,

@@ -147,7 +147,7 @@ static int shell_function_parse_request(mesh_term term, struct shell_request *q,
             return error;
     }
     if (q->module[0] == '\0' || q->capability[0] == '\0' || q->request.id.len == 0)
-        return shell_function_reject(r, 1, "%%Mesh.Request{} lacks its %s",
+        return shell_function_reject(r, 1, "%%Mesh.Request{} is missing the key %s",
                                      q->module[0] == '\0'       ? "module"
                                      : q->capability[0] == '\0' ? "capability"
                                                                 : "id");
@@ -307,7 +307,7 @@ static int shell_function_owner_node(mesh_node *node, const mesh_term *args, mes
     mesh_reader reader = mesh_reader_of(args[0]);
     uint64_t shard = 0;
     if (mesh_read_uint(&reader, &shard) != MESH_OK || shard > UINT32_MAX)
-        return shell_function_reject(r, 1, "expected the number of a shard, got %s",
+        return shell_function_reject(r, 1, "expected a shard number, got %s",
                                      mesh_inspect_text(args[0], text, sizeof text));
     int error = shell_function_parse_name(args[1], 2, "a capability", capability, r);
     if (error)
@@ -339,7 +339,7 @@ static int shell_function_list(mesh_node *node, const mesh_term *args, mesh_buf 
 static int shell_function_ping(mesh_node *node, const mesh_term *args, mesh_buf *out, struct shell_call_error *r)
 {
     char name[MESH_NAME_SIZE];
-    int error = shell_function_parse_name(args[0], 1, "the name of a node", name, r);
+    int error = shell_function_parse_name(args[0], 1, "a node name", name, r);
     if (error)
         return error;
     bool reachable = strcmp(name, mesh_node_name(node)) == 0 || mesh_connect(node, name, PING_MS) == MESH_OK;
@@ -349,7 +349,7 @@ static int shell_function_ping(mesh_node *node, const mesh_term *args, mesh_buf 
 static int shell_function_connect_to(mesh_node *node, const mesh_term *args, mesh_buf *out, struct shell_call_error *r)
 {
     char name[MESH_NAME_SIZE];
-    int error = shell_function_parse_name(args[0], 1, "the name of a node", name, r);
+    int error = shell_function_parse_name(args[0], 1, "a node name", name, r);
     if (error)
         return error;
     bool reachable = strcmp(name, mesh_node_name(node)) == 0 || mesh_connect(node, name, PING_MS) == MESH_OK;
@@ -362,7 +362,7 @@ static int shell_function_rpc(mesh_node *node, const mesh_term *args, mesh_buf *
     mesh_reader reader = mesh_reader_of(args[3]);
     mesh_buf value;
     uint32_t count;
-    int error = shell_function_parse_name(args[0], 1, "the name of a node", target, r);
+    int error = shell_function_parse_name(args[0], 1, "a node name", target, r);
     if (!error)
         error = shell_function_parse_name(args[1], 2, "a module", module, r);
     if (!error)
@@ -375,7 +375,7 @@ static int shell_function_rpc(mesh_node *node, const mesh_term *args, mesh_buf *
     error = mesh_rpc(node, target, module, function, args[3], MESH_DEFAULT_TIMEOUT_MS, &value);
     if (error == MESH_EINVAL && strcmp(target, mesh_node_name(node)) == 0) {
         mesh_buf_fini(&value);
-        return shell_function_reject(r, 1, "this node can be called once it has a name: mesh shell --name NAME");
+        return shell_function_reject(r, 1, "this node needs a name for RPC: mesh shell --name NAME");
     }
     int built;
     if (error == MESH_OK)
@@ -395,33 +395,34 @@ static int shell_function_rpc(mesh_node *node, const mesh_term *args, mesh_buf *
 
 const struct shell_function shell_functions[] = {
     {"Mesh", "call", 1, "r", "Mesh.call(%Mesh.Request{module: M, id: ID, payload: TERM, capability: C})",
-     "Calls the process ID, which is started where C has it live if it is not running, and waits for its reply: "
+     "Calls the process ID and waits for its reply. Starts it on a node with capability C if necessary. Returns "
      "{:ok, pid, reply} or {:error, reason}.",
      shell_function_call},
     {"Mesh", "cast", 1, "r", "Mesh.cast(%Mesh.Request{module: M, id: ID, payload: TERM, capability: C})",
-     "Sends the process ID a message that nobody answers: :ok or {:error, reason}.", shell_function_cast},
+     "Sends a message to the process ID without waiting for a reply. Returns :ok or {:error, reason}.",
+     shell_function_cast},
     {"Mesh", "register_capabilities", 1, "-", "Mesh.register_capabilities([:game, :chat])",
-     "Adds to what this node can do.", shell_function_register_capabilities},
-    {"Mesh", "nodes_for", 1, "c", "Mesh.nodes_for(:game)", "The nodes that have a capability.",
+     "Registers capabilities on this node.", shell_function_register_capabilities},
+    {"Mesh", "nodes_for", 1, "c", "Mesh.nodes_for(:game)", "Lists the nodes that have a capability.",
      shell_function_nodes_for},
-    {"Mesh", "all_capabilities", 0, "", "Mesh.all_capabilities()", "Every capability of the cluster.",
+    {"Mesh", "all_capabilities", 0, "", "Mesh.all_capabilities()", "Lists all capabilities in the cluster.",
      shell_function_all_capabilities},
-    {"Mesh", "shard_for", 1, "-", "Mesh.shard_for(\"player_123\")", "The shard of an id, 0 to 4095.",
+    {"Mesh", "shard_for", 1, "-", "Mesh.shard_for(\"player_123\")", "Returns the shard of an id, from 0 to 4095.",
      shell_function_shard_for},
     {"Mesh", "shard_for", 2, "-c", "Mesh.shard_for(\"player_123\", :game)",
-     "The shard of an id among as many as the capability has.", shell_function_shard_for_capability},
+     "Returns the shard of an id, using the capability's shard count.", shell_function_shard_for_capability},
     {"Mesh", "owner_node", 2, "-c", "Mesh.owner_node(Mesh.shard_for(\"player_123\"), :game)",
-     "The node whose processes a shard of a capability are: {:ok, node} or {:error, :no_nodes}.",
+     "Returns the node that owns a shard of a capability: {:ok, node} or {:error, :no_nodes}.",
      shell_function_owner_node},
-    {"Node", "self", 0, "", "Node.self()", "The name of this node.", shell_function_self},
-    {"Node", "list", 0, "", "Node.list()", "The nodes that this one is connected to.", shell_function_list},
-    {"Node", "ping", 1, "n", "Node.ping(:\"b@host\")", "Connects to a node: :pong, or :pang if it cannot be reached.",
-     shell_function_ping},
-    {"Node", "connect", 1, "n", "Node.connect(:\"b@host\")", "Connects to a node: true or false.",
+    {"Node", "self", 0, "", "Node.self()", "Returns the name of this node.", shell_function_self},
+    {"Node", "list", 0, "", "Node.list()", "Lists the connected nodes.", shell_function_list},
+    {"Node", "ping", 1, "n", "Node.ping(:\"b@host\")",
+     "Connects to a node. Returns :pong, or :pang if it is unreachable.", shell_function_ping},
+    {"Node", "connect", 1, "n", "Node.connect(:\"b@host\")", "Connects to a node. Returns true or false.",
      shell_function_connect_to},
     {":rpc", "call", 4, "n---", ":rpc.call(:\"b@host\", :mesh_admin, :info, [])",
-     "Calls a function of a node: its value or {:badrpc, reason}. A BEAM node has all of its own, a C node those of "
-     ":mesh_admin and what its program exports.",
+     "Calls a function on a node. Returns its result or {:badrpc, reason}. A C node provides :mesh_admin and the "
+     "functions that its program exports.",
      shell_function_rpc},
 };
 const size_t shell_function_count = sizeof shell_functions / sizeof shell_functions[0];

@@ -225,11 +225,7 @@ static int shell_parse_literal(struct shell_parser *p, size_t len, bool key, uin
     int error = mesh_parse(word, n, &term, &column);
     if (error == MESH_EINVAL) {
         size_t into = column - 1 > (size_t)key ? column - 1 - key : 0;
-        shell_parse_fail(p, error,
-                         p->at + (into < len ? into
-                                  : len      ? len - 1
-                                             : 0),
-                         "expected a literal as Elixir has it");
+        shell_parse_fail(p, error, p->at + (into < len ? into : len ? len - 1 : 0), "expected an Elixir literal");
     } else if (error) {
         shell_parse_fail(p, error, p->at, "%s", mesh_strerror(error));
     } else {
@@ -515,8 +511,7 @@ static int shell_parse_value(struct shell_parser *p, uint32_t *out)
 {
     shell_parse_space(p);
     if (p->depth == SHELL_MAX_DEPTH)
-        return shell_parse_fail(p, MESH_ETOOBIG, p->at, "expected at most %d brackets inside each other",
-                                SHELL_MAX_DEPTH);
+        return shell_parse_fail(p, MESH_ETOOBIG, p->at, "expected at most %d levels of nesting", SHELL_MAX_DEPTH);
     p->depth++;
     int error = shell_parse_value_here(p, out);
     p->depth--;
@@ -535,7 +530,7 @@ static int shell_parse_line(struct shell_parser *p)
         error = shell_parse_value(p, &t->value);
         shell_parse_space(p);
         if (!error && shell_parse_peek(p, 0) == '=')
-            return shell_parse_fail(p, MESH_EINVAL, p->at, "expected one match in a line");
+            return shell_parse_fail(p, MESH_EINVAL, p->at, "expected at most one match per line");
     }
     shell_parse_space(p);
     if (!error && p->at < t->len)

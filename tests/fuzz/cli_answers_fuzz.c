@@ -108,7 +108,7 @@ static void check_picture(const struct top_sample *before, const struct top_samp
     free(text);
 }
 
-/* What only other verbs ask for. */
+/* What only other commands ask for. */
 static void check_tables(const struct view *view, mesh_term term)
 {
     static const int64_t moved[] = {3, -1};

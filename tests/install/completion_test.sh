@@ -1,5 +1,5 @@
 #!/bin/bash
-# The completion for bash offers every verb, every flag of every verb, and files where files are meant.
+# The completion for bash offers every command, every flag of every command, and files where files are meant.
 #   completion_test.sh PROGRAM
 set -u
 program=$(realpath "$1")
@@ -27,11 +27,11 @@ expect() {
 }
 
 [ "$(complete -p mesh)" = "complete -o filenames -F _mesh mesh" ] || fail "mesh is not completed"
-verbs=$("$program" --help | sed -n 's/^  \([a-z-]*\)  .*/\1/p')
-expect "$( (echo "$verbs"; printf '%s\n' --help --version) | LC_ALL=C sort | xargs)" ""
-for verb in $verbs; do
-    flags=$("$program" "$verb" --help | sed -n 's/^  \(--[a-z0-9-]*\).*/\1/p'; echo --help)
-    expect "$(echo "$flags" | LC_ALL=C sort | xargs)" "$verb" --
+commands=$("$program" --help | sed -n 's/^  \([a-z-]*\)  .*/\1/p')
+expect "$( (echo "$commands"; printf '%s\n' --help --version) | LC_ALL=C sort | xargs)" ""
+for command in $commands; do
+    flags=$("$program" "$command" --help | sed -n 's/^  \(--[a-z0-9-]*\).*/\1/p'; echo --help)
+    expect "$(echo "$flags" | LC_ALL=C sort | xargs)" "$command" --
 done
 expect "call capabilities cast" ca
 expect "--epmd-port" nodes --ep

@@ -102,7 +102,7 @@ version=$(inside mesh --version) || fail "mesh does not run"
 echo 'name: game@127.0.0.1' >"$clean/tmp/mesh.yml"
 inside mesh check-config /tmp/mesh.yml --cookie c | grep -q '^port' || fail "mesh check-config"
 [ "$(inside mesh --help | grep -c '^  [a-z]')" -lt "$(find "$clean/usr/share/man/man1" -name 'mesh*.1.gz' | wc -l)" ] ||
-    fail "a verb has no manual page"
+    fail "a command has no manual page"
 libdir=$(dirname "$(find "$clean/usr/lib" -name libmesh.so)")
 flags=$(PKG_CONFIG_LIBDIR="$libdir/pkgconfig" PKG_CONFIG_SYSROOT_DIR="$clean" pkg-config --cflags --libs mesh) ||
     fail "pkg-config: $flags"

@@ -1,5 +1,5 @@
 #!/bin/sh
-# The manual pages: one for each verb and one for the program, with every flag that --help names and no other, and
+# The manual pages: one for each command and one for the program, with every flag that --help names and no other, and
 # nothing that mandoc warns of.
 #   man_test.sh PROGRAM FOLDER    FOLDER has the pages
 set -eu
@@ -18,23 +18,23 @@ gunzip "$dir"/*.gz
 cd "$dir"
 mandoc -T lint -W warning ./*.1 || fail "mandoc has warnings"
 
-verbs=$("$program" --help | sed -n 's/^  \([a-z-]*\)  .*/\1/p')
-[ "$(echo "$verbs" | wc -l)" -ge 11 ] || fail "few verbs: $verbs"
-for verb in $verbs; do
-    echo "mesh-$verb.1" >>expected
-    grep -qx "\.It Xr mesh-$verb 1" mesh.1 || fail "mesh.1 does not name $verb"
+commands=$("$program" --help | sed -n 's/^  \([a-z-]*\)  .*/\1/p')
+[ "$(echo "$commands" | wc -l)" -ge 11 ] || fail "few commands: $commands"
+for command in $commands; do
+    echo "mesh-$command.1" >>expected
+    grep -qx "\.It Xr mesh-$command 1" mesh.1 || fail "mesh.1 does not name $command"
     # The flags with what stands for their values; and the prose as people see it, whatever the lines.
-    "$program" "$verb" --help >help
-    mandoc -T ascii "mesh-$verb.1" | sed "s/.$(printf '\b')//g" >page # without overstrikes
+    "$program" "$command" --help >help
+    mandoc -T ascii "mesh-$command.1" | sed "s/.$(printf '\b')//g" >page # without overstrikes
     sed -n 's/^  \(--[^ ]*\( [A-Z][^ ]*\)\{0,1\}\).*/\1/p' help | sort >wanted
-    sed -n 's/^\.It Fl Fl //p' "mesh-$verb.1" | sed 's/^/--/; s/ Ar / /; s/\\&//g; s/\\-/-/g' | sort >found
-    diff -u wanted found >&2 || fail "the flags of mesh $verb --help and of its page differ"
+    sed -n 's/^\.It Fl Fl //p' "mesh-$command.1" | sed 's/^/--/; s/ Ar / /; s/\\&//g; s/\\-/-/g' | sort >found
+    diff -u wanted found >&2 || fail "the flags of mesh $command --help and of its page differ"
     for file in help page; do
         sed -e '1,4d' "$file" | tr -s ' \n' '\n' | grep '^[a-z]\{4,\}$' | sort -u >"$file.words"
     done
     missing=$(comm -23 help.words page.words)
-    [ -z "$missing" ] || fail "words of mesh $verb --help that its page does not have:" "$missing"
+    [ -z "$missing" ] || fail "words of mesh $command --help that its page does not have:" "$missing"
 done
 echo mesh.1 >>expected
 find . -name '*.1' | sed 's|^\./||' | sort >there
-sort expected | diff -u - there || fail "other pages than verbs"
+sort expected | diff -u - there || fail "other pages than commands"

@@ -1,6 +1,6 @@
 #!/bin/sh
 # shellcheck disable=SC1091,SC2154 # lib.sh, which sets program and dir
-# The verbs that ask a running cluster, on three nodes: tables, --json, and what cannot be.
+# Runs the client subcommands against a three-node cluster, and checks their tables, --json output and errors.
 #   cli_cluster_test.sh MESH MODULE    MODULE: a shared object with the modules Greeter and Echo
 . "$(dirname "$0")/lib.sh"
 module="$2"
@@ -20,20 +20,20 @@ has_error "^mesh nodes: without --cookie or --cookie-file: $dir/\.erlang\.cookie
 printf 'mesh' >"$dir/.erlang.cookie"
 chmod 400 "$dir/.erlang.cookie"
 run 1 "$program" nodes
-has_error '^mesh nodes: no node runs on this machine \(epmd: connection refused\); --node names one elsewhere$'
+has_error '^mesh nodes: no node is running on this machine \(epmd: connection refused\); use --node for a remote node$'
 
 # An epmd of its own: one of the nodes would else be it, and be stopped below.
 "$program" epmd --address 127.0.0.1 2>"$dir/epmd.err" &
 pids=$!
 await grep -q 'epmd listens' "$dir/epmd.err"
 run 1 "$program" nodes
-has_error '^mesh nodes: epmd knows no node on this machine .* with this cookie; it knows none at all; --node names one$'
+has_error '^mesh nodes: no local Mesh C node accepts this cookie; epmd lists no nodes; use --node to select a node$'
 
 
 # One that hangs says nothing; a node can be asked all the same, by its port.
 kill -STOP "$pids"
 run 1 "$program" nodes
-has_error '^mesh nodes: the epmd of this machine does not answer \(.*--node NAME --no-epmd --port PORT asks a node without it$'
+has_error '^mesh nodes: the local epmd does not respond \(.*To bypass epmd, use --node NAME --no-epmd --port PORT$'
 kill -CONT "$pids"
 
 for n in a b c; do
@@ -83,7 +83,7 @@ run 0 "$program" ring hall --json
 has '^\[\{"node": "a@127\.0\.0\.1", "weight": 1, "shards": 1375, "percent": 33\.6, "moved_if_it_left": 1375\},$'
 run 0 "$program" ring hall a@127.0.0.1
 has '^a@127\.0\.0\.1 +1375 +0 +0$'
-has_line '1375 shards would move; the least possible is 1375'
+has_line '1375 shards would move; the minimum is 1375'
 run 0 "$program" ring hall a # with the host of the node that is asked
 has '^a@127\.0\.0\.1 +1375 +0 +0$'
 run 0 "$program" ring hall a@127.0.0.1 --json
@@ -113,13 +113,13 @@ has_error '^mesh call: MESH_ENOCAPABILITY: '
 run 1 "$program" call hall Nobody ann
 has_error '^mesh call: MESH_ENOMODULE: '
 run 2 "$program" call hall Greeter ann '{:greet'
-has_error '^mesh call: PAYLOAD: expected a term, got "\{:greet": fault in column 8$'
+has_error '^mesh call: PAYLOAD: expected a term, got "\{:greet": syntax error at column 8$'
 run 2 "$program" call hall Greeter ann nil '%{'
-has_error '^mesh call: INIT-ARG: expected a term, got "%\{": fault in column 3$'
+has_error '^mesh call: INIT-ARG: expected a term, got "%\{": syntax error at column 3$'
 run 2 "$program" call hall Greeter
 has_error '^mesh call: expected an id$'
 run 2 "$program" call hall Greeter ann nil nil nil
-has_error '^mesh call: "nil" is one word too many$'
+has_error '^mesh call: unexpected argument "nil"$'
 run 2 "$program" call hall Greeter ''
 has_error '^mesh call: an id must be 1 to 4096 bytes$'
 run 0 "$program" cast hall Greeter ann '{:greet, "Ann"}'
@@ -164,7 +164,7 @@ has '^NODE +MODULE +ID +STATE +CORE % +MAILBOX +HANDLER MS$'
 run 1 "$program" nodes --node a@127.0.0.1 --cookie other
 has_error '^mesh nodes: cannot connect to a@127\.0\.0\.1: .*cookies differ$'
 run 1 "$program" nodes --cookie other
-has_error '^mesh nodes: epmd knows no node on this machine .* with this cookie; it knows a b c; --node names one$'
+has_error '^mesh nodes: no local Mesh C node accepts this cookie; epmd lists a b c; use --node to select a node$'
 has_error '^Check --cookie'
 run 1 "$program" nodes --node d@127.0.0.1
 has_error '^mesh nodes: cannot connect to d@127\.0\.0\.1: not registered with the epmd on its host$'
@@ -173,13 +173,13 @@ has_error '^mesh nodes: cannot connect to a@localhost: a node with a different n
 run 2 "$program" nodes --node 'a b'
 has_error '^mesh nodes: --node: expected '
 run 2 "$program" nodes --no-epmd --port 9000
-has_error '^mesh nodes: expected --node, since --no-epmd leaves nobody to be asked for names$'
+has_error '^mesh nodes: --no-epmd requires --node$'
 run 2 "$program" nodes --nod a
-has_error '^mesh nodes: there is no flag "--nod"; did you mean --node\?$'
+has_error '^mesh nodes: unknown flag "--nod"; did you mean --node\?$'
 run 2 "$program" nodes --timeout-ms 0
-has_error '^mesh nodes: --timeout-ms: expected a number, 1 to 3600000, got "0"$'
+has_error '^mesh nodes: --timeout-ms: expected a number from 1 to 3600000, got "0"$'
 run 2 "$program" nodes extra
-has_error '^mesh nodes: "extra" is one word too many$'
+has_error '^mesh nodes: unexpected argument "extra"$'
 
 # One whose host is nobody's is found all the same: it tells its name.
 "$program" run --name far@no-such-host.invalid --listen 127.0.0.1 --cookie far >"$dir/far.out" 2>"$dir/far.err" &
@@ -205,7 +205,7 @@ has '^solo +1 +4096 +capped +ok$'
 run 0 "$program" ring solo --no-epmd --port "${ports#* }" --node d@127.0.0.2 --json
 has_line '[{"node": "d@127.0.0.2", "weight": 1, "shards": 4096, "percent": 100.0, "moved_if_it_left": null}]'
 run 2 "$program" nodes --no-epmd --node d@127.0.0.2
-has_error '^mesh nodes: --no-epmd: expected port beside it$'
+has_error '^mesh nodes: --no-epmd: requires port$'
 
 # Without the epmd: by the port that it knows.
 port_a=$(sed -n 's/.* a node has registered with epmd name=a port=//p' "$dir/epmd.err")
@@ -240,7 +240,7 @@ without_b() {
     code=0
     "$program" "$@" --node a@127.0.0.1 --timeout-ms 500 >"$dir/out" 2>"$dir/err" || code=$?
     kill -CONT "$pid_b"
-    [ "$code" = 1 ] && echo "mesh $1: b@127.0.0.1 did not answer within 500 ms" | cmp -s - "$dir/err"
+    [ "$code" = 1 ] && echo "mesh $1: b@127.0.0.1 did not respond within 500 ms" | cmp -s - "$dir/err"
 }
 await without_b nodes
 has '^b@127\.0\.0\.1 +c +no answer +- '
@@ -263,7 +263,7 @@ has_line ':still'
 run 1 "$program" drain d@127.0.0.1
 has_error '^mesh drain: cannot connect to d@127\.0\.0\.1: '
 run 2 "$program" drain
-has_error '^mesh drain: expected the name of a node$'
+has_error '^mesh drain: expected a node name$'
 run 2 "$program" drain a@127.0.0.1 --node b@127.0.0.1
 
 # A shell is a node like others, and sees what it has registered.

@@ -1,7 +1,7 @@
 #!/bin/sh
 # shellcheck disable=SC1091,SC2154 # lib.sh, which sets program and dir
-# mesh run in a cluster that DNS describes, as in Kubernetes: nodes that are named by their addresses, all on one port, no
-# epmd. Records come, go, and fail; nodes that are connected stay so.
+# Tests mesh run with DNS discovery as in Kubernetes: nodes are named by address, share one port and use no epmd.
+# Connected nodes must stay connected while records appear, disappear and fail to resolve.
 #   cli_dns_test.sh MESH MODULE    MODULE: a shared object with the module Greeter
 . "$(dirname "$0")/lib.sh"
 module="$2"
@@ -36,7 +36,7 @@ by_dns="--dns-poll-query game.test --dns-poll-node-basename game --dns-poll-poll
 
 # What cannot be is told before anything is opened.
 run 2 "$program" run --name game@127.0.0.2 --cookie mesh --dns-poll
-has_error '^mesh run: --dns-poll: expected query beside it$'
+has_error '^mesh run: --dns-poll: requires query$'
 run 2 "$program" run --name game@127.0.0.2 --cookie mesh --dns-poll-server dns.test
 has_error '^mesh run: --dns-poll-server: expected ADDRESS, ADDRESS:PORT or \[ADDRESS\]:PORT, got "dns\.test"$'
 

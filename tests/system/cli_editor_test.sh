@@ -1,6 +1,6 @@
 #!/bin/sh
 # shellcheck disable=SC1091,SC2154 # lib.sh, which sets program and dir
-# mesh shell on a terminal: keys, completion, and a history that outlives the session.
+# Tests mesh shell on a terminal: key bindings, completion and persistent history.
 . "$(dirname "$0")/lib.sh"
 
 # What the terminal is given is in $dir/out; how it is set before and after, and the exit code, in files. Keys come
@@ -78,7 +78,7 @@ await shown '[:nonode@nohost]'
 keys 'Mesh.call(%Mesh.Request{module: Silent, id: "x", capability: :game})\r'
 await line_taken
 printf '\003' >&3
-await shown 'interrupted; what was called goes on'
+await shown 'interrupted; the call continues in the background'
 
 # An expression of several lines is one that a key brings back; one that is dropped is not.
 keys '{"größe",\r'

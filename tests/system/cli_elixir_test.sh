@@ -1,7 +1,7 @@
 #!/bin/sh
 # shellcheck disable=SC1091,SC2154 # lib.sh, which sets program and dir
-# mesh run beside Elixir nodes whose `config :mesh` is not the default: their number of shards is followed, and what cannot
-# be shared is refused with a line that says what to set. Exits with 77 where there is no Elixir.
+# Tests mesh run with Elixir nodes that have a non-default `config :mesh`. The C node adopts their shard count, or rejects
+# an incompatible capability and logs the setting to change. Exits with 77 if Elixir is not installed.
 #   cli_elixir_test.sh MESH MODULE    MODULE: a shared object with the module Echo
 . "$(dirname "$0")/lib.sh"
 module="$2"

@@ -1,6 +1,6 @@
 #!/bin/sh
 # shellcheck disable=SC1091,SC2154 # lib.sh, which sets program and dir
-# mesh epmd in the place of Erlang's: real nodes register at it and find each other, and it ends as asked.
+# Tests mesh epmd as a replacement for Erlang's: real nodes register and find each other, and it stops on request.
 . "$(dirname "$0")/lib.sh"
 
 port=$("$(dirname "$0")/../free_ports.pl" 1 $$)

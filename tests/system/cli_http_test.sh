@@ -1,6 +1,6 @@
 #!/bin/sh
 # shellcheck disable=SC1091,SC2154 # lib.sh, which sets program and dir
-# mesh run --http: two nodes that clients reach by HTTP, a drain under calls, and what is refused.
+# Tests mesh run --http: calls through two nodes, a drain under load, and rejected requests and settings.
 #   cli_http_test.sh MESH MODULE    MODULE: a shared object with modules
 . "$(dirname "$0")/lib.sh"
 module="$2"
@@ -103,7 +103,7 @@ get 200 "http://$b/live"
 run 1 "$program" drain a@127.0.0.1 --cookie mesh
 has_error 'no other node has hall: what its processes hold would be lost'
 run 0 "$program" drain b@127.0.0.1 --undo --cookie mesh
-has_line 'b@127.0.0.1 takes shards again'
+has_line 'b@127.0.0.1 accepts shards again'
 get 200 "http://$b/health"
 
 # One goes: its processes are called through the other, and no call fails.
@@ -145,7 +145,7 @@ perl -MSocket -e '
     print "$_: $seen{$_}\n" for keys %seen' "${b#*:}" >"$dir/out"
 has_line 'HTTP/1.1 200: 128'
 has_line 'HTTP/1.1 503: 72'
-await grep -qx 'mesh run: [0-9]* connections by HTTP were turned away: too many are open' "$dir/few.err"
+await grep -qx 'mesh run: [0-9]* HTTP connections were rejected: too many open connections' "$dir/few.err"
 kill "$few"
 wait "$few" || fail "the node with few files ended with $?"
 
@@ -158,9 +158,9 @@ wait "$node_a" || code=$?
 
 # What is refused, and how.
 run 2 "$program" run --http 0.0.0.0:8080
-has_error '^mesh run: --http: expected http-token-file as well, since 0.0.0.0:8080 is no loopback address'
+has_error '^mesh run: --http: requires http-token-file, because 0.0.0.0:8080 is not a loopback address'
 run 2 "$program" run --http-token-file "$dir/token"
-has_error '^mesh run: --http-token-file: expected http as well'
+has_error '^mesh run: --http-token-file: requires http$'
 run 2 "$program" run --http example.com:8080
 has_error '127.0.0.1:8080 or'
 printf 'http: 127.0.0.1:8080\nhttp-token-file: %s\n' "$dir/none" >"$dir/bad.yml"
@@ -168,7 +168,7 @@ run 2 "$program" run --config "$dir/bad.yml"
 has_error "^$dir/bad.yml:2: http-token-file: $dir/none: No such file"
 printf 'log-level: info\nhttp: "[::]:8080"\n' >"$dir/bad.yml"
 run 2 "$program" run --config "$dir/bad.yml"
-has_error "^$dir/bad.yml:2: http: expected http-token-file"
+has_error "^$dir/bad.yml:2: http: requires http-token-file"
 chmod 644 "$dir/token"
 run 2 "$program" run --http 0.0.0.0:8080 --http-token-file "$dir/token"
 has_error 'chmod 400'

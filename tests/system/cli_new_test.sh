@@ -1,6 +1,6 @@
 #!/bin/sh
 # shellcheck disable=SC1091,SC2154 # lib.sh, which sets program and dir
-# mesh new: what it writes, and what it refuses. Given a tree and where that is built, the projects are built and tested.
+# Tests the files that mesh new creates and the input that it rejects. With TREE and BUILD, also builds and tests them.
 #   cli_new_test.sh MESH [TREE BUILD]
 . "$(dirname "$0")/lib.sh"
 tree="${2:-}" build="${3:-}"
@@ -24,9 +24,9 @@ refused '^mesh new: expected one name, got "b"$' a b
 refused '^mesh new: --elixir: expected a value$' a --elixir
 refused '^mesh new: --elixir: given twice$' a --elixir A --elixir B
 for module in '' my_app my.App MyApp. .MyApp MyApp..Pricer 'My App' Elixir.MyApp 'A"' "$(printf '%0201d' 0 | tr 0 A)"; do
-    refused '^mesh new: expected a module as Elixir writes it, such as MyApp.Pricer, .* got "' a --elixir "$module"
+    refused '^mesh new: expected an Elixir module name such as MyApp.Pricer after --elixir, got "' a --elixir "$module"
 done
-refused '^mesh new: there is no flag "--elixer"; did you mean --elixir\?$' a --elixer A
+refused '^mesh new: unknown flag "--elixer"; did you mean --elixir\?$' a --elixer A
 
 # What is there stays as it is.
 mkdir there
@@ -67,14 +67,14 @@ grep -qF '%Mesh.Request{module: MyApp.Pricer, id: sku, payload: payload, capabil
 for name in price_list2 pricer; do
     run 0 make -C "$name" test MESH="$tree" MESH_BUILD="$build" \
         CFLAGS="-Wall -Wextra -Wconversion -Wshadow $("$tree/scripts/tested.sh" --werror)"
-    has ': all is well$'
+    has ': all tests passed$'
     [ ! -s err ] || fail "the compiler or the test complains"
 done
 # Likewise with a library that pkg-config knows.
 printf 'Name: mesh\nDescription: Mesh\nVersion: 0\nCflags: -I%s/include\nLibs: -L%s -lmesh\n' "$tree" "$build" >mesh.pc
 run 0 make -C price_list2 clean
 run 0 env PKG_CONFIG_PATH="$dir" LD_LIBRARY_PATH="$build" make -C price_list2 test
-has ': all is well$'
+has ': all tests passed$'
 # A fault in the module is found by its test.
 sed -i 's/{6, 570}/{6, 571}/' pricer/pricer.c
 run 2 make -C pricer test MESH="$tree" MESH_BUILD="$build"

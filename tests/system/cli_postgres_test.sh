@@ -1,9 +1,9 @@
 #!/bin/sh
 # shellcheck disable=SC1091,SC2154 # lib.sh, which sets program and dir
-# Two nodes keep their accounts in one PostgreSQL: when one is killed, the other has every balance that was answered, and
-# what was on its way from one account to another arrives once.
+# Tests two nodes that store accounts in one PostgreSQL database. After one is killed, the other has every acknowledged
+# balance, and transfers that were in flight arrive exactly once.
 #   cli_postgres_test.sh MESH MODULE    MODULE: the account of examples/bank
-# 77: there is no PostgreSQL here, and nothing was tried.
+# Exits with 77 if PostgreSQL is not installed.
 . "$(dirname "$0")/lib.sh"
 module="$2"
 

@@ -1,6 +1,6 @@
 #!/bin/sh
 # shellcheck disable=SC1091,SC2154 # lib.sh, which sets program and dir
-# deploy/nginx/mesh.conf: a node behind the real nginx, as the file says. Exits with 77 where there is no nginx.
+# Tests a node behind nginx, configured by deploy/nginx/mesh.conf. Exits with 77 if nginx is not installed.
 #   cli_proxy_test.sh MESH MODULE    MODULE: a shared object with modules
 . "$(dirname "$0")/lib.sh"
 module="$2"

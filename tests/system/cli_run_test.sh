@@ -1,6 +1,6 @@
 #!/bin/sh
 # shellcheck disable=SC1091,SC2154 # lib.sh, which sets program and dir
-# mesh run: nodes that find each other, one that goes and comes back, and what is refused.
+# Tests mesh run: discovery, a node that leaves and rejoins, and invalid settings.
 #   cli_run_test.sh MESH MODULE    MODULE: a shared object with modules
 . "$(dirname "$0")/lib.sh"
 module="$2"
@@ -33,12 +33,12 @@ stop() {
 
 # One that waits says so, and is stopped as others.
 start w --name w@127.0.0.1 --listen 127.0.0.1 --wait-for 2
-await grep -qx 'mesh run: serves when it is connected to 2 nodes (--wait-for)' "$dir/w.err"
+await grep -qx 'mesh run: waiting for a connection to 2 nodes (--wait-for)' "$dir/w.err"
 stop "$pid"
 
 # One whose name leads elsewhere says so, too.
 start f --name f@192.0.2.1 --listen 127.0.0.1
-await grep -qx 'mesh run: other nodes may not find f@192.0.2.1: its host is no address of this machine' "$dir/f.err"
+await grep -qx 'mesh run: other nodes may be unable to reach f@192.0.2.1: its host is not an address of this machine' "$dir/f.err"
 stop "$pid"
 
 # Three that connect by a list. Each serves when the others are there.
@@ -115,7 +115,7 @@ run 2 "$program" run --name a@127.0.0.1 --cookie mesh --wait-fro 2
 has_error 'did you mean --wait-for'
 run 2 "$program" run word
 run 2 "$program" run --capability hall --gossip
-has_error '^mesh run: --gossip: expected name or sname as well: without one a node is in no cluster$'
+has_error '^mesh run: --gossip: requires name or sname: an unnamed node cannot join a cluster$'
 printf 'cookie: mesh\nlisten: here\n' >"$dir/bad.yml"
 run 2 "$program" run --config "$dir/bad.yml" --name a@127.0.0.1
 has_error "^$dir/bad.yml:2: listen: expected an IPv4 or IPv6 address, got \"here\"\$"
@@ -123,7 +123,7 @@ run 1 "$program" run --name a@127.0.0.1 --cookie mesh --listen 192.0.2.1 --port 
 has_error '^mesh run: cannot listen on 192\.0\.2\.1 port 9000: address not available$'
 printf 'connect: [a@127.0.0.1]\n' >"$dir/bad.yml"
 run 2 "$program" run --config "$dir/bad.yml"
-has_error "^$dir/bad.yml:1: connect: expected name or sname as well"
+has_error "^$dir/bad.yml:1: connect: requires name or sname"
 run 1 "$program" run --module "$dir/nothing.so"
 has_error "^mesh run: $dir/nothing.so: "
 printf 'name: a@127.0.0.1\nwieght: 2\n' >"$dir/bad.yml"
@@ -136,4 +136,4 @@ has_error 'chmod 400'
 run 2 "$program" run --name a@127.0.0.1 --cookie mesh --gossip --gossip-if-addr 192.0.2.1
 has_error 'if_addr'
 run 2 "$program" run --name a@127.0.0.1 --cookie mesh --no-epmd
-has_error '^mesh run: --no-epmd: expected port beside it$'
+has_error '^mesh run: --no-epmd: requires port$'

@@ -1,6 +1,6 @@
 #!/bin/sh
 # shellcheck disable=SC1091,SC2154 # lib.sh, which sets program and dir
-# mesh shell as a filter: the session of the original's README, what is wrong and where, and exit codes.
+# Tests mesh shell with piped input: the session in Elixir Mesh's README, error positions and exit codes.
 . "$(dirname "$0")/lib.sh"
 
 # session EXIT-CODE: evaluates standard input.
@@ -78,7 +78,7 @@ IN
 session 1 <<'IN'
 :rpc.call(Node.self(), :erlang, :node, [])
 IN
-has_error 'this node can be called once it has a name: mesh shell --name NAME$'
+has_error 'this node needs a name for RPC: mesh shell --name NAME$'
 
 session 0 <<'IN'
 help
@@ -90,13 +90,13 @@ nothing behind it is read
 IN
 has '^  Mesh.call\('
 has 'waits for its reply'
-has 'a message that nobody answers'
+has 'without waiting for a reply'
 has 'Replies \{:ok, count\}'
 run 2 "$program" shell --nmae a
 has_error 'did you mean --name\?'
 run 2 "$program" shell extra
 run 2 "$program" shell --http 127.0.0.1:8080
-has_error 'only mesh run answers by HTTP$'
+has_error 'supported only by mesh run$'
 
 # Lines may have a prompt before them, as they are in documents and on a terminal.
 session 1 <<'IN'

@@ -108,7 +108,7 @@ begin_call short
 prlimit --pid "$node" --nofile=3:
 curl -sS --max-time 100 "http://$http/live" >"$dir/out" &
 client=$!
-await grep -q 'accepts no connections.*the limit is 3 ' "$dir/short.err"
+await grep -q 'unable to accept HTTP connections.*the limit on open files is 3 ' "$dir/short.err"
 prlimit --pid "$node" --nofile=1000:
 wait "$client" || fail "the waiting client ended with $?"
 has_line '{"status":"alive"}'

@@ -1,6 +1,6 @@
 #!/bin/sh
 # shellcheck disable=SC1091,SC2154 # lib.sh, which sets program and dir
-# mesh run --store: what was answered is there after kill -9 and after a stop, and what cannot be opened is told.
+# Tests mesh run --store: acknowledged state survives kill -9 and a clean stop, and an unusable store is reported.
 #   cli_store_test.sh MESH MODULE    MODULE: the account of examples/bank
 . "$(dirname "$0")/lib.sh"
 module="$2"
@@ -33,14 +33,14 @@ pay() { "$program" call accounts Account carol '{:deposit, 7}' --key "$1" --cook
 [ "$(pay july)" = 7 ] || fail "the same payment again"
 [ "$(pay august)" = 14 ] || fail "the second payment"
 if "$program" call accounts Account carol '{:deposit, 8}' --key july --cookie mesh 2>"$dir/key"; then
-    fail "a key with another payload"
+    fail "a key with a different payload"
 fi
-grep -q 'with another payload' "$dir/key" || fail "a key used twice: $(cat "$dir/key")"
-grep -q '^mesh call: MESH_EINVAL: ' "$dir/key" || fail "a key with another payload: $(cat "$dir/key")"
+grep -q 'with a different payload' "$dir/key" || fail "a key used twice: $(cat "$dir/key")"
+grep -q '^mesh call: MESH_EINVAL: ' "$dir/key" || fail "a key with a different payload: $(cat "$dir/key")"
 if pay '' 2>"$dir/key"; then fail "an empty key"; fi
 grep -qx 'mesh call: --key: expected 1 to 255 bytes' "$dir/key" || fail "an empty key: $(cat "$dir/key")"
 if "$program" cast accounts Account carol '{:deposit, 8}' --key july 2>"$dir/key"; then fail "a cast with a key"; fi
-grep -q '^mesh cast: there is no flag "--key"' "$dir/key" || fail "a cast with a key: $(cat "$dir/key")"
+grep -q '^mesh cast: unknown flag "--key"' "$dir/key" || fail "a cast with a key: $(cat "$dir/key")"
 curl -sS --max-time 100 "http://$http/metrics" >"$dir/metrics"
 grep -qx 'mesh_store_saved_total 4' "$dir/metrics" || fail "saved: $(grep store "$dir/metrics")"
 [ "$(curl -sS --max-time 100 "http://$http/health")" = '{"status":"ok"}' ] || fail "the health of a store that saves"
@@ -62,7 +62,7 @@ show alice >"$dir/show" || fail "the state of alice"
 grep -Eqx "bank@127\.0\.0\.1 +alive +$time +$time +- +%\{balance: 120, version: 1\}" "$dir/show" ||
     fail "alice: $(cat "$dir/show")"
 if show bob 2>"$dir/show"; then fail "there is a process that never was"; fi
-grep -qx 'mesh show: this process does not live, and nothing is saved of it' "$dir/show" ||
+grep -qx 'mesh show: the process is not running and has no saved state' "$dir/show" ||
     fail "of bob: $(cat "$dir/show")"
 "$program" ids accounts --cookie mesh >"$dir/ids" || fail "the ids"
 printf 'MODULE   ID\nAccount  alice\n' | cmp -s - "$dir/ids" || fail "the ids: $(cat "$dir/ids")"
@@ -90,7 +90,7 @@ start --store "$dir/copy.db"
 
 # What is forgotten begins anew, also after a restart.
 "$program" forget accounts Account alice --cookie mesh >"$dir/forget" || fail "alice is not forgotten"
-grep -qx 'bank@127.0.0.1 has forgotten it' "$dir/forget" || fail "forget says: $(cat "$dir/forget")"
+grep -qx "bank@127.0.0.1 has deleted the process's state" "$dir/forget" || fail "forget says: $(cat "$dir/forget")"
 if show alice >"$dir/show" 2>&1; then fail "alice is not forgotten: $(cat "$dir/show")"; fi
 [ "$("$program" ids accounts --cookie mesh --json)" = '[]' ] || fail "ids of those that are forgotten"
 [ "$(call '{:deposit, 5}')" = 5 ] || fail "after alice was forgotten"

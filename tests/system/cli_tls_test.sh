@@ -1,6 +1,6 @@
 #!/bin/sh
 # shellcheck disable=SC1091,SC2154 # lib.sh, which sets program and dir
-# mesh certificates, and nodes that use what it makes: by flags, variables and the file; and one that does not.
+# Tests mesh certificates, nodes that use its files through flags, variables and YAML, and a node without TLS.
 #   cli_tls_test.sh MESH
 . "$(dirname "$0")/lib.sh"
 
@@ -31,12 +31,12 @@ cmp -s ca.pem made/ca.pem || fail "there is another authority"
 
 # Three settings, or none; and a certificate for the host.
 run 2 "$program" run --name a@127.0.0.1 --tls-ca made/ca.pem
-has_error '^mesh run: --tls-ca: expected tls-key as well$'
+has_error '^mesh run: --tls-ca: requires tls-key$'
 run 2 "$program" run --name a@127.0.0.2 --tls-ca made/ca.pem --tls-cert made/127.0.0.1.pem --tls-key made/127.0.0.1.key
 has_error 'made/127\.0\.0\.1\.pem: the certificate is not for 127\.0\.0\.2, the host in the node.s name$'
 
 run 2 "$program" run --name a@127.0.0.1 --may-call bank
-has_error '^mesh run: --may-call: expected CAPABILITY=NAME, with a name in certificates, got "bank"$'
+has_error '^mesh run: --may-call: expected CAPABILITY=NAME, where NAME is a name in a certificate, got "bank"$'
 run 2 "$program" run --name a@127.0.0.1 --may-call bank=web
 has_error 'may_call, may_serve: expected tls_cert as well'
 
@@ -61,7 +61,7 @@ pids="$pids $!"
 await grep -q 'peer=a@127.0.0.1 why="the peer requires TLS, but this node has no certificate"' c.err
 await grep -q 'peer="127.0.0.1" why="this node requires TLS, but the peer does not use it"' a.err
 
-# Verbs ask in the same way; without the files they are told why they cannot.
+# Commands ask in the same way; without the files they are told why they cannot.
 run 0 "$program" nodes --config made/mesh.yml
 has '^b@127\.0\.0\.1 +c +up '
 run 0 "$program" nodes --node b@127.0.0.1 --tls-cert made/127.0.0.1.pem --tls-key made/127.0.0.1.key --tls-ca made/ca.pem
@@ -70,7 +70,7 @@ run 1 "$program" nodes --node a@127.0.0.1
 has_error 'cannot connect to a@127\.0\.0\.1: the peer requires TLS, but this node has no certificate'
 
 # So does each that has --node.
-for verb in $("$program" --help | sed -n 's/^  \([a-z-]*\)  .*/\1/p'); do
-    run 0 "$program" "$verb" --help
+for command in $("$program" --help | sed -n 's/^  \([a-z-]*\)  .*/\1/p'); do
+    run 0 "$program" "$command" --help
     ! grep -q '^  --node ' "$dir/out" || has '^  --tls-cert '
 done

@@ -1,6 +1,6 @@
 #!/bin/sh
 # shellcheck disable=SC1091,SC2154 # lib.sh, which sets program and dir
-# mesh top on two nodes: one picture for people and for programs, and on a terminal, until q.
+# Tests mesh top on two nodes: --once as text and JSON, and the full-screen mode on a terminal.
 #   cli_top_test.sh MESH MODULE    MODULE: a shared object with the module Greeter
 . "$(dirname "$0")/lib.sh"
 module="$2"
@@ -17,11 +17,11 @@ chmod 400 "$dir/.erlang.cookie"
 
 # What is told before anybody is asked.
 run 2 "$program" top </dev/null
-has_error '^mesh top: this is no terminal; --once shows one picture$'
+has_error '^mesh top: not a terminal; use --once for a single report$'
 run 2 "$program" top --json
-has_error '^mesh top: --json goes with --once$'
+has_error '^mesh top: --json requires --once$'
 run 2 "$program" top --once --interval 0
-has_error '^mesh top: --interval: expected seconds, 1 to 3600, got "0"$'
+has_error '^mesh top: --interval: expected seconds from 1 to 3600, got "0"$'
 run 2 "$program" top hall
 has_error '^mesh top: expected flags, got "hall"$'
 run 2 "$program" top --onc
@@ -144,7 +144,7 @@ shown_still() {
 await shown_still
 has '^a@127\.0\.0\.1 +up +[0-9]+\.[0-9] '
 has '^b@127\.0\.0\.1 +no answer +- '
-has_error '^mesh top: b@127\.0\.0\.1 did not answer within 500 ms$'
+has_error '^mesh top: b@127\.0\.0\.1 did not respond within 500 ms$'
 
 # When the one that is asked stands still another one is, and it has a row that says so. When nobody answers the first
 # line says why, and keys and the window are heard. top can only turn to b after it has seen b, and a may have
@@ -156,7 +156,7 @@ kill -STOP "$pid_a"
 await grep -q 'mesh top: b@127' "$dir/screen"
 await grep -q 'a@127.0.0.1.*\(no answer\|gone\)' "$dir/screen"
 kill -STOP "$pid_b"
-await grep -q 'b@127.0.0.1 did not answer within 1000 ms\|connect to b@127.0.0.1' "$dir/screen"
+await grep -q 'b@127.0.0.1 did not respond within 1000 ms\|connect to b@127.0.0.1' "$dir/screen"
 stty -F "$(cat "$dir/tty")" cols 200
 await grep -q 'TIMEOUTS/S' "$dir/screen"
 printf 'q' >&3

@@ -1,4 +1,4 @@
-"""mesh run --otlp and --log-format json: two nodes, requests by HTTP, and what a collector and the logs get.
+"""Tests mesh run --otlp and --log-format json: sends HTTP requests to two nodes and checks the spans and log lines.
 
 cli_traces_test.py MESH MODULE    MODULE: tests/unit/trace/courier.c as a shared object
 """
@@ -109,7 +109,7 @@ def the_client_decides_and_else_the_node(a: Node, b: Node, collector: Collector)
     assert all(s.parent_id is None and not s.started for s in spans)
 
 
-def what_is_not_taken_is_counted_and_the_rest_leaves_with_the_node(a: Node, collector: Collector) -> None:
+def rejected_spans_are_counted_and_the_rest_is_flushed_at_exit(a: Node, collector: Collector) -> None:
     a.await_metric("mesh_trace_spans_sent_total 3")
     collector.status = 503
     a.post("/call/a/Courier/1", None, SAMPLED)
@@ -140,7 +140,7 @@ def main(stack: ExitStack) -> None:
     a_trace_goes_through_both_nodes(a, collector)
     a_crash_is_in_its_span_and_in_the_log(a, b, collector)
     the_client_decides_and_else_the_node(a, b, collector)
-    what_is_not_taken_is_counted_and_the_rest_leaves_with_the_node(a, collector)
+    rejected_spans_are_counted_and_the_rest_is_flushed_at_exit(a, collector)
 
 
 if __name__ == "__main__":

@@ -1,6 +1,6 @@
 #!/bin/sh
 # shellcheck disable=SC1091,SC2154 # lib.sh, which sets program and dir
-# Nodes with different stores never share durable processes: the one that was there first has all of them.
+# Tests that nodes with different stores never share durable processes: the node that came first serves all of them.
 #   cli_two_stores_test.sh MESH MODULE    MODULE: the account of examples/bank
 . "$(dirname "$0")/lib.sh"
 module="$2"

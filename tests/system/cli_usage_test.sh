@@ -1,6 +1,6 @@
 #!/bin/sh
 # shellcheck disable=SC1091,SC2154 # lib.sh, which sets program and dir
-# The manners of the mesh program: help, usage, near misses, and check-config as a whole.
+# Tests the command line of the mesh program: help, usage errors, suggestions, and check-config end to end.
 . "$(dirname "$0")/lib.sh"
 
 # Nothing on standard output but what was asked for.
@@ -13,35 +13,35 @@ said() {
 }
 
 run 0 "$program" --help
-has '^usage: mesh VERB'
+has '^usage: mesh COMMAND'
 has '^  check-config '
 has '^  epmd '
 run 0 "$program" help
-has '^usage: mesh VERB'
+has '^usage: mesh COMMAND'
 run 0 "$program" help epmd
 has '^usage: mesh epmd '
 refused "$program" help empd
-has_error '^mesh: there is no verb "empd"; did you mean epmd\?$'
+has_error '^mesh: unknown command "empd"; did you mean epmd\?$'
 run 0 "$program" --version
 has '^mesh [0-9]+\.[0-9]+\.[0-9]+$'
-for verb in nodes capabilities ring call cast show stats ps drain epmd check-config new backup rescue certificates shell; do
-    run 0 "$program" "$verb" --help
-    has "^usage: mesh $verb "
+for command in nodes capabilities ring call cast show stats ps drain epmd check-config new backup rescue certificates shell; do
+    run 0 "$program" "$command" --help
+    has "^usage: mesh $command "
     [ ! -s "$dir/err" ] || fail "help on standard error"
 done
 run 0 "$program" check-config --help
 has '^  --gossip-secret TEXT  '
 
 refused "$program"
-has_error '^usage: mesh VERB'
+has_error '^usage: mesh COMMAND'
 refused "$program" empd
-has_error '^mesh: there is no verb "empd"; did you mean epmd\?$'
+has_error '^mesh: unknown command "empd"; did you mean epmd\?$'
 refused "$program" frobnicate
-has_error '^mesh: there is no verb "frobnicate"$'
+has_error '^mesh: unknown command "frobnicate"$'
 refused "$program" epmd --prot 1
-has_error '^mesh epmd: there is no flag "--prot"; did you mean --port\?$'
+has_error '^mesh epmd: unknown flag "--prot"; did you mean --port\?$'
 refused "$program" epmd --port 70000
-has_error '^mesh epmd: --port: expected a number, 1 to 65535, got "70000"$'
+has_error '^mesh epmd: --port: expected a number from 1 to 65535, got "70000"$'
 refused "$program" epmd --port
 has_error '^mesh epmd: --port: expected a value$'
 refused "$program" epmd extra
@@ -49,13 +49,13 @@ has_error '^mesh epmd: expected flags, got "extra"$'
 refused "$program" epmd --address localhost
 has_error '^mesh epmd: --address: expected an IPv4 or IPv6 address, got "localhost"$'
 ERL_EPMD_PORT=x refused "$program" epmd
-has_error '^mesh epmd: ERL_EPMD_PORT: expected a number, 1 to 65535, got "x"$'
+has_error '^mesh epmd: ERL_EPMD_PORT: expected a number from 1 to 65535, got "x"$'
 refused "$program" check-config
 has_error '^mesh check-config: expected a file$'
 refused "$program" check-config --gosip a.yml
 has_error 'did you mean --gossip\?$'
 refused "$program" check-config a.yml b.yml
-has_error 'expected one file, got a second$'
+has_error 'expected only one file$'
 
 # What a file gives, with what flags say in place of it.
 cd "$dir" || exit
@@ -97,7 +97,7 @@ said 'sub/sub.yml:1: cookie: ${SECRET} is not set in the environment'
 # An atom of Elixir is no name here.
 printf 'capabilities:\n  - :game\n  - hall\n' >atom.yml
 run 0 "$program" check-config atom.yml
-said "mesh check-config: the colon of :game belongs to the name of this capability; Elixir's :game is game here"
+said "mesh check-config: the colon in :game is part of the capability name; for Elixir's :game, write game"
 
 # Faults: the line, what was expected, nothing else, exit code 2.
 printf 'port: 1\nname: [a]\n' >bad.yml
@@ -105,19 +105,19 @@ refused "$program" check-config bad.yml
 said 'bad.yml:2: name: expected NAME or NAME@HOST, with letters, digits, _ and - in NAME, got a list'
 printf 'port: 1\nport: 2\n' >bad.yml
 refused "$program" check-config bad.yml
-said 'bad.yml:2: port: given twice: it is in line 1 already'
+said 'bad.yml:2: port: given twice (first on line 1)'
 printf '\nsname: game@box.org\n' >bad.yml
 refused "$program" check-config bad.yml
-said 'bad.yml:2: sname: expected a host without dots, got "box.org" (name is for those with)'
+said 'bad.yml:2: sname: expected a host without dots, got "box.org" (use name instead of sname)'
 printf 'epmd: true\n' >bad.yml
 refused "$program" check-config bad.yml
-said 'bad.yml:1: epmd: expected hosts, one or more names of nodes'
+said 'bad.yml:1: epmd: requires hosts, a list of node names'
 printf 'store: mysql://me@db/bank\n' >bad.yml
 refused "$program" check-config bad.yml --cookie mesh
-said 'mesh check-config: store: expected a path, or an address that begins with postgresql://'
+said 'mesh check-config: store: expected a file path or a postgresql:// URL'
 printf 'store: postgresql://me:s3@cret@db/bank\n' >bad.yml
 refused "$program" check-config bad.yml --cookie mesh
-said 'mesh check-config: store: an @ in the password of an address is written %40'
+said 'mesh check-config: store: an @ in the password must be written as %40'
 refused "$program" check-config missing.yml
 said 'missing.yml: No such file or directory'
 
@@ -130,7 +130,7 @@ has_error "^mesh check-config: without --cookie or --cookie-file: $dir/\.erlang\
 printf 'mesh\n' >.erlang.cookie
 chmod 644 .erlang.cookie
 refused "$program" check-config named.yml
-has_error "got mode 0644: chmod 400 $dir/\.erlang\.cookie\$"
+has_error "has mode 0644; run chmod 400 $dir/\.erlang\.cookie\$"
 chmod 400 .erlang.cookie
 run 0 "$program" check-config named.yml
 has "^cookie +\(not shown\) +$dir/\.erlang\.cookie\$"
@@ -138,7 +138,7 @@ printf 'cookie-file: other\nsname: game\n' >named.yml
 printf 'a\nb\n' >other
 chmod 600 other
 refused "$program" check-config named.yml
-said 'named.yml:1: cookie-file: other:1: expected one line of printable ASCII as the cookie, got something else in byte 3'
+said 'named.yml:1: cookie-file: other:1: expected one line of printable ASCII as the cookie, got an invalid character at byte 3'
 
 # Output that cannot be written is an error.
 if [ -w /dev/full ]; then

@@ -48,23 +48,21 @@ int client_finish(struct client *c, int code)
 
 void client_help(FILE *to)
 {
-    fputs("\nIt asks through a hidden node of its own, mesh-PID-RANDOM, which is gone when it ends.\n\n"
-          "  --node NAME[@HOST]                 whom to ask; without a host it is a short name on this machine. "
-          "Default:\n"
-          "                                     the node of --config, else the first one by name that epmd knows on "
-          "this\n"
-          "                                     machine and that has the same cookie, BEAM nodes aside\n"
-          "  --config FILE                      settings of that node: its name, its cookie, and how it is reached\n"
-          "  --cookie COOKIE                    of the cluster; others can see it in `ps`\n"
-          "  --cookie-file FILE                 holds the cookie; default ~/.erlang.cookie\n"
-          "  --epmd-port PORT                   of epmd on every machine (default: ERL_EPMD_PORT, else 4369)\n"
-          "  --no-epmd                          ask no epmd: the nodes listen on --port\n"
-          "  --port PORT                        with --no-epmd\n"
-          "  --tls-cert FILE                    where the nodes speak TLS: a certificate for a host,\n"
-          "  --tls-key FILE                     the key to it,\n"
-          "  --tls-ca FILE                      and who signs the certificates of the cluster\n"
-          "  --timeout-ms N                     to wait for an answer (default: 5000)\n"
-          "  --json                             for programs\n",
+    fputs("\nConnects through a temporary hidden node named mesh-PID-RANDOM.\n\n"
+          "  --node NAME[@HOST]                 node to query; without a host, a short name on this machine\n"
+          "                                     (default: the node in --config, else the first local C node, by\n"
+          "                                     name, that accepts the cookie)\n"
+          "  --config FILE                      read the node's name, cookie and connection settings from FILE\n"
+          "  --cookie COOKIE                    cluster cookie (visible to other users in `ps`)\n"
+          "  --cookie-file FILE                 read the cookie from FILE (default: ~/.erlang.cookie)\n"
+          "  --epmd-port PORT                   epmd port on all machines (default: ERL_EPMD_PORT, else 4369)\n"
+          "  --no-epmd                          connect to --port directly, without epmd\n"
+          "  --port PORT                        port of the nodes, with --no-epmd\n"
+          "  --tls-cert FILE                    host certificate, if the cluster uses TLS\n"
+          "  --tls-key FILE                     private key for --tls-cert\n"
+          "  --tls-ca FILE                      certificate of the cluster's CA\n"
+          "  --timeout-ms N                     time to wait for a reply (default: 5000)\n"
+          "  --json                             print JSON\n",
           to);
 }
 
@@ -122,7 +120,7 @@ static int client_parse_value(struct client *c, const struct arg *arg, const cha
         if (!client_set_target(c, value, &reason))
             return command_usage_error(c->command, "--node: %s", reason.text);
     } else if (!client_read_timeout(value, &c->timeout_ms)) {
-        return command_usage_error(c->command, "--timeout-ms: expected a number, 1 to %d, got %s", TIMEOUT_MAX_MS,
+        return command_usage_error(c->command, "--timeout-ms: expected a number from 1 to %d, got %s", TIMEOUT_MAX_MS,
                                    text_quote(value, strlen(value), quote, sizeof quote));
     }
     return EXIT_DONE;
@@ -161,7 +159,7 @@ int client_parse_args(struct client *c, struct args *args, const char **words, s
             if (!client_parse_flag(c, args, &arg, &code))
                 return command_unknown_flag(c->command, &arg, flags, false);
         } else if (count == max) {
-            return command_usage_error(c->command, "%s is one word too many",
+            return command_usage_error(c->command, "unexpected argument %s",
                                        text_quote(arg.word, strlen(arg.word), quote, sizeof quote));
         } else {
             words[count++] = arg.word;
@@ -319,16 +317,16 @@ static bool client_explain(struct client *c, const char *node, const char *funct
     if (rc == MESH_ELOST && client_get_failure(c, node, why, sizeof why))
         return text_fail(reason, "cannot connect to %s: %s", node, why);
     if (rc == MESH_ELOST)
-        return text_fail(reason, "cannot connect to %s, or the connection broke", node);
+        return text_fail(reason, "cannot connect to %s, or the connection was lost", node);
     if (rc == MESH_ETIMEOUT)
-        return text_fail(reason, "%s did not answer within %" PRIu32 " ms", node, timeout_ms);
+        return text_fail(reason, "%s did not respond within %" PRIu32 " ms", node, timeout_ms);
     if (rc != MESH_ECRASHED)
         return text_fail(reason, "%s: %s", node, mesh_strerror(rc));
     if (mesh_match(value, "{:EXIT, {:undef, _}}") == MESH_OK)
-        return text_fail(reason, "%s has no function %s:%s: it is no Mesh node in C, or of another version", node,
+        return text_fail(reason, "%s has no function %s:%s: not a Mesh C node, or an incompatible version", node,
                          client_admin, function);
     if (mesh_match(value, "{:EXIT, {:system_limit, _}}") == MESH_OK)
-        return text_fail(reason, "%s has too much to do at the moment", node);
+        return text_fail(reason, "%s is overloaded; try again later", node);
     return text_fail(reason, "%s: %s:%s failed: %s", node, client_admin, function,
                      mesh_inspect_text(value, text, sizeof text));
 }
@@ -386,13 +384,13 @@ int client_call_holder(struct client *c, const char *function, mesh_term args, m
         if (!client_follow_redirect(mesh_buf_term(value), node))
             return EXIT_DONE;
     }
-    return client_fail(c, "each node says that another one serves it: its shard is on the move");
+    return client_fail(c, "too many redirects: the shard is moving between nodes; try again");
 }
 
 int client_bad_reply(const struct client *c, const char *function)
 {
-    fprintf(stderr, "mesh %s: %s: the answer of %s:%s is not understood: it is of another version\n", c->command->name,
-            c->target, client_admin, function);
+    fprintf(stderr, "mesh %s: %s: unexpected reply from %s:%s (incompatible version?)\n", c->command->name, c->target,
+            client_admin, function);
     return EXIT_FAILED;
 }
 
@@ -452,12 +450,12 @@ static bool client_find(struct client *c, const mesh_names *names, mesh_reason *
 static int client_report_epmd_error(const struct client *c, const mesh_reason *reason)
 {
     if (strstr(reason->text, "refused") != NULL)
-        fprintf(stderr, "mesh %s: no node runs on this machine (epmd: %s); --node names one elsewhere\n",
+        fprintf(stderr, "mesh %s: no node is running on this machine (epmd: %s); use --node for a remote node\n",
                 c->command->name, reason->text);
     else
         fprintf(stderr,
-                "mesh %s: the epmd of this machine does not answer (%s): maybe the node that serves it stands still; "
-                "--node NAME --no-epmd --port PORT asks a node without it\n",
+                "mesh %s: the local epmd does not respond (%s); the node that hosts it may be hung. To bypass epmd, "
+                "use --node NAME --no-epmd --port PORT\n",
                 c->command->name, reason->text);
     return EXIT_FAILED;
 }
@@ -473,7 +471,7 @@ static int client_find_target(struct client *c)
     mesh_names *names = NULL;
     mesh_reason reason;
     if (settings_on(&c->resolved.settings, SETTING_NO_EPMD))
-        return command_usage_error(c->command, "expected --node, since --no-epmd leaves nobody to be asked for names");
+        return command_usage_error(c->command, "--no-epmd requires --node");
     int attempts = 0;
     while (mesh_epmd_names(NULL, port, &names, &reason) != MESH_OK) {
         /* When the node that hosts epmd exits, another node takes over shortly afterwards. */
@@ -483,12 +481,11 @@ static int client_find_target(struct client *c)
     }
     int code = client_start_node(c);
     if (code == EXIT_DONE && !client_find(c, names, &reason)) {
-        fprintf(stderr, "mesh %s: epmd knows no node on this machine that is a Mesh node in C with this cookie;",
-                c->command->name);
-        fputs(names->count > 0 ? " it knows" : " it knows none at all", stderr);
+        fprintf(stderr, "mesh %s: no local Mesh C node accepts this cookie;", c->command->name);
+        fputs(names->count > 0 ? " epmd lists" : " epmd lists no nodes", stderr);
         for (size_t i = 0; i < names->count && i < CANDIDATES_MAX; i++)
             fprintf(stderr, " %s", names->name[i]);
-        fputs("; --node names one\n", stderr);
+        fputs("; use --node to select a node\n", stderr);
         fputs(names->count > 0 ? "Check --cookie.\n" : "Start one with mesh run --name.\n", stderr);
         code = EXIT_FAILED;
     }

@@ -87,7 +87,7 @@ void view_keep_departed(struct view *view, const struct view *before)
             s = &view->nodes[view->count++];
             *s = (struct view_node){.gone = true, .silent = true};
             memcpy(s->name, old->name, sizeof s->name);
-            text_fail(&s->why, "%s has gone", s->name);
+            text_fail(&s->why, "%s has left the cluster", s->name);
         }
         if (s != NULL)
             s->last_ns = last;

@@ -10,11 +10,10 @@ enum { CLI_BACKUP_MS = 600000 };
 
 static void cli_backup_help(FILE *to)
 {
-    fputs("\n"
-          "The node goes on saving meanwhile; the copy has all that was saved when it began. It is a store by itself:\n"
-          "mesh run --store FILE goes on from it. The node writes FILE, on its own machine; nothing may be there yet.\n"
-          "\n"
-          "--timeout-ms is 600000 here by default.\n\n",
+    fputs("\nThe node keeps running, and the copy contains everything saved before the backup began. The copy is a\n"
+          "complete store: restore it with mesh run --store FILE. The node writes FILE on its own machine, and FILE\n"
+          "must not exist.\n\n"
+          "For this command, --timeout-ms defaults to 600000.\n",
           to);
     client_help(to);
 }
@@ -24,11 +23,11 @@ static int cli_backup_resolve(const struct client *c, const char *word, char pat
 {
     char folder[PATH_MAX] = "";
     if (word[0] == '\0')
-        return command_usage_error(c->command, "expected the name of a new file, got an empty word");
+        return command_usage_error(c->command, "expected the name of a new file, got an empty string");
     if (word[0] != '/' && getcwd(folder, sizeof folder) == NULL)
-        return client_fail(c, "the current folder has no name: expected a FILE that begins with /");
+        return client_fail(c, "cannot determine the current directory; use an absolute path for FILE");
     const int len = snprintf(path, PATH_MAX, "%s%s%s", folder, folder[0] != '\0' ? "/" : "", word);
-    return len < PATH_MAX ? EXIT_DONE : command_usage_error(c->command, "expected a shorter name for FILE");
+    return len < PATH_MAX ? EXIT_DONE : command_usage_error(c->command, "the path of FILE is too long");
 }
 
 static int cli_backup_request(struct client *c, const char *path)
@@ -71,5 +70,5 @@ static int cli_backup_run(struct args *args)
     return client_finish(&c, code);
 }
 
-const struct command command_backup = {"backup", "FILE [FLAGS]", "Copy the store of a node that runs", cli_backup_help,
+const struct command command_backup = {"backup", "FILE [FLAGS]", "Back up the store of a running node", cli_backup_help,
                                        cli_backup_run};

@@ -15,30 +15,28 @@ struct cli_call_args {
 
 static void cli_call_help_args(FILE *to)
 {
-    fputs("\nThe process ID of MODULE is started where CAPABILITY has it live, if it is not running. PAYLOAD and "
-          "INIT-ARG\n"
-          "are terms as Elixir writes them, such as '%{action: :increment, by: 5}'; both are nil when they are not "
-          "given.\n"
-          "What begins with a dash stands behind \"--\".\n",
-          to);
+    fputs(
+        "\nIf the process ID of MODULE is not running, it is started on a node with CAPABILITY. PAYLOAD and INIT-ARG\n"
+        "are terms in Elixir syntax, such as '%{action: :increment, by: 5}', and default to nil. Put \"--\" before\n"
+        "arguments that begin with a dash.\n",
+        to);
 }
 
 static void cli_call_help(FILE *to)
 {
     cli_call_help_args(to);
-    fputs(
-        "The reply is printed in the same form; the exit code is 1 if there is none, with the reason on stderr. The\n"
-        "call ends after --timeout-ms.\n\n"
-        "  --key KEY   a durable process handles calls with this key once, and answers each of them the same: a call\n"
-        "              that had no answer can so be made again. 1 to 255 bytes\n",
-        to);
+    fputs("The reply is printed in Elixir syntax. If the call fails or exceeds --timeout-ms, the error is printed to\n"
+          "stderr and the exit code is 1.\n\n"
+          "  --key KEY   idempotency key, 1 to 255 bytes: a durable process handles calls with the same key once and\n"
+          "              repeats its reply, so a call can be retried safely\n",
+          to);
     client_help(to);
 }
 
 static void cli_call_help_cast(FILE *to)
 {
     cli_call_help_args(to);
-    fputs("Nobody waits for an answer: that it was sent does not say that it has been handled.\n", to);
+    fputs("A cast has no reply. Success means that the message was sent, not that it was handled.\n", to);
     client_help(to);
 }
 
@@ -54,8 +52,8 @@ static int cli_call_parse(const struct client *c, const char *text, const char *
     text_quote(text, strlen(text), quote, sizeof quote);
     if (rc == MESH_EINVAL)
         return command_usage_error(c->command,
-                                   "%s: expected a term, got %s: fault in column %zu\n"
-                                   "Terms are written as in Elixir: :look, \"text\", {:bid, 3}, %%{qty: 3}",
+                                   "%s: expected a term, got %s: syntax error at column %zu\nTerms use Elixir syntax: "
+                                   ":look, \"text\", {:bid, 3}, %%{qty: 3}",
                                    what, quote, column);
     return command_usage_error(c->command, "%s: %s", what, mesh_strerror(rc));
 }
@@ -105,11 +103,11 @@ static int cli_call_print_reply(const struct client *c, mesh_term reply)
 static void cli_call_print_hint(const struct client *c, mesh_term reply)
 {
     if (c->value != NULL && mesh_match(reply, "{:error, %{error: :MESH_EINVAL}}") == MESH_OK)
-        fputs("A key cannot be used again with another payload.\n", stderr);
+        fputs("A key cannot be reused with a different payload.\n", stderr);
     else if (mesh_match(reply, "{:error, %{error: :MESH_ENOCAPABILITY}}") == MESH_OK)
         fputs("See mesh capabilities. A node has none while it waits for its peers (--wait-for).\n", stderr);
     else if (mesh_match(reply, "{:error, %{error: :MESH_ENOMODULE}}") == MESH_OK)
-        fputs("A module is called by the .name in its source, with the same capitals.\n", stderr);
+        fputs("Use the .name from the module's source; it is case-sensitive.\n", stderr);
 }
 
 static int cli_call(struct client *c, const struct cli_call_args *m)
@@ -181,7 +179,7 @@ static int cli_call_run_cast(struct args *args)
 }
 
 const struct command command_call = {"call", "CAPABILITY MODULE ID [PAYLOAD [INIT-ARG]] [FLAGS]",
-                                     "Call a process of the cluster and print its reply", cli_call_help, cli_call_run};
+                                     "Call a process and print its reply", cli_call_help, cli_call_run};
 const struct command command_cast = {"cast", "CAPABILITY MODULE ID [PAYLOAD [INIT-ARG]] [FLAGS]",
-                                     "Send a message to a process of the cluster", cli_call_help_cast,
+                                     "Send a message to a process without waiting for a reply", cli_call_help_cast,
                                      cli_call_run_cast};

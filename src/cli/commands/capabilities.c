@@ -5,11 +5,10 @@
 
 static void cli_capabilities_help(FILE *to)
 {
-    fputs(
-        "\nA row for each capability that some node has, as the node that is asked sees it. The state is ok; leaving,\n"
-        "when all nodes are giving it up; or nodes disagree, when some have another strategy or shard count, and are\n"
-        "left out: their logs say what to set.\n",
-        to);
+    fputs("\nPrints one row per capability, as seen by the queried node. STATE is \"ok\", \"leaving\" (all nodes are\n"
+          "giving it up) or \"nodes disagree\" (nodes with a different strategy or shard count are excluded; their\n"
+          "logs name the setting to change).\n",
+          to);
     client_help(to);
 }
 
@@ -38,5 +37,5 @@ static int cli_capabilities_run(struct args *args)
     return client_finish(&c, code);
 }
 
-const struct command command_capabilities = {"capabilities", "[FLAGS]", "List what the nodes of a cluster can do",
+const struct command command_capabilities = {"capabilities", "[FLAGS]", "List the capabilities of a cluster",
                                              cli_capabilities_help, cli_capabilities_run};

@@ -26,17 +26,12 @@ struct cli_certificates {
 
 static void cli_certificates_help(FILE *to)
 {
-    fputs("\nWrites, for each HOST, HOST.pem and HOST.key: the certificate of the nodes there, and its key. The "
-          "first time\n"
-          "it also makes an authority, which signs them: ca.pem, which every node gets, and ca.key, which stays where "
-          "you\n"
-          "run this. HOST is the part behind the @ in the names of nodes, a name or an address; others of the same "
-          "machine\n"
-          "may follow it, with commas. HOST.conf is for BEAM nodes. Made again, a certificate takes the place of the "
-          "old\n"
-          "one, and running nodes read it.\n\n"
-          "  --folder FOLDER  where the files are (default: here)\n"
-          "  --days N         the certificates of hosts are valid for so long (default: 365)\n",
+    fputs("\nFor each HOST, writes a certificate (HOST.pem), its key (HOST.key) and TLS options for BEAM nodes\n"
+          "(HOST.conf). The first run also creates a certificate authority (CA): copy ca.pem to every node and keep\n"
+          "ca.key private. HOST is the name or address after the @ in node names; add other names of the same machine\n"
+          "with commas. Running the command again replaces the certificate, and running nodes reload it.\n\n"
+          "  --folder FOLDER  directory for the files (default: the current directory)\n"
+          "  --days N         validity period of the host certificates (default: 365)\n",
           to);
 }
 
@@ -79,10 +74,11 @@ static int cli_certificates_make_authority(const struct cli_certificates *c)
     if (access(cert, F_OK) == 0)
         return EXIT_DONE;
     if (access(key, F_OK) == 0)
-        return cli_certificates_fail("ca.key is there, and ca.pem is not: move it away for a new authority");
+        return cli_certificates_fail("ca.key exists but ca.pem is missing; move ca.key away to create a new CA");
     if (!certificate_make_authority(cert, key, &reason))
         return cli_certificates_fail(reason.text);
-    printf("%s   the authority, for every node\n%s   its key: whoever has it can join\n", cert, key);
+    printf("%s   CA certificate: copy it to every node\n%s   CA key: keep it secret, it grants access to the cluster\n",
+           cert, key);
     return EXIT_DONE;
 }
 
@@ -118,7 +114,7 @@ static int cli_certificates_parse_host(struct cli_certificates *c, const char *h
         host[strspn(host, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
                           "0123456789.-_:,*")] != '\0' ||
         strcspn(host, ",") > 255)
-        return command_usage_error(&command_certificates, "expected names or addresses of a host, got %s",
+        return command_usage_error(&command_certificates, "expected host names or addresses, got %s",
                                    text_quote(host, strlen(host), quote, sizeof quote));
     if (c->count == CLI_CERTIFICATES_HOSTS)
         return command_usage_error(&command_certificates, "expected at most %d hosts", CLI_CERTIFICATES_HOSTS);
@@ -131,7 +127,7 @@ static int cli_certificates_parse_days(struct cli_certificates *c, const char *v
     char *end;
     const long days = value != NULL ? strtol(value, &end, 10) : 0;
     if (days < 1 || days > CLI_CERTIFICATES_DAYS_MAX || *end != '\0')
-        return command_usage_error(&command_certificates, "--days: expected a number, 1 to %d",
+        return command_usage_error(&command_certificates, "--days: expected a number from 1 to %d",
                                    CLI_CERTIFICATES_DAYS_MAX);
     c->days = (int)days;
     return EXIT_DONE;
@@ -185,7 +181,6 @@ static int cli_certificates_run(struct args *args)
 
 const struct command command_certificates = {.name = "certificates",
                                              .words = "HOST[,NAME]... [--folder FOLDER] [--days N]",
-                                             .summary =
-                                                 "Make the certificates that the nodes of a cluster show each other",
+                                             .summary = "Create TLS certificates for the nodes of a cluster",
                                              .help = cli_certificates_help,
                                              .run = cli_certificates_run};

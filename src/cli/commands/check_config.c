@@ -17,17 +17,15 @@ static const char *const check_config_flags[] = {"json", "help", NULL};
 
 static void check_config_help(FILE *to)
 {
-    fputs("\nReads FILE (YAML), takes what flags and the environment say in place of what it says, and prints every\n"
-          "setting, its value, and where that is from. The first fault is told on stderr, with FILE:LINE and what was\n"
-          "expected, and the exit code is 2. In FILE a setting has the name of its flag; the ways to find nodes "
-          "(gossip,\n"
-          "epmd, local-epmd, erlang-hosts, kubernetes-dns, kubernetes-dns-srv, dns-poll) are true, or a mapping with "
-          "their\n"
-          "options. ${NAME} in a value is a variable. Each setting is a variable, too: MESH_MAX_MAILBOX for "
-          "max-mailbox.\n"
-          "Secrets are not shown.\n\n"
-          "  --json                             for programs\n\n",
-          to);
+    fputs(
+        "\nReads FILE (YAML), applies overrides from flags and the environment, and prints each setting with its\n"
+        "value and source. Secrets are hidden. The first error is printed to stderr with FILE:LINE, and the exit\n"
+        "code is 2.\n\n"
+        "Keys in FILE are named like the flags. Discovery strategies (gossip, epmd, local-epmd, erlang-hosts,\n"
+        "kubernetes-dns, kubernetes-dns-srv, dns-poll) take true or a mapping of options. ${NAME} in a value expands\n"
+        "an environment variable. Each setting also has its own variable, such as MESH_MAX_MAILBOX for max-mailbox.\n\n"
+        "  --json                             print JSON\n\n",
+        to);
     flags_help(to, true);
 }
 
@@ -214,9 +212,9 @@ static int check_config_validate_store(const struct settings *s)
         return EXIT_DONE;
     const char *first = strchr(address, '@'), *second = first != NULL ? strchr(first + 1, '@') : NULL;
     if (strncmp(text, "postgresql://", 13) != 0 && strncmp(text, "postgres://", 11) != 0)
-        fprintf(stderr, "mesh check-config: store: expected a path, or an address that begins with postgresql://\n");
+        fprintf(stderr, "mesh check-config: store: expected a file path or a postgresql:// URL\n");
     else if (second != NULL)
-        fprintf(stderr, "mesh check-config: store: an @ in the password of an address is written %%40\n");
+        fprintf(stderr, "mesh check-config: store: an @ in the password must be written as %%40\n");
     else
         return EXIT_DONE;
     return EXIT_USAGE;
@@ -254,7 +252,7 @@ static int check_config_parse_args(struct check_config_result *c, struct args *a
     while (args_next(args, &arg)) {
         if (arg.flag[0] == '\0') {
             if (c->resolved.file)
-                return command_usage_error(&command_check_config, "expected one file, got a second");
+                return command_usage_error(&command_check_config, "expected only one file");
             c->resolved.file = arg.word;
             continue;
         }
@@ -292,5 +290,5 @@ static int check_config_run(struct args *args)
 }
 
 const struct command command_check_config = {"check-config", "FILE [FLAGS]",
-                                             "Show the settings that a file gives, or its faults", check_config_help,
-                                             check_config_run};
+                                             "Validate a configuration file and print the effective settings",
+                                             check_config_help, check_config_run};

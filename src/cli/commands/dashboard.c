@@ -16,10 +16,12 @@ enum { CLI_DASHBOARD_SWEEP_MS = 1000, CLI_DASHBOARD_STOP_MS = 2000, CLI_DASHBOAR
 
 static void cli_dashboard_help(FILE *to)
 {
-    fputs("\nServes a page that shows a cluster at work, and prints its address. Only the\n"
-          "browsers of this machine reach it, and only with the whole address. Ctrl-C ends it.\n\n"
-          "  --http ADDRESS:PORT                where, a loopback address (default: 127.0.0.1 and any free port)\n",
-          to);
+    fputs(
+        "\n"
+        "Serves the web dashboard for a cluster and prints its URL, which contains an access token. Only browsers on\n"
+        "this machine can connect. Press Ctrl-C to stop.\n\n"
+        "  --http ADDRESS:PORT                loopback address to listen on (default: 127.0.0.1, any free port)\n",
+        to);
     client_help(to);
 }
 
@@ -57,7 +59,7 @@ static int cli_dashboard_serve(struct client *c, const struct endpoint *at)
     struct http_server *server;
     mesh_reason reason;
     if (!cli_dashboard_make_token(token))
-        return client_fail(c, "the system has no random bytes");
+        return client_fail(c, "cannot generate a token: getrandom failed");
     if (http_start(&options, c->node, &server, &reason) != MESH_OK)
         return client_fail(c, reason.text);
     http_ready(server);
@@ -67,9 +69,10 @@ static int cli_dashboard_serve(struct client *c, const struct endpoint *at)
     shutdown_unblock_signals();
     http_close(server);
     if (mesh_node_stop(c->node) != MESH_OK)
-        return client_fail(c, "a question does not end");
+        return client_fail(c, "timed out waiting for pending requests");
     c->node = NULL;
-    return http_stop(server, CLI_DASHBOARD_STOP_MS) ? EXIT_DONE : client_fail(c, "a question does not end");
+    return http_stop(server, CLI_DASHBOARD_STOP_MS) ? EXIT_DONE
+                                                    : client_fail(c, "timed out waiting for pending requests");
 }
 
 static int cli_dashboard_run(struct args *args)
@@ -81,7 +84,7 @@ static int cli_dashboard_run(struct args *args)
     int code = client_parse_args(&c, args, NULL, 0, 0, NULL);
     if (code == EXIT_DONE && c.value != NULL && (!endpoint_parse(c.value, strlen(c.value), &at) || !at.loopback))
         code = command_usage_error(&command_dashboard,
-                                   "--http: expected a loopback address and a port, as 127.0.0.1:8080");
+                                   "--http: expected a loopback address and a port, such as 127.0.0.1:8080");
     shutdown_block_signals();
     signal(SIGPIPE, SIG_IGN); /* stdout may be a closed pipe */
     if (code == EXIT_DONE)
@@ -91,5 +94,5 @@ static int cli_dashboard_run(struct args *args)
     return client_finish(&c, code);
 }
 
-const struct command command_dashboard = {"dashboard", "[--http ADDRESS:PORT] [FLAGS]", "Show a cluster in the browser",
-                                          cli_dashboard_help, cli_dashboard_run};
+const struct command command_dashboard = {"dashboard", "[--http ADDRESS:PORT] [FLAGS]",
+                                          "Serve a web dashboard for a cluster", cli_dashboard_help, cli_dashboard_run};

@@ -13,12 +13,11 @@ enum { CLI_DRAIN_POLL_MS = 250, DRAIN_MS = 60000 };
 static void cli_drain_help(FILE *to)
 {
     fputs(
-        "\nNODE hands every shard, and what its processes leave, over to other nodes; calls go on meanwhile. It takes\n"
-        "no shard any more, and can be stopped without anybody noticing. On a terminal a bar shows how far it is. The\n"
-        "exit code is 1 if it is not done after --timeout-ms (default here: 60000): it goes on nevertheless.\n"
-        "\n"
-        "  --force   also if no other node has one of its capabilities: what the processes of that hold is lost\n"
-        "  --undo    has a node that was drained take shards again\n",
+        "\nNODE hands its shards and their process state over to other nodes while calls continue. It then accepts no\n"
+        "new shards and can be stopped safely. A terminal shows a progress bar. If the drain takes longer than\n"
+        "--timeout-ms (default for this command: 60000), the exit code is 1 and the drain continues.\n\n"
+        "  --force   drain even if no other node has one of its capabilities; that capability's state is lost\n"
+        "  --undo    let a drained node accept shards again\n",
         to);
     client_help(to);
 }
@@ -95,7 +94,7 @@ static int cli_drain_undo(struct client *c)
     if (code == EXIT_DONE && c->json)
         puts("{}");
     else if (code == EXIT_DONE)
-        printf("%s takes shards again\n", c->target);
+        printf("%s accepts shards again\n", c->target);
     mesh_buf_fini(&value);
     return code;
 }
@@ -136,7 +135,7 @@ static int cli_drain_parse_args(struct client *c, struct args *args, const char 
         else if (strcmp(arg.word, "--undo") == 0)
             *undo = true;
         else if (arg.flag[0] == '\0' && *node != NULL)
-            return command_usage_error(&command_drain, "%s is one word too many",
+            return command_usage_error(&command_drain, "unexpected argument %s",
                                        text_quote(arg.word, strlen(arg.word), quote, sizeof quote));
         else if (arg.flag[0] == '\0')
             *node = arg.word;
@@ -144,7 +143,7 @@ static int cli_drain_parse_args(struct client *c, struct args *args, const char 
             return command_unknown_flag(&command_drain, &arg, flags, false);
     }
     if (code == EXIT_DONE && *node == NULL)
-        return command_usage_error(&command_drain, "expected the name of a node");
+        return command_usage_error(&command_drain, "expected a node name");
     if (code == EXIT_DONE && *force && *undo)
         return command_usage_error(&command_drain, "expected --force or --undo, not both");
     return code;
@@ -160,7 +159,7 @@ static int cli_drain_run(struct args *args)
     c.timeout_ms = DRAIN_MS;
     int code = cli_drain_parse_args(&c, args, &node, &force, &undo);
     if (code == EXIT_DONE && c.targeted)
-        code = command_usage_error(&command_drain, "expected NODE alone, without --node");
+        code = command_usage_error(&command_drain, "give the node as NODE, not with --node");
     if (code == EXIT_DONE && !client_set_target(&c, node, &reason))
         code = command_usage_error(&command_drain, "%s", reason.text);
     const uint32_t timeout_ms = c.timeout_ms;
@@ -172,5 +171,5 @@ static int cli_drain_run(struct args *args)
     return client_finish(&c, code);
 }
 
-const struct command command_drain = {"drain", "NODE [FLAGS]", "Have a node hand everything over to others",
-                                      cli_drain_help, cli_drain_run};
+const struct command command_drain = {"drain", "NODE [FLAGS]", "Move all shards off a node", cli_drain_help,
+                                      cli_drain_run};

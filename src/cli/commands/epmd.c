@@ -14,13 +14,13 @@
 static void cli_epmd_help(FILE *to)
 {
     fputs(
-        "\nFor machines without Erlang's epmd, whose protocol it speaks: erl and Elixir nodes use it as theirs. Names\n"
-        "are registered from this machine only, and told to anyone. It logs to stderr who comes and goes, and ends\n"
-        "by SIGTERM, SIGINT, or `epmd -kill` while no node is registered.\n\n"
-        "  --port PORT        to listen on (default: ERL_EPMD_PORT, else 4369)\n"
-        "  --address ADDRESS  of IPv4 or IPv6, to listen on beside 127.0.0.1 (default: all of this machine's)\n"
-        "  --while-used       in the background, without a log, until 2 s after the last node has gone: so\n"
-        "                     `mesh run` starts one where none runs\n",
+        "\nA replacement for Erlang's epmd that Erlang and Elixir nodes can also use. Only local nodes can register;\n"
+        "any host can look up names. Registrations are logged to stderr. Stops on SIGTERM, on SIGINT, or on\n"
+        "`epmd -kill` if no node is registered.\n\n"
+        "  --port PORT        port to listen on (default: ERL_EPMD_PORT, else 4369)\n"
+        "  --address ADDRESS  IPv4 or IPv6 address to listen on in addition to 127.0.0.1 (default: all)\n"
+        "  --while-used       run in the background without a log, and exit 2 s after the last node leaves;\n"
+        "                     `mesh run` uses this if no epmd is running\n",
         to);
 }
 
@@ -40,7 +40,8 @@ static bool cli_epmd_detach(void)
     return daemon(0, 0) == 0;
 }
 
-/* Log callback that counts registered nodes. At zero it arms SIGALRM, which terminates the program. */
+/* Log callback that counts registered nodes. At zero it arms SIGALRM, which terminates the program. The messages must
+ * match those of the epmd server in src/distribution/. */
 static void cli_epmd_count(void *context, const mesh_log_event *event)
 {
     unsigned *nodes = context;
@@ -92,7 +93,7 @@ static int cli_epmd_run(struct args *args)
             options.address = value;
     }
     if (port != NULL && port[0] != '\0' && (options.port = cli_epmd_parse_port(port)) == 0)
-        return command_usage_error(&command_epmd, "%s: expected a number, 1 to 65535, got %s", from,
+        return command_usage_error(&command_epmd, "%s: expected a number from 1 to 65535, got %s", from,
                                    text_quote(port, strlen(port), quote, sizeof quote));
     if (options.log != NULL && !cli_epmd_detach())
         return EXIT_FAILED;

@@ -5,16 +5,11 @@
 
 static void cli_forget_help(FILE *to)
 {
-    fputs(
-        "\n"
-        "Ends the process, if it lives, and deletes its state and its reminders: the next message to its id begins "
-        "with\n"
-        "init. What waits for it meanwhile is handled then, in order. A state that its module cannot read goes, too.\n"
-        "\n"
-        "Of a durable process it leaves what others rely on: posts that are under way, and what tells repeated posts "
-        "and\n"
-        "calls with a key apart. It is no error if there is nothing to forget.\n",
-        to);
+    fputs("\nStops the process if it is running, and deletes its state and reminders, even if the module cannot read\n"
+          "that state. The next message starts it afresh with init; queued messages are then handled in order.\n\n"
+          "A durable process keeps its undelivered posts and the records that detect duplicate posts and idempotency\n"
+          "keys. It is not an error if the process does not exist.\n",
+          to);
     client_help(to);
 }
 
@@ -39,7 +34,7 @@ static int cli_forget_request(struct client *c, mesh_term process)
         puts("}");
     } else if (code == EXIT_DONE) {
         client_write(stdout, node);
-        puts(" has forgotten it");
+        puts(" has deleted the process's state");
     }
     mesh_buf_fini(&reply);
     mesh_buf_fini(&args);

@@ -7,12 +7,10 @@
 
 static void cli_ids_help(FILE *to)
 {
-    fputs(
-        "\n"
-        "Lists the processes of a capability whose state is in the store, by module and id, also those that sleep: of\n"
-        "a durable module each that was ever answered and is not forgotten; of others, those that have ended with a\n"
-        "snapshot. With PREFIX only those whose ids begin with it.\n",
-        to);
+    fputs("\nLists the module and id of each process of CAPABILITY that has state in the store, including passivated\n"
+          "ones. For a durable module, that is every process that has replied and was not forgotten; for other\n"
+          "modules, every process that stopped with a snapshot. PREFIX selects the ids that begin with it.\n",
+          to);
     client_help(to);
 }
 
@@ -120,5 +118,5 @@ static int cli_ids_run(struct args *args)
     return client_finish(&c, code);
 }
 
-const struct command command_ids = {"ids", "CAPABILITY [PREFIX] [FLAGS]", "List the processes whose state is saved",
+const struct command command_ids = {"ids", "CAPABILITY [PREFIX] [FLAGS]", "List the processes that have saved state",
                                     cli_ids_help, cli_ids_run};

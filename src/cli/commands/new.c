@@ -23,12 +23,12 @@ struct cli_new_project {
 
 static void cli_new_help(FILE *to)
 {
-    fputs("\nWrites a folder NAME with a module in C, its test, a Makefile and a README.md, which build and pass as "
-          "they\n"
-          "are. NAME has lower-case letters, digits and _, and begins with a letter; it is also the capability.\n\n"
-          "  --elixir MODULE  what Elixir calls the module, such as MyApp.Pricer (default: from NAME, so that\n"
-          "                   price_list is PriceList); the README then says how it is called from there\n",
-          to);
+    fputs(
+        "\nCreates the directory NAME with a working C module, its test, a Makefile and a README.md. NAME is also the\n"
+        "capability. It begins with a letter and contains only lower-case letters, digits and _.\n\n"
+        "  --elixir MODULE  Elixir name of the module, such as MyApp.Pricer (default: derived from NAME, so\n"
+        "                   price_list becomes PriceList); also adds Elixir examples to the README\n",
+        to);
 }
 
 /* ---- Names ---- */
@@ -219,7 +219,7 @@ static int cli_new_parse_elixir(struct cli_new_project *p, const char *module)
     if (module == NULL)
         return command_usage_error(&command_new, "--elixir: expected a value");
     if (!cli_new_is_module(module) || strncmp(module, "Elixir.", strlen("Elixir.")) == 0)
-        return cli_new_expected("a module as Elixir writes it, such as MyApp.Pricer, behind --elixir", module);
+        return cli_new_expected("an Elixir module name such as MyApp.Pricer after --elixir", module);
     snprintf(p->module, sizeof p->module, "%s", module);
     p->elixir = true;
     return EXIT_DONE;
@@ -258,5 +258,5 @@ static int cli_new_run(struct args *args)
     return cli_new_write_project(&p);
 }
 
-const struct command command_new = {"new", "NAME [--elixir MODULE]",
-                                    "Write a module in C, with its test, to begin with", cli_new_help, cli_new_run};
+const struct command command_new = {"new", "NAME [--elixir MODULE]", "Create a project with a C module and its test",
+                                    cli_new_help, cli_new_run};

@@ -5,10 +5,9 @@
 
 static void cli_nodes_help(FILE *to)
 {
-    fputs(
-        "\nA row for each node that the one asked is connected to, and for itself: every one is asked. BEAM nodes are\n"
-        "shown as connected. A node that does not answer is shown so, and the exit code is 1.\n",
-        to);
+    fputs("\nQueries the selected node and each of its peers, and prints one row per node. BEAM nodes are shown as\n"
+          "\"connected\". If a node does not respond, it is shown as \"no answer\" and the exit code is 1.\n",
+          to);
     client_help(to);
 }
 

@@ -10,14 +10,11 @@
 static void cli_ps_help(FILE *to)
 {
     fputs(
-        "\n"
-        "  --waiting                          a row for each process that is inside a handler and waits: for a call\n"
-        "                                     (of whom), for a task (await), or for something outside of Mesh\n"
-        "                                     (blocking). Those that wait longest come first, at most 1,000 of each\n"
-        "                                     node\n"
-        "  --busy                             the processes that use most of the processors, have the longest\n"
-        "                                     mailboxes, or are stuck, at most 256 of each node; mesh top --help says\n"
-        "                                     what the columns are\n\n"
+        "\n  --waiting                          list processes whose handler is waiting for a call (with the callee),\n"
+        "                                     a task (await) or external work (blocking); longest wait first, at\n"
+        "                                     most 1,000 per node\n"
+        "  --busy                             list processes that use the most CPU, have the longest mailboxes or\n"
+        "                                     are stuck; at most 256 per node. See mesh top --help for the columns\n\n"
         "Rows without a module are tasks. Idle processes are not listed.\n",
         to);
     client_help(to);
@@ -44,7 +41,7 @@ static int cli_ps_show(struct client *c, bool busy)
             client_print(c, t);
         code = t != NULL ? view_report_failures(&view, c) : client_bad_reply(c, function);
         if (t != NULL && omitted > 0)
-            fprintf(stderr, "mesh ps: %" PRIu64 " more wait\n", omitted);
+            fprintf(stderr, "mesh ps: %" PRIu64 " more waiting processes are not shown\n", omitted);
     }
     view_fini(&view);
     return code;
@@ -79,5 +76,5 @@ static int cli_ps_run(struct args *args)
     return client_finish(&c, code);
 }
 
-const struct command command_ps = {"ps", "--waiting | --busy [FLAGS]",
-                                   "List the processes that wait, or that are busiest", cli_ps_help, cli_ps_run};
+const struct command command_ps = {"ps", "--waiting | --busy [FLAGS]", "List waiting or busy processes", cli_ps_help,
+                                   cli_ps_run};

@@ -8,13 +8,12 @@
 
 static void cli_rescue_help(FILE *to)
 {
-    fputs(
-        "\nReads the store FILE, its journal FILE.journal and what a crash has left beside them, and writes all "
-        "states\n"
-        "that are as they were saved into a new store NEW. Of a process whose newest state is damaged NEW has the one\n"
-        "before, if that is there. FILE stays as it is; no node may have it open.\n\n"
-        "Prints how many were whole, and how many damaged or missing. NEW appears only when it is complete.\n",
-        to);
+    fputs("\nReads the store FILE, its journal FILE.journal and any files left by a crash, and copies every intact\n"
+          "state to the new store NEW. If the latest state of a process is damaged, the previous one is used if\n"
+          "available. FILE is not modified, and no node may have it open.\n\n"
+          "Prints the numbers of intact (\"whole\") and of damaged or missing states. NEW appears only once it is\n"
+          "complete.\n",
+          to);
 }
 
 static int cli_rescue_run(struct args *args)
@@ -26,11 +25,11 @@ static int cli_rescue_run(struct args *args)
         if (arg.flag[0] != '\0')
             return command_unknown_flag(&command_rescue, &arg, (const char *const[]){"help", NULL}, false);
         if (count == 2)
-            return command_usage_error(&command_rescue, "expected two files, got a third");
+            return command_usage_error(&command_rescue, "expected only two files");
         files[count++] = arg.word;
     }
     if (count < 2)
-        return command_usage_error(&command_rescue, "expected a store and the name of a new one");
+        return command_usage_error(&command_rescue, "expected the damaged store and a name for the new store");
     uint64_t whole, damaged;
     mesh_reason why = {""};
     const int rc = mesh_store_rescue(files[0], files[1], &whole, &damaged, &why);
@@ -42,5 +41,5 @@ static int cli_rescue_run(struct args *args)
     return command_finish(&command_rescue, EXIT_DONE);
 }
 
-const struct command command_rescue = {"rescue", "FILE NEW", "Make a new store of what is whole in a damaged one",
+const struct command command_rescue = {"rescue", "FILE NEW", "Recover the intact data from a damaged store",
                                        cli_rescue_help, cli_rescue_run};

@@ -11,10 +11,10 @@ enum { MOVED_NODES_MAX = 64 };
 
 static void cli_ring_help(FILE *to)
 {
-    fputs(
-        "\nA row for each node that has CAPABILITY: its weight, how many shards the ring gives it, and how many would\n"
-        "move if it left (with up to 64 nodes). With NODE, what each of the others would get if that one left.\n",
-        to);
+    fputs("\nPrints one row per node that has CAPABILITY: its weight, its number of shards and, for up to 64 nodes,\n"
+          "how many shards would move if it left. With NODE, prints the shards that each other node would gain if\n"
+          "NODE left.\n",
+          to);
     client_help(to);
 }
 
@@ -52,7 +52,7 @@ static void cli_ring_print_summary(const struct client *c, mesh_term leave)
 {
     uint32_t moved, least;
     if (!c->json && mesh_match(leave, "%{moved: ~u, least: ~u}", &moved, &least) == MESH_OK)
-        printf("\n%" PRIu32 " shards would move; the least possible is %" PRIu32 "\n", moved, least);
+        printf("\n%" PRIu32 " shards would move; the minimum is %" PRIu32 "\n", moved, least);
 }
 
 /* Appends the target's host to a name without one. */
@@ -107,5 +107,5 @@ static int cli_ring_run(struct args *args)
 }
 
 const struct command command_ring = {"ring", "CAPABILITY [NODE] [FLAGS]",
-                                     "Show how shards are shared out, and what would move if a node left",
-                                     cli_ring_help, cli_ring_run};
+                                     "Show the shard distribution and the effect of removing a node", cli_ring_help,
+                                     cli_ring_run};

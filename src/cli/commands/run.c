@@ -30,11 +30,10 @@ enum {
 
 static void cli_run_help(FILE *to)
 {
-    fputs("\nStarts a node with the modules of shared objects and what is said here that it can do. With a name it is "
-          "part\n"
-          "of a cluster. When it serves it says so in one line on stdout; its log is on stderr. By SIGTERM, SIGINT\n"
-          "or SIGHUP it hands its processes over to the other nodes and ends; by one that comes later, at once.\n\n"
-          "  --config FILE                      YAML with settings; flags take their place (mesh check-config)\n\n",
+    fputs("\nStarts a node with the given modules and capabilities. A node with a name can join a cluster. It prints\n"
+          "one line to stdout when it is ready, and logs to stderr. On SIGTERM, SIGINT or SIGHUP it hands its\n"
+          "processes over to the other nodes and exits; a later second signal terminates it immediately.\n\n"
+          "  --config FILE                      YAML configuration file; flags override it (see mesh check-config)\n\n",
           to);
     flags_help(to, true);
 }
@@ -53,7 +52,7 @@ static uint32_t cli_run_number(const struct settings *s, enum setting which)
 static bool cli_run_await_peers(mesh_node *node, uint32_t others, struct http_server *http)
 {
     if (others > 0 && mesh_wait_for(node, others + 1, CLI_RUN_POLL_MS) == MESH_ETIMEOUT)
-        notice_print(MESH_LOG_INFO, command_run.name, "serves when it is connected to %" PRIu32 " nodes (--wait-for)",
+        notice_print(MESH_LOG_INFO, command_run.name, "waiting for a connection to %" PRIu32 " nodes (--wait-for)",
                      others);
     while (others > 0 && mesh_wait_for(node, others + 1, CLI_RUN_POLL_MS) == MESH_ETIMEOUT) {
         if (shutdown_await(0))
@@ -97,10 +96,12 @@ static void *cli_run_resolve_host(void *arg)
     for (const struct addrinfo *a = all; a != NULL && !local; a = a->ai_next)
         local = cli_run_is_local_address(a);
     if (rc != 0)
-        notice_print(MESH_LOG_WARN, "run", "nodes of other machines cannot find %s: its host is not known here (%s)",
-                     node, gai_strerror(rc));
+        notice_print(MESH_LOG_WARN, "run",
+                     "nodes on other machines cannot reach %s: its host name does not resolve (%s)", node,
+                     gai_strerror(rc));
     else if (!local)
-        notice_print(MESH_LOG_WARN, "run", "other nodes may not find %s: its host is no address of this machine", node);
+        notice_print(MESH_LOG_WARN, "run",
+                     "other nodes may be unable to reach %s: its host is not an address of this machine", node);
     if (all != NULL)
         freeaddrinfo(all);
     free(node);
@@ -173,8 +174,8 @@ static void cli_run_report_rejected(const struct http_server *http, uint64_t *re
         --*quiet_s;
     if (now == *reported || *quiet_s > 0)
         return;
-    notice_print(MESH_LOG_WARN, command_run.name, "%" PRIu64 " connections by HTTP were turned away: too many are open",
-                 now - *reported);
+    notice_print(MESH_LOG_WARN, command_run.name,
+                 "%" PRIu64 " HTTP connections were rejected: too many open connections", now - *reported);
     *reported = now;
     *quiet_s = CLI_RUN_QUIET_S;
 }
@@ -191,7 +192,7 @@ static void cli_run_report_shortage(struct http_server *http, unsigned *quiet_s)
     (void)getrlimit(RLIMIT_NOFILE, &files);
     notice_print(
         MESH_LOG_ERROR, command_run.name,
-        "HTTP accepts no connections for a moment: %s; for open files the limit is %ju (ulimit -n, LimitNOFILE)",
+        "temporarily unable to accept HTTP connections: %s; the limit on open files is %ju (ulimit -n, LimitNOFILE)",
         strerror(error), (uintmax_t)files.rlim_cur);
     *quiet_s = CLI_RUN_QUIET_S;
 }
@@ -270,7 +271,7 @@ static int cli_run_stop(mesh_node *node, const struct resolved *r, struct http_s
     int rc = mesh_node_stop(node);
     if (http != NULL && !http_stop(http, CLI_RUN_HTTP_STOP_MS) && rc == MESH_OK)
         rc = MESH_ESTUCK;
-    return rc == MESH_OK ? code : cli_run_fail("the node does not stop", mesh_strerror(rc));
+    return rc == MESH_OK ? code : cli_run_fail("cannot stop the node", mesh_strerror(rc));
 }
 
 static int cli_run_node(const struct resolved *r)
@@ -287,7 +288,7 @@ static int cli_run_node(const struct resolved *r)
     const mesh_node_options options = start_options(r, store);
     int rc = mesh_node_start(&options, &node);
     if (rc != MESH_OK)
-        return start_close_store(store, &command_run, cli_run_fail("the node does not start", mesh_strerror(rc)));
+        return start_close_store(store, &command_run, cli_run_fail("cannot start the node", mesh_strerror(rc)));
     code = cli_run_serve(node, r, &http);
     return start_close_store(store, &command_run, cli_run_stop(node, r, http, code));
 }

@@ -26,18 +26,16 @@ enum { LEVEL_ERROR = 1, SHOWN_BYTES = 4096 };
 
 static void cli_shell_help(FILE *to)
 {
-    fputs(
-        "\nReads expressions as Elixir has them from stdin, evaluates them in a node of its own, and prints their "
-        "values:\n"
-        "literals, variables, one match a line, and the functions that the line \"help\" lists. The modules Counter, "
-        "Game\n"
-        "and Chat are there to play with. With a name the node is part of a cluster. When the input ends the exit\n"
-        "code is 1 if an expression failed.\n\n"
-        "On a terminal Tab completes functions, modules, capabilities, nodes and variables. Ctrl-R searches the\n"
-        "history, which is kept in $XDG_STATE_HOME/mesh/shell_history (default: ~/.local/state). Ctrl-C drops a line\n"
-        "or ends the wait for a call, Ctrl-D ends the shell. ~/.editrc can change the keys, see editrc(5).\n\n"
-        "  --config FILE                      YAML with settings; flags take their place (mesh check-config)\n",
-        to);
+    fputs("\nStarts a node, reads Elixir expressions from stdin and prints their values. Supports literals,\n"
+          "variables, one match per line, and the functions listed by \"help\". The demo modules Counter, Game and\n"
+          "Chat are built in. A node with a name can join a cluster. With piped input, the exit code is 1 if any\n"
+          "expression failed.\n\n"
+          "On a terminal, Tab completes functions, modules, capabilities, nodes and variables. Ctrl-R searches the\n"
+          "history, which is saved in $XDG_STATE_HOME/mesh/shell_history (default: ~/.local/state). Ctrl-C discards\n"
+          "the line or interrupts a call, and Ctrl-D exits. Key bindings can be changed in ~/.editrc; see\n"
+          "editrc(5).\n\n"
+          "  --config FILE                      YAML configuration file; flags override it (see mesh check-config)\n",
+          to);
     flags_help(to, false);
 }
 
@@ -174,8 +172,8 @@ static void cli_shell_print(struct cli_shell *s, const mesh_buf *value)
         size_t len = SHOWN_BYTES;
         while (cli_shell_is_continuation((char)text.data[len]))
             len--;
-        printf("%.*s…\n(%zu bytes more; all of it is printed where the output is no terminal)\n", (int)len,
-               (const char *)text.data, text.len - len);
+        printf("%.*s…\n(%zu more bytes; redirect the output to see all of it)\n", (int)len, (const char *)text.data,
+               text.len - len);
     } else {
         printf("%s\n", (const char *)text.data);
     }
@@ -191,7 +189,7 @@ static void cli_shell_explain(struct cli_shell *s, const char *name)
     struct shell_diagnostic diag = {.at = 2};
     if (help_explain(name))
         return;
-    snprintf(diag.why, sizeof diag.why, "there is no function %s", name);
+    snprintf(diag.why, sizeof diag.why, "unknown function %s", name);
     cli_shell_print_error(s, &diag);
 }
 
@@ -417,7 +415,7 @@ static int cli_shell_run_session(mesh_node *node, const struct resolved *r)
         s->interactive = terminal_is(stdin) && terminal_is(stdout);
         completer_init(&s->completer, node, r);
         if (s->interactive) {
-            puts("Expressions of Elixir; help lists functions, Ctrl-D leaves");
+            puts("Enter Elixir expressions. Type help for help, Ctrl-D to exit.");
             cli_shell_begin_editing(s);
         }
         code = cli_shell_loop(s);
@@ -462,7 +460,7 @@ static int cli_shell_run(const struct resolved *r)
     mesh_node *node;
     mesh_store *store;
     if (r->settings.values[SETTING_HTTP].origin == FROM_FLAG) /* a file may be shared with `mesh run` */
-        return command_usage_error(&command_shell, "--http: only mesh run answers by HTTP");
+        return command_usage_error(&command_shell, "--http: supported only by mesh run");
     int code = cli_shell_open_store(r, &store);
     if (code != EXIT_DONE)
         return command_finish(&command_shell, code);
@@ -472,11 +470,11 @@ static int cli_shell_run(const struct resolved *r)
     signal(SIGPIPE, SIG_IGN);                            /* stdout may be a closed pipe */
     int rc = mesh_node_start(&options, &node);
     if (rc != MESH_OK)
-        return start_close_store(store, &command_shell, cli_shell_fail("the node does not start", mesh_strerror(rc)));
+        return start_close_store(store, &command_shell, cli_shell_fail("cannot start the node", mesh_strerror(rc)));
     code = cli_shell_serve(node, r);
     rc = mesh_node_stop(node);
     if (rc != MESH_OK)
-        code = cli_shell_fail("the node does not stop", mesh_strerror(rc));
+        code = cli_shell_fail("cannot stop the node", mesh_strerror(rc));
     return command_finish(&command_shell, start_close_store(store, &command_shell, code));
 }
 
@@ -485,5 +483,5 @@ static int cli_shell_command(struct args *args)
     return start_command(args, &command_shell, cli_shell_run);
 }
 
-const struct command command_shell = {"shell", "[FLAGS]", "Evaluate expressions of Elixir in a node", cli_shell_help,
-                                      cli_shell_command};
+const struct command command_shell = {"shell", "[FLAGS]", "Start a node with an interactive Elixir-style shell",
+                                      cli_shell_help, cli_shell_command};

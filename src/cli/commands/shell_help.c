@@ -12,10 +12,10 @@ enum { HELP_WIDTH = 80, HELP_INDENT = 4 };
 static const struct {
     const char *name, *payloads, *summary;
 } help_modules[] = {
-    {"Counter", "%{action: :increment, by: 5}  %{action: :get}  %{action: :reset}", "Counts. Replies {:ok, count}."},
+    {"Counter", "%{action: :increment, by: 5}  %{action: :get}  %{action: :reset}", "A counter. Replies {:ok, count}."},
     {"Game", "%{action: :join, player: \"Ada\"}  %{action: :score, points: 3}",
      "A room with players. Replies %{players: count, points: sum}."},
-    {"Chat", "%{action: :say, text: \"hello\"}  %{action: :last}", "Keeps what was said last. Replies {:ok, text}."},
+    {"Chat", "%{action: :say, text: \"hello\"}  %{action: :last}", "Stores the last message. Replies {:ok, text}."},
 };
 enum { HELP_MODULES = sizeof help_modules / sizeof *help_modules };
 
@@ -34,14 +34,13 @@ static void help_put_text(const char *text)
 
 void help_list(void)
 {
-    puts("Functions; h Mesh.call says more about one:");
+    puts("Functions (for details, type h Mesh.call):");
     for (size_t i = 0; i < shell_function_count; i++)
         printf("  %s\n", shell_functions[i].usage);
-    puts("Modules to play with, and payloads that they know:");
+    puts("Demo modules and their payloads:");
     for (size_t i = 0; i < HELP_MODULES; i++)
         printf("  %-8s %s\n", help_modules[i].name, help_modules[i].payloads);
-    puts("Literals, variables, and one match a line: {:ok, pid, reply} = Mesh.call(...)\n"
-         "exit ends the shell.");
+    puts("Literals, variables, and one match per line: {:ok, pid, reply} = Mesh.call(...)\nType exit to quit.");
 }
 
 bool help_explain(const char *name)

@@ -112,7 +112,7 @@ int interrupt_run(const struct shell_function *f, mesh_node *node, const mesh_bu
         *call_error = a->call_error;
         error = a->error ? a->error : mesh_buf_append(out, a->value.data, a->value.len);
     } else {
-        snprintf(call_error->why, sizeof call_error->why, "interrupted; what was called goes on");
+        snprintf(call_error->why, sizeof call_error->why, "interrupted; the call continues in the background");
         error = MESH_ETIMEOUT;
     }
     interrupt_release(a);

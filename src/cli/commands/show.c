@@ -9,16 +9,13 @@
 
 static void cli_show_help(FILE *to)
 {
-    fputs(
-        "\n"
-        "Prints the node that serves a process, whether it lives there, and its state as a term of Elixir. It is not\n"
-        "started for that, and does not notice.\n\n"
-        "  alive                              it has memory, and the state is that of now\n"
-        "  busy                               likewise, but it is inside a handler: the state is what was saved last\n"
-        "  asleep                             the next message starts it, with the state that is shown\n\n"
-        "SINCE and SAVED, when it was started and saved last, are known of durable processes, and only they have\n"
-        "reminders.\n",
-        to);
+    fputs("\nPrints the node that serves a process, its status, and its state as an Elixir term, without starting or\n"
+          "affecting the process. PROCESS is one of:\n\n"
+          "  alive                              in memory; the state is current\n"
+          "  busy                               in memory and running a handler; the state is the last one saved\n"
+          "  asleep                             passivated; the next message restores the state shown\n\n"
+          "Only durable processes have SINCE (start time), SAVED (time of the last save) and reminders.\n",
+          to);
     client_help(to);
 }
 
@@ -122,7 +119,7 @@ static int cli_show_handle_reply(const struct client *c, mesh_term reply)
                    &process.reminders) != MESH_OK)
         return client_bad_reply(c, "show");
     if (!process.alive && mesh_match(process.states, "[]") == MESH_OK)
-        return client_fail(c, "this process does not live, and nothing is saved of it");
+        return client_fail(c, "the process is not running and has no saved state");
     return cli_show_print(c, &process);
 }
 
@@ -152,4 +149,4 @@ static int cli_show_run(struct args *args)
 }
 
 const struct command command_show = {"show", "CAPABILITY MODULE ID [FLAGS]",
-                                     "Print the state of a process, and where it lives", cli_show_help, cli_show_run};
+                                     "Print the state and location of a process", cli_show_help, cli_show_run};

@@ -100,8 +100,7 @@ int start_store(const struct resolved *r, const struct command *command, mesh_st
 int start_close_store(mesh_store *store, const struct command *command, int code)
 {
     const int rc = mesh_store_close(store);
-    return rc == MESH_OK || code != EXIT_DONE ? code
-                                              : start_fail(command, "the store does not close", mesh_strerror(rc));
+    return rc == MESH_OK || code != EXIT_DONE ? code : start_fail(command, "cannot close the store", mesh_strerror(rc));
 }
 
 mesh_node_options start_options(const struct resolved *r, const mesh_store *store)

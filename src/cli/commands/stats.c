@@ -5,11 +5,10 @@
 
 static void cli_stats_help(FILE *to)
 {
-    fputs("\nA row for each node: counters since it started, and what is there now (processes, suspended handlers, "
-          "shards\n"
-          "held). With CAPABILITY, of its processes alone, for the nodes that have it. Times are in microseconds for\n"
-          "people; --json has every number, with times in nanoseconds. mesh/stats.h says what is counted as what. A\n"
-          "node that does not answer is told on stderr, and the exit code is 1.\n",
+    fputs("\nPrints one row per node, with counters since startup and current values (processes, suspended handlers,\n"
+          "held shards). With CAPABILITY, counts only its processes, on the nodes that have it. Times are in\n"
+          "microseconds; --json prints all fields, with times in nanoseconds. mesh/stats.h defines the counters. If\n"
+          "a node does not respond, an error is printed to stderr and the exit code is 1.\n",
           to);
     client_help(to);
 }
@@ -61,5 +60,5 @@ static int cli_stats_run(struct args *args)
     return client_finish(&c, code);
 }
 
-const struct command command_stats = {"stats", "[CAPABILITY] [FLAGS]", "Show the numbers of all nodes", cli_stats_help,
+const struct command command_stats = {"stats", "[CAPABILITY] [FLAGS]", "Show statistics for all nodes", cli_stats_help,
                                       cli_stats_run};

@@ -33,21 +33,20 @@ struct cli_top {
 static void cli_top_help(FILE *to)
 {
     fputs(
-        "\nThe nodes, the busiest processes, who waits for whom, shards under way and what the nodes can do, again "
-        "every\n"
-        "second; q or Ctrl-C leaves. What is empty or does not fit is left out.\n\n"
-        "Nodes: CALLS/S are those that its processes got; P50 and P99 say how long calls took that were made there\n"
-        "or came there from other nodes. They and the other rates are of the time between two answers. ERRORS/S are\n"
-        "timeouts, full mailboxes, refusals and crashes together, PARKED are requests that wait for a shard. A node\n"
-        "that does not answer within a second, or --timeout-ms if that is less, is shown so, and one that has gone for "
-        "a\n"
-        "minute more. When the node that is asked goes, another one is asked.\n\n"
-        "Busy processes: CORE % is the share of a processor, MAILBOX how many messages wait, HANDLER MS for how long\n"
-        "a handler has kept its thread. They are stuck (the handler neither returns nor suspends), full (the next\n"
-        "message is refused), or busy. Rows without a module are tasks. Waits are shown from 100 ms on.\n\n"
-        "  --interval SECONDS                 between two pictures (default: 1)\n"
-        "  --once                             one picture, after two answers, for pipes and scripts; exit code 1 if\n"
-        "                                     a node has not answered; with --json an object, with everything\n",
+        "\nShows nodes, busy processes, waiting processes, moving shards and capabilities, refreshed every second.\n"
+        "Tables that are empty or do not fit are omitted. Press q or Ctrl-C to quit.\n\n"
+        "Nodes: CALLS/S counts the calls received by the node's processes. P50 and P99 are the latencies of calls\n"
+        "made on the node or received from other nodes. Rates and latencies cover the last interval. ERRORS/S is\n"
+        "the sum of timeouts, full mailboxes, refusals and crashes. PARKED counts requests waiting for a shard. A\n"
+        "node is marked if it does not respond within a second (or --timeout-ms, if less), and stays listed for a\n"
+        "minute after it leaves. If the queried node leaves, another node is queried.\n\n"
+        "Busy processes: CORE % is the share of one CPU core, MAILBOX the number of queued messages, and HANDLER\n"
+        "MS the time that the handler has held its thread. STATE is stuck (the handler neither returns nor\n"
+        "suspends), full (the next message is rejected) or busy. Rows without a module are tasks. Waits under 100\n"
+        "ms are not shown.\n\n"
+        "  --interval SECONDS                 refresh interval (default: 1)\n"
+        "  --once                             take two samples, print one report and exit, with code 1 if a node did\n"
+        "                                     not respond; --json prints all data as one object\n",
         to);
     client_help(to);
 }
@@ -90,7 +89,7 @@ static bool cli_top_poll(struct cli_top *top)
     bool ok = client_try_call(c, c->target, "info", client_no_args(), c->timeout_ms, &info, &top->why) ||
               cli_top_fail_over(top, &info);
     if (ok && !view_read(&next->info, mesh_buf_term(&info)))
-        ok = text_fail(&top->why, "%s: its answer is not understood: it is of another version", c->target);
+        ok = text_fail(&top->why, "%s: unexpected reply (incompatible version?)", c->target);
     mesh_buf_fini(&info);
     if (!ok)
         return false;
@@ -189,7 +188,7 @@ static void cli_top_put_title(const struct cli_top *top, const char *error, size
     } else {
         fprintf(text, "mesh top: %s, ", top->client.target);
         render_summary(top->before, top->now, text);
-        fputs("; q leaves", text);
+        fputs("; q to quit", text);
     }
     fclose(text);
     for (size_t at = 0, n; at < len; at += n) {
@@ -249,9 +248,9 @@ static int cli_top_watch(struct cli_top *top)
     if (!cli_top_rotate_samples(top, cli_top_poll(top)))
         return client_fail(&top->client, top->why.text);
     if (pipe(top->pipe) != 0)
-        return client_fail(&top->client, "no descriptors are left");
+        return client_fail(&top->client, "out of file descriptors");
     if (!screen_begin()) {
-        fputs("mesh top: standard input is no terminal; --once shows one picture\n", stderr);
+        fputs("mesh top: standard input is not a terminal; use --once for a single report\n", stderr);
         return EXIT_USAGE;
     }
     cli_top_watch_screen(top);
@@ -276,7 +275,7 @@ static int cli_top_parse_interval(struct cli_top *top, const char *text)
     if (text[0] != '\0' && text[strspn(text, "0123456789")] == '\0' && strlen(text) <= 4)
         n = strtoul(text, NULL, 10);
     if (n == 0 || n > INTERVAL_MAX_S)
-        return command_usage_error(&command_top, "--interval: expected seconds, 1 to %d, got %s", INTERVAL_MAX_S,
+        return command_usage_error(&command_top, "--interval: expected seconds from 1 to %d, got %s", INTERVAL_MAX_S,
                                    text_quote(text, strlen(text), quote, sizeof quote));
     top->interval_s = n;
     return EXIT_DONE;
@@ -300,9 +299,9 @@ static int cli_top_parse_args(struct cli_top *top, struct args *args)
             code = command_unknown_flag(&command_top, &arg, flags, false);
     }
     if (code == EXIT_DONE && top->client.json && !top->once)
-        code = command_usage_error(&command_top, "--json goes with --once");
+        code = command_usage_error(&command_top, "--json requires --once");
     if (code == EXIT_DONE && !top->once && (!terminal_is(stdin) || !terminal_is(stdout)))
-        code = command_usage_error(&command_top, "this is no terminal; --once shows one picture");
+        code = command_usage_error(&command_top, "not a terminal; use --once for a single report");
     return code;
 }
 
@@ -327,5 +326,5 @@ static int cli_top_run(struct args *args)
     return client_finish(&top.client, code);
 }
 
-const struct command command_top = {"top", "[--interval SECONDS] [--once] [FLAGS]", "Watch a cluster at work",
+const struct command command_top = {"top", "[--interval SECONDS] [--once] [FLAGS]", "Show live cluster activity",
                                     cli_top_help, cli_top_run};

@@ -123,7 +123,7 @@ bool certificate_make_authority(const char *cert_path, const char *key_path, mes
                 certificate_add_extension(certificate, certificate, NID_key_usage, "critical,keyCertSign,cRLSign") &&
                 certificate_sign(certificate, certificate, key);
     if (!made)
-        certificate_fail(reason, cert_path, "OpenSSL cannot make it");
+        certificate_fail(reason, cert_path, "cannot create the CA certificate");
     made = made && certificate_write(key_path, NULL, key, reason) &&
            certificate_write(cert_path, certificate, NULL, reason);
     X509_free(certificate);
@@ -177,11 +177,11 @@ bool certificate_make(const struct certificate_request *request, const char *cer
     EVP_PKEY *issuer_key = certificate_read_key(request->authority_key), *key = EVP_EC_gen("P-256");
     bool made = false;
     if (issuer == NULL)
-        certificate_fail(reason, request->authority_cert, "there is no certificate in it");
+        certificate_fail(reason, request->authority_cert, "cannot read a certificate from this file");
     else if (issuer_key == NULL || X509_check_private_key(issuer, issuer_key) != 1)
-        certificate_fail(reason, request->authority_key, "it is not the key of the authority");
+        certificate_fail(reason, request->authority_key, "not the private key of the CA");
     else if (key == NULL || (certificate = certificate_of_hosts(request, key, issuer, issuer_key)) == NULL)
-        certificate_fail(reason, request->names, "OpenSSL cannot make a certificate for it");
+        certificate_fail(reason, request->names, "cannot create a certificate for these names");
     else
         made =
             certificate_write(key_path, NULL, key, reason) && certificate_write(cert_path, certificate, NULL, reason);

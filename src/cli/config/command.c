@@ -16,7 +16,8 @@ int command_usage_error(const struct command *command, const char *format, ...)
     va_start(args, format);
     vfprintf(stderr, format, args);
     va_end(args);
-    fprintf(stderr, "\nusage: mesh %s %s\nmesh %s --help says more\n", command->name, command->words, command->name);
+    fprintf(stderr, "\nusage: mesh %s %s\nSee 'mesh %s --help' for details.\n", command->name, command->words,
+            command->name);
     return EXIT_USAGE;
 }
 
@@ -31,8 +32,8 @@ int command_unknown_flag(const struct command *command, const struct arg *arg, c
         suggestion_consider(&suggestion, setting_defs[i].flag);
     text_quote(arg->word, strcspn(arg->word, "="), quote, sizeof quote);
     if (suggestion.best)
-        return command_usage_error(command, "there is no flag %s; did you mean --%s?", quote, suggestion.best);
-    return command_usage_error(command, "there is no flag %s", quote);
+        return command_usage_error(command, "unknown flag %s; did you mean --%s?", quote, suggestion.best);
+    return command_usage_error(command, "unknown flag %s", quote);
 }
 
 int command_finish(const struct command *command, int code)

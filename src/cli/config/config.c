@@ -77,7 +77,7 @@ static bool config_unexpected(struct config_reader *r, enum setting which, const
     char path[64], got[QUOTE_SIZE];
     return config_fail_in(
         r, config_line_of(r), "%s: expected %s, got %s", config_path_of(which, path, sizeof path), expected,
-        setting_defs[which].secret && r->event.type == YAML_SCALAR_EVENT ? "another text"
+        setting_defs[which].secret && r->event.type == YAML_SCALAR_EVENT ? "an invalid value"
                                                                          : config_describe(r, got, sizeof got));
 }
 
@@ -97,7 +97,7 @@ static bool config_fail_text(struct config_reader *r, size_t line)
         next--;
     while (at < next && *at == ' ')
         at++;
-    return config_fail_in(r, line + 1, "expected KEY: VALUE or - VALUE, with a blank behind the : or -, got %s",
+    return config_fail_in(r, line + 1, "expected KEY: VALUE or - VALUE, with a space after the : or -, got %s",
                           text_quote(at, (size_t)(next - at), got, sizeof got));
 }
 
@@ -125,7 +125,7 @@ static bool config_fail_syntax(struct config_reader *r)
         if (at < end && (unsigned char)*at > ' ')
             text_quote(at, text_next_char(at, (size_t)(end - at), &width), got, sizeof got);
     }
-    return config_fail_in(r, line, "expected YAML: %s%s%s", p->problem ? p->problem : "out of memory",
+    return config_fail_in(r, line, "invalid YAML: %s%s%s", p->problem ? p->problem : "out of memory",
                           got[0] != '\0' ? ": " : "", got);
 }
 
@@ -155,7 +155,7 @@ static bool config_next(struct config_reader *r)
     if (tag || anchor)
         return config_fail_in(r, config_line_of(r), "expected a plain value, got %s", tag ? "a tag" : "an anchor");
     return !config_has_smart_quotes(r) ||
-           config_fail_in(r, config_line_of(r), "expected \" or ' around a text, got the quotes of printed text");
+           config_fail_in(r, config_line_of(r), "expected \" or ' around a string, got typographic quotes");
 }
 
 /* Advances by two events. */
@@ -225,7 +225,7 @@ static bool config_read_list(struct config_reader *r, enum setting which)
         return config_unexpected(r, which, "a list");
     while (config_next(r) && r->event.type != YAML_SEQUENCE_END_EVENT) {
         if (!config_is_scalar(r) || config_is_null(r))
-            return config_unexpected(r, which, "a list of texts");
+            return config_unexpected(r, which, "a list of strings");
         if (!config_put(r, which))
             return false;
     }
@@ -303,8 +303,9 @@ static bool config_read_named(struct config_reader *r)
     if (ok && r->event.type == YAML_MAPPING_START_EVENT)
         ok = config_next(r) && config_read_options(r, &c);
     else if (ok && !config_is_null(r))
-        ok = config_fail_in(r, config_line_of(r), "capabilities: expected options, {weight: 2}, behind %s:, got %s",
-                            c.name, config_describe(r, got, sizeof got));
+        ok =
+            config_fail_in(r, config_line_of(r), "capabilities: expected options such as {weight: 2} after %s:, got %s",
+                           c.name, config_describe(r, got, sizeof got));
     return config_add_capability(r, &c, line, ok);
 }
 
@@ -329,7 +330,8 @@ static bool config_read_capability(struct config_reader *r)
         if (ok && config_is_scalar(r) && config_option(r) == CONFIG_OPTIONS)
             return config_read_named(r) && config_next(r) &&
                    (r->event.type == YAML_MAPPING_END_EVENT ||
-                    config_fail_in(r, config_line_of(r), "capabilities: expected the next one behind a -, got %s",
+                    config_fail_in(r, config_line_of(r),
+                                   "capabilities: expected a - before the next capability, got %s",
                                    config_describe(r, got, sizeof got)));
         ok = ok && config_read_options(r, &c);
     } else if (config_is_scalar(r) && !config_is_null(r))
@@ -465,12 +467,13 @@ static bool config_read_stream(struct config_reader *r)
     } else if (!config_is_null(r)) {
         const char *what = config_describe(r, got, sizeof got);
         return config_fail_in(r, config_line_of(r), "expected settings, KEY: VALUE, got %s%s", what,
-                              strstr(what, "\u00a0") != NULL ? "; a no-break space is no space to YAML" : "");
+                              strstr(what, "\u00a0") != NULL ? "; YAML does not treat a no-break space as a space"
+                                                             : "");
     }
     if (!config_skip(r)) /* document end */
         return false;
     return r->event.type == YAML_STREAM_END_EVENT ||
-           config_fail_in(r, config_line_of(r), "expected one document, got a second");
+           config_fail_in(r, config_line_of(r), "expected only one YAML document");
 }
 
 bool config_parse(struct settings *s, const char *name, mesh_bytes text, mesh_reason *reason)

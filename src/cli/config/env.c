@@ -75,7 +75,7 @@ void env_warn_typos(const char *command, FILE *to)
         for (enum setting which = 0; which < SETTING_COUNT; which++)
             suggestion_consider(&suggestion, ours[which]);
         if (suggestion.best != NULL && suggestion.distance == 1)
-            fprintf(to, "mesh %s: the variable %s is not read; did you mean %s?\n", command, name, suggestion.best);
+            fprintf(to, "mesh %s: ignoring unknown variable %s; did you mean %s?\n", command, name, suggestion.best);
     }
 }
 
@@ -89,7 +89,7 @@ static const char *env_value_of(char *inside, mesh_reason *reason)
     while (isalnum((unsigned char)inside[n]) || inside[n] == '_')
         n++;
     if (n == 0 || inside[n] != '\0' || isdigit((unsigned char)inside[0])) {
-        text_fail(reason, "expected the name of a variable in ${...}, got %s; $${ stands for ${",
+        text_fail(reason, "expected a variable name in ${...}, got %s; write $${ for a literal ${",
                   text_quote(inside, strlen(inside), quote, sizeof quote));
         return NULL;
     }
@@ -121,7 +121,7 @@ char *env_expand(const char *text, size_t len, size_t *filled, mesh_reason *reas
         char *inside = end != NULL ? strndup(text + at + 2, (size_t)(end - text) - at - 2) : NULL;
         const char *value = inside != NULL ? env_value_of(inside, reason) : NULL;
         if (inside == NULL)
-            text_fail(reason, "expected } behind ${; $${ stands for ${");
+            text_fail(reason, "expected } after ${; write $${ for a literal ${");
         ok = value != NULL;
         if (ok) {
             fputs(value, to);

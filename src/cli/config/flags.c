@@ -46,7 +46,7 @@ void flags_help(FILE *to, bool http)
         fprintf(to, strlen(flag) > 34 ? "  %s\n%37s%s" : "  %-34s %s%s", flag, strlen(flag) > 34 ? "" : def->help,
                 strlen(flag) > 34 ? def->help : "");
         if (def->kind == SETTING_KIND_LIST || def->kind == SETTING_KIND_CAPABILITIES)
-            fputs("; again for more", to);
+            fputs(" (repeatable)", to);
         else if (def->default_text != NULL)
             fprintf(to, " (default: %s)", def->default_text);
         else if (def->kind == SETTING_KIND_WORD)
@@ -54,7 +54,7 @@ void flags_help(FILE *to, bool http)
         else if (def->kind == SETTING_KIND_NUMBER)
             fprintf(to, " (default: %" PRIu64 ")", def->default_value);
         else if (def->kind == SETTING_KIND_SWITCH && def->default_value != 0)
-            fputs(" (default; =false turns it off)", to);
+            fputs(" (default: true; disable with =false)", to);
         fputc('\n', to);
     }
 }

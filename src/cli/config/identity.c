@@ -56,10 +56,10 @@ bool identity_name(const struct settings *s, const struct host *host, char name[
         return true;
     const char *at = strchr(given, '@'), *own = is_long ? host->full : host->short_name;
     if (at && !is_long && identity_has_dot(at))
-        return text_fail(reason, "expected a host without dots, got \"%s\" (name is for those with)", at + 1);
+        return text_fail(reason, "expected a host without dots, got \"%s\" (use name instead of sname)", at + 1);
     if (!at && own[0] == '\0')
-        return text_fail(reason, "expected %s@HOST, since the name of this machine has no %s", given,
-                         is_long ? "domain" : "letters");
+        return text_fail(reason, "expected %s@HOST, because this machine has no %s", given,
+                         is_long ? "domain name" : "host name");
     int len = snprintf(name, MESH_NAME_SIZE, "%s%s%s", given, at ? "" : "@", at ? "" : own);
     return (len > 0 && len < MESH_NAME_SIZE) ||
            text_fail(reason, "expected at most %d bytes, host included", MESH_NAME_SIZE - 1);
@@ -93,8 +93,8 @@ bool identity_cookie_file(const struct settings *s, const char *home, char *path
     else if (home != NULL && home[0] != '\0')
         len = identity_find_cookie(home, path, size);
     else
-        return text_fail(reason, "expected a cookie or a cookie-file, since HOME is not set");
-    return (size_t)len < size || text_fail(reason, "expected a shorter path of the cookie");
+        return text_fail(reason, "expected a cookie or a cookie-file, because HOME is not set");
+    return (size_t)len < size || text_fail(reason, "the path of the cookie file is too long");
 }
 
 static bool identity_parse_secret(const char *text, size_t len, const char *what, char secret[COOKIE_SIZE],
@@ -104,11 +104,11 @@ static bool identity_parse_secret(const char *text, size_t len, const char *what
     while (n < len && text[n] >= ' ' && text[n] <= '~')
         n++;
     if (len >= 3 && memcmp(text, "\xef\xbb\xbf", 3) == 0)
-        return text_fail(reason, "expected one line of printable ASCII as the %s, got a byte order mark before it",
-                         what);
+        return text_fail(reason, "expected one line of printable ASCII as the %s, got a byte order mark", what);
     for (size_t i = n; i < len; i++)
         if (text[i] != '\n' && text[i] != '\r' && text[i] != ' ')
-            return text_fail(reason, "expected one line of printable ASCII as the %s, got something else in byte %zu",
+            return text_fail(reason,
+                             "expected one line of printable ASCII as the %s, got an invalid character at byte %zu",
                              what, i + 1);
     if (n == 0)
         return text_fail(reason, "expected a %s, got an empty line", what);
@@ -133,7 +133,7 @@ static bool identity_check_mode(int fd, const char *path, mesh_reason *reason)
     if (!S_ISREG(s.st_mode))
         return text_fail(reason, "%s: expected a regular file", path);
     if ((s.st_mode & 077) != 0)
-        return text_fail(reason, "%s: expected a file for its owner alone, got mode %04o: chmod 400 %s", path,
+        return text_fail(reason, "%s: must be accessible only by its owner, but has mode %04o; run chmod 400 %s", path,
                          (unsigned)s.st_mode & 07777, path);
     return true;
 }

@@ -85,7 +85,7 @@ void items_warn_atoms(const struct settings *s, const char *command, FILE *to)
     for (size_t i = 0; i < s->capability_count; i++) {
         const char *name = s->capabilities[i].name;
         if (name[0] == ':' && name[1] != '\0')
-            fprintf(to, "mesh %s: the colon of %s belongs to the name of this capability; Elixir's %s is %s here\n",
-                    command, name, name, name + 1);
+            fprintf(to, "mesh %s: the colon in %s is part of the capability name; for Elixir's %s, write %s\n", command,
+                    name, name, name + 1);
     }
 }

@@ -175,6 +175,6 @@ int resolve_start(const struct resolved *r, const struct command *command)
     mesh_reason reason;
     if (which == SETTING_COUNT)
         return EXIT_DONE;
-    text_fail(&reason, "expected name or sname as well: without one a node is in no cluster");
+    text_fail(&reason, "requires name or sname: an unnamed node cannot join a cluster");
     return resolve_report(r, command, which, &reason);
 }

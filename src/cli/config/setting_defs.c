@@ -39,167 +39,170 @@ static const char *const setting_formats[] = {"text", "json", NULL};
     }
 
 const struct setting_def setting_defs[SETTING_COUNT] = {
-    [SETTING_NAME] =
-        SETTING_TEXT("name", SYNTAX_NODE, "NAME[@HOST]", "long name of the node, as elixir's --name", 1, false),
+    [SETTING_NAME] = SETTING_TEXT("name", SYNTAX_NODE, "NAME[@HOST]", "long node name, like elixir --name", 1, false),
     [SETTING_SNAME] =
-        SETTING_TEXT("sname", SYNTAX_NODE, "NAME[@HOST]", "short name of the node, as elixir's --sname", 1, false),
+        SETTING_TEXT("sname", SYNTAX_NODE, "NAME[@HOST]", "short node name, like elixir --sname", 1, false),
     [SETTING_COOKIE] =
-        SETTING_TEXT("cookie", SYNTAX_COOKIE, "COOKIE", "of the cluster; others can see it in `ps`", 2, true),
-    [SETTING_COOKIE_FILE] =
-        SETTING_TEXT("cookie-file", SYNTAX_PATH, "FILE", "holds the cookie; default ~/.erlang.cookie", 2, false),
-    [SETTING_MODULES] =
-        SETTING_LIST(NULL, "modules", "module", SETTING_KIND_LIST, SYNTAX_PATH, "FILE", "shared object with modules"),
+        SETTING_TEXT("cookie", SYNTAX_COOKIE, "COOKIE", "cluster cookie (visible to other users in `ps`)", 2, true),
+    [SETTING_COOKIE_FILE] = SETTING_TEXT("cookie-file", SYNTAX_PATH, "FILE",
+                                         "read the cookie from FILE (default: ~/.erlang.cookie)", 2, false),
+    [SETTING_MODULES] = SETTING_LIST(NULL, "modules", "module", SETTING_KIND_LIST, SYNTAX_PATH, "FILE",
+                                     "shared object to load modules from"),
     [SETTING_CAPABILITIES] =
         SETTING_LIST(NULL, "capabilities", "capability", SETTING_KIND_CAPABILITIES, SYNTAX_ANY, "NAME[,OPTION=VALUE]",
-                     "what the node can do; options: strategy, shards, weight"),
-    [SETTING_STORE] =
-        SETTING_TEXT("store", SYNTAX_PATH, "FILE", "keeps what processes know; made if it is not there", 0, false),
+                     "capability to serve; options: strategy, shards, weight"),
+    [SETTING_STORE] = SETTING_TEXT("store", SYNTAX_PATH, "FILE",
+                                   "SQLite file (created if missing) or postgresql:// URL for process state", 0, false),
     [SETTING_CONNECT] =
         SETTING_LIST(NULL, "connect", "connect", SETTING_KIND_LIST, SYNTAX_FULL_NODE, "NODE", "node to connect to"),
     [SETTING_WAIT_FOR] =
-        SETTING_NUMBER("wait-for", 0, SETTING_U16, 0, NULL, "N", "nodes to be linked to before serving"),
-    [SETTING_LISTEN] = SETTING_TEXT("listen", SYNTAX_ADDRESS, "ADDRESS",
-                                    "for other nodes; default all, or the name's loopback", 0, false),
-    [SETTING_PORT] = SETTING_NUMBER("port", 1, SETTING_U16, 0, "any", "PORT", "to listen on for other nodes"),
+        SETTING_NUMBER("wait-for", 0, SETTING_U16, 0, NULL, "N", "number of peers to wait for before serving"),
+    [SETTING_LISTEN] =
+        SETTING_TEXT("listen", SYNTAX_ADDRESS, "ADDRESS",
+                     "address to listen on for peers (default: all, or loopback if the name's host is)", 0, false),
+    [SETTING_PORT] = SETTING_NUMBER("port", 1, SETTING_U16, 0, "any", "PORT", "port to listen on for peers"),
     [SETTING_EPMD_PORT] =
-        SETTING_NUMBER("epmd-port", 1, SETTING_U16, 0, "ERL_EPMD_PORT, else 4369", "PORT", "of epmd on every machine"),
-    [SETTING_NO_EPMD] = SETTING_SWITCH("no-epmd", 0, "neither ask nor start an epmd: all nodes listen on --port"),
+        SETTING_NUMBER("epmd-port", 1, SETTING_U16, 0, "ERL_EPMD_PORT, else 4369", "PORT", "epmd port on all machines"),
+    [SETTING_NO_EPMD] = SETTING_SWITCH("no-epmd", 0, "do not use or start epmd; all nodes listen on --port"),
     [SETTING_NET_TICKTIME] =
-        SETTING_NUMBER("net-ticktime", 4, 86400, 60, NULL, "SECONDS", "a silent node is gone after it"),
-    [SETTING_MAJORITY_OF] =
-        SETTING_NUMBER("majority-of", 0, 1024, 0, NULL, "N", "serve only among a majority of N nodes; 0: always"),
+        SETTING_NUMBER("net-ticktime", 4, 86400, 60, NULL, "SECONDS", "time until a silent node is considered down"),
+    [SETTING_MAJORITY_OF] = SETTING_NUMBER("majority-of", 0, 1024, 0, NULL, "N",
+                                           "serve only while in a majority of N nodes; 0 disables the check"),
     [SETTING_PREVENT_OVERLAPPING] =
-        SETTING_SWITCH("prevent-overlapping-partitions", 1, "as the BEAM's; the same on all nodes"),
-    [SETTING_MAX_MESSAGE] =
-        SETTING_NUMBER("max-message", 1024, 1u << 30, 16u << 20, NULL, "BYTES", "of one message, to or from anybody"),
+        SETTING_SWITCH("prevent-overlapping-partitions", 1, "like the OTP option; must match on all nodes"),
+    [SETTING_MAX_MESSAGE] = SETTING_NUMBER("max-message", 1024, 1u << 30, 16u << 20, NULL, "BYTES",
+                                           "maximum size of a message, sent or received"),
     [SETTING_TLS_CERT] =
-        SETTING_TEXT("tls-cert", SYNTAX_PATH, "FILE", "the node's certificate: TLS with all other nodes", 0, false),
-    [SETTING_TLS_KEY] = SETTING_TEXT("tls-key", SYNTAX_PATH, "FILE", "the key to it", 0, false),
-    [SETTING_TLS_CA] =
-        SETTING_TEXT("tls-ca", SYNTAX_PATH, "FILE", "who signs the certificates of the cluster", 0, false),
+        SETTING_TEXT("tls-cert", SYNTAX_PATH, "FILE", "node certificate; enables TLS for all peers", 0, false),
+    [SETTING_TLS_KEY] = SETTING_TEXT("tls-key", SYNTAX_PATH, "FILE", "private key for --tls-cert", 0, false),
+    [SETTING_TLS_CA] = SETTING_TEXT("tls-ca", SYNTAX_PATH, "FILE", "certificate of the cluster's CA", 0, false),
     [SETTING_MAY_CALL] = SETTING_LIST(NULL, "may-call", "may-call", SETTING_KIND_LIST, SYNTAX_PERMISSION,
-                                      "CAPABILITY=NAME", "who may call it: nodes with this name in their certificate"),
+                                      "CAPABILITY=NAME", "allow calls from nodes with NAME in their certificate"),
     [SETTING_MAY_SERVE] = SETTING_LIST(NULL, "may-serve", "may-serve", SETTING_KIND_LIST, SYNTAX_PERMISSION,
-                                       "CAPABILITY=NAME", "who may have it, likewise"),
+                                       "CAPABILITY=NAME", "allow nodes with NAME in their certificate to serve it"),
     [SETTING_PUBSUB] = SUB_TEXT(NULL, "pubsub", "pubsub", SYNTAX_ANY, "Mesh.PubSub", "NAME",
-                                "the Phoenix.PubSub whose topics are shared", false),
+                                "Phoenix.PubSub instance to share topics with", false),
 
-    [SETTING_GOSSIP] = SETTING_SWITCH("gossip", 0, "find nodes by libcluster's gossip; its options are libcluster's:"),
+    [SETTING_GOSSIP] = SETTING_SWITCH("gossip", 0, "discover nodes by UDP gossip, like libcluster's Gossip"),
     [SETTING_GOSSIP_PORT] = SUB_NUMBER("gossip", "port", "gossip-port", 1, SETTING_U16, 45892, "PORT", "UDP port"),
     [SETTING_GOSSIP_IF_ADDR] =
-        SUB_TEXT("gossip", "if_addr", "gossip-if-addr", SYNTAX_IPV4, "0.0.0.0", "ADDRESS", "to bind", false),
+        SUB_TEXT("gossip", "if_addr", "gossip-if-addr", SYNTAX_IPV4, "0.0.0.0", "ADDRESS", "address to bind to", false),
     [SETTING_GOSSIP_MULTICAST_IF] = SUB_TEXT("gossip", "multicast_if", "gossip-multicast-if", SYNTAX_IPV4,
-                                             "the system's choice", "ADDRESS", "interface for multicast", false),
-    [SETTING_GOSSIP_MULTICAST_ADDR] = SUB_TEXT("gossip", "multicast_addr", "gossip-multicast-addr", SYNTAX_IPV4,
-                                               "233.252.1.32", "ADDRESS", "group, or broadcast address", false),
-    [SETTING_GOSSIP_MULTICAST_TTL] =
-        SUB_NUMBER("gossip", "multicast_ttl", "gossip-multicast-ttl", 1, 255, 1, "N", "routers that a packet may pass"),
+                                             "chosen by the system", "ADDRESS", "interface for multicast", false),
+    [SETTING_GOSSIP_MULTICAST_ADDR] =
+        SUB_TEXT("gossip", "multicast_addr", "gossip-multicast-addr", SYNTAX_IPV4, "233.252.1.32", "ADDRESS",
+                 "multicast group or broadcast address", false),
+    [SETTING_GOSSIP_MULTICAST_TTL] = SUB_NUMBER("gossip", "multicast_ttl", "gossip-multicast-ttl", 1, 255, 1, "N",
+                                                "time to live of multicast packets, in hops"),
     [SETTING_GOSSIP_BROADCAST_ONLY] = {"gossip", "broadcast_only", "gossip-broadcast-only", SETTING_KIND_SWITCH,
-                                       SYNTAX_ANY, 0, 1, 0, NULL, NULL, NULL, "no multicast", 0, false},
-    [SETTING_GOSSIP_SECRET] =
-        SUB_TEXT("gossip", "secret", "gossip-secret", SYNTAX_ANY, "none", "TEXT", "encrypts the packets", true),
+                                       SYNTAX_ANY, 0, 1, 0, NULL, NULL, NULL, "use broadcast instead of multicast", 0,
+                                       false},
+    [SETTING_GOSSIP_SECRET] = SUB_TEXT("gossip", "secret", "gossip-secret", SYNTAX_ANY, "none", "TEXT",
+                                       "shared secret that encrypts the packets", true),
 
-    [SETTING_EPMD] = SETTING_SWITCH("epmd", 0, "find nodes by a list, as libcluster's Epmd"),
+    [SETTING_EPMD] = SETTING_SWITCH("epmd", 0, "connect to a fixed list of nodes, like libcluster's Epmd"),
     [SETTING_EPMD_HOSTS] =
-        SETTING_LIST("epmd", "hosts", "epmd-host", SETTING_KIND_LIST, SYNTAX_FULL_NODE, "NODE", "node of the list"),
+        SETTING_LIST("epmd", "hosts", "epmd-host", SETTING_KIND_LIST, SYNTAX_FULL_NODE, "NODE", "node to connect to"),
     [SETTING_EPMD_TIMEOUT] =
-        SUB_NUMBER("epmd", "timeout", "epmd-timeout", 10, 3600000, 5000, "MS", "between two attempts at a node"),
-    [SETTING_LOCAL_EPMD] = SETTING_SWITCH("local-epmd", 0, "find the nodes of this machine by its epmd"),
+        SUB_NUMBER("epmd", "timeout", "epmd-timeout", 10, 3600000, 5000, "MS", "interval between connection attempts"),
+    [SETTING_LOCAL_EPMD] = SETTING_SWITCH("local-epmd", 0, "discover the nodes on this machine through epmd"),
     [SETTING_LOCAL_EPMD_TIMEOUT] = SUB_NUMBER("local-epmd", "timeout", "local-epmd-timeout", 10, 3600000, 5000, "MS",
-                                              "between two questions to it"),
-    [SETTING_ERLANG_HOSTS] = SETTING_SWITCH("erlang-hosts", 0, "find the nodes of the machines in .hosts.erlang"),
+                                              "interval between epmd queries"),
+    [SETTING_ERLANG_HOSTS] = SETTING_SWITCH("erlang-hosts", 0, "discover the nodes on the hosts in .hosts.erlang"),
     [SETTING_ERLANG_HOSTS_FILE] = SUB_TEXT("erlang-hosts", "file", "erlang-hosts-file", SYNTAX_PATH,
-                                           ".hosts.erlang here, else in $HOME", "FILE", "to read instead", false),
-    [SETTING_ERLANG_HOSTS_TIMEOUT] =
-        SUB_NUMBER("erlang-hosts", "timeout", "erlang-hosts-timeout", 10, 3600000, 5000, "MS", "between two rounds"),
+                                           ".hosts.erlang here, else in $HOME", "FILE", "hosts file", false),
+    [SETTING_ERLANG_HOSTS_TIMEOUT] = SUB_NUMBER("erlang-hosts", "timeout", "erlang-hosts-timeout", 10, 3600000, 5000,
+                                                "MS", "interval between polls"),
 
     [SETTING_KUBERNETES_DNS] =
-        SETTING_SWITCH("kubernetes-dns", 0, "find nodes by the addresses of a headless service:"),
+        SETTING_SWITCH("kubernetes-dns", 0, "discover nodes from the addresses of a headless service"),
     [SETTING_KUBERNETES_DNS_SERVICE] = SUB_TEXT("kubernetes-dns", "service", "kubernetes-dns-service", SYNTAX_DOMAIN,
-                                                NULL, "NAME", "of the service", false),
+                                                NULL, "NAME", "service name", false),
     [SETTING_KUBERNETES_DNS_APPLICATION_NAME] =
         SUB_TEXT("kubernetes-dns", "application_name", "kubernetes-dns-application-name", SYNTAX_LABEL, NULL, "NAME",
-                 "of the nodes, before the @", false),
+                 "part of the node names before the @", false),
     [SETTING_KUBERNETES_DNS_POLLING_INTERVAL] =
         SUB_NUMBER("kubernetes-dns", "polling_interval", "kubernetes-dns-polling-interval", 10, 3600000, 5000, "MS",
-                   "between two questions"),
+                   "interval between DNS queries"),
     [SETTING_KUBERNETES_DNS_SERVER] = SUB_TEXT("kubernetes-dns", "server", "kubernetes-dns-server", SYNTAX_SERVER,
-                                               "the system's", "ADDRESS[:PORT]", "of the DNS", false),
+                                               "system resolver", "ADDRESS[:PORT]", "DNS server", false),
     [SETTING_KUBERNETES_DNS_SRV] =
-        SETTING_SWITCH("kubernetes-dns-srv", 0, "find the pods of a StatefulSet by SRV records of its service:"),
+        SETTING_SWITCH("kubernetes-dns-srv", 0, "discover the pods of a StatefulSet from its SRV records"),
     [SETTING_KUBERNETES_DNS_SRV_SERVICE] = SUB_TEXT("kubernetes-dns-srv", "service", "kubernetes-dns-srv-service",
-                                                    SYNTAX_LABEL, NULL, "NAME", "of the service", false),
+                                                    SYNTAX_LABEL, NULL, "NAME", "service name", false),
     [SETTING_KUBERNETES_DNS_SRV_APPLICATION_NAME] =
         SUB_TEXT("kubernetes-dns-srv", "application_name", "kubernetes-dns-srv-application-name", SYNTAX_LABEL, NULL,
-                 "NAME", "of the nodes, before the @", false),
+                 "NAME", "part of the node names before the @", false),
     [SETTING_KUBERNETES_DNS_SRV_NAMESPACE] = SUB_TEXT("kubernetes-dns-srv", "namespace", "kubernetes-dns-srv-namespace",
-                                                      SYNTAX_LABEL, NULL, "NAME", "where the service is", false),
+                                                      SYNTAX_LABEL, NULL, "NAME", "namespace of the service", false),
     [SETTING_KUBERNETES_DNS_SRV_CLUSTER_DOMAIN] =
         SUB_TEXT("kubernetes-dns-srv", "cluster_domain", "kubernetes-dns-srv-cluster-domain", SYNTAX_DOMAIN,
-                 "CLUSTER_DOMAIN, else cluster.local", "NAME", "of the cluster", false),
+                 "CLUSTER_DOMAIN, else cluster.local", "NAME", "DNS domain of the Kubernetes cluster", false),
     [SETTING_KUBERNETES_DNS_SRV_POLLING_INTERVAL] =
         SUB_NUMBER("kubernetes-dns-srv", "polling_interval", "kubernetes-dns-srv-polling-interval", 10, 3600000, 5000,
-                   "MS", "between two questions"),
+                   "MS", "interval between DNS queries"),
     [SETTING_KUBERNETES_DNS_SRV_SERVER] =
-        SUB_TEXT("kubernetes-dns-srv", "server", "kubernetes-dns-srv-server", SYNTAX_SERVER, "the system's",
-                 "ADDRESS[:PORT]", "of the DNS", false),
-    [SETTING_DNS_POLL] = SETTING_SWITCH("dns-poll", 0, "find nodes by the addresses of a name:"),
+        SUB_TEXT("kubernetes-dns-srv", "server", "kubernetes-dns-srv-server", SYNTAX_SERVER, "system resolver",
+                 "ADDRESS[:PORT]", "DNS server", false),
+    [SETTING_DNS_POLL] = SETTING_SWITCH("dns-poll", 0, "discover nodes from the addresses of a DNS name"),
     [SETTING_DNS_POLL_QUERY] =
-        SUB_TEXT("dns-poll", "query", "dns-poll-query", SYNTAX_DOMAIN, NULL, "NAME", "that has the addresses", false),
+        SUB_TEXT("dns-poll", "query", "dns-poll-query", SYNTAX_DOMAIN, NULL, "NAME", "DNS name to resolve", false),
     [SETTING_DNS_POLL_NODE_BASENAME] = SUB_TEXT("dns-poll", "node_basename", "dns-poll-node-basename", SYNTAX_LABEL,
-                                                NULL, "NAME", "of the nodes, before the @", false),
+                                                NULL, "NAME", "part of the node names before the @", false),
     [SETTING_DNS_POLL_POLL_INTERVAL] = SUB_NUMBER("dns-poll", "poll_interval", "dns-poll-poll-interval", 10, 3600000,
-                                                  5000, "MS", "between two questions"),
-    [SETTING_DNS_POLL_SERVER] = SUB_TEXT("dns-poll", "server", "dns-poll-server", SYNTAX_SERVER, "the system's",
-                                         "ADDRESS[:PORT]", "of the DNS", false),
+                                                  5000, "MS", "interval between DNS queries"),
+    [SETTING_DNS_POLL_SERVER] = SUB_TEXT("dns-poll", "server", "dns-poll-server", SYNTAX_SERVER, "system resolver",
+                                         "ADDRESS[:PORT]", "DNS server", false),
 
-    [SETTING_HTTP] = SETTING_TEXT("http", SYNTAX_ENDPOINT, "ADDRESS:PORT",
-                                  "to answer calls, /metrics and /health by HTTP", 0, false),
+    [SETTING_HTTP] =
+        SETTING_TEXT("http", SYNTAX_ENDPOINT, "ADDRESS:PORT", "serve calls, /metrics and /health over HTTP", 0, false),
     [SETTING_HTTP_TOKEN_FILE] = SETTING_TEXT("http-token-file", SYNTAX_PATH, "FILE",
-                                             "holds a token that clients show; needed off loopback", 0, false),
-    [SETTING_HTTP_READ_TOKEN_FILE] = SETTING_TEXT("http-read-token-file", SYNTAX_PATH, "FILE",
-                                                  "likewise, to read numbers and the dashboard", 0, false),
+                                             "file with the bearer token; required except on loopback", 0, false),
+    [SETTING_HTTP_READ_TOKEN_FILE] =
+        SETTING_TEXT("http-read-token-file", SYNTAX_PATH, "FILE",
+                     "file with a read-only token for metrics and the dashboard", 0, false),
     [SETTING_HTTP_HOSTS] = SETTING_LIST(NULL, "http-hosts", "http-host", SETTING_KIND_LIST, SYNTAX_DOMAIN, "NAME",
-                                        "by which clients ask a proxy before the node"),
+                                        "Host header to accept, for use behind a proxy"),
     [SETTING_HTTP_IDLE] =
-        SETTING_NUMBER("http-idle", 1, 86400, 90, NULL, "SECONDS", "a connection waits for a request"),
+        SETTING_NUMBER("http-idle", 1, 86400, 90, NULL, "SECONDS", "timeout for idle HTTP connections"),
 
-    [SETTING_OTLP] = SETTING_TEXT("otlp", SYNTAX_URL, "URL", "of a collector that gets traces, by OTLP/HTTP", 0, false),
-    [SETTING_OTLP_ONE_IN] =
-        SETTING_NUMBER("otlp-one-in", 0, SETTING_U32, 100, NULL, "N", "of requests without traceparent is traced"),
-    [SETTING_OTLP_SERVICE] = SUB_TEXT(NULL, "otlp-service", "otlp-service", SYNTAX_COOKIE, "mesh", "NAME",
-                                      "of the service in traces", false),
-    [SETTING_OTLP_HEADER] =
-        SETTING_TEXT("otlp-header", SYNTAX_HEADER, "NAME:VALUE", "sent to the collector, such as its key", 0, true),
+    [SETTING_OTLP] = SETTING_TEXT("otlp", SYNTAX_URL, "URL", "export traces to this OTLP/HTTP collector", 0, false),
+    [SETTING_OTLP_ONE_IN] = SETTING_NUMBER("otlp-one-in", 0, SETTING_U32, 100, NULL, "N",
+                                           "trace one in N requests that have no traceparent"),
+    [SETTING_OTLP_SERVICE] =
+        SUB_TEXT(NULL, "otlp-service", "otlp-service", SYNTAX_COOKIE, "mesh", "NAME", "service name in traces", false),
+    [SETTING_OTLP_HEADER] = SETTING_TEXT("otlp-header", SYNTAX_HEADER, "NAME:VALUE",
+                                         "HTTP header for the collector, such as an API key", 0, true),
 
     [SETTING_LOG_LEVEL] = {NULL, "log-level", "log-level", SETTING_KIND_WORD, SYNTAX_ANY, 0, 0, 3, NULL, setting_levels,
                            "LEVEL", "error, warn, info or debug", 0, false},
     [SETTING_LOG_FORMAT] = {NULL, "log-format", "log-format", SETTING_KIND_WORD, SYNTAX_ANY, 0, 0, SETTING_FORMAT_TEXT,
                             NULL, setting_formats, "FORMAT", "text or json", 0, false},
-    [SETTING_WORKERS] = SETTING_NUMBER("workers", 1, 256, 0, "one a usable core", "N", "threads that run processes"),
+    [SETTING_WORKERS] = SETTING_NUMBER("workers", 1, 256, 0, "one per usable core", "N", "number of worker threads"),
     [SETTING_STACK_BYTES] =
-        SETTING_NUMBER("stack-bytes", 16384, 64u << 20, 65536, NULL, "BYTES", "stack of a running handler"),
+        SETTING_NUMBER("stack-bytes", 16384, 64u << 20, 65536, NULL, "BYTES", "stack size of a handler"),
     [SETTING_MAX_SUSPENDED] =
-        SETTING_NUMBER("max-suspended", 1, 1u << 19, 16384, NULL, "N", "handlers that wait for an answer"),
+        SETTING_NUMBER("max-suspended", 1, 1u << 19, 16384, NULL, "N", "maximum number of suspended handlers"),
     [SETTING_MAX_MAILBOX] =
-        SETTING_NUMBER("max-mailbox", 1, SETTING_U32, 4096, NULL, "N", "messages waiting for one process"),
-    [SETTING_MAX_PROCESSES] =
-        SETTING_NUMBER("max-processes", 1, INT64_MAX, 0, "no limit", "N", "live processes on this node"),
+        SETTING_NUMBER("max-mailbox", 1, SETTING_U32, 4096, NULL, "N", "maximum number of queued messages per process"),
+    [SETTING_MAX_PROCESSES] = SETTING_NUMBER("max-processes", 1, INT64_MAX, 0, "no limit", "N",
+                                             "maximum number of live processes on this node"),
     [SETTING_MAX_SNAPSHOT_BYTES] = SETTING_NUMBER("max-snapshot-bytes", 4096, INT64_MAX, 0, "no limit", "BYTES",
-                                                  "memory for snapshots; the oldest go first"),
+                                                  "memory limit for snapshots; the oldest are evicted"),
     [SETTING_MAX_SHARD] =
-        SETTING_NUMBER("max-shard", 1, SETTING_U32, 1048576, NULL, "N", "live processes in one shard"),
-    [SETTING_MAX_THREADS] =
-        SETTING_NUMBER("max-threads", 1, 32768, 512, NULL, "N", "threads, those of blocking work included"),
-    [SETTING_IDLE_TIMEOUT_MS] = SETTING_NUMBER("idle-timeout-ms", 1, SETTING_U31, 0, "never", "MS",
-                                               "processes idle for so long are passivated"),
+        SETTING_NUMBER("max-shard", 1, SETTING_U32, 1048576, NULL, "N", "maximum number of live processes per shard"),
+    [SETTING_MAX_THREADS] = SETTING_NUMBER("max-threads", 1, 32768, 512, NULL, "N",
+                                           "maximum number of threads, including for blocking work"),
+    [SETTING_IDLE_TIMEOUT_MS] =
+        SETTING_NUMBER("idle-timeout-ms", 1, SETTING_U31, 0, "never", "MS", "passivate processes after this idle time"),
     [SETTING_DRAIN_MS] =
-        SETTING_NUMBER("drain-ms", 1, SETTING_U31, 5000, NULL, "MS", "a stop waits so long for handlers"),
-    [SETTING_SPIN_US] = SETTING_NUMBER("spin-us", 0, 1000000, 50, NULL, "US", "an idle worker polls before it sleeps"),
+        SETTING_NUMBER("drain-ms", 1, SETTING_U31, 5000, NULL, "MS", "time to wait for handlers at shutdown"),
+    [SETTING_SPIN_US] =
+        SETTING_NUMBER("spin-us", 0, 1000000, 50, NULL, "US", "time that an idle worker polls before it sleeps"),
     [SETTING_STUCK_MS] =
-        SETTING_NUMBER("stuck-ms", 1, SETTING_U31, 1000, NULL, "MS", "a handler that runs so long is reported"),
+        SETTING_NUMBER("stuck-ms", 1, SETTING_U31, 1000, NULL, "MS", "report handlers that run longer than this"),
     [SETTING_CRASH_REPORTS] =
-        SETTING_SWITCH("crash-reports", 1, "say where a crash happened, and drain before the end"),
+        SETTING_SWITCH("crash-reports", 1, "on a fatal signal, report the location and drain before exiting"),
 };
 
 enum setting setting_by_flag(const char *flag)

@@ -75,15 +75,15 @@ static enum scalar_unit settings_unit_of(const struct setting_def *def)
 const char *setting_expected(enum setting which, char *out, size_t size)
 {
     static const char *const units[] = {[SCALAR_PLAIN] = "a number",
-                                        [SCALAR_US] = "a time such as 50us, or microseconds",
-                                        [SCALAR_MS] = "a time such as 30s, or milliseconds",
-                                        [SCALAR_SECONDS] = "a time such as 30s, or seconds",
+                                        [SCALAR_US] = "a duration such as 50us, or microseconds",
+                                        [SCALAR_MS] = "a duration such as 30s, or milliseconds",
+                                        [SCALAR_SECONDS] = "a duration such as 30s, or seconds",
                                         [SCALAR_BYTES] = "a size such as 64MiB or 64MB, or bytes"};
     const struct setting_def *def = &setting_defs[which];
     size_t used = 0;
     switch (def->kind) {
     case SETTING_KIND_NUMBER:
-        snprintf(out, size, "%s, %" PRIu64 " to %" PRIu64, units[settings_unit_of(def)], def->min, def->max);
+        snprintf(out, size, "%s from %" PRIu64 " to %" PRIu64, units[settings_unit_of(def)], def->min, def->max);
         break;
     case SETTING_KIND_SWITCH:
         snprintf(out, size, "true or false");
@@ -108,12 +108,12 @@ bool settings_begin(struct settings *s, enum setting which, enum setting_origin 
     const struct setting_value *v = &s->values[which];
     assert(origin != FROM_DEFAULT);
     if (v->origin != FROM_DEFAULT && v->line > 0)
-        return text_fail(reason, "given twice: it is in line %u already", v->line);
+        return text_fail(reason, "given twice (first on line %u)", v->line);
     if (v->origin != FROM_DEFAULT)
         return text_fail(reason, "given twice");
     for (enum setting i = 0; def->group != 0 && i < SETTING_COUNT; i++)
         if (setting_defs[i].group == def->group && s->values[i].origin != FROM_DEFAULT)
-            return text_fail(reason, "expected either this or %s, got both", setting_defs[i].key);
+            return text_fail(reason, "cannot be combined with %s", setting_defs[i].key);
     s->values[which].origin = origin;
     s->values[which].line = line;
     return true;
@@ -224,7 +224,7 @@ static bool settings_put_count(const char *key, uint32_t max, const char *text, 
     char quote[QUOTE_SIZE];
     uint64_t number;
     if (!scalar_parse_number(text, len, SCALAR_PLAIN, &number) || number < 1 || number > max)
-        return text_fail(reason, "%s: expected a number, 1 to %u, got %s", key, max,
+        return text_fail(reason, "%s: expected a number from 1 to %u, got %s", key, max,
                          text_quote(text, len, quote, sizeof quote));
     *out = (uint32_t)number;
     return true;
@@ -369,15 +369,15 @@ static bool settings_check_http(const struct settings *s, enum setting *which, m
     struct endpoint endpoint;
     for (*which = SETTING_HTTP_TOKEN_FILE; http == NULL && *which <= SETTING_HTTP_HOSTS; ++*which)
         if (s->values[*which].text != NULL || s->values[*which].count > 0)
-            return text_fail(reason, "expected http as well, to say where to listen");
+            return text_fail(reason, "requires http");
     if (http == NULL)
         return true;
     *which = SETTING_HTTP_READ_TOKEN_FILE;
     if (!token && settings_text(s, *which) != NULL)
-        return text_fail(reason, "expected http-token-file as well: without it nobody has to show a token");
+        return text_fail(reason, "requires http-token-file; without it, requests need no token");
     *which = SETTING_HTTP;
     return token || (endpoint_parse(http, strlen(http), &endpoint) && endpoint.loopback) ||
-           text_fail(reason, "expected http-token-file as well, since %s is no loopback address", http);
+           text_fail(reason, "requires http-token-file, because %s is not a loopback address", http);
 }
 
 /* TLS requires all three files. */
@@ -389,7 +389,7 @@ static bool settings_check_tls(const struct settings *s, enum setting *which, me
     if (given == SETTING_COUNT || missing == SETTING_COUNT)
         return true;
     *which = given;
-    return text_fail(reason, "expected %s as well", setting_defs[missing].key);
+    return text_fail(reason, "requires %s", setting_defs[missing].key);
 }
 
 bool settings_check(const struct settings *s, enum setting *which, mesh_reason *reason)
@@ -412,8 +412,8 @@ bool settings_check(const struct settings *s, enum setting *which, mesh_reason *
         if (!settings_on(s, *which) || needed->text != NULL || needed->count > 0 || needed->number > 0)
             continue;
         if (*which == SETTING_EPMD)
-            return text_fail(reason, "expected hosts, one or more names of nodes");
-        return text_fail(reason, "expected %s beside it", setting_defs[needs[i][1]].key);
+            return text_fail(reason, "requires hosts, a list of node names");
+        return text_fail(reason, "requires %s", setting_defs[needs[i][1]].key);
     }
     return settings_check_tls(s, which, reason) && settings_check_http(s, which, reason);
 }

@@ -1,9 +1,9 @@
 # make         builds @NAME@.so and its test
 # make test    runs the test
-# make run     runs a node with the module until Ctrl-C; ARGS="--name … --connect …" makes it part of a cluster
-# make clean   removes what was built
+# make run     runs a node with the module until Ctrl-C; add ARGS="--name … --connect …" to join a cluster
+# make clean   removes the build output
 #
-# Mesh is the one that is installed, or a tree in which `make build` has run: make MESH=/path/to/mesh
+# Uses the installed Mesh by default. To use a source tree built with `make build`: make MESH=/path/to/mesh
 CAPABILITY ?= @NAME@
 CFLAGS ?= -O2 -g -Wall -Wextra
 
@@ -17,14 +17,14 @@ else ifeq ($(shell pkg-config --exists mesh && echo installed),installed)
     MESH_LIBS := $(shell pkg-config --libs mesh)
     MESH_PROGRAM := mesh
 else ifneq ($(MAKECMDGOALS),clean)
-    $(error Mesh is not installed: name the tree that it is built in, as in "make MESH=/path/to/mesh")
+    $(error Mesh is not installed: point to a built source tree with "make MESH=/path/to/mesh")
 endif
 
 .PHONY: all test run clean
 
 all: @NAME@.so @NAME@_test
 
-# Not linked with the library: the program that loads it has that.
+# The module is not linked with libmesh; the program that loads it provides the symbols.
 @NAME@.so: @NAME@.c
 	$(CC) -std=c11 $(CFLAGS) $(MESH_CFLAGS) -shared -fPIC $< -o $@
 

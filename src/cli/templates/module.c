@@ -1,29 +1,29 @@
-/* @MODULE@: what a number of pieces of a product costs, if packs are cheaper than pieces. A process is one product.
+/* @MODULE@: quotes the price of a quantity, with discounts for packs. Each process represents one product.
  *
- * The messages, as Elixir writes them:
- *     call %{qty: 3}          {:ok, CENTS}, or {:error, :qty} if that is no number of pieces that is sold
- *     cast %{price: 250}      sets what one piece costs, in cents
+ * Messages, in Elixir syntax:
+ *     call %{qty: 3}          {:ok, CENTS}, or {:error, :qty} for an invalid quantity
+ *     cast %{price: 250}      sets the unit price in cents
  * The init_arg is nil or %{price: CENTS}.
  *
- * It is here to be replaced by your own: the state, what a handler does, and what a snapshot keeps. */
+ * This is a sample: replace the state, the handlers and the snapshot with your own. */
 #include <mesh.h>
 
 enum { QTY_MAX = 100000, PRICE_MAX = 1000000, PRICE = 1000 };
 
 static const struct pack {
-    int pieces, percent; /* of what one piece costs */
+    int pieces, percent; /* pack price as a percentage of the unit price */
 } packs[] = {{1, 100}, {6, 570}, {24, 2160}, {144, 12240}};
 
 enum { PACKS = sizeof packs / sizeof packs[0], LARGEST = 144 };
 
-/* The state of a process: zero when it starts, and nobody else's. */
+/* Process state. It is zeroed at start and private to its process. */
 struct product {
     int64_t price;
-    int64_t quotes; /* how often it was asked */
+    int64_t quotes; /* number of quotes given */
 };
 
-/* The least that so many pieces cost: best has it for each number up to qty, and keeps the last ones. */
-static int64_t least(int64_t price, int64_t qty)
+/* Returns the lowest price for qty pieces. `best` is a ring buffer of the results for smaller quantities. */
+static int64_t best_price(int64_t price, int64_t qty)
 {
     int64_t best[LARGEST + 1] = {0};
     for (int64_t n = 1; n <= qty; n++) {
@@ -37,7 +37,7 @@ static int64_t least(int64_t price, int64_t qty)
     return best[qty % (LARGEST + 1)];
 }
 
-/* Takes a price out of a message; anything but MESH_OK if it has none. */
+/* Sets the price from a message. Returns an error if it contains no valid price. */
 static int set_price(struct product *p, mesh_term message)
 {
     int64_t price;
@@ -49,7 +49,7 @@ static int set_price(struct product *p, mesh_term message)
     return error;
 }
 
-/* The first message to an id starts its process. An error refuses to. */
+/* Runs when the first message to an id starts its process. Returning an error aborts the start. */
 static int init(mesh_process *self, void *state, mesh_term init_arg)
 {
     struct product *p = state;
@@ -63,21 +63,21 @@ static int handle_call(mesh_process *self, void *state, mesh_from from, mesh_ter
     struct product *p = state;
     int64_t qty;
     (void)self;
-    /* What others send is answered, also when it is wrong: an error returned from here would end the process. */
+    /* Reply to invalid input, because returning an error would crash the process. */
     if (mesh_match(message, "%{qty: ~i}", &qty) != MESH_OK || qty < 1 || qty > QTY_MAX)
         return mesh_replyf(from, "{:error, :qty}");
     p->quotes++;
-    return mesh_replyf(from, "{:ok, ~i}", least(p->price, qty));
+    return mesh_replyf(from, "{:ok, ~i}", best_price(p->price, qty));
 }
 
 static int handle_cast(mesh_process *self, void *state, mesh_term message)
 {
     (void)self;
-    (void)set_price(state, message); /* what is no price changes nothing */
+    (void)set_price(state, message); /* ignore invalid messages */
     return MESH_OK;
 }
 
-/* What a process leaves when it moves to another node or has been idle for long, and starts with again. */
+/* Saves the state when the process moves to another node or is passivated. `restore` reads it back. */
 static int snapshot(mesh_process *self, const void *state, mesh_buf *out)
 {
     const struct product *p = state;
@@ -92,7 +92,7 @@ static int restore(mesh_process *self, void *state, mesh_term snapshot)
     return mesh_match(snapshot, "%{version: 1, price: ~i, quotes: ~i}", &p->price, &p->quotes);
 }
 
-/* One that works by itself, with timers, wants `.awake = true`: it then goes on at once where its shard goes. */
+/* If the module runs on timers, set `.awake = true`, so that its processes restart as soon as their shard moves. */
 static const mesh_module module = {.size = sizeof module,
                                    .name = "@MODULE@",
                                    .state_size = sizeof(struct product),

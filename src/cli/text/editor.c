@@ -228,10 +228,10 @@ static void editor_bind_keys(EditLine *line)
         const wchar_t *key, *name, *what;
         unsigned char (*function)(EditLine *, int);
     } own[] = {{L"^I", L"mesh-complete", L"Complete the word", editor_complete},
-               {L"^C", L"mesh-drop", L"Drop the line", editor_drop},
-               {L"^Z", L"mesh-stand-aside", L"Suspend the program", editor_suspend},
-               {L"\\e[200~", L"mesh-begin-paste", L"Take a Tab as a space", editor_begin_paste},
-               {L"\\e[201~", L"mesh-end-paste", L"Take a Tab as a key", editor_end_paste}};
+               {L"^C", L"mesh-discard", L"Discard the line", editor_drop},
+               {L"^Z", L"mesh-suspend", L"Suspend the program", editor_suspend},
+               {L"\\e[200~", L"mesh-begin-paste", L"Start a bracketed paste", editor_begin_paste},
+               {L"\\e[201~", L"mesh-end-paste", L"End a bracketed paste", editor_end_paste}};
     static const wchar_t *const others[][2] = {{L"^R", L"em-inc-search-prev"},
                                                {L"^S", L"em-inc-search-next"},
                                                {L"\\e[1;5C", L"em-next-word"},

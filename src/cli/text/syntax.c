@@ -203,7 +203,7 @@ const char *syntax_expected(enum setting_syntax syntax)
     case SYNTAX_NODE:
         return "NAME or NAME@HOST, with letters, digits, _ and - in NAME";
     case SYNTAX_FULL_NODE:
-        return "the full name of a node, NAME@HOST";
+        return "a full node name, NAME@HOST";
     case SYNTAX_IPV4:
         return "an IPv4 address";
     case SYNTAX_ADDRESS:
@@ -211,20 +211,20 @@ const char *syntax_expected(enum setting_syntax syntax)
     case SYNTAX_LABEL:
         return "1 to 63 letters, digits, - and _";
     case SYNTAX_DOMAIN:
-        return "a name in DNS such as game.example.com";
+        return "a DNS name such as game.example.com";
     case SYNTAX_SERVER:
         return "ADDRESS, ADDRESS:PORT or [ADDRESS]:PORT";
     case SYNTAX_COOKIE:
-        return "1 to 255 printable characters of ASCII";
+        return "1 to 255 printable ASCII characters";
     case SYNTAX_ENDPOINT:
         return "an address and a port, such as 127.0.0.1:8080 or [::1]:8080";
     case SYNTAX_PERMISSION:
-        return "CAPABILITY=NAME, with a name in certificates";
+        return "CAPABILITY=NAME, where NAME is a name in a certificate";
     case SYNTAX_URL:
-        return "a URL without a user, such as http://127.0.0.1:4318";
+        return "a URL without credentials, such as http://127.0.0.1:4318";
     case SYNTAX_HEADER:
-        return "a header of HTTP, NAME: VALUE";
+        return "an HTTP header, NAME: VALUE";
     default:
-        return "a text without control characters";
+        return "a string without control characters";
     }
 }

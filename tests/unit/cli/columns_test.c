@@ -1,4 +1,4 @@
-/* Tables as people and programs see them, and what is drawn where nobody watches. */
+/* Tests of table output as text and JSON, and of the progress bar on a non-terminal. */
 #include "unit/check.h"
 
 #include <stdio.h>
@@ -35,7 +35,7 @@ static void expect(const struct columns *t, enum syntax syntax, const char *want
     free(text);
 }
 
-static void columns_are_aligned_by_places(void **state)
+static void columns_align_by_display_width(void **state)
 {
     (void)state;
     struct columns *t = columns_create(headings, 3);
@@ -69,7 +69,7 @@ static void a_table_without_rows_has_headings(void **state)
     columns_destroy(NULL);
 }
 
-static void a_narrow_screen_gets_parts(void **state)
+static void a_wide_table_is_split(void **state)
 {
     static const char *const wide[] = {"node", "calls", "casts", "last_seen"};
     static const struct {
@@ -101,7 +101,7 @@ static void a_narrow_screen_gets_parts(void **state)
 }
 
 /* Ids may be long. */
-static void a_column_that_fits_nowhere_is_cut(void **state)
+static void an_oversized_column_is_truncated(void **state)
 {
     static const char *const two[] = {"node", "id", "calls"};
     struct columns *t = columns_create(two, 3);
@@ -120,7 +120,7 @@ static void a_column_that_fits_nowhere_is_cut(void **state)
     columns_destroy(t);
 }
 
-static void tenths_and_nothing_stand_with_numbers(void **state)
+static void decimals_and_nulls_are_right_aligned(void **state)
 {
     (void)state;
     static const char *const two[] = {"id", "percent"};
@@ -143,7 +143,7 @@ static void tenths_and_nothing_stand_with_numbers(void **state)
     columns_destroy(t);
 }
 
-static void several_texts_are_an_array(void **state)
+static void string_lists_are_json_arrays(void **state)
 {
     (void)state;
     static const char *const two[] = {"node", "has"};
@@ -158,7 +158,7 @@ static void several_texts_are_an_array(void **state)
     columns_destroy(t);
 }
 
-static void bytes_that_are_no_text_are_shown(void **state)
+static void invalid_bytes_are_escaped(void **state)
 {
     (void)state;
     static const char *const one[] = {"id"};
@@ -171,7 +171,7 @@ static void bytes_that_are_no_text_are_shown(void **state)
     columns_destroy(t);
 }
 
-static void a_file_gets_no_progress(void **state)
+static void progress_is_not_written_to_files(void **state)
 {
     (void)state;
     char *text = NULL;
@@ -204,14 +204,14 @@ int main(void)
 {
     text_use_utf8();
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(columns_are_aligned_by_places),
+        cmocka_unit_test(columns_align_by_display_width),
         cmocka_unit_test(a_table_without_rows_has_headings),
-        cmocka_unit_test(a_narrow_screen_gets_parts),
-        cmocka_unit_test(a_column_that_fits_nowhere_is_cut),
-        cmocka_unit_test(tenths_and_nothing_stand_with_numbers),
-        cmocka_unit_test(several_texts_are_an_array),
-        cmocka_unit_test(bytes_that_are_no_text_are_shown),
-        cmocka_unit_test(a_file_gets_no_progress),
+        cmocka_unit_test(a_wide_table_is_split),
+        cmocka_unit_test(an_oversized_column_is_truncated),
+        cmocka_unit_test(decimals_and_nulls_are_right_aligned),
+        cmocka_unit_test(string_lists_are_json_arrays),
+        cmocka_unit_test(invalid_bytes_are_escaped),
+        cmocka_unit_test(progress_is_not_written_to_files),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,4 @@
-/* Configuration files: what is read, and in which words the rest is refused. */
+/* Tests of the configuration file parser: accepted syntax, and the error message for each kind of invalid input. */
 #include "unit/check.h"
 
 #include <stdio.h>
@@ -79,7 +79,7 @@ static void every_kind_of_value_is_read(void **state)
     settings_fini(&s);
 }
 
-static void line_ends_may_be_those_of_other_systems(void **state)
+static void foreign_line_endings_are_accepted(void **state)
 {
     (void)state;
     char text[2 * sizeof sound];
@@ -144,7 +144,7 @@ static void other_spellings_are_read(void **state)
 }
 
 /* As Notepad saves what it calls Unicode. */
-static void utf_16_is_read_by_its_mark(void **state)
+static void utf_16_with_a_bom_is_accepted(void **state)
 {
     (void)state;
     for (int big = 0; big < 2; big++) {
@@ -164,7 +164,7 @@ static void utf_16_is_read_by_its_mark(void **state)
     }
 }
 
-static void nothing_is_no_settings(void **state)
+static void an_empty_file_sets_nothing(void **state)
 {
     (void)state;
     static const char *const texts[] = {"", "\n", "# a comment\n", "---\n", "---\n...\n", "~\n", "{}\n"};
@@ -191,50 +191,52 @@ static const struct fault faults[] = {
     {"gossip:\n  prt: 1\n", 0, "f.yml:2: gossip: expected a setting, got \"prt\"; did you mean port?"},
     {"<<: {port: 1}\n", 0, "f.yml:1: expected a setting, got \"<<\""},
     {"? [a]\n: 1\n", 0, "f.yml:1: expected a setting, got a list"},
-    {"port: 1\nworkers: 2\nport: 1\n", 0, "f.yml:3: port: given twice: it is in line 1 already"},
-    {"gossip:\n  port: 1\n  port: 1\n", 0, "f.yml:3: gossip.port: given twice: it is in line 2 already"},
-    {"gossip: true\ngossip: {}\n", 0, "f.yml:2: gossip: given twice: it is in line 1 already"},
-    {"name: a\nsname: b\n", 0, "f.yml:2: sname: expected either this or name, got both"},
+    {"port: 1\nworkers: 2\nport: 1\n", 0, "f.yml:3: port: given twice (first on line 1)"},
+    {"gossip:\n  port: 1\n  port: 1\n", 0, "f.yml:3: gossip.port: given twice (first on line 2)"},
+    {"gossip: true\ngossip: {}\n", 0, "f.yml:2: gossip: given twice (first on line 1)"},
+    {"name: a\nsname: b\n", 0, "f.yml:2: sname: cannot be combined with name"},
     {"\"po\\0rt\": 1\n", 0, "f.yml:1: expected a setting, got \"po\\x00rt\""},
     /* kinds of values */
-    {"port: [80]\n", 0, "f.yml:1: port: expected a number, 1 to 65535, got a list"},
-    {"port: ''\n", 0, "f.yml:1: port: expected a number, 1 to 65535, got \"\""},
-    {"port: 1.5\n", 0, "f.yml:1: port: expected a number, 1 to 65535, got \"1.5\""},
-    {"port: -1\n", 0, "f.yml:1: port: expected a number, 1 to 65535, got \"-1\""},
-    {"port: 99999999999999999999\n", 0, "f.yml:1: port: expected a number, 1 to 65535, got \"99999999999999999999\""},
+    {"port: [80]\n", 0, "f.yml:1: port: expected a number from 1 to 65535, got a list"},
+    {"port: ''\n", 0, "f.yml:1: port: expected a number from 1 to 65535, got \"\""},
+    {"port: 1.5\n", 0, "f.yml:1: port: expected a number from 1 to 65535, got \"1.5\""},
+    {"port: -1\n", 0, "f.yml:1: port: expected a number from 1 to 65535, got \"-1\""},
+    {"port: 99999999999999999999\n", 0,
+     "f.yml:1: port: expected a number from 1 to 65535, got \"99999999999999999999\""},
     {"no-epmd: 2\n", 0, "f.yml:1: no-epmd: expected true or false, got \"2\""},
     {"max-message: 64M\n", 0,
-     "f.yml:1: max-message: expected a size such as 64MiB or 64MB, or bytes, 1024 to 1073741824, got \"64M\""},
+     "f.yml:1: max-message: expected a size such as 64MiB or 64MB, or bytes from 1024 to 1073741824, got \"64M\""},
     {"gossip: 2\n", 0, "f.yml:1: gossip: expected true, false, or a mapping with its options, got \"2\""},
     {"gossip:\n", 0, "f.yml:1: gossip: expected true, false, or a mapping with its options, got \"\""},
     {"name: {a: b}\n", 0,
      "f.yml:1: name: expected NAME or NAME@HOST, with letters, digits, _ and - in NAME, got a mapping"},
-    {"cookie:\n", 0, "f.yml:1: cookie: expected 1 to 255 printable characters of ASCII"},
+    {"cookie:\n", 0, "f.yml:1: cookie: expected 1 to 255 printable ASCII characters"},
     {"cookie: ${MESH_NO_SUCH}\n", 0, "f.yml:1: cookie: ${MESH_NO_SUCH} is not set in the environment"},
-    {"cookie: \"a\\0b\"\n", 0, "f.yml:1: cookie: expected 1 to 255 printable characters of ASCII"},
+    {"cookie: \"a\\0b\"\n", 0, "f.yml:1: cookie: expected 1 to 255 printable ASCII characters"},
     {"cookie-file: \"a\\0b\"\n", 0,
-     "f.yml:1: cookie-file: expected a text without control characters, got \"a\\x00b\""},
+     "f.yml:1: cookie-file: expected a string without control characters, got \"a\\x00b\""},
     {"log-level: loud\n", 0, "f.yml:1: log-level: expected error, warn, info or debug, got \"loud\""},
     {"dns-poll: {query: a..b}\n", 0,
-     "f.yml:1: dns-poll.query: expected a name in DNS such as game.example.com, got \"a..b\""},
+     "f.yml:1: dns-poll.query: expected a DNS name such as game.example.com, got \"a..b\""},
     {"dns-poll: {node_basename: a@b}\n", 0,
      "f.yml:1: dns-poll.node_basename: expected 1 to 63 letters, digits, - and _, got \"a@b\""},
     {"kubernetes-dns:\n  service: game.\n  server: \"[::1]:53\"\n  application_name: a.b\n", 0,
      "f.yml:4: kubernetes-dns.application_name: expected 1 to 63 letters, digits, - and _, got \"a.b\""},
     {"dns-poll:\n  server: 127.0.0.1:53\n  poll_interval: 9\n", 0,
-     "f.yml:3: dns-poll.poll_interval: expected a time such as 30s, or milliseconds, 10 to 3600000, got \"9\""},
+     "f.yml:3: dns-poll.poll_interval: expected a duration such as 30s, or milliseconds from 10 to 3600000, got \"9\""},
     {"dns-poll: {server: \"127.0.0.1:65536\"}\n", 0,
      "f.yml:1: dns-poll.server: expected ADDRESS, ADDRESS:PORT or [ADDRESS]:PORT, got \"127.0.0.1:65536\""},
     {"dns-poll: {server: \"[::1]\"}\n", 0,
      "f.yml:1: dns-poll.server: expected ADDRESS, ADDRESS:PORT or [ADDRESS]:PORT, got \"[::1]\""},
     /* lists */
     {"modules: {a: b}\n", 0, "f.yml:1: modules: expected a list, got a mapping"},
-    {"modules:\n - a\n - [b]\n", 0, "f.yml:3: modules: expected a list of texts, got a list"},
-    {"modules:\n - a\n -\n", 0, "f.yml:3: modules: expected a list of texts, got \"\""},
+    {"modules:\n - a\n - [b]\n", 0, "f.yml:3: modules: expected a list of strings, got a list"},
+    {"modules:\n - a\n -\n", 0, "f.yml:3: modules: expected a list of strings, got \"\""},
     {"connect:\n - a@b\n - a@b\n", 0, "f.yml:3: connect: \"a@b\" is given twice"},
-    {"capabilities: {game: 2}\n", 0, "f.yml:1: capabilities: expected options, {weight: 2}, behind game:, got \"2\""},
+    {"capabilities: {game: 2}\n", 0,
+     "f.yml:1: capabilities: expected options such as {weight: 2} after game:, got \"2\""},
     {"capabilities:\n - game: {weight: 2}\n   chat:\n", 0,
-     "f.yml:3: capabilities: expected the next one behind a -, got \"chat\""},
+     "f.yml:3: capabilities: expected a - before the next capability, got \"chat\""},
     {"capabilities:\n - [a]\n", 0,
      "f.yml:2: capabilities: expected a name, or a mapping with name, strategy, shards, weight, got a list"},
     {"capabilities:\n - a\n - a\n", 0, "f.yml:3: capabilities: \"a\" is given twice"},
@@ -244,36 +246,36 @@ static const struct fault faults[] = {
     {"capabilities:\n - name: a\n   weight:\n", 0, "f.yml:3: capabilities: weight: expected a value, got \"\""},
     {"capabilities:\n - name: a\n   name: b\n", 0, "f.yml:3: capabilities: name: given twice"},
     {"capabilities:\n - name: a\n   weight: 101\n", 0,
-     "f.yml:3: capabilities: weight: expected a number, 1 to 100, got \"101\""},
+     "f.yml:3: capabilities: weight: expected a number from 1 to 100, got \"101\""},
     /* YAML */
     {"- port\n", 0, "f.yml:1: expected settings, KEY: VALUE, got a list"},
     {"port\n", 0, "f.yml:1: expected settings, KEY: VALUE, got \"port\""},
-    {"port: 1\n---\nport: 2\n", 0, "f.yml:2: expected one document, got a second"},
+    {"port: 1\n---\nport: 2\n", 0, "f.yml:2: expected only one YAML document"},
     {"name: &a b\n", 0, "f.yml:1: expected a plain value, got an anchor"},
     {"port: !!int 1\n", 0, "f.yml:1: expected a plain value, got a tag"},
     {"name: *a\n", 0, "f.yml:1: name: expected NAME or NAME@HOST, with letters, digits, _ and - in NAME, got an alias"},
-    {"port: 1\n\tname: a\n", 0, "f.yml:2: expected YAML: found a tab character that violates indentation"},
-    {"```yaml\nport: 1\n", 0, "f.yml:1: expected YAML: found character that cannot start any token: \"`\""},
+    {"port: 1\n\tname: a\n", 0, "f.yml:2: invalid YAML: found a tab character that violates indentation"},
+    {"```yaml\nport: 1\n", 0, "f.yml:1: invalid YAML: found character that cannot start any token: \"`\""},
     {"name:\u00a0a\n", 0,
-     "f.yml:1: expected settings, KEY: VALUE, got \"name:\u00a0a\"; a no-break space is no space to YAML"},
+     "f.yml:1: expected settings, KEY: VALUE, got \"name:\u00a0a\"; YAML does not treat a no-break space as a space"},
     {"name: a\nport:1\nworkers: 1\n", 0,
-     "f.yml:2: expected KEY: VALUE or - VALUE, with a blank behind the : or -, got \"port:1\""},
+     "f.yml:2: expected KEY: VALUE or - VALUE, with a space after the : or -, got \"port:1\""},
     {"connect:\n  - a@h\n  -b@h\r\n", 0,
-     "f.yml:3: expected KEY: VALUE or - VALUE, with a blank behind the : or -, got \"-b@h\""},
+     "f.yml:3: expected KEY: VALUE or - VALUE, with a space after the : or -, got \"-b@h\""},
     {"name: a\nport = 1", 0,
-     "f.yml:2: expected KEY: VALUE or - VALUE, with a blank behind the : or -, got \"port = 1\""},
-    {"connect: [a@h:9100]\n", 0, "f.yml:1: connect: expected the full name of a node, NAME@HOST, got \"a@h:9100\""},
-    {"port: 1\nmodules: [a\n", 0, "f.yml:3: expected YAML: did not find expected ',' or ']'"},
-    {"name: \u201da b\u201d\n", 0, "f.yml:1: expected \" or ' around a text, got the quotes of printed text"},
-    {"connect: [\u2018a@b\u2019]\n", 0, "f.yml:1: expected \" or ' around a text, got the quotes of printed text"},
+     "f.yml:2: expected KEY: VALUE or - VALUE, with a space after the : or -, got \"port = 1\""},
+    {"connect: [a@h:9100]\n", 0, "f.yml:1: connect: expected a full node name, NAME@HOST, got \"a@h:9100\""},
+    {"port: 1\nmodules: [a\n", 0, "f.yml:3: invalid YAML: did not find expected ',' or ']'"},
+    {"name: \u201da b\u201d\n", 0, "f.yml:1: expected \" or ' around a string, got typographic quotes"},
+    {"connect: [\u2018a@b\u2019]\n", 0, "f.yml:1: expected \" or ' around a string, got typographic quotes"},
     {"drain-ms: 5.000\n", 0,
-     "f.yml:1: drain-ms: expected a time such as 30s, or milliseconds, 1 to 2147483647, got \"5.000\""},
+     "f.yml:1: drain-ms: expected a duration such as 30s, or milliseconds from 1 to 2147483647, got \"5.000\""},
     {"p\0o\0r\0t\0:\0 \0001\0", 14, "f.yml:1: expected UTF-8, got UTF-16 without a byte order mark"},
-    {"port: 1\r\n\0\n", 11, "f.yml:2: expected YAML: control characters are not allowed"},
-    {"port: 1\nname: \xff\n", 0, "f.yml:2: expected YAML: invalid leading UTF-8 octet"},
+    {"port: 1\r\n\0\n", 11, "f.yml:2: invalid YAML: control characters are not allowed"},
+    {"port: 1\nname: \xff\n", 0, "f.yml:2: invalid YAML: invalid leading UTF-8 octet"},
 };
 
-static void faults_have_a_line_and_words(void **state)
+static void errors_have_a_line_and_a_message(void **state)
 {
     (void)state;
     for (size_t i = 0; i < sizeof faults / sizeof faults[0]; i++) {
@@ -301,7 +303,7 @@ static void try(const char *text, size_t len)
     settings_fini(&s);
 }
 
-static void every_cut_and_every_changed_byte_is_survived(void **state)
+static void truncated_and_mutated_files_are_safe(void **state)
 {
     (void)state;
     static const char bytes[] = "\0\n\r\t :-[]{}\"'#&*!|>%@`\xff\xc3,?~0";
@@ -333,12 +335,12 @@ static void size_and_depth_are_bounded(void **state)
     for (int i = 0; i < 6; i++)
         text[i] = "port: "[i];
     assert_false(parse(&s, text, CONFIG_MAX_BYTES, &reason));
-    assert_string_equal(reason.text, "f.yml:1: port: expected a number, 1 to 65535, got a list");
+    assert_string_equal(reason.text, "f.yml:1: port: expected a number from 1 to 65535, got a list");
     settings_fini(&s);
     free(text);
 }
 
-static void files_that_cannot_be_read_are_told(void **state)
+static void unreadable_files_are_reported(void **state)
 {
     (void)state;
     struct settings s;
@@ -364,14 +366,14 @@ int main(void)
     text_use_utf8();
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_kind_of_value_is_read),
-        cmocka_unit_test(line_ends_may_be_those_of_other_systems),
+        cmocka_unit_test(foreign_line_endings_are_accepted),
         cmocka_unit_test(other_spellings_are_read),
-        cmocka_unit_test(utf_16_is_read_by_its_mark),
-        cmocka_unit_test(nothing_is_no_settings),
-        cmocka_unit_test(faults_have_a_line_and_words),
-        cmocka_unit_test(every_cut_and_every_changed_byte_is_survived),
+        cmocka_unit_test(utf_16_with_a_bom_is_accepted),
+        cmocka_unit_test(an_empty_file_sets_nothing),
+        cmocka_unit_test(errors_have_a_line_and_a_message),
+        cmocka_unit_test(truncated_and_mutated_files_are_safe),
         cmocka_unit_test(size_and_depth_are_bounded),
-        cmocka_unit_test(files_that_cannot_be_read_are_told),
+        cmocka_unit_test(unreadable_files_are_reported),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,4 @@
-/* Settings from the environment, and texts that name variables. */
+/* Tests of settings from environment variables, and of ${NAME} expansion. */
 #include "unit/check.h"
 
 #include <stdlib.h>
@@ -63,11 +63,11 @@ static void a_bad_value_names_its_variable(void **state)
     set("MESH_PORT", "many");
     settings_init(&s);
     assert_false(env_read(&s, &reason));
-    assert_string_equal(reason.text, "MESH_PORT: expected a number, 1 to 65535, got \"many\"");
+    assert_string_equal(reason.text, "MESH_PORT: expected a number from 1 to 65535, got \"many\"");
     settings_fini(&s);
 }
 
-static void a_slip_of_the_pen_is_told(void **state)
+static void misspelled_variables_are_reported(void **state)
 {
     (void)state;
     static const char *const others[] = {"MESH_COOKEI", "MESH_TESTS", "MESH_HOME", "MESH_PORT_4369_TCP",
@@ -81,10 +81,10 @@ static void a_slip_of_the_pen_is_told(void **state)
     fclose(to);
     for (size_t i = 0; i < sizeof others / sizeof *others; i++)
         unsetenv(others[i]);
-    assert_string_equal(said, "mesh run: the variable MESH_COOKEI is not read; did you mean MESH_COOKIE?\n");
+    assert_string_equal(said, "mesh run: ignoring unknown variable MESH_COOKEI; did you mean MESH_COOKIE?\n");
 }
 
-static void texts_are_filled_in(void **state)
+static void variables_are_expanded(void **state)
 {
     (void)state;
     static const char *const all[][2] = {{"", ""},
@@ -106,14 +106,14 @@ static void texts_are_filled_in(void **state)
     }
 }
 
-static void what_cannot_be_filled_in_is_told(void **state)
+static void expansion_errors_are_reported(void **state)
 {
     (void)state;
     static const char *const all[][2] = {
         {"a${MESH_COOKIE}", "${MESH_COOKIE} is not set in the environment"},
-        {"${", "expected } behind ${; $${ stands for ${"},
-        {"${}", "expected the name of a variable in ${...}, got \"\"; $${ stands for ${"},
-        {"${a b}", "expected the name of a variable in ${...}, got \"a b\"; $${ stands for ${"}};
+        {"${", "expected } after ${; write $${ for a literal ${"},
+        {"${}", "expected a variable name in ${...}, got \"\"; write $${ for a literal ${"},
+        {"${a b}", "expected a variable name in ${...}, got \"a b\"; write $${ for a literal ${"}};
     for (size_t i = 0; i < sizeof all / sizeof *all; i++) {
         size_t len;
         mesh_reason reason;
@@ -128,9 +128,9 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(every_kind_is_read, unset_all, unset_all),
         cmocka_unit_test_setup_teardown(a_bad_value_names_its_variable, unset_all, unset_all),
-        cmocka_unit_test_setup_teardown(a_slip_of_the_pen_is_told, unset_all, unset_all),
-        cmocka_unit_test_setup_teardown(texts_are_filled_in, unset_all, unset_all),
-        cmocka_unit_test_setup_teardown(what_cannot_be_filled_in_is_told, unset_all, unset_all),
+        cmocka_unit_test_setup_teardown(misspelled_variables_are_reported, unset_all, unset_all),
+        cmocka_unit_test_setup_teardown(variables_are_expanded, unset_all, unset_all),
+        cmocka_unit_test_setup_teardown(expansion_errors_are_reported, unset_all, unset_all),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,4 @@
-/* The history of the shell: one line for each expression, in one file for all shells. */
+/* Tests of the shell history file: one line per expression, shared by concurrent shells. */
 #include "unit/check.h"
 
 #include <pthread.h>
@@ -58,7 +58,7 @@ static void add(const char *line)
         fail_msg("%s", reason.text);
 }
 
-static void it_is_where_xdg_has_it(void **state)
+static void the_path_follows_xdg(void **state)
 {
     char found[64];
     (void)state;
@@ -74,7 +74,7 @@ static void it_is_where_xdg_has_it(void **state)
     assert_false(history_path(found, sizeof found));
 }
 
-static void lines_outlive_their_shell(void **state)
+static void history_persists_across_sessions(void **state)
 {
     struct stat found;
     (void)state;
@@ -93,7 +93,7 @@ static void lines_outlive_their_shell(void **state)
     assert_int_equal(found.st_mode & 0777, 0600);
 }
 
-static void the_newest_are_kept(void **state)
+static void the_newest_lines_are_kept(void **state)
 {
     char line[1024];
     struct stat found;
@@ -142,7 +142,7 @@ static void check_form(void *context, const char *line)
     ++*(int *)context;
 }
 
-static void shells_at_the_same_time_lose_nothing(void **state)
+static void concurrent_shells_lose_no_lines(void **state)
 {
     static char names[SHELLS][2] = {"a", "b", "c", "d"};
     pthread_t threads[SHELLS];
@@ -160,7 +160,7 @@ static void shells_at_the_same_time_lose_nothing(void **state)
     assert_int_equal(count, SHELLS * EACH);
 }
 
-static void what_is_no_file_has_none(void **state)
+static void non_regular_files_are_empty(void **state)
 {
     struct loaded l = {0, "", ""};
     mesh_reason reason = {""};
@@ -195,11 +195,11 @@ static void an_expression_becomes_one_line(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(it_is_where_xdg_has_it),
-        cmocka_unit_test_setup_teardown(lines_outlive_their_shell, begin, end),
-        cmocka_unit_test_setup_teardown(the_newest_are_kept, begin, end),
-        cmocka_unit_test_setup_teardown(shells_at_the_same_time_lose_nothing, begin, end),
-        cmocka_unit_test(what_is_no_file_has_none),
+        cmocka_unit_test(the_path_follows_xdg),
+        cmocka_unit_test_setup_teardown(history_persists_across_sessions, begin, end),
+        cmocka_unit_test_setup_teardown(the_newest_lines_are_kept, begin, end),
+        cmocka_unit_test_setup_teardown(concurrent_shells_lose_no_lines, begin, end),
+        cmocka_unit_test(non_regular_files_are_empty),
         cmocka_unit_test(an_expression_becomes_one_line),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

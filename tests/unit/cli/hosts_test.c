@@ -1,4 +1,4 @@
-/* By which hosts tools look for the nodes of this machine. */
+/* Tests of the list of local host names and addresses that the client searches for nodes. */
 #include "unit/check.h"
 
 #include <string.h>
@@ -6,7 +6,7 @@
 
 #include "cli/config/hosts.h"
 
-static void every_address_is_there_once(void **state)
+static void every_address_is_listed_once(void **state)
 {
     (void)state;
     char hosts[HOSTS_LOCAL_MAX][MESH_NAME_SIZE];
@@ -24,6 +24,6 @@ static void every_address_is_there_once(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(every_address_is_there_once)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(every_address_is_listed_once)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

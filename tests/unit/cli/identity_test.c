@@ -1,4 +1,4 @@
-/* Names and cookies as erl has them. */
+/* Tests that node names and cookies follow the rules of erl. */
 #include "unit/check.h"
 
 #include <stdio.h>
@@ -27,7 +27,7 @@ static const char *name_of(enum setting which, const char *text, const struct ho
     return ok ? name : NULL;
 }
 
-static void names_get_their_host(void **state)
+static void node_names_get_a_host(void **state)
 {
     (void)state;
     mesh_reason reason;
@@ -38,9 +38,9 @@ static void names_get_their_host(void **state)
     assert_string_equal(name_of(SETTING_NAME, "game@127.0.0.1", &nameless, &reason), "game@127.0.0.1");
     assert_string_equal(name_of(SETTING_NAME, "game@localhost", &nameless, &reason), "game@localhost");
     assert_null(name_of(SETTING_SNAME, "game@127.0.0.1", &bare, &reason));
-    assert_string_equal(reason.text, "expected a host without dots, got \"127.0.0.1\" (name is for those with)");
+    assert_string_equal(reason.text, "expected a host without dots, got \"127.0.0.1\" (use name instead of sname)");
     assert_null(name_of(SETTING_NAME, "game", &bare, &reason));
-    assert_string_equal(reason.text, "expected game@HOST, since the name of this machine has no domain");
+    assert_string_equal(reason.text, "expected game@HOST, because this machine has no domain name");
     assert_null(name_of(SETTING_SNAME, "game", &nameless, &reason));
     char longest[256];
     memset(longest, 'a', 255);
@@ -54,7 +54,7 @@ static void names_get_their_host(void **state)
     assert_string_equal(name, "");
 }
 
-static void the_machine_has_a_name(void **state)
+static void the_host_name_is_read(void **state)
 {
     (void)state;
     struct host host;
@@ -97,7 +97,7 @@ static void cookies_are_read_as_erl_does(void **state)
     cookie(text, 256, longest);
 }
 
-static void a_cookie_file_is_its_owners_alone(void **state)
+static void a_cookie_file_must_be_private(void **state)
 {
     (void)state;
     char path[] = "/tmp/mesh-cookie-XXXXXX", out[COOKIE_SIZE], wanted[256];
@@ -109,8 +109,8 @@ static void a_cookie_file_is_its_owners_alone(void **state)
     for (size_t i = 0; i < sizeof open_modes / sizeof open_modes[0]; i++) {
         assert_int_equal(fchmod(fd, open_modes[i]), 0);
         assert_false(cookie_read(path, out, &reason));
-        snprintf(wanted, sizeof wanted, "%s: expected a file for its owner alone, got mode %04o: chmod 400 %s", path,
-                 (unsigned)open_modes[i], path);
+        snprintf(wanted, sizeof wanted, "%s: must be accessible only by its owner, but has mode %04o; run chmod 400 %s",
+                 path, (unsigned)open_modes[i], path);
         assert_string_equal(reason.text, wanted);
     }
     assert_int_equal(fchmod(fd, 0400), 0);
@@ -123,7 +123,7 @@ static void a_cookie_file_is_its_owners_alone(void **state)
     assert_non_null(strstr(reason.text, "as the token"));
     assert_false(cookie_read(path, out, &reason));
     snprintf(wanted, sizeof wanted,
-             "%s:1: expected one line of printable ASCII as the cookie, got something else in byte 6", path);
+             "%s:1: expected one line of printable ASCII as the cookie, got an invalid character at byte 6", path);
     assert_string_equal(reason.text, wanted);
     close(fd);
     unlink(path);
@@ -134,7 +134,7 @@ static void a_cookie_file_is_its_owners_alone(void **state)
     assert_string_equal(reason.text, "/tmp: expected a regular file");
 }
 
-static void the_cookie_is_in_one_place(void **state)
+static void the_cookie_has_one_source(void **state)
 {
     (void)state;
     struct settings s;
@@ -165,7 +165,7 @@ static void put_cookie(const char *path)
     assert_int_equal(fclose(f), 0);
 }
 
-static void the_cookie_may_be_among_the_settings_of_erlang(void **state)
+static void the_cookie_is_found_in_the_xdg_directory(void **state)
 {
     (void)state;
     char home[] = "/tmp/mesh-home-XXXXXX", config[64], cookie[96], path[96], at_home[64];
@@ -196,12 +196,9 @@ int main(void)
 {
     text_use_utf8();
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(names_get_their_host),
-        cmocka_unit_test(the_machine_has_a_name),
-        cmocka_unit_test(cookies_are_read_as_erl_does),
-        cmocka_unit_test(a_cookie_file_is_its_owners_alone),
-        cmocka_unit_test(the_cookie_is_in_one_place),
-        cmocka_unit_test(the_cookie_may_be_among_the_settings_of_erlang),
+        cmocka_unit_test(node_names_get_a_host),        cmocka_unit_test(the_host_name_is_read),
+        cmocka_unit_test(cookies_are_read_as_erl_does), cmocka_unit_test(a_cookie_file_must_be_private),
+        cmocka_unit_test(the_cookie_has_one_source),    cmocka_unit_test(the_cookie_is_found_in_the_xdg_directory),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

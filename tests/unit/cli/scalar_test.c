@@ -1,4 +1,4 @@
-/* Numbers, times, sizes and switches as people write them. */
+/* Tests of the parsers for numbers, durations, sizes and booleans. */
 #include "unit/check.h"
 
 #include <string.h>
@@ -46,7 +46,7 @@ static void numbers_are_read(void **state)
     }
 }
 
-static void what_is_no_whole_number_is_refused(void **state)
+static void non_integers_are_rejected(void **state)
 {
     (void)state;
     static const struct spelled all[] = {{"", SCALAR_PLAIN, 0},
@@ -89,7 +89,7 @@ static void what_is_no_whole_number_is_refused(void **state)
     }
 }
 
-static void switches_are_read(void **state)
+static void booleans_are_read(void **state)
 {
     (void)state;
     static const char *const words[][2] = {{"false", "true"}, {"False", "TRUE"}, {"no", "Yes"},
@@ -110,8 +110,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(numbers_are_read),
-        cmocka_unit_test(what_is_no_whole_number_is_refused),
-        cmocka_unit_test(switches_are_read),
+        cmocka_unit_test(non_integers_are_rejected),
+        cmocka_unit_test(booleans_are_read),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,4 @@
-/* The list of settings, flags, and which of two places counts. */
+/* Tests of the setting definitions, flag parsing, precedence and cross-validation. */
 #include "unit/check.h"
 
 #include <stdlib.h>
@@ -35,7 +35,7 @@ static const char *take(struct settings *s, int count, char **words)
         settings_fini(&refused_);                                                                                      \
     } while (0)
 
-static void the_list_is_sound(void **state)
+static void the_definitions_are_consistent(void **state)
 {
     (void)state;
     for (enum setting i = 0; i < SETTING_COUNT; i++) {
@@ -55,7 +55,7 @@ static void the_list_is_sound(void **state)
     assert_int_equal(setting_by_key("port", "port"), SETTING_COUNT);
 }
 
-static void nothing_given_is_the_defaults(void **state)
+static void unset_settings_have_defaults(void **state)
 {
     (void)state;
     struct settings s;
@@ -70,7 +70,7 @@ static void nothing_given_is_the_defaults(void **state)
     settings_fini(&s);
 }
 
-static void flags_are_taken(void **state)
+static void flags_are_parsed(void **state)
 {
     (void)state;
     struct settings s;
@@ -98,7 +98,7 @@ static void flags_are_taken(void **state)
     settings_fini(&s);
 }
 
-static void an_option_turns_its_section_on(void **state)
+static void an_option_enables_its_section(void **state)
 {
     (void)state;
     struct settings s;
@@ -113,24 +113,25 @@ static void an_option_turns_its_section_on(void **state)
 static void bad_values_are_refused(void **state)
 {
     (void)state;
-    REFUSED("--port: expected a number, 1 to 65535, got \"-1\"", "--port", "-1");
-    REFUSED("--port: expected a number, 1 to 65535, got \"\"", "--port=");
-    REFUSED("--port: expected a number, 1 to 65535, got \"1 \"", "--port", "1 ");
-    REFUSED("--port: expected a number, 1 to 65535, got \"0x10\"", "--port", "0x10");
-    REFUSED("--port: expected a number, 1 to 65535, got \"18446744073709551617\"", "--port", "18446744073709551617");
+    REFUSED("--port: expected a number from 1 to 65535, got \"-1\"", "--port", "-1");
+    REFUSED("--port: expected a number from 1 to 65535, got \"\"", "--port=");
+    REFUSED("--port: expected a number from 1 to 65535, got \"1 \"", "--port", "1 ");
+    REFUSED("--port: expected a number from 1 to 65535, got \"0x10\"", "--port", "0x10");
+    REFUSED("--port: expected a number from 1 to 65535, got \"18446744073709551617\"", "--port",
+            "18446744073709551617");
     REFUSED("--port: expected a value, PORT", "--port");
     REFUSED("--port: given twice", "--port", "1", "--port", "1");
     REFUSED("--gossip: expected true or false, got \"2\"", "--gossip=2");
     REFUSED("--log-level: expected error, warn, info or debug, got \"loud\"", "--log-level", "loud");
-    REFUSED("--sname: expected either this or name, got both", "--name", "a", "--sname", "a");
-    REFUSED("--cookie-file: expected either this or cookie, got both", "--cookie", "a", "--cookie-file", "f");
+    REFUSED("--sname: cannot be combined with name", "--name", "a", "--sname", "a");
+    REFUSED("--cookie-file: cannot be combined with cookie", "--cookie", "a", "--cookie-file", "f");
     REFUSED("--gossip-if-addr: expected an IPv4 address, got \"::1\"", "--gossip-if-addr", "::1");
     REFUSED("--gossip-if-addr: expected an IPv4 address, got \"1.2.3\"", "--gossip-if-addr", "1.2.3");
-    REFUSED("--connect: expected the full name of a node, NAME@HOST, got \"a\"", "--connect", "a");
+    REFUSED("--connect: expected a full node name, NAME@HOST, got \"a\"", "--connect", "a");
     REFUSED("--connect: \"a@b\" is given twice", "--connect", "a@b", "--connect", "a@b");
-    REFUSED("--module: expected a text without control characters, got \"\"", "--module", "");
-    REFUSED("--module: expected a text without control characters, got \"a\\x0ab\"", "--module", "a\nb");
-    REFUSED("--cookie: expected 1 to 255 printable characters of ASCII", "--cookie", "gr\303\274n"); /* not shown */
+    REFUSED("--module: expected a string without control characters, got \"\"", "--module", "");
+    REFUSED("--module: expected a string without control characters, got \"a\\x0ab\"", "--module", "a\nb");
+    REFUSED("--cookie: expected 1 to 255 printable ASCII characters", "--cookie", "gr\303\274n"); /* not shown */
 }
 
 static void bad_names_are_refused(void **state)
@@ -164,9 +165,9 @@ static void bad_capabilities_are_refused(void **state)
     (void)state;
     REFUSED("--capability: name: expected 1 to 255 bytes without control characters, got \"\"", "--capability", "");
     REFUSED("--capability: strategy: expected capped or modulo, got \"best\"", "--capability", "a,strategy=best");
-    REFUSED("--capability: shards: expected a number, 1 to 65536, got \"65537\"", "--capability", "a,shards=65537");
-    REFUSED("--capability: weight: expected a number, 1 to 100, got \"\"", "--capability", "a,weight");
-    REFUSED("--capability: weight: expected a number, 1 to 100, got \"0\"", "--capability", "a,weight=0");
+    REFUSED("--capability: shards: expected a number from 1 to 65536, got \"65537\"", "--capability", "a,shards=65537");
+    REFUSED("--capability: weight: expected a number from 1 to 100, got \"\"", "--capability", "a,weight");
+    REFUSED("--capability: weight: expected a number from 1 to 100, got \"0\"", "--capability", "a,weight=0");
     REFUSED("--capability: weight: given twice", "--capability", "a,weight=1,weight=1");
     REFUSED("--capability: expected name, strategy, shards or weight, got \"wait\"", "--capability", "a,wait=1");
     REFUSED("--capability: expected name, strategy, shards or weight, got \"\"", "--capability", "a,");
@@ -183,7 +184,7 @@ static void put(struct settings *s, enum setting which, const char *text, unsign
     assert_true(settings_put(s, which, text, strlen(text), &reason));
 }
 
-static void flags_go_over_the_file(void **state)
+static void flags_override_the_file(void **state)
 {
     (void)state;
     struct settings flags, file;
@@ -217,7 +218,7 @@ static void flags_go_over_the_file(void **state)
     settings_fini(&file); /* empty, and may be freed again */
 }
 
-static void what_belongs_together_is_checked(void **state)
+static void dependencies_are_checked(void **state)
 {
     (void)state;
     struct settings s;
@@ -227,7 +228,7 @@ static void what_belongs_together_is_checked(void **state)
     assert_null(TAKE(&s, "--no-epmd"));
     assert_false(settings_check(&s, &which, &reason));
     assert_int_equal(which, SETTING_NO_EPMD);
-    assert_string_equal(reason.text, "expected port beside it");
+    assert_string_equal(reason.text, "requires port");
     assert_null(TAKE(&s, "--port", "9000"));
     assert_true(settings_check(&s, &which, &reason));
     assert_null(TAKE(&s, "--epmd"));
@@ -238,7 +239,7 @@ static void what_belongs_together_is_checked(void **state)
     settings_fini(&s);
 }
 
-static void what_needs_a_name_is_found(void **state)
+static void cluster_only_settings_are_found(void **state)
 {
     (void)state;
     static char *const flags[][2] = {{"--connect", "a@b"},    {"--wait-for", "1"},     {"--gossip", NULL},
@@ -259,7 +260,7 @@ static void what_needs_a_name_is_found(void **state)
 }
 
 /* Off loopback clients have to show a token. */
-static void http_needs_a_token_elsewhere(void **state)
+static void http_needs_a_token_except_on_loopback(void **state)
 {
     (void)state;
     static char *const near[] = {"127.0.0.1:8080", "[::1]:8080"}, *const far[] = {"0.0.0.0:8080", "[::]:8080"};
@@ -286,7 +287,7 @@ static void http_needs_a_token_elsewhere(void **state)
     settings_fini(&s);
 }
 
-static void tls_takes_three_files(void **state)
+static void tls_needs_three_files(void **state)
 {
     (void)state;
     struct settings s;
@@ -296,13 +297,13 @@ static void tls_takes_three_files(void **state)
     assert_null(TAKE(&s, "--tls-ca", "ca.pem", "--tls-cert", "one.pem"));
     assert_false(settings_check(&s, &which, &reason));
     assert_int_equal(which, SETTING_TLS_CA);
-    assert_string_equal(reason.text, "expected tls-key as well");
+    assert_string_equal(reason.text, "requires tls-key");
     assert_null(TAKE(&s, "--tls-key", "one.key"));
     assert_true(settings_check(&s, &which, &reason));
     settings_fini(&s);
 }
 
-static void finding_by_dns_needs_to_be_told_where(void **state)
+static void dns_discovery_needs_its_options(void **state)
 {
     (void)state;
     struct settings s;
@@ -312,12 +313,12 @@ static void finding_by_dns_needs_to_be_told_where(void **state)
     assert_null(TAKE(&s, "--dns-poll-query", "game.test", "--kubernetes-dns-srv"));
     assert_false(settings_check(&s, &which, &reason));
     assert_int_equal(which, SETTING_KUBERNETES_DNS_SRV);
-    assert_string_equal(reason.text, "expected service beside it");
+    assert_string_equal(reason.text, "requires service");
     assert_null(TAKE(&s, "--kubernetes-dns-srv-service", "game", "--kubernetes-dns-srv-application-name", "game",
                      "--kubernetes-dns-srv-namespace", "prod"));
     assert_false(settings_check(&s, &which, &reason));
     assert_int_equal(which, SETTING_DNS_POLL);
-    assert_string_equal(reason.text, "expected node_basename beside it");
+    assert_string_equal(reason.text, "requires node_basename");
     assert_null(TAKE(&s, "--dns-poll-node-basename", "game"));
     assert_true(settings_check(&s, &which, &reason));
     assert_false(settings_on(&s, SETTING_KUBERNETES_DNS));
@@ -341,7 +342,7 @@ static void lists_are_bounded(void **state)
     settings_fini(&s);
 }
 
-static void a_collector_has_a_url(void **state)
+static void the_collector_url_is_validated(void **state)
 {
     static const char *const good[] = {"http://127.0.0.1:4318", "https://otel.example/v1/traces?a=b", "http://[::1]",
                                        "http://[::1]:4318/"};
@@ -352,7 +353,8 @@ static void a_collector_has_a_url(void **state)
         assert_true(syntax_is_valid(SYNTAX_URL, good[i], strlen(good[i])));
     for (size_t i = 0; i < sizeof bad / sizeof *bad; i++)
         assert_false(syntax_is_valid(SYNTAX_URL, bad[i], strlen(bad[i])));
-    REFUSED("--otlp: expected a URL without a user, such as http://127.0.0.1:4318, got \"a:4318\"", "--otlp", "a:4318");
+    REFUSED("--otlp: expected a URL without credentials, such as http://127.0.0.1:4318, got \"a:4318\"", "--otlp",
+            "a:4318");
     assert_false(syntax_is_valid(SYNTAX_HEADER, "key=value", 9));
 }
 
@@ -360,20 +362,20 @@ int main(void)
 {
     text_use_utf8();
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_list_is_sound),
-        cmocka_unit_test(nothing_given_is_the_defaults),
-        cmocka_unit_test(flags_are_taken),
-        cmocka_unit_test(a_collector_has_a_url),
-        cmocka_unit_test(an_option_turns_its_section_on),
+        cmocka_unit_test(the_definitions_are_consistent),
+        cmocka_unit_test(unset_settings_have_defaults),
+        cmocka_unit_test(flags_are_parsed),
+        cmocka_unit_test(the_collector_url_is_validated),
+        cmocka_unit_test(an_option_enables_its_section),
         cmocka_unit_test(bad_values_are_refused),
         cmocka_unit_test(bad_names_are_refused),
         cmocka_unit_test(bad_capabilities_are_refused),
-        cmocka_unit_test(flags_go_over_the_file),
-        cmocka_unit_test(what_belongs_together_is_checked),
-        cmocka_unit_test(what_needs_a_name_is_found),
-        cmocka_unit_test(http_needs_a_token_elsewhere),
-        cmocka_unit_test(tls_takes_three_files),
-        cmocka_unit_test(finding_by_dns_needs_to_be_told_where),
+        cmocka_unit_test(flags_override_the_file),
+        cmocka_unit_test(dependencies_are_checked),
+        cmocka_unit_test(cluster_only_settings_are_found),
+        cmocka_unit_test(http_needs_a_token_except_on_loopback),
+        cmocka_unit_test(tls_needs_three_files),
+        cmocka_unit_test(dns_discovery_needs_its_options),
         cmocka_unit_test(lists_are_bounded),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-/* What nodes answer, as people and programs see it. The answers are written as terms. */
+/* Tests of the conversion of admin replies, written here as terms, to text and JSON tables. */
 #include "unit/check.h"
 
 #include <stdio.h>
@@ -89,7 +89,7 @@ static void nodes_have_a_row_each(void **state)
     view_fini(&view);
 }
 
-static void the_view_is_the_target_and_its_links(void **state)
+static void the_view_lists_the_target_and_its_peers(void **state)
 {
     struct view view;
     mesh_buf info;
@@ -133,7 +133,7 @@ static void capabilities_have_a_state(void **state)
     "%{shards: 64, strategy: :capped, disagree: false, owners: \"\", nodes: [%{name: \"a@h\", weight: 1, owned: 21}, " \
     "%{name: \"b@h\", weight: 2, owned: 43}]}"
 
-static void a_ring_shows_shares_and_what_would_move(void **state)
+static void a_ring_shows_shares_and_moves(void **state)
 {
     static const int64_t moved[] = {23, -1};
     struct table_ring_nodes nodes;
@@ -163,7 +163,7 @@ static void a_ring_shows_shares_and_what_would_move(void **state)
     mesh_buf_fini(&answer);
 }
 
-static void numbers_are_in_units_for_people(void **state)
+static void text_output_scales_units(void **state)
 {
     static const struct given given[] = {
         {"a@h", false, "%{calls: 7, processes: 3, handler_p99_ns: 12999, call_p50_ns: 999, cluster: %{held: 5}}"},
@@ -196,7 +196,7 @@ static void numbers_are_in_units_for_people(void **state)
     view_fini(&view);
 }
 
-static void waits_of_all_nodes_are_one_list(void **state)
+static void waits_of_all_nodes_are_merged(void **state)
 {
     static const struct given given[] = {
         {"a@h", false,
@@ -227,7 +227,7 @@ static void waits_of_all_nodes_are_one_list(void **state)
 #define SIXTY_ONE "1234567890123456789012345678901234567890123456789012345678901"
 
 /* Ids of whom one waits for are cut after 64 bytes: no part of a character is left. */
-static void cut_ids_end_in_a_character(void **state)
+static void truncated_ids_end_on_a_character_boundary(void **state)
 {
     static const char *const ends[][2] = {
         {"\347\214\253", "\347\214\253"},    {"a\347\214", "a"},   {"ab\347", "ab"},
@@ -259,7 +259,7 @@ static void cut_ids_end_in_a_character(void **state)
 }
 
 /* Answers of another version, or of somebody else. */
-static void what_is_not_understood_is_no_table(void **state)
+static void malformed_replies_give_no_table(void **state)
 {
     static const char *const bad[] = {":ok",
                                       "%{}",
@@ -292,10 +292,14 @@ int main(void)
 {
     text_use_utf8();
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(nodes_have_a_row_each),           cmocka_unit_test(the_view_is_the_target_and_its_links),
-        cmocka_unit_test(capabilities_have_a_state),       cmocka_unit_test(a_ring_shows_shares_and_what_would_move),
-        cmocka_unit_test(numbers_are_in_units_for_people), cmocka_unit_test(waits_of_all_nodes_are_one_list),
-        cmocka_unit_test(cut_ids_end_in_a_character),      cmocka_unit_test(what_is_not_understood_is_no_table),
+        cmocka_unit_test(nodes_have_a_row_each),
+        cmocka_unit_test(the_view_lists_the_target_and_its_peers),
+        cmocka_unit_test(capabilities_have_a_state),
+        cmocka_unit_test(a_ring_shows_shares_and_moves),
+        cmocka_unit_test(text_output_scales_units),
+        cmocka_unit_test(waits_of_all_nodes_are_merged),
+        cmocka_unit_test(truncated_ids_end_on_a_character_boundary),
+        cmocka_unit_test(malformed_replies_give_no_table),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

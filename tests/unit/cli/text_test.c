@@ -1,4 +1,4 @@
-/* Quotations and guesses, and cutting command lines. */
+/* Tests of quoting, word wrapping, spelling suggestions and command-line tokenizing. */
 #include "unit/check.h"
 
 #include <stdio.h>
@@ -14,7 +14,7 @@ static void quotes(const char *text, size_t len, const char *wanted)
     assert_string_equal(text_quote(text, len, out, sizeof out), wanted);
 }
 
-static void quotations_are_safe(void **state)
+static void quoting_escapes_unsafe_bytes(void **state)
 {
     (void)state;
     quotes("", 0, "\"\"");
@@ -28,7 +28,7 @@ static void quotations_are_safe(void **state)
     quotes("\303", 1, "\"\\xc3\"");            /* cut */
 }
 
-static void long_texts_are_cut_within_any_size(void **state)
+static void quoting_truncates_to_any_size(void **state)
 {
     (void)state;
     char text[300], out[QUOTE_SIZE];
@@ -53,7 +53,7 @@ static const char *suggestion(const char *word)
     return g.best;
 }
 
-static void guesses_are_near_misses_only(void **state)
+static void only_close_matches_are_suggested(void **state)
 {
     (void)state;
     assert_string_equal(suggestion("epdm"), "epmd");
@@ -69,7 +69,7 @@ static void guesses_are_near_misses_only(void **state)
     assert_null(suggestion(text));
 }
 
-static void command_lines_are_cut(void **state)
+static void command_lines_are_tokenized(void **state)
 {
     (void)state;
     char *words[] = {"--port", "1", "file", "--json=yes", "-", "--x", "--", "--y"};
@@ -97,7 +97,7 @@ static void command_lines_are_cut(void **state)
     assert_null(args_value(&args, &(struct arg){.word = "--z"}));
 }
 
-static void long_flags_are_cut(void **state)
+static void long_flags_are_truncated(void **state)
 {
     (void)state;
     char word[200];
@@ -112,7 +112,7 @@ static void long_flags_are_cut(void **state)
     assert_int_equal(strlen(arg.flag), ARG_NAME_MAX_BYTES);
 }
 
-static void a_help_fits_a_narrow_screen(void **state)
+static void help_wraps_on_a_narrow_screen(void **state)
 {
     static const char help[] = "usage: mesh x\n\nSome words that go on for\na while.\n\n"
                                "  --flag     what it means, and more than\n"
@@ -150,12 +150,9 @@ int main(void)
 {
     text_use_utf8();
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_help_fits_a_narrow_screen),
-        cmocka_unit_test(quotations_are_safe),
-        cmocka_unit_test(long_texts_are_cut_within_any_size),
-        cmocka_unit_test(guesses_are_near_misses_only),
-        cmocka_unit_test(command_lines_are_cut),
-        cmocka_unit_test(long_flags_are_cut),
+        cmocka_unit_test(help_wraps_on_a_narrow_screen), cmocka_unit_test(quoting_escapes_unsafe_bytes),
+        cmocka_unit_test(quoting_truncates_to_any_size), cmocka_unit_test(only_close_matches_are_suggested),
+        cmocka_unit_test(command_lines_are_tokenized),   cmocka_unit_test(long_flags_are_truncated),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

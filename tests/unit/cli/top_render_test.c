@@ -1,4 +1,4 @@
-/* What `mesh top` shows: rates from two rounds of answers, who is busy, and how the picture fits a window. */
+/* Tests of the `mesh top` renderer: rates from two samples, the order of busy processes, and fitting the window. */
 #include "unit/check.h"
 
 #include <stdio.h>
@@ -45,7 +45,7 @@ static void check_latency(const char *before, const char *now, unsigned percent,
     mesh_buf_fini(&was);
 }
 
-static void latencies_are_those_of_new_calls(void **state)
+static void latencies_cover_only_new_calls(void **state)
 {
     (void)state;
     check_latency("[]", "[{10, 50}, {20, 50}]", 50, 10);
@@ -206,7 +206,7 @@ static void a_narrow_window_has_the_first_columns(void **state)
                  "d@h   connected        -       -       -         -      -        -     -       -\n" REST);
 }
 
-static void a_low_window_has_the_first_tables(void **state)
+static void a_short_window_has_the_first_tables(void **state)
 {
     (void)state;
     expect((struct size){80, 12}, false, false,
@@ -223,7 +223,7 @@ static void a_low_window_has_the_first_tables(void **state)
     expect((struct size){80, 3}, false, false, NODES "... 3 more\n");
 }
 
-static void tables_without_rows_are_left_out(void **state)
+static void empty_tables_are_omitted(void **state)
 {
     struct top_sample before, now;
     (void)state;
@@ -243,7 +243,7 @@ static void tables_without_rows_are_left_out(void **state)
 }
 
 /* Long texts are cut, never numbers, so that every column is on the screen. */
-static void long_ids_leave_room(void **state)
+static void long_ids_are_truncated(void **state)
 {
     struct top_sample before, now;
     (void)state;
@@ -262,7 +262,7 @@ static void long_ids_leave_room(void **state)
     top_sample_fini(&now);
 }
 
-static void programs_get_everything(void **state)
+static void json_has_all_fields(void **state)
 {
     struct top_sample before, now;
     (void)state;
@@ -306,7 +306,7 @@ static void programs_get_everything(void **state)
     top_sample_fini(&now);
 }
 
-static void a_line_sums_the_nodes_up(void **state)
+static void the_summary_totals_all_nodes(void **state)
 {
     struct top_sample before, now;
     char *text = NULL;
@@ -340,7 +340,7 @@ static void settle(struct busy_rows *rows, const struct busy_rows *before, struc
     assert_string_equal(order, wanted);
 }
 
-static void rows_change_places_for_a_reason(void **state)
+static void the_row_order_is_stable(void **state)
 {
     struct busy_rows rows[5] = {{.row = NULL}};
     struct view views[5];
@@ -365,7 +365,7 @@ static void rows_change_places_for_a_reason(void **state)
     }
 }
 
-static void what_is_not_understood_is_left_out(void **state)
+static void malformed_replies_are_omitted(void **state)
 {
     static const char *const bad[] = {":ok", "[1]", "[%{id: \"x\"}]", "[%{} | :x]"};
     (void)state;
@@ -386,7 +386,7 @@ static void what_is_not_understood_is_left_out(void **state)
 }
 
 /* Whatever the window: no more lines than it has, none wider; colours take no place and are ended. */
-static void it_fits_every_window(void **state)
+static void output_fits_every_window(void **state)
 {
     struct top_sample before, now;
     (void)state;
@@ -419,17 +419,17 @@ int main(void)
     text_use_utf8();
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(rates_are_differences),
-        cmocka_unit_test(latencies_are_those_of_new_calls),
+        cmocka_unit_test(latencies_cover_only_new_calls),
         cmocka_unit_test(a_wide_window_has_every_column),
         cmocka_unit_test(a_narrow_window_has_the_first_columns),
-        cmocka_unit_test(a_low_window_has_the_first_tables),
-        cmocka_unit_test(tables_without_rows_are_left_out),
-        cmocka_unit_test(long_ids_leave_room),
-        cmocka_unit_test(programs_get_everything),
-        cmocka_unit_test(a_line_sums_the_nodes_up),
-        cmocka_unit_test(rows_change_places_for_a_reason),
-        cmocka_unit_test(what_is_not_understood_is_left_out),
-        cmocka_unit_test(it_fits_every_window),
+        cmocka_unit_test(a_short_window_has_the_first_tables),
+        cmocka_unit_test(empty_tables_are_omitted),
+        cmocka_unit_test(long_ids_are_truncated),
+        cmocka_unit_test(json_has_all_fields),
+        cmocka_unit_test(the_summary_totals_all_nodes),
+        cmocka_unit_test(the_row_order_is_stable),
+        cmocka_unit_test(malformed_replies_are_omitted),
+        cmocka_unit_test(output_fits_every_window),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,4 @@
-/* What could stand where somebody has stopped to type. */
+/* Tests of tab completion in the shell. */
 #include "unit/check.h"
 
 #include <stdio.h>
@@ -44,7 +44,7 @@ static void offers(const char *text, const char *label, const char *word)
         fail_msg("%s: \"%s\", \"%s\"", text, all, common);
 }
 
-static void functions_and_their_modules(void **state)
+static void completes_functions_and_modules(void **state)
 {
     (void)state;
     offers("Me", "Mesh", "Mesh.");
@@ -59,7 +59,7 @@ static void functions_and_their_modules(void **state)
     offers("Mesh.zzz", "", "");
 }
 
-static void modules_variables_and_commands(void **state)
+static void completes_modules_variables_and_commands(void **state)
 {
     (void)state;
     offers("", ":rpc Counter Game Mesh Node exit h help pid player", "");
@@ -72,7 +72,7 @@ static void modules_variables_and_commands(void **state)
     offers("h No", "Node", "h Node.");
 }
 
-static void atoms_as_they_are_written(void **state)
+static void completes_atoms_with_quotes(void **state)
 {
     (void)state;
     offers("[:ga", ":game", "[:game");
@@ -84,7 +84,7 @@ static void atoms_as_they_are_written(void **state)
     offers("{\"x:\", :\"b", ":b@host", "{\"x:\", :b@host");
 }
 
-static void arguments_by_what_they_are(void **state)
+static void completes_arguments_by_kind(void **state)
 {
     (void)state;
     offers("Mesh.nodes_for(", ":chat :game :größe pid player", "Mesh.nodes_for(");
@@ -93,7 +93,7 @@ static void arguments_by_what_they_are(void **state)
     offers("Mesh.call(%", "%Mesh.Request{}", "Mesh.call(%Mesh.Request{");
 }
 
-static void fields_of_a_request(void **state)
+static void completes_request_fields(void **state)
 {
     (void)state;
     offers("%Mesh.Request{", "capability id init_arg module payload", "%Mesh.Request{");
@@ -104,7 +104,7 @@ static void fields_of_a_request(void **state)
     offers("%{", ":rpc Counter Game Mesh Node pid player", "%{");
 }
 
-static void nothing_where_no_value_can_begin(void **state)
+static void offers_nothing_where_no_value_fits(void **state)
 {
     (void)state;
     offers("\"Me", "", "");
@@ -116,9 +116,9 @@ static void nothing_where_no_value_can_begin(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(functions_and_their_modules), cmocka_unit_test(modules_variables_and_commands),
-        cmocka_unit_test(atoms_as_they_are_written),   cmocka_unit_test(arguments_by_what_they_are),
-        cmocka_unit_test(fields_of_a_request),         cmocka_unit_test(nothing_where_no_value_can_begin),
+        cmocka_unit_test(completes_functions_and_modules), cmocka_unit_test(completes_modules_variables_and_commands),
+        cmocka_unit_test(completes_atoms_with_quotes),     cmocka_unit_test(completes_arguments_by_kind),
+        cmocka_unit_test(completes_request_fields),        cmocka_unit_test(offers_nothing_where_no_value_fits),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

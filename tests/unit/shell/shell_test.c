@@ -1,4 +1,4 @@
-/* The language of the shell: what is read, what it evaluates to, and where what is wrong is said to be. */
+/* Tests of the shell's parser and evaluator: values, matches, limits and error positions. */
 #include "unit/check.h"
 
 #include <stdio.h>
@@ -60,7 +60,7 @@ static void fails(const char *line, size_t at, const char *why)
     assert_int_equal(diag.at, at);
 }
 
-static void literals_are_those_of_elixir(void **state)
+static void literals_follow_elixir(void **state)
 {
     (void)state;
     gives("{1, [2, -3.5e2, \"a\\n\", <<1, 2>>, Foo.Bar, nil, :\"x y\"]}",
@@ -101,7 +101,7 @@ static void a_failed_match_binds_nothing(void **state)
     fails("1 = 1.0", 0, "no match of right hand side value: 1.0");
 }
 
-static void faults_point_at_their_place(void **state)
+static void errors_report_their_position(void **state)
 {
     (void)state;
     fails("1 + 2", 2, "expected \"=\" or the end of the line, got \"+\"");
@@ -109,20 +109,20 @@ static void faults_point_at_their_place(void **state)
     fails("{1, 2", 5, "expected \",\" or \"}\", got the end of the line");
     fails("[1 2]", 3, "expected \",\", \"|\" or \"]\", got \"2\"");
     fails("%{1 2}", 4, "expected \"=>\", got \"2\"");
-    fails("a = b = 1", 6, "expected one match in a line");
-    fails("{1, ~D[2026-13-01]}", 17, "expected a literal as Elixir has it");
+    fails("a = b = 1", 6, "expected at most one match per line");
+    fails("{1, ~D[2026-13-01]}", 17, "expected an Elixir literal");
     fails("~r/a/", 5, "expected the end of the sigil, got the end of the line");
-    fails("?", 0, "expected a literal as Elixir has it");
-    fails("{1, _}", 4, "\"_\" stands in patterns only");
-    fails("%{1 => 2, 1 => 3}", 0, "a key is in this map twice");
+    fails("?", 0, "expected an Elixir literal");
+    fails("{1, _}", 4, "\"_\" is allowed only in patterns");
+    fails("%{1 => 2, 1 => 3}", 0, "duplicate key in map");
     fails("Mesh.foo(1)", 5, "function Mesh.foo/1 is undefined");
-    fails("Mesh.nodes_for()", 5, "function Mesh.nodes_for/0 is undefined: it takes another count of arguments");
-    fails("Mesh.cast", 5, "function Mesh.cast/0 is undefined: it takes another count of arguments");
+    fails("Mesh.nodes_for()", 5, "function Mesh.nodes_for/0 is undefined: wrong number of arguments");
+    fails("Mesh.cast", 5, "function Mesh.cast/0 is undefined: wrong number of arguments");
     fails("foo(1)", 0, "expected a function with its module, such as Node.list()");
     fails("Node.list() = 1", 5, "expected a pattern, got a call");
 }
 
-static void what_is_open_is_incomplete(void **state)
+static void unclosed_input_is_incomplete(void **state)
 {
     static const char *const open[] = {"{", "[1,", "%{a:", "x =", "\"text", "Mesh.call(", "<<1"};
     struct shell_diagnostic diag;
@@ -174,11 +174,11 @@ static void variables_are_bounded(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(literals_are_those_of_elixir, begin, end),
+        cmocka_unit_test_setup_teardown(literals_follow_elixir, begin, end),
         cmocka_unit_test_setup_teardown(matches_bind_variables, begin, end),
         cmocka_unit_test_setup_teardown(a_failed_match_binds_nothing, begin, end),
-        cmocka_unit_test_setup_teardown(faults_point_at_their_place, begin, end),
-        cmocka_unit_test_setup_teardown(what_is_open_is_incomplete, begin, end),
+        cmocka_unit_test_setup_teardown(errors_report_their_position, begin, end),
+        cmocka_unit_test_setup_teardown(unclosed_input_is_incomplete, begin, end),
         cmocka_unit_test_setup_teardown(depth_and_length_are_bounded, begin, end),
         cmocka_unit_test_setup_teardown(variables_are_bounded, begin, end),
     };
