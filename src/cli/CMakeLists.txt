@@ -22,7 +22,6 @@ mesh_embed(${CMAKE_CURRENT_BINARY_DIR}/templates.c cli/commands/templates.h
 add_library(mesh_cli STATIC
     client/busy.c
     client/client.c
-    client/latency.c
     client/tables.c
     client/top_render.c
     client/view.c
@@ -55,7 +54,6 @@ add_library(mesh_cli STATIC
     config/config.c
     config/env.c
     config/flags.c
-    config/hosts.c
     config/identity.c
     config/items.c
     config/resolve.c

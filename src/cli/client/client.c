@@ -1,7 +1,6 @@
 /* Admin client. The library reports the cause of a failed connection only in the log, so the client installs a log
  * callback and builds its error messages from the captured fields. */
 #include "cli/client/client.h"
-#include "cli/config/hosts.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -5,7 +5,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/client/latency.h"
 #include "cli/client/tables.h"
 #include "cli/text/text.h"
 
@@ -41,6 +40,53 @@ int64_t render_rate(uint64_t before, uint64_t before_ns, uint64_t now, uint64_t 
         return -1;
     const double tenths = (double)(now - before) * 1e10 / (double)(now_ns - before_ns) + 0.5;
     return tenths < 1e15 ? (int64_t)tenths : -1;
+}
+
+enum { TIMES_MAX = 256 }; /* maximum number of buckets; the rest is ignored */
+
+struct render_histogram {
+    uint64_t ns[TIMES_MAX], count[TIMES_MAX];
+    size_t len;
+};
+
+/* Stops at the first malformed bucket. */
+static void render_read_histogram(mesh_term list, struct render_histogram *t)
+{
+    mesh_reader r = mesh_reader_of(list);
+    uint32_t left, arity;
+    t->len = 0;
+    if (list.len == 0 || mesh_read_list(&r, &left) != MESH_OK)
+        return;
+    while (left-- > 0 && t->len < TIMES_MAX && mesh_read_tuple(&r, &arity) == MESH_OK && arity == 2 &&
+           mesh_read_uint(&r, &t->ns[t->len]) == MESH_OK && mesh_read_uint(&r, &t->count[t->len]) == MESH_OK)
+        t->len++;
+}
+
+static uint64_t render_bucket_count(const struct render_histogram *t, uint64_t ns)
+{
+    for (size_t i = 0; i < t->len; i++)
+        if (t->ns[i] == ns)
+            return t->count[i];
+    return 0;
+}
+
+uint64_t render_latency(mesh_term before, mesh_term now, unsigned percent)
+{
+    struct render_histogram then, t;
+    uint64_t sum = 0, below = 0;
+    render_read_histogram(before, &then);
+    render_read_histogram(now, &t);
+    for (size_t i = 0; i < t.len; i++) {
+        uint64_t was = render_bucket_count(&then, t.ns[i]);
+        t.count[i] = t.count[i] > was ? t.count[i] - was : 0;
+        sum += t.count[i];
+    }
+    for (size_t i = 0; i < t.len; i++) {
+        below += t.count[i];
+        if (below > 0 && (double)below >= (double)sum * percent / 100)
+            return t.ns[i];
+    }
+    return LATENCY_NONE;
 }
 
 /* ---- Node table ---- */
@@ -161,8 +207,8 @@ static struct columns *render_table_of_nodes(const struct top_sample *before, co
         if (then != NULL && !render_decode_stats(then, &was))
             then = NULL;
         if (known) {
-            n.call_p50_ns = then != NULL ? latency_between(was.call_times, n.call_times, 50) : LATENCY_NONE;
-            n.call_p99_ns = then != NULL ? latency_between(was.call_times, n.call_times, 99) : LATENCY_NONE;
+            n.call_p50_ns = then != NULL ? render_latency(was.call_times, n.call_times, 50) : LATENCY_NONE;
+            n.call_p99_ns = then != NULL ? render_latency(was.call_times, n.call_times, 99) : LATENCY_NONE;
         }
         columns_text(t, mesh_str(s->name));
         columns_text(t, mesh_str(render_state_of(&now->info.nodes[i], known)));

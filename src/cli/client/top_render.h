@@ -44,4 +44,10 @@ void render_json(const struct top_sample *before, const struct top_sample *now, 
 /* Returns a counter's rate in tenths per second, or -1 if it decreased or grew by more than 10^14 per second. */
 int64_t render_rate(uint64_t before, uint64_t before_ns, uint64_t now, uint64_t now_ns);
 
+#define LATENCY_NONE UINT64_MAX
+
+/* Returns a latency percentile (1 to 99) in ns for the calls between two cumulative histograms, or LATENCY_NONE if
+ * there were none. Both are call_times of src/admin/functions.h; an empty or malformed term counts as no calls. */
+uint64_t render_latency(mesh_term before, mesh_term now, unsigned percent);
+
 #endif

@@ -104,8 +104,6 @@ static int cli_certificates_make(const struct cli_certificates *c, const char *h
     return EXIT_DONE;
 }
 
-/* ---- Command line ---- */
-
 static int cli_certificates_parse_host(struct cli_certificates *c, const char *host)
 {
     char quote[QUOTE_SIZE];

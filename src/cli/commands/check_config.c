@@ -29,8 +29,6 @@ static void check_config_help(FILE *to)
     flags_help(to, true);
 }
 
-/* ---- Printing ---- */
-
 /* Prints a capability in flag syntax: NAME[,OPTION=VALUE]... */
 static void check_config_put_capability(const struct capability_setting *c, FILE *to)
 {
@@ -201,8 +199,6 @@ static bool check_config_is_shown(const struct settings *s, enum setting which)
     bool nothing = def->kind == SETTING_KIND_TEXT && s->values[which].text == NULL && def->default_text == NULL;
     return !nothing && (def->section == NULL || settings_on(s, setting_by_key(NULL, def->section)));
 }
-
-/* ---- Reading ---- */
 
 /* Checks the syntax of a store URL without connecting. */
 static int check_config_validate_store(const struct settings *s)

@@ -31,8 +31,6 @@ static void cli_new_help(FILE *to)
         to);
 }
 
-/* ---- Names ---- */
-
 static bool cli_new_is_lower(char c)
 {
     return c >= 'a' && c <= 'z';
@@ -84,8 +82,6 @@ static void cli_new_camelize(const char *name, char *module)
     }
     *module = '\0';
 }
-
-/* ---- Files ---- */
 
 struct cli_new_file {
     const char *before_name, *after_name; /* if not NULL, the path is before_name + project name + after_name */
@@ -202,8 +198,6 @@ static int cli_new_write_project(const struct cli_new_project *p)
         printf("The module is %s. Try it: make -C %s test\n", p->module, p->name);
     return command_finish(&command_new, code);
 }
-
-/* ---- Command line ---- */
 
 static int cli_new_expected(const char *what, const char *got)
 {

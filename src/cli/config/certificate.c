@@ -26,8 +26,6 @@ static bool certificate_fail(mesh_reason *reason, const char *path, const char *
     return text_fail(reason, "%s: %s", path, why);
 }
 
-/* ---- Files ---- */
-
 static X509 *certificate_read(const char *path)
 {
     FILE *f = fopen(path, "re");
@@ -66,8 +64,6 @@ static bool certificate_write(const char *path, X509 *certificate, EVP_PKEY *key
     unlink(temporary);
     return certificate_fail(reason, path, why);
 }
-
-/* ---- Generation ---- */
 
 static bool certificate_add_extension(X509 *certificate, X509 *issuer, int which, const char *value)
 {
@@ -191,8 +187,6 @@ bool certificate_make(const struct certificate_request *request, const char *cer
     EVP_PKEY_free(issuer_key);
     return made;
 }
-
-/* ---- Host names ---- */
 
 static bool certificate_is_for(X509 *certificate, const char *host)
 {

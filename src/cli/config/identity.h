@@ -17,6 +17,11 @@ struct host {
 /* Reads the host name. If it has no domain and `look_up` is true, queries the resolver, which may take seconds. */
 void host_read(struct host *host, bool look_up);
 
+enum { HOSTS_LOCAL_MAX = 32 };
+
+/* Lists this machine's distinct names and addresses, likeliest host of a local node first. Returns their number. */
+size_t hosts_list_local(char hosts[HOSTS_LOCAL_MAX][MESH_NAME_SIZE]);
+
 /* Builds the full node name from --name or --sname, adding the host if it is missing; "" if neither is set. The host of
  * a short name must have no dot. On failure, returns false and sets `reason` and the offending setting. */
 bool identity_name(const struct settings *s, const struct host *host, char name[MESH_NAME_SIZE], enum setting *which,

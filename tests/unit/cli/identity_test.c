@@ -1,9 +1,10 @@
-/* Tests that node names and cookies follow the rules of erl. */
+/* Tests that node names and cookies follow the rules of erl, and the list of local hosts. */
 #include "unit/check.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -192,13 +193,33 @@ static void the_cookie_is_found_in_the_xdg_directory(void **state)
     settings_fini(&s);
 }
 
+static void every_address_is_listed_once(void **state)
+{
+    (void)state;
+    char hosts[HOSTS_LOCAL_MAX][MESH_NAME_SIZE];
+    const size_t count = hosts_list_local(hosts);
+    unsigned loopback = 0;
+    assert_true(count >= 2 && count <= HOSTS_LOCAL_MAX);
+    for (size_t i = 0; i < count; i++) {
+        loopback += strcmp(hosts[i], "127.0.0.1") == 0 || strcmp(hosts[i], "localhost") == 0;
+        assert_true(hosts[i][0] != '\0' && strchr(hosts[i], '%') == NULL);
+        for (size_t j = 0; j < i; j++)
+            assert_int_not_equal(strcasecmp(hosts[i], hosts[j]), 0);
+    }
+    assert_int_equal(loopback, 2);
+}
+
 int main(void)
 {
     text_use_utf8();
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(node_names_get_a_host),        cmocka_unit_test(the_host_name_is_read),
-        cmocka_unit_test(cookies_are_read_as_erl_does), cmocka_unit_test(a_cookie_file_must_be_private),
-        cmocka_unit_test(the_cookie_has_one_source),    cmocka_unit_test(the_cookie_is_found_in_the_xdg_directory),
+        cmocka_unit_test(node_names_get_a_host),
+        cmocka_unit_test(the_host_name_is_read),
+        cmocka_unit_test(every_address_is_listed_once),
+        cmocka_unit_test(cookies_are_read_as_erl_does),
+        cmocka_unit_test(a_cookie_file_must_be_private),
+        cmocka_unit_test(the_cookie_has_one_source),
+        cmocka_unit_test(the_cookie_is_found_in_the_xdg_directory),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

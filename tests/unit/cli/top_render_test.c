@@ -5,7 +5,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/client/latency.h"
 #include "cli/client/tables.h"
 #include "cli/client/top_render.h"
 #include "cli/text/text.h"
@@ -40,7 +39,7 @@ static void check_latency(const char *before, const char *now, unsigned percent,
     mesh_buf_init(&is);
     parse(&was, before);
     parse(&is, now);
-    assert_int_equal(latency_between(mesh_buf_term(&was), mesh_buf_term(&is), percent), wanted);
+    assert_int_equal(render_latency(mesh_buf_term(&was), mesh_buf_term(&is), percent), wanted);
     mesh_buf_fini(&is);
     mesh_buf_fini(&was);
 }
