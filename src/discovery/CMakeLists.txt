@@ -16,7 +16,7 @@ mesh_sources(
     hosts_file.c
     node_name.c
     options.c
+    poller.c
     roster.c
-    schedule.c
     source.c
     strategy.c)

@@ -9,16 +9,13 @@
 
 #include "base/alloc.h"
 #include "discovery/dns.h"
-#include "discovery/node_name.h"
-#include "discovery/schedule.h"
+#include "discovery/poller.h"
 
 struct dns {
-    struct source source;
-    uint32_t interval_ms;
-    uint64_t queries, failed, good, truncated, records, bad_names;
-    size_t count;
+    struct poller poller;
+    uint64_t truncated, records;
     enum dns_type types[DNS_TYPES_MAX];
-    struct schedule schedules[DNS_TYPES_MAX];
+    struct poller_query queries[DNS_TYPES_MAX];
     char base[DNS_BASE_MAX_BYTES + 1];
 };
 
@@ -119,59 +116,34 @@ void dns_options_name(const struct dns_options *o, char out[DNS_NAME_MAX_BYTES +
         snprintf(out, DNS_NAME_MAX_BYTES + 2, "%s", o->name);
 }
 
-static bool dns_next(struct source *s, uint64_t now_ms, struct source_action *out)
-{
-    struct dns *d = (struct dns *)s;
-    size_t index;
-    if (!schedule_start_due(d->schedules, d->count, now_ms, &index))
-        return false;
-    d->queries++;
-    *out = (struct source_action){.kind = ACTION_QUERY, .host = index};
-    return true;
-}
-
-static uint64_t dns_next_ms(const struct source *s)
-{
-    const struct dns *d = (const struct dns *)s;
-    return schedule_next_ms(d->schedules, d->count);
-}
-
 static size_t dns_counts(const struct source *s, struct discovery_count *out, size_t max)
 {
     const struct dns *d = (const struct dns *)s;
-    size_t n = source_count(out, max, 0, "questions_asked", d->queries);
-    n = source_count(out, max, n, "questions_failed", d->failed);
-    n = source_count(out, max, n, "answers_good", d->good);
+    size_t n = source_count(out, max, 0, "questions_asked", d->poller.started);
+    n = source_count(out, max, n, "questions_failed", d->poller.failed);
+    n = source_count(out, max, n, "answers_good", d->poller.good);
     n = source_count(out, max, n, "answers_cut", d->truncated);
     n = source_count(out, max, n, "records", d->records);
-    return source_count(out, max, n, "names_bad", d->bad_names);
-}
-
-static bool dns_is_ready(const struct source *s)
-{
-    const struct dns *d = (const struct dns *)s;
-    return schedule_all_answered(d->schedules, d->count);
+    return source_count(out, max, n, "names_bad", d->poller.bad_names);
 }
 
 static const struct source_ops dns_ops = {
-    .next = dns_next, .next_ms = dns_next_ms, .ready = dns_is_ready, .counts = dns_counts};
+    .next = poller_next, .next_ms = poller_next_ms, .ready = poller_is_ready, .counts = dns_counts};
 
 int dns_create(const struct discovery_env *env, const struct dns_options *o, const enum dns_type *types, size_t count,
                struct source **out)
 {
     assert(count > 0 && count <= DNS_TYPES_MAX);
     struct dns *d = must_calloc(1, sizeof *d);
-    int error = source_init(&d->source, &dns_ops, env, o->interval_ms, o->per_second);
+    int error = poller_init(&d->poller, &dns_ops, env, o->interval_ms, o->per_second, d->queries, count);
     if (error != MESH_OK) {
         free(d);
         return error;
     }
-    d->interval_ms = o->interval_ms != 0 ? o->interval_ms : DISCOVERY_INTERVAL_MS;
-    d->count = count;
     for (size_t i = 0; i < count; i++)
         d->types[i] = types[i];
     snprintf(d->base, sizeof d->base, "%s", o->base);
-    *out = &d->source;
+    *out = &d->poller.source;
     return MESH_OK;
 }
 
@@ -180,46 +152,28 @@ enum dns_type dns_type_of(const struct source *s, size_t index)
     return ((const struct dns *)s)->types[index];
 }
 
-static void dns_reschedule(struct dns *d, size_t index, uint64_t now_ms)
-{
-    const struct roster_options *o = &d->source.roster.options;
-    schedule_finish(&d->schedules[index], d->interval_ms, o->random(o->context), now_ms);
-}
-
-/* Lists BASE@HOST, if that is a valid node name, until an answer omits it. */
-static void dns_list(struct dns *d, size_t index, const char *host, uint64_t now_ms)
-{
-    char node[NODE_NAME_MAX_BYTES + 1];
-    int len = snprintf(node, sizeof node, "%s@%s", d->base, host);
-    d->records++;
-    if (len > NODE_NAME_MAX_BYTES || !node_name_valid(mesh_str(node)))
-        d->bad_names++;
-    else
-        source_list(&d->source, mesh_str(node), (uint16_t)index, now_ms, ROSTER_FOREVER);
-}
-
 void dns_answer(struct source *s, size_t index, mesh_bytes hosts, bool complete, uint64_t now_ms)
 {
     struct dns *d = (struct dns *)s;
     const char *host = hosts.data;
-    dns_reschedule(d, index, now_ms);
-    d->schedules[index].answered = true;
-    d->good += complete;
+    poller_finish(&d->poller, index, now_ms);
+    d->queries[index].answered = true;
+    d->poller.good += complete;
     d->truncated += !complete;
     if (complete)
         roster_unlist(&s->roster, (uint16_t)index);
-    for (size_t at = 0; at < hosts.len; at += strlen(host + at) + 1)
-        dns_list(d, index, host + at, now_ms);
+    for (size_t at = 0; at < hosts.len; at += strlen(host + at) + 1, d->records++)
+        poller_list(&d->poller, index, mesh_str(d->base), host + at, now_ms, ROSTER_FOREVER);
 }
 
 void dns_note_maybe_absent(struct source *s, size_t index)
 {
-    ((struct dns *)s)->schedules[index].answered = true;
+    ((struct dns *)s)->queries[index].answered = true;
 }
 
 void dns_failed(struct source *s, size_t index, uint64_t now_ms)
 {
     struct dns *d = (struct dns *)s;
-    d->failed++;
-    dns_reschedule(d, index, now_ms);
+    d->poller.failed++;
+    poller_finish(&d->poller, index, now_ms);
 }
