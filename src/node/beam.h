@@ -71,8 +71,7 @@ void beam_link_down(struct membership *m, const struct node_link *link);
 /* Evicts all actors of a capability, which their node is about to move or stop. Any thread, without a lock. */
 void beam_forget(struct membership *m, mesh_bytes capability);
 
-/* Reroutes requests whose back-off has expired. Returns the next expiry, or UINT64_MAX. Runner only, without the
- * lock. */
+/* Reroutes requests whose back-off has expired. Returns the next expiry, or UINT64_MAX. Runner only; no lock. */
 uint64_t beam_resume(struct membership *m, uint64_t now_ns);
 
 /* Handles a BEAM node's message or signal to PIDS_REQUESTS. Runs on the link's thread. */

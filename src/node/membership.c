@@ -1,5 +1,4 @@
-/* Lifecycle of a node's cluster membership: joining, registering capabilities, the serving lease, draining and
- * closing. */
+/* Lifecycle of a node's cluster membership: joining, capabilities, the serving lease, draining and closing. */
 #include "node/membership.h"
 
 #include <assert.h>

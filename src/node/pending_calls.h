@@ -108,8 +108,7 @@ void pending_destroy(struct pending_calls *calls); /* must be closed; NULL is al
 
 void pending_open(struct pending_calls *calls, struct node_link *link);
 
-/* Refuses further reservations, and moves all calls to `out`, by item.in. The caller must hold a reference to the
- * link. */
+/* Rejects new reservations, and moves all calls to `out`, by item.in. The caller must hold a link reference. */
 void pending_close(struct pending_calls *calls, struct list *out);
 
 /* Locks and unlocks each part, so that the caller sees earlier reservations, and later ones see the caller's writes. */

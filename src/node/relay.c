@@ -1,5 +1,4 @@
-/* Client side of calls and casts between C nodes: sends requests, as compact frames or terms, and handles the
- * replies. */
+/* Client side of calls and casts between C nodes: sends requests as compact frames or terms, handles replies. */
 #include "node/relay.h"
 
 #include <stdlib.h>

@@ -1,5 +1,4 @@
-/* Server side of calls and casts between C nodes: delivers peers' requests to local processes, and sends the
- * replies. */
+/* Server side of calls and casts between C nodes: delivers peers' requests to local processes, and replies. */
 #include <string.h>
 
 #include "base/bytes.h"

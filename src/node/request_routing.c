@@ -179,8 +179,7 @@ void request_submit(struct membership *m, struct request *q, struct request_deci
     }
 }
 
-/* Backpressure for a new cast that would be queued, since queued casts are later sent regardless of the peer's
- * backlog. */
+/* Applies backpressure before a cast is queued, since queued casts are sent regardless of the peer's backlog. */
 static bool request_may_wait(struct membership *m, struct request *q)
 {
     uint16_t peer = 0;

@@ -1,5 +1,4 @@
-/* Lifecycle of the calls and casts that wait for a route or a peer: allocation, queueing, parking, expiry and
- * failure. */
+/* Lifecycle of calls and casts that wait for a route or a peer: allocation, queueing, parking, expiry, failure. */
 #include "node/requests.h"
 
 #include <assert.h>

@@ -7,8 +7,7 @@
  *    pending   until a peer replies (pending_calls.h)
  *    owned     by the thread that is working on it
  *
- * The thread that removes a request owns it, and either ends it or puts it in its next place. So it ends exactly
- * once. */
+ * The thread that removes a request owns it, and ends it or moves it to its next place, so it ends once. */
 #ifndef NODE_REQUESTS_H
 #define NODE_REQUESTS_H
 

@@ -1,5 +1,4 @@
-/* Tracking of shard handovers to Elixir Mesh nodes: each completes when its shards have no local process, or times
- * out. */
+/* Shard handovers to Elixir Mesh nodes: each completes when its shards have no local process, or times out. */
 #include "node/yields.h"
 
 #include <stdlib.h>
