@@ -118,7 +118,7 @@ static void epmd_io_log_refusal(struct epmd_io *io, enum refusal why)
 }
 
 /* Logs the message with the client's name and port, if it is registered. */
-static void epmd_io_log_name(const struct epmd_io_client *client, const char *message)
+static void epmd_io_log_client(const struct epmd_io_client *client, const char *message)
 {
     mesh_bytes name;
     uint16_t port;
@@ -128,7 +128,7 @@ static void epmd_io_log_name(const struct epmd_io_client *client, const char *me
 
 static void epmd_io_disconnect(struct epmd_io_client *client)
 {
-    epmd_io_log_name(client, "a node has gone from epmd");
+    epmd_io_log_client(client, "a node has gone from epmd");
     epmd_io_close_client(client);
 }
 
@@ -181,7 +181,7 @@ static void epmd_io_read_in(struct epmd_io_client *client)
     if (action == EPMD_WAIT)
         return;
     if (action == EPMD_KEEP)
-        epmd_io_log_name(client, "a node has registered with epmd");
+        epmd_io_log_client(client, "a node has registered with epmd");
     client->last = action != EPMD_KEEP;
     epmd_io_write_out(client);
     if (action == EPMD_STOP && io->killed != NULL)
