@@ -259,7 +259,7 @@ static void all_modules_are_registered_or_none(void **state)
     drop(&f);
     take(&f);
     memcpy(entry_of(&f) + offsetof(mesh_plugin, count), &none, sizeof none);
-    refused(node, put(&f, f.len), MESH_EPLUGIN, MESH_PLUGIN_BAD_MODULE, "names 0 modules");
+    refused(node, put(&f, f.len), MESH_EPLUGIN, MESH_PLUGIN_BAD_MODULE, "lists 0 modules");
     drop(&f);
     take(&f);
     memcpy(entry_of(&f) + offsetof(mesh_plugin, count), &many, sizeof many);
