@@ -263,7 +263,7 @@ static void all_modules_are_registered_or_none(void **state)
     drop(&f);
     take(&f);
     memcpy(entry_of(&f) + offsetof(mesh_plugin, count), &many, sizeof many);
-    refused(node, put(&f, f.len), MESH_EPLUGIN, MESH_PLUGIN_BAD_MODULE, "names 1025 modules");
+    refused(node, put(&f, f.len), MESH_EPLUGIN, MESH_PLUGIN_BAD_MODULE, "lists 1025 modules");
     drop(&f);
     assert_int_equal(mesh_node_stop(node), MESH_OK);
 }
