@@ -11,7 +11,6 @@ mesh_sources(
     log.c
     messages.c
     node.c
-    placement.c
     plugin.c
     process.c
     stats.c

@@ -1,4 +1,4 @@
-/* mesh/durable.h: checks of arguments in front of the runtime. */
+/* The functions of mesh/durable.h (posts and reminders). They validate their arguments and forward to src/durable. */
 #include <mesh/durable.h>
 
 #include "api/check.h"
@@ -8,9 +8,9 @@
 #include "runtime/actor.h"
 #include "runtime/coroutine.h"
 
-#define API_DURABLE_LAST_MS UINT64_C(253402300800000) /* the year 10000 */
+#define API_DURABLE_LAST_MS UINT64_C(253402300800000) /* 1 January 10000 */
 
-/* Whether a step of the durable process runs that self stands for. */
+/* Succeeds if self is a durable process that is inside a step. */
 static int api_durable_check(const mesh_process *self)
 {
     if (self == NULL || self->actor == NULL || !self->actor->class->durable)

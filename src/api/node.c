@@ -1,4 +1,5 @@
-/* mesh/node.h: checks of arguments in front of the node. */
+/* The functions of mesh/node.h and mesh/placement.h. They validate their arguments, fill in defaults, and forward to
+ * src/node. */
 #include <mesh/node.h>
 
 #include <stdlib.h>
@@ -9,6 +10,7 @@
 #include "node/membership_view.h"
 #include "node/node.h"
 #include "node/services/name_list.h"
+#include "placement/phash2.h"
 #include "runtime/seat.h"
 #include "runtime/task.h"
 #include "runtime/worker.h"
@@ -24,7 +26,7 @@ static int api_node_check_name(const char *name)
     return rc;
 }
 
-/* Also one of an earlier version, which ends before what has come since. */
+/* Validates a store. The struct may have the size of an earlier version, which lacks the later callbacks. */
 static bool api_node_is_store(const mesh_store *s)
 {
     return (s->size == sizeof *s || s->size == offsetof(mesh_store, epoch_of) ||
@@ -45,7 +47,7 @@ static int api_node_check_options(const mesh_node_options *o)
 
 int mesh_node_start(const mesh_node_options *options, mesh_node **node)
 {
-    const size_t first = offsetof(mesh_node_options, max_snapshot_bytes); /* the size of the first release */
+    const size_t first = offsetof(mesh_node_options, max_snapshot_bytes); /* the struct's size in the first release */
     mesh_node_options o = {.size = sizeof o};
     if (node == NULL)
         return MESH_EINVAL;
@@ -112,7 +114,7 @@ int mesh_register_module(mesh_node *node, const mesh_module *module)
 
 /* ---- Capabilities ---- */
 
-static int api_node_complete(const mesh_capability_options *given, mesh_capability_options *o)
+static int api_node_fill_defaults(const mesh_capability_options *given, mesh_capability_options *o)
 {
     *o = (mesh_capability_options){.size = sizeof *o};
     if (given != NULL && given->size != sizeof *o)
@@ -141,7 +143,7 @@ int mesh_register_capability(mesh_node *node, const char *name, const mesh_capab
     if (rc == MESH_OK)
         rc = check_not_reserved(name);
     if (rc == MESH_OK)
-        rc = api_node_complete(options, &o);
+        rc = api_node_fill_defaults(options, &o);
     return rc == MESH_OK ? capabilities_add(&node->capabilities, &name, 1, &o, false) : rc;
 }
 
@@ -155,7 +157,7 @@ static int api_node_check_names(const mesh_node *node, const char *const *names,
     return rc;
 }
 
-/* The same of those that are to be added. */
+/* Like api_node_check_names, and also rejects reserved names. */
 static int api_node_check_new_names(const mesh_node *node, const char *const *names, size_t count)
 {
     int rc = api_node_check_names(node, names, count);
@@ -171,11 +173,11 @@ int mesh_register_capabilities(mesh_node *node, const char *const *names, size_t
     mesh_capability_options o;
     int rc = api_node_check_new_names(node, names, count);
     if (rc == MESH_OK)
-        rc = api_node_complete(NULL, &o);
+        rc = api_node_fill_defaults(NULL, &o);
     return rc == MESH_OK ? capabilities_add(&node->capabilities, names, count, &o, false) : rc;
 }
 
-/* Taking capabilities away waits for processes: a handler does that on a helper thread. */
+/* An operation that waits for processes to end. It blocks, so a handler runs it on a helper thread. */
 struct api_capability_change {
     struct mesh_node *node;
     const char *const *names;
@@ -193,7 +195,7 @@ static void api_node_unregister(void *arg)
     c->rc = MESH_OK;
 }
 
-static bool api_node_is_among(const char *name, const char *const *names, size_t count)
+static bool api_node_names_contain(const char *name, const char *const *names, size_t count)
 {
     for (size_t i = 0; i < count; i++)
         if (strcmp(names[i], name) == 0)
@@ -204,16 +206,16 @@ static bool api_node_is_among(const char *name, const char *const *names, size_t
 static void api_node_set(void *arg)
 {
     struct api_capability_change *c = arg;
-    mesh_names *had = NULL;
+    mesh_names *current = NULL;
     mesh_capability_options o;
-    api_node_complete(NULL, &o);
+    api_node_fill_defaults(NULL, &o);
     c->rc = capabilities_add(&c->node->capabilities, c->names, c->count, &o, true);
     if (c->rc == MESH_OK)
-        c->rc = capabilities_names(&c->node->capabilities, &had);
-    for (size_t i = 0; c->rc == MESH_OK && i < had->count; i++)
-        if (!api_node_is_among(had->name[i], c->names, c->count))
-            capabilities_remove(&c->node->capabilities, had->name[i]);
-    free(had);
+        c->rc = capabilities_names(&c->node->capabilities, &current);
+    for (size_t i = 0; c->rc == MESH_OK && i < current->count; i++)
+        if (!api_node_names_contain(current->name[i], c->names, c->count))
+            capabilities_remove(&c->node->capabilities, current->name[i]);
+    free(current);
 }
 
 int mesh_unregister_capabilities(mesh_node *node, const char *const *names, size_t count)
@@ -259,7 +261,7 @@ int mesh_passivate(mesh_node *node, const char *capability, uint32_t idle_ms, ui
     return rc;
 }
 
-/* ---- Asking ---- */
+/* ---- Queries ---- */
 
 void mesh_names_free(mesh_names *names)
 {
@@ -289,6 +291,11 @@ int mesh_all_capabilities(mesh_node *node, mesh_names **names)
         return MESH_EINVAL;
     return node->membership != NULL ? membership_names(node->membership, names)
                                     : capabilities_names(&node->capabilities, names);
+}
+
+uint32_t mesh_phash2(mesh_bytes id, uint32_t range)
+{
+    return phash2_range(id, range);
 }
 
 uint32_t mesh_shard_for(mesh_bytes id)
