@@ -166,13 +166,6 @@ static enum spawn_outcome tools_registered_names(const struct tool_question *q, 
 
 /* ---- times ------------------------------------------------------------------------------------------------------- */
 
-static uint64_t tools_wall_ns(void)
-{
-    struct timespec t;
-    clock_gettime(CLOCK_REALTIME, &t);
-    return (uint64_t)t.tv_sec * 1000000000 + (uint64_t)t.tv_nsec;
-}
-
 static uint64_t tools_parts_per_second(mesh_term unit)
 {
     static const struct {
@@ -209,7 +202,7 @@ static enum spawn_outcome tools_put_time(const struct tool_question *q, uint64_t
 
 static enum spawn_outcome tools_system_time(const struct tool_question *q, mesh_buf *result)
 {
-    return tools_put_time(q, tools_wall_ns(), result);
+    return tools_put_time(q, clock_wall_ns(), result);
 }
 
 static enum spawn_outcome tools_monotonic_time(const struct tool_question *q, mesh_buf *result)
@@ -219,7 +212,7 @@ static enum spawn_outcome tools_monotonic_time(const struct tool_question *q, me
 
 static enum spawn_outcome tools_timestamp(const struct tool_question *q, mesh_buf *result)
 {
-    const uint64_t us = tools_wall_ns() / 1000;
+    const uint64_t us = clock_wall_ns() / 1000;
     (void)q;
     return outcome_of(mesh_build(result, "{~u, ~u, ~u}", us / 1000000000000, us / 1000000 % 1000000, us % 1000000),
                       result);

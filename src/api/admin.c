@@ -8,7 +8,6 @@
 #include <string.h>
 
 #include "base/alloc.h"
-#include "base/bytes.h"
 #include "base/descriptors.h"
 #include "base/threads.h"
 #include "distribution/epmd_query_io.h"
@@ -166,12 +165,7 @@ static int api_epmd_collect_names(mesh_bytes text, mesh_names **names)
     while (count < capacity && epmd_next_name(&text, &name, &port, NULL))
         if (api_epmd_is_valid_name(name))
             list[count++] = must_copy(name.data, name.len);
-    qsort(list, count, sizeof *list, bytes_compare_texts);
-    int rc = name_list_create((const char *const *)list, count, names);
-    while (count > 0)
-        free(list[--count]);
-    free(list);
-    return rc;
+    return name_list_take_sorted(list, count, names);
 }
 
 int mesh_epmd_names(const char *host, uint16_t port, mesh_names **names, mesh_reason *reason)

@@ -8,6 +8,7 @@
 #include "node/node.h"
 #include "runtime/coroutine.h"
 #include "runtime/signals.h"
+#include "term/nil.h"
 
 static struct groups *api_groups_of(const mesh_process *self)
 {
@@ -33,12 +34,6 @@ int mesh_unsubscribe(mesh_process *self, mesh_bytes topic)
     return MESH_OK;
 }
 
-/* Returns term, or nil if it is empty. */
-static mesh_term api_groups_term(mesh_term term)
-{
-    return payload_term(&(struct payload){.data = term.data, .len = term.len});
-}
-
 int mesh_publish(mesh_node *node, mesh_bytes topic, mesh_term message)
 {
     if (is_stopped(node))
@@ -46,7 +41,7 @@ int mesh_publish(mesh_node *node, mesh_bytes topic, mesh_term message)
     if (node == NULL || !api_groups_is_topic(topic))
         return MESH_EINVAL;
     const int rc = check_term_argument(&node->runtime, "mesh_publish", "message", message);
-    return rc == MESH_OK ? groups_publish(node->groups, topic, api_groups_term(message)) : rc;
+    return rc == MESH_OK ? groups_publish(node->groups, topic, term_or_nil(message)) : rc;
 }
 
 /* Validates a scope and a group, and replaces a NULL *scope by the default. */

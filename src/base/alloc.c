@@ -32,3 +32,8 @@ char *must_copy(const void *data, size_t len)
         memcpy(p, data, len);
     return p;
 }
+
+char *must_strdup(const char *text)
+{
+    return text != NULL ? must_copy(text, strlen(text)) : NULL;
+}

@@ -14,4 +14,7 @@ void *must_align(size_t alignment, size_t size);
 /* Returns a NUL-terminated copy of len bytes, allocated with must_calloc. */
 char *must_copy(const void *data, size_t len);
 
+/* Like must_copy, for a C string. Returns NULL for NULL. */
+char *must_strdup(const char *text);
+
 #endif

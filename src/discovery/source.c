@@ -1,6 +1,5 @@
 /* Code shared by all discovery sources. A source's own actions come before the events of its roster. */
 #include <stdlib.h>
-#include <string.h>
 
 #include <mesh/error.h>
 
@@ -17,7 +16,7 @@ int source_init(struct source *s, const struct source_ops *ops, const struct dis
     if (!node_name_valid(mesh_str(env->node)))
         return MESH_EBADNAME;
     s->ops = ops;
-    s->own = must_copy(env->node, strlen(env->node));
+    s->own = must_strdup(env->node);
     uint32_t max_ms = interval_ms != 0 ? interval_ms : DISCOVERY_INTERVAL_MS;
     roster_init(&s->roster, &(struct roster_options){.own = s->own,
                                                      .first_ms = max_ms < FIRST_RETRY_MS ? max_ms : FIRST_RETRY_MS,

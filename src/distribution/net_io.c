@@ -274,11 +274,6 @@ static int net_fail(struct net_error *detail, int error, const char *subject, co
     return error;
 }
 
-static char *net_copy_text(const char *text)
-{
-    return text != NULL ? must_copy(text, strlen(text)) : NULL;
-}
-
 /* Validates the options and fills in defaults, some from the environment. */
 static int net_resolve_options(struct net_options *o, struct net_error *detail)
 {
@@ -335,10 +330,10 @@ static struct net *net_make(struct runtime *rt, const struct net_options *o, con
     struct net *net = must_calloc(1, sizeof *net);
     net->runtime = rt;
     net->options = *o;
-    net->options.name = net_copy_text(o->name);
+    net->options.name = must_strdup(o->name);
     net->options.cookie.data = must_copy(o->cookie.data, o->cookie.len);
     net->options.listen = NULL; /* not needed after the start */
-    net->options.epmd_address = net_copy_text(o->epmd_address);
+    net->options.epmd_address = must_strdup(o->epmd_address);
     net->options.terms = NULL; /* copied to net->terms */
     net->options.tls_cert = net->options.tls_key = net->options.tls_ca = NULL;
     net->credentials = credentials;

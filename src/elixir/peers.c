@@ -440,7 +440,7 @@ static struct elixir_own *elixir_peer_own_of(struct elixir *e, const char *name)
     if (own != NULL)
         return own;
     own = must_calloc(1, sizeof *own);
-    own->name = must_copy(name, strlen(name));
+    own->name = must_strdup(name);
     own->next = e->own;
     e->own = own;
     return own;

@@ -17,24 +17,14 @@ struct numbers_row {
     const char *help;
 };
 
-#define NUMBERS_STAT(field, metric, help)                                                                              \
+#define NUMBERS_ROW(type, field, metric, help)                                                                         \
     {                                                                                                                  \
-        offsetof(mesh_stats, field), #field, metric, help                                                              \
+        offsetof(type, field), #field, metric, help                                                                    \
     }
-#define NUMBERS_CLUSTER(field, metric, help)                                                                           \
-    {                                                                                                                  \
-        offsetof(mesh_cluster_stats, field), #field, metric, help                                                      \
-    }
-
-#define NUMBERS_STORE(field, metric, help)                                                                             \
-    {                                                                                                                  \
-        offsetof(mesh_store_stats, field), #field, metric, help                                                        \
-    }
-
-#define NUMBERS_SPANS(field, metric, help)                                                                             \
-    {                                                                                                                  \
-        offsetof(mesh_trace_stats, field), #field, metric, help                                                        \
-    }
+#define NUMBERS_STAT(...) NUMBERS_ROW(mesh_stats, __VA_ARGS__)
+#define NUMBERS_CLUSTER(...) NUMBERS_ROW(mesh_cluster_stats, __VA_ARGS__)
+#define NUMBERS_STORE(...) NUMBERS_ROW(mesh_store_stats, __VA_ARGS__)
+#define NUMBERS_SPANS(...) NUMBERS_ROW(mesh_trace_stats, __VA_ARGS__)
 
 static const struct numbers_row numbers_of_stats[] = {
     NUMBERS_STAT(processes, "processes", "Live processes."),

@@ -9,15 +9,11 @@
 #include "node/links.h"
 #include "node/membership.h"
 #include "node/requests.h"
-
-static mesh_term beam_term_or_nil(mesh_term term)
-{
-    return payload_term(&(struct payload){.data = term.data, .len = term.len});
-}
+#include "term/nil.h"
 
 int beam_write_direct(const struct beams *b, const struct request *q, uint64_t number, mesh_buf *out)
 {
-    const mesh_term payload = beam_term_or_nil(q->payload);
+    const mesh_term payload = term_or_nil(q->payload);
     if (q->cast) {
         int rc = mesh_put_tuple(out, 2);
         rc = rc == MESH_OK ? mesh_put_atom(out, mesh_str("$gen_cast")) : rc;
@@ -57,8 +53,8 @@ int beam_write_owner(const struct beams *b, const struct request *q, uint64_t nu
     int rc = beam_put_request_ref(b, number, &tag);
     if (rc == MESH_OK)
         rc = mesh_build(out, "[~t, :\"Elixir.Mesh.Actors.ActorOwner\", ~a, [~b, ~t, ~a, ~a, ~t]]", mesh_buf_term(&tag),
-                        q->cast ? "cast" : "call", q->id, beam_term_or_nil(q->payload),
-                        beam_module_atom(q->module, space), q->capability, beam_term_or_nil(q->init_arg));
+                        q->cast ? "cast" : "call", q->id, term_or_nil(q->payload), beam_module_atom(q->module, space),
+                        q->capability, term_or_nil(q->init_arg));
     mesh_buf_fini(&tag);
     return rc == MESH_EINVAL ? MESH_EBADNAME : rc; /* names from a C peer are not validated earlier */
 }

@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "base/alloc.h"
-#include "base/bytes.h"
 #include "base/clock.h"
 #include "base/wait.h"
 #include "node/links.h"
@@ -54,12 +53,7 @@ int membership_names(struct membership *m, mesh_names **names)
             list[count++] = must_copy(name.data, name.len);
     }
     pthread_mutex_unlock(&m->lock);
-    qsort(list, count, sizeof *list, bytes_compare_texts);
-    int rc = name_list_create((const char *const *)list, count, names);
-    while (count > 0)
-        free(list[--count]);
-    free(list);
-    return rc;
+    return name_list_take_sorted(list, count, names);
 }
 
 /* Requires the lock. */

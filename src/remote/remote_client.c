@@ -17,6 +17,7 @@
 #include "runtime/ticket.h"
 #include "runtime/tracing.h"
 #include "runtime/worker.h"
+#include "term/nil.h"
 
 struct outgoing_call {
     struct outgoing_call *next; /* list returned by remote_client_take */
@@ -260,7 +261,7 @@ static int remote_client_send_cast(struct remote *f, const struct call_server *t
     mesh_buf_init(&message);
     runtime_pid(f->runtime, from != 0 ? from : PIDS_ASKING, &pid);
     int rc = mesh_put_pid(&self, &pid);
-    const mesh_term payload = payload_term(&(struct payload){.data = to->message.data, .len = to->message.len});
+    const mesh_term payload = term_or_nil(to->message);
     rc = rc == MESH_OK ? mesh_build(&message, "{:\"$gen_cast\", ~t}", payload) : rc;
     const struct control c = {.kind = to->pid == NULL ? CONTROL_SEND_NAME : CONTROL_SEND,
                               .from = mesh_buf_term(&self),

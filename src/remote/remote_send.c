@@ -7,13 +7,9 @@
 #include <string.h>
 
 #include "remote/remote_state.h"
+#include "term/nil.h"
 
 #include "runtime/signals.h"
-
-static mesh_term remote_term_or_nil(mesh_term term)
-{
-    return payload_term(&(struct payload){.data = term.data, .len = term.len});
-}
 
 static int remote_put_local_pid(const struct remote *f, mesh_buf *out, uint64_t number)
 {
@@ -149,7 +145,7 @@ void remote_send_exit(struct remote *f, mesh_bytes peer, const struct exit_notic
                               .from = e->name.len > 0 ? e->name : mesh_buf_term(&from),
                               .to = e->to,
                               .ref = e->ref,
-                              .message = remote_term_or_nil(e->reason)};
+                              .message = term_or_nil(e->reason)};
     remote_send_behind(f, peer, &c, e->local);
     mesh_buf_fini(&from);
 }
@@ -194,7 +190,7 @@ static int remote_hook_send(void *context, const mesh_pid *pid, const struct sig
         rc = remote_put_local_pid(f, &from, from_number);
     c.to = mesh_buf_term(&to);
     c.from = mesh_buf_term(&from);
-    c.message = remote_term_or_nil(signal->term);
+    c.message = term_or_nil(signal->term);
     if (rc == MESH_OK)
         rc = remote_send_or_connect(f, mesh_str(pid->node), &c, signal->from);
     mesh_buf_fini(&to);

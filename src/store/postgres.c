@@ -214,7 +214,7 @@ static int postgres_open(const char *where, void **context, mesh_reason *why)
     if (pq_load(why) != MESH_OK)
         return MESH_ESYSTEM;
     struct postgres *p = must_calloc(1, sizeof *p);
-    p->where = must_copy(where, strlen(where));
+    p->where = must_strdup(where);
     pthread_mutex_init(&p->lock, NULL);
     pthread_cond_init(&p->freed, NULL);
     pthread_cond_init(&p->query_done, NULL);

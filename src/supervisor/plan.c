@@ -2,14 +2,8 @@
 #include "supervisor/plan.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/alloc.h"
-
-static char *plan_copy_text(const char *text)
-{
-    return text != NULL ? must_copy(text, strlen(text)) : NULL;
-}
 
 static int plan_copy_term(mesh_buf *to, mesh_term term)
 {
@@ -19,11 +13,11 @@ static int plan_copy_term(mesh_buf *to, mesh_term term)
 
 static int plan_copy_part(const mesh_child *child, const struct supervisor_names *names, struct part *part)
 {
-    part->id = plan_copy_text(child->id);
-    part->module = plan_copy_text(child->module);
-    part->name = plan_copy_text(child->name);
-    part->node = plan_copy_text(child->node);
-    part->function = plan_copy_text(child->function);
+    part->id = must_strdup(child->id);
+    part->module = must_strdup(child->module);
+    part->name = must_strdup(child->name);
+    part->node = must_strdup(child->node);
+    part->function = must_strdup(child->function);
     part->restart = child->restart;
     part->shutdown_ms = child->shutdown_ms != 0 ? child->shutdown_ms : 5000;
     int rc = plan_copy_term(&part->init_arg, child->init_arg);

@@ -12,4 +12,10 @@ static inline mesh_term term_nil(void)
     return (mesh_term){.data = nil, .len = sizeof nil, .owner = MESH_TERM_SOUND};
 }
 
+/* Returns an already validated term marked as sound, or nil if it is absent. */
+static inline mesh_term term_or_nil(mesh_term term)
+{
+    return term.data != NULL ? (mesh_term){.data = term.data, .len = term.len, .owner = MESH_TERM_SOUND} : term_nil();
+}
+
 #endif

@@ -6,8 +6,6 @@
 
 #include "cli/client/tables.h"
 
-#define CLI_BUSY_COUNT(array) (sizeof(array) / sizeof(array)[0])
-
 enum {
     SHOWN_MAX = 200,
     SHOWN_PERMILLE = 10, /* minimum CPU share or mailbox fill level */
@@ -164,7 +162,7 @@ struct columns *busy_table(const struct busy_rows *rows, bool full)
     static const char *const programs[] = {"node",         "capability", "module",      "id",        "state",
                                            "core_percent", "mailbox",    "max_mailbox", "handler_ms"};
     struct columns *t =
-        full ? columns_create(programs, CLI_BUSY_COUNT(programs)) : columns_create(people, CLI_BUSY_COUNT(people));
+        full ? columns_create(programs, ARRAY_LENGTH(programs)) : columns_create(people, ARRAY_LENGTH(people));
     for (size_t i = 0; i < rows->count; i++) {
         const struct busy_row *r = &rows->row[i];
         columns_text(t, mesh_str(r->node));

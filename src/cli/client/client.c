@@ -169,7 +169,8 @@ int client_parse_args(struct client *c, struct args *args, const char **words, s
     return code;
 }
 
-int client_parse_process(struct client *c, struct args *args, mesh_buf *process)
+/* Parses a command line with CAPABILITY MODULE ID into the RPC argument list [Capability, Module, Id]. */
+static int client_parse_process(struct client *c, struct args *args, mesh_buf *process)
 {
     static const char *const named[] = {"a capability", "a module", "an id"};
     const char *words[3];
@@ -551,4 +552,30 @@ void client_print(const struct client *c, struct columns *table)
     else
         columns_print(table, stdout, false);
     columns_destroy(table);
+}
+
+int client_run(const struct command *command, struct args *args, int (*run)(struct client *c))
+{
+    struct client c;
+    client_init(&c, command);
+    int code = client_parse_args(&c, args, NULL, 0, 0, NULL);
+    if (code == EXIT_DONE)
+        code = client_connect(&c);
+    return client_finish(&c, code == EXIT_DONE ? run(&c) : code);
+}
+
+int client_run_on_process(const struct command *command, struct args *args,
+                          int (*run)(struct client *c, mesh_term process))
+{
+    struct client c;
+    mesh_buf process;
+    client_init(&c, command);
+    mesh_buf_init(&process);
+    int code = client_parse_process(&c, args, &process);
+    if (code == EXIT_DONE)
+        code = client_connect(&c);
+    if (code == EXIT_DONE)
+        code = run(&c, mesh_buf_term(&process));
+    mesh_buf_fini(&process);
+    return client_finish(&c, code);
 }

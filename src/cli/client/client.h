@@ -61,9 +61,6 @@ int client_parse_args(struct client *c, struct args *args, const char **words, s
 /* Validates a capability or module name. */
 int client_check_name(const struct client *c, const char *name);
 
-/* Parses a command line with CAPABILITY MODULE ID into the RPC argument list [Capability, Module, Id]. */
-int client_parse_process(struct client *c, struct args *args, mesh_buf *process);
-
 /* Sets the target from a --node value. On failure, returns false and sets `reason`. */
 bool client_set_target(struct client *c, const char *name, mesh_reason *reason);
 
@@ -99,5 +96,12 @@ int client_fail(const struct client *c, const char *text);
 
 /* Reports a reply that this version cannot decode. Returns EXIT_FAILED. */
 int client_bad_reply(const struct client *c, const char *function);
+
+/* Runs a subcommand without arguments: parses the flags, connects, and calls `run`. Returns the exit code. */
+int client_run(const struct command *command, struct args *args, int (*run)(struct client *c));
+
+/* Like client_run, for the arguments CAPABILITY MODULE ID, which `run` gets as an RPC argument list. */
+int client_run_on_process(const struct command *command, struct args *args,
+                          int (*run)(struct client *c, mesh_term process));
 
 #endif

@@ -6,8 +6,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define CLI_TABLE_COUNT(array) (sizeof(array) / sizeof(array)[0])
-
 bool table_list_begin(mesh_term list, mesh_reader *at, uint32_t *left)
 {
     *at = mesh_reader_of(list);
@@ -83,7 +81,7 @@ struct columns *table_nodes(const struct view *view)
 {
     static const char *const headings[] = {"node",     "kind",      "state", "version",
                                            "uptime_s", "processes", "links", "capabilities"};
-    struct columns *t = columns_create(headings, CLI_TABLE_COUNT(headings));
+    struct columns *t = columns_create(headings, ARRAY_LENGTH(headings));
     for (size_t i = 0; i < view->count; i++) {
         const struct view_node *s = &view->nodes[i];
         columns_text(t, mesh_str(s->name));
@@ -93,7 +91,7 @@ struct columns *table_nodes(const struct view *view)
         if (s->answered)
             continue;
         columns_text(t, mesh_str(s->beam ? "connected" : "no answer"));
-        cli_table_put_rest(t, CLI_TABLE_COUNT(headings) - 3);
+        cli_table_put_rest(t, ARRAY_LENGTH(headings) - 3);
     }
     return t;
 }
@@ -103,7 +101,7 @@ struct columns *table_nodes(const struct view *view)
 struct columns *table_capabilities(mesh_term capabilities)
 {
     static const char *const headings[] = {"capability", "nodes", "shards", "strategy", "state"};
-    struct columns *t = columns_create(headings, CLI_TABLE_COUNT(headings));
+    struct columns *t = columns_create(headings, ARRAY_LENGTH(headings));
     mesh_reader at;
     uint32_t left, nodes, shards;
     mesh_term item;
@@ -127,7 +125,7 @@ struct columns *table_capabilities(mesh_term capabilities)
 struct columns *table_ring(mesh_term ring, const int64_t *if_left, size_t count)
 {
     static const char *const headings[] = {"node", "weight", "shards", "percent", "moved_if_it_left"};
-    struct columns *t = columns_create(headings, CLI_TABLE_COUNT(headings) - (if_left == NULL));
+    struct columns *t = columns_create(headings, ARRAY_LENGTH(headings) - (if_left == NULL));
     mesh_reader at;
     mesh_term nodes, item;
     mesh_bytes name;
@@ -165,7 +163,7 @@ bool ring_nodes_next(struct table_ring_nodes *nodes, mesh_bytes *name)
 struct columns *table_leave(mesh_term leave)
 {
     static const char *const headings[] = {"node", "shards", "shards_after", "gets"};
-    struct columns *t = columns_create(headings, CLI_TABLE_COUNT(headings));
+    struct columns *t = columns_create(headings, ARRAY_LENGTH(headings));
     mesh_reader at;
     mesh_term nodes, item;
     mesh_bytes name;
@@ -245,7 +243,7 @@ static bool cli_table_find_number(mesh_term map, const char *key, uint64_t *numb
 static void cli_table_put_numbers(struct columns *t, const struct view_node *s, bool full)
 {
     const mesh_term stats = mesh_buf_term(&s->value);
-    for (size_t i = 0; i < CLI_TABLE_COUNT(cli_table_numbers); i++) {
+    for (size_t i = 0; i < ARRAY_LENGTH(cli_table_numbers); i++) {
         const struct cli_table_number *n = &cli_table_numbers[i];
         uint64_t value;
         if (!full && n->heading == NULL)
@@ -269,9 +267,9 @@ static void cli_table_put_held(struct columns *t, const struct view_node *s)
 
 struct columns *table_stats(const struct view *view, bool full)
 {
-    static const char *headings[2][CLI_TABLE_COUNT(cli_table_numbers) + 2] = {{"node", "held"}, {"node", "held"}};
+    static const char *headings[2][ARRAY_LENGTH(cli_table_numbers) + 2] = {{"node", "held"}, {"node", "held"}};
     size_t count = 2;
-    for (size_t i = 0; i < CLI_TABLE_COUNT(cli_table_numbers); i++)
+    for (size_t i = 0; i < ARRAY_LENGTH(cli_table_numbers); i++)
         if (full || cli_table_numbers[i].heading != NULL)
             headings[full][count++] = full ? cli_table_numbers[i].key : cli_table_numbers[i].heading;
     struct columns *t = columns_create(headings[full], count);
@@ -427,7 +425,7 @@ static bool cli_table_gather_waits(const struct view *view, struct cli_table_ite
 struct columns *table_waits(const struct view *view, uint64_t min_ms, uint64_t *omitted)
 {
     static const char *const headings[] = {"node", "module", "id", "since_ms", "waits_for", "of_module", "of_id"};
-    struct columns *t = columns_create(headings, CLI_TABLE_COUNT(headings));
+    struct columns *t = columns_create(headings, ARRAY_LENGTH(headings));
     struct cli_table_items all = {.at = NULL};
     *omitted = 0;
     bool understood = cli_table_gather_waits(view, &all, omitted);
@@ -469,7 +467,7 @@ static bool cli_table_put_move(struct columns *t, const struct view *view, const
 struct columns *table_moves(const struct view *view)
 {
     static const char *const headings[] = {"capability", "from", "to", "shards_under_way"};
-    struct columns *t = columns_create(headings, CLI_TABLE_COUNT(headings));
+    struct columns *t = columns_create(headings, ARRAY_LENGTH(headings));
     struct cli_table_items all = {.at = NULL};
     bool understood = true;
     for (size_t i = 0; i < view->count && understood; i++)

@@ -8,8 +8,6 @@
 #include "cli/client/tables.h"
 #include "cli/text/text.h"
 
-#define RENDER_COUNT(array) (sizeof(array) / sizeof(array)[0])
-
 void top_sample_init(struct top_sample *sample)
 {
     *sample = (struct top_sample){.info = {.nodes = NULL}};
@@ -163,7 +161,7 @@ static const struct render_field {
 };
 
 enum {
-    RENDER_FIELDS = RENDER_COUNT(render_fields),
+    RENDER_FIELDS = ARRAY_LENGTH(render_fields),
     RENDER_FIXED = 2,
     RENDER_NARROWEST = RENDER_FIXED + 1,
     RENDER_PART_MIN_LINES = 3,
@@ -369,8 +367,8 @@ void render_text(const struct top_sample *before, const struct top_sample *now, 
                                   render_part_of(render_capabilities_of(now), width, colour)};
     bool first = true;
     if (size.height > 0)
-        render_fit(parts, RENDER_COUNT(parts), size.height);
-    for (size_t i = 0; i < RENDER_COUNT(parts); i++) {
+        render_fit(parts, ARRAY_LENGTH(parts), size.height);
+    for (size_t i = 0; i < ARRAY_LENGTH(parts); i++) {
         if (!first && parts[i].kept > 0)
             fputc('\n', to);
         first = first && parts[i].kept == 0;

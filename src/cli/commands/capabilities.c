@@ -27,14 +27,7 @@ static int cli_capabilities_show(struct client *c)
 
 static int cli_capabilities_run(struct args *args)
 {
-    struct client c;
-    client_init(&c, &command_capabilities);
-    int code = client_parse_args(&c, args, NULL, 0, 0, NULL);
-    if (code == EXIT_DONE)
-        code = client_connect(&c);
-    if (code == EXIT_DONE)
-        code = cli_capabilities_show(&c);
-    return client_finish(&c, code);
+    return client_run(&command_capabilities, args, cli_capabilities_show);
 }
 
 const struct command command_capabilities = {"capabilities", "[FLAGS]", "List the capabilities of a cluster",

@@ -2,7 +2,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
-#include <time.h>
 
 #include "cli/client/client.h"
 #include "cli/text/terminal.h"
@@ -55,13 +54,6 @@ static uint64_t cli_drain_remaining(struct client *c, uint64_t before)
     return before;
 }
 
-static uint64_t cli_drain_now_ms(void)
-{
-    struct timespec now;
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-}
-
 /* Shows a progress bar until the task finishes. */
 static void cli_drain_watch(struct client *c, mesh_task *task, uint64_t total)
 {
@@ -106,7 +98,7 @@ static int cli_drain_node(struct client *c, uint32_t timeout_ms, bool force)
     struct cli_drain_state d = {.client = c, .timeout_ms = timeout_ms};
     mesh_buf_init(&args);
     mesh_buf_init(&d.value);
-    const uint64_t begin_ms = cli_drain_now_ms(), total = cli_drain_remaining(c, 0);
+    const uint64_t begin_ms = terminal_now_ns() / 1000000, total = cli_drain_remaining(c, 0);
     int rc = force ? mesh_build(&args, "[~u, :force]", timeout_ms) : mesh_build(&args, "[~u]", timeout_ms);
     d.args = mesh_buf_term(&args);
     if (rc == MESH_OK)
@@ -119,7 +111,7 @@ static int cli_drain_node(struct client *c, uint32_t timeout_ms, bool force)
         return client_fail(c, mesh_strerror(rc));
     if (!d.done)
         return client_fail(c, d.reason.text);
-    cli_drain_print_result(c, total, cli_drain_now_ms() - begin_ms);
+    cli_drain_print_result(c, total, terminal_now_ns() / 1000000 - begin_ms);
     return EXIT_DONE;
 }
 

@@ -43,17 +43,7 @@ static int cli_forget_request(struct client *c, mesh_term process)
 
 static int cli_forget_run(struct args *args)
 {
-    struct client c;
-    mesh_buf process;
-    client_init(&c, &command_forget);
-    mesh_buf_init(&process);
-    int code = client_parse_process(&c, args, &process);
-    if (code == EXIT_DONE)
-        code = client_connect(&c);
-    if (code == EXIT_DONE)
-        code = cli_forget_request(&c, mesh_buf_term(&process));
-    mesh_buf_fini(&process);
-    return client_finish(&c, code);
+    return client_run_on_process(&command_forget, args, cli_forget_request);
 }
 
 const struct command command_forget = {"forget", "CAPABILITY MODULE ID [FLAGS]", "Delete the state of a process",

@@ -28,14 +28,7 @@ static int cli_nodes_show(struct client *c)
 
 static int cli_nodes_run(struct args *args)
 {
-    struct client c;
-    client_init(&c, &command_nodes);
-    int code = client_parse_args(&c, args, NULL, 0, 0, NULL);
-    if (code == EXIT_DONE)
-        code = client_connect(&c);
-    if (code == EXIT_DONE)
-        code = cli_nodes_show(&c);
-    return client_finish(&c, code);
+    return client_run(&command_nodes, args, cli_nodes_show);
 }
 
 const struct command command_nodes = {"nodes", "[FLAGS]", "List the nodes of a cluster", cli_nodes_help, cli_nodes_run};

@@ -43,11 +43,6 @@ static int cli_run_fail(const char *what, const char *why)
     return start_fail(&command_run, what, why);
 }
 
-static uint32_t cli_run_number(const struct settings *s, enum setting which)
-{
-    return (uint32_t)settings_number(s, which);
-}
-
 /* Waits for `others` peers, with a notice because the log stays silent meanwhile. Returns false on a signal. */
 static bool cli_run_await_peers(mesh_node *node, uint32_t others, struct http_server *http)
 {
@@ -159,7 +154,7 @@ static int cli_run_start_http(mesh_node *node, const struct resolved *r, struct 
                                    .read_token = r->http_read_token[0] != '\0' ? r->http_read_token : NULL,
                                    .hosts = (const char *const *)hosts->list,
                                    .host_count = hosts->count,
-                                   .idle_s = cli_run_number(&r->settings, SETTING_HTTP_IDLE)};
+                                   .idle_s = settings_u32(&r->settings, SETTING_HTTP_IDLE)};
     mesh_reason reason;
     if (at == NULL || !endpoint_parse(at, strlen(at), &options.endpoint))
         return EXIT_DONE;
@@ -233,7 +228,7 @@ static int cli_run_serve(mesh_node *node, const struct resolved *r, struct http_
         cli_run_check_host(r->node);
     if (code != EXIT_DONE)
         return code;
-    if (r->node[0] != '\0' && !cli_run_await_peers(node, cli_run_number(s, SETTING_WAIT_FOR), *http))
+    if (r->node[0] != '\0' && !cli_run_await_peers(node, settings_u32(s, SETTING_WAIT_FOR), *http))
         return EXIT_DONE;
     code = start_capabilities(node, s, &command_run);
     if (code != EXIT_DONE)
@@ -251,7 +246,7 @@ static int cli_run_serve(mesh_node *node, const struct resolved *r, struct http_
 /* Keeps serving HTTP during the drain, then rejects new calls and waits for the pending ones. */
 static void cli_run_end_http(mesh_node *node, const struct resolved *r, struct http_server *http, int code)
 {
-    const uint32_t drain_ms = cli_run_number(&r->settings, SETTING_DRAIN_MS);
+    const uint32_t drain_ms = settings_u32(&r->settings, SETTING_DRAIN_MS);
     http_drain(http);
     if (code == EXIT_DONE && r->node[0] != '\0')
         mesh_drain(node, drain_ms);

@@ -135,17 +135,7 @@ static int cli_show_request(struct client *c, mesh_term args)
 
 static int cli_show_run(struct args *args)
 {
-    struct client c;
-    mesh_buf process;
-    client_init(&c, &command_show);
-    mesh_buf_init(&process);
-    int code = client_parse_process(&c, args, &process);
-    if (code == EXIT_DONE)
-        code = client_connect(&c);
-    if (code == EXIT_DONE)
-        code = cli_show_request(&c, mesh_buf_term(&process));
-    mesh_buf_fini(&process);
-    return client_finish(&c, code);
+    return client_run_on_process(&command_show, args, cli_show_request);
 }
 
 const struct command command_show = {"show", "CAPABILITY MODULE ID [FLAGS]",

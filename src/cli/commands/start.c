@@ -82,11 +82,6 @@ int start_command(struct args *args, const struct command *command, int (*begin)
 
 /* ---- Options ---- */
 
-static uint32_t cli_start_number(const struct settings *s, enum setting which)
-{
-    return (uint32_t)settings_number(s, which);
-}
-
 int start_store(const struct resolved *r, const struct command *command, mesh_store **store)
 {
     const char *where = settings_text(&r->settings, SETTING_STORE);
@@ -106,27 +101,27 @@ int start_close_store(mesh_store *store, const struct command *command, int code
 mesh_node_options start_options(const struct resolved *r, const mesh_store *store)
 {
     const struct settings *s = &r->settings;
-    const uint32_t spin_us = cli_start_number(s, SETTING_SPIN_US);
+    const uint32_t spin_us = settings_u32(s, SETTING_SPIN_US);
     return (mesh_node_options){.size = sizeof(mesh_node_options),
                                .name = r->node[0] != '\0' ? r->node : NULL,
                                .store = store,
-                               .workers = cli_start_number(s, SETTING_WORKERS),
-                               .stack_bytes = cli_start_number(s, SETTING_STACK_BYTES),
-                               .max_suspended = cli_start_number(s, SETTING_MAX_SUSPENDED),
-                               .max_mailbox = cli_start_number(s, SETTING_MAX_MAILBOX),
+                               .workers = settings_u32(s, SETTING_WORKERS),
+                               .stack_bytes = settings_u32(s, SETTING_STACK_BYTES),
+                               .max_suspended = settings_u32(s, SETTING_MAX_SUSPENDED),
+                               .max_mailbox = settings_u32(s, SETTING_MAX_MAILBOX),
                                .max_processes = settings_number(s, SETTING_MAX_PROCESSES),
                                .max_snapshot_bytes = settings_number(s, SETTING_MAX_SNAPSHOT_BYTES),
-                               .max_shard = cli_start_number(s, SETTING_MAX_SHARD),
-                               .max_threads = cli_start_number(s, SETTING_MAX_THREADS),
-                               .max_message = cli_start_number(s, SETTING_MAX_MESSAGE),
-                               .idle_timeout_ms = cli_start_number(s, SETTING_IDLE_TIMEOUT_MS),
-                               .drain_ms = cli_start_number(s, SETTING_DRAIN_MS),
+                               .max_shard = settings_u32(s, SETTING_MAX_SHARD),
+                               .max_threads = settings_u32(s, SETTING_MAX_THREADS),
+                               .max_message = settings_u32(s, SETTING_MAX_MESSAGE),
+                               .idle_timeout_ms = settings_u32(s, SETTING_IDLE_TIMEOUT_MS),
+                               .drain_ms = settings_u32(s, SETTING_DRAIN_MS),
                                .spin_us = spin_us,
                                .no_spin = spin_us == 0,
-                               .stuck_ms = cli_start_number(s, SETTING_STUCK_MS),
+                               .stuck_ms = settings_u32(s, SETTING_STUCK_MS),
                                .crash_reports = settings_on(s, SETTING_CRASH_REPORTS),
                                .log = cli_start_logs_json(s) ? mesh_log_json : NULL,
-                               .log_level = (mesh_log_level)cli_start_number(s, SETTING_LOG_LEVEL)};
+                               .log_level = (mesh_log_level)settings_u32(s, SETTING_LOG_LEVEL)};
 }
 
 /* Discovery options, which must stay valid during mesh_cluster_join. */
@@ -166,20 +161,20 @@ static const char *cli_start_namespace(struct cli_start_discovery *f, const stru
 
 static void cli_start_init_dns(struct cli_start_discovery *f, const struct settings *s)
 {
-    f->kubernetes_dns = (mesh_kubernetes_dns_options){
-        .service = settings_text(s, SETTING_KUBERNETES_DNS_SERVICE),
-        .application_name = settings_text(s, SETTING_KUBERNETES_DNS_APPLICATION_NAME),
-        .polling_interval_ms = cli_start_number(s, SETTING_KUBERNETES_DNS_POLLING_INTERVAL),
-        .server = settings_text(s, SETTING_KUBERNETES_DNS_SERVER)};
+    f->kubernetes_dns =
+        (mesh_kubernetes_dns_options){.service = settings_text(s, SETTING_KUBERNETES_DNS_SERVICE),
+                                      .application_name = settings_text(s, SETTING_KUBERNETES_DNS_APPLICATION_NAME),
+                                      .polling_interval_ms = settings_u32(s, SETTING_KUBERNETES_DNS_POLLING_INTERVAL),
+                                      .server = settings_text(s, SETTING_KUBERNETES_DNS_SERVER)};
     f->kubernetes_dns_srv = (mesh_kubernetes_dns_srv_options){
         .service = settings_text(s, SETTING_KUBERNETES_DNS_SRV_SERVICE),
         .application_name = settings_text(s, SETTING_KUBERNETES_DNS_SRV_APPLICATION_NAME),
         .in_namespace = cli_start_namespace(f, s),
-        .polling_interval_ms = cli_start_number(s, SETTING_KUBERNETES_DNS_SRV_POLLING_INTERVAL),
+        .polling_interval_ms = settings_u32(s, SETTING_KUBERNETES_DNS_SRV_POLLING_INTERVAL),
         .server = settings_text(s, SETTING_KUBERNETES_DNS_SRV_SERVER)};
     f->dns_poll = (mesh_dns_poll_options){.query = settings_text(s, SETTING_DNS_POLL_QUERY),
                                           .node_basename = settings_text(s, SETTING_DNS_POLL_NODE_BASENAME),
-                                          .poll_interval_ms = cli_start_number(s, SETTING_DNS_POLL_POLL_INTERVAL),
+                                          .poll_interval_ms = settings_u32(s, SETTING_DNS_POLL_POLL_INTERVAL),
                                           .server = settings_text(s, SETTING_DNS_POLL_SERVER)};
     if (settings_on(s, SETTING_KUBERNETES_DNS))
         cli_start_add_strategy(f, "kubernetes_dns", &f->kubernetes_dns);
@@ -191,20 +186,20 @@ static void cli_start_init_dns(struct cli_start_discovery *f, const struct setti
 
 static void cli_start_init_discovery(struct cli_start_discovery *f, const struct settings *s)
 {
-    const uint32_t epmd_port = cli_start_number(s, SETTING_EPMD_PORT);
+    const uint32_t epmd_port = settings_u32(s, SETTING_EPMD_PORT);
     *f = (struct cli_start_discovery){
-        .gossip = {.port = cli_start_number(s, SETTING_GOSSIP_PORT),
+        .gossip = {.port = settings_u32(s, SETTING_GOSSIP_PORT),
                    .if_addr = settings_text(s, SETTING_GOSSIP_IF_ADDR),
                    .multicast_if = settings_text(s, SETTING_GOSSIP_MULTICAST_IF),
                    .multicast_addr = settings_text(s, SETTING_GOSSIP_MULTICAST_ADDR),
-                   .multicast_ttl = cli_start_number(s, SETTING_GOSSIP_MULTICAST_TTL),
+                   .multicast_ttl = settings_u32(s, SETTING_GOSSIP_MULTICAST_TTL),
                    .broadcast_only = settings_on(s, SETTING_GOSSIP_BROADCAST_ONLY),
                    .secret = settings_text(s, SETTING_GOSSIP_SECRET)},
         .connect = cli_start_list_of(s, SETTING_CONNECT, 0),
-        .epmd = cli_start_list_of(s, SETTING_EPMD_HOSTS, cli_start_number(s, SETTING_EPMD_TIMEOUT)),
-        .local_epmd = {.timeout_ms = cli_start_number(s, SETTING_LOCAL_EPMD_TIMEOUT), .epmd_port = epmd_port},
+        .epmd = cli_start_list_of(s, SETTING_EPMD_HOSTS, settings_u32(s, SETTING_EPMD_TIMEOUT)),
+        .local_epmd = {.timeout_ms = settings_u32(s, SETTING_LOCAL_EPMD_TIMEOUT), .epmd_port = epmd_port},
         .erlang_hosts = {.file = settings_text(s, SETTING_ERLANG_HOSTS_FILE),
-                         .timeout_ms = cli_start_number(s, SETTING_ERLANG_HOSTS_TIMEOUT),
+                         .timeout_ms = settings_u32(s, SETTING_ERLANG_HOSTS_TIMEOUT),
                          .epmd_port = epmd_port}};
     if (f->connect.count > 0)
         cli_start_add_strategy(f, "epmd", &f->connect);
@@ -229,7 +224,7 @@ int start_traces(mesh_node *node, const struct settings *s, const struct command
                                         .service = settings_text(s, SETTING_OTLP_SERVICE),
                                         .headers = &header,
                                         .header_count = header != NULL,
-                                        .one_in = cli_start_number(s, SETTING_OTLP_ONE_IN)};
+                                        .one_in = settings_u32(s, SETTING_OTLP_ONE_IN)};
     mesh_reason reason;
     if (options.url == NULL || mesh_trace_export(node, &options, &reason) == MESH_OK)
         return EXIT_DONE;
@@ -297,14 +292,14 @@ int start_join(mesh_node *node, const struct resolved *r, const struct command *
     cli_start_init_discovery(&discovery, s);
     const mesh_cluster_options options = {.size = sizeof options,
                                           .cookie = r->cookie,
-                                          .port = (uint16_t)cli_start_number(s, SETTING_PORT),
+                                          .port = (uint16_t)settings_u32(s, SETTING_PORT),
                                           .listen = settings_text(s, SETTING_LISTEN),
                                           .no_epmd = settings_on(s, SETTING_NO_EPMD),
-                                          .epmd_port = (uint16_t)cli_start_number(s, SETTING_EPMD_PORT),
-                                          .net_ticktime_ms = cli_start_number(s, SETTING_NET_TICKTIME) * 1000,
+                                          .epmd_port = (uint16_t)settings_u32(s, SETTING_EPMD_PORT),
+                                          .net_ticktime_ms = settings_u32(s, SETTING_NET_TICKTIME) * 1000,
                                           .discovery = discovery.strategies,
                                           .discovery_count = discovery.count,
-                                          .majority_of = cli_start_number(s, SETTING_MAJORITY_OF),
+                                          .majority_of = settings_u32(s, SETTING_MAJORITY_OF),
                                           .overlapping_partitions = !settings_on(s, SETTING_PREVENT_OVERLAPPING),
                                           .tls_cert = settings_text(s, SETTING_TLS_CERT),
                                           .tls_key = settings_text(s, SETTING_TLS_KEY),

@@ -12,18 +12,9 @@
 
 enum { SETTINGS_SHARDS_MAX = 65536, SETTINGS_WEIGHT_MAX = 100 };
 
-static void *settings_check_alloc(void *memory)
-{
-    if (memory == NULL) {
-        fputs("mesh: out of memory\n", stderr);
-        abort();
-    }
-    return memory;
-}
-
 static char *settings_copy(const char *text, size_t len)
 {
-    char *c = settings_check_alloc(malloc(len + 1));
+    char *c = text_check_alloc(malloc(len + 1));
     memcpy(c, text, len);
     c[len] = '\0';
     return c;
@@ -154,7 +145,7 @@ static bool settings_put_item(struct setting_value *v, enum setting which, const
         if (strlen(v->list[i]) == len && memcmp(text, v->list[i], len) == 0)
             return text_fail(reason, "%s is given twice", text_quote(text, len, quote, sizeof quote));
     if ((v->count & (v->count + 1)) == 0) /* the capacity is 0, 1, 3, 7, ... */
-        v->list = settings_check_alloc(realloc(v->list, (2 * v->count + 1) * sizeof *v->list));
+        v->list = text_check_alloc(realloc(v->list, (2 * v->count + 1) * sizeof *v->list));
     v->list[v->count++] = settings_copy(text, len);
     return true;
 }
@@ -267,7 +258,7 @@ bool settings_add_capability(struct settings *s, struct capability_setting *c, m
         free(c->name);
     } else {
         size_t n = s->capability_count++;
-        s->capabilities = settings_check_alloc(realloc(s->capabilities, (n + 1) * sizeof *s->capabilities));
+        s->capabilities = text_check_alloc(realloc(s->capabilities, (n + 1) * sizeof *s->capabilities));
         s->capabilities[n] = *c;
     }
     c->name = NULL;
@@ -317,6 +308,11 @@ uint64_t settings_number(const struct settings *s, enum setting which)
 {
     const struct setting_value *v = &s->values[which];
     return v->origin == FROM_DEFAULT ? setting_defs[which].default_value : v->number;
+}
+
+uint32_t settings_u32(const struct settings *s, enum setting which)
+{
+    return (uint32_t)settings_number(s, which);
 }
 
 static bool settings_section_is_given(const struct settings *s, const char *section)

@@ -193,6 +193,7 @@ void settings_merge(struct settings *over, struct settings *under);
 /* Return the value or its default. An unset string is NULL; a number is 0 if the library chooses the default. */
 const char *settings_text(const struct settings *s, enum setting which);
 uint64_t settings_number(const struct settings *s, enum setting which);
+uint32_t settings_u32(const struct settings *s, enum setting which); /* for a setting whose range fits */
 bool settings_on(const struct settings *s, enum setting which);
 
 /* Returns the first active setting that requires a node name, such as a discovery strategy, or SETTING_COUNT. */

@@ -27,19 +27,10 @@ struct columns {
     size_t count, capacity;
 };
 
-static void *columns_check_alloc(void *memory)
-{
-    if (memory == NULL) {
-        fputs("mesh: out of memory\n", stderr);
-        abort();
-    }
-    return memory;
-}
-
 struct columns *columns_create(const char *const *headings, size_t count)
 {
     assert(count > 0);
-    struct columns *t = columns_check_alloc(calloc(1, sizeof *t));
+    struct columns *t = text_check_alloc(calloc(1, sizeof *t));
     t->headings = headings;
     t->columns = count;
     return t;
@@ -65,7 +56,7 @@ static void columns_escape(struct columns_cell *cell)
 {
     size_t used = 0, n;
     int width;
-    cell->escaped = columns_check_alloc(malloc(4 * cell->len + 1));
+    cell->escaped = text_check_alloc(malloc(4 * cell->len + 1));
     for (size_t at = 0; at < cell->len; at += n) {
         n = text_next_char(cell->text + at, cell->len - at, &width);
         for (size_t i = 0; width < 0 && i < n; i++) {
@@ -85,10 +76,10 @@ static struct columns_cell *columns_add(struct columns *t, mesh_bytes text, bool
 {
     if (t->count == t->capacity) {
         t->capacity = t->capacity ? 2 * t->capacity : 64;
-        t->cells = columns_check_alloc(realloc(t->cells, t->capacity * sizeof *t->cells));
+        t->cells = text_check_alloc(realloc(t->cells, t->capacity * sizeof *t->cells));
     }
     struct columns_cell *cell = &t->cells[t->count++];
-    *cell = (struct columns_cell){.text = columns_check_alloc(malloc(text.len + 1)), .len = text.len, .number = number};
+    *cell = (struct columns_cell){.text = text_check_alloc(malloc(text.len + 1)), .len = text.len, .number = number};
     if (text.len > 0)
         memcpy(cell->text, text.data, text.len);
     cell->text[text.len] = '\0';
@@ -124,7 +115,7 @@ void columns_none(struct columns *t)
 /* Opens a memory stream. The caller frees *text after fclose. */
 static FILE *columns_open_text(char **text, size_t *len)
 {
-    return columns_check_alloc(open_memstream(text, len));
+    return text_check_alloc(open_memstream(text, len));
 }
 
 void columns_texts(struct columns *t, const mesh_bytes *texts, size_t count)
@@ -142,7 +133,7 @@ void columns_texts(struct columns *t, const mesh_bytes *texts, size_t count)
     fputc(']', array);
     fclose(words);
     fclose(array);
-    columns_add(t, (mesh_bytes){columns_check_alloc(text), text_len}, false)->json = columns_check_alloc(json);
+    columns_add(t, (mesh_bytes){text_check_alloc(text), text_len}, false)->json = text_check_alloc(json);
     free(text);
 }
 
@@ -150,7 +141,7 @@ void columns_json(struct columns *t, const char *json)
 {
     assert(t->count > 0);
     free(t->cells[t->count - 1].json);
-    t->cells[t->count - 1].json = columns_check_alloc(strdup(json));
+    t->cells[t->count - 1].json = text_check_alloc(strdup(json));
 }
 
 void columns_highlight(struct columns *t)
@@ -204,7 +195,7 @@ static void columns_print_headings(const struct columns *t, FILE *to, const size
 /* Shrinks text columns until a row fits in `max_width` or all are at their minimum. */
 static void columns_narrow(const struct columns *t, size_t *widths, size_t max_width)
 {
-    size_t whole = 2 * (t->columns - 1), *min = columns_check_alloc(calloc(t->columns, sizeof *min));
+    size_t whole = 2 * (t->columns - 1), *min = text_check_alloc(calloc(t->columns, sizeof *min));
     for (size_t i = 0; i < t->columns; i++) {
         size_t heading = strlen(t->headings[i]),
                kept = heading > COLUMNS_MIN_TEXT_WIDTH ? heading : COLUMNS_MIN_TEXT_WIDTH;
@@ -252,7 +243,7 @@ static void columns_print_cell(const struct columns_cell *cell, FILE *to, size_t
 
 void columns_print_within(const struct columns *t, FILE *to, bool colour, size_t max_width)
 {
-    size_t *widths = columns_check_alloc(calloc(t->columns, sizeof *widths));
+    size_t *widths = text_check_alloc(calloc(t->columns, sizeof *widths));
     for (size_t i = 0; i < t->columns; i++)
         widths[i] = columns_width_of(t, i);
     columns_narrow(t, widths, max_width);
@@ -340,9 +331,9 @@ static size_t columns_fitting(const struct columns *t, size_t first, size_t max_
 static void columns_print_part(const struct columns *t, size_t first, size_t count, FILE *to, bool colour)
 {
     const size_t rows = t->count / t->columns;
-    const char **headings = columns_check_alloc(calloc(count + 1, sizeof *headings));
+    const char **headings = text_check_alloc(calloc(count + 1, sizeof *headings));
     struct columns part = {.headings = headings, .columns = count + 1};
-    part.cells = columns_check_alloc(calloc(rows * part.columns + 1, sizeof *part.cells));
+    part.cells = text_check_alloc(calloc(rows * part.columns + 1, sizeof *part.cells));
     headings[0] = t->headings[0];
     memcpy(headings + 1, t->headings + first, count * sizeof *headings);
     for (size_t row = 0; row < rows; row++) {

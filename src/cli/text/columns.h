@@ -12,6 +12,8 @@
 
 #include <mesh/bytes.h>
 
+#define ARRAY_LENGTH(array) (sizeof(array) / sizeof(array)[0])
+
 struct columns;
 
 /* Creates an empty table with `count` (at least 1) columns. The headings must outlive it. They are the JSON keys

@@ -5,18 +5,13 @@
 #include <stddef.h>
 #include <time.h>
 
+#include "cli/text/terminal.h"
+
 enum { SHUTDOWN_DUPLICATE_MS = 1000 };
 
 static const int shutdown_signals[] = {SIGTERM, SIGINT, SIGHUP};
 
-static int64_t shutdown_first_ms; /* time of the first signal; written before the handler is installed */
-
-static int64_t shutdown_now_ms(void)
-{
-    struct timespec now;
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
-}
+static uint64_t shutdown_first_ms; /* time of the first signal; written before the handler is installed */
 
 static void shutdown_signal_set(sigset_t *set)
 {
@@ -42,13 +37,13 @@ bool shutdown_await(uint32_t timeout_ms)
     shutdown_signal_set(&set);
     if (sigtimedwait(&set, NULL, &timeout) <= 0)
         return false;
-    shutdown_first_ms = shutdown_now_ms();
+    shutdown_first_ms = terminal_now_ns() / 1000000;
     return true;
 }
 
 static void shutdown_on_repeat(int number)
 {
-    if (shutdown_now_ms() - shutdown_first_ms < SHUTDOWN_DUPLICATE_MS)
+    if (terminal_now_ns() / 1000000 - shutdown_first_ms < SHUTDOWN_DUPLICATE_MS)
         return;
     signal(number, SIG_DFL);
     raise(number); /* delivered when this handler returns */

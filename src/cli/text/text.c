@@ -5,8 +5,18 @@
 #include <stdarg.h>
 #include <stdint.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <wchar.h>
+
+void *text_check_alloc(void *memory)
+{
+    if (memory == NULL) {
+        fputs("mesh: out of memory\n", stderr);
+        abort();
+    }
+    return memory;
+}
 
 bool text_fail(mesh_reason *reason, const char *format, ...)
 {

@@ -41,4 +41,7 @@ void suggestion_init(struct suggestion *suggestion, const char *word);
 /* `candidate` must outlive the suggestion. */
 void suggestion_consider(struct suggestion *suggestion, const char *candidate);
 
+/* Returns the result of an allocation, or aborts if it is NULL. */
+void *text_check_alloc(void *memory);
+
 #endif

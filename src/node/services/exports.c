@@ -207,8 +207,8 @@ static int exports_insert(struct exports *e, const char *module, const char *fun
         return MESH_ELIMIT;
     struct exports_entry *x = must_calloc(1, sizeof *x);
     x->exports = e;
-    x->module = must_copy(module, strlen(module));
-    x->function = must_copy(function, strlen(function));
+    x->module = must_strdup(module);
+    x->function = must_strdup(function);
     x->arity = arity;
     const struct spawn_function f = {x->module, x->function, arity, exports_run, x};
     int rc = spawn_table_add(&e->table, &f, 1);

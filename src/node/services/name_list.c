@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/bytes.h"
+
 int name_list_create(const char *const *names, size_t count, mesh_names **out)
 {
     size_t bytes = sizeof(mesh_names) + count * sizeof(char *);
@@ -21,4 +23,14 @@ int name_list_create(const char *const *names, size_t count, mesh_names **out)
     }
     *out = n;
     return MESH_OK;
+}
+
+int name_list_take_sorted(char **names, size_t count, mesh_names **out)
+{
+    qsort((void *)names, count, sizeof *names, bytes_compare_texts);
+    const int rc = name_list_create((const char *const *)names, count, out);
+    while (count > 0)
+        free(names[--count]);
+    free((void *)names);
+    return rc;
 }

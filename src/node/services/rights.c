@@ -46,7 +46,7 @@ static bool rights_read_rule(struct rights_rule *rule, enum right right, const c
         return false;
     }
     rule->right = right;
-    rule->text = must_copy(text, strlen(text));
+    rule->text = must_strdup(text);
     rule->capability = (mesh_bytes){rule->text, (size_t)(at - text)};
     rule->name = mesh_str(rule->text + (at - text) + 1);
     return true;
