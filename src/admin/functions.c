@@ -14,7 +14,6 @@
 #include "node/membership_view.h"
 #include "node/services/stats_history.h"
 #include "placement/strategy.h"
-#include "runtime/route.h"
 #include "runtime/stats.h"
 #include "store/store.h"
 

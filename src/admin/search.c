@@ -1,6 +1,5 @@
 /* Walks through the processes of a node, on a helper thread: for ids with a prefix, and for the largest states. No
  * index is kept for either, so that only who asks pays. */
-#include <stdlib.h>
 #include <string.h>
 
 #include "admin/items.h"

@@ -9,7 +9,6 @@
 #include "base/alloc.h"
 #include "base/bytes.h"
 #include "node/services/exports.h"
-#include "otp/service.h"
 
 struct tools_entry {
     struct tools *tools;

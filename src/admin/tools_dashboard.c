@@ -13,7 +13,6 @@
 #include "base/bytes.h"
 #include "inspect/busiest.h"
 #include "inspect/census.h"
-#include "otp/service.h"
 #include "otp/system.h"
 #include "runtime/actor.h"
 #include "runtime/route.h"

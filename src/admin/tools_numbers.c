@@ -16,7 +16,6 @@
 #include "base/bytes.h"
 #include "base/clock.h"
 #include "containers/slab.h"
-#include "otp/service.h"
 #include "runtime/stats.h"
 #include "runtime/worker.h"
 

@@ -2,14 +2,12 @@
  * stand in its place. Some are started as a process there, and answer with messages, which come from the pid that the
  * asker was told. The records are those of runtime_tools, the same from OTP 21 to 29. */
 #include <pthread.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "admin/tool.h"
 #include "admin/tools_feed.h"
 #include "base/clock.h"
 #include "inspect/census.h"
-#include "otp/service.h"
 #include "runtime/signals.h"
 
 /* ---- numbers ----------------------------------------------------------------------------------------------------- */

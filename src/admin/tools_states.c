@@ -6,14 +6,12 @@
  * messages. Here there is none; what comes to its pid is answered at once. The application is mesh, and below it are
  * the capabilities of this node. */
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "admin/living.h"
 #include "admin/tool.h"
 #include "inspect/census.h"
 #include "node/capabilities.h"
 #include "node/services/rights.h"
-#include "otp/service.h"
 #include "otp/system.h"
 #include "runtime/registered.h"
 #include "runtime/signals.h"

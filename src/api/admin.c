@@ -13,7 +13,6 @@
 #include "distribution/epmd_query_io.h"
 #include "distribution/epmd_server_io.h"
 #include "distribution/names.h"
-#include "node/capabilities.h"
 #include "node/services/name_list.h"
 
 struct api_epmd_runner {

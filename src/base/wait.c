@@ -7,7 +7,6 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "base/clock.h"
 #include "base/simulation.h"
 
 static struct timespec wait_timespec_of(uint64_t ns)

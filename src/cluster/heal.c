@@ -8,7 +8,6 @@
  * The wait for a peer ends with the grant that follows its last snapshot, with its link, or after claim_ms without
  * progress, since a peer that has handed the shard to a third node may send nothing. */
 #include <assert.h>
-#include <stdlib.h>
 
 #include "cluster/state.h"
 

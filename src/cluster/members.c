@@ -10,7 +10,6 @@
  *
  * A node that was paused for suspect_ms probes all links before it serves again. The answers arrive behind all earlier
  * messages, such as claims on its shards. The pause does not count towards timeouts. */
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 

@@ -1,5 +1,4 @@
 /* Validation of the Gossip discovery options, before any socket is opened, so that errors name the option. */
-#include <stdio.h>
 #include <string.h>
 
 #include <mesh/error.h>

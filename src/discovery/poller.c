@@ -5,7 +5,6 @@
 #include <stdio.h>
 
 #include "discovery/node_name.h"
-#include "discovery/options.h"
 
 int poller_init(struct poller *p, const struct source_ops *ops, const struct discovery_env *env, uint32_t interval_ms,
                 uint32_t per_second, struct poller_query *queries, size_t count)

@@ -6,7 +6,6 @@
  *
  * A resumable link (net.h) survives a broken connection until worker 0 supplies a new one. Every link ends exactly
  * once, in link_end on its worker, which notifies worker 0 last. */
-#include <assert.h>
 #include <errno.h>
 #include <stdlib.h>
 

@@ -1,6 +1,5 @@
 /* Encoding of the rpcs that this node makes to Elixir Mesh nodes. A call that cannot be encoded for lack of memory is
  * not sent, and times out. */
-#include <stdlib.h>
 #include <string.h>
 
 #include "elixir/state.h"

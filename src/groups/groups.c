@@ -8,7 +8,6 @@
 #include "base/alloc.h"
 #include "base/bytes.h"
 #include "base/clock.h"
-#include "base/random.h"
 #include "base/wait.h"
 #include "runtime/actor.h"
 #include "runtime/coroutine.h"

@@ -7,7 +7,6 @@
 
 #include "base/array.h"
 #include "base/bytes.h"
-#include "base/clock.h"
 #include "base/container_of.h"
 #include "distribution/frame.h"
 #include "join/join.h"

@@ -8,7 +8,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "admin/functions.h"
 #include "admin/jobs.h"
 #include "admin/tools.h"
 #include "base/alloc.h"

@@ -2,7 +2,6 @@
  *
  * Messages are handled in order on the link's thread, except for actors' replies, which go to the worker that made the
  * call (reply_batch.h). Those batches are flushed before an actor's DOWN is handled. */
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/clock.h"

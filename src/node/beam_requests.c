@@ -5,7 +5,6 @@
  * owns it, and a timeout can do so at any moment. Through the list, only its number may be read, under the lock:
  * beam_detach unlinks it before it is freed. The sender must not touch a request after inserting it into the table, so
  * the decision carries the fields that are needed later. */
-#include <stdlib.h>
 
 #include "base/container_of.h"
 #include "node/beam_state.h"

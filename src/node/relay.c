@@ -1,7 +1,6 @@
 /* Client side of calls and casts between C nodes: sends requests as compact frames or terms, handles replies. */
 #include "node/relay.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/clock.h"

@@ -2,7 +2,6 @@
 #include "otp/erpc.h"
 
 #include "base/bytes.h"
-#include "term/wire.h"
 
 static bool erpc_is_term(mesh_term term, const char *bytes, size_t len)
 {

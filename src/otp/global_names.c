@@ -7,7 +7,6 @@
 #include "base/alloc.h"
 #include "base/array.h"
 #include "base/bytes.h"
-#include "term/wire.h"
 
 struct global_name {
     mesh_term name, pid, method; /* kept */

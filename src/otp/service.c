@@ -2,11 +2,9 @@
 #include "otp/service.h"
 
 #include <ctype.h>
-#include <stdio.h>
 
 #include "base/bytes.h"
 #include "distribution/frame.h"
-#include "term/block.h"
 #include "term/head.h"
 
 mesh_pid service_pid(const struct service *s, uint64_t number)

@@ -1,7 +1,6 @@
 /* Write path of the file store. The store thread checks the versions of a batch, appends it to the journal and indexes
  * it in memory. The merge thread moves accumulated commits into the table. */
 #include <assert.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/array.h"

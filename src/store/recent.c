@@ -11,7 +11,6 @@
 #include "base/container_of.h"
 #include "base/copy.h"
 #include "base/path.h"
-#include "store/engine.h"
 #include "store/record.h"
 
 enum { RECENT_CHUNK_BYTES = 65536 };

@@ -5,7 +5,6 @@
 
 #include "base/random.h"
 #include "base/wait.h"
-#include "store/engine.h"
 #include "store/sqlite.h"
 
 enum {

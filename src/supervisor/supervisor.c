@@ -12,7 +12,6 @@
 #include "runtime/coroutine.h"
 #include "runtime/epochs.h"
 #include "runtime/message.h"
-#include "runtime/registered.h"
 #include "runtime/runtime.h"
 #include "runtime/shard.h"
 #include "runtime/signals.h"

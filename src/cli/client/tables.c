@@ -1,8 +1,6 @@
 /* Decoding of admin replies into table rows. */
 #include "cli/client/tables.h"
 
-#include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 

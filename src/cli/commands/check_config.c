@@ -11,7 +11,6 @@
 #include "cli/config/resolve.h"
 #include "cli/text/columns.h"
 #include "cli/text/terminal.h"
-#include "cli/text/text.h"
 
 static const char *const check_config_flags[] = {"json", "help", NULL};
 

@@ -1,5 +1,4 @@
 /* mesh top: a live view of cluster activity. A background thread polls the nodes while the main thread draws. */
-#include <inttypes.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -2,7 +2,6 @@
 #include "node/wire/beam_outcome.h"
 
 #include "base/bytes.h"
-#include "otp/service.h"
 
 /* Whether an exit reason is that of a failed GenServer.call. If so, returns the inner reason and the callee. */
 static bool beam_outcome_is_call_exit(mesh_term reason, mesh_term *inner, mesh_term *callee)
