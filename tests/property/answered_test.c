@@ -53,8 +53,9 @@ static struct run {
     mesh_node *nodes[NODES];
     struct call {
         int id, handled;
-        uint64_t last_ms; /* when its process had to do with it last */
-        mesh_from from;   /* while the answer is owed */
+        uint64_t changed_ms; /* when the number was added */
+        uint64_t last_ms;    /* that, or when its deferred reply was sent, which may count as a change but need not */
+        mesh_from from;      /* while the answer is owed */
         bool answered;
     } calls[CALLS];
     struct shelf {
@@ -130,7 +131,7 @@ static int add(mesh_process *self, void *state, mesh_from from, mesh_term messag
     run.calls[number].handled++;
     if (run.kind.clocks && number % 5 == 0)
         mesh_checkpoint(self);
-    run.calls[number].last_ms = mesh_test_now_ms();
+    run.calls[number].changed_ms = run.calls[number].last_ms = mesh_test_now_ms();
     if (owe_ms == 0)
         return mesh_replyf(from, ":ok");
     run.calls[number].from = from;
@@ -354,7 +355,7 @@ static bool may_be_missing(const struct call *c, uint64_t last_ms)
     const bool told = run.logged[c->id] || run.lines >= LINES_A_SECOND;
     if (!c->answered)
         return true;
-    if (run.kind.changes == PEACE || c->last_ms > last_ms + CLOSE_MS)
+    if (run.kind.changes == PEACE || c->changed_ms > last_ms + CLOSE_MS)
         return false;
     return run.kind.store != NULL || (!run.kind.unites && told);
 }
@@ -442,6 +443,7 @@ static void conflict_gets_all_that_would_be_lost(void **state)
 static void without_it_the_later_change_stays(void **state)
 {
     (void)state;
+    (void)play(904, (struct kind){.changes = BREAKS}); /* the losing side sends a deferred reply last */
     play_until_merged(random_seeds(10), (struct kind){.changes = BREAKS});
     play_until_merged(random_seeds(5), (struct kind){.changes = CUTS});
     play_until_merged(random_seeds(5), (struct kind){.changes = CUTS, .store = &shelves});
