@@ -42,11 +42,14 @@ compile() {
 
 headers() { (cd "$1" && shift && find . "$@" | sed 's|^\./||'); }
 headers include -name '*.h' | alone public c
-headers include -name '*.h' -o -name '*.hpp' | alone public_cxx cpp
+# The parts of mesh.hpp take seconds each: they are compiled alone only with LONG_TESTS, else through mesh.hpp.
+cxx=mesh.hpp
+[ -z "${LONG_TESTS:-}" ] || cxx='*.hpp'
+headers include -name '*.h' -o -name "$cxx" | alone public_cxx cpp
 headers src -name '*.h' | alone internal c
 # shellcheck disable=SC2086 # a list of words
 {
     compile public c 22 gcc -std=c11 $warnings -Wpedantic -Wstrict-prototypes "$@" -I"$PWD/include"
     compile internal c 60 gcc -std=c11 -D_GNU_SOURCE $warnings "$@" -I"$PWD/src" -I"$PWD/include"
-    compile public_cxx cpp 4 g++ -std=c++17 $warnings -Wpedantic "$@" -I"$PWD/include"
+    compile public_cxx cpp 12 g++ -std=c++17 $warnings -Wpedantic "$@" -I"$PWD/include"
 }

@@ -8,6 +8,7 @@ root=$(cd "$(dirname "$0")/../.." && pwd)
 build="$1" dir="$2"
 outside="$root/tests/install/outside"
 warnings="-Wall -Wextra $("$root/scripts/tested.sh" --werror)"
+cxx_compilers="g++${LONG_TESTS:+ clang++}" # for mesh.hpp, which is slow to compile
 rm -rf "$dir"
 mkdir -p "$dir"
 cd "$dir"
@@ -58,13 +59,13 @@ LD_LIBRARY_PATH="$libdir" ./readme | diff readme.txt - || fail "the first progra
 # shellcheck disable=SC2086 # a list of words
 gcc -std=c11 $warnings "$root/examples/counter_test.c" $flags -o counter-test || fail "mesh_test.h"
 LD_LIBRARY_PATH="$libdir" ./counter-test >log || fail "a test with the installed kit"
-for compiler in g++ clang++; do
+for compiler in $cxx_compilers; do
     # shellcheck disable=SC2086 # a list of words
     $compiler -std=c++17 $warnings "$outside/counter.cpp" $flags -o "$compiler-hpp" || fail "$compiler: mesh.hpp"
     check "$compiler-hpp"
 done
 # Checkers find nothing in programs that use the library, though it is not built for them.
-for compiler in g++ clang++; do
+for compiler in $cxx_compilers; do
     # shellcheck disable=SC2086 # a list of words
     $compiler -std=c++17 -g -O1 -fsanitize=address "$outside/throws.cpp" $flags -o "$compiler-asan" || fail "$compiler: ASan"
     [ "$(LD_LIBRARY_PATH="$libdir" "./$compiler-asan" 2>log)" = 190 ] || fail "ASan: $(cat log)"

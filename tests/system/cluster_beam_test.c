@@ -4,10 +4,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "rounds.h"
 #include "system/distribution/beam.h"
 #include "unit/join/nodes.h"
 
-enum { BEAMS = 2, ALL = 5, ROUNDS = 40, NOBODY = -1 };
+enum { BEAMS = 2, ALL = 5, NOBODY = -1 };
 
 static const char *const names[ALL] = {"kb@127.0.0.1", "va@127.0.0.1", "a@127.0.0.1", "m@127.0.0.1", "z@127.0.0.1"};
 
@@ -219,11 +220,12 @@ static void in_any_order(void **state)
     expect(&c, 0, "receive {nodeup, N2} -> N2 end", "'m@127.0.0.1'");
     expect(&c, 0, "erpc:call('m@127.0.0.1', nothing, here, [])", "{error,{exception,undef,[{nothing,here,[],[]}]}}");
     settle(&c);
-    for (int round = 0; round < ROUNDS; round++) {
+    const int rounds = rounds_of(10, 40);
+    for (int round = 0; round < rounds; round++) {
         all_works(&c, round);
         leave_and_come_back(&c);
     }
-    all_works(&c, ROUNDS);
+    all_works(&c, rounds);
     for (int i = 0; i < ALL; i++)
         stop(&c, i);
     beam_end(c.epmd);

@@ -3,6 +3,7 @@
 #include "distribution/atoms_in.h"
 #include "distribution/control.h"
 #include "distribution/frame.h"
+#include "rounds.h"
 #include "unit/distribution/recorded.h"
 
 #define BEAM "va@127.0.0.1"
@@ -195,7 +196,8 @@ static void every_change_is_refused_or_read(void **state)
     for (size_t i = 2; i < p.count; i++) {
         const mesh_buf *packet = &p.list[i];
         uint8_t *copy = exact_copy(packet->data, packet->len);
-        const bool all = i == 2 || i == 4 || i == 19; /* values; of the others, each bit */
+        /* The long form tries every value in three of the packets. Otherwise each bit is flipped. */
+        const bool all = rounds_of(false, true) && (i == 2 || i == 4 || i == 19);
         for (size_t at = 4; at < changed_bytes(packet); at++) {
             const uint8_t right = packet->data[at];
             for (unsigned change = 1; change < 256; change = all ? change + 1 : 2 * change) {

@@ -18,11 +18,11 @@
 #include "unit/distribution/party.h"
 
 #ifdef MESH_PERTURB /* with a sanitizer a byte takes longer */
-enum { LARGE_BYTES = 20 << 20 };
+enum { LARGE_BYTES = 20 << 20, NUMBERS = 5000 };
 #else
-enum { LARGE_BYTES = 100 << 20 };
+enum { LARGE_BYTES = 100 << 20, NUMBERS = 20000 };
 #endif
-enum { NUMBERS = 20000, WAIT_MS = PARTY_TIMEOUT_MS };
+enum { WAIT_MS = PARTY_TIMEOUT_MS };
 
 static struct party a, b;
 static struct net_options options;

@@ -1,5 +1,6 @@
 /* Tests of remote messages, monitors and links while node links go up and down: queueing until connected, limits, and a
  * concurrent mix of all operations. */
+#include "rounds.h"
 #include "unit/remote/fake_peers.h"
 
 #include <stdio.h>
@@ -219,7 +220,7 @@ static void test_watch_reports_exit(void **state)
 
 /* ---- All of it at once ---- */
 
-enum { MIX_IDS = 8, MIX_THREADS = 2, MIX_STEPS = 4000 };
+enum { MIX_IDS = 8, MIX_THREADS = 2 };
 
 struct mix {
     pthread_t thread;
@@ -276,7 +277,7 @@ static void *mix_run(void *arg)
     static const act_fn acts[] = {act_monitor, act_link, act_unlink, act_demonitor, act_stop, act_trap, act_ok};
     static struct relation_act relations[MIX_THREADS][MIX_IDS];
     struct relation_act *mine = relations[m->seed % MIX_THREADS];
-    for (int i = 0; i < MIX_STEPS; i++) {
+    for (int i = 0; i < rounds_of(1000, 4000); i++) {
         uint64_t r = next_random(&m->seed);
         char id[8];
         mesh_pid x = {0};

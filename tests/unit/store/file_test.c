@@ -83,7 +83,7 @@ static void acknowledged_saves_survive_a_kill(void **state)
 }
 
 /* Threads that save without end, each its own processes, and note what was confirmed where another program sees it. */
-enum { SAVERS = 4, IDS = 50, VALUE_BYTES = 20000, ROUNDS = 5 };
+enum { SAVERS = 4, IDS = 50, VALUE_BYTES = 20000 };
 
 static struct saved {
     _Atomic uint64_t confirmed[SAVERS * IDS]; /* the count of the last version */
@@ -166,7 +166,7 @@ static void a_kill_at_any_moment_loses_nothing(void **state)
     const uint64_t part = (uint64_t)rounds_of(10, 1);
     file_merge_bytes /= part;
     uint64_t random = 1;
-    for (int round = 0; round < ROUNDS; round++) {
+    for (int round = 0; round < rounds_of(2, 5); round++) {
         random = random * 6364136223846793005 + 1442695040888963407;
         const uint64_t until = saved->all + (random >> 33) % 3000 / part; /* about half of that is merged at once */
         const pid_t pid = fork();
