@@ -38,22 +38,20 @@ static inline bool store_has_shard(const uint64_t *shards, uint16_t shard)
     return shards == NULL || (shards[shard / 64] >> shard % 64 & 1) != 0;
 }
 
+struct store_info {
+    uint64_t identity;   /* equal for all programs that open the same store; random without `describe` */
+    const char *name;    /* for messages; default: `where` */
+    const char *warning; /* why the server's settings can lose acknowledged saves, valid until close; default: "" */
+};
+
 struct store_engine {
-    const char *scheme; /* prefix of its URLs; NULL for file paths */
-    bool shared;        /* other nodes may write to it */
+    bool shared; /* other nodes may write to it */
 
     int (*open)(const char *where, void **context, mesh_reason *why);
     void (*close)(void *context);
 
-    /* Optional: returns a number that is equal for all programs that open the same store. */
-    uint64_t (*identity)(const void *context);
-
-    /* Optional: implements store_name. The default is `where`. */
-    const char *(*name)(const void *context);
-
-    /* Optional: returns why the server's settings at open time can lose acknowledged saves, or "". */
-    const char *(*warning)(const void *context);
-
+    /* Optional: overrides the defaults in *info. */
+    void (*describe)(const void *context, struct store_info *info);
     /* Commits a list of saves, each for a different process, and sets each outcome to MESH_OK or MESH_ENOTSAVED. On an
      * error (full disk, lost connection) all outcomes are unknown, and why is filled. The same list is then passed with
      * `retry` until it succeeds, which must be idempotent: a save that an earlier attempt committed is MESH_OK. A call

@@ -127,8 +127,6 @@ static void file_list_end(struct file_list *list)
     file_unpin(list->file, &list->pinned);
 }
 
-/* ---- Due work ---- */
-
 static bool file_is_due(const struct file_list *list, const struct recent_due *due)
 {
     pthread_mutex_lock(&list->file->lock);
@@ -177,8 +175,6 @@ int file_list_due(void *context, const struct store_due_query *query, store_due_
     file_list_end(&list);
     return error;
 }
-
-/* ---- Ids ---- */
 
 static bool file_has_prefix(mesh_bytes id, mesh_bytes prefix)
 {

@@ -30,18 +30,6 @@ static int journal_fail(struct journal *j, mesh_reason *why)
     return MESH_ESYSTEM;
 }
 
-/* Reads the first integer of a query's result, or 0 if it has no rows. */
-static int journal_query_number(struct journal *j, const char *query, uint64_t *number)
-{
-    sqlite3_stmt *statement = NULL;
-    int rc = sqlite_prepare(j->db, query, &statement);
-    *number = 0;
-    if (rc == SQLITE_OK && (rc = sql.step(statement)) == SQLITE_ROW)
-        *number = (uint64_t)sql.column_int64(statement, 0);
-    sql.finalize(statement);
-    return rc == SQLITE_ROW || rc == SQLITE_DONE ? SQLITE_OK : rc;
-}
-
 /* SQLite's checkpoint threshold, after which it reuses the file: 1,000 pages with their headers. */
 size_t journal_preallocate_bytes = 32 + 1000 * (24 + VFS_PAGE_BYTES);
 
@@ -78,7 +66,7 @@ static int journal_prepare(struct journal *j, uint32_t format, mesh_reason *why)
         return MESH_ESYSTEM;
     }
     if ((format < JOURNAL_FORMAT && sqlite_migrate(j->db, JOURNAL_FORMAT, "") != SQLITE_OK) ||
-        journal_query_number(j, "SELECT n FROM commits ORDER BY n LIMIT 1", &j->first) != SQLITE_OK ||
+        sqlite_query_number(j->db, "SELECT n FROM commits ORDER BY n LIMIT 1", &j->first) != SQLITE_OK ||
         sqlite_prepare(j->db, "INSERT OR REPLACE INTO commits VALUES(?,?)", &j->put) != SQLITE_OK ||
         sqlite_prepare(j->db, "DELETE FROM commits WHERE n<?", &j->drop) != SQLITE_OK)
         return journal_fail(j, why);
@@ -98,7 +86,7 @@ int journal_open(struct journal *j, const char *path, uint64_t *store, mesh_reas
     /* The first transaction takes the lock for good. Only journal_close decides whether the -wal file is removed. */
     if (error == MESH_OK && (sql.db_config(j->db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL) != SQLITE_OK ||
                              sqlite_run(j->db, JOURNAL_SETTINGS "BEGIN EXCLUSIVE; COMMIT") != SQLITE_OK ||
-                             journal_query_number(j, "SELECT count(*) FROM sqlite_schema", &tables) != SQLITE_OK))
+                             sqlite_query_number(j->db, "SELECT count(*) FROM sqlite_schema", &tables) != SQLITE_OK))
         return journal_fail(j, why);
     if (error == MESH_OK)
         error = sqlite_check_wal(j->path, why);
@@ -109,8 +97,8 @@ int journal_open(struct journal *j, const char *path, uint64_t *store, mesh_reas
     *store = 0;
     if (tables == 0)
         return MESH_OK;
-    return journal_query_number(j, "SELECT id FROM store", store) == SQLITE_OK ? journal_prepare(j, format, why)
-                                                                               : journal_fail(j, why);
+    return sqlite_query_number(j->db, "SELECT id FROM store", store) == SQLITE_OK ? journal_prepare(j, format, why)
+                                                                                  : journal_fail(j, why);
 }
 
 int journal_create(struct journal *j, uint64_t store, mesh_reason *why)
@@ -138,7 +126,7 @@ void journal_close(struct journal *j, bool clean)
 
 int journal_last(struct journal *j, uint64_t *number, mesh_reason *why)
 {
-    return journal_query_number(j, "SELECT max(n) FROM commits", number) == SQLITE_OK
+    return sqlite_query_number(j->db, "SELECT max(n) FROM commits", number) == SQLITE_OK
                ? MESH_OK
                : sqlite_explain(j->db, j->path, why);
 }

@@ -16,8 +16,6 @@
 #include "base/siphash.h"
 #include "store/engine.h"
 
-/* ---- Connections ---- */
-
 /* Discards server notices, which libpq would print to stderr. */
 static void postgres_ignore(void *arg, const char *text)
 {
@@ -109,8 +107,6 @@ PGresult *postgres_run(const struct postgres *p, PGconn *conn, const char *state
     return postgres_end_run(p, conn, state, why);
 }
 
-/* ---- Keys ---- */
-
 void postgres_key(const struct store_id *of, uint8_t key[POSTGRES_KEY_BYTES])
 {
     EVP_MD_CTX *hash = EVP_MD_CTX_new();
@@ -138,8 +134,6 @@ uint64_t postgres_home(mesh_bytes capability)
     const struct siphash_key key = {0, 0};
     return siphash24(key, capability.data, capability.len) & INT64_MAX;
 }
-
-/* ---- Opening and closing ---- */
 
 /* Records server settings that can lose acknowledged saves: fsync off, or asynchronous standbys that may be promoted.
  * synchronous_commit does not matter, because every commit turns it on. */
@@ -170,11 +164,6 @@ static int postgres_find_risk(struct postgres *p, mesh_reason *why)
                       unsynced ? "fsync is off, so a power cut can corrupt the database: turn it on" : "",
                       unsynced && standbys > 0 ? "; and " : "", text);
     return MESH_OK;
-}
-
-static const char *postgres_warning(const void *context)
-{
-    return ((const struct postgres *)context)->risk.text;
 }
 
 /* Deletes a writer's session from the database, and disconnects. */
@@ -236,14 +225,10 @@ static int postgres_open(const char *where, void **context, mesh_reason *why)
     return error;
 }
 
-static const char *postgres_name(const void *context)
+static void postgres_describe(const void *context, struct store_info *info)
 {
-    return ((const struct postgres *)context)->name;
-}
-
-static uint64_t postgres_identity(const void *context)
-{
-    return ((const struct postgres *)context)->id;
+    const struct postgres *p = context;
+    *info = (struct store_info){.identity = p->id, .name = p->name, .warning = p->risk.text};
 }
 
 static const char *postgres_check(void *context, bool idle)
@@ -258,13 +243,10 @@ static const char *postgres_check(void *context, bool idle)
     return postgres_check_loads(p);
 }
 
-const struct store_engine postgres_engine = {.scheme = "postgres",
-                                             .shared = true,
+const struct store_engine postgres_engine = {.shared = true,
                                              .open = postgres_open,
                                              .close = postgres_close,
-                                             .identity = postgres_identity,
-                                             .name = postgres_name,
-                                             .warning = postgres_warning,
+                                             .describe = postgres_describe,
                                              .commit = postgres_commit,
                                              .load = postgres_load,
                                              .list_due = postgres_list_due,

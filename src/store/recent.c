@@ -142,15 +142,10 @@ static struct recent_row *recent_find_named(const struct recent *r, const struct
     return NULL;
 }
 
-static bool recent_is_state(uint8_t part, mesh_bytes name)
-{
-    return part == STORE_STATE && name.len == 0;
-}
-
 const struct recent_row *recent_row_of(const struct recent *r, const struct recent_process *p, uint8_t part,
                                        mesh_bytes name)
 {
-    if (recent_is_state(part, name))
+    if (store_is_state(&(struct store_row){.part = part, .name = name}))
         return p->has_state_row ? &p->state_row : NULL;
     return r->named.count > 0 ? recent_find_named(r, p, part, name, recent_hash_row(r, p, part, name)) : NULL;
 }
@@ -168,7 +163,7 @@ static struct recent_row *recent_find_or_add_row(struct recent *r, struct recent
 {
     struct recent_row *entry = &p->state_row;
     bool is_new = !p->has_state_row;
-    if (recent_is_state(row->part, row->name)) {
+    if (store_is_state(row)) {
         p->has_state_row = true;
     } else {
         const uint64_t hash = recent_hash_row(r, p, row->part, row->name);

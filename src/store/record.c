@@ -7,8 +7,6 @@
 
 enum { RECORD_DUE = 128 };
 
-/* ---- Encoding ---- */
-
 static uint64_t record_due_of(const struct store_row *row)
 {
     return row->value.data != NULL ? row->due_ms : 0;
@@ -83,8 +81,6 @@ void record_seal(uint8_t *commit, size_t len, uint64_t number)
 {
     store_le64(commit, record_checksum((mesh_bytes){commit, len}, number));
 }
-
-/* ---- Decoding ---- */
 
 bool record_verify_checksum(mesh_bytes commit, uint64_t number)
 {

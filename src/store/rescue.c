@@ -33,8 +33,6 @@ struct rescue_header {
     bool was_open;
 };
 
-/* ---- Files ---- */
-
 static const char *const rescue_suffixes[] = {
     "", "-wal", "-journal", JOURNAL_SUFFIX, JOURNAL_SUFFIX "-wal", JOURNAL_SUFFIX "-journal"};
 
@@ -86,8 +84,6 @@ static bool rescue_copy_file(const char *from, const char *to, const char *end)
     return ok;
 }
 
-/* ---- Saving ---- */
-
 static int rescue_merge(struct rescue *r, mesh_reason *why)
 {
     const struct siphash_key key = r->rows->key;
@@ -124,8 +120,6 @@ static int rescue_put(struct rescue *r, struct store_save *save, mesh_reason *wh
         record_write(commit + RECORD_HEAD_BYTES, save);
     return rescue_add_commit(r, commit, len, why);
 }
-
-/* ---- The table ---- */
 
 /* Reads rows in the given order until SQLite fails. Sets *whole if it reached the end. */
 static int rescue_rows(struct rescue *r, sqlite3 *db, const char *order, bool *whole, mesh_reason *why)
@@ -189,16 +183,11 @@ static int rescue_table(struct rescue *r, const char *path, struct rescue_header
     return error;
 }
 
-/* ---- The journal ---- */
-
 /* Whether the journal ends before the table's last merged commit, and so has lost its tail. */
 static bool rescue_is_behind(sqlite3 *db, uint64_t merged)
 {
-    sqlite3_stmt *newest = NULL;
-    uint64_t number = 0;
-    if (sqlite_prepare(db, "SELECT max(n) FROM commits", &newest) == SQLITE_OK && sql.step(newest) == SQLITE_ROW)
-        number = (uint64_t)sql.column_int64(newest, 0);
-    sql.finalize(newest);
+    uint64_t number;
+    sqlite_query_number(db, "SELECT max(n) FROM commits", &number);
     return number != 0 && number < merged;
 }
 

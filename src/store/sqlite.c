@@ -253,13 +253,11 @@ int sqlite_empty_wal(sqlite3 *db)
 
 int sqlite_migrate(sqlite3 *db, uint32_t to, const char *statements)
 {
-    sqlite3_stmt *ask = NULL;
-    int rc = sqlite_prepare(db, "PRAGMA user_version", &ask);
-    rc = rc == SQLITE_OK ? sql.step(ask) : rc;
-    const bool is_old = rc == SQLITE_ROW && sql.column_int64(ask, 0) < to;
-    sql.finalize(ask);
-    if (rc != SQLITE_ROW)
+    uint64_t format;
+    int rc = sqlite_query_number(db, "PRAGMA user_version", &format);
+    if (rc != SQLITE_OK)
         return rc;
+    const bool is_old = (int64_t)format < to;
     char note[64];
     snprintf(note, sizeof note, "PRAGMA user_version=%u; COMMIT", to);
     rc = is_old ? sqlite_run(db, "BEGIN IMMEDIATE") : SQLITE_OK;
@@ -294,6 +292,17 @@ int sqlite_run(sqlite3 *db, const char *statements)
 int sqlite_prepare(sqlite3 *db, const char *statement, sqlite3_stmt **prepared)
 {
     return sql.prepare_v2(db, statement, -1, prepared, NULL);
+}
+
+int sqlite_query_number(sqlite3 *db, const char *query, uint64_t *number)
+{
+    sqlite3_stmt *statement = NULL;
+    int rc = sqlite_prepare(db, query, &statement);
+    *number = 0;
+    if (rc == SQLITE_OK && (rc = sql.step(statement)) == SQLITE_ROW)
+        *number = (uint64_t)sql.column_int64(statement, 0);
+    sql.finalize(statement);
+    return rc == SQLITE_ROW || rc == SQLITE_DONE ? SQLITE_OK : rc;
 }
 
 int sqlite_finish(sqlite3_stmt *statement)

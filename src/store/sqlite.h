@@ -18,8 +18,6 @@
     X(bind_blob)                                                                                                       \
     X(bind_int64)                                                                                                      \
     X(bind_null)                                                                                                       \
-    X(bind_text)                                                                                                       \
-    X(changes)                                                                                                         \
     X(close)                                                                                                           \
     X(column_blob)                                                                                                     \
     X(column_bytes)                                                                                                    \
@@ -31,7 +29,6 @@
     X(errstr)                                                                                                          \
     X(exec)                                                                                                            \
     X(extended_errcode)                                                                                                \
-    X(extended_result_codes)                                                                                           \
     X(file_control)                                                                                                    \
     X(finalize)                                                                                                        \
     X(libversion)                                                                                                      \
@@ -87,6 +84,9 @@ int sqlite_check_wal(const char *path, mesh_reason *why);
 int sqlite_run(sqlite3 *db, const char *statements);
 
 int sqlite_prepare(sqlite3 *db, const char *statement, sqlite3_stmt **prepared);
+
+/* Reads the first integer of a query's result, or 0 if it has no rows or fails. */
+int sqlite_query_number(sqlite3 *db, const char *query, uint64_t *number);
 
 /* Executes a statement that returns no rows, and resets it. */
 int sqlite_finish(sqlite3_stmt *statement);

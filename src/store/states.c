@@ -45,12 +45,9 @@ static int states_migrate(struct states *s)
 
 static int states_create_if_blank(struct states *s)
 {
-    sqlite3_stmt *tables = NULL;
-    int rc = sqlite_prepare(s->db, "SELECT count(*) FROM sqlite_schema", &tables);
-    rc = rc == SQLITE_OK ? sql.step(tables) : rc;
-    const bool is_blank = rc == SQLITE_ROW && sql.column_int64(tables, 0) == 0;
-    sql.finalize(tables);
-    return is_blank ? states_create(s) : rc == SQLITE_ROW ? SQLITE_OK : rc;
+    uint64_t tables;
+    const int rc = sqlite_query_number(s->db, "SELECT count(*) FROM sqlite_schema", &tables);
+    return rc == SQLITE_OK && tables == 0 ? states_create(s) : rc;
 }
 
 /* Upgrades from `format` if necessary, and reads the `store` row. */

@@ -26,8 +26,6 @@ static sqlite3_file *vfs_real(sqlite3_file *file)
     return ((struct vfs_file *)file)->real;
 }
 
-/* ---- Pages ---- */
-
 static uint64_t vfs_sum(const uint8_t *page, sqlite3_int64 offset)
 {
     const struct siphash_key key = {(uint64_t)offset, 0x6d6573682d706167};
@@ -64,8 +62,6 @@ static int vfs_write(sqlite3_file *file, const void *from, int len, sqlite3_int6
     store_le64(page + VFS_PAGE_BYTES - VFS_SUM_BYTES, vfs_sum(page, offset));
     return real->pMethods->xWrite(real, page, len, offset);
 }
-
-/* ---- Forwarded operations ---- */
 
 static int vfs_close(sqlite3_file *file)
 {
@@ -136,8 +132,6 @@ static int vfs_shm_unmap(sqlite3_file *file, int delete)
 {
     return vfs_real(file)->pMethods->xShmUnmap(vfs_real(file), delete);
 }
-
-/* ---- Files ---- */
 
 static int vfs_open(sqlite3_vfs *self, const char *name, sqlite3_file *file, int flags, int *out_flags)
 {

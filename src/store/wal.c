@@ -102,8 +102,6 @@ static bool wal_find_damage(struct wal_walk *w, uint64_t *offset, bool *ends)
     return false;
 }
 
-/* ---- The header ---- */
-
 /* After wal_begin failed: whether the file ever had a header. The header is synced before the first frame and rewritten
  * atomically, so an unused file is empty or all zeros. */
 static bool wal_has_lost_head(struct wal_walk *w)
@@ -133,8 +131,6 @@ static void wal_make_head(struct wal_walk *w)
     memcpy(w->salts, w->head + 16, sizeof w->salts);
     w->sum = sum;
 }
-
-/* ---- Single-bit errors ---- */
 
 /* Whether flipping one bit of a word with this weight in the checksum produces the difference. */
 static bool wal_is_bit(struct wal_sum difference, struct wal_sum weight)

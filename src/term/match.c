@@ -10,8 +10,6 @@
 
 #include <float.h>
 
-/* ---- arguments --------------------------------------------------------------------------------------------------- */
-
 static inline bool match_is_integer_target(enum mesh_arg_type type)
 {
     return type >= MESH_ARG_TO_INT8 && type <= MESH_ARG_TO_UINT64;
@@ -163,8 +161,6 @@ bool match_capture(struct match *m, uint32_t i, uint8_t hole, const uint8_t **t,
     return match_capture_here(m, i, hole, t, end);
 }
 
-/* ---- linear comparison ---- */
-
 /* Inline memcmp for the short runs between holes. */
 static inline bool match_same_bytes(const uint8_t *a, const uint8_t *b, size_t n)
 {
@@ -203,8 +199,6 @@ static inline bool match_try_linear(struct match *m, const uint8_t *code, size_t
     }
     return (size_t)(end - t) == len - from && match_same_bytes(code + from, t, len - from);
 }
-
-/* ---- results ----------------------------------------------------------------------------------------------------- */
 
 /* Copies the rest of a list into a new term, with a header of its own. */
 static int match_make_rest(const struct capture *f, mesh_term *out)

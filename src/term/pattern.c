@@ -13,8 +13,6 @@ int pattern_reject(size_t *column, uint32_t at)
     return MESH_EINVAL;
 }
 
-/* ---- Error reports ---- */
-
 static _Atomic(pattern_error_fn) pattern_callback;
 static _Atomic uintptr_t pattern_reported[PATTERN_ERRORS_MAX]; /* call sites already reported */
 
@@ -47,8 +45,6 @@ int pattern_reject_argument(const struct mesh_pattern *p, size_t *column, uint32
         pattern_report_error(p, p->text, p->hole[hole].column);
     return pattern_reject(column, p->hole[hole].column);
 }
-
-/* ---- Compiling ---- */
 
 /* Compiles text into code, and describes its holes in *p. */
 static int pattern_compile(struct mesh_pattern *p, mesh_buf *code, const char *text, size_t *column)

@@ -17,8 +17,6 @@
 #include "base/alloc.h"
 #include "base/clock.h"
 
-/* ---- Loading libcurl ---- */
-
 struct curl_slist;
 
 enum {
@@ -95,8 +93,6 @@ static int collector_fail(mesh_reason *why, int error, const char *text)
     return error;
 }
 
-/* ---- libcurl callbacks ---- */
-
 static size_t collector_discard_response(const char *data, size_t size, size_t count, void *context)
 {
     (void)data;
@@ -112,8 +108,6 @@ static int collector_on_progress(void *context, int64_t to_get, int64_t got, int
     (void)sent;
     return collector_is_expired(context);
 }
-
-/* ---- Setup ---- */
 
 static bool collector_is_http(const char *text)
 {
@@ -205,8 +199,6 @@ void collector_destroy(struct collector *collector)
     trace_curl.slist_free_all(collector->headers);
     free(collector);
 }
-
-/* ---- Posting ---- */
 
 bool collector_post(struct collector *collector, mesh_bytes body, mesh_reason *why)
 {

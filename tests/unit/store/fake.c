@@ -288,10 +288,10 @@ static void fake_end(void *context)
 }
 
 /* Those that share their states are one store. */
-static uint64_t fake_identity(const void *context)
+static void fake_describe(const void *context, struct store_info *info)
 {
     const struct fake *f = context;
-    return (uintptr_t)(f->at != NULL ? f->at : f);
+    info->identity = (uintptr_t)(f->at != NULL ? f->at : f);
 }
 
 struct store *fake_open(struct fake *f, bool shared)
@@ -300,7 +300,7 @@ struct store *fake_open(struct fake *f, bool shared)
     .open = fake_begin, .close = fake_end, .commit = fake_commit, .load = fake_load, .find = fake_find_one,            \
     .list_due = fake_list_due, .list_ids = fake_list_ids
     static const struct store_engine one = {FAKE_ENGINE},
-                                     many = {.shared = true, .identity = fake_identity, FAKE_ENGINE};
+                                     many = {.shared = true, .describe = fake_describe, FAKE_ENGINE};
     struct store *store = NULL;
     mesh_reason why = {""};
     assert_int_equal(store_open_as(shared ? &many : &one, (const char *)f, &store, &why), MESH_OK);
