@@ -26,6 +26,6 @@ mesh_sources(
     vfs.c
     wal.c)
 
-# The header alone: the library is loaded when the first store is opened (sqlite.h).
+# Only the header is needed: the library is loaded when the first store is opened (sqlite.h).
 pkg_check_modules(SQLITE REQUIRED sqlite3)
 target_include_directories(mesh_objects SYSTEM PRIVATE ${SQLITE_INCLUDE_DIRS})

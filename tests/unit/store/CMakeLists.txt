@@ -6,7 +6,7 @@ mesh_test(unit store_damage damage_test.c folder.c steps.c NOT_UNDER thread)
 mesh_test(unit store_postgres postgres_test.c common.c common_lists.c server.c ../../database.c steps.c NOT_UNDER address)
 mesh_test(unit store_formats formats_test.c folder.c steps.c)
 
-# Their disk stands between SQLite and the files.
+# These tests put a fault-injecting disk between SQLite and the files.
 pkg_check_modules(SQLITE3 REQUIRED IMPORTED_TARGET sqlite3)
 mesh_test(unit store_faults faults_test.c disk.c folder.c history.c steps.c NOT_UNDER thread)
 mesh_test(unit store_crash crash_test.c disk.c folder.c history.c steps.c RELEASE_ONLY)

@@ -1,3 +1,4 @@
+/* Conformance tests of saves and loads, for every store engine. */
 #include "unit/store/common.h"
 
 #include <stdio.h>

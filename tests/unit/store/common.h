@@ -5,7 +5,7 @@
 #include "unit/check.h"
 #include "unit/store/steps.h"
 
-/* Opens the store of the running test: empty the first time, and then with what was saved. */
+/* Opens the running test's store, which is empty the first time. */
 extern struct store *(*common_open)(void);
 
 void common_saves_and_loads(void **state);
@@ -31,7 +31,6 @@ void common_many_in_one_commit(void **state);
         cmocka_unit_test_setup_teardown(common_large_states, setup, teardown),                                         \
         cmocka_unit_test_setup_teardown(common_many_in_one_commit, setup, teardown)
 
-/* Those of lists. */
 #define COMMON_LIST_TESTS(setup, teardown)                                                                             \
     cmocka_unit_test_setup_teardown(common_due_rows_are_listed, setup, teardown),                                      \
         cmocka_unit_test_setup_teardown(common_due_rows_survive_a_restart, setup, teardown),                           \

@@ -1,3 +1,4 @@
+/* Fault-injecting SQLite VFS for tests (see disk.h). */
 #include "unit/store/disk.h"
 
 #include <dirent.h>

@@ -14,13 +14,13 @@
 /* Any thread may set these while stores are open. */
 extern struct disk {
     _Atomic bool full;            /* writes that would make a file longer fail */
-    _Atomic bool read_only;       /* files can be read, and not be written or made */
-    _Atomic uint32_t sync_fails;  /* so many syncs fail */
-    _Atomic uint32_t write_fails; /* so many writes fail, with nothing written */
-    _Atomic uint32_t spared;      /* so many succeed before those failures begin */
+    _Atomic bool read_only;       /* files cannot be written or created */
+    _Atomic uint32_t sync_fails;  /* number of syncs that fail */
+    _Atomic uint32_t write_fails; /* number of writes that fail without effect */
+    _Atomic uint32_t spared;      /* number that succeed before the failures begin */
 } disk;
 
-/* Makes it SQLite's default VFS. Before the first store of the program. */
+/* Installs the disk as SQLite's default VFS. Call it before opening any store. */
 void disk_install(void);
 
 /* Clears all faults and begins a new history, in which the files that exist are synced. No store is open. */

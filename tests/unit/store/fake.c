@@ -1,3 +1,4 @@
+/* In-memory store engine with injected faults (see fake.h). */
 #include "unit/store/fake.h"
 
 #include <stdlib.h>

@@ -11,54 +11,53 @@
 
 struct fake_state;
 
-/* The numbers are the test's to set and to read, by fake_set and fake_read while the store is open. */
+/* Faults and counters. While the store is open, use fake_set and fake_await. */
 struct fake {
-    uint32_t fail;       /* so many commits fail from now on, UINT32_MAX: all, and nothing of them is saved */
-    uint32_t lose;       /* likewise, and all of them is saved */
-    uint32_t load_fails; /* so many loads fail */
+    uint32_t fail;       /* number of commits that fail without effect; UINT32_MAX: all */
+    uint32_t lose;       /* number of commits that take effect but report failure */
+    uint32_t load_fails; /* number of loads that fail */
     bool hold;           /* commits wait before they begin */
-    bool dead;           /* its node was killed: nothing more arrives */
-    uint32_t marks;      /* so many of a process are loaded with it; 0: all */
-    struct fake *at;     /* whose states it has, set before it is opened; NULL: its own */
+    bool dead;           /* its node was killed: saves have no effect */
+    uint32_t marks;      /* maximum marks loaded with a process; 0: all */
+    struct fake *at;     /* another fake whose states it shares, or NULL; set before opening */
 
-    /* For a test that simulates. Its own code does not run while a commit waits, so both faults end by themselves. */
-    uint64_t away_until_ns; /* until this time of clock_now_ns, every commit, load and list fails */
-    bool dates_posts;       /* a post is saved under the wall clock's time, as by older versions */
-    uint32_t late;          /* so many commits call `meanwhile` between their effect and their confirmation */
+    /* Faults for simulated tests, whose code cannot run while a commit waits. These end by themselves. */
+    uint64_t away_until_ns;            /* until this time of clock_now_ns, every commit, load and list fails */
+    bool dates_posts;                  /* a post is saved under the wall clock's time, as by older versions */
+    uint32_t late;                     /* number of commits that call `meanwhile` before their acknowledgement */
     void (*meanwhile)(struct fake *f); /* runs without the lock, and may wait */
 
-    uint32_t begun;   /* commits, also those that wait or fail */
-    uint32_t commits; /* those that were confirmed */
-    uint32_t largest; /* so many saves were in one */
+    uint32_t begun;   /* commits started */
+    uint32_t commits; /* commits acknowledged */
+    uint32_t largest; /* saves in the largest commit */
     uint32_t loads, finds;
 
     pthread_mutex_t lock;
     pthread_cond_t changed;
     struct fake_state *states;
-    struct fake_state *before; /* the one before the state that was looked for last, or NULL */
-    bool landed;               /* the list that is being repeated was saved */
+    struct fake_state *before; /* predecessor of the state last looked up, or NULL */
+    bool landed;               /* the batch being retried was already saved */
 };
 
-/* Opens a store whose engine is f; shared: as that of a database. Its states stay in f when it is closed, and the next
- * one finds them. */
+/* fake_open opens a store with f as its engine; `shared` makes it behave like a database. States survive closing. */
 void fake_init(struct fake *f);
 struct store *fake_open(struct fake *f, bool shared);
 void fake_fini(struct fake *f);
 
-/* Sets one of the numbers. */
+/* Sets a fault counter under the lock. */
 void fake_set(struct fake *f, uint32_t *number, uint32_t to);
 void fake_hold(struct fake *f, bool hold);
 
-/* Waits until a number of the store is at least so high. */
+/* Waits until a counter reaches `least`. */
 void fake_await(struct fake *f, const uint32_t *number, uint32_t least);
 
-/* What the store has of a process: its state as text, "" if there is none. It stays valid until the next save of it. */
+/* Returns a process's stored state as text, or "". Valid until its next save. */
 const char *fake_state(struct fake *f, const struct store_id *of, struct store_version *version);
 
-/* How many rows of a part are due by this time. */
+/* Counts the rows of a part that are due by until_ms. */
 uint32_t fake_count_due(struct fake *f, enum store_part part, uint64_t until_ms);
 
-/* Another node has saved it; data NULL: it has forgotten it. */
+/* Simulates a save by another node; data NULL deletes the state. */
 void fake_write(struct fake *f, const struct store_id *of, struct store_version version, mesh_bytes state);
 
 #endif

@@ -1,3 +1,4 @@
+/* Temporary directories for store tests. */
 #include "unit/store/folder.h"
 
 #include <dirent.h>

@@ -2,13 +2,13 @@
 #ifndef TESTS_UNIT_STORE_FOLDER_H
 #define TESTS_UNIT_STORE_FOLDER_H
 
-/* The path of a file there, in one of a few buffers. */
+/* Returns the path of a file in the directory, in one of a few rotating buffers. */
 const char *folder_path(const char *name);
 
-/* `to` becomes what `from` is; if there is none, neither is there the other. */
+/* Copies a file. If `from` is missing, removes `to`. */
 void folder_copy(const char *from, const char *to);
 
-/* For cmocka: before and after a test. */
+/* cmocka setup and teardown. */
 int folder_make(void **state);
 int folder_remove(void **state);
 

@@ -1,3 +1,4 @@
+/* Record of file changes, and the crash states computed from it (see history.h). */
 #include "unit/store/history.h"
 
 #include <stdbool.h>

@@ -1,3 +1,4 @@
+/* A PostgreSQL server for store tests. */
 #include "unit/store/server.h"
 
 #include <signal.h>

@@ -4,26 +4,26 @@
 
 #include "database.h"
 
-/* Makes it. False: PostgreSQL is not installed. */
+/* Creates and starts the server. Returns false if PostgreSQL is not installed. */
 bool server_start(void);
 
-/* Ends it and starts it again; at_once: as if it had crashed. */
+/* at_once: stop as in a crash. */
 void server_restart(bool at_once);
 
-/* … the two halves of that. */
+/* The two halves of server_restart. */
 void server_end(bool at_once);
 void server_begin(void);
 
 void server_follow(void);
 void server_unfollow(void);
 
-/* Ends it, and removes all of it. */
+/* Stops the server, and deletes its files. */
 void server_remove(void);
 
-/* Its address for a store. */
+/* Returns the server's store URL. */
 const char *server_address(enum database_way way);
 
-/* Runs statements; the first value that they give, or "". It stays until the next one. */
+/* Runs statements, and returns the first value of the result or "", valid until the next call. */
 const char *server_ask(const char *statements);
 
 #endif

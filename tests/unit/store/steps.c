@@ -1,3 +1,4 @@
+/* Test helpers that save, load and check a store. */
 #include "unit/store/steps.h"
 
 #include <stdio.h>

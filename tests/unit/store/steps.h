@@ -6,9 +6,9 @@
 
 #include "store/store.h"
 
-/* A save of one state, and what it was told. */
+/* A save of one state, and its outcome. */
 struct step {
-    struct store_save save; /* first */
+    struct store_save save; /* must be first */
     struct store_row row;
     char id[16], value[32];
     sem_t done;
@@ -18,25 +18,25 @@ struct step {
 /* A process of the capability "cap" and the module "Mod". */
 struct store_id step_id(const char *id);
 
-/* Its version after so many saves; they are all of one life. */
+/* The version after `count` saves by one activation. */
 struct store_version step_version(uint64_t count);
 
-/* Saves a state that follows the version of this count. */
+/* Enqueues a save that expects step_version(follows). */
 void step_begin(struct store *store, struct step *step, const char *id, uint64_t follows, const char *value);
 
-/* Its outcome. */
+/* Waits for the save, and returns its outcome. */
 int step_end(struct step *step);
 
-/* Both. */
+/* step_begin and step_end. */
 int step_do(struct store *store, const char *id, uint64_t follows, const char *value);
 
 /* Loads the state of a process, and checks it and its version. count 0: it has none. */
 void step_assert(struct store *store, const char *id, uint64_t count, const char *value);
 
-/* Begins the save that is in a step. */
+/* Enqueues step->save, which the caller has filled. */
 void step_begin_save(struct store *store, struct step *step);
 
-/* Any save, which must have this outcome. */
+/* Commits any save, and asserts its outcome. */
 void step_save(struct store *store, const struct store_save *save, int outcome);
 
 /* Aborts if an invariant of the store is violated. The functions above call it after each operation. */
