@@ -123,6 +123,7 @@ MESH_API int mesh_unlink(mesh_process *self, const mesh_pid *pid);
 
 /* Sets whether the calling process traps exits: if so, an exit signal does not end it, but reaches its handle_info as
  * {:EXIT, pid, reason}.
+ * self: must not be NULL.
  * In Elixir: Process.flag(:trap_exit, bool). */
 MESH_API void mesh_trap_exits(mesh_process *self, bool trap);
 
