@@ -1,9 +1,9 @@
 /* The view of a capability: its active nodes, placement options and ring, derived from the linked nodes' tables.
  *
  * Nodes with the same links have the same views. Nodes with different strategies or shard counts cannot share a ring:
- * the largest group wins (on a tie, the one with the lowest name), and the others are excluded and log what to set. If
- * BEAM nodes have the capability, only their groups count and all nodes place by modulo; a custom strategy there
- * excludes all C nodes.
+ * the largest group wins (on a tie, the one with the lowest name), and the others are excluded and log the right
+ * options. If BEAM nodes have the capability, only their groups count and all nodes place by modulo; a custom strategy
+ * there excludes all C nodes.
  *
  * Durable processes need a shared store, so of nodes with different stores only those with the earliest one are active.
  * A node without a store takes part, since it starts no durable process.
@@ -46,6 +46,7 @@ void views_reset_records(struct cluster *c, struct cluster_cap *cap)
 {
     claims_fini(cap);
     heal_fini(cap);
+    orphans_fini(cap);
     backing_fini(cap);
     conflicts_flush(c, cap);
     for (uint32_t s = 0; s < cap->record_count; s++) {
