@@ -10,9 +10,9 @@ enum { BUSY_MAX = 65536 /* per capability and direction */ };
 struct busy {
     struct busy *next;
     uint32_t shard;
-    uint16_t source;
+    uint16_t source;                     /* the peer to which its requests go, or SELF */
     uint16_t node;                       /* where it runs */
-    uint16_t second_source, second_node; /* a second busy process with this id, from a partition: its source and node */
+    uint16_t second_source, second_node; /* of a second busy process with this id, from a partition */
     bool local;
     bool has_twin;                     /* a partition left a process with this id here, which waits to merge */
     uint64_t receivers[CLUSTER_WORDS]; /* peers that await its snapshot; several during a partial partition */

@@ -562,7 +562,7 @@ static void claims_time_out(struct cluster *c, struct cluster_cap *cap, struct c
     action_note(c, CLUSTER_NOTE_FORCED, request->peer, cap, forced, "");
 }
 
-/* Sends what is due to one peer, and handles its timeout. Returns the next deadline. */
+/* Sends a peer's request if it is due, and handles its timeout. Returns the next deadline. */
 static uint64_t claims_run_request(struct cluster *c, struct cluster_cap *cap, struct claim *claim,
                                    struct claim_request *request)
 {

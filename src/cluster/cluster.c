@@ -23,7 +23,7 @@ struct cluster *cluster_create(const struct cluster_config *config, uint64_t now
     c->config.boot_ms = cluster_or_default(config->boot_ms, CLUSTER_BOOT_MS);
     c->config.suspect_ms = cluster_or_default(config->suspect_ms, CLUSTER_SUSPECT_MS);
     c->config.quiet_ms = cluster_or_default(config->quiet_ms, CLUSTER_QUIET_MS);
-    c->now_ms = c->begun_ms = c->ran_ms = now_ms;
+    c->now_ms = now_ms;
     c->wall_ms = wall_ms;
     c->rings = config->rings != NULL ? config->rings : &c->own_rings;
     c->quorum = config->majority_of < 2;

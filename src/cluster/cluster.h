@@ -294,7 +294,7 @@ bool cluster_peer_has(const struct cluster *c, mesh_bytes capability, uint16_t p
 /* Returns the epoch under which a process may start; 0 if its shard is not held or it is busy from an earlier hold. */
 uint64_t cluster_start_epoch(const struct cluster *c, const struct cluster_key *key);
 
-/* The hybrid clock: merges a value from a peer; returns a value above all that were seen or returned before. */
+/* The hybrid clock. cluster_clock returns a value above all earlier ones, including those seen from peers. */
 void cluster_clock_seen(struct cluster *c, uint64_t clock);
 uint64_t cluster_clock(struct cluster *c);
 

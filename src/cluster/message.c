@@ -140,7 +140,7 @@ int message_read(mesh_bytes bytes, struct cluster_message *m)
 
 struct items message_items(const struct cluster_message *m, enum cluster_field f)
 {
-    struct items it = {mesh_reader_of(m->field[f].list), 0, 0};
+    struct items it = {mesh_reader_of(m->field[f].list), 0};
     if (message_has(m, f) && mesh_read_list(&it.reader, &it.remaining) != MESH_OK)
         it.remaining = 0;
     return it;

@@ -113,12 +113,11 @@ int message_read(mesh_bytes bytes, struct cluster_message *m);
 struct items {
     mesh_reader reader;
     uint32_t remaining;
-    uint32_t extra; /* elements of the open tuple that this version does not know */
 };
 
 struct items message_items(const struct cluster_message *m, enum cluster_field f);
 
-/* Opens the next tuple, of at least `least` elements. Returns false at the end of the list, or if *error is or gets
+/* Opens the next tuple, of at least `min` elements. Returns false at the end of the list, or if *error is or gets
  * set. */
 bool items_next(struct items *it, uint32_t min, uint32_t *arity, int *error);
 

@@ -51,7 +51,7 @@ struct migration;
 struct handoff {
     struct migration *first, *last;
     struct migration *unsent;   /* the first unsent entry, or NULL */
-    struct migration *priority; /* the last unsent entry of handoff_add_busy, or NULL */
+    struct migration *priority; /* the last unsent entry from handoff_add_busy, or NULL */
     size_t in_flight_bytes;     /* sent, not acknowledged */
     uint32_t count;
     uint32_t run; /* sequence number of the last `parcel` message */
@@ -224,8 +224,7 @@ struct action_queued; /* actions.c */
 
 struct cluster {
     struct cluster_config config; /* name is unused: see members[SELF] */
-    uint64_t now_ms, wall_ms, begun_ms, ran_ms;
-    uint64_t wake_ms;
+    uint64_t now_ms, wall_ms, wake_ms;
     bool dirty;       /* a run is needed before wake_ms */
     uint64_t clock;   /* hybrid: Unix ms << 16 | counter */
     uint64_t renewal; /* the pending fencing token for held shards, or 0 */

@@ -3,6 +3,8 @@
 #include "node/runner.h"
 
 #include <assert.h>
+#include <stdio.h>
+#include <stdlib.h>
 
 #include "base/clock.h"
 #include "base/container_of.h"
@@ -75,8 +77,19 @@ static bool runner_take_item(struct membership *m, struct runner_step *step)
     return true;
 }
 
+/* In the test kit, verifies the cluster's invariants after each event. */
+static void runner_check_cluster(const struct membership *m)
+{
+    const char *violated = m->runtime->simulation != NULL && m->runner.needs_run ? cluster_check(m->cluster) : NULL;
+    if (violated != NULL) {
+        fprintf(stderr, "mesh: violated invariant: %s\n", violated);
+        abort();
+    }
+}
+
 static void runner_run_cluster(struct membership *m)
 {
+    runner_check_cluster(m);
     m->runner.needs_run = false;
     m->runner.changed = true;
     m->actions.cluster_ran = true;
