@@ -1,12 +1,12 @@
-/* A node with Mesh 0.1.4, as one sees it that reads its source: the same steps in the same order.
+/* Model of an Elixir Mesh 0.1.4 node, with the same steps in the same order as its source.
  *
- * It has a table of who has what, told by others and by each registration. A node that comes up loses its row, and is
- * told the whole table as it is at this moment, also what third nodes have, whenever its Mesh runs. Whoever has one of
- * its shards is a function of that table: nobody is asked. A process for each shard starts the actors, if any of the
- * capabilities of the shard is this node's; an actor is started for whoever asks, also if the node that is asked has no
- * such capability. A registration has the old owners stop their actors, and is told to all others last.
+ * The node has a table of all nodes' capabilities, updated by peers and by registrations. When a peer connects, the
+ * node clears that peer's entry and, once Elixir Mesh runs there, sends it the whole table. Shard ownership is a
+ * function of the table, without claims. A per-shard process starts actors if this node has any of the shard's
+ * capabilities, even for a request to a capability that it lacks. A registration makes the old owners stop their
+ * actors, and is announced last.
  *
- * Not played: what ends by a timeout of ten seconds or more, and its look for stray actors once a minute. */
+ * Not modelled: timeouts of ten seconds or more, and the cleanup of misplaced actors once a minute. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -388,7 +388,7 @@ static void beam_asked(struct sim *sim, struct node *n, uint16_t from, const str
     case FUNCTION_SETTINGS:
         break;
     case FUNCTION_UPDATE: /* also about a node that is not connected */
-        trace(sim, "%s: hears from %s that %s has %x", n->name, sim->nodes[from].name, sim->nodes[p->node].name,
+        trace(sim, "%s: update from %s: %s has %x", n->name, sim->nodes[from].name, sim->nodes[p->node].name,
               p->version);
         b->known[p->node] = true;
         b->has[p->node] = p->version;

@@ -1,10 +1,10 @@
-/* What is checked: the promises I2 to I6, as design and documents state them.
+/* The simulator's checks of the cluster's guarantees (I2 to I6 in struct sim_result).
  *
- * I2 is looked at where it could break: when a node comes to hold a shard, and when it starts a process. Broken is it
- * only between nodes that are linked, each having had the other's hello, and that run. Excused is, between two nodes:
- *   - the time of a round trip after they have met: what both held is being sorted out. If they are cut off from each
- *     other before, until they notice;
- *   - one second after one has claimed without the answer of the other (policy `available`, counted as forced). */
+ * I2, one holder per shard and one process per id, is checked whenever a node gains a shard or starts a process. It
+ * applies only between running nodes that have exchanged hellos, and not:
+ *
+ * - for one round trip after they connect, while double holds are resolved (or until they notice a cut in that time);
+ * - for one second after a forced claim (policy `available`). */
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -253,7 +253,7 @@ void check_large(struct sim *sim)
             const struct cluster *c = sim->nodes[i].cluster;
             mesh_bytes name = c != NULL ? cluster_holder(c, sim_capability(0), shard) : (mesh_bytes){NULL, 0};
             if (name.len > 0 && named(sim, name) != owner)
-                check_broken(sim, &sim->result.unsettled, "%s believes in another holder of 0/%u", sim->nodes[i].name,
+                check_broken(sim, &sim->result.unsettled, "%s has the wrong holder for 0/%u", sim->nodes[i].name,
                              shard);
         }
     }

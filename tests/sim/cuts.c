@@ -1,6 +1,6 @@
-/* Partial and changing partitions: any set of pairs of nodes is cut, and the set changes without healing in between.
+/* Fault model for partial partitions: cuts arbitrary pairs of nodes, and changes the cuts without healing in between.
  *
- * Some sets stay long enough for every node to notice them. From then on two promises are checked: a call is answered
+ * Some cuts last long enough for every node to notice them. From then on two guarantees are checked: a call is answered
  * or refused before its deadline, and under the policy `majority` no shard has two holders. */
 #include "sim/sim.h"
 

@@ -1,4 +1,4 @@
-/* Faults by chance: a dice is thrown every few hundred milliseconds among those that the run allows. */
+/* Random fault injection: every few hundred milliseconds, one of the run's enabled faults is chosen. */
 #include "sim/sim.h"
 
 enum {
@@ -93,7 +93,7 @@ static void crash(struct sim *sim)
 
 void faults_pause(struct sim *sim, uint16_t number, uint32_t ms)
 {
-    trace(sim, "%s: stands still for %u ms", sim->nodes[number].name, ms);
+    trace(sim, "%s: paused for %u ms", sim->nodes[number].name, ms);
     sim->nodes[number].state = NODE_PAUSED;
     sim->nodes[number].stood_ms = ms;
     sim->forgetful = true;
@@ -109,7 +109,7 @@ void faults_resume(struct sim *sim, uint16_t number)
     struct node *n = &sim->nodes[number];
     if (n->state != NODE_PAUSED)
         return;
-    trace(sim, "%s: goes on", n->name);
+    trace(sim, "%s: resumes", n->name);
     n->state = NODE_UP;
     n->resumed_ms = sim->now_ms;
     struct event *e = n->backlog;

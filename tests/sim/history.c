@@ -1,11 +1,11 @@
-/* What processes have been through, and what of it may be missing.
+/* Version history of the simulated processes, for detecting lost updates.
  *
- * An update makes a version of a process, on top of another one. So the versions of a process are a tree, and a state
- * is one of them with all that are before it. What a client was told of is there in the end, unless
- *   - it was in the memory of a node that died, or
- *   - two nodes changed the process while one of them could not hear all others. Then the later change stays; but a
- *     node that has met nobody since it started, and began what others had, does not replace it.
- * Whether that is so is seen where two states meet. */
+ * Each update creates a version on top of another, so a process's versions form a tree. An acknowledged update must
+ * survive, unless
+ *
+ * - it was only in the memory of a node that crashed, or
+ * - two nodes changed the process during a partition. Then the later change wins, except that a node that started in
+ *   isolation never replaces an older cluster's state. This is checked when the two states are merged. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -210,7 +210,7 @@ void history_meet(struct sim *sim, const struct node *at, uint32_t stays, uint32
     /* A copy of a busy process's state that a drained node declines may come after the process has gone on. */
     const bool copies = sim->options.faults & SIM_RUSH && sim->options.faults & SIM_DRAIN;
     if (common == lost && stays != lost && !sim->forgetful && !copies)
-        check_broken(sim, &sim->result.echoes, "%s takes what %u/%u was for another state", at->name, gone->cap,
+        check_broken(sim, &sim->result.echoes, "%s treats an ancestor of %u/%u as a conflict", at->name, gone->cap,
                      gone->id);
     if (common == lost || gone->forgiven)
         return;
@@ -220,13 +220,12 @@ void history_meet(struct sim *sim, const struct node *at, uint32_t stays, uint32
     const bool strangers =
         common == 0 && (v[stays].founded_ms != gone->founded_ms || v[stays].joining || gone->joining ||
                         history_any_joins(sim) || (outdated && v[stays].began_ms < gone->began_ms));
-    trace(sim, "%s: version %u stays of %u/%u, not %u", at->name, stays, gone->cap, gone->id, lost);
+    trace(sim, "%s: version %u of %u/%u wins over %u", at->name, stays, gone->cap, gone->id, lost);
     if (common == stays)
         check_broken(sim, &sim->result.lost, "%s keeps %u/%u without %u later updates", at->name, gone->cap, gone->id,
                      gone->updates - v[stays].updates);
     else if (!later->apart)
-        check_broken(sim, &sim->result.lost, "%u/%u was changed on two sides that could hear each other", gone->cap,
-                     gone->id);
+        check_broken(sim, &sim->result.lost, "%u/%u was changed on two sides that were connected", gone->cap, gone->id);
     else if (v[stays].ms + SIM_CLOSE_MS + history_unknown_ms(sim, at) < gone->ms && !strangers)
         check_broken(sim, &sim->result.lost, "%s keeps the earlier change of %u/%u", at->name, gone->cap, gone->id);
     sim->result.forks++;

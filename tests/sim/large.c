@@ -1,6 +1,6 @@
-/* A cluster of up to a thousand nodes. To start one from nothing takes a million hellos; so it is set up without
- * delays, and only then the clock runs. After that one node changes every second: it dies or starts again, drains,
- * takes its capability away or has it again. Five seconds after the last change all must agree. */
+/* Simulation of a large cluster, of up to a thousand nodes. A real start would take a million hellos, so the cluster is
+ * set up without delays. Then one node changes every second: it crashes or restarts, drains, or unregisters or
+ * registers its capability. Five seconds after the last change, all nodes must agree. */
 #include "sim/sim.h"
 
 enum {

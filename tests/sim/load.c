@@ -1,5 +1,5 @@
-/* Clients: each has at most one call open, to a node by chance, and casts from a node of its own. What they saw is the
- * history that is checked. */
+/* Simulated clients. Each has at most one open call, to a random node, and sends casts from a fixed node. Their
+ * observations are checked. */
 #include "sim/sim.h"
 
 /* How long the links of a node that starts take at most, without faults. */

@@ -1,4 +1,4 @@
-/* mesh-sim: one run of the simulator, by its seed. Exit status: 0 all promises kept, 1 one was broken, 2 usage. */
+/* mesh-sim: runs one simulation from a seed. Exit status: 0 if all checks pass, 1 if one fails, 2 for wrong usage. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -8,9 +8,9 @@
 
 static const char usage[] =
     "usage: mesh-sim [OPTION]...\n"
-    "Simulates a cluster on a logical clock and checks what it promises. The same options give the same run.\n"
+    "Simulates a cluster on a logical clock and checks its guarantees. The same options give the same run.\n"
     "\n"
-    "  --seed N          where all chance comes from (default 1)\n"
+    "  --seed N          seed of the random generator (default 1)\n"
     "  --nodes N         nodes at the start, 2 to 1000 (default 5)\n"
     "  --seconds N       simulated time, 8 to 3600 (default 60)\n"
     "  --shards N        shards of each capability, 1 to 4096 (default 64)\n"
@@ -18,12 +18,12 @@ static const char usage[] =
     "                    and rush: changes come faster than shards move\n"
     "                    or cuts, alone or with crash: partial partitions that change without healing\n"
     "  --majority N      policy `majority` of N nodes (default: `available`)\n"
-    "  --varied          nodes, shards, time and faults by the seed, as in the tests\n"
-    "  --rules-off LIST  rules of docs/wire.md not to keep: 3, 5, 6, 9, 11. Shows that the checks see it\n"
-    "  --elixir          C nodes and nodes with Mesh 0.1.4 instead, four of each, that come and go in any order\n"
-    "  --changes N       a large cluster instead: it starts converged, and one node a second changes, N times\n"
-    "  --json            one line for machines\n"
-    "  --trace           every step, one line each\n"
+    "  --varied          derive nodes, shards, time and faults from the seed, as in the tests\n"
+    "  --rules-off LIST  rules of docs/wire.md to disable, to test the checks: 3, 5, 6, 9, 11\n"
+    "  --elixir          a mixed cluster: four C and four Elixir Mesh nodes join and leave in any order\n"
+    "  --changes N       a large cluster: it starts converged, then one node changes each second, N times\n"
+    "  --json            print the result as one line of JSON\n"
+    "  --trace           print every step\n"
     "  --help\n";
 
 static const struct {

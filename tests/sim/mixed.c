@@ -1,8 +1,8 @@
-/* Clusters of up to four C nodes and four nodes with Mesh 0.1.4 that start, register, give up, drain and are killed in
- * any order. Nothing else goes wrong: links stay as long as both nodes live.
+/* Simulation of mixed clusters: up to four C nodes and four Elixir Mesh nodes start, register, unregister, drain and
+ * crash in any order. Links between live nodes never fail.
  *
- * Promised is: two seconds after the last change every id is answered from every node, and there is one process of it.
- * So the run does a few things, waits for two seconds, and has every node call every id; then it counts who lives. */
+ * Two seconds after each burst of changes, every node calls every id. Each id must answer, and have exactly one
+ * process. */
 #include <stdio.h>
 #include <string.h>
 
@@ -78,7 +78,7 @@ static void mixed_link(struct sim *sim, struct node *n, const struct event *e)
     if (n->beam != NULL)
         beam_link(sim, n, e->other, up);
     else
-        speaker_link(sim, n, e->other, up);
+        exchange_link(sim, n, e->other, up);
 }
 
 static void mixed_deliver(struct sim *sim, struct node *n, const struct event *e)
@@ -89,7 +89,7 @@ static void mixed_deliver(struct sim *sim, struct node *n, const struct event *e
     if (n->beam != NULL)
         beam_packet(sim, n, e->other, e->packet);
     else
-        speaker_packet(sim, n, e->other, e->packet);
+        exchange_packet(sim, n, e->other, e->packet);
 }
 
 static void mixed_kill(struct sim *sim, uint16_t number)
@@ -98,7 +98,7 @@ static void mixed_kill(struct sim *sim, uint16_t number)
     n->draining = true; /* what others know of it is no matter here */
     node_crash(sim, number, false);
     beam_end(n);
-    speaker_end(n);
+    exchange_end(n);
 }
 
 static bool mixed_is_meant(const struct sim *sim, const struct event *e)
@@ -131,7 +131,7 @@ bool mixed_takes(struct sim *sim, const struct event *e)
     else if (n->beam != NULL)
         beam_event(sim, n, e);
     else
-        speaker_event(sim, n, e);
+        exchange_event(sim, n, e);
     if (n->cluster != NULL)
         node_settle(sim, n);
     return true;
@@ -149,7 +149,7 @@ static void mixed_start(struct sim *sim, uint16_t number)
     struct node *n = &sim->nodes[number];
     if (!mixed_is_beam(sim, number)) {
         node_start(sim, number, 1 + sim_below(sim, mixed_all(sim)));
-        speaker_start(sim, n);
+        exchange_start(sim, n);
         return;
     }
     n->state = NODE_UP;
@@ -282,7 +282,7 @@ static void mixed_check_lives(struct sim *sim)
                 snprintf(where + strlen(where), sizeof where - strlen(where), " %s", n->name);
             }
             if (live > 1 && here > 0)
-                check_broken(sim, &sim->result.doubled_processes, "%u/%u lives %u times:%s", cap, id, live, where);
+                check_broken(sim, &sim->result.doubled_processes, "%u/%u runs %u times:%s", cap, id, live, where);
         }
 }
 
@@ -385,6 +385,6 @@ void mixed_end(struct sim *sim)
 {
     for (uint16_t i = 0; i < sim->node_count; i++) {
         beam_end(&sim->nodes[i]);
-        speaker_end(&sim->nodes[i]);
+        exchange_end(&sim->nodes[i]);
     }
 }

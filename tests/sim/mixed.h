@@ -1,11 +1,10 @@
-/* Clusters of C nodes and nodes with Mesh 0.1.4: what the files that play them share.
+/* Shared declarations for the simulation of clusters with C nodes and Elixir Mesh nodes.
  *
- *   mixed.c    who comes and goes, and what has to hold two seconds later
- *   beam.c     a node with Mesh 0.1.4
- *   speaker.c  what a C node says to such nodes: src/elixir/, driven as join/elixir.c does
+ *    mixed.c      membership changes, and the checks after them
+ *    beam.c       the model of an Elixir Mesh node
+ *    exchange.c   the C node's side: src/elixir/, driven as by join/elixir.c
  *
- * The two kinds call functions of each other, which are messages here. Such a call is answered on the same link, or
- * never. */
+ * An rpc is a message here. It is answered on the same link, or never. */
 #ifndef TESTS_SIM_MIXED_H
 #define TESTS_SIM_MIXED_H
 
@@ -69,11 +68,11 @@ uint32_t beam_believes(const struct node *n, uint16_t other);     /* what the ot
 void beam_call(struct sim *sim, struct node *n, uint32_t number); /* Mesh.call */
 bool beam_lives(const struct node *n, uint32_t cap, uint32_t id);
 
-/* speaker.c */
-void speaker_start(struct sim *sim, struct node *n);
-void speaker_end(struct node *n);
-void speaker_link(struct sim *sim, struct node *n, uint16_t other, bool up);
-void speaker_packet(struct sim *sim, struct node *n, uint16_t from, const struct packet *p);
-void speaker_event(struct sim *sim, struct node *n, const struct event *e);
+/* exchange.c */
+void exchange_start(struct sim *sim, struct node *n);
+void exchange_end(struct node *n);
+void exchange_link(struct sim *sim, struct node *n, uint16_t other, bool up);
+void exchange_packet(struct sim *sim, struct node *n, uint16_t from, const struct packet *p);
+void exchange_event(struct sim *sim, struct node *n, const struct event *e);
 
 #endif

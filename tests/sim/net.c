@@ -1,9 +1,8 @@
-/* The network: between two nodes one link at a time, an ordered stream in each direction.
+/* The simulated network: at most one link between two nodes, with an ordered stream in each direction.
  *
- * A link delays, and it breaks: then what is on the way is lost, each side hears of it in its own time, and one of them
- * dials again. What is sent in a direction that is cut is lost, and so the link is bound to break, since a stream has
- * no holes. Order and uniqueness hold within one link; what was sent on an old one never arrives after the new one is
- * up, but a sender that repeats itself may be heard twice. */
+ * A link delays messages and can break. Messages in flight are then lost, each side notices after its own delay, and
+ * one side dials again. A message sent into a cut is lost, which breaks the link, since a stream has no gaps. Messages
+ * of an old link never arrive after a new one is up, but a sender that retries may cause duplicates. */
 #include <stdlib.h>
 
 #include "base/alloc.h"

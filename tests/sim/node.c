@@ -1,5 +1,5 @@
-/* One node: it drives the cluster logic as a real one does. Events go in, actions are carried out, until none is left;
- * requests that are to wait, wait until they are woken. A paused node keeps its events for later. */
+/* A simulated node. It drives the cluster state machine as src/node/ does: feeds in events, performs actions, parks
+ * requests and verifies the invariants. A paused node queues its events. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -144,7 +144,7 @@ static void take_along(struct sim *sim, const struct node *n)
 void node_crash(struct sim *sim, uint16_t number, bool slowly)
 {
     struct node *n = &sim->nodes[number];
-    trace(sim, "%s: dies", n->name);
+    trace(sim, "%s: crashes", n->name);
     if (n->cluster == NULL) /* one with Mesh 0.1.4 */
         ;
     else if (n->draining)
@@ -383,7 +383,7 @@ static struct snapshot read_state(struct sim *sim, const struct node *n, const s
     int64_t version = 0;
     const mesh_term term = {s->snapshot.data, s->snapshot.len, NULL};
     if (mesh_match(term, "~i", &version) != MESH_OK)
-        check_broken(sim, &sim->result.protocol_errors, "%s adopts something else", n->name);
+        check_broken(sim, &sim->result.protocol_errors, "%s adopts a malformed snapshot", n->name);
     return (struct snapshot){true, (uint32_t)version, s->epoch,
                              s->age_ms == CLUSTER_UNCHANGED ? 0
                              : s->age_ms < sim->now_ms      ? sim->now_ms - s->age_ms
@@ -498,8 +498,7 @@ static void act(struct sim *sim, struct node *n, const struct cluster_action *a)
         adopt(sim, n, a);
         break;
     case CLUSTER_CONFLICT:
-        trace(sim, "%s: a state of %u/%u comes to a held shard", n->name, cap_number(a->key.capability),
-              id_number(a->key.id));
+        trace(sim, "%s: conflicting snapshot of %u/%u", n->name, cap_number(a->key.capability), id_number(a->key.id));
         sim->result.conflicts++;
         adopt(sim, n, a);
         break;

@@ -1,8 +1,8 @@
-/* The processes of a node, as the runtime would run them: one handler at a time each, a mailbox, a counter as state.
+/* Model of the runtime's processes (actors): each has a mailbox, runs one handler at a time, and has a counter as
+ * state.
  *
- * A process starts with the first request that comes to it in a shard that its node holds, from a snapshot if there is
- * one. When its shard is released it ends, at once if it is idle; else after what is in its mailbox by then, and what
- * came later is routed again. */
+ * A process starts at its first request in a held shard, from a snapshot if there is one. When its shard is released,
+ * it handles the messages already in its mailbox and ends; later messages are routed again. */
 #include <string.h>
 
 #include "sim/sim.h"
@@ -225,7 +225,7 @@ void process_release_now(struct sim *sim, struct node *n, uint32_t cap, uint32_t
             if (!p->ending)
                 p->to_handle = p->count;
             p->ending = true;
-            trace(sim, "%s: is busy with %u/%u", n->name, cap, id);
+            trace(sim, "%s: process %u/%u is busy", n->name, cap, id);
             cluster_busy(n->cluster, &key);
         } else if (p->live) {
             end(sim, n, cap, id);

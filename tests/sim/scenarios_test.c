@@ -1,5 +1,5 @@
-/* Scripted runs: the counterexamples that the rules are for, one each; and that the checks see it when rules are off.
- */
+/* Scripted simulations: one counterexample for each protocol rule, and proof that the checks fail when rules are
+ * off. */
 #include <string.h>
 
 #include "rounds.h"
@@ -94,7 +94,7 @@ static void a_capability_that_is_announced_late(void **state)
 }
 
 /* The link between a joining node and each holder, and between two holders, breaks while shards move. */
-static void a_link_that_blinks_during_a_claim(void **state)
+static void a_link_flaps_during_a_claim(void **state)
 {
     (void)state;
     for (uint32_t ms = 60; ms < 400; ms += 20) {
@@ -109,7 +109,7 @@ static void a_link_that_blinks_during_a_claim(void **state)
 }
 
 /* Its peers go on sending requests to it for a while; each is sent on a bounded number of times. */
-static void a_capability_that_is_taken_away_while_views_lag(void **state)
+static void a_capability_is_unregistered_while_views_lag(void **state)
 {
     (void)state;
     struct sim *sim = scene(4, 4, 0, 0);
@@ -194,7 +194,7 @@ static void grants_collected_across_changing_cuts(void **state)
 
 /* Two nodes were cut off from each other, and one has met a third meanwhile. So their views differ, each gives way, and
  * what both have of a process crosses. The one that dies then had the other's state in its memory, and its own. */
-static void a_death_while_two_states_cross(void **state)
+static void a_crash_while_two_snapshots_cross(void **state)
 {
     (void)state;
     for (uint32_t ms = 0; ms < 30; ms += (uint32_t)rounds_of(10, 1)) {
@@ -300,7 +300,7 @@ static void a_minority_refuses(void **state)
 }
 
 /* A node that starts and dies again and again is given its shards back later each time. */
-static void a_flapping_node_is_left_to_calm_down(void **state)
+static void a_flapping_node_is_damped(void **state)
 {
     (void)state;
     struct sim *sim = scene(4, 4, 0, 0);
@@ -338,14 +338,14 @@ static void run_seed(uint64_t seed, uint32_t more_faults)
 }
 
 /* Three nodes hold the shard of a process that is inside a handler at a fourth: each of them waits for it. */
-static void many_wait_for_a_busy_process(void **state)
+static void several_nodes_await_a_busy_process(void **state)
 {
     (void)state;
     run_seed(133493, 0);
 }
 
 /* Two nodes that held the same shard are cut off again before one could say what is busy there. */
-static void a_cut_while_two_sort_out_what_they_hold(void **state)
+static void a_cut_during_a_heal(void **state)
 {
     (void)state;
     run_seed(212017, SIM_BUSY);
@@ -353,7 +353,7 @@ static void a_cut_while_two_sort_out_what_they_hold(void **state)
 
 /* A shard moves on while a process of it is inside a handler: where that is, and the nodes in between, all send what it
  * leaves. */
-static void what_comes_twice_is_taken_once(void **state)
+static void a_duplicate_snapshot_is_dropped(void **state)
 {
     (void)state;
     run_seed(9271, 0);  /* the second comes while the process runs */
@@ -362,14 +362,14 @@ static void what_comes_twice_is_taken_once(void **state)
 }
 
 /* A process went on from a state of a later epoch, and that state came to a third node as well. */
-static void what_goes_on_is_later_than_copies(void **state)
+static void a_resumed_process_beats_copies_of_its_snapshot(void **state)
 {
     (void)state;
     run_seed(60908, 0);
 }
 
 /* Nodes meet while a process is inside a handler at one of them, and the other has one of the same id. */
-static void a_second_life_waits_for_the_first(void **state)
+static void a_second_activation_waits_for_the_first(void **state)
 {
     (void)state;
     run_seed(69361, 0);
@@ -377,7 +377,7 @@ static void a_second_life_waits_for_the_first(void **state)
 }
 
 /* A link ended while shards moved, and a node that never held them has what their processes left. */
-static void a_holder_waits_for_what_is_left_elsewhere(void **state)
+static void a_holder_waits_for_orphaned_snapshots(void **state)
 {
     (void)state;
     run_seed(5075, 0);  /* the node claims them */
@@ -387,7 +387,7 @@ static void a_holder_waits_for_what_is_left_elsewhere(void **state)
 }
 
 /* A node stood still while the first messages of a link lay there: what they tell is older than it looks. */
-static void a_node_that_stood_still_knows_what_was_later(void **state)
+static void a_paused_node_orders_changes_correctly(void **state)
 {
     (void)state;
     run_seed(12194, 0);
@@ -396,14 +396,14 @@ static void a_node_that_stood_still_knows_what_was_later(void **state)
 
 /* What a process leaves is on its way to a node that cannot hear, and is waited for no longer: its giver, which takes
  * the shard back, begins with that. */
-static void what_was_sent_to_a_silent_node_is_taken_back(void **state)
+static void snapshots_for_a_silent_node_are_taken_back(void **state)
 {
     (void)state;
     run_seed(23565, 0);
 }
 
 /* What comes to a node that has drained, and is about to end, stays with its giver. */
-static void what_comes_too_late_to_a_drained_node(void **state)
+static void late_snapshots_reach_a_drained_node(void **state)
 {
     (void)state;
     run_seed(11847, 0);
@@ -413,7 +413,7 @@ static void what_comes_too_late_to_a_drained_node(void **state)
 
 /* Three clusters meet, each older than the last. What a node of the youngest has given to one of the second goes to the
  * oldest as well; there it must not look later than what becomes of it in the second. */
-static void what_is_under_way_is_as_old_as_its_cluster(void **state)
+static void snapshots_in_flight_keep_their_origin(void **state)
 {
     (void)state;
     run_seed(89905, 0);
@@ -427,7 +427,7 @@ static void run_rushed(uint64_t seed)
 }
 
 /* A shard is claimed by the next node while its states are still on their way to the one before. */
-static void a_claimer_finds_states_that_are_under_way(void **state)
+static void a_claimer_finds_snapshots_in_flight(void **state)
 {
     (void)state;
     run_rushed(163); /* that one had asked twice */
@@ -437,7 +437,7 @@ static void a_claimer_finds_states_that_are_under_way(void **state)
 }
 
 /* A process stays inside a handler while its shard goes round several nodes. */
-static void a_busy_process_follows_its_shard_round(void **state)
+static void a_busy_process_follows_its_shard_in_a_circle(void **state)
 {
     (void)state;
     run_rushed(372);  /* the shard is given up for nobody, and then claimed */
@@ -447,7 +447,7 @@ static void a_busy_process_follows_its_shard_round(void **state)
 }
 
 /* Two nodes give way to each other, since their views differ, and a third claims the shard. */
-static void a_claimer_finds_states_that_were_given_unasked(void **state)
+static void a_claimer_finds_unsolicited_snapshots(void **state)
 {
     (void)state;
     const struct sim_result r = sim_play(sim_stormy(476));
@@ -495,7 +495,7 @@ static void without_rule_6_partitions_double_processes(void **state)
     assert_int_equal(doubled(0, SIM_PARTITION), 0);
 }
 
-static void without_rule_10_a_newcomer_replaces_what_others_have(void **state)
+static void without_rule_10_a_new_node_overwrites_older_state(void **state)
 {
     (void)state;
     struct sim *sim;
@@ -516,35 +516,35 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(two_joins_at_once),
         cmocka_unit_test(a_capability_that_is_announced_late),
-        cmocka_unit_test(a_link_that_blinks_during_a_claim),
-        cmocka_unit_test(a_capability_that_is_taken_away_while_views_lag),
+        cmocka_unit_test(a_link_flaps_during_a_claim),
+        cmocka_unit_test(a_capability_is_unregistered_while_views_lag),
         cmocka_unit_test(a_join_while_another_leaves),
         cmocka_unit_test(a_restart_under_the_same_name),
         cmocka_unit_test(two_nodes_cut_off_that_share_a_third),
         cmocka_unit_test(grants_collected_across_changing_cuts),
-        cmocka_unit_test(a_death_while_two_states_cross),
+        cmocka_unit_test(a_crash_while_two_snapshots_cross),
         cmocka_unit_test(a_node_that_has_served_alone_replaces_nothing),
         cmocka_unit_test(a_silent_node_is_not_waited_for),
         cmocka_unit_test(a_resumed_node_waits_for_all_peers),
         cmocka_unit_test(a_minority_refuses),
-        cmocka_unit_test(a_flapping_node_is_left_to_calm_down),
-        cmocka_unit_test(many_wait_for_a_busy_process),
-        cmocka_unit_test(a_cut_while_two_sort_out_what_they_hold),
-        cmocka_unit_test(what_comes_twice_is_taken_once),
-        cmocka_unit_test(what_goes_on_is_later_than_copies),
-        cmocka_unit_test(a_second_life_waits_for_the_first),
-        cmocka_unit_test(a_holder_waits_for_what_is_left_elsewhere),
-        cmocka_unit_test(a_node_that_stood_still_knows_what_was_later),
-        cmocka_unit_test(what_was_sent_to_a_silent_node_is_taken_back),
-        cmocka_unit_test(what_comes_too_late_to_a_drained_node),
-        cmocka_unit_test(what_is_under_way_is_as_old_as_its_cluster),
-        cmocka_unit_test(a_claimer_finds_states_that_are_under_way),
-        cmocka_unit_test(a_busy_process_follows_its_shard_round),
-        cmocka_unit_test(a_claimer_finds_states_that_were_given_unasked),
+        cmocka_unit_test(a_flapping_node_is_damped),
+        cmocka_unit_test(several_nodes_await_a_busy_process),
+        cmocka_unit_test(a_cut_during_a_heal),
+        cmocka_unit_test(a_duplicate_snapshot_is_dropped),
+        cmocka_unit_test(a_resumed_process_beats_copies_of_its_snapshot),
+        cmocka_unit_test(a_second_activation_waits_for_the_first),
+        cmocka_unit_test(a_holder_waits_for_orphaned_snapshots),
+        cmocka_unit_test(a_paused_node_orders_changes_correctly),
+        cmocka_unit_test(snapshots_for_a_silent_node_are_taken_back),
+        cmocka_unit_test(late_snapshots_reach_a_drained_node),
+        cmocka_unit_test(snapshots_in_flight_keep_their_origin),
+        cmocka_unit_test(a_claimer_finds_snapshots_in_flight),
+        cmocka_unit_test(a_busy_process_follows_its_shard_in_a_circle),
+        cmocka_unit_test(a_claimer_finds_unsolicited_snapshots),
         cmocka_unit_test(without_rules_3_and_5_processes_are_doubled),
         cmocka_unit_test(without_rules_3_and_6_processes_are_doubled),
         cmocka_unit_test(without_rule_6_partitions_double_processes),
-        cmocka_unit_test(without_rule_10_a_newcomer_replaces_what_others_have),
+        cmocka_unit_test(without_rule_10_a_new_node_overwrites_older_state),
         cmocka_unit_test(without_rule_11_two_majorities_hold_one_shard),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

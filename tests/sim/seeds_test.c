@@ -1,4 +1,4 @@
-/* Many short runs of small clusters, each with nodes, shards and faults by its seed. Prints what they came to. */
+/* Many short simulations of small clusters, whose nodes, shards and faults come from the seed. Prints the totals. */
 #include <stdio.h>
 
 #include "rounds.h"
@@ -29,7 +29,7 @@ static void add(struct sim_result *sum, const struct sim_result *r)
         sum->most_hops = r->most_hops;
 }
 
-static void every_seed_keeps_the_promises(void **state)
+static void every_seed_passes_all_checks(void **state)
 {
     (void)state;
     struct sim_result sum = {.events = 0};
@@ -80,7 +80,7 @@ static void joins_and_drains_fail_no_call(void **state)
 }
 
 /* Nor is an update lost, or a claim forced, where changes come faster than shards move. */
-static void changes_in_a_rush_lose_nothing(void **state)
+static void rapid_changes_lose_nothing(void **state)
 {
     (void)state;
     const uint64_t seeds = seed_count(40, 10000);
@@ -94,7 +94,7 @@ static void changes_in_a_rush_lose_nothing(void **state)
     assert_in_range(doubled, 0, seeds / 500); /* a newcomer whose only peer leaves takes itself for the cluster */
 }
 
-static void nor_do_faults_in_a_rush(void **state)
+static void rapid_faults_lose_nothing(void **state)
 {
     (void)state;
     for (uint64_t seed = 1; seed <= seed_count(20, 2000); seed++) {
@@ -175,10 +175,10 @@ static void the_same_seed_is_the_same_run(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(every_seed_keeps_the_promises),
+        cmocka_unit_test(every_seed_passes_all_checks),
         cmocka_unit_test(joins_and_drains_fail_no_call),
-        cmocka_unit_test(changes_in_a_rush_lose_nothing),
-        cmocka_unit_test(nor_do_faults_in_a_rush),
+        cmocka_unit_test(rapid_changes_lose_nothing),
+        cmocka_unit_test(rapid_faults_lose_nothing),
         cmocka_unit_test(partial_partitions_serve_or_refuse),
         cmocka_unit_test(nodes_that_flapped_get_their_shards_back),
         cmocka_unit_test(beside_elixir_nodes_every_id_is_served),

@@ -1,4 +1,4 @@
-/* A run: set-up, the loop over events, the end. */
+/* One simulation run: options, set-up, the event loop and the report. */
 #include "sim/sim.h"
 
 #include <stdarg.h>

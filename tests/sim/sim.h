@@ -1,13 +1,10 @@
-/* The simulator: many nodes of src/cluster/ in one thread, on a logical clock, from a seed.
+/* Deterministic simulator of a cluster: many nodes in one thread, on a logical clock, from a seed.
  *
- * Everything that happens is an event at a millisecond; events of one millisecond happen in the order in which they
- * were planned; all chance comes from one generator. So a seed gives the same run on every machine, and a run that
- * breaks a promise is repeated by its seed.
+ * Events of the same millisecond run in the order in which they were scheduled, and all randomness comes from one
+ * generator. A seed therefore gives the same run on every machine.
  *
- * What is real: the whole of src/cluster/, with its messages as bytes, and in clusters with Elixir nodes src/elixir/.
- * What is modelled: links (ordered streams that break and come back), the runtime of a node (processes that run
- * handlers, end, leave snapshots), clients that call and cast, and the faults. Each model has its file; check.c
- * watches. */
+ * src/cluster/ and src/elixir/ are the real code, with messages as bytes. Links, the runtime's processes, clients and
+ * faults are models, one per file. check.c and history.c verify the guarantees. */
 #ifndef TESTS_SIM_SIM_H
 #define TESTS_SIM_SIM_H
 
@@ -221,7 +218,7 @@ struct node {
     struct event *backlog, **backlog_end; /* while it is paused */
     uint64_t *held[SIM_CAPS_MAX];         /* by shard: epochs */
     struct beam *beam;                    /* a node with Mesh 0.1.4, which has no cluster: beam.c */
-    struct speaker *speaker;              /* of a C node to such nodes: speaker.c */
+    struct speaker *speaker;              /* of a C node to such nodes: exchange.c */
 };
 
 struct call {
@@ -322,7 +319,7 @@ mesh_bytes sim_capability(uint32_t cap);
 mesh_bytes sim_id(uint32_t id, char text[16]);
 uint32_t sim_shard(const struct sim *sim, uint32_t id);
 
-/* calendar.c */
+/* event_queue.c */
 void calendar_init(struct calendar *calendar);
 struct event *plan(struct sim *sim, uint64_t ms, enum event_kind kind, uint16_t node);
 struct event *calendar_next(struct sim *sim);

@@ -1,4 +1,4 @@
-/* Views, claims and grants between two and three nodes, step by step; the simulator does the rest by chance. */
+/* Tests of views, claims and grants between two or three nodes, step by step. */
 #include "unit/cluster/pair.h"
 
 static void one_node_holds_all(void **state)
@@ -19,7 +19,7 @@ static void one_node_holds_all(void **state)
 }
 
 /* The second node gets its share after a quiet second, and epochs grow with every hold. */
-static void shards_move_when_it_is_quiet(void **state)
+static void shards_move_once_the_view_is_stable(void **state)
 {
     (void)state;
     struct pair p;
@@ -45,7 +45,7 @@ static void shards_move_when_it_is_quiet(void **state)
     pair_fini(&p);
 }
 
-static void a_joining_node_waits_for_quiet(void **state)
+static void a_joining_node_waits_for_a_stable_view(void **state)
 {
     (void)state;
     struct pair p;
@@ -133,7 +133,7 @@ static void a_dead_node_is_replaced_at_once(void **state)
 }
 
 /* Rule 3: a third that one of two is linked to, and the other is not, is waited for join_ms; then it is told. */
-static void strangers_are_waited_for(void **state)
+static void unlinked_nodes_are_waited_for(void **state)
 {
     (void)state;
     struct pair p;
@@ -153,7 +153,7 @@ static void strangers_are_waited_for(void **state)
 }
 
 /* Of two parties the larger goes on; the other is told what to set. */
-static void nodes_that_disagree_are_left_out(void **state)
+static void nodes_with_other_options_are_excluded(void **state)
 {
     (void)state;
     struct pair p;
@@ -184,7 +184,7 @@ static void register_with_store(struct pair *p, uint32_t i, uint64_t store)
 }
 
 /* Durable processes of a node would not be found by one with another store: whose was there first goes on. */
-static void another_store_is_refused_for_good(void **state)
+static void another_store_is_refused_permanently(void **state)
 {
     (void)state;
     struct pair p;
@@ -238,7 +238,7 @@ static void both_stores_are_named(void **state)
 }
 
 /* A BEAM node has it too: everyone places by modulo, and it is not asked. */
-static void beam_nodes_make_it_modulo(void **state)
+static void beam_nodes_force_modulo(void **state)
 {
     (void)state;
     struct pair p;
@@ -313,7 +313,7 @@ static void nothing_is_claimed_before_boot(void **state)
     cluster_destroy(c);
 }
 
-static void a_node_that_stood_still_asks_first(void **state)
+static void a_paused_node_probes_before_serving(void **state)
 {
     (void)state;
     struct pair p;
@@ -334,18 +334,18 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(one_node_holds_all),
-        cmocka_unit_test(shards_move_when_it_is_quiet),
-        cmocka_unit_test(a_joining_node_waits_for_quiet),
+        cmocka_unit_test(shards_move_once_the_view_is_stable),
+        cmocka_unit_test(a_joining_node_waits_for_a_stable_view),
         cmocka_unit_test(shards_move_a_few_at_a_time),
         cmocka_unit_test(a_dead_node_is_replaced_at_once),
-        cmocka_unit_test(strangers_are_waited_for),
-        cmocka_unit_test(nodes_that_disagree_are_left_out),
-        cmocka_unit_test(another_store_is_refused_for_good),
+        cmocka_unit_test(unlinked_nodes_are_waited_for),
+        cmocka_unit_test(nodes_with_other_options_are_excluded),
+        cmocka_unit_test(another_store_is_refused_permanently),
         cmocka_unit_test(both_stores_are_named),
-        cmocka_unit_test(beam_nodes_make_it_modulo),
+        cmocka_unit_test(beam_nodes_force_modulo),
         cmocka_unit_test(beam_nodes_have_settings),
         cmocka_unit_test(nothing_is_claimed_before_boot),
-        cmocka_unit_test(a_node_that_stood_still_asks_first),
+        cmocka_unit_test(a_paused_node_probes_before_serving),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

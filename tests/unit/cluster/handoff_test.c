@@ -1,5 +1,4 @@
-/* Processes that move: snapshots before the grant, busy ones after it, and what happens when the link breaks. Routing,
- * since it depends on them. */
+/* Tests of the hand-off: snapshots before the grant, busy processes after it, lost links, and routing meanwhile. */
 #include "unit/cluster/pair.h"
 
 static struct cluster_key key_of(const char *id, uint32_t shard)
@@ -72,7 +71,7 @@ static void snapshots_come_before_the_hold(void **state)
     pair_fini(&p);
 }
 
-static void busy_ones_are_followed_until_they_end(void **state)
+static void requests_follow_a_busy_process(void **state)
 {
     (void)state;
     struct pair p;
@@ -97,7 +96,7 @@ static void busy_ones_are_followed_until_they_end(void **state)
 }
 
 /* The new holder took the process for lost with the link. It is told that it goes on, and waits for it. */
-static void busy_ones_outlive_a_link(void **state)
+static void a_busy_process_outlives_a_link(void **state)
 {
     (void)state;
     struct pair p;
@@ -123,7 +122,7 @@ static void busy_ones_outlive_a_link(void **state)
 
 /* So does one that was started again: it would change what is about to be replaced. Then it meets what the other
  * leaves. */
-static void a_second_one_waits_too(void **state)
+static void a_second_process_of_an_id_waits_too(void **state)
 {
     (void)state;
     struct pair p;
@@ -187,7 +186,7 @@ static void a_late_snapshot_is_a_conflict(void **state)
 }
 
 /* The time in which the claimer itself stood still is none in which the other was silent: its answer may have come. */
-static void nothing_is_forced_by_a_node_that_stood_still(void **state)
+static void a_paused_node_forces_no_claim(void **state)
 {
     (void)state;
     struct pair p;
@@ -203,7 +202,7 @@ static void nothing_is_forced_by_a_node_that_stood_still(void **state)
     pair_fini(&p);
 }
 
-static void a_drained_node_says_so(void **state)
+static void a_finished_drain_is_reported(void **state)
 {
     (void)state;
     struct pair p;
@@ -222,7 +221,7 @@ static void a_drained_node_says_so(void **state)
     pair_fini(&p);
 }
 
-static void what_nobody_has_is_refused(void **state)
+static void an_unknown_capability_is_refused(void **state)
 {
     (void)state;
     struct pair p;
@@ -243,15 +242,11 @@ static void what_nobody_has_is_refused(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(snapshots_come_before_the_hold),
-        cmocka_unit_test(busy_ones_are_followed_until_they_end),
-        cmocka_unit_test(busy_ones_outlive_a_link),
-        cmocka_unit_test(a_second_one_waits_too),
-        cmocka_unit_test(a_broken_link_loses_nothing),
-        cmocka_unit_test(a_late_snapshot_is_a_conflict),
-        cmocka_unit_test(nothing_is_forced_by_a_node_that_stood_still),
-        cmocka_unit_test(a_drained_node_says_so),
-        cmocka_unit_test(what_nobody_has_is_refused),
+        cmocka_unit_test(snapshots_come_before_the_hold),   cmocka_unit_test(requests_follow_a_busy_process),
+        cmocka_unit_test(a_busy_process_outlives_a_link),   cmocka_unit_test(a_second_process_of_an_id_waits_too),
+        cmocka_unit_test(a_broken_link_loses_nothing),      cmocka_unit_test(a_late_snapshot_is_a_conflict),
+        cmocka_unit_test(a_paused_node_forces_no_claim),    cmocka_unit_test(a_finished_drain_is_reported),
+        cmocka_unit_test(an_unknown_capability_is_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,4 @@
-/* Two nodes that both hold a shard: the one that keeps it waits for what the other has. */
+/* Tests of the partition heal: a shard's holder waits for the snapshots that other nodes have of it. */
 #include "unit/cluster/pair.h"
 
 static enum cluster_decision route(struct pair *p, uint32_t shard)
@@ -23,7 +23,7 @@ static uint32_t meet(struct pair *p)
     return pair_saw(p, 1, CLUSTER_RELEASE)->shard;
 }
 
-static void nothing_is_served_before_the_states_have_come(void **state)
+static void nothing_is_served_before_the_snapshots_arrive(void **state)
 {
     (void)state;
     struct pair p;
@@ -61,7 +61,7 @@ static void a_silent_node_is_not_waited_for_long(void **state)
     pair_fini(&p);
 }
 
-static void nor_one_whose_link_ends(void **state)
+static void a_lost_node_is_not_waited_for(void **state)
 {
     (void)state;
     struct pair p;
@@ -112,7 +112,7 @@ static void meet_keeper(struct pair *p, uint32_t shard)
     pair_link(p, 0, 1);
 }
 
-static void a_holder_waits_for_states_that_another_has_left(void **state)
+static void a_holder_waits_for_announced_orphans(void **state)
 {
     (void)state;
     struct pair p;
@@ -128,7 +128,7 @@ static void a_holder_waits_for_states_that_another_has_left(void **state)
     pair_fini(&p);
 }
 
-static void what_comes_when_nobody_has_the_capability_is_kept(void **state)
+static void snapshots_of_a_vanished_capability_are_kept(void **state)
 {
     (void)state;
     struct pair p;
@@ -142,7 +142,7 @@ static void what_comes_when_nobody_has_the_capability_is_kept(void **state)
     pair_fini(&p);
 }
 
-static void a_drain_waits_until_such_states_have_arrived(void **state)
+static void a_drain_waits_until_its_orphans_are_delivered(void **state)
 {
     (void)state;
     struct pair p;
@@ -159,7 +159,7 @@ static void a_drain_waits_until_such_states_have_arrived(void **state)
 }
 
 /* The second node waits for states of the third when it meets the first, and gives way. */
-static void who_gives_way_passes_on_what_it_has_asked_for(void **state)
+static void a_yielding_holder_forwards_awaited_snapshots(void **state)
 {
     (void)state;
     struct pair p;
@@ -184,7 +184,7 @@ static void who_gives_way_passes_on_what_it_has_asked_for(void **state)
 }
 
 /* A state comes to the giver while its grant waits behind large parcels. */
-static void a_grant_that_has_waited_takes_late_states_along(void **state)
+static void a_queued_grant_includes_late_snapshots(void **state)
 {
     (void)state;
     static uint8_t large[5 + (1 << 18)] = {109, 0, 4, 0, 0};
@@ -206,7 +206,7 @@ static void a_grant_that_has_waited_takes_late_states_along(void **state)
 }
 
 /* Nodes that lose each other at the same moment may take the same epoch. */
-static void a_copy_comes_once_and_another_state_of_its_epoch_too(void **state)
+static void duplicates_are_detected_by_epoch_and_hash(void **state)
 {
     (void)state;
     struct pair p;
@@ -244,15 +244,15 @@ static void a_cluster_is_as_old_as_its_first_node(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(nothing_is_served_before_the_states_have_come),
+        cmocka_unit_test(nothing_is_served_before_the_snapshots_arrive),
         cmocka_unit_test(a_silent_node_is_not_waited_for_long),
-        cmocka_unit_test(nor_one_whose_link_ends),
-        cmocka_unit_test(a_holder_waits_for_states_that_another_has_left),
-        cmocka_unit_test(what_comes_when_nobody_has_the_capability_is_kept),
-        cmocka_unit_test(a_drain_waits_until_such_states_have_arrived),
-        cmocka_unit_test(who_gives_way_passes_on_what_it_has_asked_for),
-        cmocka_unit_test(a_grant_that_has_waited_takes_late_states_along),
-        cmocka_unit_test(a_copy_comes_once_and_another_state_of_its_epoch_too),
+        cmocka_unit_test(a_lost_node_is_not_waited_for),
+        cmocka_unit_test(a_holder_waits_for_announced_orphans),
+        cmocka_unit_test(snapshots_of_a_vanished_capability_are_kept),
+        cmocka_unit_test(a_drain_waits_until_its_orphans_are_delivered),
+        cmocka_unit_test(a_yielding_holder_forwards_awaited_snapshots),
+        cmocka_unit_test(a_queued_grant_includes_late_snapshots),
+        cmocka_unit_test(duplicates_are_detected_by_epoch_and_hash),
         cmocka_unit_test(a_cluster_is_as_old_as_its_first_node),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-/* A node among many that start at the same time, as one of them sees it: the others are links that say nothing. */
+/* Tests of membership when many nodes start at once, with one real node and silent peers. */
 #include <stdio.h>
 #include <string.h>
 
@@ -64,7 +64,7 @@ static bool alone_boots(struct alone *a)
 }
 
 /* Announcements of links grow with the peers, and not with their square. */
-static void a_flood_of_links_is_announced_a_few_times(void **state)
+static void link_changes_are_announced_in_batches(void **state)
 {
     (void)state;
     for (uint32_t peers = 20; peers <= 200; peers *= 10) {
@@ -118,7 +118,7 @@ static void alone_greet(struct alone *a, uint16_t peer, uint64_t digest)
 }
 
 /* All peers have the same other links. A few are asked for their list; while none answers, the others in turn. */
-static void few_are_asked_for_the_same_list(void **state)
+static void few_peers_are_asked_for_the_same_list(void **state)
 {
     (void)state;
     struct alone a;
@@ -160,7 +160,7 @@ static bool alone_knows(struct alone *a, uint32_t number, uint32_t i)
 
 /* Each peer has other capabilities. Those beyond the limit are not known, until others are gone; nothing else happens.
  */
-static void more_capabilities_than_can_be_known(void **state)
+static void capabilities_beyond_the_limit(void **state)
 {
     (void)state;
     struct alone a;
@@ -184,10 +184,10 @@ static void more_capabilities_than_can_be_known(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_flood_of_links_is_announced_a_few_times),
+        cmocka_unit_test(link_changes_are_announced_in_batches),
         cmocka_unit_test(a_node_that_starts_waits_for_its_links),
-        cmocka_unit_test(few_are_asked_for_the_same_list),
-        cmocka_unit_test(more_capabilities_than_can_be_known),
+        cmocka_unit_test(few_peers_are_asked_for_the_same_list),
+        cmocka_unit_test(capabilities_beyond_the_limit),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

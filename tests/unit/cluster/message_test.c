@@ -1,5 +1,5 @@
-/* Messages: what is written is read; unknown keys are skipped, unknown operations told apart from malformed ones; and
- * the recorded exchange of hellos, which every later version must go on to understand. */
+/* Tests of the cluster message codec: round trips, unknown keys and operations, and recorded hellos that every later
+ * version must accept. */
 #include "cluster/message.h"
 
 #include <stdlib.h>
@@ -14,7 +14,7 @@ static int read_text(const char *text, mesh_buf *buf, struct cluster_message *m)
     return message_read(mesh_buf_bytes(buf), m);
 }
 
-static void fields_come_back(void **state)
+static void fields_round_trip(void **state)
 {
     (void)state;
     struct writer w;
@@ -38,7 +38,7 @@ static void fields_come_back(void **state)
     mesh_buf_fini(&w.buf);
 }
 
-static void what_is_unknown_is_skipped(void **state)
+static void unknown_keys_and_operations_are_skipped(void **state)
 {
     (void)state;
     struct cluster_message m;
@@ -139,8 +139,8 @@ static void recorded_hellos_are_understood(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(fields_come_back),
-        cmocka_unit_test(what_is_unknown_is_skipped),
+        cmocka_unit_test(fields_round_trip),
+        cmocka_unit_test(unknown_keys_and_operations_are_skipped),
         cmocka_unit_test(items_are_read_one_by_one),
         cmocka_unit_test(recorded_hellos_are_understood),
     };

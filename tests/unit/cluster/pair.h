@@ -1,4 +1,4 @@
-/* A few clusters in one test, linked by hand; what they send arrives in order, and at once unless it is held back. */
+/* Fixture of up to three cluster state machines, linked by hand. Messages arrive in order, at once unless held back. */
 #ifndef TESTS_UNIT_CLUSTER_PAIR_H
 #define TESTS_UNIT_CLUSTER_PAIR_H
 

@@ -1,4 +1,4 @@
-/* Rings that are used again: the same question gives the same ring, the oldest makes room. */
+/* Test of the ring cache: equal views share a ring, and the least recently used ring is evicted. */
 #include "cluster/rings.h"
 
 #include "unit/check.h"

@@ -1,4 +1,4 @@
-/* Sets of shards: both wire forms, whichever is shorter, and what is refused. */
+/* Tests of the wire encoding of shard sets: round trips, the choice of the shorter form, and malformed input. */
 #include "cluster/shards.h"
 
 #include <mesh/error.h>
@@ -22,7 +22,7 @@ static void check_round_trip(const struct shards *set, uint32_t total)
     shards_fini(&read);
 }
 
-static void what_is_written_is_read(void **state)
+static void sets_round_trip(void **state)
 {
     (void)state;
     static const uint32_t totals[] = {1, 7, 8, 9, 64, 4096, 65536};
@@ -58,7 +58,7 @@ static void the_shorter_form_is_chosen(void **state)
     shards_fini(&set);
 }
 
-static void other_bytes_are_refused(void **state)
+static void malformed_sets_are_rejected(void **state)
 {
     (void)state;
     static const struct {
@@ -88,9 +88,9 @@ static void other_bytes_are_refused(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(what_is_written_is_read),
+        cmocka_unit_test(sets_round_trip),
         cmocka_unit_test(the_shorter_form_is_chosen),
-        cmocka_unit_test(other_bytes_are_refused),
+        cmocka_unit_test(malformed_sets_are_rejected),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,5 +1,4 @@
-/* What is said to nodes with Mesh 0.1.4, and what is believed of them: each race of the other implementation, played on
- * a logical clock. */
+/* Tests of the capability exchange with Elixir Mesh nodes, which replay each of its races on a logical clock. */
 #include "unit/elixir/world.h"
 
 #include <stdlib.h>
@@ -9,7 +8,7 @@
 
 /* ---- finding Mesh ------------------------------------------------------------------------------------------------ */
 
-static void a_node_that_has_nothing_asks_nobody(void **state)
+static void a_node_without_capabilities_sends_no_probes(void **state)
 {
     struct world w;
     (void)state;
@@ -24,7 +23,7 @@ static void a_node_that_has_nothing_asks_nobody(void **state)
     world_end(&w);
 }
 
-static void a_node_without_mesh_is_asked_ever_less_often(void **state)
+static void probes_back_off(void **state)
 {
     struct world w;
     (void)state;
@@ -64,7 +63,7 @@ static void mesh_may_start_long_after_the_connection(void **state)
 }
 
 /* What it asks, or says, shows that it runs Mesh. */
-static void a_node_that_speaks_is_told_at_once(void **state)
+static void a_peer_that_sends_an_update_gets_ours_at_once(void **state)
 {
     struct world w;
     (void)state;
@@ -91,7 +90,7 @@ static void a_node_that_speaks_is_told_at_once(void **state)
     world_end(&w);
 }
 
-static void an_answer_that_never_comes_is_not_waited_for(void **state)
+static void an_unanswered_call_times_out(void **state)
 {
     struct world w;
     (void)state;
@@ -131,7 +130,7 @@ static void mesh_may_end(void **state)
 
 /* ---- what is believed -------------------------------------------------------------------------------------------- */
 
-static void what_a_node_has_waits_for_its_settings(void **state)
+static void capabilities_wait_for_the_settings(void **state)
 {
     static const struct {
         const char *settings;
@@ -185,7 +184,7 @@ static void a_stale_update_overwrites_nothing(void **state)
     world_end(&w);
 }
 
-static void the_word_of_a_connection_ends_with_it(void **state)
+static void first_hand_updates_expire_with_the_connection(void **state)
 {
     struct world w;
     (void)state;
@@ -202,7 +201,7 @@ static void the_word_of_a_connection_ends_with_it(void **state)
     world_end(&w);
 }
 
-static void what_is_said_of_others_is_ignored(void **state)
+static void updates_about_other_nodes_are_ignored(void **state)
 {
     struct world w;
     (void)state;
@@ -219,7 +218,7 @@ static void what_is_said_of_others_is_ignored(void **state)
 
 /* ---- telling ----------------------------------------------------------------------------------------------------- */
 
-static void changes_are_told(void **state)
+static void changes_are_announced(void **state)
 {
     struct world w;
     (void)state;
@@ -271,7 +270,7 @@ static void an_update_that_fails_is_repeated(void **state)
 }
 
 /* Another node has overwritten it with what it knew before. */
-static void a_peer_that_lost_it_is_told_again(void **state)
+static void a_failed_audit_repeats_the_update(void **state)
 {
     struct world w;
     (void)state;
@@ -296,7 +295,7 @@ static void a_peer_that_lost_it_is_told_again(void **state)
     world_end(&w);
 }
 
-static void an_audit_is_rare_once_all_is_well(void **state)
+static void audits_become_rare(void **state)
 {
     struct world w;
     (void)state;
@@ -320,7 +319,7 @@ static void an_audit_is_rare_once_all_is_well(void **state)
 }
 
 /* An answer of another form says nothing. */
-static void an_answer_that_is_no_list_is_no_reason(void **state)
+static void a_malformed_audit_answer_is_ignored(void **state)
 {
     struct world w;
     (void)state;
@@ -396,7 +395,7 @@ static void a_shared_capability_is_registered_step_by_step(void **state)
 }
 
 /* One refuses, one is silent: each step ends in time, all are let go, and all are told. */
-static void a_registration_goes_on_when_nodes_fail(void **state)
+static void a_registration_continues_when_nodes_fail(void **state)
 {
     struct world w;
     (void)state;
@@ -422,7 +421,7 @@ static void a_registration_goes_on_when_nodes_fail(void **state)
     world_end(&w);
 }
 
-static void a_node_that_goes_is_not_waited_for(void **state)
+static void a_disconnected_node_is_not_waited_for(void **state)
 {
     struct world w;
     (void)state;
@@ -483,7 +482,7 @@ static void registrations_follow_each_other(void **state)
 /* ---- shards that come in another way ----------------------------------------------------------------------------- */
 
 /* It had the capability before the two nodes met: what is ours now it is told first, and then to stop. */
-static void a_node_that_appears_stops_what_is_ours(void **state)
+static void a_new_peer_stops_actors_in_our_shards(void **state)
 {
     struct world w;
     struct elixir_shards set;
@@ -514,7 +513,7 @@ static void knows_for_long(struct world *w, const char *const *peers, size_t cou
 }
 
 /* It had begun to register when it was told of this node, and tells of that afterwards: it has taken all shards. */
-static void a_node_that_was_told_too_late_stops_what_is_ours(void **state)
+static void a_peer_updated_too_late_stops_actors_in_our_shards(void **state)
 {
     struct world w;
     struct elixir_shards set;
@@ -534,7 +533,7 @@ static void a_node_that_was_told_too_late_stops_what_is_ours(void **state)
 }
 
 /* It knew of this node when it registered, and asked for what it took. */
-static void a_node_that_knew_has_nothing_to_stop(void **state)
+static void an_informed_peer_has_nothing_to_stop(void **state)
 {
     struct world w;
     (void)state;
@@ -550,7 +549,7 @@ static void a_node_that_knew_has_nothing_to_stop(void **state)
 
 /* A third is gone, and the rule of 0.1.4 moves shards between those that stay. What comes to this node may have been
  * the third's, and before that the other's, which has not stopped it then. */
-static void what_moves_when_another_ends_is_stopped(void **state)
+static void actors_of_moved_shards_stop_when_a_node_leaves(void **state)
 {
     struct world w;
     struct elixir_shards set;
@@ -574,7 +573,7 @@ static void what_moves_when_another_ends_is_stopped(void **state)
 
 /* A node with Mesh 0.1.4 that comes up tells the others what it believes, also that this node has nothing. Who believes
  * it is found soon, told again, and stops what it has started meanwhile. */
-static void whom_a_newcomer_misleads_is_told_again(void **state)
+static void an_entry_overwritten_by_a_new_node_is_repaired(void **state)
 {
     struct world w;
     struct elixir_shards set;
@@ -598,7 +597,7 @@ static void whom_a_newcomer_misleads_is_told_again(void **state)
 }
 
 /* c has died in its registration, and x has heard of it afterwards; y is only news to this node. */
-static void what_a_change_leaves_behind_is_cleared_up(void **state)
+static void a_checkup_repairs_stale_tables(void **state)
 {
     struct world w;
     struct elixir_shards set;
@@ -631,7 +630,7 @@ static void what_a_change_leaves_behind_is_cleared_up(void **state)
 }
 
 /* A newcomer has told x that y has nothing. Then y gives the capability up, and x hears of that too early. */
-static void a_forgotten_node_is_put_back(void **state)
+static void a_forgotten_node_is_restored(void **state)
 {
     struct world w;
     (void)state;
@@ -684,33 +683,33 @@ static void failures_are_noted_and_counted(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_node_that_has_nothing_asks_nobody),
-        cmocka_unit_test(a_node_without_mesh_is_asked_ever_less_often),
+        cmocka_unit_test(a_node_without_capabilities_sends_no_probes),
+        cmocka_unit_test(probes_back_off),
         cmocka_unit_test(mesh_may_start_long_after_the_connection),
-        cmocka_unit_test(a_node_that_speaks_is_told_at_once),
-        cmocka_unit_test(an_answer_that_never_comes_is_not_waited_for),
+        cmocka_unit_test(a_peer_that_sends_an_update_gets_ours_at_once),
+        cmocka_unit_test(an_unanswered_call_times_out),
         cmocka_unit_test(mesh_may_end),
-        cmocka_unit_test(what_a_node_has_waits_for_its_settings),
+        cmocka_unit_test(capabilities_wait_for_the_settings),
         cmocka_unit_test(a_stale_update_overwrites_nothing),
-        cmocka_unit_test(the_word_of_a_connection_ends_with_it),
-        cmocka_unit_test(what_is_said_of_others_is_ignored),
-        cmocka_unit_test(changes_are_told),
+        cmocka_unit_test(first_hand_updates_expire_with_the_connection),
+        cmocka_unit_test(updates_about_other_nodes_are_ignored),
+        cmocka_unit_test(changes_are_announced),
         cmocka_unit_test(an_update_that_fails_is_repeated),
-        cmocka_unit_test(a_peer_that_lost_it_is_told_again),
-        cmocka_unit_test(an_audit_is_rare_once_all_is_well),
-        cmocka_unit_test(an_answer_that_is_no_list_is_no_reason),
+        cmocka_unit_test(a_failed_audit_repeats_the_update),
+        cmocka_unit_test(audits_become_rare),
+        cmocka_unit_test(a_malformed_audit_answer_is_ignored),
         cmocka_unit_test(a_shared_capability_is_registered_step_by_step),
-        cmocka_unit_test(a_registration_goes_on_when_nodes_fail),
-        cmocka_unit_test(a_node_that_goes_is_not_waited_for),
+        cmocka_unit_test(a_registration_continues_when_nodes_fail),
+        cmocka_unit_test(a_disconnected_node_is_not_waited_for),
         cmocka_unit_test(a_capability_may_be_given_up_meanwhile),
         cmocka_unit_test(registrations_follow_each_other),
-        cmocka_unit_test(a_node_that_appears_stops_what_is_ours),
-        cmocka_unit_test(a_node_that_was_told_too_late_stops_what_is_ours),
-        cmocka_unit_test(a_node_that_knew_has_nothing_to_stop),
-        cmocka_unit_test(what_moves_when_another_ends_is_stopped),
-        cmocka_unit_test(whom_a_newcomer_misleads_is_told_again),
-        cmocka_unit_test(what_a_change_leaves_behind_is_cleared_up),
-        cmocka_unit_test(a_forgotten_node_is_put_back),
+        cmocka_unit_test(a_new_peer_stops_actors_in_our_shards),
+        cmocka_unit_test(a_peer_updated_too_late_stops_actors_in_our_shards),
+        cmocka_unit_test(an_informed_peer_has_nothing_to_stop),
+        cmocka_unit_test(actors_of_moved_shards_stop_when_a_node_leaves),
+        cmocka_unit_test(an_entry_overwritten_by_a_new_node_is_repaired),
+        cmocka_unit_test(a_checkup_repairs_stale_tables),
+        cmocka_unit_test(a_forgotten_node_is_restored),
         cmocka_unit_test(failures_are_noted_and_counted),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-/* Arguments of nodes with Mesh 0.1.4: what is read, and every form that is refused. */
+/* Tests of the decoders for Elixir Mesh's rpc arguments, with valid and malformed terms. */
 #include "unit/check.h"
 
 #include <stdio.h>

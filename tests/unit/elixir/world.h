@@ -1,4 +1,4 @@
-/* The logic of src/elixir with a clock of the test's own, and what it has asked of whom. */
+/* Fixture for src/elixir: a logical clock, and a record of the rpcs that it makes. */
 #ifndef TESTS_UNIT_ELIXIR_WORLD_H
 #define TESTS_UNIT_ELIXIR_WORLD_H
 

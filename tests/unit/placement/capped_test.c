@@ -1,4 +1,5 @@
-/* capped against its published numbers (docs/wire.md): hashes, scores, lengths, caps, and whole rings. */
+/* Tests of the strategy `capped` against its published vectors (docs/wire.md): hashes, scores, lengths, caps and
+ * rings. */
 #include <math.h>
 
 #include <mesh/error.h>

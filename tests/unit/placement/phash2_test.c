@@ -53,7 +53,7 @@ static void ranges(void **state)
     assert_int_equal(mesh_phash2((mesh_bytes){NULL, 0}, 4096), 3685);
 }
 
-static void every_byte_counts_and_nothing_beside_them(void **state)
+static void the_hash_covers_exactly_the_input_bytes(void **state)
 {
     (void)state;
     unsigned char bytes[40];
@@ -75,7 +75,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_published_values),
         cmocka_unit_test(ranges),
-        cmocka_unit_test(every_byte_counts_and_nothing_beside_them),
+        cmocka_unit_test(the_hash_covers_exactly_the_input_bytes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

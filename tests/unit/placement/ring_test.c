@@ -1,4 +1,4 @@
-/* What every ring promises, over all strategies; then what each strategy promises beside that; then refusals. */
+/* Tests of placement rings: guarantees common to all strategies, those of each strategy, and invalid arguments. */
 #include <pthread.h>
 #include <stdio.h>
 #include <string.h>
@@ -176,7 +176,7 @@ static size_t by_first_byte(void *context, uint32_t shard, const mesh_bytes *nod
     return *(const char *)nodes[shard % 2].data == 'a' ? 0 : 1;
 }
 
-static void a_callback_sees_sorted_names_and_its_word_is_checked(void **state)
+static void a_callback_gets_sorted_names_and_is_validated(void **state)
 {
     (void)state;
     const mesh_bytes nodes[] = {mesh_str("b@h"), mesh_str("a@h")};
@@ -242,7 +242,7 @@ static void *read_and_let_go(void *arg)
     return arg;
 }
 
-static void the_last_holder_frees_on_any_thread(void **state)
+static void the_last_reference_frees_on_any_thread(void **state)
 {
     (void)state;
     struct ring *ring = create(MESH_CAPPED, name_nodes(3), NULL, 3, 4096);
@@ -266,9 +266,9 @@ int main(void)
         cmocka_unit_test(names_are_copied_and_counted),
         cmocka_unit_test(modulo_is_round_robin),
         cmocka_unit_test(capped_honours_weights),
-        cmocka_unit_test(a_callback_sees_sorted_names_and_its_word_is_checked),
+        cmocka_unit_test(a_callback_gets_sorted_names_and_is_validated),
         cmocka_unit_test(arguments_out_of_bounds_are_refused),
-        cmocka_unit_test(the_last_holder_frees_on_any_thread),
+        cmocka_unit_test(the_last_reference_frees_on_any_thread),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,5 +1,5 @@
-/* What a C node says to nodes with Mesh 0.1.4, and does for them: src/elixir/ itself, driven as join/elixir.c and
- * node/yields.c do in a node. */
+/* The C node's side of the exchange with simulated Elixir Mesh nodes: drives src/elixir/ as join/elixir.c and
+ * node/yields.c do. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -7,15 +7,15 @@
 #include "sim/mixed.h"
 
 enum {
-    SPEAKER_MS = 100,       /* between two looks at what has changed */
-    SPEAKER_STOP_MS = 9500, /* what is given up may take so long to end */
-    SPEAKER_YIELD_MS = 3000,
-    SPEAKER_VACANT_MS = 3,
+    EXCHANGE_MS = 100,       /* between two looks at what has changed */
+    EXCHANGE_STOP_MS = 9500, /* what is given up may take so long to end */
+    EXCHANGE_YIELD_MS = 3000,
+    EXCHANGE_VACANT_MS = 3,
 };
 
 /* Somebody who waits for the end of what this node gives up. */
-struct speaker_stop {
-    struct speaker_stop *next;
+struct exchange_stop {
+    struct exchange_stop *next;
     uint32_t number;
     uint16_t from;
     uint64_t until_ms;
@@ -26,10 +26,10 @@ struct speaker {
     struct sim *sim;
     struct node *node;
     struct elixir *elixir;
-    struct speaker_stop *stops;
+    struct exchange_stop *stops;
 };
 
-static uint16_t speaker_node(const struct sim *sim, mesh_bytes name)
+static uint16_t exchange_node(const struct sim *sim, mesh_bytes name)
 {
     for (uint16_t i = 0; i < sim->node_count; i++)
         if (strlen(sim->nodes[i].name) == name.len && memcmp(sim->nodes[i].name, name.data, name.len) == 0)
@@ -37,7 +37,7 @@ static uint16_t speaker_node(const struct sim *sim, mesh_bytes name)
     return UINT16_MAX;
 }
 
-static uint32_t speaker_caps(const struct elixir_names *names)
+static uint32_t exchange_caps(const struct elixir_names *names)
 {
     uint32_t caps = 0;
     for (size_t i = 0; i < names->count; i++)
@@ -47,7 +47,7 @@ static uint32_t speaker_caps(const struct elixir_names *names)
 
 /* ---- calls of this node ---- */
 
-static struct block *speaker_read_stop(mesh_term args)
+static struct block *exchange_read_stop(mesh_term args)
 {
     struct elixir_shards *sets;
     size_t count;
@@ -61,7 +61,7 @@ static struct block *speaker_read_stop(mesh_term args)
     return bits;
 }
 
-static void speaker_on_call(void *context, const struct elixir_call *call)
+static void exchange_on_call(void *context, const struct elixir_call *call)
 {
     static const char *const functions[] = {
         [FUNCTION_WHEREIS] = "whereis",
@@ -86,26 +86,26 @@ static void speaker_on_call(void *context, const struct elixir_call *call)
     else if (function == FUNCTION_ENTER || function == FUNCTION_EXIT)
         (void)elixir_read_mode(call->args, &names);
     else if (function == FUNCTION_STOP)
-        bits = speaker_read_stop(call->args);
-    caps = speaker_caps(&names);
+        bits = exchange_read_stop(call->args);
+    caps = exchange_caps(&names);
     if (function == FUNCTION_NODES_FOR && elixir_read_name(call->args, &about))
         caps = (uint32_t)(((const char *)about.data)[0] - 'a');
     trace(s->sim, "%s: calls %s of %.*s, %x", s->node->name, call->function, (int)call->peer.len,
           (const char *)call->peer.data, caps);
-    mixed_ask(s->sim, s->node->number, speaker_node(s->sim, call->peer), call->number, (enum mixed_function)function,
-              function == FUNCTION_UPDATE ? speaker_node(s->sim, about) : 0, caps, bits);
+    mixed_ask(s->sim, s->node->number, exchange_node(s->sim, call->peer), call->number, (enum mixed_function)function,
+              function == FUNCTION_UPDATE ? exchange_node(s->sim, about) : 0, caps, bits);
 }
 
-static void speaker_on_capabilities(void *context, mesh_bytes peer, const struct elixir_names *names, uint32_t shards)
+static void exchange_on_capabilities(void *context, mesh_bytes peer, const struct elixir_names *names, uint32_t shards)
 {
     const struct speaker *s = context;
-    const uint16_t slot = s->node->peer_of[speaker_node(s->sim, peer)];
+    const uint16_t slot = s->node->peer_of[exchange_node(s->sim, peer)];
     if (slot != 0)
         cluster_beam_capabilities(s->node->cluster, slot, names->at, names->count, shards);
 }
 
 /* What a function has given, as the term that it is. */
-static void speaker_answered(const struct speaker *s, const struct packet *p)
+static void exchange_answered(const struct speaker *s, const struct packet *p)
 {
     mesh_buf value;
     const mesh_pid pid = {.number = 1, .creation = 1, .node = "x@h"};
@@ -130,22 +130,22 @@ static void speaker_answered(const struct speaker *s, const struct packet *p)
 
 /* ---- calls of others ---- */
 
-static void speaker_yield(struct sim *sim, struct node *n, uint16_t from, const struct packet *p)
+static void exchange_yield(struct sim *sim, struct node *n, uint16_t from, const struct packet *p)
 {
-    struct speaker_stop *stop = must_calloc(1, sizeof *stop);
+    struct exchange_stop *stop = must_calloc(1, sizeof *stop);
     *stop =
-        (struct speaker_stop){n->speaker->stops, p->call, from, sim->now_ms + SPEAKER_STOP_MS, block_hold(p->bytes)};
+        (struct exchange_stop){n->speaker->stops, p->call, from, sim->now_ms + EXCHANGE_STOP_MS, block_hold(p->bytes)};
     n->speaker->stops = stop;
     for (uint32_t cap = 0; cap < sim->caps; cap++)
         cluster_yield(n->cluster, sim_capability(cap), mixed_words(p->bytes, cap), ELIXIR_SHARDS,
-                      stop->until_ms + SPEAKER_YIELD_MS);
-    struct event *e = plan(sim, sim->now_ms + SPEAKER_VACANT_MS, EVENT_MIXED, n->number);
+                      stop->until_ms + EXCHANGE_YIELD_MS);
+    struct event *e = plan(sim, sim->now_ms + EXCHANGE_VACANT_MS, EVENT_MIXED, n->number);
     e->generation = n->creation;
     e->a = MIXED_VACANT;
     e->b = p->call;
 }
 
-static bool speaker_is_vacant(const struct sim *sim, const struct node *n, const struct speaker_stop *stop)
+static bool exchange_is_vacant(const struct sim *sim, const struct node *n, const struct exchange_stop *stop)
 {
     bool vacant = true;
     for (uint32_t cap = 0; cap < sim->caps; cap++)
@@ -154,34 +154,34 @@ static bool speaker_is_vacant(const struct sim *sim, const struct node *n, const
     return vacant;
 }
 
-static void speaker_look_at_stops(struct sim *sim, struct node *n, const struct event *e)
+static void exchange_look_at_stops(struct sim *sim, struct node *n, const struct event *e)
 {
-    struct speaker_stop **at = &n->speaker->stops, *stop;
+    struct exchange_stop **at = &n->speaker->stops, *stop;
     while ((stop = *at) != NULL && stop->number != e->b)
         at = &stop->next;
     if (stop == NULL)
         return;
-    const bool vacant = speaker_is_vacant(sim, n, stop);
+    const bool vacant = exchange_is_vacant(sim, n, stop);
     if (!vacant && sim->now_ms < stop->until_ms) {
-        struct event *next = plan(sim, sim->now_ms + SPEAKER_VACANT_MS, EVENT_MIXED, n->number);
+        struct event *next = plan(sim, sim->now_ms + EXCHANGE_VACANT_MS, EVENT_MIXED, n->number);
         next->generation = e->generation;
         next->a = e->a;
         next->b = e->b;
         return;
     }
     for (uint32_t cap = 0; cap < sim->caps; cap++)
-        cluster_yield_until(n->cluster, sim_capability(cap), sim->now_ms + SPEAKER_YIELD_MS);
+        cluster_yield_until(n->cluster, sim_capability(cap), sim->now_ms + EXCHANGE_YIELD_MS);
     mixed_tell(sim, n->number, stop->from, stop->number, FUNCTION_STOP, vacant, 1);
     *at = stop->next;
     block_release(stop->bits);
     free(stop);
 }
 
-static void speaker_asked(struct sim *sim, struct node *n, uint16_t from, const struct packet *p)
+static void exchange_asked(struct sim *sim, struct node *n, uint16_t from, const struct packet *p)
 {
     struct elixir_names names = {.count = 0};
     if (p->error == FUNCTION_STOP) {
-        speaker_yield(sim, n, from, p);
+        exchange_yield(sim, n, from, p);
         return;
     }
     if (p->error == FUNCTION_WHEREIS) {
@@ -198,7 +198,7 @@ static void speaker_asked(struct sim *sim, struct node *n, uint16_t from, const 
 
 /* ---- events ---- */
 
-static void speaker_look(struct sim *sim, struct node *n)
+static void exchange_look(struct sim *sim, struct node *n)
 {
     struct elixir_view views[SIM_CAPS_MAX];
     const char *nodes[SIM_CAPS_MAX][MIXED_NODES];
@@ -208,7 +208,7 @@ static void speaker_look(struct sim *sim, struct node *n)
         const uint32_t total = cluster_nodes(n->cluster, sim_capability(cap), names);
         bool own = false;
         for (uint32_t i = 0; i < total; i++) {
-            const uint16_t node = speaker_node(sim, names[i]);
+            const uint16_t node = exchange_node(sim, names[i]);
             nodes[count][i] = sim->nodes[node].name;
             own = own || node == n->number;
         }
@@ -220,29 +220,29 @@ static void speaker_look(struct sim *sim, struct node *n)
     elixir_set_own(n->speaker->elixir, views, count, sim->now_ms);
 }
 
-static void speaker_plan(struct sim *sim, const struct node *n)
+static void exchange_plan(struct sim *sim, const struct node *n)
 {
-    struct event *e = plan(sim, sim->now_ms + SPEAKER_MS, EVENT_MIXED, n->number);
+    struct event *e = plan(sim, sim->now_ms + EXCHANGE_MS, EVENT_MIXED, n->number);
     e->generation = n->creation;
     e->a = MIXED_SPEAK;
 }
 
-void speaker_start(struct sim *sim, struct node *n)
+void exchange_start(struct sim *sim, struct node *n)
 {
-    const struct elixir_ops ops = {speaker_on_call, speaker_on_capabilities};
+    const struct elixir_ops ops = {exchange_on_call, exchange_on_capabilities};
     n->speaker = must_calloc(1, sizeof *n->speaker);
     n->speaker->sim = sim;
     n->speaker->node = n;
     n->speaker->elixir = elixir_create(n->name, &ops, n->speaker);
-    speaker_plan(sim, n);
+    exchange_plan(sim, n);
 }
 
-void speaker_end(struct node *n)
+void exchange_end(struct node *n)
 {
     if (n->speaker == NULL)
         return;
     while (n->speaker->stops != NULL) {
-        struct speaker_stop *next = n->speaker->stops->next;
+        struct exchange_stop *next = n->speaker->stops->next;
         block_release(n->speaker->stops->bits);
         free(n->speaker->stops);
         n->speaker->stops = next;
@@ -252,7 +252,7 @@ void speaker_end(struct node *n)
     n->speaker = NULL;
 }
 
-void speaker_link(struct sim *sim, struct node *n, uint16_t other, bool up)
+void exchange_link(struct sim *sim, struct node *n, uint16_t other, bool up)
 {
     const mesh_bytes name = mesh_str(sim->nodes[other].name);
     if (up) {
@@ -261,7 +261,7 @@ void speaker_link(struct sim *sim, struct node *n, uint16_t other, bool up)
             abort();
         n->peer_of[other] = peer;
         n->node_of[peer] = other;
-        speaker_look(sim, n);
+        exchange_look(sim, n);
         elixir_peer_up(n->speaker->elixir, name, sim->now_ms);
         return;
     }
@@ -270,12 +270,12 @@ void speaker_link(struct sim *sim, struct node *n, uint16_t other, bool up)
     elixir_peer_down(n->speaker->elixir, name, sim->now_ms);
 }
 
-void speaker_packet(struct sim *sim, struct node *n, uint16_t from, const struct packet *p)
+void exchange_packet(struct sim *sim, struct node *n, uint16_t from, const struct packet *p)
 {
     if (p->kind == PACKET_ASK) {
-        speaker_asked(sim, n, from, p);
+        exchange_asked(sim, n, from, p);
     } else if (p->kind == PACKET_TOLD) {
-        speaker_answered(n->speaker, p);
+        exchange_answered(n->speaker, p);
     } else if (p->kind == PACKET_AGAIN) {
         struct event *e = plan(sim, sim->now_ms + sim_between(sim, 10, 320), EVENT_MIXED, n->number);
         e->generation = n->creation;
@@ -284,14 +284,14 @@ void speaker_packet(struct sim *sim, struct node *n, uint16_t from, const struct
     }
 }
 
-void speaker_event(struct sim *sim, struct node *n, const struct event *e)
+void exchange_event(struct sim *sim, struct node *n, const struct event *e)
 {
     if (e->a == MIXED_SPEAK) {
-        speaker_look(sim, n);
+        exchange_look(sim, n);
         elixir_tick(n->speaker->elixir, sim->now_ms);
-        speaker_plan(sim, n);
+        exchange_plan(sim, n);
     } else if (e->a == MIXED_VACANT) {
-        speaker_look_at_stops(sim, n, e);
+        exchange_look_at_stops(sim, n, e);
     } else if (e->a == MIXED_ROUTE) {
         const struct packet request = {.kind = PACKET_REQUEST, .call = e->b};
         node_route(sim, n, &request, n->number);

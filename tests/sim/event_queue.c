@@ -1,4 +1,4 @@
-/* The calendar: events by the millisecond. One list for each of the next HORIZON milliseconds, in order of planning. */
+/* The simulator's event queue: a calendar queue with one FIFO list for each of the next HORIZON milliseconds. */
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
