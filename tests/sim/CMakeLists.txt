@@ -1,6 +1,6 @@
 # The simulator: a library of its models, the program mesh-sim, and tests that run it.
-add_library(sim_models STATIC EXCLUDE_FROM_ALL beam.c event_queue.c check.c cuts.c faults.c history.c large.c load.c mixed.c net.c node.c
-            process.c sim.c exchange.c)
+add_library(sim_models STATIC EXCLUDE_FROM_ALL beam.c check.c cuts.c event_queue.c exchange.c faults.c history.c
+            large.c load.c mixed.c net.c node.c process.c sim.c)
 target_include_directories(sim_models PUBLIC ${PROJECT_SOURCE_DIR}/src ${PROJECT_SOURCE_DIR}/tests)
 target_link_libraries(sim_models PUBLIC mesh_tested PRIVATE mesh_flags)
 if(MESH_PRESET STREQUAL "release") # compiles in half the time of -O3

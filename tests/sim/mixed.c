@@ -132,6 +132,7 @@ bool mixed_takes(struct sim *sim, const struct event *e)
         beam_event(sim, n, e);
     else
         exchange_event(sim, n, e);
+    n->unchecked |= e->kind != EVENT_DELIVER || e->packet->kind != PACKET_REQUEST;
     if (n->cluster != NULL)
         node_settle(sim, n);
     return true;

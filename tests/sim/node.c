@@ -12,8 +12,6 @@ enum {
     EPOCH_2026_S = 1767225600,
     NARROW_BYTES = 100, /* a window in which hardly anything is on its way at a time */
     NOWHERE = UINT16_MAX,
-    CHECK_NODES_MAX = 64,
-    CHECK_LARGE_EVERY = 1024,
 };
 
 struct times {
@@ -537,12 +535,15 @@ void node_begin(struct sim *sim, struct node *n)
     cluster_begin(n->cluster, sim->now_ms, wall(sim, n));
 }
 
-/* A check visits every member and shard, so a large cluster is checked only at every CHECK_LARGE_EVERY-th event. The
- * run continues after a violation, but reports only the first. */
-static void check_invariants(struct sim *sim, const struct node *n)
+/* Runs after each step of the state machine: an event, a run or an action, but not the mere routing of a request. A
+ * check visits every member and shard, so runs with many of either check only a sample of the steps. */
+static void check_invariants(struct sim *sim, struct node *n)
 {
-    if (sim->result.invariants > 0 ||
-        (sim->node_count > CHECK_NODES_MAX && sim->result.events % CHECK_LARGE_EVERY != 0))
+    const uint32_t every = sim->node_count > 64 ? 256 : sim->options.shards > 256 ? 32 : 1;
+    if (!n->unchecked || sim->result.invariants > 0)
+        return;
+    n->unchecked = false;
+    if (++sim->steps % every != 0)
         return;
     const char *violated = cluster_check(n->cluster);
     if (violated != NULL)
@@ -553,9 +554,12 @@ void node_settle(struct sim *sim, struct node *n)
 {
     struct cluster_action a;
     do {
+        n->unchecked |= cluster_wake_ms(n->cluster) <= sim->now_ms;
         cluster_run(n->cluster);
-        while (cluster_next(n->cluster, &a))
+        while (cluster_next(n->cluster, &a)) {
             act(sim, n, &a);
+            n->unchecked = true;
+        }
         check_invariants(sim, n);
         if (n->woken != 0)
             wake(sim, n);
@@ -616,6 +620,7 @@ static void handle(struct sim *sim, struct node *n, struct event *e)
     if (stale(n, e))
         return;
     node_begin(sim, n);
+    n->unchecked |= e->kind == EVENT_DELIVER ? e->packet->kind == PACKET_MESSAGE : e->kind != EVENT_HANDLED;
     if (e->kind == EVENT_DELIVER)
         deliver(sim, n, e);
     else if (e->kind == EVENT_LINK_UP || e->kind == EVENT_LINK_DOWN)

@@ -202,6 +202,7 @@ struct node {
     bool draining, drained;
     uint32_t creation;
     struct cluster *cluster;
+    bool unchecked;              /* it may have changed since cluster_check */
     uint16_t *peer_of, *node_of; /* link numbers of this node's cluster; by node, and back */
     uint64_t tick_ms, started_ms;
     uint64_t founded_ms;           /* since when there is the cluster that it is in */
@@ -262,6 +263,7 @@ struct client {
 struct sim {
     struct sim_options options;
     struct sim_result result;
+    uint64_t steps;                    /* of all cluster state machines */
     uint64_t now_ms, end_ms, quiet_ms; /* no fault begins from quiet_ms on */
     uint64_t random;
     struct calendar calendar;

@@ -108,7 +108,7 @@ static void an_unanswered_call_times_out(void **state)
 }
 
 /* Its Mesh ends, and what it had with it; and it starts again. */
-static void mesh_may_end(void **state)
+static void a_peer_may_stop_mesh(void **state)
 {
     struct world w;
     (void)state;
@@ -688,7 +688,7 @@ int main(void)
         cmocka_unit_test(mesh_may_start_long_after_the_connection),
         cmocka_unit_test(a_peer_that_sends_an_update_gets_ours_at_once),
         cmocka_unit_test(an_unanswered_call_times_out),
-        cmocka_unit_test(mesh_may_end),
+        cmocka_unit_test(a_peer_may_stop_mesh),
         cmocka_unit_test(capabilities_wait_for_the_settings),
         cmocka_unit_test(a_stale_update_overwrites_nothing),
         cmocka_unit_test(first_hand_updates_expire_with_the_connection),

@@ -1,3 +1,4 @@
+/* Fixture for src/elixir: see world.h. */
 #include "unit/elixir/world.h"
 
 #include <stdio.h>
