@@ -191,7 +191,7 @@ static void a_kill_at_any_moment_loses_nothing(void **state)
 static void *save_in_order(void *arg)
 {
     struct store *store = arg;
-    for (uint64_t n = 0; n < 6000; n++) {
+    for (uint64_t n = 0; n < (uint64_t)rounds_of(1500, 6000); n++) {
         char id[16], value[16];
         snprintf(id, sizeof id, "%d", (int)(n % IDS));
         snprintf(value, sizeof value, "%d", (int)n);
@@ -235,7 +235,7 @@ static void a_backup_is_a_consistent_snapshot(void **state)
     pthread_t thread;
     assert_int_equal(pthread_create(&thread, NULL, save_in_order, store), 0);
     mesh_reason why = {""};
-    for (int i = 0; i < 20; i++) {
+    for (int i = 0; i < rounds_of(5, 20); i++) {
         const uint64_t before = saved->all;
         if (store_copy(store, folder_path("copy.db"), &why) != MESH_OK)
             fail_msg("%s", why.text);
@@ -247,7 +247,7 @@ static void a_backup_is_a_consistent_snapshot(void **state)
     }
     pthread_join(thread, NULL);
     store_close(store, LONG_MS);
-    assert_int_equal(count_in_order(folder_path("a.db")), 6000);
+    assert_int_equal(count_in_order(folder_path("a.db")), rounds_of(1500, 6000));
     free(saved);
     file_merge_bytes = usual;
 }
