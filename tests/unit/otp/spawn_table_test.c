@@ -24,7 +24,7 @@ static bool finds(struct spawn_table *t, const char *module, const char *name, u
 
 static void what_is_there_is_found(void **state)
 {
-    struct spawn_table t = {.cap = 0};
+    struct spawn_table t = {0};
     (void)state;
     assert_false(finds(&t, "m", "f", 1, NULL));
     for (int i = 0; i < MANY; i++) {
@@ -41,13 +41,13 @@ static void what_is_there_is_found(void **state)
     }
     assert_false(finds(&t, "m", "f", 1, NULL));
     assert_false(finds(&t, "mf", "0", 1, NULL));
-    assert_int_equal(t.count, 2 * MANY);
+    assert_int_equal(t.entries.count, 2 * MANY);
     spawn_table_fini(&t);
 }
 
 static void all_or_none_are_added(void **state)
 {
-    struct spawn_table t = {.cap = 0};
+    struct spawn_table t = {0};
     const struct spawn_function twice[] = {function_of("m", "a", 0, NULL), function_of("m", "b", 0, NULL),
                                            function_of("m", "a", 0, NULL)};
     (void)state;
