@@ -1,5 +1,5 @@
-/* Calls, casts and first calls to processes of another program: remote_call, remote_cast, remote_activate,
- * remote_sequential. One node calls and has no process; the other has all of them, and counts what it got. */
+/* Benchmarks of calls, casts and activations between two programs: remote_call, remote_cast, remote_activate and
+ * remote_sequential. One node only calls; the other hosts all processes and counts the messages that it receives. */
 #include <stdio.h>
 #include <stdlib.h>
 

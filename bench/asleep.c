@@ -1,7 +1,5 @@
-/* What many processes cost that go to sleep, end, and are gone: asleep, ended.
- *
- * Meanwhile one thread calls a process of another capability, at times fixed beforehand, a call a millisecond; each
- * latency counts from the time the call should have left. */
+/* Benchmarks of the cost of passivating and stopping many processes: asleep, ended. Also implements the background
+ * latency measurement of background_calls.h, which runs during both. */
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>

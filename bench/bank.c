@@ -1,5 +1,5 @@
-/* A node with durable processes, in a file: in a folder of its own beside this program, where the floors (disk_floor.c)
- * have theirs. */
+/* Fixture for the durable benchmarks: a node with a SQLite store. The store is in a temporary folder next to this
+ * program, like the files of the disk baselines (disk_floor.c). */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,5 +1,5 @@
-/* Calls between C and a BEAM: echo_100b, echo_10kb, echo_1mb. The BEAM is a second program, which runs beam.exs beside
- * this one, as bench/beam.exs says; it measures and reports, since it is who calls. */
+/* Benchmarks of calls between C and a BEAM node, such as echo_100b, echo_10kb and echo_1mb. The BEAM is a second
+ * program that runs bench/beam.exs. The calling side measures and reports. */
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>

@@ -1,7 +1,7 @@
-/* What the benchmarks share: the process they call, the callers, clocks, and the line that reports a value.
+/* Shared code of the benchmarks: the counter process, the calling tasks, clocks, and result reporting.
  *
- * A benchmark is a function that does its whole work, checks every answer, and reports; what is wrong ends the program
- * with exit code 1 and a sentence on stderr, so that a number is never printed for work that was not done. */
+ * A benchmark is a function that does all its work, checks every reply and reports a value. Any error ends the program
+ * with exit code 1 and a message on stderr, so a result is never printed for incomplete work. */
 #ifndef MESH_BENCH_H
 #define MESH_BENCH_H
 

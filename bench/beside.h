@@ -1,7 +1,7 @@
-/* Calls beside what is measured: whom it does not concern, it must not stop. In asleep.c.
+/* Background calls that measure how much a benchmark delays unrelated processes. Implemented in asleep.c.
  *
- * One thread calls a process of the capability `other`, at times fixed beforehand, a call a millisecond; each latency
- * counts from the time the call should have left. */
+ * One thread calls a process of the capability `other` every millisecond, on a fixed schedule. Each latency is measured
+ * from the call's scheduled start. */
 #ifndef MESH_BENCH_BESIDE_H
 #define MESH_BENCH_BESIDE_H
 

@@ -1,4 +1,4 @@
-/* How many calls and activations a second: call_spread, call_hot, activate. */
+/* Throughput benchmarks of local calls and activations: call_spread, call_hot, activate. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -1,8 +1,8 @@
-/* The results as an SVG: a panel for each unit with an axis of its own, a group of bars for each benchmark.
+/* SVG chart of the benchmark results: one panel and axis per unit, and one group of bars per benchmark.
  *
- * Axes are logarithmic, since contenders are tens of times apart; every bar has its value beside it. Colours are of a
- * middle brightness, and text and background follow the reader's light or dark scheme. The upright line in a group is
- * what Mesh shall reach, the strictest of its targets. */
+ * Axes are logarithmic, because contenders differ by orders of magnitude; every bar is labelled with its value. Colours
+ * have medium brightness, and text and background follow the reader's light or dark scheme. The vertical line in a
+ * group marks Mesh's strictest target. */
 #include <math.h>
 #include <string.h>
 

@@ -1,8 +1,8 @@
-/* Runs one program within its time.
+/* Runs a benchmark program with a time limit and captures its output.
  *
- * Its stdout and stderr come through pipes, its end through a pidfd, so that one poll waits for everything. A program
- * that is late is killed by its pid, which cannot have become somebody else's: it is not reaped before. If the runner
- * itself dies, the kernel kills the program. */
+ * One poll waits for the pipes of stdout and stderr and for a pidfd that signals the exit. A program that exceeds the
+ * limit is killed by its pid, which cannot have been reused because the program is not reaped yet. If the runner dies,
+ * the kernel kills the program. */
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>

@@ -1,7 +1,7 @@
-// The C++ Actor Framework (Debian's libcaf-dev, 0.17) doing the work of the local benchmarks, idiomatically.
+// The local benchmarks, written idiomatically for the C++ Actor Framework (Debian's libcaf-dev, 0.17).
 //
 // Build: c++ -std=c++17 -O2 contender_caf.cpp -o contender_caf -lcaf_core
-// Run:   ./contender_caf [call_spread|call_hot|activate|idle_bytes]; all of them without a name
+// Run:   ./contender_caf [call_spread|call_hot|activate|idle_bytes]; without a name it runs all of them
 #include <caf/all.hpp>
 
 #include <chrono>

@@ -1,7 +1,8 @@
-/* The process that every benchmark calls, a counter, and the 500 tasks that call it.
+/* The counter process that every benchmark calls, and the 500 tasks that call it.
  *
- * One call is what a program would write: build the payload, mesh_call with the default timeout, match the reply; the
- * handler matches the payload and builds the reply. Nothing is cached between calls, and statistics are on. */
+ * Each call is written as an application would write it: build the payload, mesh_call with the default timeout, match
+ * the reply. The handler matches the payload and builds the reply. Nothing is cached between calls, and statistics are
+ * enabled. */
 #include <stdio.h>
 #include <string.h>
 

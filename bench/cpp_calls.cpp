@@ -1,12 +1,12 @@
-// mesh_bench_cpp: what a call costs by mesh.hpp, beside one by mesh.h.
+// mesh_bench_cpp: compares the cost of a call through mesh.hpp with that of a call through mesh.h.
 //
-// The same callers call the same numbers of counters, which do the same work: match the payload, add one, build the
-// reply. Those in C are the ones of bench/counters.c; those in C++ are below. Both are modules of one node: one that
-// has idled gives memory back, and pays for it when its turn comes. They take turns, in many short rounds, so that what
-// else the machine does hits both. What is measured is processor time, and what counts is the median of the ratios of
-// the turns. Prints it, and the medians of both, as the other benchmarks do.
+// Both variants have the same callers and counters, and do the same work: match the payload, add one, build the reply.
+// The C counters are in bench/counters.c; the C++ counters are below. Both modules share one node, because an idle node
+// releases memory and would pay for that in its next round. The variants alternate in many short rounds, so that other
+// load on the machine affects both.
 //
-// With the arguments `c 2` or `cpp 2` it makes two rounds in this language and measures nothing: for callgrind.
+// The program measures CPU time. It prints the median of the per-round ratios, and the median of each variant. With the
+// arguments `c 2` or `cpp 2` it runs two rounds in that language without measuring, for callgrind.
 #include <algorithm>
 #include <array>
 #include <cinttypes>

@@ -1,7 +1,7 @@
-/* crash_survivors: processes fail by the thousands; the others must not notice.
+/* Benchmark crash_survivors: thousands of processes crash, and the others must be unaffected.
  *
- * 20,000 counters live in the same capability and module as 60,000 that crash in their first call. The live ones are
- * called between the crashes. A survivor has been live all the time and has kept its count. */
+ * 20,000 counters share their capability and module with 60,000 processes that crash in their first call. The counters
+ * are called between the crashes. A survivor stayed active throughout and kept its count. */
 #include <stdio.h>
 
 #include "bench.h"

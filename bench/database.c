@@ -1,4 +1,4 @@
-/* The PostgreSQL server of one benchmark, with the settings that Debian's has. */
+/* Starts and stops a private PostgreSQL server for a benchmark, with Debian's default settings. */
 #include "database.h"
 
 #include "bench.h"

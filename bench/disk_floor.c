@@ -1,9 +1,9 @@
-/* What a disk charges for answers that are saved: the measures for the benchmarks of durable.c.
+/* Disk baselines for the benchmarks in durable.c: the cost of persisting states without Mesh, calls or replies.
  *
- * append: a file that grows by the bytes of all states that wait, 500 of them, and is synced once for them; and for
- * durable_lone by those of one. sqlite_rows: a table of SQLite with a row for each of 100,000 ids, changed in place,
- * one transaction for all that wait. Nothing is asked for, nobody is answered. The files are beside this program.
+ * - append: appends the states of 500 pending calls (one for durable_lone) to a file, and syncs it once.
+ * - sqlite_rows: updates a SQLite table of 100,000 rows in place, with one transaction for all pending calls.
  *
+ * The files are created next to this program.
  * Run: disk_floor [--quick] append|sqlite_rows durable_call|durable_lone */
 #include <fcntl.h>
 #include <sqlite3.h>

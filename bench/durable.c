@@ -1,6 +1,5 @@
-/* Processes whose answers wait until their state is saved: durable_call, durable_pg, durable_lone, restart.
- *
- * Each has 100 bytes of state, of which each call changes some. */
+/* Benchmarks of durable processes, which reply only after their state is persisted: durable_call, durable_pg,
+ * durable_lone, restart. Each process has 100 bytes of state, and each call changes some of them. */
 #include <errno.h>
 #include <signal.h>
 #include <stdio.h>

@@ -1,13 +1,12 @@
-/* The lower bound for a call to a process on the same node, as benchmarks are measured against it.
+/* Baseline for the local benchmarks: a lower bound on the cost of calling a process on the same node.
  *
- * One call = hash the id, find the actor in a table of 100,000, allocate a message, push it on the actor's
- * lock-free list, switch to a coroutine that takes it and answers in place, switch back, free the message.
- * There is no scheduler, no term, no bound, no timeout: a real runtime is slower; a third of this is very good.
- * Each thread calls 1,024 actors of its own, since nothing here makes one thread wait for another's handler.
+ * One call hashes the id, finds the actor in a table of 100,000, allocates a message, pushes it on the actor's
+ * lock-free list, switches to a coroutine that replies in place, switches back, and frees the message. There is no
+ * scheduler, term encoding, limit or timeout, so a real runtime is slower; a third of this rate is very good. Each
+ * thread calls its own 1,024 actors, because nothing here makes a thread wait for another thread's handler.
  *
  * Build: cc -O2 floor.c -o floor -lboost_context -lpthread      Run: ./floor [threads]
- * Without a number it takes a thread for each usable core, as Mesh takes a worker.
- */
+ * The default is one thread per usable core, like Mesh's number of workers. */
 #ifndef _GNU_SOURCE
 #define _GNU_SOURCE
 #endif

@@ -1,4 +1,4 @@
-/* What processes cost while nobody calls them: idle_bytes, idle_10m, idle_cpu. */
+/* Benchmarks of the memory and CPU cost of idle processes: idle_bytes, idle_10m, idle_cpu. */
 #include <stdio.h>
 #include <time.h>
 

@@ -1,9 +1,9 @@
-/* join_1m: a second node joins one with a million live processes and takes half of them, while calls go on.
+/* Benchmark join_1m: a second node joins a node with a million active processes and takes over half of them under load.
  *
- * The calls are an open loop, as in latency.c: 1,000 a second, to processes chosen at random, leave at times fixed
- * beforehand, and a latency counts from the time a call should have left. When the second node has what it is to have
- * every process is called once more: all counts together are the calls that were made. Beside that a process is called
- * that does not move. At last the first node drains, and both stop. */
+ * The load is an open loop, as in latency.c: 1,000 calls per second go to random processes on a fixed schedule, and
+ * each latency is measured from the scheduled start. A process that does not move is called in the background. After
+ * the hand-off every process is called once more, and the sum of the counts must equal the number of calls. Finally the
+ * first node drains, and both nodes stop. */
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,8 +1,7 @@
-/* How long one call takes: from an ordinary thread, and beside a process that will not come back for 4 seconds.
+/* Latency benchmarks: a call from an ordinary thread, and calls while another process's handler blocks for 4 seconds.
  *
- * The second is an open loop: 1,000 calls a second leave at times fixed beforehand, whether the ones before were
- * answered or not, and each latency counts from the time the call should have left. So a stall of 100 ms shows as the
- * hundred calls it delayed, not as one. */
+ * The second is an open loop: 1,000 calls per second start on a fixed schedule, regardless of outstanding replies, and
+ * each latency is measured from the scheduled start. A stall of 100 ms therefore counts as a hundred delayed calls. */
 #include <sched.h>
 #include <semaphore.h>
 #include <stdatomic.h>

@@ -1,4 +1,4 @@
-/* The benchmarks' view of the machine: clocks, memory, cores, and the lines that they print. */
+/* System utilities for the benchmarks: clocks, memory use, the number of cores, and result output. */
 #include <errno.h>
 #include <sched.h>
 #include <stdarg.h>

@@ -1,6 +1,6 @@
-/* mesh_bench NAME: runs one benchmark of Mesh and prints its values as JSON lines.
+/* mesh_bench NAME: runs one Mesh benchmark and prints its results as JSON lines.
  *
- * Alone it serves whoever tunes the library; bench/runner.c runs it in turn with the contenders. */
+ * Run it directly when tuning the library. bench/runner.c runs it alternately with the contenders. */
 #include <stdio.h>
 #include <string.h>
 

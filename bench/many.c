@@ -1,10 +1,11 @@
-/* many: nodes that start at the same time, all in this program, and find each other by epmd: what it takes until each
- * is linked to all, for 10 of them and for 100; and what each of the 100 uses when nothing happens.
+/* Benchmarks of cluster formation, with all nodes in this program.
  *
- * capabilities: five such nodes of which each has capabilities of its own, 100 in all or 1,000: what it takes until
- * each node has had an answer of every capability.
+ * - many: 10 or 100 nodes start together and discover each other through epmd. Measures the cost of forming the full
+ *   mesh, and the idle cost of each of the 100 nodes.
+ * - capabilities: five nodes have 100 or 1,000 distinct capabilities in total. Measures the cost until every node has
+ *   received a reply from every capability.
  *
- * It is processor time: 100 nodes share a few cores here, and none does where each has its own. */
+ * Costs are CPU time, because the nodes share a few cores here, unlike in a real cluster. */
 #include <netinet/in.h>
 #include <stdio.h>
 #include <stdlib.h>

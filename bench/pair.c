@@ -1,4 +1,4 @@
-/* Two nodes of two programs: see pair.h. */
+/* Fixture with two nodes in two programs: startup, the control channel, and the second program's main loop. */
 #include "pair.h"
 
 #include <arpa/inet.h>

@@ -1,9 +1,9 @@
-/* Two programs: the one that measures, and a second that has the processes, or joins later.
+/* Fixture with two nodes in two programs: the first measures, and the second hosts the processes or joins later.
  *
- * The second is this program again, started with a role (pair_serve, which main.c calls). The two are nodes of one
- * cluster and reach each other without epmd, at ports that the first has chosen; beside that they have a pair of
- * sockets, over which the first gives orders and the second tells what it has counted: what a row reports is so checked
- * where the work was done. A second program whose first has gone ends. */
+ * The second program is this executable, started again with a role (main.c calls pair_serve). The nodes connect without
+ * epmd, on ports that the first program chooses. A separate socket pair carries commands to the second program and its
+ * counters back, so each result is verified where the work was done. The second program exits when the first is
+ * gone. */
 #ifndef MESH_BENCH_PAIR_H
 #define MESH_BENCH_PAIR_H
 

@@ -1,4 +1,4 @@
-/* The benchmarks, who takes part in each, and what Mesh shall reach. */
+/* Tables of the benchmarks, their contenders, and Mesh's performance targets. */
 #include <string.h>
 
 #include "runner.h"

@@ -1,4 +1,5 @@
-/* Reminders of many processes that sleep, all in one second, while others are called: remind. */
+/* Benchmark remind: the reminders of many passivated processes fire within one second while other processes are
+ * called. */
 #include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>

@@ -1,9 +1,9 @@
-/* mesh_bench_remote [--quick] [--verbose] [--workers N] NAME: calls, casts and first calls to processes of another
- * node, which is linked in memory (wire.h). So it shows what routing, writing, reading and serving a request costs,
- * without the sockets; the nodes share the cores as two programs would.
+/* mesh_bench_remote [--quick] [--verbose] [--workers N] NAME: benchmarks of remote calls, casts and activations over an
+ * in-memory connection (wire.h).
  *
- * One node calls and has no process; the other has all. Each has N workers, one if not said. Every answer is checked.
- */
+ * They show the cost of routing, encoding, decoding and serving a request, without sockets. The nodes share the cores
+ * as two programs would. One node only calls, and the other hosts all processes. Each has N workers (default 1). Every
+ * reply is checked. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

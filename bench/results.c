@@ -1,4 +1,4 @@
-/* What the programs reported, one flat JSON object a line, and what becomes of it. */
+/* Benchmark results: parses the programs' output (one flat JSON object per line), computes medians, and writes them. */
 #include <math.h>
 #include <stdlib.h>
 #include <string.h>

@@ -1,4 +1,4 @@
-/* ring_1000: the ring of 4,096 shards that a change among 1,000 nodes needs. */
+/* Benchmark ring_1000: the time to compute the ring of 4,096 shards after a membership change among 1,000 nodes. */
 #include <stdio.h>
 #include <string.h>
 

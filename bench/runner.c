@@ -1,7 +1,7 @@
-/* mesh_benchmark: runs every benchmark of Mesh and of its contenders in turn, and says what came out.
+/* mesh_benchmark: runs every benchmark of Mesh and its contenders, and prints the results.
  *
- * In turn means: the first run of each program, then the second of each, so that a machine that grows slower or busier
- * does so for all of them. Medians are what counts; the table shows how far the runs were apart. */
+ * Runs are interleaved (the first run of each program, then the second of each), so that a change in the machine's
+ * speed or load affects all programs. The result is the median; the table also shows the spread of the runs. */
 #include <errno.h>
 #include <sched.h>
 #include <stdlib.h>

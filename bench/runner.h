@@ -1,13 +1,11 @@
-/* The benchmark runner: what its files share.
+/* Internal interfaces of the benchmark runner, which is single-threaded. main owns all data.
  *
- *   runner.c   the command line, the order of the runs, progress
- *   plan.c     which programs run for which benchmark, and the targets
- *   child.c    runs one program, within its time
- *   results.c  what the programs reported; medians; local.jsonl, cluster.jsonl, …
- *   table.c    the tables on the terminal
- *   chart.c    local.svg, cluster.svg, …
- *
- * One thread; everything is owned by main. */
+ *    runner.c   the command line, the order of the runs, progress
+ *    plan.c     the programs of each benchmark, and the targets
+ *    child.c    runs one program with a time limit
+ *    results.c  parses results; medians; local.jsonl, cluster.jsonl, …
+ *    table.c    the tables on the terminal
+ *    chart.c    local.svg, cluster.svg, … */
 #ifndef BENCH_RUNNER_H
 #define BENCH_RUNNER_H
 

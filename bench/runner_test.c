@@ -1,4 +1,4 @@
-/* The runner's logic: a number that is published must be the one that was measured. */
+/* Tests of the benchmark runner: a published number must be the number that was measured. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>

@@ -1,7 +1,7 @@
-/* What the kernel charges for a round trip between two blocked threads: the measure for a call from a thread.
+/* Baseline for calls from a thread: the kernel's cost of a round trip between two blocked threads.
  *
- * The same ping-pong as thread_call and thread_call_busy of bench/latency.c, with the same pauses and counts, by two
- * POSIX semaphores: no message, no reply, no work. Unpinned, as there.
+ * It repeats the ping-pong of thread_call and thread_call_busy (bench/latency.c) on two POSIX semaphores, with the same
+ * pauses and counts, but without messages or work. Threads are not pinned in either program.
  *
  * Run: semaphore [--quick] thread_call|thread_call_busy */
 #include <pthread.h>

@@ -1,11 +1,10 @@
-/* What a store that stands still costs those who do not need it: beside_stall.
+/* Benchmark beside_stall: how much a stalled store slows down processes that do not use it.
  *
- * 500 tasks call processes that are not durable, all the time. Slices of a tenth of a second in which 20,000 calls to
- * durable processes wait for the store stand between slices in which none do: both halves of a round have the same
- * machine and the same program, so that a difference of less than a hundredth shows where two runs differ by ten. Each
- * round is followed by one in which nobody waits, measured alike: that is how far the program differs from itself.
- *
- * The store is one that answers when it is told to; no disk can be had to stand still so exactly. */
+ * 500 tasks continuously call non-durable processes. Slices of 100 ms in which 20,000 durable calls wait for the store
+ * alternate with slices in which no call waits. Both halves of a round share the machine and the program, so a
+ * difference below 1 % is visible although separate runs differ by 10 %. Each round is followed by a control round
+ * without waiting calls, which measures the noise. The store is a fake that completes on command, because a real disk
+ * cannot be stalled so precisely. */
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>

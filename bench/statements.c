@@ -1,5 +1,7 @@
-/* What PostgreSQL does without Mesh: the measure for durable_pg. 32 connections, as a pool has them, each with a thread
- * that changes the rows of random ids, one statement after the other; each is committed when it is answered.
+/* Baseline for durable_pg: PostgreSQL's update rate without Mesh.
+ *
+ * 32 connections, as in a typical pool, each have a thread that updates the rows of random ids, one autocommitted
+ * statement at a time.
  *
  * Run: statements [--quick] durable_pg */
 #include <pthread.h>

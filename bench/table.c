@@ -1,4 +1,4 @@
-/* The results and the targets as two aligned tables. */
+/* Prints the benchmark results and the targets as two aligned tables. */
 #include <math.h>
 #include <string.h>
 

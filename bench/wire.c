@@ -1,8 +1,8 @@
-/* A link between two nodes in memory: see wire.h.
+/* In-memory connection between two nodes of one program.
  *
- * Each node has an end, with the buffer of what is said to it: messages, each behind its length. Whoever puts the first
- * one into an empty buffer gives the node's worker 0 an errand, which takes the whole buffer and leaves the other of
- * two there. */
+ * Each end has a buffer of incoming, length-prefixed messages. The thread that adds the first message to an empty
+ * buffer schedules a deferred callback on the receiving node's worker 0. The callback swaps the buffer with a second
+ * one and handles all its messages. */
 #include "wire.h"
 
 #include <stdlib.h>

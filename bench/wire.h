@@ -1,5 +1,5 @@
-/* A link between two nodes of one program, without sockets: what is said is copied into a buffer, and read from there
- * by a worker of the other node, many messages at a time, as a socket's reader would have them. */
+/* In-memory connection between two nodes of one program. Messages are copied into a buffer, and a worker of the
+ * receiving node reads them in batches, as it would from a socket. */
 #ifndef MESH_BENCH_WIRE_H
 #define MESH_BENCH_WIRE_H
 

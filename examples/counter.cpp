@@ -1,4 +1,4 @@
-// The first program in C++: a process that counts. Nobody starts it; the first call to its id does.
+// A minimal Mesh program in C++: a counter process. The first call to its id starts it.
 #include <cinttypes>
 #include <cstdio>
 #include <exception>

@@ -1,16 +1,16 @@
-/* The game example under test: its timers fire when this test says so, and no earlier. */
+/* Tests of the game example. Its timers fire only when the test advances the simulated clock. */
 #undef NDEBUG
 #include <assert.h>
 
 #include <mesh_test.h>
 
-/* The example is one file, with its main: that gets another name here. */
+/* The example is included as source, with its main function renamed. */
 int game_main(void);
 #define main game_main
 #include "game.c" // NOLINT(bugprone-suspicious-include)
 #undef main
 
-enum { END_MS = ROUND_MS * (LAST_ROUND + 1) }; /* of the cave */
+enum { END_MS = ROUND_MS * (LAST_ROUND + 1) }; /* when the cave collapses */
 
 static mesh_node *node;
 
@@ -38,7 +38,7 @@ static void a_tick_tells_every_player(void)
     assert(mesh_send(node, &cave, mesh_buf_term(&tick)) == MESH_OK); /* in place of the timer */
     mesh_buf_fini(&tick);
 
-    assert(mesh_test_step()); /* the handler of the room, and no other */
+    assert(mesh_test_step()); /* runs only the room's handler */
     for (size_t i = 0; i < PLAYER_COUNT; i++) {
         char id[NAME_SIZE];
         int round;
@@ -50,14 +50,14 @@ static void a_tick_tells_every_player(void)
     mesh_test_end();
 }
 
-/* Whatever the order in which the players see it. */
+/* The result must not depend on the order in which the players are notified. */
 static void players_flee_when_the_cave_falls_in(void)
 {
     for (uint64_t seed = 1; seed <= 20; seed++) {
         begin(seed);
         assert(tell_players(node, "enter", "cave") == MESH_OK);
         assert(tell_room(node, "cave", "start") == MESH_OK);
-        assert(tell_players(node, "left", "cave") == MESH_OK); /* is answered when they have fled */
+        assert(tell_players(node, "left", "cave") == MESH_OK); /* returns when the players have fled */
         assert(mesh_test_now_ms() == END_MS);
         assert(tell_room(node, "inn", "close") == MESH_OK);
         assert(tell_players(node, "left", "inn") == MESH_OK);
@@ -70,7 +70,7 @@ int main(void)
     a_tick_tells_every_player();
     players_flee_when_the_cave_falls_in();
     mesh_test_begin(1);
-    assert(game_main() == 0); /* the whole program, in no time */
+    assert(game_main() == 0); /* runs the whole program in simulated time */
     assert(mesh_test_now_ms() >= END_MS);
     mesh_test_end();
     return 0;

@@ -1,4 +1,4 @@
-/* See database.h. */
+/* Starts and controls a private PostgreSQL server and pgbouncer for a test. See database.h. */
 #include "database.h"
 
 #include <assert.h>

@@ -1,5 +1,5 @@
-/* A PostgreSQL server of a program's own, and a pgbouncer before it: Debian's programs, in a folder and behind sockets
- * there that nobody else has. They end with the program, however that ends. One thread. */
+/* Private PostgreSQL server for a test or benchmark, optionally behind pgbouncer. Debian's programs run in a temporary
+ * folder and listen on Unix sockets there. They stop when this program exits for any reason. Not thread-safe. */
 #ifndef TESTS_DATABASE_H
 #define TESTS_DATABASE_H
 

@@ -1,4 +1,4 @@
-/* Reading the files of tests/vectors/: lines of words; blank lines and those that start with '#' are not for us. */
+/* Reader for the test vector files in tests/vectors/. Blank lines and lines that start with '#' are skipped. */
 #ifndef TESTS_VECTORS_H
 #define TESTS_VECTORS_H
 

@@ -1,4 +1,4 @@
-/* The number of workers as a dimension of tests; tests/workers.sh chooses it. */
+/* The number of workers that a test uses, as chosen by tests/workers.sh. */
 #ifndef TESTS_WORKERS_H
 #define TESTS_WORKERS_H
 

@@ -1,12 +1,12 @@
-/* An account whose answers are kept: with .durable, who is told a balance is told what is saved.
+/* A durable bank account. With .durable, a reply is sent only after the balance that it reports has been persisted.
  *
- *     mesh run --module ./account.so --capability accounts --store bank.db
- *     mesh call accounts Account alice '{:deposit, 100}'
+ *      mesh run --module ./account.so --capability accounts --store bank.db
+ *      mesh call accounts Account alice '{:deposit, 100}'
  *
- *   {:deposit, Cents}         the new balance
- *   {:withdraw, Cents}        the new balance, or {:error, :balance, Balance}
- *   {:transfer, To, Cents}    likewise; the money goes to another account by a post, and so arrives exactly once
- *   :balance */
+ *    {:deposit, Cents}         the new balance
+ *    {:withdraw, Cents}        the new balance, or {:error, :balance, Balance}
+ *    {:transfer, To, Cents}    like :withdraw; a post delivers the money to the other account exactly once
+ *    :balance */
 #include "account.h"
 
 static int transfer(mesh_process *self, int64_t *balance, mesh_from from, mesh_bytes to, int64_t cents)
@@ -40,17 +40,17 @@ static int handle_call(mesh_process *self, void *state, mesh_from from, mesh_ter
     return mesh_replyf(from, "~i", *balance);
 }
 
-/* What other accounts have posted. */
+/* Receives the money that other accounts have posted. */
 static int handle_cast(mesh_process *self, void *state, mesh_term message)
 {
     int64_t *balance = state, cents;
     (void)self;
     if (mesh_match(message, "{:credit, ~i}", &cents) != MESH_OK || __builtin_add_overflow(*balance, cents, balance))
-        return MESH_EINVAL; /* it is posted again, and goes back after eight times */
+        return MESH_EINVAL; /* the post is retried, and returned to its sender after eight attempts */
     return MESH_OK;
 }
 
-/* A post that has come back: the money stays here. */
+/* Refunds a transfer whose post was returned as undeliverable. */
 static int handle_info(mesh_process *self, void *state, mesh_term message)
 {
     int64_t *balance = state, cents;

@@ -1,4 +1,4 @@
-/* The module of the bank. */
+/* The bank's durable Account module. */
 #ifndef BANK_ACCOUNT_H
 #define BANK_ACCOUNT_H
 

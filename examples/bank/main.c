@@ -1,12 +1,11 @@
-/* Accounts under load, whose program is killed again and again: what was answered is there afterwards.
+/* Durability demo: a program with accounts is repeatedly killed under load, and no acknowledged deposit is lost.
  *
- *     bank [--kills N] [--ms MILLISECONDS] FILE
+ *      bank [--kills N] [--ms MILLISECONDS] FILE
  *
- * This program starts another one of itself, which has the accounts in the store FILE and 200 customers that pay in one
- * cent after the other. What each was answered stands in memory that both share. Other customers, the savers, have 100
- * euros each, and transfer them to each other. After some time the other program is killed with -9, and started anew.
- * At the end each account is asked for its balance: it must have every cent that was answered, and none that was never
- * paid in; and the savers must have together what they had in the beginning. */
+ * This program starts a child that keeps the accounts in the store FILE. There, 200 customers deposit one cent at a
+ * time, and count their acknowledged deposits in shared memory. Other customers, the savers, start with 100 euros each
+ * and transfer money to each other. After a while the child is killed with -9 and restarted. At the end each account
+ * must hold every acknowledged cent and no cent that was never deposited, and the savers' total must be unchanged. */
 #include <errno.h>
 #include <inttypes.h>
 #include <signal.h>
@@ -24,12 +23,12 @@
 
 enum { ACCOUNTS = 2000, CUSTOMERS = 200, SAVERS = 200, TRANSFERERS = 50, SAVINGS = 10000 };
 
-/* Shared by both programs. */
+/* Counters in memory that parent and child share. */
 struct books {
     _Atomic uint64_t begun[ACCOUNTS], answered[ACCOUNTS]; /* cents */
-    _Atomic uint64_t total;                               /* answered, of all */
-    _Atomic uint64_t transfers;                           /* likewise, between savers */
-    _Atomic uint64_t failed;                              /* calls with an error that was not to be */
+    _Atomic uint64_t total;                               /* acknowledged deposits of all customers */
+    _Atomic uint64_t transfers;                           /* acknowledged transfers between savers */
+    _Atomic uint64_t failed;                              /* calls that failed unexpectedly */
 };
 
 static uint64_t now_us(void)
@@ -39,7 +38,7 @@ static uint64_t now_us(void)
     return (uint64_t)t.tv_sec * 1000000 + (uint64_t)t.tv_nsec / 1000;
 }
 
-/* ---- The program with the accounts ---- */
+/* ---- The child, which runs the accounts ---- */
 
 static int ask(mesh_node *node, const char *who, unsigned number, const char *message, int64_t *balance)
 {
@@ -93,7 +92,7 @@ static int transfer(mesh_node *node, void *arg)
         error = ask(node, "saver", i % SAVERS, message, &balance);
         if (error == MESH_OK)
             atomic_fetch_add(&c->books->transfers, 1);
-        else if (error == MESH_ENOMATCH) /* it had not so much */
+        else if (error == MESH_ENOMATCH) /* insufficient funds */
             error = MESH_OK;
     }
     atomic_fetch_add(&c->books->failed, 1);
@@ -134,7 +133,7 @@ static int serve(const char *file, struct books *books)
     return 1;
 }
 
-/* ---- The one that kills it ---- */
+/* ---- The parent, which kills the child and audits the accounts ---- */
 
 static bool kill_once(const char *file, struct books *books, unsigned number, unsigned ms)
 {
@@ -164,7 +163,7 @@ static bool close_bank(mesh_node *node, mesh_store *store)
     return node != NULL && mesh_node_stop(node) == MESH_OK && mesh_store_close(store) == MESH_OK;
 }
 
-/* Gives the savers what they have. */
+/* Deposits the savers' initial balances. */
 static bool found(const char *file)
 {
     char message[32];
@@ -179,7 +178,8 @@ static bool found(const char *file)
     return close_bank(node, store);
 }
 
-/* What the savers have together. What is still on its way when the program was killed arrives before long. */
+/* Returns the savers' total balance. Transfers that were in flight at the last kill arrive shortly after the
+ * restart. */
 static int64_t sum_up(mesh_node *node)
 {
     const uint64_t start_us = now_us();
@@ -196,7 +196,7 @@ static int64_t sum_up(mesh_node *node)
     return sum;
 }
 
-/* How many cents are missing, and how many there are that nobody has paid in. */
+/* Counts the acknowledged cents that are missing, and the surplus cents that were never deposited. */
 static bool audit(const char *file, const struct books *books, uint64_t *missing, uint64_t *surplus, int64_t *savings)
 {
     mesh_store *store;

@@ -1,7 +1,7 @@
-/* Modules in a shared object: two of them, in a file that any program with the library can load (main.c beside it). */
+/* A shared object with two modules. Any program that links the library can load it; see main.c. */
 #include <mesh.h>
 
-/* Counts its visitors: the state is the process's, the code is this file's. */
+/* Greets a visitor and counts the visits in the process's state. */
 static int greet(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
     int *visits = state;
@@ -11,7 +11,7 @@ static int greet(mesh_process *self, void *state, mesh_from from, mesh_term mess
     return mesh_replyf(from, "{:hello, ~b, ~i}", name, ++*visits);
 }
 
-/* Answers with what it was sent. */
+/* Replies with the message that it received. */
 static int echo(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
     (void)self;

@@ -1,4 +1,4 @@
-/* The greeter example under test: the shared object itself is loaded into a node of the test. */
+/* Test of the greeter example, which loads the shared object into a test node. */
 #undef NDEBUG
 #include <assert.h>
 #include <string.h>
@@ -12,7 +12,7 @@ static void expect(mesh_node *node, const char *message, const char *outcome)
 
 int main(int argc, char **argv)
 {
-    /* A door that nobody has come to for a minute forgets its visitors: it has no snapshot. */
+    /* A greeter has no snapshot, so it loses its count after a minute without calls. */
     const mesh_node_options options = {.size = sizeof options, .idle_timeout_ms = 60000};
     mesh_node *node = NULL;
     assert(argc == 2);

@@ -1,4 +1,4 @@
-/* Loads the shared objects that it is given, and calls a process of the module Greeter, which one of them has. */
+/* Loads the shared objects named on the command line, and calls a process of their module Greeter. */
 #include <stdio.h>
 
 #include <mesh.h>

@@ -1,5 +1,5 @@
-/* The narrated run. Nothing that it tells is taken for granted: each number comes from the node's counters, from the
- * kernel, or from asking every process. */
+/* The narrated demo (--demo). Every number that it prints is measured: it comes from the node's counters, from the
+ * kernel, or from querying every process. */
 #include "demo.h"
 
 #include <sched.h>
@@ -15,7 +15,7 @@
 
 enum { PASSIVATE_TURNS = 1000 };
 
-/* Memory that this program has written to, its code not counted, in bytes; 0 if the system does not tell. */
+/* Returns the bytes of memory that this program has written to, excluding its code; 0 if unknown. */
 static uint64_t memory_bytes(void)
 {
     unsigned long long total, resident, shared;
@@ -27,7 +27,7 @@ static uint64_t memory_bytes(void)
     return known ? (uint64_t)(resident - shared) * (uint64_t)sysconf(_SC_PAGESIZE) : 0;
 }
 
-/* capability NULL: the whole node. */
+/* Reads the statistics of a capability, or of the whole node if capability is NULL. */
 static int read_stats(mesh_node *node, const char *capability, mesh_stats *stats)
 {
     *stats = (mesh_stats){.size = sizeof *stats};
@@ -42,8 +42,8 @@ static int more_frequent_first(const void *left, const void *right)
     return strcmp(a->word, b->word);
 }
 
-/* Chapter one: every word is fed, every process asked. counts: one for each distinct word, in the feed's order; the
- * caller frees it, also after an error. */
+/* Chapter one: feeds every word and queries every process. counts receives one entry per distinct word, in the feed's
+ * order; the caller frees it, also after an error. */
 static int count_words(mesh_node *node, struct feed *f, char *const *files, size_t count, struct story *s,
                        struct word_count **counts, bool *complete)
 {
@@ -89,7 +89,7 @@ static int find_top(struct story *s, const struct word_count *counts, size_t dis
     return MESH_OK;
 }
 
-/* Asks one word for its count; pid (may be NULL) is the process in print. */
+/* Queries the count of one word. pid_text (may be NULL) receives the process's pid as text. */
 static int ask(mesh_node *node, const struct word_count *w, uint64_t *count, char *pid_text)
 {
     mesh_buf buf;
@@ -105,7 +105,7 @@ static int ask(mesh_node *node, const struct word_count *w, uint64_t *count, cha
     return error;
 }
 
-/* Tells one process to crash and keeps what its caller gets. */
+/* Makes one process crash, and records the error that its caller gets. */
 static int crash_one(mesh_node *node, struct story *s)
 {
     mesh_buf crash;
@@ -127,7 +127,7 @@ static int crash_one(mesh_node *node, struct story *s)
     return MESH_OK;
 }
 
-/* Chapter two: one process crashes; all are asked again and compared with before. */
+/* Chapter two: one process crashes; then all counts are queried again and compared with the earlier ones. */
 static int show_crash(mesh_node *node, struct feed *f, struct story *s, const struct word_count *before)
 {
     uint64_t count;
@@ -154,8 +154,8 @@ static int show_crash(mesh_node *node, struct feed *f, struct story *s, const st
     return error;
 }
 
-/* Passivates every process. One that has just answered may still be on its way out of its handler, and then stays:
- * hence the turns. */
+/* Passivates every process. It retries, because a process that has just replied may still be in its handler and is then
+ * skipped. */
 static int passivate_all(mesh_node *node, struct story *s)
 {
     for (int turn = 0; turn < PASSIVATE_TURNS; turn++) {
@@ -176,7 +176,7 @@ static int passivate_all(mesh_node *node, struct story *s)
     return MESH_OK;
 }
 
-/* Chapter three: all are passivated, and one is called again. */
+/* Chapter three: all processes are passivated, and one is called again. */
 static int show_passivation(mesh_node *node, struct story *s)
 {
     mesh_stats stats;
@@ -184,7 +184,7 @@ static int show_passivation(mesh_node *node, struct story *s)
     if (!error)
         error = passivate_all(node, s);
     if (!error)
-        error = read_stats(node, NULL, &stats); /* snapshots are counted for the node */
+        error = read_stats(node, NULL, &stats); /* snapshots are counted per node */
     if (error)
         return error;
     s->snapshots = stats.snapshots;

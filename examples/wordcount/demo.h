@@ -1,4 +1,4 @@
-/* The narrated run: counts the words of files and then shows what became of the processes. */
+/* The narrated demo: counts the words of files, then shows a crash and passivation. */
 #ifndef WORDCOUNT_DEMO_H
 #define WORDCOUNT_DEMO_H
 
@@ -6,9 +6,9 @@
 
 #include "feed.h"
 
-/* Runs it over count files on a node that knows WordCounter, and tells it on stdout as text or JSON.
- * complete: whether every file was read and every promise kept; what was not is told on stderr.
- * Errors: MESH_ENOMEM, and what a call gave; then nothing is told. */
+/* Runs the demo over count files, on a node where WordCounter is registered, and prints the report on stdout as text or
+ * JSON. complete is set if every file was read and every check passed; failures are printed on stderr. Errors:
+ * MESH_ENOMEM or the error of a call; no report is printed then. */
 int demo_run(mesh_node *node, struct feed *f, char *const *files, size_t count, bool json, bool *complete);
 
 #endif

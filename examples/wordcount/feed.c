@@ -1,8 +1,8 @@
-/* Feeding words to their processes.
+/* Sends words to their processes in batches, and collects the distinct words.
  *
- * Which words are there? Nobody keeps a table of them but Mesh itself. A process answers :add with its new count, and
- * one caller alone gets the answer 1: that caller was the first to see the word, and keeps it. It writes the kept words
- * over the front of its batch, which it has read already, and they are collected when the batch comes back. */
+ * Only Mesh has a table of the words. A process replies to :add with its new count, so exactly one caller gets the
+ * reply 1. That caller saw the word first and keeps it: it copies the word to the front of its batch, over text that it
+ * has already read. The kept words are collected when the batch completes. */
 #include "feed.h"
 
 #include <stdbool.h>
@@ -12,21 +12,21 @@
 #include "word_counter.h"
 
 enum {
-    BATCHES = 16,        /* under way at once, at most */
-    BATCH_BYTES = 16384, /* of words, each with its NUL; a batch that holds so much is sent */
+    BATCHES = 16,        /* maximum in flight */
+    BATCH_BYTES = 16384, /* of NUL-terminated words; a batch is sent at this size */
 };
 
-/* Words on their way. The feed's thread owns a batch until it starts the task, and again once it has awaited it. */
+/* A batch of words. The feed's thread owns it until it starts the task, and again after awaiting the task. */
 struct batch {
-    mesh_task *task; /* NULL: not under way */
-    size_t len;      /* bytes of text in use; when the task is done: by the words it keeps */
-    size_t kept;     /* words that it keeps */
+    mesh_task *task; /* NULL: not in flight */
+    size_t len;      /* bytes of text in use; after the task, the bytes of the kept words */
+    size_t kept;     /* number of kept words */
     char text[BATCH_BYTES + MESH_ID_MAX + 1];
 };
 
-/* A part of the counts to ask for. */
+/* A range of words whose counts one task queries. */
 struct part {
-    mesh_task *task; /* NULL: not under way */
+    mesh_task *task; /* NULL: not in flight */
     struct word_count *counts;
     size_t len;
 };
@@ -34,8 +34,8 @@ struct part {
 struct feed {
     mesh_node *node;
     uint64_t words;
-    size_t filling;   /* the batch that feed_word adds to; the next ones are the oldest under way */
-    char *index;      /* every different word, each with its NUL */
+    size_t filling;   /* the batch that feed_word adds to; the following ones are the oldest in flight */
+    char *index;      /* every distinct word, NUL-terminated */
     size_t index_len; /* bytes */
     size_t index_cap;
     size_t distinct;
@@ -111,7 +111,7 @@ static int index_add(struct feed *f, const char *words, size_t len)
     return MESH_OK;
 }
 
-/* Takes a batch back and collects the words that it keeps. */
+/* Waits for a batch and collects its kept words. */
 static int collect(struct feed *f, struct batch *b)
 {
     int error = finish_task(&b->task);
@@ -124,7 +124,7 @@ static int collect(struct feed *f, struct batch *b)
     return error;
 }
 
-/* Sends the batch that is being filled, and makes room in the next. */
+/* Sends the current batch, and waits until the next one is free. */
 static int send_batch(struct feed *f)
 {
     struct batch *b = &f->batch[f->filling];
@@ -144,7 +144,8 @@ struct feed *feed_create(mesh_node *node)
         return NULL;
     f->node = node;
     for (size_t i = 0; i < BATCHES; i++)
-        memset(f->batch[i].text, ' ', sizeof f->batch[i].text); /* resident now: what grows later is the processes' */
+        /* touch the pages now, so that later growth is due to the processes */
+        memset(f->batch[i].text, ' ', sizeof f->batch[i].text);
     return f;
 }
 

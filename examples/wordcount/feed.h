@@ -1,12 +1,11 @@
-/* Feeding words to their processes, and asking the processes for their counts, with many callers at once.
+/* Sends words to their processes and queries their counts, with many concurrent callers.
  *
- * Every occurrence of a word is one call to the process of that word. A single caller would wait for each answer in
- * turn; here words go in batches to tasks of the node, a bounded number of them under way at a time: when all batches
- * are out, feed_word waits for the oldest. That is all the back pressure there is to it, and no mailbox can get longer
- * than the number of tasks.
+ * Every occurrence of a word is one call to that word's process. A single caller would wait for each reply in turn, so
+ * words go in batches to tasks of the node. The number of batches is bounded: when all are in flight, feed_word waits
+ * for the oldest. This provides back pressure, and no mailbox can grow beyond the number of tasks.
  *
- * One thread uses a feed. Functions return MESH_OK or the first error that any call gave; the counts are then
- * incomplete, and the caller gives up. */
+ * A feed is not thread-safe. Functions return MESH_OK or the first error of any call; after an error the counts are
+ * incomplete and the caller must stop. */
 #ifndef WORDCOUNT_FEED_H
 #define WORDCOUNT_FEED_H
 
@@ -15,32 +14,32 @@
 
 #include <mesh.h>
 
-/* A word and what its process answered. */
+/* A word and the count that its process reported. */
 struct word_count {
-    const char *word; /* ended by a NUL; points into the feed */
+    const char *word; /* NUL-terminated; points into the feed */
     size_t len;
     uint64_t count;
 };
 
 struct feed;
 
-/* Makes a feed to the words of a node, which it does not own. NULL when memory is refused. */
+/* Creates a feed for a node, which it does not own. Returns NULL if out of memory. */
 struct feed *feed_create(mesh_node *node);
 
-/* Waits for what is under way and frees the feed and every word that it gave. NULL is allowed. */
+/* Waits for the batches in flight, then frees the feed and every word that it returned. NULL is allowed. */
 void feed_destroy(struct feed *f);
 
-/* Adds a word (1 to MESH_ID_MAX letters, copied): its process will be called. Waits while all batches are out. */
+/* Queues a word (1 to MESH_ID_MAX letters, copied) for a call to its process. Waits while all batches are in flight. */
 int feed_word(struct feed *f, const char *word, size_t len);
 
 /* Waits until every word added has been counted by its process. */
 int feed_finish(struct feed *f);
 
-/* How many words were added, and how many different ones were found by the batches that are done. */
+/* The number of words added, and the number of distinct words in the completed batches. */
 uint64_t feed_words(const struct feed *f);
 size_t feed_distinct(const struct feed *f);
 
-/* Asks the process of every different word for its count; after feed_finish. counts has room for feed_distinct and is
+/* Queries the count of every distinct word; call it after feed_finish. counts must have feed_distinct entries, and is
  * filled in the order of the words. */
 int feed_counts(struct feed *f, struct word_count *counts);
 

@@ -1,4 +1,4 @@
-/* From files to counted words. */
+/* Connects the file reader to the feed, and draws the progress bar. */
 #include "intake.h"
 
 #include <stdio.h>
@@ -7,12 +7,12 @@
 #include "print.h"
 #include "reader.h"
 
-static const uint64_t BAR_EVERY_NS = 50000000; /* redraws no more often */
+static const uint64_t BAR_EVERY_NS = 50000000; /* minimum interval between redraws */
 
-/* What the callbacks of the reader share. */
+/* Context of the reader's callbacks. */
 struct intake_state {
     struct feed *feed;
-    uint64_t total_bytes; /* 0: not known */
+    uint64_t total_bytes; /* 0: unknown */
     uint64_t drawn_ns;    /* when the bar was last drawn */
     struct progress bar;  /* on stderr */
 };

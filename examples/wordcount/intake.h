@@ -1,4 +1,4 @@
-/* From files to counted words: reads the files, feeds every word, and shows how far it is. */
+/* Input stage of wordcount: reads the files, feeds every word to its process, and shows progress. */
 #ifndef WORDCOUNT_INTAKE_H
 #define WORDCOUNT_INTAKE_H
 
@@ -6,12 +6,11 @@
 
 struct intake {
     uint64_t bytes; /* read from all files */
-    bool failed;    /* a file could not be read or a word was too long; it was told on stderr */
+    bool failed;    /* a file was unreadable or a word too long; reported on stderr */
 };
 
-/* Feeds the words of count files ("-": standard input) and returns when each has been counted by its process. Draws a
- * progress bar on stderr while it works if that is a terminal, and removes it at the end.
- * Errors: what a call gave; result is then incomplete. */
+/* Feeds the words of count files ("-": standard input) and returns when all have been counted. Shows a temporary
+ * progress bar if stderr is a terminal. Returns the error of a failed call; result is then incomplete. */
 int intake_run(struct feed *f, char *const *names, size_t count, struct intake *result);
 
 #endif

@@ -1,12 +1,12 @@
 /* wordcount: counts words with one process per distinct word.
  *
- * A demonstration of Mesh that can be checked against `tr | sort | uniq -c`: the words of the files are fed to
- * processes that nobody starts, places or looks up (word_counter.h), by many callers at once (feed.h). The files:
+ * A demonstration of Mesh that can be checked against `tr | sort | uniq -c`. Many concurrent callers (feed.h) send the
+ * words to processes (word_counter.h) that the program never starts, places or looks up. The files:
  *
- *     reader   files → words               word_counter   the module: a word's process
- *     feed     words → calls, in batches   intake         reader + feed + progress bar
- *     demo     the narrated run            story          what it tells, as text or JSON
- *     print    numbers, headings, clock */
+ *      reader   files → words               word_counter   the module: a word's process
+ *      feed     words → calls, in batches   intake         reader + feed + progress bar
+ *      demo     the narrated run            story          its report, as text or JSON
+ *      print    numbers, headings, clock */
 #include <getopt.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -62,7 +62,7 @@ static int usage(const char *why)
     return EXIT_USAGE;
 }
 
-/* Reads the command line. Returns -1 to go on, else the exit code. */
+/* Parses the command line. Returns -1 to continue, or else the exit code. */
 static int read_options(int argc, char **argv, struct options *o)
 {
     static const struct option known[] = {
@@ -80,7 +80,7 @@ static int read_options(int argc, char **argv, struct options *o)
             return print_done() ? EXIT_GOOD : EXIT_FAILED;
         }
         if (c == '?')
-            return usage(NULL); /* getopt has said why */
+            return usage(NULL); /* getopt has printed the error */
         if (mode != MODE_NONE && o->mode != MODE_NONE && o->mode != mode)
             return usage("--counts and --demo exclude each other");
         if (mode != MODE_NONE)
@@ -103,7 +103,7 @@ static int by_word(const void *left, const void *right)
     return strcmp(a->word, b->word);
 }
 
-/* The mode --counts. complete: whether every file was read and every word counted. */
+/* Implements --counts. complete is set if every file was read and every word counted. */
 static int print_counts(struct feed *f, const struct options *o, bool *complete)
 {
     struct intake intake;
@@ -124,7 +124,7 @@ static int print_counts(struct feed *f, const struct options *o, bool *complete)
     return error;
 }
 
-/* Does the work on a running node. */
+/* Runs the selected mode on a started node. */
 static int work(mesh_node *node, const struct options *o, bool *complete)
 {
     int error = word_counter_register(node);

@@ -1,4 +1,4 @@
-/* Output for people and for programs. */
+/* Output helpers for text and JSON. */
 #include "print.h"
 
 #include <errno.h>

@@ -1,5 +1,7 @@
-/* The words of files of any size. A word may span two blocks, so the open word is kept between them; of a word that is
- * too long only the length is kept, so that it can be told where it was. */
+/* Splits files of any size into words.
+ *
+ * A word may span two blocks, so the unfinished word is carried over. For an overlong word only the length is tracked,
+ * so that its position can be reported. */
 #include "reader.h"
 
 #include <errno.h>
@@ -12,12 +14,12 @@
 
 enum { BLOCK_BYTES = 65536 };
 
-/* One file while it is read. */
+/* State of the file being read. */
 struct source {
     struct reader *reader;
     const char *name;
     uint64_t offset; /* of the block in the file */
-    uint64_t len;    /* letters of the open word, kept or not */
+    uint64_t len;    /* letters of the unfinished word, stored or not */
     char word[READER_WORD_MAX];
 };
 
@@ -32,7 +34,7 @@ static void complain(struct source *s, const char *what)
     s->reader->failed = true;
 }
 
-/* The open word, if any, ends before the byte at offset end. */
+/* Finishes the current word, if any, which ends before the byte at offset end. */
 static int end_word(struct source *s, uint64_t end)
 {
     uint64_t len = s->len;

@@ -1,6 +1,7 @@
-/* The words of files of any size: read in blocks, cut into runs of ASCII letters, lower-cased.
+/* Splits files of any size into words: lower-cased runs of ASCII letters.
  *
- * Knows nothing of Mesh. Its memory is one block and one word, whatever the file holds: text, binary, no newline. */
+ * It does not depend on Mesh. It needs memory for one block and one word, even for binary files or files without
+ * newlines. */
 #ifndef WORDCOUNT_READER_H
 #define WORDCOUNT_READER_H
 
@@ -8,9 +9,9 @@
 #include <stddef.h>
 #include <stdint.h>
 
-enum { READER_WORD_MAX = 4096 }; /* letters of a word; longer ones are refused, since a process id ends there too */
+enum { READER_WORD_MAX = 4096 }; /* maximum letters of a word, which is the maximum length of a process id */
 
-/* Called with each word: letters only, lower-cased, not ended by a NUL. Anything but 0 ends the reading. */
+/* Callback for each word: lower-case letters, not NUL-terminated. A nonzero result stops the reading. */
 typedef int (*reader_word_fn)(void *context, const char *word, size_t len);
 
 /* Called after each block with the bytes read so far in all files. */
@@ -22,15 +23,15 @@ struct reader {
     reader_progress_fn progress;
     void *context;
     uint64_t bytes; /* read so far */
-    bool failed;    /* something was not counted: it was said on stderr */
+    bool failed;    /* some input was not counted; reported on stderr */
 };
 
-/* Reads a file to its end; "-" is standard input. A word does not go on from one file to the next.
- * What cannot be opened or read, or a word that is too long, is told on stderr and remembered in failed; that is no
- * error of this function, so that the other files are counted. Returns 0, or what word returned. */
+/* Reads a whole file; "-" is standard input. Words do not continue across files. An unreadable file or an overlong word
+ * is reported on stderr and sets failed, but is not an error, so that the other files are still counted. Returns 0, or
+ * the nonzero result of the word callback. */
 int reader_file(struct reader *r, const char *name);
 
-/* The size of all these files in bytes, or 0 if one is not a regular file: then nobody knows. */
+/* Returns the total size of the files in bytes, or 0 (unknown) if one is not a regular file. */
 uint64_t reader_size(char *const *names, size_t count);
 
 #endif

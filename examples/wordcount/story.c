@@ -1,4 +1,4 @@
-/* What the demo found out, told in three chapters. */
+/* Checks the demo's results, and prints them in three chapters. */
 #include "story.h"
 
 #include <inttypes.h>

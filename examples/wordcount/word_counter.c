@@ -1,12 +1,11 @@
-/* The module WordCounter.
+/* The module WordCounter, whose state is one number.
  *
- * The whole state is a number. The handlers of one process never overlap, so that it needs neither lock nor atomic; a
- * new process starts with the zeroed state that the node gives it, so that it needs no init either. The number goes
- * into the snapshot, which is why a count survives when its process is passivated; a crash goes back to the last one.
- */
+ * The handlers of a process never overlap, so the state needs no lock or atomic. A new process starts with zeroed
+ * state, so the module needs no init. The number is saved in the snapshot, so a count survives passivation; after a
+ * crash the process restarts from its last snapshot. */
 #include "word_counter.h"
 
-enum { CALL_TIMEOUT_MS = 60000 }; /* patient: an unknown outcome would spoil the count */
+enum { CALL_TIMEOUT_MS = 60000 }; /* long, because a call with an unknown outcome would spoil the count */
 
 struct word_counter {
     uint64_t count;
@@ -41,7 +40,7 @@ static int handle_call(mesh_process *self, void *state, mesh_from from, mesh_ter
     else if (mesh_match(message, WORD_CRASH) == MESH_OK)
         return crash_as_told(self);
     else if (mesh_match(message, WORD_READ) != MESH_OK)
-        return mesh_from_drop(from); /* not for us: the caller gets MESH_ENOREPLY */
+        return mesh_from_drop(from); /* unknown message: the caller gets MESH_ENOREPLY */
     return reply_count(w, from);
 }
 

@@ -1,11 +1,11 @@
-/* Clerks, who get into every kind of trouble that the dashboard shows. Each counts what it was asked, and keeps that.
+/* Test module Clerk, which produces every problem that the dashboard can show. Its state counts its requests.
  *
- *   {:ask, Id, Message}    calls another, and waits      {:later, Id}          the same after half a second
- *   :rest                  waits in mesh_blocking        :hang                 keeps its thread
- *   {:fail, Reason}        crashes                       {:think, Rounds}      uses the processor
- *   {:file, Bytes}         has a state so much larger    {:round, From, To}    calls the clerks with these numbers
- *   :dawdle                never finishes a snapshot     {:hire, From, To}     starts them by casts
- *   :remind                sets a reminder; built with CLERK_DURABLE, as the module Teller */
+ *    {:ask, Id, Message}    calls another clerk           {:later, Id}          calls it after half a second
+ *    :rest                  waits in mesh_blocking        :hang                 blocks its thread
+ *    {:fail, Reason}        crashes                       {:think, Rounds}      uses CPU time
+ *    {:file, Bytes}         grows its state by Bytes      {:round, From, To}    calls the clerks with these numbers
+ *    :dawdle                never finishes a snapshot     {:hire, From, To}     starts them by casts
+ *    :remind                sets a reminder; only with CLERK_DURABLE, which builds the module Teller */
 #include <errno.h>
 #include <poll.h>
 #include <stdio.h>

@@ -1,15 +1,15 @@
-/* The module that the scenarios call: an account that counts what is added, and says who answers.
+/* The module that the chaos scenarios call: an account that counts additions and identifies itself in each reply.
  *
- *   {:read, Token}
- *   {:add, Token}            adds 1
- *   {:add_saved, Token}      and makes a checkpoint
- *   {:add_deferred, Token}   and replies from a timer
+ *    {:read, Token}
+ *    {:add, Token}            adds 1
+ *    {:add_saved, Token}      adds 1 and makes a checkpoint
+ *    {:add_deferred, Token}   adds 1 and replies from a timer
  *
- * All are answered by {:ok, Value, Activation, Epoch, Node, Token, Previous}. Previous is the token of the last update
- * that the state had before the call. The activation is a number that no other process has: that of the program and a
- * count. A cast is a number. Each start, end and cast is written down (lives.h), so that two processes of one id are
- * seen whoever is called. The value moves with the process; a kill -9 loses it, but for that of a durable
- * account (CHAOS_DURABLE), of which nothing that was answered is ever lost. */
+ * The reply is {:ok, Value, Activation, Epoch, Node, Token, Previous}. Previous is the token of the last update before
+ * the call. Activation is a unique number, made from the program's pid and a counter. A cast is a sequence number. Each
+ * start, stop and cast is logged (lives.h), so duplicate activations are detected even if only one is called. The value
+ * migrates with the process. kill -9 loses it, except in a durable account (CHAOS_DURABLE), which never loses an
+ * acknowledged update. */
 #include <fcntl.h>
 #include <pthread.h>
 #include <stdatomic.h>

@@ -1,10 +1,10 @@
-/* The cluster's demo: four nodes on one machine (game, chat, payment, and one that can do all three), and a fifth that
- * calls. One is killed, one is drained, one joins. The table at the end is made from the history of all calls and all
- * processes: history.h.
+/* Cluster demo: four nodes on one machine (game, chat, payment, and a node with all three capabilities) serve the calls
+ * of a fifth. One node is killed, one is drained, and one joins. The final table is computed from the history of all
+ * calls and activations (history.h).
  *
- *   mesh_demo_cluster --mesh PROGRAM --module FILE --out FOLDER [--json]
+ *    mesh_demo_cluster --mesh PROGRAM --module FILE --out FOLDER [--json]
  *
- * Exits with 0 when nothing was doubled or without an outcome, and no call failed but by the kill; else with 1. */
+ * Exits with 0 if no process was duplicated, every call had an outcome, and only the kill failed calls; else with 1. */
 #include <errno.h>
 #include <inttypes.h>
 #include <signal.h>

@@ -1,10 +1,10 @@
-/* The demo with BEAM nodes: two Elixir nodes that run Mesh and two C nodes, which all can greet, in Elixir or in C. Who
- * calls: processes on the Elixir nodes, and threads of this program, which is a fifth node. One node of each kind is
- * killed. The table says who asked whom, and which node served it: that of the pid that came with the answer.
+/* Mixed cluster demo: two Elixir nodes that run Mesh and two C nodes serve greetings. The callers are processes on the
+ * Elixir nodes and threads of this program, which is a fifth node. One node of each kind is killed. The table shows
+ * each caller, the capability called, and the serving node, taken from the pid in the reply.
  *
- *   mesh_demo_beam --mesh PROGRAM --module FILE --script FILE --out FOLDER [--json] [--brief]
+ *    mesh_demo_beam --mesh PROGRAM --module FILE --script FILE --out FOLDER [--json] [--brief]
  *
- * Exits with 0 when no call failed but by a kill, and calls went on in all directions after each; else with 1. */
+ * Exits with 0 if only the kills failed calls, and calls continued in all directions after each kill; else with 1. */
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>

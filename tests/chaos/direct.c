@@ -1,4 +1,4 @@
-/* Direct calls. See direct.h. The HTTP client knows just enough for the responses of `mesh run`. */
+/* HTTP calls made directly to the serving nodes (direct.h). The client parses only the responses of `mesh run`. */
 #include "direct.h"
 
 #include <arpa/inet.h>

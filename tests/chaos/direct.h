@@ -1,7 +1,9 @@
-/* Calls that are made directly at the serving nodes, over HTTP, so that a node is asked while it is frozen or cut off.
+/* HTTP calls made directly to the serving nodes, so that a node receives requests even while it is paused or
+ * partitioned.
  *
- * Each node has a few clients, and each client one connection and at most one open call. Half of the clients stay with
- * an id for as long as their own node answers it; the others go through all ids. The generator's thread runs them. */
+ * Each node has a few clients, each with one connection and at most one call in flight. Half of the clients keep
+ * calling an id while their own node serves it; the others iterate over all ids. Runs on the load generator's
+ * thread. */
 #ifndef CHAOS_DIRECT_H
 #define CHAOS_DIRECT_H
 

@@ -1,4 +1,4 @@
-/* Programs. See fleet.h. */
+/* Starts, drains, pauses and kills the `mesh run` programs of a chaos scenario. See fleet.h. */
 #include "fleet.h"
 
 #include <errno.h>

@@ -1,8 +1,7 @@
-/* Nodes that are programs of their own: `mesh run` with the module of accounts, started, asked to end, killed, stopped.
+/* The serving nodes of a chaos scenario: `mesh run` programs that can be started, drained, paused and killed.
  *
- * Each keeps in the folder of the run: NAME.log (its standard error) and NAME.lives (lives.h), and
- * NAME.clock if its clock can be stepped. They end with the
- * program, however that ends: the kernel is asked to kill them. One thread. */
+ * Each node has these files in the run's folder: NAME.log (its standard error), NAME.lives (lives.h), and NAME.clock if
+ * its clock can be stepped. The kernel kills the nodes when this program exits for any reason. Not thread-safe. */
 #ifndef CHAOS_FLEET_H
 #define CHAOS_FLEET_H
 

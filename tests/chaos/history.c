@@ -1,4 +1,4 @@
-/* The history and its checks. See history.h. */
+/* Records the calls and activations of a chaos run, and checks them. See history.h. */
 #include "history.h"
 
 #include <stdlib.h>

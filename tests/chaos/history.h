@@ -1,9 +1,10 @@
-/* What has happened in a run, and whether it was right: every call with its outcome, every process with its life.
+/* History of a chaos run (every call with its outcome, every activation with its lifetime), and its consistency checks.
  *
- * Calls are written down by whoever makes them, lives by the processes themselves. Nothing is judged while it happens:
- * the checks below read the whole history afterwards, so that they hold for what nobody was looking for.
+ * Callers record the calls, and processes record their own activations. Nothing is checked during the run: the checks
+ * read the complete history afterwards, so they also cover unanticipated events.
  *
- * One thread, but for the calls: history_call and the fields of a call are the generator's, until its end_ns is set. */
+ * Not thread-safe, except for calls: history_call and a call's fields belong to the load generator until end_ns is
+ * set. */
 #ifndef CHAOS_HISTORY_H
 #define CHAOS_HISTORY_H
 

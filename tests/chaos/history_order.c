@@ -1,4 +1,4 @@
-/* The checks of a history that compare answers with each other. See history.h. */
+/* The history checks that compare replies with each other, such as linearizability. See history.h. */
 #include <stdlib.h>
 
 #include "base/alloc.h"

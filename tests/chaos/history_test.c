@@ -1,4 +1,4 @@
-/* The checks of a history see what is wrong, and nothing in what is right. Times are made up: 1 is a millisecond. */
+/* Tests of the history checks: each detects its violation and accepts a correct history. Times are in milliseconds. */
 #include "history.h"
 
 #include <stdio.h>

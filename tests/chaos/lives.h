@@ -1,7 +1,7 @@
-/* What the accounts of a node write down of themselves: one record for each start, end and cast of a process.
+/* Format of the activation log: each account writes one record when it starts, stops or handles a cast.
  *
- * The records of a node are appended to a file of its own, each by one write, so that they are there after a kill -9.
- * The times are those of CLOCK_MONOTONIC, which is the same for all programs of a machine. */
+ * Each node has its own file, and each record is appended by a single write, so it survives kill -9. Times are from
+ * CLOCK_MONOTONIC, which all programs on a machine share. */
 #ifndef CHAOS_LIVES_H
 #define CHAOS_LIVES_H
 

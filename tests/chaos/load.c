@@ -1,4 +1,4 @@
-/* Callers. See load.h. */
+/* Load generator of the chaos scenarios. See load.h. */
 #include "load.h"
 
 #include <stdlib.h>

@@ -1,10 +1,10 @@
-/* Those who call: nodes of this program without a capability, members of the cluster like any other, and a thread that
- * starts calls when their time has come, whether earlier ones have been answered or not.
+/* Load generator of the chaos scenarios: cluster members without a capability inside this program, and a thread that
+ * starts calls on schedule, regardless of outstanding replies.
  *
- * Two kinds of calls: the round goes through all ids, in a fixed order, `rate` a second, so that each process is called
- * every few seconds; and some ids are watched: called again and again, each call after the answer of the one before, so
- * that a time without answers is seen to a few milliseconds. The same thread makes the direct calls (direct.h), and
- * casts rising numbers to a few ids from the first node. Every call is in the history. */
+ * There are two kinds of calls. The round iterates over all ids in a fixed order at `rate` calls per second, so each
+ * process is called every few seconds. A watched id is called again after each reply, so an outage is measured to a few
+ * milliseconds. The same thread makes the direct calls (direct.h), and casts increasing numbers to a few ids from the
+ * first node. Every call is recorded in the history. */
 #ifndef CHAOS_LOAD_H
 #define CHAOS_LOAD_H
 

@@ -1,16 +1,17 @@
-/* Plays scenarios with real nodes, and says whether what is promised was kept.
+/* mesh_chaos: runs fault scenarios on real nodes and checks the guarantees of each.
  *
- *   mesh_chaos --mesh PROGRAM --module FILE [--durable FILE] [--clock FILE] --out FOLDER [--brief] [--untimed]
- *              [--part N/M] [SCENARIO...]
+ *    mesh_chaos --mesh PROGRAM --module FILE [--durable FILE] [--clock FILE] --out FOLDER [--brief] [--untimed]
+ *               [--part N/M] [SCENARIO...]
  *
- * Without names, all scenarios are played; with --part, every M-th of them, starting with the N-th.
+ * Without names it runs all scenarios; with --part, every M-th scenario, starting with the N-th.
  *
- * The modules are built of account.c, and the clock of wall_clock.c. A scenario is left out if it lacks one of them, or
- * PostgreSQL. MESH_TEST_WORKERS gives every node that many workers; without it, MESH_TEST_SEED and the scenario choose.
+ * The modules are built from account.c, and the clock from wall_clock.c. A scenario is skipped if it needs a missing
+ * module, the clock or PostgreSQL. MESH_TEST_WORKERS sets the workers of every node; by default their number depends on
+ * MESH_TEST_SEED and the scenario.
  *
- * Writes FOLDER/report.jsonl, a line for each scenario, and keeps what the nodes logged in a folder for each. Exits
- * with 0 when all was kept, 1 when not or when a scenario could not be played (--brief does without those that are not
- * possible), 2 when it is used wrongly. */
+ * Writes one line per scenario to FOLDER/report.jsonl, and the nodes' logs to a folder per scenario. Exits with 0 if
+ * all guarantees held, 1 if one was violated or a scenario could not run (--brief skips those that this machine cannot
+ * run), and 2 on a usage error. */
 #include <errno.h>
 #include <signal.h>
 #include <stdio.h>

@@ -1,4 +1,4 @@
-/* Faults of the network between live nodes: resets, delay and cuts. See plays.h. */
+/* Chaos scenarios with network faults between running nodes: resets, delays and partitions. See plays.h. */
 #include <assert.h>
 #include <string.h>
 

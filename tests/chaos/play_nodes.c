@@ -1,4 +1,4 @@
-/* Faults of nodes: kills and freezes. See plays.h. */
+/* Chaos scenarios in which nodes are killed or paused. See plays.h. */
 #include "plays.h"
 
 bool play_kill(struct run *r)

@@ -1,4 +1,4 @@
-/* Planned changes, in which no call may fail: nodes join, drain and restart. See plays.h. */
+/* Chaos scenarios with planned changes, in which no call may fail: nodes join, drain and restart. See plays.h. */
 #include "plays.h"
 
 enum {

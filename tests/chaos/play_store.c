@@ -1,4 +1,4 @@
-/* Faults of PostgreSQL, and of the nodes that share it. See plays.h. */
+/* Chaos scenarios with faults of PostgreSQL and of the nodes that share it. See plays.h. */
 #include <signal.h>
 
 #include "plays.h"

@@ -1,4 +1,5 @@
-/* The steps that scenarios share. See plays.h. */
+/* Steps that several chaos scenarios share, such as draining a node or waiting for the cluster to settle. See
+ * plays.h. */
 #include "plays.h"
 
 enum {

@@ -1,8 +1,8 @@
-/* The faults that scenarios inject while the load runs, and the steps that they share.
+/* Fault injection for the chaos scenarios: one function per scenario, and the steps that they share.
  *
- * The nodes of the fleet are first those that call, then n1, n2, ... A change is followed by time to settle: views are
- * quiet for a second before shards move to better places, and then each process has to be called once to be seen where
- * it is. Every function that returns false has said why on stderr. The main thread runs them. */
+ * The fleet lists the calling nodes first, then n1, n2, ... Each change is followed by time to settle: shards are
+ * rebalanced after the views have been stable for a second, and each process must then be called once to reveal its
+ * location. A function that returns false has printed the reason on stderr. Main thread only. */
 #ifndef CHAOS_PLAYS_H
 #define CHAOS_PLAYS_H
 

@@ -1,4 +1,4 @@
-/* Reports. See report.h. */
+/* Checks a chaos run against its scenario's guarantees, and prints the result. See report.h. */
 #include "report.h"
 
 #include <inttypes.h>

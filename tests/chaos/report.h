@@ -1,4 +1,4 @@
-/* What a scenario came to: judged, as a line for programs, and as a table for people. */
+/* Result of a chaos scenario: the verdict on its guarantees, printed as a JSON line or in a table. */
 #ifndef CHAOS_REPORT_H
 #define CHAOS_REPORT_H
 

@@ -1,4 +1,4 @@
-/* The delaying router. See router.h. */
+/* User-space IP router that delays packets between TUN devices. See router.h. */
 #include "router.h"
 
 #include <assert.h>

@@ -1,4 +1,4 @@
-/* A scenario while it is played. See run.h. */
+/* Setup, timeline and teardown of a running chaos scenario. See run.h. */
 #include "run.h"
 
 #include <errno.h>

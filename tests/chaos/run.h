@@ -1,4 +1,4 @@
-/* One scenario while it is played: its machines, its nodes, its callers, and what was done to them when. */
+/* State of a running chaos scenario: its network, nodes and load generator, and the timeline of injected changes. */
 #ifndef CHAOS_RUN_H
 #define CHAOS_RUN_H
 

@@ -1,5 +1,5 @@
-/* The table of scenarios, and how one is set up. See scenarios.h. Its place in the table gives a scenario its number of
- * workers for a seed. */
+/* The table of chaos scenarios, and their setup. See scenarios.h. A scenario's index in the table and the seed
+ * determine its number of workers. */
 #include "scenarios.h"
 
 #include "plays.h"

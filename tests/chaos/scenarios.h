@@ -1,4 +1,4 @@
-/* The scenarios, and what is promised in each. */
+/* Definitions of the chaos scenarios and of the guarantees that each one checks. */
 #ifndef CHAOS_SCENARIOS_H
 #define CHAOS_SCENARIOS_H
 

@@ -1,4 +1,4 @@
-/* Machines. See stage.h. */
+/* Creates the network namespaces of a chaos scenario and injects network faults. See stage.h. */
 #include "stage.h"
 
 #include <arpa/inet.h>

@@ -1,8 +1,8 @@
-/* Where nodes run: all on this machine's loopback, or each on a machine of its own, which is a network namespace.
+/* Test network of a chaos scenario: either the host's loopback, or one network namespace ("machine") per node.
  *
- * Machines hang from a bridge, or from a delaying router, in a namespace that the program itself moves to. None of the
- * namespaces has a name: they are gone with the last process and descriptor that holds them, however the program ends,
- * and nothing of the real network is touched. Needs root, `ip` and `nft`. The main thread's; stage_enter anybody's. */
+ * Machines are attached to a bridge or a delaying router, in a namespace that this program enters. The namespaces are
+ * anonymous, so they disappear with their last process and descriptor, and the real network is never changed. Needs
+ * root, `ip` and `nft`. Main thread only, except for stage_enter. */
 #ifndef CHAOS_STAGE_H
 #define CHAOS_STAGE_H
 

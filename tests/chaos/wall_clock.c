@@ -1,4 +1,4 @@
-/* The preloaded clock_gettime. See wall_clock.h. Any thread of a node. */
+/* Preloaded clock_gettime that adds an offset to the wall clock. See wall_clock.h. Thread-safe. */
 #include "wall_clock.h"
 
 #include <fcntl.h>

@@ -1,8 +1,8 @@
-/* Runs a program with a PostgreSQL server of its own, whose address is the last of its words.
+/* Runs a program with a private PostgreSQL server, whose address is appended to the program's arguments.
  *
- *   with_database PROGRAM [WORD...]
+ *    with_database PROGRAM [WORD...]
  *
- * Exits with what the program does; 1 if there is no server, or the program did not end by itself. */
+ * Exits with the program's exit code, or with 1 if the server cannot start or the program is killed. */
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>

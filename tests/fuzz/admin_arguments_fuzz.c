@@ -1,4 +1,4 @@
-/* Arguments of the functions that other nodes may call: any term is one of their forms, or is refused. */
+/* Fuzz target for the arguments of the remote admin functions. Any term must parse as a valid form or be rejected. */
 #include "fuzz.h"
 
 #include <stdlib.h>

@@ -1,5 +1,5 @@
-/* What a BEAM node says in answer to a request: how its owner ended it, and the references that answers are found by.
- * What is read of an outcome is a whole term each, or nothing. */
+/* Fuzz target for a BEAM node's replies: the outcome that the shard's owner reports, and the references that identify
+ * replies. Each part of a parsed outcome must be a complete term or empty. */
 #include "fuzz.h"
 
 #include <stdlib.h>

@@ -1,5 +1,5 @@
-/* Briefs of a peer. What is accepted is written again and must have the same bytes; as a term it must be read, too,
- * since a node may pass it on. */
+/* Fuzz target for compact frames. An accepted frame must encode to the same bytes again. It must also parse in its term
+ * form, because a node may forward it. */
 #include "fuzz.h"
 
 #include <stdlib.h>

@@ -1,5 +1,5 @@
-/* Questions of a peer about rings of calls. What is accepted is written again and must read the same; and a process may
- * be looked at by it. */
+/* Fuzz target for deadlock probe messages. An accepted message must round-trip, and be safe to evaluate against a
+ * process. */
 #include "fuzz.h"
 
 #include <stdlib.h>

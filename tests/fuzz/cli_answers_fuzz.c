@@ -1,5 +1,5 @@
-/* What nodes answer to `mesh top`, `ps`, `stats` and their like: any term is shown, or refused. Nothing that it says
- * can steer a terminal, nor leave the window. A pair is two rounds of answers. */
+/* Fuzz target for the nodes' replies to `mesh top`, `ps`, `stats` and similar commands. Any term is displayed or
+ * rejected, and the output can neither control the terminal nor exceed the window. A pair is two rounds of replies. */
 #include <stdio.h>
 #include <stdlib.h>
 

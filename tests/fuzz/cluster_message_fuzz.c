@@ -1,5 +1,5 @@
-/* Any bytes as messages from a peer: refused or acted upon, never more. The input is a row of messages, each behind its
- * length in two bytes; the first one that is refused ends the link, as in a node. */
+/* Fuzz target for cluster protocol messages, each of which must be handled or rejected. The input is a series of
+ * messages with two-byte length prefixes. The first rejected message closes the connection, as in a real node. */
 #include <stdio.h>
 #include <stdlib.h>
 

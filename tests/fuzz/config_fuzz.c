@@ -1,4 +1,4 @@
-/* Any bytes in the place of a configuration: settings that all have their form, or a fault in a line that exists. */
+/* Fuzz target for the configuration parser. It must return well-formed settings, or an error on an existing line. */
 #include <stdio.h>
 #include <stdlib.h>
 

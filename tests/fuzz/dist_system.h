@@ -1,8 +1,10 @@
-/* The services of a node among two others that send whatever they like, with time that passes and connections that go:
- * every message that is sent in answer has to be one that the other side would accept.
+/* Fuzz driver for a node's OTP services. Two peers send arbitrary messages, time advances, and connections close. Every
+ * message that the node sends must be valid for the peer.
  *
- * Input: steps, each a byte and what it asks for. Its two lowest bits: 0, 1: a message of that peer, u16 length, body;
- * 2: time passes, half a second for each of the other bits' count; 3: the peer of the next bit comes or goes. */
+ * The input is a series of steps. The two lowest bits of a step's first byte select its action:
+ * - 0, 1: a message from that peer follows, as a u16 length and a body.
+ * - 2: time advances by half a second times the value of the other bits.
+ * - 3: the peer selected by the next bit connects or disconnects. */
 #ifndef TESTS_FUZZ_DIST_SYSTEM_H
 #define TESTS_FUZZ_DIST_SYSTEM_H
 

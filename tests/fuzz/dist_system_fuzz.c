@@ -1,4 +1,4 @@
-/* See dist_system.h, which the test of refused memory uses as well. */
+/* Fuzz target for a node's OTP services. The driver is in dist_system.h, shared with the allocation failure test. */
 #include "fuzz/dist_system.h"
 #include "fuzz/fuzz.h"
 

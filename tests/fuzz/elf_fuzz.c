@@ -1,4 +1,4 @@
-/* Any bytes in the place of a shared object's headers: whatever is accepted lies inside of the file. */
+/* Fuzz target for the ELF headers of a shared object. Every accepted range must lie inside the file. */
 #include <stdlib.h>
 
 #include "api/elf.h"

@@ -1,4 +1,4 @@
-/* What nodes with Mesh 0.1.4 send as arguments: any term is one of their forms, or is refused. */
+/* Fuzz target for the arguments that Elixir Mesh 0.1.4 sends. Any term must parse as a valid form or be rejected. */
 #include "fuzz.h"
 
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* Calls, casts and answers of a peer. What is accepted is written again and must read the same. */
+/* Fuzz target for the envelopes of remote calls, casts and replies. An accepted envelope must round-trip. */
 #include "fuzz.h"
 
 #include <stdlib.h>

@@ -1,5 +1,5 @@
-/* A packet's body on the way past the services: whatever it is, it is refused, left to them, or read as they would read
- * it. Used by the fuzz target and by the test of each cut and change. */
+/* Fuzz driver for the erpc fast path, which bypasses the OTP services. Any packet body must be rejected, passed to the
+ * services, or parsed as they would parse it. Shared by the fuzz target and the truncation and mutation test. */
 #ifndef TESTS_FUZZ_ERPC_H
 #define TESTS_FUZZ_ERPC_H
 

@@ -1,4 +1,4 @@
-/* See erpc.h. */
+/* Fuzz target for the erpc fast path. The driver is in erpc.h. */
 #include "fuzz/erpc.h"
 #include "fuzz/fuzz.h"
 

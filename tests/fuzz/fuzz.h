@@ -1,4 +1,4 @@
-/* What every fuzz target of this folder starts with: any bytes come in, a broken promise aborts. */
+/* The libFuzzer entry point. Every target accepts arbitrary bytes and aborts when a property is violated. */
 #ifndef TESTS_FUZZ_FUZZ_H
 #define TESTS_FUZZ_FUZZ_H
 

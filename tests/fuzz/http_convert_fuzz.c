@@ -1,4 +1,5 @@
-/* Any bytes in the place of JSON: a sound term, whose JSON is read again, and is then the same text; or a reason. */
+/* Fuzz target for the conversion of JSON to terms. It must return an error message or a valid term whose JSON
+ * round-trips. */
 #include <stdlib.h>
 
 #include "fuzz/fuzz.h"

@@ -1,4 +1,4 @@
-/* Any text as a path and as each of the headers: what is accepted is within its bounds. */
+/* Fuzz target for HTTP paths and headers. The input is parsed as each; accepted values must be within their limits. */
 #include <stdlib.h>
 
 #include "fuzz/fuzz.h"

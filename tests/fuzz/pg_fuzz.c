@@ -1,5 +1,5 @@
-/* What other nodes say to a scope of groups: any term, checked as control_read has checked it. Whatever came,
- * everything that is known of a node is gone with it. */
+/* Fuzz target for messages to a process group (pg) scope. The input is any term that control_read would accept. When
+ * the sending node disconnects, all its state must be removed. */
 #include "fuzz.h"
 
 #include <stdlib.h>

@@ -1,5 +1,5 @@
-/* Any text as a line of the shell: it is refused with a place in it, or its values are evaluated where no function is
- * called by them. Whatever could complete it takes the place of its end. */
+/* Fuzz target for input lines of `mesh shell`. A line is rejected with a position inside it, or its values are
+ * evaluated unless they call a function. Every completion must replace a suffix of the line. */
 #include <stdlib.h>
 #include <string.h>
 

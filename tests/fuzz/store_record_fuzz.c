@@ -1,4 +1,4 @@
-/* A commit in the journal of a store. What record_check finds good can be read, and written again it reads the same. */
+/* Fuzz target for commit records in a store's journal. A record that record_check accepts must parse and round-trip. */
 #include "fuzz.h"
 
 #include <stdlib.h>

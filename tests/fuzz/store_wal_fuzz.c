@@ -1,4 +1,4 @@
-/* The -wal file of a store. Damage is only seen where there is something. */
+/* Fuzz target for the check of a store's SQLite -wal file. Corruption may be reported only where the file has data. */
 #include "fuzz.h"
 
 #include <stdio.h>

@@ -1,4 +1,4 @@
-/* Any bytes: judged, and if they are a term, read, compared and matched to the end. */
+/* Fuzz target for the term decoder. The input is validated; a valid term is then fully read, compared and matched. */
 #include <stdlib.h>
 
 #include "fuzz/fuzz.h"

@@ -1,6 +1,7 @@
-/* Terms that we accept, read by libei as well: it must find the same values in the same places. libei's decoders take
- * no length, so only what has been judged good is shown to it, and with a NUL behind it: it reads the text of an old
- * float as a string, to wherever that ends. */
+/* Differential fuzz target: libei must find the same values at the same positions in every term that Mesh accepts.
+ *
+ * libei's decoders take no length, so they get only validated terms, followed by a NUL: libei reads the text of an
+ * old-format float as a C string. */
 #include <stdlib.h>
 
 #include <ei.h>

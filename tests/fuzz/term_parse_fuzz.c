@@ -1,4 +1,5 @@
-/* Any text: as a term it is refused, or makes a good term; as a pattern it is refused, or builds and matches. */
+/* Fuzz target for the term and pattern parsers. Accepted text must give a valid term, or a pattern that builds and
+ * matches. */
 #include <stdlib.h>
 
 #include "fuzz/fuzz.h"

@@ -1,4 +1,4 @@
-/* Any term: printed, read back and compared, where it has a text form. */
+/* Fuzz target for term printing. Every term that has a text form must parse back to an equal term. */
 #include <stdlib.h>
 
 #include "fuzz/fuzz.h"

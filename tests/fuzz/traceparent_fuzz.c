@@ -1,5 +1,5 @@
-/* A traceparent of a client: what is accepted is written again, with the same ids, and must read the same. The bytes
- * also serve as a text in a line of the log, which has to be JSON whatever they are. */
+/* Fuzz target for the traceparent header. An accepted header must round-trip with the same ids. The input is also
+ * logged as a string, and the log line must be valid JSON. */
 #include "fuzz.h"
 
 #include <jansson.h>

@@ -1,10 +1,10 @@
-/* What was answered stays answered, with whole nodes: tests/sim has models in the place of the runtime and its stores.
+/* Property test: no acknowledged update is lost. It runs complete nodes, whereas tests/sim models the runtime and the
+ * stores.
  *
- * Each call adds its own number to a set. Capabilities come and go faster than handlers end, nodes are restarted, and
- * links break or are cut. In the end every number that was answered is in its set. Where two sides have changed one,
- * the module's `conflict` has united both; or the later change is there, and the log has told of the other.
- *
- * Some kinds of run add faults of the wall clocks, checkpoints, and restarts of the whole cluster. */
+ * Each call adds a unique number to a set. Capabilities are registered and unregistered faster than handlers finish,
+ * nodes restart, and connections break or are partitioned. At the end every acknowledged number must be in its set. If
+ * two sides changed the same set, either the module's `conflict` merged both versions, or the later change won and the
+ * other was logged. Some variants add wall clock faults, checkpoints, and restarts of the whole cluster. */
 #include "unit/check.h"
 
 #include <string.h>

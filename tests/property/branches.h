@@ -1,7 +1,8 @@
-/* Nodes that share a store, and what befalls them: what the property tests of durable processes have in common. Links
- * are cut, nodes are killed between save and confirmation and others start, commits fail, lose their confirmation or
- * are confirmed late, the store is away while shards are taken over, and wall clocks step.
- * All of it is on the clock of mesh_test.h, and all chance comes from the seed. */
+/* Fixture for the property tests of durable processes: a cluster that shares a store, with fault injection.
+ *
+ * Connections are cut; nodes are killed between a commit and its confirmation, and replaced; commits fail, or their
+ * confirmation is lost or late; the store is unavailable during takeovers; and wall clocks step. Everything runs on the
+ * clock of mesh_test.h, and all randomness comes from the seed. */
 #ifndef TESTS_PROPERTY_BRANCHES_H
 #define TESTS_PROPERTY_BRANCHES_H
 

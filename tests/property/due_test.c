@@ -1,7 +1,6 @@
-/* Reminders and posts across outages of the store, takeovers and steps of the wall clock. Two seconds after a fault has
- * ended, the store has no post and no overdue reminder, and each has been handled.
- *
- * The test reads the store itself: a call would start the process, and so do the agenda's work. */
+/* Property test of reminders and posts across store outages, takeovers and wall clock steps. Two seconds after a fault
+ * ends, the store must hold no post and no overdue reminder, and each must have been handled. The test reads the store
+ * directly, because a call would activate the process and so do the scheduler's work. */
 #include "unit/check.h"
 
 #include <mesh.h>

@@ -1,8 +1,8 @@
-/* Calls to durable processes, under every fault of branches.h. An answered write is in the store once. A refused call
- * has had no effect, neither in the store nor on another process. Answers are linearizable: each is a prefix of the
- * final history, and has everything that an answer had before its call was made.
+/* Property test of calls to durable processes, under every fault of branches.h. An acknowledged write is in the store
+ * once. A rejected call has no effect on the store or on another process. Replies are linearizable: each is a prefix of
+ * the final history, and contains every reply received before its call started.
  *
- * A process keeps the numbers of the writes that it has had, and answers each call with all of them. */
+ * A process records the numbers of its writes, and replies to each call with all of them. */
 #include "unit/check.h"
 
 #include <string.h>

@@ -1,8 +1,6 @@
-/* Callers that repeat their calls under the same keys, after every fault of branches.h. Each key is handled once, and
- * each of its answers is the same.
- *
- * A process knows the keys that it has handled, and answers each with its place among them; some only when the next
- * message comes. */
+/* Property test of idempotency keys. Callers retry with the same key after every fault of branches.h. Each key must be
+ * handled once, and all its replies must be equal. A process records the keys that it has handled and replies with the
+ * key's position; some replies are deferred until the next message. */
 #include "unit/check.h"
 
 #include <stdio.h>

@@ -1,15 +1,16 @@
-/* How many shards move when one node comes or goes, under `capped` with 4096 shards.
+/* Property test of `capped` placement: few of the 4096 shards move when one node joins or leaves.
  *
- * Each draw takes some nodes of a pool with the names of real clusters, and lets one more join, or one of them leave.
- * A shard is moved when its owner before is not its owner after. The least possible is what the new node owns after
- * a join, or what the gone one owned before it left; the figure is moved / least. What must hold with equal weights:
- * - 1 to 16 nodes: mean at most 1.05, none over 1.1;
- * - 1 to 64 nodes: mean at most 1.12, none over 1.4;
+ * Each sample picks nodes from a pool of realistic names, and adds or removes one. A shard moves if its owner changes.
+ * The minimum is the number of shards that the new node gains or the old node had; the metric is moved / minimum. With
+ * equal weights:
+ *
+ * - 1 to 16 nodes: mean at most 1.05, maximum 1.1;
+ * - 1 to 64 nodes: mean at most 1.12, maximum 1.4;
  * - no node owns more than its cap.
- * With weights from 1 to 3 the means and the caps must hold as well. There the least possible may be a small number of
- * shards, so that a few more are a large figure: nothing is promised of the worst.
- * The tables have figures up to 200 nodes, where nothing is promised. Seeds are fixed, so a run always draws the same.
- */
+ *
+ * With weights from 1 to 3 the means and the caps must also hold. The maximum is not bounded there, because the minimum
+ * may be so small that a few extra moves give a large ratio. The printed tables go up to 200 nodes, without bounds.
+ * Seeds are fixed, so every run uses the same samples. */
 #include <stdio.h>
 #include <string.h>
 

@@ -1,8 +1,9 @@
-/* Messages of one sender to one id are handled in order and none is lost while shards move, with whole nodes.
+/* Property test on complete nodes: messages from one sender to one id are handled in order and without loss while
+ * shards move.
  *
- * Each node sends numbered casts and asynchronous calls to a few ids in a few shards. Meanwhile nodes register and drop
- * the capability, drain, undo a drain and restart, links are slow, and receivers stay in handlers or defer replies. The
- * handlers compare each number with the last one of its sender. */
+ * Each node sends numbered casts and asynchronous calls to a few ids in a few shards. Meanwhile nodes register and
+ * unregister the capability, drain, undo a drain and restart; connections are slow; and receivers stay in handlers or
+ * defer replies. The handlers compare each number with the sender's previous one. */
 #include "unit/check.h"
 
 #include <string.h>

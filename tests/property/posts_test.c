@@ -1,7 +1,6 @@
-/* A ring of accounts that pay each other by posts, under every fault of branches.h; receivers crash as well, and
- * accounts are closed. In the end nothing is missing, and nothing is there twice.
- *
- * An account knows which payments it has had, and gives that on with what it has when it is closed. */
+/* Property test of exactly-once posts. A ring of accounts pay each other under every fault of branches.h; receivers
+ * also crash, and accounts are closed. At the end no payment may be missing or duplicated. An account records the
+ * payments that it has received, and forwards that record with its balance when it is closed. */
 #include "unit/check.h"
 
 #include <string.h>

@@ -1,4 +1,4 @@
-/* The random numbers of property tests: splitmix64, so that a seed gives the same run everywhere. */
+/* Random number generator of the property tests: splitmix64, so that a seed gives the same run everywhere. */
 #ifndef TESTS_PROPERTY_RANDOM_H
 #define TESTS_PROPERTY_RANDOM_H
 

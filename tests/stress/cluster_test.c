@@ -1,11 +1,11 @@
-/* Nodes come and go under load, and no call fails.
+/* Stress test: nodes join and leave under load, and no call fails.
  *
- * Three nodes have the capability at most, a fourth calls without end: counters, and counters that call another counter
- * before they add. By a fixed seed nodes are drained and started anew, give the capability up and take it back. Every
- * answer counts up by one, so that nothing is lost, and nothing runs twice.
+ * Up to three nodes have the capability. A fourth continuously calls counters, some of which call another counter
+ * before they add. Following a fixed seed, nodes are drained and restarted, and unregister and register the capability.
+ * Every reply must be one higher than the previous one, so no call is lost or handled twice.
  *
- * At times the last one gives it up, too. Then calls are refused, as long as nobody has it, and counters go on
- * afterwards where they were. */
+ * Sometimes the last node unregisters too. Calls are then rejected until a node has the capability again, and the
+ * counters continue from their previous values. */
 #include "unit/node/memnet.h"
 
 #include <sched.h>

@@ -1,7 +1,7 @@
-/* What the parts of the mix share: the world that one seed makes, and what is counted in it.
+/* Shared state and counters of the mixed stress test.
  *
- * mix_test.c has the senders and what must hold at the end, mix_acts.c what the agents do, mix_watcher.c a process that
- * watches the others. */
+ * mix_test.c has the senders and the final checks, mix_acts.c the handlers' actions, and mix_watcher.c a process that
+ * monitors the others. */
 #ifndef TESTS_STRESS_MIX_H
 #define TESTS_STRESS_MIX_H
 

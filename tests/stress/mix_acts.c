@@ -1,4 +1,4 @@
-/* What the agents of the mix do: see mix.h. */
+/* Handler actions of the mixed stress test, and the threads that send its deferred replies. See mix.h. */
 #include "stress/mix.h"
 
 #include <sched.h>

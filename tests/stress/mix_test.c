@@ -1,11 +1,11 @@
-/* Everything at once, by chance from fixed seeds: calls, casts, asynchronous, queued and nested calls, infos, timers,
- * crashes, stops, exits, links, monitors, passivations, timeouts, handlers that spin until they lose their worker or
- * block, answers that come late from other threads, twice, or never, and a capability that goes and comes. Under the
- * sanitizers the threads are also made to stand aside where they meet (base/perturb.h).
+/* Mixed stress test of one node. Fixed seeds combine calls, casts, asynchronous, queued and nested calls, infos,
+ * timers, crashes, stops, exits, links, monitors, passivations, timeouts, handlers that block or spin until they lose
+ * their worker, replies that other threads send late, twice or never, and a capability that is unregistered and
+ * registered. Sanitizer builds also make threads yield at synchronization points (base/perturb.h).
  *
- * What must hold however they interleave: every call has one outcome; what was acknowledged was handled, and what was
- * handled had been sent; messages of one sender to one process arrive in order; every process that started ended, and
- * who watched it was told so, once; the node stops, and the sanitizers see nothing. */
+ * In every interleaving: each call has one outcome; each acknowledged message was handled, and each handled message was
+ * sent; messages from one sender to one process arrive in order; each started process terminates, and its watchers are
+ * notified once; the node stops; and the sanitizers report nothing. */
 #include <sched.h>
 
 #include "base/perturb.h"

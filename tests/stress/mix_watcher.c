@@ -1,6 +1,6 @@
-/* A process that watches others, and is told of the end of each exactly once: see mix.h.
+/* Watcher process of the mixed stress test (mix.h). It must be notified exactly once of each watched process's exit.
  *
- * It never ends before them. What it keeps is written by its own handlers only, which do not overlap. */
+ * It outlives the processes that it watches. Only its own handlers, which never overlap, write its state. */
 #include "stress/mix.h"
 
 #include <sched.h>

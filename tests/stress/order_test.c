@@ -1,7 +1,7 @@
-/* Casts and calls of one thread to one id are handled in order while shards move, with real threads.
+/* Stress test with real threads: casts and calls from one thread to one id are handled in order while shards move.
  *
- * Threads on three nodes send numbered casts, and now and then a call. One of these nodes keeps the capability, one
- * gives it up and takes it back, and one never has it. A fourth node joins and stops. */
+ * Threads on three nodes send numbered casts and occasional calls. One node always has the capability, one unregisters
+ * and registers it, and one never has it. A fourth node joins and stops. */
 #include "unit/node/memnet.h"
 
 #include <sched.h>

@@ -1,4 +1,5 @@
-/* More callers than a worker gathers, on several workers, for processes that end and begin anew under them. */
+/* Stress test of call batching: more callers than fit in a worker's batch, on several workers, call processes that stop
+ * and restart meanwhile. */
 #include <stdatomic.h>
 
 #include <mesh.h>

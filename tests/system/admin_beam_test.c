@@ -1,4 +1,4 @@
-/* The functions of mesh_admin, as a BEAM program calls them. */
+/* System test of the mesh_admin functions, called from a real BEAM node. */
 #include "unit/join/nodes.h"
 
 #include <stdio.h>

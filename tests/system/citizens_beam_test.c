@@ -1,5 +1,5 @@
-/* Processes in C as OTP's own tools see them: sys, the end of late replies, requests to many, and the order of what
- * both sides make. */
+/* System tests of C processes under OTP's standard tools: sys, aliases that drop late replies, asynchronous requests,
+ * multi_call, and term ordering. */
 #include <stdio.h>
 #include <string.h>
 

@@ -1,5 +1,5 @@
-/* Two BEAM nodes and three C nodes, that join and leave in any order. After each change everybody sees everybody, and
- * what BEAM nodes do with each other still works among all of them. */
+/* System tests of a cluster of two BEAM nodes and three C nodes, which join and leave in any order. After each change
+ * the nodes must form a full mesh, and OTP's distributed services must work among all of them. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -1,12 +1,11 @@
-/* A C node or a BEAM dies (SIGKILL) or stands still (SIGSTOP) with 1,000 calls and 1,000 monitors between them: every
- * call ends, every monitor fires, and nothing is left of them on the side that lives.
+/* System tests of node failure. A C node or a BEAM is killed (SIGKILL) or paused (SIGSTOP) with 1,000 calls and 1,000
+ * monitors between them. Every call must end, every monitor must fire, and the surviving node must leak nothing.
  *
- * The C node is this program again, as a process of its own. It takes commands on its standard input:
+ * The C node is a second instance of this program. It reads commands from its standard input:
  *
- *     counts   prints: calls that are open, relations, proxies, what waits for connections, DOWNs that came with
- *              :noconnection, descriptors, bytes on the heap
- *     pay      answers all calls; prints how many, whether there was somebody to tell or not
- */
+ *      counts   prints: pending calls, relations, proxies, messages waiting for a connection, DOWNs with
+ *               :noconnection, descriptors, heap bytes
+ *      pay      replies to all calls, and prints their number, including calls whose caller is gone */
 #include <dirent.h>
 #include <fcntl.h>
 #include <malloc.h>

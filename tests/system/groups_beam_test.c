@@ -1,7 +1,8 @@
-/* Groups and topics that processes in C and processes of a real BEAM are in together. For Phoenix.PubSub stands a
- * process that does what the PG2 adapter of phoenix_pubsub 2.0 to 2.2 does: it is in the group of the adapter's name,
- * under which it is registered, tells who has subscribed there what it is sent, and sends to the other members what is
- * broadcast. */
+/* System tests of groups and topics whose members are both C processes and processes of a real BEAM.
+ *
+ * A test process emulates the PG2 adapter of phoenix_pubsub 2.0 to 2.2. It is registered under the adapter's name and
+ * joins the group of that name, delivers incoming messages to local subscribers, and forwards broadcasts to the other
+ * members. */
 #include <sched.h>
 #include <string.h>
 

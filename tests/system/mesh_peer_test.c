@@ -1,5 +1,5 @@
-/* What C nodes and nodes with Mesh 0.1.4 (tests/system/elixir/mesh_peer.exs) say to each other about capabilities: two
- * of each, x and y with Mesh, a and b in C. */
+/* System tests of the capability protocol between C nodes and Elixir Mesh 0.1.4 (tests/system/elixir/mesh_peer.exs).
+ * Nodes x and y run Elixir; a and b are C nodes. */
 #include "unit/join/nodes.h"
 
 #include <poll.h>

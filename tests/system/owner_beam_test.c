@@ -1,4 +1,4 @@
-/* Processes in C behind the Mesh.call and Mesh.cast of Mesh 0.1.4, on a real BEAM. */
+/* System tests of Mesh.call and Mesh.cast from Elixir Mesh 0.1.4, on a real BEAM, to C processes. */
 #include <stdio.h>
 #include <string.h>
 

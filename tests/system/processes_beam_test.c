@@ -1,5 +1,5 @@
-/* Processes in C and processes on a real BEAM: calls by pid and by the name `mesh`, messages, monitors and links; also
- * of a durable process, whose answers wait for a store. */
+/* System tests between C processes and the processes of a real BEAM: calls by pid and through the name `mesh`,
+ * messages, monitors and links. Includes a durable process, whose replies wait for the store. */
 #include <stdio.h>
 #include <string.h>
 

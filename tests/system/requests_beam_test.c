@@ -1,4 +1,4 @@
-/* mesh_call and mesh_cast from C to GenServers behind Mesh 0.1.4 (tests/system/elixir/mesh_peer.exs). */
+/* System tests of mesh_call and mesh_cast to GenServers under Elixir Mesh 0.1.4 (tests/system/elixir/mesh_peer.exs). */
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>

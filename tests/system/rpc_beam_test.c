@@ -1,4 +1,4 @@
-/* Functions of C that a real BEAM calls by rpc and erpc: mesh_export. */
+/* System tests of mesh_export: a real BEAM calls C functions through rpc and erpc. */
 #include <stdio.h>
 #include <string.h>
 

@@ -1,4 +1,4 @@
-/* A shared object with a module that answers nobody: who calls it waits. */
+/* Test module in a shared object. It never replies, so its callers keep waiting. */
 #include <mesh.h>
 
 static int keep(mesh_process *self, void *state, mesh_from from, mesh_term message)

@@ -1,5 +1,5 @@
-/* Supervision across nodes, with a real BEAM: names of global that processes in C have, processes in C as children of
- * OTP's supervisor, and GenServers as children of a supervisor in C. */
+/* System tests of supervision across nodes with a real BEAM: global names of C processes, C processes as children of
+ * OTP's supervisor, and GenServers as children of a C supervisor. */
 #include <stdio.h>
 #include <string.h>
 

@@ -1,9 +1,9 @@
-/* OTP's supervisor as oracle. Trees of real processes are in supervisor_trees.c; here random children and crashes, and
- * starts that fail, drive OTP's supervisor on a real BEAM and supervise.c. Both write down each start ("+0"; "!0" if it
- * fails) and each stop ("-0"), and must write the same.
+/* Differential test of the supervisor's decisions, with OTP's supervisor on a real BEAM as the oracle.
  *
- * In between both come to rest: on the BEAM, when the supervisor shows neither the process that died nor one that it is
- * about to start again. All happens within the period of the limit, which is long. */
+ * Random children, crashes and failing starts drive both implementations. Each logs every start ("+0", or "!0" if it
+ * fails) and stop ("-0"), and the logs must be equal. Both settle between steps; the BEAM has settled when its
+ * supervisor lists neither the dead process nor a restarting one. The restart period is longer than the whole test.
+ * supervisor_trees.c compares trees of real processes. */
 #include "unit/runtime/steps.h"
 
 #include <stdio.h>

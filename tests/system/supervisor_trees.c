@@ -1,10 +1,9 @@
-/* OTP's supervisor as oracle, with real processes on both sides.
+/* Differential test of supervision trees with real processes, with OTP's supervisor as the oracle.
  *
- * A random tree (a supervisor of workers and of supervisors of workers) and a list of things to do with it are run by
- * the BEAM first. After each of them it waits until the tree is at rest, and tells which workers have started ("+a"),
- * have refused to ("!a") and have ended ("-a") since the last. Then the same is done here, where the journal has to
- * become the same, step by step: whatever happens besides is found by the next step, at the latest by the last, which
- * stops the tree. The limits of restarts are small, their period is long. */
+ * The BEAM first runs a list of operations on a random two-level tree. After each operation it waits for the tree to
+ * settle, and reports which workers started ("+a"), failed to start ("!a") and terminated ("-a"). The same operations
+ * then run in C, where the log must match step by step. An extra event is detected by the next step, or by the last
+ * one, which stops the tree. Restart limits are small, and their period is long. */
 #include "system/supervisor_trees.h"
 
 #include "unit/runtime/steps.h"

@@ -1,4 +1,4 @@
-/* Trees of real processes, here and on a BEAM: part of supervisor_beam_test.c. */
+/* Differential test of supervision trees in C and on a BEAM, run by supervisor_beam_test.c. */
 #ifndef TESTS_SYSTEM_SUPERVISOR_TREES_H
 #define TESTS_SYSTEM_SUPERVISOR_TREES_H
 

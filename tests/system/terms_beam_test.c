@@ -1,5 +1,5 @@
-/* Random terms, made on a BEAM (elixir/terms.exs), travel to a process in C and back unchanged, and print in C as
- * inspect prints them there. */
+/* System test of term encoding and printing. Random terms from a BEAM (elixir/terms.exs) must return unchanged from a C
+ * process, and print in C as Elixir's inspect prints them. */
 #include <stdio.h>
 #include <string.h>
 

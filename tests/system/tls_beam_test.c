@@ -1,4 +1,5 @@
-/* One cluster of C nodes and a real BEAM with -proto_dist inet_tls; and a BEAM without it, which gets nowhere. */
+/* System tests of TLS between C nodes and a real BEAM with -proto_dist inet_tls. A BEAM without TLS must be
+ * rejected. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -1,4 +1,4 @@
-/* cmocka with the headers that it needs before it. */
+/* Includes cmocka and the standard headers that must precede it. */
 #ifndef TESTS_UNIT_CHECK_H
 #define TESTS_UNIT_CHECK_H
 

@@ -1,4 +1,4 @@
-/* Resets the TCP connections of this program, as a network does: what is under way is lost, and both ends are told. */
+/* Fault injection that resets this program's TCP connections. Data in flight is lost, and both ends see the reset. */
 #ifndef TESTS_UNIT_CUT_H
 #define TESTS_UNIT_CUT_H
 

@@ -1,4 +1,4 @@
-/* Ports for the servers that a test starts. */
+/* Reserves loopback ports for the servers that a test starts. */
 #ifndef TESTS_UNIT_PORT_H
 #define TESTS_UNIT_PORT_H
 

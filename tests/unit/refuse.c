@@ -1,4 +1,4 @@
-/* See refuse.h. */
+/* Allocator wrappers that inject allocation failures. See refuse.h. */
 #include "unit/refuse.h"
 
 #include <stddef.h>

@@ -1,7 +1,7 @@
-/* Memory that is refused, for one thread and one allocation at a time.
+/* Injection of allocation failures, for one thread and one allocation at a time.
  *
- * The linker turns the library's allocations to functions of refuse.c (mesh_refuses in tests/unit/CMakeLists.txt). What
- * goes through must_calloc is of the library's own sizes and never refused: it would end the program. */
+ * The linker redirects the library's allocations to refuse.c (mesh_refuses in tests/unit/CMakeLists.txt). must_calloc
+ * never fails here: it serves only the library's own sizes, and a failure would abort the program. */
 #ifndef TESTS_UNIT_REFUSE_H
 #define TESTS_UNIT_REFUSE_H
 

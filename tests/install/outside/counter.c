@@ -1,4 +1,4 @@
-/* A program outside of this tree, in what C11 and C++17 have in common: a process that counts, called twice. */
+/* External program that uses the installed library, valid as both C11 and C++17. It calls a counter process twice. */
 #include <stdio.h>
 #include <string.h>
 

@@ -1,4 +1,4 @@
-// A program outside of this tree, by mesh.hpp: a process that counts, called twice.
+// External program that uses the installed mesh.hpp. It calls a counter process twice.
 #include <iostream>
 
 #include <mesh.hpp>

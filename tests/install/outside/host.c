@@ -1,4 +1,4 @@
-/* A program that has plugins, and loads them for themselves alone, as most do. One of them has a node inside. */
+/* Plugin host that loads its plugins with local symbol scope, as most hosts do. One plugin (part.c) embeds a node. */
 #include <dlfcn.h>
 #include <stdio.h>
 

@@ -1,4 +1,4 @@
-/* A plugin of host.c: its node loads a module from a shared object of its own. */
+/* Plugin for host.c. It starts a node that loads a module from another shared object. */
 #include <stdio.h>
 
 #include <mesh.h>

@@ -1,4 +1,4 @@
-// A handler that throws, and others that use the same stack after it: a checker sees nothing wrong in it.
+// External program in which a handler throws and later handlers reuse its stack. A memory checker must report nothing.
 #include <iostream>
 #include <string>
 

@@ -1,5 +1,5 @@
-/* What is sent with cached atoms is what was put into the outbox: random terms of some senders, small and cut into
- * fragments, in batches that are written in parts; and that it is shorter. */
+/* Property tests of the atom cache: the receiver gets exactly the terms that were enqueued, in fewer bytes. Several
+ * senders send random terms, whole or fragmented, in batches that are written in parts. */
 #include <mesh.h>
 
 #include <stdio.h>

@@ -1,12 +1,12 @@
-/* Questions about rings of calls, in a world of processes that call each other at random.
+/* Property test of the deadlock probe algorithm, on a model of processes that call each other at random.
  *
- * In each turn one thing happens, drawn by the seed: a handler begins, calls, answers, returns without an answer, gives
- * up or is killed; a message arrives; a question takes its next step. What is true is known all the time: a ring is
- * there when handlers wait for each other in a circle, each call being with the process that was called. So it can be
- * said of each call that is taken back whether it was in a ring; and when nothing new begins any more, all must end.
+ * Each step performs one action chosen by the seed: a handler starts, calls, replies, returns without a reply, times
+ * out or is killed; a message arrives; or a probe advances. The model always has the ground truth: a deadlock is a
+ * cycle of waiting handlers in which every call has reached its callee. So the test can check that each cancelled call
+ * was part of a cycle, and that all work finishes once no new work starts.
  *
- * The questions are those of runtime/chase.c. Each of its rules is also left out once: then calls are taken back that
- * were in no ring, which shows that the rule is needed and that this test would see it. */
+ * Each rule of the algorithm is also disabled once. Calls outside any cycle must then be cancelled, which shows that
+ * the rule is needed and that this test detects its absence. */
 #include <stdio.h>
 #include <string.h>
 

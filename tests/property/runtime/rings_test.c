@@ -1,9 +1,8 @@
-/* Processes that call each other at random, in the real runtime on the clock of mesh_test.h, on one node and on
- * several.
+/* Property test of deadlock detection in the real runtime, on one node and on several, with the clock of mesh_test.h.
  *
- * Handlers take their time, so that questions about rings of calls are always under way. Where calls only go from lower
- * to higher processes no ring can be: then none may be reported. Where they go anywhere, rings come up all the time,
- * and no call has a timeout: so all must be opened, or the work would never end. */
+ * Processes call each other at random, and handlers are slow, so probes are always in flight. If calls go only from
+ * lower to higher processes, no cycle can form and none may be reported. If calls go anywhere, cycles are frequent; no
+ * call has a timeout, so the work finishes only if every cycle is broken. */
 #include "unit/api/agent.h"
 
 #include <stdio.h>

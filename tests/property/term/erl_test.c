@@ -1,6 +1,7 @@
-/* A real BEAM as the judge: terms that it must read, and give back byte for byte, or print as we do.
+/* Property tests with a real BEAM as the oracle: it must decode Mesh's terms, encode them to the same bytes, and order
+ * and print them as Mesh does.
  *
- * All terms go through one run of erl or elixir: a file of `u32 length, bytes` in, the same out. */
+ * All terms go through one run of erl or elixir. Input and output are files of `u32 length, bytes` records. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

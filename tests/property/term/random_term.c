@@ -1,4 +1,4 @@
-/* Random terms: every kind of scalar, values at the edges of their encodings, small containers. */
+/* Generator of random terms: every scalar type, values at the boundaries of their encodings, and small containers. */
 #include "property/term/random_term.h"
 
 #include <assert.h>

@@ -1,4 +1,4 @@
-/* Random terms from a seed. */
+/* Generator of random terms from a seed. */
 #ifndef TESTS_PROPERTY_TERM_RANDOM_TERM_H
 #define TESTS_PROPERTY_TERM_RANDOM_TERM_H
 

@@ -1,4 +1,4 @@
-/* What holds for every term: 100,000 of them, from seeds. */
+/* Property tests of printing, parsing, matching, ordering and validating terms, on seeded random terms. */
 #include <stdlib.h>
 
 #include "property/term/random_term.h"

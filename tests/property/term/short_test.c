@@ -1,4 +1,4 @@
-/* What mesh/pattern.h builds and matches by itself is what the library would. */
+/* Property test: the inline fast paths of mesh/pattern.h build and match exactly as the library does. */
 #include <mesh.h>
 
 #include "property/random.h"

@@ -1,5 +1,5 @@
-/* LocalEpmd and ErlangHosts against epmds that answer, are silent, never end, or are not there; and where the port and
- * the file come from. */
+/* System tests of the LocalEpmd and ErlangHosts strategies against an epmd that replies, is silent, sends endlessly or
+ * is absent. Also tests how the epmd port and the hosts file are located. */
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>

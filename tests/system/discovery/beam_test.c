@@ -1,5 +1,5 @@
-/* Against a real BEAM: gossip in both directions, a real epmd whose node goes and comes back, and Erlang's own reader
- * of .hosts.erlang. */
+/* System tests of discovery against a real BEAM: gossip in both directions, a node that leaves and rejoins a real epmd,
+ * and Erlang's own parser of .hosts.erlang. */
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>

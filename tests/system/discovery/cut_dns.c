@@ -1,4 +1,4 @@
-/* See cut_dns.h. The format of messages is that of RFC 1035, section 4. */
+/* Fake DNS server that truncates its answers. See cut_dns.h. The message format is in RFC 1035, section 4. */
 #include "system/discovery/cut_dns.h"
 
 #include <arpa/inet.h>

@@ -1,5 +1,5 @@
-/* A DNS server on loopback whose answers are truncated, even by TCP. Real servers differ here: dnsmasq 2.90 sends the
- * records that fit, and 2.91 sends none. It runs on the test's loop, and answers every question with A records. */
+/* Fake DNS server on loopback whose answers are truncated, even over TCP. Real servers differ here: dnsmasq 2.90 sends
+ * the records that fit, and 2.91 sends none. It runs on the test's loop, and answers every query with A records. */
 #ifndef TESTS_SYSTEM_DISCOVERY_CUT_DNS_H
 #define TESTS_SYSTEM_DISCOVERY_CUT_DNS_H
 

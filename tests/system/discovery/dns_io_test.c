@@ -1,5 +1,5 @@
-/* The strategies that ask DNS, beside a real server whose records change while they run: what it says is followed, and
- * what it does not say (an error, silence, nobody there) removes nothing. */
+/* System tests of the DNS discovery strategies against a real server whose records change. The strategies must follow
+ * the answers. An error, a timeout or an absent server must not remove any node. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

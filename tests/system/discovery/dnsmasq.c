@@ -1,4 +1,4 @@
-/* One process, which ends with the test whatever becomes of it. */
+/* Runs dnsmasq as a child process, which is killed when the test exits for any reason. See dnsmasq.h. */
 #include "system/discovery/dnsmasq.h"
 
 #include <arpa/inet.h>

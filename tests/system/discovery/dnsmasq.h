@@ -1,5 +1,4 @@
-/* A DNS server (Debian's dnsmasq) at 127.0.0.1, on a port that nobody else has, whose records change as the test says.
- */
+/* Real DNS server for tests (Debian's dnsmasq), on a reserved port of 127.0.0.1. The test can change its records. */
 #ifndef TESTS_SYSTEM_DISCOVERY_DNSMASQ_H
 #define TESTS_SYSTEM_DISCOVERY_DNSMASQ_H
 

@@ -1,4 +1,4 @@
-/* One block for each connection, freed when it has closed. */
+/* Fake epmd with scripted replies. See fake_epmd.h. Each connection is one allocation, freed when it has closed. */
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>

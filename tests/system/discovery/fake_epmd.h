@@ -1,4 +1,4 @@
-/* An epmd on the test's own loop, on a port of the kernel's choosing at 127.0.0.1, that answers as it is told. */
+/* Fake epmd with scripted replies. It runs on the test's loop, on an ephemeral port of 127.0.0.1. */
 #ifndef TESTS_SYSTEM_DISCOVERY_FAKE_EPMD_H
 #define TESTS_SYSTEM_DISCOVERY_FAKE_EPMD_H
 

@@ -1,4 +1,4 @@
-/* Gossip through real sockets on loopback: two of ours find each other, and what is no packet changes nothing. */
+/* System tests of gossip discovery on loopback sockets: two nodes find each other, and invalid packets are ignored. */
 #include <stdio.h>
 #include <unistd.h>
 

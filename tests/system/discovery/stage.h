@@ -1,4 +1,4 @@
-/* A loop, a world that hears what strategies report, and a deadline instead of waiting. */
+/* Fixture for the discovery system tests: an event loop with a deadline, and a recorder of the strategies' reports. */
 #ifndef TESTS_SYSTEM_DISCOVERY_STAGE_H
 #define TESTS_SYSTEM_DISCOVERY_STAGE_H
 

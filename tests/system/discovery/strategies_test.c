@@ -1,5 +1,5 @@
-/* One set of tests over every strategy as its users have it: on a loop, with real sockets on loopback. What needs time
- * to show is in tests/unit/discovery/sources_test.c. */
+/* Contract tests that run over every discovery strategy, on an event loop with real loopback sockets. Behaviour that
+ * depends on elapsed time is tested in tests/unit/discovery/sources_test.c. */
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* Starting and ending of epmd, erl and elixir. */
+/* Starts, drives and stops epmd, erl and elixir for tests. See beam.h. */
 #include "system/distribution/beam.h"
 
 #include <arpa/inet.h>

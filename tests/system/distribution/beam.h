@@ -1,5 +1,6 @@
-/* A real BEAM node beside the test, on an epmd of its own, that evaluates what it is told and prints the result. It
- * speaks Erlang, or Elixir: then it is tests/system/elixir/mesh_peer.exs, a node that does what Mesh 0.1.4 does. */
+/* Real BEAM node for tests, with a private epmd. It evaluates the expressions that the test sends and prints each
+ * result. The language is Erlang or Elixir; an Elixir node runs tests/system/elixir/mesh_peer.exs, which emulates Mesh
+ * 0.1.4. */
 #ifndef TESTS_SYSTEM_DISTRIBUTION_BEAM_H
 #define TESTS_SYSTEM_DISTRIBUTION_BEAM_H
 

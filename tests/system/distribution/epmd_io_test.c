@@ -1,4 +1,4 @@
-/* The epmd server on real sockets: a loop in a thread of its own, and blocking clients. */
+/* System tests of the embedded epmd server on real sockets. The server's loop has its own thread; the clients block. */
 #include <poll.h>
 #include <pthread.h>
 #include <stdatomic.h>

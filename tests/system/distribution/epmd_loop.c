@@ -1,4 +1,4 @@
-/* One poll loop over a listener and at most CONNS connections. */
+/* Minimal driver for the epmd server: one poll loop over a listener and at most CONNS connections. */
 #include "system/distribution/epmd_loop.h"
 
 #include <arpa/inet.h>

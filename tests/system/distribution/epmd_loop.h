@@ -1,4 +1,4 @@
-/* The epmd server of src/distribution behind a socket, in a process of its own: what `poll` can do. */
+/* Runs the epmd server of src/distribution in a child process, on a plain poll loop. */
 #ifndef TESTS_SYSTEM_DISTRIBUTION_EPMD_LOOP_H
 #define TESTS_SYSTEM_DISTRIBUTION_EPMD_LOOP_H
 

@@ -1,5 +1,5 @@
-/* A node of ours beside a real BEAM, both with a short net_ticktime, on the epmd that ours has started: links made by
- * either side, ticks that keep them up, messages, and the death of the BEAM. */
+/* System tests of the connection layer against a real BEAM, with a short net_ticktime and Mesh's embedded epmd:
+ * connections opened by either side, keepalive ticks, messages, and the death of the BEAM. */
 #include <poll.h>
 #include <string.h>
 

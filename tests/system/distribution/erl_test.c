@@ -1,5 +1,5 @@
-/* Against a real BEAM, over real sockets: login both ways with the right and a wrong cookie, ping, and large messages.
- */
+/* System tests of the distribution protocol against a real BEAM: handshakes in both directions with a correct and a
+ * wrong cookie, ping, and large messages. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

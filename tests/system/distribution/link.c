@@ -1,4 +1,4 @@
-/* The driver of the tests: read, feed, write. */
+/* Blocking socket driver for the distribution protocol in tests. See link.h. */
 #include "system/distribution/link.h"
 
 #include <arpa/inet.h>

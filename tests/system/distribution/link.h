@@ -1,6 +1,5 @@
-/* A connection to a BEAM node, as simple as can be: one blocking socket under src/distribution, and a deadline for each
- * step.
- */
+/* Minimal connection to a BEAM node for tests: src/distribution on one blocking socket, with a deadline for each
+ * step. */
 #ifndef TESTS_SYSTEM_DISTRIBUTION_LINK_H
 #define TESTS_SYSTEM_DISTRIBUTION_LINK_H
 

@@ -1,4 +1,5 @@
-/* The node of the tests: what it has besides the services is a process `mesh`, a gen_server, and four functions. */
+/* Minimal visible node for tests (member.h). Besides the OTP services it has a process `mesh`, a gen_server, and four
+ * exported functions. */
 #include "system/distribution/member.h"
 
 #include <errno.h>

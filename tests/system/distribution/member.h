@@ -1,5 +1,4 @@
-/* A visible node that consists of the services of src/otp and nothing else, on blocking sockets and poll: what a BEAM
- * has beside it in the tests. */
+/* Minimal visible node for tests against a BEAM: only the services of src/otp, on blocking sockets and poll. */
 #ifndef TESTS_SYSTEM_DISTRIBUTION_MEMBER_H
 #define TESTS_SYSTEM_DISTRIBUTION_MEMBER_H
 

@@ -1,4 +1,4 @@
-/* A BEAM node and one in C, on an epmd of their own: what most tests between the two begin with. */
+/* Fixture for most interoperability tests: one BEAM node and one C node, with a private epmd. */
 #ifndef TESTS_SYSTEM_DISTRIBUTION_PAIR_H
 #define TESTS_SYSTEM_DISTRIBUTION_PAIR_H
 

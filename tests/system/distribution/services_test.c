@@ -1,4 +1,5 @@
-/* A visible node among real BEAMs: what they ask of it, calls, global names and locks, joins and leaves. */
+/* System tests of the OTP services among real BEAM nodes: standard queries, calls, global names and locks, joins and
+ * leaves. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
