@@ -261,7 +261,7 @@ static void start(struct stall *s, struct store **store)
     if (store_open_as(&engine, (const char *)&s->still, store, &why) != MESH_OK)
         bench_die("%s", why.text);
     s->node = bench_start();
-    s->node->runtime.durable = *store;
+    s->node->durable.store = *store;
     bench_must(mesh_register_module(s->node, &kept), "registering the durable module");
     bench_populate(s->node, CALLED);
 }

@@ -16,7 +16,6 @@ find src include -type f \( -name '*.[ch]' -o -name '*.cc' -o -name '*.cpp' -o -
             "otp discovery cluster elixir remote groups node admin join kit api http shell cli", order, " ")
         for (i = 1; i <= n; i++)
             level[order[i]] = i
-        level["runtime"] = level["state"] = level["durable"] # these three include each other
         n = split("node/wire node/services node cli/text cli/config cli/client cli/commands cli", order, " ")
         for (i = 1; i <= n; i++)
             part_level[order[i]] = i

@@ -266,7 +266,7 @@ static int functions_put_health(mesh_buf *out, struct mesh_node *node)
     view_stats(node, &s);
     mesh_buf_init(&store);
     mesh_buf_init(&health);
-    int rc = functions_build_store(&store, node->runtime.durable);
+    int rc = functions_build_store(&store, node->durable.store);
     rc = rc ? rc
             : mesh_build(&health, "%{uptime_ms: ~u, memory_bytes: ~u, draining: ~o, drained: ~o, store: ~t}",
                          (clock_now_ns() - node->runtime.started_ns) / 1000000, stats_history_read_memory(), s.draining,
@@ -307,6 +307,7 @@ static enum spawn_outcome functions_stats_all(void *context, const struct spawn_
     mesh_stats stats;
     (void)call;
     int rc = stats_read(&f->node->runtime, NULL, NULL, &stats);
+    state_read_stats(&f->node->runtime, &stats);
     return outcome_of(rc ? rc : functions_put_stats(result, &stats, f->node), result);
 }
 

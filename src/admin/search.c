@@ -6,10 +6,12 @@
 #include "admin/jobs.h"
 #include "admin/living.h"
 #include "base/clock.h"
+#include "durable/durable.h"
 #include "inspect/census.h"
 #include "runtime/actor.h"
 #include "runtime/route.h"
 #include "state/snapshots_shard.h"
+#include "state/state.h"
 
 /* ---- find ---- */
 
@@ -37,7 +39,7 @@ static void search_exact(struct runtime *rt, mesh_bytes id, struct item_list *fo
         const mesh_store_key key = search_key(class, id);
         const bool alive = route_number(rt, class, id) != 0;
         mesh_buf_clear(&snapshot);
-        if (alive || snapshots_load(&rt->snapshots, &key, &snapshot) == MESH_OK)
+        if (alive || snapshots_load(&rt->state->snapshots, &key, &snapshot, &(uint32_t){0}) == MESH_OK)
             search_add(found, &key, alive);
     }
     mesh_buf_fini(&snapshot);
@@ -84,7 +86,7 @@ static enum spawn_outcome search_do_find(struct functions *f, mesh_term args, me
     int rc = items_list(&found, &list);
     rc = rc ? rc
             : mesh_build(result, "%{processes: ~t, more: ~o, has_store: ~o}", list,
-                         (bool)(found.count == FUNCTIONS_FOUND_MAX), (bool)(rt->durable != NULL));
+                         (bool)(found.count == FUNCTIONS_FOUND_MAX), (bool)(rt->durable->store != NULL));
     items_fini(&found);
     return outcome_of(rc, result);
 }

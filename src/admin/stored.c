@@ -8,7 +8,9 @@
 #include "admin/view.h"
 #include "base/clock.h"
 #include "base/wait.h"
+#include "durable/durable.h"
 #include "runtime/call.h"
+#include "state/state.h"
 #include "store/store.h"
 
 static enum spawn_outcome stored_refuse(int error, const char *text, mesh_buf *result)
@@ -25,7 +27,7 @@ static enum spawn_outcome stored_refuse_none(mesh_buf *result)
 
 static enum spawn_outcome stored_do_backup(struct functions *f, mesh_term args, mesh_buf *result)
 {
-    struct store *store = f->node->runtime.durable;
+    struct store *store = f->node->durable.store;
     struct path_argument to;
     mesh_reason why = {""};
     if (!arguments_path(args, &to))
@@ -80,14 +82,14 @@ static void stored_take_row(void *context, const struct store_row *row)
 /* What is kept of a process: in the store of this node, or in its memory. */
 static int stored_load(struct runtime *rt, const struct process_argument *p, struct stored_state *s)
 {
-    if (rt->durable == NULL) {
+    if (rt->durable->store == NULL) {
         const mesh_store_key key = {p->capability.text, p->module.text, p->id};
-        const int rc = rt->store.load(rt->store.context, &key, &s->term);
+        const int rc = state_read(rt, &key, &s->term);
         return rc == MESH_ENOPROCESS ? MESH_OK : rc;
     }
     const struct store_id of = {mesh_str(p->capability.text), mesh_str(p->module.text), p->id};
     struct store_version version;
-    const int rc = store_load(rt->durable, &of, &version, stored_take_row, s);
+    const int rc = store_load(rt->durable->store, &of, &version, stored_take_row, s);
     return rc == MESH_OK ? s->rc : rc;
 }
 
@@ -131,7 +133,7 @@ static enum spawn_outcome stored_show(struct runtime *rt, const struct process_a
     mesh_buf_init(&s.reminders);
     mesh_buf_init(&s.item);
     living_look(rt, p, &living);
-    const int rc = living.state.len > 0 && rt->durable == NULL ? MESH_OK : stored_load(rt, p, &s);
+    const int rc = living.state.len > 0 && rt->durable->store == NULL ? MESH_OK : stored_load(rt, p, &s);
     const enum spawn_outcome outcome = rc == MESH_OK
                                            ? outcome_of(stored_build_show(rt->name, &living, &s, result), result)
                                            : stored_refuse(rc, NULL, result);
@@ -224,8 +226,8 @@ static enum spawn_outcome stored_list(struct runtime *rt, const struct ids_argum
     struct item_list ids;
     mesh_term list;
     items_init(&ids);
-    int rc = store_list_ids(rt->durable, &like, after.module.len > 0 ? &after : NULL, FUNCTIONS_IDS_MAX, stored_take_id,
-                            &ids);
+    int rc = store_list_ids(rt->durable->store, &like, after.module.len > 0 ? &after : NULL, FUNCTIONS_IDS_MAX,
+                            stored_take_id, &ids);
     rc = rc ? rc : items_list(&ids, &list);
     const enum spawn_outcome outcome =
         rc == MESH_OK
@@ -247,7 +249,7 @@ static enum spawn_outcome stored_do_ids(struct functions *f, mesh_term args, mes
         return stored_refuse(rc, NULL, result);
     if (strcmp(owner, rt->name) != 0)
         return outcome_of(mesh_build(result, "{:ok, %{node: ~s}}", owner), result);
-    return rt->durable != NULL ? stored_list(rt, &a, result) : stored_refuse_none(result);
+    return rt->durable->store != NULL ? stored_list(rt, &a, result) : stored_refuse_none(result);
 }
 
 enum spawn_outcome job_ids(void *context, const struct spawn_call *call, mesh_buf *result)

@@ -18,6 +18,7 @@
 #include "containers/slab.h"
 #include "runtime/stats.h"
 #include "runtime/worker.h"
+#include "state/state.h"
 
 /* ---- memory ------------------------------------------------------------------------------------------------------ */
 
@@ -54,7 +55,7 @@ void tool_read_memory(struct mesh_node *node, struct tool_memory *memory)
     tool_read_pages(&left, &code);
     memory->total = left;
     memory->processes = tool_part_of(&left, slab_chunk_bytes(&rt->cells));
-    memory->kept = tool_part_of(&left, atomic_load_explicit(&rt->snapshots.bytes, memory_order_relaxed));
+    memory->kept = tool_part_of(&left, atomic_load_explicit(&rt->state->snapshots.bytes, memory_order_relaxed));
     memory->code = tool_part_of(&left, code);
 }
 

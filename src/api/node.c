@@ -84,7 +84,7 @@ static int api_node_check_durable(const mesh_node *node, const mesh_module *give
     const mesh_module m = runtime_read_module(given);
     if (m.durable && (m.snapshot == NULL || m.restore == NULL))
         return MESH_EINVAL;
-    return m.durable && node->runtime.durable == NULL ? MESH_ENOSTORE : MESH_OK;
+    return m.durable && node->durable.store == NULL ? MESH_ENOSTORE : MESH_OK;
 }
 
 int check_module(const mesh_node *node, const mesh_module *module)
@@ -107,7 +107,7 @@ int mesh_register_module(mesh_node *node, const mesh_module *module)
     int rc = check_module(node, module);
     if (rc == MESH_OK)
         rc = runtime_add_modules(&node->runtime, &module, 1, NULL);
-    if (rc == MESH_OK && node->runtime.durable != NULL)
+    if (rc == MESH_OK && node->durable.store != NULL)
         capabilities_announce_store(&node->capabilities);
     return rc;
 }

@@ -153,7 +153,7 @@ static int plugin_add(mesh_node *node, const mesh_plugin *p, const struct plugin
     }
     size_t clash = 0;
     error = runtime_add_modules(&node->runtime, p->modules, p->count, &clash);
-    if (error == MESH_OK && node->runtime.durable != NULL)
+    if (error == MESH_OK && node->durable.store != NULL)
         capabilities_announce_store(&node->capabilities);
     return error != MESH_OK ? plugin_reject_module(p, clash, error, v) : MESH_OK;
 }

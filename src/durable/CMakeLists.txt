@@ -5,6 +5,7 @@ mesh_sources(
     gate.c
     held.c
     keys.c
+    load.c
     posts.c
     posts_lanes.c
     posts_marks.c

@@ -13,18 +13,10 @@
 
 void again_never(const struct coroutine *c)
 {
-    struct gate *g = c != NULL ? c->gate : NULL;
-    if (g == NULL)
-        return;
+    struct gate *g = c->gate;
     spin_lock(&g->lock);
     g->acted = g->step;
     spin_unlock(&g->lock);
-}
-
-void again_note_reply(const struct coroutine *c, const struct message *m)
-{
-    if (c != NULL && c->gate != NULL && (!m->gated || m->gate != c->gate))
-        again_never(c);
 }
 
 bool again_is_harmless(const struct message *m, uint64_t acted)

@@ -17,11 +17,8 @@ struct gate;
 struct message;
 struct worker;
 
-/* The handler on c (may be NULL) does something that others see at once, whatever becomes of its step. */
+/* The handler on c does something that others see at once, whatever becomes of its step. */
 void again_never(const struct coroutine *c);
-
-/* The handler on c (may be NULL) sends the deferred reply to m. That of another process does not wait for c's step. */
-void again_note_reply(const struct coroutine *c, const struct message *m);
 
 /* Whether m, whose answer was discarded with its step, has had no effect. acted: the last step that again_never was
  * told of. */

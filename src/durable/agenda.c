@@ -12,6 +12,7 @@
 #include "base/clock.h"
 #include "base/simulation.h"
 #include "containers/wheel.h"
+#include "durable/durable.h"
 #include "runtime/actor.h"
 #include "runtime/classes.h"
 #include "runtime/runtime.h"
@@ -186,11 +187,12 @@ static struct agenda *agenda_create(struct runtime *rt)
 static struct agenda *agenda_of(struct runtime *rt)
 {
     /* Acquire: pairs with the exchange, for what is in it. */
-    struct agenda *a = atomic_load_explicit(&rt->agenda, memory_order_acquire), *made;
-    if (a != NULL || rt->durable == NULL)
+    struct agenda *a = atomic_load_explicit(&rt->durable->agenda, memory_order_acquire), *made;
+    if (a != NULL || rt->durable->store == NULL)
         return a;
     made = agenda_create(rt);
-    if (atomic_compare_exchange_strong_explicit(&rt->agenda, &a, made, memory_order_acq_rel, memory_order_acquire))
+    if (atomic_compare_exchange_strong_explicit(&rt->durable->agenda, &a, made, memory_order_acq_rel,
+                                                memory_order_acquire))
         return made;
     agenda_free(made);
     return a;
@@ -295,7 +297,7 @@ void agenda_look(struct runtime *rt)
 
 void agenda_check_clock(struct runtime *rt)
 {
-    struct agenda *a = atomic_load_explicit(&rt->agenda, memory_order_acquire); /* as in agenda_of */
+    struct agenda *a = atomic_load_explicit(&rt->durable->agenda, memory_order_acquire); /* as in agenda_of */
     if (a == NULL)
         return;
     spin_lock(&a->lock);
@@ -437,7 +439,7 @@ struct agenda_outlook {
 /* Schedules the work of a capability that is due soon. */
 static void agenda_ask(struct agenda *a, struct capability *cap, struct agenda_outlook *o)
 {
-    struct store *store = a->runtime->durable;
+    struct store *store = a->runtime->durable->store;
     struct agenda_question q = {.agenda = a, .capability = cap};
     uint64_t held[STORE_SHARD_WORDS];
     const mesh_bytes name = mesh_str(cap->name);
@@ -483,8 +485,8 @@ static int agenda_ask_for_posts(struct agenda *a, struct capability *cap)
     int rc;
     do {
         q.heard = 0;
-        rc = store_list_dated_posts(a->runtime->durable, mesh_str(cap->name), held, q.last.due_ms != 0 ? &q.last : NULL,
-                                    agenda_hear, &q);
+        rc = store_list_dated_posts(a->runtime->durable->store, mesh_str(cap->name), held,
+                                    q.last.due_ms != 0 ? &q.last : NULL, agenda_hear, &q);
     } while (rc == MESH_OK && q.heard == STORE_DUE_MAX &&
              !atomic_load_explicit(&a->runtime->stopping, memory_order_relaxed));
     mesh_buf_fini(&q.names);

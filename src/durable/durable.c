@@ -1,31 +1,40 @@
-/* Where steps begin and end, and the callbacks of the module that this takes: see durable.h. Runs on the coroutine that
- * has the run right of the process. */
+/* The durable kind of state: the beginning and end of steps, and its operations table. See durable.h. */
 #include "durable/durable.h"
 
-#include "base/half.h"
+#include <assert.h>
+
+#include "base/clock.h"
 #include "durable/again.h"
+#include "durable/agenda.h"
 #include "durable/gate.h"
+#include "durable/held.h"
+#include "durable/keys.h"
 #include "durable/posts.h"
 #include "durable/reminders.h"
 #include "durable/rows.h"
-#include "runtime/actor.h"
 #include "runtime/bonds.h"
-#include "runtime/coroutine.h"
+#include "runtime/process.h"
+#include "runtime/process_life.h"
 #include "runtime/runtime.h"
-#include "runtime/task.h"
-#include "runtime/worker.h"
-#include "state/process_state.h"
-#include "store/store.h"
+#include "runtime/tracing.h"
+#include "state/merge.h"
+#include "state/release.h"
+#include "state/state.h"
 
-int durable_begin(struct worker *w, struct coroutine *c, struct actor *a, struct message *m)
+/* ---- Steps ---- */
+
+/* After MESH_OK, durable_end or durable_abort follows. MESH_ENOTSAVED, MESH_ELOST: a save of this activation was
+ * refused. */
+static int durable_begin(struct worker *w, struct coroutine *c, struct actor *a, struct message *m)
 {
     struct bonds *bonds = bonds_of(a);
     int rc = MESH_OK;
     if (bonds->gate == NULL) {
-        const mesh_store_key key = process_key_of(a);
+        const mesh_store_key key = state_key_of(a);
         rc = gate_create(w->runtime, &key, &bonds->gate);
         if (rc == MESH_OK)
             bonds->gate->class = a->class;
+        bonds->since_ms = clock_wall_ms();
     }
     if (rc == MESH_OK)
         rc = gate_begin(bonds->gate, w);
@@ -36,13 +45,6 @@ int durable_begin(struct worker *w, struct coroutine *c, struct actor *a, struct
     if (m->kind == MESSAGE_CALL)
         gate_note_call(c->gate, m);
     return MESH_OK;
-}
-
-static void durable_forget(struct coroutine *c)
-{
-    struct gate *g = c->gate;
-    c->gate = NULL;
-    gate_release(g);
 }
 
 static int durable_commit(struct coroutine *c, const struct gate_step *step)
@@ -66,7 +68,7 @@ static int durable_save_nothing(struct coroutine *c)
 }
 
 /* again: the handler goes on. */
-static int durable_save(struct worker *w, struct coroutine *c, struct actor *a, bool again)
+static int durable_save(struct coroutine *c, struct actor *a, bool again)
 {
     mesh_buf state;
     if (c->self.forget && !again) {
@@ -74,7 +76,7 @@ static int durable_save(struct worker *w, struct coroutine *c, struct actor *a, 
         return durable_save_nothing(c);
     }
     mesh_buf_init(&state);
-    int rc = process_take_snapshot(w, c, a, &state);
+    int rc = state_take_snapshot(c, a, &state);
     if (rc == MESH_OK)
         rc = mesh_term_check(state.data, state.len, NULL, NULL);
     if (rc == MESH_OK)
@@ -83,218 +85,223 @@ static int durable_save(struct worker *w, struct coroutine *c, struct actor *a, 
     return rc;
 }
 
-int durable_end(struct worker *w, struct coroutine *c, struct actor *a, bool ran)
+/* Passes the step's changes to the store. ran: a handler has run, so the state may have changed. After an error of
+ * `snapshot`, or MESH_ENOMEM, durable_abort follows. */
+static int durable_end(struct coroutine *c, struct actor *a, bool ran)
 {
+    struct gate *g = c->gate;
     int rc = MESH_OK;
-    if (ran || c->gate->whole || gate_has_given(c->gate))
-        rc = durable_save(w, c, a, false);
-    else if (rows_are_changed(c->gate->rows))
+    if (ran || g->whole || gate_has_given(g))
+        rc = durable_save(c, a, false);
+    else if (rows_are_changed(g->rows))
         rc = durable_commit(c, &(struct gate_step){0});
-    if (rc == MESH_OK)
-        durable_forget(c);
+    if (rc == MESH_OK) {
+        c->gate = NULL;
+        gate_release(g);
+    }
     return rc;
 }
 
-struct gate *durable_undo(struct coroutine *c, int error, mesh_term reason)
+static struct gate *durable_abort(struct coroutine *c, int error, mesh_term reason)
 {
     struct gate *g = c->gate;
     c->self.forget = false;
-    if (g != NULL)
-        gate_undo(g, error, reason);
+    gate_undo(g, error, reason);
     c->gate = NULL;
     return g;
 }
 
-void durable_tell_undone(struct gate *undone, struct worker *w)
+static void durable_finish_abort(struct gate *g, struct worker *w)
 {
-    if (undone == NULL)
-        return;
-    gate_tell_undone(undone, w);
-    gate_release(undone);
+    gate_tell_undone(g, w);
+    gate_release(g);
 }
 
-void durable_leave(struct worker *w, struct coroutine *c, struct actor *a)
+/* Another node has changed the process: this activation ends, and the next one handles m. */
+static bool durable_restart(struct coroutine *c, struct actor *a, struct message *m)
 {
-    if (a->bonds == NULL || a->bonds->gate == NULL)
-        return;
-    gate_wait(a->bonds->gate, w, c);
-    reminders_leave(w->runtime, a, a->bonds->gate);
+    uint8_t space[MESSAGE_INLINE];
+    const struct process_ending e = {
+        .counter = COUNT_STOPS, .started = true, .reason = process_atom_term("shutdown", space)};
+    process_put_back(c, a, m);
+    return !process_end(c->self.runtime, c->worker, c, a, &e);
 }
 
-bool durable_is_busy(const struct actor *a)
+static bool durable_step(struct coroutine *c, struct actor *a, struct message *m)
+{
+    struct runtime *rt = c->self.runtime;
+    struct worker *w = c->worker;
+    const bool ran = m->kind <= MESSAGE_INFO || m->kind == MESSAGE_DOWN || m->kind == MESSAGE_EXIT;
+    if (m->kind <= MESSAGE_CAST && m->once != MESSAGE_ONCE_POST && gate_is_full(rt)) {
+        tracing_fail(c, MESH_EBUSY, (mesh_term){0});
+        process_refuse(rt, w, a->class, m, MESH_EBUSY, (mesh_term){0});
+        return process_stays(rt, w, a);
+    }
+    int rc = durable_begin(w, c, a, m);
+    if (rc == MESH_ENOTSAVED || rc == MESH_ELOST)
+        return durable_restart(c, a, m);
+    if (rc != MESH_OK)
+        return !process_fail_start(rt, w, c, a, m, rc);
+    const bool alive = process_handle(w, c, a, m);
+    if (c->gate == NULL) /* the activation has ended */
+        return alive;
+    rc = durable_end(c, a, ran);
+    return rc == MESH_OK || !process_crash(rt, c->worker, c, a, NULL, rc);
+}
+
+static bool durable_handle(struct coroutine *c, struct actor *a, struct message *m)
+{
+    struct runtime *rt = c->self.runtime;
+    assert(c->gate != NULL);
+    if (m->once == MESSAGE_ONCE_POST)
+        return posts_receive(rt, c, a, m);
+    if (m->once == MESSAGE_ONCE_KEY)
+        return keys_receive(rt, c, a, m);
+    if (m->kind == MESSAGE_ANSWER)
+        return keys_go_on(rt, c, a, m);
+    return m->kind == MESSAGE_POSTS ? posts_go_on(rt, c, a, m) : reminders_go_on(rt, c, a, m);
+}
+
+static void durable_on_suspend(struct worker *w, struct coroutine *c, bool flush)
+{
+    if (c->gate->loads) /* the runtime's own read is no effect of the handler */
+        return;
+    again_never(c);
+    if (c->gate->whole || !gate_has_given(c->gate))
+        return;
+    /* A snapshot that fails here fails again when the handler ends, and then the step is aborted. */
+    (void)durable_save(c, c->self.actor, true);
+    if (flush)
+        gate_wait(c->gate, w, c);
+}
+
+/* ---- Start and end of a process ---- */
+
+/* With `discard` only the version is needed, and the state may be unreadable. */
+static int durable_restore(struct coroutine *c, struct actor *a, bool discard)
+{
+    mesh_buf saved;
+    mesh_buf_init(&saved);
+    atomic_fetch_or_explicit(&a->flags, ACTOR_DURABLE, memory_order_relaxed);
+    int rc = durable_load(c, &saved);
+    if (rc == MESH_OK && !discard) {
+        user_begin(c->worker);
+        rc = a->class->module->ops.restore(&c->self, actor_state(a), mesh_buf_term(&saved));
+        struct worker *w = process_after_user(c);
+        if (rc == MESH_OK)
+            stats_count(worker_stats(w, a->class->index), COUNT_RESTORES);
+        else
+            rc = MESH_EINIT;
+    }
+    mesh_buf_fini(&saved);
+    return rc;
+}
+
+/* mesh_stop deletes nothing. The reply to a request is sent when the deletion is saved. */
+static void durable_forget(struct coroutine *c, struct actor *a, struct message *request)
+{
+    (void)a;
+    if (request == NULL)
+        return;
+    c->self.forget = true;
+    gate_note_call(c->gate, request);
+}
+
+static bool durable_is_busy(const struct actor *a)
 {
     struct gate *g = a->bonds != NULL ? a->bonds->gate : NULL;
     return g != NULL && (gate_is_busy(g) || posts_are_sent(g->posts));
 }
 
-void durable_suspends(struct worker *w, struct coroutine *c, bool waits)
+static void durable_flush(struct coroutine *c, struct actor *a)
 {
-    if (c->gate->loads) /* the runtime's own reading is no effect of the handler */
-        return;
-    again_never(c);
-    if (c->gate->whole || !gate_has_given(c->gate))
-        return;
-    /* A snapshot that fails here fails again when the handler ends: then nothing of it has happened. */
-    (void)durable_save(w, c, c->self.actor, true);
-    if (waits)
-        gate_wait(c->gate, w, c);
-}
-
-/* ---- Turns ---- */
-
-/* A store that stands still holds up a thread for each process that is loaded. So that it never has them all, the rest
- * wait for their turn, which takes no more than a stack. */
-struct durable_turn {
-    struct durable_turn *next;
-    struct runtime *runtime;
-    struct task_job *job;
-};
-
-/* A file answers within microseconds, so that few threads are late unless it stands still; and each of those has held
- * up its worker for 5 ms. Lock held. */
-static bool durable_has_turn(const struct runtime *rt)
-{
-    enum { DURABLE_FILE_THREADS = 16 };
-    uint32_t most = rt->options.max_threads / 2;
-    if (!store_is_shared(rt->durable) && most > DURABLE_FILE_THREADS)
-        most = DURABLE_FILE_THREADS;
-    return rt->loads.count < rt->worker_count + most;
-}
-
-bool durable_may_start(struct runtime *rt)
-{
-    spin_lock(&rt->loads.lock);
-    const bool at_once = durable_has_turn(rt);
-    spin_unlock(&rt->loads.lock);
-    return at_once || half_has_room(&rt->on_durable, rt->options.max_suspended);
-}
-
-static void durable_queue(void *arg, struct task_job *job)
-{
-    struct durable_turn *turn = arg;
-    struct durable_loads *loads = &turn->runtime->loads;
-    turn->job = job;
-    spin_lock(&loads->lock);
-    const bool at_once = durable_has_turn(turn->runtime);
-    loads->count += at_once;
-    if (!at_once && loads->first == NULL)
-        loads->first = turn;
-    else if (!at_once)
-        loads->last->next = turn;
-    loads->last = at_once ? loads->last : turn;
-    spin_unlock(&loads->lock);
-    if (at_once)
-        task_end(job);
-}
-
-static void durable_take_turn(struct coroutine *c)
-{
-    struct runtime *rt = c->worker->runtime;
-    struct durable_turn turn = {.runtime = rt};
-    spin_lock(&rt->loads.lock);
-    const bool at_once = durable_has_turn(rt);
-    rt->loads.count += at_once;
-    spin_unlock(&rt->loads.lock);
-    if (at_once)
-        return;
-    atomic_fetch_add_explicit(&rt->on_durable, 1, memory_order_relaxed);
-    user_begin(c->worker);
-    const int rc = task_suspend(durable_queue, &turn);
-    (void)user_end(c);
-    atomic_fetch_sub_explicit(&rt->on_durable, 1, memory_order_relaxed);
-    if (rc == MESH_OK)
-        return;
-    spin_lock(&rt->loads.lock); /* it cannot wait */
-    rt->loads.count++;
-    spin_unlock(&rt->loads.lock);
-}
-
-static void durable_end_turn(struct runtime *rt)
-{
-    spin_lock(&rt->loads.lock);
-    struct durable_turn *next = rt->loads.first;
-    if (next != NULL)
-        rt->loads.first = next->next;
-    else
-        rt->loads.count--;
-    spin_unlock(&rt->loads.lock);
-    if (next != NULL)
-        task_end(next->job);
-}
-
-/* ---- Loading ---- */
-
-struct durable_question {
-    struct gate *gate;
-    struct store_id of;
-    enum store_part part; /* of durable_find */
-    mesh_bytes name;      /* likewise */
-    struct store_version version;
-    mesh_buf *state;
-    int rc;
-};
-
-static void durable_take_row(void *context, const struct store_row *row)
-{
-    struct durable_question *q = context;
-    if (q->rc != MESH_OK)
-        return;
-    if (row->part == STORE_STATE)
-        q->rc = mesh_buf_append(q->state, row->value.data, row->value.len);
-    else
-        q->rc = rows_loaded(gate_rows(q->gate), row);
-}
-
-static void durable_ask(void *arg)
-{
-    struct durable_question *q = arg;
-    int rc = store_load(q->gate->runtime->durable, &q->of, &q->version, durable_take_row, q);
-    if (rc != MESH_OK)
-        q->rc = rc;
-}
-
-static void durable_ask_row(void *arg)
-{
-    struct durable_question *q = arg;
-    int rc = store_find(q->gate->runtime->durable, &q->of, q->part, q->name, durable_take_row, q);
-    if (rc != MESH_OK)
-        q->rc = rc;
-}
-
-/* A file answers mostly from memory, and within microseconds. If it takes longer, the worker gets another thread. A
- * database is asked by a thread of its own, while the worker goes on. */
-static int durable_ask_store(struct coroutine *c, void (*ask)(void *arg), struct durable_question *q)
-{
-    c->gate->loads = true;
-    durable_take_turn(c);
-    struct worker *w = c->worker;
-    int rc = store_is_shared(w->runtime->durable) ? task_block(w, c, ask, q) : MESH_ESUSPENDED;
+    const int rc = c->gate != NULL ? durable_end(c, a, true) : MESH_OK;
     if (rc != MESH_OK) {
-        user_begin(w);
-        ask(q);
-        (void)user_end(c);
+        uint8_t space[MESSAGE_INLINE];
+        const mesh_term reason = process_atom_term(mesh_error_name(rc), space);
+        process_log(c->self.runtime, MESH_LOG_ERROR, "the snapshot of a process was not saved", a, reason);
+        durable_finish_abort(durable_abort(c, MESH_ECRASHED, reason), c->worker);
     }
-    durable_end_turn(c->worker->runtime);
-    c->gate->loads = false;
-    return q->rc;
+    if (a->bonds == NULL || a->bonds->gate == NULL)
+        return;
+    gate_wait(a->bonds->gate, c->worker, c);
+    reminders_leave(c->self.runtime, a, a->bonds->gate);
 }
 
-int durable_find(struct coroutine *c, enum store_part part, mesh_bytes name)
+static void durable_on_dropped(struct runtime *rt, struct actor *a, const struct message *failed,
+                               const struct message *refused)
 {
-    struct durable_question q = {.gate = c->gate, .of = gate_id(c->gate), .part = part, .name = name};
-    return durable_ask_store(c, durable_ask_row, &q);
+    while (refused != NULL && refused->kind != MESSAGE_DUE)
+        refused = (const struct message *)refused->post.next;
+    if (refused != NULL || (failed != NULL && failed->kind == MESSAGE_DUE))
+        reminders_missed(rt, a);
 }
 
-int durable_load(struct coroutine *c, mesh_buf *state)
+static void durable_refuse(struct runtime *rt, struct worker *w, const struct class *class, struct message *m)
 {
-    struct gate *g = c->gate;
-    struct durable_question q = {.gate = g, .of = gate_id(g), .state = state};
-    const int rc = durable_ask_store(c, durable_ask, &q);
-    g->unloaded = rc != MESH_OK;
-    if (rc != MESH_OK)
-        return rc;
-    posts_resume(c->worker, c);
-    const bool found = q.version.count > 0 && state->len > 0;
-    gate_loaded(g, q.version, found ? mesh_buf_bytes(state) : (mesh_bytes){0});
-    return found ? MESH_OK : MESH_ENOPROCESS;
+    if (m->kind == MESSAGE_ANSWER)
+        keys_refuse(rt, w, m->done_context);
+    else
+        release_refuse(rt, w, class, m);
+}
+
+/* ---- The node ---- */
+
+/* The waiting processes learn that the outcome of their saves is unknown, and end. */
+static bool durable_abandon_saves(struct runtime *rt)
+{
+    struct store_health health = {0};
+    if (rt->durable->store != NULL)
+        store_read_health(rt->durable->store, &health);
+    if (health.waiting > 0)
+        store_settle(rt->durable->store, 0);
+    return health.waiting > 0;
+}
+
+static const struct state_ops durable_ops = {
+    .may_start = durable_may_start,
+    .restore = durable_restore,
+    .forget = durable_forget,
+    .is_busy = durable_is_busy,
+    .flush = durable_flush,
+    .on_dropped = durable_on_dropped,
+    .abandon_saves = durable_abandon_saves,
+    .release = release_process,
+    .refuse = durable_refuse,
+    .merge = merge_handle,
+    .requeue = merge_requeue,
+    .step = durable_step,
+    .handle = durable_handle,
+    .abort = durable_abort,
+    .finish_abort = durable_finish_abort,
+    .on_suspend = durable_on_suspend,
+    .on_effect = again_never,
+    .cast = held_cast,
+    .cast_to_server = held_server_cast,
+    .signal = held_signal,
+    .reply = gate_answer,
+    .release_gate = gate_release,
+};
+
+void durable_init(struct durable *durable, struct runtime *rt, const mesh_store *store)
+{
+    *durable = (struct durable){.store = store_of(store), .log_posts = LOG_LIMIT(10)};
+    rt->durable = durable;
+    rt->kinds.durable = &durable_ops;
+}
+
+void durable_fini(struct durable *durable)
+{
+    agenda_free(atomic_load_explicit(&durable->agenda, memory_order_acquire));
+}
+
+uint64_t durable_store_identity(struct runtime *rt, const char **name)
+{
+    pthread_mutex_lock(&rt->lock);
+    const struct module *m = rt->modules;
+    while (m != NULL && !m->ops.durable)
+        m = m->next;
+    pthread_mutex_unlock(&rt->lock);
+    *name = m != NULL ? store_name(rt->durable->store) : "";
+    return m != NULL ? store_identity(rt->durable->store) : 0;
 }

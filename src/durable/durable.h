@@ -1,59 +1,53 @@
-/* The steps of a durable process: see gate.h for what waits for them.
+/* Durable processes: each handler is a step, whose output is sent only when its state is saved (gate.h).
  *
- * A step ends with the handler. One that has given something out and then suspends ends before it does: an answer is to
- * reach its caller although the handler goes on to call that very process, and what is cast before a call arrives
- * before it. What the process has changed until then is saved, too. */
+ * A step normally ends with its handler. If the handler emits output and then suspends, the step is saved before the
+ * suspension: a reply must reach its caller even if the handler goes on to call that same process, and a cast must
+ * arrive before a later call. */
 #ifndef DURABLE_DURABLE_H
 #define DURABLE_DURABLE_H
 
-#include <stdbool.h>
+#include <stdatomic.h>
 
-#include <mesh/module.h>
-
+#include "base/lock.h"
+#include "base/log.h"
 #include "store/store.h"
 
-struct actor;
 struct coroutine;
-struct gate;
-struct message;
 struct runtime;
-struct worker;
 
-/* Begins the step that handles m, on c with the run right. MESH_OK: durable_end or durable_undo follows. Else this life
- * of the process is void, since another node has changed it; or MESH_ENOMEM, MESH_ESYSTEM. */
-int durable_begin(struct worker *w, struct coroutine *c, struct actor *a, struct message *m);
+/* Coroutines that load a process, or wait for their turn to: load.c. */
+struct durable_loads {
+    struct spin lock;
+    uint32_t count; /* loads in progress, each of which may block a thread */
+    struct durable_turn *first, *last;
+};
 
-/* The handler has ended: what it has changed is on its way to the store, and what it gave out waits for that. Returns
- * an error of `snapshot`, or MESH_ENOMEM: then durable_undo is to follow. ran: a handler, which may have changed
- * something.
- */
-int durable_end(struct worker *w, struct coroutine *c, struct actor *a, bool ran);
+/* The durable layer of one node. */
+struct durable {
+    struct store *store;           /* from mesh_store_open; NULL: the node cannot have durable processes. Constant */
+    int64_t unsaved_max;           /* a limit for `unsaved` in tests; 0: GATE_UNSAVED_MAX */
+    struct agenda *_Atomic agenda; /* NULL until it is first needed */
+    struct log_limit log_posts;    /* for posts that do not arrive */
+    struct durable_loads loads;
+    _Atomic int64_t unsaved; /* bytes of output that wait for the store: gate.c */
+};
 
-/* It has failed: whoever was answered gets this instead, and nothing that it gave out leaves. They are told by
- * durable_tell_undone, when this life of the process has ended: what they send next is to find the next one. w: the
- * running worker or NULL. */
-struct gate *durable_undo(struct coroutine *c, int error, mesh_term reason);
-void durable_tell_undone(struct gate *undone, struct worker *w);
+/* Attaches the layer to an initialized runtime. store may be NULL. durable_fini follows runtime_fini. */
+void durable_init(struct durable *durable, struct runtime *rt, const mesh_store *store);
+void durable_fini(struct durable *durable);
 
-/* The process ends: waits until all that it has given out has left. */
-void durable_leave(struct worker *w, struct coroutine *c, struct actor *a);
+/* The identity and the display name of the store. Returns 0 if the node has no durable module. Thread-safe. */
+uint64_t durable_store_identity(struct runtime *rt, const char **name);
 
-/* Whether another durable process may start: not while the store answers nothing, and calls to such processes have all
- * the stacks that they may. */
+/* Whether another durable process may start. It may not while loads are stalled and calls to durable processes occupy
+ * their share of the stacks. */
 bool durable_may_start(struct runtime *rt);
 
 /* Reads the state of the process that starts on c. MESH_ENOPROCESS: the store has none. */
 int durable_load(struct coroutine *c, mesh_buf *state);
 
-/* Loads a row that the process on c may have in the store and not in its memory, in a step; none is no error. It may
- * suspend c. MESH_ENOMEM, MESH_ESYSTEM. */
+/* Loads a row of the process on c that may be in the store but not in memory. A missing row is no error. Runs in a
+ * step, and may suspend c. MESH_ENOMEM, MESH_ESYSTEM. */
 int durable_find(struct coroutine *c, enum store_part part, mesh_bytes name);
-
-/* The handler of a durable process on c (c->gate) is about to suspend. waits: and what it has given out until now is to
- * leave before. */
-void durable_suspends(struct worker *w, struct coroutine *c, bool waits);
-
-/* Whether the state of a process may not be saved yet. Run right. */
-bool durable_is_busy(const struct actor *a);
 
 #endif

@@ -12,6 +12,7 @@
 #include "base/clock.h"
 #include "base/path.h"
 #include "durable/again.h"
+#include "durable/durable.h"
 #include "durable/keys.h"
 #include "durable/posts.h"
 #include "durable/rows.h"
@@ -68,14 +69,14 @@ enum { GATE_UNSAVED_MAX = 1 << 30 };
 
 bool gate_is_full(const struct runtime *rt)
 {
-    const int64_t most = rt->unsaved_max != 0 ? rt->unsaved_max : GATE_UNSAVED_MAX;
-    return atomic_load_explicit(&rt->unsaved, memory_order_relaxed) >= most;
+    const int64_t most = rt->durable->unsaved_max != 0 ? rt->durable->unsaved_max : GATE_UNSAVED_MAX;
+    return atomic_load_explicit(&rt->durable->unsaved, memory_order_relaxed) >= most;
 }
 
 static void gate_count_unsaved(struct gate *g, int64_t bytes)
 {
     if (bytes != 0)
-        atomic_fetch_add_explicit(&g->runtime->unsaved, bytes, memory_order_relaxed);
+        atomic_fetch_add_explicit(&g->runtime->durable->unsaved, bytes, memory_order_relaxed);
 }
 
 /* ---- Leaving ---- */
@@ -215,7 +216,7 @@ static void gate_put(struct gate *g)
     struct store_save *save = &g->saving->save;
     if (save->rows == NULL)
         save->rows = rows_list(g->rows, save->row_count > 0 ? &g->saving->row : NULL, &save->row_count);
-    store_put(g->runtime->durable, save);
+    store_put(g->runtime->durable->store, save);
 }
 
 /* On the store's thread. */
@@ -291,7 +292,7 @@ static struct gate_saving *gate_take_step(struct gate *g, struct gate_saving *s,
  * may reply with what this step has read. Lock held. */
 static bool gate_must_ask(const struct gate *g)
 {
-    return (g->open.first != NULL || g->called) && store_is_shared(g->runtime->durable);
+    return (g->open.first != NULL || g->called) && store_is_shared(g->runtime->durable->store);
 }
 
 int gate_save(struct gate *g, struct worker *w, const struct gate_step *step)
@@ -302,7 +303,7 @@ int gate_save(struct gate *g, struct worker *w, const struct gate_step *step)
     const bool differs = hash != 0 && hash != g->hash;
     const bool changes = differs || step->forgets || rows_are_changed(g->rows);
     struct gate_saving *s = NULL; /* made without the lock, also if it will not be needed */
-    if (changes || store_is_shared(g->runtime->durable)) {
+    if (changes || store_is_shared(g->runtime->durable->store)) {
         s = gate_make_saving(g, differs ? step->state : (mesh_bytes){0});
         if (s == NULL)
             return MESH_ENOMEM;
@@ -546,7 +547,6 @@ int gate_create(struct runtime *rt, const mesh_store_key *key, struct gate **gat
     memcpy(g->names + capability + module, key->id.data, key->id.len);
     g->refs = 1;
     g->runtime = rt;
-    g->since_ms = clock_wall_ms();
     gate_list_init(&g->open);
     gate_list_init(&g->next);
     gate_list_init(&g->sent);

@@ -63,7 +63,6 @@ struct gate {
     _Atomic uint32_t refs;   /* the process, each call that it handles, a save that is under way */
     struct spin lock;        /* what is below, up to `waiting` */
     struct runtime *runtime; /* constant */
-    uint64_t since_ms;       /* constant: when this life began, since 1970 */
     struct class *class;     /* constant: of the process */
     struct gate_list open;   /* of the step that runs, */
     struct gate_list next;   /* … of those whose state waits for the save that is under way, */
@@ -81,7 +80,6 @@ struct gate {
     bool changes;                       /* what waits is another version, and not only a question */
     bool called;                        /* the step handles a call. Run right */
     bool loads;                         /* it is suspended to read the store. Run right */
-    bool unloaded;                      /* the store could not give its state. Run right */
     bool reminds;                       /* the step has set a reminder. Run right */
     bool whole;                         /* it uses something up that comes once, and is saved in one. Run right */
     uint8_t capability_len, module_len; /* constant, as all of `names` */

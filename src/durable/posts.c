@@ -11,6 +11,7 @@
 
 #include "base/alloc.h"
 #include "base/clock.h"
+#include "durable/durable.h"
 #include "durable/held.h"
 #include "durable/posts_lanes.h"
 #include "durable/posts_marks.h"
@@ -391,7 +392,7 @@ static bool posts_return(struct runtime *rt, struct coroutine *c, struct actor *
 /* It has been tried for some seconds. */
 static void posts_log_late(struct runtime *rt, const struct posts_view *v, uint64_t news)
 {
-    log_limited(&rt->log, &rt->log_posts, clock_now_ns(), MESH_LOG_WARN, "a post waits for its receiver",
+    log_limited(&rt->log, &rt->durable->log_posts, clock_now_ns(), MESH_LOG_WARN, "a post waits for its receiver",
                 log_name("capability", v->capability), log_name("module", v->module), log_bytes("id", v->id),
                 log_name("error", mesh_str(mesh_error_name((int)(news - POSTS_ANSWERED)))));
 }

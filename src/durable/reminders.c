@@ -7,6 +7,7 @@
 #include "base/alloc.h"
 #include "base/clock.h"
 #include "durable/agenda.h"
+#include "durable/durable.h"
 #include "durable/gate.h"
 #include "durable/held.h"
 #include "durable/keys.h"
@@ -114,7 +115,7 @@ static void reminders_watch_leaves(struct worker *w, struct held *h, int outcome
  * version. */
 static void reminders_watch_step(struct runtime *rt, struct coroutine *c, struct actor *a)
 {
-    struct reminders_watch *watch = store_is_shared(rt->durable) ? malloc(sizeof *watch + a->id_len) : NULL;
+    struct reminders_watch *watch = store_is_shared(rt->durable->store) ? malloc(sizeof *watch + a->id_len) : NULL;
     if (watch == NULL)
         return; /* without memory, the agenda's next look finds it */
     *watch = (struct reminders_watch){{.leave = reminders_watch_leaves}, rt, a->class, a->id_len};
@@ -172,7 +173,7 @@ bool reminders_go_on(struct runtime *rt, struct coroutine *c, struct actor *a, s
     if (next != NULL && next->due_ms <= now_ms)
         return reminders_fire(rt, c, a, m, next, now_ms);
     keys_drop_due(c->gate);
-    if (!m->by_pid && store_is_shared(rt->durable)) { /* the agenda knows of work that this life does not */
+    if (!m->by_pid && store_is_shared(rt->durable->store)) { /* the agenda knows of work that this life does not */
         reminders_watch_step(rt, c, a);
         (void)gate_save(c->gate, c->worker, &(struct gate_step){.again = true});
     }

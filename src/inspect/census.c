@@ -8,6 +8,7 @@
 #include "runtime/actor.h"
 #include "runtime/runtime.h"
 #include "state/snapshot_entry.h"
+#include "state/state.h"
 
 uint32_t census_slots(struct runtime *rt)
 {
@@ -62,10 +63,10 @@ void census_list_snapshots(struct runtime *rt, mesh_bytes prefix, size_t most, m
 {
     const size_t head = offsetof(struct snapshot_kept, bytes),
                  longest = head + (size_t)2 * MESH_NAME_SIZE + MESH_ID_MAX;
-    if (snapshots_empty(&rt->snapshots) || mesh_buf_reserve(keys, most * longest) != MESH_OK)
+    if (snapshots_empty(&rt->state->snapshots) || mesh_buf_reserve(keys, most * longest) != MESH_OK)
         return;
     for (size_t i = 0; i < SNAPSHOT_STRIPES && most > 0; i++) {
-        struct table_stripe *stripe = &rt->snapshots.table.stripes[i];
+        struct table_stripe *stripe = &rt->state->snapshots.table.stripes[i];
         uint32_t cursor = 0;
         table_lock(stripe);
         for (const struct table_entry *e; most > 0 && (e = table_next(stripe, &cursor)) != NULL;) {

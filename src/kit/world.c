@@ -141,7 +141,7 @@ static struct world_member *world_member_at(const struct world *world, uint32_t 
 static void world_check_stores(const struct world *world)
 {
     for (const struct world_member *m = world->members; m != NULL; m = m->next) {
-        struct store *store = store_of(&m->runtime->store);
+        struct store *store = store_of(&m->runtime->state->store);
         const char *violated = store != NULL ? store_check(store) : NULL;
         if (violated != NULL)
             world_fail(world, "mesh_test: invariant violated", violated);
@@ -334,7 +334,7 @@ void world_pause(struct world *world, const struct mesh_node *node, bool paused)
 void world_crash(struct world *world, struct mesh_node *node)
 {
     world_pause(world, node, true);
-    node->runtime.store =
+    node->state.store =
         (mesh_store){.size = sizeof(mesh_store), .save = world_save_nothing, .load = world_load_nothing};
     wires_crash(world->wires, node);
 }

@@ -18,8 +18,9 @@
 #include "runtime/shard.h"
 #include "runtime/worker.h"
 #include "state/awake.h"
-#include "state/process_meet.h"
-#include "state/snapshots.h"
+#include "state/merge.h"
+#include "state/release.h"
+#include "state/state.h"
 
 /* ---- releasing ---- */
 
@@ -46,37 +47,18 @@ static void action_on_busy(void *context, const mesh_store_key *key)
     pthread_mutex_unlock(&r->m->lock);
 }
 
-/* Convert between the runtime's tick of the last change and the cluster's age in milliseconds. */
-static uint64_t action_age_of(uint32_t changed)
-{
-    uint32_t now = (uint32_t)(clock_now_ns() >> TICK_SHIFT);
-    return changed == 0                  ? CLUSTER_UNCHANGED
-           : changed == PROCESS_LONG_AGO ? CLUSTER_ANCIENT
-                                         : ((uint64_t)(now - changed) << TICK_SHIFT) / 1000000;
-}
+_Static_assert(STATE_AGE_UNCHANGED == CLUSTER_UNCHANGED && STATE_AGE_LONG_AGO == CLUSTER_ANCIENT, "the same ages");
 
-static uint32_t action_tick_of(uint64_t age_ms)
+static struct cluster_state action_state_of(const struct saved_state *saved)
 {
-    const uint64_t tick_ns = UINT64_C(1) << TICK_SHIFT, now = clock_now_ns() >> TICK_SHIFT;
-    if (age_ms == CLUSTER_UNCHANGED)
-        return 0;
-    if (age_ms >= UINT64_C(1) << 40) /* CLUSTER_ANCIENT */
-        return PROCESS_LONG_AGO;
-    /* A change from before this machine booted gets the earliest tick that still counts as a change. */
-    const uint64_t ticks = (age_ms * 1000000 + tick_ns / 2) >> TICK_SHIFT;
-    return ticks + PROCESS_LONG_AGO < now ? (uint32_t)(now - ticks) : PROCESS_LONG_AGO + 1;
-}
-
-static struct cluster_state action_state_of(const struct remains *saved)
-{
-    return (struct cluster_state){.epoch = saved->epoch,
-                                  .age_ms = action_age_of(saved->changed),
+    return (struct cluster_state){.epoch = saved->version.epoch,
+                                  .age_ms = state_age_ms(saved->version.changed),
                                   .snapshot = {saved->snapshot.data, saved->snapshot.len},
                                   .awake = saved->awake,
-                                  .exact = saved->exact};
+                                  .exact = saved->version.exact};
 }
 
-static void action_on_snapshot(void *context, const mesh_store_key *key, const struct remains *saved)
+static void action_on_snapshot(void *context, const mesh_store_key *key, const struct saved_state *saved)
 {
     const struct action_releasing *r = context;
     const struct cluster_key k = action_key(r, key);
@@ -133,7 +115,7 @@ static void action_release(struct membership *m, const struct cluster_action *a)
         return;
     struct action_releasing *r = must_calloc(1, sizeof *r);
     *r = (struct action_releasing){m, cap, a->shard};
-    shard_release(m->runtime, cap, a->shard, &action_releasing_ops, r);
+    release_shard(m->runtime, cap, a->shard, &action_releasing_ops, r);
 }
 
 /* ---- holding ---- */
@@ -174,8 +156,7 @@ static void action_update_partition(struct membership *m)
     if (apart_ms == m->actions.apart_ms)
         return;
     m->actions.apart_ms = apart_ms;
-    atomic_store_explicit(&m->runtime->apart, apart_ms != 0 ? (uint32_t)(clock_now_ns() >> TICK_SHIFT) + 1 : 0,
-                          memory_order_relaxed);
+    atomic_store_explicit(&m->runtime->apart, apart_ms != 0 ? tick_now() + 1 : 0, memory_order_relaxed);
 }
 
 static void action_unguard_shards(struct membership *m)
@@ -221,13 +202,12 @@ static bool action_store_key(const struct cluster_key *key, struct action_names 
     return true;
 }
 
-static struct remains action_remains(const struct cluster_action *a)
+static struct saved_state action_saved_state(const struct cluster_action *a)
 {
-    return (struct remains){.epoch = a->state.epoch,
-                            .changed = action_tick_of(a->state.age_ms),
-                            .snapshot = {.data = a->state.snapshot.data, .len = a->state.snapshot.len},
-                            .awake = a->state.awake,
-                            .exact = a->state.exact};
+    return (struct saved_state){
+        .version = {.epoch = a->state.epoch, .changed = state_changed_of_age(a->state.age_ms), .exact = a->state.exact},
+        .snapshot = {.data = a->state.snapshot.data, .len = a->state.snapshot.len},
+        .awake = a->state.awake};
 }
 
 /* Stores a migrated snapshot, unless the store has a newer one. */
@@ -238,10 +218,10 @@ static void action_store_snapshot(struct membership *m, const struct cluster_act
     bool both;
     if (!action_store_key(&a->key, &names, &key))
         return;
-    const struct remains saved = action_remains(a);
-    int rc = shard_adopt(m->runtime, &key, &saved, &both);
+    const struct saved_state saved = action_saved_state(a);
+    int rc = state_adopt(m->runtime, &key, &saved, &both);
     if (both)
-        shard_log_meeting(m->runtime, &key, peer, rc == MESH_OK);
+        merge_log(m->runtime, &key, peer, rc == MESH_OK);
     else if (rc != MESH_OK)
         log_limited(&m->runtime->log, &m->actions.adopt_limit, clock_now_ns(), MESH_LOG_WARN,
                     "a snapshot that came from another node was not stored", log_name("capability", a->key.capability),
@@ -254,15 +234,14 @@ static void action_store_snapshot(struct membership *m, const struct cluster_act
 
 /* Whether a process must merge the received state itself: it is active, or passivated and has a conflict callback. */
 static bool action_needs_merge(struct membership *m, const struct cluster_action *a, const mesh_store_key *key,
-                               const struct remains *saved)
+                               const struct saved_state *saved)
 {
     struct capability *cap = action_capability(m, a->capability);
     struct class *class;
     if (cap == NULL || a->shard >= cap->shards ||
         runtime_class_here(m->runtime, key->module, key->capability, &class) != MESH_OK)
         return false;
-    return shard_lives(cap, a->shard, key) ||
-           (class->module->ops.conflict != NULL && !class->durable && shard_may_have_other(m->runtime, key, saved));
+    return shard_lives(cap, a->shard, key) || merge_needs_process(m->runtime, class, key, saved);
 }
 
 static void action_conflict(struct membership *m, const struct cluster_action *a, mesh_bytes peer)
@@ -274,8 +253,8 @@ static void action_conflict(struct membership *m, const struct cluster_action *a
     pthread_mutex_unlock(&m->lock);
     if (!action_store_key(&a->key, &names, &key))
         return;
-    const struct remains saved = action_remains(a);
-    if (!action_needs_merge(m, a, &key, &saved) || shard_meet(m->runtime, &key, &saved, peer) != MESH_OK)
+    const struct saved_state saved = action_saved_state(a);
+    if (!action_needs_merge(m, a, &key, &saved) || merge_send(m->runtime, &key, &saved, peer) != MESH_OK)
         action_store_snapshot(m, a, peer);
 }
 
@@ -285,9 +264,9 @@ static void action_adopt(struct membership *m, const struct cluster_action *a, m
     mesh_store_key key;
     if (!action_store_key(&a->key, &names, &key))
         return;
-    const struct remains saved = action_remains(a);
+    const struct saved_state saved = action_saved_state(a);
     bool waits = false;
-    if (shard_has_rival(m->runtime, &key, &saved)) {
+    if (merge_is_required(m->runtime, &key, &saved)) {
         pthread_mutex_lock(&m->lock);
         waits = cluster_queue_conflict(m->cluster, &a->key, &a->state);
         pthread_mutex_unlock(&m->lock);
@@ -296,7 +275,7 @@ static void action_adopt(struct membership *m, const struct cluster_action *a, m
         action_store_snapshot(m, a, peer);
 }
 
-void action_on_unmerged(void *context, const struct class *class, mesh_bytes id, const struct remains *saved)
+void action_on_unmerged(void *context, const struct class *class, mesh_bytes id, const struct saved_state *saved)
 {
     struct membership *m = context;
     const struct cluster_key key = {mesh_str(class->capability->name), mesh_str(class->module->ops.name), id,
@@ -331,7 +310,7 @@ static void action_outdate(struct membership *m, const struct cluster_action *a)
 {
     struct capability *cap = action_capability(m, a->capability);
     if (cap != NULL && a->shard < cap->shards)
-        process_outdate(m->runtime, cap, a->shard);
+        merge_outdate(m->runtime, cap, a->shard);
 }
 
 /* Guards the shard before checking for the process, so that it cannot start unnoticed in between. */

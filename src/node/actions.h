@@ -12,7 +12,7 @@ struct capability;
 struct class;
 struct membership;
 struct node_link;
-struct remains;
+struct saved_state;
 
 /* A shard in which a process starts only after a check with the cluster (shard_ask), because it may still be busy on
  * the shard's previous holder. */
@@ -36,7 +36,7 @@ struct action_state {
 void action_perform(struct membership *m, const struct cluster_action *a, struct node_link *link);
 
 /* The runtime's callback for a conflicting snapshot that was not merged. context is the membership. Takes the lock. */
-void action_on_unmerged(void *context, const struct class *class, mesh_bytes id, const struct remains *saved);
+void action_on_unmerged(void *context, const struct class *class, mesh_bytes id, const struct saved_state *saved);
 
 /* Unguards the shards that have no busy process left on a previous holder, and updates the lease. Call with the lock,
  * once all actions have been executed. */

@@ -194,11 +194,11 @@ int capabilities_remove(struct capabilities *caps, const char *name)
         membership_unregister(caps->membership, name, caps->runtime->options.drain_ms);
         return MESH_OK;
     }
-    struct drain *idle = drain_create();
+    struct wait_group *idle = wait_group_create();
     for (uint32_t shard = 0; shard < capability->shards; shard++)
         shard_close(caps->runtime, capability, shard, idle);
-    drain_wait(idle, caps->runtime->options.drain_ms);
-    drain_unref(idle);
+    wait_group_wait(idle, caps->runtime->options.drain_ms);
+    wait_group_unref(idle);
     return MESH_OK;
 }
 
@@ -281,16 +281,16 @@ int capabilities_passivate(struct capabilities *caps, const char *name, uint32_t
     pthread_mutex_unlock(&caps->lock);
     if (e == NULL)
         return MESH_ENOCAPABILITY;
-    struct drain *d = drain_create();
+    struct wait_group *d = wait_group_create();
     for (uint32_t shard = 0; shard < e->capability->shards; shard++)
         shard_passivate(caps->runtime, e->capability, shard, idle_ms, d);
-    const bool stuck = !drain_wait(d, caps->runtime->options.drain_ms) && drain_is_stuck(d);
+    const bool stuck = !wait_group_wait(d, caps->runtime->options.drain_ms) && wait_group_is_stuck(d);
     *count = d->ended;
     if (stuck)
         log_write(&caps->runtime->log, MESH_LOG_WARN, "processes that were to go to sleep are left",
                   log_name("capability", mesh_str(name)), log_number("asleep", (int64_t)d->ended),
                   log_number("left", (int64_t)capabilities_live(e->capability)),
                   log_number("drain_ms", caps->runtime->options.drain_ms));
-    drain_unref(d);
+    wait_group_unref(d);
     return stuck ? MESH_ETIMEOUT : MESH_OK;
 }

@@ -114,11 +114,11 @@ struct membership *membership_create(struct mesh_node *node, const struct member
     m->beams = beams_create(m, options->max_known);
     m->cluster = cluster_create(&config, clock_boot_ms(), epochs_ms_at(rt, clock_now_ns()));
     node->membership = m;
+    node->state.requeue = action_on_unmerged;
     rt->elsewhere = (struct elsewhere){.context = m,
                                        .take = request_route_message,
                                        .ask = probes_send,
                                        .ask_server = probes_send_to_server,
-                                       .unmet = action_on_unmerged,
                                        .has_waiting = request_has_waiting,
                                        .reopened = request_on_reopened,
                                        .hash = m->self_hash};
@@ -336,7 +336,7 @@ int membership_register(struct membership *m, const char *name, const mesh_capab
                                                   .weight = o->weight,
                                                   .place = o->place,
                                                   .context = o->place_context,
-                                                  .store = runtime_store_identity(m->runtime, &store)};
+                                                  .store = durable_store_identity(m->runtime, &store)};
     struct list applied;
     list_init(&applied);
     pthread_mutex_lock(&m->lock);

@@ -27,7 +27,10 @@ static void node_free(struct mesh_node *node)
     exports_destroy(node->exports);
     runtime_end_threads(&node->runtime); /* a process's last span is recorded after it ends */
     exporter_stop(node_exporter(node));
+    state_close(&node->runtime);
     runtime_fini(&node->runtime);
+    durable_fini(&node->durable);
+    state_fini(&node->state);
     stats_history_destroy(node->history);
     capabilities_fini(&node->capabilities);
     if (node->membership != NULL)
@@ -52,6 +55,8 @@ int node_create(const mesh_node_options *options, struct mesh_node **node)
     struct mesh_node *n = must_calloc(1, sizeof *n);
     int rc = runtime_init(&n->runtime, options);
     n->runtime.owner = n;
+    state_init(&n->state, &n->runtime, options->store);
+    durable_init(&n->durable, &n->runtime, options->store);
     n->exports = exports_create(&n->runtime);
     n->groups = groups_create(&n->runtime);
     n->history = stats_history_create(&n->runtime);

@@ -6,9 +6,11 @@
 
 #include <mesh/node.h>
 
+#include "durable/durable.h"
 #include "node/capabilities.h"
 #include "node/transport.h"
 #include "runtime/runtime.h"
+#include "state/state.h"
 
 struct exporter;
 struct exports;
@@ -20,6 +22,8 @@ struct stats_history;
 
 struct mesh_node {
     struct runtime runtime;
+    struct state state;
+    struct durable durable;
     struct capabilities capabilities;
     struct transport transport;          /* stopped and destroyed with the node */
     struct membership *membership;       /* NULL on a standalone node; immutable from the first call on */

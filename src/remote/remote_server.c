@@ -13,6 +13,7 @@
 #include "remote/remote_state.h"
 
 #include "base/half.h"
+#include "durable/durable.h"
 #include "runtime/actor.h"
 #include "runtime/call.h"
 #include "runtime/call_async.h"
@@ -163,7 +164,7 @@ static void remote_on_process_reply(void *context, int error, const mesh_result 
 static bool remote_server_is_durable(struct remote *f, uint64_t number)
 {
     struct look look;
-    return f->runtime->durable != NULL && route_look(f->runtime, number, &look, NULL) && look.class->durable;
+    return f->runtime->durable->store != NULL && route_look(f->runtime, number, &look, NULL) && look.class->durable;
 }
 
 static int remote_call_process(struct remote *f, struct worker *w, uint64_t number, enum message_kind kind,

@@ -39,6 +39,7 @@ mesh_sources(
     ticket.c
     timers.c
     tracing.c
+    wait_group.c
     watchdog.c
     worker.c
     worker_work.c)

@@ -23,6 +23,7 @@
 #include "base/lock.h"
 #include "containers/table.h"
 #include "runtime/message.h"
+#include "runtime/state_ops.h"
 
 struct runtime;
 /* A registered module: a copy of what the user gave. */
@@ -64,13 +65,13 @@ struct class
     uint64_t salt;     /* enters the hash of an id */
     uint32_t state_at; /* where in an actor the state begins, and behind it the id */
     uint32_t id_at;
-    uint32_t note_bytes; /* between the two: kept.c */
     uint32_t index;
     uint32_t max_mailbox;
-    uint32_t idle_timeout_ms;                /* MESH_NEVER: never */
-    bool durable;                            /* its processes are: durable.h */
-    bool absent;                             /* this node lacks the module or the capability: see classes.h */
-    _Atomic uint32_t known;                  /* runtime->known when it was seen to lack them */
+    uint32_t idle_timeout_ms; /* MESH_NEVER: never */
+    bool durable;             /* calls to its processes wait for a store */
+    bool absent;              /* this node lacks the module or the capability: see classes.h */
+    _Atomic uint32_t known;   /* runtime->known when it was seen to lack them */
+    const struct state_ops *state_ops;
     mesh_bytes module_name, capability_name; /* views, with their lengths */
     struct class *next;
 };
@@ -82,10 +83,10 @@ enum actor_flags {
     ACTOR_REBORN = 8,        /* fresh, but not for the first time: it is asked again whether it may start */
     ACTOR_ENDED = 16,        /* others have been told of its end */
     ACTOR_PAUSED = 32,       /* requests for its id go to elsewhere.take first: shard_pause */
-    ACTOR_DURABLE = 64,      /* each message is a step: durable.h */
+    ACTOR_DURABLE = 64,      /* each message is a step: state_ops.step */
     ACTOR_SAVED = 128,       /* this life has saved a snapshot */
     ACTOR_LEAVING = 256,     /* it was asked to leave for another, and counted out: idlest.h */
-    ACTOR_COMPARES = 512,    /* before its next message, it looks for a later state in the store: process_compare */
+    ACTOR_COMPARES = 512,    /* before its next message, it looks for a later state in the store: state_ops.compare */
     ACTOR_MEMBER = 1024,     /* the layer above has it in lists (registered.h): it is not passivated */
     ACTOR_CLOSED = 2048,     /* a release is in its mailbox, so requests to its id wait outside: route_admit */
     ACTOR_AWAITED = 4096,    /* … and one does: elsewhere.reopened has to be called */
@@ -130,7 +131,7 @@ static inline void class_lay_out(struct class *class)
     size_t size = class->module->ops.state_size;
     class->state_at =
         (uint32_t)(size % 16 != 0 || size == 0 ? sizeof(struct actor) : (sizeof(struct actor) + 15) / 16 * 16);
-    class->id_at = class->state_at + (uint32_t)size + class->note_bytes;
+    class->id_at = class->state_at + (uint32_t)size + class->state_ops->extra_bytes;
 }
 
 static inline void *actor_state(struct actor *a)

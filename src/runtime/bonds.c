@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "base/alloc.h"
-#include "durable/gate.h"
 #include "runtime/actor.h"
 #include "term/block.h"
 
@@ -27,8 +26,6 @@ void bonds_free(struct bonds *bonds)
     free(bonds->links.bond);
     if (bonds->parent != NULL)
         block_release(bonds->parent);
-    if (bonds->gate != NULL)
-        gate_release(bonds->gate);
     free(bonds);
 }
 

@@ -34,6 +34,7 @@ struct bonds {
     uint32_t unchanged;      /* its last change, in ticks, if its snapshot has still this hash; run right */
     uint64_t mark;           /* 0: none */
     struct gate *gate;       /* of a durable process; or NULL */
+    uint64_t since_ms;       /* when a durable process started, since 1970; else 0 */
 };
 
 /* The bonds of an actor, made on first use. */

@@ -16,8 +16,6 @@
 #include "base/half.h"
 #include "base/path.h"
 #include "containers/backoff.h"
-#include "durable/durable.h"
-#include "durable/held.h"
 #include "runtime/actor.h"
 #include "runtime/call_thread.h"
 #include "runtime/coroutine.h"
@@ -132,7 +130,7 @@ static ON_PATH int call_make(struct runtime *rt, struct worker *w, struct corout
     if (__builtin_expect(call_must_stop(rt, c), 0))
         return MESH_ESTOPPING;
     if (__builtin_expect(c->gate != NULL, 0))
-        durable_suspends(w, c, true);
+        coroutine_step_ops(c)->on_suspend(w, c, true);
     if (!coroutine_reserve(w))
         return MESH_ESUSPENDED;
     const int rc = dispatch_make(rt, w, d, true, r);
@@ -361,7 +359,7 @@ int call_cast(struct runtime *rt, const mesh_request *request)
     struct worker *w = worker_enter();
     struct worker *mine = w != NULL && w->runtime == rt ? w : NULL;
     struct coroutine *c = w != NULL ? worker_running(w) : coroutine_here();
-    int rc = call_is_held(rt, c) ? held_cast(rt, mine, c, request)
+    int rc = call_is_held(rt, c) ? coroutine_step_ops(c)->cast(rt, mine, c, request)
                                  : call_cast_traced(rt, mine, request, c != NULL ? tracing_of(c) : tracing_here());
     if (w != NULL)
         worker_leave(w);
@@ -385,7 +383,7 @@ int call_server_cast(struct runtime *rt, const struct call_server *to)
     struct worker *w = worker_enter();
     struct worker *mine = w != NULL && w->runtime == rt ? w : NULL;
     struct coroutine *c = coroutine_here();
-    int rc = call_is_held(rt, c) ? held_server_cast(c, to)
+    int rc = call_is_held(rt, c) ? coroutine_step_ops(c)->cast_to_server(c, to)
              : to->number != 0   ? signal_push(rt, mine, to->number, &signal)
                                  : call_cast_abroad(rt, mine, to);
     if (w != NULL)

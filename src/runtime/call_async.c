@@ -13,7 +13,6 @@
 
 #include "base/clock.h"
 #include "containers/wheel.h"
-#include "durable/again.h"
 #include "runtime/coroutine.h"
 #include "runtime/dispatch.h"
 #include "runtime/message.h"
@@ -116,7 +115,7 @@ int call_async_on(struct runtime *rt, struct worker *w, const mesh_request *requ
 int call_async(struct runtime *rt, const mesh_request *request, mesh_done_fn done, void *context)
 {
     struct worker *w = worker_enter();
-    again_never(coroutine_here());
+    coroutine_note_effect(coroutine_here());
     int rc = call_async_on(rt, w != NULL && w->runtime == rt ? w : NULL, request, done, context);
     if (w != NULL)
         worker_leave(w);

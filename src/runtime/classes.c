@@ -15,8 +15,6 @@
 #include "runtime/actor.h"
 #include "runtime/runtime.h"
 #include "runtime/worker.h"
-#include "state/kept.h"
-#include "store/store.h"
 
 static struct module *class_find_module(struct runtime *rt, const char *name)
 {
@@ -99,17 +97,6 @@ int runtime_add_modules(struct runtime *rt, const mesh_module *const *modules, s
     return ok ? MESH_OK : MESH_EEXISTS;
 }
 
-uint64_t runtime_store_identity(struct runtime *rt, const char **name)
-{
-    pthread_mutex_lock(&rt->lock);
-    const struct module *m = rt->modules;
-    while (m != NULL && !m->ops.durable)
-        m = m->next;
-    pthread_mutex_unlock(&rt->lock);
-    *name = m != NULL ? store_name(rt->durable) : "";
-    return m != NULL ? store_identity(rt->durable) : 0;
-}
-
 int runtime_add_capability(struct runtime *rt, const char *name, uint32_t shards, struct capability **capability)
 {
     struct row *rows = calloc(shards, sizeof *rows);
@@ -167,6 +154,14 @@ static void class_set_limits(struct runtime *rt, struct class *c)
     atomic_store_explicit(&rt->passivates, true, memory_order_relaxed);
 }
 
+static const struct state_ops *class_state_ops(const struct runtime *rt, const mesh_module *module)
+{
+    if (module->durable)
+        return rt->kinds.durable;
+    const bool has_snapshots = module->snapshot != NULL || module->restore != NULL || module->conflict != NULL;
+    return has_snapshots ? rt->kinds.snapshots : rt->kinds.none;
+}
+
 /* runtime->lock held. A class of these, which the buckets do not have; NULL: there are as many as may be. */
 static struct class *class_add(struct runtime *rt, _Atomic(struct class *) *buckets, uint64_t hash,
                                const struct module *m, struct capability *cap)
@@ -182,8 +177,8 @@ static struct class *class_add(struct runtime *rt, _Atomic(struct class *) *buck
     c->index = index;
     c->salt = hash;
     c->absent = buckets == rt->absent;
-    c->durable = !c->absent && m->ops.durable && !cap->supervised;
-    c->note_bytes = c->absent ? 0 : kept_note_bytes(rt, m);
+    c->state_ops = c->absent || cap->supervised ? rt->kinds.none : class_state_ops(rt, &m->ops);
+    c->durable = c->state_ops->step != NULL;
     class_lay_out(c);
     if (!c->absent)
         class_set_limits(rt, c);

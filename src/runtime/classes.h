@@ -40,9 +40,6 @@ mesh_module runtime_read_module(const mesh_module *given);
 /* Adds all modules or none. MESH_EEXISTS: modules[*clash] has the name of another definition; clash may be NULL. */
 int runtime_add_modules(struct runtime *rt, const mesh_module *const *modules, size_t count, size_t *clash);
 
-/* Where the durable processes of this node are kept, and how people know that; 0: it has no module of such. */
-uint64_t runtime_store_identity(struct runtime *rt, const char **name);
-
 /* Adds a capability whose name is new. MESH_ENOMEM. */
 int runtime_add_capability(struct runtime *rt, const char *name, uint32_t shards, struct capability **capability);
 

@@ -12,6 +12,7 @@
 
 #include "base/path.h"
 #include "containers/context.h"
+#include "runtime/actor.h"
 #include "runtime/message.h"
 #include "runtime/seat.h"
 #include "runtime/worker.h"
@@ -75,6 +76,7 @@ struct coroutine {
     bool told;                    /* mesh_await has returned MESH_ESTOPPING to this handler */
     bool traced;                  /* what runs has a current `trace`; false while nothing runs */
 
+    bool load_failed;       /* the last start failed because the store could not be read */
     int refused;            /* what init or restore has returned instead of MESH_OK, when it ran last */
     struct mesh_task *task; /* that runs, if a handler may await it: deadlock.h; else NULL */
     struct mesh_process self;
@@ -90,6 +92,19 @@ struct coroutine {
     struct span *span; /* that is recorded of the message, on the coroutine's own stack; NULL: none is */
     mesh_trace trace;
 };
+
+/* The operations on the durable step that c runs. c->gate is not NULL. */
+static inline const struct state_ops *coroutine_step_ops(const struct coroutine *c)
+{
+    return c->self.actor->class->state_ops;
+}
+
+/* The code on c (may be NULL) has an effect that is visible at once, even if its durable step is never saved. */
+static inline void coroutine_note_effect(const struct coroutine *c)
+{
+    if (c != NULL && c->gate != NULL)
+        coroutine_step_ops(c)->on_effect(c);
+}
 
 /* All of these are called by the thread of the worker, unless they say something else. "Base stack": on the thread's
  * own stack, and not on a coroutine. */

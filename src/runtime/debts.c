@@ -53,7 +53,7 @@ static void debts_let_leave(struct runtime *rt, struct worker *w, const struct c
         struct message *m = leaving;
         leaving = m->debt_next;
         if (route_to_pid(rt, w, number, m) != MESH_OK)
-            process_refuse_release(rt, w, class, m);
+            process_refuse(rt, w, class, m, MESH_EMOVED, (mesh_term){0});
     }
 }
 
@@ -169,7 +169,7 @@ void debts_end_all(struct runtime *rt, struct worker *w, struct actor *a)
     while (leaving != NULL) {
         struct message *m = leaving;
         leaving = m->debt_next;
-        process_refuse_release(rt, w, a->class, m);
+        process_refuse(rt, w, a->class, m, MESH_EMOVED, (mesh_term){0});
     }
     debts_refuse(rt, w, ended, MESH_ENOREPLY);
 }

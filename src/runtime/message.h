@@ -155,7 +155,7 @@ struct message {
     struct payload body;
     struct payload reply;
     int32_t error;
-    bool conflict;        /* MESSAGE_CAST: {Node, Snapshot}, epoch in from, the last change in ref: shard_meet */
+    bool conflict;        /* MESSAGE_CAST: a conflicting state, for state_ops.merge */
     bool allowed;         /* elsewhere.take has had it: a paused process handles it */
     bool gated;           /* a durable process handles it: its answer goes through `gate` */
     uint8_t once;         /* enum message_once */

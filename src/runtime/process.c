@@ -2,10 +2,6 @@
 #include "runtime/process.h"
 
 #include "base/path.h"
-#include "durable/durable.h"
-#include "durable/gate.h"
-#include "durable/keys.h"
-#include "durable/posts.h"
 #include "runtime/actor.h"
 #include "runtime/coroutine.h"
 #include "runtime/debts.h"
@@ -21,8 +17,6 @@
 #include "runtime/ticket.h"
 #include "runtime/tracing.h"
 #include "runtime/worker.h"
-#include "state/process_meet.h"
-#include "state/process_state.h"
 
 /* When a long handler counts as having changed its process. One that a pause of the node has interrupted must not make
  * its state look later than the changes that other nodes made meanwhile. */
@@ -102,13 +96,15 @@ static OFF_PATH bool process_is_no_crash(const struct actor *a, int rc)
 __attribute__((noinline)) static bool process_checkpoint_or_stop(struct runtime *rt, struct coroutine *c,
                                                                  struct actor *a)
 {
-    if (c->self.checkpoint) {
-        c->self.checkpoint = false;
-        process_save(rt, c, a);
-    }
+    const struct state_ops *kind = a->class->state_ops;
+    const bool checkpoint = c->self.checkpoint;
+    c->self.checkpoint = false;
+    if (checkpoint && kind->save != NULL)
+        kind->save(c, a);
     if (!c->self.stop)
         return true;
-    process_forget(rt, c, a);
+    if (kind->forget != NULL)
+        kind->forget(c, a, NULL);
     uint8_t space[MESSAGE_INLINE];
     struct process_ending e = {.counter = COUNT_STOPS, .started = true, .reason = process_reason_of(c, MESH_OK, space)};
     return !process_end(rt, c->worker, c, a, &e);
@@ -123,8 +119,7 @@ ON_PATH bool process_after_handler(struct runtime *rt, struct coroutine *c, stru
     return __builtin_expect(!c->self.checkpoint && !c->self.stop, 1) || process_checkpoint_or_stop(rt, c, a);
 }
 
-/* A message was dropped. An entry that has not begun a life, and was kept for that message, goes. */
-__attribute__((noinline)) static bool process_stays(struct runtime *rt, struct worker *w, struct actor *a)
+__attribute__((noinline)) bool process_stays(struct runtime *rt, struct worker *w, struct actor *a)
 {
     return (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_FRESH) == 0 || process_is_waiting(a) ||
            !route_remove(rt, w, a);
@@ -177,10 +172,7 @@ __attribute__((noinline, cold)) static bool process_holds_back(struct runtime *r
     return true;
 }
 
-static bool process_handle(struct worker *w, struct coroutine *c, struct actor *a, struct message *m);
-
-/* It is the next to be handled. Run right. */
-static void process_put_back(struct coroutine *c, struct actor *a, struct message *m)
+void process_put_back(struct coroutine *c, struct actor *a, struct message *m)
 {
     tracing_put_off(c);
     m->post.next = (struct post *)a->pending;
@@ -213,68 +205,6 @@ static OFF_PATH bool process_handle_unleased(struct worker *w, struct coroutine 
     return process_stays(rt, w, a);
 }
 
-/* Another node has changed the process: this life of it ends, and the next one handles m. */
-static bool process_begin_anew(struct runtime *rt, struct worker *w, struct coroutine *c, struct actor *a,
-                               struct message *m)
-{
-    uint8_t space[MESSAGE_INLINE];
-    struct process_ending e = {.counter = COUNT_STOPS, .started = true};
-    e.reason = process_atom_term("shutdown", space);
-    process_put_back(c, a, m);
-    return !process_end(rt, w, c, a, &e);
-}
-
-/* So much waits for a store that stands still that more would take the memory of all others. */
-__attribute__((noinline, cold)) static bool process_refuse_unsaved(struct runtime *rt, struct worker *w,
-                                                                   struct actor *a, struct message *m)
-{
-    tracing_fail(worker_running(w), MESH_EBUSY, (mesh_term){0});
-    process_refuse(rt, w, a->class, m, MESH_EBUSY, (mesh_term){0});
-    return process_stays(rt, w, a);
-}
-
-/* A message to a durable process is a step: what its handler gives out waits until its state is saved. */
-__attribute__((noinline)) static bool process_handle_durable(struct worker *w, struct coroutine *c, struct actor *a,
-                                                             struct message *m)
-{
-    struct runtime *rt = w->runtime;
-    const bool ran = m->kind <= MESSAGE_INFO || m->kind == MESSAGE_DOWN || m->kind == MESSAGE_EXIT;
-    if (m->kind <= MESSAGE_CAST && m->once != MESSAGE_ONCE_POST && gate_is_full(rt))
-        return process_refuse_unsaved(rt, w, a, m);
-    int rc = durable_begin(w, c, a, m);
-    if (rc == MESH_ENOTSAVED || rc == MESH_ELOST)
-        return process_begin_anew(rt, w, c, a, m);
-    if (rc != MESH_OK)
-        return !process_fail_start(rt, w, c, a, m, rc);
-    bool alive = process_handle(w, c, a, m);
-    if (c->gate == NULL) /* the process has ended, and may begin anew */
-        return alive;
-    rc = durable_end(c->worker, c, a, ran);
-    return rc == MESH_OK || !process_crash(rt, c->worker, c, a, NULL, rc);
-}
-
-/* Nodes that were apart have met. What another one has saved of the process comes before m; while nobody can say
- * whether there is something, a request is refused. */
-static bool process_handle_compared(struct worker *w, struct coroutine *c, struct actor *a, struct message *m)
-{
-    struct runtime *rt = w->runtime;
-    struct message *other;
-    int rc = process_compare(rt, c, a, &other);
-    if (rc == MESH_OK) {
-        process_put_back(c, a, m);
-        return process_meet(rt, c, a, other);
-    }
-    if (rc == MESH_ENOPROCESS || m->kind > MESSAGE_INFO || m->conflict) {
-        atomic_fetch_and_explicit(&a->flags, (uint16_t)~ACTOR_COMPARES, memory_order_relaxed);
-        return process_handle(c->worker, c, a, m);
-    }
-    uint8_t space[MESSAGE_INLINE];
-    const mesh_term reason = process_atom_term(mesh_error_name(rc), space);
-    tracing_fail(c, MESH_EINIT, reason);
-    process_refuse(rt, c->worker, a->class, m, MESH_EINIT, reason);
-    return true;
-}
-
 /* With one of these flags there is more to do than to run a handler. */
 enum { PROCESS_UNUSUAL = ACTOR_FRESH | ACTOR_PAUSED | ACTOR_DURABLE | ACTOR_COMPARES | ACTOR_SUPERSEDED };
 
@@ -297,8 +227,7 @@ static ON_PATH void process_accept_call(struct worker *w, struct actor *a, struc
         m->local = m->home == w;
 }
 
-/* Handles a message. False: the actor is gone, or stalled. */
-static bool process_handle(struct worker *w, struct coroutine *c, struct actor *a, struct message *m)
+bool process_handle(struct worker *w, struct coroutine *c, struct actor *a, struct message *m)
 {
     struct runtime *rt = w->runtime;
     if (__builtin_expect(m->by_pid && m->pid != actor_number(a), 0))
@@ -313,26 +242,24 @@ static bool process_handle(struct worker *w, struct coroutine *c, struct actor *
         if ((flags & ACTOR_PAUSED) != 0 && c->gate == NULL && process_holds_back(rt, w, a, m))
             return process_stays(rt, w, a);
         if ((flags & ACTOR_COMPARES) != 0)
-            return process_handle_compared(w, c, a, m);
+            return a->class->state_ops->compare(c, a, m);
         if (a->class->durable && c->gate == NULL)
-            return process_handle_durable(w, c, a, m);
+            return a->class->state_ops->step(c, a, m);
         int rc = (flags & ACTOR_FRESH) != 0 ? process_start(rt, w, c, a, m) : MESH_OK;
         w = c->worker;
         if (rc != MESH_OK)
             return !process_fail_start(rt, w, c, a, m, rc);
-        if (m->once == MESSAGE_ONCE_POST)
-            return posts_receive(rt, c, a, m);
-        if (m->once == MESSAGE_ONCE_KEY)
-            return keys_receive(rt, c, a, m);
+        if (m->once == MESSAGE_ONCE_POST || m->once == MESSAGE_ONCE_KEY)
+            return a->class->state_ops->handle(c, a, m);
     }
     if (__builtin_expect(m->kind > MESSAGE_INFO, 0))
         return process_handle_signal(rt, w, c, a, m);
     if (m->kind == MESSAGE_CALL)
         process_accept_call(w, a, m);
     else if (__builtin_expect(m->conflict, 0))
-        return process_meet(rt, c, a, m);
-    if (__builtin_expect(process_needs_mark(rt, a), 0)) {
-        process_mark(rt, c, a);
+        return a->class->state_ops->merge(c, a, m);
+    if (__builtin_expect(process_needs_mark(rt, a), 0) && a->class->state_ops->mark != NULL) {
+        a->class->state_ops->mark(c, a);
         w = c->worker;
     }
     return process_after_handler(rt, c, a, m, process_run_handler(w, c, a, m, payload_term(&m->body)));

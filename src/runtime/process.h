@@ -1,4 +1,4 @@
-/* What a process does with the messages that wait for it. Its states and lives: process_state.h, process_life.h. */
+/* What a process does with the messages that wait for it. Its start and end: process_life.h. */
 #ifndef RUNTIME_PROCESS_H
 #define RUNTIME_PROCESS_H
 
@@ -14,8 +14,17 @@
  * right, which ends here. */
 void process_run(struct worker *w, struct coroutine *c, struct actor *a, struct message *first);
 
-/* The rest is for the files process_*.c, which run as a part of it: a is the process that c runs. The worker of c may
- * have changed after each function that runs user code. */
+/* The rest is for the files process_*.c and the kinds of state (state_ops.h): a is the process that c runs. The worker
+ * of c may have changed after each function that runs user code. */
+
+/* Handles one message, and consumes it. False: the actor is gone, or stalled. */
+bool process_handle(struct worker *w, struct coroutine *c, struct actor *a, struct message *m);
+
+/* Returns m to the front of the mailbox. */
+void process_put_back(struct coroutine *c, struct actor *a, struct message *m);
+
+/* After a message was dropped: removes an actor that has not started and has no other message. False: it is gone. */
+bool process_stays(struct runtime *rt, struct worker *w, struct actor *a);
 
 /* Runs the handler of a call, a cast or an info with `term`; or `conflict`, with the state that is given up. Returns
  * what it has returned. */

@@ -10,10 +10,6 @@
 
 #include "base/alloc.h"
 #include "containers/backoff.h"
-#include "durable/durable.h"
-#include "durable/gate.h"
-#include "durable/keys.h"
-#include "durable/reminders.h"
 #include "runtime/actor.h"
 #include "runtime/bonds.h"
 #include "runtime/coroutine.h"
@@ -28,9 +24,6 @@
 #include "runtime/ticket.h"
 #include "runtime/tracing.h"
 #include "runtime/worker.h"
-#include "state/process_meet.h"
-#include "state/process_state.h"
-#include "state/snapshots.h"
 
 mesh_term process_atom_term(const char *text, uint8_t space[MESSAGE_INLINE])
 {
@@ -69,30 +62,18 @@ static int process_may_start(struct runtime *rt, struct worker *w, struct actor 
     spin_unlock(&row->lock);
     if (!free_to_start)
         return MESH_EMOVED;
-    if (a->class->durable && !durable_may_start(rt))
+    if (a->class->state_ops->may_start != NULL && !a->class->state_ops->may_start(rt))
         return MESH_EBUSY;
     return backoff_refuses(&rt->backoff, a->class->index, (mesh_bytes){actor_id(a), a->id_len}, w->now_ns)
                ? MESH_EBACKOFF
                : MESH_OK;
 }
 
-/* For a message that is to end what is kept, and may be unreadable: nothing of it is taken but its version. */
-__attribute__((noinline)) static int process_start_unread(struct coroutine *c, struct actor *a)
-{
-    mesh_buf unread;
-    if (!a->class->durable)
-        return MESH_OK;
-    mesh_buf_init(&unread);
-    atomic_fetch_or_explicit(&a->flags, ACTOR_DURABLE, memory_order_relaxed);
-    const int rc = durable_load(c, &unread);
-    mesh_buf_fini(&unread);
-    return rc == MESH_ENOPROCESS ? MESH_OK : rc;
-}
-
 /* Out of line, like the other beginnings and ends: their buffers would make the frame of every call larger. */
 __attribute__((noinline)) int process_start(struct runtime *rt, struct worker *w, struct coroutine *c, struct actor *a,
                                             struct message *m)
 {
+    const struct state_ops *kind = a->class->state_ops;
     int rc = process_may_start(rt, w, a);
     if (rc != MESH_OK)
         return rc;
@@ -100,14 +81,15 @@ __attribute__((noinline)) int process_start(struct runtime *rt, struct worker *w
     if ((atomic_load_explicit(&a->flags, memory_order_relaxed) & closed_before) == closed_before)
         route_reopen(rt, a);
     c->refused = MESH_EINIT;
-    if (m->kind == MESSAGE_FORGET)
-        return process_start_unread(c, a);
+    c->load_failed = false;
+    if (m->kind == MESSAGE_FORGET) {
+        rc = kind->restore != NULL ? kind->restore(c, a, true) : MESH_OK;
+        return rc == MESH_ENOPROCESS ? MESH_OK : rc;
+    }
     atomic_fetch_and_explicit(&a->flags, (uint16_t) ~(ACTOR_FRESH | ACTOR_REBORN), memory_order_relaxed);
     c->current = m;
     c->deadline_ns = m->kind == MESSAGE_CALL ? m->deadline_ns : 0;
-    if (a->class->durable)
-        atomic_fetch_or_explicit(&a->flags, ACTOR_DURABLE, memory_order_relaxed);
-    rc = a->class->durable ? process_restore_durable(c, a) : process_restore(rt, w, c, a);
+    rc = kind->restore != NULL ? kind->restore(c, a, false) : MESH_ENOPROCESS;
     if (rc == MESH_ENOPROCESS) {
         rc = MESH_OK;
         if (a->class->module->ops.init != NULL) {
@@ -124,30 +106,6 @@ __attribute__((noinline)) int process_start(struct runtime *rt, struct worker *w
 }
 
 /* ---- Telling others ---- */
-
-/* m: the request of a release, which names the id. */
-static void process_tell_of_end(struct runtime *rt, const struct class *class, const struct message *m,
-                                const struct remains *left)
-{
-    release_tell(rt, m->done_context, class, (mesh_bytes){m->body.data, m->body.len}, left);
-}
-
-/* Before the process is taken out of the table: whoever finds it gone may say that it has left nothing. */
-static void process_hand_over(struct runtime *rt, const struct class *class, const struct message *m,
-                              struct remains *left)
-{
-    const mesh_module *ops = &class->module->ops;
-    /* Not awake if its snapshot has failed: it would begin with nothing. */
-    left->awake = ops->awake && (left->snapshot.data != NULL || ops->restore == NULL || class->durable);
-    process_tell_of_end(rt, class, m, left);
-}
-
-void process_refuse_release(struct runtime *rt, struct worker *w, const struct class *class, struct message *m)
-{
-    process_tell_of_end(rt, class, m, &(struct remains){.changed = 0});
-    drain_done(m->done_context, false);
-    message_unref(rt, w, m);
-}
 
 __attribute__((noinline)) void process_refuse(struct runtime *rt, struct worker *w, const struct class *class,
                                               struct message *m, int error, mesh_term reason)
@@ -172,14 +130,12 @@ __attribute__((noinline)) void process_refuse(struct runtime *rt, struct worker 
         stats_note(rt, w, class->index, COUNT_DROPPED);
         break;
     case MESSAGE_RELEASE:
-        process_refuse_release(rt, w, class, m);
-        return;
     case MESSAGE_ANSWER:
-        keys_refuse(rt, w, m->done_context);
+        class->state_ops->refuse(rt, w, class, m);
         break;
     case MESSAGE_PASSIVATE:
     case MESSAGE_SHUTDOWN:
-        drain_done(m->done_context, false);
+        wait_group_done(m->done_context, false);
         break;
     default:
         signal_settled(rt, m);
@@ -204,7 +160,9 @@ __attribute__((noinline)) static void process_refuse_or_pass_on(struct runtime *
     int error = m != e->failed ? process_error_behind(m, e->error) : e->error;
     const bool wanted = m->kind == MESSAGE_CAST || (m->kind == MESSAGE_CALL && ticket_is_open(m));
     if (id.data != NULL && m->conflict) {
-        process_meet_later(rt, w, class, id, m, e->error);
+        if (e->error != MESH_ESTOPPING)
+            class->state_ops->requeue(rt, class, id, m);
+        message_unref(rt, w, m);
         return;
     }
     if (id.data != NULL && e->error == MESH_EMOVED && wanted && !m->by_pid) {
@@ -242,6 +200,8 @@ static void process_tell(struct runtime *rt, struct worker *w, struct actor *a, 
     for (uint32_t i = 0; i < bonds->links.count; i++)
         signal_push_surely(rt, w, bonds->links.bond[i].pid, signal);
     a->bonds = NULL;
+    if (bonds->gate != NULL)
+        a->class->state_ops->release_gate(bonds->gate);
     bonds_free(bonds);
 }
 
@@ -264,7 +224,8 @@ void process_lost(struct runtime *rt, struct coroutine *c, mesh_term reason)
     struct actor *a = c->self.actor;
     if (a == NULL)
         return;
-    durable_tell_undone(durable_undo(c, MESH_ECRASHED, reason), NULL);
+    if (c->gate != NULL)
+        coroutine_step_ops(c)->finish_abort(coroutine_step_ops(c)->abort(c, MESH_ECRASHED, reason), NULL);
     debts_end_all(rt, NULL, a);
     for (struct message *next, *m = process_take_mailbox(a); m != NULL; m = next) {
         next = (struct message *)m->post.next;
@@ -273,42 +234,17 @@ void process_lost(struct runtime *rt, struct coroutine *c, mesh_term reason)
     process_tell(rt, NULL, a, reason);
 }
 
-/* A durable process ends when all that it has given out has left. */
-static void process_end_durable(struct runtime *rt, struct coroutine *c, struct actor *a)
-{
-    int rc = c->gate != NULL ? durable_end(c->worker, c, a, true) : MESH_OK;
-    if (rc != MESH_OK) {
-        uint8_t space[MESSAGE_INLINE];
-        const mesh_term reason = process_atom_term(mesh_error_name(rc), space);
-        process_log(rt, MESH_LOG_ERROR, "the snapshot of a process was not saved", a, reason);
-        durable_tell_undone(durable_undo(c, MESH_ECRASHED, reason), c->worker);
-    }
-    durable_leave(c->worker, c, a);
-}
-
-/* Whether the end of a life drops a MESSAGE_DUE. failed may be NULL; refused is a list. */
-static bool process_drops_due(const struct message *failed, const struct message *refused)
-{
-    while (refused != NULL && refused->kind != MESSAGE_DUE)
-        refused = (const struct message *)refused->post.next;
-    return refused != NULL || (failed != NULL && failed->kind == MESSAGE_DUE);
-}
-
 __attribute__((noinline)) bool process_end(struct runtime *rt, struct worker *w, struct coroutine *c, struct actor *a,
                                            const struct process_ending *e)
 {
     const struct class *class = a->class;
     const mesh_module *ops = &class->module->ops;
+    const struct state_ops *kind = class->state_ops;
     c->self.ending = true;
-    if (__builtin_expect(class->durable, 0))
-        process_end_durable(rt, c, a);
-    mesh_buf kept;
-    struct remains left = {.changed = 0};
-    mesh_buf_init(&kept);
-    if (e->save && e->release != NULL)
-        left = process_take_leaving(rt, c, a, ((const struct drain *)e->release->done_context)->epoch, &kept);
-    else if (e->save)
-        process_save(rt, c, a);
+    if (kind->flush != NULL)
+        kind->flush(c, a);
+    if (e->save && kind->save != NULL)
+        kind->save(c, a);
     w = c->worker;
     if (e->started && ops->terminate != NULL) {
         c->current = NULL;
@@ -318,15 +254,14 @@ __attribute__((noinline)) bool process_end(struct runtime *rt, struct worker *w,
         w = process_after_user(c);
     }
     struct message *refused = e->error != MESH_OK ? process_take_mailbox(a) : NULL;
-    if (class->durable && process_drops_due(e->failed, refused))
-        reminders_missed(rt, a);
+    if (kind->on_dropped != NULL)
+        kind->on_dropped(rt, a, e->failed, refused);
     debts_end_all(rt, w, a);
     atomic_fetch_or_explicit(&a->flags, ACTOR_ENDED, memory_order_relaxed);
     process_tell(rt, w, a, e->reason);
     stats_count(worker_stats(w, class->index), e->counter);
-    if (e->release != NULL)
-        process_hand_over(rt, class, e->release, &left);
-    mesh_buf_fini(&kept);
+    if (e->before_removal != NULL)
+        e->before_removal(e);
     mesh_bytes id = {NULL, a->id_len};
     if ((refused != NULL || e->failed != NULL) && rt->elsewhere.take != NULL)
         id.data = must_copy(actor_id(a), a->id_len); /* a is gone when it is needed */
@@ -348,16 +283,12 @@ __attribute__((noinline, cold)) bool process_end_forgotten(struct runtime *rt, s
                                                            struct message *m)
 {
     const mesh_from from = {m, atomic_load_explicit(&m->ticket, memory_order_relaxed)};
-    const uint16_t flags = atomic_fetch_and_explicit(&a->flags, (uint16_t)~ACTOR_SAVED, memory_order_relaxed);
+    const uint16_t flags = atomic_load_explicit(&a->flags, memory_order_relaxed);
     uint8_t space[MESSAGE_INLINE];
     struct process_ending e = {.counter = COUNT_STOPS, .started = (flags & ACTOR_FRESH) == 0};
     e.reason = process_atom_term("normal", space);
-    if (c->gate != NULL) { /* the answer leaves when nothing is there any more */
-        c->self.forget = true;
-        gate_note_call(c->gate, m);
-    } else {
-        process_forget(rt, c, a);
-    }
+    if (a->class->state_ops->forget != NULL)
+        a->class->state_ops->forget(c, a, m);
     user_begin(c->worker);
     (void)ticket_answer(from, (mesh_term){0});
     process_after_user(c);
@@ -372,6 +303,19 @@ mesh_term process_reason_of(struct coroutine *c, int rc, uint8_t space[MESSAGE_I
     return process_atom_term(rc == MESH_OK ? "normal" : mesh_error_name(rc), space);
 }
 
+/* process_end after a failure: a durable step is discarded. */
+static bool process_abort(struct runtime *rt, struct worker *w, struct coroutine *c, struct actor *a,
+                          const struct process_ending *e)
+{
+    const struct state_ops *kind = a->class->state_ops;
+    struct gate *aborted = c->gate != NULL ? kind->abort(c, e->error, e->reason) : NULL;
+    c->self.forget = false;
+    const bool gone = process_end(rt, w, c, a, e);
+    if (aborted != NULL)
+        kind->finish_abort(aborted, c->worker);
+    return gone;
+}
+
 __attribute__((noinline, cold)) bool process_crash(struct runtime *rt, struct worker *w, struct coroutine *c,
                                                    struct actor *a, struct message *m, int rc)
 {
@@ -383,19 +327,16 @@ __attribute__((noinline, cold)) bool process_crash(struct runtime *rt, struct wo
         message_unref(rt, w, m);
     e.reason = process_reason_of(c, rc, space);
     tracing_fail(c, MESH_ECRASHED, e.reason);
-    struct gate *undone = durable_undo(c, MESH_ECRASHED, e.reason);
     backoff_note(&rt->backoff, a->class->index, (mesh_bytes){actor_id(a), a->id_len}, w->now_ns);
     process_log(rt, MESH_LOG_WARN, "a process crashed", a, e.reason);
-    const bool gone = process_end(rt, w, c, a, &e);
-    durable_tell_undone(undone, c->worker);
-    return gone;
+    return process_abort(rt, w, c, a, &e);
 }
 
 static void process_note_failed_start(struct runtime *rt, struct worker *w, const struct coroutine *c, struct actor *a,
                                       mesh_term reason)
 {
     const mesh_bytes id = {actor_id(a), a->id_len};
-    if (c->gate != NULL && c->gate->unloaded) { /* the store has logged it, at a bounded rate */
+    if (c->load_failed) { /* the store has logged it, at a bounded rate */
         backoff_note_unloaded(&rt->backoff, a->class->index, id, w->now_ns);
         return;
     }
@@ -418,8 +359,5 @@ __attribute__((noinline, cold)) bool process_fail_start(struct runtime *rt, stru
     else
         tracing_fail(c, rc, rc == MESH_EINIT ? e.reason : (mesh_term){0});
     e.failed = m;
-    struct gate *undone = durable_undo(c, rc, e.reason);
-    const bool gone = process_end(rt, w, c, a, &e);
-    durable_tell_undone(undone, c->worker);
-    return gone;
+    return process_abort(rt, w, c, a, &e);
 }

@@ -22,13 +22,14 @@ struct worker;
 
 /* How a process ends. */
 struct process_ending {
-    int error;                     /* what waiting calls get; MESH_OK: they wait for the next life */
-    enum counter counter;          /* where it is counted */
-    mesh_term reason;              /* for terminate, monitors, links */
-    bool started;                  /* terminate runs only then */
-    bool save;                     /* take a snapshot */
-    const struct message *release; /* the request of a release, which gets the snapshot in the store's place; or NULL */
-    struct message *failed;        /* the message that did not succeed, to be refused too, or NULL */
+    int error;            /* what waiting calls get; MESH_OK: they wait for the next life */
+    enum counter counter; /* where it is counted */
+    mesh_term reason;     /* for terminate, monitors, links */
+    bool started;         /* terminate runs only then */
+    bool save;            /* take a snapshot */
+    /* Called after monitors and links are notified, and before the actor leaves the id table. May be NULL. */
+    void (*before_removal)(const struct process_ending *e);
+    struct message *failed; /* the message that did not succeed, to be refused too, or NULL */
 };
 
 /* Runs init or restore for m, the first message of a life; neither for a MESSAGE_FORGET. MESH_EINIT: the module could
@@ -55,10 +56,6 @@ bool process_fail_start(struct runtime *rt, struct worker *w, struct coroutine *
 /* A message that will not be handled: whoever can be told is. m is consumed. w: the running worker or NULL. */
 void process_refuse(struct runtime *rt, struct worker *w, const struct class *class, struct message *m, int error,
                     mesh_term reason);
-
-/* A process was sent the request m of a release, and has ended otherwise: tells whoever releases the shard, and drops
- * m. w: the running worker or NULL. */
-void process_refuse_release(struct runtime *rt, struct worker *w, const struct class *class, struct message *m);
 
 /* The handler on c has crashed its thread and will never return: tells everybody who waits for its process. No thread
  * runs c any more. */

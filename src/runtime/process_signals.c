@@ -4,10 +4,6 @@
 
 #include <string.h>
 
-#include "durable/durable.h"
-#include "durable/keys.h"
-#include "durable/posts.h"
-#include "durable/reminders.h"
 #include "runtime/actor.h"
 #include "runtime/bonds.h"
 #include "runtime/coroutine.h"
@@ -31,22 +27,23 @@
 static bool process_passivate(struct runtime *rt, struct worker *w, struct coroutine *c, struct actor *a,
                               struct message *m)
 {
-    struct drain *d = m->done_context;
+    struct wait_group *d = m->done_context;
+    const struct state_ops *kind = a->class->state_ops;
     bool used = atomic_load_explicit(&a->last_use, memory_order_relaxed) != (uint32_t)m->ref;
     message_unref(rt, w, m);
     if (used || process_is_waiting(a) || actor_is_member(a) ||
-        atomic_load_explicit(&a->owed, memory_order_acquire) > 0 || (a->class->durable && durable_is_busy(a))) {
+        atomic_load_explicit(&a->owed, memory_order_acquire) > 0 || (kind->is_busy != NULL && kind->is_busy(a))) {
         if ((atomic_fetch_and_explicit(&a->flags, (uint16_t)~ACTOR_LEAVING, memory_order_relaxed) & ACTOR_LEAVING) != 0)
             idlest_stays(rt);
-        drain_done(d, false);
+        wait_group_done(d, false);
         return true;
     }
     uint8_t space[MESSAGE_INLINE];
     struct process_ending e = {.counter = COUNT_PASSIVATIONS, .started = true, .save = true};
     e.reason = process_atom_term("passivate", space);
-    drain_begin(d);
+    wait_group_begin_end(d);
     bool gone = process_end(rt, w, c, a, &e);
-    drain_done(d, true);
+    wait_group_done(d, true);
     return !gone;
 }
 
@@ -77,12 +74,11 @@ __attribute__((noinline)) static bool process_release(struct runtime *rt, struct
                                      .counter = COUNT_STOPS,
                                      .reason = process_atom_term("shutdown", space),
                                      .started = true,
-                                     .save = true,
-                                     .release = shutdown ? NULL : m};
-    bool gone = process_end(rt, w, c, a, &e);
-    drain_done(m->done_context, true);
+                                     .save = shutdown};
+    const bool alive = shutdown ? !process_end(rt, w, c, a, &e) : a->class->state_ops->release(c, a, m, &e);
+    wait_group_done(m->done_context, true);
     message_unref(rt, c->worker, m);
-    return !gone;
+    return alive;
 }
 
 /* Whether a signal is of the process of another node that supervises this one. It is obeyed, as a GenServer does. */
@@ -263,11 +259,9 @@ __attribute__((noinline)) bool process_handle_signal(struct runtime *rt, struct 
     case MESSAGE_FORGET:
         return !process_end_forgotten(rt, c, a, m);
     case MESSAGE_ANSWER:
-        return keys_go_on(rt, c, a, m);
     case MESSAGE_POSTS:
-        return posts_go_on(rt, c, a, m);
     case MESSAGE_DUE:
-        return reminders_go_on(rt, c, a, m);
+        return a->class->state_ops->handle(c, a, m);
     case MESSAGE_WAKE:
         message_unref(rt, w, m);
         return true;

@@ -1,7 +1,6 @@
 /* A runtime from start to stop: see runtime.h. */
 #include "runtime/runtime.h"
 #include "base/path.h"
-#include "durable/agenda.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -37,8 +36,6 @@
 #include "runtime/tracing.h"
 #include "runtime/watchdog.h"
 #include "runtime/worker.h"
-#include "state/snapshots.h"
-#include "store/store.h"
 
 /* ---- Numbers ---- */
 
@@ -205,24 +202,8 @@ int runtime_init(struct runtime *rt, const mesh_node_options *options)
     slab_init(&rt->arrays, 0, sizeof(void *));
     message_pool_init(&rt->messages, rt);
     backoff_init(&rt->backoff, rt->key);
-    snapshots_init(&rt->snapshots, rt->key);
-    snapshots_limit(&rt->snapshots, rt->options.max_snapshot_bytes, &rt->log);
-    rt->meetings = (struct log_limit)LOG_LIMIT(10);
     registered_init(&rt->registered);
     pthread_mutex_init(&rt->supervised_lock, NULL);
-    rt->store = (mesh_store){.size = sizeof(mesh_store),
-                             .context = &rt->snapshots,
-                             .save = snapshots_save,
-                             .load = snapshots_load,
-                             .restored = snapshots_restored,
-                             .forget = snapshots_forget};
-    if (options->store != NULL) {
-        memset(&rt->store, 0, sizeof rt->store);
-        memcpy(&rt->store, options->store, options->store->size); /* which may be that of an older version */
-    }
-    rt->durable = store_of(options->store);
-    if (rt->durable != NULL)
-        store_use(rt->durable, &rt->log);
     if (rc == MESH_OK)
         rc = table_init(&rt->table, 0, &rt->arrays);
     if (rc == MESH_OK)
@@ -315,18 +296,6 @@ static void runtime_report_stuck(struct runtime *rt)
               log_number("drain_ms", rt->options.drain_ms));
 }
 
-/* Whether processes wait for a store that stands still: then they are told that nothing is known, and end. */
-static bool runtime_gives_up_saves(struct runtime *rt)
-{
-    struct store_health health = {0};
-    if (rt->durable != NULL)
-        store_read_health(rt->durable, &health);
-    if (health.waiting == 0)
-        return false;
-    store_settle(rt->durable, 0);
-    return true;
-}
-
 int runtime_stop(struct runtime *rt)
 {
     atomic_store_explicit(&rt->stopping, true, memory_order_seq_cst);
@@ -337,7 +306,7 @@ int runtime_stop(struct runtime *rt)
     do { /* as long as processes end */
         live = runtime_live(rt);
         quiet = runtime_drain(rt, rt->options.drain_ms, &nothing);
-    } while (!quiet && (runtime_live(rt) < live || runtime_gives_up_saves(rt)));
+    } while (!quiet && (runtime_live(rt) < live || rt->kinds.durable->abandon_saves(rt)));
     if (!quiet) {
         crash_await_end(rt);
         runtime_report_stuck(rt);
@@ -378,8 +347,6 @@ void runtime_fini(struct runtime *rt)
 {
     if (!atomic_load_explicit(&rt->ending, memory_order_relaxed))
         runtime_end_threads(rt);
-    if (store_of(&rt->store) != NULL)
-        store_leave(store_of(&rt->store), &rt->log);
     for (uint32_t i = 0; rt->workers != NULL && i < rt->worker_count; i++) {
         if (rt->workers[i].ready_to_fini)
             timers_drop_all(&rt->workers[i]);
@@ -392,10 +359,8 @@ void runtime_fini(struct runtime *rt)
     if (rt->stacks.chunks != NULL)
         stack_pool_fini(&rt->stacks);
     message_pool_fini(&rt->messages);
-    snapshots_fini(&rt->snapshots);
     idlest_fini(&rt->idlest);
     registered_fini(&rt->registered);
-    agenda_free(atomic_load_explicit(&rt->agenda, memory_order_acquire));
     pthread_mutex_destroy(&rt->supervised_lock);
     backoff_fini(&rt->backoff);
     if (rt->table.stripes != NULL)

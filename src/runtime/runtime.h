@@ -1,20 +1,6 @@
-/* The actor runtime of one node: its workers, tables and limits, and what the layers above may do with it.
+/* The actor runtime of one node: its workers, tables and limits, and the hooks of the layers above.
  *
- * Lock order, outermost first. A thread that holds a lock takes only those below it.
- *   0 of the layers above: capabilities->lock (node/capabilities.h), then membership->lock (node/membership.h); or the
- *     lock of the ties to processes of other nodes (remote/remote_state.h)
- *   1 registered.lock (registered.h), supervised_lock
- *   2 runtime->lock
- *   3 a stripe of the id table (table.h)
- *   4 a row of a capability (actor.h)
- *   5 all others, of which no thread holds two: pids->lock, those of the slab pools and of the message pool,
- *     runtime->debts, coroutines_lock, seats_lock, a run queue, timers_lock, back-off, snapshots, samples, the stack
- *     pool, the thread pool, the watchdog, a drain (shard.h), a task (task.c), a queue of completions (queue.c), a gate
- *     (gate.h), the agenda (agenda.c), a list of waits (waiting.c), the crash handlers (crash.c), the spans
- *     (trace/spans.h)
- * docs/architecture.md has those of the layers above as well. No code of the program runs with a lock of the runtime
- * held.
- */
+ * docs/architecture.md has the lock order. No user code runs while a lock of the runtime is held. */
 #ifndef RUNTIME_RUNTIME_H
 #define RUNTIME_RUNTIME_H
 
@@ -45,20 +31,19 @@
 #include "runtime/message.h"
 #include "runtime/registered.h"
 #include "runtime/samples.h"
+#include "runtime/state_ops.h"
 #include "runtime/watchdog.h"
-#include "state/snapshots.h"
 
-struct agenda;
 struct call_server;
 struct coroutine;
 struct deadlock_question;
-struct remains;
+struct durable;
 struct route;
 struct seat;
 struct signal;
 struct simulation;
 struct spans;
-struct store;
+struct state;
 struct worker;
 
 /* Where messages go whose shard this node does not hold. The layer above of a node that is part of a cluster sets it
@@ -76,8 +61,6 @@ struct elsewhere {
                 const struct deadlock_question *q);
     /* The same to the node of a server that was called by pid, by this route. */
     void (*ask_server)(void *context, const struct route *r, const struct deadlock_question *q);
-    /* Takes back a state of another node (shard_meet) whose process has ended before it met it. */
-    void (*unmet)(void *context, const struct class *class, mesh_bytes id, const struct remains *left);
     /* Whether earlier requests for an id may wait with `take`, so that a new one has to follow them there. Asked only
      * while `waiting` is not 0. */
     bool (*has_waiting)(void *context, const struct class *class, mesh_bytes id);
@@ -132,13 +115,6 @@ struct abroad_hooks {
     void (*leave)(void *context, struct worker *w, uint64_t number);
 };
 
-/* Coroutines that ask the store for a process, or wait for their turn to: durable.c. */
-struct durable_loads {
-    struct spin lock;
-    uint32_t count; /* of those that ask, each of which may hold up a thread */
-    struct durable_turn *first, *last;
-};
-
 struct runtime {
     /* Constant after runtime_init. */
     mesh_node_options options; /* every default filled in */
@@ -148,8 +124,9 @@ struct runtime {
     struct siphash_key key; /* of the id table */
     struct worker *workers;
     uint32_t worker_count;
-    mesh_store store;
-    struct store *durable; /* the same, if mesh_store_open has opened it; NULL: there is none */
+    struct state_kinds kinds;
+    struct state *state;     /* opaque here: state/state.h */
+    struct durable *durable; /* opaque here: durable/durable.h */
     uint64_t started_ns;
     uint64_t wall_ns;              /* the time since 1970 when clock_now_ns was 0, as it was taken at the start */
     void *owner;                   /* the mesh_node */
@@ -160,7 +137,6 @@ struct runtime {
     struct logger log;
     struct log_limit log_unanswered; /* of calls that handlers have made */
     struct log_limit log_rings;      /* of rings of calls */
-    struct log_limit log_posts;      /* of posts that do not arrive */
     struct table table;              /* of processes, by class and id */
     struct pids pids;
     struct slab_pool cells;  /* of actors */
@@ -169,16 +145,11 @@ struct runtime {
     struct stack_pool stacks;
     struct threads threads; /* run workers, and what blocks */
     struct backoff backoff;
-    struct log_limit meetings; /* of shard_log_meeting */
-    struct snapshots snapshots;
     struct idlest idlest;
     struct registered registered;
     struct capability *_Atomic supervised; /* of processes that supervisors start; NULL before the first */
     pthread_mutex_t supervised_lock;       /* making that, and the next */
-    struct agenda *_Atomic agenda;         /* of durable processes; NULL before there is anything */
     struct handed *handed;                 /* plans on their way to supervisors that start: supervisor.c */
-    struct durable_loads loads;
-    int64_t unsaved_max; /* of `unsaved`, for tests; 0: GATE_UNSAVED_MAX */
     struct watchdog watchdog;
     struct samples samples;
     struct crash_left crash;
@@ -222,7 +193,6 @@ struct runtime {
     _Atomic uint64_t async;       /* asynchronous calls that are not complete */
     _Atomic uint64_t blocking;    /* functions that block a helper thread */
     _Atomic uint64_t callers;     /* ordinary threads that are in a call */
-    _Atomic int64_t unsaved;      /* bytes that durable processes have given out, and that wait for the store: gate.c */
     _Atomic uint32_t on_durable;  /* coroutines that wait for durable processes to answer, or to start */
     _Atomic uint32_t questions;   /* about rings of calls, that wait for a worker: deadlock.h */
     _Atomic uint32_t polling;     /* index + 1 of the worker that polls; 0: none */

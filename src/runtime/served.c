@@ -20,7 +20,6 @@
 #include "runtime/ticket.h"
 #include "runtime/tracing.h"
 #include "runtime/worker.h"
-#include "state/snapshots.h"
 
 /* ---- Answers ---- */
 
@@ -74,14 +73,10 @@ static int served_fill(struct message *m, const struct served *s)
 {
     m->class_index = s->class->index;
     m->deadline_ns = s->deadline_ns;
-    m->conflict = s->conflict != NULL;
+    m->conflict = s->conflict;
     m->allowed = s->permit != 0;
     m->once = s->once;
     tracing_attach(m, s->trace);
-    if (s->conflict != NULL) {
-        m->from = s->conflict->epoch;
-        m->ref = s->conflict->changed | (s->conflict->exact ? REMAINS_EXACT : 0);
-    }
     int rc = s->payload.data != NULL ? payload_set(&m->body, m->inline_body, s->payload) : MESH_OK;
     if (rc != MESH_OK || s->chain_count == 0)
         return rc;

@@ -14,7 +14,6 @@
 #include "runtime/message.h"
 
 struct class;
-struct remains;
 struct runtime;
 struct signal;
 struct worker;
@@ -28,12 +27,12 @@ struct served {
     uint64_t permit;             /* as in struct route */
     const mesh_trace *trace;     /* NULL: none */
     const struct link_of_chain *chain;
-    uint32_t chain_count;           /* at most MESSAGE_CHAIN_MAX */
-    peer_done_fn done;              /* NULL: a cast */
-    const struct remains *conflict; /* a cast: see shard_meet, which makes the payload of it; or NULL */
-    uint8_t signal; /* a message of this kind, in the place of a cast: MESSAGE_WAKE, MESSAGE_DUE; or 0 */
-    uint8_t once;   /* enum message_once, of a call */
-    bool ask;       /* elsewhere.take decides, also where the process lives here; permit is 0 */
+    uint32_t chain_count; /* at most MESSAGE_CHAIN_MAX */
+    peer_done_fn done;    /* NULL: a cast */
+    bool conflict;        /* a cast for state_ops.merge */
+    uint8_t signal;       /* a message of this kind, in the place of a cast: MESSAGE_WAKE, MESSAGE_DUE; or 0 */
+    uint8_t once;         /* enum message_once, of a call */
+    bool ask;             /* elsewhere.take decides, also where the process lives here; permit is 0 */
     void *context;
     uint64_t tags[2];
 };

@@ -8,7 +8,6 @@
 #include <string.h>
 
 #include "containers/pids.h"
-#include "durable/held.h"
 #include "runtime/actor.h"
 #include "runtime/bonds.h"
 #include "runtime/coroutine.h"
@@ -108,7 +107,7 @@ static bool signal_is_held(struct runtime *rt, const mesh_pid *pid, const struct
         return false;
     if (!signal_is_of_other_node(rt, pid) && !route_lives(rt, runtime_number(rt, pid)))
         return false;
-    *rc = held_signal(c, pid, signal);
+    *rc = coroutine_step_ops(c)->signal(c, pid, signal);
     return true;
 }
 

@@ -19,7 +19,7 @@ struct signal {
     uint64_t ref;
     bool by_link;
     struct block *who; /* of DOWN and EXIT: the pid that it is about, if from does not tell; or NULL. The caller's */
-    void *context;     /* a struct drain, of the kinds that ask a process to end; of a call: given to done */
+    void *context;     /* a struct wait_group, of the kinds that ask a process to end; of a call: given to done */
     mesh_term term;
     const mesh_trace *trace; /* of a call or a cast; or NULL */
 };

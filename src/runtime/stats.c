@@ -154,9 +154,6 @@ static void stats_read_now(struct runtime *rt, struct capability *only, const st
     if (only != NULL || module != NULL)
         return;
     out->processes = runtime_live(rt);
-    out->snapshots = atomic_load_explicit(&rt->snapshots.count, memory_order_relaxed);
-    out->snapshot_bytes = atomic_load_explicit(&rt->snapshots.bytes, memory_order_relaxed);
-    out->snapshots_dropped = atomic_load_explicit(&rt->snapshots.dropped, memory_order_relaxed);
     for (uint32_t i = 0; i < rt->worker_count; i++)
         out->suspended += atomic_load_explicit(&rt->workers[i].suspended, memory_order_relaxed);
 }

@@ -14,7 +14,6 @@
  * To be looked at is no use of a process: it passivates as if nobody had asked. */
 #include "runtime/sys.h"
 
-#include "durable/gate.h"
 #include "runtime/actor.h"
 #include "runtime/bonds.h"
 #include "runtime/coroutine.h"
@@ -51,8 +50,8 @@ static int sys_build_status(const struct mesh_process *self, mesh_term state, me
 
 static int sys_build_look(const struct mesh_process *self, mesh_term state, mesh_buf *out)
 {
-    struct gate *gate = self->actor->bonds != NULL ? self->actor->bonds->gate : NULL;
-    return mesh_build(out, "{:ok, ~t, ~u}", state, gate != NULL ? gate->since_ms : 0);
+    const struct bonds *bonds = self->actor->bonds;
+    return mesh_build(out, "{:ok, ~t, ~u}", state, bonds != NULL ? bonds->since_ms : 0);
 }
 
 enum { SYS_BONDS_MAX = 1000 };

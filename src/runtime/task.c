@@ -11,8 +11,6 @@
 #include "base/alloc.h"
 #include "base/clock.h"
 #include "base/wait.h"
-#include "durable/again.h"
-#include "durable/durable.h"
 #include "runtime/actor.h"
 #include "runtime/coroutine.h"
 #include "runtime/message.h"
@@ -62,7 +60,7 @@ int task_spawn(struct runtime *rt, mesh_task_fn fn, void *arg, struct mesh_task 
         *task = t;
     struct worker *w = worker_enter();
     const struct coroutine *c = coroutine_here();
-    again_never(c);
+    coroutine_note_effect(c);
     t->of_handler = c != NULL && (c->self.actor != NULL || c->task != NULL);
     worker_queue(rt, w != NULL && w->runtime == rt ? w : NULL, (struct work){.task = t});
     if (w != NULL)
@@ -198,7 +196,7 @@ static int task_await_in_coroutine(struct worker *w, struct coroutine *c, struct
     if (c->callback)
         return MESH_ECONTEXT;
     if (c->gate != NULL)
-        durable_suspends(w, c, false);
+        coroutine_step_ops(c)->on_suspend(w, c, false);
     if (!coroutine_reserve(w))
         return MESH_ESUSPENDED;
     atomic_store_explicit(&c->call_number, coroutine_next_number(w), memory_order_release);
@@ -285,7 +283,7 @@ static int task_job_init(struct task_job *job, struct worker *w, struct coroutin
     if (c->callback)
         return MESH_ECONTEXT;
     if (c->gate != NULL)
-        durable_suspends(w, c, false);
+        coroutine_step_ops(c)->on_suspend(w, c, false);
     if (!coroutine_reserve(w))
         return MESH_ESUSPENDED;
     *job = (struct task_job){.post.deliver = task_job_done, .coroutine = c, .worker = w};

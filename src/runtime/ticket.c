@@ -6,14 +6,13 @@
 #include "runtime/ticket.h"
 
 #include "base/path.h"
-#include "durable/again.h"
-#include "durable/gate.h"
 #include "runtime/call_async.h"
 #include "runtime/call_thread.h"
 #include "runtime/coroutine.h"
 #include "runtime/debts.h"
 #include "runtime/message.h"
 #include "runtime/result.h"
+#include "runtime/runtime.h"
 #include "runtime/served.h"
 #include "runtime/stats.h"
 #include "runtime/worker.h"
@@ -70,13 +69,21 @@ static ON_PATH void ticket_write(struct runtime *rt, struct worker *w, struct me
         m->reply.data = m->inline_reply;
     }
     if (__builtin_expect(m->gated, 0))
-        gate_answer(rt, w, m);
+        rt->kinds.durable->reply(rt, w, m);
     else
         ticket_deliver(rt, w, m);
     if (pays_late)
         debts_paid(rt, w, m);
     if (owed)
         message_unref(rt, w, m);
+}
+
+/* The reply for another process does not wait for the durable step that sends it. */
+static void ticket_note_deferred_reply(const struct message *m)
+{
+    const struct coroutine *c = coroutine_here();
+    if (c != NULL && (!m->gated || m->gate != c->gate))
+        coroutine_note_effect(c);
 }
 
 int ticket_answer(mesh_from from, mesh_term term)
@@ -94,7 +101,7 @@ int ticket_answer(mesh_from from, mesh_term term)
         if (m->waiter != WAITER_OPEN)
             stats_note(rt, mine, m->class_index, COUNT_REPLIES);
         if (__builtin_expect(owed, 0))
-            again_note_reply(coroutine_here(), m);
+            ticket_note_deferred_reply(m);
         ticket_write(rt, mine, m, MESH_OK, &value, owed);
     } else if (value.block != NULL) {
         block_release(value.block);
@@ -108,7 +115,7 @@ int ticket_answer(mesh_from from, mesh_term term)
 static OFF_PATH int ticket_deliver_and_leave(struct worker *w, struct message *m)
 {
     if (m->gated)
-        gate_answer(w->runtime, w, m);
+        w->runtime->kinds.durable->reply(w->runtime, w, m);
     else
         ticket_deliver(w->runtime, w, m);
     worker_leave(w);

@@ -4,7 +4,6 @@
 
 #include "base/clock.h"
 #include "containers/wheel.h"
-#include "durable/again.h"
 #include "runtime/coroutine.h"
 #include "runtime/message.h"
 #include "runtime/route_pid.h"
@@ -64,7 +63,7 @@ int timers_send_after(struct runtime *rt, uint64_t delay_ms, uint64_t number, me
     if (atomic_load_explicit(&rt->stopping, memory_order_relaxed))
         return MESH_ESTOPPING;
     struct worker *w = worker_enter();
-    again_never(coroutine_here());
+    coroutine_note_effect(coroutine_here());
     struct worker *mine = w != NULL && w->runtime == rt ? w : NULL;
     struct message_cache *cache = mine != NULL ? &mine->messages : NULL;
     struct message *m = message_get(&rt->messages, cache);
@@ -106,7 +105,7 @@ int timers_cancel(struct runtime *rt, mesh_timer timer)
     }
     spin_unlock(&at->timers_lock);
     if (cancelled) {
-        again_never(coroutine_here());
+        coroutine_note_effect(coroutine_here());
         message_unref(rt, w != NULL && w->runtime == rt ? w : NULL, m);
     }
     if (w != NULL)

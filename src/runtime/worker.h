@@ -19,6 +19,7 @@
 
 #include <uv.h>
 
+#include "base/clock.h"
 #include "base/cycles.h"
 #include "base/lock.h"
 #include "base/path.h"
@@ -54,6 +55,11 @@ enum {
     HINT_WAYS = 4,
     TICK_SHIFT = 27, /* when a process was last used is kept in ticks of 2^27 ns, 134 ms */
 };
+
+static inline uint32_t tick_now(void)
+{
+    return (uint32_t)(clock_now_ns() >> TICK_SHIFT);
+}
 
 /* Something that a worker is to do between two handlers, on the thread's own stack: there, and only there, handles of
  * its loop are opened, used and closed. The memory is the caller's, and must stay until run is called; only then may

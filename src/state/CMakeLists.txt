@@ -1,7 +1,11 @@
 mesh_sources(
     awake.c
-    kept.c
-    process_meet.c
-    process_state.c
+    kind_memory.c
+    kind_store.c
+    merge.c
+    release.c
     snapshots.c
-    snapshots_shard.c)
+    snapshots_shard.c
+    state.c
+    store_adapter.c
+    version.c)

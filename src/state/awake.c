@@ -15,6 +15,7 @@
 #include "runtime/sweep.h"
 #include "state/snapshots.h"
 #include "state/snapshots_shard.h"
+#include "state/state.h"
 
 enum { AWAKE_CHUNK = 8 };
 
@@ -33,8 +34,8 @@ static void awake_start_one(struct runtime *rt, const mesh_store_key *key)
         rc = served_send(rt, NULL, &s);
     if (rc == MESH_EMOVED)
         return;
-    const bool stays = rc != MESH_OK || (s.class->module->ops.restore != NULL && rt->store.context == &rt->snapshots);
-    snapshots_started(&rt->snapshots, key, stays);
+    const bool stays = rc != MESH_OK || (s.class->module->ops.restore != NULL && s.class->state_ops->in_memory);
+    snapshots_started(&rt->state->snapshots, key, stays);
 }
 
 static bool awake_step(struct runtime *rt, struct worker *w, struct sweep_job *at)
@@ -56,7 +57,7 @@ static bool awake_step(struct runtime *rt, struct worker *w, struct sweep_job *a
 void awake_start(struct runtime *rt, struct capability *cap, uint32_t shard)
 {
     struct row *row = &cap->rows[shard];
-    if (atomic_load_explicit(&rt->snapshots.awake, memory_order_acquire) == 0)
+    if (atomic_load_explicit(&rt->state->snapshots.awake, memory_order_acquire) == 0)
         return;
     spin_lock(&row->lock);
     const bool ready = row->held && !row->asks;
@@ -66,6 +67,6 @@ void awake_start(struct runtime *rt, struct capability *cap, uint32_t shard)
     struct awake_job *job = must_calloc(1, sizeof *job);
     job->job = (struct sweep_job){.urgent = true, .step = awake_step};
     mesh_buf_init(&job->keys);
-    snapshots_list_awake(&rt->snapshots, cap->name, shard, cap->shards, &job->keys);
+    snapshots_list_awake(&rt->state->snapshots, cap->name, shard, cap->shards, &job->keys);
     sweep_start(rt, &job->job);
 }

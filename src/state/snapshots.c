@@ -8,7 +8,6 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "placement/phash2.h"
-#include "runtime/worker.h"
 #include "state/snapshot_entry.h"
 
 enum { SNAPSHOT_TOLD_S = 60 };
@@ -71,7 +70,7 @@ static void snapshots_flatten(const struct snapshots *s, const mesh_store_key *k
 }
 
 static struct snapshot_kept *snapshots_copy_in(struct snapshots *s, const struct flat_key *flat,
-                                               const struct remains *left)
+                                               const struct saved_state *left)
 {
     size_t bytes = snapshots_bytes(s, flat->len, left->snapshot.len);
     char *cell = bytes <= SLAB_MAX_BYTES ? slab_get(&s->cells, NULL, bytes) : malloc(bytes);
@@ -79,14 +78,14 @@ static struct snapshot_kept *snapshots_copy_in(struct snapshots *s, const struct
         return NULL;
     struct snapshot_kept *fresh = (struct snapshot_kept *)(void *)(cell + snapshots_before(s));
     fresh->phash2 = flat->phash2;
-    fresh->epoch = left->epoch;
-    fresh->changed = left->changed;
+    fresh->epoch = left->version.epoch;
+    fresh->changed = left->version.changed;
     fresh->len = (uint32_t)left->snapshot.len;
     fresh->id_len = (uint16_t)flat->id_len;
     fresh->capability_len = (uint8_t)flat->capability_len;
     fresh->module_len = (uint8_t)flat->module_len;
     fresh->awake = left->awake;
-    fresh->exact = left->exact;
+    fresh->exact = left->version.exact;
     memcpy(fresh->bytes, flat->bytes, flat->len);
     memcpy(fresh->bytes + flat->len, left->snapshot.data, left->snapshot.len);
     return fresh;
@@ -104,14 +103,12 @@ void snapshots_free(struct snapshots *s, struct snapshot_kept *taken)
         free(cell); // NOLINT(clang-analyzer-unix.Malloc): snapshots_before is constant
 }
 
-static struct remains snapshots_view(const struct snapshot_kept *k)
+static struct saved_state snapshots_view(const struct snapshot_kept *k)
 {
-    return (struct remains){.epoch = k->epoch,
-                            .changed = k->changed,
-                            .snapshot = {.data = (const uint8_t *)k->bytes + snapshots_key_bytes(k), .len = k->len},
-                            .awake = k->awake,
-                            .exact = k->exact,
-                            .came = k->came};
+    return (struct saved_state){.version = {.epoch = k->epoch, .changed = k->changed, .exact = k->exact},
+                                .snapshot = {.data = (const uint8_t *)k->bytes + snapshots_key_bytes(k), .len = k->len},
+                                .awake = k->awake,
+                                .adopted = k->came};
 }
 
 /* ---- The store ---- */
@@ -288,24 +285,24 @@ static void snapshots_keep_limit(struct snapshots *s)
 
 /* ---- Saving ---- */
 
-static bool snapshots_same(const struct snapshot_kept *kept, const struct remains *left)
+static bool snapshots_same(const struct snapshot_kept *kept, const struct saved_state *left)
 {
-    return kept->epoch == left->epoch && kept->len == left->snapshot.len &&
+    return kept->epoch == left->version.epoch && kept->len == left->snapshot.len &&
            memcmp(kept->bytes + snapshots_key_bytes(kept), left->snapshot.data, kept->len) == 0;
 }
 
 /* What has ended here (both NULL) replaces one of the same epoch or an older one; what came from elsewhere, one that
  * was changed before it. */
-static bool snapshots_gives_way(const struct snapshot_kept *old, const struct remains *left, bool *both)
+static bool snapshots_gives_way(const struct snapshot_kept *old, const struct saved_state *left, bool *both)
 {
     if (both == NULL)
-        return old->epoch <= left->epoch;
-    const struct remains there = snapshots_view(old);
-    *both = old->changed != 0 && left->changed != 0 && !snapshots_same(old, left);
-    return remains_later(left, &there);
+        return old->epoch <= left->version.epoch;
+    const struct saved_state there = snapshots_view(old);
+    *both = old->changed != 0 && left->version.changed != 0 && !snapshots_same(old, left);
+    return state_version_wins(&left->version, &there.version);
 }
 
-static int snapshots_put(struct snapshots *s, const mesh_store_key *key, const struct remains *left, bool *both)
+static int snapshots_put(struct snapshots *s, const mesh_store_key *key, const struct saved_state *left, bool *both)
 {
     struct flat_key flat;
     snapshots_flatten(s, key, &flat);
@@ -335,21 +332,15 @@ static int snapshots_put(struct snapshots *s, const mesh_store_key *key, const s
     return rc;
 }
 
-int snapshots_keep(struct snapshots *s, const mesh_store_key *key, const struct remains *left)
+int snapshots_keep(struct snapshots *s, const mesh_store_key *key, const struct saved_state *left)
 {
     return snapshots_put(s, key, left, NULL);
 }
 
-int snapshots_adopt(struct snapshots *s, const mesh_store_key *key, const struct remains *left, bool *both)
+int snapshots_adopt(struct snapshots *s, const mesh_store_key *key, const struct saved_state *left, bool *both)
 {
     *both = false;
     return snapshots_put(s, key, left, both);
-}
-
-int snapshots_save(void *context, const mesh_store_key *key, uint64_t epoch, mesh_term term)
-{
-    const struct remains left = {.epoch = epoch, .changed = (uint32_t)(clock_now_ns() >> TICK_SHIFT), .snapshot = term};
-    return snapshots_keep(context, key, &left);
 }
 
 /* ---- Looking ---- */
@@ -369,7 +360,7 @@ static struct snapshot_kept *snapshots_lock(struct snapshots *s, const mesh_stor
     return k;
 }
 
-int snapshots_load_changed(struct snapshots *s, const mesh_store_key *key, mesh_buf *out, uint32_t *changed)
+int snapshots_load(struct snapshots *s, const mesh_store_key *key, mesh_buf *out, uint32_t *changed)
 {
     struct flat_key flat;
     struct table_stripe *stripe;
@@ -395,13 +386,7 @@ int snapshots_load_changed(struct snapshots *s, const mesh_store_key *key, mesh_
     }
 }
 
-int snapshots_load(void *context, const mesh_store_key *key, mesh_buf *out)
-{
-    uint32_t changed;
-    return snapshots_load_changed(context, key, out, &changed);
-}
-
-bool snapshots_has_other(struct snapshots *s, const mesh_store_key *key, const struct remains *left)
+bool snapshots_has_other(struct snapshots *s, const mesh_store_key *key, const struct saved_state *left)
 {
     struct flat_key flat;
     struct table_stripe *stripe;
@@ -420,14 +405,14 @@ uint64_t snapshots_epoch_of(struct snapshots *s, const mesh_store_key *key, mesh
     const struct snapshot_kept *k = snapshots_lock(s, key, &flat, &stripe);
     if (k == NULL)
         return 0;
-    const uint64_t epoch = snapshots_same(k, &(struct remains){.epoch = k->epoch, .snapshot = snapshot}) ? k->epoch : 0;
+    const uint64_t epoch =
+        snapshots_same(k, &(struct saved_state){.version.epoch = k->epoch, .snapshot = snapshot}) ? k->epoch : 0;
     table_unlock(stripe);
     return epoch;
 }
 
-void snapshots_restored(void *context, const mesh_store_key *key)
+void snapshots_restored(struct snapshots *s, const mesh_store_key *key)
 {
-    struct snapshots *s = context;
     struct flat_key flat;
     struct table_stripe *stripe;
     if (s->max_bytes == 0)
@@ -444,7 +429,7 @@ void snapshots_restored(void *context, const mesh_store_key *key)
 
 /* ---- Taking out ---- */
 
-struct snapshot_kept *snapshots_take(struct snapshots *s, const mesh_store_key *key, struct remains *left)
+struct snapshot_kept *snapshots_take(struct snapshots *s, const mesh_store_key *key, struct saved_state *left)
 {
     struct flat_key flat;
     struct table_stripe *stripe;
@@ -457,9 +442,8 @@ struct snapshot_kept *snapshots_take(struct snapshots *s, const mesh_store_key *
     return k;
 }
 
-int snapshots_forget(void *context, const mesh_store_key *key, uint64_t epoch)
+int snapshots_forget(struct snapshots *s, const mesh_store_key *key, uint64_t epoch)
 {
-    struct snapshots *s = context;
     struct flat_key flat;
     struct table_stripe *stripe;
     struct snapshot_kept *k = snapshots_lock(s, key, &flat, &stripe);

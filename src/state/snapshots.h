@@ -21,39 +21,10 @@
 #include "base/siphash.h"
 #include "containers/slab.h"
 #include "containers/table.h"
+#include "state/saved.h"
 
 struct logger;
 struct snapshot_kept;
-
-/* What is left of a process. */
-struct remains {
-    uint64_t epoch;     /* under which it ran last */
-    uint32_t changed;   /* when its state was changed last, in ticks (TICK_SHIFT); 0: not since `init` */
-    mesh_term snapshot; /* data NULL: none */
-    bool awake;         /* it lived when its shard moved, and is to be started where that has gone: awake.h */
-    bool exact;         /* a store is to save it under this very epoch, which exceeds those of its ancestors */
-    bool came;          /* of one in this store: from another node, and no process has started from it since */
-};
-
-/* In a message that carries a state (shard_meet), `ref` is `changed` plus this flag. */
-#define REMAINS_EXACT (UINT64_C(1) << 32)
-
-/* The time that a state was on its way is not known, and an old copy that comes late must not look like a later change:
- * so close to each other the epochs tell. */
-enum { REMAINS_SAME_TICKS = 8 /* a second */ };
-
-/* Of two states of a process: whether a was changed later than b. */
-static inline bool remains_later(const struct remains *a, const struct remains *b)
-{
-    const bool close = a->changed != 0 && b->changed != 0 && a->changed <= b->changed + REMAINS_SAME_TICKS &&
-                       b->changed <= a->changed + REMAINS_SAME_TICKS;
-    return close && a->epoch != b->epoch ? a->epoch > b->epoch : a->changed > b->changed;
-}
-
-static inline bool remains_same(const struct remains *a, const struct remains *b)
-{
-    return a->snapshot.len == b->snapshot.len && memcmp(a->snapshot.data, b->snapshot.data, a->snapshot.len) == 0;
-}
 
 struct snapshots {
     struct siphash_key key; /* this and the next two: constant from the first snapshot on */
@@ -79,32 +50,31 @@ void snapshots_fini(struct snapshots *s);
 /* Before the first snapshot: all together take so many bytes at most; 0: no limit. log: is told of what is dropped. */
 void snapshots_limit(struct snapshots *s, uint64_t max_bytes, struct logger *log);
 
-/* The functions of a mesh_store whose context is a struct snapshots. save is told no time of a change, and takes the
- * present. */
-int snapshots_save(void *context, const mesh_store_key *key, uint64_t epoch, mesh_term term);
-int snapshots_load(void *context, const mesh_store_key *key, mesh_buf *out);
-void snapshots_restored(void *context, const mesh_store_key *key);
-int snapshots_forget(void *context, const mesh_store_key *key, uint64_t epoch);
+/* A process has started from its snapshot, which is therefore the first to be evicted. */
+void snapshots_restored(struct snapshots *s, const mesh_store_key *key);
+
+/* Deletes a snapshot. MESH_EMOVED: it has a higher epoch, and stays. */
+int snapshots_forget(struct snapshots *s, const mesh_store_key *key, uint64_t epoch);
 
 /* save of a process that has ended here: it replaces what an older one has left. MESH_EMOVED: there is one of a later
  * epoch. MESH_ETOOBIG: larger than the limit for all. MESH_ENOMEM, MESH_ELIMIT: as table_insert. */
-int snapshots_keep(struct snapshots *s, const mesh_store_key *key, const struct remains *left);
+int snapshots_keep(struct snapshots *s, const mesh_store_key *key, const struct saved_state *left);
 
 /* Keeps what was left at another node, unless there is a snapshot that was changed later: MESH_EMOVED. *both: two
  * different ones have met, both changed, and one of them is gone. Other errors as above. */
-int snapshots_adopt(struct snapshots *s, const mesh_store_key *key, const struct remains *left, bool *both);
+int snapshots_adopt(struct snapshots *s, const mesh_store_key *key, const struct saved_state *left, bool *both);
 
 /* load for a process that starts from it, with the time of the last change. */
-int snapshots_load_changed(struct snapshots *s, const mesh_store_key *key, mesh_buf *out, uint32_t *changed);
+int snapshots_load(struct snapshots *s, const mesh_store_key *key, mesh_buf *out, uint32_t *changed);
 
 /* Whether there is a snapshot of the key, and not this very one, which a node sends again when its link has broken. */
-bool snapshots_has_other(struct snapshots *s, const mesh_store_key *key, const struct remains *left);
+bool snapshots_has_other(struct snapshots *s, const mesh_store_key *key, const struct saved_state *left);
 
 /* The epoch of the snapshot of a key, if it is this term; else 0. */
 uint64_t snapshots_epoch_of(struct snapshots *s, const mesh_store_key *key, mesh_term snapshot);
 
 /* Takes the snapshot of a key out; *left is a view of it until snapshots_free. NULL: there is none. */
-struct snapshot_kept *snapshots_take(struct snapshots *s, const mesh_store_key *key, struct remains *left);
+struct snapshot_kept *snapshots_take(struct snapshots *s, const mesh_store_key *key, struct saved_state *left);
 void snapshots_free(struct snapshots *s, struct snapshot_kept *taken);
 
 /* A process that was marked as awake has been started, or cannot be: takes the mark away, and if it was kept for that

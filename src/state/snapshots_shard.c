@@ -52,7 +52,7 @@ static void snapshots_take_listed(struct snapshots *s, const mesh_buf *keys, con
 {
     mesh_store_key key;
     for (size_t at = 0; snapshots_next_key(keys, &at, &key);) {
-        struct remains left;
+        struct saved_state left;
         struct snapshot_kept *k = taker->wants(taker->context, &key) ? snapshots_take(s, &key, &left) : NULL;
         if (k != NULL)
             taker->take(taker->context, &key, &left);

@@ -8,13 +8,13 @@
 
 #include <mesh/module.h>
 
-struct remains;
+struct saved_state;
 struct snapshots;
 
 /* Who takes the snapshots of a shard. Both are called without a lock. */
 struct snapshots_taker {
     bool (*wants)(void *context, const mesh_store_key *key);
-    void (*take)(void *context, const mesh_store_key *key, const struct remains *left);
+    void (*take)(void *context, const mesh_store_key *key, const struct saved_state *left);
     void *context;
 };
 

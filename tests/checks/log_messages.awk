@@ -2,9 +2,9 @@
 # the lists NET_REASONS and REFUSALS. A message is a constant text in the place where it is logged; functions that log
 # what they are given are named here, and their callers are read instead. Fails if there is another one.
 BEGIN {
-    logs = "(^|[^a-z_])(log_(write|text|limited|emit)|process_log|process_report_failure|action_log_snapshot|epmd_io_log_client)\\("
+    logs = "(^|[^a-z_])(log_(write|text|limited|emit)|process_log|state_report_failure|action_log_snapshot|epmd_io_log_client)\\("
     given["src/base/log.c"] = given["src/base/log.h"] = given["src/node/actions.c"] = 1
-    given["src/runtime/process_life.c"] = given["src/state/process_state.c"] = 1
+    given["src/runtime/process_life.c"] = given["src/state/state.c"] = 1
     given["src/distribution/epmd_server_io.c"] = 1
 }
 

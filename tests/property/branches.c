@@ -74,7 +74,7 @@ static void start(struct branches *all)
     b->fake.meanwhile = go_on_calling;
     b->store = fake_open(&b->fake, true);
     assert_int_equal(mesh_node_start(&options, &b->node), MESH_OK);
-    b->node->runtime.durable = b->store;
+    b->node->durable.store = b->store;
     mesh_test_join(b->node);
     assert_int_equal(mesh_register_module(b->node, all->module), MESH_OK);
     if (all->other != NULL)

@@ -124,7 +124,7 @@ static void register_saved_thing(mesh_node *node)
     module.restore = restore_thing;
     module.durable = true;
     fake_init(&saved);
-    node->runtime.durable = store = fake_open(&saved, false);
+    node->durable.store = store = fake_open(&saved, false);
     assert_int_equal(mesh_register_module(node, &module), MESH_OK);
 }
 

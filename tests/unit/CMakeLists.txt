@@ -28,7 +28,7 @@ mesh_test(unit containers_wheel containers/wheel_test.c ONE_THREAD)
 mesh_test(unit containers_table containers/table_test.c)
 mesh_test(unit containers_runq containers/runq_test.c ONE_THREAD)
 mesh_test(unit containers_slab containers/slab_test.c ONE_THREAD)
-mesh_test(unit runtime_shard runtime/shard_test.c api/agent.c)
+mesh_test(unit state_release state/release_test.c api/agent.c)
 mesh_test(unit runtime_pages runtime/pages_test.c api/agent.c STATIC NOT_UNDER thread)
 target_link_options(unit_runtime_pages PRIVATE
     -Wl,--wrap=sysconf -Wl,--wrap=mmap -Wl,--wrap=munmap -Wl,--wrap=madvise -Wl,--wrap=mprotect)

@@ -9,6 +9,7 @@
 #include "base/alloc.h"
 #include "base/clock.h"
 #include "base/histogram.h"
+#include "durable/durable.h"
 #include "runtime/runtime.h"
 #include "runtime/stats.h"
 #include "store/store.h"
@@ -71,8 +72,8 @@ uint64_t stats_history_read_memory(void)
 static uint64_t stats_history_read_unsaved(const struct runtime *rt)
 {
     struct store_health health = {.waiting = 0};
-    if (rt->durable != NULL)
-        store_read_health(rt->durable, &health);
+    if (rt->durable->store != NULL)
+        store_read_health(rt->durable->store, &health);
     return health.waiting;
 }
 

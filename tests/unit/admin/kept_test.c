@@ -27,7 +27,7 @@ static void kept_open(struct kept *k, bool with_store)
         keeper.name = "Keeper";
         keeper.durable = true;
         fake_init(&k->fake);
-        k->store = k->node->runtime.durable = fake_open(&k->fake, false);
+        k->store = k->node->durable.store = fake_open(&k->fake, false);
         assert_int_equal(mesh_register_module(k->node, &keeper), MESH_OK);
     }
     memnet_register(k->node, "test", SHARDS);

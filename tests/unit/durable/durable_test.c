@@ -10,7 +10,7 @@
 #include "unit/runtime/hold.h"
 #include "unit/store/fake.h"
 
-struct durable {
+struct fixture {
     struct fake fake;
     struct store *store;
     mesh_node *node;
@@ -25,20 +25,20 @@ static mesh_node *durable_node(struct store *store)
     script_reset();
     assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
     assert_int_equal(mesh_register_module(node, &module), MESH_ENOSTORE);
-    node->runtime.durable = store;
+    node->durable.store = store;
     assert_int_equal(mesh_register_module(node, &module), MESH_OK);
     assert_int_equal(mesh_register_capability(node, "test", NULL), MESH_OK);
     return node;
 }
 
-static void durable_open(struct durable *d, bool shared)
+static void durable_open(struct fixture *d, bool shared)
 {
     fake_init(&d->fake);
     d->store = fake_open(&d->fake, shared);
     d->node = durable_node(d->store);
 }
 
-static void durable_close(struct durable *d)
+static void durable_close(struct fixture *d)
 {
     agent_stop(d->node);
     store_close(d->store, PATIENCE_MS);
@@ -83,7 +83,7 @@ static void call_async(mesh_node *node, const char *id, act_fn fn, const void *a
 
 static void an_answer_waits_until_its_state_is_saved(void **state)
 {
-    struct durable d;
+    struct fixture d;
     struct outcome o = OUTCOME_INIT;
     (void)state;
     durable_open(&d, false);
@@ -100,7 +100,7 @@ static void an_answer_waits_until_its_state_is_saved(void **state)
 
 static void a_process_goes_on_while_its_state_is_saved(void **state)
 {
-    struct durable d;
+    struct fixture d;
     struct outcome o[20];
     (void)state;
     durable_open(&d, false);
@@ -133,7 +133,7 @@ static void count_answer(void *context, int error, const mesh_result *result)
 static void a_store_that_stands_still_refuses_nobody(void **state)
 {
     enum { CALLS = 20000, IDS = 500, OTHERS = 2000 };
-    struct durable d;
+    struct fixture d;
     struct gate answered = GATE_INIT;
     mesh_module other = agent_module(false);
     char id[16];
@@ -211,7 +211,7 @@ static void count_asked(void *context, int error, const mesh_result *result)
 static void who_waits_for_the_disk_leaves_room_for_others(void **state)
 {
     enum { MOST = 8 };
-    struct durable d;
+    struct fixture d;
     struct asked asked = {GATE_INIT, GATE_INIT};
     mesh_module other = agent_module(false);
     mesh_buf message;
@@ -244,7 +244,7 @@ static void who_waits_for_the_disk_leaves_room_for_others(void **state)
 static void who_waits_to_start_leaves_threads_for_others(bool shared)
 {
     enum { IDS = 100 };
-    struct durable d;
+    struct fixture d;
     struct gate answered = GATE_INIT;
     mesh_module other = agent_module(false);
     mesh_buf message;
@@ -265,7 +265,7 @@ static void who_waits_to_start_leaves_threads_for_others(bool shared)
     assert_int_equal(gate_count(&answered), 0);
     pthread_mutex_unlock(&d.fake.lock);
     gate_await(&answered, IDS);
-    assert_int_equal(d.node->runtime.loads.count, 0);
+    assert_int_equal(d.node->durable.loads.count, 0);
     durable_close(&d);
 }
 
@@ -298,14 +298,14 @@ static void what_waits_for_the_disk_has_a_limit(void **state)
     enum { MOST = 1 << 20, PIECE = 1 << 16 };
     static uint8_t piece[PIECE];
     const mesh_bytes bytes = {piece, sizeof piece};
-    struct durable d;
+    struct fixture d;
     struct outcomes o = {GATE_INIT, GATE_INIT};
     mesh_module other = agent_module(false);
     mesh_buf message;
     int sent = 0;
     (void)state;
     durable_open(&d, false);
-    d.node->runtime.unsaved_max = MOST;
+    d.node->durable.unsaved_max = MOST;
     other.name = "Other";
     assert_int_equal(mesh_register_module(d.node, &other), MESH_OK);
     assert_int_equal(act_number(d.node, "x", act_add, NULL), 1);
@@ -330,13 +330,13 @@ static void what_waits_for_the_disk_has_a_limit(void **state)
     gate_await(&o.ok, 2);
     mesh_buf_fini(&message);
     assert_int_equal(act_number(d.node, "x", act_add, NULL), 3);
-    assert_int_equal(atomic_load(&d.node->runtime.unsaved), 0);
+    assert_int_equal(atomic_load(&d.node->durable.unsaved), 0);
     durable_close(&d);
 }
 
 static void what_changes_nothing_is_not_saved(void **state)
 {
-    struct durable d;
+    struct fixture d;
     const int zero = 0;
     (void)state;
     durable_open(&d, false);
@@ -349,7 +349,7 @@ static void what_changes_nothing_is_not_saved(void **state)
 
 static void a_read_of_a_shared_store_asks_it(void **state)
 {
-    struct durable d;
+    struct fixture d;
     const int zero = 0;
     const struct store_id of = agent_id("a");
     (void)state;
@@ -365,7 +365,7 @@ static void a_read_of_a_shared_store_asks_it(void **state)
 /* ---- Other nodes, and a store that fails ---- */
 
 /* Another node saves n as the state of a process. */
-static void overwrite(struct durable *d, const char *id, int64_t n)
+static void overwrite(struct fixture *d, const char *id, int64_t n)
 {
     const struct store_id of = agent_id(id);
     mesh_buf other;
@@ -377,7 +377,7 @@ static void overwrite(struct durable *d, const char *id, int64_t n)
 
 static void what_another_node_has_saved_is_not_lost(void **state)
 {
-    struct durable d;
+    struct fixture d;
     (void)state;
     durable_open(&d, true);
     assert_int_equal(act_number(d.node, "a", act_add, NULL), 1);
@@ -396,7 +396,7 @@ static int add_and_ask(struct scene *s)
 /* What others have seen of a step is not done twice: its caller learns that an effect may remain. */
 static void a_step_that_has_called_others_is_not_repeated(void **state)
 {
-    struct durable d;
+    struct fixture d;
     const int zero = 0;
     (void)state;
     durable_open(&d, true);
@@ -410,7 +410,7 @@ static void a_step_that_has_called_others_is_not_repeated(void **state)
 
 static int add_and_lose(struct scene *s)
 {
-    struct durable *d = (struct durable *)(uintptr_t)s->arg;
+    struct fixture *d = (struct fixture *)(uintptr_t)s->arg;
     s->agent->n++;
     overwrite(d, "a", 10 * s->agent->n);
     return reply_number(s->from, s->agent->n);
@@ -419,7 +419,7 @@ static int add_and_lose(struct scene *s)
 /* The second attempt loads the state first, which is no effect of the call. */
 static void a_call_that_is_discarded_twice_has_had_no_effect(void **state)
 {
-    struct durable d;
+    struct fixture d;
     const int zero = 0;
     (void)state;
     durable_open(&d, true);
@@ -433,13 +433,13 @@ static int cast_call_and_lose(struct scene *s)
     s->agent->n++;
     int rc = act_cast(s->node, "b", act_add, NULL);
     rc = rc ? rc : act_call(s->node, "b", act_ok, NULL, NULL);
-    overwrite((struct durable *)(uintptr_t)s->arg, "a", 41);
+    overwrite((struct fixture *)(uintptr_t)s->arg, "a", 41);
     return rc ? rc : reply_number(s->from, s->agent->n);
 }
 
 static void a_call_that_is_saved_in_part_is_not_refused(void **state)
 {
-    struct durable d;
+    struct fixture d;
     (void)state;
     durable_open(&d, true);
     assert_int_equal(act_call(d.node, "a", cast_call_and_lose, &d, NULL), MESH_ELOST);
@@ -449,7 +449,7 @@ static void a_call_that_is_saved_in_part_is_not_refused(void **state)
 /* The commit of the write has taken effect when the read begins, and only its confirmation is on the way. */
 static void a_read_does_not_rely_on_a_commit_in_flight(void **state)
 {
-    struct durable d;
+    struct fixture d;
     struct outcome write = OUTCOME_INIT, read = OUTCOME_INIT, behind = OUTCOME_INIT;
     const int zero = 0;
     (void)state;
@@ -485,7 +485,7 @@ static bool has_post(struct worker *w)
 /* A thread replies after the store has refused the step, and before a worker has learnt of that. */
 static void a_deferred_reply_does_not_pass_a_refusal(void **state)
 {
-    struct durable d;
+    struct fixture d;
     struct outcome deferred = OUTCOME_INIT, other = OUTCOME_INIT;
     struct hold holds[2] = {HOLD_INIT, HOLD_INIT};
     mesh_from from = {0};
@@ -516,7 +516,7 @@ static void a_deferred_reply_does_not_pass_a_refusal(void **state)
 
 static void a_lost_confirmation_is_no_refusal(void **state)
 {
-    struct durable d;
+    struct fixture d;
     (void)state;
     durable_open(&d, true);
     fake_set(&d.fake, &d.fake.lose, 2);
@@ -528,7 +528,7 @@ static void a_lost_confirmation_is_no_refusal(void **state)
 
 static void a_state_that_cannot_be_read_starts_nothing(void **state)
 {
-    struct durable d;
+    struct fixture d;
     (void)state;
     durable_open(&d, false);
     assert_int_equal(act_number(d.node, "a", act_add, NULL), 1);
@@ -552,7 +552,7 @@ static int add_and_crash(struct scene *s)
 
 static void a_step_that_crashes_has_not_happened(void **state)
 {
-    struct durable d;
+    struct fixture d;
     (void)state;
     durable_open(&d, false);
     assert_int_equal(act_number(d.node, "a", act_add, NULL), 1);
@@ -571,7 +571,7 @@ static int lose_the_worker_and_crash(struct scene *s)
 
 static void the_casts_of_a_late_handler_belong_to_its_step(void **state)
 {
-    struct durable d;
+    struct fixture d;
     (void)state;
     durable_open(&d, false);
     assert_int_equal(act_call(d.node, "a", lose_the_worker_and_crash, "b", NULL), MESH_ECRASHED);
@@ -589,7 +589,7 @@ static int tell_others(struct scene *s)
 
 static void what_is_cast_waits_for_the_state_behind_it(void **state)
 {
-    struct durable d;
+    struct fixture d;
     struct outcome o = OUTCOME_INIT;
     const int zero = 0;
     (void)state;
@@ -615,7 +615,7 @@ static int cast_then_call(struct scene *s)
 
 static void what_was_cast_before_a_call_arrives_before_it(void **state)
 {
-    struct durable d;
+    struct fixture d;
     (void)state;
     durable_open(&d, false);
     for (int i = 1; i <= 20; i++)
@@ -642,7 +642,7 @@ static int ask(struct scene *s)
 
 static void an_answer_reaches_who_is_asked_next(void **state)
 {
-    struct durable d;
+    struct fixture d;
     struct gate answered = GATE_INIT;
     (void)state;
     durable_open(&d, false);
@@ -662,7 +662,7 @@ static int add_and_stop(struct scene *s)
 
 static void a_process_that_answers_and_stops_goes_on_later(void **state)
 {
-    struct durable d;
+    struct fixture d;
     (void)state;
     durable_open(&d, false);
     for (int i = 1; i <= 20; i++)
@@ -673,7 +673,7 @@ static void a_process_that_answers_and_stops_goes_on_later(void **state)
 /* What was owed since an earlier step waits for that alone, also while a handler runs. */
 static void a_late_answer_waits_for_the_newest_state(void **state)
 {
-    struct durable d;
+    struct fixture d;
     struct parked parked = PARKED_INIT;
     struct outcome late = OUTCOME_INIT, other = OUTCOME_INIT;
     (void)state;
@@ -702,7 +702,7 @@ static int add_and_forget(struct scene *s)
 
 static void a_state_is_forgotten_with_the_step_that_asks(void **state)
 {
-    struct durable d;
+    struct fixture d;
     const struct store_id of = agent_id("a");
     struct store_version version;
     (void)state;
@@ -721,7 +721,7 @@ static void a_state_is_forgotten_with_the_step_that_asks(void **state)
 
 static void states_outlive_their_node(void **state)
 {
-    struct durable d;
+    struct fixture d;
     char id[16];
     (void)state;
     durable_open(&d, false);

@@ -21,7 +21,7 @@ static void keyed_start(struct keyed *k, uint64_t key_ms)
     mesh_module module = agent_module(true), plain = agent_module(true);
     script_reset();
     assert_int_equal(mesh_node_start(&options, &k->node), MESH_OK);
-    k->node->runtime.durable = k->store;
+    k->node->durable.store = k->store;
     module.durable = true;
     module.key_ms = key_ms;
     plain.name = "Plain";

@@ -116,7 +116,7 @@ static void bank_start(struct bank *b)
 {
     const mesh_node_options options = {.size = sizeof options, .name = "a@test", .log = bank_log};
     assert_int_equal(mesh_node_start(&options, &b->node), MESH_OK);
-    b->node->runtime.durable = b->store;
+    b->node->durable.store = b->store;
     mesh_test_join(b->node);
     assert_int_equal(mesh_register_module(b->node, &account), MESH_OK);
     assert_int_equal(mesh_register_module(b->node, &note), MESH_OK);

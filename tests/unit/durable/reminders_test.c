@@ -103,7 +103,7 @@ static void shelf_start_as(struct shelf *s, const char *name)
     const mesh_node_options options = {
         .size = sizeof options, .name = name, .log = no_log, .idle_timeout_ms = MESH_NEVER};
     assert_int_equal(mesh_node_start(&options, &s->node), MESH_OK);
-    s->node->runtime.durable = s->store;
+    s->node->durable.store = s->store;
     if (!s->apart)
         mesh_test_join(s->node);
     assert_int_equal(mesh_register_module(s->node, &diary), MESH_OK);

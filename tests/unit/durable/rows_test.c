@@ -110,7 +110,7 @@ static void kept_open(struct kept *k)
     k->store = fake_open(&k->fake, false);
     script_reset();
     assert_int_equal(mesh_node_start(&options, &k->node), MESH_OK);
-    k->node->runtime.durable = k->store;
+    k->node->durable.store = k->store;
     assert_int_equal(mesh_register_module(k->node, &module), MESH_OK);
     assert_int_equal(mesh_register_capability(k->node, "test", NULL), MESH_OK);
 }

@@ -275,7 +275,7 @@ static void a_store_that_does_not_save_is_told(void **state)
     struct world *w = begin(NULL, 0);
     fake_init(&fake);
     struct store *store = fake_open(&fake, false);
-    w->node->runtime.durable = store;
+    w->node->durable.store = store;
     answers(w, "GET /health", "", 200, "{\"status\":\"ok\"}");
     fake_set(&fake, &fake.fail, UINT32_MAX);
     store_put(store, &save);
@@ -284,7 +284,7 @@ static void a_store_that_does_not_save_is_told(void **state)
     answers(w, "GET /metrics", "", 200, "mesh_store_waiting 1\n");
     fake_set(&fake, &fake.fail, 0);
     fake_await(&fake, &fake.commits, 1);
-    w->node->runtime.durable = NULL;
+    w->node->durable.store = NULL;
     end(w);
     store_close(store, 60000);
     fake_fini(&fake);
@@ -329,7 +329,7 @@ static void a_key_has_the_same_answer(void **state)
     struct world *w = begin(NULL, 0);
     fake_init(&fake);
     struct store *store = fake_open(&fake, false);
-    w->node->runtime.durable = store;
+    w->node->durable.store = store;
     assert_int_equal(mesh_register_module(w->node, &till), MESH_OK);
     for (int i = 0; i < 3; i++) {
         assert_int_equal(ask(w, line, key, "5"), 200);

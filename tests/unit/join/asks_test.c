@@ -368,7 +368,7 @@ static void mesh_calls_that_wait_for_a_disk_leave_room_for_others(void **state)
     keeper.name = "Keeper";
     keeper.durable = true;
     fake_init(&fake);
-    struct store *store = s.node->runtime.durable = fake_open(&fake, false);
+    struct store *store = s.node->durable.store = fake_open(&fake, false);
     assert_int_equal(mesh_register_module(s.node, &keeper), MESH_OK);
     assert_int_equal(mesh_register_capability(s.node, "test", NULL), MESH_OK);
     answered(&s, "Keeper", ", 1}}");

@@ -76,7 +76,7 @@ static void test_no_posts_to_unsupporting_node(void **state)
     fake_init(&fake);
     struct store *store = fake_open(&fake, false);
     mesh_node *a = memnet_node(net, 0, NULL, 0), *b = memnet_node(net, 1, "test", SHARDS);
-    a->runtime.durable = store;
+    a->runtime.durable->store = store;
     assert_int_equal(mesh_register_module(a, &payer), MESH_OK);
     memnet_register(a, "bank", SHARDS);
     memnet_link(net, a, b);
@@ -127,7 +127,7 @@ static void test_durable_calls_leave_capacity(void **state)
     fake_init(&fake);
     struct store *store = fake_open(&fake, false);
     mesh_node *a = memnet_node(net, 0, NULL, 0), *b = memnet_node(net, 1, NULL, 0);
-    b->runtime.durable = store; /* before the first capability, whose shards make the node read it */
+    b->runtime.durable->store = store; /* before the first capability, whose shards make the node read it */
     memnet_register(b, "test", SHARDS);
     assert_int_equal(mesh_register_module(b, &payer), MESH_OK);
     memnet_register(b, "bank", SHARDS);

@@ -299,7 +299,7 @@ static void test_durable_call_limit(void **state)
     keeper.name = "Keeper";
     keeper.durable = true;
     fake_init(&fake);
-    struct store *store = node->runtime.durable = fake_open(&fake, false);
+    struct store *store = node->durable.store = fake_open(&fake, false);
     assert_int_equal(mesh_register_module(node, &keeper), MESH_OK);
     act_message(&message, act_self, &x);
     mesh_request r = act_request("keeper", &message);

@@ -29,7 +29,7 @@ static mesh_node *start(const char *name, const char *capability)
     const mesh_capability_options few = {.size = sizeof few, .shards = 8};
     mesh_node *node = NULL;
     assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
-    node->runtime.durable = store;
+    node->durable.store = store;
     node->runtime.spans = spans;
     mesh_test_join(node);
     assert_int_equal(mesh_register_module(node, &courier_module), MESH_OK);

@@ -33,13 +33,18 @@ static mesh_store_key key_of(const char *capability, const char *module, const c
     return (mesh_store_key){.capability = capability, .module = module, .id = mesh_str(id)};
 }
 
+static int save_term(const mesh_store_key *key, uint64_t epoch, mesh_term term)
+{
+    return snapshots_keep(&store, key, &(struct saved_state){{.epoch = epoch, .changed = 2}, .snapshot = term});
+}
+
 /* The snapshot of a number. */
 static int save(const mesh_store_key *key, uint64_t epoch, int n)
 {
     mesh_buf buf;
     mesh_buf_init(&buf);
     assert_int_equal(mesh_build(&buf, "~i", n), MESH_OK);
-    int rc = snapshots_save(&store, key, epoch, mesh_buf_term(&buf));
+    int rc = save_term(key, epoch, mesh_buf_term(&buf));
     mesh_buf_fini(&buf);
     return rc;
 }
@@ -50,7 +55,7 @@ static int load(const mesh_store_key *key)
     mesh_buf buf;
     int n = -1;
     mesh_buf_init(&buf);
-    int rc = snapshots_load(&store, key, &buf);
+    int rc = snapshots_load(&store, key, &buf, &(uint32_t){0});
     if (rc == MESH_OK)
         assert_int_equal(mesh_match(mesh_buf_term(&buf), "~i", &n), MESH_OK);
     else
@@ -163,11 +168,11 @@ static void a_load_replaces_what_the_buffer_held(void **state)
         bytes[i] = (uint8_t)(i * 7);
     mesh_bytes binary = {bytes, sizeof bytes};
     assert_int_equal(mesh_build(&term, "~b", binary), MESH_OK);
-    assert_int_equal(snapshots_save(&store, &key, 1, mesh_buf_term(&term)), MESH_OK);
+    assert_int_equal(save_term(&key, 1, mesh_buf_term(&term)), MESH_OK);
     assert_int_equal(mesh_build(&out, ":before"), MESH_OK);
-    assert_int_equal(snapshots_load(&store, &none, &out), MESH_ENOPROCESS);
+    assert_int_equal(snapshots_load(&store, &none, &out, &(uint32_t){0}), MESH_ENOPROCESS);
     assert_int_equal(mesh_match(mesh_buf_term(&out), ":before"), MESH_OK);
-    assert_int_equal(snapshots_load(&store, &key, &out), MESH_OK);
+    assert_int_equal(snapshots_load(&store, &key, &out, &(uint32_t){0}), MESH_OK);
     assert_int_equal(out.len, term.len);
     assert_memory_equal(out.data, term.data, term.len);
     mesh_buf_fini(&term);
@@ -230,14 +235,14 @@ static void a_snapshot_can_be_taken_out(void **state)
 {
     (void)state;
     mesh_store_key key = key_of("c", "m", "x"), other = key_of("c", "m", "y");
-    struct remains left;
+    struct saved_state left;
     int n = 0;
     assert_null(snapshots_take(&store, &key, &left));
     assert_int_equal(save(&key, 7, 1), MESH_OK);
     assert_null(snapshots_take(&store, &other, &left));
     struct snapshot_kept *taken = snapshots_take(&store, &key, &left);
     assert_non_null(taken);
-    assert_int_equal(left.epoch, 7);
+    assert_int_equal(left.version.epoch, 7);
     assert_int_equal(mesh_match(left.snapshot, "~i", &n), MESH_OK);
     assert_int_equal(n, 1);
     assert_true(snapshots_empty(&store));
@@ -261,11 +266,11 @@ static bool wants(void *context, const mesh_store_key *key)
     return !t->leaves;
 }
 
-static void take(void *context, const mesh_store_key *key, const struct remains *left)
+static void take(void *context, const mesh_store_key *key, const struct saved_state *left)
 {
     struct taking *t = context;
     int n = 0;
-    assert_int_equal(left->epoch, 3);
+    assert_int_equal(left->version.epoch, 3);
     assert_int_equal(mesh_match(left->snapshot, "~i", &n), MESH_OK);
     t->taken++;
     t->sum += n;
@@ -382,7 +387,7 @@ static void one_that_cannot_fit_is_refused(void **state)
     mesh_store_key key = key_of("c", "m", "x"), other = key_of("c", "m", "y");
     snapshots_limit(&store, 1000, NULL);
     assert_int_equal(save(&key, 1, 1), MESH_OK);
-    assert_int_equal(snapshots_save(&store, &other, 1, (mesh_term){.data = large, .len = sizeof large}), MESH_ETOOBIG);
+    assert_int_equal(save_term(&other, 1, (mesh_term){.data = large, .len = sizeof large}), MESH_ETOOBIG);
     assert_int_equal(load(&key), 1);
 }
 

@@ -16,8 +16,8 @@
 #include "runtime/epochs.h"
 #include "runtime/shard.h"
 #include "runtime/worker.h"
-#include "state/process_meet.h"
-#include "state/snapshots.h"
+#include "state/merge.h"
+#include "state/release.h"
 
 #define COUNT(array) (sizeof(array) / sizeof *(array))
 
@@ -101,7 +101,7 @@ static int conflict(mesh_process *self, void *state, mesh_term lost)
     return MESH_OK;
 }
 
-static int store_save(void *context, const mesh_store_key *of, uint64_t epoch, mesh_term saved)
+static int fake_save(void *context, const mesh_store_key *of, uint64_t epoch, mesh_term saved)
 {
     (void)context, (void)of;
     if (f.stored_epoch > epoch)
@@ -110,13 +110,13 @@ static int store_save(void *context, const mesh_store_key *of, uint64_t epoch, m
     return restore(NULL, &f.stored, saved);
 }
 
-static int store_load(void *context, const mesh_store_key *of, mesh_buf *out)
+static int fake_load(void *context, const mesh_store_key *of, mesh_buf *out)
 {
     (void)context, (void)of;
     return f.stored_epoch == 0 ? MESH_ENOPROCESS : snapshot(NULL, &f.stored, out);
 }
 
-static int store_epoch_of(void *context, const mesh_store_key *of, uint64_t *epoch)
+static int fake_epoch_of(void *context, const mesh_store_key *of, uint64_t *epoch)
 {
     (void)context, (void)of;
     *epoch = f.stored_epoch;
@@ -143,22 +143,22 @@ static uint32_t tick_at_age(int age)
 }
 
 /* The result is valid until the next call. */
-static struct remains state_of(uint8_t value, struct table_column version)
+static struct saved_state state_of(uint8_t value, struct table_column version)
 {
     static uint8_t term[2] = {97}; /* SMALL_INTEGER_EXT */
     term[1] = value;
-    return (struct remains){.epoch = epoch_at_age(version.epoch_age),
-                            .changed = tick_at_age(version.changed_age),
-                            .exact = version.exact,
-                            .snapshot = {.data = term, .len = sizeof term}};
+    return (struct saved_state){.version = {.epoch = epoch_at_age(version.epoch_age),
+                                            .changed = tick_at_age(version.changed_age),
+                                            .exact = version.exact},
+                                .snapshot = {.data = term, .len = sizeof term}};
 }
 
 /* Returns whether the adoption reports a conflict. */
 static bool adopt(uint8_t value, struct table_column version)
 {
-    const struct remains state = state_of(value, version);
+    const struct saved_state state = state_of(value, version);
     bool both;
-    return shard_adopt(f.rt, &key, &state, &both) != MESH_OK || both;
+    return state_adopt(f.rt, &key, &state, &both) != MESH_OK || both;
 }
 
 static void begin(const struct table_row *row)
@@ -170,8 +170,8 @@ static void begin(const struct table_row *row)
                                        .snapshot = snapshot,
                                        .restore = restore,
                                        .conflict = conflict};
-    const mesh_store store = {sizeof store, .save = store_save, .load = store_load,
-                              .epoch_of = row->store == STORE ? store_epoch_of : NULL};
+    const mesh_store store = {sizeof store, .save = fake_save, .load = fake_load,
+                              .epoch_of = row->store == STORE ? fake_epoch_of : NULL};
     const mesh_node_options options = {
         .size = sizeof options, .log_level = MESH_LOG_ERROR, .store = row->store != MEMORY ? &store : NULL};
     f = (struct fixture){0};
@@ -202,7 +202,7 @@ static void begin(const struct table_row *row)
         shard_passivate(f.rt, f.cap, 0, 0, NULL);
     mesh_test_settle();
     if (row->history & OUTDATED)
-        process_outdate(f.rt, f.cap, 0);
+        merge_outdate(f.rt, f.cap, 0);
 }
 
 /* Plays each cell at a new node. `meet` brings the remote state, and returns the value that stays. */
@@ -252,8 +252,8 @@ static void a_saved_state_meets_a_migrating_one(void **state)
 
 static int64_t meet_in_process(struct table_column remote)
 {
-    const struct remains state = state_of(REMOTE, remote);
-    assert_int_equal(shard_meet(f.rt, &key, &state, mesh_str("peer@test")), MESH_OK);
+    const struct saved_state state = state_of(REMOTE, remote);
+    assert_int_equal(merge_send(f.rt, &key, &state, mesh_str("peer@test")), MESH_OK);
     return call(":read");
 }
 
@@ -284,7 +284,7 @@ static void a_process_meets_a_migrating_state(void **state)
 /* The other node tries to save its state in the shared store, and the partition heals. */
 static int64_t meet_through_store(struct table_column remote)
 {
-    (void)store_save(NULL, &key, epoch_at_age(remote.epoch_age), state_of(REMOTE, remote).snapshot);
+    (void)fake_save(NULL, &key, epoch_at_age(remote.epoch_age), state_of(REMOTE, remote).snapshot);
     shard_pause(f.cap, 0);
     shard_hold(f.cap, 0, epochs_next(f.rt));
     shard_ask(f.cap, 0, false);
@@ -312,7 +312,7 @@ static void a_process_meets_a_state_in_the_shared_store(void **state)
     check_table(rows, COUNT(rows), meet_through_store);
 }
 
-static void on_released(void *context, const mesh_store_key *of, const struct remains *state)
+static void on_released(void *context, const mesh_store_key *of, const struct saved_state *state)
 {
     (void)context, (void)of;
     assert_int_equal(restore(NULL, &f.released, state->snapshot), MESH_OK);
@@ -328,7 +328,7 @@ static int64_t meet_in_release(struct table_column remote)
 {
     static const struct release_ops ops = {.snapshot = on_released, .finished = on_finished};
     (void)adopt(REMOTE, remote);
-    shard_release(f.rt, f.cap, 0, &ops, NULL);
+    release_shard(f.rt, f.cap, 0, &ops, NULL);
     mesh_test_settle();
     return f.released;
 }

@@ -7,6 +7,7 @@
 #include "runtime/actor.h"
 #include "runtime/epochs.h"
 #include "runtime/shard.h"
+#include "state/release.h"
 #include "state/snapshots.h"
 
 enum { IDS = 20, KEPT_MAX = 64 };
@@ -23,11 +24,11 @@ struct told {
     } kept[KEPT_MAX];
 };
 
-static void on_snapshot(void *context, const mesh_store_key *key, const struct remains *left)
+static void on_snapshot(void *context, const mesh_store_key *key, const struct saved_state *left)
 {
     const mesh_term snapshot = left->snapshot;
     struct told *t = context;
-    assert_true(left->epoch > 0);
+    assert_true(left->version.epoch > 0);
     pthread_mutex_lock(&t->lock);
     if (snapshot.data == NULL) {
         t->empty++;
@@ -97,7 +98,7 @@ static void release(mesh_node *node, struct told *t)
 {
     struct capability *cap = runtime_capability(&node->runtime, "one");
     assert_non_null(cap);
-    shard_release(&node->runtime, cap, 0, &ops, t);
+    release_shard(&node->runtime, cap, 0, &ops, t);
 }
 
 static void forget(struct told *t)
@@ -138,9 +139,10 @@ static void test_move(void **state)
     assert_int_equal(keeper_add(from, "id3", NULL), MESH_ENOCAPABILITY);
     for (int i = 0; i < t.snapshots; i++) {
         mesh_store_key key = {.capability = "one", .module = "Keeper", .id = mesh_str(t.kept[i].id)};
-        const struct remains left = {.epoch = epochs_next(&to->runtime), .changed = 1, .snapshot = t.kept[i].term};
+        const struct saved_state left = {.version = {.epoch = epochs_next(&to->runtime), .changed = STATE_LONG_AGO},
+                                         .snapshot = t.kept[i].term};
         bool both;
-        assert_int_equal(shard_adopt(&to->runtime, &key, &left, &both), MESH_OK);
+        assert_int_equal(state_adopt(&to->runtime, &key, &left, &both), MESH_OK);
         assert_false(both);
     }
     for (int i = 0; i < IDS; i++) {
@@ -240,7 +242,7 @@ static void test_release_of_what_is_kept(void **state)
         assert_int_equal(mesh_match(t.kept[i].term, "%{n: ~i}", &n), MESH_OK);
         assert_int_equal(n, strcmp(t.kept[i].id, "awake") == 0 ? 2 : 1);
     }
-    assert_true(snapshots_empty(&node->runtime.snapshots));
+    assert_true(snapshots_empty(&node->state.snapshots));
     forget(&t);
     agent_stop(node);
 }

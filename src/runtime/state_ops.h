@@ -1,0 +1,120 @@
+/* The operations table for the kinds of process state: the runtime's only interface to src/state and src/durable.
+ *
+ *   kind      a process's state is saved                 table in
+ *   none      nowhere                                    state/state.c
+ *   memory    in the node's memory, when it ends         state/kind_memory.c
+ *   store     in a mesh_store, when it ends              state/kind_store.c
+ *   durable   in the node's store, after each handler    durable/durable.c
+ *
+ * Each class has one table. A member is NULL if the kind has nothing to do there. A function that takes a coroutine c
+ * runs on it, with ownership of the process a. It may run user code, so c->worker may change. */
+#ifndef RUNTIME_STATE_OPS_H
+#define RUNTIME_STATE_OPS_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include <mesh/call.h>
+
+struct actor;
+struct call_server;
+struct class;
+struct coroutine;
+struct gate;
+struct message;
+struct process_ending;
+struct runtime;
+struct saved_state;
+struct signal;
+struct worker;
+
+struct state_ops {
+    uint32_t extra_bytes; /* reserved for the kind in each actor, between the state and the id */
+    bool in_memory;       /* saved states are in this node's memory, and move with their shard */
+
+    /* ---- Start and end of a process ---- */
+
+    /* Whether there is capacity to restart a process. */
+    bool (*may_start)(struct runtime *rt);
+    /* Loads the saved state into the process, or only prepares its deletion if `discard` is set. MESH_ENOPROCESS: there
+     * is none. */
+    int (*restore)(struct coroutine *c, struct actor *a, bool discard);
+    /* Saves the state, for a checkpoint or before the process ends. Logs and counts a failure. */
+    void (*save)(struct coroutine *c, struct actor *a);
+    /* Deletes the saved state. request: the MESSAGE_FORGET, or NULL for mesh_stop. */
+    void (*forget)(struct coroutine *c, struct actor *a, struct message *request);
+    /* Whether a save is in flight, so that the process must not be passivated. */
+    bool (*is_busy)(const struct actor *a);
+    /* Runs first when a process ends, and waits until its pending output is sent. */
+    void (*flush)(struct coroutine *c, struct actor *a);
+    /* An ending process is about to refuse `failed` (may be NULL) and the list `refused`. */
+    void (*on_dropped)(struct runtime *rt, struct actor *a, const struct message *failed,
+                       const struct message *refused);
+    /* Fails the saves that block a stopping node. False: there are none. */
+    bool (*abandon_saves)(struct runtime *rt);
+
+    /* ---- Moves and merges. A bool result is false if the actor is gone ---- */
+
+    /* Ends the process for the MESSAGE_RELEASE m, and passes its state to the shard's release. */
+    bool (*release)(struct coroutine *c, struct actor *a, const struct message *m, const struct process_ending *e);
+    /* A MESSAGE_RELEASE or MESSAGE_ANSWER will not be handled. Does not consume m. w may be NULL. */
+    void (*refuse)(struct runtime *rt, struct worker *w, const struct class *class, struct message *m);
+    /* Runs before a process's first message during a partition, so that reads can be told from changes. */
+    void (*mark)(struct coroutine *c, struct actor *a);
+    /* Handles m for a process with ACTOR_COMPARES: first merges a state that another node has saved meanwhile. */
+    bool (*compare)(struct coroutine *c, struct actor *a, struct message *m);
+    /* Merges the conflicting state in m, and consumes m. */
+    bool (*merge)(struct coroutine *c, struct actor *a, struct message *m);
+    /* Returns the conflicting state in m to the cluster, because its process has ended. Does not consume m. */
+    void (*requeue)(struct runtime *rt, const struct class *class, mesh_bytes id, const struct message *m);
+
+    /* ---- Durable steps. The runtime calls all but `step` only while the coroutine or the message has a gate ---- */
+
+    /* Handles m as a step: sets c->gate, calls process_handle, and saves. False: the actor is gone. */
+    bool (*step)(struct coroutine *c, struct actor *a, struct message *m);
+    /* Handles a post, a call with a key, a MESSAGE_ANSWER, MESSAGE_POSTS or MESSAGE_DUE. False: the actor is gone. */
+    bool (*handle)(struct coroutine *c, struct actor *a, struct message *m);
+    /* Discards the step's output. Its callers get the error from finish_abort, after the process has ended, so that
+     * their next request finds the next activation. */
+    struct gate *(*abort)(struct coroutine *c, int error, mesh_term reason);
+    void (*finish_abort)(struct gate *g, struct worker *w);
+    /* The handler is about to suspend. flush: its output so far must be sent first. */
+    void (*on_suspend)(struct worker *w, struct coroutine *c, bool flush);
+    /* The handler has an effect that a refused save cannot undo. */
+    void (*on_effect)(const struct coroutine *c);
+    /* These queue the handler's output until its state is saved. */
+    int (*cast)(struct runtime *rt, struct worker *w, struct coroutine *c, const mesh_request *request);
+    int (*cast_to_server)(struct coroutine *c, const struct call_server *to);
+    int (*signal)(struct coroutine *c, const mesh_pid *pid, const struct signal *signal);
+    void (*reply)(struct runtime *rt, struct worker *w, struct message *m);
+    /* Drops the reference of a process that has ended. */
+    void (*release_gate)(struct gate *g);
+
+    /* ---- Access to snapshots, for src/state. All but `prepare_merge` run as user code: a store may suspend ---- */
+
+    /* Reads the snapshot and the time of its last change. MESH_ENOPROCESS: there is none. */
+    int (*load)(struct runtime *rt, struct actor *a, mesh_buf *out, uint32_t *changed);
+    /* The process has started from the loaded snapshot. */
+    void (*on_restored)(struct runtime *rt, struct actor *a);
+    /* Writes and deletes the snapshot. MESH_EMOVED: the stored one is a later state of another activation. */
+    int (*put)(struct runtime *rt, struct actor *a, struct saved_state *state);
+    int (*remove)(struct runtime *rt, struct actor *a);
+    /* Completes the version of a state that moves to another node. */
+    void (*prepare_move)(struct runtime *rt, struct actor *a, struct saved_state *state);
+    /* Saves a state from another node: see state_adopt. */
+    int (*adopt)(struct runtime *rt, const mesh_store_key *key, const struct saved_state *state, bool *conflict);
+    /* Completes the version of the process's own state. False: `incoming` is a copy of a state that it has had. */
+    bool (*prepare_merge)(struct runtime *rt, struct actor *a, struct saved_state *own,
+                          const struct saved_state *incoming);
+    /* The process has been merged with `incoming`. */
+    void (*on_merged)(struct runtime *rt, struct actor *a, const struct saved_state *incoming, bool incoming_wins);
+};
+
+/* The tables that a node's classes choose from. Set before the first module is registered. */
+struct state_kinds {
+    const struct state_ops *none;
+    const struct state_ops *snapshots; /* memory or store */
+    const struct state_ops *durable;
+};
+
+#endif

@@ -1,0 +1,361 @@
+/* Saved state in a mesh_store: the program's own, or SQLite or PostgreSQL through store_adapter.c.
+ *
+ * The store refuses a snapshot whose epoch is lower than the one it has, and version.h chooses the epoch. For that,
+ * each process records its ancestor: the hash and the epoch of the snapshot that it loaded or saved last. A store
+ * without epoch_of only reports that it refuses. If it still has the ancestor then, no other process has saved, and
+ * higher epochs are tried until it accepts one. */
+#include <string.h>
+
+#include "base/clock.h"
+#include "runtime/epochs.h"
+#include "runtime/process.h"
+#include "runtime/process_life.h"
+#include "runtime/runtime.h"
+#include "runtime/tracing.h"
+#include "state/merge.h"
+#include "state/release.h"
+#include "state/state.h"
+
+enum {
+    KIND_RAISE_MS = 250,    /* the first step above the clock for an unknown epoch */
+    KIND_FUTURE_MS = 60000, /* a stored epoch that is this far in the future came from a fast clock */
+};
+
+static uint64_t kind_max(uint64_t a, uint64_t b)
+{
+    return a > b ? a : b;
+}
+
+/* ---- The ancestor ---- */
+
+/* Lies unaligned before the actor's id. */
+struct ancestor {
+    uint64_t hash;  /* 0: there is no snapshot */
+    uint64_t epoch; /* 0: unknown */
+};
+
+static void kind_set_ancestor(const struct runtime *rt, struct actor *a, mesh_term snapshot, uint64_t epoch)
+{
+    const struct ancestor ancestor = {merge_hash(rt, snapshot), epoch};
+    memcpy(actor_id(a) - sizeof ancestor, &ancestor, sizeof ancestor);
+}
+
+static struct ancestor kind_ancestor(struct actor *a)
+{
+    struct ancestor ancestor;
+    memcpy(&ancestor, actor_id(a) - sizeof ancestor, sizeof ancestor);
+    return ancestor;
+}
+
+static bool kind_is_ancestor(const struct runtime *rt, struct actor *a, mesh_term snapshot)
+{
+    const uint64_t hash = kind_ancestor(a).hash;
+    return hash != 0 && hash == merge_hash(rt, snapshot);
+}
+
+/* Adds the ancestor to the version of the process's own state. */
+static void kind_add_ancestor(const struct runtime *rt, struct actor *a, struct saved_state *own)
+{
+    own->version.ancestor_epoch = kind_ancestor(a).epoch;
+    own->version.equals_ancestor = kind_is_ancestor(rt, a, own->snapshot);
+}
+
+/* ---- Loading ---- */
+
+/* Whether the store has the snapshot with this hash. */
+static bool kind_store_has(struct runtime *rt, const mesh_store_key *key, uint64_t hash)
+{
+    mesh_buf stored;
+    if (hash == 0)
+        return false;
+    mesh_buf_init(&stored);
+    const bool same = state_read(rt, key, &stored) == MESH_OK && merge_hash(rt, mesh_buf_term(&stored)) == hash;
+    mesh_buf_fini(&stored);
+    return same;
+}
+
+/* The epoch of the stored snapshot, to which the clock advances; 0 if the store does not report it. */
+static uint64_t kind_stored_epoch(struct runtime *rt, const mesh_store_key *key)
+{
+    const mesh_store *store = &rt->state->store;
+    uint64_t epoch = 0;
+    if (store->epoch_of == NULL || store->epoch_of(store->context, key, &epoch) != MESH_OK || epoch >= EPOCH_LIMIT)
+        return 0;
+    epochs_observe_stored(rt, epoch);
+    return epoch;
+}
+
+static int kind_load(struct runtime *rt, struct actor *a, mesh_buf *out, uint32_t *changed)
+{
+    const mesh_store_key key = state_key_of(a);
+    const int rc = state_read(rt, &key, out);
+    const uint64_t epoch = rc == MESH_OK ? kind_stored_epoch(rt, &key) : 0;
+    const bool partitioned = atomic_load_explicit(&rt->apart, memory_order_relaxed) != 0;
+    kind_set_ancestor(rt, a, rc == MESH_OK ? mesh_buf_term(out) : (mesh_term){0}, epoch);
+    *changed = partitioned ? state_changed_of_epoch(rt, epoch) : STATE_LONG_AGO;
+    return rc;
+}
+
+static void kind_on_restored(struct runtime *rt, struct actor *a)
+{
+    const mesh_store *store = &rt->state->store;
+    const mesh_store_key key = state_key_of(a);
+    if (store->restored != NULL)
+        store->restored(store->context, &key);
+}
+
+/* ---- Saving ---- */
+
+/* Without a snapshot, deletes the stored one. */
+static int kind_write(struct runtime *rt, const mesh_store_key *key, uint64_t epoch, mesh_term snapshot)
+{
+    const mesh_store *store = &rt->state->store;
+    return snapshot.data != NULL ? store->save(store->context, key, epoch, snapshot)
+                                 : store->forget(store->context, key, epoch);
+}
+
+/* Tries ever higher epochs while the store has the ancestor, about 65 at most. The steps grow by only a half, because
+ * the clocks of all nodes follow the accepted epoch, and each restart has to exceed it again. */
+static int kind_write_higher(struct runtime *rt, struct actor *a, uint64_t *epoch, mesh_term snapshot)
+{
+    const mesh_store_key key = state_key_of(a);
+    const uint64_t from = epochs_next(rt);
+    int rc = MESH_EMOVED;
+    for (uint64_t ahead = 0; rc == MESH_EMOVED && from + ahead < EPOCH_LIMIT;
+         ahead += ahead / 2 + (KIND_RAISE_MS << EPOCH_COUNTER_BITS)) {
+        if (!kind_store_has(rt, &key, kind_ancestor(a).hash))
+            break;
+        *epoch = kind_max(from + ahead, epochs_next(rt)); /* another process may have raised the clock meanwhile */
+        rc = kind_write(rt, &key, *epoch, snapshot);
+    }
+    return rc;
+}
+
+/* Replaces the ancestor in the store, raising *epoch as far as that takes. MESH_EMOVED: the store has a later state of
+ * another activation. */
+static int kind_replace(struct runtime *rt, struct actor *a, uint64_t *epoch, mesh_term snapshot)
+{
+    const mesh_store_key key = state_key_of(a);
+    int rc = kind_write(rt, &key, *epoch, snapshot);
+    if (rc == MESH_EMOVED) {
+        (void)kind_stored_epoch(rt, &key); /* the clock catches up, so that later changes are accepted */
+        rc = kind_write_higher(rt, a, epoch, snapshot);
+    }
+    if (rc == MESH_OK) {
+        epochs_observe_stored(rt, *epoch);
+        kind_set_ancestor(rt, a, snapshot, *epoch);
+    } else if (rc != MESH_EMOVED) { /* the store may have either state, so neither counts as the ancestor */
+        kind_set_ancestor(rt, a, (mesh_term){0}, *epoch);
+    }
+    return rc;
+}
+
+static int kind_put(struct runtime *rt, struct actor *a, struct saved_state *state)
+{
+    const mesh_store_key key = state_key_of(a);
+    const struct state_version *v = &state->version;
+    kind_add_ancestor(rt, a, state);
+    uint64_t epoch = state_version_store_epoch(rt, v);
+    const int rc = v->equals_ancestor ? kind_write(rt, &key, epoch, state->snapshot)
+                                      : kind_replace(rt, a, &epoch, state->snapshot);
+    const bool has_change = !v->equals_ancestor && v->changed != STATE_UNCHANGED;
+    return rc == MESH_EMOVED && !has_change ? MESH_OK : rc;
+}
+
+static int kind_remove(struct runtime *rt, struct actor *a)
+{
+    struct saved_state nothing = {.version = {.epoch = state_hold_epoch(a), .changed = tick_now()}};
+    if (rt->state->store.forget == NULL)
+        return MESH_OK;
+    if ((atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_FRESH) != 0) { /* it has no ancestor yet */
+        mesh_buf stored;
+        mesh_buf_init(&stored);
+        (void)kind_load(rt, a, &stored, &(uint32_t){0}); /* an unreadable snapshot is deleted too */
+        mesh_buf_fini(&stored);
+    }
+    kind_add_ancestor(rt, a, &nothing);
+    return kind_replace(rt, a, &(uint64_t){state_version_store_epoch(rt, &nothing.version)}, nothing.snapshot);
+}
+
+/* ---- Moving to another node ---- */
+
+/* The receiver cannot tell an ancestor in the store from a later change, so the sender fixes the store epoch. If the
+ * ancestor's epoch is unknown, the only way to exceed it is to save the state here. */
+static void kind_prepare_move(struct runtime *rt, struct actor *a, struct saved_state *state)
+{
+    const mesh_store_key key = state_key_of(a);
+    const struct ancestor ancestor = kind_ancestor(a);
+    const uint32_t changed = state->version.changed;
+    uint64_t epoch;
+    if (ancestor.epoch == 0 && changed <= STATE_LONG_AGO)
+        return;
+    if (ancestor.epoch == 0 && kind_store_has(rt, &key, ancestor.hash)) {
+        epoch = state_version_store_epoch(rt, &state->version);
+        (void)kind_replace(rt, a, &epoch, state->snapshot); /* the receiver saves it again, and reports a failure */
+    } else {
+        kind_add_ancestor(rt, a, state);
+        const bool is_stored = state->version.equals_ancestor && ancestor.epoch != 0;
+        epoch = is_stored ? ancestor.epoch : state_version_store_epoch(rt, &state->version);
+    }
+    state->version = (struct state_version){.epoch = epoch, .changed = changed, .exact = true};
+    epochs_observe(rt, epoch);
+}
+
+/* For a sender that left the store epoch to the receiver, and may have loaded the stored snapshot without its epoch. No
+ * conflicting state can have been changed in the future, so a snapshot ahead of both nodes' clocks is an ancestor. */
+static int kind_replace_future(struct runtime *rt, const mesh_store_key *key, const struct saved_state *state,
+                               uint64_t *epoch)
+{
+    const uint64_t sender_ms = (state->version.epoch >> EPOCH_COUNTER_BITS) + state_age_ms(state->version.changed);
+    const uint64_t future_ms = kind_max(sender_ms, clock_wall_ms()) + KIND_FUTURE_MS;
+    *epoch = kind_stored_epoch(rt, key) + 1;
+    return *epoch >> EPOCH_COUNTER_BITS > future_ms ? kind_write(rt, key, *epoch, state->snapshot) : MESH_EMOVED;
+}
+
+static int kind_save_adopted(struct runtime *rt, const mesh_store_key *key, const struct saved_state *state)
+{
+    uint64_t epoch = state_version_store_epoch(rt, &state->version);
+    int rc = kind_write(rt, key, epoch, state->snapshot);
+    if (rc == MESH_EMOVED && !state->version.exact && epoch != STATE_LOWEST_EPOCH)
+        rc = kind_replace_future(rt, key, state, &epoch);
+    if (rc == MESH_OK)
+        epochs_observe(rt, epoch);
+    if (rc == MESH_EMOVED &&
+        (state->version.changed == STATE_UNCHANGED || kind_store_has(rt, key, merge_hash(rt, state->snapshot))))
+        return MESH_OK; /* no change is lost */
+    return rc;
+}
+
+static int kind_adopt(struct runtime *rt, const mesh_store_key *key, const struct saved_state *state, bool *conflict)
+{
+    (void)conflict;
+    if (state->awake) { /* a marker, until the process has started: awake.c */
+        (void)snapshots_adopt(&rt->state->snapshots, key, state, &(bool){false});
+        const struct module *module = runtime_module(rt, key->module);
+        if (module == NULL || module->ops.restore == NULL || module->ops.durable)
+            return MESH_OK;
+    }
+    const int rc = kind_save_adopted(rt, key, state);
+    struct class *class;
+    if (rc != MESH_OK && runtime_class_here(rt, key->module, key->capability, &class) == MESH_OK)
+        stats_note_shared(rt, class->index, COUNT_SAVE_FAILURES);
+    return rc;
+}
+
+/* ---- Merging ---- */
+
+static bool kind_prepare_merge(struct runtime *rt, struct actor *a, struct saved_state *own,
+                               const struct saved_state *incoming)
+{
+    kind_add_ancestor(rt, a, own);
+    if (own->version.changed != STATE_LONG_AGO || !own->version.equals_ancestor)
+        return true;
+    own->version.changed = state_changed_of_epoch(rt, own->version.ancestor_epoch); /* it was only loaded */
+    return !saved_snapshots_equal(own, incoming);
+}
+
+/* If the store has the incoming state too, the merged state counts as its descendant. */
+static void kind_on_merged(struct runtime *rt, struct actor *a, const struct saved_state *incoming, bool wins)
+{
+    const mesh_store_key key = state_key_of(a);
+    (void)wins;
+    if (!kind_is_ancestor(rt, a, incoming->snapshot) && kind_store_has(rt, &key, merge_hash(rt, incoming->snapshot)))
+        kind_set_ancestor(rt, a, incoming->snapshot, kind_stored_epoch(rt, &key));
+}
+
+/* Completes the merge of merge->own with a state that another node has saved, which is loaded into `stored`. The store
+ * picks the winner: it accepts the own state, or refuses it. MESH_ENOPROCESS: no other node has saved. */
+static int kind_let_store_decide(struct runtime *rt, struct actor *a, mesh_buf *stored, struct merge *merge)
+{
+    const mesh_store_key key = state_key_of(a);
+    struct saved_state *own = &merge->own;
+    int rc = state_read(rt, &key, stored);
+    const mesh_term other = mesh_buf_term(stored);
+    if (rc != MESH_OK || kind_is_ancestor(rt, a, other))
+        return rc == MESH_OK ? MESH_ENOPROCESS : rc;
+    kind_add_ancestor(rt, a, own); /* without the epoch of the hold, which was renewed when the partition healed */
+    const uint64_t other_epoch = kind_stored_epoch(rt, &key), epoch = state_version_store_epoch(rt, &own->version);
+    rc = kind_write(rt, &key, epoch, own->snapshot);
+    if (rc != MESH_OK && rc != MESH_EMOVED)
+        return rc;
+    const bool refused = rc == MESH_EMOVED;
+    kind_set_ancestor(rt, a, refused ? other : own->snapshot, refused ? other_epoch : epoch);
+    merge->incoming =
+        (struct saved_state){.version.changed = state_changed_of_epoch(rt, other_epoch), .snapshot = other};
+    merge->incoming_wins = refused;
+    /* A stored state that loses even to one without a dated change has no change to report. */
+    merge->is_conflict = own->version.changed > (refused ? STATE_UNCHANGED : STATE_LONG_AGO);
+    const bool only_loaded = own->version.changed == STATE_LONG_AGO && saved_snapshots_equal(own, &merge->incoming);
+    return only_loaded ? MESH_ENOPROCESS : MESH_OK;
+}
+
+/* Merges a state that another node has saved. MESH_OK: m is back in the mailbox, and *alive is set. */
+static int kind_merge_stored(struct coroutine *c, struct actor *a, struct message *m, bool *alive)
+{
+    struct runtime *rt = c->self.runtime;
+    struct merge merge = {.peer = mesh_str("the store")};
+    mesh_buf own, stored;
+    mesh_buf_init(&own);
+    mesh_buf_init(&stored);
+    int rc = state_take_snapshot(c, a, &own);
+    if (rc == MESH_OK) {
+        merge.own = merge_describe(rt, a, mesh_buf_term(&own));
+        user_begin(c->worker);
+        rc = kind_let_store_decide(rt, a, &stored, &merge);
+        process_after_user(c);
+    }
+    struct message *conflict = rc == MESH_OK ? message_get(&rt->messages, worker_messages(c->worker)) : NULL;
+    if (conflict != NULL) {
+        conflict->kind = MESSAGE_CAST;
+        conflict->conflict = true;
+        process_put_back(c, a, m);
+        *alive = process_after_handler(rt, c, a, conflict, merge_apply(c, a, conflict, &merge));
+    }
+    mesh_buf_fini(&stored);
+    mesh_buf_fini(&own);
+    return rc == MESH_OK && conflict == NULL ? MESH_ENOMEM : rc;
+}
+
+/* While the store cannot be read, requests are refused: they might run on the state that is going to lose. */
+static bool kind_compare(struct coroutine *c, struct actor *a, struct message *m)
+{
+    const mesh_module *module = &a->class->module->ops;
+    const uint16_t flags = atomic_fetch_and_explicit(&a->flags, (uint16_t)~ACTOR_COMPARES, memory_order_relaxed);
+    bool alive = true;
+    int rc = MESH_ENOPROCESS;
+    if ((flags & ACTOR_FRESH) == 0 && module->snapshot != NULL && module->restore != NULL)
+        rc = kind_merge_stored(c, a, m, &alive);
+    if (rc == MESH_OK)
+        return alive;
+    if (rc == MESH_ENOPROCESS || m->kind > MESSAGE_INFO || m->conflict) {
+        atomic_fetch_and_explicit(&a->flags, (uint16_t)~ACTOR_COMPARES, memory_order_relaxed);
+        return process_handle(c->worker, c, a, m);
+    }
+    uint8_t space[MESSAGE_INLINE];
+    const mesh_term reason = process_atom_term(mesh_error_name(rc), space);
+    atomic_fetch_or_explicit(&a->flags, ACTOR_COMPARES, memory_order_relaxed);
+    tracing_fail(c, MESH_EINIT, reason);
+    process_refuse(c->self.runtime, c->worker, a->class, m, MESH_EINIT, reason);
+    return true;
+}
+
+const struct state_ops state_store_ops = {
+    .extra_bytes = sizeof(struct ancestor),
+    .restore = state_restore,
+    .save = state_save,
+    .forget = state_forget,
+    .release = release_process,
+    .refuse = release_refuse,
+    .mark = merge_mark,
+    .compare = kind_compare,
+    .merge = merge_handle,
+    .requeue = merge_requeue,
+    .load = kind_load,
+    .on_restored = kind_on_restored,
+    .put = kind_put,
+    .remove = kind_remove,
+    .prepare_move = kind_prepare_move,
+    .adopt = kind_adopt,
+    .prepare_merge = kind_prepare_merge,
+    .on_merged = kind_on_merged,
+};

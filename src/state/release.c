@@ -1,0 +1,175 @@
+/* Releasing a shard: see release.h.
+ *
+ * Each process gets a MESSAGE_RELEASE. The message carries the id, so that the end can be reported even when the actor
+ * is gone, and one of two wait groups: that of the idle processes, or that of all. */
+#include "state/release.h"
+
+#include <stdlib.h>
+
+#include "base/alloc.h"
+#include "base/container_of.h"
+#include "runtime/process.h"
+#include "runtime/process_life.h"
+#include "runtime/route_pid.h"
+#include "runtime/runtime.h"
+#include "runtime/shard.h"
+#include "state/snapshots_shard.h"
+#include "state/state.h"
+#include "term/nil.h"
+
+/* Constant, and freed when `all` is empty. */
+struct release {
+    const struct release_ops *ops;
+    void *context;
+    struct runtime *runtime;
+    struct capability *capability;
+    uint32_t shard;
+    uint64_t epoch;         /* of the hold that has ended */
+    struct wait_group *all; /* has the group of idle processes as one pending item */
+};
+
+static const struct release *release_of(const struct message *request)
+{
+    return ((const struct wait_group *)request->done_context)->context;
+}
+
+/* ---- One process ---- */
+
+/* Passes on the state of a process that has ended. Without a snapshot in `own`, the one in the node's memory counts. */
+static void release_emit(const struct release *r, const struct class *class, mesh_bytes id, struct saved_state own)
+{
+    struct runtime *rt = r->runtime;
+    const mesh_store_key key = {.capability = class->capability->name, .module = class->module->ops.name, .id = id};
+    const bool has_own = own.snapshot.data != NULL;
+    struct saved_state saved = {0};
+    if (!own.version.exact)
+        own.version.epoch = r->epoch;
+    /* If the shard has come back, the next activation may be about to start from the saved snapshot. */
+    struct snapshot_kept *entry =
+        has_own || !shard_is_held(r->capability, r->shard) ? snapshots_take(&rt->state->snapshots, &key, &saved) : NULL;
+    /* A snapshot that the process saved is older. One that was adopted since it started may be newer. */
+    const bool two = has_own && saved.adopted && class->state_ops->in_memory && class->module->ops.restore != NULL;
+    const bool saved_wins = entry != NULL && (!has_own || (two && state_version_wins(&saved.version, &own.version)));
+    struct saved_state winner = saved_wins ? saved : own, loser = saved_wins ? own : saved;
+    winner.awake = own.awake;
+    loser.awake = false;
+    if (winner.awake && winner.snapshot.data == NULL)
+        winner.snapshot = term_nil(); /* a module without `restore` never receives it */
+    r->ops->snapshot(r->context, &key, &winner);
+    if (two && loser.version.changed != STATE_UNCHANGED && !saved_snapshots_equal(&winner, &loser) &&
+        rt->state->requeue != NULL)
+        rt->state->requeue(rt->elsewhere.context, class, id, &loser);
+    snapshots_free(&rt->state->snapshots, entry);
+}
+
+void release_refuse(struct runtime *rt, struct worker *w, const struct class *class, struct message *m)
+{
+    (void)rt, (void)w;
+    release_emit(release_of(m), class, (mesh_bytes){m->body.data, m->body.len}, (struct saved_state){0});
+    wait_group_done(m->done_context, false);
+}
+
+struct release_ending {
+    struct process_ending ending;
+    const struct class *class;
+    const struct message *request;
+    struct saved_state state;
+};
+
+/* Runs before the actor leaves the id table: a scan that finds it gone reports that it has left no state. */
+static void release_before_removal(const struct process_ending *ending)
+{
+    const struct release_ending *e = container_of(ending, const struct release_ending, ending);
+    release_emit(release_of(e->request), e->class, (mesh_bytes){e->request->body.data, e->request->body.len}, e->state);
+}
+
+bool release_process(struct coroutine *c, struct actor *a, const struct message *m, const struct process_ending *e)
+{
+    const struct state_ops *kind = a->class->state_ops;
+    const mesh_module *module = &a->class->module->ops;
+    struct release_ending end = {.ending = *e, .class = a->class, .request = m};
+    mesh_buf snapshot;
+    mesh_buf_init(&snapshot);
+    c->self.ending = true;
+    const bool taken = state_take(c, a, &snapshot, &end.state);
+    end.state.version.epoch = release_of(m)->epoch;
+    if (taken && kind->prepare_move != NULL) {
+        user_begin(c->worker);
+        kind->prepare_move(c->self.runtime, a, &end.state);
+        process_after_user(c);
+    }
+    /* A process whose snapshot has failed is not restarted: it would begin with an empty state. */
+    end.state.awake = module->awake && (taken || module->restore == NULL || kind->load == NULL);
+    end.ending.before_removal = release_before_removal;
+    const bool gone = process_end(c->self.runtime, c->worker, c, a, &end.ending);
+    mesh_buf_fini(&snapshot);
+    return !gone;
+}
+
+/* ---- The shard ---- */
+
+static void release_visit(struct runtime *rt, struct worker *w, const struct shard_scan *scan,
+                          const struct shard_member *p)
+{
+    const struct release *r = scan->group->context;
+    char id[MESH_ID_MAX];
+    struct look look;
+    if (!route_look(rt, p->number, &look, id))
+        return;
+    const mesh_store_key key = {
+        .capability = r->capability->name, .module = look.class->module->ops.name, .id = {id, look.id_len}};
+    const struct signal request = {.kind = MESSAGE_RELEASE, .term = {.data = (const uint8_t *)id, .len = key.id.len}};
+    const bool busy = p->busy || p->owes;
+    if (busy)
+        r->ops->busy(r->context, &key);
+    if (!shard_request_end(rt, w, p->number, request, busy ? scan->group : scan->second) && busy)
+        release_emit(r, look.class, key.id, (struct saved_state){0});
+}
+
+/* The saved snapshot of a process that still runs stays until that process ends. */
+static bool release_is_passivated(void *context, const mesh_store_key *key)
+{
+    const struct release *r = context;
+    return !shard_lives(r->capability, r->shard, key);
+}
+
+static void release_emit_passivated(void *context, const mesh_store_key *key, const struct saved_state *state)
+{
+    const struct release *r = context;
+    r->ops->snapshot(r->context, key, state);
+}
+
+static void release_on_idle_ended(void *context)
+{
+    const struct release *r = context;
+    const struct snapshots_taker taker = {release_is_passivated, release_emit_passivated, context};
+    snapshots_take_shard(&r->runtime->state->snapshots, r->capability->name, r->shard, r->capability->shards, &taker);
+    if (r->ops->idle != NULL)
+        r->ops->idle(r->context);
+    wait_group_done(r->all, false);
+}
+
+static void release_on_all_ended(void *context)
+{
+    struct release *r = context;
+    r->ops->finished(r->context);
+    free(r);
+}
+
+void release_shard(struct runtime *rt, struct capability *cap, uint32_t shard, const struct release_ops *ops,
+                   void *context)
+{
+    struct wait_group *all = wait_group_create(), *idle = wait_group_create();
+    struct release *r = must_calloc(1, sizeof *r);
+    *r = (struct release){ops, context, rt, cap, shard, .epoch = shard_end_hold(rt, cap, shard), .all = all};
+    all->context = idle->context = r;
+    all->on_empty = release_on_all_ended;
+    idle->on_empty = release_on_idle_ended;
+    wait_group_add(all);  /* until the idle processes have ended */
+    wait_group_add(idle); /* until the scan has ended */
+    const struct shard_scan scan = {
+        .job.urgent = true, .capability = cap, .shard = shard, .group = all, .visit = release_visit, .second = idle};
+    shard_scan_start(rt, &scan);
+    wait_group_unref(all);
+    wait_group_unref(idle);
+}

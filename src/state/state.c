@@ -1,0 +1,169 @@
+/* Saving and restoring snapshots, independent of where they are kept: see state.h. */
+#include "state/state.h"
+
+#include <string.h>
+
+#include "runtime/process.h"
+#include "runtime/process_life.h"
+#include "runtime/runtime.h"
+#include "runtime/stats.h"
+#include "state/merge.h"
+#include "state/release.h"
+#include "store/store.h"
+
+/* ---- The node ---- */
+
+static const struct state_ops state_none_ops = {
+    .release = release_process, .refuse = release_refuse, .merge = merge_handle, .requeue = merge_requeue};
+
+void state_init(struct state *state, struct runtime *rt, const mesh_store *store)
+{
+    *state = (struct state){.log_conflicts = LOG_LIMIT(10)};
+    snapshots_init(&state->snapshots, rt->key);
+    snapshots_limit(&state->snapshots, rt->options.max_snapshot_bytes, &rt->log);
+    if (store != NULL)
+        memcpy(&state->store, store, store->size); /* the struct of an older release is shorter */
+    if (store_of(store) != NULL)
+        store_use(store_of(store), &rt->log);
+    rt->state = state;
+    rt->kinds.none = &state_none_ops;
+    rt->kinds.snapshots = store != NULL ? &state_store_ops : &state_memory_ops;
+}
+
+void state_close(struct runtime *rt)
+{
+    if (store_of(&rt->state->store) != NULL)
+        store_leave(store_of(&rt->state->store), &rt->log);
+}
+
+void state_fini(struct state *state)
+{
+    snapshots_fini(&state->snapshots);
+}
+
+void state_read_stats(const struct runtime *rt, mesh_stats *stats)
+{
+    const struct snapshots *s = &rt->state->snapshots;
+    stats->snapshots = atomic_load_explicit(&s->count, memory_order_relaxed);
+    stats->snapshot_bytes = atomic_load_explicit(&s->bytes, memory_order_relaxed);
+    stats->snapshots_dropped = atomic_load_explicit(&s->dropped, memory_order_relaxed);
+}
+
+int state_read(struct runtime *rt, const mesh_store_key *key, mesh_buf *out)
+{
+    const mesh_store *store = &rt->state->store;
+    return rt->kinds.snapshots->in_memory ? snapshots_load(&rt->state->snapshots, key, out, &(uint32_t){0})
+                                          : store->load(store->context, key, out);
+}
+
+int state_adopt(struct runtime *rt, const mesh_store_key *key, const struct saved_state *state, bool *conflict)
+{
+    *conflict = false;
+    return rt->kinds.snapshots->adopt(rt, key, state, conflict);
+}
+
+/* ---- A process ---- */
+
+mesh_store_key state_key_of(struct actor *a)
+{
+    return (mesh_store_key){
+        .capability = a->class->capability->name, .module = a->class->module->ops.name, .id = {actor_id(a), a->id_len}};
+}
+
+uint64_t state_hold_epoch(const struct actor *a)
+{
+    struct row *row = actor_row(a);
+    spin_lock(&row->lock);
+    const uint64_t epoch = row->epoch;
+    spin_unlock(&row->lock);
+    return epoch;
+}
+
+int state_take_snapshot(struct coroutine *c, struct actor *a, mesh_buf *out)
+{
+    c->callback = true;
+    user_begin(c->worker);
+    const int rc = a->class->module->ops.snapshot(&c->self, actor_state(a), out);
+    (void)user_end(c);
+    c->callback = false;
+    return rc;
+}
+
+int state_restore(struct coroutine *c, struct actor *a, bool discard)
+{
+    const struct state_ops *kind = a->class->state_ops;
+    const mesh_module *module = &a->class->module->ops;
+    if (discard || module->restore == NULL)
+        return MESH_ENOPROCESS;
+    mesh_buf saved;
+    uint32_t changed;
+    mesh_buf_init(&saved);
+    user_begin(c->worker);
+    int rc = kind->load(c->self.runtime, a, &saved, &changed);
+    const bool found = rc == MESH_OK;
+    if (found)
+        rc = module->restore(&c->self, actor_state(a), mesh_buf_term(&saved));
+    if (rc != MESH_OK && (found || rc != MESH_ENOPROCESS))
+        rc = MESH_EINIT; /* MESH_ENOPROCESS from `restore` would run `init`, and lose the snapshot */
+    if (rc == MESH_OK)
+        kind->on_restored(c->self.runtime, a);
+    struct worker *w = process_after_user(c);
+    mesh_buf_fini(&saved);
+    if (rc == MESH_OK) {
+        atomic_store_explicit(&a->last_use, changed, memory_order_relaxed);
+        stats_count(worker_stats(w, a->class->index), COUNT_RESTORES);
+    }
+    return rc;
+}
+
+static void state_report_failure(struct coroutine *c, struct actor *a, const char *text, int rc)
+{
+    uint8_t space[MESSAGE_INLINE];
+    stats_count(worker_stats(c->worker, a->class->index), COUNT_SAVE_FAILURES);
+    process_log(c->self.runtime, MESH_LOG_ERROR, text, a, process_atom_term(mesh_error_name(rc), space));
+}
+
+bool state_take(struct coroutine *c, struct actor *a, mesh_buf *out, struct saved_state *state)
+{
+    if (a->class->state_ops->put == NULL || a->class->module->ops.snapshot == NULL)
+        return false;
+    int rc = state_take_snapshot(c, a, out);
+    if (rc == MESH_OK)
+        rc = mesh_term_check(out->data, out->len, NULL, NULL);
+    if (rc != MESH_OK) {
+        state_report_failure(c, a, "the snapshot of a process was not saved", rc);
+        return false;
+    }
+    *state = merge_describe(c->self.runtime, a, mesh_buf_term(out));
+    return true;
+}
+
+void state_save(struct coroutine *c, struct actor *a)
+{
+    struct saved_state state;
+    mesh_buf out;
+    mesh_buf_init(&out);
+    if (state_take(c, a, &out, &state)) {
+        state.version.epoch = state_hold_epoch(a);
+        user_begin(c->worker);
+        const int rc = a->class->state_ops->put(c->self.runtime, a, &state);
+        process_after_user(c);
+        if (rc == MESH_OK)
+            atomic_fetch_or_explicit(&a->flags, ACTOR_SAVED, memory_order_relaxed);
+        else
+            state_report_failure(c, a, "the snapshot of a process was not saved", rc);
+    }
+    mesh_buf_fini(&out);
+}
+
+void state_forget(struct coroutine *c, struct actor *a, struct message *request)
+{
+    const bool has_checkpoint = (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_SAVED) != 0;
+    if (a->class->module->ops.snapshot == NULL || (has_checkpoint && request == NULL))
+        return;
+    user_begin(c->worker);
+    const int rc = a->class->state_ops->remove(c->self.runtime, a);
+    process_after_user(c);
+    if (rc != MESH_OK && rc != MESH_ENOPROCESS)
+        state_report_failure(c, a, "the snapshot of a process was not deleted", rc);
+}

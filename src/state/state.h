@@ -1,0 +1,68 @@
+/* Saved state of processes that are not durable: snapshots, which the next activation of the same id starts from.
+ *
+ * A node keeps them in its memory (kind_memory.c) or in the program's mesh_store (kind_store.c). The rule is the same
+ * for both: the next activation starts from the last saved snapshot, however this one ended. Only mesh_stop deletes the
+ * snapshot, unless the same activation has made a checkpoint. version.h decides between two states of one process.
+ *
+ * Functions that take a coroutine follow the rules of runtime/state_ops.h. The others are thread-safe. */
+#ifndef STATE_STATE_H
+#define STATE_STATE_H
+
+#include <mesh/stats.h>
+
+#include "base/log.h"
+#include "runtime/state_ops.h"
+#include "state/saved.h"
+#include "state/snapshots.h"
+
+/* The state layer of one node. */
+struct state {
+    mesh_store store;           /* the program's; all zero if it has none */
+    struct snapshots snapshots; /* with a store, only the markers of awake.c */
+    struct log_limit log_conflicts;
+    /* Returns a conflicting state to the cluster, because its process has ended before the merge. The context is
+     * runtime->elsewhere.context. NULL: the node is in no cluster. */
+    void (*requeue)(void *context, const struct class *class, mesh_bytes id, const struct saved_state *state);
+};
+
+/* Attaches the layer to an initialized runtime. store may be NULL. */
+void state_init(struct state *state, struct runtime *rt, const mesh_store *store);
+
+/* Detaches the store from the node's log, before runtime_fini, and frees the snapshots, after it. */
+void state_close(struct runtime *rt);
+void state_fini(struct state *state);
+
+/* Sets the snapshot counters in the statistics of a whole node. */
+void state_read_stats(const struct runtime *rt, mesh_stats *stats);
+
+/* Reads a saved snapshot for inspection. MESH_ENOPROCESS: there is none. */
+int state_read(struct runtime *rt, const mesh_store_key *key, mesh_buf *out);
+
+/* Saves a state from another node, unless the saved one wins. MESH_EMOVED: it does, and a change is lost. Other errors
+ * are the store's. *conflict: the node's memory had a different changed state. May block. */
+int state_adopt(struct runtime *rt, const mesh_store_key *key, const struct saved_state *state, bool *conflict);
+
+/* ---- For the kinds of state ---- */
+
+extern const struct state_ops state_memory_ops, state_store_ops;
+
+/* Views of the process's names and id. */
+mesh_store_key state_key_of(struct actor *a);
+
+/* Calls the module's `snapshot`, which may not suspend, and returns its result. Also works in the middle of a handler.
+ */
+int state_take_snapshot(struct coroutine *c, struct actor *a, mesh_buf *out);
+
+/* Takes a valid snapshot with the time of its last change. *state is a view of out. False: the process saves no
+ * snapshots, or `snapshot` has failed, which is logged and counted. */
+bool state_take(struct coroutine *c, struct actor *a, mesh_buf *out, struct saved_state *state);
+
+/* The epoch of the hold on the process's shard. */
+uint64_t state_hold_epoch(const struct actor *a);
+
+/* Members of struct state_ops that the memory and the store share. */
+int state_restore(struct coroutine *c, struct actor *a, bool discard);
+void state_save(struct coroutine *c, struct actor *a);
+void state_forget(struct coroutine *c, struct actor *a, struct message *request);
+
+#endif

@@ -1,0 +1,263 @@
+/* SQLite and PostgreSQL as a mesh_store, for the snapshots of processes that are not durable.
+ *
+ * The engines compare versions for equality, but a mesh_store must keep the highest epoch. So the adapter stores the
+ * epoch plus one as the version's count, and refuses a lower one itself. Durable processes do not use the adapter:
+ * their gate saves directly (durable/gate.h). */
+#include "state/store_adapter.h"
+
+#include <pthread.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/alloc.h"
+#include "base/bytes.h"
+#include "base/clock.h"
+#include "base/random.h"
+#include "base/siphash.h"
+#include "base/wait.h"
+#include "runtime/task.h"
+#include "store/store.h"
+
+enum { ADAPTER_SAVE_MS = 5000 };
+
+/* ---- Saving ---- */
+
+/* A snapshot on its way. The process that ends is suspended until it is there. An ordinary thread waits for a while;
+ * then the save goes on alone, and the last one frees it. */
+struct adapter_saving {
+    struct store_save save; /* first */
+    struct store_row row;
+    uint8_t *bytes;       /* what they point to */
+    struct store *store;  /* constant */
+    struct task_job *job; /* ends when it is saved; NULL: a thread waits */
+
+    pthread_mutex_t lock; /* everything below; a leaf */
+    pthread_cond_t ended;
+    bool has_ended, is_alone;
+    int outcome;
+};
+
+static void adapter_saving_free(struct adapter_saving *s)
+{
+    pthread_cond_destroy(&s->ended);
+    pthread_mutex_destroy(&s->lock);
+    free(s->bytes);
+    free(s);
+}
+
+/* On the store's thread. */
+static void adapter_saving_end(struct store_save *save, int outcome)
+{
+    struct adapter_saving *s = (struct adapter_saving *)save;
+    if (s->job != NULL) {
+        s->outcome = outcome;
+        task_end(s->job);
+        return;
+    }
+    pthread_mutex_lock(&s->lock);
+    s->has_ended = true;
+    s->outcome = outcome;
+    const bool alone = s->is_alone;
+    pthread_cond_signal(&s->ended);
+    pthread_mutex_unlock(&s->lock);
+    if (alone)
+        adapter_saving_free(s);
+}
+
+/* snapshot: data NULL if the one that is there goes. NULL: there is no memory. */
+static struct adapter_saving *adapter_saving_create(const struct store_id *of, mesh_term snapshot)
+{
+    const size_t len = of->capability.len + of->module.len + of->id.len + snapshot.len;
+    uint8_t *bytes = malloc(len + 1), *to = bytes;
+    if (bytes == NULL)
+        return NULL;
+    struct adapter_saving *s = must_calloc(1, sizeof *s);
+    s->bytes = bytes;
+    s->save.of.capability = bytes_pack(&to, of->capability);
+    s->save.of.module = bytes_pack(&to, of->module);
+    s->save.of.id = bytes_pack(&to, of->id);
+    s->row =
+        (struct store_row){.part = STORE_STATE, .value = bytes_pack(&to, (mesh_bytes){snapshot.data, snapshot.len})};
+    s->save.rows = &s->row;
+    s->save.row_count = snapshot.data != NULL;
+    s->save.done = adapter_saving_end;
+    wait_init_cond(&s->ended);
+    pthread_mutex_init(&s->lock, NULL);
+    return s;
+}
+
+static void adapter_saving_begin(void *arg, struct task_job *job)
+{
+    struct adapter_saving *s = arg;
+    s->job = job;
+    store_put(s->store, &s->save);
+}
+
+static int adapter_saving_wait(struct adapter_saving *s)
+{
+    const uint64_t until = clock_now_ns() + (uint64_t)ADAPTER_SAVE_MS * 1000000;
+    store_put(s->store, &s->save);
+    pthread_mutex_lock(&s->lock);
+    while (!s->has_ended && clock_now_ns() < until)
+        wait_for_change(&s->ended, &s->lock, until);
+    s->is_alone = !s->has_ended;
+    const int outcome = s->is_alone ? MESH_ETIMEOUT : s->outcome;
+    pthread_mutex_unlock(&s->lock);
+    return outcome;
+}
+
+/* Gives it to the store, and waits. MESH_ETIMEOUT: it will be saved when the store can. */
+static int adapter_saving_run(struct adapter_saving *s)
+{
+    const int outcome = task_suspend(adapter_saving_begin, s) == MESH_OK ? s->outcome : adapter_saving_wait(s);
+    if (outcome != MESH_ETIMEOUT)
+        adapter_saving_free(s);
+    return outcome;
+}
+
+/* ---- The functions of the struct ---- */
+
+struct adapter_question {
+    struct store *store;
+    struct store_id of;
+    struct store_version version;
+    mesh_buf *out;
+    bool found;
+    int rc;
+};
+
+static void adapter_skip(void *context, const struct store_row *row)
+{
+    (void)context;
+    (void)row;
+}
+
+/* The version that is there. */
+static void adapter_run_look(void *arg)
+{
+    struct adapter_question *q = arg;
+    q->rc = store_load(q->store, &q->of, &q->version, adapter_skip, NULL);
+}
+
+static void adapter_keep_row(void *context, const struct store_row *row)
+{
+    struct adapter_question *q = context;
+    if (row->part != STORE_STATE || q->rc != MESH_OK)
+        return;
+    q->found = true;
+    q->rc = mesh_buf_append(q->out, row->value.data, row->value.len);
+}
+
+static void adapter_run_load(void *arg)
+{
+    struct adapter_question *q = arg;
+    const int rc = store_load(q->store, &q->of, &q->version, adapter_keep_row, q);
+    if (rc == MESH_OK && q->rc == MESH_OK)
+        q->rc = q->found ? mesh_term_check(q->out->data, q->out->len, NULL, NULL) : MESH_ENOPROCESS;
+    else if (rc != MESH_OK)
+        q->rc = rc;
+}
+
+/* A file answers mostly from memory. A database is asked by a thread, while the process is suspended; without one to
+ * spare its worker waits. */
+static int adapter_ask(struct adapter_question *q, void (*run)(void *arg))
+{
+    if (!store_is_shared(q->store) || task_blocking(NULL, run, q) != MESH_OK)
+        run(q);
+    return q->rc;
+}
+
+static struct store_id adapter_id_of(const mesh_store_key *key)
+{
+    return (struct store_id){mesh_str(key->capability), mesh_str(key->module), key->id};
+}
+
+static int adapter_save(void *context, const mesh_store_key *key, uint64_t epoch, mesh_term snapshot)
+{
+    struct adapter_question q = {.store = context, .of = adapter_id_of(key)};
+    struct store_version next = {.count = epoch + 1};
+    int rc;
+    do {
+        rc = adapter_ask(&q, adapter_run_look);
+        if (rc == MESH_OK && q.version.count > next.count)
+            rc = MESH_EMOVED;
+        if (rc == MESH_OK)
+            rc = random_bytes(&next.life, sizeof next.life);
+        struct adapter_saving *s = rc == MESH_OK ? adapter_saving_create(&q.of, snapshot) : NULL;
+        if (s == NULL)
+            return rc == MESH_OK ? MESH_ENOMEM : rc;
+        s->store = q.store;
+        s->save.follows = q.version;
+        if (snapshot.data != NULL)
+            s->save.version = next; /* else nothing is left of it */
+        rc = adapter_saving_run(s);
+    } while (rc == MESH_ENOTSAVED); /* somebody else has saved it meanwhile */
+    return rc;
+}
+
+/* What a thread has loaded last: when that was changed is asked next, and a database need not be asked again. The two
+ * functions are not inlined: a question may go on in another thread, and no address of this one may be kept over it. */
+static _Thread_local struct adapter_loaded {
+    const struct store *store; /* NULL: nothing */
+    uint64_t of;
+    struct store_version version;
+} adapter_last;
+
+static uint64_t adapter_hash(const struct store_id *of)
+{
+    const struct siphash_key first = {of->capability.len, of->module.len};
+    const struct siphash_key second = {siphash13(first, of->capability.data, of->capability.len),
+                                       siphash13(first, of->module.data, of->module.len)};
+    return siphash13(second, of->id.data, of->id.len);
+}
+
+__attribute__((noinline)) static void adapter_note(const struct adapter_question *q)
+{
+    adapter_last = (struct adapter_loaded){q->store, adapter_hash(&q->of), q->version};
+}
+
+/* Once: it may be saved before it is asked for again. */
+__attribute__((noinline)) static bool adapter_has_noted(struct adapter_question *q)
+{
+    const struct adapter_loaded last = adapter_last;
+    adapter_last.store = NULL;
+    if (last.store != q->store || last.of != adapter_hash(&q->of))
+        return false;
+    q->version = last.version;
+    return true;
+}
+
+static int adapter_load(void *context, const mesh_store_key *key, mesh_buf *out)
+{
+    struct adapter_question q = {.store = context, .of = adapter_id_of(key), .out = out};
+    const int rc = adapter_ask(&q, adapter_run_load);
+    if (rc == MESH_OK)
+        adapter_note(&q);
+    return rc;
+}
+
+static int adapter_epoch_of(void *context, const mesh_store_key *key, uint64_t *epoch)
+{
+    struct adapter_question q = {.store = context, .of = adapter_id_of(key)};
+    const int rc = adapter_has_noted(&q) ? MESH_OK : adapter_ask(&q, adapter_run_look);
+    if (rc == MESH_OK && q.version.count == 0)
+        return MESH_ENOPROCESS;
+    *epoch = rc == MESH_OK ? q.version.count - 1 : *epoch;
+    return rc;
+}
+
+static int adapter_forget(void *context, const mesh_store_key *key, uint64_t epoch)
+{
+    return adapter_save(context, key, epoch, (mesh_term){0});
+}
+
+mesh_store store_adapter_of(struct store *store)
+{
+    return (mesh_store){.size = sizeof(mesh_store),
+                        .context = store,
+                        .save = adapter_save,
+                        .load = adapter_load,
+                        .restored = store_restored,
+                        .forget = adapter_forget,
+                        .epoch_of = adapter_epoch_of};
+}
