@@ -254,7 +254,7 @@ static bool durable_abandon_saves(struct runtime *rt)
     if (rt->durable->store != NULL)
         store_read_health(rt->durable->store, &health);
     if (health.waiting > 0)
-        store_settle(rt->durable->store, 0);
+        store_flush(rt->durable->store, 0);
     return health.waiting > 0;
 }
 

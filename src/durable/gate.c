@@ -181,7 +181,7 @@ static struct gate_saving *gate_make_saving(struct gate *g, mesh_bytes state)
     struct gate_saving *s = malloc(sizeof *s + state.len);
     if (s == NULL)
         return NULL;
-    *s = (struct gate_saving){.gate = g, .save = {.touches = g, .done = gate_saved}, .row.part = STORE_STATE};
+    *s = (struct gate_saving){.gate = g, .save = {.prefetch = g, .done = gate_saved}, .row.part = STORE_STATE};
     if (state.data != NULL) {
         memcpy(s->bytes, state.data, state.len);
         s->row.value = (mesh_bytes){s->bytes, state.len};
@@ -199,7 +199,7 @@ static void gate_start_save(struct gate *g)
         rows_begin_save(g->rows);
     s->save.of = gate_id(g);
     s->save.shard = g->shard;
-    s->save.follows = g->last;
+    s->save.expected = g->last;
     if (g->changes)
         g->last = g->forgets ? (struct store_version){0} : g->version;
     s->save.version = g->last;
@@ -553,7 +553,7 @@ int gate_create(struct runtime *rt, const mesh_store_key *key, struct gate **gat
     gate_list_init(&g->ready);
     gate_list_init(&g->failed);
     g->post.deliver = gate_opens;
-    g->version.life = gate_make_life(rt);
+    g->version.activation = gate_make_life(rt);
     g->capability_len = (uint8_t)capability;
     g->module_len = (uint8_t)module;
     g->id_len = (uint16_t)key->id.len;

@@ -74,7 +74,7 @@ static int posts_find_mark(struct coroutine *c, mesh_bytes sender, struct posts_
     int rc = MESH_OK;
     /* A post adds one at most, so that each number of them is seen. */
     if (rows != NULL && rows_count(rows, STORE_MARK) % posts_marks_kept == 0 &&
-        store_finds(c->gate->runtime->durable->store))
+        store_can_find(c->gate->runtime->durable->store))
         rows_thin(rows, STORE_MARK);
     if (rows != NULL && rows->others && rows_find(rows, STORE_MARK, sender) == NULL)
         rc = durable_find(c, STORE_MARK, sender);

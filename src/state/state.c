@@ -24,7 +24,7 @@ void state_init(struct state *state, struct runtime *rt, const mesh_store *store
     if (store != NULL)
         memcpy(&state->store, store, store->size); /* the struct of an older release is shorter */
     if (store_of(store) != NULL)
-        store_use(store_of(store), &rt->log);
+        store_attach(store_of(store), &rt->log);
     rt->state = state;
     rt->kinds.none = &state_none_ops;
     rt->kinds.snapshots = store != NULL ? &state_store_ops : &state_memory_ops;
@@ -33,7 +33,7 @@ void state_init(struct state *state, struct runtime *rt, const mesh_store *store
 void state_close(struct runtime *rt)
 {
     if (store_of(&rt->state->store) != NULL)
-        store_leave(store_of(&rt->state->store), &rt->log);
+        store_detach(store_of(&rt->state->store), &rt->log);
 }
 
 void state_fini(struct state *state)

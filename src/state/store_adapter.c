@@ -182,12 +182,12 @@ static int adapter_save(void *context, const mesh_store_key *key, uint64_t epoch
         if (rc == MESH_OK && q.version.count > next.count)
             rc = MESH_EMOVED;
         if (rc == MESH_OK)
-            rc = random_bytes(&next.life, sizeof next.life);
+            rc = random_bytes(&next.activation, sizeof next.activation);
         struct adapter_saving *s = rc == MESH_OK ? adapter_saving_create(&q.of, snapshot) : NULL;
         if (s == NULL)
             return rc == MESH_OK ? MESH_ENOMEM : rc;
         s->store = q.store;
-        s->save.follows = q.version;
+        s->save.expected = q.version;
         if (snapshot.data != NULL)
             s->save.version = next; /* else nothing is left of it */
         rc = adapter_saving_run(s);

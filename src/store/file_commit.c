@@ -190,7 +190,7 @@ static int file_check_versions(struct file *f, struct store_save *batch, mesh_re
                 return error;
             version_cache_put(&f->version_cache, hash, version);
         }
-        save->outcome = store_version_same(version, save->follows) ? MESH_OK : MESH_ENOTSAVED;
+        save->outcome = store_version_same(version, save->expected) ? MESH_OK : MESH_ENOTSAVED;
     }
     return MESH_OK;
 }
@@ -198,7 +198,7 @@ static int file_check_versions(struct file *f, struct store_save *batch, mesh_re
 /* Whether a save goes into the journal: it was accepted, and is more than a version check. */
 static bool file_is_written(const struct store_save *save)
 {
-    return save->outcome == MESH_OK && (save->row_count > 0 || !store_version_same(save->version, save->follows));
+    return save->outcome == MESH_OK && (save->row_count > 0 || !store_version_same(save->version, save->expected));
 }
 
 /* Encodes the accepted saves into a malloc'ed commit, and compacts f->hashes to match. *len is 0 if there are none. */

@@ -116,7 +116,7 @@ static const struct store_row *postgres_state_of(const struct store_save *save)
 
 static bool postgres_is_version_check(const struct store_save *save)
 {
-    return save->row_count == 0 && store_version_same(save->follows, save->version);
+    return save->row_count == 0 && store_version_same(save->expected, save->version);
 }
 
 static void postgres_put_keys(struct params *params, const struct postgres_batch *batch)
@@ -132,8 +132,8 @@ static void postgres_put_versions(struct params *params, const struct postgres_b
         params_array(params, PARAMS_INT8);
         for (uint32_t i = 0; i < batch->count; i++) {
             const struct store_save *save = batch->saves[i];
-            const struct store_version v = which < 2 ? save->follows : save->version;
-            params_add_number(params, which % 2 == 0 ? v.count : v.life);
+            const struct store_version v = which < 2 ? save->expected : save->version;
+            params_add_number(params, which % 2 == 0 ? v.count : v.activation);
         }
     }
 }
@@ -152,7 +152,7 @@ static void postgres_put_names(struct params *params, const struct postgres_batc
         for (uint32_t i = 0; i < batch->count; i++) {
             const struct store_save *save = batch->saves[i];
             const mesh_bytes name = which == 0 ? save->of.capability : which == 1 ? save->of.module : save->of.id;
-            if (save->follows.count == 0)
+            if (save->expected.count == 0)
                 postgres_put_bytes(params, name);
             else
                 params_add_bytes(params, (mesh_bytes){NULL, 0});

@@ -54,7 +54,7 @@ uint8_t *record_write(uint8_t *to, const struct store_save *save)
     to = record_put_bytes(to, save->of.capability);
     to = record_put_bytes(to, save->of.module);
     to = record_put_bytes(to, save->of.id);
-    store_le64(to, save->version.life);
+    store_le64(to, save->version.activation);
     to = record_put_number(to + 8, save->version.count);
     to = record_put_number(to, save->row_count);
     for (uint32_t i = 0; i < save->row_count; i++) {
@@ -135,8 +135,8 @@ bool record_next(struct record_reader *r, struct record_save *save)
     save->of.capability = record_get_bytes(r);
     save->of.module = record_get_bytes(r);
     save->of.id = record_get_bytes(r);
-    const uint8_t *life = record_get(r, 8);
-    save->version.life = life != NULL ? load_le64(life) : 0;
+    const uint8_t *activation = record_get(r, 8);
+    save->version.activation = activation != NULL ? load_le64(activation) : 0;
     save->version.count = record_get_number(r);
     save->row_count = record_get_number(r);
     return !r->bad;

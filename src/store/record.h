@@ -3,7 +3,7 @@
  *     0  8        checksum: SipHash-1-3 of the rest, keyed with the commit number
  *     8  …        the saves, each:
  *          n      capability, module and id, each as a length and its bytes
- *          8      version: life
+ *          8      version: activation
  *          n      version: count
  *          n      number of rows, each:
  *             1   part, plus 128 if the row is due; only then:

@@ -26,7 +26,7 @@ int64_t states_checksum(const struct store_id *of, struct store_version version,
 {
     uint64_t sum = version.count ^ (uint64_t)row->part << 56;
     sum = states_checksum_add(sum, of->capability);
-    sum = states_checksum_add(sum ^ version.life, of->module);
+    sum = states_checksum_add(sum ^ version.activation, of->module);
     sum = states_checksum_add(sum, of->id);
     sum = states_checksum_add(sum, row->name);
     sum = row->value.data != NULL ? states_checksum_add(sum, row->value) : ~sum;

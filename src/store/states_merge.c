@@ -17,7 +17,7 @@ static int states_put_row(struct states *s, const struct recent_process *p, stru
     sql.bind_int64(put, 4, row->part);
     sqlite_bind(put, 5, row->name);
     sql.bind_int64(put, 6, (sqlite3_int64)version.count);
-    sql.bind_int64(put, 7, (sqlite3_int64)version.life);
+    sql.bind_int64(put, 7, (sqlite3_int64)version.activation);
     if (row->value.data != NULL)
         sqlite_bind(put, 8, row->value);
     else

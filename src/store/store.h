@@ -20,13 +20,13 @@ struct store;
 
 /* Identifies one saved state of a process. {0, 0}: no state. */
 struct store_version {
-    uint64_t count; /* increases with each save */
-    uint64_t life;  /* random per activation; distinguishes two nodes that write the same count */
+    uint64_t count;      /* increases with each save */
+    uint64_t activation; /* random; tells apart two nodes that write the same count. Its column is "life" */
 };
 
 static inline bool store_version_same(struct store_version a, struct store_version b)
 {
-    return a.count == b.count && a.life == b.life;
+    return a.count == b.count && a.activation == b.activation;
 }
 
 /* Identifies a process. Each name may contain any bytes. */
@@ -68,13 +68,13 @@ enum { STORE_SHARDS = 4096 };
 struct store_save {
     struct store_save *next; /* private to the store */
     struct store_id of;
-    struct store_version follows; /* the save is accepted only if this is the stored version */
-    struct store_version version; /* the new version; {0, 0} with row_count 0 deletes the process and all its rows */
-    uint16_t shard;               /* of the process, below STORE_SHARDS */
-    const struct store_row *rows; /* with no rows and an unchanged version, the save is only a version check */
+    struct store_version expected; /* the save is accepted only if this is the stored version */
+    struct store_version version;  /* the new version; {0, 0} with row_count 0 deletes the process and all its rows */
+    uint16_t shard;                /* of the process, below STORE_SHARDS */
+    const struct store_row *rows;  /* with no rows and an unchanged version, the save is only a version check */
     uint32_t row_count;
-    const void *touches; /* 256 bytes that `done` will write, to prefetch; or NULL */
-    int outcome;         /* set by the store */
+    const void *prefetch; /* 256 bytes that `done` will write, to prefetch; or NULL */
+    int outcome;          /* set by the store */
     /* Completion callback. MESH_OK: the save is durable. MESH_ENOTSAVED: it was rejected, because the stored version
      * differs. MESH_ELOST: the store gave up, and the outcome is unknown. It runs on the store thread and delays the
      * next commit, so it must not block. It may call store_put. */
@@ -89,7 +89,7 @@ void store_close(struct store *store, uint32_t timeout_ms);
 
 /* Waits until the callbacks of all saves have returned. After timeout_ms no commit is started, and the remaining saves
  * get MESH_ELOST. Used by a stopping node; one thread at a time. */
-void store_settle(struct store *store, uint32_t timeout_ms);
+void store_flush(struct store *store, uint32_t timeout_ms);
 
 /* Enqueues a save. Thread-safe, non-blocking, and callable with locks held. */
 void store_put(struct store *store, struct store_save *save);
@@ -105,7 +105,7 @@ int store_find(struct store *store, const struct store_id *of, enum store_part p
                void *context);
 
 /* Whether store_find is supported. If not, store_load delivers all marks. */
-bool store_finds(const struct store *store);
+bool store_can_find(const struct store *store);
 
 /* Lists up to STORE_DUE_MAX processes of a capability that have a row due by until_ms, soonest first, each once per
  * call. shards is a bitmap filter, lowest bit first, or NULL for all. `after` continues a listing from its last result.
@@ -152,8 +152,8 @@ int store_rescue(const char *from, const char *to, struct store_rescued *found, 
 /* Attach and detach a node. A store in use must not be closed. Several nodes of one program may attach, which makes the
  * store shared. Each node's logger gets any durability warning, and the last one attached also gets commit and read
  * errors. After detaching, the logger is not used again. */
-void store_use(struct store *store, struct logger *logger);
-void store_leave(struct store *store, struct logger *logger);
+void store_attach(struct store *store, struct logger *logger);
+void store_detach(struct store *store, struct logger *logger);
 bool store_is_used(struct store *store);
 
 /* Returns the store behind a mesh_store from mesh_store_open, or NULL for a user-defined store or NULL. */

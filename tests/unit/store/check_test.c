@@ -78,7 +78,7 @@ static void save_reminder(struct store *store, const char *id, uint64_t follows,
 {
     const struct store_row row = {STORE_REMINDER, mesh_str("rent"), mesh_str("pay"), due_ms};
     const struct store_save save = {.of = step_id(id),
-                                    .follows = step_version(follows),
+                                    .expected = step_version(follows),
                                     .version = step_version(follows + 1),
                                     .rows = &row,
                                     .row_count = 1};
@@ -104,7 +104,7 @@ static void the_invariants_hold_across_merges_and_deletions(void **state)
         assert_int_equal(step_do(store, id, 0, "state"), MESH_OK);
         save_reminder(store, id, 1, 1000);
         save_reminder(store, id, 2, 2000);
-        step_save(store, &(struct store_save){.of = step_id(id), .follows = step_version(3)}, MESH_OK);
+        step_save(store, &(struct store_save){.of = step_id(id), .expected = step_version(3)}, MESH_OK);
         await_merges();
         step_check(store);
     }

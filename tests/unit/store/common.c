@@ -39,7 +39,7 @@ void common_versions_decide(void **state)
     /* The same count of another life. */
     const struct store_row row = {.part = STORE_STATE, .value = mesh_str("other")};
     const struct store_save theirs = {
-        .of = step_id("a"), .follows = {2, 99}, .version = {3, 99}, .rows = &row, .row_count = 1};
+        .of = step_id("a"), .expected = {2, 99}, .version = {3, 99}, .rows = &row, .row_count = 1};
     step_save(store, &theirs, MESH_ENOTSAVED);
     store_close(store, LONG_MS);
     store = common_open();
@@ -56,7 +56,7 @@ void common_version_checks_write_nothing(void **state)
     step_save(store, &ask, MESH_OK); /* there is none, as believed */
     assert_int_equal(step_do(store, "a", 0, "one"), MESH_OK);
     step_save(store, &ask, MESH_ENOTSAVED);
-    ask.follows = ask.version = step_version(1);
+    ask.expected = ask.version = step_version(1);
     step_save(store, &ask, MESH_OK);
     step_assert(store, "a", 1, "one");
     store_close(store, LONG_MS);
@@ -148,7 +148,7 @@ static void assert_rows(struct store *store, uint64_t count, const char *expecte
 static void save_rows(struct store *store, uint64_t follows, const struct store_row *rows, uint32_t count)
 {
     const struct store_save save = {.of = step_id("a"),
-                                    .follows = step_version(follows),
+                                    .expected = step_version(follows),
                                     .version = step_version(follows + 1),
                                     .rows = rows,
                                     .row_count = count};
@@ -192,7 +192,7 @@ void common_deleting_a_process(void **state)
             store_close(store, LONG_MS);
             store = common_open();
         }
-        const struct store_save goes = {.of = step_id("a"), .follows = step_version(1)};
+        const struct store_save goes = {.of = step_id("a"), .expected = step_version(1)};
         step_save(store, &goes, MESH_OK);
         assert_int_equal(step_do(store, "a", 1, "late"), MESH_ENOTSAVED);
         if ((closes & 2) != 0) {

@@ -62,7 +62,7 @@ static void save_due(struct store *store, const char *id, uint16_t shard, uint64
                      const struct store_row *rows, uint32_t count)
 {
     const struct store_save save = {.of = step_id(id),
-                                    .follows = step_version(follows),
+                                    .expected = step_version(follows),
                                     .version = step_version(follows + 1),
                                     .shard = shard,
                                     .rows = rows,
@@ -118,7 +118,7 @@ static void what_is_due(bool closes)
     save_due(store, "a", 7, 3, gone, 1);
     store = reopen(store, closes);
     assert_due(store, NULL, 100, "a@60 ");
-    const struct store_save goes = {.of = step_id("a"), .follows = step_version(4), .shard = 7};
+    const struct store_save goes = {.of = step_id("a"), .expected = step_version(4), .shard = 7};
     step_save(store, &goes, MESH_OK);
     store = reopen(store, closes);
     assert_due(store, NULL, 100, "");
@@ -215,7 +215,7 @@ static void save_id(struct store *store, const char *capability, const char *mod
                     const struct store_row *row)
 {
     const struct store_save save = {.of = {mesh_str(capability), mesh_str(module), mesh_str(id)},
-                                    .follows = step_version(follows),
+                                    .expected = step_version(follows),
                                     .version = step_version(row != NULL ? follows + 1 : 0),
                                     .rows = row,
                                     .row_count = row != NULL};

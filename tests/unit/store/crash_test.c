@@ -80,7 +80,7 @@ static void save_nth(struct file *f, size_t n)
     fill_value(value, n);
     const struct store_row row = {.part = STORE_STATE, .value = {value, sizeof value}};
     struct store_save save = {.of = step_id(id),
-                              .follows = step_version(n / IDS),
+                              .expected = step_version(n / IDS),
                               .version = step_version(n / IDS + 1),
                               .rows = &row,
                               .row_count = 1};

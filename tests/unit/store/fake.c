@@ -131,7 +131,7 @@ static void fake_take(struct fake *f, struct store_save *save)
 {
     struct fake_state *s = fake_find(f, &save->of);
     save->outcome = MESH_ENOTSAVED;
-    if (f->dead || !store_version_same(s->version, save->follows))
+    if (f->dead || !store_version_same(s->version, save->expected))
         return;
     save->outcome = MESH_OK;
     if (store_version_same(save->version, (struct store_version){0, 0}))

@@ -106,7 +106,7 @@ static void *save_without_end(void *arg)
         memcpy(value, &(uint64_t){before + 1}, sizeof before);
         const struct store_row row = {.part = STORE_STATE, .value = {value, VALUE_BYTES}};
         const struct store_save save = {.of = step_id(id),
-                                        .follows = step_version(before),
+                                        .expected = step_version(before),
                                         .version = step_version(before + 1),
                                         .rows = &row,
                                         .row_count = 1};
@@ -277,7 +277,7 @@ static void save_marks(struct store *store, uint64_t follows, char names[MARKS][
     rows[MARKS] = (struct store_row){.part = STORE_KEY, .name = mesh_str("key"), .value = mesh_str(value)};
     const uint32_t count = follows == 0 ? MARKS + 1 : MARKS / 2;
     const struct store_save save = {.of = step_id("landlord"),
-                                    .follows = step_version(follows),
+                                    .expected = step_version(follows),
                                     .version = step_version(follows + 1),
                                     .rows = rows,
                                     .row_count = count};

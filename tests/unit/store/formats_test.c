@@ -25,7 +25,7 @@ static struct store *open_at(const char *path)
 static void save_rows(struct store *store, uint64_t follows, const struct store_row *rows, uint32_t count)
 {
     const struct store_save save = {.of = step_id("rows"),
-                                    .follows = step_version(follows),
+                                    .expected = step_version(follows),
                                     .version = step_version(follows + 1),
                                     .shard = 77,
                                     .rows = rows,
@@ -53,7 +53,7 @@ static void write_files(const char *path)
         step_do(store, "both", 1, "new");
         step_do(store, "journal", 0, "two");
         save_rows(store, 1, new, 3);
-        const struct store_save goes = {.of = step_id("gone"), .follows = step_version(1)};
+        const struct store_save goes = {.of = step_id("gone"), .expected = step_version(1)};
         step_save(store, &goes, MESH_OK);
         kill(getpid(), SIGKILL);
     }

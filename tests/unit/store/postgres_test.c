@@ -192,7 +192,7 @@ static void *add_to_all(void *arg)
             snprintf(step->value, sizeof step->value, "%d", number + 1);
             step->row = (struct store_row){.part = STORE_STATE, .value = mesh_str(step->value)};
             step->save = (struct store_save){.of = of,
-                                             .follows = version,
+                                             .expected = version,
                                              .version = {version.count + 1, node->backwards ? 2 : 1},
                                              .rows = &step->row,
                                              .row_count = 1};
@@ -399,7 +399,7 @@ static void a_lost_response_is_recovered(void **state)
     assert_int_equal(postgres_engine.open(server_address(DATABASE_ITSELF), (void **)&p, &why), MESH_OK);
     const struct store_row row = {.part = STORE_STATE, .value = mesh_str("ours")};
     struct store_save refused = {
-        .of = step_id("b"), .follows = {5, 5}, .version = {6, 1}, .rows = &row, .row_count = 1};
+        .of = step_id("b"), .expected = {5, 5}, .version = {6, 1}, .rows = &row, .row_count = 1};
     struct store_save taken = {.next = &refused, .of = step_id("a"), .version = {1, 1}, .rows = &row, .row_count = 1};
     assert_int_equal(postgres_engine.commit(p, &taken, false, &why), MESH_OK);
 
@@ -528,8 +528,8 @@ static const char *hear_warning(void)
     text[0] = '\0';
     log_init(&logger, MESH_LOG_WARN, keep_line, text);
     struct store *store = open_server();
-    store_use(store, &logger);
-    store_leave(store, &logger);
+    store_attach(store, &logger);
+    store_detach(store, &logger);
     store_close(store, LONG_MS);
     return text;
 }

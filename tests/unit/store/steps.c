@@ -48,7 +48,7 @@ void step_begin(struct store *store, struct step *step, const char *id, uint64_t
     snprintf(step->value, sizeof step->value, "%s", value);
     step->row = (struct store_row){.part = STORE_STATE, .value = mesh_str(step->value)};
     step->save = (struct store_save){.of = step_id(step->id),
-                                     .follows = step_version(follows),
+                                     .expected = step_version(follows),
                                      .version = step_version(follows + 1),
                                      .rows = &step->row,
                                      .row_count = 1};
@@ -103,7 +103,7 @@ void step_assert(struct store *store, const char *id, uint64_t count, const char
     assert_int_equal(store_load(store, &of, &version, step_keep, &found), MESH_OK);
     step_check(store);
     assert_int_equal(version.count, count);
-    assert_int_equal(version.life, count != 0);
+    assert_int_equal(version.activation, count != 0);
     assert_int_equal(found.rows, count != 0);
     assert_string_equal(found.value, value);
 }

@@ -98,7 +98,7 @@ static void a_failed_commit_is_retried_and_logged(void **state)
     struct logger logger;
     log_init(&logger, MESH_LOG_INFO, keep_line, &lines);
     struct store *store = fake_open(&f, false);
-    store_use(store, &logger);
+    store_attach(store, &logger);
     fake_set(&f, &f.fail, UINT32_MAX);
     struct step step;
     step_begin(store, &step, "x", 0, "a");
@@ -111,13 +111,13 @@ static void a_failed_commit_is_retried_and_logged(void **state)
     assert_string_equal(health.why.text, "the test says so");
     fake_set(&f, &f.fail, 0);
     assert_int_equal(step_end(&step), MESH_OK);
-    store_settle(store, 1000);
+    store_flush(store, 1000);
     store_read_health(store, &health);
     assert_int_equal(health.failing_since_ms, 0);
     assert_string_equal(health.why.text, "");
     assert_int_equal(health.saved, 1);
     assert_true(store_is_used(store));
-    store_leave(store, &logger);
+    store_detach(store, &logger);
     assert_false(store_is_used(store));
     store_close(store, 1000);
     assert_string_equal(lines.text, "the store does not save; it tries again\nthe store saves again\n");
@@ -152,7 +152,7 @@ static void saves_past_the_deadline_are_reported_lost(void **state)
     step_begin(store, &first, "x", 0, "a");
     fake_await(&f, &f.begun, 1);
     step_begin(store, &second, "y", 0, "a");
-    store_settle(store, 0);
+    store_flush(store, 0);
     assert_int_equal(step_end(&first), MESH_ELOST);
     assert_int_equal(step_end(&second), MESH_ELOST);
     fake_set(&f, &f.fail, 0);
