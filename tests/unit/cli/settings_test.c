@@ -110,6 +110,23 @@ static void an_option_enables_its_section(void **state)
     settings_fini(&s);
 }
 
+static void legacy_descriptions_select_the_default(void **state)
+{
+    (void)state;
+    struct settings s;
+    settings_init(&s);
+    assert_null(TAKE(&s, "--workers", "one a usable core", "--gossip-multicast-if", "the system's choice",
+                     "--kubernetes-dns-server", "the system's", "--kubernetes-dns-srv-server", "the system's",
+                     "--dns-poll-server", "the system's"));
+    assert_int_equal(settings_number(&s, SETTING_WORKERS), 0);
+    assert_null(s.values[SETTING_GOSSIP_MULTICAST_IF].text);
+    assert_null(s.values[SETTING_KUBERNETES_DNS_SERVER].text);
+    assert_null(s.values[SETTING_KUBERNETES_DNS_SRV_SERVER].text);
+    assert_null(s.values[SETTING_DNS_POLL_SERVER].text);
+    assert_non_null(TAKE(&s, "--workers", "the system's"));
+    settings_fini(&s);
+}
+
 static void bad_values_are_refused(void **state)
 {
     (void)state;
@@ -367,6 +384,7 @@ int main(void)
         cmocka_unit_test(flags_are_parsed),
         cmocka_unit_test(the_collector_url_is_validated),
         cmocka_unit_test(an_option_enables_its_section),
+        cmocka_unit_test(legacy_descriptions_select_the_default),
         cmocka_unit_test(bad_values_are_refused),
         cmocka_unit_test(bad_names_are_refused),
         cmocka_unit_test(bad_capabilities_are_refused),
