@@ -158,7 +158,7 @@ void living_weigh(struct runtime *rt, const uint64_t *numbers, size_t count, uin
 
 void living_log_end(struct runtime *rt, const struct process_argument *process, const char *how)
 {
-    log_write(&rt->log, MESH_LOG_INFO, "an operator has ended a process",
+    log_write(&rt->log, MESH_LOG_INFO, "process terminated by operator",
               log_name("module", mesh_str(process->module.text)),
               log_name("capability", mesh_str(process->capability.text)), log_bytes("id", process->id),
               log_name("how", mesh_str(how)));

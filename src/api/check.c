@@ -46,7 +46,7 @@ int check_term_slow(mesh_term term, size_t max_bytes, size_t *offset)
 
 void log_rejected_term(struct runtime *rt, const char *function, const char *argument, int rc, size_t offset)
 {
-    log_write(&rt->log, MESH_LOG_DEBUG, "a term was refused", log_name("function", mesh_str(function)),
+    log_write(&rt->log, MESH_LOG_DEBUG, "term rejected", log_name("function", mesh_str(function)),
               log_name("term", mesh_str(argument)), log_name("error", mesh_str(mesh_error_name(rc))),
               log_number("offset", (int64_t)offset));
 }

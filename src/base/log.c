@@ -109,6 +109,6 @@ bool log_limit_pass(struct log_limit *limit, uint64_t now_ns, uint32_t *dropped)
 void log_dropped(struct logger *logger, mesh_log_level level, const char *message, uint32_t dropped)
 {
     if (dropped > 0)
-        log_emit(logger, level, "messages were dropped, too many in a second",
+        log_emit(logger, level, "log messages suppressed by rate limit",
                  LOG_FIELDS(log_bytes("message", mesh_str(message)), log_number("dropped", dropped)), 2);
 }

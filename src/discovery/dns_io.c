@@ -42,13 +42,11 @@ static void dns_io_log_health(struct dns_io_slot *slot, enum dns_io_health healt
     if (!changed || logger == NULL)
         return;
     if (health == HEALTH_FAILING)
-        log_write(logger, MESH_LOG_WARN, "DNS does not answer", log_name("name", name),
-                  log_bytes("why", mesh_str(why)));
+        log_write(logger, MESH_LOG_WARN, "DNS query failed", log_name("name", name), log_bytes("why", mesh_str(why)));
     else if (health == HEALTH_TRUNCATED)
-        log_write(logger, MESH_LOG_WARN, "DNS has more records than an answer holds; the rest is not seen",
-                  log_name("name", name));
+        log_write(logger, MESH_LOG_WARN, "DNS reply truncated; some nodes are not discovered", log_name("name", name));
     else
-        log_write(logger, MESH_LOG_INFO, "DNS answers again", log_name("name", name));
+        log_write(logger, MESH_LOG_INFO, "DNS recovered", log_name("name", name));
 }
 
 static void dns_io_answered(void *context, const char *error, mesh_bytes hosts, bool complete)

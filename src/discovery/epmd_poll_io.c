@@ -44,10 +44,10 @@ static void epmd_poll_io_log_health(struct epmd_poll_io_slot *slot, int error)
     if (!changed || d->env.logger == NULL)
         return;
     if (error != 0)
-        log_write(d->env.logger, MESH_LOG_WARN, "epmd does not answer", log_name("host", host),
+        log_write(d->env.logger, MESH_LOG_WARN, "epmd query failed", log_name("host", host),
                   log_bytes("why", mesh_str(uv_strerror(error))));
     else
-        log_write(d->env.logger, MESH_LOG_INFO, "epmd answers again", log_name("host", host));
+        log_write(d->env.logger, MESH_LOG_INFO, "epmd recovered", log_name("host", host));
 }
 
 static void epmd_poll_io_answered(void *context, int error, mesh_bytes reply, const union socket_address *address)

@@ -52,7 +52,8 @@ static void gossip_io_perform(struct discovery *d, const struct source_action *a
     if (n < 0)
         gossip_send_failed(d->source);
     if (n < 0 && !io->failing && d->env.logger != NULL) /* log only the first failure in a row */
-        log_write(d->env.logger, MESH_LOG_WARN, "gossip cannot send", log_bytes("why", mesh_str(uv_strerror(n))));
+        log_write(d->env.logger, MESH_LOG_WARN, "cannot send gossip heartbeat",
+                  log_bytes("why", mesh_str(uv_strerror(n))));
     io->failing = n < 0;
 }
 

@@ -107,13 +107,13 @@ void epmd_io_stop(struct epmd_io *io, void (*stopped)(void *context), void *cont
     assert(!uv_is_closing((uv_handle_t *)&io->timer));
     io->stopped = stopped;
     io->stopped_context = context;
-    log_text(io->logger, MESH_LOG_INFO, "epmd stops");
+    log_text(io->logger, MESH_LOG_INFO, "epmd stopping");
     epmd_io_close(io);
 }
 
 static void epmd_io_log_refusal(struct epmd_io *io, enum refusal why)
 {
-    log_limited(io->logger, &io->refusals, clock_now_ns(), MESH_LOG_WARN, "epmd refused a request",
+    log_limited(io->logger, &io->refusals, clock_now_ns(), MESH_LOG_WARN, "epmd rejected a request",
                 log_bytes("reason", mesh_str(refusal_text(why))));
 }
 
@@ -128,7 +128,7 @@ static void epmd_io_log_client(const struct epmd_io_client *client, const char *
 
 static void epmd_io_disconnect(struct epmd_io_client *client)
 {
-    epmd_io_log_client(client, "a node has gone from epmd");
+    epmd_io_log_client(client, "node unregistered from epmd");
     epmd_io_close_client(client);
 }
 
@@ -181,7 +181,7 @@ static void epmd_io_read_in(struct epmd_io_client *client)
     if (action == EPMD_WAIT)
         return;
     if (action == EPMD_KEEP)
-        epmd_io_log_client(client, "a node has registered with epmd");
+        epmd_io_log_client(client, "node registered with epmd");
     client->last = action != EPMD_KEEP;
     epmd_io_write_out(client);
     if (action == EPMD_STOP && io->killed != NULL)
@@ -248,7 +248,7 @@ static void epmd_io_on_accepted(void *context, int fd)
 static void epmd_io_on_paused(void *context, int error)
 {
     struct epmd_io *io = context;
-    log_limited(io->logger, &io->pauses, clock_now_ns(), MESH_LOG_WARN, "epmd accepts no connections for a moment",
+    log_limited(io->logger, &io->pauses, clock_now_ns(), MESH_LOG_WARN, "epmd cannot accept connections; pausing",
                 log_bytes("why", mesh_str(descriptors_explain(-error).text)));
 }
 
@@ -349,7 +349,7 @@ int epmd_io_start(uv_loop_t *loop, const struct epmd_io_options *options, struct
             return UV_EIO;
         }
     }
-    log_write(io->logger, MESH_LOG_INFO, "epmd listens", log_number("port", io->port));
+    log_write(io->logger, MESH_LOG_INFO, "epmd listening", log_number("port", io->port));
     *out = io;
     return 0;
 }

@@ -386,7 +386,7 @@ static bool attempt_adopt_name(struct attempt *s)
     struct net *net = s->net;
     char dialled[sizeof s->name];
     memcpy(dialled, s->name, sizeof dialled);
-    log_write(&net->runtime->log, MESH_LOG_WARN, "a node has another name than was dialled",
+    log_write(&net->runtime->log, MESH_LOG_WARN, "node name differs from the name dialled",
               log_name("peer", mesh_str(dialled)), log_name("name", mesh_str(s->handshake.peer)));
     if (peers_dial(&net->peers, mesh_str(s->handshake.peer), s->conn, s->challenge) != PEERS_GO)
         return false;
@@ -495,7 +495,7 @@ void attempt_accept(struct net *net, int fd)
     if (!peers_admit(&net->peers)) {
         net_count(&net->rejected, 1);
         log_limited(&net->runtime->log, &net->log_accept, clock_now_ns(), MESH_LOG_WARN,
-                    "a connection was turned away: too many handshakes are under way",
+                    "connection rejected: too many handshakes in progress",
                     log_number("under_way", net->peers.half_open));
         socket_close(fd);
         return;

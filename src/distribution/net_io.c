@@ -41,7 +41,7 @@ uint32_t net_hash(mesh_bytes name)
 void net_refused(struct net *net, mesh_bytes peer, enum refusal refusal)
 {
     net_count(&net->refusals[refusal], 1);
-    log_limited(&net->runtime->log, &net->log_refused, clock_now_ns(), MESH_LOG_WARN, "a peer was refused",
+    log_limited(&net->runtime->log, &net->log_refused, clock_now_ns(), MESH_LOG_WARN, "peer rejected",
                 log_bytes("peer", peer), log_bytes("why", mesh_str(refusal_text(refusal))));
 }
 
@@ -72,12 +72,11 @@ void net_reload_credentials(struct net *net)
     struct credentials_error detail;
     switch (credentials_reload(net->credentials, &detail)) {
     case CREDENTIALS_RELOADED:
-        log_write(&net->runtime->log, MESH_LOG_INFO, "new TLS certificates are used from now on",
+        log_write(&net->runtime->log, MESH_LOG_INFO, "TLS certificates reloaded",
                   log_number("days", credentials_days_left(net->credentials)));
         break;
     case CREDENTIALS_INVALID:
-        log_write(&net->runtime->log, MESH_LOG_ERROR,
-                  "the TLS certificates have changed and cannot be used; the old ones stay",
+        log_write(&net->runtime->log, MESH_LOG_ERROR, "cannot reload TLS certificates; keeping the old ones",
                   log_bytes("why", mesh_str(detail.text)));
         break;
     default:
@@ -101,8 +100,7 @@ static void net_on_paused(void *context, int error)
 {
     struct net *net = context;
     log_limited(&net->runtime->log, &net->log_accept, clock_now_ns(), MESH_LOG_ERROR,
-                "no connections are accepted for a moment",
-                log_bytes("why", mesh_str(descriptors_explain(-error).text)));
+                "cannot accept connections; pausing", log_bytes("why", mesh_str(descriptors_explain(-error).text)));
 }
 
 static void net_on_closed(void *context)
@@ -144,7 +142,7 @@ static void net_on_registered(void *context, uint32_t creation)
     if (net->config.creation == 0)
         net_start_accepting(net, creation);
     else /* keep the old creation, which existing pids contain */
-        log_text(&net->runtime->log, MESH_LOG_INFO, "registered at epmd again");
+        log_text(&net->runtime->log, MESH_LOG_INFO, "re-registered with epmd");
 }
 
 static void net_on_failed(void *context, int error)
@@ -155,8 +153,8 @@ static void net_on_failed(void *context, int error)
 static void net_on_lost(void *context, int error)
 {
     struct net *net = context;
-    log_limited(&net->runtime->log, &net->log_epmd, clock_now_ns(), MESH_LOG_WARN,
-                "not registered at epmd; trying again", log_bytes("why", mesh_str(descriptors_explain(error).text)));
+    log_limited(&net->runtime->log, &net->log_epmd, clock_now_ns(), MESH_LOG_WARN, "not registered with epmd; retrying",
+                log_bytes("why", mesh_str(descriptors_explain(error).text)));
 }
 
 static const struct epmd_register_fns net_register_fns = {

@@ -386,7 +386,7 @@ static void net_link_skip_message(struct net_link *link, mesh_bytes prefix, size
     struct control control;
     mesh_buf repaired;
     net_count(&net->skipped, 1);
-    log_limited(&net->runtime->log, &net->log_skipped, clock_now_ns(), MESH_LOG_WARN, "a message was skipped",
+    log_limited(&net->runtime->log, &net->log_skipped, clock_now_ns(), MESH_LOG_WARN, "oversized message skipped",
                 log_bytes("peer", mesh_str(link->peer)), log_number("bytes", (int64_t)size),
                 log_number("max_message", net->runtime->options.max_message),
                 log_bytes("why", mesh_str(refusal_text(why))));
@@ -637,7 +637,7 @@ static void net_link_switch_channel(struct net_link *link, const struct net_link
         return;
     }
     net_count(&net->resumptions, 1);
-    log_write(&net->runtime->log, MESH_LOG_INFO, "a connection broke; its link goes on over another one",
+    log_write(&net->runtime->log, MESH_LOG_INFO, "link resumed on a new connection",
               log_name("peer", mesh_str(link->peer)), log_number("ms", (int64_t)since_ms));
     link->acked = link->reader.received; /* acknowledged by the link request, or below */
     if (!c->dialled) {

@@ -141,7 +141,7 @@ static bool agenda_clock_stepped(struct agenda *a)
     if (step_ms > -AGENDA_STEP_MS && step_ms < AGENDA_STEP_MS)
         return false;
     a->offset_ms = offset_ms;
-    log_write(&a->runtime->log, MESH_LOG_WARN, "the wall clock has stepped; reminders and keys follow it",
+    log_write(&a->runtime->log, MESH_LOG_WARN, "wall clock stepped; reminders and key expiry follow it",
               log_number("step_ms", step_ms));
     return true;
 }

@@ -219,7 +219,7 @@ static void durable_flush(struct coroutine *c, struct actor *a)
     if (rc != MESH_OK) {
         uint8_t space[MESSAGE_INLINE];
         const mesh_term reason = process_atom_term(mesh_error_name(rc), space);
-        process_log(c->self.runtime, MESH_LOG_ERROR, "the snapshot of a process was not saved", a, reason);
+        process_log(c->self.runtime, MESH_LOG_ERROR, "cannot save snapshot", a, reason);
         durable_finish_abort(durable_abort(c, MESH_ECRASHED, reason), c->worker);
     }
     if (a->bonds == NULL || a->bonds->gate == NULL)

@@ -375,7 +375,7 @@ static bool posts_return(struct runtime *rt, struct coroutine *c, struct actor *
     mesh_buf_init(&info);
     int rc = posts_build_return(m->from, v, &info);
     if (a->class->module->ops.handle_info == NULL)
-        process_log(rt, MESH_LOG_ERROR, "a post came back to a module without handle_info", a, mesh_buf_term(&info));
+        process_log(rt, MESH_LOG_ERROR, "rejected post dropped: sender has no handle_info", a, mesh_buf_term(&info));
     c->gate->whole = true;
     if (rc == MESH_OK)
         rc = process_run_handler(c->worker, c, a, m, mesh_buf_term(&info));
@@ -392,7 +392,7 @@ static bool posts_return(struct runtime *rt, struct coroutine *c, struct actor *
 /* It has been tried for some seconds. */
 static void posts_log_late(struct runtime *rt, const struct posts_view *v, uint64_t news)
 {
-    log_limited(&rt->log, &rt->durable->log_posts, clock_now_ns(), MESH_LOG_WARN, "a post waits for its receiver",
+    log_limited(&rt->log, &rt->durable->log_posts, clock_now_ns(), MESH_LOG_WARN, "cannot deliver post; retrying",
                 log_name("capability", v->capability), log_name("module", v->module), log_bytes("id", v->id),
                 log_name("error", mesh_str(mesh_error_name((int)(news - POSTS_ANSWERED)))));
 }

@@ -344,7 +344,7 @@ static void topics_enqueue(struct topics *t, struct worker *w, uint64_t *to, uin
         task_start_on(t->rt, w, topics_run_fanout, t);
     if (!full)
         return;
-    log_limited(&t->rt->log, &t->log, clock_now_ns(), MESH_LOG_WARN, "a published message is dropped: too many wait",
+    log_limited(&t->rt->log, &t->log, clock_now_ns(), MESH_LOG_WARN, "published message dropped: queue is full",
                 log_number("subscribers", count));
     free(to);
     free(l);

@@ -392,7 +392,7 @@ void elixir_log(struct join *j)
         pthread_mutex_unlock(&j->services_lock);
         if (any)
             log_limited(&j->node->runtime.log, &j->log_elixir, clock_now_ns(), MESH_LOG_WARN,
-                        "a node with Mesh 0.1.4 did not do what it was asked", log_name("peer", mesh_str(note.peer)),
+                        "request to Elixir Mesh node failed", log_name("peer", mesh_str(note.peer)),
                         log_name("function", mesh_str(note.function)),
                         log_bytes("answer", note.why[0] != '\0' ? mesh_str(note.why) : mesh_str("none")));
     }

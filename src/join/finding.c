@@ -129,12 +129,12 @@ void finding_tick(struct join *j)
         finding_ask_global(j);
     } else if (waited_ms >= FINDING_PATIENCE_MS) {
         if (!finding_has_peers(j))
-            log_write(&j->node->runtime.log, MESH_LOG_WARN, "discovery does not answer; this node serves without it");
+            log_write(&j->node->runtime.log, MESH_LOG_WARN, "discovery timed out; serving without it");
         finding_end_wait(j);
         membership_on_discovered(j->node->membership);
     } else if (waited_ms >= FINDING_NOTE_MS && !j->noted && !finding_has_peers(j)) {
         j->noted = true;
-        log_write(&j->node->runtime.log, MESH_LOG_INFO, "nothing is served until discovery says who else is there");
+        log_write(&j->node->runtime.log, MESH_LOG_INFO, "waiting for discovery before serving");
     }
 }
 

@@ -190,7 +190,7 @@ static void join_link_on_dial_failed(void *context, const char *name, const stru
 {
     struct join *j = context;
     if (reason->why != NET_STOPPING)
-        log_limited(&j->node->runtime.log, &j->log_dial, clock_now_ns(), MESH_LOG_WARN, "a node cannot be connected",
+        log_limited(&j->node->runtime.log, &j->log_dial, clock_now_ns(), MESH_LOG_WARN, "cannot connect to node",
                     log_name("peer", mesh_str(name)), log_bytes("why", mesh_str(net_reason_text(reason))));
     finding_failed(j, name);
     services_down(j, name);

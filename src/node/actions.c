@@ -224,7 +224,7 @@ static void action_store_snapshot(struct membership *m, const struct cluster_act
         merge_log(m->runtime, &key, peer, rc == MESH_OK);
     else if (rc != MESH_OK)
         log_limited(&m->runtime->log, &m->actions.adopt_limit, clock_now_ns(), MESH_LOG_WARN,
-                    "a snapshot that came from another node was not stored", log_name("capability", a->key.capability),
+                    "cannot store migrated snapshot", log_name("capability", a->key.capability),
                     log_bytes("module", a->key.module), log_bytes("id", a->key.id),
                     log_name("error", mesh_str(mesh_error_name(rc))));
     struct capability *cap = saved.awake ? action_capability(m, a->capability) : NULL;
@@ -337,19 +337,19 @@ static const struct {
     mesh_log_level level;
     const char *text;
 } action_notes[] = {
-    [CLUSTER_NOTE_FORCED] = {MESH_LOG_WARN, "shards were taken without the answer of a node"},
-    [CLUSTER_NOTE_UNREACHABLE] = {MESH_LOG_WARN, "a node is linked to others and not to this one"},
-    [CLUSTER_NOTE_DISAGREE] = {MESH_LOG_ERROR, "nodes disagree about a capability"},
-    [CLUSTER_NOTE_AGREE] = {MESH_LOG_INFO, "nodes agree about a capability again"},
-    [CLUSTER_NOTE_CONFLICT] = {MESH_LOG_WARN, "shards were held by two nodes; this one gives way"},
-    [CLUSTER_NOTE_VERSION] = {MESH_LOG_ERROR, "a node speaks no version that this one knows"},
-    [CLUSTER_NOTE_QUORUM_LOST] = {MESH_LOG_ERROR, "too few nodes are linked: nothing is served"},
-    [CLUSTER_NOTE_QUORUM] = {MESH_LOG_INFO, "enough nodes are linked again"},
-    [CLUSTER_NOTE_SUSPECT] = {MESH_LOG_WARN, "this node stood still; it asks its links before it serves"},
-    [CLUSTER_NOTE_UNBACKED] = {MESH_LOG_WARN, "shards lost the backing of the majority and were released"},
-    [CLUSTER_NOTE_PARTIAL] = {MESH_LOG_WARN, "the cluster is partially partitioned"},
-    [CLUSTER_NOTE_HEALED] = {MESH_LOG_INFO, "the partial partition has ended"},
-    [CLUSTER_NOTE_SERVING] = {MESH_LOG_INFO, "this node serves again"},
+    [CLUSTER_NOTE_FORCED] = {MESH_LOG_WARN, "claim timed out; taking shards without the peer's grant"},
+    [CLUSTER_NOTE_UNREACHABLE] = {MESH_LOG_WARN, "peer is linked to other nodes but not to this one"},
+    [CLUSTER_NOTE_DISAGREE] = {MESH_LOG_ERROR, "capability settings differ between nodes"},
+    [CLUSTER_NOTE_AGREE] = {MESH_LOG_INFO, "capability settings match again"},
+    [CLUSTER_NOTE_CONFLICT] = {MESH_LOG_WARN, "shards held by two nodes; yielding to peer"},
+    [CLUSTER_NOTE_VERSION] = {MESH_LOG_ERROR, "peer has no compatible protocol version"},
+    [CLUSTER_NOTE_QUORUM_LOST] = {MESH_LOG_ERROR, "quorum lost; not serving"},
+    [CLUSTER_NOTE_QUORUM] = {MESH_LOG_INFO, "quorum restored"},
+    [CLUSTER_NOTE_SUSPECT] = {MESH_LOG_WARN, "node was paused; probing peers before serving"},
+    [CLUSTER_NOTE_UNBACKED] = {MESH_LOG_WARN, "shards released: majority lease lost"},
+    [CLUSTER_NOTE_PARTIAL] = {MESH_LOG_WARN, "partial partition detected"},
+    [CLUSTER_NOTE_HEALED] = {MESH_LOG_INFO, "partial partition healed"},
+    [CLUSTER_NOTE_SERVING] = {MESH_LOG_INFO, "node resumed serving"},
 };
 
 static void action_log(struct membership *m, const struct cluster_action *a, const struct node_link *link)

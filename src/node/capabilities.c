@@ -145,7 +145,7 @@ static int capabilities_have_room(struct capabilities *caps, const char *const *
         all += capabilities_find_live(caps, names[i]) == NULL;
     if (all <= MESH_CLUSTER_CAPABILITIES_MAX)
         return MESH_OK;
-    log_write(&caps->runtime->log, MESH_LOG_ERROR, "a node in a cluster cannot have so many capabilities",
+    log_write(&caps->runtime->log, MESH_LOG_ERROR, "too many capabilities for a cluster node",
               log_name("capability", mesh_str(names[count - 1])), log_number("capabilities", (int64_t)all),
               log_number("limit", MESH_CLUSTER_CAPABILITIES_MAX));
     return MESH_ELIMIT;
@@ -287,8 +287,8 @@ int capabilities_passivate(struct capabilities *caps, const char *name, uint32_t
     const bool stuck = !wait_group_wait(d, caps->runtime->options.drain_ms) && wait_group_is_stuck(d);
     *count = d->ended;
     if (stuck)
-        log_write(&caps->runtime->log, MESH_LOG_WARN, "processes that were to go to sleep are left",
-                  log_name("capability", mesh_str(name)), log_number("asleep", (int64_t)d->ended),
+        log_write(&caps->runtime->log, MESH_LOG_WARN, "passivation timed out", log_name("capability", mesh_str(name)),
+                  log_number("asleep", (int64_t)d->ended),
                   log_number("left", (int64_t)capabilities_live(e->capability)),
                   log_number("drain_ms", caps->runtime->options.drain_ms));
     wait_group_unref(d);

@@ -156,12 +156,11 @@ void event_apply_all(struct membership *m, struct list *applied)
 static void event_log_refused(struct membership *m, const struct link_event *event)
 {
     if (event->error == MESH_EDENIED) {
-        log_write(&m->runtime->log, MESH_LOG_ERROR, "a node has a capability that it may not serve; its link ends",
+        log_write(&m->runtime->log, MESH_LOG_ERROR, "peer is not authorized to serve its capability; disconnecting",
                   log_name("peer", mesh_str(event->link->self.node)));
         return;
     }
-    log_write(&m->runtime->log, MESH_LOG_WARN, "a link is of no use",
-              log_name("peer", mesh_str(event->link->self.node)),
+    log_write(&m->runtime->log, MESH_LOG_WARN, "link is unusable", log_name("peer", mesh_str(event->link->self.node)),
               log_name("error", mesh_str(mesh_error_name(event->error))));
 }
 

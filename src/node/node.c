@@ -46,8 +46,8 @@ static void node_log_pattern_error(const char *pattern, size_t column)
     struct logger *log = seat != NULL ? &seat->worker->runtime->log : &other;
     if (seat == NULL)
         log_init(&other, MESH_LOG_WARN, NULL, NULL);
-    log_write(log, MESH_LOG_WARN, "a pattern does not fit its arguments, or has a mistake",
-              log_bytes("pattern", mesh_str(pattern)), log_number("column", (int64_t)column));
+    log_write(log, MESH_LOG_WARN, "invalid pattern or mismatched arguments", log_bytes("pattern", mesh_str(pattern)),
+              log_number("column", (int64_t)column));
 }
 
 int node_create(const mesh_node_options *options, struct mesh_node **node)
@@ -145,10 +145,10 @@ static void node_leave_cluster(struct mesh_node *node)
     uint32_t drain_ms = node->runtime.options.drain_ms;
     const bool drained = membership_drain(node->membership, drain_ms);
     if (!drained)
-        log_write(&node->runtime.log, MESH_LOG_WARN, "the node stops before all is handed over",
+        log_write(&node->runtime.log, MESH_LOG_WARN, "stopping before handover is complete",
                   log_number("drain_ms", drain_ms));
     if (!node_await_rpc(node, drain_ms))
-        log_write(&node->runtime.log, MESH_LOG_WARN, "the node stops before calls by rpc have their replies",
+        log_write(&node->runtime.log, MESH_LOG_WARN, "stopping with rpc calls still pending",
                   log_number("drain_ms", drain_ms));
     if (drained) /* last: from here on the node ignores redirects, which a pending call may need */
         membership_flush(node->membership, drain_ms);

@@ -198,7 +198,7 @@ static int runner_work(mesh_node *node, void *arg)
     yields_end(m, &yields);
     if (unanswered > 0)
         log_limited(&m->runtime->log, &m->recalls.log_limit, clock_now_ns(), MESH_LOG_WARN,
-                    "a node did not answer a recall; messages may be out of order", log_number("shards", unanswered));
+                    "recall timed out; messages may be out of order", log_number("shards", unanswered));
     runner_end(m, beam_resume(m, clock_now_ns()));
     return MESH_OK;
 }

@@ -114,7 +114,7 @@ __attribute__((noinline, cold)) static void call_note_timeout(struct runtime *rt
         return;
     stats_count(worker_stats(w, r->class->index), COUNT_TIMEOUTS);
     if (a != NULL)
-        log_limited(&rt->log, &rt->log_unanswered, w->now_ns, MESH_LOG_WARN, "a handler waited in vain for an answer",
+        log_limited(&rt->log, &rt->log_unanswered, w->now_ns, MESH_LOG_WARN, "call from handler timed out",
                     log_name("module", mesh_str(a->class->module->ops.name)),
                     log_bytes("id", (mesh_bytes){actor_id(a), a->id_len}),
                     log_name("of_module", mesh_str(r->class->module->ops.name)), log_bytes("of_id", r->id));

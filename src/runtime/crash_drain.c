@@ -66,12 +66,12 @@ static void crash_drain_replace_thread(struct runtime *rt, struct seat *seat)
         return; /* it was late already */
     atomic_store_explicit(&seat->taken, SEAT_TAKEN, memory_order_release);
     if (threads_run(&rt->threads, worker_run, seat->worker) != MESH_OK)
-        log_text(&rt->log, MESH_LOG_ERROR, "no thread for the worker of a handler that crashed");
+        log_text(&rt->log, MESH_LOG_ERROR, "cannot replace worker thread after handler crash");
 }
 
 static void crash_drain_log_crash(struct runtime *rt, const struct crash_left *left, struct actor *a)
 {
-    log_write(&rt->log, MESH_LOG_ERROR, "a handler crashed: the node drains, and the program ends",
+    log_write(&rt->log, MESH_LOG_ERROR, "handler crashed; draining node and exiting",
               log_name("signal", mesh_str(left->signal)),
               log_name("module", mesh_str(a != NULL ? a->class->module->ops.name : "(task)")),
               log_bytes("id", a != NULL ? (mesh_bytes){actor_id(a), a->id_len} : (mesh_bytes){NULL, 0}));

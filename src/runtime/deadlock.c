@@ -182,7 +182,7 @@ static void deadlock_open(struct worker *w, struct actor *a, struct message *m, 
         mesh_buf_clear(&ring);
     const mesh_term reason = ring.len > 0 ? mesh_buf_term(&ring) : (mesh_term){0};
     deadlock_print_ring(reason, text, sizeof text);
-    log_limited(&rt->log, &rt->log_rings, w->now_ns, MESH_LOG_WARN, "handlers waited for each other in a ring of calls",
+    log_limited(&rt->log, &rt->log_rings, w->now_ns, MESH_LOG_WARN, "deadlock detected",
                 log_number("calls", q->chase.span), log_bytes("ring", mesh_str(text)));
     stats_note_refused(rt, w, a->class, MESH_ECYCLE);
     deadlock_take_out(a, m);

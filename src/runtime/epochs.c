@@ -65,7 +65,7 @@ void epochs_observe_stored(struct runtime *rt, uint64_t epoch)
     if (jump_ms < EPOCHS_LOGGED_MS)
         return;
     epochs_raise(&rt->least_token, epoch);
-    log_write(&rt->log, MESH_LOG_WARN, "the clock is behind what the store has seen; epochs go on from there",
+    log_write(&rt->log, MESH_LOG_WARN, "clock is behind the store; continuing from the stored epoch",
               log_number("ahead_ms", (int64_t)jump_ms));
 }
 

@@ -328,7 +328,7 @@ __attribute__((noinline, cold)) bool process_crash(struct runtime *rt, struct wo
     e.reason = process_reason_of(c, rc, space);
     tracing_fail(c, MESH_ECRASHED, e.reason);
     backoff_note(&rt->backoff, a->class->index, (mesh_bytes){actor_id(a), a->id_len}, w->now_ns);
-    process_log(rt, MESH_LOG_WARN, "a process crashed", a, e.reason);
+    process_log(rt, MESH_LOG_WARN, "process crashed", a, e.reason);
     return process_abort(rt, w, c, a, &e);
 }
 
@@ -341,7 +341,7 @@ static void process_note_failed_start(struct runtime *rt, struct worker *w, cons
         return;
     }
     backoff_note(&rt->backoff, a->class->index, id, w->now_ns);
-    process_log(rt, MESH_LOG_WARN, "a process did not start", a, reason);
+    process_log(rt, MESH_LOG_WARN, "process failed to start", a, reason);
 }
 
 __attribute__((noinline, cold)) bool process_fail_start(struct runtime *rt, struct worker *w, struct coroutine *c,

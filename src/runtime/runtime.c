@@ -94,7 +94,7 @@ static uint32_t runtime_fitting_workers(struct logger *log)
     const uint32_t room = limit / 2 / DESCRIPTORS_PER_LOOP, most = room > 0 ? room : 1;
     if (cores <= most)
         return cores;
-    log_write(log, MESH_LOG_WARN, "the limit of open files allows fewer workers than cores", log_number("limit", limit),
+    log_write(log, MESH_LOG_WARN, "open file limit allows fewer workers than cores", log_number("limit", limit),
               log_number("workers", most), log_number("cores", cores));
     return most;
 }
@@ -109,7 +109,7 @@ static uint32_t runtime_default_workers(struct logger *log)
     const unsigned long workers = strtoul(text, &end, 10);
     if (workers >= 1 && workers <= 256 && end[strspn(end, " \r\n")] == '\0')
         return (uint32_t)workers;
-    log_write(log, MESH_LOG_WARN, "MESH_WORKERS is ignored: expected 1 to 256", log_bytes("value", mesh_str(text)));
+    log_write(log, MESH_LOG_WARN, "ignoring MESH_WORKERS: expected 1 to 256", log_bytes("value", mesh_str(text)));
     return runtime_fitting_workers(log);
 }
 
@@ -290,7 +290,7 @@ static bool runtime_drain(struct runtime *rt, uint32_t timeout_ms, const struct 
 
 static void runtime_report_stuck(struct runtime *rt)
 {
-    log_write(&rt->log, MESH_LOG_ERROR, "the node does not stop: handlers or tasks still run",
+    log_write(&rt->log, MESH_LOG_ERROR, "cannot stop node: handlers or tasks are still running",
               log_number("processes", (int64_t)runtime_live(rt)),
               log_number("tasks", (int64_t)atomic_load_explicit(&rt->tasks, memory_order_relaxed)),
               log_number("drain_ms", rt->options.drain_ms));

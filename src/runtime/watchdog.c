@@ -78,8 +78,7 @@ static void watchdog_report(struct runtime *rt, struct seat *seat, uint64_t now_
     };
     size_t count = sizeof fields / sizeof fields[0];
     if (log_enabled(&rt->log, MESH_LOG_WARN))
-        log_emit(&rt->log, MESH_LOG_WARN, "a handler is stuck: it neither returns nor suspends", fields,
-                 len > 0 ? count : count - 1);
+        log_emit(&rt->log, MESH_LOG_WARN, "handler is stuck", fields, len > 0 ? count : count - 1);
 }
 
 static void watchdog_report_if_due(struct runtime *rt, struct seat *seat, uint64_t now_ns)
@@ -175,7 +174,7 @@ int watchdog_start(struct watchdog *dog, struct runtime *rt)
     dog->turn_ns = clock_now_ns();
     dog->only_reports = syscall(SYS_membarrier, MEMBARRIER_CMD_REGISTER_PRIVATE_EXPEDITED, 0, 0) != 0;
     if (dog->only_reports)
-        log_text(&rt->log, MESH_LOG_WARN, "membarrier is missing: stuck handlers are reported, but keep their workers");
+        log_text(&rt->log, MESH_LOG_WARN, "membarrier unavailable; stuck handlers will block their workers");
     pthread_condattr_t attr;
     pthread_condattr_init(&attr);
     pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);

@@ -399,8 +399,7 @@ int worker_init(struct worker *w, struct runtime *rt, uint32_t index)
     struct worker_opening opening = {.worker = w};
     threads_call(worker_open_loop, &opening);
     if (opening.error != 0) {
-        log_write(&rt->log, MESH_LOG_ERROR, "a worker cannot create its event loop",
-                  log_number("workers", rt->worker_count),
+        log_write(&rt->log, MESH_LOG_ERROR, "cannot create worker event loop", log_number("workers", rt->worker_count),
                   log_bytes("why", mesh_str(descriptors_explain(opening.error).text)));
         return MESH_ESYSTEM;
     }

@@ -126,7 +126,7 @@ void merge_log(struct runtime *rt, const mesh_store_key *key, mesh_bytes peer, b
 {
     const mesh_bytes self = mesh_str(rt->name);
     log_limited(&rt->log, &rt->state->log_conflicts, clock_now_ns(), MESH_LOG_WARN,
-                "two nodes have changed a process; the later change stays", log_name("stays", peer_wins ? peer : self),
+                "conflicting process states; keeping the later change", log_name("stays", peer_wins ? peer : self),
                 log_name("dropped", peer_wins ? self : peer), log_name("capability", mesh_str(key->capability)),
                 log_name("module", mesh_str(key->module)), log_bytes("id", key->id));
 }

@@ -265,7 +265,7 @@ static void snapshots_tell_dropped(struct snapshots *s)
     if (s->log == NULL || (told != 0 && now - told < SNAPSHOT_TOLD_S * UINT64_C(1000000000)) ||
         !atomic_compare_exchange_strong_explicit(&s->told_ns, &told, now, memory_order_relaxed, memory_order_relaxed))
         return;
-    log_write(s->log, MESH_LOG_WARN, "snapshots are dropped: their limit is reached",
+    log_write(s->log, MESH_LOG_WARN, "snapshot memory limit reached; evicting oldest snapshots",
               log_number("dropped", (int64_t)atomic_load_explicit(&s->dropped, memory_order_relaxed)),
               log_number("kept", (int64_t)atomic_load_explicit(&s->count, memory_order_relaxed)),
               log_number("max_snapshot_bytes", (int64_t)s->max_bytes));

@@ -131,7 +131,7 @@ bool state_take(struct coroutine *c, struct actor *a, mesh_buf *out, struct save
     if (rc == MESH_OK)
         rc = mesh_term_check(out->data, out->len, NULL, NULL);
     if (rc != MESH_OK) {
-        state_report_failure(c, a, "the snapshot of a process was not saved", rc);
+        state_report_failure(c, a, "cannot save snapshot", rc);
         return false;
     }
     *state = merge_describe(c->self.runtime, a, mesh_buf_term(out));
@@ -151,7 +151,7 @@ void state_save(struct coroutine *c, struct actor *a)
         if (rc == MESH_OK)
             atomic_fetch_or_explicit(&a->flags, ACTOR_SAVED, memory_order_relaxed);
         else
-            state_report_failure(c, a, "the snapshot of a process was not saved", rc);
+            state_report_failure(c, a, "cannot save snapshot", rc);
     }
     mesh_buf_fini(&out);
 }
@@ -165,5 +165,5 @@ void state_forget(struct coroutine *c, struct actor *a, struct message *request)
     const int rc = a->class->state_ops->remove(c->self.runtime, a);
     process_after_user(c);
     if (rc != MESH_OK && rc != MESH_ENOPROCESS)
-        state_report_failure(c, a, "the snapshot of a process was not deleted", rc);
+        state_report_failure(c, a, "cannot delete snapshot", rc);
 }

@@ -35,7 +35,7 @@ static int supervisor_finish(struct mesh_process *self, struct supervisor *s)
     static const uint8_t ok[] = {119, 2, 'o', 'k'};
     if (s->core.why == SUPERVISE_TOO_MANY) {
         mesh_buf_clear(&s->reason);
-        log_write(&self->runtime->log, MESH_LOG_ERROR, "a supervisor gives up: too many restarts",
+        log_write(&self->runtime->log, MESH_LOG_ERROR, "supervisor shutting down: too many restarts",
                   log_bytes("id", (mesh_bytes){actor_id(self->actor), self->actor->id_len}));
     }
     int rc = s->reason.len == 0 ? mesh_put_atom(&s->reason, mesh_str("shutdown")) : MESH_OK;

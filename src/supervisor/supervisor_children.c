@@ -93,7 +93,7 @@ static void supervisor_log_failure(struct runtime *rt, const struct part *part, 
         return;
     if (rc == MESH_EINIT)
         mesh_inspect_text(why, reason, sizeof reason);
-    log_write(&rt->log, MESH_LOG_WARN, "a supervised process did not start", log_bytes("child", mesh_str(part->id)),
+    log_write(&rt->log, MESH_LOG_WARN, "supervised child failed to start", log_bytes("child", mesh_str(part->id)),
               log_name("error", mesh_str(mesh_error_name(rc))), log_bytes("reason", mesh_str(reason)));
 }
 

@@ -39,9 +39,9 @@ static void exporter_send(struct exporter *e, const struct span *batch, uint32_t
                       collector_post(e->collector, mesh_buf_bytes(&body), &why);
     mesh_buf_fini(&body);
     if (!sent && !e->failing)
-        log_write(e->log, MESH_LOG_WARN, "the collector does not take spans", log_bytes("why", mesh_str(why.text)));
+        log_write(e->log, MESH_LOG_WARN, "span export failed", log_bytes("why", mesh_str(why.text)));
     if (sent && e->failing)
-        log_write(e->log, MESH_LOG_INFO, "the collector takes spans again",
+        log_write(e->log, MESH_LOG_INFO, "span export recovered",
                   log_number("dropped", (int64_t)spans_stats(e->spans).dropped));
     e->failing = !sent;
     spans_done(e->spans, count, sent);

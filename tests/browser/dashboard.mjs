@@ -162,12 +162,12 @@ await test("the log, by level and node, and explained", async (page) => {
     await click(page, "Log");
     await page.getByLabel("Node").selectOption("vault@127.0.0.1");
     await sees(page, "how=forget");
-    assert.equal(await page.getByText("a process crashed").count(), 0);
+    assert.equal(await page.getByText("process crashed").count(), 0);
     await page.getByLabel("Node").selectOption("all");
     await page.getByLabel("Down to level").selectOption("warn");
     assert.equal(await page.getByText("how=forget").count(), 0);
-    await click(page, "a process crashed");
-    await sees(card(page, "a process crashed"), "MESH_ECRASHED");
+    await click(page, "process crashed");
+    await sees(card(page, "process crashed"), "MESH_ECRASHED");
     await click(page, "Back");
     assert.equal(await page.getByLabel("Down to level").inputValue(), "warn");
 });

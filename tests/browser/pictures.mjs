@@ -63,6 +63,6 @@ await take("process", "grace");
 await click(page, "Waiting");
 await take("waiting", "holds up");
 await click(page, "Log");
-await take("log", "a process crashed", 620);
+await take("log", "process crashed", 620);
 await browser.close();
 process.exit();

@@ -13,7 +13,7 @@ sort -u "$dir/all" >"$dir/logged"
 # The first column of the tables.
 sed -nE '/^## Log messages/,$s/^\| (`.*`) \|.*/\1/p' docs/errors.md | sed -E 's/ \|.*//' |
     grep -oE '`[^`]+`' | tr -d '`' | sort -u >"$dir/told"
-echo 'messages were dropped, too many in a second' | sort -um - "$dir/told" >"$dir/documented"
+echo 'log messages suppressed by rate limit' | sort -um - "$dir/told" >"$dir/documented"
 diff "$dir/logged" "$dir/documented" || {
     echo "< is logged and not in docs/errors.md; > the other way round"
     exit 1

@@ -201,9 +201,9 @@ static uint32_t below(uint32_t n)
 static void note_log(void *context, const mesh_log_event *event)
 {
     (void)context;
-    run.refusals += strcmp(event->message, "the snapshot of a process was not saved") == 0 ||
-                    strcmp(event->message, "a snapshot that came from another node was not stored") == 0;
-    if (strcmp(event->message, "two nodes have changed a process; the later change stays") != 0)
+    run.refusals += strcmp(event->message, "cannot save snapshot") == 0 ||
+                    strcmp(event->message, "cannot store migrated snapshot") == 0;
+    if (strcmp(event->message, "conflicting process states; keeping the later change") != 0)
         return;
     assert_string_equal(event->fields[event->count - 1].key, "id");
     run.logged[number_of(event->fields[event->count - 1].bytes)] = true;

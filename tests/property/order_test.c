@@ -114,7 +114,7 @@ static const mesh_module receiver = {.size = sizeof receiver,
 static void note_log(void *context, const mesh_log_event *event)
 {
     (void)context;
-    run.unanswered += strcmp(event->message, "a node did not answer a recall; messages may be out of order") == 0;
+    run.unanswered += strcmp(event->message, "recall timed out; messages may be out of order") == 0;
 }
 
 static void offer(uint32_t i)

@@ -25,7 +25,7 @@ has_error '^mesh nodes: no node is running on this machine \(epmd: connection re
 # An epmd of its own: one of the nodes would else be it, and be stopped below.
 "$program" epmd --address 127.0.0.1 2>"$dir/epmd.err" &
 pids=$!
-await grep -q 'epmd listens' "$dir/epmd.err"
+await grep -q 'epmd listening' "$dir/epmd.err"
 run 1 "$program" nodes
 has_error '^mesh nodes: no local Mesh C node accepts this cookie; epmd lists no nodes; use --node to select a node$'
 
@@ -208,7 +208,7 @@ run 2 "$program" nodes --no-epmd --node d@127.0.0.2
 has_error '^mesh nodes: --no-epmd: requires port$'
 
 # Without the epmd: by the port that it knows.
-port_a=$(sed -n 's/.* a node has registered with epmd name=a port=//p' "$dir/epmd.err")
+port_a=$(sed -n 's/.* node registered with epmd name=a port=//p' "$dir/epmd.err")
 kill -STOP "${pids%% *}"
 run 0 "$program" capabilities --node a@127.0.0.1 --no-epmd --port "$port_a"
 kill -CONT "${pids%% *}"

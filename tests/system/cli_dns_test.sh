@@ -44,7 +44,7 @@ has_error '^mesh run: --dns-poll-server: expected ADDRESS, ADDRESS:PORT or \[ADD
 start 127.0.0.5 --kubernetes-dns-srv-service game --kubernetes-dns-srv-application-name game \
     --kubernetes-dns-srv-namespace prod --kubernetes-dns-srv-cluster-domain corp.test \
     --kubernetes-dns-srv-server "127.0.0.1:$dns_port"
-await grep -qF 'DNS does not answer name=game.prod.svc.corp.test. ' "$dir/127.0.0.5.err"
+await grep -qF 'DNS query failed name=game.prod.svc.corp.test. ' "$dir/127.0.0.5.err"
 
 # The nodes are there before the DNS server, and say so.
 : >"$dir/hosts"
@@ -53,9 +53,9 @@ await grep -qF 'DNS does not answer name=game.prod.svc.corp.test. ' "$dir/127.0.
     start 127.0.0.2 $by_dns
     start 127.0.0.3 $by_dns
 }
-await grep -q 'WARN DNS does not answer name=game.test' "$dir/127.0.0.2.err"
+await grep -q 'WARN DNS query failed name=game.test' "$dir/127.0.0.2.err"
 serve --local=/test/
-await grep -q 'INFO DNS answers again name=game.test' "$dir/127.0.0.2.err"
+await grep -q 'INFO DNS recovered name=game.test' "$dir/127.0.0.2.err"
 printf '127.0.0.2 game.test\n127.0.0.3 game.test\n' >"$dir/hosts"
 kill -HUP $dns
 
@@ -78,7 +78,7 @@ printf '127.0.0.2 game.test\n' >"$dir/hosts"
 kill -HUP $dns
 kill $dns
 wait $dns || true
-await grep -q 'WARN DNS does not answer name=game.test\. ' "$dir/127.0.0.4.err"
+await grep -q 'WARN DNS query failed name=game.test\. ' "$dir/127.0.0.4.err"
 nodes 3 || fail "a node was lost with the DNS server"
 run 0 "$program" call hall Greeter ann '{:greet, "Ann"}' --node game@127.0.0.2 --cookie mesh --no-epmd --port "$mesh_port"
 ! grep -q 'disconnected peer=game@' "$dir"/127.0.0.?.err || fail "a node was disconnected"

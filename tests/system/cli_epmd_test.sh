@@ -14,7 +14,7 @@ export ERL_EPMD_PORT ERL_EPMD_ADDRESS ERL_CRASH_DUMP HOME
 epmd=$!
 first=$epmd
 trap 'kill "$epmd" "$first" 2>/dev/null || true; rm -rf "$dir"' EXIT
-await grep -q 'INFO epmd listens port='"$port" "$dir/err"
+await grep -q 'INFO epmd listening port='"$port" "$dir/err"
 
 node() {
     erl -noshell -start_epmd false -setcookie mesh -kernel inet_dist_use_interface '{127,0,0,1}' "$@"
@@ -32,7 +32,7 @@ grep -qx "mesh epmd: cannot listen on 127.0.0.1 port $port: address already in u
 node -name first@127.0.0.1 -eval 'io:format("ready~n"), receive after 300000 -> halt() end.' >"$dir/first" 2>&1 &
 first=$!
 await grep -q ready "$dir/first"
-await grep -q 'INFO a node has registered with epmd name=first port=' "$dir/err"
+await grep -q 'INFO node registered with epmd name=first port=' "$dir/err"
 node -name second@127.0.0.1 -eval '
     {ok, Names} = net_adm:names("127.0.0.1"),
     io:format("~p~n", [lists:sort([N || {N, _} <- Names])]),
@@ -41,8 +41,8 @@ node -name second@127.0.0.1 -eval '
 has_line '["first","second"]'
 has_line 'pong'
 wait "$first" || true
-await grep -q 'INFO a node has gone from epmd name=first port=' "$dir/err"
-await grep -q 'INFO a node has gone from epmd name=second port=' "$dir/err"
+await grep -q 'INFO node unregistered from epmd name=first port=' "$dir/err"
+await grep -q 'INFO node unregistered from epmd name=second port=' "$dir/err"
 
 # erl takes the names that check-config takes, and reads a cookie as its unit test says. One tries all names, in the way
 # of -sname.
@@ -95,10 +95,10 @@ kill -TERM "$epmd"
 code=0
 wait "$epmd" || code=$?
 [ "$code" = 0 ] || fail "exit code $code after SIGTERM"
-grep -q 'INFO epmd stops' "$dir/err" || fail "it did not say that it stops"
+grep -q 'INFO epmd stopping' "$dir/err" || fail "it did not say that it stops"
 "$program" epmd --address 127.0.0.1 2>"$dir/again" &
 epmd=$!
-await grep -q 'INFO epmd listens' "$dir/again"
+await grep -q 'INFO epmd listening' "$dir/again"
 epmd -kill >"$dir/out" 2>&1 || fail "epmd -kill"
 code=0
 wait "$epmd" || code=$?

@@ -29,7 +29,7 @@ has_error 'did you mean --once\?$'
 
 "$program" epmd --address 127.0.0.1 2>"$dir/epmd.err" &
 pids=$!
-await grep -q 'epmd listens' "$dir/epmd.err"
+await grep -q 'epmd listening' "$dir/epmd.err"
 for n in a b; do
     "$program" run --name "$n@127.0.0.1" --listen 127.0.0.1 --connect a@127.0.0.1 --connect b@127.0.0.1 \
         --wait-for 1 --module "$module" --capability hall >"$dir/$n.out" 2>"$dir/$n.err" &

@@ -94,7 +94,7 @@ def a_crash_is_in_its_span_and_in_the_log(a: Node, b: Node, collector: Collector
     (span,) = collector.take(1)
     assert span.error == ("MESH_ECRASHED", ":crash") and span.process == '"\\\n\0ä\\xff', span
     about = {"module": "Courier", "capability": "b", "id": span.process, "reason": ":crash"}
-    assert b.logged("a process crashed") == [{"level": "warn", "trace_id": TRACE, "span_id": span.span_id} | about]
+    assert b.logged("process crashed") == [{"level": "warn", "trace_id": TRACE, "span_id": span.span_id} | about]
 
 
 def the_client_decides_and_else_the_node(a: Node, b: Node, collector: Collector) -> None:
@@ -113,14 +113,14 @@ def rejected_spans_are_counted_and_the_rest_is_flushed_at_exit(a: Node, collecto
     a.await_metric("mesh_trace_spans_sent_total 3")
     collector.status = 503
     a.post("/call/a/Courier/1", None, SAMPLED)
-    wait_until(lambda: a.logged("the collector does not take spans") == [{"level": "warn", "why": "status 503"}])
+    wait_until(lambda: a.logged("span export failed") == [{"level": "warn", "why": "status 503"}])
     a.await_metric("mesh_trace_spans_dropped_total 1")
     a.await_metric("mesh_trace_spans_waiting 0")
     collector.status = 200
     a.post("/call/a/Courier/" + "x" * 1000, None, SAMPLED)
     a.close()
     assert collector.take(1)[0].process == "x" * 128
-    assert a.logged("the collector takes spans again") == [{"level": "info", "dropped": 1}]
+    assert a.logged("span export recovered") == [{"level": "info", "dropped": 1}]
 
 
 def main(stack: ExitStack) -> None:

@@ -45,9 +45,9 @@ static bool cli_epmd_detach(void)
 static void cli_epmd_count(void *context, const mesh_log_event *event)
 {
     unsigned *nodes = context;
-    if (strcmp(event->message, "a node has registered with epmd") == 0)
+    if (strcmp(event->message, "node registered with epmd") == 0)
         ++*nodes;
-    else if (strcmp(event->message, "a node has gone from epmd") == 0)
+    else if (strcmp(event->message, "node unregistered from epmd") == 0)
         --*nodes;
     else
         return;

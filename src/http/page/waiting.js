@@ -4,14 +4,15 @@ import {askAll, gather} from "./ask.js";
 import {card, element, svg} from "./build.js";
 import {knotsOf} from "./graph.js";
 import {fieldsOf, readLog} from "./log.js";
-import {count, millis, moment, sum, typed} from "./values.js";
+import {count, millis, moment, sum, text, typed} from "./values.js";
 
 /** @import {Knot, Vertex} from "./graph.js" */
 
 const SHOWN_MS = 100;
 const MOST = {pictures: 10, broken: 3, waiters: 5, boxes: 40};
 const BOX = {width: 210, height: 46, across: 270, down: 56, characters: 22};
-const BROKEN = "handlers waited for each other in a ring of calls";
+// The log message of a deadlock; the second text comes from older nodes.
+const BROKEN = ["deadlock detected", "handlers waited for each other in a ring of calls"];
 
 /** @param {string} words @param {number} most */
 function shorten(words, most) {
@@ -91,7 +92,7 @@ function present(knot) {
 /** The log has a ring as "Module id -> Module id". @param {Line[]} lines the newest first */
 function presentBroken(lines) {
     return lines
-        .filter((line) => line.message === BROKEN)
+        .filter((line) => BROKEN.includes(text(line.message)))
         .slice(0, MOST.broken)
         .flatMap((line) => {
             const members = (fieldsOf(line).get("ring") ?? "")

@@ -74,7 +74,7 @@ static void answers_are_judged_and_counted(void **state)
 static void note_message(void *context, const mesh_log_event *event)
 {
     unsigned *messages = context;
-    messages[strcmp(event->message, "epmd does not answer") == 0 ? 0 : 1]++;
+    messages[strcmp(event->message, "epmd query failed") == 0 ? 0 : 1]++;
 }
 
 /* What was said is said once, however often it is asked. */

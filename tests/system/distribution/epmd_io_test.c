@@ -25,11 +25,11 @@ struct server {
 static void count_event(void *context, const mesh_log_event *event)
 {
     struct server *s = context;
-    if (strcmp(event->message, "a node has registered with epmd") == 0)
+    if (strcmp(event->message, "node registered with epmd") == 0)
         atomic_fetch_add(&s->registered, 1);
-    else if (strcmp(event->message, "a node has gone from epmd") == 0)
+    else if (strcmp(event->message, "node unregistered from epmd") == 0)
         atomic_fetch_add(&s->gone, 1);
-    else if (strcmp(event->message, "epmd refused a request") == 0)
+    else if (strcmp(event->message, "epmd rejected a request") == 0)
         atomic_fetch_add(&s->refused, 1);
 }
 

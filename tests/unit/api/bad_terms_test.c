@@ -35,7 +35,7 @@ static void note_field(const mesh_log_field *f)
 static void note_refusal(void *context, const mesh_log_event *event)
 {
     (void)context;
-    if (strcmp(event->message, "a term was refused") != 0)
+    if (strcmp(event->message, "term rejected") != 0)
         return;
     for (size_t i = 0; i < event->count; i++)
         note_field(&event->fields[i]);

@@ -57,7 +57,7 @@ struct mistakes {
 static void note_mistake(void *context, const mesh_log_event *event)
 {
     struct mistakes *m = context;
-    if (strstr(event->message, "a pattern") == NULL)
+    if (strstr(event->message, "invalid pattern") == NULL)
         return;
     pthread_mutex_lock(&m->lock);
     m->count++;

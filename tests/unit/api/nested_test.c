@@ -171,7 +171,7 @@ static void note_unanswered(void *context, const mesh_log_event *event)
 {
     char *text = context;
     size_t len = strlen(text);
-    if (strcmp(event->message, "a handler waited in vain for an answer") != 0)
+    if (strcmp(event->message, "call from handler timed out") != 0)
         return;
     for (size_t i = 0; i < event->count; i++)
         len += (size_t)snprintf(text + len, 100 - len, "%s=%.*s ", event->fields[i].key,

@@ -27,9 +27,9 @@ static size_t id_len;
 static void note(void *context, const mesh_log_event *event)
 {
     (void)context;
-    if (strstr(event->message, "membarrier is missing") != NULL)
+    if (strstr(event->message, "membarrier unavailable") != NULL)
         gate_add(&warned);
-    if (strstr(event->message, "a handler is stuck") == NULL)
+    if (strstr(event->message, "handler is stuck") == NULL)
         return;
     for (size_t i = 0; i < event->count; i++) {
         const mesh_log_field *f = &event->fields[i];

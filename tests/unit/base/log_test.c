@@ -210,7 +210,7 @@ static void a_flood_is_limited_and_counted(void **state)
     assert_int_equal(c.messages, 8); /* the count of those dropped, and the message */
     assert_string_equal(c.line, "2026-11-23T21:41:52.123Z WARN bad frame i=2\n");
     log_dropped(&logger, MESH_LOG_WARN, "bad frame", 2);
-    assert_string_equal(c.line, "2026-11-23T21:41:52.123Z WARN messages were dropped, too many in a second "
+    assert_string_equal(c.line, "2026-11-23T21:41:52.123Z WARN log messages suppressed by rate limit "
                                 "message=\"bad frame\" dropped=2\n");
 }
 

@@ -47,7 +47,7 @@ static int killer = -1;
 static void on_log(void *context, const mesh_log_event *event)
 {
     (void)context;
-    if (strcmp(event->message, "epmd listens") != 0)
+    if (strcmp(event->message, "epmd listening") != 0)
         return;
     servers++;
     if (!kill_next)

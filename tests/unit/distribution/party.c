@@ -140,10 +140,10 @@ static void log_noted(void *context, const mesh_log_event *event)
 {
     struct party *p = context;
     pthread_mutex_lock(&p->lock);
-    p->registered_again += strcmp(event->message, "registered at epmd again") == 0;
-    p->renewed += strcmp(event->message, "new TLS certificates are used from now on") == 0;
-    p->unusable += strncmp(event->message, "the TLS certificates have changed and cannot be used", 52) == 0;
-    p->paused += strcmp(event->message, "no connections are accepted for a moment") == 0;
+    p->registered_again += strcmp(event->message, "re-registered with epmd") == 0;
+    p->renewed += strcmp(event->message, "TLS certificates reloaded") == 0;
+    p->unusable += strcmp(event->message, "cannot reload TLS certificates; keeping the old ones") == 0;
+    p->paused += strcmp(event->message, "cannot accept connections; pausing") == 0;
     pthread_cond_broadcast(&p->changed);
     pthread_mutex_unlock(&p->lock);
 }

@@ -107,8 +107,8 @@ static int refusals;
 static void count_refusals(void *context, const mesh_log_event *event)
 {
     (void)context;
-    refusals += strcmp(event->message, "the snapshot of a process was not saved") == 0 ||
-                strcmp(event->message, "a snapshot that came from another node was not stored") == 0;
+    refusals += strcmp(event->message, "cannot save snapshot") == 0 ||
+                strcmp(event->message, "cannot store migrated snapshot") == 0;
 }
 
 static void begin(const mesh_store *shared)

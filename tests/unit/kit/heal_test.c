@@ -65,7 +65,7 @@ static int logged;
 static void note_log(void *context, const mesh_log_event *event)
 {
     (void)context;
-    logged += strcmp(event->message, "two nodes have changed a process; the later change stays") == 0;
+    logged += strcmp(event->message, "conflicting process states; keeping the later change") == 0;
 }
 
 static mesh_node *start(const char *name, const mesh_module *module)

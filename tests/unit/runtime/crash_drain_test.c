@@ -238,7 +238,7 @@ static void callers_are_told_and_the_others_end(void **state)
         assert_says(&end, "who called the waiter was told MESH_E");
         assert_says(&end, ":shutdown idle\n");
         assert_says(&end, ":shutdown waiter\n");
-        assert_says(&end, "a handler crashed: the node drains");
+        assert_says(&end, "handler crashed; draining node");
         assert_null(strstr(end.text, ":shutdown crasher")); /* its state may be anything */
     }
 }

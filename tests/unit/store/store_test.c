@@ -120,7 +120,7 @@ static void a_failed_commit_is_retried_and_logged(void **state)
     store_detach(store, &logger);
     assert_false(store_is_used(store));
     store_close(store, 1000);
-    assert_string_equal(lines.text, "the store does not save; it tries again\nthe store saves again\n");
+    assert_string_equal(lines.text, "store write failed; retrying\nstore recovered\n");
     fake_fini(&f);
 }
 
