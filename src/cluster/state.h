@@ -434,7 +434,7 @@ void backing_link_changed(struct cluster *c, uint16_t slot);
 /* Whether the peer backs this node's hold or claim. Always true without the policy `majority`. */
 bool backing_from(const struct cluster *c, const struct cluster_cap *cap, uint32_t shard, uint16_t slot);
 void backing_run(struct cluster *c, struct cluster_cap *cap);
-void backing_fini(struct cluster_cap *cap); /* before the rows are freed */
+void backing_fini(struct cluster_cap *cap); /* before the records are freed */
 
 /* fencing.c */
 void fencing_link_up(struct cluster *c);
