@@ -19,7 +19,7 @@ static void clear(void)
     memset(&results, 0, sizeof results);
 }
 
-static void medians_are_of_all_runs(void **state)
+static void median_covers_all_runs(void **state)
 {
     (void)state;
     clear();
@@ -39,7 +39,7 @@ static void medians_are_of_all_runs(void **state)
     assert_null(results_find(&results, "b", "caf"));
 }
 
-static void output_that_is_no_result_is_refused(void **state)
+static void malformed_output_is_rejected(void **state)
 {
     static const char *const bad[] = {
         "",
@@ -62,7 +62,7 @@ static void output_that_is_no_result_is_refused(void **state)
     }
 }
 
-static void a_result_keeps_its_unit_and_its_bounds(void **state)
+static void changed_unit_and_excess_runs_are_rejected(void **state)
 {
     static const char line[] = "{\"bench\":\"a\",\"who\":\"mesh\",\"value\":1,\"unit\":\"us\"}";
     (void)state;
@@ -76,7 +76,7 @@ static void a_result_keeps_its_unit_and_its_bounds(void **state)
     assert_int_equal(results_find(&results, "a", "mesh")->runs, 1);
 }
 
-static void what_is_of_one_bench_stands_together(void **state)
+static void results_are_grouped_by_benchmark(void **state)
 {
     (void)state;
     clear();
@@ -89,7 +89,7 @@ static void what_is_of_one_bench_stands_together(void **state)
     assert_int_equal((int)results.list[2].samples[0], 2);
 }
 
-static void suites_have_names_of_their_own(void **state)
+static void suites_are_named_and_found_by_benchmark(void **state)
 {
     (void)state;
     assert_string_equal(plan_suite_name(SUITE_LOCAL), "local");
@@ -100,7 +100,7 @@ static void suites_have_names_of_their_own(void **state)
     assert_ptr_equal(plan_find("join_1m_failed", 14), plan_find("join_1m", 7));
 }
 
-static void targets_count_what_is_missed(void **state)
+static void missed_targets_are_counted(void **state)
 {
     (void)state;
     clear();
@@ -170,7 +170,7 @@ static void commands_name_the_benchmark(void **state)
     assert_false(plan_command(job, WHO_MESH, far, false, &c));
 }
 
-static void numbers_are_for_people(void **state)
+static void numbers_are_formatted_for_reading(void **state)
 {
     static const struct {
         double value;
@@ -184,7 +184,7 @@ static void numbers_are_for_people(void **state)
         assert_string_equal(table_number(cases[i].value, text), cases[i].text);
 }
 
-static void programs_end_as_they_do(void **state)
+static void child_exit_status_and_output_are_captured(void **state)
 {
     char *good[] = {"sh", "-c", "echo out; echo err >&2", NULL};
     char *bad[] = {"sh", "-c", "exit 3", NULL};
@@ -210,7 +210,7 @@ static void programs_end_as_they_do(void **state)
     assert_int_equal(strlen(outcome.out), TEXT_BYTES - 1);
 }
 
-static void a_late_program_is_killed(void **state)
+static void child_is_killed_at_its_time_limit(void **state)
 {
     char *late[] = {"sleep", "600", NULL};
     (void)state;
@@ -222,17 +222,17 @@ static void a_late_program_is_killed(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(medians_are_of_all_runs),
-        cmocka_unit_test(output_that_is_no_result_is_refused),
-        cmocka_unit_test(a_result_keeps_its_unit_and_its_bounds),
-        cmocka_unit_test(what_is_of_one_bench_stands_together),
-        cmocka_unit_test(suites_have_names_of_their_own),
-        cmocka_unit_test(targets_count_what_is_missed),
+        cmocka_unit_test(median_covers_all_runs),
+        cmocka_unit_test(malformed_output_is_rejected),
+        cmocka_unit_test(changed_unit_and_excess_runs_are_rejected),
+        cmocka_unit_test(results_are_grouped_by_benchmark),
+        cmocka_unit_test(suites_are_named_and_found_by_benchmark),
+        cmocka_unit_test(missed_targets_are_counted),
         cmocka_unit_test(every_target_belongs_to_a_job),
         cmocka_unit_test(commands_name_the_benchmark),
-        cmocka_unit_test(numbers_are_for_people),
-        cmocka_unit_test(programs_end_as_they_do),
-        cmocka_unit_test(a_late_program_is_killed),
+        cmocka_unit_test(numbers_are_formatted_for_reading),
+        cmocka_unit_test(child_exit_status_and_output_are_captured),
+        cmocka_unit_test(child_is_killed_at_its_time_limit),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -63,7 +63,7 @@ static void ids_are_read_from_names(void **state)
     assert_int_equal(history_id("a/99999999999", 13), UINT32_MAX);
 }
 
-static void one_after_the_other_is_right(void **state)
+static void sequential_activations_are_accepted(void **state)
 {
     struct history h;
     (void)state;
@@ -79,7 +79,7 @@ static void one_after_the_other_is_right(void **state)
     history_fini(&h);
 }
 
-static void two_at_a_time_are_seen_for_as_long_as_they_are(void **state)
+static void overlapping_activations_are_detected_during_the_overlap(void **state)
 {
     struct history h;
     (void)state;
@@ -97,7 +97,7 @@ static void two_at_a_time_are_seen_for_as_long_as_they_are(void **state)
     history_fini(&h);
 }
 
-static void one_within_another_is_seen_and_a_third_too(void **state)
+static void nested_and_triple_activations_are_detected(void **state)
 {
     struct history h;
     (void)state;
@@ -110,7 +110,7 @@ static void one_within_another_is_seen_and_a_third_too(void **state)
     history_fini(&h);
 }
 
-static void the_killed_end_when_they_are_killed(void **state)
+static void activations_end_when_their_node_is_killed(void **state)
 {
     const struct death death = {PID_A, MS(50), MS(52)};
     struct history h;
@@ -126,7 +126,7 @@ static void the_killed_end_when_they_are_killed(void **state)
     history_fini(&h);
 }
 
-static void an_older_epoch_is_seen(void **state)
+static void stale_epoch_is_detected(void **state)
 {
     struct history h;
     (void)state;
@@ -139,7 +139,7 @@ static void an_older_epoch_is_seen(void **state)
     history_fini(&h);
 }
 
-static void answers_need_a_life(void **state)
+static void reply_without_an_activation_is_detected(void **state)
 {
     struct history h;
     (void)state;
@@ -157,7 +157,7 @@ static void answers_need_a_life(void **state)
     history_fini(&h);
 }
 
-static void records_that_make_no_sense_are_counted(void **state)
+static void inconsistent_records_are_counted(void **state)
 {
     struct history h;
     (void)state;
@@ -172,7 +172,7 @@ static void records_that_make_no_sense_are_counted(void **state)
     history_fini(&h);
 }
 
-static void updates_are_neither_lost_nor_made_twice(void **state)
+static void lost_and_duplicate_updates_are_detected(void **state)
 {
     static const struct {
         int64_t value;
@@ -196,7 +196,7 @@ static void updates_are_neither_lost_nor_made_twice(void **state)
     }
 }
 
-static void calls_without_an_outcome_and_late_ones_are_counted(void **state)
+static void unanswered_and_late_calls_are_counted(void **state)
 {
     struct history h;
     (void)state;
@@ -230,7 +230,7 @@ static uint64_t disagreements_with(uint32_t first_until_ms)
     return count;
 }
 
-static void callers_that_ask_different_processes_are_seen(void **state)
+static void callers_reaching_different_activations_are_detected(void **state)
 {
     (void)state;
     assert_int_equal(disagreements_with(0), 1);
@@ -246,7 +246,7 @@ static struct call_record *add_answer(struct history *h, uint32_t from_ms, uint3
     return r;
 }
 
-static void calls_that_are_neither_served_nor_refused_in_time_are_stuck(void **state)
+static void stuck_calls_are_detected(void **state)
 {
     struct history h;
     (void)state;
@@ -265,7 +265,7 @@ static void calls_that_are_neither_served_nor_refused_in_time_are_stuck(void **s
 }
 
 /* After an update from 10 to 20 that gave 3, and beside one from 30 to 60 that gave 4. */
-static void answers_that_are_not_linearizable_are_seen(void **state)
+static void non_linearizable_replies_are_detected(void **state)
 {
     static const struct {
         uint32_t from_ms;
@@ -299,7 +299,7 @@ static void a_read_bounds_later_reads(void **state)
     history_fini(&h);
 }
 
-static void a_value_below_a_checkpoint_is_seen(void **state)
+static void value_below_a_checkpoint_is_detected(void **state)
 {
     struct history h;
     (void)state;
@@ -313,7 +313,7 @@ static void a_value_below_a_checkpoint_is_seen(void **state)
     history_fini(&h);
 }
 
-static void an_answer_of_a_superseded_process_is_seen(void **state)
+static void reply_from_a_superseded_process_is_detected(void **state)
 {
     struct history h;
     (void)state;
@@ -330,7 +330,7 @@ static void an_answer_of_a_superseded_process_is_seen(void **state)
     history_fini(&h);
 }
 
-static void a_refused_update_that_took_effect_is_seen(void **state)
+static void rejected_update_that_took_effect_is_detected(void **state)
 {
     static const struct {
         int error;
@@ -359,7 +359,7 @@ static void handle_cast(struct history *h, uint8_t node, uint32_t at_ms, const c
     history_lives(h, node, &e, 1);
 }
 
-static void casts_that_overtake_each_other_are_seen_across_nodes(void **state)
+static void reordered_casts_are_detected_across_nodes(void **state)
 {
     struct history h;
     (void)state;
@@ -375,7 +375,7 @@ static void casts_that_overtake_each_other_are_seen_across_nodes(void **state)
     history_fini(&h);
 }
 
-static void moves_are_counted_against_the_least(void **state)
+static void moves_are_compared_with_the_minimum(void **state)
 {
     const struct change leave = {MS(50), MS(150), CHANGE_LEAVE, NODE_A}, join = {MS(150), MS(300), CHANGE_JOIN, NODE_A};
     struct moves moves = {0, 0};
@@ -426,24 +426,24 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(ids_are_read_from_names),
-        cmocka_unit_test(one_after_the_other_is_right),
-        cmocka_unit_test(two_at_a_time_are_seen_for_as_long_as_they_are),
-        cmocka_unit_test(one_within_another_is_seen_and_a_third_too),
-        cmocka_unit_test(the_killed_end_when_they_are_killed),
-        cmocka_unit_test(an_older_epoch_is_seen),
-        cmocka_unit_test(answers_need_a_life),
-        cmocka_unit_test(records_that_make_no_sense_are_counted),
-        cmocka_unit_test(updates_are_neither_lost_nor_made_twice),
-        cmocka_unit_test(calls_without_an_outcome_and_late_ones_are_counted),
-        cmocka_unit_test(callers_that_ask_different_processes_are_seen),
-        cmocka_unit_test(calls_that_are_neither_served_nor_refused_in_time_are_stuck),
-        cmocka_unit_test(answers_that_are_not_linearizable_are_seen),
+        cmocka_unit_test(sequential_activations_are_accepted),
+        cmocka_unit_test(overlapping_activations_are_detected_during_the_overlap),
+        cmocka_unit_test(nested_and_triple_activations_are_detected),
+        cmocka_unit_test(activations_end_when_their_node_is_killed),
+        cmocka_unit_test(stale_epoch_is_detected),
+        cmocka_unit_test(reply_without_an_activation_is_detected),
+        cmocka_unit_test(inconsistent_records_are_counted),
+        cmocka_unit_test(lost_and_duplicate_updates_are_detected),
+        cmocka_unit_test(unanswered_and_late_calls_are_counted),
+        cmocka_unit_test(callers_reaching_different_activations_are_detected),
+        cmocka_unit_test(stuck_calls_are_detected),
+        cmocka_unit_test(non_linearizable_replies_are_detected),
         cmocka_unit_test(a_read_bounds_later_reads),
-        cmocka_unit_test(a_value_below_a_checkpoint_is_seen),
-        cmocka_unit_test(an_answer_of_a_superseded_process_is_seen),
-        cmocka_unit_test(a_refused_update_that_took_effect_is_seen),
-        cmocka_unit_test(casts_that_overtake_each_other_are_seen_across_nodes),
-        cmocka_unit_test(moves_are_counted_against_the_least),
+        cmocka_unit_test(value_below_a_checkpoint_is_detected),
+        cmocka_unit_test(reply_from_a_superseded_process_is_detected),
+        cmocka_unit_test(rejected_update_that_took_effect_is_detected),
+        cmocka_unit_test(reordered_casts_are_detected_across_nodes),
+        cmocka_unit_test(moves_are_compared_with_the_minimum),
         cmocka_unit_test(an_outage_is_the_longest_time_without_an_answer),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

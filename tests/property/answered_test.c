@@ -425,7 +425,7 @@ static void play_until_merged(uint64_t seeds, struct kind kind)
 }
 
 /* A process may meet its own past, though seldom: docs/snapshots.md. */
-static void nothing_is_lost_where_nothing_fails(void **state)
+static void no_update_is_lost_without_faults(void **state)
 {
     const uint64_t seeds = random_seeds(5);
     (void)state;
@@ -433,14 +433,14 @@ static void nothing_is_lost_where_nothing_fails(void **state)
     assert_in_range(play_seeds(seeds, (struct kind){.changes = PEACE, .store = &shelves}), 0, seeds / 200);
 }
 
-static void conflict_gets_all_that_would_be_lost(void **state)
+static void conflict_callback_receives_every_losing_version(void **state)
 {
     (void)state;
     play_until_merged(random_seeds(10), (struct kind){.changes = BREAKS, .unites = true});
     play_until_merged(random_seeds(5), (struct kind){.changes = CUTS, .unites = true});
 }
 
-static void without_it_the_later_change_stays(void **state)
+static void later_change_wins_without_a_conflict_callback(void **state)
 {
     (void)state;
     (void)play(904, (struct kind){.changes = BREAKS}); /* the losing side sends a deferred reply last */
@@ -449,7 +449,7 @@ static void without_it_the_later_change_stays(void **state)
     play_until_merged(random_seeds(5), (struct kind){.changes = CUTS, .store = &shelves});
 }
 
-static void wrong_clocks_lose_nothing(void **state)
+static void clock_skew_loses_no_update(void **state)
 {
     const mesh_store *const stores[] = {NULL, &shelves, &shelves_without_epochs};
     const uint64_t seeds = random_seeds(3);
@@ -459,7 +459,7 @@ static void wrong_clocks_lose_nothing(void **state)
                         seeds / 200);
 }
 
-static void wrong_clocks_do_not_decide_which_change_stays(void **state)
+static void clock_skew_does_not_decide_which_change_wins(void **state)
 {
     const mesh_store *const stores[] = {NULL, &shelves};
     (void)state;
@@ -470,11 +470,11 @@ static void wrong_clocks_do_not_decide_which_change_stays(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(nothing_is_lost_where_nothing_fails),
-        cmocka_unit_test(conflict_gets_all_that_would_be_lost),
-        cmocka_unit_test(without_it_the_later_change_stays),
-        cmocka_unit_test(wrong_clocks_lose_nothing),
-        cmocka_unit_test(wrong_clocks_do_not_decide_which_change_stays),
+        cmocka_unit_test(no_update_is_lost_without_faults),
+        cmocka_unit_test(conflict_callback_receives_every_losing_version),
+        cmocka_unit_test(later_change_wins_without_a_conflict_callback),
+        cmocka_unit_test(clock_skew_loses_no_update),
+        cmocka_unit_test(clock_skew_does_not_decide_which_change_wins),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

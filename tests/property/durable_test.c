@@ -290,7 +290,7 @@ static void play(uint64_t seed)
     branches_end(&branches);
 }
 
-static void answers_are_linearizable_and_refusals_true(void **state)
+static void replies_are_linearizable_and_rejected_calls_have_no_effect(void **state)
 {
     (void)state;
     const uint64_t seeds = branches_play(SEEDS, play);
@@ -302,6 +302,6 @@ static void answers_are_linearizable_and_refusals_true(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(answers_are_linearizable_and_refusals_true)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(replies_are_linearizable_and_rejected_calls_have_no_effect)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -185,7 +185,7 @@ static void print_table(const char *which, const struct tally *tallies)
     print_row(1, 64, up_to(tallies, 64));
 }
 
-static void few_shards_move_when_a_node_comes_or_goes(void **state)
+static void few_shards_move_when_a_node_joins_or_leaves(void **state)
 {
     (void)state;
     struct tally tallies[BANDS] = {{0}};
@@ -198,7 +198,7 @@ static void few_shards_move_when_a_node_comes_or_goes(void **state)
     assert_true(to64.worst <= 1.4);
 }
 
-static void weights_move_little_more(void **state)
+static void few_shards_move_among_weighted_nodes(void **state)
 {
     (void)state;
     struct tally tallies[BANDS] = {{0}};
@@ -212,8 +212,8 @@ static void weights_move_little_more(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(few_shards_move_when_a_node_comes_or_goes),
-        cmocka_unit_test(weights_move_little_more),
+        cmocka_unit_test(few_shards_move_when_a_node_joins_or_leaves),
+        cmocka_unit_test(few_shards_move_among_weighted_nodes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -83,7 +83,7 @@ static void run_erl(void)
     assert_true(WIFEXITED(status) && WEXITSTATUS(status) == 0);
 }
 
-static void erlang_gives_the_same(void **state)
+static void phash2_matches_erlang(void **state)
 {
     (void)state;
     char folder[] = "/tmp/mesh-phash2-XXXXXX";
@@ -126,6 +126,6 @@ int main(void)
         puts("SKIPPED: erl is not installed; phash2 was not compared with Erlang");
         return SKIPPED;
     }
-    const struct CMUnitTest tests[] = {cmocka_unit_test(erlang_gives_the_same)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(phash2_matches_erlang)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

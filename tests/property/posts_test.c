@@ -220,7 +220,7 @@ static void play(uint64_t seed)
     branches_end(&branches);
 }
 
-static void no_payment_is_lost_or_doubled(void **state)
+static void no_payment_is_lost_or_duplicated(void **state)
 {
     (void)state;
     const uint64_t seeds = branches_play(SEEDS, play);
@@ -232,6 +232,6 @@ static void no_payment_is_lost_or_doubled(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(no_payment_is_lost_or_doubled)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(no_payment_is_lost_or_duplicated)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -211,7 +211,7 @@ static void run_seed(uint64_t seed)
     memnet_destroy(w.net);
 }
 
-static void test_nodes_come_and_go(void **state)
+static void no_call_fails_while_nodes_join_and_leave(void **state)
 {
     (void)state;
     for (uint64_t seed = 1; seed <= (uint64_t)rounds_scaled(3, 10, 5); seed++)
@@ -268,7 +268,7 @@ static int leave_a_held_shard(mesh_node *node)
     return calls;
 }
 
-static void test_a_shard_comes_back_to_a_busy_process(void **state)
+static void state_survives_when_a_shard_returns_to_a_busy_process(void **state)
 {
     (void)state;
     struct memnet *net = memnet_create();
@@ -287,8 +287,8 @@ static void test_a_shard_comes_back_to_a_busy_process(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_nodes_come_and_go),
-        cmocka_unit_test(test_a_shard_comes_back_to_a_busy_process),
+        cmocka_unit_test(no_call_fails_while_nodes_join_and_leave),
+        cmocka_unit_test(state_survives_when_a_shard_returns_to_a_busy_process),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -250,7 +250,7 @@ static void check(struct world *w)
     assert_true(atomic_load(&w->watches) > 0 && atomic_load(&w->exits) > 0);
 }
 
-static void test_mix(void **state)
+static void invariants_hold_under_mixed_load(void **state)
 {
     (void)state;
     for (uint64_t seed = 1; seed <= (uint64_t)rounds_scaled(2, 6, 2); seed++) {
@@ -270,6 +270,6 @@ static void test_mix(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_mix)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(invariants_hold_under_mixed_load)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -115,7 +115,7 @@ static void change(struct memnet *net, mesh_node **nodes, int round)
     }
 }
 
-static void order_holds_while_nodes_come_and_go(void **state)
+static void order_holds_while_nodes_join_and_leave(void **state)
 {
     struct memnet *net = memnet_create();
     mesh_node *nodes[MEMNET_NODES];
@@ -146,6 +146,6 @@ static void order_holds_while_nodes_come_and_go(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(order_holds_while_nodes_come_and_go)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(order_holds_while_nodes_join_and_leave)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -138,7 +138,7 @@ static int wait_in_vain(mesh_node *node, void *arg)
     return wrong;
 }
 
-static void a_call_has_all_its_time_and_no_more(void **state)
+static void call_times_out_neither_early_nor_late(void **state)
 {
     const mesh_node_options options = {.size = sizeof options, .workers = 1};
     const mesh_module module = {.size = sizeof module, .name = "Moody", .handle_call = moody_call};
@@ -165,6 +165,6 @@ static void a_call_has_all_its_time_and_no_more(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(each_call_is_handled_once_by_its_process),
-                                       cmocka_unit_test(a_call_has_all_its_time_and_no_more)};
+                                       cmocka_unit_test(call_times_out_neither_early_nor_late)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -7,7 +7,7 @@
 
 #define CALL(kind, function, args) kind ":call('a@127.0.0.1', mesh_admin, " function ", " args ")"
 
-static void beam_programs_call_them(void **state)
+static void beam_calls_the_admin_functions(void **state)
 {
     struct beam beam;
     (void)state;
@@ -51,6 +51,6 @@ static void beam_programs_call_them(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(beam_programs_call_them)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(beam_calls_the_admin_functions)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -166,7 +166,7 @@ static void sys_shows_the_snapshot(void **state)
 }
 
 /* The handler runs, a cast waits: the answer comes after both, and before the cast that follows. */
-static void sys_waits_its_turn(void **state)
+static void sys_request_keeps_mailbox_order(void **state)
 {
     const struct beam *beam = beam_of(state);
     char line[100];
@@ -179,7 +179,7 @@ static void sys_waits_its_turn(void **state)
     assert_string_equal(line, "{#{n => 4},{reply,4}}");
 }
 
-static void sys_changes_nothing(void **state)
+static void sys_requests_that_modify_are_rejected(void **state)
 {
     const struct beam *beam = beam_of(state);
     beam_expect(beam,
@@ -196,7 +196,7 @@ static void sys_changes_nothing(void **state)
 
 /* ---- Replies ---- */
 
-static void late_replies_find_nobody(void **state)
+static void late_replies_are_dropped(void **state)
 {
     const struct beam *beam = beam_of(state);
     beam_expect(beam,
@@ -243,7 +243,7 @@ static void requests_are_sent_and_awaited(void **state)
                 "true");
 }
 
-static void calls_go_to_many_nodes(void **state)
+static void multi_call_reaches_a_c_node(void **state)
 {
     const struct beam *beam = beam_of(state);
     beam_expect(beam,
@@ -288,7 +288,7 @@ static void calls_go_to_many_nodes(void **state)
     "Same = fun(L, F) -> Mixed = [E || {_, E} <- lists:sort([{rand:uniform(), E} || E <- L])], "                       \
     "gen_server:call(S, {sort, Mixed}) =:= lists:sort(F, Mixed) end, Less = fun(A, B) -> A =< B end, "
 
-static void both_sides_sort_alike(void **state)
+static void pids_refs_and_ports_sort_as_on_the_beam(void **state)
 {
     const struct beam *beam = beam_of(state);
     beam_expect(beam, RANDOM "Same(Pids, Less)", "true");
@@ -314,10 +314,13 @@ static void both_sides_sort_alike(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(sys_shows_the_snapshot),        cmocka_unit_test(sys_waits_its_turn),
-        cmocka_unit_test(sys_changes_nothing),           cmocka_unit_test(late_replies_find_nobody),
-        cmocka_unit_test(requests_are_sent_and_awaited), cmocka_unit_test(calls_go_to_many_nodes),
-        cmocka_unit_test(both_sides_sort_alike),
+        cmocka_unit_test(sys_shows_the_snapshot),
+        cmocka_unit_test(sys_request_keeps_mailbox_order),
+        cmocka_unit_test(sys_requests_that_modify_are_rejected),
+        cmocka_unit_test(late_replies_are_dropped),
+        cmocka_unit_test(requests_are_sent_and_awaited),
+        cmocka_unit_test(multi_call_reaches_a_c_node),
+        cmocka_unit_test(pids_refs_and_ports_sort_as_on_the_beam),
     };
     return cmocka_run_group_tests(tests, start, pair_stop);
 }

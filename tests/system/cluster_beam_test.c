@@ -196,7 +196,7 @@ static void leave_and_come_back(struct cluster *c)
     settle(c);
 }
 
-static void in_any_order(void **state)
+static void nodes_join_and_leave_in_any_order(void **state)
 {
     static struct cluster c;
     (void)state;
@@ -233,7 +233,7 @@ static void in_any_order(void **state)
 
 /* Where partitions may overlap, on all nodes, the loss of one connection is no reason to end another: the BEAM node
  * parts with a, which would else tell m, and m would part with it, too. */
-static void partitions_may_overlap(void **state)
+static void overlapping_partitions_keep_other_connections(void **state)
 {
     static const char *const a = "a@127.0.0.1", *const m = "m@127.0.0.1";
     const mesh_cluster_options options = {.size = sizeof options, .overlapping_partitions = true};
@@ -268,6 +268,7 @@ static void partitions_may_overlap(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(partitions_may_overlap), cmocka_unit_test(in_any_order)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(overlapping_partitions_keep_other_connections),
+                                       cmocka_unit_test(nodes_join_and_leave_in_any_order)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -288,7 +288,7 @@ static void assert_nothing_leaks(const struct growth *g)
         fail_msg("every round leaves at least %.0f bytes", g->least);
 }
 
-static void a_c_node_is_killed(void **state)
+static void calls_and_monitors_end_when_a_c_node_is_killed(void **state)
 {
     struct pair *p = pair_of(state);
     char before[200], after[200];
@@ -313,7 +313,7 @@ static void a_c_node_is_killed(void **state)
     await_counts(p, 0, 0, 0);
 }
 
-static void a_c_node_stands_still(void **state)
+static void calls_and_monitors_end_when_a_c_node_is_paused(void **state)
 {
     struct pair *p = pair_of(state);
     char line[200];
@@ -349,7 +349,7 @@ static void expect_left_alone(const struct pair *p, const struct counts *before)
     await_counts(p, 0, 0, 0);
 }
 
-static void a_beam_is_killed(void **state)
+static void c_node_cleans_up_when_a_beam_is_killed(void **state)
 {
     struct pair *p = pair_of(state);
     const struct counts before = await_counts(p, 0, 0, 0);
@@ -367,7 +367,7 @@ static void a_beam_is_killed(void **state)
     assert_nothing_leaks(&growth);
 }
 
-static void a_beam_stands_still(void **state)
+static void c_node_cleans_up_when_a_beam_is_paused(void **state)
 {
     struct pair *p = pair_of(state);
     struct counts before = await_counts(p, 0, 0, 0);
@@ -383,8 +383,10 @@ static void a_beam_stands_still(void **state)
 
 int main(int argc, char **argv)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(a_c_node_is_killed), cmocka_unit_test(a_c_node_stands_still),
-                                       cmocka_unit_test(a_beam_is_killed), cmocka_unit_test(a_beam_stands_still)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(calls_and_monitors_end_when_a_c_node_is_killed),
+                                       cmocka_unit_test(calls_and_monitors_end_when_a_c_node_is_paused),
+                                       cmocka_unit_test(c_node_cleans_up_when_a_beam_is_killed),
+                                       cmocka_unit_test(c_node_cleans_up_when_a_beam_is_paused)};
     if (argc > 1)
         return run_node(argv[1]);
     return cmocka_run_group_tests(tests, start, stop);

@@ -86,7 +86,7 @@ static int start(void **state)
     return 0;
 }
 
-static void both_are_in_one_group(void **state)
+static void c_and_beam_processes_share_a_group(void **state)
 {
     struct pair *p = pair_of(state);
     expect(p,
@@ -106,7 +106,7 @@ static void both_are_in_one_group(void **state)
 }
 
 /* The scope begins in C first; then one of a BEAM ends, and its members with it, and begins again. */
-static void each_scope_has_members_of_its_own(void **state)
+static void scopes_have_separate_members(void **state)
 {
     struct pair *p = pair_of(state);
     size_t count = 0;
@@ -129,7 +129,7 @@ static void each_scope_has_members_of_its_own(void **state)
     mesh_buf_fini(&group);
 }
 
-static void topics_are_those_of_phoenix(void **state)
+static void topics_interoperate_with_phoenix_pubsub(void **state)
 {
     struct pair *p = pair_of(state);
     expect(p,
@@ -153,7 +153,7 @@ static void topics_are_those_of_phoenix(void **state)
 }
 
 /* Nobody says goodbye. */
-static void what_a_killed_node_had_is_gone(void **state)
+static void members_of_a_killed_node_are_removed(void **state)
 {
     struct pair *p = pair_of(state);
     size_t count = 1;
@@ -172,8 +172,9 @@ static void what_a_killed_node_had_is_gone(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(both_are_in_one_group), cmocka_unit_test(each_scope_has_members_of_its_own),
-        cmocka_unit_test(topics_are_those_of_phoenix), cmocka_unit_test(what_a_killed_node_had_is_gone)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(c_and_beam_processes_share_a_group),
+                                       cmocka_unit_test(scopes_have_separate_members),
+                                       cmocka_unit_test(topics_interoperate_with_phoenix_pubsub),
+                                       cmocka_unit_test(members_of_a_killed_node_are_removed)};
     return cmocka_run_group_tests(tests, start, pair_stop);
 }

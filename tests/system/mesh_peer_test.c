@@ -177,7 +177,7 @@ static void all_agree(struct four *f, const char *capability)
 }
 
 /* Registered before and after connecting, on either side; and Mesh starts on y when all else has happened. */
-static void views_agree(void **state)
+static void capability_views_agree_on_all_nodes(void **state)
 {
     struct four *f = four(state);
     start_mesh(f, X);
@@ -235,7 +235,7 @@ static void a_native_capability_keeps_its_strategy(void **state)
 }
 
 /* What comes as on a BEAM, and what is refused. */
-static void functions_are_checked(void **state)
+static void remote_function_arguments_are_validated(void **state)
 {
     struct four *f = four(state);
     static const char *const bad[] = {
@@ -273,7 +273,7 @@ static void functions_are_checked(void **state)
 }
 
 /* A third node's old news: a C node does not take it from another, and a BEAM node, which does, is told again. */
-static void stale_updates_do_not_last(void **state)
+static void stale_capability_updates_are_corrected(void **state)
 {
     struct four *f = four(state);
     beam_expect(&f->beam[Y], CALL_B(CAPABILITIES, "update_capabilities_from_remote", "[:\"x@127.0.0.1\", []]"), ":ok");
@@ -302,7 +302,7 @@ static void give_up(mesh_node *node, const char *capability)
 }
 
 /* What is given up is told; so is the last. */
-static void what_is_given_up_is_told(void **state)
+static void unregistered_capabilities_are_announced(void **state)
 {
     struct four *f = four(state);
     give_up(f->node[0], "late");
@@ -317,7 +317,7 @@ static void what_is_given_up_is_told(void **state)
 }
 
 /* Either goes: killed, or drained and stopped. */
-static void nodes_that_go_are_forgotten(void **state)
+static void departed_nodes_are_removed_from_views(void **state)
 {
     struct four *f = four(state);
     stop_beam(f, X);
@@ -462,7 +462,7 @@ static void a_stop_waits_for_handlers(void **state)
 }
 
 /* Who asked for the shards never says that it has them: a call waits, and then it is served here. */
-static void a_call_waits_for_who_has_asked(void **state)
+static void call_waits_for_an_unconfirmed_takeover_then_runs_locally(void **state)
 {
     struct four *f = four(state);
     const uint64_t began_ms = beam_now_ms();
@@ -491,16 +491,18 @@ static void a_node_among_beams_serves_at_once(void **state)
 int main(void)
 {
     const struct CMUnitTest views[] = {
-        cmocka_unit_test(views_agree),
+        cmocka_unit_test(capability_views_agree_on_all_nodes),
         cmocka_unit_test(a_native_capability_keeps_its_strategy),
-        cmocka_unit_test(functions_are_checked),
-        cmocka_unit_test(stale_updates_do_not_last),
-        cmocka_unit_test(what_is_given_up_is_told),
-        cmocka_unit_test(nodes_that_go_are_forgotten),
+        cmocka_unit_test(remote_function_arguments_are_validated),
+        cmocka_unit_test(stale_capability_updates_are_corrected),
+        cmocka_unit_test(unregistered_capabilities_are_announced),
+        cmocka_unit_test(departed_nodes_are_removed_from_views),
     };
     const struct CMUnitTest moves[] = {
-        cmocka_unit_test(a_beam_takes_shards_of_a_c_node),   cmocka_unit_test(a_c_node_takes_shards_of_a_beam),
-        cmocka_unit_test(a_stop_waits_for_handlers),         cmocka_unit_test(a_call_waits_for_who_has_asked),
+        cmocka_unit_test(a_beam_takes_shards_of_a_c_node),
+        cmocka_unit_test(a_c_node_takes_shards_of_a_beam),
+        cmocka_unit_test(a_stop_waits_for_handlers),
+        cmocka_unit_test(call_waits_for_an_unconfirmed_takeover_then_runs_locally),
         cmocka_unit_test(a_node_among_beams_serves_at_once),
     };
     return cmocka_run_group_tests(views, begin, end) + cmocka_run_group_tests(moves, begin, end);

@@ -179,7 +179,7 @@ static void an_unmodified_call_runs_in_c(void **state)
 }
 
 /* In the shapes of 0.1.4. */
-static void what_goes_wrong_is_told_as_a_beam_does(void **state)
+static void errors_have_the_same_form_as_on_a_beam(void **state)
 {
     struct stage *s = stage_of(state);
     beam_expect(&s->beam,
@@ -204,7 +204,7 @@ static void what_goes_wrong_is_told_as_a_beam_does(void **state)
                 "{:badrpc, {:EXIT, {:undef, [{Mesh.Actors.ActorOwner, :call, [1, 2], []}]}}}");
 }
 
-static void casts(void **state)
+static void casts_reach_c_processes(void **state)
 {
     struct stage *s = stage_of(state);
     const int before = gate_count(&parked);
@@ -222,7 +222,7 @@ static void casts(void **state)
 }
 
 /* By the older form of rpc, which goes by the services. */
-static void the_older_way(void **state)
+static void call_through_rex_is_served(void **state)
 {
     struct stage *s = stage_of(state);
     beam_expect(&s->beam,
@@ -236,7 +236,7 @@ static void the_older_way(void **state)
 }
 
 /* The caller has given up before: the answer that this node gives is for callers that wait longer. */
-static void nobody_waits_longer_than_five_seconds(void **state)
+static void unanswered_call_times_out_after_five_seconds(void **state)
 {
     struct stage *s = stage_of(state);
     const int before = gate_count(&parked);
@@ -265,7 +265,7 @@ static void await_nodes_for(mesh_node *node, size_t count)
 }
 
 /* Another C node owns half of the ids; the BEAM knows of one only. */
-static void a_node_that_does_not_own_it_passes_it_on(void **state)
+static void non_owner_forwards_the_call(void **state)
 {
     struct stage *s = stage_of(state);
     s->d = start_node(D_NODE);
@@ -290,7 +290,7 @@ static void a_node_that_does_not_own_it_passes_it_on(void **state)
         "[boom: 1]");
 }
 
-static void five_hundred_callers(void **state)
+static void five_hundred_concurrent_callers_are_served(void **state)
 {
     struct stage *s = stage_of(state);
     beam_expect(&s->beam,
@@ -303,11 +303,11 @@ static void five_hundred_callers(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(an_unmodified_call_runs_in_c),
-                                       cmocka_unit_test(what_goes_wrong_is_told_as_a_beam_does),
-                                       cmocka_unit_test(casts),
-                                       cmocka_unit_test(the_older_way),
-                                       cmocka_unit_test(nobody_waits_longer_than_five_seconds),
-                                       cmocka_unit_test(a_node_that_does_not_own_it_passes_it_on),
-                                       cmocka_unit_test(five_hundred_callers)};
+                                       cmocka_unit_test(errors_have_the_same_form_as_on_a_beam),
+                                       cmocka_unit_test(casts_reach_c_processes),
+                                       cmocka_unit_test(call_through_rex_is_served),
+                                       cmocka_unit_test(unanswered_call_times_out_after_five_seconds),
+                                       cmocka_unit_test(non_owner_forwards_the_call),
+                                       cmocka_unit_test(five_hundred_concurrent_callers_are_served)};
     return cmocka_run_group_tests(tests, start, stop);
 }

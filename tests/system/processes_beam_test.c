@@ -160,7 +160,7 @@ static int stop(void **state)
 /* A process of that id, in an expression. */
 #define THING(id) "(element(2, gen_server:call({mesh, '" C_NODE "'}, {call, test, 'Thing', <<\"" id "\">>, inc})))"
 
-static void calls(void **state)
+static void beam_calls_a_process_by_id_and_by_pid(void **state)
 {
     struct pair *p = pair_of(state);
     expect(p, "element(3, gen_server:call({mesh, '" C_NODE "'}, {call, test, 'Thing', <<\"a\">>, inc}))", "1");
@@ -177,7 +177,7 @@ static void calls(void **state)
 }
 
 /* A process that has a registered name is called, cast to, written to and watched by it. */
-static void names(void **state)
+static void process_is_reachable_by_registered_name(void **state)
 {
     struct pair *p = pair_of(state);
     mesh_request r = {.module = "Thing", .id = mesh_str("named"), .capability = "test"};
@@ -202,7 +202,7 @@ static void names(void **state)
 }
 
 /* The caller gives up; the answer that comes then finds nobody, since it goes to an alias. */
-static void time_outs(void **state)
+static void reply_after_a_timeout_is_dropped(void **state)
 {
     struct pair *p = pair_of(state);
     expect(p,
@@ -215,7 +215,7 @@ static void time_outs(void **state)
            "{reply,-1}");
 }
 
-static void monitors_and_links(void **state)
+static void monitors_and_links_report_exits(void **state)
 {
     struct pair *p = pair_of(state);
     expect(p,
@@ -254,7 +254,7 @@ static void monitors_and_links(void **state)
 
 /* It answers and stops: the answer waits for the store, and the news of the end for the answer. The next life goes on
  * from there. */
-static void an_answer_comes_before_the_end(void **state)
+static void durable_reply_precedes_the_exit_signal(void **state)
 {
     struct pair *p = pair_of(state);
     expect(p,
@@ -270,7 +270,7 @@ static void an_answer_comes_before_the_end(void **state)
 }
 
 /* Who watched goes on, and so does who was watched; who was linked ends, here as there. */
-static void the_end_of_a_link(void **state)
+static void disconnect_fires_monitors_and_links(void **state)
 {
     struct pair *p = pair_of(state);
     expect(p,
@@ -284,11 +284,11 @@ static void the_end_of_a_link(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(calls),
-                                       cmocka_unit_test(names),
-                                       cmocka_unit_test(time_outs),
-                                       cmocka_unit_test(monitors_and_links),
-                                       cmocka_unit_test(an_answer_comes_before_the_end),
-                                       cmocka_unit_test(the_end_of_a_link)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(beam_calls_a_process_by_id_and_by_pid),
+                                       cmocka_unit_test(process_is_reachable_by_registered_name),
+                                       cmocka_unit_test(reply_after_a_timeout_is_dropped),
+                                       cmocka_unit_test(monitors_and_links_report_exits),
+                                       cmocka_unit_test(durable_reply_precedes_the_exit_signal),
+                                       cmocka_unit_test(disconnect_fires_monitors_and_links)};
     return cmocka_run_group_tests(tests, start, stop);
 }

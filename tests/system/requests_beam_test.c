@@ -152,7 +152,7 @@ static void cast(struct pair *p, const char *id, const char *payload)
 #define INC "%{action: :increment}"
 
 /* The first call goes by the owner of the shard, the next ones to the process. */
-static void calls_and_casts(void **state)
+static void calls_and_casts_reach_a_gen_server(void **state)
 {
     struct pair *p = pair_of(state);
     const uint64_t before = counts_of(p).owner;
@@ -172,7 +172,7 @@ static void calls_and_casts(void **state)
     expect_for(p, "Elixir.MyApp.Counter", "init", INC, NULL, MESH_OK, "102");
 }
 
-static void errors_of_the_process(void **state)
+static void gen_server_failures_map_to_error_codes(void **state)
 {
     struct pair *p = pair_of(state);
     expect_for(p, "MyApp.Counter", "r", INC, ":refuse", MESH_EINIT, ":refused");
@@ -187,7 +187,7 @@ static void errors_of_the_process(void **state)
 }
 
 /* A process that ends by itself is forgotten, and the next call starts another one. */
-static void processes_that_end(void **state)
+static void call_restarts_a_terminated_process(void **state)
 {
     struct pair *p = pair_of(state);
     expect(p, "e", INC, "1");
@@ -237,7 +237,7 @@ static void await_global(struct pair *p, const mesh_server *global)
     mesh_buf_fini(&message);
 }
 
-static void servers(void **state)
+static void named_and_global_servers_are_called(void **state)
 {
     struct pair *p = pair_of(state);
     mesh_buf name, message;
@@ -318,7 +318,7 @@ static void know_half(struct pair *p, char family)
 }
 
 /* The owner of a shard that is not there yet is asked again. */
-static void owners_that_come_later(void **state)
+static void call_is_retried_until_the_shard_owner_starts(void **state)
 {
     struct pair *p = pair_of(state);
     static struct many m = {.done = GATE_INIT};
@@ -332,7 +332,7 @@ static void owners_that_come_later(void **state)
     expect(p, "m2", INC, "3");
 }
 
-static void a_beam_is_stopped(void **state)
+static void calls_to_a_paused_beam_time_out(void **state)
 {
     struct pair *p = pair_of(state);
     static struct many m = {.done = GATE_INIT};
@@ -356,7 +356,7 @@ static void a_beam_is_stopped(void **state)
 }
 
 /* The last: nothing comes after it. */
-static void a_beam_is_killed(void **state)
+static void pending_calls_fail_when_the_beam_is_killed(void **state)
 {
     struct pair *p = pair_of(state);
     static struct many m = {.done = GATE_INIT};
@@ -373,10 +373,13 @@ static void a_beam_is_killed(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest usual[] = {cmocka_unit_test(calls_and_casts),    cmocka_unit_test(errors_of_the_process),
-                                       cmocka_unit_test(processes_that_end), cmocka_unit_test(servers),
-                                       cmocka_unit_test(a_beam_is_stopped),  cmocka_unit_test(a_beam_is_killed)};
-    const struct CMUnitTest without_owners[] = {cmocka_unit_test(owners_that_come_later)};
+    const struct CMUnitTest usual[] = {cmocka_unit_test(calls_and_casts_reach_a_gen_server),
+                                       cmocka_unit_test(gen_server_failures_map_to_error_codes),
+                                       cmocka_unit_test(call_restarts_a_terminated_process),
+                                       cmocka_unit_test(named_and_global_servers_are_called),
+                                       cmocka_unit_test(calls_to_a_paused_beam_time_out),
+                                       cmocka_unit_test(pending_calls_fail_when_the_beam_is_killed)};
+    const struct CMUnitTest without_owners[] = {cmocka_unit_test(call_is_retried_until_the_shard_owner_starts)};
     int failed = cmocka_run_group_tests(usual, start, pair_stop);
     return cmocka_run_group_tests(without_owners, start_without_owners, pair_stop) + failed;
 }

@@ -179,7 +179,7 @@ static struct stage *stage_of(void **state)
 #define RPC(function, args) "rpc:call('" C_NODE "', " PRICING ", " function ", " args ")"
 #define ERPC(function, args) "erpc:call('" C_NODE "', " PRICING ", " function ", " args ")"
 
-static void values(void **state)
+static void exported_functions_return_values(void **state)
 {
     struct stage *s = stage_of(state);
     beam_expect(&s->beam, RPC("quote", "[<<\"s\">>, 3]"), "{ok,<<115>>,21}");
@@ -192,7 +192,7 @@ static void values(void **state)
     beam_expect(&s->beam, "B = binary:copy(<<\"0123456789abcdef\">>, 65536), " ERPC("echo", "[B]") " =:= B", "true");
 }
 
-static void errors(void **state)
+static void errors_become_badrpc_or_exceptions(void **state)
 {
     struct stage *s = stage_of(state);
     beam_expect(&s->beam, RPC("quote", "[1, 2]"), "{badrpc,{'EXIT',{inval,[{'Elixir.MyApp.Pricing',quote,2,[]}]}}}");
@@ -208,7 +208,7 @@ static void errors(void **state)
                 "{badrpc,{'EXIT',{inval,[{'Elixir.MyApp.Pricing',quote,2,[]}]}}}");
 }
 
-static void casts(void **state)
+static void casts_and_spawns_run_exported_functions(void **state)
 {
     struct stage *s = stage_of(state);
     const int before = gate_count(&noted);
@@ -224,7 +224,7 @@ static void casts(void **state)
     gate_await(&noted, before + 3 + 2000);
 }
 
-static void many_at_once(void **state)
+static void async_calls_and_multicall_are_served(void **state)
 {
     struct stage *s = stage_of(state);
     beam_expect(&s->beam,
@@ -253,7 +253,7 @@ static void many_at_once(void **state)
 }
 
 /* The caller gives up: the answer that comes then is nobody's, and nothing is left. */
-static void time_outs(void **state)
+static void reply_after_a_timeout_is_dropped(void **state)
 {
     struct stage *s = stage_of(state);
     const int before = gate_count(&noted);
@@ -304,7 +304,7 @@ static void c_calls_a_beam(void **state)
 }
 
 /* Who sends or asks for too much is told, and the connection stays. */
-static void what_is_too_large_is_refused_alone(void **state)
+static void oversized_message_is_rejected_without_disconnecting(void **state)
 {
     struct stage *s = stage_of(state);
     beam_expect(&s->beam, "put(b, binary:copy(<<0>>, 3000000)), erlang:monitor_node('" C_NODE "', true)", "true");
@@ -318,7 +318,7 @@ static void what_is_too_large_is_refused_alone(void **state)
     beam_expect(&s->beam, "receive X -> X after 0 -> connected end", "connected");
 }
 
-static void what_is_taken_back_is_undef(void **state)
+static void unexported_function_is_undef(void **state)
 {
     struct stage *s = stage_of(state);
     assert_int_equal(mesh_unexport(s->c, "Elixir.MyApp.Pricing", "sum", 2, PATIENCE_MS), MESH_OK);
@@ -330,7 +330,7 @@ static void what_is_taken_back_is_undef(void **state)
 #define ASK(module, function, args) "rpc:call('" C_NODE "', " module ", " function ", " args ")"
 
 /* What monitoring asks of every node, in the words of Erlang and Elixir. */
-static void what_is_asked_of_every_node(void **state)
+static void standard_monitoring_calls_are_served(void **state)
 {
     struct stage *s = stage_of(state);
     beam_expect(&s->beam,
@@ -383,7 +383,7 @@ static void what_is_asked_of_every_node(void **state)
 #define DASHBOARD "'Elixir.Phoenix.LiveDashboard.SystemInfo'"
 
 /* The calls of LiveDashboard 0.7 and 0.8, which brings a module and calls that. */
-static void live_dashboard(void **state)
+static void live_dashboard_calls_are_served(void **state)
 {
     struct stage *s = stage_of(state);
     beam_expect(&s->beam,
@@ -415,7 +415,7 @@ static void live_dashboard(void **state)
 }
 
 /* observer and etop have functions started there, which send them what they find. */
-static void observer(void **state)
+static void observer_and_etop_calls_are_served(void **state)
 {
     struct stage *s = stage_of(state);
     beam_expect(&s->beam, "process_flag(trap_exit, true), {ok, _} = " ASK("observer_backend", "vsn", "[]") ", ok",
@@ -448,7 +448,7 @@ static void observer(void **state)
 }
 
 /* A call that nobody answers ends when the node does, and so does one in a handler that waits. */
-static void the_end_of_a_node(void **state)
+static void pending_calls_end_when_the_node_stops(void **state)
 {
     struct stage *s = stage_of(state);
     const int before = gate_count(&noted);
@@ -468,17 +468,17 @@ static void the_end_of_a_node(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(values),
-                                       cmocka_unit_test(errors),
-                                       cmocka_unit_test(casts),
-                                       cmocka_unit_test(many_at_once),
-                                       cmocka_unit_test(time_outs),
+    const struct CMUnitTest tests[] = {cmocka_unit_test(exported_functions_return_values),
+                                       cmocka_unit_test(errors_become_badrpc_or_exceptions),
+                                       cmocka_unit_test(casts_and_spawns_run_exported_functions),
+                                       cmocka_unit_test(async_calls_and_multicall_are_served),
+                                       cmocka_unit_test(reply_after_a_timeout_is_dropped),
                                        cmocka_unit_test(c_calls_a_beam),
-                                       cmocka_unit_test(what_is_too_large_is_refused_alone),
-                                       cmocka_unit_test(what_is_taken_back_is_undef),
-                                       cmocka_unit_test(what_is_asked_of_every_node),
-                                       cmocka_unit_test(live_dashboard),
-                                       cmocka_unit_test(observer),
-                                       cmocka_unit_test(the_end_of_a_node)};
+                                       cmocka_unit_test(oversized_message_is_rejected_without_disconnecting),
+                                       cmocka_unit_test(unexported_function_is_undef),
+                                       cmocka_unit_test(standard_monitoring_calls_are_served),
+                                       cmocka_unit_test(live_dashboard_calls_are_served),
+                                       cmocka_unit_test(observer_and_etop_calls_are_served),
+                                       cmocka_unit_test(pending_calls_end_when_the_node_stops)};
     return cmocka_run_group_tests(tests, start, stop);
 }

@@ -108,7 +108,7 @@ static void clock_await(const struct pair *p, const char *where)
 }
 
 /* Both have a process with the same name before they meet. */
-static void the_lower_node_keeps_a_name(void **state)
+static void lower_node_wins_a_global_name_conflict(void **state)
 {
     struct pair *p = pair_of(state);
     const mesh_pid supervisor = start_clock(p, "lost", MESH_TEMPORARY);
@@ -188,7 +188,7 @@ static void otp_supervises_a_process_in_c(void **state)
            "killed");
 }
 
-static void what_c_does_not_start(void **state)
+static void failed_start_in_c_is_reported_to_otp(void **state)
 {
     struct pair *p = pair_of(state);
     expect(p,
@@ -248,7 +248,7 @@ static void c_supervises_a_gen_server(void **state)
     expect(p, "whereis(g)", "undefined");
 }
 
-static void c_kills_who_does_not_end(void **state)
+static void c_kills_a_child_that_ignores_shutdown(void **state)
 {
     struct pair *p = pair_of(state);
     const mesh_pid supervisor = start_mixed(p, "[{:local, :g}, :sup, true, []]", 1, MESH_OK);
@@ -257,7 +257,7 @@ static void c_kills_who_does_not_end(void **state)
     expect(p, "M = get(m), receive {'DOWN', M, _, _, R} -> R end", "killed");
 }
 
-static void what_a_beam_does_not_start(void **state)
+static void failed_start_on_a_beam_is_reported_to_c(void **state)
 {
     struct pair *p = pair_of(state);
     const int before = atomic_load(&starts);
@@ -269,10 +269,13 @@ static void what_a_beam_does_not_start(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_lower_node_keeps_a_name),   cmocka_unit_test(a_name_follows_restarts),
-        cmocka_unit_test(otp_supervises_a_process_in_c), cmocka_unit_test(what_c_does_not_start),
-        cmocka_unit_test(c_supervises_a_gen_server),     cmocka_unit_test(c_kills_who_does_not_end),
-        cmocka_unit_test(what_a_beam_does_not_start),
+        cmocka_unit_test(lower_node_wins_a_global_name_conflict),
+        cmocka_unit_test(a_name_follows_restarts),
+        cmocka_unit_test(otp_supervises_a_process_in_c),
+        cmocka_unit_test(failed_start_in_c_is_reported_to_otp),
+        cmocka_unit_test(c_supervises_a_gen_server),
+        cmocka_unit_test(c_kills_a_child_that_ignores_shutdown),
+        cmocka_unit_test(failed_start_on_a_beam_is_reported_to_c),
     };
     return cmocka_run_group_tests(tests, start, pair_stop);
 }

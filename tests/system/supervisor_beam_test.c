@@ -178,7 +178,7 @@ static int stop(void **state)
     return 0;
 }
 
-static void same_decisions_as_otp(void **state)
+static void restart_decisions_match_otp(void **state)
 {
     if (*state == NULL)
         skip();
@@ -188,7 +188,7 @@ static void same_decisions_as_otp(void **state)
         round_of(*state);
 }
 
-static void same_trees_as_otp(void **state)
+static void supervision_trees_match_otp(void **state)
 {
     if (*state == NULL)
         skip();
@@ -197,6 +197,7 @@ static void same_trees_as_otp(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(same_decisions_as_otp), cmocka_unit_test(same_trees_as_otp)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(restart_decisions_match_otp),
+                                       cmocka_unit_test(supervision_trees_match_otp)};
     return cmocka_run_group_tests(tests, start, stop);
 }

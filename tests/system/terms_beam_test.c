@@ -106,7 +106,7 @@ static int handle_call(mesh_process *self, void *state, mesh_from from, mesh_ter
     return mesh_reply(from, message);
 }
 
-static void terms_come_back_and_print_the_same(void **state)
+static void terms_round_trip_and_print_as_in_elixir(void **state)
 {
     static const mesh_module mirror = {.size = sizeof mirror, .name = "Mirror", .handle_call = handle_call};
     const char *const names[] = {"va@127.0.0.1"};
@@ -139,6 +139,6 @@ static void terms_come_back_and_print_the_same(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(terms_come_back_and_print_the_same)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(terms_round_trip_and_print_as_in_elixir)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -109,7 +109,7 @@ static int echo(void *context, mesh_node *node, mesh_from from, mesh_term args)
     return mesh_reply(from, term);
 }
 
-static void all_are_one_cluster(void **state)
+static void c_nodes_and_a_beam_form_a_tls_cluster(void **state)
 {
     (void)state;
     skip_without_beam();
@@ -123,7 +123,7 @@ static void all_are_one_cluster(void **state)
     beam_expect(&beam, "[I || I <- lists:seq(1, 300), {I} =/= rpc:call('" C_NODE "', c, echo, [{I}])]", "[]");
 }
 
-static void who_has_no_right_cannot_call(void **state)
+static void unauthorized_peer_cannot_call(void **state)
 {
     static const char *const ways[] = {
         "rpc:call('" C_NODE "', 'Elixir.Mesh.Actors.ActorOwner', call, [<<\"a\">>, hi, 'Elixir.Agent', test])",
@@ -137,7 +137,7 @@ static void who_has_no_right_cannot_call(void **state)
 }
 
 /* A process that lives, and that the BEAM may not call: it cannot see it either. */
-static void who_has_no_right_sees_no_process(void **state)
+static void unauthorized_peer_cannot_inspect_processes(void **state)
 {
     mesh_result result;
     mesh_buf args, value;
@@ -161,7 +161,7 @@ static void who_has_no_right_sees_no_process(void **state)
         "[[],false,undefined,{[],0,#{}},noproc]");
 }
 
-static void who_has_no_tls_gets_nowhere(void **state)
+static void peer_without_tls_is_rejected(void **state)
 {
     (void)state;
     skip_without_beam();
@@ -173,8 +173,8 @@ static void who_has_no_tls_gets_nowhere(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(all_are_one_cluster), cmocka_unit_test(who_has_no_right_cannot_call),
-        cmocka_unit_test(who_has_no_right_sees_no_process), cmocka_unit_test(who_has_no_tls_gets_nowhere)};
+        cmocka_unit_test(c_nodes_and_a_beam_form_a_tls_cluster), cmocka_unit_test(unauthorized_peer_cannot_call),
+        cmocka_unit_test(unauthorized_peer_cannot_inspect_processes), cmocka_unit_test(peer_without_tls_is_rejected)};
     certificates_begin();
     certificates_authority("ca");
     certificates_host("node", "127.0.0.1", "ca", -1, 1);

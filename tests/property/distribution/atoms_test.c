@@ -158,7 +158,7 @@ static void put_random(struct random *r, uint32_t elements, mesh_buf *out)
     assert_int_equal(mesh_put_empty(out), MESH_OK);
 }
 
-static void what_is_put_in_comes_out(void **state)
+static void terms_round_trip_through_the_atom_cache(void **state)
 {
     (void)state;
     struct wire *w = setup(1);
@@ -182,7 +182,7 @@ static void what_is_put_in_comes_out(void **state)
 }
 
 /* Maps of five atoms, again and again. */
-static void atoms_that_come_again_take_two_bytes(void **state)
+static void cached_atoms_take_two_bytes(void **state)
 {
     (void)state;
     struct wire *w = setup(2);
@@ -200,7 +200,7 @@ static void atoms_that_come_again_take_two_bytes(void **state)
 }
 
 /* All the atoms that fit into the bytes of one packet, of one letter each and more: more than it can refer to. */
-static void more_atoms_than_a_packet_can_have(void **state)
+static void term_may_have_more_atoms_than_a_packet_can_cache(void **state)
 {
     (void)state;
     struct wire *w = setup(3);
@@ -256,9 +256,9 @@ static void fragments_may_end_anywhere(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(what_is_put_in_comes_out),
-        cmocka_unit_test(atoms_that_come_again_take_two_bytes),
-        cmocka_unit_test(more_atoms_than_a_packet_can_have),
+        cmocka_unit_test(terms_round_trip_through_the_atom_cache),
+        cmocka_unit_test(cached_atoms_take_two_bytes),
+        cmocka_unit_test(term_may_have_more_atoms_than_a_packet_can_cache),
         cmocka_unit_test(fragments_may_end_anywhere),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -347,7 +347,7 @@ static void play(struct world *w, uint64_t seed, enum rule without)
 
 static struct world world;
 
-static void test_rings_are_opened_and_nothing_else(void **state)
+static void only_calls_in_a_cycle_are_cancelled(void **state)
 {
     const uint64_t seeds = random_seeds(SEEDS);
     uint64_t taken_back = 0;
@@ -362,7 +362,7 @@ static void test_rings_are_opened_and_nothing_else(void **state)
     assert_true(taken_back > seeds);
 }
 
-static void test_each_rule_is_needed(void **state)
+static void each_probe_rule_is_needed(void **state)
 {
     (void)state;
 #ifdef MESH_PERTURB /* under the sanitizers this says nothing more */
@@ -382,8 +382,8 @@ static void test_each_rule_is_needed(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_rings_are_opened_and_nothing_else),
-        cmocka_unit_test(test_each_rule_is_needed),
+        cmocka_unit_test(only_calls_in_a_cycle_are_cancelled),
+        cmocka_unit_test(each_probe_rule_is_needed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

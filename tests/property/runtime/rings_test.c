@@ -111,7 +111,7 @@ static void play(uint64_t seed, bool upwards)
     mesh_test_end();
 }
 
-static void test_none_is_found_where_none_can_be(void **state)
+static void acyclic_calls_report_no_deadlock(void **state)
 {
     const int seeds = (int)random_seeds(SEEDS);
     int answered = 0;
@@ -124,7 +124,7 @@ static void test_none_is_found_where_none_can_be(void **state)
     assert_true(answered > seeds * JOBS);
 }
 
-static void test_all_are_opened(void **state)
+static void every_deadlock_is_broken(void **state)
 {
     const int seeds = (int)random_seeds(SEEDS);
     int cycles = 0;
@@ -139,8 +139,8 @@ static void test_all_are_opened(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_none_is_found_where_none_can_be),
-        cmocka_unit_test(test_all_are_opened),
+        cmocka_unit_test(acyclic_calls_report_no_deadlock),
+        cmocka_unit_test(every_deadlock_is_broken),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

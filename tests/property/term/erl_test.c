@@ -166,7 +166,7 @@ static void run_erl(struct files *f, const char *program, unsigned depth, mesh_b
     get_file(f->out, out);
 }
 
-static void a_beam_gives_back_the_same_bytes(void **state)
+static void beam_encodes_terms_to_the_same_bytes(void **state)
 {
     (void)state;
     struct files f;
@@ -215,7 +215,7 @@ static void compare_order(unsigned depth)
 }
 
 /* Of scalars alone, which meet their like more often, and of containers. */
-static void a_beam_has_the_same_order(void **state)
+static void beam_sorts_terms_in_the_same_order(void **state)
 {
     (void)state;
     compare_order(0);
@@ -269,8 +269,8 @@ static void elixir_prints_the_same_text(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_beam_gives_back_the_same_bytes),
-        cmocka_unit_test(a_beam_has_the_same_order),
+        cmocka_unit_test(beam_encodes_terms_to_the_same_bytes),
+        cmocka_unit_test(beam_sorts_terms_in_the_same_order),
         cmocka_unit_test(elixir_prints_the_same_text),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

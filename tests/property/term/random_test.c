@@ -48,7 +48,7 @@ static void every_term_prints_parses_and_matches(void **state)
     mesh_buf_fini(&both);
 }
 
-static void the_order_is_an_order(void **state)
+static void term_comparison_is_a_total_order(void **state)
 {
     (void)state;
     mesh_buf t[3];
@@ -84,7 +84,7 @@ static void read_all(mesh_term t)
             assert_int_equal(mesh_read_skip(&r), MESH_OK);
 }
 
-static void changed_bytes_are_refused_or_make_another_term(void **state)
+static void mutated_bytes_are_rejected_or_form_another_term(void **state)
 {
     (void)state;
     mesh_buf b, text;
@@ -123,8 +123,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_term_prints_parses_and_matches),
-        cmocka_unit_test(the_order_is_an_order),
-        cmocka_unit_test(changed_bytes_are_refused_or_make_another_term),
+        cmocka_unit_test(term_comparison_is_a_total_order),
+        cmocka_unit_test(mutated_bytes_are_rejected_or_form_another_term),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

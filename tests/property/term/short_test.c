@@ -29,7 +29,7 @@ static void check_integer(int64_t value)
     assert_true(narrow[0] == (fits ? value : 7) && narrow[1] == 7);
 }
 
-static void integers_of_every_width(void **state)
+static void inline_integers_match_the_library_at_every_width(void **state)
 {
     uint64_t seed = 1;
     (void)state;
@@ -42,7 +42,7 @@ static void integers_of_every_width(void **state)
 }
 
 /* The first turn compiles each pattern, the second finds it ready. */
-static void constants_and_what_only_looks_like_one(void **state)
+static void inline_constants_and_near_misses_match_the_library(void **state)
 {
     mesh_buf here, there;
     int number;
@@ -70,8 +70,8 @@ static void constants_and_what_only_looks_like_one(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(integers_of_every_width),
-        cmocka_unit_test(constants_and_what_only_looks_like_one),
+        cmocka_unit_test(inline_integers_match_the_library_at_every_width),
+        cmocka_unit_test(inline_constants_and_near_misses_match_the_library),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -61,7 +61,7 @@ static void expect_count(enum fake_epmd_mode mode, const char *answer, const cha
     assert_true(epmd.sent <= epmd.questions * MOST_SENT_BYTES);
 }
 
-static void answers_are_judged_and_counted(void **state)
+static void epmd_replies_are_validated_and_counted(void **state)
 {
     (void)state;
     expect_count(FAKE_ANSWERS, "name a at port 1\n", "answers_good");
@@ -78,7 +78,7 @@ static void note_message(void *context, const mesh_log_event *event)
 }
 
 /* What was said is said once, however often it is asked. */
-static void an_epmd_that_is_not_there_is_asked_again(void **state)
+static void absent_epmd_is_retried(void **state)
 {
     (void)state;
     struct stage s;
@@ -101,7 +101,7 @@ static void an_epmd_that_is_not_there_is_asked_again(void **state)
     stage_close(&s);
 }
 
-static void a_silent_epmd_is_given_up_and_can_be_left_at_any_time(void **state)
+static void query_to_a_silent_epmd_times_out_and_can_be_cancelled(void **state)
 {
     (void)state;
     struct stage s;
@@ -184,7 +184,7 @@ static void expect_node(const char *node)
     stage_close(&s);
 }
 
-static void the_hosts_file_is_that_of_the_folder_or_else_of_home(void **state)
+static void hosts_file_is_read_from_the_working_directory_then_home(void **state)
 {
     (void)state;
     struct folder f;
@@ -210,7 +210,7 @@ static void the_hosts_file_is_that_of_the_folder_or_else_of_home(void **state)
     leave(&f);
 }
 
-static void epmds_port_comes_from_the_environment_unless_given(void **state)
+static void epmd_port_defaults_to_the_environment(void **state)
 {
     (void)state;
     static const char *const bad[] = {"0", "65536", "-1", "4369x", " 4369", "port", "99999999999999999999"};
@@ -243,11 +243,11 @@ static void epmds_port_comes_from_the_environment_unless_given(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(answers_are_judged_and_counted),
-        cmocka_unit_test(an_epmd_that_is_not_there_is_asked_again),
-        cmocka_unit_test(a_silent_epmd_is_given_up_and_can_be_left_at_any_time),
-        cmocka_unit_test(the_hosts_file_is_that_of_the_folder_or_else_of_home),
-        cmocka_unit_test(epmds_port_comes_from_the_environment_unless_given),
+        cmocka_unit_test(epmd_replies_are_validated_and_counted),
+        cmocka_unit_test(absent_epmd_is_retried),
+        cmocka_unit_test(query_to_a_silent_epmd_times_out_and_can_be_cancelled),
+        cmocka_unit_test(hosts_file_is_read_from_the_working_directory_then_home),
+        cmocka_unit_test(epmd_port_defaults_to_the_environment),
     };
     unsetenv("ERL_EPMD_PORT");
     return cmocka_run_group_tests(tests, NULL, NULL);

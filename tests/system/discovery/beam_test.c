@@ -152,21 +152,21 @@ static void gossip_both_ways(const mesh_gossip_options *given, const char *minor
     stage_close(&s);
 }
 
-static void gossip_plain(void **state)
+static void beam_is_discovered_by_plain_gossip(void **state)
 {
     (void)state;
     gossip_both_ways(&(mesh_gossip_options){.multicast_if = "127.0.0.1"}, "1");
     gossip_both_ways(&(mesh_gossip_options){.multicast_if = "127.0.0.1"}, "2");
 }
 
-static void gossip_with_a_secret(void **state)
+static void beam_is_discovered_by_encrypted_gossip(void **state)
 {
     (void)state;
     gossip_both_ways(&(mesh_gossip_options){.multicast_if = "127.0.0.1", .secret = "a secret"}, "1");
     gossip_both_ways(&(mesh_gossip_options){.multicast_if = "127.0.0.1", .secret = "a secret"}, "2");
 }
 
-static void gossip_by_broadcast(void **state)
+static void beam_is_discovered_by_broadcast_gossip(void **state)
 {
     (void)state;
     gossip_both_ways(&(mesh_gossip_options){.broadcast_only = true, .multicast_addr = "127.255.255.255"}, "1");
@@ -200,7 +200,7 @@ static void follow_a_node(const struct discovery_strategy *strategy, struct stag
     strategy->stop(d, NULL, NULL);
 }
 
-static void a_node_at_a_real_epmd_comes_goes_and_comes_back(void **state)
+static void node_at_a_real_epmd_is_rediscovered_after_a_restart(void **state)
 {
     (void)state;
     if (skipped())
@@ -294,10 +294,10 @@ static void hosts_files_are_read_as_erlang_reads_them(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(gossip_plain),
-        cmocka_unit_test(gossip_with_a_secret),
-        cmocka_unit_test(gossip_by_broadcast),
-        cmocka_unit_test(a_node_at_a_real_epmd_comes_goes_and_comes_back),
+        cmocka_unit_test(beam_is_discovered_by_plain_gossip),
+        cmocka_unit_test(beam_is_discovered_by_encrypted_gossip),
+        cmocka_unit_test(beam_is_discovered_by_broadcast_gossip),
+        cmocka_unit_test(node_at_a_real_epmd_is_rediscovered_after_a_restart),
         cmocka_unit_test(hosts_files_are_read_as_erlang_reads_them),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -90,7 +90,7 @@ static void await_gone(struct scene *c, int place)
         stage_step(&c->stage);
 }
 
-static void follows_records_that_come_and_go(void **state)
+static void added_and_removed_records_are_followed(void **state)
 {
     (void)state;
     struct scene c;
@@ -110,7 +110,7 @@ static void follows_records_that_come_and_go(void **state)
     close_scene(&c);
 }
 
-static void a_connected_node_without_a_record_is_let_be(void **state)
+static void connected_node_without_a_record_stays_connected(void **state)
 {
     (void)state;
     struct scene c;
@@ -131,7 +131,7 @@ static void a_connected_node_without_a_record_is_let_be(void **state)
 }
 
 /* A search list hides which of its domains failed, so that a name that it completes is never said to be absent. */
-static void a_completed_name_that_is_nowhere_removes_nothing(void **state)
+static void nxdomain_for_a_search_domain_name_removes_nothing(void **state)
 {
     (void)state;
     struct scene c;
@@ -232,7 +232,7 @@ static void a_silent_server_removes_nothing(void **state)
     close_scene(&c);
 }
 
-static void a_question_without_an_answer_can_be_given_up(void **state)
+static void unanswered_query_can_be_cancelled(void **state)
 {
     (void)state;
     struct scene c;
@@ -247,7 +247,7 @@ static void a_question_without_an_answer_can_be_given_up(void **state)
     close_scene(&c);
 }
 
-static void a_server_that_comes_later_is_found(void **state)
+static void server_that_starts_later_is_used(void **state)
 {
     (void)state;
     struct scene c;
@@ -289,7 +289,7 @@ static void srv_records_name_pods(void **state)
     close_scene(&c);
 }
 
-static void addresses_are_of_the_family_of_our_own(void **state)
+static void address_family_follows_the_local_node(void **state)
 {
     (void)state;
     static const char *const owns[] = {"game@fd00::9", OWN, "game@somewhere.test"};
@@ -416,15 +416,15 @@ static void a_truncated_answer_without_records_removes_nothing(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(follows_records_that_come_and_go),
-        cmocka_unit_test(a_connected_node_without_a_record_is_let_be),
-        cmocka_unit_test(a_completed_name_that_is_nowhere_removes_nothing),
+        cmocka_unit_test(added_and_removed_records_are_followed),
+        cmocka_unit_test(connected_node_without_a_record_stays_connected),
+        cmocka_unit_test(nxdomain_for_a_search_domain_name_removes_nothing),
         cmocka_unit_test(servfail_removes_nothing),
         cmocka_unit_test(a_silent_server_removes_nothing),
-        cmocka_unit_test(a_question_without_an_answer_can_be_given_up),
-        cmocka_unit_test(a_server_that_comes_later_is_found),
+        cmocka_unit_test(unanswered_query_can_be_cancelled),
+        cmocka_unit_test(server_that_starts_later_is_used),
         cmocka_unit_test(srv_records_name_pods),
-        cmocka_unit_test(addresses_are_of_the_family_of_our_own),
+        cmocka_unit_test(address_family_follows_the_local_node),
         cmocka_unit_test(an_alias_is_followed),
         cmocka_unit_test(a_thousand_records_come_by_tcp),
         cmocka_unit_test(a_truncated_answer_adds_its_records_and_removes_nothing),

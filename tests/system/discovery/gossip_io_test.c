@@ -136,7 +136,7 @@ static void send_one(int fd, const struct sockaddr_in *group, const void *data, 
     assert_int_equal(sendto(fd, data, len, 0, (const struct sockaddr *)group, sizeof *group), (ssize_t)len);
 }
 
-static void what_is_no_packet_is_counted_and_the_next_good_one_read(void **state)
+static void invalid_packet_is_counted_and_skipped(void **state)
 {
     (void)state;
     static uint8_t largest[65507];
@@ -172,7 +172,7 @@ static void what_is_no_packet_is_counted_and_the_next_good_one_read(void **state
     stage_close(&s);
 }
 
-static void a_start_that_fails_leaves_nothing_and_says_why(void **state)
+static void failed_start_cleans_up_and_reports_the_reason(void **state)
 {
     (void)state;
     struct stage s;
@@ -201,8 +201,8 @@ int main(void)
         cmocka_unit_test(two_nodes_find_each_other_by_broadcast),
         cmocka_unit_test(nodes_with_different_secrets_do_not_see_each_other),
         cmocka_unit_test(nodes_of_different_groups_do_not_see_each_other),
-        cmocka_unit_test(what_is_no_packet_is_counted_and_the_next_good_one_read),
-        cmocka_unit_test(a_start_that_fails_leaves_nothing_and_says_why),
+        cmocka_unit_test(invalid_packet_is_counted_and_skipped),
+        cmocka_unit_test(failed_start_cleans_up_and_reports_the_reason),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -167,7 +167,7 @@ static void a_name_lasts_as_long_as_its_connection(void **state)
     close(fd);
 }
 
-static void it_ends_when_asked_to_unless_a_name_is_registered(void **state)
+static void kill_request_is_rejected_while_a_name_is_registered(void **state)
 {
     (void)state;
     struct server s;
@@ -182,7 +182,7 @@ static void it_ends_when_asked_to_unless_a_name_is_registered(void **state)
     stop(&s);
 }
 
-static void what_is_no_request_ends_its_own_connection(void **state)
+static void invalid_request_closes_only_its_connection(void **state)
 {
     (void)state;
     struct server s;
@@ -200,7 +200,7 @@ static void what_is_no_request_ends_its_own_connection(void **state)
     stop(&s);
 }
 
-static void where_it_cannot_listen_nothing_is_left(void **state)
+static void failed_listen_leaks_nothing(void **state)
 {
     (void)state;
     struct server s;
@@ -229,7 +229,7 @@ static bool answers_at(const char *address, uint16_t port)
     return answers;
 }
 
-static void it_listens_where_it_is_told_and_on_loopback(void **state)
+static void server_listens_on_configured_addresses_and_loopback(void **state)
 {
     (void)state;
     struct server s;
@@ -267,7 +267,7 @@ static void shrink_send_buffers(uint16_t port)
 }
 
 /* More than the sockets hold, to a client that has closed its side. */
-static void a_long_answer_comes_whole(void **state)
+static void long_reply_is_sent_completely(void **state)
 {
     (void)state;
     enum { NAMES = 200, NAME_BYTES = 240, LINE_BYTES = NAME_BYTES + 19 }; /* "name N at port 5000" and a newline */
@@ -307,11 +307,11 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_name_lasts_as_long_as_its_connection),
-        cmocka_unit_test(it_ends_when_asked_to_unless_a_name_is_registered),
-        cmocka_unit_test(what_is_no_request_ends_its_own_connection),
-        cmocka_unit_test(where_it_cannot_listen_nothing_is_left),
-        cmocka_unit_test(it_listens_where_it_is_told_and_on_loopback),
-        cmocka_unit_test(a_long_answer_comes_whole),
+        cmocka_unit_test(kill_request_is_rejected_while_a_name_is_registered),
+        cmocka_unit_test(invalid_request_closes_only_its_connection),
+        cmocka_unit_test(failed_listen_leaks_nothing),
+        cmocka_unit_test(server_listens_on_configured_addresses_and_loopback),
+        cmocka_unit_test(long_reply_is_sent_completely),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

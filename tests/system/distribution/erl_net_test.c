@@ -43,7 +43,7 @@ static void hear_ticks(void)
     }
 }
 
-static void a_beam_comes_and_goes(void **state)
+static void beam_connects_and_disconnects(void **state)
 {
     (void)state;
     if (!beam_installed())
@@ -97,7 +97,7 @@ static void a_beam_comes_and_goes(void **state)
     assert_int_equal(us.disorder, 0);
 }
 
-static void a_beam_of_another_cookie_is_refused(void **state)
+static void beam_with_another_cookie_is_rejected(void **state)
 {
     (void)state;
     if (!beam_installed())
@@ -118,7 +118,7 @@ static void a_beam_of_another_cookie_is_refused(void **state)
 }
 
 /* Registered at Erlang's own epmd, which dies and comes back. */
-static void their_epmd_may_die(void **state)
+static void node_registers_again_after_epmd_restarts(void **state)
 {
     (void)state;
     if (!beam_installed())
@@ -144,9 +144,9 @@ static void their_epmd_may_die(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_beam_comes_and_goes),
-        cmocka_unit_test(their_epmd_may_die),
-        cmocka_unit_test(a_beam_of_another_cookie_is_refused),
+        cmocka_unit_test(beam_connects_and_disconnects),
+        cmocka_unit_test(node_registers_again_after_epmd_restarts),
+        cmocka_unit_test(beam_with_another_cookie_is_rejected),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

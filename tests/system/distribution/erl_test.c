@@ -226,7 +226,7 @@ static void log_in_and_talk(struct cluster *c)
     link_close(&c->link);
 }
 
-static void with_long_names_and_their_epmd(void **state)
+static void connects_with_long_names_and_erlang_epmd(void **state)
 {
     (void)state;
     static struct cluster c;
@@ -237,7 +237,7 @@ static void with_long_names_and_their_epmd(void **state)
     stop(&c);
 }
 
-static void with_short_names_and_our_epmd(void **state)
+static void connects_with_short_names_and_embedded_epmd(void **state)
 {
     (void)state;
     static struct cluster c;
@@ -251,8 +251,8 @@ static void with_short_names_and_our_epmd(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(with_long_names_and_their_epmd),
-        cmocka_unit_test(with_short_names_and_our_epmd),
+        cmocka_unit_test(connects_with_long_names_and_erlang_epmd),
+        cmocka_unit_test(connects_with_short_names_and_embedded_epmd),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

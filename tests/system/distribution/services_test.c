@@ -176,7 +176,7 @@ static void has_global_locks(struct cluster *c)
     mesh_buf_fini(&requester);
 }
 
-static void beside_one(void **state)
+static void services_work_with_one_beam(void **state)
 {
     (void)state;
     if (!beam_installed())
@@ -205,7 +205,7 @@ static void all_see_all(struct cluster *c)
 }
 
 /* One join makes a full mesh, whoever is joined. */
-static void beside_two(void **state)
+static void one_join_forms_a_full_mesh_with_two_beams(void **state)
 {
     (void)state;
     if (!beam_installed())
@@ -238,7 +238,7 @@ static void leave_and_come_back(struct cluster *c, int round)
         expect(c, round % 2 ? &c->lower : &c->greater, "net_adm:ping('" US "')", "pong");
 }
 
-static void joins_and_leaves(void **state)
+static void global_names_survive_repeated_joins_and_leaves(void **state)
 {
     (void)state;
     if (!beam_installed())
@@ -259,7 +259,7 @@ static void joins_and_leaves(void **state)
 }
 
 /* The same name on both sides of a join: one process stays, here or there. */
-static void names_clash(void **state)
+static void global_name_conflict_keeps_one_process(void **state)
 {
     mesh_buf name, pid;
     mesh_term found;
@@ -292,10 +292,10 @@ static void names_clash(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(beside_one),
-        cmocka_unit_test(beside_two),
-        cmocka_unit_test(joins_and_leaves),
-        cmocka_unit_test(names_clash),
+        cmocka_unit_test(services_work_with_one_beam),
+        cmocka_unit_test(one_join_forms_a_full_mesh_with_two_beams),
+        cmocka_unit_test(global_names_survive_repeated_joins_and_leaves),
+        cmocka_unit_test(global_name_conflict_keeps_one_process),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
