@@ -165,46 +165,19 @@ static enum spawn_outcome functions_moves(void *context, const struct spawn_call
 
 /* ---- numbers ----------------------------------------------------------------------------------------------------- */
 
-#define STATS_FIELDS(X)                                                                                                \
-    X(processes)                                                                                                       \
-    X(shards)                                                                                                          \
-    X(suspended)                                                                                                       \
-    X(snapshots)                                                                                                       \
-    X(calls)                                                                                                           \
-    X(casts)                                                                                                           \
-    X(infos)                                                                                                           \
-    X(replies)                                                                                                         \
-    X(activations)                                                                                                     \
-    X(restores)                                                                                                        \
-    X(passivations)                                                                                                    \
-    X(crashes)                                                                                                         \
-    X(stops)                                                                                                           \
-    X(timeouts)                                                                                                        \
-    X(busy)                                                                                                            \
-    X(refused)                                                                                                         \
-    X(dropped)                                                                                                         \
-    X(save_failures)                                                                                                   \
-    X(stuck)                                                                                                           \
-    X(handler_p50_ns)                                                                                                  \
-    X(handler_p90_ns)                                                                                                  \
-    X(handler_p99_ns)                                                                                                  \
-    X(handler_p999_ns)                                                                                                 \
-    X(handler_max_ns)                                                                                                  \
-    X(call_p50_ns)                                                                                                     \
-    X(call_p90_ns)                                                                                                     \
-    X(call_p99_ns)                                                                                                     \
-    X(call_p999_ns)                                                                                                    \
-    X(call_max_ns)                                                                                                     \
-    X(snapshot_bytes)                                                                                                  \
-    X(snapshots_dropped)
-
 static const struct {
     const char *key;
     size_t at;
 } functions_fields[] = {
-#define STATS_FIELD(name) {#name, offsetof(mesh_stats, name)},
-    STATS_FIELDS(STATS_FIELD)
-#undef STATS_FIELD
+/* clang-format off */
+#define STATS_FIELD(field) {#field, offsetof(mesh_stats, field)},
+#define STATS_COUNTER(counter, field) STATS_FIELD(field)
+#define STATS_TIMES(of) STATS_FIELD(of##_p50_ns) STATS_FIELD(of##_p90_ns) STATS_FIELD(of##_p99_ns) \
+    STATS_FIELD(of##_p999_ns) STATS_FIELD(of##_max_ns)
+    STATS_FIELD(processes) STATS_FIELD(shards) STATS_FIELD(suspended) STATS_FIELD(snapshots)
+    STATS_COUNTERS(STATS_COUNTER) STATS_TIMES(handler) STATS_TIMES(call)
+    STATS_FIELD(snapshot_bytes) STATS_FIELD(snapshots_dropped)
+    /* clang-format on */
 };
 
 enum { FUNCTIONS_FIELDS = sizeof functions_fields / sizeof functions_fields[0] };

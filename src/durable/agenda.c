@@ -4,12 +4,12 @@
  * anew, by a post. */
 #include "durable/agenda.h"
 
-#include <stddef.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/alloc.h"
 #include "base/clock.h"
+#include "base/container_of.h"
 #include "base/simulation.h"
 #include "containers/wheel.h"
 #include "durable/durable.h"
@@ -152,12 +152,12 @@ static void agenda_turn(struct worker *w, struct agenda *a);
 
 static void agenda_rings(struct worker *w, struct deadline *d)
 {
-    agenda_turn(w, (struct agenda *)((char *)d - offsetof(struct agenda, alarm)));
+    agenda_turn(w, container_of(d, struct agenda, alarm));
 }
 
 static void agenda_nudged(struct worker *w, struct post *p)
 {
-    struct agenda *a = (struct agenda *)((char *)p - offsetof(struct agenda, nudge));
+    struct agenda *a = container_of(p, struct agenda, nudge);
     spin_lock(&a->lock);
     a->nudged = false;
     spin_unlock(&a->lock);
@@ -319,7 +319,7 @@ static void agenda_wake(struct runtime *rt, struct class *class, mesh_bytes id)
 
 static bool agenda_step(struct runtime *rt, struct worker *w, struct sweep_job *job)
 {
-    struct agenda *a = (struct agenda *)((char *)job - offsetof(struct agenda, job));
+    struct agenda *a = container_of(job, struct agenda, job);
     (void)w;
     for (int i = 0; i < AGENDA_CHUNK; i++) {
         const uint64_t now_ns = clock_now_ns();

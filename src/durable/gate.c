@@ -10,6 +10,7 @@
 
 #include "base/alloc.h"
 #include "base/clock.h"
+#include "base/container_of.h"
 #include "base/path.h"
 #include "durable/again.h"
 #include "durable/durable.h"
@@ -165,7 +166,7 @@ static void gate_let_all_out(struct gate *g, struct worker *w, bool by_post)
 /* The post has a share in the gate. */
 static void gate_opens(struct worker *w, struct post *p)
 {
-    struct gate *g = (struct gate *)((char *)p - offsetof(struct gate, post));
+    struct gate *g = container_of(p, struct gate, post);
     path_fetch_lines(g, 5);
     gate_let_all_out(g, w, true);
     gate_release(g);
@@ -222,7 +223,7 @@ static void gate_put(struct gate *g)
 /* On the store's thread. */
 static void gate_saved(struct store_save *save, int outcome)
 {
-    struct gate_saving *s = (struct gate_saving *)((char *)save - offsetof(struct gate_saving, save)), *lost = NULL;
+    struct gate_saving *s = container_of(save, struct gate_saving, save), *lost = NULL;
     struct gate *g = s->gate;
     struct runtime *rt = g->runtime;
     if (save->rows != &s->row)

@@ -2,9 +2,9 @@
 #include "durable/keys.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/alloc.h"
+#include "base/array.h"
 #include "base/clock.h"
 #include "base/load.h"
 #include "durable/gate.h"
@@ -111,14 +111,8 @@ static void keys_note_owed(struct keys *keys, uint64_t name, struct message *m, 
         if (keys_is_open(&keys->owed[i]))
             keys->owed[left++] = keys->owed[i];
     keys->count = left;
-    if (keys->count == keys->room) {
-        keys->room = keys->room == 0 ? 4 : 2 * keys->room;
-        struct keys_owed *owed = must_calloc(keys->room, sizeof *owed);
-        if (keys->count > 0)
-            memcpy(owed, keys->owed, keys->count * sizeof *owed);
-        free(keys->owed);
-        keys->owed = owed;
-    }
+    if (keys->count == keys->room)
+        ARRAY_MUST_GROW(keys->owed, keys->room, 4);
     keys->owed[keys->count++] = (struct keys_owed){name, {m, ticket_value(m)}, first};
 }
 

@@ -9,9 +9,8 @@
  * the function has been called by then (finished), else after that (answered). */
 #include "runtime/call_async.h"
 
-#include <stddef.h>
-
 #include "base/clock.h"
+#include "base/container_of.h"
 #include "containers/wheel.h"
 #include "runtime/coroutine.h"
 #include "runtime/dispatch.h"
@@ -48,7 +47,7 @@ void call_async_answered(struct worker *w, struct message *m)
 
 static void call_async_expired(struct worker *w, struct deadline *d)
 {
-    struct message *m = (struct message *)((char *)d - offsetof(struct message, deadline));
+    struct message *m = container_of(d, struct message, deadline);
     m->expired = true;
     m->finished = false;
     call_async_queue(w, m);
@@ -63,7 +62,7 @@ static void call_async_arm(struct worker *w, struct message *m)
 
 static void call_async_arm_posted(struct worker *w, struct post *p)
 {
-    struct message *m = (struct message *)((char *)p - offsetof(struct message, arm));
+    struct message *m = container_of(p, struct message, arm);
     call_async_arm(w, m);
     message_unref(w->runtime, w, m);
 }

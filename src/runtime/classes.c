@@ -64,7 +64,7 @@ static void class_add_module(struct runtime *rt, const mesh_module *module)
 {
     struct module *m = must_calloc(1, sizeof *m);
     m->ops = runtime_read_module(module);
-    m->ops.name = must_copy(module->name, strlen(module->name));
+    m->ops.name = must_strdup(module->name);
     m->index = rt->module_count++;
     m->next = rt->modules;
     rt->modules = m;
@@ -103,7 +103,7 @@ int runtime_add_capability(struct runtime *rt, const char *name, uint32_t shards
     if (rows == NULL)
         return MESH_ENOMEM;
     struct capability *c = must_calloc(1, sizeof *c);
-    c->name = must_copy(name, strlen(name));
+    c->name = must_strdup(name);
     c->shards = shards;
     c->rows = rows;
     pthread_mutex_lock(&rt->lock);
@@ -222,7 +222,7 @@ static bool class_may_be_name(const char *name)
 static const struct module *class_name_module(struct runtime *rt, const char *name)
 {
     struct module *m = must_calloc(1, sizeof *m);
-    m->ops.name = must_copy(name, strlen(name));
+    m->ops.name = must_strdup(name);
     m->next = rt->absent_modules;
     rt->absent_modules = m;
     return m;
@@ -231,7 +231,7 @@ static const struct module *class_name_module(struct runtime *rt, const char *na
 static struct capability *class_name_capability(struct runtime *rt, const char *name)
 {
     struct capability *c = must_calloc(1, sizeof *c);
-    c->name = must_copy(name, strlen(name));
+    c->name = must_strdup(name);
     c->next = rt->absent_capabilities;
     rt->absent_capabilities = c;
     return c;

@@ -5,6 +5,7 @@
 #include "runtime/coroutine.h"
 
 #include "base/alloc.h"
+#include "base/container_of.h"
 #include "base/path.h"
 #include "containers/context.h"
 #include "containers/stack.h"
@@ -361,7 +362,7 @@ void coroutine_arm_waits(struct worker *w)
 
 static void coroutine_wait_expired(struct worker *w, struct deadline *d)
 {
-    struct coroutine *c = (struct coroutine *)((char *)d - offsetof(struct coroutine, deadline));
+    struct coroutine *c = container_of(d, struct coroutine, deadline);
     if (c->wait_deadline_ns == 0 || d->timer.deadline_ns < c->wait_deadline_ns) {
         coroutine_set_timer(w, c, deadlock_ask(w, c));
         return;

@@ -48,15 +48,6 @@ void crash_leave_to_others(struct seat *seat, const char *signal)
     }
 }
 
-static mesh_term crash_drain_reason_of(const struct crash_left *left, uint8_t space[MESSAGE_INLINE])
-{
-    mesh_bytes name = mesh_str(left->signal);
-    space[0] = 119; /* SMALL_ATOM_UTF8_EXT */
-    space[1] = (uint8_t)name.len;
-    memcpy(space + 2, name.data, name.len);
-    return (mesh_term){.data = space, .len = name.len + 2};
-}
-
 /* The worker goes on without the thread that crashed. No barrier is needed, as when a worker is taken from a thread
  * that runs: this one does not look any more. */
 static void crash_drain_replace_thread(struct runtime *rt, struct seat *seat)
@@ -84,7 +75,7 @@ static void crash_drain(void *arg)
     struct crash_left *left = &rt->crash;
     struct coroutine *c = atomic_load_explicit(&left->seat, memory_order_acquire)->running;
     uint8_t space[MESSAGE_INLINE];
-    process_lost(rt, c, crash_drain_reason_of(left, space));
+    process_lost(rt, c, process_atom_term(left->signal, space));
     crash_drain_log_crash(rt, left, c->self.actor);
     runtime_drain_but(rt, c, crash_drain_ms(rt));
     atomic_store_explicit(&left->drained, 1, memory_order_release);
@@ -102,7 +93,7 @@ void crash_notice(struct runtime *rt)
     left->noticed = true;
     atomic_store_explicit(&rt->stopping, true, memory_order_seq_cst);
     if (m != NULL)
-        ticket_fail(rt, NULL, m, MESH_ECRASHED, crash_drain_reason_of(left, space));
+        ticket_fail(rt, NULL, m, MESH_ECRASHED, process_atom_term(left->signal, space));
     crash_drain_replace_thread(rt, seat);
     if (threads_run(&rt->threads, crash_drain, rt) != MESH_OK)
         crash_drain(rt);

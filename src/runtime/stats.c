@@ -84,25 +84,9 @@ static void stats_add_class(struct runtime *rt, struct stats_sums *sums, uint32_
 
 static void stats_write_counts(const struct stats_sums *sums, mesh_stats *out)
 {
-    uint64_t *const to[COUNTERS] = {
-        [COUNT_CALLS] = &out->calls,
-        [COUNT_CASTS] = &out->casts,
-        [COUNT_INFOS] = &out->infos,
-        [COUNT_REPLIES] = &out->replies,
-        [COUNT_ACTIVATIONS] = &out->activations,
-        [COUNT_RESTORES] = &out->restores,
-        [COUNT_PASSIVATIONS] = &out->passivations,
-        [COUNT_CRASHES] = &out->crashes,
-        [COUNT_STOPS] = &out->stops,
-        [COUNT_TIMEOUTS] = &out->timeouts,
-        [COUNT_BUSY] = &out->busy,
-        [COUNT_REFUSED] = &out->refused,
-        [COUNT_DROPPED] = &out->dropped,
-        [COUNT_SAVE_FAILURES] = &out->save_failures,
-        [COUNT_STUCK] = &out->stuck,
-    };
-    for (size_t i = 0; i < COUNTERS; i++)
-        *to[i] = sums->count[i];
+#define STATS_WRITE(counter, field) out->field = sums->count[counter];
+    STATS_COUNTERS(STATS_WRITE)
+#undef STATS_WRITE
 }
 
 static void stats_write_latencies(const struct stats_sums *sums, mesh_stats *out)

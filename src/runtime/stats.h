@@ -19,25 +19,19 @@
 struct class;
 struct runtime;
 
-/* What is counted: the fields of mesh_stats. */
-enum counter {
-    COUNT_CALLS,
-    COUNT_CASTS,
-    COUNT_INFOS,
-    COUNT_REPLIES,
-    COUNT_ACTIVATIONS,
-    COUNT_RESTORES,
-    COUNT_PASSIVATIONS,
-    COUNT_CRASHES,
-    COUNT_STOPS,
-    COUNT_TIMEOUTS,
-    COUNT_BUSY,
-    COUNT_REFUSED,
-    COUNT_DROPPED,
-    COUNT_SAVE_FAILURES,
-    COUNT_STUCK,
-    COUNTERS,
-};
+/* The event counters, as X(enumerator, field of mesh_stats). A new counter needs an entry here, a field at the
+ * end of mesh_stats, and a metric in src/http, which sees only the public struct. */
+/* clang-format off */
+#define STATS_COUNTERS(X) \
+    X(COUNT_CALLS, calls) X(COUNT_CASTS, casts) X(COUNT_INFOS, infos) \
+    X(COUNT_REPLIES, replies) X(COUNT_ACTIVATIONS, activations) X(COUNT_RESTORES, restores) \
+    X(COUNT_PASSIVATIONS, passivations) X(COUNT_CRASHES, crashes) X(COUNT_STOPS, stops) \
+    X(COUNT_TIMEOUTS, timeouts) X(COUNT_BUSY, busy) X(COUNT_REFUSED, refused) \
+    X(COUNT_DROPPED, dropped) X(COUNT_SAVE_FAILURES, save_failures) X(COUNT_STUCK, stuck)
+/* clang-format on */
+
+#define STATS_ENUMERATOR(counter, field) counter,
+enum counter { STATS_COUNTERS(STATS_ENUMERATOR) COUNTERS };
 
 /* Numbers of one class on one worker. That worker's thread writes, any thread reads. */
 struct class_stats {

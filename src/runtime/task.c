@@ -10,6 +10,7 @@
 
 #include "base/alloc.h"
 #include "base/clock.h"
+#include "base/container_of.h"
 #include "base/wait.h"
 #include "runtime/actor.h"
 #include "runtime/coroutine.h"
@@ -86,7 +87,7 @@ void task_start(struct runtime *rt, mesh_task_fn fn, void *arg)
 
 static void task_awaited(struct worker *w, struct post *p)
 {
-    struct mesh_task *task = (struct mesh_task *)((char *)p - offsetof(struct mesh_task, post));
+    struct mesh_task *task = container_of(p, struct mesh_task, post);
     coroutine_resume(w, task->waiter, MESH_OK);
 }
 

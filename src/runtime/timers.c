@@ -3,6 +3,7 @@
 #include "runtime/timers.h"
 
 #include "base/clock.h"
+#include "base/container_of.h"
 #include "containers/wheel.h"
 #include "runtime/coroutine.h"
 #include "runtime/message.h"
@@ -121,7 +122,7 @@ void timers_fire(struct worker *w)
         struct message *m = NULL;
         struct timer *t = wheel_pop(&w->timers);
         if (t != NULL) {
-            m = (struct message *)((char *)t - offsetof(struct message, deadline));
+            m = container_of(t, struct message, deadline.timer);
             timers_close_ticket(m);
         }
         atomic_store_explicit(&w->timer_count, (uint32_t)w->timers.count, memory_order_relaxed);
@@ -137,5 +138,5 @@ void timers_drop_all(struct worker *w)
 {
     wheel_advance(&w->timers, UINT64_MAX / 2);
     for (struct timer *t; (t = wheel_pop(&w->timers)) != NULL;)
-        message_put(&w->runtime->messages, NULL, (struct message *)((char *)t - offsetof(struct message, deadline)));
+        message_put(&w->runtime->messages, NULL, container_of(t, struct message, deadline.timer));
 }

@@ -5,10 +5,10 @@
 #include <signal.h>
 #include <string.h>
 #include <sys/syscall.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/wait.h"
 #include "runtime/actor.h"
 #include "runtime/coroutine.h"
 #include "runtime/crash.h"
@@ -138,12 +138,6 @@ static bool watchdog_watch_all(struct runtime *rt)
     return busy;
 }
 
-static void watchdog_wait_until(struct watchdog *dog, uint64_t at_ns)
-{
-    struct timespec until = {.tv_sec = (time_t)(at_ns / 1000000000), .tv_nsec = (long)(at_ns % 1000000000)};
-    pthread_cond_timedwait(&dog->wake, &dog->lock, &until);
-}
-
 static void *watchdog_run(void *arg)
 {
     struct watchdog *dog = arg;
@@ -158,7 +152,7 @@ static void *watchdog_run(void *arg)
             idle = 0;
             dog->turn_ns = clock_now_ns();
         }
-        watchdog_wait_until(dog, clock_now_ns() + WATCHDOG_TURN_NS);
+        (void)wait_for_change(&dog->wake, &dog->lock, clock_now_ns() + WATCHDOG_TURN_NS);
         pthread_mutex_unlock(&dog->lock);
         crash_notice(dog->runtime);
         idle = watchdog_watch_all(dog->runtime) ? 0 : idle + 1;
@@ -175,11 +169,7 @@ int watchdog_start(struct watchdog *dog, struct runtime *rt)
     dog->only_reports = syscall(SYS_membarrier, MEMBARRIER_CMD_REGISTER_PRIVATE_EXPEDITED, 0, 0) != 0;
     if (dog->only_reports)
         log_text(&rt->log, MESH_LOG_WARN, "membarrier unavailable; stuck handlers will block their workers");
-    pthread_condattr_t attr;
-    pthread_condattr_init(&attr);
-    pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
-    pthread_cond_init(&dog->wake, &attr);
-    pthread_condattr_destroy(&attr);
+    wait_init_cond(&dog->wake);
     pthread_mutex_init(&dog->lock, NULL);
     sigset_t all, before;
     sigfillset(&all);

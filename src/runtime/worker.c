@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "base/alloc.h"
+#include "base/container_of.h"
 #include "base/descriptors.h"
 #include "base/simulation.h"
 #include "base/threads.h"
@@ -262,7 +263,7 @@ static void worker_block(struct worker *w)
 
 static void worker_hand_back(struct worker *w, struct post *p)
 {
-    struct coroutine *c = (struct coroutine *)((char *)p - offsetof(struct coroutine, back));
+    struct coroutine *c = container_of(p, struct coroutine, back);
     c->next = NULL;
     *w->ready_tail = c;
     w->ready_tail = &c->next;
