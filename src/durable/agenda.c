@@ -10,6 +10,7 @@
 #include "base/alloc.h"
 #include "base/clock.h"
 #include "base/container_of.h"
+#include "base/hash_table.h"
 #include "base/simulation.h"
 #include "containers/wheel.h"
 #include "durable/durable.h"
@@ -23,7 +24,6 @@
 #include "store/store.h"
 
 enum {
-    AGENDA_ROOM = 64,
     AGENDA_CHUNK = 64,      /* woken in one step */
     AGENDA_SOON_MS = 20,    /* shards come many at a time */
     AGENDA_LATER_MS = 1000, /* for a process that cannot start now */
@@ -37,9 +37,8 @@ enum {
 
 struct agenda_item {
     struct timer timer; /* first */
-    struct agenda_item *in_chain;
+    struct hash_node hashed;
     struct class *class;
-    uint64_t hash;
     size_t id_len;
     char id[];
 };
@@ -53,8 +52,7 @@ struct agenda {
 
     struct spin lock; /* all below */
     struct wheel wheel;
-    struct agenda_item **chains; /* room of them, a power of two */
-    size_t room, count;
+    struct hash_table items;
     uint64_t alarm_ns, look_ns; /* UINT64_MAX: never */
     uint64_t patient_ns; /* until then a look waits while many are woken: it would find them again; 0: none waits */
     bool nudged, waking, looking;
@@ -64,43 +62,22 @@ struct agenda {
 
 /* ---- Items; with the lock ---- */
 
-static struct agenda_item **agenda_chain(const struct agenda *a, uint64_t hash)
+/* Returns the item with the same class and id, or NULL. */
+static struct agenda_item *agenda_find(const struct agenda *a, const struct agenda_item *like)
 {
-    return &a->chains[hash & (a->room - 1)];
-}
-
-static struct agenda_item **agenda_find(const struct agenda *a, const struct class *class, mesh_bytes id, uint64_t hash)
-{
-    struct agenda_item **at = agenda_chain(a, hash);
-    while (*at != NULL && ((*at)->class != class || (*at)->id_len != id.len || memcmp((*at)->id, id.data, id.len) != 0))
-        at = &(*at)->in_chain;
-    return at;
-}
-
-/* Takes chains with more room, and gives the old ones back to be freed. */
-static struct agenda_item **agenda_grow(struct agenda *a, struct agenda_item **chains)
-{
-    struct agenda_item **old = a->chains;
-    const size_t room = a->room;
-    a->chains = chains;
-    a->room = 2 * room;
-    for (size_t i = 0; i < room; i++)
-        for (struct agenda_item *next, *item = old[i]; item != NULL; item = next) {
-            next = item->in_chain;
-            struct agenda_item **chain = agenda_chain(a, item->hash);
-            item->in_chain = *chain;
-            *chain = item;
-        }
-    return old;
+    for (struct hash_node *n = hash_table_find(&a->items, like->hashed.hash); n != NULL; n = hash_table_find_next(n)) {
+        struct agenda_item *item = container_of(n, struct agenda_item, hashed);
+        if (item->class == like->class && item->id_len == like->id_len && memcmp(item->id, like->id, like->id_len) == 0)
+            return item;
+    }
+    return NULL;
 }
 
 static struct agenda_item *agenda_pop(struct agenda *a)
 {
     struct agenda_item *item = (struct agenda_item *)wheel_pop(&a->wheel);
-    if (item == NULL)
-        return NULL;
-    *agenda_find(a, item->class, (mesh_bytes){item->id, item->id_len}, item->hash) = item->in_chain;
-    a->count--;
+    if (item != NULL)
+        hash_table_remove(&a->items, &item->hashed);
     return item;
 }
 
@@ -176,8 +153,6 @@ static struct agenda *agenda_create(struct runtime *rt)
     a->alarm.expired = agenda_rings;
     a->nudge.deliver = agenda_nudged;
     wheel_init(&a->wheel, clock_now_ns());
-    a->chains = must_calloc(AGENDA_ROOM, sizeof(struct agenda_item *));
-    a->room = AGENDA_ROOM;
     a->alarm_ns = a->look_ns = UINT64_MAX;
     a->offset_ms = (int64_t)clock_wall_ms() - (int64_t)(clock_now_ns() / AGENDA_MS);
     return a;
@@ -202,12 +177,11 @@ void agenda_free(struct agenda *a)
 {
     if (a == NULL)
         return;
-    for (size_t i = 0; i < a->room; i++)
-        for (struct agenda_item *next, *item = a->chains[i]; item != NULL; item = next) {
-            next = item->in_chain;
-            free(item);
-        }
-    free((void *)a->chains);
+    for (struct hash_node *next, *n = hash_table_iterate(&a->items, NULL); n != NULL; n = next) {
+        next = hash_table_iterate(&a->items, n);
+        free(container_of(n, struct agenda_item, hashed));
+    }
+    hash_table_fini(&a->items, NULL);
     free(a);
 }
 
@@ -218,7 +192,7 @@ static struct agenda_item *agenda_make_item(struct runtime *rt, struct class *cl
     struct agenda_item *item = malloc(sizeof *item + id.len);
     if (item == NULL)
         return NULL;
-    *item = (struct agenda_item){.class = class, .hash = siphash13(rt->key, id.data, id.len), .id_len = id.len};
+    *item = (struct agenda_item){.class = class, .hashed.hash = siphash13(rt->key, id.data, id.len), .id_len = id.len};
     memcpy(item->id, id.data, id.len);
     return item;
 }
@@ -227,15 +201,13 @@ static struct agenda_item *agenda_make_item(struct runtime *rt, struct class *cl
  * is of no use. */
 static struct agenda_item *agenda_insert(struct agenda *a, struct agenda_item *item, uint64_t at_ns)
 {
-    struct agenda_item **place = agenda_find(a, item->class, (mesh_bytes){item->id, item->id_len}, item->hash),
-                       *there = *place;
+    struct agenda_item *there = agenda_find(a, item);
     if (there != NULL) {
         if (at_ns < there->timer.deadline_ns)
             wheel_add(&a->wheel, &there->timer, at_ns);
         return item;
     }
-    *place = item;
-    a->count++;
+    hash_table_must_add(&a->items, &item->hashed);
     wheel_add(&a->wheel, &item->timer, at_ns);
     return NULL;
 }
@@ -246,16 +218,17 @@ static void agenda_put(struct agenda *a, struct class *class, mesh_bytes id, uin
     if (item == NULL)
         return; /* the next look at the store finds it */
     spin_lock(&a->lock);
-    const size_t room = a->count >= a->room ? 2 * a->room : 0;
+    const uint32_t size = a->items.count >= a->items.size ? 2 * a->items.size : 0;
     spin_unlock(&a->lock);
-    struct agenda_item **chains = room > 0 ? must_calloc(room, sizeof(struct agenda_item *)) : NULL;
+    /* A large table is allocated outside the spin lock. */
+    struct hash_node **buckets = size > 0 ? must_calloc(size, sizeof(struct hash_node *)) : NULL;
     spin_lock(&a->lock);
-    if (chains != NULL && 2 * a->room == room)
-        chains = agenda_grow(a, chains);
+    if (buckets != NULL && 2 * a->items.size == size)
+        buckets = hash_table_rehash(&a->items, buckets, size);
     item = agenda_insert(a, item, at_ns);
     const bool tell = agenda_is_earlier(a, at_ns);
     spin_unlock(&a->lock);
-    free((void *)chains);
+    free((void *)buckets);
     free(item);
     if (tell)
         agenda_tell(a);

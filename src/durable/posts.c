@@ -11,6 +11,7 @@
 
 #include "base/alloc.h"
 #include "base/clock.h"
+#include "base/container_of.h"
 #include "durable/durable.h"
 #include "durable/held.h"
 #include "durable/posts_lanes.h"
@@ -342,9 +343,8 @@ void posts_resume(struct worker *w, struct coroutine *c)
         if (lane != NULL)
             (void)posts_append(p, lane, numbers[i]);
     }
-    for (uint32_t i = 0; i < p->room; i++)
-        for (struct posts_lane *lane = p->chains[i]; lane != NULL; lane = lane->in_chain)
-            posts_try(c, lane);
+    for (struct hash_node *node = NULL; (node = hash_table_iterate(&p->lanes, node)) != NULL;)
+        posts_try(c, container_of(node, struct posts_lane, hashed));
     free(numbers);
 }
 

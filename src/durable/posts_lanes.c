@@ -5,58 +5,32 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/bytes.h"
+#include "base/container_of.h"
 #include "durable/posts.h"
 
-enum { POSTS_FIRST_ROOM = 4 };
-
 /* ---- Lanes ---- */
-
-static struct posts_lane **posts_chain(const struct posts *p, uint64_t hash)
-{
-    return &p->chains[hash & (p->room - 1)];
-}
-
-static void posts_grow(struct posts *p)
-{
-    const struct posts old = *p;
-    p->room = old.room == 0 ? POSTS_FIRST_ROOM : 2 * old.room;
-    p->chains = must_calloc(p->room, sizeof(struct posts_lane *));
-    for (uint32_t i = 0; i < old.room; i++)
-        for (struct posts_lane *next, *lane = old.chains[i]; lane != NULL; lane = next) {
-            next = lane->in_chain;
-            struct posts_lane **chain = posts_chain(p, lane->hash);
-            lane->in_chain = *chain;
-            *chain = lane;
-        }
-    free((void *)old.chains);
-}
 
 struct posts_lane *posts_lane_to(struct posts *p, struct siphash_key hash_key, mesh_bytes key)
 {
     const uint64_t hash = siphash13(hash_key, key.data, key.len);
-    if (p->lanes == p->room)
-        posts_grow(p);
-    struct posts_lane **chain = posts_chain(p, hash);
-    for (struct posts_lane *lane = *chain; lane != NULL; lane = lane->in_chain)
-        if (lane->key_len == key.len && memcmp(lane->key, key.data, key.len) == 0)
+    for (struct hash_node *n = hash_table_find(&p->lanes, hash); n != NULL; n = hash_table_find_next(n)) {
+        struct posts_lane *lane = container_of(n, struct posts_lane, hashed);
+        if (bytes_equal((mesh_bytes){lane->key, lane->key_len}, key))
             return lane;
+    }
     struct posts_lane *lane = malloc(sizeof *lane + key.len);
     if (lane == NULL)
         return NULL;
-    *lane = (struct posts_lane){.in_chain = *chain, .last = &lane->first, .hash = hash, .key_len = key.len};
+    *lane = (struct posts_lane){.hashed.hash = hash, .last = &lane->first, .key_len = key.len};
     memcpy(lane->key, key.data, key.len);
-    *chain = lane;
-    p->lanes++;
+    hash_table_must_add(&p->lanes, &lane->hashed);
     return lane;
 }
 
 void posts_drop_lane(struct posts *p, struct posts_lane *lane)
 {
-    struct posts_lane **at = posts_chain(p, lane->hash);
-    while (*at != lane)
-        at = &(*at)->in_chain;
-    *at = lane->in_chain;
-    p->lanes--;
+    hash_table_remove(&p->lanes, &lane->hashed);
     free(lane);
 }
 
@@ -104,17 +78,20 @@ bool posts_are_sent(const struct posts *posts)
     return posts != NULL && posts->sent > 0;
 }
 
+static void posts_free_lane(struct hash_node *node)
+{
+    struct posts_lane *lane = container_of(node, struct posts_lane, hashed);
+    for (struct posts_item *next, *item = lane->first; item != NULL; item = next) {
+        next = item->next;
+        free(item);
+    }
+    free(lane);
+}
+
 void posts_free(struct posts *posts)
 {
     if (posts == NULL)
         return;
-    for (uint32_t i = 0; i < posts->room; i++)
-        for (struct posts_lane *next, *lane = posts->chains[i]; lane != NULL; lane = next) {
-            next = lane->in_chain;
-            while (lane->first != NULL)
-                posts_shift(posts, lane);
-            free(lane);
-        }
-    free((void *)posts->chains);
+    hash_table_fini(&posts->lanes, posts_free_lane);
     free(posts);
 }

@@ -8,6 +8,7 @@
 
 #include <mesh/bytes.h>
 
+#include "base/hash_table.h"
 #include "base/siphash.h"
 
 enum posts_state { LANE_IDLE, LANE_READY, LANE_SENT, LANE_PAUSED };
@@ -23,20 +24,18 @@ struct posts_item {
 
 /* The posts to one receiver. */
 struct posts_lane {
-    struct posts_lane *in_chain;
+    struct hash_node hashed;
     struct posts_lane *next; /* of those that are ready, or paused */
     struct posts_item *first, **last;
     enum posts_state state;
     uint32_t failures;
     uint64_t again_ns;
-    uint64_t hash;
     size_t key_len;
     char key[]; /* posts_key */
 };
 
 struct posts {
-    struct posts_lane **chains; /* room of them, a power of two */
-    uint32_t room, lanes;
+    struct hash_table lanes;
     uint32_t count, sent;
     uint64_t step, saved; /* the one that runs, and the last that is saved; loaded posts are of step 0 */
     bool fresh;           /* the running step has items */

@@ -7,15 +7,15 @@
 #include <string.h>
 
 #include "base/alloc.h"
-
-enum { ROWS_FIRST = 4 };
+#include "base/bytes.h"
+#include "base/container_of.h"
 
 struct kept_row {
     struct store_row row;  /* first. value.data NULL: this says that it goes */
     _Atomic uint32_t refs; /* the table, and a list of changes */
     uint32_t order;        /* in its save */
-    uint64_t hash;
-    struct kept_row *in_chain, *in_changes;
+    struct hash_node hashed;
+    struct kept_row *in_changes;
     uint8_t bytes[]; /* name, value, and a byte more: an empty value has data, too */
 };
 
@@ -26,7 +26,7 @@ static struct kept_row *rows_copy(const struct rows *rows, const struct store_ro
     struct kept_row *k = malloc(sizeof *k + row->name.len + row->value.len + 1);
     if (k == NULL)
         return NULL;
-    *k = (struct kept_row){.row = *row, .hash = siphash13(rows->key, row->name.data, row->name.len)};
+    *k = (struct kept_row){.row = *row, .hashed.hash = siphash13(rows->key, row->name.data, row->name.len)};
     atomic_init(&k->refs, 1);
     if (row->name.len > 0)
         memcpy(k->bytes, row->name.data, row->name.len);
@@ -55,70 +55,33 @@ static int rows_compare_names(const struct kept_row *a, const struct kept_row *b
 
 /* ---- The table ---- */
 
-static struct kept_row **rows_chain(const struct rows_table *t, uint64_t hash)
+static struct kept_row *rows_lookup(const struct rows *rows, enum store_part part, mesh_bytes name)
 {
-    return &t->chains[hash & (t->room - 1)];
-}
-
-/* An empty name may have no data. */
-static bool rows_is_named(const struct kept_row *k, mesh_bytes name)
-{
-    return k->row.name.len == name.len && (name.len == 0 || memcmp(k->bytes, name.data, name.len) == 0);
-}
-
-/* Where the pointer to a row is, or to the end of its chain; NULL: the part has none. */
-static struct kept_row **rows_place(const struct rows *rows, enum store_part part, mesh_bytes name)
-{
-    const struct rows_table *t = &rows->table[part];
-    if (t->room == 0)
+    if (rows_count(rows, part) == 0)
         return NULL;
-    struct kept_row **at = rows_chain(t, siphash13(rows->key, name.data, name.len));
-    while (*at != NULL && !rows_is_named(*at, name))
-        at = &(*at)->in_chain;
-    return at;
+    const uint64_t hash = siphash13(rows->key, name.data, name.len);
+    for (struct hash_node *n = hash_table_find(&rows->table[part], hash); n != NULL; n = hash_table_find_next(n)) {
+        struct kept_row *k = container_of(n, struct kept_row, hashed);
+        if (bytes_equal(k->row.name, name))
+            return k;
+    }
+    return NULL;
 }
 
-static int rows_grow(struct rows_table *t)
+static void rows_remove(struct rows *rows, struct kept_row *k)
 {
-    const uint32_t room = t->room == 0 ? ROWS_FIRST : 2 * t->room;
-    struct kept_row **chains = calloc(room, sizeof *chains);
-    if (chains == NULL)
-        return MESH_ENOMEM;
-    const struct rows_table old = *t;
-    t->chains = chains;
-    t->room = room;
-    for (uint32_t i = 0; i < old.room; i++)
-        for (struct kept_row *next, *k = old.chains[i]; k != NULL; k = next) {
-            next = k->in_chain;
-            struct kept_row **chain = rows_chain(t, k->hash);
-            k->in_chain = *chain;
-            *chain = k;
-        }
-    free(old.chains);
-    return MESH_OK;
-}
-
-/* Takes the row in a place out of the table. */
-static void rows_take_out(struct rows_table *t, struct kept_row **place)
-{
-    struct kept_row *k = *place;
-    *place = k->in_chain;
-    t->count--;
+    hash_table_remove(&rows->table[k->row.part], &k->hashed);
     rows_release(k);
 }
 
 /* Adds a copy of a row, in front of one that has its name. NULL: there is no memory. */
 static struct kept_row *rows_add(struct rows *rows, const struct store_row *row)
 {
-    struct rows_table *t = &rows->table[row->part];
-    struct kept_row *k = t->count < t->room || rows_grow(t) == MESH_OK ? rows_copy(rows, row) : NULL;
-    if (k == NULL)
-        return NULL;
-    struct kept_row **chain = rows_chain(t, k->hash);
-    k->in_chain = *chain;
-    *chain = k;
-    t->count++;
-    return k;
+    struct kept_row *k = rows_copy(rows, row);
+    if (k == NULL || hash_table_add(&rows->table[row->part], &k->hashed))
+        return k;
+    free(k);
+    return NULL;
 }
 
 int rows_loaded(struct rows *rows, const struct store_row *row)
@@ -132,8 +95,8 @@ int rows_loaded(struct rows *rows, const struct store_row *row)
 
 const struct store_row *rows_find(const struct rows *rows, enum store_part part, mesh_bytes name)
 {
-    struct kept_row **place = rows != NULL ? rows_place(rows, part, name) : NULL;
-    return place != NULL && *place != NULL ? &(*place)->row : NULL;
+    const struct kept_row *k = rows_lookup(rows, part, name);
+    return k != NULL ? &k->row : NULL;
 }
 
 uint32_t rows_count(const struct rows *rows, enum store_part part)
@@ -143,16 +106,11 @@ uint32_t rows_count(const struct rows *rows, enum store_part part)
 
 const struct store_row *rows_next(const struct rows *rows, enum store_part part, const struct store_row *row)
 {
-    const struct kept_row *k = (const struct kept_row *)row;
     if (rows_count(rows, part) == 0)
         return NULL;
-    if (k != NULL && k->in_chain != NULL)
-        return &k->in_chain->row;
-    const struct rows_table *t = &rows->table[part];
-    uint32_t i = k != NULL ? (uint32_t)(k->hash & (t->room - 1)) + 1 : 0;
-    while (i < t->room && t->chains[i] == NULL)
-        i++;
-    return i < t->room ? &t->chains[i]->row : NULL;
+    const struct hash_node *n =
+        hash_table_iterate(&rows->table[part], row != NULL ? &container_of(row, struct kept_row, row)->hashed : NULL);
+    return n != NULL ? &container_of(n, struct kept_row, hashed)->row : NULL;
 }
 
 /* ---- Changes ---- */
@@ -189,16 +147,12 @@ static void rows_release_all(struct rows_changes *changes)
 
 int rows_put(struct rows *rows, const struct store_row *row)
 {
-    struct kept_row **place = rows_place(rows, row->part, row->name);
-    const struct kept_row *old = place != NULL ? *place : NULL;
+    struct kept_row *old = rows_lookup(rows, row->part, row->name);
     struct kept_row *k = rows_add(rows, row);
     if (k == NULL)
         return MESH_ENOMEM;
-    if (old != NULL) {
-        for (place = &k->in_chain; *place != old;)
-            place = &(*place)->in_chain;
-        rows_take_out(&rows->table[row->part], place);
-    }
+    if (old != NULL)
+        rows_remove(rows, old);
     atomic_fetch_add_explicit(&k->refs, 1, memory_order_relaxed);
     rows_append(&rows->open, k);
     return MESH_OK;
@@ -206,30 +160,28 @@ int rows_put(struct rows *rows, const struct store_row *row)
 
 int rows_drop(struct rows *rows, enum store_part part, mesh_bytes name)
 {
-    struct kept_row **place = rows != NULL ? rows_place(rows, part, name) : NULL;
-    if (place == NULL || *place == NULL)
+    struct kept_row *k = rows_lookup(rows, part, name);
+    if (k == NULL)
         return MESH_OK;
     struct kept_row *gone = rows_copy(rows, &(struct store_row){.part = (uint8_t)part, .name = name});
     if (gone == NULL)
         return MESH_ENOMEM;
-    rows_take_out(&rows->table[part], place);
+    rows_remove(rows, k);
     rows_append(&rows->open, gone);
     return MESH_OK;
 }
 
 void rows_thin(struct rows *rows, enum store_part part)
 {
-    struct rows_table *t = &rows->table[part];
-    for (uint32_t i = 0; i < t->room; i++)
-        for (struct kept_row **place = &t->chains[i], *k = *place; k != NULL; k = *place) {
-            /* Acquire: pairs with rows_release by the store's thread, which is done with the row. */
-            if (k->row.name.len > 0 && atomic_load_explicit(&k->refs, memory_order_acquire) == 1) {
-                rows_take_out(t, place);
-                rows->others = true;
-            } else {
-                place = &k->in_chain;
-            }
+    for (struct hash_node *next, *n = hash_table_iterate(&rows->table[part], NULL); n != NULL; n = next) {
+        struct kept_row *k = container_of(n, struct kept_row, hashed);
+        next = hash_table_iterate(&rows->table[part], n);
+        /* Acquire: pairs with rows_release by the store's thread, which is done with the row. */
+        if (k->row.name.len > 0 && atomic_load_explicit(&k->refs, memory_order_acquire) == 1) {
+            rows_remove(rows, k);
+            rows->others = true;
         }
+    }
 }
 
 bool rows_are_changed(const struct rows *rows)
@@ -304,17 +256,17 @@ struct rows *rows_create(struct siphash_key key)
     return rows;
 }
 
+static void rows_release_node(struct hash_node *node)
+{
+    rows_release(container_of(node, struct kept_row, hashed));
+}
+
 void rows_free(struct rows *rows)
 {
     if (rows == NULL)
         return;
-    for (int part = 0; part < ROWS_PARTS; part++) {
-        struct rows_table *t = &rows->table[part];
-        for (uint32_t i = 0; i < t->room; i++)
-            while (t->chains[i] != NULL)
-                rows_take_out(t, &t->chains[i]);
-        free(t->chains);
-    }
+    for (int part = 0; part < ROWS_PARTS; part++)
+        hash_table_fini(&rows->table[part], rows_release_node);
     rows_release_all(&rows->open);
     rows_release_all(&rows->next);
     rows_end_save(rows);

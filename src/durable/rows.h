@@ -13,18 +13,13 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/hash_table.h"
 #include "base/siphash.h"
 #include "store/store.h"
 
 enum { ROWS_PARTS = STORE_KEY + 1 };
 
 struct kept_row;
-
-/* Rows of one part, by name. */
-struct rows_table {
-    struct kept_row **chains;
-    uint32_t count, room; /* room: 0, or a power of two */
-};
 
 /* Rows that are to be saved, the oldest first. */
 struct rows_changes {
@@ -33,11 +28,11 @@ struct rows_changes {
 
 struct rows {
     struct siphash_key key;
-    struct rows_table table[ROWS_PARTS];
-    struct rows_changes open; /* of the step that runs */
-    struct rows_changes next; /* of those that wait for a save */
-    struct rows_changes sent; /* of the save that is under way */
-    struct store_row *list;   /* … as the store gets them */
+    struct hash_table table[ROWS_PARTS]; /* the rows of each part, by name */
+    struct rows_changes open;            /* of the step that runs */
+    struct rows_changes next;            /* of those that wait for a save */
+    struct rows_changes sent;            /* of the save that is under way */
+    struct store_row *list;              /* … as the store gets them */
     bool others; /* the store has more: marks that are not here, or parts that this version does not know */
 };
 

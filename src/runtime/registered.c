@@ -5,11 +5,12 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/bytes.h"
 #include "runtime/route_pid.h"
 #include "runtime/runtime.h"
 
 struct registered_name {
-    struct registered_name *next;
+    struct hash_node hashed; /* must be first */
     uint64_t number;
     size_t len;
     char text[];
@@ -21,65 +22,64 @@ void registered_init(struct registered *names)
     pthread_mutex_init(&names->lock, NULL);
 }
 
+static void registered_free(struct hash_node *node)
+{
+    free(node);
+}
+
 void registered_fini(struct registered *names)
 {
-    for (size_t i = 0; i < REGISTERED_BUCKETS; i++)
-        for (struct registered_name *next, *n = names->buckets[i]; n != NULL; n = next) {
-            next = n->next;
-            free(n);
-        }
+    hash_table_fini(&names->table, registered_free);
     pthread_mutex_destroy(&names->lock);
 }
 
-/* Where the name is in its chain, or the end of that. Under the lock. */
-static struct registered_name **registered_place_of(struct runtime *rt, mesh_bytes name)
+/* The caller holds the lock. */
+static struct registered_name *registered_lookup(struct runtime *rt, mesh_bytes name)
 {
-    struct registered_name **at = &rt->registered.buckets[siphash13(rt->key, name.data, name.len) % REGISTERED_BUCKETS];
-    while (*at != NULL && ((*at)->len != name.len || memcmp((*at)->text, name.data, name.len) != 0))
-        at = &(*at)->next;
-    return at;
+    const uint64_t hash = siphash13(rt->key, name.data, name.len);
+    for (struct hash_node *n = hash_table_find(&rt->registered.table, hash); n != NULL; n = hash_table_find_next(n)) {
+        struct registered_name *entry = (struct registered_name *)n;
+        if (bytes_equal((mesh_bytes){entry->text, entry->len}, name))
+            return entry;
+    }
+    return NULL;
 }
 
-static void registered_take_out(struct registered *names, struct registered_name **at)
+static void registered_delete(struct runtime *rt, struct registered_name *entry)
 {
-    struct registered_name *n = *at;
-    *at = n->next;
-    free(n);
-    names->count--;
+    hash_table_remove(&rt->registered.table, &entry->hashed);
+    free(entry);
 }
 
 static void registered_forget_dead(struct runtime *rt)
 {
-    for (size_t i = 0; i < REGISTERED_BUCKETS; i++)
-        for (struct registered_name **at = &rt->registered.buckets[i]; *at != NULL;)
-            if (route_lives(rt, (*at)->number))
-                at = &(*at)->next;
-            else
-                registered_take_out(&rt->registered, at);
+    for (struct hash_node *next, *n = hash_table_iterate(&rt->registered.table, NULL); n != NULL; n = next) {
+        next = hash_table_iterate(&rt->registered.table, n);
+        if (!route_lives(rt, ((struct registered_name *)n)->number))
+            registered_delete(rt, (struct registered_name *)n);
+    }
 }
 
 /* Under the lock. */
 static int registered_put(struct runtime *rt, mesh_bytes name, uint64_t number)
 {
-    struct registered_name **at = registered_place_of(rt, name);
-    if (*at != NULL && route_lives(rt, (*at)->number))
+    struct registered_name *old = registered_lookup(rt, name);
+    if (old != NULL && route_lives(rt, old->number))
         return MESH_EEXISTS;
-    if (*at != NULL)
-        registered_take_out(&rt->registered, at);
+    if (old != NULL)
+        registered_delete(rt, old);
     if (!route_lives(rt, number))
         return MESH_ENOPROCESS;
-    if (rt->registered.count == REGISTERED_MAX)
+    if (rt->registered.table.count == REGISTERED_MAX)
         registered_forget_dead(rt);
-    if (rt->registered.count == REGISTERED_MAX)
+    if (rt->registered.table.count == REGISTERED_MAX)
         return MESH_ELIMIT;
     struct registered_name *n = must_calloc(1, sizeof *n + name.len);
     n->number = number;
     n->len = name.len;
     memcpy(n->text, name.data, name.len);
-    at = registered_place_of(rt, name);
-    n->next = *at;
-    *at = n;
-    rt->registered.count++;
+    n->hashed.hash = siphash13(rt->key, name.data, name.len);
+    hash_table_must_add(&rt->registered.table, &n->hashed);
     return MESH_OK;
 }
 
@@ -94,10 +94,10 @@ int registered_add(struct runtime *rt, mesh_bytes name, uint64_t number)
 int registered_remove(struct runtime *rt, mesh_bytes name)
 {
     pthread_mutex_lock(&rt->registered.lock);
-    struct registered_name **at = registered_place_of(rt, name);
-    bool lives = *at != NULL && route_lives(rt, (*at)->number);
-    if (*at != NULL)
-        registered_take_out(&rt->registered, at);
+    struct registered_name *old = registered_lookup(rt, name);
+    bool lives = old != NULL && route_lives(rt, old->number);
+    if (old != NULL)
+        registered_delete(rt, old);
     pthread_mutex_unlock(&rt->registered.lock);
     return lives ? MESH_OK : MESH_ENOPROCESS;
 }
@@ -105,7 +105,7 @@ int registered_remove(struct runtime *rt, mesh_bytes name)
 uint64_t registered_find(struct runtime *rt, mesh_bytes name)
 {
     pthread_mutex_lock(&rt->registered.lock);
-    const struct registered_name *n = *registered_place_of(rt, name);
+    const struct registered_name *n = registered_lookup(rt, name);
     uint64_t number = n != NULL && route_lives(rt, n->number) ? n->number : 0;
     pthread_mutex_unlock(&rt->registered.lock);
     return number;
@@ -114,8 +114,9 @@ uint64_t registered_find(struct runtime *rt, mesh_bytes name)
 void registered_each(struct runtime *rt, void (*tell)(void *context, mesh_bytes name, uint64_t number), void *context)
 {
     pthread_mutex_lock(&rt->registered.lock);
-    for (size_t i = 0; i < REGISTERED_BUCKETS; i++)
-        for (const struct registered_name *n = rt->registered.buckets[i]; n != NULL; n = n->next)
-            tell(context, (mesh_bytes){n->text, n->len}, n->number);
+    for (const struct hash_node *at = NULL; (at = hash_table_iterate(&rt->registered.table, at)) != NULL;) {
+        const struct registered_name *n = (const struct registered_name *)at;
+        tell(context, (mesh_bytes){n->text, n->len}, n->number);
+    }
     pthread_mutex_unlock(&rt->registered.lock);
 }

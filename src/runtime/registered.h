@@ -11,10 +11,12 @@
 
 #include <mesh/bytes.h>
 
+#include "base/hash_table.h"
+
 struct runtime;
 struct worker;
 
-enum { REGISTERED_BUCKETS = 1024, REGISTERED_MAX = 65536 };
+enum { REGISTERED_MAX = 65536 };
 
 /* A process with that flag has ended: it has left all its lists. w: the running worker or NULL. Without a lock. */
 struct registered_watcher {
@@ -25,8 +27,7 @@ struct registered_watcher {
 struct registered {
     struct registered_watcher watcher; /* set before the first process has the flag */
     pthread_mutex_t lock;              /* outside of a stripe's; what is below */
-    uint32_t count;
-    struct registered_name *buckets[REGISTERED_BUCKETS];
+    struct hash_table table;
 };
 
 void registered_init(struct registered *names);
