@@ -11,7 +11,7 @@ endif()
 set_target_properties(mesh_objects PROPERTIES UNITY_BUILD ${together} UNITY_BUILD_MODE GROUP)
 set(path_of_a_call base term placement containers runtime state durable supervisor inspect remote node api)
 
-# clang takes functions that are inline, and external by their header (base/path.h), for inline definitions of C99.
+# clang takes functions that are inline, and external by their header (base/hot_path.h), for inline definitions of C99.
 target_compile_options(mesh_objects PRIVATE $<$<C_COMPILER_ID:Clang>:-Wno-static-in-inline>)
 
 # mesh_sources(FILE…): files of the folder it is called in.

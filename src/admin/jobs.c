@@ -9,7 +9,7 @@
 #include "admin/shares.h"
 #include "admin/view.h"
 #include "base/alloc.h"
-#include "base/half.h"
+#include "base/half_quota.h"
 #include "durable/keys.h"
 #include "inspect/busiest.h"
 #include "inspect/waiting.h"
@@ -84,7 +84,7 @@ static void jobs_end(struct jobs_job *job)
         f->answer(f->context, job->token, job->outcome, mesh_buf_term(&job->result));
     mesh_buf_fini(&job->result);
     if (job->stored)
-        half_leave(&f->stored);
+        half_quota_release(&f->stored);
     if (job->work != NULL)
         atomic_fetch_sub_explicit(&f->jobs, 1, memory_order_relaxed);
     free(job);
@@ -181,11 +181,11 @@ enum spawn_outcome job_start(struct functions *f, const struct spawn_call *call,
 enum spawn_outcome job_start_stored(struct functions *f, const struct spawn_call *call, job_work_fn work_fn,
                                     mesh_buf *result)
 {
-    if (!half_enter(&f->stored, FUNCTIONS_JOBS_MAX))
+    if (!half_quota_acquire(&f->stored, FUNCTIONS_JOBS_MAX))
         return jobs_failed(MESH_EBUSY, result);
     const enum spawn_outcome outcome = jobs_start(f, call, true, true, work_fn, result);
     if (outcome != SPAWN_LATER)
-        half_leave(&f->stored);
+        half_quota_release(&f->stored);
     return outcome;
 }
 
@@ -210,14 +210,14 @@ static int jobs_call(struct functions *f, const mesh_request *request, mesh_resu
     struct runtime *rt = &f->node->runtime;
     const bool durable = runtime_is_durable(rt, NULL, request->module, request->capability);
     int rc = MESH_ESTOPPING;
-    if (durable && !half_enter(&f->stored, FUNCTIONS_JOBS_MAX))
+    if (durable && !half_quota_acquire(&f->stored, FUNCTIONS_JOBS_MAX))
         return MESH_EBUSY;
     if (node_enter_rpc(f->node)) {
         rc = call_run(rt, request, answer);
         node_leave_rpc(f->node);
     }
     if (durable)
-        half_leave(&f->stored);
+        half_quota_release(&f->stored);
     return rc;
 }
 

@@ -16,7 +16,7 @@ struct functions {
     void (*answer)(void *context, uint64_t token, enum spawn_outcome outcome, mesh_term result);
     void *context;
     _Atomic uint32_t jobs;   /* under way; of whoever starts and ends one */
-    _Atomic uint32_t stored; /* … of them, that wait for the store: base/half.h */
+    _Atomic uint32_t stored; /* … of them, that wait for the store: base/half_quota.h */
     struct spawn_function table[FUNCTIONS_COUNT];
 };
 

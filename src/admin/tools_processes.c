@@ -124,7 +124,7 @@ static int tool_put_tied(const struct tool_question *q, mesh_term numbers, bool 
     if (numbers.len > 0)
         (void)mesh_read_list(&r, &count);
     for (uint32_t i = 0; i < count && mesh_read_uint(&r, &number) == MESH_OK; i++) {
-        if (!pids_is_abroad(number))
+        if (!pids_is_remote(number))
             runtime_pid(&q->node->runtime, number, &pid);
         else if (!remote_pid_of(q->node->remote, number, &pid))
             continue;

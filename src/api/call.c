@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "api/check.h"
-#include "base/path.h"
+#include "base/hot_path.h"
 #include "distribution/names.h"
 #include "durable/keys.h"
 #include "join/join.h"

@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "base/path.h"
+#include "base/hot_path.h"
 #include "base/utf8.h"
 #include "node/node.h"
 #include "runtime/runtime.h"

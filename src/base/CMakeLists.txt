@@ -3,7 +3,6 @@ mesh_sources(
     array.c
     clock.c
     cpus.c
-    cycles.c
     descriptors.c
     error.c
     hash_table.c

@@ -12,7 +12,7 @@
 #include <stdint.h>
 #include <string.h>
 
-#include "base/path.h"
+#include "base/hot_path.h"
 
 #define HISTOGRAM_BUCKETS 256
 

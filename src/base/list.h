@@ -43,7 +43,7 @@ static inline void list_remove(struct list *link)
 }
 
 /* Moves all elements of `from` to the front of list. */
-static inline void list_put_before(struct list *list, struct list *from)
+static inline void list_prepend_all(struct list *list, struct list *from)
 {
     if (list_is_empty(from))
         return;

@@ -8,7 +8,7 @@
 #include <stdint.h>
 #include <string.h>
 
-#include "base/path.h"
+#include "base/hot_path.h"
 
 static inline uint32_t load_le32(const unsigned char *p)
 {

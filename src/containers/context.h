@@ -18,7 +18,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#include "base/path.h"
+#include "base/hot_path.h"
 #include "containers/stack.h"
 
 #if defined(__x86_64__)

@@ -21,25 +21,25 @@ enum { PIDS_SEGMENT = 1 << 14, PIDS_SEGMENTS = 1 << 16 };
 
 /* Slots of pseudo-processes. The serial is 0 unless a use is given. */
 enum pids_reserved {
-    PIDS_CALLS = 8,     /* function calls that peers started here; the serial counts them */
-    PIDS_CALLERS = 9,   /* callers of functions on peers; the serial counts them */
-    PIDS_NOBODY = 10,   /* placeholder sender, where the protocol requires one */
-    PIDS_MESH = 11,     /* the registered name `mesh` */
-    PIDS_ELIXIR = 12,   /* requests to Elixir Mesh 0.1.4 nodes; the serial counts them */
-    PIDS_ASKS = 13,     /* function calls on a separate path; the serial is per link */
-    PIDS_REQUESTS = 14, /* requests to processes on BEAM nodes */
-    PIDS_ASKING = 15,   /* calls to servers from outside a process */
-    PIDS_SERVICES = 16, /* 16 to 31: the services of a visible node */
-    PIDS_GROUPS = 32,   /* process group scopes; the serial identifies the scope */
-    PIDS_TOPICS = 33,   /* this node's receiver of topic publications */
-    PIDS_RESERVED = 64, /* the first slot for actors */
+    PIDS_CALLS = 8,      /* function calls that peers started here; the serial counts them */
+    PIDS_CALLERS = 9,    /* callers of functions on peers; the serial counts them */
+    PIDS_ANONYMOUS = 10, /* placeholder sender, where the protocol requires one */
+    PIDS_MESH = 11,      /* the registered name `mesh` */
+    PIDS_ELIXIR = 12,    /* requests to Elixir Mesh 0.1.4 nodes; the serial counts them */
+    PIDS_ASKS = 13,      /* function calls on a separate path; the serial is per link */
+    PIDS_REQUESTS = 14,  /* requests to processes on BEAM nodes */
+    PIDS_ASKING = 15,    /* calls to servers from outside a process */
+    PIDS_SERVICES = 16,  /* 16 to 31: the services of a visible node */
+    PIDS_GROUPS = 32,    /* process group scopes; the serial identifies the scope */
+    PIDS_TOPICS = 33,    /* this node's receiver of topic publications */
+    PIDS_RESERVED = 64,  /* the first slot for actors */
 };
 
-#define PIDS_ABROAD (UINT64_C(1) << 31)
+#define PIDS_REMOTE (UINT64_C(1) << 31)
 
-static inline bool pids_is_abroad(uint64_t number)
+static inline bool pids_is_remote(uint64_t number)
 {
-    return (number & PIDS_ABROAD) != 0;
+    return (number & PIDS_REMOTE) != 0;
 }
 
 struct pid_slot {

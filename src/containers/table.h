@@ -24,8 +24,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "base/hot_path.h"
 #include "base/lock.h"
-#include "base/path.h"
 #include "containers/slab.h"
 
 enum {

@@ -8,8 +8,8 @@
 #include <mesh/term.h>
 
 #include "base/array.h"
-#include "base/copy.h"
-#include "base/path.h"
+#include "base/bytes.h"
+#include "base/hot_path.h"
 #include "distribution/cursor.h"
 
 enum {

@@ -12,7 +12,7 @@
 #include "base/alloc.h"
 #include "base/clock.h"
 #include "base/container_of.h"
-#include "base/path.h"
+#include "base/hot_path.h"
 #include "base/wait.h"
 #include "distribution/flags.h"
 #include "distribution/net_io.h"

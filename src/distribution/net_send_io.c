@@ -4,7 +4,7 @@
 
 #include "base/clock.h"
 #include "base/container_of.h"
-#include "base/path.h"
+#include "base/hot_path.h"
 #include "base/wait.h"
 #include "distribution/net_io.h"
 #include "runtime/task.h"

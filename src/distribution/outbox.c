@@ -10,8 +10,8 @@
 
 #include "base/alloc.h"
 #include "base/bytes.h"
+#include "base/hot_path.h"
 #include "base/load.h"
-#include "base/path.h"
 #include "distribution/outbox_item.h"
 
 enum { OUTBOX_CHUNK_BYTES = 16384, PACKED_BYTES = 1024 };

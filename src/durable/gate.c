@@ -11,7 +11,7 @@
 #include "base/alloc.h"
 #include "base/clock.h"
 #include "base/container_of.h"
-#include "base/path.h"
+#include "base/hot_path.h"
 #include "durable/again.h"
 #include "durable/durable.h"
 #include "durable/keys.h"

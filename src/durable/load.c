@@ -1,5 +1,5 @@
 /* Loading a durable process from the store, and the limit on concurrent loads. Runs on the process's coroutine. */
-#include "base/half.h"
+#include "base/half_quota.h"
 #include "durable/durable.h"
 #include "durable/gate.h"
 #include "durable/posts.h"
@@ -35,7 +35,7 @@ bool durable_may_start(struct runtime *rt)
     spin_lock(&rt->durable->loads.lock);
     const bool at_once = durable_has_turn(rt);
     spin_unlock(&rt->durable->loads.lock);
-    return at_once || half_has_room(&rt->on_durable, rt->options.max_suspended);
+    return at_once || half_quota_has_room(&rt->on_durable, rt->options.max_suspended);
 }
 
 static void durable_queue(void *arg, struct task_job *job)

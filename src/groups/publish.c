@@ -187,7 +187,7 @@ static int publish_to_peers(struct groups *g, uint64_t sender, mesh_bytes topic,
     mesh_buf_init(&from);
     mesh_buf_init(&body);
     if (a->count > 0) {
-        rc = service_put_pid(&g->service, &from, sender != 0 ? sender : PIDS_NOBODY);
+        rc = service_put_pid(&g->service, &from, sender != 0 ? sender : PIDS_ANONYMOUS);
         rc = rc ? rc
                 : mesh_build(&body, "{:forward_to_local, ~b, ~t, ~a}", topic, message,
                              mesh_str(GROUPS_PUBSUB)); /* Phoenix's default dispatcher */

@@ -9,7 +9,7 @@
 
 #include "admin/arguments.h"
 #include "base/clock.h"
-#include "base/half.h"
+#include "base/half_quota.h"
 #include "node/membership_view.h"
 #include "node/node.h"
 #include "node/request_routing.h"
@@ -80,7 +80,7 @@ static void owner_on_done(void *context, const uint64_t tags[2], int error, cons
     const struct message *m = result->held;
     enum spawn_outcome outcome = SPAWN_RETURN;
     if ((tags[1] & OWNER_DURABLE) != 0)
-        half_leave(&asker->durable);
+        half_quota_release(&asker->durable);
     mesh_buf value;
     int rc;
     mesh_buf_init(&value);
@@ -143,7 +143,7 @@ static int owner_serve(struct mesh_node *node, const struct spawn_call *call, co
     if (rc != MESH_OK)
         return rc;
     const bool durable = !cast && s.class->durable;
-    if (durable && !half_enter(&call->asker->durable, call->asker->most))
+    if (durable && !half_quota_acquire(&call->asker->durable, call->asker->most))
         return stats_note_refused(&node->runtime, w, s.class, MESH_EBUSY);
     if (!cast) {
         s.deadline_ns = now_ns + (uint64_t)CALL_MS * 1000000;
@@ -156,7 +156,7 @@ static int owner_serve(struct mesh_node *node, const struct spawn_call *call, co
     }
     rc = served_send(&node->runtime, w, &s);
     if (rc != MESH_OK && durable)
-        half_leave(&call->asker->durable);
+        half_quota_release(&call->asker->durable);
     return rc;
 }
 

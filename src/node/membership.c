@@ -290,7 +290,7 @@ void membership_close(struct membership *m)
     routes_close(&m->routes);
     recalls_close(m);
     request_collect_all(m, &waiting, &sent);
-    list_put_before(&events, &m->runner.queue);
+    list_prepend_all(&events, &m->runner.queue);
     yields_collect(m, true, &yields);
     pthread_mutex_unlock(&m->lock);
     yields_end(m, &yields);

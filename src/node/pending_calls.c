@@ -5,8 +5,8 @@
 
 #include "base/alloc.h"
 #include "base/array.h"
-#include "base/copy.h"
-#include "base/path.h"
+#include "base/bytes.h"
+#include "base/hot_path.h"
 #include "node/links.h"
 #include "node/membership.h"
 #include "node/requests.h"

@@ -145,7 +145,7 @@ static void recall_resume(struct membership *m, struct recall_shard *s)
     s->suspended = false;
     m->recalls.suspended--;
     request_wake(m, s->capability->name, s->shard);
-    list_put_before(&m->runner.queue, &s->returned);
+    list_prepend_all(&m->runner.queue, &s->returned);
     recall_recount(m, s);
     recall_set_due(m, s, RECALL_IDLE_MS);
     runner_wake(m);

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "base/path.h"
+#include "base/hot_path.h"
 #include "node/beam.h"
 #include "node/links.h"
 #include "node/membership.h"

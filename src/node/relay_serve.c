@@ -2,8 +2,8 @@
 #include <string.h>
 
 #include "base/bytes.h"
-#include "base/half.h"
-#include "base/path.h"
+#include "base/half_quota.h"
+#include "base/hot_path.h"
 #include "node/links.h"
 #include "node/membership.h"
 #include "node/relay.h"
@@ -143,7 +143,7 @@ static void relay_on_reply(void *context, const uint64_t tags[2], int error, con
 static void relay_on_durable_reply(void *context, const uint64_t tags[2], int error, const mesh_result *result)
 {
     struct node_link *to = context;
-    half_leave(&to->durable);
+    half_quota_release(&to->durable);
     relay_on_reply(context, tags, error, result);
 }
 
@@ -159,7 +159,7 @@ static ON_PATH int relay_serve_message(struct membership *m, struct worker *w, s
 {
     struct link_of_chain own[MESSAGE_CHAIN_MAX];
     const bool durable = s->class->durable && sender->number != 0;
-    if (durable && !half_enter(&sender->from->durable, m->max_requests))
+    if (durable && !half_quota_acquire(&sender->from->durable, m->max_requests))
         return stats_note_refused(m->runtime, w, s->class, MESH_EBUSY);
     relay_copy_chain(m->self_hash, chain, s->chain_count, own);
     s->chain = own;
@@ -171,7 +171,7 @@ static ON_PATH int relay_serve_message(struct membership *m, struct worker *w, s
     }
     int rc = served_send(m->runtime, w, s);
     if (rc != MESH_OK && durable)
-        half_leave(&sender->from->durable);
+        half_quota_release(&sender->from->durable);
     if (rc != MESH_OK && sender->number != 0)
         link_drop(sender->from);
     return rc;

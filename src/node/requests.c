@@ -359,7 +359,7 @@ void request_wake(struct membership *m, mesh_bytes capability, uint32_t shard)
         request_wake_bucket(m, request_bucket(m, capability, shard), capability, shard, &woken);
     for (size_t i = 0; shard == CLUSTER_ALL && i < REQUEST_BUCKETS; i++)
         request_wake_bucket(m, &m->requests.parked[i], capability, shard, &woken);
-    list_put_before(&m->runner.queue, &woken);
+    list_prepend_all(&m->runner.queue, &woken);
 }
 
 void request_collect_expired(struct membership *m, uint64_t now_ns, struct list *out)

@@ -45,7 +45,7 @@ struct spawn_asker {
      * answer that comes then is nobody's. Only by its function, before that returns. NULL: the caller sees to it. */
     void (*limit)(struct spawn_asker *asker, uint64_t token, uint64_t due_ns);
     uint32_t most;            /* calls that it keeps at a time, */
-    _Atomic uint32_t durable; /* … and those of them that wait for durable processes: base/half.h */
+    _Atomic uint32_t durable; /* … and those of them that wait for durable processes: base/half_quota.h */
 };
 
 struct worker;

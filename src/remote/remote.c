@@ -477,8 +477,8 @@ bool remote_watch(struct remote *f, struct worker *w, uint64_t number)
     pthread_mutex_lock(&f->lock);
     bool watched = remote_relation_find(f, &key) != NULL;
     if (!watched && remote_relation_add(f, &key, &rel) == MESH_OK) {
-        const struct signal signal = {.kind = MESSAGE_MONITOR, .from = PIDS_ABROAD, .ref = rel->ref};
-        watched = !pids_is_abroad(number) && signal_push(f->runtime, w, number, &signal) == MESH_OK;
+        const struct signal signal = {.kind = MESSAGE_MONITOR, .from = PIDS_REMOTE, .ref = rel->ref};
+        watched = !pids_is_remote(number) && signal_push(f->runtime, w, number, &signal) == MESH_OK;
         if (!watched)
             remote_relation_remove(f, rel);
     }

@@ -33,13 +33,13 @@ uint64_t handle_table_add(struct handle_table *n, void *item)
 
 void *handle_table_at(const struct handle_table *n, uint64_t number)
 {
-    uint32_t index = (uint32_t)(number & (PIDS_ABROAD - 1));
+    uint32_t index = (uint32_t)(number & (PIDS_REMOTE - 1));
     return index < n->count && n->slots[index].serial == number >> 32 ? n->slots[index].item : NULL;
 }
 
 void handle_table_remove(struct handle_table *n, uint64_t number)
 {
-    uint32_t index = (uint32_t)(number & (PIDS_ABROAD - 1));
+    uint32_t index = (uint32_t)(number & (PIDS_REMOTE - 1));
     assert(index < n->count && n->slots[index].item != NULL);
     n->slots[index].item = NULL;
     n->slots[index].next = n->free;
@@ -189,7 +189,7 @@ static int remote_proxy_create(struct remote *f, mesh_term pid, const char *node
         remote_proxy_free(f, s);
         return rc;
     }
-    s->number |= PIDS_ABROAD;
+    s->number |= PIDS_REMOTE;
     list_append(&s->peer->proxies, &s->in);
     f->proxy_count++;
     *proxy = s;

@@ -184,7 +184,7 @@ static int remote_hook_send(void *context, const mesh_pid *pid, const struct sig
     mesh_buf_init(&to);
     mesh_buf_init(&from);
     if (from_number == 0 && c.kind == CONTROL_EXIT2)
-        from_number = PIDS_NOBODY;
+        from_number = PIDS_ANONYMOUS;
     int rc = mesh_put_pid(&to, pid);
     if (rc == MESH_OK && from_number != 0)
         rc = remote_put_local_pid(f, &from, from_number);
@@ -365,7 +365,7 @@ static void remote_notify_exit(struct remote *f, const struct signal *signal)
 static int remote_hook_signal(void *context, uint64_t number, const struct signal *signal)
 {
     struct remote *f = context;
-    if (number == PIDS_ABROAD) {
+    if (number == PIDS_REMOTE) {
         remote_notify_exit(f, signal);
         return MESH_OK;
     }

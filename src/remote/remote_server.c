@@ -12,7 +12,7 @@
 #include "base/bytes.h"
 #include "remote/remote_state.h"
 
-#include "base/half.h"
+#include "base/half_quota.h"
 #include "durable/durable.h"
 #include "runtime/actor.h"
 #include "runtime/call.h"
@@ -47,7 +47,7 @@ static void remote_server_on_send(void *context, mesh_bytes peer, const struct c
     service_is_own(&f->service, message->from, &sender);
     if (!bytes_equal(peer, service_self(&f->service)))
         remote_send_reply(f, peer, message, sender);
-    else if (service_is_own(&f->service, message->to, &to) && !pids_is_abroad(to))
+    else if (service_is_own(&f->service, message->to, &to) && !pids_is_remote(to))
         signal_push(f->runtime, NULL, to, &(struct signal){.kind = MESSAGE_INFO, .term = message->message});
 }
 
@@ -76,7 +76,7 @@ static void remote_uncount_incoming(struct remote *f, bool durable)
 {
     atomic_fetch_sub_explicit(&f->calls, 1, memory_order_relaxed);
     if (durable)
-        half_leave(&f->durable);
+        half_quota_release(&f->durable);
 }
 
 /* Returns NULL if out of memory, or if too many calls are in flight. */
@@ -84,7 +84,7 @@ static struct incoming_call *remote_create_incoming(struct remote *f, uint64_t n
                                                     const struct service_call *call)
 {
     struct incoming_call *a = NULL;
-    if (durable && !half_enter(&f->durable, f->limits.calls))
+    if (durable && !half_quota_acquire(&f->durable, f->limits.calls))
         return NULL;
     if (atomic_fetch_add_explicit(&f->calls, 1, memory_order_relaxed) < f->limits.calls)
         a = malloc(sizeof *a + call->from.len + call->tag.len);

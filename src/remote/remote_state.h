@@ -101,7 +101,7 @@ struct remote {
 
     _Atomic uint32_t waiting; /* written under the lock; senders read it without, and skip the lock if it is 0 */
     _Atomic uint32_t calls;
-    _Atomic uint32_t durable; /* incoming calls to durable processes, limited to half of all (base/half.h) */
+    _Atomic uint32_t durable; /* incoming calls to durable processes, limited to half of all (base/half_quota.h) */
     _Atomic uint64_t dropped;
 };
 

@@ -13,8 +13,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/half.h"
-#include "base/path.h"
+#include "base/half_quota.h"
+#include "base/hot_path.h"
 #include "containers/backoff.h"
 #include "runtime/actor.h"
 #include "runtime/call_thread.h"
@@ -137,7 +137,7 @@ static ON_PATH int call_make(struct runtime *rt, struct worker *w, struct corout
     if (__builtin_expect(rc != MESH_OK, 0))
         return rc;
     struct message *m = r->message;
-    if (__builtin_expect(call_is_durable(r), 0) && !half_enter(&rt->on_durable, rt->options.max_suspended)) {
+    if (__builtin_expect(call_is_durable(r), 0) && !half_quota_acquire(&rt->on_durable, rt->options.max_suspended)) {
         message_put(&rt->messages, worker_messages(w), m);
         return stats_note_refused(rt, w, r->class, MESH_ESUSPENDED);
     }
@@ -160,7 +160,7 @@ static ON_PATH void call_leave(struct coroutine *c, const struct route *r)
     if (c->self.actor != NULL)
         call_unannounce(c);
     if (__builtin_expect(call_is_durable(r), 0))
-        half_leave(&c->self.runtime->on_durable);
+        half_quota_release(&c->self.runtime->on_durable);
 }
 
 /* No answer has come, but rc. The message is not the caller's any more. */

@@ -9,8 +9,8 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/hot_path.h"
 #include "base/literals.h"
-#include "base/path.h"
 #include "containers/slab.h"
 #include "runtime/actor.h"
 #include "runtime/runtime.h"

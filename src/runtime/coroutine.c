@@ -6,7 +6,7 @@
 
 #include "base/alloc.h"
 #include "base/container_of.h"
-#include "base/path.h"
+#include "base/hot_path.h"
 #include "containers/context.h"
 #include "containers/stack.h"
 #include "containers/wheel.h"

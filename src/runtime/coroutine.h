@@ -10,7 +10,7 @@
 
 #include <mesh/bytes.h>
 
-#include "base/path.h"
+#include "base/hot_path.h"
 #include "containers/context.h"
 #include "runtime/actor.h"
 #include "runtime/message.h"

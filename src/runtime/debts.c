@@ -7,7 +7,7 @@
  * the time of a call itself comes first, and at most ten times a second. */
 #include "runtime/debts.h"
 
-#include "base/path.h"
+#include "base/hot_path.h"
 #include "runtime/actor.h"
 #include "runtime/bonds.h"
 #include "runtime/message.h"

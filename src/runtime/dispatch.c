@@ -4,7 +4,7 @@
  * first, which asks for that memory, and the message is made while it comes. */
 #include "runtime/dispatch.h"
 
-#include "base/path.h"
+#include "base/hot_path.h"
 #include "runtime/actor.h"
 #include "runtime/call.h"
 #include "runtime/classes.h"

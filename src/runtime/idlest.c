@@ -101,7 +101,7 @@ int idlest_init(struct idlest *all, uint64_t max_processes, uint64_t now_ns)
     if (max_processes == 0)
         return MESH_OK;
     const uint64_t slots = max_processes + max_processes / 8 + IDLEST_SPARE; /* workers have some in advance */
-    all->slots = slots < PIDS_ABROAD / 2 ? (uint32_t)slots : (uint32_t)(PIDS_ABROAD / 2);
+    all->slots = slots < PIDS_REMOTE / 2 ? (uint32_t)slots : (uint32_t)(PIDS_REMOTE / 2);
     all->first_tick = (uint32_t)(now_ns >> TICK_SHIFT) - IDLEST_TICKS + 1;
     all->links = calloc((size_t)all->slots + IDLEST_TICKS + 1, sizeof *all->links); /* touched where it is used */
     if (all->links == NULL)

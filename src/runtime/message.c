@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
-#include "base/path.h"
+#include "base/hot_path.h"
 #include "runtime/coroutine.h"
 #include "runtime/runtime.h"
 #include "runtime/seat.h"

@@ -17,9 +17,9 @@
 #include <mesh/call.h>
 #include <mesh/trace.h>
 
-#include "base/copy.h"
+#include "base/bytes.h"
+#include "base/hot_path.h"
 #include "base/lock.h"
-#include "base/path.h"
 #include "containers/wheel.h"
 #include "term/block.h"
 #include "term/nil.h"

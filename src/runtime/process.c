@@ -1,7 +1,7 @@
 /* What a process does with the messages that wait for it. Runs on a coroutine that has the run right of the actor. */
 #include "runtime/process.h"
 
-#include "base/path.h"
+#include "base/hot_path.h"
 #include "runtime/actor.h"
 #include "runtime/coroutine.h"
 #include "runtime/debts.h"

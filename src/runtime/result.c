@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "base/path.h"
+#include "base/hot_path.h"
 #include "runtime/coroutine.h"
 #include "runtime/message.h"
 #include "runtime/runtime.h"

@@ -8,7 +8,7 @@
  * route_hints.h. */
 #include "runtime/route.h"
 
-#include "base/path.h"
+#include "base/hot_path.h"
 #include "runtime/actor.h"
 #include "runtime/coroutine.h"
 #include "runtime/message.h"

@@ -12,7 +12,7 @@
 #include <stdint.h>
 #include <string.h>
 
-#include "base/path.h"
+#include "base/hot_path.h"
 #include "containers/slab.h"
 #include "containers/table.h"
 #include "runtime/actor.h"

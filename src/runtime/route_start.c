@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "base/path.h"
+#include "base/hot_path.h"
 #include "containers/backoff.h"
 #include "containers/pids.h"
 #include "containers/slab.h"

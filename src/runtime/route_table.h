@@ -6,8 +6,8 @@
 #include <stdint.h>
 #include <string.h>
 
+#include "base/hot_path.h"
 #include "base/load.h"
-#include "base/path.h"
 #include "base/siphash.h"
 #include "containers/table.h"
 #include "placement/phash2.h"

@@ -1,6 +1,6 @@
 /* A runtime from start to stop: see runtime.h. */
 #include "runtime/runtime.h"
-#include "base/path.h"
+#include "base/hot_path.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -58,7 +58,7 @@ ON_PATH void runtime_pid(const struct runtime *rt, uint64_t number, mesh_pid *pi
 
 uint64_t runtime_number(const struct runtime *rt, const mesh_pid *pid)
 {
-    return pid->creation == rt->creation && !pids_is_abroad(pid->number) && strcmp(pid->node, rt->name) == 0
+    return pid->creation == rt->creation && !pids_is_remote(pid->number) && strcmp(pid->node, rt->name) == 0
                ? pid->number
                : 0;
 }

@@ -18,7 +18,7 @@
 #include <stdint.h>
 #include <time.h>
 
-#include "base/path.h"
+#include "base/hot_path.h"
 #include "base/perturb.h"
 #include "containers/context.h"
 #include "runtime/crash.h"

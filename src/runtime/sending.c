@@ -3,7 +3,7 @@
 
 #include <assert.h>
 
-#include "base/path.h"
+#include "base/hot_path.h"
 #include "base/simulation.h"
 #include "runtime/actor.h"
 #include "runtime/coroutine.h"

@@ -29,7 +29,7 @@ static bool signal_is_atom(mesh_term term, const char *name)
 
 int signal_push(struct runtime *rt, struct worker *w, uint64_t to, const struct signal *signal)
 {
-    if (__builtin_expect(pids_is_abroad(to), 0))
+    if (__builtin_expect(pids_is_remote(to), 0))
         return rt->abroad.signal(rt->abroad.context, to, signal);
     struct message_cache *cache = w != NULL ? &w->messages : NULL;
     struct message *m = message_get(&rt->messages, cache);
@@ -74,7 +74,7 @@ int signal_push_surely(struct runtime *rt, struct worker *w, uint64_t to, struct
 
 void signal_settled(struct runtime *rt, const struct message *m)
 {
-    if (pids_is_abroad(m->from) && (m->kind == MESSAGE_UNLINK || (m->kind == MESSAGE_EXIT && m->by_link)))
+    if (pids_is_remote(m->from) && (m->kind == MESSAGE_UNLINK || (m->kind == MESSAGE_EXIT && m->by_link)))
         rt->abroad.settled(rt->abroad.context, m->from);
 }
 

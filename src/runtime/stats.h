@@ -12,7 +12,7 @@
 #include <mesh/stats.h>
 
 #include "base/histogram.h"
-#include "base/path.h"
+#include "base/hot_path.h"
 #include "runtime/message.h"
 #include "runtime/worker.h"
 

@@ -5,7 +5,7 @@
  * woken by its futex word. What the layer above waits for, it is told at once, by the thread that answers. */
 #include "runtime/ticket.h"
 
-#include "base/path.h"
+#include "base/hot_path.h"
 #include "runtime/call_async.h"
 #include "runtime/call_thread.h"
 #include "runtime/coroutine.h"

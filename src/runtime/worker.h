@@ -20,9 +20,8 @@
 #include <uv.h>
 
 #include "base/clock.h"
-#include "base/cycles.h"
+#include "base/hot_path.h"
 #include "base/lock.h"
-#include "base/path.h"
 #include "containers/pids.h"
 #include "containers/runq.h"
 #include "containers/slab.h"

@@ -9,8 +9,7 @@
 #include "base/alloc.h"
 #include "base/bytes.h"
 #include "base/container_of.h"
-#include "base/copy.h"
-#include "base/path.h"
+#include "base/hot_path.h"
 #include "store/record.h"
 
 enum { RECENT_CHUNK_BYTES = 65536 };

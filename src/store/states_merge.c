@@ -2,7 +2,7 @@
  * thread. */
 #include <stdlib.h>
 
-#include "base/path.h"
+#include "base/hot_path.h"
 #include "store/engine.h"
 #include "store/recent.h"
 #include "store/sqlite.h"

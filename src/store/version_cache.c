@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
-#include "base/path.h"
+#include "base/hot_path.h"
 
 enum { VERSION_CACHE_SETS = 65536, VERSION_CACHE_WAYS = 4 };
 

@@ -4,8 +4,8 @@
 
 #include <string.h>
 
+#include "base/hot_path.h"
 #include "base/load.h"
-#include "base/path.h"
 #include "term/wire.h"
 
 enum { KEYS_MAX = 8 };

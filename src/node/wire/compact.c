@@ -3,9 +3,9 @@
 
 #include <string.h>
 
-#include "base/copy.h"
+#include "base/bytes.h"
+#include "base/hot_path.h"
 #include "base/load.h"
-#include "base/path.h"
 #include "distribution/cursor.h"
 #include "term/quick.h"
 

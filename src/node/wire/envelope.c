@@ -11,9 +11,9 @@
 
 #include <string.h>
 
-#include "base/copy.h"
+#include "base/bytes.h"
+#include "base/hot_path.h"
 #include "base/load.h"
-#include "base/path.h"
 #include "node/wire/envelope_layout.h"
 #include "term/quick.h"
 #include "trace/traceparent.h"

@@ -12,7 +12,7 @@
 
 #include <mesh/term.h>
 
-#include "base/path.h"
+#include "base/hot_path.h"
 #include "runtime/message.h"
 #include "term/block.h"
 

@@ -212,7 +212,7 @@ static void test_watch_reports_exit(void **state)
     assert_true(gone_last() == x.number);
     assert_false(remote_is_alive(remote, x.number));
     assert_false(remote_watch(remote, NULL, x.number));
-    assert_false(remote_watch(remote, NULL, PIDS_ABROAD));
+    assert_false(remote_watch(remote, NULL, PIDS_REMOTE));
     assert_false(remote_is_alive(remote, 0));
     assert_false(remote_is_alive(remote, UINT64_MAX));
     expect_counts(0, 0);

@@ -38,7 +38,7 @@ static void test_infos_arrive(void **state)
     assert_false(come_send(&gone, ":hello"));
     snprintf(other_node.node, sizeof other_node.node, "d@host");
     assert_false(come_send(&other_node, ":hello"));
-    forged.number |= PIDS_ABROAD;
+    forged.number |= PIDS_REMOTE;
     assert_false(come_send(&forged, ":hello"));
     for (uint64_t n = 1; n < PIDS_RESERVED; n++) {
         forged.number = n;

@@ -1,6 +1,6 @@
 /* Inlining and prefetch hints for the hot path, the code that every call to a process (actor) runs. */
-#ifndef BASE_PATH_H
-#define BASE_PATH_H
+#ifndef BASE_HOT_PATH_H
+#define BASE_HOT_PATH_H
 
 #include <stdint.h>
 
