@@ -10,6 +10,7 @@
 #include "base/bytes.h"
 #include "base/container_of.h"
 #include "base/hot_path.h"
+#include "store/engine.h"
 #include "store/record.h"
 
 enum { RECENT_CHUNK_BYTES = 65536 };
