@@ -1,4 +1,4 @@
-/* Options are compared as bytes: a BEAM sends them in one form. */
+/* Parser for erpc requests. Spawn options are compared as bytes, because a BEAM always encodes them the same way. */
 #include "otp/erpc.h"
 
 #include "base/bytes.h"

@@ -1,4 +1,4 @@
-/* Events of global: peers come and go, messages are taken apart. */
+/* Entry points of the global name server: peer tracking, message dispatch and the periodic tick. */
 #include "otp/global_state.h"
 
 #include <stdlib.h>
@@ -54,13 +54,13 @@ mesh_reader terms_open(mesh_term list)
     return r;
 }
 
-/* The tail of the list is read as an element too, which does no harm: [] is none of what lists here are made of. */
+/* The list tail is consumed like an element. That is safe because no list in this protocol contains []. */
 bool terms_next(mesh_reader *r, mesh_term *out)
 {
     return r->at < r->end && mesh_read_empty(r) != MESH_OK && mesh_read_term(r, out) == MESH_OK;
 }
 
-/* ---- small things ------------------------------------------------------------------------------------------------ */
+/* ---- helpers ----------------------------------------------------------------------------------------------------- */
 
 /* splitmix64. */
 uint64_t global_random(struct global *g, uint64_t below)
@@ -92,7 +92,7 @@ void global_info(struct global *g, const struct peer_state *p, int built, mesh_b
     service_send_name(g->service, mesh_str(p->name), g->config.server, global_server_name, built, message);
 }
 
-/* A gen_cast; empties message. */
+/* Sends a gen_cast and empties message. */
 void global_cast(struct global *g, const struct peer_state *p, int built, mesh_buf *message)
 {
     mesh_buf cast;
@@ -103,7 +103,7 @@ void global_cast(struct global *g, const struct peer_state *p, int built, mesh_b
     mesh_buf_fini(message);
 }
 
-/* A gen_call: the answer is {Ref, Value}, to the process `from`. */
+/* Sends a gen_call. The reply {Ref, Value} goes to the process `from`. */
 void global_ask(struct global *g, mesh_bytes node, const char *name, uint64_t from, uint64_t ref, mesh_term request)
 {
     mesh_buf message, pid, tag;
@@ -169,7 +169,7 @@ static void global_peer_remove(struct global *g, struct peer_state *p)
     global_peer_free(p);
 }
 
-/* Tells the node that this one has its names; connects first where there is no connection. */
+/* Sends in_sync, which confirms that this node has the peer's names. Connects first if necessary. */
 void global_sync_with(struct global *g, mesh_bytes node)
 {
     struct peer_state *p = peer_get(g, node);
@@ -186,14 +186,14 @@ void global_sync_with(struct global *g, mesh_bytes node)
     global_cast(g, p, mesh_build(&message, "{:in_sync, ~a, true}", service_self(g->service)), &message);
 }
 
-/* A node that is known elsewhere: Node, or {Node, Version}. */
+/* Parses an element of a known-nodes list: Node or {Node, Version}. */
 static bool global_read_known(mesh_term element, mesh_bytes *node, uint32_t *version)
 {
     *version = 0;
     return mesh_match(element, "{~a, ~u}", node, version) == MESH_OK || mesh_match(element, "~a", node) == MESH_OK;
 }
 
-/* Adds a list of them to those known here; and_sync: also tells those that were not known before. */
+/* Marks a list of nodes as known. With and_sync, also sends in_sync to the newly known nodes. */
 void global_add_known(struct global *g, mesh_term nodes, bool and_sync)
 {
     mesh_term element;
@@ -213,7 +213,7 @@ void global_add_known(struct global *g, mesh_term nodes, bool and_sync)
     }
 }
 
-/* [{Node, Version}, ...], or the nodes alone. */
+/* Appends the known nodes as [{Node, Version}, ...] or [Node, ...]. */
 int global_put_known(const struct global *g, mesh_buf *out, bool versions)
 {
     struct terms list;
@@ -291,7 +291,7 @@ static int global_put_synced(const struct global *g, mesh_buf *out)
     return error;
 }
 
-/* A request about the names, from whoever holds the lock. */
+/* Handles register and unregister from the lock holder. */
 static bool global_change_names(struct global *g, const struct service_call *call, mesh_buf *value, int *built)
 {
     mesh_term name, pid, method;
@@ -311,7 +311,7 @@ static bool global_change_names(struct global *g, const struct service_call *cal
     return true;
 }
 
-/* Puts the answer; false: there is none to such a request. */
+/* Encodes the reply into value. Returns false for an unknown request. */
 static bool global_on_request(struct global *g, const struct service_call *call, mesh_buf *value, int *built)
 {
     mesh_term id;
@@ -339,14 +339,14 @@ static void global_on_call(struct global *g, struct peer_state *p, const struct 
     mesh_buf value;
     int built = MESH_OK;
     mesh_buf_init(&value);
-    /* A lock of another node's process would not end with this connection. */
+    /* Accept only the peer's own processes: a third node's lock would not be released when this connection closes. */
     if (name_equals(p->name, service_node(call->from)) && global_on_request(g, call, &value, &built))
         service_reply(g->service, mesh_str(p->name), g->config.server, call, built, &value);
     else
         g->counts.dropped++;
 }
 
-/* {Ref, Value}: an answer to something that was asked in here. */
+/* Handles {Ref, Value}, the reply to a global_send_call. */
 static bool global_on_answer(struct global *g, struct peer_state *p, mesh_term message)
 {
     mesh_ref ref;
@@ -357,7 +357,7 @@ static bool global_on_answer(struct global *g, struct peer_state *p, mesh_term m
         return false;
     const uint64_t number = (uint64_t)ref.words[1] << 32 | ref.words[0];
     if (!session_answered(g, p, number, value))
-        request_answered(g, mesh_str(p->name), number, value); /* else: to del_lock, or too late */
+        request_answered(g, mesh_str(p->name), number, value); /* ignores del_lock replies and late replies */
     return true;
 }
 
@@ -428,7 +428,7 @@ void global_shutdown(struct global *g)
     g->closing = true;
 }
 
-/* ---- life -------------------------------------------------------------------------------------------------------- */
+/* ---- lifecycle --------------------------------------------------------------------------------------------------- */
 
 struct global *global_create(const struct global_config *config)
 {
@@ -436,7 +436,7 @@ struct global *global_create(const struct global_config *config)
     g->config = *config;
     g->service = config->service;
     g->random = config->seed;
-    /* Never the same in two incarnations: random above, the creation below. */
+    /* Unique per incarnation: random high bits, the node's creation in the low bits. */
     g->incarnation = (int64_t)(global_random(g, UINT64_C(1) << 28) << 32 | config->service->creation);
     return g;
 }

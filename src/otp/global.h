@@ -1,26 +1,24 @@
-/* global_name_server: names and locks that hold in the whole cluster, version 8 of the protocol, as OTP 25 and later
- * have it (lib/kernel/src/global.erl describes the algorithms). A visible node has to take part in it: the others ask
- * it for locks, wait for its answers without a timeout, and learn from it which nodes it knows.
+/* OTP's global_name_server: cluster-wide names and locks, protocol version 8 (OTP 25 and later; the algorithms are
+ * described in lib/kernel/src/global.erl). Every visible node must take part, because its peers request locks from it,
+ * wait for its replies without a timeout, and learn from it which nodes it knows.
  *
- *   two nodes connect              init_connect, init_connect_ack: each starts a session, with a tag of its own
- *                                  lock_set: the lock `global` is held by both in all that each of them knows
- *                                  exchange: the names of each; clashes are resolved by the node with the lower name
- *                                  resolved: what follows from it, and the nodes that each knows
- *                                  new_nodes to the nodes known before, in_sync to the nodes now known
- *   a session is out of step       cancel_connect: it starts again
- *   names, locks                   gen_calls register, unregister, set_lock, del_lock, from whoever holds the lock
- *   a connection is lost           lost_connection to all: they part with that node as well, so that no two halves of
- *                                  the cluster overlap; remove_connection asks for it. C nodes are spared
- * (global_lost.c)
+ *    two nodes connect      init_connect, init_connect_ack: each side starts a session with its own tag
+ *                           lock_set: both hold the lock `global` on all nodes that either knows
+ *                           exchange: each side's names; the node with the lower name resolves clashes
+ *                           resolved: the resulting operations, and each side's known nodes
+ *                           new_nodes to the previously known nodes, in_sync to the newly known nodes
+ *    session tags mismatch  cancel_connect: the session restarts
+ *    names, locks           gen_calls register, unregister, set_lock, del_lock from the lock holder
+ *    a connection is lost   lost_connection, remove_connection: all nodes disconnect from the lost node, so that
+ *                           partitions never overlap. C nodes are exempt (global_lost.c)
  *
- * This side has three processes, as a BEAM has: the server, which is registered; the locker, which holds the lock for
- * one session at a time; the registrar, in whose name the requests of this node run. A lock belongs to the pid that
- * asked for it, and ends with it.
+ * Like a BEAM, this node shows three pids: the registered server, the locker, which holds the lock for one session at a
+ * time, and the registrar, which issues this node's requests. A lock is released when the pid that requested it exits.
  *
- * Nobody may wait for this node for ever: what does not go on in GLOBAL_STEP_MS is given up, and where the other side
- * waits for it, its connection is ended. All tables have a limit; what is beyond is refused and counted.
+ * No peer may block on this node forever: a step that takes longer than GLOBAL_STEP_MS is abandoned, and a peer that
+ * waits for it is disconnected. All tables are bounded; excess entries are rejected and counted.
  *
- * A part of struct system (system.h), which feeds it. Threads and actions: service.h. */
+ * Owned and driven by struct system (system.h). See service.h for threading and actions. */
 #ifndef OTP_GLOBAL_H
 #define OTP_GLOBAL_H
 
@@ -28,102 +26,102 @@
 
 #define GLOBAL_VERSION 8
 #define GLOBAL_STEP_MS 15000
-#define GLOBAL_CLASH_MS 5000 /* for a node that is asked to resolve a clash */
+#define GLOBAL_CLASH_MS 5000 /* timeout for a remote clash resolution */
 #define GLOBAL_NAMES_MAX 16384
 #define GLOBAL_LOCKS_MAX 4096
-#define GLOBAL_HOLDERS_MAX 64 /* of one lock */
+#define GLOBAL_HOLDERS_MAX 64 /* per lock */
 #define GLOBAL_PEERS_MAX 4096
-#define GLOBAL_REQUESTS_MAX 256 /* of this node, at a time */
-#define GLOBAL_WHEREIS_MAX 256  /* questions that wait until the names are settled */
+#define GLOBAL_REQUESTS_MAX 256 /* concurrent local requests */
+#define GLOBAL_WHEREIS_MAX 256  /* whereis queries deferred while the names are locked */
 #define GLOBAL_LOST_MAX 1024    /* lost connections remembered */
 #define GLOBAL_LOST_MS UINT64_C(3600000)
 #define GLOBAL_FOR_EVER UINT32_MAX
 
 struct global_config {
     const struct service *service;
-    uint64_t server, locker, registrar; /* numbers of pids of this node that nobody else has */
-    uint32_t ref_word;                  /* the third word of its references, which nobody else has */
-    uint64_t seed;                      /* random: from the system's source, or fixed in a test */
-    bool overlapping;                   /* a partition may overlap another: prevent_overlapping_partitions false */
+    uint64_t server, locker, registrar; /* reserved local pid numbers */
+    uint32_t ref_word;                  /* reserved third word of the server's references */
+    uint64_t seed;                      /* random, or fixed in tests */
+    bool overlapping;                   /* prevent_overlapping_partitions is false */
 
-    /* An exit signal (CONTROL_EXIT2) or a message (CONTROL_SEND) for a process of this node, which lost its name. */
+    /* Delivers an exit signal (CONTROL_EXIT2) or message (CONTROL_SEND) to a local process that lost its name. */
     void (*signal)(void *context, const struct control *signal);
 
-    /* Whether a process of this node has that number and lives: others may name processes that have ended. */
+    /* Returns whether the local process with this number is alive. Peers may refer to dead processes. */
     bool (*alive)(void *context, uint64_t number);
 
-    /* A request of this node has ended; yes: as asked for. */
+    /* Called when a local request completes; yes means that it succeeded. */
     void (*done)(void *context, uint64_t token, bool yes);
     void *context;
 };
 
 struct global; /* global_state.h */
 
-/* The config is copied, what it points to outlives the result, which is to be given to global_destroy. */
+/* Copies the config; the objects it points to must outlive the result. Free with global_destroy. */
 struct global *global_create(const struct global_config *config);
 void global_destroy(struct global *g);
 
-/* Events. Of visible nodes only; kin: it is a C node. peer_down also answers a connect that failed. */
+/* Connection events, for visible nodes only. is_mesh: the peer is a C node. peer_down also reports a failed connect. */
 void global_peer_up(struct global *g, mesh_bytes peer, bool kin, uint64_t now_ms);
 void global_peer_down(struct global *g, mesh_bytes peer, uint64_t now_ms);
 
-/* A message of that peer to the name global_name_server, or to one of the three pids. */
+/* Handles a message to the name global_name_server or to one of the three pids. */
 void global_message(struct global *g, mesh_bytes peer, mesh_term message, uint64_t now_ms);
 
-/* CONTROL_DOWN of that peer, to the pid of the server. */
+/* Handles a CONTROL_DOWN addressed to the server's pid. */
 void global_monitor_down(struct global *g, mesh_bytes peer, const struct control *down, uint64_t now_ms);
 
-/* Time has gone on: call it every 100 ms or so. */
+/* Runs timeouts and retries. Call about every 100 ms. */
 void global_tick(struct global *g, uint64_t now_ms);
 
-/* A process of this node has ended: its names end too. */
+/* Removes the names of a local process that exited. */
 void global_process_gone(struct global *g, uint64_t number);
 
-/* This node is about to close its connections: from here on it starts nothing, and does not tell anybody of
- * connections that are lost, which would make the others part with each other. Requests that have not ended do not. */
+/* Call before the node closes its connections. Afterwards nothing new starts, pending requests never complete, and lost
+ * connections are not announced, since that would make the peers disconnect from each other. */
 void global_shutdown(struct global *g);
 
-/* Requests of this node. MESH_OK: `done` comes with the token (not 0), perhaps from inside the call. MESH_EBUSY: too
- * many. MESH_ENOMEM. Terms are copied.
+/* Local requests. On MESH_OK, `done` is called with the nonzero token, possibly before the function returns. Errors:
+ * MESH_EBUSY (too many requests), MESH_ENOMEM. Terms are copied.
  *
- * Names are changed when those of all linked nodes are known here, or have not come for GLOBAL_STEP_MS.
+ * A name change waits until the names of all connected nodes are known, or for GLOBAL_STEP_MS.
  *
- * global_register: gives a name to a process, of whichever node, on all nodes; no: the name is taken, or the process
- * has another name. With `again` the name moves to the process from whatever had it. A clash of names when parts of
- * the cluster join ends the process on the greater node, as global:register_name/2 has it.
+ * global_register registers a local or remote pid on all nodes. It fails if the name is taken or the pid has another
+ * name; with `again` it replaces the current registration. When partitions merge, a name clash kills the process on the
+ * node with the greater name, as with global:register_name/2.
  *
- * Locks are held in the name of the registrar, by all who use them here. Each needs a requester of its own, since a
- * lock is free for its requester. It is on the nodes that were known when it was set.
- * retries: how often to try again (GLOBAL_FOR_EVER), after a random time that grows to 8 s. */
+ * The registrar holds all local locks, on the nodes known when the lock was set. Each user needs a distinct requester,
+ * because locks are reentrant per requester. retries is the maximum number of retries, or GLOBAL_FOREVER; the random
+ * backoff grows to 8 s. */
 int global_register(struct global *g, mesh_term name, mesh_term pid, bool again, uint64_t token, uint64_t now_ms);
 int global_unregister(struct global *g, mesh_term name, uint64_t token, uint64_t now_ms);
 int global_set_lock(struct global *g, mesh_term resource, mesh_term requester, uint32_t retries, uint64_t token,
                     uint64_t now_ms);
 
-/* Gives a lock up, or the attempt to get it, of which `done` then says nothing. MESH_ENOMATCH: there is none. */
+/* Releases a lock, or cancels the attempt to set it without calling `done`. MESH_ENOMATCH: no such lock. */
 int global_del_lock(struct global *g, mesh_term resource, mesh_term requester, uint64_t now_ms);
 
-/* Gives up a change of names that has not been made: nothing has happened, and `done` says nothing of it. False: it is
- * made here, and `done` will come when it is made everywhere; or there is no such request. */
+/* Cancels a name change that has not been applied; `done` is not called. Returns false if there is no such request, or
+ * if the change is already applied locally, in which case `done` follows when all nodes have it. */
 bool global_withdraw(struct global *g, uint64_t token, uint64_t now_ms);
 
-/* Whether a process has that name; *pid is a view, valid until the next event. */
+/* Looks up a name. *pid is a view that is valid until the next event. */
 bool global_whereis(const struct global *g, mesh_term name, mesh_term *pid);
 
-/* global:resolve_it/4: two processes have a name, and the method that came with it decides. Appends the process that
- * keeps it, or the atom none. Knows the methods of OTP's global; with any other the name goes. a and b are pids. */
+/* global:resolve_it/4: resolves a name clash between the pids a and b, and appends the winner or the atom none.
+ * Supports the methods of OTP's global; with any other method both lose the name. */
 int global_resolve(struct global *g, mesh_term method, mesh_term name, mesh_term a, mesh_term b, mesh_buf *winner);
 
-/* Whether there are peers, each has said whom it knows, and all of these are connected. */
+/* Returns whether there are peers, each has reported its known nodes, and all of those are connected. */
 bool global_is_whole(const struct global *g);
 
 struct global_counts {
     uint32_t peers, known, synced, names, locks, requests;
-    uint64_t sessions;  /* finished: names exchanged with a node */
-    uint64_t restarted; /* begun again, out of step */
-    uint64_t given_up;  /* by the watchdog */
-    uint64_t refused;   /* beyond a limit */
-    uint64_t dropped;   /* messages that are none of the protocol */
+    uint64_t sessions;  /* completed name exchanges */
+    uint64_t restarted; /* sessions restarted after a tag mismatch */
+    uint64_t given_up;  /* steps that timed out */
+    uint64_t refused;   /* rejected by a limit */
+    uint64_t dropped;   /* invalid messages */
 };
 struct global_counts global_count(const struct global *g);
 

@@ -1,16 +1,16 @@
-/* Setting one lock on several nodes. Each step asks all its nodes at once and waits for all of them; one that says no
- * ends it, and those that have said yes, or may still do so, are told to forget it. The answers to that are not waited
- * for: requests of one process are served in order, and the next question has another reference. */
+/* Acquisition of one global lock on several nodes. Each step queries its nodes in parallel and waits for all replies. A
+ * refusal fails the attempt, and del_lock goes to every node that granted the lock or still may. Those replies are not
+ * awaited: a process's requests are served in order, and the next request uses a new reference. */
 #include "otp/global_state.h"
 
 #include <stdlib.h>
 
 #include "base/array.h"
 
-/* The pid in whose name it is done, in buf. */
+/* Encodes the requesting pid into buf. */
 static mesh_term grab_own_pid(const struct global *g, const struct grab *grab, mesh_buf *buf)
 {
-    mesh_buf_init(buf); /* a pid of 277 bytes at most */
+    mesh_buf_init(buf); /* a pid has at most 277 bytes */
     return service_put_pid(g->service, buf, grab->pid) == MESH_OK ? mesh_buf_term(buf) : (mesh_term){NULL, 0, NULL};
 }
 
@@ -72,7 +72,7 @@ static void grab_unlock(struct global *g, struct grab *grab, struct grab_node *n
     mesh_buf_fini(&request);
 }
 
-/* The boss last: whoever gets the lock there finds the others free. */
+/* Unlocks the boss node last, so that the next holder finds the other nodes unlocked. */
 void grab_release(struct global *g, struct grab *grab)
 {
     mesh_buf buf;
@@ -97,7 +97,7 @@ void grab_fini(struct grab *grab)
     *grab = (struct grab){0};
 }
 
-/* Asks all nodes of a step. */
+/* Sends set_lock to all nodes of a step. */
 static void grab_ask(struct global *g, struct grab *grab, enum grab_step step)
 {
     mesh_buf request, buf;
@@ -122,7 +122,7 @@ static void grab_ask(struct global *g, struct grab *grab, enum grab_step step)
     mesh_buf_fini(&buf);
 }
 
-/* How the step stands: a no counts once all have answered. */
+/* Returns the result of a step. A refusal counts only after all nodes have replied. */
 static enum grab_result grab_state(const struct grab *grab, enum grab_step step)
 {
     enum grab_result result = GRAB_DONE;
@@ -165,7 +165,7 @@ enum grab_result grab_run(struct global *g, struct grab *grab)
     }
 }
 
-/* With the lock held: puts a question to all other nodes on which it is. GRAB_DONE once all have answered. */
+/* Sends a request to all other locked nodes while the lock is held. MULTILOCK_DONE means that all have replied. */
 enum grab_result grab_act(struct global *g, struct grab *grab, mesh_term request)
 {
     grab->step = GRAB_ACT;

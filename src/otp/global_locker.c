@@ -1,19 +1,18 @@
-/* The locker, which holds the lock `global` for one session at a time.
+/* The locker of the global name server: holds the lock `global` for one name-exchange session at a time.
  *
- *   locker          what it does                                          goes on
- *   IDLE            after a while picks a peer with a session             -> ACTIVE
- *                   a peer's lock_set true has come                       -> PASSIVE
- *   ACTIVE          locks the boss, both nodes, the rest of this part     -> WAITS_PEER, having told it; or IDLE
- *   PASSIVE         locks the boss, this node, the rest of this part      -> WAITS_END, having told it; or IDLE
- *   WAITS_PEER      waits for the peer's lock_set                         true -> WAITS_END; false -> IDLE
- *   WAITS_END       the names are exchanged                               -> IDLE, by the end of the session
+ *    state        action                                             next state
+ *    IDLE         picks a peer with a session after a delay          ACTIVE
+ *                 receives a peer's lock_set true                    PASSIVE
+ *    ACTIVE       locks the boss, both nodes, the other known nodes  WAITS_PEER after sending lock_set, or IDLE
+ *    PASSIVE      locks the boss, this node, the other known nodes   WAITS_END after sending lock_set, or IDLE
+ *    WAITS_PEER   waits for the peer's lock_set                      true: WAITS_END; false: IDLE
+ *    WAITS_END    waits while the names are exchanged                IDLE when the session ends
  *
- * Both lockers use one lock, of which both pids are the requester, so that both can hold it on the same nodes. It goes
- * only after new_nodes has been sent: requests from here are then served after that. A session that ends in between
- * releases the lock too. */
+ * The lock's requester is the pair of both lockers' pids, so both can hold it on the same nodes. It is released only
+ * after new_nodes is sent, so that later requests are served after that message, or when the session ends early. */
 #include "otp/global_state.h"
 
-/* When the locker looks next: it gives the others a chance, which have perhaps failed for this one's lock. */
+/* Schedules the next attempt. The delay gives a turn to other lockers, which this node's lock may have blocked. */
 void locker_rest(struct global *g, bool just_synced)
 {
     uint64_t known = 0;
@@ -33,10 +32,10 @@ void locker_idle(struct global *g, bool just_synced)
 
 static int locker_compare_names(const char *a, const char *b)
 {
-    return strcmp(a, b); /* bytes, as the order of atoms */
+    return strcmp(a, b); /* atoms are ordered bytewise */
 }
 
-/* The nodes to be locked for p: those known, this one, and when it is this side that begins, p. */
+/* Lists the nodes to lock for the session with p: the known nodes, this node and, on the active side, p. */
 static int locker_prepare(struct global *g, struct peer_state *p, bool active)
 {
     struct grab *grab = &g->locker_grab;
@@ -88,7 +87,7 @@ static void locker_send_lock_set(struct global *g, const struct peer_state *p, b
     mesh_buf_fini(&known);
 }
 
-/* What the locker of the peer has said about the lock, to one that waits for it. */
+/* Consumes the peer's lock_set in the state WAITS_PEER. */
 static void locker_hear_him(struct global *g, struct peer_state *p)
 {
     const enum saying said = p->lock_set;
@@ -121,7 +120,7 @@ static void locker_grabbed(struct global *g, enum grab_result result)
     locker_hear_him(g, p);
 }
 
-/* Whether there are links to all known nodes. One that is missing is on its way, or fails and the node is lost. */
+/* Returns whether all known nodes are connected. A missing connection is in progress and either succeeds or fails. */
 static bool locker_reaches_all(const struct global *g)
 {
     for (const struct peer_state *p = g->peers; p; p = p->next)
@@ -130,8 +129,7 @@ static bool locker_reaches_all(const struct global *g)
     return true;
 }
 
-/* Only while all known nodes can be locked, and told who is new: one that is left out would never hear of the new one.
- */
+/* Proceeds only if all known nodes are reachable: an omitted node would never learn of the new peer. */
 static void locker_begin(struct global *g, struct peer_state *p, bool active)
 {
     g->locking = p;
@@ -145,7 +143,7 @@ static void locker_begin(struct global *g, struct peer_state *p, bool active)
         locker_grabbed(g, grab_run(g, &g->locker_grab));
 }
 
-/* Serves those who have set their lock. */
+/* Starts the passive side for a peer that has set its lock. */
 void locker_look(struct global *g)
 {
     for (struct peer_state *p = g->peers; p && g->locker == LOCKER_IDLE; p = p->next) {
@@ -156,7 +154,7 @@ void locker_look(struct global *g)
     }
 }
 
-/* Somebody with a session, by chance. */
+/* Picks a random peer with a pending session. */
 static struct peer_state *locker_pick(struct global *g)
 {
     struct peer_state *picked = NULL;
@@ -195,8 +193,7 @@ void locker_node_down(struct global *g, mesh_bytes node)
         locker_grabbed(g, result);
 }
 
-/* What does not go on: the lock is given up; where the peer waits for this node, or the lock is held, its connection,
- * too. */
+/* Releases the lock when a step times out. If the lock was fully acquired, also disconnects the waiting peer. */
 static void locker_watch(struct global *g)
 {
     struct peer_state *p = g->locking;

@@ -1,5 +1,5 @@
-/* The table of locks of this node, and setting one lock on several nodes. A lock is {Resource, Requester}: one
- * requester at a time has the resource, through one process or several. */
+/* The local lock table of the global name server. A lock is {Resource, Requester}: one requester at a time holds a
+ * resource, through one or more processes. */
 #include "otp/global_state.h"
 
 #include <stdlib.h>
@@ -9,21 +9,21 @@
 
 struct lock_holder {
     struct lock_holder *next;
-    mesh_term pid;    /* kept */
-    uint64_t monitor; /* 0: a process of this node */
+    mesh_term pid;    /* owned */
+    uint64_t monitor; /* 0 for a local process */
 };
 
 struct global_lock {
     struct global_lock *next;
-    mesh_term resource, requester; /* kept */
+    mesh_term resource, requester; /* owned */
     struct lock_holder *holders;
 };
 
-/* A question for a name that came while the lock `global` was held: the names may be about to change. */
+/* A whereis query that is deferred while the lock `global` is held, because the names may be about to change. */
 struct lock_whereis_question {
     struct lock_whereis_question *next;
     char peer[NAME_MAX_BYTES + 1];
-    mesh_term name, from, tag; /* kept */
+    mesh_term name, from, tag; /* owned */
 };
 
 /* ---- monitors ---------------------------------------------------------------------------------------------------- */
@@ -46,7 +46,7 @@ static void global_locks_send_monitor(struct global *g, enum control_kind kind, 
     mesh_buf_fini(&reference);
 }
 
-/* Monitors a process of another node; the number of the reference, or 0 for one of this node. */
+/* Monitors a remote process and returns the reference number. Returns 0 for a local process. */
 uint64_t monitor_put(struct global *g, mesh_term pid)
 {
     uint64_t number;
@@ -118,7 +118,7 @@ static struct lock_holder **global_locks_find_holder(struct global_lock *lock, m
 
 static void global_locks_answer_whereis(struct global *g);
 
-/* Takes a holder from a lock, and the lock away with the last: false then. */
+/* Removes a holder. Returns false if it was the last holder and the lock was freed. */
 static bool global_locks_holder_take(struct global *g, struct global_lock **lock_at, struct lock_holder **at, bool down)
 {
     struct global_lock *lock = *lock_at;
@@ -175,7 +175,7 @@ bool lock_set(struct global *g, mesh_term id, mesh_term pid)
     }
     if (global_locks_holder_add(g, lock, pid))
         return true;
-    g->locks = lock->next; /* it was put first */
+    g->locks = lock->next; /* the new lock is the list head */
     g->lock_count--;
     mesh_term_release(&lock->resource);
     mesh_term_release(&lock->requester);
@@ -198,7 +198,7 @@ void lock_del(struct global *g, mesh_term id, mesh_term pid)
     }
 }
 
-/* Takes away the holders for which `gone` holds. Returns how many. */
+/* Removes the holders that match `gone`, and returns their number. */
 static size_t global_locks_take_if(struct global *g, bool (*gone)(const struct lock_holder *holder, const void *what),
                                    const void *what)
 {
@@ -253,8 +253,8 @@ bool lock_global_is_set(const struct global *g)
     return global_locks_main(g) != NULL;
 }
 
-/* Whether a change of names that came from the process `holder`, or (with an empty one) under the lock of `requester`,
- * still has its lock: it may have come after the nodedown of the node that set it. */
+/* Returns whether a name change is still covered by its lock; it may arrive after the nodedown of the locking node. The
+ * lock is identified by the process `holder` or, if that is empty, by `requester`. */
 bool lock_still_set(const struct global *g, mesh_term holder, mesh_term requester)
 {
     const struct global_lock *lock = global_locks_main(g);

@@ -1,16 +1,15 @@
-/* Lost connections. Whoever loses one tells all that it knows, they pass it on, once, and part with the node that was
- * lost: so that two parts of a cluster never overlap. Who is to be parted with is asked to close the connection, and
- * that is then no loss to be told.
+/* Prevention of overlapping partitions in the global name server. A node that loses a connection notifies all known
+ * nodes. Each forwards the notice once and asks the lost node to disconnect; that disconnect is not announced again.
  *
- * All that is about BEAM nodes. C nodes may overlap, since a shard has one holder whoever is linked to whom: so when
- * one of them is lost nothing is told, and who is told of it by a BEAM node stays linked to it. */
+ * This applies to BEAM nodes only. C nodes may overlap, because a shard has one holder in any topology. The loss of a C
+ * node is not announced, and a BEAM's notice about a C node is ignored. */
 #include "otp/global_state.h"
 
 #include <stdlib.h>
 
 #include "base/alloc.h"
 
-/* A lost connection that was told: node A has parted from B. */
+/* A received notice that node A lost its connection to node B. */
 struct lost {
     struct lost *next;
     int64_t incarnation, op; /* of A */
@@ -23,7 +22,7 @@ bool lost_prevents(const struct global *g)
     return !g->config.overlapping && !g->closing;
 }
 
-/* To all that this node knows or is about to, but one. */
+/* Sends to all known or pending peers except one. */
 static void lost_multicast(struct global *g, mesh_bytes but, mesh_term message)
 {
     for (struct peer_state *p = g->peers; p; p = p->next) {
@@ -59,7 +58,7 @@ void lost_forget(struct global *g)
     }
 }
 
-/* Whether this is news; it is remembered then. */
+/* Records a notice. Returns false for a duplicate. */
 static bool lost_is_new(struct global *g, mesh_bytes a, mesh_bytes b, int64_t incarnation, int64_t op)
 {
     struct lost *l = g->lost;

@@ -1,5 +1,5 @@
-/* The names of the cluster, as this node knows them, sorted; and what happens when two parts of the cluster that meet
- * have given the same name to two processes. */
+/* The sorted table of cluster-wide names, and the resolution of clashes when merging partitions have registered the
+ * same name for two processes. */
 #include "otp/global_state.h"
 
 #include <stdlib.h>
@@ -9,13 +9,13 @@
 #include "base/bytes.h"
 
 struct global_name {
-    mesh_term name, pid, method; /* kept */
-    uint64_t monitor;            /* 0: a process of this node, or of one that is not up yet */
+    mesh_term name, pid, method; /* owned */
+    uint64_t monitor;            /* 0 if the process is local or its node is not connected yet */
 };
 
 /* ---- the table --------------------------------------------------------------------------------------------------- */
 
-/* Where name is, or would be. */
+/* Binary search. *at is the position of name, or its insertion point. */
 static bool global_names_search(const struct global *g, mesh_term name, size_t *at)
 {
     size_t low = 0, high = g->name_count;
@@ -53,7 +53,7 @@ static void global_names_take(struct global *g, size_t at, bool demonitor)
     memmove(&g->names[at], &g->names[at + 1], (g->name_count - at) * sizeof *g->names);
 }
 
-/* NULL: memory is refused. */
+/* Returns NULL if out of memory. */
 static struct global_name *global_name_make(mesh_term name, mesh_term pid, mesh_term method)
 {
     struct global_name *n = must_calloc(1, sizeof *n);
@@ -64,7 +64,7 @@ static struct global_name *global_name_make(mesh_term name, mesh_term pid, mesh_
     return NULL;
 }
 
-/* Monitors the process, or asks for a connection to its node first. */
+/* Monitors the process, or first requests a connection to its node. */
 static void global_names_watch(struct global *g, struct global_name *n)
 {
     const mesh_bytes node = service_node(n->pid);
@@ -87,7 +87,7 @@ void name_insert(struct global *g, mesh_term name, mesh_term pid, mesh_term meth
     name_delete(g, name);
     if (service_is_own(g->service, pid, &number) ? !g->config.alive(g->config.context, number)
                                                  : global_is_self(g, node))
-        return; /* it has ended, or is of an earlier incarnation */
+        return; /* the process is dead or belongs to an earlier incarnation */
     global_names_search(g, name, &at);
     struct global_name *n = g->name_count < GLOBAL_NAMES_MAX ? global_name_make(name, pid, method) : NULL;
     if (!n) {
@@ -166,7 +166,7 @@ void global_process_gone(struct global *g, uint64_t number)
     g->name_count = left;
 }
 
-/* [{insert, {Name, Pid, Method}}, {delete, Name}, ...], which came under the lock of `requester`. */
+/* Applies [{insert, {Name, Pid, Method}}, {delete, Name}, ...], received under the lock of `requester`. */
 void names_apply(struct global *g, mesh_term ops, mesh_term requester)
 {
     const mesh_term nobody = {NULL, 0, NULL};
@@ -186,7 +186,7 @@ void names_apply(struct global *g, mesh_term ops, mesh_term requester)
     }
 }
 
-/* [{Name, Pid, Method}, ...]. */
+/* Appends the table as [{Name, Pid, Method}, ...]. */
 int names_put(const struct global *g, mesh_buf *out)
 {
     int error = mesh_put_list(out, (uint32_t)g->name_count);
@@ -212,8 +212,8 @@ void names_fini(struct global *g)
 
 /* ---- methods ----------------------------------------------------------------------------------------------------- */
 
-/* How a clash is resolved is a function that came with the name. Those of OTP itself are known by their name, here as
- * an external fun; another cannot be called here. */
+/* Each name carries a function that resolves clashes. OTP's own are recognized by their encoding as external funs;
+ * other functions cannot be called here. */
 static const uint8_t global_method_exit[] = "\161\167\6global\167\20random_exit_name\141\3";
 static const uint8_t global_method_notify[] = "\161\167\6global\167\22random_notify_name\141\3";
 static const uint8_t global_method_all[] = "\161\167\6global\167\17notify_all_name\141\3";
@@ -228,14 +228,14 @@ mesh_term names_default_method(void)
     return (mesh_term){global_method_exit, sizeof global_method_exit - 1, NULL};
 }
 
-/* A signal to a process of a node that is not up: it goes out when it is. */
+/* A signal that is queued until the target's node connects. */
 struct global_name_owed {
     struct global_name_owed *next;
     enum control_kind kind;
-    mesh_term pid, message; /* kept */
+    mesh_term pid, message; /* owned */
 };
 
-enum { OWED_MAX = 64 }; /* for one node */
+enum { OWED_MAX = 64 }; /* per node */
 
 static void global_names_owed_free(struct global_name_owed *owed)
 {
@@ -274,7 +274,7 @@ static void global_names_owe(struct global *g, enum control_kind kind, mesh_term
     g->service->actions->connect(g->service->context, mesh_str(p->name));
 }
 
-/* A signal to a process of any node. */
+/* Sends a signal to a local or remote process. */
 static void global_names_send_signal(struct global *g, enum control_kind kind, mesh_term pid, mesh_term message)
 {
     const struct service *s = g->service;
@@ -303,7 +303,7 @@ static void global_names_tell_process(struct global *g, enum control_kind kind, 
     mesh_buf_fini(message);
 }
 
-/* A node is up: its named processes are monitored, and get what they are owed. */
+/* Monitors the named processes of a newly connected node and sends its queued signals. */
 void name_node_up(struct global *g, struct peer_state *p)
 {
     for (size_t i = 0; i < g->name_count; i++)
@@ -338,7 +338,7 @@ int global_resolve(struct global *g, mesh_term method, mesh_term name, mesh_term
     return mesh_put_atom(winner, mesh_str("none"));
 }
 
-/* ---- two lists of names ------------------------------------------------------------------------------------------ */
+/* ---- name exchange ----------------------------------------------------------------------------------------------- */
 
 static void global_names_op_insert(struct terms *list, mesh_term name, mesh_term pid, mesh_term method)
 {
@@ -354,7 +354,7 @@ static void global_names_op_delete(struct terms *list, mesh_term name)
     terms_add(list, mesh_build(&op, "{:delete, ~t}", name), &op);
 }
 
-/* What follows from the answer to a clash of the peer's {name, pid, method} with ours. */
+/* Records the operations that follow from a resolved clash between the peer's {name, pid, method} and ours. */
 static void global_names_settle(struct peer_state *p, mesh_term name, mesh_term pid, mesh_term method,
                                 const struct global_name *ours, mesh_term winner)
 {
@@ -368,7 +368,7 @@ static void global_names_settle(struct peer_state *p, mesh_term name, mesh_term 
     }
 }
 
-/* Asks the node of our process to resolve it. False: there is no such node, and nothing was sent. */
+/* Asks the node of our process to resolve a clash. Returns false if no request was sent. */
 static bool global_names_ask_clash(struct global *g, struct peer_state *p, mesh_term name, mesh_term pid,
                                    const struct global_name *ours)
 {
@@ -390,7 +390,7 @@ static bool global_names_ask_clash(struct global *g, struct peer_state *p, mesh_
     return built;
 }
 
-/* Looks at one of the peer's names. False: the answer of another node has to come first. */
+/* Compares one of the peer's names. Returns false if another node's reply is needed first. */
 static bool global_names_compare_one(struct global *g, struct peer_state *p, mesh_term name, mesh_term pid,
                                      mesh_term method)
 {
@@ -402,7 +402,7 @@ static bool global_names_compare_one(struct global *g, struct peer_state *p, mes
     }
     const struct global_name *ours = g->names[at];
     if (mesh_term_equal(ours->pid, pid) || bytes_compare(service_self(g->service), mesh_str(p->name)) > 0)
-        return true; /* the same, or the peer's to resolve */
+        return true; /* no clash, or the peer resolves it */
     if (!global_is_self(g, service_node(ours->pid))) {
         if (global_names_ask_clash(g, p, name, pid, ours))
             return false;
@@ -417,7 +417,7 @@ static bool global_names_compare_one(struct global *g, struct peer_state *p, mes
     return true;
 }
 
-/* The element of the peer's names at which the comparison is, and its end. */
+/* Reads the current element of the peer's names and leaves r behind it. */
 static bool global_names_current(const struct peer_state *p, mesh_reader *r, mesh_term *name, mesh_term *pid,
                                  mesh_term *method)
 {
@@ -428,7 +428,7 @@ static bool global_names_current(const struct peer_state *p, mesh_reader *r, mes
     return terms_next(r, &element) && mesh_match(element, "{~t, ~t, ~t}", name, pid, method) == MESH_OK;
 }
 
-/* Compares the peer's names with ours, from where it stood. True: done, p->ops and p->res are complete. */
+/* Continues comparing the peer's names with ours. Returns true when p->ops and p->res are complete. */
 bool names_compare(struct global *g, struct peer_state *p)
 {
     mesh_term name, pid, method;
@@ -446,7 +446,7 @@ bool names_compare(struct global *g, struct peer_state *p)
     return true;
 }
 
-/* The answer has come, and the comparison goes on; as names_compare. */
+/* Applies a remote clash resolution and continues like names_compare. */
 bool names_clash_answered(struct global *g, struct peer_state *p, mesh_term winner)
 {
     mesh_term name, pid, method;
@@ -458,7 +458,7 @@ bool names_clash_answered(struct global *g, struct peer_state *p, mesh_term winn
         if (global_names_search(g, name, &at))
             global_names_settle(p, name, pid, method, g->names[at], winner);
         else
-            global_names_op_insert(&p->ops, name, pid, method); /* ours has died meanwhile */
+            global_names_op_insert(&p->ops, name, pid, method); /* our process has exited */
     }
     return names_compare(g, p);
 }

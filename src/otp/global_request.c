@@ -1,5 +1,5 @@
-/* Requests of this node, in the name of the registrar. Names are changed under the lock `global` on all known nodes,
- * one request after the other; locks of the user stand side by side. */
+/* Local requests to the global name server, issued by the registrar. Name changes run one at a time, under the lock
+ * `global` on all known nodes. Requests for user locks run concurrently. */
 #include "otp/global_state.h"
 
 #include <stdlib.h>
@@ -13,11 +13,11 @@ struct global_request {
     enum request_kind kind;
     uint64_t token;
     uint32_t tries, retries;
-    uint64_t wake_ms; /* when it tries again; 0: it is on its way */
+    uint64_t wake_ms; /* time of the next retry; 0 while in progress */
     bool ended, yes;
-    mesh_term name, pid; /* kept; of a lock: the resource and the requester */
+    mesh_term name, pid; /* owned; for a lock: the resource and the requester */
     struct grab grab;
-    bool holds; /* REQUEST_LOCK: it has the lock, and stays until global_del_lock */
+    bool holds; /* REQUEST_LOCK: acquired; the request remains until global_del_lock */
 };
 
 static bool global_request_changes_names(const struct global_request *r)
@@ -33,7 +33,7 @@ static void global_request_free(struct global_request *r)
     free(r);
 }
 
-/* At random, as OTP's lockers do: within 1/8 s at first, then twice that each time, to 8 s. */
+/* Randomized exponential backoff as in OTP: at most 1/8 s at first, doubling up to 8 s. */
 static void global_request_retry(struct global *g, struct global_request *r)
 {
     const uint64_t most = r->tries >= 6 ? 8000 : (UINT64_C(125) << r->tries);
@@ -53,9 +53,8 @@ static bool global_request_known_is_up(const struct global *g)
     return true;
 }
 
-/* Whether the names of all linked nodes are known here: before that a name may be given twice, and one of the two
- * processes would be ended when they are. A node that says nothing about its names is not waited for again and again.
- */
+/* Returns whether the names of all connected nodes are known. Until then a name could be registered twice, and the
+ * merge would kill one of the processes. A silent node is awaited for GLOBAL_STEP_MS only. */
 static bool global_request_has_met_all(const struct global *g)
 {
     for (const struct peer_state *p = g->peers; p; p = p->next)
@@ -64,7 +63,7 @@ static bool global_request_has_met_all(const struct global *g)
     return true;
 }
 
-/* Whether the lock is on all nodes that are known by now. */
+/* Returns whether the lock covers all currently known nodes. */
 static bool global_request_covers(const struct global *g, const struct grab *grab)
 {
     for (const struct peer_state *p = g->peers; p; p = p->next)
@@ -99,7 +98,7 @@ static int global_request_prepare(struct global *g, struct global_request *r)
     return error;
 }
 
-/* Whether the change may be made: a name has one process, and a process one name. */
+/* Enforces one process per name and one name per process. */
 static bool global_request_allowed(const struct global *g, const struct global_request *r)
 {
     mesh_term pid;
@@ -113,7 +112,7 @@ static void global_request_end_change(struct global *g, struct global_request *r
     r->yes = yes;
 }
 
-/* The lock is held on all nodes: makes the change here, and has it made there. */
+/* Applies the change locally and sends it to the other nodes. The lock is held on all of them. */
 static void global_request_change(struct global *g, struct global_request *r)
 {
     mesh_buf message;
@@ -160,14 +159,14 @@ static void global_request_begin(struct global *g, struct global_request *r)
 {
     r->wake_ms = 0;
     if (global_request_changes_names(r) && !global_request_has_met_all(g))
-        return; /* it is looked at again at the next tick */
+        return; /* retried at the next tick */
     if (!global_request_known_is_up(g) || global_request_prepare(g, r) != MESH_OK)
         global_request_retry(g, r);
     else
         global_request_went_on(g, r, grab_run(g, &r->grab));
 }
 
-/* The first request that has ended and has not been told, or NULL; on the way it starts what is due. */
+/* Starts due requests and returns the first completed request that is not yet reported, or NULL. */
 static struct global_request **global_request_next_ended(struct global *g)
 {
     bool changing = false;
@@ -183,8 +182,8 @@ static struct global_request **global_request_next_ended(struct global *g)
     return NULL;
 }
 
-/* Starts what is due, and tells about what has ended. The list may change in `done`: it is looked at anew. A lock that
- * is held stays in it. */
+/* Starts due requests and reports completed ones. `done` may modify the list, so the scan restarts after each call. An
+ * acquired lock stays in the list. */
 static void global_request_run(struct global *g)
 {
     for (struct global_request **at = global_request_next_ended(g); at; at = global_request_next_ended(g)) {
@@ -277,7 +276,7 @@ bool global_withdraw(struct global *g, uint64_t token, uint64_t now_ms)
     return false;
 }
 
-/* Whether an answer was for one of the requests. */
+/* Returns whether the reply belonged to a local request. */
 bool request_answered(struct global *g, mesh_bytes node, uint64_t ref, mesh_term value)
 {
     bool yes = false;
@@ -305,7 +304,7 @@ void request_tick(struct global *g)
         if (step == GRAB_IDLE || step == GRAB_HELD || g->now_ms < r->grab.since_ms + GLOBAL_STEP_MS)
             continue;
         g->counts.given_up++;
-        if (step == GRAB_ACT) { /* made wherever it could be */
+        if (step == GRAB_ACT) { /* applied on all responsive nodes */
             global_request_end_change(g, r, true);
         } else {
             grab_release(g, &r->grab);

@@ -1,6 +1,5 @@
-/* Two nodes connect: a session for each pair, from session_init_connect to resolved. global_locker.c holds the lock
- * meanwhile.
- */
+/* The name-exchange session of the global name server between two newly connected nodes, from init_connect to resolved.
+ * global_locker.c holds the lock during the session. */
 #include "otp/global_state.h"
 
 static mesh_term session_none(void)
@@ -13,9 +12,8 @@ static mesh_bytes session_self(const struct global *g)
     return service_self(g->service);
 }
 
-/* ---- the beginning and the end of a session ---------------------------------------------------------------------- */
+/* ---- starting and ending a session ------------------------------------------------------------------------------- */
 
-/* Forgets what belongs to a session. */
 void session_clear(struct peer_state *p)
 {
     mesh_term_release(&p->his_locker);
@@ -54,7 +52,7 @@ static void session_send_cancel(struct global *g, const struct peer_state *p, in
     global_info(g, p, mesh_build(&message, "{:cancel_connect, ~a, ~i}", session_self(g), tag), &message);
 }
 
-/* Ends a session, whatever stage it is in: the peer is told, if it has one too, and the lock goes. */
+/* Ends a session at any stage: cancels the peer's side, if it has one, and releases the lock. */
 void session_end(struct global *g, struct peer_state *p)
 {
     if (p->pending && p->my_tag != 0 && p->up)
@@ -78,8 +76,7 @@ static void session_init_connect(struct global *g, struct peer_state *p, uint32_
                                  mesh_term locker)
 {
     mesh_buf message;
-    if (version <
-        GLOBAL_VERSION) { /* it does not know session_init_connect_ack, and would wait for locks out of step */
+    if (version < GLOBAL_VERSION) { /* older versions lack init_connect_ack and would block on locks */
         g->counts.refused++;
         g->service->actions->disconnect(g->service->context, mesh_str(p->name));
         return;
@@ -90,7 +87,7 @@ static void session_init_connect(struct global *g, struct peer_state *p, uint32_
         session_restart(g, p);
     }
     if (p->my_tag == 0)
-        return; /* it is known here already; session_in_sync tells it so */
+        return; /* the peer is already known; in_sync informs it */
     p->his_tag = tag;
     p->version = version;
     mesh_term_release(&p->his_locker);
@@ -111,13 +108,13 @@ static void session_init_connect_ack(struct global *g, struct peer_state *p, int
     if (p->my_tag != 0 && p->my_tag == my_tag && p->his_tag == his_tag)
         return;
     session_send_cancel(g, p, his_tag);
-    p->pending = false; /* told already */
+    p->pending = false; /* cancel_connect is already sent */
     session_restart(g, p);
 }
 
 /* ---- the names --------------------------------------------------------------------------------------------------- */
 
-/* Ends the sessions with nodes that become known by way of another. */
+/* Ends the sessions with nodes that became known through another peer. */
 static void session_end_those(struct global *g, mesh_term known)
 {
     mesh_term element;
@@ -134,7 +131,7 @@ static void session_end_those(struct global *g, mesh_term known)
     }
 }
 
-/* Everything is settled: apply it here, tell those that were known before, and know each other. */
+/* Completes a session: applies the changes, notifies the previously known nodes and marks the peer as known. */
 static void session_finish(struct global *g, struct peer_state *p)
 {
     struct global_counts *counts = &g->counts;
@@ -165,7 +162,7 @@ static void session_finish(struct global *g, struct peer_state *p)
     if (!error)
         error = mesh_build(&message, "{:new_nodes, ~a, ~t, [], ~t, [{:vsn, 8}, {:lock, ~t}]}", session_self(g),
                            mesh_buf_term(&ops), mesh_buf_term(&nodes), g->locker_grab.id);
-    if (error) { /* no memory: part with it, so that it does not wait */
+    if (error) { /* out of memory: disconnect so that the peer does not wait */
         g->service->actions->disconnect(g->service->context, mesh_str(p->name));
     } else {
         names_apply(g, mesh_buf_term(&ops), requester);
@@ -190,7 +187,7 @@ static void session_finish(struct global *g, struct peer_state *p)
     mesh_term_release(&his_known);
 }
 
-/* The comparison of the names is complete: tell the peer, and see whether it is done, too. */
+/* Sends the result of the name comparison, and finishes if the peer's result has arrived. */
 static void session_compared(struct global *g, struct peer_state *p)
 {
     mesh_buf res, known, message;
@@ -228,7 +225,7 @@ void session_locked(struct global *g, struct peer_state *p)
         session_compared(g, p);
 }
 
-/* Keeps what the peer sent until it has its turn; false if it came before, or memory is refused. */
+/* Saves a term from the peer for later. Returns false for a duplicate or if out of memory. */
 static bool session_keep_once(struct global *g, struct peer_state *p, mesh_term term, mesh_term *where)
 {
     if (where->len > 0) {
@@ -271,7 +268,7 @@ static void session_in_sync(struct global *g, struct peer_state *p)
     session_end(g, p);
 }
 
-/* ---- what comes in ----------------------------------------------------------------------------------------------- */
+/* ---- incoming messages ------------------------------------------------------------------------------------------- */
 
 void session_cast(struct global *g, struct peer_state *p, mesh_term message)
 {
@@ -297,7 +294,7 @@ void session_cast(struct global *g, struct peer_state *p, mesh_term message)
     } else if (mesh_match(message, "{:in_sync, ~a, _}", &node) == MESH_OK) {
         session_in_sync(g, p);
     } else if (mesh_match(message, "{:async_del_name, _, _}") != MESH_OK &&
-               mesh_match(message, "{:async_del_lock, _, _}") != MESH_OK) { /* of old nodes: monitors do that now */
+               mesh_match(message, "{:async_del_lock, _, _}") != MESH_OK) { /* obsolete; monitors replace them */
         g->counts.dropped++;
     }
     locker_look(g);
@@ -311,7 +308,7 @@ bool session_info(struct global *g, struct peer_state *p, mesh_term message)
         session_init_connect_ack(g, p, my_tag, his_tag);
     } else if (mesh_match(message, "{:cancel_connect, ~a, ~i}", &node, &my_tag) == MESH_OK) {
         if (my_tag == p->my_tag && my_tag != 0) {
-            p->pending = false; /* the peer knows */
+            p->pending = false; /* no cancel_connect in return */
             session_restart(g, p);
         }
     } else {
@@ -321,7 +318,7 @@ bool session_info(struct global *g, struct peer_state *p, mesh_term message)
     return true;
 }
 
-/* Whether an answer was for the locker or for a comparison of names. */
+/* Returns whether the reply belonged to the locker or to a name comparison. */
 bool session_answered(struct global *g, struct peer_state *p, uint64_t ref, mesh_term value)
 {
     const mesh_bytes node = mesh_str(p->name);

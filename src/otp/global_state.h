@@ -1,20 +1,20 @@
-/* The state of global, and what its files do for each other:
+/* Internal state and functions shared by the files of the global name server:
  *
- *   global.c          events, peers, messages taken apart
- *   global_lost.c     lost connections
- *   global_locks.c    the table of locks
- *   global_grab.c     setting a lock on several nodes
- *   global_names.c    the table of names, changes to it, clashes
- *   global_session.c  two nodes connect
- *   global_locker.c   and hold a lock meanwhile
- *   global_request.c  requests of this node: the registrar */
+ *    global.c            events, peers, message dispatch
+ *    global_lost.c       lost connections
+ *    global_locks.c      the lock table
+ *    global_multilock.c  acquiring a lock on several nodes
+ *    global_names.c      the name table and name clashes
+ *    global_session.c    the name exchange between two nodes
+ *    global_locker.c     the lock held during a name exchange
+ *    global_request.c    local requests (the registrar) */
 #ifndef OTP_GLOBAL_STATE_H
 #define OTP_GLOBAL_STATE_H
 
 #include "base/bytes.h"
 #include "otp/global.h"
 
-/* Elements of a list that is being made. */
+/* Builder for a list of terms. */
 struct terms {
     mesh_buf buf;
     uint32_t count;
@@ -27,7 +27,7 @@ void terms_clear(struct terms *list);
 void terms_add(struct terms *list, int built, mesh_buf *element); /* empties element */
 int terms_put(const struct terms *list, mesh_buf *out);           /* as a list */
 
-/* Walks over a list: true and *out while there is an element that is no integer of an old-style string. */
+/* List iterator. terms_next returns false at the end of the list, and for a list encoded as STRING_EXT. */
 mesh_reader terms_open(mesh_term list);
 bool terms_next(mesh_reader *r, mesh_term *out);
 
@@ -41,30 +41,30 @@ struct peer_state {
     struct peer_state *next;
     bool up;
     uint64_t up_ms;
-    bool kin;                      /* a node of this kind: nobody parts with it because a third one has lost it */
-    bool known;                    /* one of the nodes whose names this node has */
-    bool synced;                   /* it has said so */
-    bool removing;                 /* parted with: its nodedown is no loss */
-    bool owes_sync;                /* in_sync goes out when it is up */
-    struct global_name_owed *owed; /* and so do these, the newest first */
+    bool kin;                      /* a C node: stays connected when a third node loses it */
+    bool known;                    /* this node has the peer's names */
+    bool synced;                   /* the peer has confirmed the synchronization */
+    bool removing;                 /* being disconnected: its nodedown is not announced */
+    bool owes_sync;                /* send in_sync when connected */
+    struct global_name_owed *owed; /* signals to send when connected, newest first */
     uint32_t version;
 
-    /* The session; the tags are 0 without one. */
+    /* Session state. The tags are 0 if there is no session. */
     int64_t my_tag, his_tag;
-    bool pending;         /* both have said init_connect */
-    mesh_term his_locker; /* kept */
-    enum saying lock_set; /* of the peer's locker, and not looked at yet */
+    bool pending;         /* both sides have sent init_connect */
+    mesh_term his_locker; /* owned */
+    enum saying lock_set; /* unprocessed lock_set from the peer's locker */
     bool locked;          /* both lockers hold the lock */
-    mesh_term names;      /* kept: the peer's */
-    size_t names_at;      /* how far they have been compared */
+    mesh_term names;      /* the peer's names; owned */
+    size_t names_at;      /* offset of the next name to compare */
     bool comparing;
-    uint64_t clash_ref; /* of a question to another node; 0: none */
+    uint64_t clash_ref; /* reference of a pending remote resolution, or 0 */
     uint64_t clash_ms;
     char clash_node[NAME_MAX_BYTES + 1];
-    struct terms ops; /* what is to be done here */
-    struct terms res; /* and there */
+    struct terms ops; /* operations to apply locally */
+    struct terms res; /* operations for the peer */
     bool ops_ready;
-    mesh_term his_ops, his_known; /* kept */
+    mesh_term his_ops, his_known; /* owned */
 
     char name[NAME_MAX_BYTES + 1];
 };
@@ -75,18 +75,18 @@ enum grab_step { GRAB_IDLE, GRAB_BOSS, GRAB_PAIR, GRAB_REST, GRAB_HELD, GRAB_ACT
 enum grab_answer { GRAB_NEW, GRAB_ASKED, GRAB_YES, GRAB_NO, GRAB_GONE };
 
 struct grab_node {
-    enum grab_step step; /* in which it is asked */
+    enum grab_step step; /* the step that locks this node */
     enum grab_answer answer;
     char name[NAME_MAX_BYTES + 1];
 };
 
-/* One process of this node sets a lock on several nodes: first on the boss, the greatest, on which all who want it
- * meet; then on the rest. Nothing is held when it fails. */
+/* A local process's lock on several nodes. The boss, the node with the greatest name, is locked first, which serializes
+ * contenders. A failed attempt holds no locks. */
 struct grab {
     uint64_t pid;
     enum grab_step step;
-    mesh_term id; /* kept: {Resource, Requester} */
-    uint64_t ref; /* of the question that is out */
+    mesh_term id; /* {Resource, Requester}; owned */
+    uint64_t ref; /* reference of the request in flight */
     uint64_t since_ms;
     struct grab_node *nodes;
     size_t count, cap;
@@ -111,28 +111,28 @@ struct global {
     uint64_t random;
     uint64_t last_ref;
     int64_t last_tag;
-    int64_t last_op; /* of lost_connection */
+    int64_t last_op; /* sequence number for lost_connection */
     int64_t incarnation;
     bool closing;
-    bool rests; /* no timeout runs, and nobody is to be locked with: a tick does nothing */
+    bool rests; /* no timeouts or sessions are pending, so ticks are skipped */
 
     struct global_lock *locks;
     uint32_t lock_count;
-    bool lock_down; /* the lock `global` went last because its holder did */
+    bool lock_down; /* the lock `global` was last released by its holder's death */
     struct lock_whereis_question *whereis;
     uint32_t whereis_count;
 
     struct global_name **names; /* sorted */
     size_t name_count, name_cap;
 
-    struct peer_state *locking; /* whom the locker is busy with; NULL when idle */
+    struct peer_state *locking; /* the peer of the locker's session; NULL when idle */
     enum locker_step locker;
     struct grab locker_grab;
     uint64_t locker_since_ms;
-    uint64_t locker_due_ms; /* when it looks for somebody to lock with */
+    uint64_t locker_due_ms; /* when the locker next picks a peer */
 
-    struct global_request *requests; /* a list, the oldest first */
-    struct lost *lost;               /* a list, the newest first */
+    struct global_request *requests; /* oldest first */
+    struct lost *lost;               /* newest first */
 
     struct global_counts counts;
 };
@@ -144,7 +144,7 @@ static inline bool name_equals(const char *name, mesh_bytes bytes)
 
 /* global.c */
 struct peer_state *peer_find(const struct global *g, mesh_bytes name);
-struct peer_state *peer_get(struct global *g, mesh_bytes name); /* NULL: too many */
+struct peer_state *peer_get(struct global *g, mesh_bytes name); /* NULL: invalid name or too many peers */
 bool global_is_self(const struct global *g, mesh_bytes name);
 uint64_t global_random(struct global *g, uint64_t below);
 int global_put_ref(struct global *g, mesh_buf *buf, uint64_t ref);
@@ -157,7 +157,7 @@ int global_put_known(const struct global *g, mesh_buf *out, bool versions);
 
 void global_node_down(struct global *g, struct peer_state *p);
 
-/* Something is told, or asked for: ticks count again. */
+/* Call on every event or request: updates the time and re-enables ticks. */
 static inline void global_begin(struct global *g, uint64_t now_ms)
 {
     g->now_ms = now_ms;

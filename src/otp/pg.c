@@ -1,4 +1,4 @@
-/* What scopes say to each other: see pg.h and pg_state.h. */
+/* The pg protocol between the scope processes of different nodes. pg.h describes the messages. */
 #include "otp/pg_state.h"
 
 #include <stdlib.h>
@@ -8,11 +8,11 @@
 #include "base/container_of.h"
 
 enum {
-    PG_AT_ONCE = 4096,        /* processes in one message */
-    PG_SYNC_BYTES = 256 << 10 /* of a sync, about: what is more comes behind it, as joins */
+    PG_AT_ONCE = 4096,        /* maximum pids per group in one message */
+    PG_SYNC_BYTES = 256 << 10 /* approximate size limit of a sync; the rest follows as joins */
 };
 
-/* ---- life -------------------------------------------------------------------------------------------------------- */
+/* ---- lifecycle --------------------------------------------------------------------------------------------------- */
 
 struct pg *pg_create(const struct pg_config *config)
 {
@@ -48,14 +48,14 @@ static struct pg_peer *pg_peer_find(const struct pg *pg, mesh_bytes name)
     return (struct pg_peer *)b;
 }
 
-/* ---- what it says ------------------------------------------------------------------------------------------------ */
+/* ---- outgoing messages ------------------------------------------------------------------------------------------- */
 
 static mesh_pid pg_self(const struct pg *pg)
 {
     return service_pid(pg->config.service, pg->config.number);
 }
 
-/* To the scope of a peer: by its pid, or as long as that is not known by name. */
+/* Sends to the peer's scope process: by pid if known, otherwise by name. */
 static void pg_tell(const struct pg *pg, const struct pg_peer *p, int built, const mesh_buf *message)
 {
     const struct service *s = pg->config.service;
@@ -79,7 +79,7 @@ static void pg_tell(const struct pg *pg, const struct pg_peer *p, int built, con
     mesh_buf_fini(&to);
 }
 
-/* To all that have been told what there is. Empties message. */
+/* Sends to all peers that have received a sync. Empties message. */
 static void pg_tell_peers(const struct pg *pg, int built, mesh_buf *message)
 {
     for (struct list *at = pg->peers.next; at != &pg->peers; at = at->next) {
@@ -100,7 +100,7 @@ static void pg_discover(const struct pg *pg, const struct pg_peer *p)
     mesh_buf_fini(&message);
 }
 
-/* Watches the scope of a peer, by name or pid as above. Returns the number of the reference. */
+/* Monitors the peer's scope process, by pid if known, otherwise by name. Returns the reference number. */
 static uint64_t pg_watch(struct pg *pg, const struct pg_peer *p)
 {
     const struct service *s = pg->config.service;
@@ -131,7 +131,7 @@ static uint64_t pg_watch(struct pg *pg, const struct pg_peer *p)
     return number;
 }
 
-/* Appends a list of the processes of this node with count numbers. */
+/* Appends a list of local pids. */
 static int pg_put_numbers(const struct pg *pg, mesh_buf *out, const uint64_t *numbers, uint32_t count)
 {
     mesh_pid pid = pg_self(pg);
@@ -143,7 +143,7 @@ static int pg_put_numbers(const struct pg *pg, mesh_buf *out, const uint64_t *nu
     return rc ? rc : mesh_put_empty(out);
 }
 
-/* The members of one group, in messages that are not too long. */
+/* Sends the members of one group as join messages of bounded size. */
 static void pg_tell_late(const struct pg *pg, const struct pg_peer *p, const struct pg_share *s)
 {
     const mesh_pid self = pg_self(pg);
@@ -161,7 +161,7 @@ static void pg_tell_late(const struct pg *pg, const struct pg_peer *p, const str
     }
 }
 
-/* Appends {Group, Pids} for each that is not to come late. */
+/* Appends {Group, Pids} for each group that fits into the sync, and marks the others as late. */
 static int pg_put_shares(struct pg *pg, mesh_buf *out, uint32_t *count)
 {
     int rc = MESH_OK;
@@ -179,7 +179,7 @@ static int pg_put_shares(struct pg *pg, mesh_buf *out, uint32_t *count)
     return rc;
 }
 
-/* Appends a list of count elements, which stand in `elements` one behind the other. */
+/* Appends a list made of count concatenated terms. */
 static int pg_put_elements(mesh_buf *out, const mesh_buf *elements, uint32_t count)
 {
     int rc = count > 0 ? mesh_put_list(out, count) : MESH_OK;
@@ -187,7 +187,7 @@ static int pg_put_elements(mesh_buf *out, const mesh_buf *elements, uint32_t cou
     return rc ? rc : mesh_put_empty(out);
 }
 
-/* All that this node has. */
+/* Sends all local memberships. */
 static void pg_tell_all(struct pg *pg, struct pg_peer *p)
 {
     const mesh_pid self = pg_self(pg);
@@ -240,7 +240,7 @@ void pg_peer_down(struct pg *pg, mesh_bytes peer)
     free(p);
 }
 
-/* The scope of the peer is another process now, of which nothing is known yet. */
+/* Resets the peer's state for a new scope process. */
 static void pg_meet(struct pg *pg, struct pg_peer *p, const mesh_pid *process)
 {
     pg_clear(pg, p);
@@ -266,9 +266,9 @@ void pg_down(struct pg *pg, mesh_bytes peer, const struct control *down)
     p->told = false;
 }
 
-/* ---- what it hears ----------------------------------------------------------------------------------------------- */
+/* ---- incoming messages ------------------------------------------------------------------------------------------- */
 
-/* The next element of a list of n that was begun. A small integer in an old-style string is written to space. */
+/* Reads the next list element. An integer from a STRING_EXT is encoded into space. */
 static bool pg_read_element(mesh_reader *r, mesh_buf *space, mesh_term *out)
 {
     int64_t small;
@@ -293,7 +293,7 @@ static void pg_change(struct pg *pg, struct pg_peer *p, mesh_term group, mesh_te
         pg->counts.refused++;
 }
 
-/* pids: one, or a list of them. */
+/* pids is a pid or a list of pids. */
 static void pg_change_all(struct pg *pg, struct pg_peer *p, mesh_term group, mesh_term pids, bool joins)
 {
     mesh_reader r = mesh_reader_of(pids);
@@ -399,7 +399,7 @@ void pg_leave(struct pg *pg, mesh_term group, uint64_t number)
     pg_tell_peers(pg, mesh_build(&message, "{:leave, ~p, ~p, [~t]}", &self, &pid, group), &message);
 }
 
-/* Takes a process out of some of its groups, and writes a list of these. */
+/* Removes a process from as many groups as fit into one message, and encodes the list of those groups. */
 static int pg_exit_some(struct pg *pg, uint64_t number, mesh_buf *list)
 {
     const struct pg_group *g;
@@ -431,7 +431,7 @@ void pg_gone(struct pg *pg, uint64_t number)
     }
 }
 
-/* ---- questions --------------------------------------------------------------------------------------------------- */
+/* ---- queries ----------------------------------------------------------------------------------------------------- */
 
 bool pg_is_settled(const struct pg *pg)
 {

@@ -1,36 +1,33 @@
-/* Process groups, as Erlang's pg has them (lib/kernel/src/pg.erl): any process of any node may be in any group, which
- * is a term, and every node knows the members of all. A *scope* is a set of groups that others know nothing of; on each
- * node that uses it, it is a process with the scope's name. These processes know each other, and each tells the others
- * which processes of its own node join and leave:
+/* Process groups compatible with Erlang's pg (lib/kernel/src/pg.erl). Any process may join any group, which is named by
+ * a term, and every node knows all members. A scope is an independent set of groups, represented on each node by a
+ * process registered under the scope's name. These processes announce their local joins and leaves to each other:
  *
- *   {discover, Scope}                          to the name, when the nodes have been linked, or the scope has begun
- *   {'$gen_cast', {sync, Scope, Groups}}       the answer: all that it has, [{Group, [Pid]}]
- *   {discover, Scope}                          behind it, if it has not known the other
- *   {join, Scope, Group, Pid | [Pid]}
- *   {leave, Scope, Pid | [Pid], [Group]}
+ *    {discover, Scope}                      sent to the name when nodes connect or the scope starts
+ *    {'$gen_cast', {sync, Scope, Groups}}   the reply: all local members, as [{Group, [Pid]}]
+ *    {discover, Scope}                      follows the sync if the requester was unknown
+ *    {join, Scope, Group, Pid | [Pid]}
+ *    {leave, Scope, Pid | [Pid], [Group]}
  *
- * So speak OTP 24 to 28. OTP 29 has other messages among its own, which it tells by a version, {discover, Scope, 1},
- * and goes on like this with a node that shows none.
+ * This is the protocol of OTP 24 to 28. OTP 29 announces a newer one with {discover, Scope, 1} and falls back to this
+ * one for peers that send no version.
  *
- * This is such a process, without the process: one state for each scope. It lives as long as its node, so that nobody
- * need remember who watches it. Those of BEAM nodes may end before their nodes, and are watched. A peer is told of
- * changes from the moment on at which it has been told all: pg ends with an error when a process leaves a group of
- * which it has not heard.
- *
- * A service: events, actions, threads and the loss of what cannot be sent are as in service.h. */
+ * struct pg is the state machine of one scope process. It lives as long as its node, so monitors on it need not be
+ * tracked; a BEAM's scope process can exit earlier and is monitored. A peer receives changes only after the sync,
+ * because pg crashes on a leave for an unknown group. See service.h for events, actions, threading and send
+ * failures. */
 #ifndef OTP_PG_H
 #define OTP_PG_H
 
 #include "base/siphash.h"
 #include "otp/service.h"
 
-enum { PG_MEMBERS_MAX = 1 << 24 }; /* of the other nodes, in one scope: more are not noted, and counted */
+enum { PG_MEMBERS_MAX = 1 << 24 }; /* remote members per scope; more are rejected and counted */
 
 struct pg_config {
-    const struct service *service; /* outlives the scope */
-    const char *name;              /* likewise */
-    uint64_t number;               /* of the pid of the scope: nobody else has it */
-    uint32_t ref_word;             /* the third word of its references, which nobody else has */
+    const struct service *service; /* must outlive the scope */
+    const char *name;              /* must outlive the scope */
+    uint64_t number;               /* reserved pid number of the scope process */
+    uint32_t ref_word;             /* reserved third word of the scope's references */
     struct siphash_key key;        /* random */
 };
 
@@ -41,42 +38,42 @@ void pg_destroy(struct pg *pg);
 
 /* ---- Events ---- */
 
-/* A visible node is linked. kin: it is a C node. */
+/* A visible node has connected. is_mesh: it is a C node. */
 void pg_peer_up(struct pg *pg, mesh_bytes peer, bool kin);
 void pg_peer_down(struct pg *pg, mesh_bytes peer);
 
-/* A message of that peer to the scope. */
+/* Handles a message to the scope. */
 void pg_message(struct pg *pg, mesh_bytes peer, mesh_term message);
 
-/* CONTROL_DOWN of that peer, to the scope. */
+/* Handles a CONTROL_DOWN addressed to the scope. */
 void pg_down(struct pg *pg, mesh_bytes peer, const struct control *down);
 
-/* ---- Processes of this node, by their numbers ---- */
+/* ---- Local processes, by pid number ---- */
 
-/* MESH_ENOMEM. In a group that it is in already a process stays, once. */
+/* Idempotent. Returns MESH_OK or MESH_ENOMEM. */
 int pg_join(struct pg *pg, mesh_term group, uint64_t number);
 void pg_leave(struct pg *pg, mesh_term group, uint64_t number);
 
-/* Out of all groups: it has ended. */
+/* Removes an exited process from all groups. */
 void pg_gone(struct pg *pg, uint64_t number);
 
-/* Whether it is in any. */
+/* Returns whether the process is in any group. */
 bool pg_knows(const struct pg *pg, uint64_t number);
 
-/* ---- Questions ---- */
+/* ---- Queries ---- */
 
-/* Whether all peers have said what they have, or that they have no such scope. */
+/* Returns whether every peer has sent its members or is known to lack the scope. */
 bool pg_is_settled(const struct pg *pg);
 
-/* Whether a group has members. */
+/* Returns whether a group has members. */
 bool pg_has(const struct pg *pg, mesh_term group);
 
-/* Whether a peer may have members of a group: it has some, or has not been heard. */
+/* Returns whether a peer has members in the group or has not reported its members yet. */
 bool pg_may_have(const struct pg *pg, mesh_term group, mesh_bytes peer);
 
-/* The members of a group: for each node that has some, their numbers. */
+/* The members of a group on one node. */
 struct pg_part {
-    mesh_pid pid; /* of one of them, but for its number */
+    mesh_pid pid; /* template for the members' pids; only the number differs */
     const uint64_t *numbers;
     uint32_t count;
 };
@@ -86,14 +83,14 @@ struct pg_view {
     struct pg_part parts[];
 };
 
-/* A copy in one piece of memory, to be given to free. NULL: there is no memory. A process that has joined several times
- * is there as often. */
+/* Returns a copy of the members in one allocation, which the caller frees, or NULL if out of memory. A remote process
+ * appears once for each time it joined. */
 struct pg_view *pg_look(const struct pg *pg, mesh_term group);
 
 struct pg_counts {
-    uint64_t members; /* of other nodes */
-    uint64_t refused; /* beyond PG_MEMBERS_MAX, or for want of memory */
-    uint64_t dropped; /* messages that are none of the protocol */
+    uint64_t members; /* remote members */
+    uint64_t refused; /* over PG_MEMBERS_MAX, or out of memory */
+    uint64_t dropped; /* invalid messages */
 };
 struct pg_counts pg_count(const struct pg *pg);
 

@@ -1,5 +1,5 @@
-/* Who is in which group: see pg_state.h. Of each group there is a list of the nodes that have somebody in it, and for
- * each of these their numbers. What was asked for last stands first there: who joins often comes with others. */
+/* Membership tables of a pg scope. Each group has a list of per-node member sets. A lookup moves its set to the front
+ * of the list, because joins from one node tend to arrive together. */
 #include "otp/pg_state.h"
 
 #include <stdlib.h>
@@ -55,13 +55,13 @@ static struct pg_share *pg_share_make(struct pg_group *g, struct pg_peer *peer)
     return s;
 }
 
-/* Frees a share that has nobody, and its group if that was the last one. */
+/* Frees an empty member set, and its group if no set remains. */
 static void pg_share_trim(struct pg *pg, struct pg_share *s)
 {
     struct pg_group *g = s->group;
     if (s->numbers.count > 0)
         return;
-    (void)pg_share_find(g, s->peer); /* now it is the first */
+    (void)pg_share_find(g, s->peer); /* moves s to the front */
     g->shares = s->next;
     list_remove(&s->in);
     free(s);
@@ -193,7 +193,7 @@ const struct pg_group *pg_any_group(const struct pg *pg, uint64_t number)
     return o != NULL ? (const struct pg_group *)(uintptr_t)o->groups.numbers[0] : NULL;
 }
 
-/* ---- the end ----------------------------------------------------------------------------------------------------- */
+/* ---- teardown ---------------------------------------------------------------------------------------------------- */
 
 static void pg_members_drop_own(struct hash_node *b)
 {
@@ -203,7 +203,7 @@ static void pg_members_drop_own(struct hash_node *b)
 
 static void pg_members_drop_group(struct hash_node *b)
 {
-    free(b); /* it has no shares any more, and so does not exist */
+    free(b); /* not reached: a group is freed with its last member set */
 }
 
 void pg_members_fini(struct pg *pg)

@@ -1,7 +1,4 @@
-/* The state of a scope, and what its files do for each other:
- *
- *   pg.c             peers, and messages from and to them
- *   pg_members.c     who is in which group */
+/* Internal state of a pg scope, shared by pg.c (peers and protocol) and pg_members.c (membership tables). */
 #ifndef OTP_PG_STATE_H
 #define OTP_PG_STATE_H
 
@@ -10,42 +7,42 @@
 #include "base/list.h"
 #include "otp/pg.h"
 
-/* A node; this one, too. */
+/* A peer node, or the local node. */
 struct pg_peer {
-    struct hash_node hashed; /* of pg->by_name; first */
-    struct list in;          /* of pg->peers */
+    struct hash_node hashed; /* in pg->by_name; must be first */
+    struct list in;          /* in pg->peers */
     struct list shares;
     bool kin;
-    bool settled;     /* it has said what it has, or that it has no such scope */
-    bool told;        /* it has been told what this node has */
-    uint64_t asked;   /* the monitor of the name, which says so if nothing has it */
-    uint64_t watched; /* the monitor of its process; 0: none */
-    mesh_pid process; /* its scope; number 0: not known */
+    bool settled;     /* has sent its members, or lacks the scope */
+    bool told;        /* has been sent the local members */
+    uint64_t asked;   /* monitor on the scope's name; fires if the name is unregistered */
+    uint64_t watched; /* monitor on the scope's pid, or 0 */
+    mesh_pid process; /* the scope process; number is 0 if unknown */
     char name[NAME_MAX_BYTES + 1];
 };
 
-/* What a node has in a group: somebody. */
+/* The nonempty set of one node's members in one group. */
 struct pg_share {
-    struct list in;        /* of peer->shares; first */
-    struct pg_share *next; /* of group->shares */
+    struct list in;        /* in peer->sets; must be first */
+    struct pg_share *next; /* in group->sets */
     struct pg_group *group;
     struct pg_peer *peer;
     struct index_set numbers;
-    bool late; /* is told behind the rest: pg_tell_all */
+    bool late; /* sent after the sync message; see pg_send_sync */
 };
 
 struct pg_group {
-    struct hash_node hashed; /* of pg->groups; first */
+    struct hash_node hashed; /* in pg->groups; must be first */
     struct pg_share *shares;
     size_t len;
     uint8_t bytes[];
 };
 
-/* A process of this node that is in a group. */
+/* A local process that is in at least one group. */
 struct pg_own {
-    struct hash_node hashed; /* of pg->own; first */
+    struct hash_node hashed; /* in pg->own; must be first */
     uint64_t number;
-    struct index_set groups; /* their addresses */
+    struct index_set groups; /* addresses of struct pg_group */
 };
 
 struct pg {
@@ -66,21 +63,20 @@ static inline mesh_term pg_group_term(const struct pg_group *g)
 
 struct pg_group *pg_group_find(const struct pg *pg, mesh_term name);
 
-/* Adds a process of that node to a group. False: there is no memory. */
+/* Adds a process of that node to a group. Returns false if out of memory. */
 bool pg_add(struct pg *pg, struct pg_peer *peer, mesh_term group, uint64_t number);
 
-/* Takes it out, once; it need not be there. */
+/* Removes one membership, if present. */
 void pg_take(struct pg *pg, struct pg_peer *peer, mesh_term group, uint64_t number);
 
-/* The node has nobody any more. */
+/* Removes all members of a node. */
 void pg_clear(struct pg *pg, struct pg_peer *peer);
 
-/* A process of this node joins a group: MESH_EEXISTS, if it is in it; MESH_ENOMEM. It leaves one: whether it was in it.
- */
+/* Adds a local process to a group (MESH_EEXISTS, MESH_ENOMEM), or removes it (false if it was not a member). */
 int pg_enter(struct pg *pg, mesh_term group, uint64_t number);
 bool pg_exit(struct pg *pg, mesh_term group, uint64_t number);
 
-/* One of its groups; NULL: it is in none. */
+/* Returns one of the process's groups, or NULL. */
 const struct pg_group *pg_any_group(const struct pg *pg, uint64_t number);
 
 void pg_members_fini(struct pg *pg);

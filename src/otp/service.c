@@ -1,4 +1,4 @@
-/* The messages that all services send. */
+/* Message encoding and parsing shared by the OTP services. */
 #include "otp/service.h"
 
 #include <ctype.h>
@@ -128,7 +128,7 @@ bool service_is_system(mesh_term message, struct service_call *out)
     return service_is_from_pid(rc, &call, out);
 }
 
-/* The alias that the tag names, or no bytes. */
+/* Returns the alias in the call's tag, or an empty term. */
 static mesh_term service_alias_of(const struct service_call *call)
 {
     mesh_term alias = {NULL, 0, NULL};
@@ -140,7 +140,6 @@ static mesh_term service_alias_of(const struct service_call *call)
     return (mesh_term){NULL, 0, NULL};
 }
 
-/* Where the reply goes. */
 static mesh_term service_reply_to(const struct service_call *call)
 {
     const mesh_term alias = service_alias_of(call);
@@ -166,8 +165,8 @@ void service_reply(const struct service *s, mesh_bytes peer, uint64_t from, cons
     mesh_buf_fini(value);
 }
 
-/* A long value stays where it is: what stands before it in {Tag, Value} goes ahead. To this node itself there is no
- * packet that could carry that. */
+/* A large value is not copied: the prefix of {Tag, Value} is passed separately. Local delivery has no packet to carry a
+ * prefix, so it always copies. */
 void service_answer(const struct service *s, mesh_bytes peer, uint64_t from, const struct service_call *call,
                     mesh_term value)
 {
@@ -200,7 +199,7 @@ void service_noproc(const struct service *s, mesh_bytes peer, const struct contr
 
 mesh_bytes service_error(int error, char name[SERVICE_ERROR_SIZE])
 {
-    if (error == MESH_EMOVED) /* between C nodes only: others are told that nobody has it */
+    if (error == MESH_EMOVED) /* internal to C nodes; other nodes see a missing capability */
         error = MESH_ENOCAPABILITY;
     const char *text = mesh_error_name(error) + strlen("MESH_E");
     size_t len = 0;

@@ -1,38 +1,36 @@
-/* What the services of a node have in common: who the node is, where their actions go, and the messages that all of
- * them send. A service is a process as other nodes see it (a pid, perhaps a registered name) and a state machine here:
- * events and the time go in, actions come out.
+/* Common base of the OTP services (global, pg, rex): the node's identity, the action callbacks and message helpers.
+ * Other nodes see a service as a process with a pid and perhaps a registered name. Locally it is a state machine:
  *
- *   events    the connection to a peer is up or down, a control message from a peer, a tick
- *   actions   send a control message to a peer, connect to a peer, disconnect it
+ *    input events     peer connected or disconnected, control message, tick
+ *    output actions   send a control message, connect, disconnect
  *
- * One thread, or one lock, for all services of a node. No I/O, no clock.
+ * One thread or one lock serializes all services of a node. They do no I/O and read no clock.
  *
- * What cannot be sent because memory is refused ends the connection to that peer: somebody there waits for it, in some
- * cases without a timeout, and learns it no other way. */
+ * If a message cannot be encoded for lack of memory, the peer is disconnected. A process there may be waiting without a
+ * timeout and has no other way to learn of the failure. */
 #ifndef OTP_SERVICE_H
 #define OTP_SERVICE_H
 
 #include "distribution/control.h"
 #include "distribution/names.h"
 
-/* Actions. They are called from inside the services, so they only note down what is to be done: none of them calls
- * back into a service. What they lead to is an event, later. */
+/* Callbacks invoked by the services. They must only queue the work and not reenter a service; results arrive later as
+ * events. */
 struct service_actions {
-    /* Sends the message, after all earlier ones to that peer. Its terms are views that end with the call. A peer
-     * that is not up, or has been disconnected: nothing happens. */
+    /* Sends a message, in order per peer. Its terms are valid only during the call. Does nothing if the peer is not
+     * connected. */
     void (*send)(void *context, mesh_bytes peer, const struct control *message);
 
-    /* Makes sure that there is a connection. The event that answers it is peer_up, or peer_down if it fails; none if
-     * the peer is up. */
+    /* Requests a connection. peer_up or peer_down follows, unless the peer is already connected. */
     void (*connect)(void *context, mesh_bytes peer);
 
-    /* Ends the connection; peer_down follows. */
+    /* Closes the connection; peer_down follows. */
     void (*disconnect)(void *context, mesh_bytes peer);
 };
 
 struct service {
     const struct service_actions *actions;
-    void *context; /* of the actions */
+    void *context; /* passed to the actions */
     uint32_t creation;
     char self[NAME_MAX_BYTES + 1];
 };
@@ -42,11 +40,11 @@ static inline mesh_bytes service_self(const struct service *s)
     return mesh_str(s->self);
 }
 
-/* The pid of this node with that number, and appending it. */
+/* Return or append the local pid with this number. */
 mesh_pid service_pid(const struct service *s, uint64_t number);
 int service_put_pid(const struct service *s, mesh_buf *buf, uint64_t number);
 
-/* Whether term is a pid of this node, in its present incarnation; its number in *number. */
+/* Returns whether term is a pid of this node's current incarnation, and stores its number. */
 bool service_is_own(const struct service *s, mesh_term term, uint64_t *number);
 
 /* The node of a pid or a reference, as a view; empty for other terms. */
@@ -54,46 +52,44 @@ mesh_bytes service_node(mesh_term term);
 
 enum mesh_type service_type(mesh_term term);
 
-/* An error in the words of a BEAM, an atom: MESH_EBUSY is `busy`. A view of name. */
+/* Returns the atom name for an error code, stored in name: MESH_EBUSY becomes `busy`. */
 enum { SERVICE_ERROR_SIZE = 32 };
 mesh_bytes service_error(int error, char name[SERVICE_ERROR_SIZE]);
 
-/* How many elements a proper list has; false when it is none. */
+/* Counts the elements of a proper list. Returns false for any other term. */
 bool service_list_length(mesh_term list, uint32_t *count);
 
-/* The three below take what mesh_build returned with its buffer: a failure there is one of memory (above). They empty
- * the buffer and free its memory.
- *
- * A message from the process `from` to a process of the peer: its pid, or its registered name. */
+/* Send a message from the local process `from` to a pid or registered name on the peer. Like service_reply, these take
+ * the result of mesh_build as `built`, disconnect the peer if it is an error, and free the buffer. */
 void service_send(const struct service *s, mesh_bytes peer, uint64_t from, mesh_term to, int built, mesh_buf *message);
 void service_send_name(const struct service *s, mesh_bytes peer, uint64_t from, const char *name, int built,
                        mesh_buf *message);
 
-/* A request to a gen_server, and the sender of it as it has to be answered. */
+/* A gen_server request with its reply address. */
 struct service_call {
     mesh_term from; /* a pid */
-    mesh_term tag;  /* any term; [alias | Ref] and [[alias | Ref] | _] are answered to the alias */
+    mesh_term tag;  /* any term; for [alias | Ref] and [[alias | Ref] | _] the reply goes to the alias */
     mesh_term request;
 };
 
-/* Whether message is {'$gen_call', {Pid, Tag}, Request}; {system, {Pid, Tag}, Request}, which is how sys asks. Views of
+/* Parse {'$gen_call', {Pid, Tag}, Request} and the sys module's {system, {Pid, Tag}, Request}. out points into
  * message. */
 bool service_is_call(mesh_term message, struct service_call *out);
 bool service_is_system(mesh_term message, struct service_call *out);
 
-/* The reference under which the caller watches what it calls, as gen does: a part of the tag, or no bytes. */
+/* Returns the reference in the tag with which gen monitors the callee, or an empty term. */
 mesh_term service_watch(const struct service_call *call);
 
-/* Answers it with {Tag, Value}. */
+/* Replies with {Tag, Value}. */
 void service_reply(const struct service *s, mesh_bytes peer, uint64_t from, const struct service_call *call, int built,
                    mesh_buf *value);
 
-/* The same with a value that is the caller's. A long one is not copied if its owner is the block that it is in: it is
- * sent from there. */
+/* Like service_reply, but borrows the value. A large value whose owner is its containing block is sent without a
+ * copy. */
 void service_answer(const struct service *s, mesh_bytes peer, uint64_t from, const struct service_call *call,
                     mesh_term value);
 
-/* Answers a monitor, or a link, whose process is not there: DOWN or EXIT with the reason noproc. */
+/* Replies to a monitor or link on a missing process with DOWN or EXIT and the reason noproc. */
 void service_noproc(const struct service *s, mesh_bytes peer, const struct control *asked);
 
 #endif

@@ -1,4 +1,5 @@
-/* Calls from other nodes: what was asked is a struct job, how the outcome is worded depends on how it was asked. */
+/* Remote function calls from other nodes. A request is parsed into a struct spawn_job, whose form determines how the
+ * outcome is encoded. */
 #include "base/bytes.h"
 #include "otp/erpc.h"
 #include "otp/spawn_job.h"
@@ -10,9 +11,9 @@ void spawn_init(struct spawn *spawn, const struct service *service, struct spawn
     *spawn = (struct spawn){.service = service, .free_table = free_table, .next_pid = next_pid, .context = context};
 }
 
-/* ---- the outcome in words ---------------------------------------------------------------------------------------- */
+/* ---- encoding the outcome ---------------------------------------------------------------------------------------- */
 
-/* [{M, F, Args or Arity, []}], what a BEAM shows of the stack. */
+/* Appends a BEAM-style stack trace: [{M, F, Args or Arity, []}]. */
 static int spawn_put_stack(mesh_buf *out, const struct spawn_job *job, bool with_args)
 {
     if (with_args)
@@ -20,13 +21,12 @@ static int spawn_put_stack(mesh_buf *out, const struct spawn_job *job, bool with
     return mesh_build(out, "[{~a, ~a, ~u, []}]", job->module, job->function, job->arity);
 }
 
-/* {Reason, Stack}. */
 static int spawn_put_error(mesh_buf *out, mesh_term reason, mesh_term stack)
 {
     return mesh_build(out, "{~t, ~t}", reason, stack);
 }
 
-/* Why the process of a plain spawn ended. */
+/* Appends the exit reason of a plain spawn. */
 static int spawn_word_process(mesh_buf *out, enum spawn_outcome outcome, mesh_term result, mesh_term stack)
 {
     mesh_buf thrown;
@@ -61,7 +61,7 @@ static int spawn_word_rex(mesh_buf *out, enum spawn_outcome outcome, mesh_term r
     }
 }
 
-/* ---- the end of a call ------------------------------------------------------------------------------------------- */
+/* ---- completing a call ------------------------------------------------------------------------------------------- */
 
 static void spawn_tell_end(const struct spawn *spawn, const struct spawn_job *job, int built, mesh_buf *reason)
 {
@@ -146,7 +146,7 @@ static enum spawn_outcome spawn_run_function(struct spawn *spawn, const struct s
                                  .arity = job->arity,
                                  .token = job->token,
                                  .from = job->from};
-    /* First what the program has added: by erpc its functions are called without a look at the others (join/asks.h). */
+    /* The application's functions take precedence, as on the erpc fast path (join/requests.h). */
     if (spawn->free_table && spawn_table_find(spawn->free_table, c.module, c.function, c.arity, &f))
         return spawn->defer(spawn->context, &f, &c, result);
     if (spawn_table_find(&spawn->table, c.module, c.function, c.arity, &f))
@@ -154,7 +154,7 @@ static enum spawn_outcome spawn_run_function(struct spawn *spawn, const struct s
     return SPAWN_UNDEF;
 }
 
-/* Runs what the job asks for, and tells how it ended, or keeps it. */
+/* Runs the job's function and sends the outcome, or saves the job if the outcome is deferred. */
 static void spawn_job_run(struct spawn *spawn, struct spawn_job *job)
 {
     const mesh_term nothing = {NULL, 0, NULL};
@@ -173,7 +173,7 @@ static void spawn_job_run(struct spawn *spawn, struct spawn_job *job)
 
 /* ---- spawn requests ---------------------------------------------------------------------------------------------- */
 
-/* Whether an option of spawn_opt with an argument is one that a BEAM takes; they are about memory and scheduling. */
+/* Returns whether option is a spawn_opt tuning option for memory or scheduling, which can be ignored. */
 static bool spawn_is_harmless(mesh_term option)
 {
     static const char *const names[] = {"priority",      "min_heap_size",      "min_bin_vheap_size", "fullsweep_after",
@@ -207,7 +207,7 @@ static bool spawn_read_options(mesh_term options, uint32_t *flags)
     return mesh_read_empty(&r) == MESH_OK;
 }
 
-/* result: the pid, or an atom. */
+/* result is the new pid or an error atom. */
 static void spawn_reply(const struct spawn *spawn, mesh_bytes peer, const struct control *request, uint32_t flags,
                         int built, mesh_buf *result)
 {
@@ -238,7 +238,7 @@ static bool spawn_is_function(const struct control *request, const char *module,
            bytes_equal(request->function, mesh_str(function));
 }
 
-/* What is to be run: the function itself, or the one that erpc is to apply. */
+/* Parses the function to run: the spawned function itself, or the function that erpc applies. */
 static bool spawn_read_target(const struct control *request, struct spawn_job *job)
 {
     bool good;

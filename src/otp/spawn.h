@@ -1,125 +1,125 @@
-/* Functions that other nodes may call. A BEAM calls a function of another node (rpc, erpc) by starting a process there:
+/* Server for remote function calls. A BEAM's rpc and erpc call a function by spawning a process on the target node:
  *
- *   peer    29 {ReqId, From, Leader, {erpc, execute_call, 4}, [monitor]}   [Res, M, F, Args]
- *   here    31 {ReqId, From, Flags, Pid}                                   always first, and at once
- *           28 {Pid, From, ReqId}                                          {Res, return, Value}: the reason it ended
+ *    peer    29 {ReqId, From, Leader, {erpc, execute_call, 4}, [monitor]}   [Res, M, F, Args]
+ *    here    31 {ReqId, From, Flags, Pid}                                   always first, and immediately
+ *            28 {Pid, From, ReqId}                                          exit reason {Res, return, Value}
  *
- * with {Res, throw | exit, Term}, {Res, error, Reason, Stack} and {Res, error, {erpc, Reason}} for what went wrong. A
- * cast is {erpc, execute_cast, 3} without a monitor. The older way is a request to the process rex, {call, M, F, Args,
- * Leader} or {block_call, ...}, whose reply is the value itself or {badrpc, {'EXIT', Reason}}. Any other function may
- * be spawned as well (Node.spawn): its process runs the function, and ends with the reason normal, or with the error.
+ * Failures are {Res, throw | exit, Term}, {Res, error, Reason, Stack} and {Res, error, {erpc, Reason}}. A cast is
+ * {erpc, execute_cast, 3} without a monitor. The older protocol sends {call | block_call, M, F, Args, Leader} to the
+ * process rex, which replies with the value or {badrpc, {'EXIT', Reason}}. A function can also be spawned directly
+ * (Node.spawn); its process exits with the reason normal or with the error.
  *
- * What can be called is what two tables name, nothing else: the rest is undef, in the words of a BEAM. There are no
- * processes behind the pids, only calls; one whose function answers later is kept until then, until the caller gives it
- * up (its monitor is withdrawn) or its node is gone.
+ * Only the functions in two tables can be called; all others fail with undef. The pids stand for calls, not real
+ * processes. A call with a deferred outcome is saved until it completes, the caller demonitors it or its node
+ * disconnects.
  *
- * A function runs under the lock of the services, and may not call back into them. One that is *free* does not: any
- * thread may run it, several at a time, and what it answers later it may answer before it has returned. It brings that
- * to the asker of the call, where others call spawn_answer.
+ * An ordinary function runs under the services' lock, must not reenter them, and completes a deferred call with
+ * spawn_answer. An unlocked function may run on any thread, concurrently. It completes a deferred call through the
+ * call's requester, possibly before it returns.
  *
- * A part of struct system (system.h), which feeds it. Threads and actions: service.h. */
+ * Owned and driven by struct system (system.h). See service.h for threading and actions. */
 #ifndef OTP_SPAWN_H
 #define OTP_SPAWN_H
 
 #include "otp/service.h"
 #include "otp/spawn_table.h"
 
-#define SPAWN_PER_PEER_MAX 4096 /* calls of one peer that are answered later: more are system_limit */
+#define SPAWN_PER_PEER_MAX 4096 /* deferred calls per peer; more fail with system_limit */
 
 enum spawn_outcome {
     SPAWN_RETURN, /* result: the value */
     SPAWN_THROW,  /* result: the term */
     SPAWN_EXIT,   /* result: the reason */
-    SPAWN_ERROR,  /* result: the reason; the stack is the function itself */
-    SPAWN_UNDEF,  /* no result: there is no such function, after all */
-    SPAWN_LATER,  /* no result: spawn_answer brings it */
+    SPAWN_ERROR,  /* result: the reason; the stack trace shows the called function */
+    SPAWN_UNDEF,  /* no result: the function does not exist */
+    SPAWN_LATER,  /* no result: the outcome is deferred */
 };
 
-/* Whoever keeps calls of which the outcome comes later. */
+/* The owner of calls with deferred outcomes. */
 struct spawn_asker {
-    /* Brings it, once, from any thread and with no lock held; result ends with it. head: what stands before it, so that
-     * both are one term; mostly empty. So a large value need not be copied into a term of which it is the end. */
+    /* Completes a call. Call once, from any thread, with no lock held; result need only be valid during the call. head,
+     * usually empty, is a prefix that forms one term with result, which avoids copying a large trailing value. */
     void (*answer)(struct spawn_asker *asker, uint64_t token, enum spawn_outcome outcome, mesh_bytes head,
                    mesh_term result);
-    /* Has a call that is not answered in time, as its function says, end with the reason {timeout, {M, F, Arity}}; the
-     * answer that comes then is nobody's. Only by its function, before that returns. NULL: the caller sees to it. */
+    /* Sets a deadline at which the call exits with {timeout, {M, F, Arity}}; a later outcome is discarded. Only the
+     * called function may use this, before it returns. NULL if the caller handles timeouts. */
     void (*limit)(struct spawn_asker *asker, uint64_t token, uint64_t due_ns);
-    uint32_t most;            /* calls that it keeps at a time, */
-    _Atomic uint32_t durable; /* … and those of them that wait for durable processes: base/half_quota.h */
+    uint32_t most;            /* maximum number of pending calls */
+    _Atomic uint32_t durable; /* pending calls to durable processes; see base/half_quota.h */
 };
 
 struct worker;
 
-/* A call, as a function sees it: views that end when it returns. */
+/* A call as passed to its function. The views are valid until the function returns. */
 struct spawn_call {
     mesh_bytes peer;
     mesh_bytes module; /* names of atoms */
     mesh_bytes function;
-    mesh_term args; /* a proper list; small integers may stand in it as an old-style string */
+    mesh_term args; /* a proper list, possibly encoded as STRING_EXT */
     uint32_t arity;
-    uint64_t token; /* for spawn_answer; never 0, but in casts of free functions */
-    mesh_term from; /* the pid of the caller. Not of a free function */
+    uint64_t token; /* identifies a deferred call; 0 only in casts to unlocked functions */
+    mesh_term from; /* the caller's pid; not set for unlocked functions */
 
-    /* For a free function. */
-    struct spawn_asker *asker; /* whom to bring an outcome that comes later, under the token */
-    struct worker *worker;     /* that runs this, entered; NULL in any other place */
+    /* For unlocked functions only. */
+    struct spawn_asker *asker; /* receives a deferred outcome */
+    struct worker *worker;     /* the current worker, already entered; NULL on other threads */
 };
 
 struct spawn_function {
     const char *module;
     const char *function;
     uint32_t arity;
-    /* Puts its result, one term, into the empty buffer. May not call back into the services. */
+    /* Writes one term into the empty result buffer. Must not reenter the services. */
     enum spawn_outcome (*run)(void *context, const struct spawn_call *call, mesh_buf *result);
     void *context;
 };
 
-struct spawn_job;  /* a call that is answered later: spawn.c */
-struct spawn_peer; /* a peer that waits for some */
+struct spawn_job;  /* a deferred call */
+struct spawn_peer; /* a peer with deferred calls */
 
 struct spawn {
     const struct service *service;
-    struct spawn_table table;            /* of functions that run under the services' lock */
-    struct spawn_table *free_table;      /* of free ones; NULL: none */
-    uint64_t (*next_pid)(void *context); /* the number of a pid of this node that none had before */
-    /* Has a free function run where the lock is not held; as its run. NULL: there are none. */
+    struct spawn_table table;            /* functions that run under the services' lock */
+    struct spawn_table *free_table;      /* unlocked functions, or NULL */
+    uint64_t (*next_pid)(void *context); /* returns a fresh local pid number */
+    /* Arranges for an unlocked function to run outside the lock. Returns like its run callback. NULL if there are
+     * none. */
     enum spawn_outcome (*defer)(void *context, const struct spawn_function *function, const struct spawn_call *call,
                                 mesh_buf *result);
     void *context;
-    struct spawn_peer *peers; /* a list */
-    struct spawn_job **jobs;  /* by the lower half of their token; unused ones are NULL */
+    struct spawn_peer *peers;
+    struct spawn_job **jobs; /* indexed by the low half of the token; NULL if unused */
     uint32_t cap;
-    uint32_t free;                      /* where to look first for an unused one */
-    uint32_t last;                      /* the upper half of the last token */
+    uint32_t free;                      /* first index that may be unused */
+    uint32_t last;                      /* high half of the last token */
     uint64_t calls, undefined, refused; /* counters: all; undef; badopt, badarg or system_limit */
 };
 
-/* With an empty table, to be filled by spawn_table_add; what else is pointed to is the caller's and outlives spawn. */
+/* Starts with an empty table; fill it with spawn_table_add. The arguments are borrowed and must outlive spawn. */
 void spawn_init(struct spawn *spawn, const struct service *service, struct spawn_table *free_table,
                 uint64_t (*next_pid)(void *context), void *context);
 void spawn_fini(struct spawn *spawn);
 
-/* A CONTROL_SPAWN of the peer. */
+/* Handles a CONTROL_SPAWN. */
 void spawn_request(struct spawn *spawn, mesh_bytes peer, const struct control *request);
 
-/* The request is {call | block_call, M, F, Args, _} to rex, whose pid is `rex`: true, and it is answered or will be.
- * False: it is something else. */
+/* Handles a gen_call {call | block_call, M, F, Args, _} to rex, whose pid number is `rex`. Returns false for any other
+ * request. */
 bool spawn_rex_call(struct spawn *spawn, mesh_bytes peer, uint64_t rex, const struct service_call *call);
 
-/* Likewise for what comes without a gen_call: {cast, M, F, Args, _}, and {From, {call, M, F, Args, _}} of nodes that
- * are not BEAMs, which is answered with {rex, Reply}. */
+/* Handle rex's other messages: the gen_cast {cast, M, F, Args, _}, and {From, {call, M, F, Args, _}} from non-BEAM
+ * nodes, whose reply is {rex, Reply}. */
 bool spawn_rex_cast(struct spawn *spawn, mesh_bytes peer, mesh_term request);
 bool spawn_rex_info(struct spawn *spawn, mesh_bytes peer, uint64_t rex, mesh_term message);
 
-/* The outcome of a call that was SPAWN_LATER, and its result (empty for SPAWN_UNDEF; not SPAWN_LATER). False: nobody
- * waits for it any more, or it has been answered. */
+/* Completes a call that returned SPAWN_LATER. outcome must not be SPAWN_LATER; result is empty for SPAWN_UNDEF. Returns
+ * false if the call was abandoned or already completed. */
 bool spawn_answer(struct spawn *spawn, uint64_t token, enum spawn_outcome outcome, mesh_term result);
 
-/* The peer's monitor with that reference, of a pid with that number, is withdrawn: true if it was that of a call, which
- * is dropped then. */
+/* Handles a demonitor. Returns true and drops the call if pid and ref belong to a deferred call. */
 bool spawn_abandon(struct spawn *spawn, mesh_bytes peer, uint64_t pid, mesh_term ref);
 
-/* The peer is gone, and with it all that it waits for. */
+/* Drops the deferred calls of a disconnected peer. */
 void spawn_peer_down(struct spawn *spawn, mesh_bytes peer);
 
 #endif

@@ -1,4 +1,4 @@
-/* The calls that are kept until their function answers: found by their token, and by the peer that waits for them. */
+/* Table of remote calls with deferred outcomes, indexed by token and by calling peer. */
 #include "otp/spawn_job.h"
 
 #include <stdlib.h>
@@ -9,7 +9,7 @@
 
 struct spawn_peer {
     struct spawn_peer *next;
-    struct spawn_job *jobs; /* a list, the newest first */
+    struct spawn_job *jobs; /* newest first */
     uint32_t count;
     char name[NAME_MAX_BYTES + 1];
 };
@@ -21,7 +21,7 @@ uint64_t job_token(struct spawn *spawn)
     while (spawn->free < spawn->cap && spawn->jobs[spawn->free])
         spawn->free++;
     if (spawn->free == spawn->cap)
-        ARRAY_MUST_GROW(spawn->jobs, spawn->cap, 64); /* bounded by the jobs that are kept */
+        ARRAY_MUST_GROW(spawn->jobs, spawn->cap, 64); /* bounded by the number of deferred calls */
     if (++spawn->last == 0)
         spawn->last = 1;
     return (uint64_t)spawn->last << 32 | spawn->free;
@@ -34,7 +34,7 @@ struct spawn_job *job_find(const struct spawn *spawn, uint64_t token)
     return job && job->token == token ? job : NULL;
 }
 
-/* ---- what is kept ------------------------------------------------------------------------------------------------ */
+/* ---- saved jobs -------------------------------------------------------------------------------------------------- */
 
 static struct spawn_peer *spawn_job_peer_find(const struct spawn *spawn, mesh_bytes name)
 {
@@ -83,7 +83,7 @@ void job_take(struct spawn *spawn, struct spawn_job *job)
         spawn->free = place;
 }
 
-/* Replaces a view by a copy; false when memory is refused. */
+/* Replaces a view with a copy. Returns false if out of memory. */
 static bool spawn_job_keep_term(mesh_term *term)
 {
     mesh_term kept = {NULL, 0, NULL};
@@ -94,7 +94,7 @@ static bool spawn_job_keep_term(mesh_term *term)
 
 static void spawn_job_keep_names(struct spawn_job *job)
 {
-    const size_t module = job->module.len, function = job->function.len; /* of atoms: at most 1020 bytes each */
+    const size_t module = job->module.len, function = job->function.len; /* atoms: at most 1020 bytes each */
     job->names = must_calloc(1, module + function + 1);
     if (module > 0)
         memcpy(job->names, job->module.data, module);

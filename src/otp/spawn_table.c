@@ -1,5 +1,4 @@
-/* Chains by hash. The names in the table are this node's own: nobody else can make a chain long, so that the hash needs
- * no secret. */
+/* Hash table of remotely callable functions. Only local code adds keys, so the hash needs no secret. */
 #include "otp/spawn_table.h"
 
 #include <stdlib.h>
@@ -13,11 +12,11 @@
 
 struct spawn_entry {
     struct hash_node hashed;
-    mesh_bytes module, name; /* views of the function's */
+    mesh_bytes module, name; /* views of the strings in function */
     struct spawn_function function;
 };
 
-/* FNV-1a, from a state on. */
+/* FNV-1a, continuing from hash. */
 static uint32_t spawn_table_hash_bytes(uint32_t hash, mesh_bytes bytes)
 {
     const uint8_t *data = bytes.data;

@@ -1,7 +1,5 @@
-/* Functions by module, name and arity: what other nodes may call (spawn.h). A table grows, and never shrinks; a
- * function that is not to be called any more says SPAWN_UNDEF.
- *
- * Any thread may use one: it has a lock of its own, a leaf, which is held for a look. */
+/* Table of the functions that other nodes may call, keyed by module, name and arity. Entries are never removed; a
+ * withdrawn function returns SPAWN_UNDEF. Thread-safe: the table has its own leaf lock. */
 #ifndef OTP_SPAWN_TABLE_H
 #define OTP_SPAWN_TABLE_H
 
@@ -20,14 +18,13 @@ struct spawn_table {
     struct hash_table entries;
 };
 
-/* A struct of zeros is an empty table. */
+/* A zeroed struct is an empty table. */
 void spawn_table_fini(struct spawn_table *table);
 
-/* Adds functions, all or none; they are copied, but not the names in them. MESH_EEXISTS: one is there already, or twice
- * among them. */
+/* Adds all functions or none. Copies the structs but not their strings. MESH_EEXISTS: a function is a duplicate. */
 int spawn_table_add(struct spawn_table *table, const struct spawn_function *functions, size_t count);
 
-/* False: there is none; out is then unchanged. */
+/* Returns false and leaves out unchanged if there is no such function. */
 bool spawn_table_find(struct spawn_table *table, mesh_bytes module, mesh_bytes function, uint32_t arity,
                       struct spawn_function *out);
 

@@ -1,4 +1,4 @@
-/* The dispatcher, and the services that are too small for a file of their own. */
+/* Dispatcher for control messages, and the small services net_kernel, rex and the group leader. */
 #include "otp/system.h"
 
 #include <assert.h>
@@ -11,7 +11,7 @@ static uint64_t system_number_of(const struct system *sys, unsigned which)
     return sys->config.first_pid + which;
 }
 
-/* ---- life -------------------------------------------------------------------------------------------------------- */
+/* ---- lifecycle --------------------------------------------------------------------------------------------------- */
 
 static void system_on_signal(void *context, const struct control *signal)
 {
@@ -31,8 +31,8 @@ static void system_on_done(void *context, uint64_t token, bool yes)
     sys->config.done(sys->config.context, token, yes);
 }
 
-/* global:system_resolve_it(Method, Name, Pid, Pid2), which the lower of two nodes asks for when a process of this one
- * has a name that another has too. */
+/* global:resolve_it(Method, Name, Pid, Pid2). The lower of two merging nodes calls it when a process of this node is
+ * part of a name clash. */
 static enum spawn_outcome system_resolve_it(void *context, const struct spawn_call *call, mesh_buf *result)
 {
     struct system *sys = context;
@@ -122,7 +122,7 @@ static void system_to_rex(struct system *sys, mesh_bytes peer, mesh_term message
         system_drop(sys);
 }
 
-/* The I/O protocol of Erlang: whoever writes waits for the answer. */
+/* Erlang's I/O protocol. The writer blocks until it receives a reply. */
 static void system_to_leader(struct system *sys, mesh_bytes peer, mesh_term message)
 {
     mesh_term from, as, request;
@@ -160,9 +160,9 @@ static void system_to_service(struct system *sys, mesh_bytes peer, unsigned whic
     }
 }
 
-/* ---- whom it is for ---------------------------------------------------------------------------------------------- */
+/* ---- dispatch ---------------------------------------------------------------------------------------------------- */
 
-/* The service that a message is for, by its name or by its pid; SYSTEM_PIDS if none. */
+/* Returns the service with this name or pid, or SYSTEM_PIDS if there is none. */
 static unsigned system_find_service(const struct system *sys, mesh_term to)
 {
     uint64_t number;
@@ -182,12 +182,12 @@ static bool system_deliver(struct system *sys, mesh_bytes peer, const struct con
     return sys->config.deliver(sys->config.context, peer, c);
 }
 
-/* Acknowledged at once, so that the other side may link anew. */
+/* Acknowledges immediately, so that the peer can link again. */
 static void system_on_unlink(struct system *sys, mesh_bytes peer, const struct control *c, unsigned which)
 {
     const struct control ack = {.kind = CONTROL_UNLINK_ACK, .id = c->id, .from = c->to, .to = c->from};
     if (!bytes_equal(service_node(c->to), service_self(&sys->service))) {
-        system_drop(sys); /* nobody can answer for a process of another node */
+        system_drop(sys); /* the target is not a local process */
         return;
     }
     if (which == SYSTEM_PIDS)
@@ -203,7 +203,7 @@ static void system_on_demonitor(struct system *sys, mesh_bytes peer, const struc
     system_deliver(sys, peer, c);
 }
 
-/* Services live as long as the node, so that their monitors and links need not be remembered. */
+/* Services live as long as the node, so monitors and links on them need not be tracked. */
 static void system_on_bond(struct system *sys, mesh_bytes peer, const struct control *c, unsigned which)
 {
     if (which != SYSTEM_PIDS || system_deliver(sys, peer, c))
