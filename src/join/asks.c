@@ -1,6 +1,8 @@
-/* A call has a token: its place in the table (the low 16 bits) and how many calls there were before it. No two of a
- * link are the same, so that an answer that comes late meets no other call. The low half is the serial of the pid that
- * the caller is told; that may come again, but a withdrawal has to bring the reference, too. */
+/* Table of the erpc calls that a peer has in flight on this node.
+ *
+ * A call's token holds its slot in the low 16 bits and a sequence number above them. Tokens are unique per link, so a
+ * late outcome never matches another call. The low 32 bits are the serial of the pid sent to the caller. That serial
+ * can repeat, so a demonitor must also match the reference. */
 #include "join/asks.h"
 
 #include <stdlib.h>
@@ -18,14 +20,14 @@ enum { ASKS_CAP_MIN = 64, PLACE_BITS = 16 };
 
 _Static_assert(ASKS_MAX == 1 << PLACE_BITS, "a token tells the place");
 
-/* An open call. */
+/* A call in flight. */
 struct asks_call {
-    struct list in;         /* asks->timed, if it has a timeout */
-    uint64_t due_ns;        /* of one that has */
-    struct join_peer *peer; /* of one that is late; counted */
+    struct list in;         /* in the table's `timed` list if it has a deadline */
+    uint64_t due_ns;        /* the deadline, if any */
+    struct join_peer *peer; /* a counted reference, set when the call expires */
     uint64_t token;
     uint32_t arity;
-    const char *module, *function; /* of the function: they last */
+    const char *module, *function; /* borrowed from the function table */
     uint16_t from_len, ref_len;
     uint32_t res_len;
     uint8_t bytes[]; /* From, ReqId, Res */
@@ -47,10 +49,10 @@ static mesh_term asks_res_of(const struct asks_call *a)
 }
 
 struct asks_outcome {
-    enum spawn_outcome kind; /* not SPAWN_LATER */
-    mesh_bytes head;         /* as in struct spawn_asker: SPAWN_RETURN */
+    enum spawn_outcome kind; /* never SPAWN_LATER */
+    mesh_bytes head;         /* SPAWN_RETURN only; see struct spawn_requester */
     mesh_term result;
-    mesh_term args; /* SPAWN_UNDEF */
+    mesh_term args; /* SPAWN_UNDEF only */
 };
 
 /* ---- the table --------------------------------------------------------------------------------------------------- */
@@ -60,7 +62,7 @@ static struct join_peer *asks_peer_of(struct asks *asks)
     return container_of(asks, struct join_peer, asks);
 }
 
-/* With the lock. False: there are as many as may be. */
+/* Requires the lock. Returns false if the table cannot grow. */
 static bool asks_make_room(struct asks *asks)
 {
     if (asks->count < asks->cap)
@@ -89,7 +91,7 @@ static bool asks_enter(struct asks *asks, struct asks_call *a)
     return room;
 }
 
-/* With the lock. */
+/* Requires the lock. */
 static void asks_take_out(struct asks *asks, struct asks_call *a)
 {
     const uint32_t at = a->token % ASKS_MAX;
@@ -99,21 +101,21 @@ static void asks_take_out(struct asks *asks, struct asks_call *a)
     list_remove(&a->in);
 }
 
-/* With the lock. NULL: there is none. */
+/* Requires the lock. Returns NULL for an empty slot. */
 static struct asks_call *asks_at_place(const struct asks *asks, uint64_t token)
 {
     const uint32_t at = token % ASKS_MAX;
     return at < asks->cap ? asks->places[at].ask : NULL;
 }
 
-/* With the lock. NULL: it is not there any more. */
+/* Requires the lock. Returns NULL if the call has ended. */
 static struct asks_call *asks_find(const struct asks *asks, uint64_t token)
 {
     struct asks_call *a = asks_at_place(asks, token);
     return a != NULL && a->token == token ? a : NULL;
 }
 
-/* ---- what the caller is told ------------------------------------------------------------------------------------- */
+/* ---- replies ----------------------------------------------------------------------------------------------------- */
 
 static uint64_t asks_pid_of(uint64_t token)
 {
@@ -125,8 +127,8 @@ static int asks_put_pid(const struct join_peer *p, mesh_buf *out, uint64_t token
     return service_put_pid(&p->join->system.service, out, asks_pid_of(token));
 }
 
-/* Whoever waits for it waits without a timeout: what cannot be told ends the link. An outcome that is large delays no
- * other: each call is a sender of its own. */
+/* The caller waits without a timeout, so a failed send closes the link. Each call is its own sender, so a large outcome
+ * does not delay the others. */
 static void asks_say(const struct join_peer *p, struct control *c, struct block *block, uint64_t token, int built)
 {
     if (built == MESH_OK)
@@ -135,7 +137,7 @@ static void asks_say(const struct join_peer *p, struct control *c, struct block 
         net_disconnect(p->link);
 }
 
-/* result: the pid, or an atom. */
+/* result is the new pid or an error atom. */
 static void asks_say_begun(const struct join_peer *p, const struct control *request, uint64_t token, uint32_t flags,
                            int built, mesh_buf *result)
 {
@@ -155,7 +157,7 @@ static void asks_refuse(const struct join_peer *p, const struct control *request
     asks_say_begun(p, request, 0, 0, mesh_put_atom(&atom, mesh_str("system_limit")), &atom);
 }
 
-/* {Res, return, Value}, in one piece; a large one in a block, which is written from there. */
+/* Encodes {Res, return, Value}. A large result goes into a block, which is sent without another copy. */
 static int asks_word_return(mesh_buf *out, struct block **block, const struct asks_call *a,
                             const struct asks_outcome *o)
 {
@@ -223,7 +225,7 @@ static void asks_say_end(const struct join_peer *p, const struct asks_call *a, c
 
 /* ---- calls ------------------------------------------------------------------------------------------------------- */
 
-/* There is nothing to be told when the caller has left meanwhile. */
+/* Sends the outcome, unless the caller has abandoned the call. */
 static void asks_end(struct join_peer *p, uint64_t token, const struct asks_outcome *o)
 {
     spin_lock(&p->asks.lock);
@@ -240,7 +242,7 @@ static void asks_on_answer(struct spawn_asker *asker, uint64_t token, enum spawn
                            mesh_term result)
 {
     struct join_peer *p = asks_peer_of(container_of(asker, struct asks, asker));
-    if (token != 0) /* else it is a cast */
+    if (token != 0) /* casts have token 0 */
         asks_end(p, token, &(struct asks_outcome){.kind = outcome, .head = head, .result = result});
     peer_release(p);
 }
@@ -257,7 +259,7 @@ static struct asks_call *asks_make(const struct control *request, const struct e
     *a = (struct asks_call){.module = f->module,
                             .function = f->function,
                             .arity = f->arity,
-                            .from_len = (uint16_t)request->from.len, /* an atom and numbers, as is the next */
+                            .from_len = (uint16_t)request->from.len, /* pids and references are short */
                             .ref_len = (uint16_t)request->ref.len,
                             .res_len = (uint32_t)call->res.len};
     memcpy(a->bytes, request->from.data, request->from.len);
@@ -267,7 +269,7 @@ static struct asks_call *asks_make(const struct control *request, const struct e
     return a;
 }
 
-/* Timeouts are all of one length: who comes later is due later, or about as soon. */
+/* All timeouts have the same length, so appending keeps the list approximately sorted. */
 static void asks_on_limit(struct spawn_asker *asker, uint64_t token, uint64_t due_ns)
 {
     struct asks *asks = container_of(asker, struct asks, asker);
@@ -276,13 +278,13 @@ static void asks_on_limit(struct spawn_asker *asker, uint64_t token, uint64_t du
     if (a != NULL) {
         a->due_ns = due_ns;
         list_append(&asks->timed, &a->in);
-        /* Relaxed: whoever reads it takes the lock, or comes again. */
+        /* Relaxed: the reader takes the lock, or checks again at the next tick. */
         atomic_store_explicit(&asks_peer_of(asks)->join->limited, true, memory_order_relaxed);
     }
     spin_unlock(&asks->lock);
 }
 
-/* Runs the function of a call that is open, or of a cast (token 0). */
+/* Runs the function of a call, or of a cast (token 0). */
 static void asks_run(struct join_peer *p, struct worker *w, const struct spawn_function *f,
                      const struct erpc_call *call, uint64_t token)
 {
@@ -316,7 +318,7 @@ static void asks_begin(struct join_peer *p, struct worker *w, const struct contr
         asks_refuse(p, request);
         return;
     }
-    const uint64_t token = a->token; /* the call may end as soon as it is run */
+    const uint64_t token = a->token; /* the call may be freed as soon as it runs */
     mesh_buf_init(&pid);
     asks_say_begun(p, request, token, CONTROL_SPAWN_MONITORED, asks_put_pid(p, &pid, token), &pid);
     asks_run(p, w, f, call, token);
@@ -331,7 +333,7 @@ static void asks_begin_cast(struct join_peer *p, struct worker *w, const struct 
     asks_run(p, w, f, call, 0);
 }
 
-/* ---- what comes -------------------------------------------------------------------------------------------------- */
+/* ---- incoming control messages ----------------------------------------------------------------------------------- */
 
 static bool asks_take_spawn(struct join_peer *p, struct worker *w, const struct control *request)
 {
@@ -347,7 +349,7 @@ static bool asks_take_spawn(struct join_peer *p, struct worker *w, const struct 
     return true;
 }
 
-/* The caller gives up. */
+/* Drops a call that its caller has abandoned. */
 static bool asks_take_demonitor(struct join_peer *p, const struct control *c)
 {
     uint64_t number;
@@ -356,7 +358,7 @@ static bool asks_take_demonitor(struct join_peer *p, const struct control *c)
     spin_lock(&p->asks.lock);
     struct asks_call *a = asks_at_place(&p->asks, number >> 32);
     if (a != NULL && !mesh_term_equal(asks_ref_of(a), c->ref))
-        a = NULL; /* of a later call */
+        a = NULL; /* the slot was reused */
     if (a != NULL)
         asks_take_out(&p->asks, a);
     spin_unlock(&p->asks.lock);
@@ -371,9 +373,9 @@ bool asks_take(struct join_peer *p, struct worker *w, const struct control *c)
     return c->kind == CONTROL_DEMONITOR && asks_take_demonitor(p, c);
 }
 
-/* ---- time and the end -------------------------------------------------------------------------------------------- */
+/* ---- timeouts and teardown --------------------------------------------------------------------------------------- */
 
-/* Whether there are others, which have still time. */
+/* Moves expired calls to `late`. Returns whether calls with a deadline remain. */
 static bool asks_collect_late(struct join_peer *p, uint64_t now_ns, struct list *late)
 {
     struct asks *asks = &p->asks;

@@ -1,11 +1,12 @@
-/* Calls of free functions (otp/spawn.h) by erpc, as they come over a link: past the services and their lock.
+/* Fast path for incoming erpc calls to unlocked functions (otp/spawn.h), which bypasses the OTP services and their
+ * lock.
  *
- * The worker that reads a call runs the function, which answers at once, or gives it to a process or a task of this
- * very worker. A call is *open* from its SPAWN_REPLY, which goes out before the function runs, to its DOWN, which
- * whoever answers sends. Open calls stand in a table of the peer's, by the pid that the caller was told: so a caller
- * that gives up, and a link that ends, take them out, and an answer that comes then finds nobody.
+ * The worker that reads a call runs the function, which returns immediately or passes the call to a process or task on
+ * the same worker. A call is in flight from its SPAWN_REPLY, sent before the function runs, to its DOWN, sent by the
+ * thread that completes it. Each peer has a table of these calls, indexed by the pid sent to the caller. A demonitor or
+ * a disconnect removes calls, and their outcomes are then discarded.
  *
- * What is in no form that erpc.h reads, and what no free function is asked for, is left to the services. */
+ * Requests that erpc.h cannot parse, and calls to other functions, are left to the services. */
 #ifndef JOIN_ASKS_H
 #define JOIN_ASKS_H
 
@@ -13,7 +14,7 @@
 #include "base/lock.h"
 #include "otp/spawn.h"
 
-enum { ASKS_MAX = 65536 }; /* open calls of a peer: more are system_limit */
+enum { ASKS_MAX = 65536 }; /* calls in flight per peer; more fail with system_limit */
 
 struct asks_call;
 struct join;
@@ -21,29 +22,29 @@ struct join_peer;
 struct worker;
 
 struct asks_place {
-    struct asks_call *ask; /* NULL: unused */
-    uint32_t next;         /* unused place, of one that is */
+    struct asks_call *ask; /* NULL if unused */
+    uint32_t next;         /* free list */
 };
 
 struct asks {
-    struct spawn_asker asker; /* of the peer's calls; holds the peer for each that is answered later */
+    struct spawn_asker asker; /* each deferred call holds a reference to the peer */
 
-    struct spin lock; /* the rest */
+    struct spin lock; /* protects the fields below */
     struct asks_place *places;
-    uint32_t cap, count, unused; /* unused: the first place that is, if count < cap */
-    uint64_t last;               /* how many calls there were */
-    struct list timed;           /* those with a timeout, the same for all: the first is the oldest */
+    uint32_t cap, count, unused; /* unused: head of the free list, if count < cap */
+    uint64_t last;               /* sequence number of the last call */
+    struct list timed;           /* calls with a deadline, oldest first */
 };
 
 void asks_init(struct asks *asks);
 
-/* A CONTROL_SPAWN or CONTROL_DEMONITOR of the peer. True: it was for here, and is dealt with. On the link's worker. */
+/* Handles a CONTROL_SPAWN or CONTROL_DEMONITOR on the link's worker. Returns false if it is not for the fast path. */
 bool asks_take(struct join_peer *p, struct worker *w, const struct control *c);
 
-/* The link is down: nobody waits any more, and nothing more is taken. On the link's worker. */
+/* Drops all calls when the link is down. Runs on the link's worker. */
 void asks_close(struct join_peer *p);
 
-/* Ends what is late. */
+/* Fails the calls whose deadline has passed. */
 void asks_expire(struct join *j, uint64_t now_ns);
 
 #endif

@@ -1,4 +1,11 @@
-/* Starting them: see children.h. The link is on its way to the parent before the answer. */
+/* Remotely callable functions that start a local process as the child of a process on another node:
+ *
+ *    mesh:start_link(Module, InitArg)              {ok, Pid} | {error, Reason}
+ *    mesh:start_link(Module, InitArg, Options)     Options as for GenServer.start_link; see arguments_child
+ *
+ * A BEAM supervisor calls them by rpc as the `start` of a child specification. The calling process becomes the parent,
+ * and the link is sent before the reply. Reason is init's error, {already_started, Pid}, or an error name such as
+ * nomodule. Malformed arguments raise badarg. */
 #include "join/children.h"
 
 #include "admin/arguments.h"
@@ -8,7 +15,7 @@
 #include "runtime/signals.h"
 #include "supervisor/supervisor.h"
 
-/* Whether another process has the name that this one is to get: its pid. */
+/* Returns whether the requested name is taken, and stores the holder's pid. */
 static bool children_is_taken(struct mesh_node *node, const struct child_arguments *a, mesh_pid *pid)
 {
     if (a->global.len > 0)
@@ -27,8 +34,7 @@ static int children_give_name(struct mesh_node *node, const struct child_argumen
     return registered_add(&node->runtime, mesh_str(a->name.text), runtime_number(&node->runtime, pid));
 }
 
-/* A process that does not get its name ends as if nothing had been: its parent, which is linked to it, is not to hear
- * of a crash. */
+/* Stops a child whose name registration failed. The reason is normal, so that the linked parent sees no crash. */
 static void children_end_quietly(struct runtime *rt, const mesh_pid *pid)
 {
     static const uint8_t normal[] = {119, 6, 'n', 'o', 'r', 'm', 'a', 'l'};

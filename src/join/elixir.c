@@ -1,10 +1,11 @@
-/* Nodes with Mesh 0.1.4: the functions that they call here, and elixir/peers.h on the links of the net. See join.h.
+/* Compatibility with nodes that run the Elixir library Mesh 0.1.4: the functions that they call on this node, and the
+ * connection of elixir/peers.h to the network links.
  *
- * To them this node is one that runs Mesh 0.1.4. What it is asked to do in a rebalance it does in its own way: there is
- * no mode to enter, since only what moves waits, and no owner to start for a shard. What is to be stopped is given up
- * (yields_begin), and the answer comes when it has ended.
+ * To those nodes this node looks like another Mesh 0.1.4 node, but it rebalances differently. It has no rebalancing
+ * mode, because only requests for moving shards wait, and no per-shard owner process. A request to stop actors yields
+ * their shards (yields_begin) and is answered when the actors have exited.
  *
- * All of it is under the lock of the services, and lasts no longer than a look at the membership. */
+ * Everything runs under the services' lock and does no more than read the membership. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -23,7 +24,7 @@
 #include "placement/phash2.h"
 #include "runtime/task.h"
 
-enum { STOP_TIMEOUT_MS = 9500 /* the caller gives up after 10 s */ };
+enum { STOP_TIMEOUT_MS = 9500 /* the caller times out after 10 s */ };
 
 #define JOIN_ELIXIR_CAPABILITIES "Elixir.Mesh.Cluster.Capabilities"
 #define JOIN_ELIXIR_REBALANCING "Elixir.Mesh.Cluster.Rebalancing"
@@ -39,10 +40,10 @@ static enum spawn_outcome join_elixir_put_ok(mesh_buf *result)
     return outcome_of(mesh_put_atom(result, mesh_str("ok")), result);
 }
 
-/* ---- who is there ------------------------------------------------------------------------------------------------ */
+/* ---- node detection ---------------------------------------------------------------------------------------------- */
 
-/* Names that a node with Mesh 0.1.4 has registered. There is no such process here: the pid is that of rex, which lives
- * as long as the node. Other names are those of processes. */
+/* Process.whereis/1. The names that Mesh 0.1.4 registers have no process here, so they resolve to the pid of rex, which
+ * lives as long as the node. Other names are looked up normally. */
 static enum spawn_outcome join_elixir_whereis(void *context, const struct spawn_call *call, mesh_buf *result)
 {
     struct join *j = context;
@@ -59,7 +60,7 @@ static enum spawn_outcome join_elixir_whereis(void *context, const struct spawn_
     return tools_whereis(j->tools, call, result);
 }
 
-/* ---- who has what ------------------------------------------------------------------------------------------------ */
+/* ---- capabilities ------------------------------------------------------------------------------------------------ */
 
 static enum spawn_outcome join_elixir_update(void *context, const struct spawn_call *call, mesh_buf *result)
 {
@@ -136,7 +137,7 @@ static enum spawn_outcome join_elixir_shard_for(void *context, const struct spaw
     return outcome_of(mesh_put_uint(result, phash2_binary(id) % elixir_shards_of(j->elixir, call->peer)), result);
 }
 
-/* ---- a rebalance ------------------------------------------------------------------------------------------------- */
+/* ---- rebalancing ------------------------------------------------------------------------------------------------- */
 
 /* A capability whose processes are about to move. */
 struct join_elixir_moving {
@@ -154,8 +155,8 @@ static int join_elixir_forget(mesh_node *node, void *arg)
     return MESH_OK;
 }
 
-/* What this node knows of processes elsewhere may be over soon: their owner is asked again. In a task, since it may end
- * calls, whose callbacks are the program's, and the services are locked here. */
+/* Invalidates the cached pids of remote processes that may move. This runs in a task because it can complete calls,
+ * whose application callbacks must not run under the services' lock. */
 static enum spawn_outcome join_elixir_enter(void *context, const struct spawn_call *call, mesh_buf *result)
 {
     struct join *j = context;
@@ -186,7 +187,7 @@ static enum spawn_outcome join_elixir_sync_shards(void *context, const struct sp
     return join_elixir_put_ok(result);
 }
 
-/* Somebody who waits for the end of actors. */
+/* A pending request to stop actors. */
 struct join_elixir_stopping {
     struct join *join;
     uint64_t token;
@@ -201,15 +202,15 @@ static void join_elixir_stopped(void *context, bool vacant)
     const enum spawn_outcome outcome =
         vacant ? join_elixir_put_ok(&result) : outcome_of(mesh_build(&result, "{:error, :timeout}"), &result);
     pthread_mutex_lock(&j->services_lock);
-    (void)spawn_answer(&j->system.spawn, s->token, outcome, mesh_buf_term(&result)); /* nobody may wait any more */
+    (void)spawn_answer(&j->system.spawn, s->token, outcome, mesh_buf_term(&result)); /* the caller may be gone */
     pthread_mutex_unlock(&j->services_lock);
     mesh_buf_fini(&result);
     free(s);
 }
 
-/* A handler that runs is waited for, and at most so long: then the answer is no :ok. The shards stay given up for
- * YIELD_MS after it; if the caller has not announced itself by then its registration has failed, and this node takes
- * them again and starts their processes anew. */
+/* Waits up to STOP_TIMEOUT_MS for running handlers, then replies with an error. The shards stay yielded for YIELD_MS
+ * afterwards. If the caller has not announced itself by then, its registration has failed, and this node reclaims the
+ * shards and restarts their processes. */
 static enum spawn_outcome join_elixir_stop_actors(void *context, const struct spawn_call *call, mesh_buf *result)
 {
     struct join *j = context;
@@ -226,9 +227,9 @@ static enum spawn_outcome join_elixir_stop_actors(void *context, const struct sp
     free(shards);
     free(sets);
     if (rc == MESH_OK)
-        return SPAWN_LATER; // NOLINT(clang-analyzer-unix.Malloc): s is the membership's, until it calls stopped
+        return SPAWN_LATER; // NOLINT(clang-analyzer-unix.Malloc): the membership owns s until the callback
     free(s);
-    return join_elixir_put_ok(result); /* a node that stops has stopped them */
+    return join_elixir_put_ok(result); /* the node is stopping, and so are its actors */
 }
 
 /* ---- the table --------------------------------------------------------------------------------------------------- */
@@ -276,7 +277,7 @@ const struct spawn_function *elixir_functions(struct join *j, size_t *count)
     return j->elixir_table;
 }
 
-/* ---- the other way ----------------------------------------------------------------------------------------------- */
+/* ---- outgoing calls ---------------------------------------------------------------------------------------------- */
 
 static void join_elixir_on_call(void *context, const struct elixir_call *call)
 {
@@ -294,13 +295,14 @@ static void join_elixir_on_capabilities(void *context, mesh_bytes peer, const st
     struct join *j = context;
     struct node_link *member = link_member(j, peer);
     if (member == NULL)
-        return; /* it has just gone */
+        return; /* the peer has just disconnected */
     if (node_link_capabilities(member, names->at, names->count, shards) != MESH_OK)
         j->node->transport.ops->close(member->peer);
     link_drop(member);
 }
 
-/* What this node has, if it takes part in it: it may differ from the others in the number of shards, or leave it. */
+/* Fills in the view of a local capability and returns 1. Returns 0 if this node does not serve it, for example because
+ * its shard count differs or the node is leaving. */
 static size_t join_elixir_look_at(struct join *j, const char *capability, struct elixir_view *view, mesh_names **nodes)
 {
     if (membership_nodes_for(j->node->membership, capability, nodes) != MESH_OK)

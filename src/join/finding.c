@@ -1,9 +1,8 @@
-/* Discovery: strategies on the loop of worker 0, and the net dials whom they name. See join.h.
+/* Node discovery: runs the strategies on worker 0's loop and dials the nodes that they report.
  *
- * A node that has met nobody may take shards only when nobody else has them. So the membership is told that discovery
- * has been heard when all strategies have said who is there, and each of these was dialled once: it has refused, or was
- * silent until the attempt ended. Discovery that never answers, as DNS may, is not waited for for ever: there may be
- * nobody else who would serve. */
+ * A node without peers may claim shards only if no other node holds them. The membership is therefore notified when
+ * every strategy has reported and each reported node has been dialled once, successfully or not. If a strategy never
+ * reports, as can happen with DNS, the wait times out, because this may be the only node that can serve. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -25,18 +24,18 @@ static bool finding_on_connected(void *context, const char *node)
     return link != NULL;
 }
 
-/* ---- whether somebody else is there ---- */
+/* ---- initial discovery ---- */
 
 enum {
-    FINDING_WHOLE_TICKS = 2,    /* the second leaves BEAM nodes the time to say what they have */
-    FINDING_NOTE_MS = 5000,     /* the log says then why nothing is served */
-    FINDING_PATIENCE_MS = 30000 /* and then discovery is not waited for any more */
+    FINDING_WHOLE_TICKS = 2,    /* the second tick lets BEAM nodes announce their capabilities */
+    FINDING_NOTE_MS = 5000,     /* delay before the wait is logged */
+    FINDING_PATIENCE_MS = 30000 /* maximum wait for discovery */
 };
 
-/* One that a strategy has named while the membership waits. */
+/* A node reported during initial discovery. */
 struct finding_name {
     struct finding_name *next;
-    bool tried; /* the first attempt to reach it has ended */
+    bool tried; /* the first connection attempt has ended */
     char name[];
 };
 
@@ -98,14 +97,14 @@ static bool finding_has_peers(struct join *j)
     return any;
 }
 
-/* Those that a link leads to have been reached: whether that came by an attempt of this node, or by one of theirs. */
+/* Marks connected nodes as tried, whichever side dialled. */
 static void finding_note_links(struct join *j)
 {
     for (struct finding_name *n = j->names; n != NULL; n = n->next)
         n->tried |= finding_on_connected(j, n->name);
 }
 
-/* BEAM nodes tell of all others through global, and so also of C nodes that discovery has not named. */
+/* BEAM nodes announce all their peers through global, including C nodes that discovery has not reported. */
 static void finding_ask_global(struct join *j)
 {
     if (j->whole_ticks == FINDING_WHOLE_TICKS)
@@ -140,12 +139,12 @@ void finding_tick(struct join *j)
 
 /* ---- strategies ---- */
 
-/* Named again while the attempt is under way it makes no second one. */
+/* A repeated report does not start a second connection attempt. */
 static void finding_on_seen(void *context, const char *node)
 {
     struct join *j = context;
     finding_note_name(j, node);
-    (void)net_dial(j->net, node); /* refused only while the node stops */
+    (void)net_dial(j->net, node); /* fails only while the node stops */
 }
 
 static void finding_on_heard(void *context)

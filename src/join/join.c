@@ -1,7 +1,7 @@
-/* Joining a cluster and leaving it. See join.h.
+/* Startup and shutdown of a node's cluster support.
  *
- * A node is joined when its creation is known, which is on worker 0, before anybody can connect: discovery first, which
- * may fail, then what cannot. Leaving is the other way round: discovery, then the links, then what they told. */
+ * Startup runs on worker 0 once the node's creation is known and before any peer can connect. Discovery starts first
+ * because it is the only step that can fail. Shutdown stops discovery, then the links, then the services. */
 #include "join/join.h"
 
 #include <assert.h>
@@ -21,15 +21,15 @@
 
 enum {
     DIAL_LOGS_PER_SECOND = 2,
-    JOIN_LOOK_MS = 100 /* how often one who waits looks whether the node stops */
+    JOIN_LOOK_MS = 100 /* interval at which waiters check for shutdown */
 };
 
-/* What mesh_cluster_join gave, while it waits. */
+/* The arguments of mesh_cluster_join, valid while it waits. */
 struct join_beginning {
     struct join *join;
     const mesh_cluster_options *options;
     mesh_reason *reason;
-    int error; /* of discovery */
+    int error; /* from discovery */
 };
 
 /* ---- waiting ----------------------------------------------------------------------------------------------------- */
@@ -98,7 +98,7 @@ static void join_open_parts(struct join *j)
     j->parts = 1;
 }
 
-/* In a plain thread, once parts were opened. */
+/* Call after join_open_parts, from a thread that is not a worker. */
 static void join_close_parts(struct join *j)
 {
     worker_errand(&j->node->runtime.workers[0], &j->close);
@@ -108,9 +108,9 @@ static void join_close_parts(struct join *j)
     pthread_mutex_unlock(&j->lock);
 }
 
-/* ---- beginning --------------------------------------------------------------------------------------------------- */
+/* ---- startup ----------------------------------------------------------------------------------------------------- */
 
-/* {6, Pid, '', mesh}, which is the same before each message of a membership. The name has its NUL. */
+/* Encodes {6, Pid, '', mesh}, the control tuple of every membership message. name_size includes the NUL. */
 static int join_put_to_mesh(mesh_buf *out, const char *name, size_t name_size, uint32_t creation)
 {
     mesh_pid from = {.number = PIDS_MESH, .creation = creation};
@@ -122,7 +122,7 @@ static int join_put_to_mesh(mesh_buf *out, const char *name, size_t name_size, u
     int rc = mesh_put_pid(&pid, &from);
     if (rc == MESH_OK)
         rc = mesh_put_atom(&mesh, mesh_str("mesh"));
-    /* The message, which stands behind it, is any term here. */
+    /* The message is a placeholder; only the control tuple is used. */
     const struct control c = {.kind = CONTROL_SEND_NAME,
                               .from = mesh_buf_term(&pid),
                               .to = mesh_buf_term(&mesh),
@@ -134,7 +134,7 @@ static int join_put_to_mesh(mesh_buf *out, const char *name, size_t name_size, u
     return rc;
 }
 
-/* What its membership says stands behind what ours would have written in its place. */
+/* The peer's control tuple is the one that this node would encode with the peer's name and creation. */
 int join_expect(struct net_link *link)
 {
     const char *name = net_link_peer(link);
@@ -160,7 +160,7 @@ static void join_become_member(struct join *j, const mesh_cluster_options *o)
     if (j->hidden)
         node_set_transport(j->node, &transport);
     else
-        node_join_cluster(j->node, &membership, &transport); /* it is alone: join_begin has looked */
+        node_join_cluster(j->node, &membership, &transport); /* join_begin checked that it is standalone */
     if (!j->hidden)
         processes_become_visible(j, o->pubsub);
 }
@@ -180,16 +180,16 @@ int join_created(void *context, struct net *net, uint32_t creation)
     b->error = finding_start(j, b->options->discovery, b->options->discovery_count, b->reason);
     if (b->error != MESH_OK)
         return b->error;
-    j->node->runtime.creation = creation; /* no pid has been made yet */
+    j->node->runtime.creation = creation; /* no pid exists yet */
     if (join_put_to_mesh(&j->to_mesh, j->node->runtime.name, j->node->runtime.name_size, creation) != MESH_OK)
-        abort(); /* as must_calloc */
+        abort(); /* out of memory, as in must_calloc */
     services_begin(j, creation);
     processes_begin(j);
     join_become_member(j, b->options);
     return MESH_OK;
 }
 
-/* A node whose name has a loopback address can be reached there alone: NULL: on all addresses. */
+/* Returns the listen address, or NULL for all. A node named with a loopback address listens only there by default. */
 static const char *join_listen_of(const mesh_node *node, const mesh_cluster_options *o)
 {
     const char *at = strchr(node->runtime.name, '@');
@@ -285,7 +285,7 @@ struct join *join_of(const struct mesh_node *node)
     return node->transport.ops == &join_transport_ops ? node->transport.context : NULL;
 }
 
-/* ---- ending ------------------------------------------------------------------------------------------------------ */
+/* ---- shutdown ---------------------------------------------------------------------------------------------------- */
 
 void join_stop(void *context)
 {
@@ -297,7 +297,7 @@ void join_stop(void *context)
     rpc_fail(j, NULL, MESH_ESTOPPING);
     services_shutdown(j);
     join_close_parts(j);
-    (void)net_stop(j->net); /* a plain thread: mesh_node_stop has looked */
+    (void)net_stop(j->net); /* mesh_node_stop checked that this is not a worker */
 }
 
 void join_destroy(void *context)
@@ -315,7 +315,7 @@ void join_destroy(void *context)
     free(j);
 }
 
-/* ---- numbers ----------------------------------------------------------------------------------------------------- */
+/* ---- statistics -------------------------------------------------------------------------------------------------- */
 
 void join_stats(struct join *j, mesh_cluster_stats *stats)
 {

@@ -1,20 +1,15 @@
-/* A node in a cluster of other programs: the net's links, the services that other nodes expect, discovery, and the
- * node's membership, tied to each other.
+/* Cluster support of a node: connects the network links to the membership, remote processes, the OTP services and
+ * discovery.
  *
- *   net (distribution/net.h)         links that come up, say something, and go down, each on its worker
- *   membership (node/)       gets the links to members, and what they say to the name `mesh`
- *   processes (remote/remote.h) get what is for pids of processes, and the rest that is not for a service
- *   services (otp/system.h) get everything else, and who is up
- *   discovery                says whom to dial
+ *    net (distribution/net.h)     reports link events, each on the link's worker
+ *    membership (node/)           receives the links to members and their messages to the name `mesh`
+ *    processes (remote/remote.h)  receive messages for user processes
+ *    services (otp/system.h)      receive all other messages, and peer up and down events
+ *    discovery                    reports nodes to dial
  *
- * A link is a struct join_peer from `up` to `down`, and as long as the membership uses it. What comes for the
- * membership takes no lock here, nor do calls of free functions (asks.h); the services have one lock for all of theirs,
- * and call nothing under it that comes back.
- *
- * The parts: join.c begins and ends, links.c has the links, services.c the services, finding.c discovery, names.c names
- * of the whole cluster, rpc.c calls of functions of other nodes; functions.c has those that others may call, elixir.c
- * those of Mesh 0.1.4 and what it is told, owner.c its calls of processes, asks.c the calls that go past the services,
- * and skipped.c what becomes of messages that were too large. */
+ * A struct join_peer represents a link from `up` until it is down and the membership has released it. Membership
+ * messages and calls to unlocked functions (incoming_calls.h) take no lock here. The services share one lock and make
+ * no reentrant calls under it. */
 #ifndef JOIN_JOIN_H
 #define JOIN_JOIN_H
 
@@ -32,7 +27,7 @@
 #include "otp/system.h"
 #include "runtime/worker.h"
 
-enum { JOIN_REF_SERVICES = 1 }; /* the third word of the services' references; those of processes have 0 */
+enum { JOIN_REF_SERVICES = 1 }; /* third word of the services' references; processes use 0 */
 
 enum { JOIN_TICK_MS = 100, JOIN_STRATEGIES_MAX = 16 };
 
@@ -43,32 +38,32 @@ struct join_beginning;
 struct functions;
 struct tools;
 
-/* A link that is up, or was. */
+/* A peer's link. It may outlive the connection. */
 struct join_peer {
-    struct join_peer *next; /* join->peers, under its lock */
+    struct join_peer *next; /* in join->peers, under join->lock */
     struct join *join;
-    struct net_link *link; /* held */
-    _Atomic uint32_t refs; /* the link's until `down`, the membership's, and those of calls that are open */
+    struct net_link *link; /* counted reference */
+    _Atomic uint32_t refs; /* from the link until `down`, the membership, and calls in flight */
 
     /* Constant. */
-    bool visible;           /* to the BEAM's nodes(), and to ours */
-    enum cluster_kind kind; /* CLUSTER_HIDDEN: the membership does not know of it */
+    bool visible;           /* listed by nodes() on both sides */
+    enum cluster_kind kind; /* CLUSTER_HIDDEN: not known to the membership */
 
-    struct node_link *member; /* the link's worker's */
-    struct asks asks;         /* calls of functions here */
+    struct node_link *member; /* owned by the link's worker */
+    struct asks asks;         /* the peer's calls to local functions */
 };
 
-/* Somebody who waits for a connection: see join_connect. In join->waiters, under its lock. */
+/* A thread blocked in join_connect. In join->waiters, under join->lock. */
 struct waiter {
     struct waiter *next;
     const char *name;
     bool up, failed;
 };
 
-struct rpc_call;    /* of a function of another node: rpc.c */
-struct join_naming; /* a change of names that somebody waits for: names.c */
+struct rpc_call;    /* an outgoing call: rpc.c */
+struct join_naming; /* a pending change of a global name: names.c */
 
-/* A strategy that runs. */
+/* A running discovery strategy. */
 struct join_strategy {
     const struct discovery_strategy *ops;
     struct discovery *running;
@@ -79,11 +74,11 @@ struct join {
     struct mesh_node *node;
     struct net *net;
     bool hidden;
-    bool overlapping;                 /* partitions may: overlapping_partitions of the options */
-    struct join_beginning *beginning; /* only meanwhile: join.c */
-    mesh_buf to_mesh;                 /* the control message before all that the membership says */
+    bool overlapping;                 /* the option overlapping_partitions */
+    struct join_beginning *beginning; /* set only during join_begin */
+    mesh_buf to_mesh;                 /* the control tuple of all membership messages */
 
-    pthread_mutex_t lock; /* the next eight; a leaf, but for the net's */
+    pthread_mutex_t lock; /* protects the next eight fields; only the net's lock nests inside */
     pthread_cond_t changed;
     struct join_peer *peers;
     struct waiter *waiters;
@@ -93,147 +88,146 @@ struct join {
     uint64_t last_naming;
     bool stopping;
 
-    pthread_mutex_t services_lock; /* before lock, and before the node's: functions.c reads its numbers */
+    pthread_mutex_t services_lock; /* taken before `lock` and before the node's lock */
     struct system system;
     uint64_t last_called;
-    struct services_guard *guards; /* before some of these; NULL: no node is kept out of anything */
-    struct functions *functions;   /* that others may call. Constant from services_begin on */
+    struct services_guard *guards; /* access checks for some functions; NULL if access is unrestricted */
+    struct functions *functions;   /* remotely callable; constant after services_begin */
     struct tools *tools;           /* likewise */
-    struct elixir *elixir;         /* NULL: hidden. Likewise */
+    struct elixir *elixir;         /* likewise; NULL on a hidden node */
     struct spawn_function *elixir_table;
-    uint64_t elixir_seen; /* the view that it was told of last */
+    uint64_t elixir_seen; /* the last membership view passed to `elixir` */
 
-    /* Worker 0's, but for begin and end. */
+    /* Owned by worker 0, except during startup and shutdown. */
     struct join_strategy strategies[JOIN_STRATEGIES_MAX];
-    size_t heard; /* of these have been told once who is there */
+    size_t heard; /* strategies that have reported at least once */
     size_t strategy_count;
-    struct finding_name *names; /* finding.c */
+    struct finding_name *names; /* discovery.c */
     uint64_t began_ns;
-    bool found, noted;    /* nobody has to be waited for any more; the log has been told of the wait */
-    uint32_t whole_ticks; /* in a row, in which it was linked to all that its peers know */
+    bool found, noted;    /* initial discovery is complete; the wait has been logged */
+    uint32_t whole_ticks; /* consecutive ticks connected to all nodes that the peers know */
     uv_timer_t tick;
     struct errand close;
-    uint32_t parts; /* the tick and strategies that have not closed */
+    uint32_t parts; /* number of open handles: the tick and the strategies */
     bool closed;    /* under lock */
 
-    _Atomic bool limited; /* there may be calls of functions here that have a timeout (asks.c) */
+    _Atomic bool limited; /* incoming calls with a deadline may exist */
 
     struct log_limit log_dial, log_elixir;
 };
 
-/* What mesh_cluster_join does, with checked options but for those of net_create and of strategies. */
+/* Implements mesh_cluster_join. The caller validates the options, except those of net_create and the strategies. */
 int join_begin(struct mesh_node *node, const mesh_cluster_options *options, mesh_reason *reason);
 
-/* The join of a node; NULL: it is one of its own. */
+/* Returns NULL for a standalone node. */
 struct join *join_of(const struct mesh_node *node);
 
-/* As the functions of mesh/cluster.h. */
+/* Implement the functions of mesh/cluster.h. */
 int join_connect(struct join *j, const char *name, uint32_t timeout_ms);
 int join_disconnect(struct join *j, const char *name);
 int join_nodes(struct join *j, bool hidden, mesh_names **names);
 int join_rpc(struct join *j, const char *target, const char *module, const char *function, mesh_term args,
              uint32_t timeout_ms, mesh_buf *value);
 
-/* names.c: names of the whole cluster, as the functions of mesh/supervisor.h; the terms are checked. In a handler they
- * suspend that, but for the first, which waits for nobody. */
+/* names.c: cluster-wide names, as in mesh/supervisor.h. The caller validates the terms. Register and unregister suspend
+ * a calling handler; whereis never waits. */
 int join_whereis(struct join *j, mesh_term name, mesh_pid *pid);
 int join_register(struct join *j, mesh_term name, const mesh_pid *pid, uint32_t timeout_ms);
 int join_unregister(struct join *j, mesh_term name, uint32_t timeout_ms);
 void join_stats(struct join *j, mesh_cluster_stats *stats);
 
-/* ---- between the parts ------------------------------------------------------------------------------------------- */
+/* ---- internal to this folder ------------------------------------------------------------------------------------- */
 
-/* links.c: what the net is given, and what the membership is given. */
+/* links.c: callbacks for the net and for the membership. */
 extern const struct net_ops join_net_ops;
 extern const struct transport_ops join_transport_ops;
 struct join_peer *peer_hold(struct join_peer *p);
 void peer_release(struct join_peer *p);
 
-/* Whose order is kept, beside the processes, which are senders by their numbers, and the orders of requests. */
+/* Sender ids. Message order is kept per sender; processes use their numbers, and requests their order keys. */
 enum { SENDER_MEMBERSHIP, SENDER_SERVICES };
 #define SENDER_REQUESTS (UINT64_C(1) << 63)
 
-/* A message to a process of a peer. MESH_ENOPROCESS: the link is down; MESH_ENOMEM, MESH_ETOOBIG; MESH_EBUSY after
- * wait_ms, unless must. Any thread. */
+/* Sends a control message from any thread. Errors: MESH_ENOPROCESS (the link is down), MESH_ENOMEM, MESH_ETOOBIG, and
+ * MESH_EBUSY after wait_ms unless `must` is set. */
 int link_tell(struct net_link *link, const struct control *message, uint64_t sender, bool must, uint32_t wait_ms);
 
-/* The same of one that must be taken, whose message is in a block, so that it need not be copied. */
+/* Like link_send_control with `must`, for a message in a block, which is not copied. */
 int link_tell_block(struct net_link *link, const struct control *message, struct block *block, uint64_t sender);
 
-/* The same, of what somebody waits for without a timeout: a link that cannot take it ends. Nothing is refused for want
- * of room. MESH_ENOPROCESS: there is no link. */
+/* Sends a message that the receiver awaits without a timeout: ignores the queue limit, and closes the link if sending
+ * fails. MESH_ENOPROCESS: there is no link. */
 int link_owe(struct join *j, mesh_bytes peer, const struct control *message, uint64_t sender);
 
-/* The membership's link to a peer, counted; NULL: there is none. */
+/* Returns a counted reference to the membership's link to a peer, or NULL. */
 struct node_link *link_member(struct join *j, mesh_bytes peer);
 
-/* Wants a connection. */
+/* Starts a connection attempt. */
 void link_want(struct join *j, mesh_bytes peer);
 
-/* join.c. Of net_ops: the creation is known. Worker 0. */
+/* join.c. The net_ops callback for when the creation is known. Runs on worker 0. */
 int join_created(void *context, struct net *net, uint32_t creation);
 
-/* Has a link to a member tell what that says to the membership without reading what stands before. In `up`;
+/* Lets a member's link recognize membership messages without parsing their control tuple. Call from `up`. May return
  * MESH_ENOMEM. */
 int join_expect(struct net_link *link);
 
-/* Of transport_ops. */
+/* transport_ops callbacks. */
 void join_stop(void *context);
 void join_destroy(void *context);
 
 /* services.c */
 void services_begin(struct join *j, uint32_t creation);
 void services_end(struct join *j);
-void services_shutdown(struct join *j); /* the links are about to go */
+void services_shutdown(struct join *j); /* call before the links close */
 void services_up(struct join_peer *p);
 void services_down(struct join *j, const char *name);
 void services_message(struct join_peer *p, const struct control *message);
-void services_own_message(struct join *j, const struct control *message); /* of this node to itself */
+void services_own_message(struct join *j, const struct control *message); /* from this node to itself */
 void services_tick(struct join *j);
-void services_gone(struct join *j, uint64_t number); /* a process that has a name in the cluster has ended */
+void services_gone(struct join *j, uint64_t number); /* a process with a global name has exited */
 
-/* names.c. A change of names is made, or not. Under services_lock. */
+/* names.c. Reports the result of a name change. Requires services_lock. */
 void names_done(struct join *j, uint64_t token, bool yes);
 
 /* processes.c */
 void processes_begin(struct join *j);
-/* The node is a member, and not hidden: its groups and topics are those of the cluster. */
+/* Connects the groups and topics of a visible node to the cluster. */
 void processes_become_visible(struct join *j, const char *pubsub);
-/* A message for a process, or a registered name, of the user's. True: there is one. */
+/* Delivers a message to a user process by pid or registered name. Returns whether the process exists. */
 bool processes_deliver(struct join *j, mesh_bytes peer, const struct control *message);
-/* The same for one that needs nobody else: it is then dealt with. False: the services are to be asked. */
+/* Fast path of processes_deliver that needs no lock. Returns false if the services must handle the message. */
 bool processes_take(struct join *j, mesh_bytes peer, const struct control *message);
 
-/* skipped.c: a message of the peer was too large, and is lost but for its beginning (net.h, `skipped`). */
+/* oversized.c: a peer's message was too large, and only its beginning is available (`skipped` in net.h). */
 
-/* Of a C node, to the name `mesh`: ends the call that it has begun, or answered. False: the link has to end, since the
- * peer goes on as if it had been heard. */
+/* Fails the call or reply in a C node's membership message. Returns false for other messages; the link must then close,
+ * because the peer assumes that they were delivered. */
 bool skipped_letter(struct join_peer *p, struct worker *w, mesh_term message);
 
-/* Of any node: tells a caller there that its call was too large. True: *instead, whose terms may be in the empty
- * buffer, is to be taken for the message. */
+/* Notifies a remote caller that its call was too large. Returns true if *instead is to be delivered in place of the
+ * message; its terms may point into buf, which must be empty on entry. */
 bool skipped_stand_in(struct join_peer *p, const struct control *c, struct control *instead, mesh_buf *buf);
 
-/* finding.c. Worker 0; strategies that exist. MESH_EINVAL, MESH_ESYSTEM: one of them cannot run; those before it do,
- * and are to be stopped. */
+/* discovery.c; runs on worker 0. The strategy names must be valid. On MESH_EINVAL or MESH_ESYSTEM the strategies before
+ * the failed one are running and must be stopped. */
 int finding_start(struct join *j, const mesh_discovery *discovery, size_t count, mesh_reason *reason);
-const void *finding_options(const mesh_discovery *d);  /* a struct of zeros for none */
-void finding_failed(struct join *j, const char *name); /* an attempt to reach it; worker 0 */
-void finding_tick(struct join *j);                     /* now and then; worker 0 */
-void finding_stop(struct join *j);                     /* join_part_closed follows for each */
+const void *finding_options(const mesh_discovery *d);  /* returns zeroed options if d has none */
+void finding_failed(struct join *j, const char *name); /* a connection attempt failed */
+void finding_tick(struct join *j);                     /* every JOIN_TICK_MS */
+void finding_stop(struct join *j);                     /* calls join_part_closed for each strategy */
 void join_part_closed(void *context);
 
-/* rpc.c. A message to a pid of PIDS_CALLERS; what waits for a peer (NULL: for any) is told an error. */
+/* rpc.c. Handle a message to a PIDS_CALLERS pid; fail the pending calls to a peer (NULL: to all peers). */
 void rpc_answered(struct join *j, uint64_t number, mesh_term message);
 void rpc_fail(struct join *j, const char *name, int error);
 
-/* The request to rex, from a pid whose upper half is its tag; and its answer, if message is that. ok: value is the
- * result, else why there is none; a view. */
+/* Encode a request to rex from a pid whose high half is the tag, and parse its reply. *value is a view of the result if
+ * *ok, otherwise of the error reason. */
 int rpc_write(struct join *j, uint64_t pid, const char *module, const char *function, mesh_term args, mesh_buf *out);
 bool rpc_read(uint64_t pid, mesh_term message, bool *ok, mesh_term *value);
 
-/* elixir.c: what nodes with Mesh 0.1.4 and this one say to each other. Under services_lock, but for the last two, which
- * take it. */
+/* elixir.c: compatibility with Mesh 0.1.4. These require services_lock, except the last two, which take it. */
 void elixir_begin(struct join *j);
 void elixir_end(struct join *j);
 const struct spawn_function *elixir_functions(struct join *j, size_t *count);
@@ -241,11 +235,11 @@ void elixir_up(struct join_peer *p);
 void elixir_down(struct join *j, const char *name);
 void elixir_message(struct join *j, uint64_t pid, mesh_term message); /* to a pid of PIDS_ELIXIR */
 void elixir_look(struct join *j);                                     /* every JOIN_TICK_MS */
-void elixir_log(struct join *j);                                      /* what went wrong; without a lock */
+void elixir_log(struct join *j);                                      /* logs failed calls */
 void elixir_read_counts(struct join *j, struct elixir_counts *counts);
 
-/* With join->lock: waits for `changed`, or a little. MESH_OK: it is time to look again; MESH_ETIMEOUT: the time until
- * until_ns (clock_now_ns) is over; MESH_ESTOPPING: the node stops. */
+/* Waits briefly for `changed`; requires join->lock. Returns MESH_OK if the caller should check its condition again,
+ * MESH_ETIMEOUT once until_ns (clock_now_ns) has passed, or MESH_ESTOPPING. */
 int join_wait(struct join *j, uint64_t until_ns);
 
 #endif

@@ -1,4 +1,5 @@
-/* Links: what the net tells of them, and what the membership does with them. See join.h. */
+/* Links to peer nodes: handles the net's link events, dispatches incoming messages, and implements the membership's
+ * transport. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -23,14 +24,14 @@ struct join_peer *peer_hold(struct join_peer *p)
 
 void peer_release(struct join_peer *p)
 {
-    /* Acquire-release: whoever frees it sees what the other has done. */
+    /* Acquire-release: the thread that frees the peer sees the writes of all other holders. */
     if (atomic_fetch_sub_explicit(&p->refs, 1, memory_order_acq_rel) > 1)
         return;
     net_link_release(p->link);
     free(p);
 }
 
-/* A hidden node, on either side, only asks. */
+/* If either side is hidden, the link carries only requests. */
 static enum cluster_kind join_link_kind_of(const struct net_link *link)
 {
     const uint64_t flags = net_link_flags(link);
@@ -55,14 +56,14 @@ static void join_link_tell_waiters(struct join *j, const char *name, bool up)
     pthread_cond_broadcast(&j->changed);
 }
 
-/* ---- what the net tells ------------------------------------------------------------------------------------------ */
+/* ---- link events ------------------------------------------------------------------------------------------------- */
 
 static bool join_link_is_named(const void *link, mesh_bytes name)
 {
     return net_link_certificate_matches(link, name);
 }
 
-/* Without memory for that its briefs could not be read. */
+/* Disconnects if out of memory, because the peer's compact frames could not be read. */
 static void join_link_expect(struct net_link *link)
 {
     if (join_expect(link) != MESH_OK)
@@ -96,7 +97,8 @@ static void join_link_on_up(void *context, struct net_link *link)
     pthread_mutex_unlock(&j->lock);
 }
 
-/* Whether it is for the membership. What a program sends to a server of that name is not: it would end the link. */
+/* Returns whether a message is for the membership. Excludes an application's gen_server messages to the name `mesh`,
+ * which would fail to parse and close the link. */
 static bool join_link_is_to_mesh(const struct control *c)
 {
     return c->kind == CONTROL_SEND_NAME && mesh_match(c->to, ":mesh") == MESH_OK &&
@@ -104,7 +106,7 @@ static bool join_link_is_to_mesh(const struct control *c)
            mesh_match(c->message, "{:\"$gen_cast\", _}") != MESH_OK;
 }
 
-/* What is for the requests of the membership, from a BEAM node. */
+/* Returns whether a BEAM node's message belongs to one of the membership's requests. */
 static bool join_link_is_for_requests(const struct join_peer *p, const struct control *c)
 {
     uint64_t number;
@@ -143,7 +145,7 @@ static enum refusal join_link_on_expected(void *context, struct net_link *link, 
     return rc == MESH_OK ? REFUSAL_NONE : rc == MESH_ETOOBIG ? REFUSAL_TOO_BIG : REFUSAL_TERM;
 }
 
-/* What the peer said is lost; it is told as if it had said so little. */
+/* Handles a message that was too large: delivers a short error in its place, where possible. */
 static void join_link_on_skipped(void *context, struct net_link *link, const struct control *control)
 {
     struct join_peer *p = net_link_user(link);
@@ -167,8 +169,8 @@ static void join_link_on_down(void *context, struct net_link *link, const struct
     const bool tells = p->visible && reason->why != NET_STOPPING;
     log_write(&j->node->runtime.log, tells ? MESH_LOG_INFO : MESH_LOG_DEBUG, "disconnected",
               log_name("peer", mesh_str(net_link_peer(link))), log_bytes("why", mesh_str(net_reason_text(reason))));
-    /* First: what the services tell other nodes of this loss must be on its way before anybody here can see it, and
-     * bring the node back. Told later, it would be held against the new one of that name. */
+    /* The services come first: their notice of this loss must be sent before local code can see the loss and restart
+     * the node. Peers would apply a later notice to the new incarnation. */
     services_down(j, net_link_peer(link));
     pthread_mutex_lock(&j->lock);
     struct join_peer **at = &j->peers;
@@ -210,19 +212,19 @@ const struct net_ops join_net_ops = {.created = join_created,
 
 /* ---- sending ----------------------------------------------------------------------------------------------------- */
 
-/* The links of the membership are told by node_link_down, not by an error of this name. */
+/* Reports a closed link as MESH_ENOPROCESS. The membership learns of it from node_link_down. */
 static int join_link_known(int error)
 {
     return error == MESH_ESTOPPED ? MESH_ENOPROCESS : error;
 }
 
-/* The block that the message is in, if it has one of its own. */
+/* Returns the block that owns the message, or NULL. */
 static struct block *join_link_block_of(const struct control *message)
 {
     return message->message.owner != MESH_TERM_SOUND ? message->message.owner : NULL;
 }
 
-/* w: see net_send_packed; NULL: net_send. */
+/* Uses net_send_packed on worker w, or net_send if w is NULL. */
 static int join_link_tell(struct net_link *link, struct worker *w, const struct control *message,
                           struct outbox_message *m, uint32_t wait_ms)
 {
@@ -233,7 +235,7 @@ static int join_link_tell(struct net_link *link, struct worker *w, const struct 
         rc = mesh_buf_append(&control, message->head.data, message->head.len);
     m->control = mesh_buf_bytes(&control);
     if (m->message.len == 0)
-        m->block = NULL; /* for this peer it is in the control tuple */
+        m->block = NULL; /* for this peer the term is in the control tuple */
     if (rc == MESH_OK && message->kind == CONTROL_SEND_ALIAS)
         net_note_reply_sent(link, message->to);
     if (rc == MESH_OK)
@@ -262,7 +264,7 @@ int link_owe(struct join *j, mesh_bytes peer, const struct control *message, uin
     int rc = link_tell(link, message, sender, true, 0);
     if (rc != MESH_OK && rc != MESH_ENOPROCESS) {
         net_disconnect(link);
-        rc = MESH_OK; /* its end tells whoever waits */
+        rc = MESH_OK; /* the disconnect notifies the waiter */
     }
     net_link_release(link);
     return rc;
@@ -283,7 +285,7 @@ void link_want(struct join *j, mesh_bytes peer)
 {
     char name[NAME_MAX_BYTES + 1] = "";
     memcpy(name, peer.data, peer.len);
-    (void)net_dial(j->net, name); /* refused only while the node stops */
+    (void)net_dial(j->net, name); /* fails only while the node stops */
 }
 
 static int join_link_transport_send(void *peer, mesh_bytes message, struct block *block, struct send_options opts)
@@ -340,9 +342,9 @@ const struct transport_ops join_transport_ops = {.send = join_link_transport_sen
                                                  .stop = join_stop,
                                                  .destroy = join_destroy};
 
-/* ---- who is there ------------------------------------------------------------------------------------------------ */
+/* ---- connections ------------------------------------------------------------------------------------------------- */
 
-/* With the lock. Not only to the net: the membership has been told. */
+/* Returns whether the link is up and the membership has been notified. Requires the lock. */
 static bool join_link_is_up(const struct join *j, const char *name)
 {
     for (const struct join_peer *p = j->peers; p != NULL; p = p->next)
@@ -367,7 +369,7 @@ int join_connect(struct join *j, const char *name, uint32_t timeout_ms)
     int rc = net_dial(j->net, name) == MESH_OK ? MESH_OK : MESH_ESTOPPING;
     pthread_mutex_lock(&j->lock);
     while (rc == MESH_OK && timeout_ms > 0 && !w.up) {
-        /* Up meanwhile, and told before the waiter was there: net_dial says nothing then. */
+        /* net_dial reports nothing if the link came up before the waiter was added. */
         w.up = join_link_is_up(j, name);
         if (w.up)
             break;

@@ -1,14 +1,14 @@
-/* Names of the whole cluster (`global`), as a program asks for them: it waits until the change is made on all nodes, or
- * is refused. See join.h and otp/global.h.
+/* Blocking API for cluster-wide names (otp/global.h). The caller waits until a change is applied on all nodes or
+ * rejected.
  *
- * Who waits is noted in join->namings, by the token of the request. One who gives up withdraws it: either nothing has
- * happened then, or the name is given here already, and the rest goes on without it. */
+ * Waiters are listed in join->name_waiters by request token. A waiter that times out cancels its request. Either
+ * nothing has changed yet, or the change is already applied locally and propagates without the waiter. */
 #include "base/clock.h"
 #include "join/join.h"
 #include "remote/remote.h"
 #include "runtime/task.h"
 
-/* On the stack of whoever waits. */
+/* Lives on the waiting thread's stack. */
 struct join_naming {
     struct join_naming *next;
     uint64_t token;
@@ -20,7 +20,7 @@ static uint64_t join_names_now_ms(void)
     return clock_now_ns() / 1000000;
 }
 
-/* With the lock. */
+/* Requires the lock. */
 static struct join_naming *join_names_take(struct join *j, uint64_t token)
 {
     struct join_naming **at = &j->namings;
@@ -53,14 +53,14 @@ static void join_names_enter(struct join *j, struct join_naming *n)
     pthread_mutex_unlock(&j->lock);
 }
 
-/* What there is to say when it has not ended. Nothing of it ends from here on. */
+/* Cancels a pending request and removes its waiter. Returns `why`, or MESH_OK if the change took effect. */
 static int join_names_leave(struct join *j, struct join_naming *n, int why)
 {
     pthread_mutex_lock(&j->services_lock);
     bool withdrawn = global_withdraw(j->system.global, n->token, join_names_now_ms());
     pthread_mutex_lock(&j->lock);
     if (join_names_take(j, n->token) != NULL && !withdrawn)
-        n->ended = n->yes = true; /* it is made here, and on its way */
+        n->ended = n->yes = true; /* applied locally and propagating */
     pthread_mutex_unlock(&j->lock);
     pthread_mutex_unlock(&j->services_lock);
     return n->ended ? MESH_OK : why;
@@ -79,8 +79,8 @@ static int join_names_await(struct join *j, struct join_naming *n, uint32_t time
 
 /* ---- requests ---------------------------------------------------------------------------------------------------- */
 
-/* The process that has a name. One of this node may have ended, and the news of it be on its way: whoever has heard of
- * the end, as its supervisor, finds the name free. With services_lock. */
+/* Looks up a name; requires services_lock. A local holder may have exited before global is notified. Its name is then
+ * removed here, so that a supervisor that has seen the exit finds the name free. */
 static bool join_names_find(struct join *j, mesh_term name, mesh_pid *pid)
 {
     mesh_term found;
@@ -98,7 +98,7 @@ static bool join_names_find(struct join *j, mesh_term name, mesh_pid *pid)
 
 struct join_name_wanted {
     struct join *join;
-    mesh_term name, pid; /* pid empty: the name goes */
+    mesh_term name, pid; /* an empty pid means unregister */
     uint32_t timeout_ms;
     int rc;
 };

@@ -1,5 +1,21 @@
-/* A request is handed to its process as one of a C node is (served_send), by the worker that has read it; or to the
- * membership, as one of this node's own, where that has to be asked. */
+/* The ActorOwner functions, which Mesh 0.1.4 nodes call by rpc, with a 5 s timeout, on the node that owns an actor:
+ *
+ *    Elixir.Mesh.Actors.ActorOwner:call(Id, Payload, Module, Capability[, InitArg])  {ok, Pid, Reply} | {error, Reason}
+ *    Elixir.Mesh.Actors.ActorOwner:cast(Id, Payload, Module, Capability[, InitArg])  ok
+ *
+ * The worker that read the request passes it to the process (served_send), or to the membership if it needs routing.
+ * The process is activated on demand and replies directly. Module is looked up without "Elixir.". Errors have the forms
+ * of that version:
+ *
+ *    the process crashes    exit with the reason of two nested GenServer calls (to the owner, then to the process)
+ *    init fails             {error, Reason}
+ *    unknown module         {error, {undef, Stack}}
+ *    unsupported id         {error, {badid, Id, Text}}
+ *    no reply within 5 s    exit {timeout, {'Elixir.Mesh.Actors.ActorOwner', call, Arity}}
+ *    malformed arguments    badarg
+ *    other errors           {error, Name}, the error's name in lower case without MESH_E
+ *
+ * A rejected cast exits with Name, because {error, _} would crash the caller. */
 #include "join/owner.h"
 
 #include <assert.h>
@@ -23,12 +39,12 @@
 
 enum { CALL_MS = 5000 };
 
-/* Beside the shard in the second tag of a call: its process is durable. */
+/* Flag beside the shard in a call's second tag: the target is durable. */
 #define OWNER_DURABLE (UINT64_C(1) << 32)
 
-/* ---- in the words of a BEAM -------------------------------------------------------------------------------------- */
+/* ---- replies ----------------------------------------------------------------------------------------------------- */
 
-/* The module has no start_link. */
+/* Encodes the error for a missing start_link. */
 static int owner_put_undef(mesh_buf *out, const char *module)
 {
     char name[sizeof "Elixir." + MESH_NAME_SIZE];
@@ -53,20 +69,19 @@ static int owner_put_bad_id(mesh_buf *out, mesh_term id, bool cast)
                 : mesh_build(out, "{:error, {:badid, ~t, ~s}}", id, rule);
 }
 
-/* How GenServer.call ends when the process does, and with it that of its owner, which has called it. */
+/* Encodes the exit reason of two nested GenServer.call invocations whose target crashed. */
 static int owner_put_crash(mesh_buf *out, const struct message *m, uint32_t shard, mesh_term reason)
 {
     mesh_pid pid;
     const mesh_term payload = payload_term(&m->body);
-    runtime_pid(m->runtime, m->kind == MESSAGE_CALL ? m->pid : 0,
-                &pid); /* 0: of another node, which does not tell it */
+    runtime_pid(m->runtime, m->kind == MESSAGE_CALL ? m->pid : 0, &pid); /* 0: a remote process with an unknown pid */
     return mesh_build(out,
                       "{{~t, {GenServer, :call, [~p, ~t, ~u]}}, {GenServer, :call, [{:via, Registry, "
                       "{ActorOwnerRegistry, ~u}}, ~t, ~u]}}",
                       reason, &pid, payload, (uint32_t)CALL_MS, shard, payload, (uint32_t)CALL_MS);
 }
 
-/* {ok, Pid, but for the reply behind it. */
+/* Encodes the prefix of {ok, Pid, Reply}. */
 static int owner_put_ok(mesh_buf *out, const mesh_pid *pid)
 {
     int rc = mesh_put_tuple(out, 3);
@@ -93,10 +108,10 @@ static void owner_on_done(void *context, const uint64_t tags[2], int error, cons
             owner_put_error(&value, error, m->runtime->class_by_index[m->class_index]->module->ops.name, result->value);
     if (error == MESH_ECRASHED)
         outcome = SPAWN_EXIT;
-    if (rc != MESH_OK) { /* its memory was refused */
+    if (rc != MESH_OK) { /* out of memory */
         outcome = SPAWN_ERROR;
         mesh_buf_clear(&value);
-        (void)mesh_put_atom(&value, mesh_str("system_limit")); /* fits into what a buffer has of its own */
+        (void)mesh_put_atom(&value, mesh_str("system_limit")); /* fits the buffer's inline storage */
     }
     if (error == MESH_OK && rc == MESH_OK)
         asker->answer(asker, tags[0], outcome, mesh_buf_bytes(&value), result->value);
@@ -107,7 +122,7 @@ static void owner_on_done(void *context, const uint64_t tags[2], int error, cons
 
 /* ---- requests ---------------------------------------------------------------------------------------------------- */
 
-/* A pair of names that a node has never had costs it memory until it ends: so the capability has to be somewhere. */
+/* A new module and capability pair costs memory until the node stops, so the capability must exist in the cluster. */
 static int owner_find_class(struct mesh_node *node, struct worker *w, const struct owner_arguments *a,
                             struct class **class)
 {
@@ -119,7 +134,7 @@ static int owner_find_class(struct mesh_node *node, struct worker *w, const stru
     return rc == MESH_OK ? runtime_class(&node->runtime, w, a->module.text, a->capability.text, class) : rc;
 }
 
-/* As most are: it need not be carried along. */
+/* The usual init argument is nil, which need not be copied. */
 static bool owner_is_nil(mesh_term term)
 {
     mesh_reader r = mesh_reader_of(term);
@@ -160,7 +175,7 @@ static int owner_serve(struct mesh_node *node, const struct spawn_call *call, co
     return rc;
 }
 
-/* What is wrong with the arguments is told: *outcome and the result. Elixir takes any term as id, C only binaries. */
+/* Parses the arguments. On failure sets *outcome and result. Elixir accepts any term as an id, C only binaries. */
 static bool owner_take(const struct spawn_call *call, bool cast, struct owner_arguments *a, mesh_buf *result,
                        enum spawn_outcome *outcome)
 {
@@ -192,7 +207,7 @@ static enum spawn_outcome owner_run_call(void *context, const struct spawn_call 
     int rc = owner_serve(context, call, &a, false);
     if (rc == MESH_OK)
         return SPAWN_LATER;
-    (void)owner_put_error(result, rc, a.module.text, (mesh_term){0}); /* small */
+    (void)owner_put_error(result, rc, a.module.text, (mesh_term){0}); /* small, so it cannot fail */
     return SPAWN_RETURN;
 }
 
@@ -216,6 +231,6 @@ void owner_begin(struct mesh_node *node)
                                                {module, "cast", 4, owner_run_cast, node},
                                                {module, "cast", 5, owner_run_cast, node}};
     int rc = spawn_table_add(exports_table(node->exports), functions, sizeof functions / sizeof *functions);
-    assert(rc == MESH_OK); /* a program cannot export functions of that module */
+    assert(rc == MESH_OK); /* applications cannot export functions of this module */
     (void)rc;
 }

@@ -1,7 +1,7 @@
-/* Processes of other nodes: remote/remote.h on the links of the net. See join.h.
+/* Connects remote process support (remote/remote.h) to the network links.
  *
- * A message to the pid of a process needs none of the services, and takes none of their locks. What may have to be
- * answered with noproc, or is for a name, goes by the services, which know all that has a name. */
+ * A plain message to a pid bypasses the services and their lock. Messages to names, and signals that may need a noproc
+ * reply, go through the services. */
 #include <string.h>
 
 #include "groups/groups.h"
@@ -21,7 +21,7 @@ static void processes_on_connect(void *context, mesh_bytes peer)
     link_want(context, peer);
 }
 
-/* A process that has names of the whole cluster. */
+/* Called when a process with a global name exits. */
 static void processes_on_gone(void *context, uint64_t number)
 {
     services_gone(context, number);

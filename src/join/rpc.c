@@ -1,17 +1,16 @@
-/* Calls of functions of other nodes: a gen_call to their process rex, which BEAM nodes of every age answer. See
- * join.h.
+/* Outgoing remote function calls, sent as a gen_call to the peer's rex process, which all OTP versions support.
  *
- *   here    {'$gen_call', {Pid, N}, {call, Module, Function, Args, Leader}}
- *   there   {N, Value}, or {N, {badrpc, Reason}}
+ *    request  {'$gen_call', {Pid, N}, {call, Module, Function, Args, Leader}}
+ *    reply    {N, Value}, or {N, {badrpc, Reason}}
  *
- * A node that calls itself sends both to itself: it runs what others may call of it, and no more. */
+ * A call to the local node uses the same messages, so it reaches only the remotely callable functions. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/clock.h"
 #include "join/join.h"
 
-/* Waits in join->calls, under join->lock. On the stack of whoever waits. */
+/* A pending call on the waiting thread's stack. In join->calls, under join->lock. */
 struct rpc_call {
     struct rpc_call *next;
     const char *target;
@@ -98,7 +97,7 @@ int rpc_write(struct join *j, uint64_t pid, const char *module, const char *func
     return rc;
 }
 
-/* link: NULL: to this node. */
+/* link is NULL for the local node. */
 static int rpc_send_call(struct join *j, struct net_link *link, uint32_t number, mesh_term message, uint32_t wait_ms)
 {
     mesh_buf from, rex;
@@ -118,7 +117,7 @@ static int rpc_send_call(struct join *j, struct net_link *link, uint32_t number,
     return rc == MESH_ENOPROCESS ? MESH_ELOST : rc;
 }
 
-/* Waits for the answer, and takes the call out if none comes. */
+/* Waits for the reply, and removes the call if none arrives. */
 static int rpc_await(struct join *j, struct rpc_call *call, uint64_t until_ns)
 {
     int rc = MESH_OK;
@@ -139,7 +138,7 @@ static uint32_t rpc_left_ms(uint64_t until_ns)
     return until_ns > now_ns ? (uint32_t)((until_ns - now_ns + 999999) / 1000000) : 1;
 }
 
-/* The link to a node, counted; NULL for this one. */
+/* Connects to target. *link is a counted reference, or NULL for the local node. */
 static int rpc_reach(struct join *j, const char *target, uint32_t timeout_ms, struct net_link **link)
 {
     *link = NULL;

@@ -1,4 +1,4 @@
-/* The services that other nodes expect of this one: system.h, under one lock. See join.h. */
+/* Runs the OTP services (otp/system.h) under services_lock and connects their callbacks to the node. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -22,9 +22,9 @@ static uint64_t services_now_ms(void)
     return clock_now_ns() / 1000000;
 }
 
-/* ---- actions: under the lock, and nothing here comes back -------------------------------------------------------- */
+/* ---- actions: called under the lock; must not reenter the services ----------------------------------------------- */
 
-/* To this node itself nothing is sent but the answers to its own calls (rpc.c). */
+/* The only messages to the local node are replies to its own calls (rpc.c). */
 static void services_on_send(void *context, mesh_bytes peer, const struct control *message)
 {
     struct join *j = context;
@@ -52,7 +52,7 @@ static void services_on_disconnect(void *context, mesh_bytes peer)
 
 static const struct service_actions services_actions = {services_on_send, services_on_connect, services_on_disconnect};
 
-/* ---- questions of the services ----------------------------------------------------------------------------------- */
+/* ---- service callbacks ------------------------------------------------------------------------------------------- */
 
 static uint64_t services_on_next_pid(void *context)
 {
@@ -60,7 +60,7 @@ static uint64_t services_on_next_pid(void *context)
     return ++j->last_called << 32 | PIDS_CALLS;
 }
 
-/* What comes to the pid of a call is for the functions that go on until something does. */
+/* A message to a call's pid goes to the tool functions that run until they receive one. */
 static bool services_on_deliver(void *context, mesh_bytes peer, const struct control *message)
 {
     struct join *j = context;
@@ -72,7 +72,7 @@ static bool services_on_deliver(void *context, mesh_bytes peer, const struct con
     return processes_deliver(j, peer, message);
 }
 
-/* It is asked of a process that gets a name, whose end has to be told then: services_gone. */
+/* Called when a process is given a name. Also arranges for services_gone when the process exits. */
 static bool services_on_alive(void *context, uint64_t number)
 {
     const struct join *j = context;
@@ -85,12 +85,12 @@ static void services_on_done(void *context, uint64_t token, bool yes)
     names_done(context, token, yes);
 }
 
-/* A function that was called by another node, and took its time, has an outcome. */
+/* Completes a deferred remote call. */
 static void services_on_outcome(void *context, uint64_t token, enum spawn_outcome outcome, mesh_term result)
 {
     struct join *j = context;
     pthread_mutex_lock(&j->services_lock);
-    (void)spawn_answer(&j->system.spawn, token, outcome, result); /* nobody may wait any more */
+    (void)spawn_answer(&j->system.spawn, token, outcome, result); /* the caller may be gone */
     pthread_mutex_unlock(&j->services_lock);
 }
 
@@ -101,7 +101,7 @@ static enum spawn_outcome services_on_defer(void *context, const struct spawn_fu
     return job_defer(j->functions, function, call, result);
 }
 
-/* ---- what tools ask ---------------------------------------------------------------------------------------------- */
+/* ---- data sources for tools -------------------------------------------------------------------------------------- */
 
 static int services_on_nodes(void *context, bool hidden, mesh_names **names)
 {
@@ -117,7 +117,7 @@ static void services_on_traffic(void *context, uint64_t *in, uint64_t *out)
     *out = n.bytes_out;
 }
 
-/* The last that services_on_next_pid gave: a call is run as soon as it has its pid. */
+/* The current call has the last pid from services_on_next_pid, because a call runs as soon as it has its pid. */
 static uint64_t services_on_self(void *context)
 {
     const struct join *j = context;
@@ -126,7 +126,7 @@ static uint64_t services_on_self(void *context)
 
 /* ---- events ------------------------------------------------------------------------------------------------------ */
 
-/* A function by which everything could be called: it is for nodes that may do that. */
+/* Access check for a function that can reach every capability. Only unrestricted peers may call it. */
 struct services_guard {
     struct join *join;
     struct spawn_function function;
@@ -152,7 +152,7 @@ static void services_put_guards(struct join *j, struct spawn_function *functions
     }
 }
 
-/* All that other nodes may call, one table behind the other. A hidden node has what tools ask for. */
+/* Concatenates the tables of remotely callable functions. A hidden node has only the tool functions. */
 static struct spawn_function *services_merge_tables(struct join *j, size_t *count)
 {
     struct spawn_function children[CHILDREN_FUNCTIONS];
@@ -176,7 +176,7 @@ static struct spawn_function *services_merge_tables(struct join *j, size_t *coun
 void services_begin(struct join *j, uint32_t creation)
 {
     uint64_t seed = creation;
-    (void)random_bytes(&seed, sizeof seed); /* for times of waiting: the creation does as well */
+    (void)random_bytes(&seed, sizeof seed); /* seeds backoff; the creation is an adequate fallback */
     size_t count = 0;
     const struct tools_sources sources = {j, services_on_nodes, services_on_traffic, services_on_self};
     j->functions = functions_create(j->node, services_on_outcome, j);
@@ -203,7 +203,7 @@ void services_begin(struct join *j, uint32_t creation)
                                          .done = services_on_done,
                                          .context = j};
     system_init(&j->system, &config);
-    free(table); /* it has been copied */
+    free(table);
 }
 
 void services_end(struct join *j)

@@ -1,13 +1,13 @@
-/* Messages of other nodes that were too large. Whoever waits there for an answer is told, as far as the protocol has
- * words for that; whoever waits here for one that was too large gets an error.
+/* Handling of oversized incoming messages. A local or remote process that waits for the message's effect gets an error,
+ * where the protocol allows:
  *
- *   a function is called (erpc)     SPAWN_REPLY with the reason system_limit
- *   GenServer.call                  DOWN with the reason toobig, under the caller's monitor, which ends here as well
- *   an answer to a call of ours     as if it had failed, for the reason toobig
- *   the reason of an end            is toobig
- *   a C node's call                 MESH_ETOOBIG
- *   a C node's reply                MESH_ENOREPLY, since the call was handled; an error loses only its reason
- *   anything else                   is lost, as a message may be */
+ *    erpc call                SPAWN_REPLY with the reason system_limit
+ *    GenServer.call           DOWN with the reason toobig for the caller's monitor, which is also removed locally
+ *    reply to a local call    the call fails with the reason toobig
+ *    exit reason              replaced with toobig
+ *    a C node's call          MESH_ETOOBIG
+ *    a C node's reply         MESH_ENOREPLY, because the call was handled; an error loses only its reason
+ *    any other message        dropped */
 #include "distribution/net.h"
 #include "join/join.h"
 #include "node/relay.h"
@@ -29,13 +29,13 @@ bool skipped_letter(struct join_peer *p, struct worker *w, mesh_term message)
     return e.op == ENVELOPE_CALL || e.op == ENVELOPE_CAST || e.op == ENVELOPE_REPLY;
 }
 
-/* Says it to the peer; rc: what it took to make the message. */
+/* Sends c to the peer. rc is the result of encoding it. */
 static void skipped_say(struct join_peer *p, const struct control *c, int rc)
 {
     if (rc == MESH_OK)
         rc = link_tell(p->link, c, SENDER_SERVICES, true, 0);
     if (rc != MESH_OK && rc != MESH_ENOPROCESS)
-        net_disconnect(p->link); /* its end tells whoever waits */
+        net_disconnect(p->link); /* the disconnect notifies the waiter */
 }
 
 static void skipped_refuse_spawn(struct join_peer *p, const struct control *c)
@@ -49,18 +49,17 @@ static void skipped_refuse_spawn(struct join_peer *p, const struct control *c)
     mesh_buf_fini(&reason);
 }
 
-/* toobig: the atom. */
 static void skipped_refuse_call(struct join_peer *p, const struct control *c, const struct service_call *call,
                                 mesh_term toobig)
 {
     const mesh_term watch = service_watch(call);
     const struct control down = {
         .kind = CONTROL_DOWN, .from = c->to, .to = call->from, .ref = watch, .message = toobig};
-    if (watch.len > 0) /* else the caller has no monitor, and a timeout */
+    if (watch.len > 0) /* a caller without a monitor times out */
         skipped_say(p, &down, MESH_OK);
 }
 
-/* An answer that was waited for here: {Tag, toobig}. */
+/* Replaces an oversized reply with a failure. */
 static bool skipped_fail_answer(const struct join_peer *p, const struct control *c, struct control *instead,
                                 mesh_term toobig, mesh_buf *buf)
 {
@@ -100,7 +99,7 @@ bool skipped_stand_in(struct join_peer *p, const struct control *c, struct contr
         *instead = (struct control){.kind = CONTROL_DEMONITOR, .from = call.from, .to = c->to};
         instead->ref = service_watch(&call);
         return instead->ref.len > 0;
-    default: /* the end of a process: its reason */
+    default: /* an exit signal: replace its reason */
         *instead = *c;
         instead->message = toobig;
         return true;

@@ -146,7 +146,7 @@ static enum spawn_outcome spawn_run_function(struct spawn *spawn, const struct s
                                  .arity = job->arity,
                                  .token = job->token,
                                  .from = job->from};
-    /* The application's functions take precedence, as on the erpc fast path (join/requests.h). */
+    /* The application's functions take precedence, as on the erpc fast path (join/asks.h). */
     if (spawn->free_table && spawn_table_find(spawn->free_table, c.module, c.function, c.arity, &f))
         return spawn->defer(spawn->context, &f, &c, result);
     if (spawn_table_find(&spawn->table, c.module, c.function, c.arity, &f))
