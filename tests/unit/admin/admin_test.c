@@ -1,4 +1,4 @@
-/* The functions of mesh_admin as they are called: by another node, over sockets. */
+/* Tests of mesh_admin functions called by another node over sockets. */
 #include "unit/join/nodes.h"
 
 /* Calls mesh_admin:function at a node with arguments as text, and gives the reply as text. */

@@ -1,4 +1,4 @@
-/* See asked.h. */
+/* Test client for the mesh_admin functions. */
 #include "unit/admin/asked.h"
 
 static void answer(void *context, uint64_t token, enum spawn_outcome outcome, mesh_term result)

@@ -1,4 +1,4 @@
-/* Calling the functions of a node as the services would: arguments as text, the reply as text. */
+/* Test client that calls a node's mesh_admin functions directly, with arguments and replies as text. */
 #ifndef TESTS_UNIT_ADMIN_ASKED_H
 #define TESTS_UNIT_ADMIN_ASKED_H
 

@@ -1,4 +1,4 @@
-/* The functions that other nodes may call, on nodes that are a cluster over a transport in memory. */
+/* Tests of the mesh_admin functions on a cluster with an in-memory transport. */
 #include "node/membership.h"
 #include "unit/admin/asked.h"
 #include "unit/node/memnet.h"

@@ -1,4 +1,4 @@
-/* What tools see of processes and of what is saved of them: mesh_admin:show, find, stop, forget and the like. */
+/* Tests of the mesh_admin functions for processes and their saved state, such as show, find, stop and forget. */
 #include "unit/admin/asked.h"
 #include "unit/node/memnet.h"
 #include "unit/store/fake.h"

@@ -1,5 +1,4 @@
-/* Joined nodes whose connections are reset while processes count: no call fails, no update is missing, nothing moves.
- */
+/* Tests of connection resets under load: no call fails, no update is lost and no shard moves. */
 #include "unit/join/nodes.h"
 
 #include <sched.h>

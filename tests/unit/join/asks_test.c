@@ -1,5 +1,5 @@
-/* Calls by erpc over a real link, from a peer that is a socket of the test: what is told of each, in which order, and
- * what is not told any more. */
+/* Tests of incoming erpc calls over a real link, with the test's socket as the peer: replies, their order, and
+ * discarded outcomes. */
 #include "join/asks.h"
 
 #include <stdio.h>

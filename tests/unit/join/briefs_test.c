@@ -1,4 +1,4 @@
-/* Calls between two nodes, of sizes on both sides of what a brief holds. */
+/* Tests of calls between two nodes, with sizes around the limit of a compact frame. */
 #include "unit/join/nodes.h"
 
 #include "node/pending_calls.h"

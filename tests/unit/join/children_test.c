@@ -1,5 +1,5 @@
-/* Supervision across C nodes: a supervisor of one starts processes of the other, by the function that BEAM nodes use
- * too. Both sides are C here, so that sanitizers see them; tests/system/supervision_beam_test.c has the BEAM. */
+/* Tests of a supervisor that starts children on another node with mesh:start_link. Both nodes are C nodes, so that
+ * sanitizers cover them; tests/system/supervision_beam_test.c uses a BEAM. */
 #include "unit/join/nodes.h"
 
 #include <stdio.h>

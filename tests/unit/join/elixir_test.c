@@ -1,4 +1,4 @@
-/* What nodes with Mesh 0.1.4 call, called by a C node of another: the functions, and stops while actors live. */
+/* Tests of the functions that Mesh 0.1.4 nodes call, including stopping live actors. The caller is a C node. */
 #include "unit/join/nodes.h"
 
 #include <stdio.h>

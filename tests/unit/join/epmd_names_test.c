@@ -1,4 +1,4 @@
-/* Asking an epmd which nodes it knows. */
+/* Tests of listing the nodes that are registered with an epmd. */
 #include "unit/join/nodes.h"
 
 #include <arpa/inet.h>

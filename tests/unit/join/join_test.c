@@ -1,4 +1,4 @@
-/* Nodes that join: who is there, calls across, refusals, and what is left when they go. */
+/* Tests of joining a cluster: node lists, remote calls, rejected joins, and cleanup on leaving. */
 #include "unit/join/nodes.h"
 
 #include <arpa/inet.h>

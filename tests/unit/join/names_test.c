@@ -1,4 +1,4 @@
-/* Names of the whole cluster: who is found under them, where, and for how long. */
+/* Tests of cluster-wide names: registration, lookup from other nodes, and lifetime. */
 #include "unit/join/nodes.h"
 
 #include <stdio.h>

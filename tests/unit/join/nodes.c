@@ -1,3 +1,4 @@
+/* Test fixture for several nodes in one program. */
 #include "unit/join/nodes.h"
 
 #include <stdio.h>

@@ -1,4 +1,4 @@
-/* Nodes of one program that meet as those of several do: sockets on loopback, and an epmd port of their own. */
+/* Test fixture that runs several nodes in one program, connected by loopback sockets and a private epmd port. */
 #ifndef TESTS_UNIT_JOIN_NODES_H
 #define TESTS_UNIT_JOIN_NODES_H
 

@@ -1,4 +1,4 @@
-/* The numbers of a node's last hour, asked for as other nodes do; the test moves the clock. */
+/* Tests of a node's statistics history, queried by rpc with a manually advanced clock. */
 #include "unit/check.h"
 
 #include <mesh.h>

@@ -1,4 +1,4 @@
-/* Who may call a capability, and who may serve it: by the names in certificates, on every way to a process. */
+/* Tests of certificate-based rights to call and to serve a capability, on every route to a process. */
 #include "unit/distribution/certificates.h"
 #include "unit/join/nodes.h"
 

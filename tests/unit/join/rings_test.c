@@ -1,4 +1,4 @@
-/* Rings of calls over real connections: handlers on three nodes that all call the next one at the same moment. */
+/* Tests of call cycles over real connections: handlers on three nodes each call the next one at the same moment. */
 #include "unit/join/nodes.h"
 
 #include <stdio.h>

@@ -1,5 +1,5 @@
-/* What tools ask of every node (admin/tools.h), asked by another C node: so it runs under sanitizers, too. What they
- * look like to the tools themselves is in tests/system/rpc_beam_test.c. */
+/* Tests of the functions for monitoring tools (admin/tools.h). The caller is a C node, so that sanitizers cover them;
+ * tests/system/rpc_beam_test.c uses the real tools. */
 #include <string.h>
 
 #include "admin/tools.h"

@@ -1,5 +1,5 @@
-/* Calls by erpc in their usual form: read as the services read them, with every cut and every change of a byte left to
- * them, refused, or read right as well; and their outcomes in words. */
+/* Tests of the erpc fast-path parser and of outcome encoding. Each truncated or corrupted request must be rejected,
+ * left to the services, or parsed as they would parse it. */
 #include "otp/erpc.h"
 
 #include "fuzz/erpc.h"

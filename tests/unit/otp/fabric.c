@@ -1,4 +1,4 @@
-/* Queues in memory between services. */
+/* In-memory network for tests of the OTP services. */
 #include "unit/otp/fabric.h"
 
 #include <stdio.h>

@@ -1,6 +1,6 @@
-/* Nodes that consist of the services of src/otp, on connections that are queues in memory and a clock that is a
- * number. What is sent is written and read by the codec, as on the wire. A node without services is a script: what it
- * is sent is kept as text. */
+/* Simulated cluster for tests of src/otp, with in-memory queues as connections and a manual clock. Messages pass
+ * through the wire codec. A node without services is scripted by the test, and its incoming messages are recorded as
+ * text. */
 #ifndef TESTS_UNIT_OTP_FABRIC_H
 #define TESTS_UNIT_OTP_FABRIC_H
 

@@ -1,5 +1,5 @@
-/* Names and locks of a cluster, on a clock of its own: nodes that are all services, in an order that a seed gives; and
- * scripts that say what a node should not, or nothing. */
+/* Tests of the global name server on a simulated clock: clusters with a seeded delivery order, and scripted peers that
+ * violate the protocol or stay silent. */
 #include "otp/global.h"
 
 #include <stdio.h>

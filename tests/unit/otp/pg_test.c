@@ -1,5 +1,5 @@
-/* Scopes of process groups, on nodes that are a queue in memory: they meet, change, end and begin again; and what a
- * BEAM says in other words than ours. That a real one agrees: tests/system/groups_beam_test.c. */
+/* Tests of pg scopes on an in-memory network: discovery, membership changes, restarts, and the message variants that a
+ * BEAM sends. tests/system/groups_beam_test.c uses a real BEAM. */
 #include "otp/pg.h"
 
 #include <stdio.h>

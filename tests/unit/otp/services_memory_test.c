@@ -1,5 +1,5 @@
-/* Memory that is refused to the services: over each kept input of their fuzz target each allocation fails once. They
- * may part with a peer for it, but nothing breaks and nothing leaks (the leak sanitizer looks). See unit/refuse.h. */
+/* Out-of-memory tests of the OTP services: each allocation fails once for each saved input of their fuzz target. A peer
+ * may be disconnected, but nothing may crash or leak (checked by the leak sanitizer). See unit/refuse.h. */
 #include <dirent.h>
 #include <stdio.h>
 #include <stdlib.h>

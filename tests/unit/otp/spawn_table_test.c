@@ -1,4 +1,4 @@
-/* The table of functions: what is there is found, nothing else, however many there are. */
+/* Tests of the table of remotely callable functions. */
 #include "otp/spawn.h"
 
 #include <stdio.h>

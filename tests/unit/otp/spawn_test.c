@@ -1,4 +1,4 @@
-/* Calls from other nodes, in every form, and every way they can end. */
+/* Tests of remote function calls, in every request form and with every outcome. */
 #include "otp/spawn.h"
 
 #include <stdio.h>

@@ -1,4 +1,5 @@
-/* The dispatcher: what a node answers without its user, what goes to the user, and what a BEAM of OTP 25 sent to it. */
+/* Tests of the control message dispatcher: built-in services, delivery to user processes, and traffic recorded from OTP
+ * 25. */
 #include "otp/system.h"
 
 #include <stdio.h>
