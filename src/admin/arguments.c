@@ -1,9 +1,9 @@
-/* Arguments, one list form each. */
+/* Parsers for the argument lists of remotely callable functions. */
 #include "admin/arguments.h"
 
 #include <string.h>
 
-/* The bytes of a binary, or the name of an atom. */
+/* Reads a binary or an atom's name. */
 static bool arguments_read_text(mesh_term term, mesh_bytes *out)
 {
     return mesh_match(term, "~b", out) == MESH_OK || mesh_match(term, "~a", out) == MESH_OK;
@@ -143,9 +143,9 @@ bool arguments_request(mesh_term args, bool timed, struct request_arguments *out
     return true;
 }
 
-/* ---- of Mesh 0.1.4 ---- */
+/* ---- Mesh 0.1.4 ---- */
 
-/* A module of Elixir is an atom with a prefix that no program writes. */
+/* Strips the "Elixir." prefix of an Elixir module atom. */
 static mesh_bytes arguments_without_prefix(mesh_bytes module)
 {
     static const char prefix[] = "Elixir.";
@@ -170,7 +170,7 @@ bool arguments_owner(mesh_term args, struct owner_arguments *out)
            arguments_copy_name(capability, &out->capability);
 }
 
-/* ---- of a supervisor on another node ---- */
+/* ---- remote supervisors ---- */
 
 static bool arguments_read_options(mesh_term options, struct child_arguments *out)
 {

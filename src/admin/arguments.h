@@ -1,6 +1,6 @@
-/* The arguments of functions that other nodes call, as they come: a list of terms that were checked to be terms, and
- * nothing else. Names and ids may be binaries (Elixir's strings) or atoms. Pure; results change only on success, but
- * for that of arguments_owner. */
+/* Parsers for the arguments of functions that other nodes call. The input is a well-formed but otherwise unvalidated
+ * term. Names and ids may be binaries (Elixir strings) or atoms. Stateless. Outputs change only on success, except in
+ * arguments_owner and arguments_child. */
 #ifndef ADMIN_ARGUMENTS_H
 #define ADMIN_ARGUMENTS_H
 
@@ -16,7 +16,7 @@ struct name_argument {
 /* [Name]: 1 to 255 bytes without NUL. */
 bool arguments_name(mesh_term args, struct name_argument *name);
 
-/* [Name, Node]: likewise, and a node's name. */
+/* [Name, Node]: two names. */
 bool arguments_name_node(mesh_term args, struct name_argument *name, struct name_argument *node);
 
 /* [Capability, Module, Id]. The id is a view of args. */
@@ -26,17 +26,17 @@ struct process_argument {
 };
 bool arguments_process(mesh_term args, struct process_argument *process);
 
-/* [Capability, Module, Id, TimeoutMs]: likewise. */
+/* [Capability, Module, Id, TimeoutMs]. */
 bool arguments_process_timeout(mesh_term args, struct process_argument *process, uint32_t *timeout_ms);
 
-/* [Capability, Prefix, After]: a prefix of ids, maybe "", and nil or {Module, Id}. The ids are views of args. */
+/* [Capability, Prefix, After]: a possibly empty id prefix, and nil or {Module, Id}. The ids are views of args. */
 struct ids_argument {
-    struct name_argument capability, module; /* module empty: nil */
+    struct name_argument capability, module; /* module is empty for nil */
     mesh_bytes prefix, id;
 };
 bool arguments_ids(mesh_term args, struct ids_argument *out);
 
-/* [Path]: a binary without NUL that names a file from the root. */
+/* [Path]: an absolute path, as a binary without NUL. */
 struct path_argument {
     char text[4096];
 };
@@ -45,11 +45,11 @@ bool arguments_path(mesh_term args, struct path_argument *path);
 /* [TimeoutMs]: 1 to ARGUMENTS_TIMEOUT_MAX_MS. */
 bool arguments_timeout(mesh_term args, uint32_t *timeout_ms);
 
-/* The same with the atom `force` behind it. */
+/* [TimeoutMs, force]. */
 bool arguments_timeout_forced(mesh_term args, uint32_t *timeout_ms);
 
-/* [Capability, Module, Id, Payload, InitArg], and TimeoutMs behind them when `timed` says so; then a key may follow,
- * which is any 1 to MESH_KEY_MAX bytes. The terms, the id and the key are views of args. */
+/* [Capability, Module, Id, Payload, InitArg]. If `timed`, TimeoutMs follows, and optionally an idempotency key of 1 to
+ * MESH_KEY_MAX bytes. The terms, the id and the key are views of args. */
 struct request_arguments {
     struct name_argument capability, module;
     mesh_bytes id;
@@ -59,8 +59,8 @@ struct request_arguments {
 };
 bool arguments_request(mesh_term args, bool timed, struct request_arguments *out);
 
-/* [Id, Payload, Module, Capability], and InitArg behind them if there are five: a binary, any term, and atoms of 1 to
- * 255 bytes without NUL. Of a module of Elixir the name without "Elixir.". Views of args. */
+/* [Id, Payload, Module, Capability], optionally followed by InitArg. Id is a binary; Module and Capability are atoms of
+ * 1 to 255 bytes without NUL. "Elixir." is stripped from Module. The terms and the id are views of args. */
 struct owner_arguments {
     struct name_argument module, capability;
     mesh_bytes id;
@@ -68,13 +68,13 @@ struct owner_arguments {
 };
 bool arguments_owner(mesh_term args, struct owner_arguments *out);
 
-/* {Parent, [Module, InitArg]}, and Options behind them if there are three: a pid; as of arguments_owner; any term; []
- * or
- * [{name, Name}], where Name is what GenServer.start_link takes but for {via, _, _}. Views of args. */
+/* {Parent, [Module, InitArg]} or {Parent, [Module, InitArg, Options]}. Options is [] or [{name, Name}], with any Name
+ * that GenServer.start_link accepts except {via, _, _}. "Elixir." is stripped from Module. The terms are views of
+ * args. */
 struct child_arguments {
     mesh_pid parent;
-    struct name_argument module, name; /* name empty: none */
-    mesh_term init_arg, global;        /* global empty: no name of the whole cluster */
+    struct name_argument module, name; /* name is empty if there is no local name */
+    mesh_term init_arg, global;        /* global is empty if there is no cluster-wide name */
 };
 bool arguments_child(mesh_term args, struct child_arguments *out);
 

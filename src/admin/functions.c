@@ -1,4 +1,4 @@
-/* The table, and the functions that answer at once. */
+/* The function table of mesh_admin, and the functions that reply immediately. */
 #include "admin/functions.h"
 
 #include <stdlib.h>
@@ -47,7 +47,7 @@ static int functions_put_links(mesh_buf *out, struct mesh_node *node)
     int rc = mesh_put_list(out, (uint32_t)count);
     for (size_t i = 0; i < count && rc == MESH_OK; i++) {
         rc = mesh_build(&item, "%{name: ~s, creation: ~u, kind: ~a}", (const char *)links[i].node, links[i].creation,
-                        links[i].kind == CLUSTER_C ? "c" : "beam"); /* of hidden ones it does not know */
+                        links[i].kind == CLUSTER_C ? "c" : "beam"); /* the membership has no hidden nodes */
         rc = rc ? rc : mesh_put_term(out, mesh_buf_term(&item));
     }
     mesh_buf_fini(&item);
@@ -87,7 +87,7 @@ static int functions_put_capability(mesh_buf *item, const char *name, const stru
                       strategy_of(s->strategy)->name, s->nodes, s->held, s->disagree);
 }
 
-/* Those that are still somebody's, counted while they are written: the list is put behind its count. */
+/* Appends the capabilities that still exist. They are buffered because the list header needs their count. */
 static int functions_put_capabilities(mesh_buf *result, const mesh_names *names, struct mesh_node *node)
 {
     mesh_buf items, item;
@@ -126,7 +126,7 @@ static enum spawn_outcome functions_capabilities(void *context, const struct spa
 
 /* ---- moves ------------------------------------------------------------------------------------------------------- */
 
-/* A name as a binary; "": nil. */
+/* Appends a node name as a binary, or nil for "". */
 static int functions_put_node(mesh_buf *out, const char *name)
 {
     return name[0] != '\0' ? mesh_put_binary(out, mesh_str(name)) : mesh_put_nil(out);
@@ -163,7 +163,7 @@ static enum spawn_outcome functions_moves(void *context, const struct spawn_call
     return outcome_of(rc ? rc : mesh_put_empty(result), result);
 }
 
-/* ---- numbers ----------------------------------------------------------------------------------------------------- */
+/* ---- statistics -------------------------------------------------------------------------------------------------- */
 
 static const struct {
     const char *key;
@@ -203,7 +203,7 @@ static int functions_put_cluster(mesh_buf *out, struct mesh_node *node)
     return rc;
 }
 
-/* How many took how long: the middle of each bucket that is not empty. */
+/* Appends a latency histogram as [{Ns, Count}], with the midpoint of each nonempty bucket. */
 static int functions_put_times(mesh_buf *out, const char *key, const struct histogram_snapshot *times)
 {
     uint32_t count = 0;
@@ -221,7 +221,7 @@ static int functions_put_times(mesh_buf *out, const char *key, const struct hist
     return rc ? rc : mesh_put_empty(out);
 }
 
-/* nil without a store. */
+/* Builds the store's health, or nil without a store. */
 static int functions_build_store(mesh_buf *out, struct store *store)
 {
     struct store_health health;
@@ -263,7 +263,7 @@ static int functions_put_node_fields(mesh_buf *out, struct mesh_node *node)
     return rc ? rc : functions_put_health(out, node);
 }
 
-/* node: NULL without what is of a whole node. */
+/* With node NULL, omits the node-wide fields. */
 static int functions_put_stats(mesh_buf *result, const mesh_stats *stats, struct mesh_node *node)
 {
     int rc = mesh_put_map(result, FUNCTIONS_FIELDS + (node != NULL ? FUNCTIONS_NODE_FIELDS : 0));
@@ -351,7 +351,7 @@ static const struct spawn_function functions_all[] = {
 
 _Static_assert(sizeof functions_all / sizeof functions_all[0] == FUNCTIONS_COUNT, "the table of struct functions");
 
-/* Of free functions. */
+/* Completes a deferred call to an unlocked function. */
 static void functions_on_answer(struct spawn_asker *asker, uint64_t token, enum spawn_outcome outcome, mesh_bytes head,
                                 mesh_term result)
 {

@@ -1,59 +1,58 @@
-/* The functions of the module mesh_admin, which other nodes may call: what the `mesh` program asks, and BEAM programs
- * by rpc:call(Node, mesh_admin, info, []).
+/* The module mesh_admin: administrative functions that other nodes call. The `mesh` program uses them, and BEAM
+ * programs can use rpc:call(Node, mesh_admin, info, []).
  *
- *   info()                     %{name, creation, version, uptime_ms, workers, processes, draining, drained,
- *                                capabilities: [Name], links: [%{name, creation, kind: :c | :beam}]}
- *   capabilities()             [%{name, shards, strategy, nodes, held, disagree}]     of the whole cluster
- *   ring(Capability)           %{shards, strategy, disagree, nodes: [%{name, weight, owned}], owners}
- *                                owners: 16 bits for each shard, an index into nodes, from 0
- *   leave(Capability, Node)    %{moved, least, nodes: [%{name, owned, after, gains}]}: if Node had it no more
- *   call(Capability, Module, Id, Payload, InitArg, TimeoutMs)    {:ok, %{node, value}}
- *   cast(Capability, Module, Id, Payload, InitArg)               :ok
- *   stats(), stats(Capability) %{...}: the fields of mesh_stats, and without a capability cluster: %{...} and
- *                                call_times, handler_times: [{Ns, Count}], how many took about so long, and
- *                                health: %{uptime_ms, memory_bytes, draining, drained,
- *                                          store: nil | %{waiting, saved, failing_since_ms, why}}
- *   waits()                    %{count, waits: [%{capability, module, id, on, on_capability, on_module, on_id,
- *                                since_ms}]}, the longest first
- *   busy()                     [%{capability, module, id, core_permille, mailbox, max_mailbox, handler_ms, stuck}]: as
- *                                mesh_busiest has them, which see; without capability and module (nil) tasks
- *   moves()                    [%{capability, from, to, shards}]: shards under way to and from this node; nil for a
- *                                node: nobody, or unknown
- *   drain(TimeoutMs)           :ok, once all is handed over; it goes on after a timeout. Refused where no other node
- *                                has a capability of this one, but for drain(TimeoutMs, force)
- *   undrain()                  :ok; the node takes shards again
- *   progress()                 %{held, claiming, leaving, draining, drained}
- *   backup(Path)               :ok, once the store is copied to a new file
- *   history(Seconds)           the numbers of the last hour: node/services/stats_history.h
- *   log(Seconds)               [%{number, at_ms, level, message, fields}]: base/log_tail.h. 0: all that are kept
- *   crashing()                 [%{capability, module, id, crashes, ago_ms, backs_off}]: the last ids that crashed
- *   find(Prefix)               %{processes: [%{capability, module, id, alive}], more, has_store}: those that live
- *                                here, or have a snapshot in this node's memory. For a store there is ids
- *   largest(Part)              %{processes: [%{capability, module, id, bytes}], seen, weighed, parts}: the largest of
- *                                one part of the processes, from 0 to parts - 1. bytes: the process, its messages
- *                                and, if it was weighed, the snapshot that it made for this
+ *    info()                     %{name, creation, version, uptime_ms, workers, processes, draining, drained,
+ *                                 capabilities: [Name], links: [%{name, creation, kind: :c | :beam}]}
+ *    capabilities()             [%{name, shards, strategy, nodes, held, disagree}] for the whole cluster
+ *    ring(Capability)           %{shards, strategy, disagree, nodes: [%{name, weight, owned}], owners}
+ *                                 owners: a 16-bit, zero-based index into nodes for each shard
+ *    leave(Capability, Node)    %{moved, least, nodes: [%{name, owned, after, gains}]}: the effect if Node left
+ *    call(Capability, Module, Id, Payload, InitArg, TimeoutMs[, Key])    {:ok, %{node, value}}
+ *    cast(Capability, Module, Id, Payload, InitArg)                      :ok
+ *    stats(), stats(Capability) the fields of mesh_stats as a map. stats() adds cluster: %{...}, the histograms
+ *                                 call_times and handler_times: [{Ns, Count}], and
+ *                                 health: %{uptime_ms, memory_bytes, draining, drained,
+ *                                           store: nil | %{waiting, saved, failing_since_ms, why}}
+ *    waits()                    %{count, waits: [%{capability, module, id, on, on_capability, on_module, on_id,
+ *                                 since_ms}]}, longest first
+ *    busy()                     [%{capability, module, id, core_permille, mailbox, max_mailbox, handler_ms, stuck}] as
+ *                                 in mesh_busiest; capability and module are nil for tasks
+ *    moves()                    [%{capability, from, to, shards}]: shards moving to and from this node; a node is nil
+ *                                 if there is none or it is unknown
+ *    drain(TimeoutMs)           :ok when all shards are handed over; continues after a timeout. Rejected if this is
+ *                                 the last node of a capability, unless called as drain(TimeoutMs, force)
+ *    undrain()                  :ok; the node accepts shards again
+ *    progress()                 %{held, claiming, leaving, draining, drained}
+ *    backup(Path)               :ok when the store has been copied to a new file
+ *    history(Seconds)           statistics of up to the last hour: node/services/stats_history.h
+ *    log(Seconds)               [%{number, at_ms, level, message, fields}]: base/log_tail.h. 0: all retained lines
+ *    crashing()                 [%{capability, module, id, crashes, ago_ms, backs_off}]: recently crashed ids
+ *    find(Prefix)               %{processes: [%{capability, module, id, alive}], more, has_store}: local processes and
+ *                                 in-memory snapshots. Use ids to search a store
+ *    largest(Part)              %{processes: [%{capability, module, id, bytes}], seen, weighed, parts}: the largest
+ *                                 processes of one part (0 to parts - 1). bytes counts the process, its messages
+ *                                 and, if it was measured (weighed), a fresh snapshot
  *
- * The next are answered by the node that serves the process, with {:ok, %{node, ...}}. Any other answers
- * {:ok, %{node}}, and that is the node to ask. The first four are also answered by a node where the process still
- * lives while its shard moves. They do not start it.
+ * The following functions run on the node that serves the process and return {:ok, %{node, ...}}. Any other node
+ * returns {:ok, %{node}} as a redirect. The first four also run on a node where the process is still alive while its
+ * shard moves. They do not activate the process.
  *
- *   show(Capability, Module, Id)    alive, busy, since_ms, saved_ms, states: [State],
- *                                     reminders: [%{name, at_ms, every_ms, message}]. The state is that of now if the
- *                                     process lives and is not busy, else what is kept, if any. 0: a time is not known
- *   look(Capability, Module, Id)    doing: nil | :idle | :running | :waiting; unless nil also mailbox, max_mailbox
- *   stop(Capability, Module, Id)    it has ended by the exit signal :kill; what was saved of it stays
- *   sleep(Capability, Module, Id)   it is passivated
- *   forget(Capability, Module, Id, TimeoutMs)    it has ended, and nothing is kept of it
- *   ids(Capability, Prefix, After)  ids: [{Module, Id}]: the next processes with a state in the store, by module and
- *                                     id. After is the last one of the call before, or nil
+ *    show(Capability, Module, Id)    alive, busy, since_ms, saved_ms, states: [State],
+ *                                      reminders: [%{name, at_ms, every_ms, message}]. State is the current state of a
+ *                                      live process that is not busy, else the saved state, if any. Unknown times are 0
+ *    look(Capability, Module, Id)    doing: nil | :idle | :running | :waiting; unless nil also mailbox, max_mailbox
+ *    stop(Capability, Module, Id)    kills the process with the exit signal :kill; its saved state remains
+ *    sleep(Capability, Module, Id)   passivates the process
+ *    forget(Capability, Module, Id, TimeoutMs)    stops the process and deletes its saved state
+ *    ids(Capability, Prefix, After)  ids: [{Module, Id}]: the next page of processes with a state in the store, sorted
+ *                                      by module and id. After is the last entry of the previous page, or nil
  *
- * Names and ids are binaries in replies, and binaries or atoms in arguments. What could not be done is
- * {:error, %{error: :MESH_E..., text, reason}}; arguments of another form are badarg. No atom of a reply comes from a
- * peer, but those inside of values. Lists are bounded: by the limits below, MESH_BUSIEST_MAX,
- * MEMBERSHIP_MOVES_MAX, and what the cluster bounds.
+ * Names and ids are binaries in replies, and binaries or atoms in arguments. Failures return {:error, %{error:
+ * :MESH_E..., text, reason}}; malformed arguments raise badarg. Replies contain no peer-supplied atoms, except inside
+ * values. Lists are bounded by the limits below, MESH_BUSIEST_MAX, MEMBERSHIP_MOVES_MAX and the cluster's limits.
  *
- * They run under the lock of the services (otp/spawn.h). What takes longer runs elsewhere, FUNCTIONS_JOBS_MAX
- * at a time: more are system_limit. Keys are added in later versions; askers ignore those that they do not know. */
+ * The functions run under the services' lock (otp/spawn.h). Slow ones run as jobs, at most FUNCTIONS_JOBS_MAX at a
+ * time; more fail with system_limit. Later versions may add keys, so callers must ignore unknown keys. */
 #ifndef ADMIN_FUNCTIONS_H
 #define ADMIN_FUNCTIONS_H
 
@@ -68,26 +67,26 @@ enum {
     FUNCTIONS_IDS_MAX = 1000,
     FUNCTIONS_FOUND_MAX = 100,
     FUNCTIONS_LARGEST_MAX = 20,
-    FUNCTIONS_PART_SLOTS = 16384, /* processes in one part of largest, at most */
+    FUNCTIONS_PART_SLOTS = 16384, /* maximum processes in one part of `largest` */
 };
 
-/* The functions of a node that is, or will be before the first call, a member of a cluster (a hidden node has none).
- * answer brings the outcome of a
- * call that was SPAWN_LATER, once, from any thread and with no lock held; result ends with it. */
+/* Creates the functions of a node that is a visible cluster member by the time of the first call. `answer` receives the
+ * outcome of each SPAWN_LATER call once, from any thread, with no lock held; result is valid only during the
+ * callback. */
 struct functions *functions_create(struct mesh_node *node,
                                    void (*answer)(void *context, uint64_t token, enum spawn_outcome outcome,
                                                   mesh_term result),
                                    void *context);
 
-/* The table, valid as long as the functions. */
+/* Returns the table, which is valid until functions_destroy. */
 const struct spawn_function *functions_table(const struct functions *f, size_t *count);
 
-/* When the runtime has stopped, or nothing was ever called. NULL is allowed. */
+/* Call after the runtime has stopped, or if no function was ever called. Accepts NULL. */
 void functions_destroy(struct functions *f);
 
-/* Runs a function of a node that is in no cluster, on the calling thread, which it may block. result: empty; gets the
- * reply, or after MESH_ECRASHED the reason. MESH_EINVAL: there is no such function, or it needs a cluster.
- * MESH_EBADTERM: args is no list. */
+/* Runs a function of a standalone node on the calling thread, and may block. result must be empty; it receives the
+ * reply, or the reason on MESH_ECRASHED. MESH_EINVAL: the function does not exist or needs a cluster. MESH_EBADTERM:
+ * args is not a list. */
 int functions_call_alone(struct mesh_node *node, const char *function, mesh_term args, mesh_buf *result);
 
 #endif

@@ -1,4 +1,4 @@
-/* The elements are written first, and then put behind their count. */
+/* List builder for replies. Elements are buffered and then appended to a header with their count. */
 #include "admin/items.h"
 
 void items_init(struct item_list *items)

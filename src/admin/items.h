@@ -1,4 +1,4 @@
-/* A list in a reply whose length is not known beforehand. The first error is kept, and returned at the end. */
+/* Builder for a list term whose length is not known in advance. The first error is recorded and returned at the end. */
 #ifndef ADMIN_ITEMS_H
 #define ADMIN_ITEMS_H
 
@@ -13,11 +13,11 @@ struct item_list {
 void items_init(struct item_list *items);
 void items_fini(struct item_list *items);
 
-/* ITEMS_ADD(items, pattern, arguments...): appends the term that mesh_build makes of these. */
+/* ITEMS_ADD(items, pattern, arguments...) appends an element built with mesh_build. */
 #define ITEMS_ADD(items, ...) items_add_built(items, mesh_build(&(items)->one, __VA_ARGS__))
 void items_add_built(struct item_list *items, int built);
 
-/* The list, as a view that lasts until the next use of items. MESH_ENOMEM, and the errors of mesh_build. */
+/* Returns the list as a view that is valid until the next use of items. Errors: MESH_ENOMEM and those of mesh_build. */
 int items_list(struct item_list *items, mesh_term *list);
 
 #endif

@@ -1,5 +1,6 @@
-/* Functions that take time. The arguments are copied, the work is done in a task, and the answer goes where the
- * services are. Nothing here is cancelled: a caller that has gone is found out when the answer is given. */
+/* The job runner for slow mesh_admin functions, and the jobs call, cast, ring, leave, waits, busy and drain. A job
+ * works on a copy of the arguments and passes its outcome to the services. Jobs are never cancelled; the outcome is
+ * discarded if the caller is gone. */
 #include "admin/jobs.h"
 
 #include <stdlib.h>
@@ -26,9 +27,9 @@
 struct jobs_job {
     struct functions *f;
     uint64_t token;
-    struct spawn_function free; /* if work is NULL */
+    struct spawn_function free; /* used if work is NULL */
     job_work_fn work;
-    bool stored; /* it is counted among those that wait for the store */
+    bool stored; /* counted in f->store_jobs */
     enum spawn_outcome outcome;
     mesh_buf result;
     size_t args_len;
@@ -37,7 +38,7 @@ struct jobs_job {
 
 /* ---- outcomes ---------------------------------------------------------------------------------------------------- */
 
-/* The short atoms below fit into what a buffer has of its own: that cannot fail. */
+/* Cannot fail: these short atoms fit the buffer's inline storage. */
 static void jobs_put_only(mesh_buf *result, const char *atom)
 {
     mesh_buf_clear(result);
@@ -108,11 +109,11 @@ static void jobs_run_blocking(void *arg)
     struct jobs_job *job = arg;
     struct runtime *rt = &job->f->node->runtime;
     jobs_work(job);
-    /* Release: a stop that sees it sees that nothing of the job is left. */
+    /* Release: a stopping runtime that sees the decrement also sees that the job is freed. */
     atomic_fetch_sub_explicit(&rt->blocking, 1, memory_order_release);
 }
 
-/* A thread that blocks counts as a mesh_blocking under way: a stop waits for it. */
+/* A blocking job counts as a mesh_blocking call, so that stopping the node waits for it. */
 static int jobs_run_on_thread(struct runtime *rt, struct jobs_job *job)
 {
     atomic_fetch_add_explicit(&rt->blocking, 1, memory_order_relaxed);
@@ -137,11 +138,11 @@ static struct jobs_job *jobs_make(struct functions *f, const struct spawn_call *
     return job;
 }
 
-/* run_it: in a task; NULL: the job blocks. */
+/* Runs task_fn in a task, or a blocking job on a helper thread if task_fn is NULL. */
 static enum spawn_outcome jobs_begin(struct functions *f, struct jobs_job *job, mesh_task_fn run_it, mesh_buf *result)
 {
     struct runtime *rt = &f->node->runtime;
-    /* Sequentially consistent with runtime_stop: either it sees a caller and waits, or this sees that it stops. */
+    /* Sequentially consistent with runtime_stop: either that sees this caller and waits, or this sees `stopping`. */
     atomic_fetch_add_explicit(&rt->callers, 1, memory_order_seq_cst);
     int rc = atomic_load_explicit(&rt->stopping, memory_order_seq_cst) ? MESH_ESTOPPING : MESH_OK;
     if (rc == MESH_OK && run_it == NULL)
@@ -160,7 +161,7 @@ static enum spawn_outcome jobs_start(struct functions *f, const struct spawn_cal
 {
     if (f->answer == NULL)
         return work_fn(f, call->args, result);
-    /* Relaxed: a count and nothing else. */
+    /* Relaxed: only a counter. */
     uint32_t jobs = atomic_fetch_add_explicit(&f->jobs, 1, memory_order_relaxed);
     struct jobs_job *job = jobs < FUNCTIONS_JOBS_MAX ? jobs_make(f, call, work_fn) : NULL;
     if (job != NULL)
@@ -191,7 +192,7 @@ enum spawn_outcome job_start_stored(struct functions *f, const struct spawn_call
 
 /* ---- call and cast ----------------------------------------------------------------------------------------------- */
 
-/* A pair of names that a node has never had costs it memory until it ends: so a capability has to be somewhere. */
+/* A new module and capability pair costs memory until the node stops, so the capability must exist in the cluster. */
 static int jobs_make_request(struct functions *f, const struct request_arguments *a, mesh_request *request)
 {
     uint32_t shards;
@@ -204,7 +205,7 @@ static int jobs_make_request(struct functions *f, const struct request_arguments
     return membership_shards(f->node->membership, a->capability.text, &shards);
 }
 
-/* The call, if there is room among those that wait for the store. */
+/* Makes the call. Calls to durable processes count against the quota of store jobs. */
 static int jobs_call(struct functions *f, const mesh_request *request, mesh_result *answer)
 {
     struct runtime *rt = &f->node->runtime;
@@ -259,7 +260,7 @@ static enum spawn_outcome jobs_do_cast(struct functions *f, mesh_term args, mesh
     return rc == MESH_OK ? outcome_of(mesh_build(result, ":ok"), result) : jobs_failed(rc, result);
 }
 
-/* ---- free functions ---------------------------------------------------------------------------------------------- */
+/* ---- unlocked functions ------------------------------------------------------------------------------------------ */
 
 static int jobs_run_free(mesh_node *node, void *arg)
 {
@@ -276,7 +277,7 @@ static int jobs_run_free(mesh_node *node, void *arg)
     return MESH_OK;
 }
 
-/* Bounded as calls of a peer are that are answered later. */
+/* Bounded by the per-peer limit on deferred calls, not by FUNCTIONS_JOBS_MAX. */
 enum spawn_outcome job_defer(struct functions *f, const struct spawn_function *function, const struct spawn_call *call,
                              mesh_buf *result)
 {
@@ -313,7 +314,7 @@ static int jobs_put_owners(mesh_buf *out, const struct ring *ring)
     return rc;
 }
 
-/* Appends a term of its own to a list. */
+/* Builds a term in item and appends it to out. */
 #define JOBS_APPEND(out, item, ...) jobs_append(out, item, mesh_build(item, __VA_ARGS__))
 
 static int jobs_append(mesh_buf *out, mesh_buf *item, int built)
@@ -375,7 +376,7 @@ static enum spawn_outcome jobs_put_leave(const struct ring *ring, const struct c
     return rc == MESH_EINVAL ? jobs_failed(rc, result) : outcome_of(rc, result);
 }
 
-/* The ring that a capability has, to be released; NULL: it has none, and result says so. */
+/* Returns the capability's ring, which the caller releases, or NULL with an error in result. */
 static struct ring *jobs_ring_of(struct functions *f, const char *capability, struct cluster_view *sight,
                                  mesh_buf *result)
 {
@@ -436,7 +437,7 @@ static int jobs_compare_waits(const void *a, const void *b)
     return (x < y) - (x > y);
 }
 
-/* A name as a binary; NULL: nil. */
+/* Appends a name as a binary, or nil for NULL. */
 static int jobs_put_name(mesh_buf *out, const char *name)
 {
     return name != NULL ? mesh_put_binary(out, mesh_str(name)) : mesh_put_nil(out);
@@ -544,7 +545,7 @@ enum spawn_outcome job_busy(void *context, const struct spawn_call *call, mesh_b
 
 /* ---- drain ------------------------------------------------------------------------------------------------------- */
 
-/* A capability that no other node has; false: there is none. */
+/* Finds a capability that only this node has. Returns false if there is none. */
 static bool jobs_find_last_of(struct functions *f, char capability[MESH_NAME_SIZE])
 {
     mesh_names *all = NULL;
@@ -564,7 +565,7 @@ static bool jobs_find_last_of(struct functions *f, char capability[MESH_NAME_SIZ
     return last;
 }
 
-/* [TimeoutMs], or [TimeoutMs, force]: also where a capability would end with this node. */
+/* [TimeoutMs], or [TimeoutMs, force] to drain even the last node of a capability. */
 static enum spawn_outcome jobs_do_drain(struct functions *f, mesh_term args, mesh_buf *result)
 {
     uint32_t timeout_ms;

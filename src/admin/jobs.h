@@ -1,4 +1,5 @@
-/* Functions that take time: each runs in a task of the node, or, if it blocks, on a helper thread. */
+/* Jobs: remotely called functions that are too slow for the services' lock. A job runs in a task, or on a helper thread
+ * if it blocks. */
 #ifndef ADMIN_JOBS_H
 #define ADMIN_JOBS_H
 
@@ -10,28 +11,28 @@
 enum { FUNCTIONS_COUNT = 28 };
 
 struct functions {
-    struct spawn_asker asker; /* of free functions that are deferred; first */
+    struct spawn_asker asker; /* for deferred unlocked functions; must be first */
     struct mesh_node *node;
-    /* NULL: the caller may block, and jobs are done on its thread. */
+    /* If NULL, jobs run on the calling thread, which may block. */
     void (*answer)(void *context, uint64_t token, enum spawn_outcome outcome, mesh_term result);
     void *context;
-    _Atomic uint32_t jobs;   /* under way; of whoever starts and ends one */
-    _Atomic uint32_t stored; /* … of them, that wait for the store: base/half_quota.h */
+    _Atomic uint32_t jobs;   /* jobs in progress */
+    _Atomic uint32_t stored; /* the subset that waits for the store; see base/half_quota.h */
     struct spawn_function table[FUNCTIONS_COUNT];
 };
 
-/* The work of a function: puts the reply into the empty buffer. */
+/* The body of a job. Writes the reply into the empty buffer. */
 typedef enum spawn_outcome (*job_work_fn)(struct functions *f, mesh_term args, mesh_buf *result);
 
-/* Has it done in a task, or if it blocks, on a helper thread, with a copy of the arguments. */
+/* Runs work on a copy of the arguments, in a task or, if it blocks, on a helper thread. */
 enum spawn_outcome job_start(struct functions *f, const struct spawn_call *call, bool blocks, job_work_fn work,
                              mesh_buf *result);
 
-/* The same for work that blocks and needs the store: half of the jobs may. */
+/* Starts a blocking job that uses the store. At most half of the job slots are available for these. */
 enum spawn_outcome job_start_stored(struct functions *f, const struct spawn_call *call, job_work_fn work,
                                     mesh_buf *result);
 
-/* As the run of a struct spawn_function, whose context is the struct functions. */
+/* The `run` callbacks of struct spawn_function. context is the struct functions. */
 enum spawn_outcome job_call(void *context, const struct spawn_call *call, mesh_buf *result);
 enum spawn_outcome job_cast(void *context, const struct spawn_call *call, mesh_buf *result);
 enum spawn_outcome job_ring(void *context, const struct spawn_call *call, mesh_buf *result);
@@ -39,30 +40,30 @@ enum spawn_outcome job_leave(void *context, const struct spawn_call *call, mesh_
 enum spawn_outcome job_waits(void *context, const struct spawn_call *call, mesh_buf *result);
 enum spawn_outcome job_busy(void *context, const struct spawn_call *call, mesh_buf *result);
 enum spawn_outcome job_drain(void *context, const struct spawn_call *call, mesh_buf *result);
-enum spawn_outcome job_backup(void *context, const struct spawn_call *call, mesh_buf *result);   /* stored.c */
-enum spawn_outcome job_show(void *context, const struct spawn_call *call, mesh_buf *result);     /* stored.c */
-enum spawn_outcome job_forget(void *context, const struct spawn_call *call, mesh_buf *result);   /* stored.c */
-enum spawn_outcome job_ids(void *context, const struct spawn_call *call, mesh_buf *result);      /* stored.c */
-enum spawn_outcome job_history(void *context, const struct spawn_call *call, mesh_buf *result);  /* recent.c */
-enum spawn_outcome job_log(void *context, const struct spawn_call *call, mesh_buf *result);      /* recent.c */
-enum spawn_outcome job_crashing(void *context, const struct spawn_call *call, mesh_buf *result); /* recent.c */
+enum spawn_outcome job_backup(void *context, const struct spawn_call *call, mesh_buf *result);   /* persistence.c */
+enum spawn_outcome job_show(void *context, const struct spawn_call *call, mesh_buf *result);     /* persistence.c */
+enum spawn_outcome job_forget(void *context, const struct spawn_call *call, mesh_buf *result);   /* persistence.c */
+enum spawn_outcome job_ids(void *context, const struct spawn_call *call, mesh_buf *result);      /* persistence.c */
+enum spawn_outcome job_history(void *context, const struct spawn_call *call, mesh_buf *result);  /* diagnostics.c */
+enum spawn_outcome job_log(void *context, const struct spawn_call *call, mesh_buf *result);      /* diagnostics.c */
+enum spawn_outcome job_crashing(void *context, const struct spawn_call *call, mesh_buf *result); /* diagnostics.c */
 enum spawn_outcome job_search(void *context, const struct spawn_call *call, mesh_buf *result);   /* search.c */
 enum spawn_outcome job_largest(void *context, const struct spawn_call *call, mesh_buf *result);  /* search.c */
-enum spawn_outcome job_look(void *context, const struct spawn_call *call, mesh_buf *result);     /* steer.c */
-enum spawn_outcome job_stop(void *context, const struct spawn_call *call, mesh_buf *result);     /* steer.c */
-enum spawn_outcome job_sleep(void *context, const struct spawn_call *call, mesh_buf *result);    /* steer.c */
+enum spawn_outcome job_look(void *context, const struct spawn_call *call, mesh_buf *result);     /* process_control.c */
+enum spawn_outcome job_stop(void *context, const struct spawn_call *call, mesh_buf *result);     /* process_control.c */
+enum spawn_outcome job_sleep(void *context, const struct spawn_call *call, mesh_buf *result);    /* process_control.c */
 
-/* Has a free function run in a task: `defer` of struct spawn. */
+/* Runs an unlocked function in a task. Implements `defer` of struct spawn. */
 enum spawn_outcome job_defer(struct functions *f, const struct spawn_function *function, const struct spawn_call *call,
                              mesh_buf *result);
 
 /* ---- outcomes; each replaces the content of result ---- */
 
-/* The outcome of a function whose reply was built with this error: where memory is refused, system_limit. */
+/* Returns SPAWN_RETURN if the reply was built, otherwise the error system_limit. */
 enum spawn_outcome outcome_of(int built, mesh_buf *result);
 enum spawn_outcome outcome_badarg(mesh_buf *result);
 
-/* {:error, %{error, text, reason}}. text NULL: the error's own; reason empty: nil. */
+/* Returns {:error, %{error, text, reason}}. A NULL text means mesh_strerror, and an empty reason means nil. */
 enum spawn_outcome outcome_failed(int error, const char *text, mesh_term reason, mesh_buf *result);
 
 #endif

@@ -1,6 +1,6 @@
-/* The process is asked by its pid, as OTP's sys asks (runtime/sys.h), in its turn among its messages. One whose handler
- * takes longer than LIVING_MS counts as busy; its answer then comes when nobody waits any more, so that the question
- * has two shares: that of who asks, and that of the answer. */
+/* Queries to live local processes. A query is a system message (runtime/sys.h) and waits its turn in the mailbox. A
+ * process that does not reply within LIVE_TIMEOUT_MS counts as busy. Its reply may arrive after the caller has given
+ * up, so the caller and each pending reply hold a reference to the query. */
 #include "admin/living.h"
 
 #include <pthread.h>
@@ -17,20 +17,20 @@
 
 enum { LIVING_MS = 500 };
 
-/* The answer of one of several processes that are weighed together. */
+/* One process's reply in a batch of size queries. */
 struct living_weight {
     struct living_question *question;
     uint64_t bytes;
 };
 
 struct living_question {
-    pthread_mutex_t lock; /* everything below; a leaf */
+    pthread_mutex_t lock; /* protects the fields below; a leaf lock */
     pthread_cond_t answered;
     unsigned shares;
     bool has_answer;
     int error;
     mesh_buf answer;
-    struct living_weight weights[]; /* instead of one answer; each has a share */
+    struct living_weight weights[]; /* used instead of `answer`; each holds a reference */
 };
 
 static struct living_question *living_question_create(size_t weights)
@@ -43,7 +43,7 @@ static struct living_question *living_question_create(size_t weights)
     return q;
 }
 
-/* With the lock, which it gives back. */
+/* Drops references. Requires the lock, and releases it. */
 static void living_question_leave(struct living_question *q, unsigned shares)
 {
     q->shares -= shares;
@@ -89,7 +89,7 @@ static void living_read(struct living *living, mesh_term answer)
     mesh_term state;
     if (mesh_match(answer, "{:ok, ~t, ~u}", &state, &living->since_ms) == MESH_OK &&
         mesh_match(state, ":no_snapshot") != MESH_OK)
-        (void)mesh_put_term(&living->state, state); /* without memory it is not known */
+        (void)mesh_put_term(&living->state, state); /* the state stays unknown if out of memory */
 }
 
 static void living_ask(struct runtime *rt, uint64_t number, struct living *living)

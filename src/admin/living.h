@@ -1,4 +1,4 @@
-/* A look at a process that lives on this node, for people: it is not started, and does not notice. */
+/* Inspection of live local processes for operators. It neither activates a process nor runs its message handlers. */
 #ifndef ADMIN_LIVING_H
 #define ADMIN_LIVING_H
 
@@ -11,28 +11,28 @@ struct runtime;
 
 struct living {
     bool alive;
-    bool busy;         /* it has not answered: a handler runs, or waits for something */
-    uint64_t since_ms; /* when this life began, since 1970; 0: not known */
-    mesh_buf state;    /* that of now; empty: not known. The caller's to end, in any case */
+    bool busy;         /* no reply in time: a handler is running or suspended */
+    uint64_t since_ms; /* activation time in Unix milliseconds; 0 if unknown */
+    mesh_buf state;    /* the current state, empty if unknown; the caller always frees it */
 };
 
-/* Asks the process of a number as OTP's sys does (runtime/sys.h), and waits for the answer, which replaces the content
- * of the buffer. Blocks. MESH_ENOPROCESS; MESH_ETIMEOUT: it is busy; MESH_ENOMEM. */
+/* Sends a system message (runtime/sys.h) to a process and blocks for the reply, which replaces the buffer's content.
+ * Errors: MESH_ENOPROCESS, MESH_ETIMEOUT (the process is busy), MESH_ENOMEM. */
 int living_ask_number(struct runtime *rt, uint64_t number, mesh_term request, uint32_t timeout_ms, mesh_buf *answer);
 
-/* Asks a process, and waits for a moment. Blocks: for threads that may. */
+/* Queries the state of a process. Blocks briefly. */
 void living_look(struct runtime *rt, const struct process_argument *process, struct living *living);
 
-/* The number of a process, if it lives here; else 0. */
+/* Returns the pid number of a live local process, or 0. */
 uint64_t living_number(struct runtime *rt, const mesh_store_key *key);
 
 enum { LIVING_WEIGHED_MAX = 128 };
 
-/* Asks at most so many processes at once for their snapshots, and gives the size of each; 0 for those that do not
- * answer within a moment. Blocks. */
+/* Gets the snapshot sizes of up to LIVE_MEASURE_MAX processes in parallel. Blocks briefly; a process that does not
+ * reply in time gets size 0. */
 void living_weigh(struct runtime *rt, const uint64_t *numbers, size_t count, uint64_t *bytes);
 
-/* Logs that a process was ended from outside, and how. */
+/* Logs that an operator ended a process, and by which function. */
 void living_log_end(struct runtime *rt, const struct process_argument *process, const char *how);
 
 #endif

@@ -1,4 +1,5 @@
-/* What a node remembers of the recent past: its numbers, its log, and the processes that crashed. */
+/* The mesh_admin functions history, log and crashing, which report a node's recent statistics, log lines and
+ * crashes. */
 #include "admin/items.h"
 #include "admin/jobs.h"
 #include "base/clock.h"
@@ -23,7 +24,7 @@ static enum spawn_outcome recent_do_history(struct functions *f, mesh_term args,
     if (mesh_match(args, "[~u]", &seconds) != MESH_OK || seconds == 0 ||
         seconds > STATS_HISTORY_SAMPLES * STATS_HISTORY_EVERY_MS / 1000)
         return outcome_badarg(result);
-    stats_history_tick(f->node->history, clock_now_ns()); /* without a cluster nothing else does */
+    stats_history_tick(f->node->history, clock_now_ns()); /* a standalone node has no periodic tick */
     return outcome_of(stats_history_put(f->node->history, seconds, result), result);
 }
 

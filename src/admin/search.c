@@ -1,5 +1,5 @@
-/* Walks through the processes of a node, on a helper thread: for ids with a prefix, and for the largest states. No
- * index is kept for either, so that only who asks pays. */
+/* The mesh_admin functions find (ids by prefix) and largest (processes by size). They scan the node's processes on a
+ * helper thread. There is no index, so they cost nothing until called. */
 #include <string.h>
 
 #include "admin/items.h"
@@ -25,10 +25,10 @@ static mesh_store_key search_key(const struct class *class, mesh_bytes id)
     return (mesh_store_key){class->capability->name, class->module->ops.name, id};
 }
 
-/* These come first: "user1" is found however many ids begin with it. */
+/* Exact matches come first, so that "user1" is found however many ids start with it. */
 static void search_exact(struct runtime *rt, mesh_bytes id, struct item_list *found)
 {
-    /* Acquire: a class is in its place before it is counted. */
+    /* Acquire: a class is stored before the count includes it. */
     const uint32_t classes = atomic_load_explicit(&rt->class_count, memory_order_acquire);
     mesh_buf snapshot;
     mesh_buf_init(&snapshot);
@@ -98,14 +98,14 @@ enum spawn_outcome job_search(void *context, const struct spawn_call *call, mesh
 
 /* ---- largest ---- */
 
-#define SEARCH_WEIGHING_NS UINT64_C(2000000000) /* after that, the rest of a part is not asked */
+#define SEARCH_WEIGHING_NS UINT64_C(2000000000) /* time limit for snapshot queries in one part */
 
 struct search_size {
     uint64_t number, bytes;
 };
 
 struct search_ranking {
-    struct search_size sizes[FUNCTIONS_LARGEST_MAX]; /* the largest first */
+    struct search_size sizes[FUNCTIONS_LARGEST_MAX]; /* largest first */
     uint32_t count;
     uint32_t seen, weighed;
 };
@@ -122,7 +122,8 @@ static void search_rank(struct search_ranking *r, struct search_size size)
     r->sizes[at] = size;
 }
 
-/* What a module has allocated shows only in its snapshot, which only the process can make. False: the walk is over. */
+/* Measures one batch. Memory that a module allocated shows only in a snapshot, which only the process can make. Returns
+ * false at the end of the scan. */
 static bool search_weigh_some(struct census *census, bool ask, struct search_ranking *r)
 {
     uint64_t numbers[LIVING_WEIGHED_MAX], own[LIVING_WEIGHED_MAX], snapshots[LIVING_WEIGHED_MAX];

@@ -1,11 +1,11 @@
-/* A second ring, without one node of the first, and both compared shard by shard. */
+/* Computes the effect of a node's departure by building the ring without it and comparing owners shard by shard. */
 #include "admin/shares.h"
 
 #include <stdlib.h>
 
 #include "base/alloc.h"
 
-/* The ring of all nodes but one; they keep their order. */
+/* Builds the ring of the remaining nodes, in their original order. */
 static int shares_make_without(const struct ring *ring, const struct cluster_view *sight, size_t leaver,
                                struct ring **out)
 {

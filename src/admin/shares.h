@@ -1,19 +1,19 @@
-/* What each node of a ring has, and what would move if one of them left. Pure. */
+/* Preview of the shard moves that would follow if one node left a ring. Stateless. */
 #ifndef ADMIN_SHARES_H
 #define ADMIN_SHARES_H
 
 #include "cluster/cluster.h"
 
 struct share {
-    uint32_t owned; /* shards */
-    uint32_t after; /* … without the node that leaves; 0 for itself */
-    uint32_t gains; /* shards that move here: after - owned, and what this node gives up to others */
+    uint32_t owned; /* shards owned now */
+    uint32_t after; /* shards owned afterwards; 0 for the leaving node */
+    uint32_t gains; /* incoming shards: after - owned, plus the shards that this node loses */
 };
 
-/* Fills shares, one for each node of the ring in its order, for the case that the node with this index leaves; moved is
- * how many shards get another owner. sight: how the ring was made. MESH_EINVAL: the ring has no other node, or the
- * program's own function is not here, or gives what it may not; MESH_ENOMEM. After an error nothing is changed.
- * Builds a ring, which costs some 10 ms with 1,000 nodes. */
+/* Fills one entry of shares per ring node, in ring order, and sets *moved to the number of shards that change owner.
+ * view describes the ring's strategy. MESH_EINVAL: the ring has no other node, or the custom placement function is
+ * unavailable or returns an invalid result. Also MESH_ENOMEM. The outputs are unchanged on error. Builds a ring, so it
+ * is slow in large clusters. */
 int shares_without(const struct ring *ring, const struct cluster_view *sight, size_t leaver, struct share *shares,
                    uint32_t *moved);
 

@@ -1,5 +1,5 @@
-/* What an operator does with one live process: looks at it from outside, stops it, or puts it to sleep. The node that
- * serves the id answers, on a helper thread; the others name that node. */
+/* The mesh_admin functions look, stop and sleep, which inspect, kill or passivate one live process. The node that
+ * serves the id runs them on a helper thread; other nodes redirect to it. */
 #include <string.h>
 
 #include "admin/jobs.h"
@@ -11,10 +11,10 @@
 #include "runtime/actor.h"
 #include "runtime/signals.h"
 
-#define STEER_END_NS UINT64_C(3000000000) /* a process has so long to end */
+#define STEER_END_NS UINT64_C(3000000000) /* time limit for a process to exit */
 #define STEER_AGAIN_NS UINT64_C(10000000)
 
-/* seen: NULL if the process does not live. */
+/* seen is NULL if the process is not alive. */
 typedef enum spawn_outcome (*steer_fn)(struct runtime *rt, const struct process_argument *p,
                                        const struct census_process *seen, mesh_buf *result);
 
@@ -104,8 +104,8 @@ enum spawn_outcome job_stop(void *context, const struct spawn_call *call, mesh_b
 
 /* ---- sleep ---- */
 
-/* As by an idle timeout. A process that has been used since the look declines, and is asked again; one that is not
- * idle is not asked, so that no requests pile up in its mailbox. */
+/* Passivates like an idle timeout. A process that was used since the inspection declines, and the request is retried.
+ * Only an idle process gets a request, so that requests do not pile up in its mailbox. */
 static bool steer_passivate(struct runtime *rt, uint64_t number)
 {
     const uint64_t until_ns = clock_now_ns() + STEER_END_NS;

@@ -1,4 +1,4 @@
-/* What tools ask of a node about what it keeps: a copy of its store, and a process. Both read the disk. */
+/* The mesh_admin functions backup, show, forget and ids, which access saved state and may block on the store. */
 #include <string.h>
 
 #include "admin/arguments.h"
@@ -46,16 +46,16 @@ enum spawn_outcome job_backup(void *context, const struct spawn_call *call, mesh
 /* ---- show ---- */
 
 struct stored_state {
-    mesh_buf term; /* empty: there is none */
+    mesh_buf term; /* empty if there is no saved state */
     uint64_t saved_ms;
-    mesh_buf reminders, item; /* the elements of their list; one */
+    mesh_buf reminders, item; /* the encoded list elements; scratch space for one */
     uint32_t reminder_count;
     int rc;
 };
 
 static int stored_take_reminder(struct stored_state *s, const struct store_row *row)
 {
-    const mesh_term value = {.data = row->value.data, .len = row->value.len}; /* durable/reminders.c */
+    const mesh_term value = {.data = row->value.data, .len = row->value.len}; /* encoded by durable/reminders.c */
     uint64_t every_ms;
     mesh_term message;
     int rc = mesh_match(value, "{~u, ~t}", &every_ms, &message);
@@ -79,7 +79,7 @@ static void stored_take_row(void *context, const struct store_row *row)
     s->rc = mesh_buf_append(&s->term, row->value.data, row->value.len);
 }
 
-/* What is kept of a process: in the store of this node, or in its memory. */
+/* Loads a process's saved state from the node's store, or from its in-memory snapshots. */
 static int stored_load(struct runtime *rt, const struct process_argument *p, struct stored_state *s)
 {
     if (rt->durable->store == NULL) {
@@ -100,7 +100,7 @@ static int stored_put_items(mesh_buf *out, uint32_t count, const mesh_buf *items
     return rc ? rc : mesh_put_empty(out);
 }
 
-/* A list of one term, or of none. */
+/* Builds [State], or [] if there is no state. */
 static int stored_put_state(const struct living *living, const struct stored_state *s, mesh_buf *out)
 {
     const mesh_term state = living->state.len > 0 ? mesh_buf_term(&living->state) : mesh_buf_term(&s->term);
@@ -144,7 +144,7 @@ static enum spawn_outcome stored_show(struct runtime *rt, const struct process_a
     return outcome;
 }
 
-/* The node that serves the process answers; the others name that node. */
+/* Runs on the node that serves the process; other nodes redirect to it. */
 static enum spawn_outcome stored_do_show(struct functions *f, mesh_term args, mesh_buf *result)
 {
     struct process_argument p;
@@ -168,7 +168,7 @@ enum spawn_outcome job_show(void *context, const struct spawn_call *call, mesh_b
 
 #define STORED_AGAIN_NS UINT64_C(20000000)
 
-/* A shard may be on the move, and the process be changed by the node that had it. */
+/* Retries while the shard is moving, because its previous holder may still modify the process. */
 static int stored_forget(struct functions *f, const struct process_argument *p, uint32_t timeout_ms,
                          char owner[MESH_NAME_SIZE])
 {

@@ -1,4 +1,5 @@
-/* One function that tools ask for, and what such functions have in common: between the files of tools.h. */
+/* Internal declarations shared by the tools_*.c files, which implement the functions that BEAM monitoring tools
+ * call. */
 #ifndef ADMIN_TOOL_H
 #define ADMIN_TOOL_H
 
@@ -9,14 +10,14 @@ struct census_process;
 struct feeds;
 struct look;
 
-/* What was asked: views that end when the function returns. */
+/* A call to a tool function. The views are valid until the function returns. */
 struct tool_question {
     struct tools *tools;
     struct mesh_node *node;
     const struct tools_sources *sources;
     struct feeds *feeds;
-    mesh_bytes peer; /* who asks */
-    uint64_t self;   /* the number of the pid that the caller takes for whoever answers */
+    mesh_bytes peer; /* the calling node */
+    uint64_t self;   /* the pid number that the caller associates with this call */
     mesh_term args;  /* a proper list of `arity` terms */
 };
 
@@ -25,47 +26,47 @@ typedef enum spawn_outcome (*tool_fn)(const struct tool_question *q, mesh_buf *r
 struct tool {
     const char *module, *function;
     uint32_t arity;
-    tool_fn quick;     /* under the lock of the services, … */
-    tool_fn blocks;    /* … or on a helper thread; with both, when the first is SPAWN_LATER, … */
-    const char *is;    /* … or always this value, as a text, … */
-    const char *fails; /* … or always this error */
+    tool_fn quick;     /* runs under the services' lock */
+    tool_fn blocks;    /* runs on a helper thread, if quick is NULL or returns SPAWN_LATER */
+    const char *is;    /* alternatively a constant result, as term text */
+    const char *fails; /* alternatively a constant error, as term text */
 };
 
-/* The tables; the last row of each is empty. */
+/* The function tables. Each ends with an empty entry. */
 extern const struct tool tools_fixed[], tools_code[], tools_numbers[], tools_names[], tools_processes[], tools_states[],
     tools_dashboard[], tools_observer[];
 
-/* Whether there is such a function, or, without a name, any of the module; of the program's exports, too. */
+/* Returns whether a tool function or an application export exists. An empty name matches any function of the module. */
 bool tool_exists(const struct tool_question *q, mesh_bytes module, mesh_bytes function, uint32_t arity);
 
-/* Numbers since the last question, in the place of `total`. Under the lock of the services. */
+/* Returns the increase of `total` since the previous call. Requires the services' lock. */
 enum tool_total { TOOL_SINCE_WALL, TOOL_SINCE_CPU, TOOL_SINCE_WORK, TOOL_SINCES };
 uint64_t tool_since(const struct tool_question *q, enum tool_total which, uint64_t total);
 
-/* ---- lists whose length is known at their end ---- */
+/* ---- list builder ---- */
 
 struct tool_list {
-    mesh_buf items, item; /* the elements; one */
+    mesh_buf items, item; /* the encoded elements; scratch space for one */
     uint32_t count;
-    int error; /* the first; then nothing more is added */
+    int error; /* the first error; later elements are ignored */
 };
 
 void tool_list_begin(struct tool_list *list);
 
-/* Adds what was built in `item`. */
+/* Appends the term built in `item`. */
 void tool_list_add(struct tool_list *list, int built);
 #define TOOL_ADD(list, ...) tool_list_add(list, mesh_build(&(list)->item, __VA_ARGS__))
 
-/* Writes the list, and frees it. */
+/* Appends the list to out and frees the builder. */
 int tool_list_end(struct tool_list *list, mesh_buf *out);
 
-/* A text as Erlang has it: a list of characters. */
+/* Appends text as an Erlang charlist. */
 int tool_put_chars(const char *text, mesh_buf *out);
 
-/* The function of os_mon (tools_machine.c). Blocks. */
+/* LiveDashboard's os_mon data (tools_machine.c). Blocks. */
 enum spawn_outcome tool_os_mon(const struct tool_question *q, mesh_buf *result);
 
-/* A message to the pid q->self, which observer may take for its server of applications (tools_states.c). */
+/* Handles a message to the pid q->self, which observer may use as its appmon_info server (tools_states.c). */
 void tool_answer_appmon(const struct tool_question *q, mesh_term message);
 
 /* ---- names (tools_names.c) ---- */
@@ -73,53 +74,53 @@ void tool_answer_appmon(const struct tool_question *q, mesh_term message);
 /* [Name]: the pid of the process, or nil. */
 enum spawn_outcome tool_process_whereis(const struct tool_question *q, mesh_buf *result);
 
-/* ---- numbers (tools_numbers.c) ---- */
+/* ---- statistics (tools_statistics.c) ---- */
 
 struct tool_memory {
-    uint64_t total, processes, code, kept; /* all but the first are parts of it */
+    uint64_t total, processes, code, kept; /* total includes the others */
 };
 void tool_read_memory(struct mesh_node *node, struct tool_memory *memory);
 
-/* The same as erlang:system_info({allocator_sizes, _}) has it. */
+/* Appends the result of erlang:system_info({allocator_sizes, _}). */
 int tool_put_allocators(struct mesh_node *node, mesh_buf *out);
 
 uint64_t tool_uptime_ms(const struct mesh_node *node);
 uint64_t tool_queued(struct mesh_node *node); /* processes that wait for a worker */
 
-/* What erlang:memory/0 and erlang:system_info(Item) give; false: there is no such item. */
+/* Append the results of erlang:memory/0 and erlang:system_info(Item). Returns false for an unknown item. */
 int tool_put_memory(const struct tool_question *q, mesh_buf *out);
 bool tool_put_system_info(const struct tool_question *q, mesh_term item, mesh_buf *out, int *built);
 
-/* {{input, Bytes}, {output, Bytes}} and [{1, Active, Total}], the workers taken for one. */
+/* Append {{input, Bytes}, {output, Bytes}}, and [{1, Active, Total}] with all workers as one scheduler. */
 int tool_put_io(const struct tool_question *q, mesh_buf *out);
 int tool_put_wall_time(const struct tool_question *q, mesh_buf *out);
 
 /* ---- processes (tools_processes.c) ---- */
 
-/* Whether the peer may know of it. */
+/* Returns whether the peer has the right to see the process. */
 bool tool_may_see(const struct tool_question *q, const struct look *look);
 
-/* The process of a pid, if the peer may know of it and it lives. */
+/* Finds a live process by pid, if the peer has the right to see it. */
 bool tool_find_process(const struct tool_question *q, mesh_term pid, struct census_process *p);
 
-/* The module as an atom that Elixir shows as it is written there. */
+/* Returns the module's atom name. A capitalized name gets the prefix "Elixir.", so that Elixir prints it unchanged. */
 enum { TOOL_MODULE_SIZE = MESH_NAME_SIZE + 8 };
 mesh_bytes tool_module_of(const struct census_process *p, char text[TOOL_MODULE_SIZE]);
 
-/* `Counter "c-17"`. */
+/* Formats a label such as `Counter "c-17"`. */
 enum { TOOL_LABEL_SIZE = 512 };
 void tool_label_of(const struct census_process *p, char text[TOOL_LABEL_SIZE]);
 
-/* A process of which several things are asked. */
+/* A process with a cache of its relations, for queries of several items. */
 struct tool_subject {
     const struct census_process *process;
     bool has_bonds;
-    mesh_buf bonds; /* what it says of its links and monitors; empty: it has not answered */
+    mesh_buf bonds; /* its links and monitors; empty if it did not reply */
 };
 void tool_subject_begin(struct tool_subject *s, const struct census_process *process);
 void tool_subject_end(struct tool_subject *s);
 
-/* Appends {Item, Value} to the list; false: there is no such item. Blocks. */
+/* Appends {Item, Value} to the list. Returns false for an unknown item. Blocks. */
 bool tool_add_process_info(const struct tool_question *q, struct tool_subject *s, mesh_term item,
                            struct tool_list *list);
 

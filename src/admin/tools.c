@@ -1,5 +1,5 @@
-/* The table, and how its functions are run: see tools.h. What runs elsewhere is given its question as bytes: struct
- * tools_parcel, the name of the peer, and the arguments. */
+/* Table and dispatch of the tool functions (tools.h). A function that runs on a helper thread receives its call as
+ * bytes: struct tools_job_header, the peer's name and the arguments. */
 #include "admin/tool.h"
 
 #include <stdlib.h>
@@ -19,9 +19,9 @@ struct tools {
     struct functions *functions;
     struct tools_sources sources;
     struct feeds feeds;
-    uint64_t last[TOOL_SINCES]; /* under the lock of the services */
+    uint64_t last[TOOL_SINCES]; /* under the services' lock */
     size_t count;
-    struct tools_entry *entries; /* count of them */
+    struct tools_entry *entries; /* `count` entries */
     struct spawn_function *rows; /* likewise */
 };
 
@@ -121,7 +121,7 @@ enum spawn_outcome tools_whereis(struct tools *t, const struct spawn_call *call,
     return tool_process_whereis(&q, result);
 }
 
-/* ---- what the functions share ------------------------------------------------------------------------------------ */
+/* ---- shared helpers ---------------------------------------------------------------------------------------------- */
 
 bool tool_exists(const struct tool_question *q, mesh_bytes module, mesh_bytes function, uint32_t arity)
 {
@@ -169,7 +169,7 @@ int tool_list_end(struct tool_list *list, mesh_buf *out)
     return rc;
 }
 
-/* ---- life -------------------------------------------------------------------------------------------------------- */
+/* ---- lifecycle --------------------------------------------------------------------------------------------------- */
 
 static size_t tools_count_rows(void)
 {

@@ -1,5 +1,5 @@
-/* Which modules and functions this node has: those that tools ask for, and those that the program exports. None can be
- * loaded. */
+/* Emulation of the code server for monitoring tools. The available modules are the tool functions and the application's
+ * exports; code cannot be loaded. */
 #include "admin/tool.h"
 
 static enum spawn_outcome tools_code_word(const char *atom, mesh_buf *result)
@@ -71,7 +71,7 @@ static enum spawn_outcome tools_code_spec(const struct tool_question *q, mesh_bu
     return outcome_of(mesh_build(result, "'" MESH_VERSION "'"), result);
 }
 
-/* Nothing is configured there: the third argument is what the caller has instead. */
+/* There is no application environment, so this returns the default in the third argument. */
 static enum spawn_outcome tools_code_default(const struct tool_question *q, mesh_buf *result)
 {
     mesh_term fallback;

@@ -1,9 +1,9 @@
-/* Phoenix LiveDashboard, 0.7 and 0.8. It loads a module into every node and calls that; here these functions stand in
- * its place. What it tries to load is refused, and it goes on. That no dashboard runs here takes the pages away that
- * need one on the node: metrics and the request logger.
+/* Support for Phoenix LiveDashboard 0.7 and 0.8. The dashboard loads a module into each node and calls it. A C node
+ * rejects the load, which the dashboard tolerates, and implements the module's functions here. The metrics and request
+ * logger pages are absent, because they need a dashboard on the node itself.
  *
- * Of the processes it wants the first ones by some number: they are chosen in one walk, which keeps no more than twice
- * as many as are wanted, and ends after TOOLS_LOOKS_MAX processes. One beyond is found by its id. */
+ * The process page shows the top N by a sort key. One scan selects them, keeps at most 2N candidates, and stops after
+ * TOOLS_SCAN_MAX processes. Processes beyond that limit can be found by their exact id. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -21,9 +21,9 @@ enum { TOOLS_LOOKS_MAX = 1 << 20 };
 
 #define DASHBOARD "Elixir.Phoenix.LiveDashboard.SystemInfo"
 
-/* ---- the first page ---------------------------------------------------------------------------------------------- */
+/* ---- the home page ----------------------------------------------------------------------------------------------- */
 
-/* What pages need: applications, modules and processes. Of these there is what os_mon tells. */
+/* Reports which of the applications, modules and processes that the pages require are present: only os_mon. */
 static enum spawn_outcome dashboard_capabilities(const struct tool_question *q, mesh_buf *result)
 {
     mesh_term needs, need;
@@ -69,7 +69,7 @@ static enum spawn_outcome dashboard_usage(const struct tool_question *q, mesh_bu
     return outcome_of(dashboard_put_usage(q, result), result);
 }
 
-/* [{Key, nil}]: the environment of a node is nobody's business. */
+/* Appends [{Key, nil}]: the node's environment is not disclosed. */
 static int dashboard_put_environment(mesh_term keys, mesh_buf *out)
 {
     mesh_reader r = mesh_reader_of(keys);
@@ -96,7 +96,7 @@ static int dashboard_put_item(const struct tool_question *q, const char *item, m
     return rc ? rc : built;
 }
 
-/* [Keys of the environment, the application whose version is shown]. */
+/* [EnvironmentKeys, Application]. */
 static enum spawn_outcome dashboard_info(const struct tool_question *q, mesh_buf *result)
 {
     mesh_buf usage, environment, version, architecture, limit;
@@ -129,7 +129,7 @@ static enum spawn_outcome dashboard_info(const struct tool_question *q, mesh_buf
     return outcome_of(rc, result);
 }
 
-/* ---- choosing processes ------------------------------------------------------------------------------------------ */
+/* ---- selecting processes ----------------------------------------------------------------------------------------- */
 
 struct dashboard_row {
     uint64_t number, key;
@@ -141,15 +141,15 @@ struct dashboard_choice {
     const struct tool_question *q;
     enum dashboard_key by;
     bool ascending;
-    mesh_bytes search; /* in small letters; no data: all */
+    mesh_bytes search; /* lower case; NULL data matches all */
     uint32_t limit;
-    mesh_busy_processes *busy;  /* NULL: not known */
+    mesh_busy_processes *busy;  /* NULL if unavailable */
     struct dashboard_row *rows; /* room for twice the limit */
     size_t count;
     uint64_t found;
 };
 
-/* Thousandths of a processor; of all but the busiest 0. */
+/* Returns CPU use in thousandths of a core; 0 for all but the busiest processes. */
 static uint32_t dashboard_work_of(const struct dashboard_choice *c, uint64_t number)
 {
     for (size_t i = 0; c->busy != NULL && i < c->busy->count; i++)
@@ -177,7 +177,7 @@ static uint8_t dashboard_small(uint8_t letter)
     return letter >= 'A' && letter <= 'Z' ? (uint8_t)(letter | 0x20) : letter;
 }
 
-/* "module id", in small letters. */
+/* Matches the search text against "<pid> module id" in lower case. */
 static bool dashboard_is_meant(const struct dashboard_choice *c, const struct census_process *p)
 {
     char text[MESH_NAME_SIZE + 32 + MESH_ID_MAX];
@@ -205,7 +205,7 @@ static void dashboard_take(struct dashboard_choice *c, const struct census_proce
         dashboard_cut(c);
 }
 
-/* Those that the walk has not come to, and whose id is what is searched for. */
+/* Adds the processes beyond the scan limit whose id equals the search text. */
 static void dashboard_take_by_id(struct dashboard_choice *c, uint32_t from_slot)
 {
     struct runtime *rt = &c->q->node->runtime;
@@ -232,7 +232,7 @@ static void dashboard_choose(struct dashboard_choice *c)
     dashboard_cut(c);
 }
 
-/* ---- the page of processes --------------------------------------------------------------------------------------- */
+/* ---- the process page -------------------------------------------------------------------------------------------- */
 
 static void dashboard_add_process(const struct dashboard_choice *c, const struct census_process *p,
                                   struct tool_list *list)
@@ -269,7 +269,7 @@ static int dashboard_put_processes(const struct dashboard_choice *c, mesh_buf *r
     return rc;
 }
 
-/* [Search, SortBy, Direction, Limit, what the last answer had behind its rows]. */
+/* [Search, SortBy, Direction, Limit, PreviousState]. */
 static enum spawn_outcome dashboard_processes(const struct tool_question *q, mesh_buf *result)
 {
     struct dashboard_choice c = {.q = q, .by = DASHBOARD_MEMORY};
@@ -286,7 +286,7 @@ static enum spawn_outcome dashboard_processes(const struct tool_question *q, mes
     else if (mesh_match(by, ":reductions_diff") == MESH_OK || mesh_match(by, ":reductions") == MESH_OK)
         c.by = DASHBOARD_WORK;
     c.ascending = bytes_equal(direction, mesh_str("asc"));
-    (void)busiest_list(&q->node->runtime, &c.busy); /* without it all are shown as idle */
+    (void)busiest_list(&q->node->runtime, &c.busy); /* on failure all appear idle */
     c.rows = must_calloc(2 * (size_t)c.limit, sizeof *c.rows);
     dashboard_choose(&c);
     const int rc = dashboard_put_processes(&c, result);
@@ -360,7 +360,7 @@ static enum spawn_outcome dashboard_applications(const struct tool_question *q, 
                       result);
 }
 
-/* [What the last answer had behind its rows]. */
+/* [PreviousState]. */
 static enum spawn_outcome dashboard_allocators(const struct tool_question *q, mesh_buf *result)
 {
     struct tool_memory m;

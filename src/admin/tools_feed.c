@@ -1,4 +1,4 @@
-/* A short list: see tools_feed.h. */
+/* The list of running feeds: long-lived calls that stream data to a monitoring tool. */
 #include "admin/tools_feed.h"
 
 #include <stdlib.h>
@@ -9,7 +9,7 @@
 #include "base/wait.h"
 #include "runtime/runtime.h"
 
-enum { FEED_LOOK_MS = 100 /* how often it looks whether the node stops */ };
+enum { FEED_LOOK_MS = 100 /* interval of the check for shutdown */ };
 
 struct feed {
     struct feed *next;
@@ -32,7 +32,7 @@ void feeds_fini(struct feeds *feeds)
     pthread_mutex_destroy(&feeds->lock);
 }
 
-/* With the lock: where the feed is, or the end of the list. */
+/* Returns the link that points to the feed, or the end of the list. Requires the lock. */
 static struct feed **feed_place(struct feeds *feeds, uint64_t number)
 {
     struct feed **at = &feeds->first;

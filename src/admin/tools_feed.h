@@ -1,8 +1,7 @@
-/* Functions that go on until they are told to stop: observer's charts are fed by one that sends numbers every second.
+/* Feeds: remote calls that run until they are stopped, such as the one that sends observer's chart data every second.
  *
- * Each holds a helper thread, and is known by the number of the pid that its caller was told. It ends when anything
- * comes to that pid, a message or the exit signal of a link, when the node of the caller is gone, and when this one
- * stops. Any thread; the lock is a leaf. */
+ * A feed occupies a helper thread and is identified by its call's pid number. It ends when that pid receives a message
+ * or exit signal, the caller's node disconnects, or this node stops. Thread-safe; the lock is a leaf. */
 #ifndef ADMIN_TOOLS_FEED_H
 #define ADMIN_TOOLS_FEED_H
 
@@ -18,25 +17,25 @@ struct runtime;
 enum { FEEDS_MAX = 16 };
 
 struct feeds {
-    pthread_mutex_t lock; /* the rest */
+    pthread_mutex_t lock; /* protects the fields below */
     pthread_cond_t ended;
     struct feed *first;
     uint32_t count;
 };
 
 void feeds_init(struct feeds *feeds);
-void feeds_fini(struct feeds *feeds); /* nobody uses them any more */
+void feeds_fini(struct feeds *feeds); /* no feed may be open */
 
-/* Before anything can come to the pid. False: there are as many as may be. */
+/* Registers a feed; call before its pid can receive a message. Returns false if FEEDS_MAX are open. */
 bool feed_open(struct feeds *feeds, uint64_t number, mesh_bytes peer);
 
-/* Waits for so long. False: it is to end. */
+/* Sleeps for ms. Returns false if the feed must end. */
 bool feed_wait(struct feeds *feeds, struct runtime *rt, uint64_t number, uint32_t ms);
 
-/* It has ended, or could not begin. */
+/* Removes a feed that has ended or failed to start. */
 void feed_close(struct feeds *feeds, uint64_t number);
 
-/* Something has come to the pid, or (number 0) all of the peer's are to end. */
+/* Requests the end of one feed, or of all the peer's feeds if number is 0. */
 void feeds_end(struct feeds *feeds, uint64_t number, mesh_bytes peer);
 
 #endif

@@ -1,6 +1,5 @@
-/* Functions with one answer. What a C node has not is answered as by a BEAM that has none of it either, or with the
- * error that the function has in OTP: code cannot be loaded, there are no tables and no ports, and what is written to
- * the log of OTP is dropped. */
+/* Tool functions with constant results. For features that a C node lacks, they return an empty result or OTP's error:
+ * code cannot be loaded, there are no tables or ports, and messages to OTP's logger are dropped. */
 #include <stddef.h>
 
 #include "admin/tool.h"
@@ -16,11 +15,11 @@
         module, function, arity, .fails = ":badarg"                                                                    \
     }
 
-/* A level of the log: with a text or a report, and with arguments or metadata. */
+/* A log level's functions: a text or report, optionally with arguments or metadata. */
 #define TOOLS_LEVEL(module, level) TOOLS_IS(module, level, 1, ":ok"), TOOLS_IS(module, level, 2, ":ok")
 
 const struct tool tools_fixed[] = {
-    TOOLS_IS("code", "load_binary", 3, "{:error, :badfile}"), /* recon, LiveDashboard and others bring their modules */
+    TOOLS_IS("code", "load_binary", 3, "{:error, :badfile}"), /* tools try to load their own modules */
     TOOLS_IS("code", "load_file", 1, "{:error, :nofile}"),
     TOOLS_IS("code", "load_abs", 1, "{:error, :nofile}"),
     TOOLS_IS("code", "get_object_code", 1, ":error"),

@@ -1,5 +1,5 @@
-/* The machine, as OTP's os_mon tells of it: load, memory and disks, for LiveDashboard's page "OS Data". Reads files of
- * the system, so on a helper thread. */
+/* Host load, memory and disk usage in the format of OTP's os_mon, for LiveDashboard's "OS Data" page. Runs on a helper
+ * thread because it reads system files. */
 #include <mntent.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,7 +11,7 @@
 
 enum { MACHINE_DISKS_MAX = 64, MACHINE_CORES_MAX = 1024 };
 
-/* A line of /proc/meminfo, in bytes; 0 if there is none. */
+/* Returns a field of /proc/meminfo in bytes, or 0 if it is missing. */
 static uint64_t machine_memory(const char *text, const char *name)
 {
     const char *at = strstr(text, name);
@@ -20,7 +20,7 @@ static uint64_t machine_memory(const char *text, const char *name)
 
 static int machine_put_memory(mesh_buf *out)
 {
-    char text[4096] = "\n"; /* so that each name has the end of a line before it */
+    char text[4096] = "\n"; /* so that a newline precedes every name */
     FILE *file = fopen("/proc/meminfo", "re");
     if (file != NULL) {
         text[1 + fread(text + 1, 1, sizeof text - 2, file)] = '\0';
@@ -35,7 +35,7 @@ static int machine_put_memory(mesh_buf *out)
                       machine_memory(text, "\nSwapFree:"));
 }
 
-/* {'/', KBytes, Percent}: of what a program without special rights can use. */
+/* Adds {MountPoint, KBytes, Percent}. Percent refers to the space available to unprivileged users. */
 static void machine_add_disk(const char *folder, const struct statvfs *s, struct tool_list *list)
 {
     const uint64_t used = s->f_blocks - s->f_bfree, most = used + s->f_bavail;
@@ -49,7 +49,7 @@ static void machine_add_disk(const char *folder, const struct statvfs *s, struct
     mesh_buf_fini(&name);
 }
 
-/* Each once, by the first folder that it is seen in. */
+/* Lists each file system once, under its first mount point. */
 static int machine_put_disks(mesh_buf *out)
 {
     char text[4096];

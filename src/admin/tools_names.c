@@ -1,5 +1,5 @@
-/* Nodes, registered names, and what time it is. Names of ids are no atoms; those of nodes and registered ones are
- * bounded. */
+/* Tool functions for node lists, registered names and the time. Node names and registered names are returned as atoms
+ * because their number is bounded; actor ids never are. */
 #include "admin/tool.h"
 
 #include <stdio.h>
@@ -76,7 +76,7 @@ static unsigned tools_nodes_meant(mesh_term by)
     return mesh_match(by, ":known") == MESH_OK ? TOOLS_VISIBLE | TOOLS_HIDDEN | TOOLS_THIS : 0;
 }
 
-/* [Which], or a list of them. */
+/* [Type] or [[Type]]. */
 static enum spawn_outcome tools_nodes_by(const struct tool_question *q, mesh_buf *result)
 {
     mesh_term by, one;
@@ -108,7 +108,7 @@ static const struct {
 
 enum { TOOLS_SERVICES = sizeof tools_services / sizeof *tools_services };
 
-/* The number of the process with a name, or 0. */
+/* Returns the pid number of a registered name, or 0. */
 static uint64_t tools_find_name(const struct tool_question *q, mesh_bytes name)
 {
     struct look look;
@@ -145,7 +145,7 @@ struct tools_registered {
     struct tool_list list;
 };
 
-/* The lock of the names is held, outside of those of processes. */
+/* Runs under the name table's lock, which is taken before process locks. */
 static void tools_take_name(void *context, mesh_bytes name, uint64_t number)
 {
     struct tools_registered *r = context;

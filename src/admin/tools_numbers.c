@@ -1,8 +1,7 @@
-/* Memory, statistics and system_info of the module erlang.
+/* Emulation of erlang:memory, erlang:statistics and erlang:system_info.
  *
- * Reductions are messages that processes have handled: the work that this node counts. The workers are one scheduler,
- * which is as busy as they are together. Items that a C node has nothing for have what an idle BEAM gives; items that
- * OTP does not know are badarg, as there. */
+ * Reductions count handled messages. All workers together appear as one scheduler. Items with no equivalent on a C node
+ * have the values of an idle BEAM, and unknown items raise badarg, as in OTP. */
 #include "admin/tool.h"
 
 #include <stdio.h>
@@ -22,7 +21,7 @@
 
 /* ---- memory ------------------------------------------------------------------------------------------------------ */
 
-/* The second and the fourth number of /proc/self/statm: pages in memory, and pages of code. */
+/* Reads the resident and code sizes in bytes: fields 2 and 4 of /proc/self/statm. */
 static void tool_read_pages(uint64_t *resident, uint64_t *code)
 {
     unsigned long long pages[4] = {0, 0, 0, 0};
@@ -40,7 +39,7 @@ static void tool_read_pages(uint64_t *resident, uint64_t *code)
     *code = pages[3] * page;
 }
 
-/* Takes a part away from what is left. */
+/* Subtracts up to `part` from *left and returns the amount subtracted. */
 static uint64_t tool_part_of(uint64_t *left, uint64_t part)
 {
     const uint64_t taken = part < *left ? part : *left;
@@ -69,7 +68,7 @@ int tool_put_memory(const struct tool_question *q, mesh_buf *out)
                       m.total, m.processes, m.processes, m.total - m.processes, m.code, m.kept);
 }
 
-/* The value of a key in a list of pairs; false: it has none. */
+/* Looks up a key in a list of pairs. */
 static bool tool_find_pair(mesh_term pairs, mesh_bytes key, mesh_term *value)
 {
     mesh_reader r = mesh_reader_of(pairs);
@@ -86,7 +85,7 @@ static bool tool_find_pair(mesh_term pairs, mesh_bytes key, mesh_term *value)
     return false;
 }
 
-/* Those that are asked for, in their order. */
+/* Adds the pairs for the requested keys, in the order of the keys. */
 static bool tool_add_pairs(mesh_term pairs, mesh_term keys, struct tool_list *list)
 {
     mesh_reader r = mesh_reader_of(keys);
@@ -218,7 +217,7 @@ static enum spawn_outcome tool_statistics(const struct tool_question *q, mesh_bu
     return outcome_of(built, result);
 }
 
-/* Of scheduler_wall_time, which is always taken: the value that it had. */
+/* Accepts only scheduler_wall_time, which is always on, and returns its previous value. */
 static enum spawn_outcome tool_system_flag(const struct tool_question *q, mesh_buf *result)
 {
     if (mesh_match(q->args, "[:scheduler_wall_time, _]") != MESH_OK)
@@ -228,8 +227,7 @@ static enum spawn_outcome tool_system_flag(const struct tool_question *q, mesh_b
 
 /* ---- system_info ------------------------------------------------------------------------------------------------- */
 
-/* Items with one value. The release is the oldest that this node works with, for those who look whether they can ask
- * for something. */
+/* Constant items. otp_release is the oldest supported release, because tools use it for feature detection. */
 static const struct {
     const char *item, *is;
 } tool_system_items[] = {
@@ -287,7 +285,7 @@ static int tool_put_architecture(mesh_buf *out)
     return tool_put_chars(text, out);
 }
 
-/* What processes have, and all the rest: observer divides by each, so that none may be missing or empty. */
+/* Reports two allocators: processes, and all other memory. observer divides by their sizes, so neither may be 0. */
 int tool_put_allocators(struct mesh_node *node, mesh_buf *out)
 {
     struct tool_memory m;

@@ -1,6 +1,6 @@
-/* observer and etop. A BEAM runs their module observer_backend on the node that they look at; here these functions
- * stand in its place. Some are started as a process there, and answer with messages, which come from the pid that the
- * asker was told. The records are those of runtime_tools, the same from OTP 21 to 29. */
+/* Support for observer and etop, which call the module observer_backend on the observed node. Some of its functions are
+ * spawned as processes and reply with messages from the call's pid. The records are those of runtime_tools, which are
+ * the same in OTP 21 to 29. */
 #include <pthread.h>
 #include <string.h>
 
@@ -10,9 +10,9 @@
 #include "inspect/census.h"
 #include "runtime/signals.h"
 
-/* ---- numbers ----------------------------------------------------------------------------------------------------- */
+/* ---- statistics -------------------------------------------------------------------------------------------------- */
 
-/* What is asked of system_info, in the words of both. */
+/* Items that have the same name in observer and in system_info. */
 static const char *const observer_items[] = {"logical_processors",
                                              "logical_processors_online",
                                              "logical_processors_available",
@@ -100,14 +100,14 @@ static bool observer_reads_collector(const struct tool_question *q, mesh_pid *to
     return true;
 }
 
-/* A node that is gone hears nothing: nobody waits there. */
+/* Errors are ignored: if the node is gone, no process is waiting. */
 static void observer_send(const struct tool_question *q, const mesh_pid *to, const mesh_buf *message)
 {
     const struct signal signal = {.kind = MESSAGE_INFO, .term = mesh_buf_term(message)};
     (void)signal_push_to_pid(&q->node->runtime, NULL, to, &signal);
 }
 
-/* [#etop_proc_info{pid, mem, reds, name, runtime, cf, mq}]; *count of them. */
+/* Appends [#etop_proc_info{pid, mem, reds, name, runtime, cf, mq}] and sets *count. */
 static int observer_put_processes(const struct tool_question *q, mesh_buf *out, uint32_t *count)
 {
     static const char *const doing[] = {[LOOK_IDLE] = "idle", [LOOK_RUNS] = "running", [LOOK_WAITS] = "waiting"};
@@ -129,7 +129,7 @@ static int observer_put_processes(const struct tool_question *q, mesh_buf *out, 
     return tool_list_end(&list, out);
 }
 
-/* The pid that the asker takes for this. */
+/* Returns the pid that the caller associates with this call. */
 static mesh_pid observer_self(const struct tool_question *q)
 {
     mesh_pid self;
@@ -248,8 +248,8 @@ static enum spawn_outcome observer_stats(const struct tool_question *q, mesh_buf
 
 /* ---- dbg --------------------------------------------------------------------------------------------------------- */
 
-/* Whoever traces a node has a process there, which says that it is there and lives until the tracer ends; without that
- * word dbg waits for ever, and can do nothing more on any node. It is told then that no process can be traced. */
+/* dbg spawns a relay process on each traced node, which reports that it started and lives until the tracer exits.
+ * Without that report dbg hangs and is unusable on all nodes. Later attempts to trace a process fail. */
 static enum spawn_outcome observer_begin_relay(const struct tool_question *q, mesh_buf *result)
 {
     mesh_pid to;

@@ -1,11 +1,11 @@
-/* Processes, as erlang:process_info and what is made of it show them.
+/* Emulation of erlang:process_info and related functions. The items are mapped as follows:
  *
- *     initial_call      {Module, init, 1}; a module named as in Elixir is one there: 'Elixir.Counter'
- *     current_function  {Module, idle | running | waiting, 0}: waiting is a handler that is suspended
- *     dictionary        the id, as the label that proc_lib:set_label sets, and the capability
- *     memory            what the runtime has for it: state, id and messages
+ *      initial_call      {Module, init, 1}; a capitalized module name becomes 'Elixir.Counter'
+ *      current_function  {Module, idle | running | waiting, 0}; waiting means a suspended handler
+ *      dictionary        the capability, and the id as the label of proc_lib:set_label
+ *      memory            the runtime's memory for the process: state, id and messages
  *
- * A C node has no reductions, heaps and stacks of a process; messages are counted and not shown. */
+ * Processes have no reductions, heaps or stacks. Messages are counted but not shown. */
 #include <stdio.h>
 #include <string.h>
 
@@ -19,7 +19,7 @@
 #include "runtime/actor.h"
 #include "runtime/registered.h"
 
-/* ---- who it is --------------------------------------------------------------------------------------------------- */
+/* ---- identity ---------------------------------------------------------------------------------------------------- */
 
 bool tool_may_see(const struct tool_question *q, const struct look *look)
 {
@@ -67,9 +67,8 @@ static void tool_take_name(void *context, mesh_bytes name, uint64_t number)
     memcpy(n->name, name.data, name.len);
 }
 
-/* ---- what is known of it ----------------------------------------------------------------------------------------- */
+/* ---- constant items ---------------------------------------------------------------------------------------------- */
 
-/* What all processes have alike. */
 static const struct {
     const char *item, *is;
 } tool_process_items[] = {
@@ -94,11 +93,11 @@ static const struct {
     {":trace", "0"},
 };
 
-/* ---- whom it is tied to ------------------------------------------------------------------------------------------ */
+/* ---- links and monitors ------------------------------------------------------------------------------------------ */
 
 enum { TOOL_BONDS_MS = 200 };
 
-/* Asks the process itself (runtime/sys.h), once: one that is busy for so long shows none. */
+/* Queries the process once (runtime/sys.h). A process that does not reply in time shows no relations. */
 static void tool_read_bonds(const struct tool_question *q, struct tool_subject *s)
 {
     static const uint8_t bonds[] = {119, 10, 'm', 'e', 's', 'h', '_', 'b', 'o', 'n', 'd', 's'};
@@ -112,7 +111,7 @@ static void tool_read_bonds(const struct tool_question *q, struct tool_subject *
         mesh_buf_clear(&s->bonds);
 }
 
-/* Writes the pids of numbers, each in this pattern. */
+/* Appends the pids for a list of numbers, as {process, Pid} if `monitors` is set. */
 static int tool_put_tied(const struct tool_question *q, mesh_term numbers, bool monitors, mesh_buf *out)
 {
     mesh_reader r = mesh_reader_of(numbers);
@@ -253,7 +252,7 @@ bool tool_add_process_info(const struct tool_question *q, struct tool_subject *s
 
 /* ---- the functions ----------------------------------------------------------------------------------------------- */
 
-/* Whether it is a pid of this node, dead or alive; else OTP has badarg. */
+/* Returns whether term is a local pid, dead or alive. OTP raises badarg for other terms. */
 static bool tool_is_own(const struct tool_question *q, mesh_term term)
 {
     return service_type(term) == MESH_TYPE_PID && bytes_equal(service_node(term), mesh_str(q->node->runtime.name));
@@ -291,7 +290,7 @@ static enum spawn_outcome tool_list_processes(const struct tool_question *q, mes
     return outcome_of(tool_list_end(&list, result), result);
 }
 
-/* What erlang:process_info/1 has. */
+/* The items of erlang:process_info/1. */
 #define TOOL_USUAL                                                                                                     \
     "[:current_function, :initial_call, :status, :message_queue_len, :links, :dictionary, :trap_exit, "                \
     ":error_handler, :priority, :group_leader, :total_heap_size, :heap_size, :stack_size, :reductions, "               \
@@ -318,7 +317,7 @@ static enum spawn_outcome tool_put_infos(const struct tool_question *q, const st
     return known ? outcome_of(rc, result) : outcome_badarg(result);
 }
 
-/* One item: the pair alone, and of a process without a name [], as OTP has it. */
+/* Returns a single item as a pair, or [] for a missing registered name, as OTP does. */
 static enum spawn_outcome tool_put_info(const struct tool_question *q, const struct census_process *p, mesh_term item,
                                         mesh_buf *result)
 {
@@ -338,7 +337,7 @@ static enum spawn_outcome tool_put_info(const struct tool_question *q, const str
     return known ? outcome_of(rc, result) : outcome_badarg(result);
 }
 
-/* [Pid], [Pid, Item] or [Pid, [Item]]; nobody: what is said of a process that has ended. */
+/* [Pid], [Pid, Item] or [Pid, [Item]]. The atom `missing` is the result for a dead process. */
 static enum spawn_outcome tool_info(const struct tool_question *q, const char *nobody, mesh_buf *result)
 {
     struct census_process p;

@@ -1,10 +1,10 @@
-/* States of processes, as OTP's sys gives them, and observer's page of applications.
+/* Emulation of OTP's sys functions and of the server behind observer's application page.
  *
- * sys:get_state(Pid) asks the process itself, from every node. Called by rpc it is to run here, and asks likewise.
+ * sys:get_state called by rpc queries the process with a system message, as a direct call from another node does.
  *
- * observer's page is fed by a server, appmon_info, that it starts on the node: it is asked by casts, and answers with
- * messages. Here there is none; what comes to its pid is answered at once. The application is mesh, and below it are
- * the capabilities of this node. */
+ * observer starts the server appmon_info on the node, sends it casts and receives messages. No such process exists
+ * here; casts to its pid are answered immediately. The tree shows the application mesh with this node's capabilities
+ * below it. */
 #include <stdio.h>
 
 #include "admin/living.h"
@@ -21,7 +21,7 @@ enum { STATES_TIMEOUT_MS = 5000 };
 
 /* ---- sys --------------------------------------------------------------------------------------------------------- */
 
-/* [Pid | Name], or with a timeout. */
+/* [Pid | Name], optionally followed by a timeout. */
 static bool states_read_whom(const struct tool_question *q, mesh_term *whom, uint32_t *timeout_ms)
 {
     *timeout_ms = STATES_TIMEOUT_MS;
@@ -39,7 +39,7 @@ static bool states_find_process(const struct tool_question *q, mesh_term whom, s
     return number != 0 && census_look(&q->node->runtime, number, p) && tool_may_see(q, &p->look);
 }
 
-/* {Why, {sys, Function, Args}}: how sys ends whoever asks in vain. */
+/* Exits with {Why, {sys, Function, Args}}, as a failed sys call does. */
 static enum spawn_outcome states_exit(const struct tool_question *q, const char *why, const char *function,
                                       mesh_buf *result)
 {
@@ -87,7 +87,7 @@ static enum spawn_outcome states_get_status(const struct tool_question *q, mesh_
 
 /* ---- supervisors ------------------------------------------------------------------------------------------------- */
 
-/* Those of this node are asked by nobody but their program. */
+/* Local supervisors cannot be queried remotely, so this exits with noproc. */
 static enum spawn_outcome states_children(const struct tool_question *q, mesh_buf *result)
 {
     mesh_term whom;
@@ -163,7 +163,7 @@ void tool_answer_appmon(const struct tool_question *q, mesh_term message)
     }
     const struct signal signal = {.kind = MESSAGE_INFO, .term = mesh_buf_term(&answer)};
     if (rc == MESH_OK)
-        (void)signal_push_to_pid(rt, NULL, &to, &signal); /* a node that is gone hears nothing */
+        (void)signal_push_to_pid(rt, NULL, &to, &signal); /* ignored if the node is gone */
     mesh_buf_fini(&answer);
     mesh_buf_fini(&tree);
 }

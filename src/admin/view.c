@@ -1,4 +1,4 @@
-/* Asks the membership where there is one, and the node's own capabilities otherwise. */
+/* Placement queries, answered by the membership in a cluster and by the local capabilities otherwise. */
 #include "admin/view.h"
 
 #include <stdio.h>

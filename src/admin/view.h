@@ -1,5 +1,5 @@
-/* How a node sees its cluster, as node/membership_view.h has it. A node without a cluster sees one of a single node.
- * Any thread. */
+/* Placement queries like those of node/membership_view.h that also work on a standalone node, which is treated as a
+ * cluster of one. Thread-safe. */
 #ifndef ADMIN_VIEW_H
 #define ADMIN_VIEW_H
 
@@ -7,19 +7,20 @@
 #include "node/membership_view.h"
 #include "node/node.h"
 
-/* The capabilities of all nodes, to be freed. MESH_ENOMEM. */
+/* Lists the capabilities of all nodes. The caller frees the list. May return MESH_ENOMEM. */
 int view_names(struct mesh_node *node, mesh_names **names);
 
-/* How a capability is placed; false: no node has it. ring: NULL, or gets a ring to be released, or NULL. */
+/* Gets a capability's placement; returns false if no node has it. If ring is not NULL, *ring receives a ring that the
+ * caller releases, or NULL. */
 bool view_sight(struct mesh_node *node, const char *capability, struct cluster_view *sight, struct ring **ring);
 
-/* Which node serves an id; without an id, one of those that serve the capability. MESH_ENOCAPABILITY. */
+/* Gets the node that serves an id or, for an empty id, any node with the capability. May return MESH_ENOCAPABILITY. */
 int view_owner(struct mesh_node *node, const char *capability, mesh_bytes id, char owner[MESH_NAME_SIZE]);
 
-/* The same of a process, but this node if it lives here: one that is at work stays behind when its shard moves. */
+/* Like view_owner, but returns this node if the process is alive here: a busy process stays while its shard moves. */
 int view_home(struct mesh_node *node, const struct process_argument *p, char home[MESH_NAME_SIZE]);
 
-/* All zero without a cluster. */
+/* All fields are zero on a standalone node. */
 void view_stats(struct mesh_node *node, struct membership_stats *stats);
 
 #endif
