@@ -1,4 +1,4 @@
-# Calls by HTTP. Like the program, a user of the library; only it needs libmicrohttpd and jansson.
+# The HTTP server. It uses only the public API, and is the only part that needs libmicrohttpd and jansson.
 pkg_check_modules(MICROHTTPD REQUIRED IMPORTED_TARGET libmicrohttpd)
 pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET jansson)
 
@@ -10,8 +10,8 @@ mesh_embed(${CMAKE_CURRENT_BINARY_DIR}/page_files.c http/page.h
     page_style=${page}/style.css
     page_icon=${page}/icon.svg
     page_main=${page}/main.js
-    page_ask=${page}/ask.js
-    page_build=${page}/build.js
+    page_api=${page}/api.js
+    page_dom=${page}/dom.js
     page_values=${page}/values.js
     page_chart=${page}/chart.js
     page_history=${page}/history.js

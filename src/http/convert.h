@@ -1,46 +1,44 @@
-/* JSON and terms: what a client writes, and what it reads.
+/* Conversion between JSON and Erlang terms, for the bodies of HTTP requests and responses.
  *
- *   JSON                          term
- *   null, true, false             nil, true, false
- *   12, 1.5                       integer of 64 bits, float
- *   ":ok"                         the atom ok; its name does not begin with ':'
- *   "::text"                      the binary ":text": one colon goes away
- *   "text"                        a binary of UTF-8
- *   [1, 2]                        a list
- *   {"by": 1}                     a map whose keys are atoms
- *   {"$$ref": 1}                  ... of which one begins with '$': one '$' goes away
- *   {"$base64": "_-8="}           a binary of any bytes (read in either alphabet of RFC 4648, written in the first)
- *   {"$tuple": [":ok", 1]}        a tuple
- *   {"$term": "%{1 => 2}"}        any other term, as Elixir writes it (mesh_parse, mesh_inspect)
+ *    JSON                          term
+ *    null, true, false             nil, true, false
+ *    12, 1.5                       64-bit integer, float
+ *    ":ok"                         the atom ok; its name must not begin with ':'
+ *    "::text"                      the binary ":text"; the first colon is an escape
+ *    "text"                        a UTF-8 binary
+ *    [1, 2]                        a list
+ *    {"by": 1}                     a map with atom keys
+ *    {"$$ref": 1}                  a map with the key :"$ref"; the first '$' is an escape
+ *    {"$base64": "_-8="}           any binary (both RFC 4648 alphabets are read; the standard one is written)
+ *    {"$tuple": [":ok", 1]}        a tuple
+ *    {"$term": "%{1 => 2}"}        any other term, in Elixir syntax (mesh_parse, mesh_inspect)
  *
- * To JSON, two things get lost: a tuple is written as an array, and a map whose keys are all binaries as an object.
- * What has no place in JSON is written as $term: integers beyond 64 bits, bits, improper lists, maps with other keys or
- * with both kinds, atoms whose names begin with ':'. Pids, ports, references and funs too, and these cannot be read.
- *
- * Pure; any thread. */
+ * Encoding is lossy in two cases: a tuple becomes an array, and a map with only binary keys becomes an object. Terms
+ * without a JSON form are encoded as $term: integers beyond 64 bits, bitstrings, improper lists, maps with other or
+ * mixed key types, and atoms that begin with ':'. Pids, ports, references and funs are encoded as $term too, but cannot
+ * be decoded. All functions are thread-safe. */
 #ifndef HTTP_CONVERT_H
 #define HTTP_CONVERT_H
 
 #include <mesh/term.h>
 
 enum {
-    CONVERT_MAX_BYTES = 1 << 20,    /* of JSON */
+    CONVERT_MAX_BYTES = 1 << 20,    /* of the JSON text */
     CONVERT_MAX_ELEMENTS = 1 << 16, /* values and keys */
     CONVERT_MAX_DEPTH = MESH_TERM_MAX_DEPTH,
 };
 
-/* Replaces the content of out by the term that a JSON text stands for. Size, depth and elements are counted before
- * anything is allocated for them.
- * Errors: MESH_EBADTERM (no JSON, doubled or unknown keys, no UTF-8, numbers that are too large), MESH_ETOOBIG,
- * MESH_ENOMEM; reason then says what was wrong and where, in ASCII, and out is empty. */
+/* Parses JSON and replaces the content of out with the term. Size, depth and element count are checked before any
+ * allocation. On failure, out is empty and reason describes the error and its position, in ASCII.
+ * Errors: MESH_EBADTERM (invalid JSON or UTF-8, duplicate or unknown key, number too large), MESH_ETOOBIG,
+ * MESH_ENOMEM. */
 int convert_read(mesh_bytes json, mesh_buf *out, mesh_reason *reason);
 
-/* Appends a sound term as JSON, without spaces. Recurses as deep as the term: not for the stacks of handlers.
- * Errors: those of mesh_inspect; out then has a part of it. */
+/* Appends a valid term as compact JSON. Recurses to the depth of the term, so do not call it on a handler's stack.
+ * Returns the errors of mesh_inspect; out then contains partial output. */
 int convert_write(mesh_term term, mesh_buf *out);
 
-/* Appends a text in quotes, as JSON has it. MESH_EINVAL when it is not UTF-8 (out is unchanged), and those of
- * mesh_buf_reserve. */
+/* Appends a JSON string. Returns MESH_EINVAL, with out unchanged, if text is not UTF-8, or MESH_ENOMEM. */
 int convert_text(mesh_bytes text, mesh_buf *out);
 
 #endif

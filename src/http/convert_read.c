@@ -1,8 +1,8 @@
-/* From JSON to a term: convert.h.
+/* JSON-to-term decoder; convert.h defines the mapping.
  *
- * jansson reads the text into a tree, of which the term is written: the external term format wants to know how many
- * elements follow before the first. jansson allocates as it goes, so a scan of the bytes looks first whether the tree
- * stays within its bounds. It counts what could begin a value, and may find too many in what is no JSON anyway. */
+ * jansson parses the text into a tree first, because the external term format stores element counts before the
+ * elements. jansson allocates without limit, so a pre-scan checks depth and element count. The scan counts delimiters,
+ * and may overcount in invalid JSON. */
 #include "http/convert.h"
 
 #include <jansson.h>
@@ -24,9 +24,9 @@ static int convert_read_fail(int error, mesh_reason *reason, const char *format,
     return error;
 }
 
-/* ---- Bounds ---- */
+/* ---- Limits ---- */
 
-/* Behind the closing quote of the string that begins at `at`, or at the end. */
+/* Returns the offset after the closing quote of the string at `at`, or len if the string is unterminated. */
 static size_t convert_read_skip_string(const char *text, size_t len, size_t at)
 {
     for (at++; at < len && text[at] != '"'; at++)
@@ -78,7 +78,7 @@ static int convert_read_digit_64(char c)
     return c == '+' || c == '-' ? 62 : c == '/' || c == '_' ? 63 : -1;
 }
 
-/* With its padding, or without. */
+/* Padding is optional. */
 static bool convert_read_decode_64(mesh_bytes text, uint8_t *out, size_t *len)
 {
     const char *at = text.data;
@@ -123,7 +123,7 @@ static int convert_read_parsed(json_t *json, mesh_buf *out, mesh_reason *reason)
     if (rc == MESH_OK)
         rc = mesh_put_term(out, mesh_buf_term(&term));
     else if (rc == MESH_EINVAL)
-        rc = convert_read_fail(MESH_EBADTERM, reason, "$term: expected a term as Elixir writes it; fault in column %zu",
+        rc = convert_read_fail(MESH_EBADTERM, reason, "$term: expected a term in Elixir syntax; error in column %zu",
                                column);
     mesh_buf_fini(&term);
     return rc;
@@ -144,7 +144,7 @@ static int convert_read_tuple(json_t *json, mesh_buf *out, mesh_reason *reason)
     return rc == MESH_OK ? convert_read_elements(json, out, reason) : rc;
 }
 
-/* An object with a key that begins with '$'. */
+/* Decodes a $base64, $term or $tuple object. */
 static int convert_read_special(json_t *object, mesh_buf *out, mesh_reason *reason)
 {
     static const struct {
@@ -162,7 +162,7 @@ static int convert_read_special(json_t *object, mesh_buf *out, mesh_reason *reas
     return convert_read_fail(
         MESH_EBADTERM, reason,
         "a key begins with $: expected {\"$base64\": \"...\"}, {\"$tuple\": [...]} or {\"$term\": \"...\"}; $$ "
-        "stands for a $ that is a part of the key");
+        "escapes a literal $ in a key");
 }
 
 /* ---- Values ---- */
@@ -235,26 +235,26 @@ static int convert_read_value(json_t *json, mesh_buf *out, mesh_reason *reason)
     }
 }
 
-/* ---- What is no JSON ---- */
+/* ---- Syntax errors ---- */
 
 enum convert_read_place { CONVERT_READ_VALUE, CONVERT_READ_KEY, CONVERT_READ_BEHIND, CONVERT_READ_INSIDE };
 
-/* What jansson says, where that was, and what it should say. */
+/* Maps jansson's error texts to a description of the expected input. */
 static const struct convert_read_stop {
     const char *said, *wanted;
     enum convert_read_place place;
 } convert_read_stops[] = {{"invalid token", "a value", CONVERT_READ_VALUE},
                           {"unexpected token", "a value", CONVERT_READ_VALUE},
                           {"string or '}' expected", "a key in \"double quotes\"", CONVERT_READ_KEY},
-                          {"':' expected", "a : behind the key", CONVERT_READ_BEHIND},
-                          {"'}' expected", "a comma or } behind the value", CONVERT_READ_BEHIND},
-                          {"']' expected", "a comma or ] behind the value", CONVERT_READ_BEHIND},
-                          {"end of file expected", "nothing behind the value", CONVERT_READ_BEHIND},
-                          {"premature end of input", "a \" at the end of the text", CONVERT_READ_INSIDE},
-                          {"unexpected newline", "\\n for a line end in a text", CONVERT_READ_INSIDE},
-                          {"invalid escape", "\\\\ for a \\ in a text", CONVERT_READ_INSIDE}};
+                          {"':' expected", "a : after the key", CONVERT_READ_BEHIND},
+                          {"'}' expected", "a comma or } after the value", CONVERT_READ_BEHIND},
+                          {"']' expected", "a comma or ] after the value", CONVERT_READ_BEHIND},
+                          {"end of file expected", "nothing after the value", CONVERT_READ_BEHIND},
+                          {"premature end of input", "a \" at the end of the string", CONVERT_READ_INSIDE},
+                          {"unexpected newline", "\\n for a newline in a string", CONVERT_READ_INSIDE},
+                          {"invalid escape", "\\\\ for a \\ in a string", CONVERT_READ_INSIDE}};
 
-/* What somebody who writes this token may take for JSON. */
+/* Returns a hint for a common mistake that produces this token, or "". */
 static const char *convert_read_hint(const char *token, enum convert_read_place place)
 {
     const char first = token[0];
@@ -263,14 +263,14 @@ static const char *convert_read_hint(const char *token, enum convert_read_place 
     if (place == CONVERT_READ_BEHIND)
         return "";
     if (first == ',' || first == (place == CONVERT_READ_KEY ? '}' : ']'))
-        return "; is there a comma too many?";
+        return "; is there an extra comma?";
     if (place == CONVERT_READ_KEY)
         return "";
     if (first == '\'' || strncmp(token, "\u201c", 2) == 0)
-        return "; texts stand in \"double quotes\"";
+        return "; strings need \"double quotes\"";
     if (first != '\0' && strchr("+-.0123456789", first) != NULL)
         return "; numbers are written as 12, 0.5 or 1e3";
-    return (first | 32) >= 'a' && (first | 32) <= 'z' ? "; the only words of JSON are true, false and null" : "";
+    return (first | 32) >= 'a' && (first | 32) <= 'z' ? "; the only JSON literals are true, false and null" : "";
 }
 
 static bool convert_read_is_ascii(const char *text)
@@ -280,7 +280,7 @@ static bool convert_read_is_ascii(const char *text)
     return *text == '\0';
 }
 
-/* The token stands in jansson's words behind "near", if it is short. */
+/* jansson quotes the offending token after "near", if the token is short. */
 static int convert_read_stopped(const struct convert_read_stop *stop, const json_error_t *e, mesh_reason *reason)
 {
     char token[32] = "";
@@ -313,7 +313,7 @@ static int convert_read_blame(const json_error_t *e, mesh_reason *reason)
     return convert_read_fail(MESH_EBADTERM, reason, "line %d, column %d: %.*s", e->line, e->column, (int)len, e->text);
 }
 
-/* As Windows saves it: a byte order mark, or a letter of ASCII in two bytes, of which one is 0. */
+/* Detects UTF-16, as saved on Windows: a byte order mark, or an ASCII character paired with a zero byte. */
 static bool convert_read_is_utf16(mesh_bytes json)
 {
     const uint8_t *at = json.data;
@@ -331,7 +331,7 @@ int convert_read(mesh_bytes json, mesh_buf *out, mesh_reason *reason)
         return rc;
     if (convert_read_is_utf16(json))
         return convert_read_fail(MESH_EBADTERM, reason, "line 1, column 1: expected UTF-8, got UTF-16");
-    if (json.len >= 3 && memcmp(json.data, "\xef\xbb\xbf", 3) == 0) /* a byte order mark: editors put it there */
+    if (json.len >= 3 && memcmp(json.data, "\xef\xbb\xbf", 3) == 0) /* skip a UTF-8 byte order mark */
         json = (mesh_bytes){(const char *)json.data + 3, json.len - 3};
     json_t *tree = json_loadb(json.len > 0 ? json.data : "", json.len,
                               JSON_REJECT_DUPLICATES | JSON_DECODE_ANY | JSON_ALLOW_NUL, &error);

@@ -1,19 +1,19 @@
-/* From a term to JSON: convert.h.
+/* Term-to-JSON encoder; convert.h defines the mapping.
  *
- * Whether a list is proper, and whether the keys of a map are fit for an object, is seen by looking ahead, which costs
- * once more the bytes of all that is below. A term that is built so that this adds up (large ones below dozens of
- * levels) has a budget: when it is spent, what is left of lists and maps is written as $term, which is always right. */
+ * The encoder looks ahead to check that a list is proper and that a map's keys suit a JSON object. Each look-ahead
+ * rescans all nested bytes, which is quadratic for large, deeply nested terms. A budget limits this: once it is spent,
+ * the remaining lists and maps are encoded as $term, which is always valid. */
 #include "http/convert.h"
 
 #include <jansson.h>
 #include <stdbool.h>
 #include <string.h>
 
-enum { CONVERT_WRITE_LOOKS = 64 }; /* how often each byte may be looked at, on average */
+enum { CONVERT_WRITE_LOOKS = 64 }; /* look-ahead budget, in scans per input byte */
 
 struct convert_write_pen {
     mesh_buf *out;
-    size_t budget; /* bytes that may still be looked at */
+    size_t budget; /* remaining look-ahead, in bytes */
 };
 
 static int convert_write_put(mesh_buf *out, const char *text)
@@ -36,7 +36,7 @@ int convert_text(mesh_bytes text, mesh_buf *out)
     return rc == 0 ? MESH_OK : MESH_ENOMEM;
 }
 
-/* A text with something in front, in quotes. */
+/* Appends prefix and text as one JSON string. */
 static int convert_write_put_prefixed(mesh_buf *out, const char *prefix, mesh_bytes text)
 {
     size_t begin = out->len;
@@ -51,7 +51,7 @@ static int convert_write_put_prefixed(mesh_buf *out, const char *prefix, mesh_by
         out->len = begin;
         return rc;
     }
-    /* The opening quote of the text goes. */
+    /* Remove the text's own opening quote. */
     memmove(out->data + quote, out->data + quote + 1, out->len - quote - 1);
     out->len--;
     return MESH_OK;
@@ -76,7 +76,7 @@ static int convert_write_put_base64(mesh_buf *out, mesh_bytes bytes)
     return rc == MESH_OK ? convert_write_put(out, "\"}") : rc;
 }
 
-/* The text of inspect. bare: as it is, which for numbers is JSON too. */
+/* Appends the output of mesh_inspect: as $term, or verbatim if `bare` (numbers, which are valid JSON). */
 static int convert_write_put_inspected(mesh_buf *out, mesh_term term, bool bare)
 {
     mesh_buf text;
@@ -95,7 +95,7 @@ static int convert_write_put_inspected(mesh_buf *out, mesh_term term, bool bare)
     return rc;
 }
 
-/* The whole next term, in text. */
+/* Consumes the next term and appends its mesh_inspect form. */
 static int convert_write_other(mesh_buf *out, mesh_reader *r, bool bare)
 {
     mesh_term term;
@@ -155,7 +155,7 @@ static int convert_write_binary(mesh_buf *out, mesh_reader *r)
 
 static int convert_write_value(struct convert_write_pen *pen, mesh_reader *r);
 
-/* count values with commas between, and before the first unless it is that of the container. */
+/* Appends count comma-separated values. `first` omits the leading comma. */
 static int convert_write_values(struct convert_write_pen *pen, mesh_reader *r, uint32_t count, bool first)
 {
     int rc = MESH_OK;
@@ -179,7 +179,7 @@ static int convert_write_tuple(struct convert_write_pen *pen, mesh_reader *r)
     return rc == MESH_OK ? convert_write_put(pen->out, "]") : rc;
 }
 
-/* Pays for having looked from `from` to `to`. */
+/* Charges a look-ahead to the budget. Returns false if the budget is exhausted. */
 static bool convert_write_pay(struct convert_write_pen *pen, const mesh_reader *from, const mesh_reader *to)
 {
     size_t len = (size_t)(to->at - from->at);
@@ -188,7 +188,7 @@ static bool convert_write_pay(struct convert_write_pen *pen, const mesh_reader *
     return enough;
 }
 
-/* Whether the elements end in []. A tail may be a list again. */
+/* Returns true if the list ends in []. A tail may itself be a list. */
 static bool convert_write_is_proper(struct convert_write_pen *pen, const mesh_reader *r)
 {
     uint32_t count = 0;
@@ -230,14 +230,14 @@ static int convert_write_read_key(mesh_reader *at, bool atom_wanted, mesh_bytes 
     return atom_wanted ? mesh_read_atom(at, text) : mesh_read_binary(at, text);
 }
 
-/* What can be a key of an object, and be read again as an atom. */
+/* Returns true if the text can be an object key that decodes as an atom. */
 static bool convert_write_is_key(mesh_bytes text, bool is_atom)
 {
     return (text.len == 0 || memchr(text.data, '\0', text.len) == NULL) &&
            (is_atom || (text.len <= MESH_ATOM_MAX_CHARS && convert_write_is_utf8(text)));
 }
 
-/* Whether a map can be an object: its keys are all atoms, or all binaries. */
+/* Returns true if the map's keys are all atoms or all binaries, and valid as object keys. */
 static bool convert_write_is_object(struct convert_write_pen *pen, const mesh_reader *r)
 {
     uint32_t pairs = 0;

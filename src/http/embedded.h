@@ -1,11 +1,11 @@
-/* Files that the build makes part of the program: cmake/embed.cmake. */
+/* Type of the files that cmake/embed.cmake compiles into the program. */
 #ifndef HTTP_EMBEDDED_H
 #define HTTP_EMBEDDED_H
 
 #include <stddef.h>
 
 struct embedded {
-    const unsigned char *bytes; /* without a NUL behind them */
+    const unsigned char *bytes; /* not NUL-terminated */
     size_t len;
 };
 

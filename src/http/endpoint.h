@@ -1,5 +1,5 @@
-/* Where to listen: "127.0.0.1:8080", "[::1]:8080". Numbers only, so that what is bound is what was written; but for
- * localhost, which is 127.0.0.1. Pure. */
+/* Parser for listen addresses such as "127.0.0.1:8080" and "[::1]:8080". It resolves no host names, so the server binds
+ * exactly the configured address; only "localhost" is accepted, as 127.0.0.1. Thread-safe. */
 #ifndef HTTP_ENDPOINT_H
 #define HTTP_ENDPOINT_H
 
@@ -14,10 +14,10 @@ struct endpoint {
         struct sockaddr_in v4;
         struct sockaddr_in6 v6;
     } address;
-    bool loopback; /* nobody outside of this machine reaches it */
+    bool loopback; /* reachable only from this machine */
 };
 
-/* False when the text, len bytes of anything, is none. */
+/* Returns false if text, which may contain any bytes, is not a valid address. */
 bool endpoint_parse(const char *text, size_t len, struct endpoint *out);
 
 #endif

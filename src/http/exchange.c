@@ -1,13 +1,13 @@
-/* One request, from its head to its answer, in the daemon's thread.
+/* Handling of one HTTP request, from its headers to its response. Runs on libmicrohttpd's daemon thread.
  *
- * libmicrohttpd calls exchange_run when the head is there, for each piece of the body, and then until an answer is
- * queued. What is wrong with the head is kept, and told when the body has been taken and dropped: a client that is
- * answered while it still sends might see a broken connection and no answer.
+ * libmicrohttpd calls exchange_run once for the headers, once per body chunk, and then until a response is queued. An
+ * error in the headers is reported only after the body has been read and discarded, because a client that is still
+ * sending may see a connection reset instead of the response.
  *
- * A call suspends its connection. Its completion, on a worker, keeps the reply and resumes the connection: the reply
- * becomes JSON in the daemon's thread, whose stack is deep enough. libmicrohttpd takes a lock in both, which orders
- * what the completion wrote before what exchange_run reads. A suspended connection is not looked at, so that one whose
- * client has gone is held until its call ends, which it does by its deadline. */
+ * A call to a process (actor) suspends the connection. The completion callback, on a worker, stores the reply and
+ * resumes the connection; the daemon thread, whose stack is deep enough, encodes it as JSON. libmicrohttpd's lock
+ * orders the callback's writes before the reads in exchange_run. Suspended connections are not polled, so a client's
+ * disconnect is noticed only when the call completes or times out. */
 #include "http/exchange.h"
 
 #include <inttypes.h>
@@ -16,7 +16,7 @@
 
 #include "http/convert.h"
 
-/* A body that is too large is dropped up to here; then the connection is. */
+/* An oversized body is read and discarded up to this size; beyond it, the connection is closed. */
 enum { DROP_BYTES = 8 * CONVERT_MAX_BYTES };
 
 const char *exchange_header(const struct exchange *x, const char *name)
@@ -31,16 +31,16 @@ void exchange_refuse(struct exchange *x, unsigned status, const char *name, cons
     snprintf(x->refusal.message.text, sizeof x->refusal.message.text, "%s", message);
 }
 
-static struct guest *exchange_guest(const struct exchange *x)
+static struct http_connection *exchange_guest(const struct exchange *x)
 {
     const union MHD_ConnectionInfo *info = MHD_get_connection_info(x->connection, MHD_CONNECTION_INFO_SOCKET_CONTEXT);
     return info != NULL ? info->socket_context : NULL;
 }
 
-/* Whose turn it is: the process's, or the client's to send or to read; or nobody waits for anybody. */
+/* Records the connection's phase and restarts its timeout. With both flags false, the client is sending or reading. */
 static void exchange_turn(struct exchange *x, bool waits, bool idle)
 {
-    struct guest *guest = exchange_guest(x);
+    struct http_connection *guest = exchange_guest(x);
     if (guest == NULL)
         return;
     pthread_mutex_lock(&x->server->lock);
@@ -53,14 +53,14 @@ static void exchange_turn(struct exchange *x, bool waits, bool idle)
 void exchange_suspend(struct exchange *x)
 {
     exchange_turn(x, true, false);
-    atomic_fetch_add_explicit(&x->server->waiting, 1, memory_order_relaxed); /* http_stop comes after http_close */
+    atomic_fetch_add_explicit(&x->server->waiting, 1, memory_order_relaxed); /* http_stop runs after http_close */
     MHD_suspend_connection(x->connection);
 }
 
 void exchange_resume(struct exchange *x)
 {
     struct http_server *server = x->server;
-    MHD_resume_connection(x->connection); /* x may be gone from here on */
+    MHD_resume_connection(x->connection); /* x may be freed from here on */
     atomic_fetch_sub_explicit(&server->waiting, 1, memory_order_release);
 }
 
@@ -69,10 +69,10 @@ static bool exchange_changes(const struct exchange *x)
     return x->question != NULL ? x->question->changes : x->target.kind == TARGET_CALL || x->target.kind == TARGET_CAST;
 }
 
-/* Says how long the connection is kept, a little less than it is, so that no proxy sends into one that closes. */
+/* Advertises a keep-alive timeout slightly below the real one, so that proxies do not reuse a closing connection. */
 static void exchange_announce(const struct exchange *x, struct MHD_Response *response)
 {
-    const struct guest *guest = exchange_guest(x);
+    const struct http_connection *guest = exchange_guest(x);
     const uint32_t idle_s = x->server->idle_s;
     char text[32];
     snprintf(text, sizeof text, "timeout=%" PRIu32, idle_s > 5 ? idle_s - 5 : idle_s);
@@ -82,7 +82,7 @@ static void exchange_announce(const struct exchange *x, struct MHD_Response *res
         MHD_add_response_header(response, "Keep-Alive", text);
 }
 
-/* ---- Answers ---- */
+/* ---- Responses ---- */
 
 enum MHD_Result exchange_queue(struct exchange *x, unsigned status, struct MHD_Response *response, const char *type)
 {
@@ -133,7 +133,7 @@ static enum MHD_Result exchange_answer_error(struct exchange *x, int error, cons
     return exchange_answer_refusal(x);
 }
 
-/* After a call. */
+/* Responds with the result of a completed call. */
 static enum MHD_Result exchange_answer_outcome(struct exchange *x)
 {
     mesh_buf json;
@@ -169,10 +169,10 @@ static enum MHD_Result exchange_answer_status(struct exchange *x, unsigned statu
                           "application/json");
 }
 
-/* The node serves, but nothing that its durable processes do is saved: their callers wait. */
+/* Health response of a serving node whose store is failing, so that calls to durable processes wait. */
 static enum MHD_Result exchange_answer_store(struct exchange *x, const mesh_store_stats *stats)
 {
-    char text[128 + 6 * sizeof stats->why.text]; /* each character may become an escape */
+    char text[128 + 6 * sizeof stats->why.text]; /* a JSON escape takes up to 6 bytes */
     mesh_buf why;
     mesh_buf_init(&why);
     if (convert_text(mesh_str(stats->why.text), &why) != MESH_OK)
@@ -197,7 +197,7 @@ static enum MHD_Result exchange_answer_health(struct exchange *x)
     enum http_state state = exchange_state_of(x->server);
     mesh_cluster_stats stats = {.size = sizeof stats};
     if (state == HTTP_READY && mesh_cluster_stats_read(x->server->node, &stats) == MESH_OK && stats.drained != 0)
-        state = HTTP_DRAINING; /* by mesh drain: clients had better ask another node */
+        state = HTTP_DRAINING; /* after `mesh drain`, clients should use another node */
     mesh_store_stats store = {.size = sizeof store};
     if (state == HTTP_READY && mesh_store_stats_read(x->server->node, &store) == MESH_OK && store.failing_since_ms != 0)
         return exchange_answer_store(x, &store);
@@ -238,7 +238,7 @@ static enum MHD_Result exchange_answer_numbers(struct exchange *x)
 
 /* ---- Calls ---- */
 
-/* On a worker. What it gets is valid until it returns. */
+/* Completion callback; runs on a worker. result is valid only during the call. */
 static void exchange_done(void *context, int error, const mesh_result *result)
 {
     struct exchange *x = context;
@@ -249,7 +249,7 @@ static void exchange_done(void *context, int error, const mesh_result *result)
     exchange_resume(x);
 }
 
-/* The client's trace becomes that of this thread, or maybe a new one. A malformed traceparent counts as none. */
+/* Sets the thread's trace context from traceparent. If the header is missing or malformed, may sample a new trace. */
 static void exchange_set_trace(const struct exchange *x)
 {
     const char *traceparent = exchange_header(x, "traceparent");
@@ -307,7 +307,7 @@ static void exchange_drop_body(struct exchange *x)
     mesh_buf_fini(&x->body);
 }
 
-/* The body is complete. */
+/* Decodes the complete body and sends the call or cast. */
 static enum MHD_Result exchange_begin_request(struct exchange *x)
 {
     mesh_buf term;
@@ -325,9 +325,9 @@ static enum MHD_Result exchange_begin_request(struct exchange *x)
     return ok;
 }
 
-/* ---- Heads ---- */
+/* ---- Request validation ---- */
 
-/* Idempotency-Key: of calls alone, whose answers can be given again. */
+/* Reads Idempotency-Key. Only calls accept it, because only they have a reply to repeat. */
 static bool exchange_take_key(struct exchange *x)
 {
     const char *key = exchange_header(x, "Idempotency-Key");
@@ -349,7 +349,7 @@ static void exchange_check_method(struct exchange *x, const char *method)
         exchange_refuse(
             x, 404, "HTTP_PATH",
             x->server->dashboard_only
-                ? "expected / or what the dashboard asks"
+                ? "expected / or a path of the dashboard"
                 : "expected /, /call/CAPABILITY/MODULE/ID, /cast/CAPABILITY/MODULE/ID, /metrics, /stats, /health "
                   "or /live");
         break;
@@ -360,11 +360,11 @@ static void exchange_check_method(struct exchange *x, const char *method)
         else if (!head_is_json(exchange_header(x, MHD_HTTP_HEADER_CONTENT_TYPE)))
             exchange_refuse(x, 415, "HTTP_TYPE", "expected Content-Type: application/json");
         else if (!head_is_plain(exchange_header(x, MHD_HTTP_HEADER_CONTENT_ENCODING)))
-            exchange_refuse(x, 415, "HTTP_ENCODING", "expected a body without Content-Encoding, as gzip is one");
+            exchange_refuse(x, 415, "HTTP_ENCODING", "expected an uncompressed body, without Content-Encoding");
         else if (!head_timeout(exchange_header(x, "Mesh-Timeout-Ms"), &x->timeout_ms))
             exchange_refuse(x, 400, "HTTP_TIMEOUT", "Mesh-Timeout-Ms: expected a number, 1 to 3600000");
         else if (!exchange_take_key(x))
-            exchange_refuse(x, 400, "HTTP_KEY", "Idempotency-Key: expected 1 to 255 bytes, and a call");
+            exchange_refuse(x, 400, "HTTP_KEY", "Idempotency-Key: expected 1 to 255 bytes; only calls accept it");
         else if (exchange_state_of(x->server) == HTTP_STARTING)
             exchange_refuse(x, 503, "HTTP_STARTING", "the node is starting: calls are served when /health is 200");
         break;
@@ -374,7 +374,7 @@ static void exchange_check_method(struct exchange *x, const char *method)
     }
 }
 
-/* Who has the other token may read, and not call. */
+/* The read token authorizes only read-only routes. */
 static bool exchange_may_ask(const struct exchange *x)
 {
     const struct http_server *server = x->server;
@@ -405,7 +405,7 @@ static int exchange_read_path(struct exchange *x, const char *path)
 
 static void exchange_check_head(struct exchange *x, const char *path, const char *method)
 {
-    const struct guest *guest = exchange_guest(x);
+    const struct http_connection *guest = exchange_guest(x);
     const struct http_server *server = x->server;
     int rc = exchange_read_path(x, path);
     const bool is_probe = x->target.kind == TARGET_HEALTH || x->target.kind == TARGET_LIVE;
@@ -413,7 +413,7 @@ static void exchange_check_head(struct exchange *x, const char *path, const char
         atomic_fetch_add_explicit(&x->server->turned_away, 1, memory_order_relaxed);
         exchange_refuse(x, 503, "HTTP_CONNECTIONS", "too many connections are open");
     } else if (!is_probe && x->file == NULL && !exchange_may_ask(x))
-        exchange_refuse(x, 401, "HTTP_TOKEN", "expected Authorization: Bearer, and the token");
+        exchange_refuse(x, 401, "HTTP_TOKEN", "expected Authorization: Bearer with a valid token");
     else if (server->local_hosts && !exchange_is_expected_host(x))
         exchange_refuse(x, 421, "HTTP_HOST",
                         "expected localhost, an address or one of --http-host as the host, since there is no token");
@@ -426,7 +426,7 @@ static void exchange_check_head(struct exchange *x, const char *path, const char
 static bool exchange_is_far_too_large(const struct exchange *x)
 {
     const char *length = exchange_header(x, MHD_HTTP_HEADER_CONTENT_LENGTH);
-    return length != NULL && strtoull(length, NULL, 10) > DROP_BYTES; /* libmicrohttpd has seen to its form */
+    return length != NULL && strtoull(length, NULL, 10) > DROP_BYTES; /* libmicrohttpd validated the syntax */
 }
 
 static enum MHD_Result exchange_begin(struct http_server *server, struct MHD_Connection *connection, const char *path,
@@ -487,7 +487,7 @@ enum MHD_Result exchange_run(void *server, struct MHD_Connection *connection, co
         return visit_run(x, path);
     case TARGET_HEALTH:
         return exchange_answer_health(x);
-    case TARGET_LIVE: /* whatever the node does: this thread answers */
+    case TARGET_LIVE: /* independent of the node's state */
         return exchange_answer_status(x, 200, "{\"status\":\"alive\"}\n");
     case TARGET_METRICS:
     case TARGET_STATS:

@@ -1,4 +1,5 @@
-/* One request and its answer; and what server.c, exchange.c and visit.c know of a server. */
+/* Internal state of the HTTP server, its connections and its requests ("exchanges"). Shared by server.c, exchange.c and
+ * dashboard.c. */
 #ifndef HTTP_EXCHANGE_H
 #define HTTP_EXCHANGE_H
 
@@ -18,41 +19,42 @@
 
 enum http_state { HTTP_STARTING, HTTP_READY, HTTP_DRAINING, HTTP_CLOSED };
 
-/* A connection, in the list of its server. */
-struct guest {
-    struct guest *prev, *next;
+/* A client connection, linked into its server's list. */
+struct http_connection {
+    struct http_connection *prev, *next;
     int fd;
-    bool waits;        /* for a process: what takes long is not the client */
-    bool idle;         /* it has its answer, and may ask again */
-    bool too_many;     /* there are enough others */
-    uint64_t since_ms; /* when the client's turn began: to send a request, or to read an answer */
+    bool waits;        /* suspended for a call or query; no timeout applies */
+    bool idle;         /* between requests */
+    bool too_many;     /* accepted beyond max_connections; gets 503 */
+    uint64_t since_ms; /* start of the current phase, for timeouts */
 };
 
 struct http_server {
     mesh_node *node;
-    struct survey *survey;
+    struct query_cache *survey;
     bool dashboard_only;
-    char *token, *read_token; /* NULL: none */
-    bool local_hosts;         /* nobody has to show a token: hosts are looked at instead */
+    char *token, *read_token; /* NULL if not configured */
+    bool local_hosts;         /* no token is required, so the Host header is checked instead */
     const char *const *hosts;
     size_t host_count;
     uint32_t idle_s, slow_ms;
     size_t max_connections;
     struct listener listener;
     struct MHD_Daemon *daemon;
-    atomic_size_t open;    /* exchanges; counted by the thread of the daemon, read by http_stop */
-    atomic_size_t waiting; /* calls under way: up in that thread, down (release) when its completion has no more to do
-                              with the server; http_stop reads it (acquire) before it frees that */
-    uint64_t answered[NUMBERS_STATUSES]; /* the daemon's thread alone */
-    size_t bodies_bytes;                 /* likewise: in the bodies of exchanges */
+    atomic_size_t open; /* exchanges in progress; written by the daemon thread, read by http_stop */
+    /* Suspended exchanges. Incremented by the daemon thread. The release decrement in exchange_resume pairs with the
+     * acquire load in http_stop, which then frees the server. */
+    atomic_size_t waiting;
+    uint64_t answered[NUMBERS_STATUSES]; /* by HTTP status; daemon thread only */
+    size_t bodies_bytes;                 /* total of buffered request bodies; daemon thread only */
 
-    pthread_mutex_t lock; /* below, and every use of the node. Nothing else is locked or waited for under it, but what
-                             the node's functions do */
+    /* Protects the fields below and every use of the node. Only the node's functions may lock or block under it. */
+    pthread_mutex_t lock;
     enum http_state state;
-    struct guest *guests;
+    struct http_connection *guests;
     size_t guest_count;
-    size_t arriving;                  /* connections that the daemon was given, and that are not guests yet */
-    atomic_uint_fast64_t turned_away; /* a number to be read at any time */
+    size_t arriving;                  /* connections passed to the daemon but not yet in the list */
+    atomic_uint_fast64_t turned_away; /* rejected connections; readable without the lock */
 };
 
 struct exchange {
@@ -61,53 +63,53 @@ struct exchange {
     bool called;
     uint32_t timeout_ms;
     size_t received;
-    struct http_refusal refusal; /* status 0: none so far */
+    struct http_refusal refusal; /* status is 0 unless the request was rejected */
     mesh_buf body;
     struct target target;
-    mesh_bytes key; /* Idempotency-Key, a view of the head; len 0: none */
+    mesh_bytes key; /* Idempotency-Key, borrowed from the headers; empty if absent */
 
-    /* TARGET_DASHBOARD: one of the first two. */
+    /* For TARGET_DASHBOARD, either file or route is set. */
     const struct page_file *file;
-    const struct question *question;
+    const struct admin_route *question;
     struct survey_guest asker;
 
-    /* Written by the completion. */
+    /* Written by the completion callback. */
     int error;
     mesh_term value; /* owned */
     mesh_pid pid;
 };
 
-/* Milliseconds of a clock that only goes forward. */
+/* Returns monotonic time in milliseconds. */
 uint64_t http_now_ms(void);
 
-/* libmicrohttpd's: the server is their first argument. */
+/* libmicrohttpd callbacks. */
 enum MHD_Result exchange_run(void *server, struct MHD_Connection *connection, const char *path, const char *method,
                              const char *version, const char *data, size_t *size, void **exchange);
 void exchange_end(void *server, struct MHD_Connection *connection, void **exchange,
                   enum MHD_RequestTerminationCode how);
 
-/* ---- For visit.c, in the daemon's thread ---- */
+/* ---- For dashboard.c; daemon thread only ---- */
 
-/* A header of the request; NULL: there is none. */
+/* Returns a request header, or NULL. */
 const char *exchange_header(const struct exchange *x, const char *name);
 
-/* Sets the refusal; answers with it. */
+/* exchange_reject records an error; exchange_respond_refusal sends it. */
 void exchange_refuse(struct exchange *x, unsigned status, const char *name, const char *message);
 enum MHD_Result exchange_answer_refusal(struct exchange *x);
 
-/* Answers. The response is taken; NULL closes the connection. */
+/* Queues a response and takes ownership of it. A NULL response closes the connection. */
 enum MHD_Result exchange_queue(struct exchange *x, unsigned status, struct MHD_Response *response, const char *type);
 
-/* Sets the connection aside, until any thread resumes it, once: then exchange_run is called again. */
+/* Suspends the connection until any thread resumes it, exactly once. exchange_run is then called again. */
 void exchange_suspend(struct exchange *x);
 void exchange_resume(struct exchange *x);
 
-/* ---- Of visit.c ---- */
+/* ---- Defined in dashboard.c ---- */
 
-/* Sets the refusal of a request for the dashboard whose head is not as it has to be. */
+/* Validates the method and headers of a dashboard request, and sets x->refusal on failure. */
 void visit_check(struct exchange *x, bool is_get, bool is_post);
 
-/* Answers one that is complete and was not refused, or suspends it. */
+/* Responds to a complete, valid dashboard request, or suspends it until its query finishes. */
 enum MHD_Result visit_run(struct exchange *x, const char *path);
 
 #endif

@@ -53,7 +53,7 @@ static int http_head_decode_id(const char *text, size_t len, struct target *out)
     return out->id_len > 0 ? MESH_OK : MESH_EBADID;
 }
 
-/* CAPABILITY/MODULE/ID. */
+/* Parses CAPABILITY/MODULE/ID. */
 static int http_head_parse_process(const char *path, enum target_kind kind, struct target *out)
 {
     const char *module = strchr(path, '/');
@@ -128,7 +128,7 @@ bool head_has_token(const char *value, const char *token)
     const char *given = value + sizeof scheme - 1;
     const size_t len = strlen(given), wanted = strlen(token);
     unsigned differs = len != wanted;
-    for (size_t i = 0; i < len; i++) /* as long as what was given says */
+    for (size_t i = 0; i < len; i++) /* the duration depends only on the client's input */
         differs |= (unsigned char)given[i] ^ (unsigned char)token[i < wanted ? i : wanted];
     return differs == 0;
 }

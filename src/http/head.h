@@ -1,4 +1,5 @@
-/* What the head of a request asks for: its path, and the headers that matter. Bytes in, decisions out; pure. */
+/* Parsers for the path and headers of an HTTP request. They do no I/O and are thread-safe. A header value of NULL means
+ * that the header is absent. */
 #ifndef HTTP_HEAD_H
 #define HTTP_HEAD_H
 
@@ -16,12 +17,12 @@ enum target_kind {
     TARGET_STATS,
     TARGET_HEALTH,
     TARGET_LIVE,
-    TARGET_DASHBOARD, /* never from target_parse: page.h and question.h know its paths */
+    TARGET_DASHBOARD, /* not set by target_parse; see page.h and admin_route.h */
 };
 
 enum { HEAD_NAME_SIZE = 4 * 255 + 1, HEAD_MAX_TIMEOUT_MS = 3600000 };
 
-/* What a path names. */
+/* A parsed request path. */
 struct target {
     enum target_kind kind;
     char capability[HEAD_NAME_SIZE];
@@ -30,35 +31,32 @@ struct target {
     size_t id_len;
 };
 
-/* Reads a path as it stands in the request, without its query: /call/CAPABILITY/MODULE/ID, /cast/..., /metrics, /stats,
- * /health, /live. The three segments are percent-decoded, each on its own, so that an id may have any bytes; '+' is
- * itself. MESH_OK with the kind, TARGET_NONE for another path. Errors:
- * MESH_EINVAL ('%' without two hexadecimal digits), MESH_EBADNAME (an empty or long name, or one with a NUL; the node
- * looks at the rest), MESH_EBADID (none, or over 4,096 bytes). */
+/* Parses a raw path without its query string: /call/CAPABILITY/MODULE/ID, /cast/..., /metrics, /stats, /health or
+ * /live. Any other path returns MESH_OK with TARGET_NONE. Segments are percent-decoded separately, so an id may contain
+ * any bytes; '+' is literal.
+ * Errors: MESH_EINVAL (bad percent escape), MESH_EBADNAME (name is empty, too long or contains NUL; the node validates
+ * the rest), MESH_EBADID (id is empty or over 4,096 bytes). */
 int target_parse(const char *path, struct target *out);
 
-/* Percent-decodes a segment of a path into out, of size bytes. Errors: MESH_EINVAL ('%' without two hexadecimal
- * digits), MESH_ETOOBIG (it does not fit). */
+/* Percent-decodes a path segment. Errors: MESH_EINVAL (bad percent escape), MESH_ETOOBIG (more than size bytes). */
 int head_decode(const char *text, size_t len, uint8_t *out, size_t size, size_t *out_len);
 
-/* Mesh-Timeout-Ms: 1 to HEAD_MAX_TIMEOUT_MS, digits alone; NULL: not given, 0 in *ms. */
+/* Parses Mesh-Timeout-Ms: digits only, 1 to HEAD_MAX_TIMEOUT_MS. An absent header is valid and yields 0. */
 bool head_timeout(const char *value, uint32_t *ms);
 
-/* Content-Type: whether it is application/json, with any parameters. NULL is not. */
+/* Returns true if Content-Type is application/json, with any parameters. */
 bool head_is_json(const char *value);
 
-/* Content-Encoding: whether the body is as it stands, not compressed. NULL is. */
+/* Returns true if Content-Encoding is absent, empty or "identity". */
 bool head_is_plain(const char *value);
 
-/* Authorization: whether it is "Bearer " and the token, in a time that does not depend on where it differs. NULL is
- * not. */
+/* Returns true if Authorization is "Bearer " followed by the token. Compares in constant time. */
 bool head_has_token(const char *value, const char *token);
 
-/* Host: whether it is "localhost" or the number of an address, with or without a port: names that no name server can
- * point to this machine. NULL is not. */
+/* Returns true if Host, ignoring the port, is "localhost" or an IP address. DNS rebinding cannot produce these. */
 bool head_is_local(const char *host);
 
-/* Host: whether it is one of these names, with or without a port. */
+/* Returns true if Host, ignoring the port, is one of the names. */
 bool head_is_named(const char *host, const char *const *names, size_t count);
 
 #endif

@@ -1,4 +1,4 @@
-/* Accepting connections: see listener.h. */
+/* Accept loop of the HTTP server, on its own thread. It pauses while descriptors or memory are exhausted. */
 #include "http/listener.h"
 
 #include <errno.h>
@@ -26,7 +26,7 @@ bool listener_open(struct listener *listener, const struct endpoint *at)
     return false;
 }
 
-/* Errors other than a shortage concern one connection only. */
+/* Errors other than resource exhaustion affect only one connection and are ignored. */
 static void listener_accept(struct listener *listener)
 {
     struct endpoint from;
@@ -62,7 +62,7 @@ bool listener_start(struct listener *listener, listener_fn accepted, void *conte
 void listener_close(struct listener *listener)
 {
     atomic_store_explicit(&listener->closing, true, memory_order_relaxed);
-    shutdown(listener->fd, SHUT_RDWR); /* poll returns at once from here on */
+    shutdown(listener->fd, SHUT_RDWR); /* makes poll return immediately */
     if (listener->started)
         pthread_join(listener->thread, NULL);
     close(listener->fd);

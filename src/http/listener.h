@@ -1,7 +1,7 @@
-/* A listening socket, and the thread that accepts its connections.
+/* Listening socket and accept thread of the HTTP server.
  *
- * libmicrohttpd could do both, but it does not report why a port cannot be opened. And when descriptors run out it
- * spins, or stops accepting until one of its own connections closes. */
+ * libmicrohttpd could accept connections itself, but it does not report why a port cannot be opened, and when
+ * descriptors run out it spins or stops accepting until one of its own connections closes. */
 #ifndef HTTP_LISTENER_H
 #define HTTP_LISTENER_H
 
@@ -21,23 +21,23 @@ struct listener {
     void *context;
     pthread_t thread;
     bool started;
-    atomic_bool closing; /* relaxed, like the next: nothing else depends on them */
+    atomic_bool closing; /* both atomics are relaxed: they publish no other data */
     atomic_int shortage; /* see listener_take_shortage */
 };
 
-/* Listens; connections wait in the kernel until listener_start. False, with errno set: nothing is to be closed. */
+/* Binds and listens; connections queue until listener_start. On failure, returns false with errno set. */
 bool listener_open(struct listener *listener, const struct endpoint *at);
 
-/* Starts the thread, which inherits the caller's signal mask. False: the system gives none. */
+/* Starts the thread, which inherits the caller's signal mask. Returns false if it cannot be created. */
 bool listener_start(struct listener *listener, listener_fn accepted, void *context);
 
-/* Ends the thread, if there is one, and closes the socket. */
+/* Joins the thread, if started, and closes the socket. */
 void listener_close(struct listener *listener);
 
 uint16_t listener_port(const struct listener *listener);
 
-/* The errno for which accepting has paused since the last call, such as EMFILE, or 0. Connections wait in the kernel
- * meanwhile, and accepting resumes by itself. Any thread. */
+/* Returns and clears the errno, such as EMFILE, that last paused accepting, or 0. Connections queue in the kernel
+ * during a pause, and accepting resumes automatically. Thread-safe. */
 int listener_take_shortage(struct listener *listener);
 
 #endif

@@ -8,12 +8,11 @@
 
 #define NUMBERS_COUNT(array) (sizeof(array) / sizeof(array)[0])
 
-/* One number: where it is, what it is called in JSON, and for Prometheus. Counters are those whose names end in _total.
- */
+/* Definition of one metric. A name that ends in _total is a counter; any other is a gauge. */
 struct numbers_row {
     size_t offset;
     const char *key;
-    const char *metric; /* behind "mesh_"; NULL: part of a summary */
+    const char *metric; /* Prometheus name without "mesh_"; NULL if exported separately */
     const char *help;
 };
 
@@ -29,24 +28,24 @@ struct numbers_row {
 static const struct numbers_row numbers_of_stats[] = {
     NUMBERS_STAT(processes, "processes", "Live processes."),
     NUMBERS_STAT(shards, "shards_active", "Shards with a live process."),
-    NUMBERS_STAT(suspended, "suspended", "Handlers and tasks that wait."),
-    NUMBERS_STAT(snapshots, "snapshots", "Snapshots kept in the memory of the node."),
-    NUMBERS_STAT(snapshot_bytes, "snapshot_bytes", "Memory that these snapshots take."),
+    NUMBERS_STAT(suspended, "suspended", "Suspended handlers and tasks."),
+    NUMBERS_STAT(snapshots, "snapshots", "Snapshots in the node's memory."),
+    NUMBERS_STAT(snapshot_bytes, "snapshot_bytes", "Memory used by these snapshots."),
     NUMBERS_STAT(snapshots_dropped, "snapshots_dropped_total", "Snapshots dropped because their limit was reached."),
-    NUMBERS_STAT(calls, "calls_total", "Calls handed to a process."),
-    NUMBERS_STAT(casts, "casts_total", "Casts handed to a process."),
-    NUMBERS_STAT(infos, "infos_total", "Infos handed to a process."),
+    NUMBERS_STAT(calls, "calls_total", "Calls delivered to a process."),
+    NUMBERS_STAT(casts, "casts_total", "Casts delivered to a process."),
+    NUMBERS_STAT(infos, "infos_total", "Info messages delivered to a process."),
     NUMBERS_STAT(replies, "replies_total", "Calls answered."),
     NUMBERS_STAT(activations, "activations_total", "Processes started by init."),
     NUMBERS_STAT(restores, "restores_total", "Processes started from a snapshot."),
-    NUMBERS_STAT(passivations, "passivations_total", "Processes ended for being idle."),
-    NUMBERS_STAT(crashes, "crashes_total", "Processes ended by a failing handler."),
-    NUMBERS_STAT(stops, "stops_total", "Processes ended otherwise."),
-    NUMBERS_STAT(timeouts, "call_timeouts_total", "Calls whose deadline passed."),
-    NUMBERS_STAT(busy, "busy_total", "Messages refused by a full mailbox."),
-    NUMBERS_STAT(refused, "refused_total", "Messages refused otherwise: limits, back-off, cycles."),
-    NUMBERS_STAT(dropped, "dropped_total", "Messages dropped that nobody could be told about."),
-    NUMBERS_STAT(save_failures, "save_failures_total", "Snapshots that the store did not take."),
+    NUMBERS_STAT(passivations, "passivations_total", "Idle processes passivated."),
+    NUMBERS_STAT(crashes, "crashes_total", "Processes terminated by a handler failure."),
+    NUMBERS_STAT(stops, "stops_total", "Processes terminated for other reasons."),
+    NUMBERS_STAT(timeouts, "call_timeouts_total", "Calls that timed out."),
+    NUMBERS_STAT(busy, "busy_total", "Messages rejected because the mailbox was full."),
+    NUMBERS_STAT(refused, "refused_total", "Messages rejected for limits, back-off or deadlocks."),
+    NUMBERS_STAT(dropped, "dropped_total", "Messages dropped without notifying a sender."),
+    NUMBERS_STAT(save_failures, "save_failures_total", "Snapshots that could not be saved."),
     NUMBERS_STAT(stuck, "stuck_total", "Handlers reported as stuck."),
     NUMBERS_STAT(handler_p50_ns, NULL, NULL),
     NUMBERS_STAT(handler_p90_ns, NULL, NULL),
@@ -60,52 +59,51 @@ static const struct numbers_row numbers_of_stats[] = {
     NUMBERS_STAT(call_max_ns, NULL, NULL),
 };
 
-/* Of one capability. */
 static const struct numbers_row numbers_of_capability[] = {
     NUMBERS_STAT(processes, "capability_processes", "Live processes of a capability."),
-    NUMBERS_STAT(calls, "capability_calls_total", "Calls handed to a process of a capability."),
-    NUMBERS_STAT(casts, "capability_casts_total", "Casts handed to a process of a capability."),
-    NUMBERS_STAT(crashes, "capability_crashes_total", "Processes of a capability ended by a failing handler."),
-    NUMBERS_STAT(timeouts, "capability_call_timeouts_total", "Calls to a capability whose deadline passed."),
+    NUMBERS_STAT(calls, "capability_calls_total", "Calls delivered to a process of a capability."),
+    NUMBERS_STAT(casts, "capability_casts_total", "Casts delivered to a process of a capability."),
+    NUMBERS_STAT(crashes, "capability_crashes_total", "Processes of a capability terminated by a handler failure."),
+    NUMBERS_STAT(timeouts, "capability_call_timeouts_total", "Calls to a capability that timed out."),
 };
 
 static const struct numbers_row numbers_of_cluster[] = {
     NUMBERS_CLUSTER(nodes, "cluster_nodes", "Connected visible nodes."),
     NUMBERS_CLUSTER(held, "cluster_shards_held", "Shards that this node holds."),
-    NUMBERS_CLUSTER(claiming, "cluster_shards_claiming", "Shards that this node has asked for."),
-    NUMBERS_CLUSTER(leaving, "cluster_shards_leaving", "Shards that this node hands over."),
-    NUMBERS_CLUSTER(drained, "cluster_drained", "1: the node hands everything over; 2: it has. 0: it serves."),
+    NUMBERS_CLUSTER(claiming, "cluster_shards_claiming", "Shards that this node is claiming."),
+    NUMBERS_CLUSTER(leaving, "cluster_shards_leaving", "Shards that this node is handing over."),
+    NUMBERS_CLUSTER(drained, "cluster_drained", "Drain state: 0 serving, 1 draining, 2 drained."),
     NUMBERS_CLUSTER(waiting, "cluster_requests_waiting", "Requests that wait for a shard or for another node."),
-    NUMBERS_CLUSTER(sent, "cluster_requests_sent_total", "Requests given to other nodes."),
-    NUMBERS_CLUSTER(served, "cluster_requests_served_total", "Requests of other nodes given to processes here."),
-    NUMBERS_CLUSTER(moved, "cluster_moved_total", "Answers that another node was to be asked."),
+    NUMBERS_CLUSTER(sent, "cluster_requests_sent_total", "Requests sent to other nodes."),
+    NUMBERS_CLUSTER(served, "cluster_requests_served_total", "Requests from other nodes delivered locally."),
+    NUMBERS_CLUSTER(moved, "cluster_moved_total", "Redirects to another node."),
     NUMBERS_CLUSTER(lost, "cluster_lost_calls_total", "Calls whose connection broke."),
-    NUMBERS_CLUSTER(dropped, "cluster_dropped_casts_total", "Casts that found nowhere to go in time, or no room."),
-    NUMBERS_CLUSTER(forced, "cluster_claims_forced_total", "Shards taken without the answer of a node."),
+    NUMBERS_CLUSTER(dropped, "cluster_dropped_casts_total", "Casts dropped on timeout or overflow."),
+    NUMBERS_CLUSTER(forced, "cluster_claims_forced_total", "Shards taken after a claim timed out."),
     NUMBERS_CLUSTER(conflicts, "cluster_conflicts_total",
-                    "States that came for a shard which is held here: one of two stays."),
+                    "Conflicting states received for a shard that this node holds."),
     NUMBERS_CLUSTER(bytes_in, "cluster_received_bytes_total", "Bytes received on all connections."),
     NUMBERS_CLUSTER(bytes_out, "cluster_sent_bytes_total", "Bytes sent on all connections."),
-    NUMBERS_CLUSTER(connections, "cluster_connections_total", "Connections made."),
+    NUMBERS_CLUSTER(connections, "cluster_connections_total", "Connections established."),
     NUMBERS_CLUSTER(refused, "cluster_connections_refused_total",
-                    "Connections refused, or ended for what came on them."),
-    NUMBERS_CLUSTER(unheeded, "cluster_unheeded_total", "What nodes with Elixir Mesh were asked for and did not do."),
-    NUMBERS_CLUSTER(retold, "cluster_retold_total", "What such nodes were told again."),
+                    "Connections rejected, or closed for invalid data."),
+    NUMBERS_CLUSTER(unheeded, "cluster_unheeded_total", "Requests that Elixir Mesh nodes did not carry out."),
+    NUMBERS_CLUSTER(retold, "cluster_retold_total", "Capability lists resent to Elixir Mesh nodes."),
 };
 
 static const struct numbers_row numbers_of_store[] = {
     NUMBERS_STORE(waiting, "store_waiting", "States that are not saved yet."),
     NUMBERS_STORE(saved, "store_saved_total", "States that were saved."),
-    NUMBERS_STORE(not_saved, "store_not_saved_total", "States refused, since another node had changed the process."),
+    NUMBERS_STORE(not_saved, "store_not_saved_total", "States rejected because another node changed them."),
     NUMBERS_STORE(commits, "store_commits_total", "Commits of the store."),
-    NUMBERS_STORE(failures, "store_failures_total", "Commits that failed, and were repeated."),
+    NUMBERS_STORE(failures, "store_failures_total", "Commits that failed and were retried."),
     NUMBERS_STORE(failing_since_ms, NULL, NULL),
 };
 
 static const struct numbers_row numbers_of_spans[] = {
     NUMBERS_SPANS(waiting, "trace_spans_waiting", "Spans that are not sent yet."),
-    NUMBERS_SPANS(sent, "trace_spans_sent_total", "Spans that the collector has taken."),
-    NUMBERS_SPANS(dropped, "trace_spans_dropped_total", "Spans that the collector did not take, or too many waited."),
+    NUMBERS_SPANS(sent, "trace_spans_sent_total", "Spans accepted by the collector."),
+    NUMBERS_SPANS(dropped, "trace_spans_dropped_total", "Spans dropped on export failure or overflow."),
 };
 
 static uint64_t numbers_value_of(const void *of, const struct numbers_row *n)
@@ -207,7 +205,7 @@ static double numbers_seconds(uint64_t ns)
     return (double)ns / 1e9;
 }
 
-/* Quantiles since the start, as mesh_stats has them; there is no sum. */
+/* Writes a summary of the quantiles since the node started. mesh_stats provides no sum. */
 static void numbers_put_summary(FILE *to, const char *what, const char *help, const uint64_t ns[5])
 {
     static const char *const quantiles[] = {"0.5", "0.9", "0.99", "0.999"};
@@ -217,11 +215,11 @@ static void numbers_put_summary(FILE *to, const char *what, const char *help, co
     for (size_t i = 0; i < NUMBERS_COUNT(quantiles); i++)
         fprintf(to, "mesh_%s{quantile=\"%s\"} %.9g\n", name, quantiles[i], numbers_seconds(ns[i]));
     snprintf(name, sizeof name, "%s_duration_max_seconds", what);
-    numbers_put_head(to, name, "The longest of these.", "gauge");
+    numbers_put_head(to, name, "Maximum duration since the node started.", "gauge");
     fprintf(to, "mesh_%s %.9g\n", name, numbers_seconds(ns[4]));
 }
 
-/* The name of one series of a histogram, with the labels that are not NULL. */
+/* Writes the name of a histogram series, omitting NULL labels. */
 static void numbers_put_series(FILE *to, const char *name, const char *part, const char *capability, const char *le)
 {
     fprintf(to, "mesh_%s_%s", name, part);
@@ -250,7 +248,7 @@ static void numbers_put_buckets(FILE *to, const char *name, const char *capabili
     fprintf(to, " %" PRIu64 "\n", t->count);
 }
 
-/* From a histogram, monitoring makes quantiles over any time and any number of nodes. */
+/* Unlike summaries, histograms can be aggregated over any time range and set of nodes. */
 static void numbers_put_histogram(FILE *to, const char *name, const char *help, const mesh_times *t)
 {
     numbers_put_head(to, name, help, "histogram");
@@ -260,11 +258,11 @@ static void numbers_put_histogram(FILE *to, const char *name, const char *help, 
 static void numbers_put_capability_times(FILE *to, const struct numbers *n)
 {
     static const char handlers[] = "capability_handler_seconds", calls[] = "capability_call_seconds";
-    numbers_put_head(to, handlers, "Time of a handler of a capability, suspensions included.", "histogram");
+    numbers_put_head(to, handlers, "Handler duration by capability, including suspensions.", "histogram");
     for (size_t c = 0; c < numbers_shown(n); c++)
         if (n->known[c])
             numbers_put_buckets(to, handlers, n->names->name[c], &n->times[c].handlers);
-    numbers_put_head(to, calls, "Time of a call to a capability as callers on this node saw it.", "histogram");
+    numbers_put_head(to, calls, "Call latency by capability, for callers on this node.", "histogram");
     for (size_t c = 0; c < numbers_shown(n); c++)
         if (n->times[c].known)
             numbers_put_buckets(to, calls, n->names->name[c], &n->times[c].calls);
@@ -284,7 +282,7 @@ static void numbers_put_state(FILE *to, enum numbers_state state)
 static void numbers_put_store(FILE *to, const mesh_store_stats *s)
 {
     numbers_put_all(to, numbers_of_store, NUMBERS_COUNT(numbers_of_store), s);
-    numbers_put_head(to, "store_failing_since_seconds", "Since when nothing is saved, since 1970; 0: all is well.",
+    numbers_put_head(to, "store_failing_since_seconds", "Unix time at which the store began to fail, or 0.",
                      "gauge");
     fprintf(to, "mesh_store_failing_since_seconds %.3f\n", (double)s->failing_since_ms / 1000);
 }
@@ -303,12 +301,12 @@ void numbers_write_metrics(const struct numbers *n, const uint64_t requests[NUMB
     numbers_put_state(to, n->state);
     numbers_put_all(to, numbers_of_stats, NUMBERS_COUNT(numbers_of_stats), s);
     numbers_put_summary(to, "handler",
-                        "Time of a handler from start to end, suspensions included, since the node started.", handler);
+                        "Handler duration, including suspensions, since the node started.", handler);
     numbers_put_summary(to, "call",
-                        "Time of a call from request to reply as callers on this node saw it, since it started.", call);
-    numbers_put_histogram(to, "handler_seconds", "Time of a handler from start to end, suspensions included.",
+                        "Call latency for callers on this node, since it started.", call);
+    numbers_put_histogram(to, "handler_seconds", "Handler duration, including suspensions.",
                           &n->handlers);
-    numbers_put_histogram(to, "call_seconds", "Time of a call from request to reply as callers on this node saw it.",
+    numbers_put_histogram(to, "call_seconds", "Call latency for callers on this node.",
                           &n->calls);
     numbers_put_capabilities(to, n);
     numbers_put_capability_times(to, n);
@@ -317,11 +315,11 @@ void numbers_write_metrics(const struct numbers *n, const uint64_t requests[NUMB
     if (n->has_store)
         numbers_put_store(to, &n->store);
     numbers_put_all(to, numbers_of_spans, NUMBERS_COUNT(numbers_of_spans), &n->spans);
-    numbers_put_head(to, "http_requests_total", "Requests answered by HTTP, by status.", "counter");
+    numbers_put_head(to, "http_requests_total", "HTTP responses, by status.", "counter");
     for (unsigned i = 0; i < NUMBERS_STATUSES; i++)
         if (requests[i] > 0)
             fprintf(to, "mesh_http_requests_total{code=\"%u\"} %" PRIu64 "\n", i, requests[i]);
-    numbers_put_head(to, "http_turned_away_total", "Connections that were one too many.", "counter");
+    numbers_put_head(to, "http_turned_away_total", "HTTP connections rejected at the connection limit.", "counter");
     fprintf(to, "mesh_http_turned_away_total %" PRIu64 "\n", turned_away);
     numbers_write_process(to);
 }

@@ -1,4 +1,4 @@
-/* The numbers of the program as a whole, with the names that Prometheus' own clients give them. */
+/* Metrics of the operating system process, under the standard names of the Prometheus client libraries. */
 #include "http/numbers.h"
 
 #include <dirent.h>
@@ -13,7 +13,7 @@ static void numbers_put_process(FILE *to, const char *name, const char *help, co
     fprintf(to, "# HELP process_%s %s\n# TYPE process_%s %s\nprocess_%s %.15g\n", name, help, name, type, name, value);
 }
 
-/* The field of /proc/self/stat, counted from 1 as in proc(5), of those behind the name; 0 if there is none. */
+/* Returns a numeric field of /proc/self/stat, numbered as in proc(5), or 0 if it is missing. field must exceed 2. */
 static double numbers_stat(unsigned field)
 {
     char text[1024] = "";
@@ -23,7 +23,7 @@ static double numbers_stat(unsigned field)
     const size_t len = fread(text, 1, sizeof text - 1, file);
     fclose(file);
     text[len] = '\0';
-    const char *at = strrchr(text, ')'); /* the name may have spaces and parentheses */
+    const char *at = strrchr(text, ')'); /* the command name may contain spaces and parentheses */
     for (unsigned i = 2; at != NULL && i < field; i++)
         at = strchr(at + 1, ' ');
     return at != NULL ? strtod(at, NULL) : 0;
@@ -37,10 +37,10 @@ static unsigned numbers_open_files(void)
         count++;
     if (folder != NULL)
         closedir(folder);
-    return count > 3 ? count - 3 : 0; /* . and .. and the folder itself */
+    return count > 3 ? count - 3 : 0; /* excludes ".", ".." and the directory's own descriptor */
 }
 
-/* When the program was started, in seconds since 1970. */
+/* Converts clock ticks since boot to Unix time in seconds. */
 static double numbers_start(double ticks)
 {
     struct timespec now, up;
@@ -56,15 +56,15 @@ void numbers_write_process(FILE *to)
     struct rusage usage;
     struct rlimit files;
     if (getrusage(RUSAGE_SELF, &usage) == 0)
-        numbers_put_process(to, "cpu_seconds_total", "Time of processors, user and system.", "counter",
+        numbers_put_process(to, "cpu_seconds_total", "User and system CPU time.", "counter",
                             (double)(usage.ru_utime.tv_sec + usage.ru_stime.tv_sec) +
                                 (double)(usage.ru_utime.tv_usec + usage.ru_stime.tv_usec) / 1e6);
-    numbers_put_process(to, "resident_memory_bytes", "Memory in use.", "gauge",
+    numbers_put_process(to, "resident_memory_bytes", "Resident memory.", "gauge",
                         numbers_stat(NUMBERS_RSS) * (double)sysconf(_SC_PAGESIZE));
     numbers_put_process(to, "virtual_memory_bytes", "Address space in use.", "gauge", numbers_stat(NUMBERS_VSIZE));
     numbers_put_process(to, "open_fds", "Open files and sockets.", "gauge", numbers_open_files());
     if (getrlimit(RLIMIT_NOFILE, &files) == 0)
-        numbers_put_process(to, "max_fds", "How many may be open.", "gauge", (double)files.rlim_cur);
-    numbers_put_process(to, "start_time_seconds", "When the program was started, since 1970.", "gauge",
+        numbers_put_process(to, "max_fds", "Maximum number of open descriptors.", "gauge", (double)files.rlim_cur);
+    numbers_put_process(to, "start_time_seconds", "Unix time at which the program started.", "gauge",
                         numbers_start(numbers_stat(NUMBERS_STARTTIME)));
 }

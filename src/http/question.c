@@ -12,7 +12,7 @@ enum { QUESTION_SEGMENTS_MAX = 4, QUESTION_FORGET_MS = 5000, QUESTION_SECONDS_MA
 
 static const char question_root[] = "/admin/";
 
-static const struct question question_all[] = {
+static const struct admin_route question_all[] = {
     {"info", "/admin/info", "", 0, QUESTION_ALL, false},
     {"stats", "/admin/stats", "", 0, QUESTION_ALL, false},
     {"busy", "/admin/busy", "", 0, QUESTION_ALL, false},
@@ -21,12 +21,12 @@ static const struct question question_all[] = {
     {"history", "/admin/history/SECONDS, 1 to 3600", "s", 1, QUESTION_ALL, false},
     {"log", "/admin/log/SECONDS, or 0 for all", "u", 1, QUESTION_ALL, false},
     {"crashing", "/admin/crashing", "", 0, QUESTION_ALL, false},
-    {"find", "/admin/find/BEGINNING", "p", 1, QUESTION_WALK, false},
+    {"find", "/admin/find/PREFIX", "p", 1, QUESTION_WALK, false},
     {"largest", "/admin/largest/PART, from 0", "u", 1, QUESTION_WALK, false},
     {"capabilities", "/admin/capabilities", "", 0, QUESTION_ONE, false},
     {"ring", "/admin/ring/CAPABILITY", "c", 1, QUESTION_ONE, false},
     {"leave", "/admin/leave/CAPABILITY/NODE", "cn", 2, QUESTION_ONE, false},
-    {"ids", "/admin/ids/CAPABILITY/BEGINNING, and /MODULE/ID of the last one behind it for more", "cpmi", 2,
+    {"ids", "/admin/ids/CAPABILITY/PREFIX, plus /MODULE/ID of the last result for the next page", "cpmi", 2,
      QUESTION_SERVING, false},
     {"show", "/admin/show/CAPABILITY/MODULE/ID", "cmi", 3, QUESTION_HOME, false},
     {"look", "/admin/look/CAPABILITY/MODULE/ID", "cmi", 3, QUESTION_HOME, false},
@@ -35,7 +35,7 @@ static const struct question question_all[] = {
     {"forget", "/admin/forget/CAPABILITY/MODULE/ID", "cmi", 3, QUESTION_SERVING, true},
 };
 
-/* What stands behind the function: "" or "/…"; NULL: it is another one. */
+/* Returns the path after "/admin/FUNCTION" ("" or "/..."), or NULL if the path has another prefix. */
 static const char *question_rest(const char *path, const char *function)
 {
     const size_t root = sizeof question_root - 1, len = strlen(function);
@@ -45,7 +45,7 @@ static const char *question_rest(const char *path, const char *function)
     return *rest == '\0' || *rest == '/' ? rest : NULL;
 }
 
-const struct question *question_find(const char *path)
+const struct admin_route *question_find(const char *path)
 {
     for (size_t i = 0; i < sizeof question_all / sizeof question_all[0]; i++)
         if (question_rest(path, question_all[i].function) != NULL)
@@ -53,9 +53,9 @@ const struct question *question_find(const char *path)
     return NULL;
 }
 
-/* ---- arguments --------------------------------------------------------------------------------------------------- */
+/* ---- Arguments ---- */
 
-/* One to five digits; else UINT32_MAX. */
+/* Parses one to five digits. Returns UINT32_MAX for any other text. */
 static uint32_t question_number(mesh_bytes text)
 {
     const char *digits = text.data;
@@ -87,8 +87,8 @@ static int question_check(char kind, mesh_bytes segment)
     return good ? MESH_OK : MESH_EBADNAME;
 }
 
-/* Decodes the segments of "/a/b" into bytes, of which there are as many as characters. */
-static int question_split(const struct question *q, const char *rest, uint8_t *bytes, mesh_bytes *segments,
+/* Splits "/a/b" into decoded segments. They point into `bytes`, which must hold strlen(rest) bytes. */
+static int question_split(const struct admin_route *q, const char *rest, uint8_t *bytes, mesh_bytes *segments,
                           uint32_t *count)
 {
     const uint32_t most = (uint32_t)strlen(q->segments);
@@ -117,8 +117,8 @@ static int question_put_texts(const mesh_bytes *texts, uint32_t count, mesh_buf 
     return rc ? rc : mesh_put_empty(args);
 }
 
-/* In the form that mesh_admin has them (admin/functions.h). */
-static int question_put(const struct question *q, const mesh_bytes *s, uint32_t count, mesh_buf *args)
+/* Encodes the arguments as mesh_admin expects them (admin/functions.h). */
+static int question_put(const struct admin_route *q, const mesh_bytes *s, uint32_t count, mesh_buf *args)
 {
     if (strcmp(q->function, "ids") == 0)
         return count == q->least ? mesh_build(args, "[~b, ~b, nil]", s[0], s[1])
@@ -130,7 +130,7 @@ static int question_put(const struct question *q, const mesh_bytes *s, uint32_t 
     return question_put_texts(s, count, args);
 }
 
-int question_read(const struct question *q, const char *path, mesh_buf *args)
+int question_read(const struct admin_route *q, const char *path, mesh_buf *args)
 {
     mesh_bytes segments[QUESTION_SEGMENTS_MAX] = {{NULL, 0}};
     uint32_t count;

@@ -1,5 +1,5 @@
-/* What a path under /admin/ asks: a function of the module mesh_admin, which every node has, with the segments of the
- * path as its arguments. Only what stands in the table of question.c can be asked. Pure. */
+/* Routing table for HTTP paths under /admin/. Each route calls a function of mesh_admin, the rpc module that every C
+ * node provides, with the path segments as arguments. Functions outside the table are unreachable. Thread-safe. */
 #ifndef HTTP_QUESTION_H
 #define HTTP_QUESTION_H
 
@@ -8,33 +8,32 @@
 
 #include <mesh/term.h>
 
-/* Who answers. */
+/* The nodes that a route queries. */
 enum question_whom {
-    QUESTION_ALL,     /* each node for itself */
-    QUESTION_WALK,    /* likewise, by a walk through its processes, which takes longer */
-    QUESTION_ONE,     /* any node for the whole cluster */
-    QUESTION_SERVING, /* the node that serves the process; another one says which */
-    QUESTION_HOME,    /* likewise, unless the process lives on another node still */
+    QUESTION_ALL,     /* every node */
+    QUESTION_WALK,    /* every node, with a longer timeout, because each scans its processes */
+    QUESTION_ONE,     /* any one node, which answers for the cluster */
+    QUESTION_SERVING, /* the node that serves the process; other nodes redirect */
+    QUESTION_HOME,    /* like SERVING, unless the process still runs on another node */
 };
 
-struct question {
+struct admin_route {
     const char *function;
-    const char *path; /* in words, for who has asked otherwise */
-    /* One letter each: c a capability, m a module, n a node, i an id, p the beginning of ids, s 1 to 3600 seconds, u a
-     * number. */
+    const char *path; /* usage text for error messages */
+    /* One letter per segment: c capability, m module, n node, i id, p id prefix, s seconds (1 to 3600), u number. */
     const char *segments;
-    uint32_t least; /* so many of them have to be there */
+    uint32_t least; /* a path has either this many segments or all of them */
     enum question_whom whom;
-    bool changes; /* something in the cluster: for POST, and for those who may call */
+    bool changes; /* modifies the cluster; requires POST and the full token */
 };
 
-/* The question of a path; NULL: none begins so. */
-const struct question *question_find(const char *path);
+/* Returns the route for a path, or NULL. */
+const struct admin_route *question_find(const char *path);
 
-/* Puts the arguments into the empty buffer, a list: the segments of the path behind the function, percent-decoded, each
- * on its own. "=." and "=.." stand for "." and "..", which browsers take out of a path however they are encoded.
- * Errors: MESH_EINVAL ('%' without two hexadecimal digits), MESH_EBADNAME, MESH_EBADID, MESH_ENOMATCH (not as many
- * segments as `path` says), MESH_ENOMEM. */
-int question_read(const struct question *question, const char *path, mesh_buf *args);
+/* Percent-decodes the segments after the function name and writes them as a list into the empty buffer args. "=." and
+ * "=.." are escapes for "." and "..", which browsers remove from a path in any encoding.
+ * Errors: MESH_EINVAL (bad percent escape), MESH_EBADNAME, MESH_EBADID, MESH_ENOMATCH (wrong segment count or invalid
+ * number), MESH_ENOMEM. */
+int question_read(const struct admin_route *question, const char *path, mesh_buf *args);
 
 #endif

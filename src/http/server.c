@@ -1,9 +1,9 @@
-/* The life of a server, and who is connected: see server.h.
+/* Lifecycle and connection tracking of the HTTP server.
  *
- * libmicrohttpd closes a connection on which nothing comes, but not one on which a byte comes now and then. So each has
- * a time since which it is the client's turn, and http_sweep, from another thread, shuts those down that are late; the
- * daemon's thread then sees an end of input. The list and its descriptors are good under the lock: libmicrohttpd tells
- * that a connection ends before it closes its descriptor. */
+ * libmicrohttpd times out silent connections, but not those that trickle bytes. So each connection records when its
+ * current phase began, and http_sweep, on another thread, shuts down overdue sockets; the daemon thread then sees end
+ * of input. Descriptors in the list are valid under the lock, because libmicrohttpd reports a closing connection before
+ * it closes the descriptor. */
 #include "http/server.h"
 
 #include <errno.h>
@@ -22,14 +22,14 @@ uint64_t http_now_ms(void)
     return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
 }
 
-/* ---- Who is connected ---- */
+/* ---- Connections ---- */
 
 static void http_add_guest(struct http_server *server, struct MHD_Connection *connection, void **context)
 {
     const union MHD_ConnectionInfo *info = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD);
-    struct guest *guest = calloc(1, sizeof *guest);
+    struct http_connection *guest = calloc(1, sizeof *guest);
     if (guest == NULL)
-        abort(); /* our own small sizes */
+        abort();
     guest->fd = info->connect_fd;
     guest->since_ms = http_now_ms();
     *context = guest;
@@ -43,7 +43,7 @@ static void http_add_guest(struct http_server *server, struct MHD_Connection *co
     pthread_mutex_unlock(&server->lock);
 }
 
-static void http_remove_guest(struct http_server *server, struct guest *guest)
+static void http_remove_guest(struct http_server *server, struct http_connection *guest)
 {
     pthread_mutex_lock(&server->lock);
     server->guest_count--;
@@ -66,7 +66,7 @@ static void http_guest_changes(void *server, struct MHD_Connection *connection, 
         http_remove_guest(server, *context);
 }
 
-/* Hands a new connection to the daemon, or closes it if there is no room. On the listener's thread. */
+/* Passes a new connection to the daemon, or closes it if even the spare slots are taken. Listener thread. */
 static void http_admit(void *context, int fd, const struct sockaddr *address, socklen_t len)
 {
     struct http_server *server = context;
@@ -81,7 +81,7 @@ static void http_admit(void *context, int fd, const struct sockaddr *address, so
         close(fd);
         return;
     }
-    pthread_mutex_lock(&server->lock); /* libmicrohttpd has closed it */
+    pthread_mutex_lock(&server->lock); /* libmicrohttpd has closed fd */
     server->arriving--;
     pthread_mutex_unlock(&server->lock);
 }
@@ -90,7 +90,7 @@ void http_sweep(struct http_server *server)
 {
     const uint64_t now = http_now_ms(), idle_ms = (uint64_t)server->idle_s * 1000;
     pthread_mutex_lock(&server->lock);
-    for (struct guest *guest = server->guests; guest != NULL; guest = guest->next)
+    for (struct http_connection *guest = server->guests; guest != NULL; guest = guest->next)
         if (!guest->waits && now > guest->since_ms + server->slow_ms + (guest->idle ? idle_ms : 0))
             shutdown(guest->fd, SHUT_RDWR);
     const bool ready = server->state == HTTP_READY;
@@ -109,9 +109,9 @@ int http_take_shortage(struct http_server *server)
     return listener_take_shortage(&server->listener);
 }
 
-/* ---- Life ---- */
+/* ---- Lifecycle ---- */
 
-/* Paths stay as they came: target_parse decodes segment by segment. */
+/* Disables libmicrohttpd's URL decoding, because target_parse decodes each segment separately. */
 static size_t http_keep_escapes(void *context, struct MHD_Connection *connection, char *text)
 {
     (void)context;
@@ -119,7 +119,7 @@ static size_t http_keep_escapes(void *context, struct MHD_Connection *connection
     return strlen(text);
 }
 
-/* Clients must not take the files that links between nodes need. */
+/* Leaves half of the descriptors for links between nodes. */
 static size_t http_room(void)
 {
     struct rlimit files;
@@ -226,7 +226,7 @@ void http_close(struct http_server *server)
     http_enter(server, HTTP_CLOSED);
 }
 
-/* Waits until a count is 0, for timeout_ms at most. Returns its last value. */
+/* Waits up to timeout_ms for a counter to reach 0. Returns its last value. */
 static size_t http_await_zero(const atomic_size_t *count, uint32_t timeout_ms)
 {
     static const struct timespec pause = {.tv_nsec = 5000000};

@@ -1,14 +1,12 @@
-/* Calls by HTTP: a node answers POST /call/CAPABILITY/MODULE/ID and POST /cast/... with JSON (convert.h), and GET
- * /metrics, /stats, /health, /live and the dashboard (visit.c). docs/http.md has what clients see.
+/* HTTP server of a node. It serves POST /call/CAPABILITY/MODULE/ID and /cast/... with JSON bodies (convert.h), GET
+ * /metrics, /stats, /health and /live, and the dashboard (dashboard.c). docs/http.md describes the API.
  *
- * One thread accepts (listener.h), and one, libmicrohttpd's, reads and answers; a call that waits holds its connection
- * and no thread. Who may hold what is bounded: connections, bytes of head and body, and the time to send a request or
- * read an answer. A connection too many is told so, and those for which there is no room even for that are closed at
- * once.
+ * One thread accepts connections (listener.h), and libmicrohttpd's thread handles requests. A pending call occupies a
+ * connection but no thread. Connections, header and body sizes, and the time to send a request or read a response are
+ * limited. A connection over the limit gets 503, or is closed at once if the spare slots are taken too.
  *
- * The server outlives the node's use of it, in this order: http_start, http_ready; then http_drain (calls go on, and
- * /health says that others are to be asked), http_close (no call begins any more), http_await_calls, the node's
- * stop, which fails the calls that are still pending, and http_stop. All from one thread. */
+ * One thread drives the lifecycle, in this order: http_start, http_ready, http_drain, http_close, http_await_calls,
+ * stopping the node (which fails the calls still pending), http_stop. */
 #ifndef HTTP_SERVER_H
 #define HTTP_SERVER_H
 
@@ -17,56 +15,55 @@
 #include "http/endpoint.h"
 
 enum {
-    HTTP_MAX_CONNECTIONS = 1024,      /* and half of the files that the process may have open */
-    HTTP_SPARE_CONNECTIONS = 64,      /* beyond these, to be told 503 */
-    HTTP_MAX_HEAD_BYTES = 32768,      /* also of the path */
-    HTTP_MAX_BODIES_BYTES = 64 << 20, /* of all bodies together that are being received */
-    HTTP_IDLE_S = 90,     /* a connection is kept so long for the next request: longer than proxies keep theirs */
-    HTTP_SLOW_MS = 30000, /* it is closed when its request or answer takes so long, however often something comes */
+    HTTP_MAX_CONNECTIONS = 1024,      /* further limited to half of RLIMIT_NOFILE */
+    HTTP_SPARE_CONNECTIONS = 64,      /* accepted beyond the limit, to respond with 503 */
+    HTTP_MAX_HEAD_BYTES = 32768,      /* request line and headers */
+    HTTP_MAX_BODIES_BYTES = 64 << 20, /* total of all bodies being received */
+    HTTP_IDLE_S = 90,                 /* keep-alive timeout; longer than that of common proxies */
+    HTTP_SLOW_MS = 30000,             /* maximum time to receive a request or send a response */
 };
 
 struct http_server;
 
 struct http_options {
     struct endpoint endpoint;
-    const char *token;        /* asked for but by /health, /live and the page; NULL: nobody is asked. Copied */
-    const char *read_token;   /* shown by those who may read, and change nothing; NULL: there is none. Copied */
-    const char *const *hosts; /* names by which clients ask for this server, beside localhost; not copied */
+    const char *token;        /* required except for /health, /live and static files; NULL: none; copied */
+    const char *read_token;   /* grants read-only access; NULL: none; copied */
+    const char *const *hosts; /* accepted Host names in addition to localhost; not copied */
     size_t host_count;
-    const char *dashboard_of; /* NULL, or a node: only the dashboard is served, for the cluster of that one. Copied */
+    const char *dashboard_of; /* if set, serves only the dashboard, for the cluster of this node; copied */
     uint32_t max_connections; /* 0: HTTP_MAX_CONNECTIONS */
     uint32_t idle_s;          /* 0: HTTP_IDLE_S */
     uint32_t slow_ms;         /* 0: HTTP_SLOW_MS */
 };
 
-/* Listens, and answers with 503 what needs the node until http_ready. Signals that the caller blocks are blocked in its
- * thread. server: set on success; ended by http_stop. Errors: MESH_ESYSTEM, with a reason. */
+/* Starts listening. Until http_ready, requests that need the node get 503. The threads inherit the caller's signal
+ * mask. On success, sets *server, which http_stop frees. Errors: MESH_ESYSTEM, with a reason. */
 int http_start(const struct http_options *options, mesh_node *node, struct http_server **server, mesh_reason *reason);
 
-/* The port that it listens on: that of the endpoint, or where that is 0, the system's choice. */
+/* Returns the listening port, which the system chose if the endpoint's port was 0. */
 uint16_t http_port(const struct http_server *server);
 
-/* The node serves; the node is about to stop; the node must not be used any more, from when this returns. */
+/* State transitions. After http_ready, calls are served. After http_drain, they still are, but /health returns 503.
+ * Once http_close returns, the server starts no new operation on the node. */
 void http_ready(struct http_server *server);
 void http_drain(struct http_server *server);
 void http_close(struct http_server *server);
 
-/* After http_close: waits until the pending calls have their replies, for timeout_ms at most. Returns how many have
- * not. */
+/* After http_close, waits up to timeout_ms for pending calls to complete. Returns the number still pending. */
 size_t http_await_calls(struct http_server *server, uint32_t timeout_ms);
 
-/* Ends connections that are too slow, and keeps house for the dashboard; to be called every second or so, until
- * http_close. */
+/* Closes slow connections and evicts cached dashboard results. Call it about once a second until http_close. */
 void http_sweep(struct http_server *server);
 
-/* How many connections were one too many, since the start. */
+/* Returns the total number of connections rejected for exceeding the limit. */
 uint64_t http_turned_away(const struct http_server *server);
 
-/* The errno for which accepting has paused since the last call, such as EMFILE, or 0. It resumes by itself. */
+/* Returns and clears the errno, such as EMFILE, that last paused accepting, or 0. Accepting resumes automatically. */
 int http_take_shortage(struct http_server *server);
 
-/* Lets answers that are under way end, for timeout_ms at most, closes all connections and frees the server. False when
- * calls still wait, as after a stop of the node that failed: the server then stays as it is. */
+/* Waits up to timeout_ms for responses in flight, closes all connections and frees the server. Returns false and leaves
+ * the server running if calls are still pending, as happens when the node failed to stop. */
 bool http_stop(struct http_server *server, uint32_t timeout_ms);
 
 #endif

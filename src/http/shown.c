@@ -4,7 +4,7 @@
 
 #include <mesh/pattern.h>
 
-/* Appends a term as a binary with its text. */
+/* Appends the term's Elixir notation as a binary. */
 static int shown_put_text(mesh_term term, mesh_buf *out)
 {
     char *text = malloc(SHOWN_MAX_BYTES);

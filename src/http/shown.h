@@ -1,13 +1,14 @@
-/* A process as people look at it: the answer of mesh_admin:show, with the terms in it as Elixir writes them. Pure. */
+/* Formats a reply of mesh_admin:show for the dashboard, by replacing the process's state and reminder messages with
+ * their text in Elixir syntax. Thread-safe. */
 #ifndef HTTP_SHOWN_H
 #define HTTP_SHOWN_H
 
 #include <mesh/term.h>
 
-enum { SHOWN_MAX_BYTES = 1 << 16 }; /* a longer text is cut there */
+enum { SHOWN_MAX_BYTES = 1 << 16 }; /* longer texts are truncated */
 
-/* Puts %{alive, busy, since_ms, saved_ms, state, reminders: [%{name, at_ms, every_ms, message}]} into the empty buffer;
- * state and message are texts, and state is nil if the process has none. MESH_EBADTERM: value is nothing like that. */
+/* Writes %{alive, busy, since_ms, saved_ms, state, reminders: [%{name, at_ms, every_ms, message}]} into the empty
+ * buffer. state is nil if the process has none. Returns MESH_EBADTERM if value is not a reply of show. */
 int shown_put(mesh_term value, mesh_buf *out);
 
 #endif

@@ -1,8 +1,8 @@
-/* Who asks what, and who gets the same answer: see survey.h. An answer is made by a task of the node, on a helper
- * thread of it, since the answers of nodes are waited for and terms are written by recursion (survey_work.c).
+/* Execution and caching of dashboard queries. Each query runs as a task of the node, on a blocking thread, because it
+ * waits for other nodes and encodes terms recursively (fanout.c).
  *
- * The lock is for the list and for what is not done yet; the answer of one that is done never changes. Nothing is
- * called with it held. */
+ * The mutex protects the result list and all unfinished results. A finished result is immutable. No callback runs with
+ * the mutex held. */
 #include "http/survey.h"
 
 #include <pthread.h>
@@ -18,46 +18,46 @@
 #include "http/exchange.h"
 #include "http/survey_work.h"
 
-static const char survey_too_many[] = "too many different questions are asked at once";
+static const char survey_too_many[] = "too many concurrent dashboard queries";
 
-struct finding {
-    struct survey *survey;
-    struct finding *next;
-    atomic_uint holders; /* the list, each guest who has it, and the task that makes it */
+struct query_result {
+    struct query_cache *survey;
+    struct query_result *next;
+    atomic_uint holders; /* one each for the list, the running task and every notified waiter */
     bool done;
-    bool stale; /* a change was made since it was asked: nobody else gets it */
+    bool stale; /* a mutation completed since the query began; do not reuse */
     uint64_t done_ms;
-    struct survey_guest *guests; /* until it is done */
-    const struct question *question;
+    struct survey_guest *guests; /* emptied on completion */
+    const struct admin_route *question;
     mesh_buf args;
-    unsigned status; /* these two are written by the task, before it is done */
+    unsigned status; /* the task writes status and json before done is set */
     mesh_buf json;
 };
 
-struct survey {
+struct query_cache {
     mesh_node *node;
-    pthread_mutex_t lock;        /* below */
-    char target[MESH_NAME_SIZE]; /* whom to ask first */
-    struct finding *findings;
+    pthread_mutex_t lock;        /* protects the fields below */
+    char target[MESH_NAME_SIZE]; /* the node to query first */
+    struct query_result *findings;
     size_t count;
-    size_t under_way; /* findings that are not done, those of changes too */
+    size_t under_way; /* unfinished queries, including mutations */
 };
 
-struct survey *survey_create(mesh_node *node, const char *target)
+struct query_cache *survey_create(mesh_node *node, const char *target)
 {
-    struct survey *s = calloc(1, sizeof *s);
+    struct query_cache *s = calloc(1, sizeof *s);
     if (s == NULL)
-        abort(); /* our own small sizes */
+        abort();
     s->node = node;
     snprintf(s->target, sizeof s->target, "%s", target != NULL ? target : mesh_node_name(node));
     pthread_mutex_init(&s->lock, NULL);
     return s;
 }
 
-void survey_destroy(struct survey *s)
+void survey_destroy(struct query_cache *s)
 {
     while (s->findings != NULL) {
-        struct finding *f = s->findings;
+        struct query_result *f = s->findings;
         s->findings = f->next;
         finding_release(f);
     }
@@ -65,21 +65,21 @@ void survey_destroy(struct survey *s)
     free(s);
 }
 
-/* ---- findings ---------------------------------------------------------------------------------------------------- */
+/* ---- Results ---- */
 
-unsigned finding_status(const struct finding *f)
+unsigned finding_status(const struct query_result *f)
 {
     return f->status;
 }
 
-mesh_bytes finding_json(const struct finding *f)
+mesh_bytes finding_json(const struct query_result *f)
 {
     return mesh_buf_bytes(&f->json);
 }
 
-void finding_release(struct finding *f)
+void finding_release(struct query_result *f)
 {
-    /* Acquire and release: whoever frees it sees that all others have done with it. */
+    /* acq_rel: the thread that frees the result sees all accesses by the other owners. */
     if (atomic_fetch_sub_explicit(&f->holders, 1, memory_order_acq_rel) > 1)
         return;
     mesh_buf_fini(&f->args);
@@ -87,15 +87,15 @@ void finding_release(struct finding *f)
     free(f);
 }
 
-static struct finding *survey_hold(struct finding *f)
+static struct query_result *survey_hold(struct query_result *f)
 {
-    atomic_fetch_add_explicit(&f->holders, 1, memory_order_relaxed); /* of somebody who holds it */
+    atomic_fetch_add_explicit(&f->holders, 1, memory_order_relaxed); /* relaxed: a reference already exists */
     return f;
 }
 
-static struct finding *survey_make(struct survey *s, const struct question *question, mesh_buf *args)
+static struct query_result *survey_make(struct query_cache *s, const struct admin_route *question, mesh_buf *args)
 {
-    struct finding *f = calloc(1, sizeof *f);
+    struct query_result *f = calloc(1, sizeof *f);
     if (f == NULL)
         abort();
     f->survey = s;
@@ -103,57 +103,57 @@ static struct finding *survey_make(struct survey *s, const struct question *ques
     mesh_buf_init(&f->args);
     mesh_buf_init(&f->json);
     if (mesh_buf_append(&f->args, args->data, args->len) != MESH_OK)
-        abort(); /* it came in the head of a request */
+        abort(); /* small: limited by the size of the request headers */
     mesh_buf_fini(args);
     atomic_init(&f->holders, 1);
     return f;
 }
 
-/* Tells all who wait for it. The caller is a holder. */
-static void survey_end(struct finding *f)
+/* Marks the result as done and notifies its waiters. The caller must own a reference. */
+static void survey_end(struct query_result *f)
 {
-    struct survey *s = f->survey;
+    struct query_cache *s = f->survey;
     pthread_mutex_lock(&s->lock);
     struct survey_guest *guest = f->guests;
     f->guests = NULL;
     f->done = true;
     s->under_way--;
-    for (struct finding *other = s->findings; other != NULL && f->question->changes; other = other->next)
+    for (struct query_result *other = s->findings; other != NULL && f->question->changes; other = other->next)
         other->stale = true;
     f->done_ms = http_now_ms();
     pthread_mutex_unlock(&s->lock);
     while (guest != NULL) {
-        struct survey_guest *next = guest->next; /* a guest is gone when it was told */
+        struct survey_guest *next = guest->next; /* the callback may free the waiter */
         guest->finding = survey_hold(f);
         guest->done(guest);
         guest = next;
     }
 }
 
-static void survey_refuse(struct finding *f, int error, const char *message)
+static void survey_refuse(struct query_result *f, int error, const char *message)
 {
     struct http_refusal refusal;
     refusal_set(&refusal, error, message);
-    /* Neither is a fault of the node: the process is not in a state for what was asked. */
+    /* 409 Conflict: the state of the process prevents the operation; the node is healthy. */
     f->status = error == MESH_ENOPROCESS || error == MESH_ESTUCK ? 409 : refusal.status;
     mesh_buf_clear(&f->json);
     (void)refusal_write(&refusal, (mesh_term){NULL, 0, NULL}, &f->json);
 }
 
-/* ---- the list: with the lock ------------------------------------------------------------------------------------- */
+/* ---- The result list; accessed under the mutex ---- */
 
-static bool survey_is_over(const struct finding *f, uint64_t now_ms)
+static bool survey_is_over(const struct query_result *f, uint64_t now_ms)
 {
     return f->done && now_ms - f->done_ms >= SURVEY_KEPT_MS;
 }
 
-/* Takes those out that nobody will get any more, to be released without the lock. */
-static struct finding *survey_take_old(struct survey *s)
+/* Unlinks expired results and returns them as a list, to be released after unlocking. */
+static struct query_result *survey_take_old(struct query_cache *s)
 {
     const uint64_t now_ms = http_now_ms();
-    struct finding *old = NULL;
-    for (struct finding **at = &s->findings; *at != NULL;) {
-        struct finding *f = *at;
+    struct query_result *old = NULL;
+    for (struct query_result **at = &s->findings; *at != NULL;) {
+        struct query_result *f = *at;
         if (!survey_is_over(f, now_ms)) {
             at = &f->next;
             continue;
@@ -166,25 +166,25 @@ static struct finding *survey_take_old(struct survey *s)
     return old;
 }
 
-static struct finding *survey_find(const struct survey *s, const struct question *question, const mesh_buf *args)
+static struct query_result *survey_find(const struct query_cache *s, const struct admin_route *question, const mesh_buf *args)
 {
-    for (struct finding *f = s->findings; f != NULL; f = f->next)
+    for (struct query_result *f = s->findings; f != NULL; f = f->next)
         if (!f->stale && f->question == question && f->args.len == args->len &&
             memcmp(f->args.data, args->data, args->len) == 0)
             return f;
     return NULL;
 }
 
-static void survey_release_all(struct finding *f)
+static void survey_release_all(struct query_result *f)
 {
     while (f != NULL) {
-        struct finding *next = f->next;
+        struct query_result *next = f->next;
         finding_release(f);
         f = next;
     }
 }
 
-/* A node without a cluster has no tick of its own: it takes its samples when it is asked for them. */
+/* A standalone node has no periodic tick, and samples its history only when it is queried. */
 static void survey_keep_history(mesh_node *node)
 {
     mesh_cluster_stats cluster = {.size = sizeof cluster};
@@ -198,21 +198,21 @@ static void survey_keep_history(mesh_node *node)
     mesh_buf_fini(&args);
 }
 
-void survey_sweep(struct survey *s)
+void survey_sweep(struct query_cache *s)
 {
     survey_keep_history(s->node);
     pthread_mutex_lock(&s->lock);
-    struct finding *old = survey_take_old(s);
+    struct query_result *old = survey_take_old(s);
     pthread_mutex_unlock(&s->lock);
     survey_release_all(old);
 }
 
-/* ---- asking ------------------------------------------------------------------------------------------------------ */
+/* ---- Queries ---- */
 
 static void survey_work_aside(void *arg)
 {
-    struct finding *f = arg;
-    struct survey *s = f->survey;
+    struct query_result *f = arg;
+    struct query_cache *s = f->survey;
     struct survey_work work = {.node = s->node, .question = f->question, .args = mesh_buf_term(&f->args)};
     struct http_refusal refusal = {.status = 0};
     pthread_mutex_lock(&s->lock);
@@ -229,7 +229,7 @@ static void survey_work_aside(void *arg)
 
 static int survey_run(mesh_node *node, void *arg)
 {
-    struct finding *f = arg;
+    struct query_result *f = arg;
     const int rc = mesh_blocking(node, survey_work_aside, f);
     if (rc != MESH_OK)
         survey_refuse(f, rc, NULL);
@@ -238,8 +238,8 @@ static int survey_run(mesh_node *node, void *arg)
     return MESH_OK;
 }
 
-/* Has a finding made; the caller's share of it is the task's from here on. */
-static void survey_start(struct survey *s, struct finding *f)
+/* Starts the query's task, which takes over the caller's reference. */
+static void survey_start(struct query_cache *s, struct query_result *f)
 {
     pthread_mutex_lock(&s->lock);
     const bool room = ++s->under_way <= SURVEY_AT_ONCE;
@@ -252,27 +252,27 @@ static void survey_start(struct survey *s, struct finding *f)
     finding_release(f);
 }
 
-static void survey_answer(struct survey_guest *guest, struct finding *f)
+static void survey_answer(struct survey_guest *guest, struct query_result *f)
 {
     guest->finding = f;
     guest->done(guest);
 }
 
-/* What changes something is nobody else's answer. */
-static void survey_change(struct survey *s, const struct question *question, mesh_buf *args, struct survey_guest *guest)
+/* Mutations bypass the cache. */
+static void survey_change(struct query_cache *s, const struct admin_route *question, mesh_buf *args, struct survey_guest *guest)
 {
-    struct finding *f = survey_make(s, question, args);
+    struct query_result *f = survey_make(s, question, args);
     guest->next = NULL;
     f->guests = guest;
     survey_start(s, f);
 }
 
-/* With the lock. What it returns is to be made, by the caller; *known: what there is already. Neither: the guest waits
- * with others, or there is no room. */
-static struct finding *survey_join(struct survey *s, const struct question *question, mesh_buf *args,
-                                   struct survey_guest *guest, struct finding **known, bool *full)
+/* Finds or creates the result for a query; requires the mutex. Returns a new result that the caller must start, or sets
+ * *cached to a finished one, or sets *full. Unless *cached or *full is set, the waiter has been enqueued. */
+static struct query_result *survey_join(struct query_cache *s, const struct admin_route *question, mesh_buf *args,
+                                   struct survey_guest *guest, struct query_result **known, bool *full)
 {
-    struct finding *f = survey_find(s, question, args);
+    struct query_result *f = survey_find(s, question, args);
     const bool is_new = f == NULL;
     *known = NULL;
     *full = is_new && s->count >= SURVEY_MAX;
@@ -293,17 +293,17 @@ static struct finding *survey_join(struct survey *s, const struct question *ques
     return is_new ? f : NULL;
 }
 
-void survey_ask(struct survey *s, const struct question *question, mesh_buf *args, struct survey_guest *guest)
+void survey_ask(struct query_cache *s, const struct admin_route *question, mesh_buf *args, struct survey_guest *guest)
 {
-    struct finding *known;
+    struct query_result *known;
     bool full;
     if (question->changes) {
         survey_change(s, question, args, guest);
         return;
     }
     pthread_mutex_lock(&s->lock);
-    struct finding *old = survey_take_old(s);
-    struct finding *fresh = survey_join(s, question, args, guest, &known, &full);
+    struct query_result *old = survey_take_old(s);
+    struct query_result *fresh = survey_join(s, question, args, guest, &known, &full);
     pthread_mutex_unlock(&s->lock);
     survey_release_all(old);
     if (full) {

@@ -1,15 +1,13 @@
-/* Questions to the nodes of a cluster (question.h), asked aside: the thread of the server goes on with its requests
- * while a task of the node waits for the answers and makes JSON of them.
+/* Asynchronous dashboard queries (admin_route.h) with a short-lived result cache. The HTTP thread continues while a
+ * task of the node collects the replies and encodes them as JSON. Identical queries within a second share one result,
+ * so the load on the cluster is independent of the number of viewers. Nothing is polled in the background.
  *
- * Whoever asks the same within a second gets the same answer, so that a cluster has no more to do when many look; and
- * when nobody asks, nothing runs.
+ * Result formats, for queries to all nodes and to one node:
  *
- * The answer of each node for itself, of one for all, and of the one that serves a process:
- *
- *   {"nodes": [{"node": "a@host", "at_ms": 81234, "value": ...},      at_ms: when, on a clock that only goes forward
- *              {"node": "b@host", "error": "MESH_ETIMEOUT", "message": "..."},
- *              {"node": "e@host", "beam": true}]}                     a BEAM node, which is not asked
- *   {"node": "a@host", "value": ...} */
+ *    {"nodes": [{"node": "a@host", "at_ms": 81234, "value": ...},      at_ms: monotonic time of the reply
+ *               {"node": "b@host", "error": "MESH_ETIMEOUT", "message": "..."},
+ *               {"node": "e@host", "beam": true}]}                     a BEAM node, which is not queried
+ *    {"node": "a@host", "value": ...} */
 #ifndef HTTP_SURVEY_H
 #define HTTP_SURVEY_H
 
@@ -18,40 +16,40 @@
 #include "http/question.h"
 
 enum {
-    SURVEY_KEPT_MS = 1000, /* an answer is that of everybody who asks the same for so long */
-    SURVEY_MAX = 256,      /* different answers, under way or kept: one more is MESH_EBUSY */
-    SURVEY_AT_ONCE = 16,   /* of these under way, likewise: each takes threads that handlers may need */
-    SURVEY_ALL_MS = 2000,  /* a node has so long to answer, when all are asked … */
-    SURVEY_ONE_MS = 6000,  /* … and when one is, or the question takes a walk through all processes */
+    SURVEY_KEPT_MS = 1000, /* lifetime of a finished result */
+    SURVEY_MAX = 256,      /* running and cached results; more get MESH_EBUSY */
+    SURVEY_AT_ONCE = 16,   /* the same for running queries, which use the node's threads */
+    SURVEY_ALL_MS = 2000,  /* per-node timeout when all nodes are queried */
+    SURVEY_ONE_MS = 6000,  /* timeout for a single node, or for a process scan */
 };
 
-struct survey;
-struct finding;
+struct query_cache;
+struct query_result;
 
-/* One who waits for an answer; whose it is. */
+/* A request that waits for a result. The caller owns this struct. */
 struct survey_guest {
     struct survey_guest *next;
-    void (*done)(struct survey_guest *guest); /* once, on any thread, maybe before survey_ask returns; finding is set */
-    struct finding *finding;                  /* to be ended by finding_release */
+    /* Called once, on any thread, after result is set; possibly before query_cache_submit returns. */
+    void (*done)(struct survey_guest *guest);
+    struct query_result *finding; /* release it with query_result_release */
 };
 
-/* node: asks; it outlives every question. target: the node that is asked first, in a cluster of which `node` is only a
- * hidden one; NULL: itself. */
-struct survey *survey_create(mesh_node *node, const char *target);
+/* node sends the queries and must outlive them. target is the node to query first when `node` is a hidden node outside
+ * the cluster; NULL selects `node` itself. */
+struct query_cache *survey_create(mesh_node *node, const char *target);
 
-/* When no question is under way. */
-void survey_destroy(struct survey *s);
+/* No query may be running. */
+void survey_destroy(struct query_cache *s);
 
-/* args: of question_read; taken. */
-void survey_ask(struct survey *s, const struct question *question, mesh_buf *args, struct survey_guest *guest);
+/* Submits a query. Consumes args, the output of admin_route_parse. */
+void survey_ask(struct query_cache *s, const struct admin_route *question, mesh_buf *args, struct survey_guest *guest);
 
-/* Lets go of answers that nobody will get any more, and has a node without a cluster keep its history. Uses the node.
- */
-void survey_sweep(struct survey *s);
+/* Evicts expired results and makes a standalone node sample its history. Uses the node. */
+void survey_sweep(struct query_cache *s);
 
-/* What came out: an HTTP status, and JSON that lives until finding_release. */
-unsigned finding_status(const struct finding *finding);
-mesh_bytes finding_json(const struct finding *finding);
-void finding_release(struct finding *finding);
+/* The HTTP status and JSON body of a result. The JSON is valid until query_result_release. */
+unsigned finding_status(const struct query_result *finding);
+mesh_bytes finding_json(const struct query_result *finding);
+void finding_release(struct query_result *finding);
 
 #endif

@@ -1,4 +1,5 @@
-/* Asking: see survey_work.h. A few tasks ask all nodes, each one after the other: a task that waits holds a thread. */
+/* Fan-out of a dashboard query to the cluster's nodes by rpc. A waiting task occupies a thread, so a small, fixed
+ * number of tasks share the list of nodes. */
 #include "http/survey_work.h"
 
 #include <inttypes.h>
@@ -18,9 +19,9 @@
 
 enum { WORK_AT_A_TIME = 7, WORK_HOPS_MAX = 5 };
 
-/* ---- one node ---------------------------------------------------------------------------------------------------- */
+/* ---- One node ---- */
 
-/* The error of a name such as MESH_EBUSY. */
+/* Returns the error code for a name such as "MESH_EBUSY", or MESH_ESYSTEM if the name is unknown. */
 static int work_error_of(mesh_bytes name)
 {
     for (int error = 1; error <= MESH_EDENIED; error++)
@@ -29,7 +30,7 @@ static int work_error_of(mesh_bytes name)
     return MESH_ESYSTEM;
 }
 
-/* What a node said instead of a value. */
+/* Converts a failed rpc or an {:error, ...} reply into an error code and a refusal. */
 static int work_explain(int rc, mesh_term value, struct http_refusal *refusal)
 {
     mesh_bytes name, text;
@@ -43,10 +44,10 @@ static int work_explain(int rc, mesh_term value, struct http_refusal *refusal)
         snprintf(words, sizeof words, "%s", mesh_strerror(rc));
     } else if (mesh_match(value, "{:EXIT, {:undef, _}}") == MESH_OK) {
         rc = MESH_EINVAL;
-        snprintf(words, sizeof words, "the node cannot be asked this: it is of another version");
+        snprintf(words, sizeof words, "the node's version does not support this query");
     } else if (mesh_match(value, "{:EXIT, {:system_limit, _}}") == MESH_OK) {
         rc = MESH_EBUSY;
-        snprintf(words, sizeof words, "the node has too much to do at the moment");
+        snprintf(words, sizeof words, "the node is overloaded");
     } else {
         mesh_inspect_text(value, words, sizeof words);
     }
@@ -62,8 +63,8 @@ static int work_ask(const struct survey_work *w, const char *name, const char *f
     return work_explain(rc, mesh_buf_term(value), refusal);
 }
 
-/* The same of the target. When it is gone, one of those answers that our node is connected to, and is the target.
- * A change is not asked for twice: it may have been made. */
+/* Calls the target node. If it is unreachable, tries the other connected nodes and makes the first to reply the new
+ * target. Mutations are not retried, because they may have taken effect. */
 static int work_ask_target(struct survey_work *w, const char *function, mesh_term args, uint32_t timeout_ms,
                            mesh_buf *value, struct http_refusal *refusal)
 {
@@ -84,7 +85,7 @@ static int work_ask_target(struct survey_work *w, const char *function, mesh_ter
     return rc;
 }
 
-/* ---- all nodes --------------------------------------------------------------------------------------------------- */
+/* ---- All nodes ---- */
 
 struct work_node {
     char name[MESH_NAME_SIZE];
@@ -100,7 +101,7 @@ struct work_round {
     const char *function;
     struct work_node *nodes;
     size_t count;
-    atomic_size_t next; /* relaxed: who takes a node; mesh_await brings what the tasks have written */
+    atomic_size_t next; /* index of the next node to query; relaxed, because mesh_await publishes the results */
 };
 
 static void work_add_node(struct work_round *r, mesh_bytes name, bool beam)
@@ -111,7 +112,7 @@ static void work_add_node(struct work_round *r, mesh_bytes name, bool beam)
     mesh_buf_init(&n->value);
 }
 
-/* The nodes that an `info` names: the one that gave it, and those that it is connected to. */
+/* Builds the node list from an `info` reply: the replying node and its peers. */
 static int work_read_nodes(struct work_round *r, mesh_term info)
 {
     mesh_term links, link;
@@ -162,7 +163,7 @@ static void work_ask_nodes(struct work_round *r)
         (void)mesh_await(tasks[--count], 0, NULL);
 }
 
-/* Asks all nodes that the target knows. work_end_round follows in any case. */
+/* Queries the target and all its peers. Call fanout_end_round afterwards, even on failure. */
 static int work_ask_round(struct work_round *r, struct http_refusal *refusal)
 {
     static const uint8_t nothing[] = {106}; /* [] */
@@ -183,7 +184,7 @@ static void work_end_round(struct work_round *r)
     free(r->nodes);
 }
 
-/* ---- JSON -------------------------------------------------------------------------------------------------------- */
+/* ---- JSON ---- */
 
 static int work_put(mesh_buf *out, const char *text)
 {
@@ -231,7 +232,7 @@ static int work_put_one(mesh_buf *out, const char *node, mesh_term value)
     return rc ? rc : work_put(out, "}\n");
 }
 
-/* ---- the four ways ----------------------------------------------------------------------------------------------- */
+/* ---- One strategy per route scope ---- */
 
 static int work_do_all(struct survey_work *w, mesh_buf *out, struct http_refusal *refusal)
 {
@@ -251,7 +252,7 @@ static int work_do_one(struct survey_work *w, mesh_buf *out, struct http_refusal
     return rc;
 }
 
-/* An answer {:ok, Map}: the node that it names, and whether that is another one than `at` and was only named. */
+/* Parses {:ok, %{node: Name}} and stores Name in `at`. Sets *elsewhere if the name changed, which is a redirect. */
 static int work_read_serving(mesh_term answer, char at[MESH_NAME_SIZE], mesh_term *value, bool *elsewhere)
 {
     mesh_bytes node;
@@ -276,14 +277,14 @@ static int work_put_serving(const struct survey_work *w, const char *node, mesh_
     return rc;
 }
 
-/* The answer of the node that serves a process. */
+/* The reply of the node that serves a process. */
 struct work_served {
-    char node[MESH_NAME_SIZE]; /* before: whom to ask first, or "" for the target */
-    mesh_buf answer;           /* to be ended in any case */
-    mesh_term value;           /* in it */
+    char node[MESH_NAME_SIZE]; /* on input, the node to query first, or "" for the target */
+    mesh_buf answer;           /* must be finalized even on failure */
+    mesh_term value;           /* points into reply */
 };
 
-/* While shards move, the node that one names may name the next. */
+/* Follows redirects to the serving node. There may be several while shards move. */
 static int work_follow(struct survey_work *w, const char *function, struct work_served *s, struct http_refusal *refusal)
 {
     mesh_buf_init(&s->answer);
@@ -299,7 +300,7 @@ static int work_follow(struct survey_work *w, const char *function, struct work_
         if (rc != MESH_OK || !elsewhere)
             return rc;
     }
-    refusal_set(refusal, MESH_EMOVED, "each node says that another one serves it: its shard is on the move");
+    refusal_set(refusal, MESH_EMOVED, "too many redirects between nodes: the shard is moving");
     return MESH_EMOVED;
 }
 
@@ -311,7 +312,7 @@ static int work_do_serving(struct survey_work *w, struct work_served *s, mesh_bu
     return rc;
 }
 
-/* Replaces the name if some node says that the process lives there. */
+/* Queries all nodes, and stores in `node` the name of the node that runs the process, if any. */
 static void work_seek(struct survey_work *w, char node[MESH_NAME_SIZE])
 {
     struct work_round round = {.work = w, .function = "look"};
@@ -323,8 +324,8 @@ static void work_seek(struct survey_work *w, char node[MESH_NAME_SIZE])
     work_end_round(&round);
 }
 
-/* A process that holds up the move of its shard is not where the ring says, and is just the one that an operator is
- * after. So all nodes are asked for one that its owner does not have. */
+/* A process that blocks its shard's handover still runs on the old node, and is the one that an operator wants to
+ * inspect. So if the shard's owner does not run the process, all nodes are searched. */
 static int work_do_home(struct survey_work *w, mesh_buf *out, struct http_refusal *refusal)
 {
     struct work_served s = {.node = ""};

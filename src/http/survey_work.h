@@ -1,4 +1,4 @@
-/* The work for one question: asks the nodes, and writes what they say as JSON. */
+/* Runs one dashboard query: calls mesh_admin on the relevant nodes and encodes their replies as JSON. */
 #ifndef HTTP_SURVEY_WORK_H
 #define HTTP_SURVEY_WORK_H
 
@@ -9,13 +9,13 @@
 
 struct survey_work {
     mesh_node *node;
-    char target[MESH_NAME_SIZE]; /* asked first; when it does not answer, another one that does takes its place */
-    const struct question *question;
+    char target[MESH_NAME_SIZE]; /* the node to query first; replaced if it is unreachable */
+    const struct admin_route *question;
     mesh_term args;
 };
 
-/* Appends the JSON of survey.h. Waits: on a thread that may. After an error out is of no use; refusal has its words,
- * and is the error of the node that was asked, if there is just one. */
+/* Appends the JSON described in query_cache.h. Blocks, so it must run on a blocking thread. On failure, out is unusable
+ * and refusal describes the error; for a query to a single node, that is the node's own error. */
 int survey_do(struct survey_work *work, mesh_buf *out, struct http_refusal *refusal);
 
 #endif

@@ -1,12 +1,12 @@
-/* The requests of the dashboard: a file of its page (page.h), or a question (question.h), whose connection is suspended
- * like that of a call until the survey has the answer. In the daemon's thread, but for visit_found. */
+/* Request handler of the dashboard. It serves static files (page.h) and /admin/ queries (admin_route.h); a query
+ * suspends its connection until the result is ready. Runs on libmicrohttpd's thread, except for dashboard_on_result. */
 #include <stddef.h>
 #include <string.h>
 
 #include "http/exchange.h"
 
-/* Without a token, a browser must not be made to ask by the page of another site. Browsers of today say where a
- * request comes from; older ones at least send no JSON to another site without its consent, which is never given. */
+/* Prevents cross-site request forgery, which matters when no token is set. Current browsers send Sec-Fetch-Site. Older
+ * ones send cross-site JSON only after a CORS preflight, which this server never approves. */
 void visit_check(struct exchange *x, bool is_get, bool is_post)
 {
     const char *site = exchange_header(x, "Sec-Fetch-Site");
@@ -16,14 +16,14 @@ void visit_check(struct exchange *x, bool is_get, bool is_post)
     else if (x->question == NULL)
         return;
     else if (site != NULL && strcmp(site, "same-origin") != 0 && strcmp(site, "none") != 0)
-        exchange_refuse(x, 403, "HTTP_ORIGIN", "expected a request of the dashboard, not of another site");
+        exchange_refuse(x, 403, "HTTP_ORIGIN", "cross-site requests are not allowed");
     else if (changes && x->server->token == NULL && !head_is_json(exchange_header(x, MHD_HTTP_HEADER_CONTENT_TYPE)))
         exchange_refuse(x, 415, "HTTP_TYPE", "expected Content-Type: application/json");
 }
 
 static enum MHD_Result visit_answer(struct exchange *x, unsigned status, mesh_bytes content, const char *type)
 {
-    /* Not copied: a file is constant, and the exchange holds its finding until the answer is sent. */
+    /* No copy is needed: files are constant, and the exchange keeps its result until the response is sent. */
     struct MHD_Response *response =
         MHD_create_response_from_buffer(content.len, (void *)(uintptr_t)content.data, MHD_RESPMEM_PERSISTENT);
     if (response == NULL)
@@ -34,13 +34,13 @@ static enum MHD_Result visit_answer(struct exchange *x, unsigned status, mesh_by
     return exchange_queue(x, status, response, type);
 }
 
-/* On any thread. */
+/* Runs on any thread. */
 static void visit_found(struct survey_guest *guest)
 {
     exchange_resume((struct exchange *)((char *)guest - offsetof(struct exchange, asker)));
 }
 
-/* False: the node cannot be asked, and the refusal is set. */
+/* Submits the query. Returns false and sets x->refusal if the node is starting or stopping. */
 static bool visit_ask(struct exchange *x, mesh_buf *args)
 {
     struct http_server *server = x->server;
@@ -72,7 +72,7 @@ static enum MHD_Result visit_refuse_path(struct exchange *x, int error)
 
 enum MHD_Result visit_run(struct exchange *x, const char *path)
 {
-    const struct finding *finding = x->asker.finding;
+    const struct query_result *finding = x->asker.finding;
     mesh_buf args;
     if (x->file != NULL)
         return visit_answer(x, 200, (mesh_bytes){x->file->content->bytes, x->file->content->len}, x->file->type);

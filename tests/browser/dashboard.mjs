@@ -85,8 +85,8 @@ await test("a process: state, reminders, mailbox, waits", async (page) => {
     await sees(card(page, "Reminders"), "interest", "1 d", ":remind");
     await find(page, "manager");
     await click(page, "manager");
-    await sees(card(page, "It waits for"), "archive");
-    await sees(card(page, "Waiting for it"), "Ada", MARKUP);
+    await sees(card(page, "Waiting on"), "archive");
+    await sees(card(page, "Waiting callers"), "Ada", MARKUP);
     await sees(page, /^waiting$/, /^[23] of [\d,]+$/, "too busy to answer");
     await sees(await find(page, "nobody"), "No process has such an id.");
     await sees(await find(page, "clerk-"), "There may be more");
@@ -96,14 +96,14 @@ await test("sleep, stop and forget", async (page) => {
     await page.goto(`http://${front}/#process/bank/Teller/savings`);
     await click(page, "Forget"); // and the question is dismissed
     await confirmed(page, "Put to sleep");
-    await sees(page, "It is asleep.", /^asleep$/);
+    await sees(page, "The process is asleep.", /^asleep$/);
     await sees(await find(page, "sav"), /^saved$/);
     await click(page, "savings");
     assert.equal(await post("bank/Teller/savings", null), 2);
     await confirmed(page, "Stop");
-    await sees(page, "It has stopped.", "asked: 2");
+    await sees(page, "The process has stopped.", "asked: 2");
     await confirmed(page, "Forget");
-    await sees(page, "It is forgotten.", "Nothing is saved.", "It has none.");
+    await sees(page, "The process was deleted.", "Nothing is saved.", "No reminders.");
     assert.equal(await post("bank/Teller/savings", null), 1);
 });
 
@@ -134,7 +134,7 @@ await test("waiting: the slow one, and a deadlock that was broken", async (page)
     await sees(chain.locator(".warn"), "archive");
     await sees(card(page, /^Deadlock, broken at/).locator(".error"), "buyer", "seller");
     await chain.getByRole("link", {name: "Ada"}).click();
-    await sees(card(page, "It waits for"), "manager");
+    await sees(card(page, "Waiting on"), "manager");
 });
 
 await test("waiting: a deadlock that lasts, in a made-up answer, since nodes break real ones", async (page) => {
@@ -212,10 +212,10 @@ await test(
         await enter(page, READ);
         await sees(page, "asked: 5,");
         await confirmed(page, "Stop");
-        await sees(page, "Changing a process takes the token");
+        await sees(page, "Changing a process requires the token");
         assert.equal(await call("usher"), 6);
         await enter(page, WRITE);
-        await sees(page, "It has stopped.");
+        await sees(page, "The process has stopped.");
     },
     `http://${spare[0]}/#process/office/Clerk/usher`,
 );
@@ -264,7 +264,7 @@ await test(
         await confirmed(page, "Put to sleep");
         await sees(page, /^asleep$/, "how=sleep");
         process.kill(pid);
-        await sees(page, "The server does not answer.");
+        await sees(page, "The server is not responding.");
     },
     "about:blank",
 );

@@ -176,7 +176,7 @@ export function click(page, name) {
 /** @param {Page} page @param {string} prefix */
 export async function find(page, prefix) {
     await click(page, "Processes");
-    await page.getByLabel("Id, or its beginning").fill(prefix);
+    await page.getByLabel("Id or id prefix").fill(prefix);
     await click(page, "Find");
     return card(page, "Found");
 }

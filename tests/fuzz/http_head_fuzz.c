@@ -9,7 +9,7 @@
 /* What is asked of a node is a list of a few arguments. */
 static void ask(const char *path)
 {
-    const struct question *question = question_find(path);
+    const struct admin_route *question = question_find(path);
     mesh_buf args;
     uint32_t count = 0;
     if (question == NULL)

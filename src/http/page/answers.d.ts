@@ -1,10 +1,10 @@
-/* What the nodes answer, for the type checker: src/admin/functions.h, in the JSON of docs/http.md. Fields that older
- * nodes lack are optional. */
+/* Types of the /admin/ responses, for the type checker. They mirror src/admin/functions.h in the JSON mapping of
+ * docs/http.md. Fields that older nodes lack are optional. */
 
-/** A binary or an atom, as it stands in JSON. values.js makes text of it. */
+/** A JSON-encoded binary or atom. text() in values.js formats it. */
 type Binary = string | {$base64: string};
 
-/** What one of all nodes says: a value, or why there is none. BEAM nodes are not asked. */
+/** One node's reply to a cluster-wide query: a value or an error message. BEAM nodes are not queried. */
 type Answer<T> = {node: string; at_ms?: number; value?: T; message?: string; beam?: boolean};
 
 type Identity = {capability: Binary; module: Binary; id: Binary};
@@ -44,8 +44,8 @@ type Wait = {
     since_ms: number;
 };
 
-/** Questions that each node answers for itself. */
-interface OfAll {
+/** Queries that go to every node. */
+interface ClusterQueries {
     stats: Stats;
     history: Partial<Record<Measure, number[]>> & {now_ms?: number; at_ms: number[]; span_ms: number[]};
     busy: Busy[];
@@ -57,8 +57,8 @@ interface OfAll {
     log: Line[];
 }
 
-/** Questions that one node answers. */
-interface OfOne {
+/** Queries that go to one node. */
+interface NodeQueries {
     capabilities: {name: Binary}[];
     ring: {shards: number; strategy: Binary; disagree: boolean; nodes: {name: Binary; owned: number}[]; owners: Binary};
     leave: {moved: number; nodes: {name: Binary; after: number; gains: number}[]};
@@ -67,7 +67,7 @@ interface OfOne {
     show: {alive: boolean; busy: boolean; saved_ms: number; state: Binary | null; reminders: Reminder[]};
 }
 
-/** A screen. refresh returns the answers of the nodes, so that those without one can be named. */
+/** A screen. refresh returns the nodes' replies, so that the caller can report unresponsive nodes. */
 interface View {
     node: HTMLElement;
     refresh(): Promise<Answer<unknown>[]>;

@@ -1,11 +1,11 @@
-/* A line over time. The pointer and the arrow keys read single values off it. */
-import {element, say, svg} from "./build.js";
-import {moment} from "./values.js";
+/* Time series chart. The pointer and the arrow keys select a point to show its value. */
+import {element, setText, svg} from "./dom.js";
+import {timestamp} from "./values.js";
 
 const HEIGHT = 100;
 
 export class Chart {
-    /** At even distances. A value that is not known is NaN, and a gap. @type {{at: number, value: number}[]} */
+    /** Evenly spaced. An unknown value is NaN and leaves a gap. @type {{at: number, value: number}[]} */
     points = [];
     chosen = -1;
     area = svg("path", {class: "area"});
@@ -64,19 +64,19 @@ export class Chart {
         this.picture.setAttribute("viewBox", `0 0 ${points.length - 1} ${HEIGHT}`);
         this.line.setAttribute("d", line);
         this.area.setAttribute("d", area);
-        say(this.begin, moment(points[0].at));
-        say(this.end, moment(points[points.length - 1].at));
+        setText(this.begin, timestamp(points[0].at));
+        setText(this.end, timestamp(points[points.length - 1].at));
         this.choose(this.chosen);
     }
 
-    /** @param {number} index of a point; any other number chooses none */
+    /** @param {number} index of a point; any other number clears the selection */
     choose(index) {
         const point = this.points[index];
         this.chosen = point ? index : -1;
         this.cursor.setAttribute("d", point ? `M${index} 0V${HEIGHT}` : "");
-        say(
+        setText(
             this.reading,
-            point ? `${this.format(point.value)} at ${moment(point.at)}` : `peak ${this.format(this.peak)}`,
+            point ? `${this.format(point.value)} at ${timestamp(point.at)}` : `peak ${this.format(this.peak)}`,
         );
         this.picture.setAttribute("aria-label", `${this.title}: ${this.reading.textContent}`);
     }

@@ -1,8 +1,8 @@
-/* What a log message means (#explain/MESSAGE/WHY): its row in docs/errors.md, which the program carries with it. */
-import {card, element} from "./build.js";
+/* Screen that explains a log message (#explain/MESSAGE/WHY), using the embedded copy of docs/errors.md. */
+import {card, element} from "./dom.js";
 import {text} from "./values.js";
 
-/** The last cell of the row that has a message in its first. @param {string} manual @param {string} message */
+/** Returns the last cell of the message's table row. @param {string} manual @param {string} message */
 function lookUp(manual, message) {
     const rows = manual
         .split("\n")
@@ -11,7 +11,7 @@ function lookUp(manual, message) {
     return rows.find(([first]) => first.includes(`\`${message}\``))?.at(-1);
 }
 
-/** Code stays code, and of a link its text. @param {string} markdown */
+/** Renders code spans, and reduces links to their text. @param {string} markdown */
 function paragraph(markdown) {
     const pieces = markdown
         .replace(/^[a-z]/, (c) => c.toUpperCase())

@@ -1,16 +1,16 @@
-/* Who waits for whom, without a screen. Each waits for one other at most, so every chain ends at one who waits for
- * nobody, or runs into a ring. */
+/* Wait-for graph of processes (actors), independent of the DOM. Each process waits for at most one other, so every
+ * chain ends in a process that waits for no other process, or in a cycle. */
 import {bytesOf, linkTo, path, text} from "./values.js";
 
-const CUT_BYTES = 64; // an id that is waited for comes cut there
+const ID_PREFIX_BYTES = 64; // nodes truncate a callee's id to this length
 
-/** @typedef {{key: string, name: string, module: string, href?: string}} Party key "": it is no process */
+/** @typedef {{key: string, name: string, module: string, href?: string}} Party key is "" for a non-process */
 /** @typedef {Party & {waiters: Vertex[], on?: Vertex, since?: number, why?: string}} Vertex */
-/** @typedef {{end: Vertex, ring: Set<Vertex>, size: number}} Knot all who wait, by way of others, for `end` */
+/** @typedef {{end: Vertex, ring: Set<Vertex>, size: number}} Component the vertices that transitively wait for `end` */
 
 /** @param {Binary | undefined} capability @param {Binary} module @param {Binary} id @returns {Party} */
 export function partyOf(capability, module, id) {
-    const key = JSON.stringify([capability, module, ...bytesOf(id).slice(0, CUT_BYTES)]);
+    const key = JSON.stringify([capability, module, ...bytesOf(id).slice(0, ID_PREFIX_BYTES)]);
     return {key, name: text(id), module: text(module), href: capability && linkTo({capability, module, id})};
 }
 
@@ -24,7 +24,7 @@ export function calleeOf({on, on_capability, on_module, on_id}) {
     if (on_module === null)
         return {key: "", name: {await: "a task", call: "an answer"}[text(on)] ?? "blocking work", module: ""};
     const party = partyOf(on_capability, on_module, on_id);
-    return bytesOf(on_id).length < CUT_BYTES ? party : {...party, href: linkToSearch(on_id)};
+    return bytesOf(on_id).length < ID_PREFIX_BYTES ? party : {...party, href: linkToSearch(on_id)};
 }
 
 /** @param {Binary} prefix */
@@ -32,7 +32,7 @@ function linkToSearch(prefix) {
     return `#processes/${path(prefix)}`;
 }
 
-/** Tasks that call no process are left out: the dashboard's own questions are such. @param {Wait[]} waits */
+/** Omits tasks that call no process, such as the dashboard's own queries. @param {Wait[]} waits */
 function verticesOf(waits) {
     /** @type {Map<string, Vertex>} */
     const vertices = new Map();
@@ -44,30 +44,30 @@ function verticesOf(waits) {
     for (const wait of waits) {
         const [caller, callee] = [callerOf(wait), calleeOf(wait)];
         if (!caller.key && !callee.key) continue;
-        // Long ids that differ only behind the cut are different processes: neither a ring nor one that waits twice.
-        const twin = caller.key === callee.key || vertices.get(caller.key)?.since !== undefined;
-        const vertex = vertexOf(twin ? {...caller, key: ""} : caller);
+        // Truncated ids can collide. Treat a self-wait or a second wait as a different process.
+        const collides = caller.key === callee.key || vertices.get(caller.key)?.since !== undefined;
+        const vertex = vertexOf(collides ? {...caller, key: ""} : caller);
         Object.assign(vertex, caller, {since: wait.since_ms}, callee.key ? {on: vertexOf(callee)} : {why: callee.name});
         vertex.on?.waiters.push(vertex);
     }
     return vertices.values();
 }
 
-/** Rings first, then those that hold up most. @param {Wait[]} waits @returns {Knot[]} */
-export function knotsOf(waits) {
-    /** @type {Map<Vertex, Knot>} */
-    const knots = new Map();
+/** Returns the connected components: cycles first, then by size. @param {Wait[]} waits @returns {Component[]} */
+export function componentsOf(waits) {
+    /** @type {Map<Vertex, Component>} */
+    const components = new Map();
     for (let at of verticesOf(waits)) {
         /** @type {Set<Vertex>} */
-        const way = new Set();
-        for (; !knots.has(at) && !way.has(at); at = at.on ?? at) way.add(at);
-        const knot = knots.get(at) ?? {
+        const chain = new Set();
+        for (; !components.has(at) && !chain.has(at); at = at.on ?? at) chain.add(at);
+        const component = components.get(at) ?? {
             end: at,
-            ring: new Set(at.on ? [...way].slice([...way].indexOf(at)) : []),
+            ring: new Set(at.on ? [...chain].slice([...chain].indexOf(at)) : []),
             size: 0,
         };
-        knot.size += way.size;
-        for (const vertex of way) knots.set(vertex, knot);
+        component.size += chain.size;
+        for (const vertex of chain) components.set(vertex, component);
     }
-    return [...new Set(knots.values())].sort((a, b) => b.ring.size - a.ring.size || b.size - a.size);
+    return [...new Set(components.values())].sort((a, b) => b.ring.size - a.ring.size || b.size - a.size);
 }

@@ -1,35 +1,35 @@
-/* The last hour, which each node keeps for itself, so that it is there when the page is opened. Nodes take their
- * samples at different moments and by different clocks: each sample is put at the steps of our clock that it covers. */
-import {askAll} from "./ask.js";
-import {element} from "./build.js";
+/* Charts of the last hour. Each node keeps its own history, so the charts are filled when the page opens. Nodes sample
+ * at different times and with different clocks, so each sample is mapped to the local time steps that it covers. */
+import {queryAll} from "./api.js";
+import {element} from "./dom.js";
 import {Chart} from "./chart.js";
 import {bytes, count, duration, rate, sum} from "./values.js";
 
 const STEP_MS = 10000;
 const HOUR_STEPS = 360;
-const FEWEST_STEPS = 6;
+const MIN_STEPS = 6;
 
 /** @param {number[]} values */
 const worst = (values) => Math.max(0, ...values.filter(Number.isFinite)) || NaN;
 
 /** @type {{title: string, of: Measure, format: (n: number) => string, join: typeof sum, look?: string}[]} */
 const CHARTS = [
-    {title: "Calls a second", of: "calls", format: rate, join: sum},
+    {title: "Calls per second", of: "calls", format: rate, join: sum},
     {title: "Call p99", of: "call_p99_ns", format: duration, join: worst, look: "time"},
-    {title: "Errors a second", of: "errors", format: rate, join: sum, look: "fault"},
+    {title: "Errors per second", of: "errors", format: rate, join: sum, look: "fault"},
     {title: "Handler p99", of: "handler_p99_ns", format: duration, join: worst, look: "time"},
     {title: "Processes", of: "processes", format: count, join: sum},
     {title: "Memory", of: "memory_bytes", format: bytes, join: sum},
     {title: "States not saved", of: "unsaved", format: count, join: sum},
 ];
 
-/** By step and node, a value for each chart. Kept from screen to screen. @type {Map<number, Map<string, number[]>>} */
+/** Chart values by step and node, shared by all screens. @type {Map<number, Map<string, number[]>>} */
 const steps = new Map();
-let askedAt = 0;
+let fetchedAt = 0;
 
-/** The newest sample stands for the next step too, until one comes for that.
- * @param {string} node @param {OfAll["history"]} columns */
-function take(node, columns) {
+/** Stores a node's samples. The newest also fills the next step until that step's sample arrives.
+ * @param {string} node @param {ClusterQueries["history"]} columns */
+function addSamples(node, columns) {
     const skew = Date.now() - (columns.now_ms ?? Date.now());
     for (const [i, at] of columns.at_ms.entries()) {
         const span = columns.span_ms[i];
@@ -46,22 +46,22 @@ export class Hour {
     /** @param {string} only the name of a node, or "" for all */
     async refresh(only) {
         const now = Date.now();
-        if (Math.abs(now - askedAt) >= STEP_MS) {
-            const answers = await askAll("history", now - askedAt < 4 * STEP_MS ? "60" : "3600");
-            askedAt = now;
-            for (const {node, value} of answers) if (value) take(node, value);
+        if (Math.abs(now - fetchedAt) >= STEP_MS) {
+            const answers = await queryAll("history", now - fetchedAt < 4 * STEP_MS ? "60" : "3600");
+            fetchedAt = now;
+            for (const {node, value} of answers) if (value) addSamples(node, value);
         }
-        const last = Math.floor(askedAt / STEP_MS);
+        const last = Math.floor(fetchedAt / STEP_MS);
         for (const step of steps.keys()) if (step <= last - HOUR_STEPS) steps.delete(step);
-        const first = Math.min(last - FEWEST_STEPS, ...steps.keys());
+        const first = Math.min(last - MIN_STEPS, ...steps.keys());
         const samples = Array.from({length: last - first + 1}, (_, i) =>
             [...(steps.get(first + i) ?? [])].filter(([node]) => only === "" || node === only),
         );
         for (const [c, chart] of this.charts.entries())
             chart.show(
-                samples.map((ofNodes, i) => ({
+                samples.map((byNode, i) => ({
                     at: (first + i) * STEP_MS,
-                    value: CHARTS[c].join(ofNodes.map(([, values]) => values[c])),
+                    value: CHARTS[c].join(byNode.map(([, values]) => values[c])),
                 })),
             );
     }

@@ -1,21 +1,20 @@
-/* What the nodes have logged lately (#log/LEVEL/NODE/TEXT). The lines are kept for all screens, and only new ones are
- * asked for. */
-import {askAll, gather} from "./ask.js";
-import {element, field, offer, Table} from "./build.js";
-import {byName, moment, path, text, typed} from "./values.js";
+/* Log screen (#log/LEVEL/NODE/TEXT). All screens share a cache of log lines, so only new lines are fetched. */
+import {queryAll, gather} from "./api.js";
+import {element, field, setOptions, Table} from "./dom.js";
+import {byName, timestamp, path, text, typed} from "./values.js";
 
 /** @typedef {Line & {node: string}} Logged */
 
 const LEVELS = ["error", "warn", "info", "debug"];
-const KEPT_MAX = 5000; // of each level
+const CACHE_MAX = 5000; // per level
 const SHOWN_MAX = 200;
 const RECENT_S = 15;
 
-/** The newest first. @type {Logged[]} */
-let kept = [];
-let askedAt = 0;
-/** The nodes that answered last time. @type {string[]} */
-let heard = [];
+/** Newest first. @type {Logged[]} */
+let cached = [];
+let fetchedAt = 0;
+/** The nodes that replied to the last query. @type {string[]} */
+let responders = [];
 
 /** @param {Logged} line */
 function keyOf(line) {
@@ -27,23 +26,23 @@ function newestFirst(a, b) {
     return b.at_ms - a.at_ms || b.number - a.number;
 }
 
-/** All lines are asked for after a pause, and when a node was not heard before. */
+/** Fetches recent lines, or the whole log after a pause or when a new node appears. */
 export async function readLog() {
     const now = Date.now();
-    const all = now - askedAt > (RECENT_S - 5) * 1000;
-    const answers = await askAll("log", String(all ? 0 : RECENT_S));
+    const all = now - fetchedAt > (RECENT_S - 5) * 1000;
+    const answers = await queryAll("log", String(all ? 0 : RECENT_S));
     const nodes = answers.filter((answer) => answer.value).map((answer) => answer.node);
-    askedAt = all || nodes.every((node) => heard.includes(node)) ? now : 0;
-    heard = nodes;
-    const byKey = new Map([...kept, ...gather(answers, (list) => list)].map((line) => [keyOf(line), line]));
+    fetchedAt = all || nodes.every((node) => responders.includes(node)) ? now : 0;
+    responders = nodes;
+    const byKey = new Map([...cached, ...gather(answers, (list) => list)].map((line) => [keyOf(line), line]));
     const lines = [...byKey.values()].sort(newestFirst);
-    kept = LEVELS.flatMap((level) => lines.filter((line) => line.level === `:${level}`).slice(0, KEPT_MAX)).sort(
+    cached = LEVELS.flatMap((level) => lines.filter((line) => line.level === `:${level}`).slice(0, CACHE_MAX)).sort(
         newestFirst,
     );
-    return {answers, lines: kept};
+    return {answers, lines: cached};
 }
 
-/** Reads key=value and key="value", as src/base/log.h has them. @param {Line} line */
+/** Parses key=value and key="value", the format of src/base/log.h. @param {Line} line */
 export function fieldsOf(line) {
     const fields = text(line.fields).matchAll(/(\w+)=(?:"((?:\\.|[^"\\])*)"?|(\S*))/g);
     return new Map(Array.from(fields, ([, key, quoted, bare]) => [key, bare ?? quoted.replace(/\\(["\\])/g, "$1")]));
@@ -56,8 +55,8 @@ function explanationOf(line) {
 
 /** @param {string} title */
 export function linesTable(title) {
-    const table = new Table(title, "Nothing was logged lately.", keyOf, [
-        {title: "time", look: "whole", value: (line) => moment(line.at_ms)},
+    const table = new Table(title, "No recent log lines.", keyOf, [
+        {title: "time", look: "whole", value: (line) => timestamp(line.at_ms)},
         {
             title: "level",
             value: (line) => ({
@@ -81,11 +80,11 @@ export class Log {
 
     /** @param {Binary[]} args */
     constructor([level, from, words]) {
-        offer(this.level, LEVELS);
-        offer(this.from, [text(from)], "all");
+        setOptions(this.level, LEVELS);
+        setOptions(this.from, [text(from)], "all");
         this.level.value = LEVELS.find((known) => known === level) ?? "debug";
         this.words.value = text(words);
-        this.table.empty = "No such line was logged lately.";
+        this.table.empty = "No recent log lines match.";
         const controls = element(
             "div",
             {class: "controls"},
@@ -102,7 +101,7 @@ export class Log {
 
     async refresh() {
         const {answers, lines} = await readLog();
-        offer(this.from, [...new Set(["", ...heard, ...lines.map((line) => line.node)])].sort(byName), "all");
+        setOptions(this.from, [...new Set(["", ...responders, ...lines.map((line) => line.node)])].sort(byName), "all");
         this.show();
         return answers;
     }
@@ -110,7 +109,7 @@ export class Log {
     show() {
         const levels = LEVELS.slice(0, this.level.selectedIndex + 1);
         const [from, words] = [this.from.value, this.words.value.toLowerCase()];
-        const lines = kept
+        const lines = cached
             .filter((line) => levels.includes(text(line.level)) && (from === "" || line.node === from))
             .filter((line) => `${text(line.message)} ${text(line.fields)}`.toLowerCase().includes(words));
         this.table.show(lines, SHOWN_MAX);

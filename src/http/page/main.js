@@ -1,19 +1,20 @@
-/* Which screen is seen, and when it asks again: less often in a large cluster, and not while nobody looks. */
-import {askForToken, keepToken, messageOf, missing, Refusal} from "./ask.js";
-import {say} from "./build.js";
+/* Entry point of the dashboard: routing, keyboard shortcuts and polling. Polling slows down in large clusters and stops
+ * while the tab is hidden. */
+import {promptForToken, storeToken, messageOf, describeFailures, ApiError} from "./api.js";
+import {setText} from "./dom.js";
 import {Explanation} from "./explain.js";
 import {Log} from "./log.js";
 import {Overview} from "./overview.js";
 import {Process} from "./process.js";
 import {Processes} from "./processes.js";
 import {Ring} from "./ring.js";
-import {fromSegment, moment} from "./values.js";
+import {fromSegment, timestamp} from "./values.js";
 import {Waiting} from "./waiting.js";
 
-const AGAIN_MS = 2000;
-const AGAIN_PER_NODE_MS = 100;
+const POLL_MS = 2000;
+const POLL_PER_NODE_MS = 100;
 
-/** tab: the one in the header that it belongs to.
+/** tab is the header tab that is highlighted for the screen.
  * @type {Record<string, {tab: string, Screen: new (args: Binary[], again: () => void) => View}>} */
 const SCREENS = {
     overview: {tab: "Overview", Screen: Overview},
@@ -32,57 +33,57 @@ const tabs = [.../** @type {NodeListOf<HTMLAnchorElement>} */ (document.querySel
 /** @type {View} */
 let screen;
 let paused = false;
-let turns = 0; // a look that a later one has overtaken has nothing to say any more
+let pollCount = 0; // counts polls, so that the result of a superseded poll is ignored
 
-async function look() {
-    const turn = ++turns;
+async function poll() {
+    const pollId = ++pollCount;
     let nodes = 0;
     try {
         const answers = await screen.refresh();
-        if (turn !== turns) return;
+        if (pollId !== pollCount) return;
         nodes = answers.length;
-        say(trouble, missing(answers));
-        say(updated, `as of ${moment(Date.now())}`);
+        setText(trouble, describeFailures(answers));
+        setText(updated, `as of ${timestamp(Date.now())}`);
     } catch (error) {
-        if (turn !== turns) return;
-        if (error instanceof Refusal && error.status === 401) return signIn();
-        say(trouble, messageOf(error));
+        if (pollId !== pollCount) return;
+        if (error instanceof ApiError && error.status === 401) return signIn();
+        setText(trouble, messageOf(error));
     }
-    setTimeout(() => turn === turns && lookIfWatched(), Math.max(AGAIN_MS, nodes * AGAIN_PER_NODE_MS));
+    setTimeout(() => pollId === pollCount && pollIfVisible(), Math.max(POLL_MS, nodes * POLL_PER_NODE_MS));
 }
 
-function lookIfWatched() {
-    if (!paused && !document.hidden) look();
+function pollIfVisible() {
+    if (!paused && !document.hidden) poll();
 }
 
 async function signIn() {
-    say(trouble, sessionStorage.getItem("token") === null ? "A token is needed." : "The token was not accepted.");
+    setText(trouble, sessionStorage.getItem("token") === null ? "A token is needed." : "The token was not accepted.");
     if (
-        await askForToken(
+        await promptForToken(
             "Enter the token of --http-read-token-file or --http-token-file, or the one that mesh dashboard printed.",
         )
     )
-        look();
+        poll();
 }
 
-function enter() {
-    // `mesh dashboard` prints an address with a token in it, which is not to stay in sight.
+function navigate() {
+    // `mesh dashboard` prints a URL that contains a token. Remove the token from the address bar.
     if (location.hash.startsWith("#token=")) {
-        keepToken(location.hash.slice("#token=".length));
+        storeToken(location.hash.slice("#token=".length));
         history.replaceState(null, "", "#overview");
     }
     const [name, ...segments] = location.hash.slice(1).split("/");
     const {tab, Screen} = SCREENS[Object.hasOwn(SCREENS, name) ? name : "overview"];
-    screen = new Screen(segments.map(fromSegment), look);
+    screen = new Screen(segments.map(fromSegment), poll);
     place.replaceChildren(screen.node);
     for (const link of tabs) link.setAttribute("aria-current", link.text === tab ? "page" : "false");
     document.title = `${tab} – Mesh`;
-    say(trouble, "");
-    look();
+    setText(trouble, "");
+    poll();
 }
 
 /** @param {KeyboardEvent} event */
-function obey(event) {
+function handleKey(event) {
     if (event.ctrlKey || event.altKey || event.metaKey || document.activeElement?.closest("input, select, dialog"))
         return;
     tabs[Number(event.key) - 1]?.click();
@@ -91,21 +92,21 @@ function obey(event) {
     event.preventDefault();
     if (place.querySelector("[type=search]") === null) {
         history.pushState(null, "", "#processes");
-        enter();
+        navigate();
     }
     place.querySelector("input")?.focus();
 }
 
 pause.addEventListener("click", () => {
     paused = !paused;
-    say(pause, paused ? "Resume" : "Pause");
-    lookIfWatched();
+    setText(pause, paused ? "Resume" : "Pause");
+    pollIfVisible();
 });
-document.addEventListener("keydown", obey);
-document.addEventListener("visibilitychange", lookIfWatched);
+document.addEventListener("keydown", handleKey);
+document.addEventListener("visibilitychange", pollIfVisible);
 addEventListener("hashchange", () => {
-    enter();
+    navigate();
     place.focus({preventScroll: true});
     scrollTo(0, 0);
 });
-enter();
+navigate();

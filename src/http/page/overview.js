@@ -1,8 +1,8 @@
-/* The nodes at work: all, or one (#overview/NODE). Rates and times are of what happened between two answers. */
-import {askAll} from "./ask.js";
-import {element, Sums, say, Table} from "./build.js";
+/* Overview screen for all nodes, or for one (#overview/NODE). Rates and latencies cover the last polling interval. */
+import {queryAll} from "./api.js";
+import {element, Summary, setText, Table} from "./dom.js";
 import {Hour} from "./history.js";
-import {byName, bytes, count, duration, millis, moment, NONE, path, rate, sum, text} from "./values.js";
+import {byName, bytes, count, duration, millis, timestamp, NONE, path, rate, sum, text} from "./values.js";
 
 /** @typedef {{calls: number, errors: number, callTimes: Times, handlerTimes: Times}} Work */
 /** @typedef {Answer<Stats> & Work} Row */
@@ -31,7 +31,7 @@ function errorsOf(stats) {
     return stats.timeouts + stats.busy + stats.refused + stats.crashes;
 }
 
-/** An answer may come twice, since all who look share it. A node that was started anew counts from 0.
+/** Computes rates from two replies. A cached reply may repeat, and a restart resets the counters.
  * @param {Row | undefined} before @param {Answer<Stats>} now @returns {Row} */
 function rowOf(before, now) {
     const [was, is] = [before?.value, now.value];
@@ -64,10 +64,10 @@ function storeOf({value}) {
 }
 
 /** @param {Row} row */
-function storeTrouble({node, value}) {
+function storeError({node, value}) {
     const store = value?.health?.store;
     return store?.failing_since_ms
-        ? `${node} has saved nothing since ${moment(store.failing_since_ms)}: ${text(store.why)}`
+        ? `${node} has saved nothing since ${timestamp(store.failing_since_ms)}: ${text(store.why)}`
         : "";
 }
 
@@ -77,10 +77,10 @@ function errorCell(errors) {
 }
 
 export class Overview {
-    /** Also of the nodes that have gone while this screen was open. @type {Map<string, Row>} */
+    /** Includes nodes that left while this screen was open. @type {Map<string, Row>} */
     rows = new Map();
     trouble = element("p", {class: "banner", role: "alert"});
-    sums = new Sums();
+    sums = new Summary();
     hour = new Hour();
     /** @type {Table<Row>} */
     table = new Table("Nodes", "No such node is connected.", (n) => n.node, [
@@ -105,7 +105,7 @@ export class Overview {
     }
 
     async refresh() {
-        const [answers] = await Promise.all([askAll("stats"), this.hour.refresh(this.only)]);
+        const [answers] = await Promise.all([queryAll("stats"), this.hour.refresh(this.only)]);
         const before = this.rows;
         this.rows = new Map([...before.keys()].map((node) => [node, {node, ...UNKNOWN}]));
         for (const answer of answers) this.rows.set(answer.node, rowOf(before.get(answer.node), answer));
@@ -117,7 +117,7 @@ export class Overview {
     show(nodes) {
         const up = nodes.filter((n) => n.value || n.beam).length;
         const times = nodes.flatMap((n) => n.callTimes);
-        say(this.trouble, nodes.map(storeTrouble).find(Boolean) ?? "");
+        setText(this.trouble, nodes.map(storeError).find(Boolean) ?? "");
         this.table.show(nodes.sort((a, b) => byName(a.node, b.node)));
         this.sums.show({
             nodes: up === nodes.length ? count(up) : {text: `${up} of ${nodes.length}`, look: "error"},

@@ -1,9 +1,9 @@
-/* One process (#process/CAPABILITY/MODULE/ID): what is in it, whom it waits for, and what can be done with it. */
-import {ask, askAll, change, gather, messageOf, Refusal} from "./ask.js";
-import {card, element, Sums, say, Table} from "./build.js";
+/* Screen for one process (#process/CAPABILITY/MODULE/ID): its state, pending calls, log and operator actions. */
+import {queryOne, queryAll, change, gather, messageOf, ApiError} from "./api.js";
+import {card, element, Summary, setText, Table} from "./dom.js";
 import {calleeOf, callerOf, partyOf} from "./graph.js";
 import {fieldsOf, linesTable, readLog} from "./log.js";
-import {count, millis, moment, NONE, text} from "./values.js";
+import {count, millis, timestamp, NONE, text} from "./values.js";
 
 const SMALL_STATE = 8192; // characters
 const LISTED_MAX = 20;
@@ -11,26 +11,26 @@ const ACTIONS = [
     {
         name: "sleep",
         title: "Put to sleep",
-        effect: "Its state is saved, and the next message wakes it.",
-        done: "It is asleep.",
+        effect: "The state is saved, and the next message restores the process.",
+        done: "The process is asleep.",
     },
     {
         name: "stop",
         title: "Stop",
-        effect: "What it has not saved is lost, and its callers may get an error.",
-        done: "It has stopped.",
+        effect: "Unsaved state is lost, and callers may get an error.",
+        done: "The process has stopped.",
     },
     {
         name: "forget",
         title: "Forget",
-        effect: "Its state and its reminders are deleted for good.",
-        done: "It is forgotten.",
+        effect: "The state and reminders are deleted permanently.",
+        done: "The process was deleted.",
     },
 ];
 
-/** @param {string} title @param {typeof callerOf} other the end of a wait that is listed */
+/** @param {string} title @param {typeof callerOf} other selects the caller or the callee */
 function waitsTable(title, other) {
-    return new Table(title, "Nobody.", (/** @type {Wait & {key: string}} */ wait) => wait.key, [
+    return new Table(title, "None.", (/** @type {Wait & {key: string}} */ wait) => wait.key, [
         {title: "id", value: (wait) => ({text: other(wait).name, href: other(wait).href, look: "id"})},
         {title: "module", value: (wait) => other(wait).module},
         {title: "for", look: "number", value: (wait) => millis(wait.since_ms)},
@@ -38,28 +38,28 @@ function waitsTable(title, other) {
 }
 
 export class Process {
-    /** @type {OfOne["show"] | undefined} */
+    /** @type {NodeQueries["show"] | undefined} */
     shown;
-    sums = new Sums();
+    sums = new Summary();
     state = element("pre", {tabindex: 0});
     stateNote = element("p", {class: "quiet"});
-    told = element("p", {role: "status"});
-    waitsFor = waitsTable("It waits for", calleeOf);
-    waiters = waitsTable("Waiting for it", callerOf);
+    status = element("p", {role: "status"});
+    waitsFor = waitsTable("Waiting on", calleeOf);
+    waiters = waitsTable("Waiting callers", callerOf);
     lines = linesTable("In the log");
-    reminders = new Table("Reminders", "It has none.", (/** @type {Reminder} */ r) => text(r.name), [
+    reminders = new Table("Reminders", "No reminders.", (/** @type {Reminder} */ r) => text(r.name), [
         {title: "name", value: (r) => text(r.name)},
-        {title: "due", value: (r) => moment(r.at_ms)},
+        {title: "due", value: (r) => timestamp(r.at_ms)},
         {title: "every", look: "number", value: (r) => millis(r.every_ms || NaN)},
         {title: "message", value: (r) => ({text: text(r.message), look: "code"})},
     ]);
 
-    /** @param {Binary[]} args @param {() => void} again has the screen refreshed at once */
-    constructor([capability = "", module = "", id = ""], again) {
+    /** @param {Binary[]} args @param {() => void} refreshNow refreshes the screen immediately */
+    constructor([capability = "", module = "", id = ""], refreshNow) {
         this.process = {capability, module, id};
         this.readAgain = () => {
             this.shown = undefined;
-            again();
+            refreshNow();
         };
         const title = element(
             "h2",
@@ -87,7 +87,7 @@ export class Process {
         this.node = element(
             "div",
             {},
-            element("div", {class: "controls"}, title, this.told, ...buttons),
+            element("div", {class: "controls"}, title, this.status, ...buttons),
             this.sums.node,
             cards,
             this.lines.node,
@@ -95,7 +95,7 @@ export class Process {
     }
 
     async refresh() {
-        const [waits, log] = await Promise.all([askAll("waits"), readLog(), this.look()]);
+        const [waits, log] = await Promise.all([queryAll("waits"), readLog(), this.look()]);
         const {capability, module, id} = this.process;
         const {key} = partyOf(capability, module, id);
         const all = gather(waits, (value) => value.waits).map((wait, i) => ({...wait, key: String(i)}));
@@ -119,34 +119,34 @@ export class Process {
         );
     }
 
-    /** Reading a state is a message to the process. So a large one is read once, and a process that has not answered
-     * is not asked again while it is at work. */
+    /** Reading the state sends the process a message. So a large state is read only once, and a process that was too
+     * busy to reply is not queried again until it is idle. */
     async look() {
         const {capability, module, id} = this.process;
-        const look = await ask("look", capability, module, id).catch((error) => {
-            if (!(error instanceof Refusal && error.code === "MESH_EINVAL")) throw error; // else: an older node
+        const look = await queryOne("look", capability, module, id).catch((error) => {
+            if (!(error instanceof ApiError && error.code === "MESH_EINVAL")) throw error; // else: an older node
         });
         const doing = look ? text(look.doing) : NONE;
         const stillBusy = this.shown?.busy && doing !== "idle" && doing !== "";
         if (!stillBusy && text(this.shown?.state).length < SMALL_STATE)
-            this.showState(await ask("show", capability, module, id));
+            this.showState(await queryOne("show", capability, module, id));
         this.sums.show({
             status: doing || (this.shown?.state ? "asleep" : "not running"),
             node: text(look?.node) || NONE,
             mailbox: look?.doing ? `${count(look.mailbox)} of ${count(look.max_mailbox)}` : NONE,
-            saved: moment(this.shown?.saved_ms ?? 0),
+            saved: timestamp(this.shown?.saved_ms ?? 0),
         });
     }
 
-    /** @param {OfOne["show"]} shown */
+    /** @param {NodeQueries["show"]} shown */
     showState(shown) {
         const fresh = shown.alive && !shown.busy;
-        const none = fresh ? "Its module makes no snapshot." : "Nothing is saved.";
+        const none = fresh ? "The module has no snapshot callback." : "Nothing is saved.";
         this.shown = shown;
-        say(this.state, shown.state === null ? none : text(shown.state));
-        say(
+        setText(this.state, shown.state === null ? none : text(shown.state));
+        setText(
             this.stateNote,
-            fresh ? `As of ${moment(Date.now())}.` : `As last saved${shown.busy ? ": it is too busy to answer" : ""}.`,
+            fresh ? `As of ${timestamp(Date.now())}.` : `As last saved${shown.busy ? ": it is too busy to answer" : ""}.`,
         );
         this.reminders.show(shown.reminders, 5 * LISTED_MAX);
     }
@@ -154,9 +154,9 @@ export class Process {
     /** @param {typeof ACTIONS[number]} action */
     async act({name, title, effect, done}) {
         if (!confirm(`${title}: ${effect}\n\n${text(this.process.module)} ${text(this.process.id)}`)) return;
-        say(this.told, "Asking…");
-        say(
-            this.told,
+        setText(this.status, "Sending…");
+        setText(
+            this.status,
             await change(name, this.process).then(
                 () => done,
                 (error) => `${title}: ${messageOf(error)}.`,

@@ -1,6 +1,6 @@
-/* Finds processes (#processes/PREFIX), and lists those that stand out. */
-import {askAll, gather} from "./ask.js";
-import {element, field, PROCESS_COLUMNS, Table} from "./build.js";
+/* Processes screen (#processes/PREFIX): search by id, and the stuck, crashing, busiest and largest processes. */
+import {queryAll, gather} from "./api.js";
+import {element, field, PROCESS_COLUMNS, Table} from "./dom.js";
 import {Found, Largest} from "./search.js";
 import {count, millis, path, rate, text, typed} from "./values.js";
 
@@ -11,7 +11,7 @@ function keyOf(p) {
     return JSON.stringify([p.node, p.capability, p.module, p.id]);
 }
 
-/** Thousandths of a core or of its mailbox, as the nodes rank them. @param {Busy} p */
+/** CPU or mailbox usage in permille, as the nodes rank it. @param {Busy} p */
 function weightOf(p) {
     return Math.max(p.core_permille, (1000 * p.mailbox) / (p.max_mailbox || Infinity));
 }
@@ -27,7 +27,7 @@ export class Processes {
     id = element("input", {type: "search", autocomplete: "off", autocapitalize: "off", spellcheck: "false"});
     found = new Found();
     /** @type {Table<Busy & {node: string}>} */
-    busiest = new Table("Busiest", "No process has much to do.", keyOf, [
+    busiest = new Table("Busiest", "No process is busy.", keyOf, [
         ...PROCESS_COLUMNS,
         {
             title: "core",
@@ -53,23 +53,23 @@ export class Processes {
         },
     ]);
 
-    /** @param {Binary[]} args @param {() => void} again has the screen refreshed at once */
-    constructor([prefix], again) {
-        /** What the next refresh searches for. @type {Binary | undefined} */
+    /** @param {Binary[]} args @param {() => void} refreshNow refreshes the screen immediately */
+    constructor([prefix], refreshNow) {
+        /** The prefix for the next search. @type {Binary | undefined} */
         this.wanted = prefix;
         this.id.value = text(prefix);
         this.found.table.node.hidden = true;
         const form = element(
             "form",
             {class: "controls"},
-            field("Id, or its beginning", this.id),
+            field("Id or id prefix", this.id),
             element("button", {}, "Find"),
         );
         form.onsubmit = (event) => {
             event.preventDefault();
             this.wanted = typed(this.id.value);
             history.replaceState(null, "", `#processes/${path(this.wanted)}`);
-            again();
+            refreshNow();
         };
         const lists = element(
             "div",
@@ -86,14 +86,14 @@ export class Processes {
         const prefix = this.wanted;
         if (prefix === undefined) return;
         const shown = this.found.table.node;
-        this.found = new Found(); // so that a slow earlier search does not write into this one
+        this.found = new Found(); // a slow earlier search must not overwrite these results
         shown.replaceWith(this.found.table.node);
         await this.found.search(prefix);
         if (this.wanted === prefix) this.wanted = undefined;
     }
 
     async refresh() {
-        const [busy, crashing] = await Promise.all([askAll("busy"), askAll("crashing"), this.search()]);
+        const [busy, crashing] = await Promise.all([queryAll("busy"), queryAll("crashing"), this.search()]);
         const all = gather(busy, (list) => list);
         this.stuck.show(
             all.filter((p) => p.stuck).sort((a, b) => b.handler_ms - a.handler_ms),

@@ -1,9 +1,9 @@
-/* Who holds which shards of a capability, what moves, and what would if a node left. */
-import {ask, askAll, gather} from "./ask.js";
-import {card, element, field, offer, say, svg, Table} from "./build.js";
+/* Ring screen: the owner of each shard of a capability, handovers in progress, and the effect of removing a node. */
+import {queryOne, queryAll, gather} from "./api.js";
+import {card, element, field, setOptions, setText, svg, Table} from "./dom.js";
 import {bytesOf, count, NONE, text} from "./values.js";
 
-/** Colours that lie far from each other, for any number of nodes. @param {number} index */
+/** Returns well-separated colours for any number of nodes. @param {number} index */
 function colourOf(index) {
     return `oklch(${68 + (index % 3) * 5}% 0.13 ${Math.round(255 + index * 137.508) % 360})`;
 }
@@ -21,7 +21,7 @@ export class Ring {
     leaver = element("select");
     shard = element("input", {type: "number", min: 0, value: 0, input: () => this.nameOwner()});
     owner = element("output");
-    told = element("p", {class: "quiet"});
+    status = element("p", {class: "quiet"});
     map = svg("svg", {
         class: "shards",
         role: "img",
@@ -46,9 +46,9 @@ export class Ring {
         {title: "shards", look: "number", value: (m) => count(m.shards)},
     ]);
 
-    /** @param {Binary[]} _args @param {() => void} again has the screen refreshed at once */
-    constructor(_args, again) {
-        this.capability.onchange = this.leaver.onchange = again;
+    /** @param {Binary[]} _args @param {() => void} refreshNow refreshes the screen immediately */
+    constructor(_args, refreshNow) {
+        this.capability.onchange = this.leaver.onchange = refreshNow;
         this.map.onpointermove = (event) => {
             const side = this.map.clientWidth / this.across;
             this.shard.valueAsNumber =
@@ -67,18 +67,18 @@ export class Ring {
             "div",
             {},
             controls,
-            card("Shards", this.told, this.map),
+            card("Shards", this.status, this.map),
             element("div", {class: "pair"}, this.shares.node, this.moves.node),
         );
     }
 
     async refresh() {
-        const [capabilities, moves] = await Promise.all([ask("capabilities"), askAll("moves")]);
-        offer(
+        const [capabilities, moves] = await Promise.all([queryOne("capabilities"), queryAll("moves")]);
+        setOptions(
             this.capability,
             capabilities.map((c) => String(c.name)),
         );
-        this.moves.show(gather(moves, (list) => list)); // both ends tell of a move: one key, one row
+        this.moves.show(gather(moves, (list) => list)); // both nodes report a move; the key merges them
         if (this.capability.value === "") this.shares.show([]);
         else await this.showRing(this.capability.value);
         return moves;
@@ -86,15 +86,15 @@ export class Ring {
 
     /** @param {string} capability */
     async showRing(capability) {
-        const ring = await ask("ring", capability);
+        const ring = await queryOne("ring", capability);
         const names = ring.nodes.map((n) => text(n.name));
-        offer(this.leaver, names.length > 1 ? ["", ...names] : [""], "none");
+        setOptions(this.leaver, names.length > 1 ? ["", ...names] : [""], "none");
         const leaver = this.leaver.value;
-        const then = leaver ? await ask("leave", capability, leaver) : undefined;
+        const then = leaver ? await queryOne("leave", capability, leaver) : undefined;
         if (capability !== this.capability.value || leaver !== this.leaver.value) return;
         this.draw(ring, names, leaver);
-        say(
-            this.told,
+        setText(
+            this.status,
             `${count(ring.shards)} shards, placed by the strategy ${text(ring.strategy)}.` +
                 (ring.disagree ? " The nodes disagree about this." : "") +
                 (then ? ` Without ${leaver}, whose shards are highlighted, ${count(then.moved)} would move.` : ""),
@@ -110,7 +110,7 @@ export class Ring {
         );
     }
 
-    /** One path for each node. @param {OfOne["ring"]} ring @param {string[]} names @param {string} leaver */
+    /** One path for each node. @param {NodeQueries["ring"]} ring @param {string[]} names @param {string} leaver */
     draw(ring, names, leaver) {
         const indexes = new DataView(bytesOf(ring.owners).buffer);
         const squares = names.map(() => "");
@@ -132,6 +132,6 @@ export class Ring {
 
     nameOwner() {
         const owner = this.owners[this.shard.valueAsNumber];
-        say(this.owner, owner ? `belongs to ${owner}` : `expected 0 to ${this.owners.length - 1}`);
+        setText(this.owner, owner ? `belongs to ${owner}` : `expected 0 to ${this.owners.length - 1}`);
     }
 }

@@ -1,6 +1,6 @@
-/* The two walks through all processes, which are made only when somebody asks: for an id, and for the largest. */
-import {ask, askAll, gather, messageOf, missing, Refusal} from "./ask.js";
-import {element, PROCESS_COLUMNS, say, Table} from "./build.js";
+/* Search by id prefix, and the list of the largest processes. Both scan all processes, so they run only on request. */
+import {queryOne, queryAll, gather, messageOf, describeFailures, ApiError} from "./api.js";
+import {element, PROCESS_COLUMNS, setText, Table} from "./dom.js";
 import {byName, bytes, count, linkTo, NONE, sum, text} from "./values.js";
 
 const FOUND_MAX = 100;
@@ -8,15 +8,15 @@ const LARGEST_MAX = 10;
 
 /** @typedef {Identity & {node: string, alive?: boolean}} Hit */
 
-/** What stores have. They do not know whether a process lives. @param {Binary} prefix @returns {Promise<Hit[]>} */
+/** Searches the stores, which cannot tell if a process runs. @param {Binary} prefix @returns {Promise<Hit[]>} */
 async function findSaved(prefix) {
     const hits = [];
-    for (const {name: capability} of await ask("capabilities")) {
+    for (const {name: capability} of await queryOne("capabilities")) {
         try {
-            const {ids} = await ask("ids", capability, prefix);
+            const {ids} = await queryOne("ids", capability, prefix);
             hits.push(...ids.map(([module, id]) => ({capability, module, id, node: NONE})));
         } catch (error) {
-            if (!(error instanceof Refusal && error.code === "MESH_ENOSTORE")) throw error;
+            if (!(error instanceof ApiError && error.code === "MESH_ENOSTORE")) throw error;
         }
     }
     return hits;
@@ -34,13 +34,13 @@ export class Found {
         {title: "capability", value: (p) => text(p.capability)},
         {title: "state", value: stateOf},
     ]);
-    told = this.table.node.appendChild(element("p", {class: "quiet", role: "status"}));
+    status = this.table.node.appendChild(element("p", {class: "quiet", role: "status"}));
 
     /** @param {Binary} prefix */
     async search(prefix) {
-        say(this.told, "Searching…");
-        const answers = await askAll("find", prefix);
-        const notes = [missing(answers)];
+        setText(this.status, "Searching…");
+        const answers = await queryAll("find", prefix);
+        const notes = [describeFailures(answers)];
         const inMemory = gather(answers, (value) => value.processes);
         if (inMemory.length > 0) this.show(inMemory);
         try {
@@ -49,10 +49,10 @@ export class Found {
         } catch (error) {
             notes.push(`A store could not be searched: ${messageOf(error)}.`);
         }
-        say(this.told, notes.join(" ").trim());
+        setText(this.status, notes.join(" ").trim());
     }
 
-    /** Returns how many different ones there are. @param {Hit[]} hits of two for one process, the later counts */
+    /** Returns the number of distinct processes. @param {Hit[]} hits later duplicates replace earlier ones */
     show(hits) {
         const different = [...new Map(hits.map((hit) => [linkTo(hit), hit])).values()];
         this.table.show(different.sort((a, b) => byName(text(a.id), text(b.id))).slice(0, FOUND_MAX));
@@ -67,43 +67,43 @@ export class Largest {
         ...PROCESS_COLUMNS,
         {title: "size", look: "number", value: (p) => bytes(p.bytes)},
     ]);
-    told = element("p", {class: "quiet", role: "status"}, "Has every live process make a snapshot.");
+    status = element("p", {class: "quiet", role: "status"}, "Takes a snapshot of every live process.");
     button = element("button", {click: () => this.toggle()}, "Measure");
     /** @type {"idle" | "measuring" | "cancelled"} */
     state = "idle";
 
     constructor() {
-        this.table.node.append(element("div", {class: "controls"}, this.button, this.told));
+        this.table.node.append(element("div", {class: "controls"}, this.button, this.status));
     }
 
     async toggle() {
         this.state = this.state === "idle" ? "measuring" : "cancelled";
         if (this.state === "cancelled") return;
-        say(this.button, "Cancel");
-        await this.measure().catch((error) => say(this.told, messageOf(error)));
-        say(this.button, "Measure");
+        setText(this.button, "Cancel");
+        await this.measure().catch((error) => setText(this.status, messageOf(error)));
+        setText(this.button, "Measure");
         this.state = "idle";
     }
 
-    /** Part by part, and after each a rest as long as it took. Leaving the screen ends it. */
+    /** Scans in parts, pausing after each for as long as it took. Stops when the user leaves the screen. */
     async measure() {
         /** @type {Sized[]} */
         let largest = [];
         let [seen, weighed, parts, silent] = [0, 0, 1, ""];
         for (let part = 0; part < parts && this.state === "measuring" && this.button.isConnected; part++) {
             const began = performance.now();
-            const answers = await askAll("largest", String(part));
+            const answers = await queryAll("largest", String(part));
             const values = gather(answers, (value) => [value]);
             parts = Math.max(parts, ...values.map((value) => value.parts));
             seen = sum([seen, ...values.map((value) => value.seen)]);
             weighed = sum([weighed, ...values.map((value) => value.weighed)]);
-            silent ||= missing(answers);
+            silent ||= describeFailures(answers);
             largest = [...largest, ...gather(answers, (value) => value.processes)]
                 .sort((a, b) => b.bytes - a.bytes)
                 .slice(0, LARGEST_MAX);
             this.table.show(largest);
-            say(
-                this.told,
+            setText(
+                this.status,
                 `${count(seen)} measured${part + 1 < parts ? " so far" : ""}, ${count(weighed)} with their snapshots. ${silent}`,
             );
             if (part + 1 < parts) await new Promise((resolve) => setTimeout(resolve, performance.now() - began));

@@ -1,6 +1,6 @@
-/* What an answer says, as text. Names and ids are the text of strangers, and of any bytes. */
+/* Formatting of server values and URL paths. Names and ids are untrusted and may contain any bytes. */
 
-/** The bytes of a binary; docs/http.md has the forms of JSON. @param {Binary} value */
+/** The bytes of a binary; docs/http.md defines the JSON forms. @param {Binary} value */
 export function bytesOf(value) {
     if (typeof value === "string") return new TextEncoder().encode(value.replace(/^:/, ""));
     return Uint8Array.from(atob(value.$base64), (c) => c.charCodeAt(0));
@@ -11,7 +11,7 @@ function hex(n) {
     return n.toString(16).padStart(2, "0").toUpperCase();
 }
 
-/** A binary or an atom as people read it; nil is "". Characters that would hide or reorder text are escaped.
+/** Formats a binary or an atom; nil is "". Characters that would hide or reorder text are escaped.
  * @param {Binary | null | undefined} value */
 export function text(value) {
     if (value === null || value === undefined) return "";
@@ -22,14 +22,14 @@ export function text(value) {
     ).join("");
 }
 
-/** What somebody has typed, in the form of an answer. @param {string} value */
+/** Converts user input to the JSON form of a binary. @param {string} value */
 export function typed(value) {
     return value.startsWith(":") ? `:${value}` : value;
 }
 
 /* ---- paths ---- */
 
-/** Browsers would take "." and ".." out of a path: question.h. @param {Binary} value */
+/** Escapes "." and "..", which browsers remove; see admin_route.h. @param {Binary} value */
 function toSegment(value) {
     if (value === "." || value === "..") return `=${value}`;
     return String.fromCharCode(...bytesOf(value)).replace(/[^\w.@~-]/g, (c) => `%${hex(c.charCodeAt(0))}`);
@@ -51,14 +51,14 @@ export function path(...values) {
     return values.map(toSegment).join("/");
 }
 
-/** The address of a process's screen, which also tells processes apart. @param {Identity} process */
+/** Returns the URL of a process's screen, also used as its key. @param {Identity} process */
 export function linkTo({capability, module, id}) {
     return `#process/${path(capability, module, id)}`;
 }
 
 export const byName = new Intl.Collator("en", {numeric: true}).compare;
 
-/* ---- numbers; NaN and undefined are "not known" ---- */
+/* ---- numbers; NaN and undefined mean unknown ---- */
 
 const whole = new Intl.NumberFormat("en", {maximumFractionDigits: 0});
 const short = new Intl.NumberFormat("en", {maximumSignificantDigits: 3});
@@ -98,8 +98,8 @@ export function bytes(n = NaN) {
     return scaled(n, {GiB: 2 ** 30, MiB: 2 ** 20, KiB: 2 ** 10, B: 1});
 }
 
-/** The time of day, and the date unless it is today's. @param {number} ms since 1970 */
-export function moment(ms) {
+/** The time of day, and the date unless it is today's. @param {number} ms Unix time */
+export function timestamp(ms) {
     if (!(new Date(ms).getTime() > 0)) return NONE;
     return (day.format(ms) === day.format() ? "" : `${day.format(ms)}, `) + timeOfDay.format(ms);
 }

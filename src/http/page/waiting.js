@@ -1,22 +1,22 @@
-/* Who waits for whom, as pictures: on the left the one whom all wait for, and arrows from those who do. Nodes break a
- * ring of calls within a moment, so most deadlocks are drawn from the log. */
-import {askAll, gather} from "./ask.js";
-import {card, element, svg} from "./build.js";
-import {knotsOf} from "./graph.js";
+/* Waiting screen: draws the wait-for graph, with the blocking process on the left and arrows from its callers. Nodes
+ * break a deadlock quickly, so most deadlocks are drawn from the log. */
+import {queryAll, gather} from "./api.js";
+import {card, element, svg} from "./dom.js";
+import {componentsOf} from "./graph.js";
 import {fieldsOf, readLog} from "./log.js";
-import {count, millis, moment, sum, text, typed} from "./values.js";
+import {count, millis, timestamp, sum, text, typed} from "./values.js";
 
-/** @import {Knot, Vertex} from "./graph.js" */
+/** @import {Component, Vertex} from "./graph.js" */
 
 const SHOWN_MS = 100;
-const MOST = {pictures: 10, broken: 3, waiters: 5, boxes: 40};
+const LIMITS = {pictures: 10, broken: 3, waiters: 5, boxes: 40};
 const BOX = {width: 210, height: 46, across: 270, down: 56, characters: 22};
 // The log message of a deadlock; the second text comes from older nodes.
-const BROKEN = ["deadlock detected", "handlers waited for each other in a ring of calls"];
+const DEADLOCK_MESSAGES = ["deadlock detected", "handlers waited for each other in a ring of calls"];
 
-/** @param {string} words @param {number} most */
-function shorten(words, most) {
-    return words.length > most ? `${words.slice(0, most - 1)}…` : words;
+/** @param {string} words @param {number} max */
+function shorten(words, max) {
+    return words.length > max ? `${words.slice(0, max - 1)}…` : words;
 }
 
 /** @param {Vertex} vertex @param {number} x @param {number} y @param {string} look */
@@ -32,7 +32,7 @@ function box({name, module, href, since}, x, y, look) {
     );
 }
 
-/** From the box at x, y to the one in the column before it.
+/** Draws an arrow from the box at x, y to a box in the previous column.
  * @param {number} x @param {number} y @param {number} toY @param {string} look */
 function arrow(x, y, toY, look) {
     const gap = BOX.across - BOX.width;
@@ -40,7 +40,7 @@ function arrow(x, y, toY, look) {
     return svg("path", {class: look, d: `M${x} ${y + BOX.height / 2}${curve}h-8m6 -5l-6 5l6 5`});
 }
 
-/** A ring is the top row, and an arrow above it closes it. @param {Knot} knot */
+/** A cycle forms the top row, closed by an arrow above it. @param {Component} component */
 function draw({end, ring}) {
     const picture = svg("svg", {class: "waits"});
     const top = ring.size > 0 ? 26 : 2;
@@ -51,7 +51,7 @@ function draw({end, ring}) {
         const waiters = vertex.waiters
             .filter((w) => w !== end)
             .sort((a, b) => +ring.has(b) - +ring.has(a) || b.waiters.length - a.waiters.length);
-        const shown = waiters.slice(0, ++boxes < MOST.boxes ? MOST.waiters : 0);
+        const shown = waiters.slice(0, ++boxes < LIMITS.boxes ? LIMITS.waiters : 0);
         if (shown.length < waiters.length)
             shown.push({key: "", name: `${count(waiters.length - shown.length)} more`, module: "", waiters: []});
         picture.append(box(vertex, x, y, ring.has(vertex) ? "error" : vertex === end ? "warn" : ""));
@@ -72,28 +72,28 @@ function draw({end, ring}) {
     return element("div", {class: "scroll"}, picture);
 }
 
-/** @param {Knot} knot @param {string} title @param {string} note */
-function figure(knot, title, note) {
-    return card(title, element("p", {class: "quiet"}, note), draw(knot));
+/** @param {Component} component @param {string} title @param {string} note */
+function figure(component, title, note) {
+    return card(title, element("p", {class: "quiet"}, note), draw(component));
 }
 
-/** @param {Knot} knot */
-function present(knot) {
-    const {end, ring, size} = knot;
-    if (ring.size > 0) return figure(knot, `Deadlock of ${ring.size} processes`, "Each waits for the next.");
-    const note = end.why ? `It has waited ${millis(end.since)} for ${end.why}.` : "It is at work, or owes an answer.";
+/** @param {Component} component */
+function present(component) {
+    const {end, ring, size} = component;
+    if (ring.size > 0) return figure(component, `Deadlock of ${ring.size} processes`, "Each waits for the next.");
+    const note = end.why ? `It has waited ${millis(end.since)} for ${end.why}.` : "It is running, or has deferred a reply.";
     return figure(
-        knot,
+        component,
         `${end.module} ${shorten(end.name, 80)} holds up ${count(size - 1)} ${size === 2 ? "other" : "others"}`,
         note,
     );
 }
 
-/** The log has a ring as "Module id -> Module id". @param {Line[]} lines the newest first */
-function presentBroken(lines) {
+/** The log shows a cycle as "Module id -> Module id". @param {Line[]} lines newest first */
+function presentLoggedDeadlocks(lines) {
     return lines
-        .filter((line) => BROKEN.includes(text(line.message)))
-        .slice(0, MOST.broken)
+        .filter((line) => DEADLOCK_MESSAGES.includes(text(line.message)))
+        .slice(0, LIMITS.broken)
         .flatMap((line) => {
             const members = (fieldsOf(line).get("ring") ?? "")
                 .split(" -> ")
@@ -102,11 +102,11 @@ function presentBroken(lines) {
                 const [on_module, on_id = ""] = members[(i + 1) % members.length];
                 return {module, id, on: "call", on_module, on_id, since_ms: 0};
             });
-            return knotsOf(waits).map((knot) =>
+            return componentsOf(waits).map((component) =>
                 figure(
-                    knot,
-                    `Deadlock, broken at ${moment(line.at_ms)}`,
-                    "One of these calls got MESH_ECYCLE, and the others went on.",
+                    component,
+                    `Deadlock, broken at ${timestamp(line.at_ms)}`,
+                    "One of these calls got MESH_ECYCLE, and the others continued.",
                 ),
             );
         });
@@ -116,25 +116,25 @@ export class Waiting {
     node = element("div");
 
     async refresh() {
-        const [answers, log] = await Promise.all([askAll("waits"), readLog()]);
-        const knots = knotsOf(gather(answers, (value) => value.waits).filter((wait) => wait.since_ms >= SHOWN_MS));
-        const untold = sum(answers.map(({value}) => (value ? value.count - value.waits.length : 0)));
+        const [answers, log] = await Promise.all([queryAll("waits"), readLog()]);
+        const components = componentsOf(gather(answers, (value) => value.waits).filter((wait) => wait.since_ms >= SHOWN_MS));
+        const omitted = sum(answers.map(({value}) => (value ? value.count - value.waits.length : 0)));
         const notes = [
-            knots.length === 0
+            components.length === 0
                 ? `No process has been waiting for ${SHOWN_MS} ms or more.`
                 : "An arrow points from a caller to the process that it waits for.",
-            knots.length > MOST.pictures ? `${count(knots.length - MOST.pictures)} smaller chains are not shown.` : "",
-            untold > 0 ? `The ${count(untold)} shortest waits are not counted.` : "",
+            components.length > LIMITS.pictures ? `${count(components.length - LIMITS.pictures)} smaller chains are not shown.` : "",
+            omitted > 0 ? `The ${count(omitted)} shortest waits are not counted.` : "",
         ];
         this.replace(
             element("p", {class: "quiet"}, notes.join(" ")),
-            ...knots.slice(0, MOST.pictures).map(present),
-            ...presentBroken(log.lines),
+            ...components.slice(0, LIMITS.pictures).map(present),
+            ...presentLoggedDeadlocks(log.lines),
         );
         return answers;
     }
 
-    /** Keeps the focus, and how far each picture is scrolled. @param {Element[]} children */
+    /** Preserves the focus and the scroll position of each graph. @param {Element[]} children */
     replace(...children) {
         const focus = document.activeElement?.getAttribute("href");
         const scrolled = Array.from(this.node.querySelectorAll(".scroll"), (picture) => picture.scrollLeft);

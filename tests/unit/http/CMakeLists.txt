@@ -1,7 +1,7 @@
-# Calls by HTTP: what needs no server.
+# Unit tests of the HTTP server and its parsers.
 function(http_test name)
     mesh_test(unit http_${name} ${name}_test.c ${ARGN})
-    target_link_libraries(unit_http_${name} PRIVATE mesh_http mesh_tested) # in this order: it is a user of the library
+    target_link_libraries(unit_http_${name} PRIVATE mesh_http mesh_tested) # dependents first
 endfunction()
 
 http_test(convert ../../property/term/random_term.c ONE_THREAD)

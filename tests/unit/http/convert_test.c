@@ -1,4 +1,4 @@
-/* JSON and terms. */
+/* Tests of the conversion between JSON and terms: the mapping, error messages, limits and random round trips. */
 #include "unit/check.h"
 
 #include <stdio.h>
@@ -8,7 +8,7 @@
 #include "http/convert.h"
 #include "property/term/random_term.h"
 
-/* The term that a JSON text stands for is the one that `term` writes. */
+/* Asserts that the JSON decodes to `term`, given in Elixir syntax. */
 static void reads_bytes(const char *json, size_t len, const char *term)
 {
     mesh_buf got, wanted;
@@ -40,7 +40,7 @@ static void writes(const char *term, const char *json)
     mesh_buf_fini(&got);
 }
 
-/* Both ways. */
+/* Asserts the conversion in both directions. */
 static void stands_for(const char *json, const char *term)
 {
     reads(json, term);
@@ -106,12 +106,12 @@ static void bytes_are_base64(void **state)
     reads("{\"$base64\":\"_-8\"}", "<<255, 239>>");
     reads("{\"$base64\":\"\"}", "\"\"");
     refuses("{\"$base64\":\"A\"}", "base64");
-    refuses("{\"$ref\":1}", "$$ stands for a $");
+    refuses("{\"$ref\":1}", "$$ escapes a literal $");
     stands_for("{\"$$\":2,\"$$$ref\":3,\"$$ref\":1}", "%{\"$\": 2, \"$$ref\": 3, \"$ref\": 1}");
     stands_for("{\"$$base64\":\"/w==\",\"$$term\":[{\"$$tuple\":[]}]}",
                "%{\"$base64\": \"/w==\", \"$term\": [%{\"$tuple\": []}]}");
     writes("%{\"$ref\" => 1}", "{\"$$ref\":1}");
-    reads("\xef\xbb\xbf[1]", "[1]"); /* as editors save it */
+    reads("\xef\xbb\xbf[1]", "[1]"); /* byte order mark */
     refuses("{\"$base64\":\"A===\"}", "base64");
     refuses("{\"$base64\":\"A=AA\"}", "base64");
     refuses("{\"$base64\":\"AA\\u0000A\"}", "base64");
@@ -178,30 +178,30 @@ static void what_is_no_json_is_refused_with_its_place(void **state)
     refuses("1e999", "real");
 }
 
-/* What other languages, editors and people take for JSON: the reason names what is wrong with it. */
+/* Common mistakes, such as the syntax of other languages, get a specific hint. */
 static void what_is_nearly_json_is_told_apart(void **state)
 {
     (void)state;
     static const char *const all[][2] = {
-        {"{\"a\": True}", "column 7: expected a value, got True; the only words of JSON are true, false and null"},
-        {"{\"a\": NaN}", "column 7: expected a value, got NaN; the only words"},
+        {"{\"a\": True}", "column 7: expected a value, got True; the only JSON literals are true, false and null"},
+        {"{\"a\": NaN}", "column 7: expected a value, got NaN; the only JSON literals"},
         {"{'a': 1}", "column 2: expected a key in \"double quotes\", got '"},
         {"{a: 1}", "column 2: expected a key in \"double quotes\", got a"},
-        {"['a']", "got '; texts stand in \"double quotes\""},
-        {"[\u201ca\u201d]", "got another character; texts stand in \"double quotes\""},
-        {"{\"a\": 1,}", "column 9: expected a key in \"double quotes\", got }; is there a comma too many?"},
-        {"[1,]", "column 4: expected a value, got ]; is there a comma too many?"},
-        {"[1,,2]", "expected a value, got ,; is there a comma too many?"},
+        {"['a']", "got '; strings need \"double quotes\""},
+        {"[\u201ca\u201d]", "got another character; strings need \"double quotes\""},
+        {"{\"a\": 1,}", "column 9: expected a key in \"double quotes\", got }; is there an extra comma?"},
+        {"[1,]", "column 4: expected a value, got ]; is there an extra comma?"},
+        {"[1,,2]", "expected a value, got ,; is there an extra comma?"},
         {"// x\n{}", "line 1, column 1: expected a value, got /; JSON has no comments"},
-        {"{\"a\": 1 # one\n}", "expected a comma or } behind the value, got #; JSON has no comments"},
+        {"{\"a\": 1 # one\n}", "expected a comma or } after the value, got #; JSON has no comments"},
         {"[.5]", "got .; numbers are written as 12, 0.5 or 1e3"},
-        {"[1 2]", "expected a comma or ] behind the value, got 2"},
-        {"{\"a\" 1}", "expected a : behind the key, got 1"},
-        {"{}{}", "column 3: expected nothing behind the value, got {"},
-        {"[\"a\nb\"]", "expected \\n for a line end in a text"},
-        {"[\"C:\\data\"]", "expected \\\\ for a \\ in a text"},
-        {"[\"a", "expected a \" at the end of the text"},
-        {"a=1&b=2", "column 1: expected a value, got a; the only words"},
+        {"[1 2]", "expected a comma or ] after the value, got 2"},
+        {"{\"a\" 1}", "expected a : after the key, got 1"},
+        {"{}{}", "column 3: expected nothing after the value, got {"},
+        {"[\"a\nb\"]", "expected \\n for a newline in a string"},
+        {"[\"C:\\data\"]", "expected \\\\ for a \\ in a string"},
+        {"[\"a", "expected a \" at the end of the string"},
+        {"a=1&b=2", "column 1: expected a value, got a; the only JSON literals"},
         {"```json\n1\n```", "line 1, column 1: expected a value, got `"},
     };
     for (size_t i = 0; i < sizeof all / sizeof all[0]; i++)
@@ -231,14 +231,14 @@ static void bounds_are_checked_first(void **state)
     text[0] = '"';
     text[1] = ':';
     text[257] = '"';
-    reads_bytes("\"[[,,:\\\"[\"", 10, "\"[[,,:\\\"[\""); /* nothing in a string counts */
+    reads_bytes("\"[[,,:\\\"[\"", 10, "\"[[,,:\\\"[\""); /* delimiters in strings are not counted */
     text[258] = '"';
     text[257] = 'a';
     refuses_bytes(text, 259, MESH_EBADTERM, "255 characters");
     free(text);
 }
 
-/* [[[...|1]|1]|1]: the look ahead has an end, and what is written stands for the same. */
+/* [[[...|1]|1]|1] exhausts the look-ahead budget, and the output still decodes to the same term. */
 static void looking_ahead_is_bounded(void **state)
 {
     (void)state;
@@ -261,7 +261,7 @@ static void looking_ahead_is_bounded(void **state)
     mesh_buf_fini(&term);
 }
 
-/* What was written is read, and written again as the same text; and where nothing gets lost, it is the same term. */
+/* Encoding, decoding and encoding again gives the same JSON. Without lossy cases, the term is the same too. */
 static void random_terms_come_back(void **state)
 {
     (void)state;

@@ -1,4 +1,4 @@
-/* Paths and headers of requests, and where to listen. */
+/* Tests of the parsers for request paths, headers, /admin/ routes and listen addresses. */
 #include "unit/check.h"
 
 #include <stdio.h>
@@ -159,7 +159,7 @@ static void asks(const char *path, const char *function, const char *wanted)
 {
     char text[256];
     mesh_buf args;
-    const struct question *q = question_find(path);
+    const struct admin_route *q = question_find(path);
     assert_non_null(q);
     assert_string_equal(q->function, function);
     mesh_buf_init(&args);

@@ -1,4 +1,4 @@
-/* A server in front of a node of one's own: what a client sees, on a socket. */
+/* Tests of the HTTP server with a standalone node, through real loopback sockets. */
 #include "unit/check.h"
 
 #include <arpa/inet.h>
@@ -20,7 +20,7 @@ enum { HELD_MAX = 200, ANSWER_MS = 60000 };
 
 /* ---- Modules ---- */
 
-/* What handlers of Narrow wait for. */
+/* Synchronization for the handlers of the module Narrow, which block on it. */
 static struct {
     pthread_mutex_t lock;
     pthread_cond_t changed;
@@ -103,7 +103,7 @@ struct world {
     const char *body;
 };
 
-/* port 0: any. */
+/* Port 0 selects any free port. */
 static struct world *begin_with(uint16_t port, struct http_options http)
 {
     struct world *w = calloc(1, sizeof *w);
@@ -153,7 +153,7 @@ static void send_bytes(int fd, const void *bytes, size_t len)
     assert_int_equal(send(fd, bytes, len, MSG_NOSIGNAL), (ssize_t)len);
 }
 
-/* Reads to the end, and closes. */
+/* Reads until end of input and closes the socket. */
 static void receive(struct world *w, int fd)
 {
     ssize_t n;
@@ -168,7 +168,7 @@ static void receive(struct world *w, int fd)
     w->body = w->body != NULL ? w->body + 4 : "";
 }
 
-/* Sends a request whose connection is closed after the answer; headers may be "". */
+/* Sends a request with "Connection: close"; headers may be "". */
 static int begin_ask(const struct world *w, const char *line, const char *headers, const char *body)
 {
     char request[16384];
@@ -265,7 +265,7 @@ static void saved_or_not(struct store_save *save, int outcome)
     (void)outcome;
 }
 
-/* The disk is full: whoever looks at the node learns since when. */
+/* With a full disk, the node reports since when its store has been failing. */
 static void a_store_that_does_not_save_is_told(void **state)
 {
     static const struct store_id of = {{"c", 1}, {"M", 1}, {"a", 1}};
@@ -290,7 +290,7 @@ static void a_store_that_does_not_save_is_told(void **state)
     fake_fini(&fake);
 }
 
-/* ---- Calls that are handled once ---- */
+/* ---- Idempotency keys ---- */
 
 static int till_add(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
@@ -364,7 +364,7 @@ static void tokens_are_asked_for(void **state)
     end(w);
 }
 
-/* A proxy passes on the name that clients know; a monitor has a token that calls nothing. */
+/* A proxy forwards the public host name; a monitoring system uses the read-only token. */
 static void names_and_readers_are_let_in(void **state)
 {
     (void)state;
@@ -433,7 +433,7 @@ static void the_dashboard_is_guarded(void **state)
     end(w);
 }
 
-/* The third is told that it is one too many; what is beyond even that is closed. */
+/* The third connection gets 503, and connections beyond the spare slots are closed. */
 static void too_many_connections_are_told(void **state)
 {
     (void)state;
@@ -468,7 +468,7 @@ static void busy_processes_are_429(void **state)
     while (gate.entered == 0)
         pthread_cond_wait(&gate.changed, &gate.lock);
     pthread_mutex_unlock(&gate.lock);
-    /* One waits in the mailbox; which of the two it is, is no matter. */
+    /* Either of the two requests waits in the mailbox. */
     fds[1] = begin_ask(w, "POST /call/lab/Narrow/1", JSON, "1");
     int third = begin_ask(w, "POST /call/lab/Narrow/1", JSON, "2");
     struct pollfd polls[] = {{.fd = fds[1], .events = POLLIN}, {.fd = third, .events = POLLIN}};
@@ -489,7 +489,7 @@ static void busy_processes_are_429(void **state)
     end(w);
 }
 
-/* Far more calls wait than there are threads; they are answered in another order. */
+/* Far more calls are pending than there are threads, and they complete out of order. */
 static void waiting_calls_hold_no_thread(void **state)
 {
     (void)state;
@@ -501,7 +501,7 @@ static void waiting_calls_hold_no_thread(void **state)
         snprintf(line, sizeof line, "POST /call/lab/Probe/%d", i);
         fds[i] = begin_ask(w, line, JSON, "\":hold\"");
     }
-    while (stats.calls < HELD_MAX) /* each call that waits has been seen by its process before the cast is */
+    while (stats.calls < HELD_MAX) /* all calls must reach their processes before the cast */
         assert_int_equal(mesh_stats_read(w->node, "lab", NULL, &stats), MESH_OK);
     for (int i = HELD_MAX - 1; i >= 0; i--) {
         snprintf(line, sizeof line, "POST /cast/lab/Probe/%d", i);
@@ -513,7 +513,7 @@ static void waiting_calls_hold_no_thread(void **state)
     end(w);
 }
 
-/* Sends as much as the server takes; whether that was all. */
+/* Sends until the server stops reading. Returns true if all bytes were sent. */
 static bool pour(int fd, size_t bytes)
 {
     static const char spaces[65536] = {' '};
@@ -541,19 +541,19 @@ static void large_bodies_are_413(void **state)
     fd = dial(w);
     len = snprintf(request, sizeof request, "%sContent-Length: 99999999999\r\n\r\n", head);
     send_bytes(fd, request, (size_t)len);
-    receive(w, fd); /* before anything of it is sent */
+    receive(w, fd); /* before the body is sent */
     assert_int_equal(w->status, 413);
     fd = dial(w);
     len = snprintf(request, sizeof request, "%sTransfer-Encoding: chunked\r\n\r\n9000000\r\n", head);
     send_bytes(fd, request, (size_t)len);
-    assert_false(pour(fd, 32u << 20)); /* cut, somewhere behind 8 MiB */
+    assert_false(pour(fd, 32u << 20)); /* closed some time after 8 MiB */
     close(fd);
     memset(long_path, 'x', sizeof long_path);
     fd = dial(w);
     send_bytes(fd, "GET /", 5);
     send_bytes(fd, long_path, sizeof long_path);
     char first[16];
-    ssize_t n = recv(fd, first, sizeof first - 1, 0); /* an error, or none for one that says nothing sound */
+    ssize_t n = recv(fd, first, sizeof first - 1, 0); /* an error response, or none for an unparsable request */
     first[n > 0 ? n : 0] = '\0';
     assert_true(n <= 0 || strstr(first, " 4") != NULL);
     close(fd);
@@ -561,7 +561,7 @@ static void large_bodies_are_413(void **state)
     end(w);
 }
 
-/* A client that sends a byte now and then is cut; one whose call waits is not. */
+/* A client that trickles bytes is disconnected, but a client with a pending call is not. */
 static void slow_clients_are_cut(void **state)
 {
     (void)state;
@@ -591,7 +591,7 @@ static void slow_clients_are_cut(void **state)
     end(w);
 }
 
-/* A call whose client has gone ends like others, and harms nobody. */
+/* A call completes normally after its client has disconnected. */
 static void clients_may_leave(void **state)
 {
     (void)state;
@@ -610,7 +610,7 @@ static void clients_may_leave(void **state)
     end(w);
 }
 
-/* One connection, several requests, the second sent with the first. */
+/* Several requests share one connection; the first two are pipelined. */
 static void connections_are_kept(void **state)
 {
     (void)state;
@@ -652,22 +652,22 @@ static void a_stop_ends_what_waits(void **state)
     free(w);
 }
 
-/* A node that is started again listens where it did, though the system remembers its connections for a minute. */
+/* A restarted server can bind its port again despite connections in TIME_WAIT. */
 static void a_port_serves_again_at_once(void **state)
 {
     (void)state;
     struct world *w = begin(NULL, 0);
     const uint16_t port = http_port(w->http);
-    answers(w, "GET /health", "", 200, "ok"); /* the server closes first: it is its side that remembers */
+    answers(w, "GET /health", "", 200, "ok"); /* the server closes first, so its side enters TIME_WAIT */
     end(w);
     w = begin_with(port, (struct http_options){.token = NULL});
     answers(w, "GET /health", "", 200, "ok");
     end(w);
 }
 
-/* ---- Numbers ---- */
+/* ---- Metrics ---- */
 
-/* A line of Prometheus' text format: the family of a sample has been announced, by HELP and TYPE; labels are few. */
+/* Validates a line of Prometheus text: HELP and TYPE precede a family's samples, and labels are limited. */
 static void check_line(const char *line, char family[128])
 {
     char name[128], type[16], label[32];
@@ -724,7 +724,7 @@ static void metrics_are_prometheus(void **state)
     text = strdup(w->body);
     for (char *line = strtok_r(text, "\n", &save); line != NULL; line = strtok_r(NULL, "\n", &save))
         check_line(line, family);
-    assert_string_equal(family, "process_start_time_seconds"); /* the last one: it is whole */
+    assert_string_equal(family, "process_start_time_seconds"); /* the last family, so the output is complete */
     free(text);
     answers(w, "GET /stats", "", 200, "{\"node\":\"nonode@nohost\",\"stats\":{\"processes\":1,");
     assert_non_null(strstr(w->body, "\"odd\\\"\\\\\\n\":{"));

@@ -1,9 +1,9 @@
-/* Asks the server that this page is from. A token that it wants is kept in this tab. */
+/* Client for the /admin/ API of the server that serves this page. The access token is kept in sessionStorage. */
 import {path, text} from "./values.js";
 
-const PATIENCE_MS = 60000;
+const TIMEOUT_MS = 60000;
 
-export class Refusal extends Error {
+export class ApiError extends Error {
     /** @param {number} status @param {{error?: string, message?: string}} answer */
     constructor(status, answer) {
         super(answer.message ?? `the server answered with status ${status}`);
@@ -18,13 +18,13 @@ export function messageOf(error) {
 }
 
 /** @param {string} token */
-export function keepToken(token) {
+export function storeToken(token) {
     sessionStorage.setItem("token", token);
 }
 
-/** Has the user enter a token; false if the dialog is closed without one.
+/** Prompts for a token. Resolves to false if the dialog is cancelled.
  * @param {string} why @returns {Promise<boolean>} */
-export function askForToken(why) {
+export function promptForToken(why) {
     const dialog = /** @type {HTMLDialogElement} */ (document.getElementById("token"));
     const field = /** @type {HTMLInputElement} */ (dialog.querySelector("input"));
     dialog.querySelector("p")?.replaceChildren(why);
@@ -32,7 +32,7 @@ export function askForToken(why) {
     dialog.showModal();
     return new Promise((resolve) => {
         dialog.onclose = () => {
-            if (dialog.returnValue === "entered") keepToken(field.value);
+            if (dialog.returnValue === "entered") storeToken(field.value);
             field.value = "";
             resolve(dialog.returnValue === "entered");
         };
@@ -46,37 +46,37 @@ async function request(method, ...segments) {
     const response = await fetch(`admin/${path(...segments)}`, {
         method,
         headers,
-        signal: AbortSignal.timeout(PATIENCE_MS),
+        signal: AbortSignal.timeout(TIMEOUT_MS),
     }).catch(() => {
-        throw new Refusal(0, {message: "The server does not answer. What is shown is out of date."});
+        throw new ApiError(0, {message: "The server is not responding. The data shown is out of date."});
     });
-    if (!response.ok) throw new Refusal(response.status, await response.json().catch(() => ({})));
+    if (!response.ok) throw new ApiError(response.status, await response.json().catch(() => ({})));
     return response.json();
 }
 
-/** @template {keyof OfOne} Q @param {Q} question @param {Binary[]} args @returns {Promise<OfOne[Q]>} */
-export async function ask(question, ...args) {
-    return (await request("GET", question, ...args)).value;
+/** @template {keyof NodeQueries} Q @param {Q} name @param {Binary[]} args @returns {Promise<NodeQueries[Q]>} */
+export async function queryOne(name, ...args) {
+    return (await request("GET", name, ...args)).value;
 }
 
-/** @template {keyof OfAll} Q @param {Q} question @param {Binary[]} args @returns {Promise<Answer<OfAll[Q]>[]>} */
-export async function askAll(question, ...args) {
-    return (await request("GET", question, ...args)).nodes;
+/** @template {keyof ClusterQueries} Q @param {Q} name @param {Binary[]} args @returns {Promise<Answer<ClusterQueries[Q]>[]>} */
+export async function queryAll(name, ...args) {
+    return (await request("GET", name, ...args)).nodes;
 }
 
-/** Asks for the token that may change things, for as long as it is missing.
+/** Performs an operator action, prompting for the write token until it is accepted.
  * @param {string} action @param {Identity} process @returns {Promise<void>} */
 export async function change(action, process) {
     try {
         await request("POST", action, process.capability, process.module, process.id);
     } catch (error) {
-        const denied = error instanceof Refusal && error.status === 401;
-        if (!denied || !(await askForToken("Changing a process takes the token of --http-token-file."))) throw error;
+        const denied = error instanceof ApiError && error.status === 401;
+        if (!denied || !(await promptForToken("Changing a process requires the token of --http-token-file."))) throw error;
         await change(action, process);
     }
 }
 
-/** The items of all answers, each with its node.
+/** Flattens the items of all replies and tags each with its node.
  * @template V, T @param {Answer<V>[]} answers @param {(value: V) => T[]} items */
 export function gather(answers, items) {
     return answers.flatMap(({node, value}) =>
@@ -84,8 +84,8 @@ export function gather(answers, items) {
     );
 }
 
-/** A sentence about the nodes that have not answered; "" if all have. @param {Answer<unknown>[]} answers */
-export function missing(answers) {
+/** Describes the nodes that did not reply, or returns "". @param {Answer<unknown>[]} answers */
+export function describeFailures(answers) {
     const silent = answers.filter((answer) => answer.message !== undefined);
     const others = silent.length > 1 ? ` and ${silent.length - 1} more` : "";
     return silent.length > 0 ? `No answer from ${silent[0].node}${others}: ${text(silent[0].message)}.` : "";

@@ -1,28 +1,28 @@
-/* Elements. Whatever an answer says becomes text, never markup. */
+/* DOM construction helpers and shared widgets. Server data is always inserted as text, never as markup. */
 import {linkTo, text} from "./values.js";
 
 /** @typedef {Record<string, string | number | boolean | undefined | EventListener>} Attributes */
 /** @typedef {string | {text: string, href?: string, look?: string, colour?: string, share?: number}} Cell
- * look: classes; colour: of a mark before the text; share: 0 to 1, the length of a bar behind it. */
+ * look: CSS classes; colour: colour of a marker before the text; share: length of a bar, 0 to 1. */
 
-/** @template {Element} E @param {E} made @param {Attributes} attributes @param {(Node | string)[]} children */
-function furnish(made, attributes, children) {
+/** @template {Element} E @param {E} node @param {Attributes} attributes @param {(Node | string)[]} children */
+function populate(node, attributes, children) {
     for (const [key, value] of Object.entries(attributes))
-        if (typeof value === "function") made.addEventListener(key, value);
-        else if (value !== false && value !== undefined) made.setAttribute(key, value === true ? "" : String(value));
-    made.append(...children);
-    return made;
+        if (typeof value === "function") node.addEventListener(key, value);
+        else if (value !== false && value !== undefined) node.setAttribute(key, value === true ? "" : String(value));
+    node.append(...children);
+    return node;
 }
 
 /** @template {keyof HTMLElementTagNameMap} N
  * @param {N} name @param {Attributes} attributes @param {(Node | string)[]} children */
 export function element(name, attributes = {}, ...children) {
-    return furnish(document.createElement(name), attributes, children);
+    return populate(document.createElement(name), attributes, children);
 }
 
 /** @param {string} name @param {Attributes} attributes @param {(Node | string)[]} children */
 export function svg(name, attributes = {}, ...children) {
-    return furnish(document.createElementNS("http://www.w3.org/2000/svg", name), attributes, children);
+    return populate(document.createElementNS("http://www.w3.org/2000/svg", name), attributes, children);
 }
 
 /** @param {string} title @param {(Node | string)[]} children */
@@ -35,9 +35,9 @@ export function field(label, control) {
     return element("label", {}, label, control);
 }
 
-/** Writes only what differs, so that a selection stays and a screen reader does not repeat itself.
+/** Sets the text only if it changed, to preserve the selection and avoid repeats by screen readers.
  * @param {Element} node @param {string} words */
-export function say(node, words) {
+export function setText(node, words) {
     if (node.textContent !== words) node.textContent = words;
 }
 
@@ -47,7 +47,7 @@ function fill(place, value) {
     const name = cell.href === undefined ? "span" : "a";
     if (place.firstElementChild?.localName !== name) place.replaceChildren(element(name));
     const inner = /** @type {HTMLElement} */ (place.firstElementChild);
-    say(inner, cell.text);
+    setText(inner, cell.text);
     inner.className = cell.look ?? "";
     if (cell.href !== undefined) inner.setAttribute("href", cell.href);
     if (cell.colour !== undefined) inner.style.setProperty("--colour", cell.colour);
@@ -55,18 +55,18 @@ function fill(place, value) {
 }
 
 /** @template T @typedef {{title: string, value: (item: T) => Cell, look?: string}} Column
- * look: "number" aligns to the right, "wide" is left out on a phone. */
+ * look: "number" aligns to the right, "wide" is hidden on narrow screens. */
 
-/** The columns that name a process. @type {Column<Identity & {node: string}>[]} */
+/** The columns that identify a process. @type {Column<Identity & {node: string}>[]} */
 export const PROCESS_COLUMNS = [
     {title: "id", value: (p) => (p.module === null ? "(tasks)" : {text: text(p.id), href: linkTo(p), look: "id"})},
     {title: "module", look: "whole", value: (p) => text(p.module)},
     {title: "node", look: "wide whole", value: (p) => p.node},
 ];
 
-/** A table that is shown again and again. Rows stay, and with them the focus. @template T */
+/** A table that is updated in place, so that rows keep the focus. @template T */
 export class Table {
-    /** @param {string} title @param {string} empty what is said when there is no row
+    /** @param {string} title @param {string} empty text for an empty table
      * @param {(item: T) => string} keyOf @param {Column<NoInfer<T>>[]} columns */
     constructor(title, empty, keyOf, columns) {
         this.keyOf = keyOf;
@@ -95,9 +95,9 @@ export class Table {
     }
 
     /** @param {T[]} items */
-    show(items, most = Infinity) {
+    show(items, max = Infinity) {
         const focus = document.activeElement;
-        const rows = new Map(items.slice(0, most).map((item) => [this.keyOf(item), this.row(item)]));
+        const rows = new Map(items.slice(0, max).map((item) => [this.keyOf(item), this.row(item)]));
         for (const [key, row] of this.rows) if (!rows.has(key)) row.remove();
         let at = this.body.firstElementChild;
         for (const row of rows.values())
@@ -106,15 +106,15 @@ export class Table {
         if (focus instanceof HTMLElement && this.body.contains(focus)) focus.focus({preventScroll: true});
         this.rows = rows;
         this.scroll.hidden = items.length === 0;
-        say(
+        setText(
             this.note,
-            items.length > most ? `The first ${most} of ${items.length}.` : items.length > 0 ? "" : this.empty,
+            items.length > max ? `The first ${max} of ${items.length}.` : items.length > 0 ? "" : this.empty,
         );
     }
 }
 
-/** A few numbers that matter most. */
-export class Sums {
+/** A row of headline figures. */
+export class Summary {
     node = element("dl", {class: "sums card"});
     /** @type {Map<string, HTMLElement>} */
     places = new Map();
@@ -130,9 +130,9 @@ export class Sums {
     }
 }
 
-/** Offers values to choose from, and keeps the choice.
+/** Replaces the options of a select element and preserves the selection.
  * @param {HTMLSelectElement} select @param {string[]} values @param {string} none the text of the value "" */
-export function offer(select, values, none = "") {
+export function setOptions(select, values, none = "") {
     if (select.length === values.length && values.every((value, i) => value === select.options[i].value)) return;
     const chosen = select.value;
     select.replaceChildren(...values.map((value) => element("option", {value}, text(value) || none)));
