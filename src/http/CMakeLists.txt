@@ -27,22 +27,22 @@ mesh_embed(${CMAKE_CURRENT_BINARY_DIR}/page_files.c http/page.h
     page_errors=${PROJECT_SOURCE_DIR}/docs/errors.md)
 
 add_library(mesh_http STATIC
+    admin_route.c
     convert_read.c
     convert_write.c
+    dashboard.c
     endpoint.c
     exchange.c
+    fanout.c
     head.c
     listener.c
-    numbers.c
-    numbers_process.c
+    metrics.c
+    metrics_process.c
     page.c
-    question.c
+    query_cache.c
     reply.c
     server.c
-    shown.c
-    survey.c
-    survey_work.c
-    visit.c
+    show_reply.c
     ${CMAKE_CURRENT_BINARY_DIR}/page_files.c)
 mesh_unit(mesh_http)
 target_include_directories(mesh_http PUBLIC ${PROJECT_SOURCE_DIR}/include PRIVATE ${PROJECT_SOURCE_DIR}/src)

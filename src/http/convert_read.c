@@ -237,22 +237,22 @@ static int convert_read_value(json_t *json, mesh_buf *out, mesh_reason *reason)
 
 /* ---- Syntax errors ---- */
 
-enum convert_read_place { CONVERT_READ_VALUE, CONVERT_READ_KEY, CONVERT_READ_BEHIND, CONVERT_READ_INSIDE };
+enum convert_read_place { CONVERT_READ_VALUE, CONVERT_READ_KEY, CONVERT_READ_AFTER, CONVERT_READ_INSIDE };
 
 /* Maps jansson's error texts to a description of the expected input. */
-static const struct convert_read_stop {
-    const char *said, *wanted;
+static const struct convert_read_error {
+    const char *message, *expected;
     enum convert_read_place place;
-} convert_read_stops[] = {{"invalid token", "a value", CONVERT_READ_VALUE},
-                          {"unexpected token", "a value", CONVERT_READ_VALUE},
-                          {"string or '}' expected", "a key in \"double quotes\"", CONVERT_READ_KEY},
-                          {"':' expected", "a : after the key", CONVERT_READ_BEHIND},
-                          {"'}' expected", "a comma or } after the value", CONVERT_READ_BEHIND},
-                          {"']' expected", "a comma or ] after the value", CONVERT_READ_BEHIND},
-                          {"end of file expected", "nothing after the value", CONVERT_READ_BEHIND},
-                          {"premature end of input", "a \" at the end of the string", CONVERT_READ_INSIDE},
-                          {"unexpected newline", "\\n for a newline in a string", CONVERT_READ_INSIDE},
-                          {"invalid escape", "\\\\ for a \\ in a string", CONVERT_READ_INSIDE}};
+} convert_read_errors[] = {{"invalid token", "a value", CONVERT_READ_VALUE},
+                           {"unexpected token", "a value", CONVERT_READ_VALUE},
+                           {"string or '}' expected", "a key in \"double quotes\"", CONVERT_READ_KEY},
+                           {"':' expected", "a : after the key", CONVERT_READ_AFTER},
+                           {"'}' expected", "a comma or } after the value", CONVERT_READ_AFTER},
+                           {"']' expected", "a comma or ] after the value", CONVERT_READ_AFTER},
+                           {"end of file expected", "nothing after the value", CONVERT_READ_AFTER},
+                           {"premature end of input", "a \" at the end of the string", CONVERT_READ_INSIDE},
+                           {"unexpected newline", "\\n for a newline in a string", CONVERT_READ_INSIDE},
+                           {"invalid escape", "\\\\ for a \\ in a string", CONVERT_READ_INSIDE}};
 
 /* Returns a hint for a common mistake that produces this token, or "". */
 static const char *convert_read_hint(const char *token, enum convert_read_place place)
@@ -260,7 +260,7 @@ static const char *convert_read_hint(const char *token, enum convert_read_place 
     const char first = token[0];
     if (first == '/' || first == '#')
         return "; JSON has no comments";
-    if (place == CONVERT_READ_BEHIND)
+    if (place == CONVERT_READ_AFTER)
         return "";
     if (first == ',' || first == (place == CONVERT_READ_KEY ? '}' : ']'))
         return "; is there an extra comma?";
@@ -281,7 +281,7 @@ static bool convert_read_is_ascii(const char *text)
 }
 
 /* jansson quotes the offending token after "near", if the token is short. */
-static int convert_read_stopped(const struct convert_read_stop *stop, const json_error_t *e, mesh_reason *reason)
+static int convert_read_report_token(const struct convert_read_error *stop, const json_error_t *e, mesh_reason *reason)
 {
     char token[32] = "";
     const char *near = strstr(e->text, " near '");
@@ -290,12 +290,12 @@ static int convert_read_stopped(const struct convert_read_stop *stop, const json
     const bool ascii = convert_read_is_ascii(token);
     const int ahead = ascii && token[0] != '\0' ? (int)strlen(token) - 1 : 0;
     return convert_read_fail(MESH_EBADTERM, reason, "line %d, column %d: expected %s%s%s%s", e->line,
-                             e->column > ahead ? e->column - ahead : e->column, stop->wanted,
+                             e->column > ahead ? e->column - ahead : e->column, stop->expected,
                              token[0] != '\0' ? ", got " : "", ascii ? token : "another character",
                              convert_read_hint(token, stop->place));
 }
 
-static int convert_read_blame(const json_error_t *e, mesh_reason *reason)
+static int convert_read_report(const json_error_t *e, mesh_reason *reason)
 {
     if (json_error_code(e) == json_error_out_of_memory)
         return convert_read_fail(MESH_ENOMEM, reason, "%s", mesh_strerror(MESH_ENOMEM));
@@ -307,9 +307,9 @@ static int convert_read_blame(const json_error_t *e, mesh_reason *reason)
                                  e->line, e->column);
     const char *near = strstr(e->text, " near ");
     const size_t len = near != NULL ? (size_t)(near - e->text) : strlen(e->text);
-    for (size_t i = 0; i < sizeof convert_read_stops / sizeof convert_read_stops[0]; i++)
-        if (strlen(convert_read_stops[i].said) == len && memcmp(e->text, convert_read_stops[i].said, len) == 0)
-            return convert_read_stopped(&convert_read_stops[i], e, reason);
+    for (size_t i = 0; i < sizeof convert_read_errors / sizeof convert_read_errors[0]; i++)
+        if (strlen(convert_read_errors[i].message) == len && memcmp(e->text, convert_read_errors[i].message, len) == 0)
+            return convert_read_report_token(&convert_read_errors[i], e, reason);
     return convert_read_fail(MESH_EBADTERM, reason, "line %d, column %d: %.*s", e->line, e->column, (int)len, e->text);
 }
 
@@ -336,7 +336,7 @@ int convert_read(mesh_bytes json, mesh_buf *out, mesh_reason *reason)
     json_t *tree = json_loadb(json.len > 0 ? json.data : "", json.len,
                               JSON_REJECT_DUPLICATES | JSON_DECODE_ANY | JSON_ALLOW_NUL, &error);
     if (tree == NULL)
-        return convert_read_blame(&error, reason);
+        return convert_read_report(&error, reason);
     rc = convert_read_value(tree, out, reason);
     json_decref(tree);
     if (rc != MESH_OK) {

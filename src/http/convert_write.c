@@ -9,9 +9,9 @@
 #include <stdbool.h>
 #include <string.h>
 
-enum { CONVERT_WRITE_LOOKS = 64 }; /* look-ahead budget, in scans per input byte */
+enum { CONVERT_WRITE_MAX_SCANS = 64 }; /* look-ahead budget, in scans per input byte */
 
-struct convert_write_pen {
+struct convert_writer {
     mesh_buf *out;
     size_t budget; /* remaining look-ahead, in bytes */
 };
@@ -153,43 +153,43 @@ static int convert_write_binary(mesh_buf *out, mesh_reader *r)
 
 /* ---- Containers ---- */
 
-static int convert_write_value(struct convert_write_pen *pen, mesh_reader *r);
+static int convert_write_value(struct convert_writer *writer, mesh_reader *r);
 
 /* Appends count comma-separated values. `first` omits the leading comma. */
-static int convert_write_values(struct convert_write_pen *pen, mesh_reader *r, uint32_t count, bool first)
+static int convert_write_values(struct convert_writer *writer, mesh_reader *r, uint32_t count, bool first)
 {
     int rc = MESH_OK;
     for (uint32_t i = 0; i < count && rc == MESH_OK; i++) {
         if (i > 0 || !first)
-            rc = convert_write_put(pen->out, ",");
+            rc = convert_write_put(writer->out, ",");
         if (rc == MESH_OK)
-            rc = convert_write_value(pen, r);
+            rc = convert_write_value(writer, r);
     }
     return rc;
 }
 
-static int convert_write_tuple(struct convert_write_pen *pen, mesh_reader *r)
+static int convert_write_tuple(struct convert_writer *writer, mesh_reader *r)
 {
     uint32_t arity;
     int rc = mesh_read_tuple(r, &arity);
     if (rc == MESH_OK)
-        rc = convert_write_put(pen->out, "[");
+        rc = convert_write_put(writer->out, "[");
     if (rc == MESH_OK)
-        rc = convert_write_values(pen, r, arity, true);
-    return rc == MESH_OK ? convert_write_put(pen->out, "]") : rc;
+        rc = convert_write_values(writer, r, arity, true);
+    return rc == MESH_OK ? convert_write_put(writer->out, "]") : rc;
 }
 
 /* Charges a look-ahead to the budget. Returns false if the budget is exhausted. */
-static bool convert_write_pay(struct convert_write_pen *pen, const mesh_reader *from, const mesh_reader *to)
+static bool convert_write_charge(struct convert_writer *writer, const mesh_reader *from, const mesh_reader *to)
 {
     size_t len = (size_t)(to->at - from->at);
-    bool enough = len <= pen->budget;
-    pen->budget -= enough ? len : pen->budget;
+    bool enough = len <= writer->budget;
+    writer->budget -= enough ? len : writer->budget;
     return enough;
 }
 
 /* Returns true if the list ends in []. A tail may itself be a list. */
-static bool convert_write_is_proper(struct convert_write_pen *pen, const mesh_reader *r)
+static bool convert_write_is_proper(struct convert_writer *writer, const mesh_reader *r)
 {
     uint32_t count = 0;
     mesh_reader at = *r;
@@ -199,23 +199,23 @@ static bool convert_write_is_proper(struct convert_write_pen *pen, const mesh_re
         for (uint32_t i = 0; i < count && ok; i++)
             ok = mesh_read_skip(&at) == MESH_OK;
     }
-    return convert_write_pay(pen, r, &at) && ok && mesh_read_empty(&at) == MESH_OK;
+    return convert_write_charge(writer, r, &at) && ok && mesh_read_empty(&at) == MESH_OK;
 }
 
-static int convert_write_list(struct convert_write_pen *pen, mesh_reader *r)
+static int convert_write_list(struct convert_writer *writer, mesh_reader *r)
 {
     uint32_t count;
-    if (!convert_write_is_proper(pen, r))
-        return convert_write_other(pen->out, r, false);
-    int rc = convert_write_put(pen->out, "[");
+    if (!convert_write_is_proper(writer, r))
+        return convert_write_other(writer->out, r, false);
+    int rc = convert_write_put(writer->out, "[");
     for (bool first = true; rc == MESH_OK && mesh_read_type(r) == MESH_TYPE_LIST; first = false) {
         rc = mesh_read_list(r, &count);
         if (rc == MESH_OK)
-            rc = convert_write_values(pen, r, count, first);
+            rc = convert_write_values(writer, r, count, first);
     }
     if (rc == MESH_OK)
         rc = mesh_read_empty(r);
-    return rc == MESH_OK ? convert_write_put(pen->out, "]") : rc;
+    return rc == MESH_OK ? convert_write_put(writer->out, "]") : rc;
 }
 
 static bool convert_write_is_utf8(mesh_bytes text)
@@ -238,7 +238,7 @@ static bool convert_write_is_key(mesh_bytes text, bool is_atom)
 }
 
 /* Returns true if the map's keys are all atoms or all binaries, and valid as object keys. */
-static bool convert_write_is_object(struct convert_write_pen *pen, const mesh_reader *r)
+static bool convert_write_is_object(struct convert_writer *writer, const mesh_reader *r)
 {
     uint32_t pairs = 0;
     mesh_bytes key;
@@ -247,60 +247,60 @@ static bool convert_write_is_object(struct convert_write_pen *pen, const mesh_re
     for (uint32_t i = 0; i < pairs && ok; i++)
         ok = convert_write_read_key(&at, atoms, &key) == MESH_OK && convert_write_is_key(key, atoms) &&
              mesh_read_skip(&at) == MESH_OK;
-    return convert_write_pay(pen, r, &at) && ok;
+    return convert_write_charge(writer, r, &at) && ok;
 }
 
-static int convert_write_map(struct convert_write_pen *pen, mesh_reader *r)
+static int convert_write_map(struct convert_writer *writer, mesh_reader *r)
 {
     uint32_t pairs;
     mesh_bytes key;
-    if (!convert_write_is_object(pen, r))
-        return convert_write_other(pen->out, r, false);
+    if (!convert_write_is_object(writer, r))
+        return convert_write_other(writer->out, r, false);
     int rc = mesh_read_map(r, &pairs);
     const bool atoms = mesh_read_type(r) == MESH_TYPE_ATOM;
     if (rc == MESH_OK)
-        rc = convert_write_put(pen->out, "{");
+        rc = convert_write_put(writer->out, "{");
     for (uint32_t i = 0; i < pairs && rc == MESH_OK; i++) {
         if (i > 0)
-            rc = convert_write_put(pen->out, ",");
+            rc = convert_write_put(writer->out, ",");
         if (rc == MESH_OK)
             rc = convert_write_read_key(r, atoms, &key);
         if (rc == MESH_OK)
-            rc = convert_write_put_prefixed(pen->out, convert_write_starts(key, '$') ? "$" : "", key);
+            rc = convert_write_put_prefixed(writer->out, convert_write_starts(key, '$') ? "$" : "", key);
         if (rc == MESH_OK)
-            rc = convert_write_put(pen->out, ":");
+            rc = convert_write_put(writer->out, ":");
         if (rc == MESH_OK)
-            rc = convert_write_value(pen, r);
+            rc = convert_write_value(writer, r);
     }
-    return rc == MESH_OK ? convert_write_put(pen->out, "}") : rc;
+    return rc == MESH_OK ? convert_write_put(writer->out, "}") : rc;
 }
 
-static int convert_write_value(struct convert_write_pen *pen, mesh_reader *r)
+static int convert_write_value(struct convert_writer *writer, mesh_reader *r)
 {
     switch (mesh_read_type(r)) {
     case MESH_TYPE_INT:
-        return convert_write_integer(pen->out, r);
+        return convert_write_integer(writer->out, r);
     case MESH_TYPE_FLOAT:
-        return convert_write_other(pen->out, r, true);
+        return convert_write_other(writer->out, r, true);
     case MESH_TYPE_ATOM:
-        return convert_write_atom(pen->out, r);
+        return convert_write_atom(writer->out, r);
     case MESH_TYPE_BINARY:
-        return convert_write_binary(pen->out, r);
+        return convert_write_binary(writer->out, r);
     case MESH_TYPE_TUPLE:
-        return convert_write_tuple(pen, r);
+        return convert_write_tuple(writer, r);
     case MESH_TYPE_LIST:
     case MESH_TYPE_EMPTY:
-        return convert_write_list(pen, r);
+        return convert_write_list(writer, r);
     case MESH_TYPE_MAP:
-        return convert_write_map(pen, r);
+        return convert_write_map(writer, r);
     default:
-        return convert_write_other(pen->out, r, false);
+        return convert_write_other(writer->out, r, false);
     }
 }
 
 int convert_write(mesh_term term, mesh_buf *out)
 {
-    struct convert_write_pen pen = {out, CONVERT_WRITE_LOOKS * term.len + CONVERT_WRITE_LOOKS};
+    struct convert_writer writer = {out, CONVERT_WRITE_MAX_SCANS * term.len + CONVERT_WRITE_MAX_SCANS};
     mesh_reader r = mesh_reader_of(term);
-    return convert_write_value(&pen, &r);
+    return convert_write_value(&writer, &r);
 }

@@ -24,35 +24,35 @@ const char *exchange_header(const struct exchange *x, const char *name)
     return MHD_lookup_connection_value(x->connection, MHD_HEADER_KIND, name);
 }
 
-void exchange_refuse(struct exchange *x, unsigned status, const char *name, const char *message)
+void exchange_reject(struct exchange *x, unsigned status, const char *name, const char *message)
 {
     x->refusal.status = status;
     x->refusal.name = name;
     snprintf(x->refusal.message.text, sizeof x->refusal.message.text, "%s", message);
 }
 
-static struct http_connection *exchange_guest(const struct exchange *x)
+static struct http_connection *exchange_client(const struct exchange *x)
 {
     const union MHD_ConnectionInfo *info = MHD_get_connection_info(x->connection, MHD_CONNECTION_INFO_SOCKET_CONTEXT);
     return info != NULL ? info->socket_context : NULL;
 }
 
 /* Records the connection's phase and restarts its timeout. With both flags false, the client is sending or reading. */
-static void exchange_turn(struct exchange *x, bool waits, bool idle)
+static void exchange_set_phase(struct exchange *x, bool suspended, bool idle)
 {
-    struct http_connection *guest = exchange_guest(x);
-    if (guest == NULL)
+    struct http_connection *client = exchange_client(x);
+    if (client == NULL)
         return;
     pthread_mutex_lock(&x->server->lock);
-    guest->waits = waits;
-    guest->idle = idle;
-    guest->since_ms = http_now_ms();
+    client->suspended = suspended;
+    client->idle = idle;
+    client->since_ms = http_now_ms();
     pthread_mutex_unlock(&x->server->lock);
 }
 
 void exchange_suspend(struct exchange *x)
 {
-    exchange_turn(x, true, false);
+    exchange_set_phase(x, true, false);
     atomic_fetch_add_explicit(&x->server->waiting, 1, memory_order_relaxed); /* http_stop runs after http_close */
     MHD_suspend_connection(x->connection);
 }
@@ -64,19 +64,19 @@ void exchange_resume(struct exchange *x)
     atomic_fetch_sub_explicit(&server->waiting, 1, memory_order_release);
 }
 
-static bool exchange_changes(const struct exchange *x)
+static bool exchange_mutates(const struct exchange *x)
 {
-    return x->question != NULL ? x->question->changes : x->target.kind == TARGET_CALL || x->target.kind == TARGET_CAST;
+    return x->route != NULL ? x->route->mutates : x->target.kind == TARGET_CALL || x->target.kind == TARGET_CAST;
 }
 
 /* Advertises a keep-alive timeout slightly below the real one, so that proxies do not reuse a closing connection. */
-static void exchange_announce(const struct exchange *x, struct MHD_Response *response)
+static void exchange_add_keep_alive(const struct exchange *x, struct MHD_Response *response)
 {
-    const struct http_connection *guest = exchange_guest(x);
+    const struct http_connection *client = exchange_client(x);
     const uint32_t idle_s = x->server->idle_s;
     char text[32];
     snprintf(text, sizeof text, "timeout=%" PRIu32, idle_s > 5 ? idle_s - 5 : idle_s);
-    if (guest != NULL && guest->too_many)
+    if (client != NULL && client->over_limit)
         MHD_add_response_header(response, MHD_HTTP_HEADER_CONNECTION, "close");
     else
         MHD_add_response_header(response, "Keep-Alive", text);
@@ -94,62 +94,62 @@ enum MHD_Result exchange_queue(struct exchange *x, unsigned status, struct MHD_R
     if (status == 401)
         MHD_add_response_header(response, MHD_HTTP_HEADER_WWW_AUTHENTICATE, "Bearer");
     if (status == 405)
-        MHD_add_response_header(response, MHD_HTTP_HEADER_ALLOW, exchange_changes(x) ? "POST" : "GET, HEAD");
+        MHD_add_response_header(response, MHD_HTTP_HEADER_ALLOW, exchange_mutates(x) ? "POST" : "GET, HEAD");
     if (status == 429 || status == 503) {
         snprintf(seconds, sizeof seconds, "%d", 1);
         MHD_add_response_header(response, MHD_HTTP_HEADER_RETRY_AFTER, seconds);
     }
     if (x->called && x->error == MESH_OK)
         MHD_add_response_header(response, "Mesh-Node", x->pid.node);
-    exchange_announce(x, response);
-    exchange_turn(x, false, false);
-    x->server->answered[status]++;
+    exchange_add_keep_alive(x, response);
+    exchange_set_phase(x, false, false);
+    x->server->responses[status]++;
     enum MHD_Result ok = MHD_queue_response(x->connection, status, response);
     MHD_destroy_response(response);
     return ok;
 }
 
-static enum MHD_Result exchange_answer_json(struct exchange *x, unsigned status, const mesh_buf *json)
+static enum MHD_Result exchange_respond_json(struct exchange *x, unsigned status, const mesh_buf *json)
 {
     return exchange_queue(x, status, MHD_create_response_from_buffer(json->len, json->data, MHD_RESPMEM_MUST_COPY),
                           "application/json");
 }
 
-enum MHD_Result exchange_answer_refusal(struct exchange *x)
+enum MHD_Result exchange_respond_refusal(struct exchange *x)
 {
-    const bool tells = x->error == MESH_ECRASHED || x->error == MESH_EINIT;
+    const bool has_reason = x->error == MESH_ECRASHED || x->error == MESH_EINIT;
     const mesh_term none = {NULL, 0, NULL};
     mesh_buf json;
     mesh_buf_init(&json);
-    int rc = refusal_write(&x->refusal, tells ? x->value : none, &json);
-    enum MHD_Result ok = rc == MESH_OK ? exchange_answer_json(x, x->refusal.status, &json) : MHD_NO;
+    int rc = refusal_write(&x->refusal, has_reason ? x->value : none, &json);
+    enum MHD_Result ok = rc == MESH_OK ? exchange_respond_json(x, x->refusal.status, &json) : MHD_NO;
     mesh_buf_fini(&json);
     return ok;
 }
 
-static enum MHD_Result exchange_answer_error(struct exchange *x, int error, const char *message)
+static enum MHD_Result exchange_respond_error(struct exchange *x, int error, const char *message)
 {
     refusal_set(&x->refusal, error, message);
-    return exchange_answer_refusal(x);
+    return exchange_respond_refusal(x);
 }
 
 /* Responds with the result of a completed call. */
-static enum MHD_Result exchange_answer_outcome(struct exchange *x)
+static enum MHD_Result exchange_respond_outcome(struct exchange *x)
 {
     mesh_buf json;
     if (x->error == MESH_EINVAL && x->key.len > 0) {
-        exchange_refuse(x, 422, mesh_error_name(x->error), "this Idempotency-Key was used with another body");
-        return exchange_answer_refusal(x);
+        exchange_reject(x, 422, mesh_error_name(x->error), "this Idempotency-Key was used with another body");
+        return exchange_respond_refusal(x);
     }
     if (x->error != MESH_OK)
-        return exchange_answer_error(x, x->error, NULL);
+        return exchange_respond_error(x, x->error, NULL);
     mesh_buf_init(&json);
     int rc = convert_write(x->value, &json);
     if (rc == MESH_OK)
         rc = mesh_buf_append(&json, "\n", 1);
     const enum MHD_Result ok =
-        rc == MESH_OK ? exchange_answer_json(x, 200, &json)
-                      : exchange_answer_error(x, MESH_ENOREPLY, "the call was handled, but its reply is too large");
+        rc == MESH_OK ? exchange_respond_json(x, 200, &json)
+                      : exchange_respond_error(x, MESH_ENOREPLY, "the call was handled, but its reply is too large");
     mesh_buf_fini(&json);
     return ok;
 }
@@ -162,7 +162,7 @@ static enum http_state exchange_state_of(struct http_server *server)
     return state;
 }
 
-static enum MHD_Result exchange_answer_status(struct exchange *x, unsigned status, const char *text)
+static enum MHD_Result exchange_respond_status(struct exchange *x, unsigned status, const char *text)
 {
     return exchange_queue(x, status,
                           MHD_create_response_from_buffer(strlen(text), (void *)(uintptr_t)text, MHD_RESPMEM_MUST_COPY),
@@ -170,7 +170,7 @@ static enum MHD_Result exchange_answer_status(struct exchange *x, unsigned statu
 }
 
 /* Health response of a serving node whose store is failing, so that calls to durable processes wait. */
-static enum MHD_Result exchange_answer_store(struct exchange *x, const mesh_store_stats *stats)
+static enum MHD_Result exchange_respond_store(struct exchange *x, const mesh_store_stats *stats)
 {
     char text[128 + 6 * sizeof stats->why.text]; /* a JSON escape takes up to 6 bytes */
     mesh_buf why;
@@ -182,10 +182,10 @@ static enum MHD_Result exchange_answer_store(struct exchange *x, const mesh_stor
              stats->failing_since_ms, stats->waiting, why.len > 0 ? (int)why.len : 2,
              why.len > 0 ? (const char *)why.data : "\"\"");
     mesh_buf_fini(&why);
-    return exchange_answer_status(x, 200, text);
+    return exchange_respond_status(x, 200, text);
 }
 
-static enum MHD_Result exchange_answer_health(struct exchange *x)
+static enum MHD_Result exchange_respond_health(struct exchange *x)
 {
     static const struct {
         unsigned status;
@@ -200,36 +200,36 @@ static enum MHD_Result exchange_answer_health(struct exchange *x)
         state = HTTP_DRAINING; /* after `mesh drain`, clients should use another node */
     mesh_store_stats store = {.size = sizeof store};
     if (state == HTTP_READY && mesh_store_stats_read(x->server->node, &store) == MESH_OK && store.failing_since_ms != 0)
-        return exchange_answer_store(x, &store);
-    return exchange_answer_status(x, states[state].status, states[state].text);
+        return exchange_respond_store(x, &store);
+    return exchange_respond_status(x, states[state].status, states[state].text);
 }
 
-static enum MHD_Result exchange_answer_numbers(struct exchange *x)
+static enum MHD_Result exchange_respond_metrics(struct exchange *x)
 {
     struct http_server *server = x->server;
-    struct numbers *numbers = calloc(1, sizeof *numbers);
+    struct metrics *metrics = calloc(1, sizeof *metrics);
     char *text = NULL;
     size_t len = 0;
     FILE *to = open_memstream(&text, &len);
     int rc = MESH_ENOMEM;
     pthread_mutex_lock(&server->lock);
-    if (numbers != NULL && to != NULL)
-        rc = server->state == HTTP_CLOSED ? MESH_ESTOPPING : numbers_read(server->node, numbers);
+    if (metrics != NULL && to != NULL)
+        rc = server->state == HTTP_CLOSED ? MESH_ESTOPPING : metrics_read(server->node, metrics);
     if (rc == MESH_OK && server->state != HTTP_READY)
-        numbers->state = server->state == HTTP_STARTING ? NUMBERS_STARTING : NUMBERS_DRAINING;
+        metrics->state = server->state == HTTP_STARTING ? METRICS_STARTING : METRICS_DRAINING;
     if (rc == MESH_OK && x->target.kind == TARGET_METRICS)
-        numbers_write_metrics(numbers, server->answered, http_turned_away(server), to);
+        metrics_write_metrics(metrics, server->responses, http_rejected_connections(server), to);
     else if (rc == MESH_OK)
-        numbers_write_json(numbers, to);
+        metrics_write_json(metrics, to);
     pthread_mutex_unlock(&server->lock);
-    if (numbers != NULL)
-        numbers_fini(numbers);
-    free(numbers);
+    if (metrics != NULL)
+        metrics_fini(metrics);
+    free(metrics);
     if (to != NULL && fclose(to) != 0)
         rc = MESH_ENOMEM;
     if (rc != MESH_OK) {
         free(text);
-        return exchange_answer_error(x, rc, NULL);
+        return exchange_respond_error(x, rc, NULL);
     }
     return exchange_queue(x, 200, MHD_create_response_from_buffer(len, text, MHD_RESPMEM_MUST_FREE),
                           x->target.kind == TARGET_METRICS ? "text/plain; version=0.0.4; charset=utf-8"
@@ -296,7 +296,7 @@ static enum MHD_Result exchange_cast(struct exchange *x, mesh_term payload)
     static char text[] = "{\"sent\":true}\n";
     int rc = exchange_send_request(x, payload);
     if (rc != MESH_OK)
-        return exchange_answer_error(x, rc, NULL);
+        return exchange_respond_error(x, rc, NULL);
     return exchange_queue(x, 202, MHD_create_response_from_buffer(sizeof text - 1, text, MHD_RESPMEM_PERSISTENT),
                           "application/json");
 }
@@ -317,7 +317,7 @@ static enum MHD_Result exchange_begin_request(struct exchange *x)
     enum MHD_Result ok;
     exchange_drop_body(x);
     if (rc != MESH_OK)
-        ok = exchange_answer_error(x, rc, reason.text);
+        ok = exchange_respond_error(x, rc, reason.text);
     else
         ok = x->target.kind == TARGET_CALL ? exchange_call(x, mesh_buf_term(&term))
                                            : exchange_cast(x, mesh_buf_term(&term));
@@ -328,7 +328,7 @@ static enum MHD_Result exchange_begin_request(struct exchange *x)
 /* ---- Request validation ---- */
 
 /* Reads Idempotency-Key. Only calls accept it, because only they have a reply to repeat. */
-static bool exchange_take_key(struct exchange *x)
+static bool exchange_read_key(struct exchange *x)
 {
     const char *key = exchange_header(x, "Idempotency-Key");
     if (key == NULL)
@@ -343,10 +343,10 @@ static void exchange_check_method(struct exchange *x, const char *method)
     const bool is_post = strcmp(method, MHD_HTTP_METHOD_POST) == 0;
     switch (x->target.kind) {
     case TARGET_DASHBOARD:
-        visit_check(x, is_get, is_post);
+        dashboard_check(x, is_get, is_post);
         break;
     case TARGET_NONE:
-        exchange_refuse(
+        exchange_reject(
             x, 404, "HTTP_PATH",
             x->server->dashboard_only
                 ? "expected / or a path of the dashboard"
@@ -356,33 +356,33 @@ static void exchange_check_method(struct exchange *x, const char *method)
     case TARGET_CALL:
     case TARGET_CAST:
         if (!is_post)
-            exchange_refuse(x, 405, "HTTP_METHOD", "expected POST");
+            exchange_reject(x, 405, "HTTP_METHOD", "expected POST");
         else if (!head_is_json(exchange_header(x, MHD_HTTP_HEADER_CONTENT_TYPE)))
-            exchange_refuse(x, 415, "HTTP_TYPE", "expected Content-Type: application/json");
+            exchange_reject(x, 415, "HTTP_TYPE", "expected Content-Type: application/json");
         else if (!head_is_plain(exchange_header(x, MHD_HTTP_HEADER_CONTENT_ENCODING)))
-            exchange_refuse(x, 415, "HTTP_ENCODING", "expected an uncompressed body, without Content-Encoding");
+            exchange_reject(x, 415, "HTTP_ENCODING", "expected an uncompressed body, without Content-Encoding");
         else if (!head_timeout(exchange_header(x, "Mesh-Timeout-Ms"), &x->timeout_ms))
-            exchange_refuse(x, 400, "HTTP_TIMEOUT", "Mesh-Timeout-Ms: expected a number, 1 to 3600000");
-        else if (!exchange_take_key(x))
-            exchange_refuse(x, 400, "HTTP_KEY", "Idempotency-Key: expected 1 to 255 bytes; only calls accept it");
+            exchange_reject(x, 400, "HTTP_TIMEOUT", "Mesh-Timeout-Ms: expected a number, 1 to 3600000");
+        else if (!exchange_read_key(x))
+            exchange_reject(x, 400, "HTTP_KEY", "Idempotency-Key: expected 1 to 255 bytes; only calls accept it");
         else if (exchange_state_of(x->server) == HTTP_STARTING)
-            exchange_refuse(x, 503, "HTTP_STARTING", "the node is starting: calls are served when /health is 200");
+            exchange_reject(x, 503, "HTTP_STARTING", "the node is starting: calls are served when /health is 200");
         break;
     default:
         if (!is_get)
-            exchange_refuse(x, 405, "HTTP_METHOD", "expected GET");
+            exchange_reject(x, 405, "HTTP_METHOD", "expected GET");
     }
 }
 
 /* The read token authorizes only read-only routes. */
-static bool exchange_may_ask(const struct exchange *x)
+static bool exchange_is_authorized(const struct exchange *x)
 {
     const struct http_server *server = x->server;
-    const char *shown = exchange_header(x, MHD_HTTP_HEADER_AUTHORIZATION);
-    const bool reads = x->target.kind == TARGET_METRICS || x->target.kind == TARGET_STATS ||
-                       (x->question != NULL && !x->question->changes);
-    return server->token == NULL || head_has_token(shown, server->token) ||
-           (reads && server->read_token != NULL && head_has_token(shown, server->read_token));
+    const char *authorization = exchange_header(x, MHD_HTTP_HEADER_AUTHORIZATION);
+    const bool reads =
+        x->target.kind == TARGET_METRICS || x->target.kind == TARGET_STATS || (x->route != NULL && !x->route->mutates);
+    return server->token == NULL || head_has_token(authorization, server->token) ||
+           (reads && server->read_token != NULL && head_has_token(authorization, server->read_token));
 }
 
 static bool exchange_is_expected_host(const struct exchange *x)
@@ -397,25 +397,25 @@ static int exchange_read_path(struct exchange *x, const char *path)
     if (x->target.kind != TARGET_NONE)
         return rc;
     x->file = page_find(path);
-    x->question = question_find(path);
-    if (x->file != NULL || x->question != NULL)
+    x->route = admin_route_find(path);
+    if (x->file != NULL || x->route != NULL)
         x->target.kind = TARGET_DASHBOARD;
     return rc;
 }
 
 static void exchange_check_head(struct exchange *x, const char *path, const char *method)
 {
-    const struct http_connection *guest = exchange_guest(x);
+    const struct http_connection *client = exchange_client(x);
     const struct http_server *server = x->server;
     int rc = exchange_read_path(x, path);
     const bool is_probe = x->target.kind == TARGET_HEALTH || x->target.kind == TARGET_LIVE;
-    if (guest != NULL && guest->too_many && !is_probe) {
-        atomic_fetch_add_explicit(&x->server->turned_away, 1, memory_order_relaxed);
-        exchange_refuse(x, 503, "HTTP_CONNECTIONS", "too many connections are open");
-    } else if (!is_probe && x->file == NULL && !exchange_may_ask(x))
-        exchange_refuse(x, 401, "HTTP_TOKEN", "expected Authorization: Bearer with a valid token");
+    if (client != NULL && client->over_limit && !is_probe) {
+        atomic_fetch_add_explicit(&x->server->rejected, 1, memory_order_relaxed);
+        exchange_reject(x, 503, "HTTP_CONNECTIONS", "too many connections are open");
+    } else if (!is_probe && x->file == NULL && !exchange_is_authorized(x))
+        exchange_reject(x, 401, "HTTP_TOKEN", "expected Authorization: Bearer with a valid token");
     else if (server->local_hosts && !exchange_is_expected_host(x))
-        exchange_refuse(x, 421, "HTTP_HOST",
+        exchange_reject(x, 421, "HTTP_HOST",
                         "expected localhost, an address or one of --http-host as the host, since there is no token");
     else if (rc != MESH_OK)
         refusal_set(&x->refusal, rc, rc == MESH_EINVAL ? "the path has a % without two hexadecimal digits" : NULL);
@@ -443,7 +443,7 @@ static enum MHD_Result exchange_begin(struct http_server *server, struct MHD_Con
     exchange_check_head(x, path, method);
     if (!exchange_is_far_too_large(x))
         return MHD_YES;
-    return exchange_answer_error(x, MESH_ETOOBIG, "the body is too large");
+    return exchange_respond_error(x, MESH_ETOOBIG, "the body is too large");
 }
 
 static enum MHD_Result exchange_receive(struct exchange *x, const char *data, size_t len)
@@ -479,19 +479,19 @@ enum MHD_Result exchange_run(void *server, struct MHD_Connection *connection, co
         return exchange_receive(x, data, len);
     }
     if (x->called)
-        return exchange_answer_outcome(x);
+        return exchange_respond_outcome(x);
     if (x->refusal.status != 0)
-        return exchange_answer_refusal(x);
+        return exchange_respond_refusal(x);
     switch (x->target.kind) {
     case TARGET_DASHBOARD:
-        return visit_run(x, path);
+        return dashboard_run(x, path);
     case TARGET_HEALTH:
-        return exchange_answer_health(x);
+        return exchange_respond_health(x);
     case TARGET_LIVE: /* independent of the node's state */
-        return exchange_answer_status(x, 200, "{\"status\":\"alive\"}\n");
+        return exchange_respond_status(x, 200, "{\"status\":\"alive\"}\n");
     case TARGET_METRICS:
     case TARGET_STATS:
-        return exchange_answer_numbers(x);
+        return exchange_respond_metrics(x);
     default:
         return exchange_begin_request(x);
     }
@@ -505,9 +505,9 @@ void exchange_end(void *server, struct MHD_Connection *connection, void **exchan
     (void)how;
     if (x == NULL)
         return;
-    exchange_turn(x, false, true);
-    if (x->asker.finding != NULL)
-        finding_release(x->asker.finding);
+    exchange_set_phase(x, false, true);
+    if (x->waiter.result != NULL)
+        query_result_release(x->waiter.result);
     mesh_term_release(&x->value);
     exchange_drop_body(x);
     free(x);

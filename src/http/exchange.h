@@ -11,11 +11,11 @@
 
 #include "http/head.h"
 #include "http/listener.h"
-#include "http/numbers.h"
+#include "http/metrics.h"
 #include "http/page.h"
+#include "http/query_cache.h"
 #include "http/reply.h"
 #include "http/server.h"
-#include "http/survey.h"
 
 enum http_state { HTTP_STARTING, HTTP_READY, HTTP_DRAINING, HTTP_CLOSED };
 
@@ -23,15 +23,15 @@ enum http_state { HTTP_STARTING, HTTP_READY, HTTP_DRAINING, HTTP_CLOSED };
 struct http_connection {
     struct http_connection *prev, *next;
     int fd;
-    bool waits;        /* suspended for a call or query; no timeout applies */
+    bool suspended;    /* waits for a call or query; no timeout applies */
     bool idle;         /* between requests */
-    bool too_many;     /* accepted beyond max_connections; gets 503 */
+    bool over_limit;   /* accepted beyond max_connections; gets 503 */
     uint64_t since_ms; /* start of the current phase, for timeouts */
 };
 
 struct http_server {
     mesh_node *node;
-    struct query_cache *survey;
+    struct query_cache *queries;
     bool dashboard_only;
     char *token, *read_token; /* NULL if not configured */
     bool local_hosts;         /* no token is required, so the Host header is checked instead */
@@ -45,16 +45,16 @@ struct http_server {
     /* Suspended exchanges. Incremented by the daemon thread. The release decrement in exchange_resume pairs with the
      * acquire load in http_stop, which then frees the server. */
     atomic_size_t waiting;
-    uint64_t answered[NUMBERS_STATUSES]; /* by HTTP status; daemon thread only */
-    size_t bodies_bytes;                 /* total of buffered request bodies; daemon thread only */
+    uint64_t responses[METRICS_STATUSES]; /* by HTTP status; daemon thread only */
+    size_t bodies_bytes;                  /* total of buffered request bodies; daemon thread only */
 
     /* Protects the fields below and every use of the node. Only the node's functions may lock or block under it. */
     pthread_mutex_t lock;
     enum http_state state;
-    struct http_connection *guests;
-    size_t guest_count;
-    size_t arriving;                  /* connections passed to the daemon but not yet in the list */
-    atomic_uint_fast64_t turned_away; /* rejected connections; readable without the lock */
+    struct http_connection *clients;
+    size_t client_count;
+    size_t connecting;             /* connections passed to the daemon but not yet in the list */
+    atomic_uint_fast64_t rejected; /* rejected connections; readable without the lock */
 };
 
 struct exchange {
@@ -70,8 +70,8 @@ struct exchange {
 
     /* For TARGET_DASHBOARD, either file or route is set. */
     const struct page_file *file;
-    const struct admin_route *question;
-    struct survey_guest asker;
+    const struct admin_route *route;
+    struct query_waiter waiter;
 
     /* Written by the completion callback. */
     int error;
@@ -94,8 +94,8 @@ void exchange_end(void *server, struct MHD_Connection *connection, void **exchan
 const char *exchange_header(const struct exchange *x, const char *name);
 
 /* exchange_reject records an error; exchange_respond_refusal sends it. */
-void exchange_refuse(struct exchange *x, unsigned status, const char *name, const char *message);
-enum MHD_Result exchange_answer_refusal(struct exchange *x);
+void exchange_reject(struct exchange *x, unsigned status, const char *name, const char *message);
+enum MHD_Result exchange_respond_refusal(struct exchange *x);
 
 /* Queues a response and takes ownership of it. A NULL response closes the connection. */
 enum MHD_Result exchange_queue(struct exchange *x, unsigned status, struct MHD_Response *response, const char *type);
@@ -107,9 +107,9 @@ void exchange_resume(struct exchange *x);
 /* ---- Defined in dashboard.c ---- */
 
 /* Validates the method and headers of a dashboard request, and sets x->refusal on failure. */
-void visit_check(struct exchange *x, bool is_get, bool is_post);
+void dashboard_check(struct exchange *x, bool is_get, bool is_post);
 
 /* Responds to a complete, valid dashboard request, or suspends it until its query finishes. */
-enum MHD_Result visit_run(struct exchange *x, const char *path);
+enum MHD_Result dashboard_run(struct exchange *x, const char *path);
 
 #endif

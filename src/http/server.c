@@ -24,46 +24,46 @@ uint64_t http_now_ms(void)
 
 /* ---- Connections ---- */
 
-static void http_add_guest(struct http_server *server, struct MHD_Connection *connection, void **context)
+static void http_add_client(struct http_server *server, struct MHD_Connection *connection, void **context)
 {
     const union MHD_ConnectionInfo *info = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD);
-    struct http_connection *guest = calloc(1, sizeof *guest);
-    if (guest == NULL)
+    struct http_connection *client = calloc(1, sizeof *client);
+    if (client == NULL)
         abort();
-    guest->fd = info->connect_fd;
-    guest->since_ms = http_now_ms();
-    *context = guest;
+    client->fd = info->connect_fd;
+    client->since_ms = http_now_ms();
+    *context = client;
     pthread_mutex_lock(&server->lock);
-    server->arriving--;
-    guest->too_many = ++server->guest_count > server->max_connections;
-    guest->next = server->guests;
-    if (guest->next != NULL)
-        guest->next->prev = guest;
-    server->guests = guest;
+    server->connecting--;
+    client->over_limit = ++server->client_count > server->max_connections;
+    client->next = server->clients;
+    if (client->next != NULL)
+        client->next->prev = client;
+    server->clients = client;
     pthread_mutex_unlock(&server->lock);
 }
 
-static void http_remove_guest(struct http_server *server, struct http_connection *guest)
+static void http_remove_client(struct http_server *server, struct http_connection *client)
 {
     pthread_mutex_lock(&server->lock);
-    server->guest_count--;
-    if (guest->prev != NULL)
-        guest->prev->next = guest->next;
+    server->client_count--;
+    if (client->prev != NULL)
+        client->prev->next = client->next;
     else
-        server->guests = guest->next;
-    if (guest->next != NULL)
-        guest->next->prev = guest->prev;
+        server->clients = client->next;
+    if (client->next != NULL)
+        client->next->prev = client->prev;
     pthread_mutex_unlock(&server->lock);
-    free(guest);
+    free(client);
 }
 
-static void http_guest_changes(void *server, struct MHD_Connection *connection, void **context,
+static void http_on_connection(void *server, struct MHD_Connection *connection, void **context,
                                enum MHD_ConnectionNotificationCode how)
 {
     if (how == MHD_CONNECTION_NOTIFY_STARTED)
-        http_add_guest(server, connection, context);
+        http_add_client(server, connection, context);
     else if (*context != NULL)
-        http_remove_guest(server, *context);
+        http_remove_client(server, *context);
 }
 
 /* Passes a new connection to the daemon, or closes it if even the spare slots are taken. Listener thread. */
@@ -71,18 +71,18 @@ static void http_admit(void *context, int fd, const struct sockaddr *address, so
 {
     struct http_server *server = context;
     pthread_mutex_lock(&server->lock);
-    const bool room = server->guest_count + server->arriving < server->max_connections + HTTP_SPARE_CONNECTIONS;
-    server->arriving += room;
+    const bool room = server->client_count + server->connecting < server->max_connections + HTTP_SPARE_CONNECTIONS;
+    server->connecting += room;
     pthread_mutex_unlock(&server->lock);
     if (room && MHD_add_connection(server->daemon, fd, address, len) == MHD_YES)
         return;
-    atomic_fetch_add_explicit(&server->turned_away, 1, memory_order_relaxed);
+    atomic_fetch_add_explicit(&server->rejected, 1, memory_order_relaxed);
     if (!room) {
         close(fd);
         return;
     }
     pthread_mutex_lock(&server->lock); /* libmicrohttpd has closed fd */
-    server->arriving--;
+    server->connecting--;
     pthread_mutex_unlock(&server->lock);
 }
 
@@ -90,18 +90,18 @@ void http_sweep(struct http_server *server)
 {
     const uint64_t now = http_now_ms(), idle_ms = (uint64_t)server->idle_s * 1000;
     pthread_mutex_lock(&server->lock);
-    for (struct http_connection *guest = server->guests; guest != NULL; guest = guest->next)
-        if (!guest->waits && now > guest->since_ms + server->slow_ms + (guest->idle ? idle_ms : 0))
-            shutdown(guest->fd, SHUT_RDWR);
+    for (struct http_connection *client = server->clients; client != NULL; client = client->next)
+        if (!client->suspended && now > client->since_ms + server->slow_ms + (client->idle ? idle_ms : 0))
+            shutdown(client->fd, SHUT_RDWR);
     const bool ready = server->state == HTTP_READY;
     pthread_mutex_unlock(&server->lock);
     if (ready)
-        survey_sweep(server->survey);
+        query_cache_sweep(server->queries);
 }
 
-uint64_t http_turned_away(const struct http_server *server)
+uint64_t http_rejected_connections(const struct http_server *server)
 {
-    return atomic_load_explicit(&server->turned_away, memory_order_relaxed);
+    return atomic_load_explicit(&server->rejected, memory_order_relaxed);
 }
 
 int http_take_shortage(struct http_server *server)
@@ -120,7 +120,7 @@ static size_t http_keep_escapes(void *context, struct MHD_Connection *connection
 }
 
 /* Leaves half of the descriptors for links between nodes. */
-static size_t http_room(void)
+static size_t http_default_max_connections(void)
 {
     struct rlimit files;
     const rlim_t half = getrlimit(RLIMIT_NOFILE, &files) == 0 ? files.rlim_cur / 2 : HTTP_MAX_CONNECTIONS;
@@ -135,19 +135,19 @@ static struct MHD_Daemon *http_start_daemon(struct http_server *server)
                             MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)HTTP_MAX_HEAD_BYTES,
                             MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)server->idle_s, MHD_OPTION_STRICT_FOR_CLIENT, 1,
                             MHD_OPTION_UNESCAPE_CALLBACK, http_keep_escapes, NULL, MHD_OPTION_NOTIFY_COMPLETED,
-                            exchange_end, server, MHD_OPTION_NOTIFY_CONNECTION, http_guest_changes, server,
+                            exchange_end, server, MHD_OPTION_NOTIFY_CONNECTION, http_on_connection, server,
                             MHD_OPTION_END);
 }
 
-static char *http_keep(const char *secret)
+static char *http_copy_secret(const char *secret)
 {
-    char *kept = secret != NULL ? strdup(secret) : NULL;
-    if (secret != NULL && kept == NULL)
+    char *copy = secret != NULL ? strdup(secret) : NULL;
+    if (secret != NULL && copy == NULL)
         abort();
-    return kept;
+    return copy;
 }
 
-static void http_forget(char *secret)
+static void http_free_secret(char *secret)
 {
     if (secret != NULL)
         explicit_bzero(secret, strlen(secret));
@@ -159,10 +159,10 @@ static void http_destroy(struct http_server *server)
     listener_close(&server->listener);
     if (server->daemon != NULL)
         MHD_stop_daemon(server->daemon);
-    survey_destroy(server->survey);
+    query_cache_destroy(server->queries);
     pthread_mutex_destroy(&server->lock);
-    http_forget(server->token);
-    http_forget(server->read_token);
+    http_free_secret(server->token);
+    http_free_secret(server->read_token);
     free(server);
 }
 
@@ -177,7 +177,7 @@ int http_start(const struct http_options *options, mesh_node *node, struct http_
         return MESH_ESYSTEM;
     }
     s->node = node;
-    s->survey = survey_create(node, options->dashboard_of);
+    s->queries = query_cache_create(node, options->dashboard_of);
     s->dashboard_only = options->dashboard_of != NULL;
     s->state = HTTP_STARTING;
     s->local_hosts = options->token == NULL;
@@ -185,9 +185,9 @@ int http_start(const struct http_options *options, mesh_node *node, struct http_
     s->idle_s = options->idle_s != 0 ? options->idle_s : HTTP_IDLE_S;
     s->hosts = options->hosts;
     s->host_count = options->host_count;
-    s->token = http_keep(options->token);
-    s->read_token = http_keep(options->read_token);
-    s->max_connections = options->max_connections != 0 ? options->max_connections : http_room();
+    s->token = http_copy_secret(options->token);
+    s->read_token = http_copy_secret(options->read_token);
+    s->max_connections = options->max_connections != 0 ? options->max_connections : http_default_max_connections();
     pthread_mutex_init(&s->lock, NULL);
     s->daemon = http_start_daemon(s);
     if (s->daemon == NULL || !listener_start(&s->listener, http_admit, s)) {
@@ -204,7 +204,7 @@ uint16_t http_port(const struct http_server *server)
     return listener_port(&server->listener);
 }
 
-static void http_enter(struct http_server *server, enum http_state state)
+static void http_set_state(struct http_server *server, enum http_state state)
 {
     pthread_mutex_lock(&server->lock);
     server->state = state;
@@ -213,17 +213,17 @@ static void http_enter(struct http_server *server, enum http_state state)
 
 void http_ready(struct http_server *server)
 {
-    http_enter(server, HTTP_READY);
+    http_set_state(server, HTTP_READY);
 }
 
 void http_drain(struct http_server *server)
 {
-    http_enter(server, HTTP_DRAINING);
+    http_set_state(server, HTTP_DRAINING);
 }
 
 void http_close(struct http_server *server)
 {
-    http_enter(server, HTTP_CLOSED);
+    http_set_state(server, HTTP_CLOSED);
 }
 
 /* Waits up to timeout_ms for a counter to reach 0. Returns its last value. */

@@ -57,7 +57,7 @@ size_t http_await_calls(struct http_server *server, uint32_t timeout_ms);
 void http_sweep(struct http_server *server);
 
 /* Returns the total number of connections rejected for exceeding the limit. */
-uint64_t http_turned_away(const struct http_server *server);
+uint64_t http_rejected_connections(const struct http_server *server);
 
 /* Returns and clears the errno, such as EMFILE, that last paused accepting, or 0. Accepting resumes automatically. */
 int http_take_shortage(struct http_server *server);

@@ -73,7 +73,7 @@ export async function admin(question) {
 /** Whether so many nodes share the office, and each holds its share: moves begin a while after a node has joined.
  * @param {number} count */
 async function isSettled(count) {
-    /** @type {OfOne["ring"]["nodes"]} */
+    /** @type {NodeQueries["ring"]["nodes"]} */
     const shares = (await admin("ring/office")).value?.nodes ?? [];
     /** @type {Answer<Stats>[]} */
     const stats = (await admin("stats")).nodes ?? [];

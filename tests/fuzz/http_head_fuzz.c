@@ -2,20 +2,20 @@
 #include <stdlib.h>
 
 #include "fuzz/fuzz.h"
+#include "http/admin_route.h"
 #include "http/endpoint.h"
 #include "http/head.h"
-#include "http/question.h"
 
-/* What is asked of a node is a list of a few arguments. */
+/* The arguments of an admin route must be a short, valid list. */
 static void ask(const char *path)
 {
-    const struct admin_route *question = question_find(path);
+    const struct admin_route *route = admin_route_find(path);
     mesh_buf args;
     uint32_t count = 0;
-    if (question == NULL)
+    if (route == NULL)
         return;
     mesh_buf_init(&args);
-    if (question_read(question, path, &args) == MESH_OK) {
+    if (admin_route_parse(route, path, &args) == MESH_OK) {
         mesh_reader r = mesh_reader_of(mesh_buf_term(&args));
         if (mesh_term_check(args.data, args.len, NULL, NULL) != MESH_OK || mesh_read_list(&r, &count) != MESH_OK ||
             count > 4)

@@ -164,7 +164,7 @@ static int cli_run_start_http(mesh_node *node, const struct resolved *r, struct 
 /* Periodically reports rejected HTTP connections, which the operator might not notice otherwise. */
 static void cli_run_report_rejected(const struct http_server *http, uint64_t *reported, unsigned *quiet_s)
 {
-    const uint64_t now = http_turned_away(http);
+    const uint64_t now = http_rejected_connections(http);
     if (*quiet_s > 0)
         --*quiet_s;
     if (now == *reported || *quiet_s > 0)

@@ -59,7 +59,8 @@ export async function queryOne(name, ...args) {
     return (await request("GET", name, ...args)).value;
 }
 
-/** @template {keyof ClusterQueries} Q @param {Q} name @param {Binary[]} args @returns {Promise<Answer<ClusterQueries[Q]>[]>} */
+/** @template {keyof ClusterQueries} Q @param {Q} name @param {Binary[]} args
+ * @returns {Promise<Answer<ClusterQueries[Q]>[]>} */
 export async function queryAll(name, ...args) {
     return (await request("GET", name, ...args)).nodes;
 }
@@ -71,7 +72,8 @@ export async function change(action, process) {
         await request("POST", action, process.capability, process.module, process.id);
     } catch (error) {
         const denied = error instanceof ApiError && error.status === 401;
-        if (!denied || !(await promptForToken("Changing a process requires the token of --http-token-file."))) throw error;
+        if (!denied || !(await promptForToken("Changing a process requires the token of --http-token-file.")))
+            throw error;
         await change(action, process);
     }
 }

@@ -1,8 +1,8 @@
 /* Charts of the last hour. Each node keeps its own history, so the charts are filled when the page opens. Nodes sample
  * at different times and with different clocks, so each sample is mapped to the local time steps that it covers. */
 import {queryAll} from "./api.js";
-import {element} from "./dom.js";
 import {Chart} from "./chart.js";
+import {element} from "./dom.js";
 import {bytes, count, duration, rate, sum} from "./values.js";
 
 const STEP_MS = 10000;

@@ -1,7 +1,7 @@
 /* Log screen (#log/LEVEL/NODE/TEXT). All screens share a cache of log lines, so only new lines are fetched. */
-import {queryAll, gather} from "./api.js";
+import {gather, queryAll} from "./api.js";
 import {element, field, setOptions, Table} from "./dom.js";
-import {byName, timestamp, path, text, typed} from "./values.js";
+import {byName, path, text, timestamp, typed} from "./values.js";
 
 /** @typedef {Line & {node: string}} Logged */
 

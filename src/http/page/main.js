@@ -1,6 +1,6 @@
 /* Entry point of the dashboard: routing, keyboard shortcuts and polling. Polling slows down in large clusters and stops
  * while the tab is hidden. */
-import {promptForToken, storeToken, messageOf, describeFailures, ApiError} from "./api.js";
+import {ApiError, describeFailures, messageOf, promptForToken, storeToken} from "./api.js";
 import {setText} from "./dom.js";
 import {Explanation} from "./explain.js";
 import {Log} from "./log.js";

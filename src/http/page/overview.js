@@ -2,7 +2,7 @@
 import {queryAll} from "./api.js";
 import {element, Summary, setText, Table} from "./dom.js";
 import {Hour} from "./history.js";
-import {byName, bytes, count, duration, millis, timestamp, NONE, path, rate, sum, text} from "./values.js";
+import {byName, bytes, count, duration, millis, NONE, path, rate, sum, text, timestamp} from "./values.js";
 
 /** @typedef {{calls: number, errors: number, callTimes: Times, handlerTimes: Times}} Work */
 /** @typedef {Answer<Stats> & Work} Row */

@@ -1,9 +1,9 @@
 /* Screen for one process (#process/CAPABILITY/MODULE/ID): its state, pending calls, log and operator actions. */
-import {queryOne, queryAll, change, gather, messageOf, ApiError} from "./api.js";
+import {ApiError, change, gather, messageOf, queryAll, queryOne} from "./api.js";
 import {card, element, Summary, setText, Table} from "./dom.js";
 import {calleeOf, callerOf, partyOf} from "./graph.js";
 import {fieldsOf, linesTable, readLog} from "./log.js";
-import {count, millis, timestamp, NONE, text} from "./values.js";
+import {count, millis, NONE, text, timestamp} from "./values.js";
 
 const SMALL_STATE = 8192; // characters
 const LISTED_MAX = 20;
@@ -146,7 +146,9 @@ export class Process {
         setText(this.state, shown.state === null ? none : text(shown.state));
         setText(
             this.stateNote,
-            fresh ? `As of ${timestamp(Date.now())}.` : `As last saved${shown.busy ? ": it is too busy to answer" : ""}.`,
+            fresh
+                ? `As of ${timestamp(Date.now())}.`
+                : `As last saved${shown.busy ? ": it is too busy to answer" : ""}.`,
         );
         this.reminders.show(shown.reminders, 5 * LISTED_MAX);
     }

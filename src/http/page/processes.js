@@ -1,5 +1,5 @@
 /* Processes screen (#processes/PREFIX): search by id, and the stuck, crashing, busiest and largest processes. */
-import {queryAll, gather} from "./api.js";
+import {gather, queryAll} from "./api.js";
 import {element, field, PROCESS_COLUMNS, Table} from "./dom.js";
 import {Found, Largest} from "./search.js";
 import {count, millis, path, rate, text, typed} from "./values.js";

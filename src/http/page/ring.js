@@ -1,5 +1,5 @@
 /* Ring screen: the owner of each shard of a capability, handovers in progress, and the effect of removing a node. */
-import {queryOne, queryAll, gather} from "./api.js";
+import {gather, queryAll, queryOne} from "./api.js";
 import {card, element, field, setOptions, setText, svg, Table} from "./dom.js";
 import {bytesOf, count, NONE, text} from "./values.js";
 

@@ -1,5 +1,5 @@
 /* Search by id prefix, and the list of the largest processes. Both scan all processes, so they run only on request. */
-import {queryOne, queryAll, gather, messageOf, describeFailures, ApiError} from "./api.js";
+import {ApiError, describeFailures, gather, messageOf, queryAll, queryOne} from "./api.js";
 import {element, PROCESS_COLUMNS, setText, Table} from "./dom.js";
 import {byName, bytes, count, linkTo, NONE, sum, text} from "./values.js";
 

@@ -1,10 +1,10 @@
 /* Waiting screen: draws the wait-for graph, with the blocking process on the left and arrows from its callers. Nodes
  * break a deadlock quickly, so most deadlocks are drawn from the log. */
-import {queryAll, gather} from "./api.js";
+import {gather, queryAll} from "./api.js";
 import {card, element, svg} from "./dom.js";
 import {componentsOf} from "./graph.js";
 import {fieldsOf, readLog} from "./log.js";
-import {count, millis, timestamp, sum, text, typed} from "./values.js";
+import {count, millis, sum, text, timestamp, typed} from "./values.js";
 
 /** @import {Component, Vertex} from "./graph.js" */
 
@@ -81,7 +81,9 @@ function figure(component, title, note) {
 function present(component) {
     const {end, ring, size} = component;
     if (ring.size > 0) return figure(component, `Deadlock of ${ring.size} processes`, "Each waits for the next.");
-    const note = end.why ? `It has waited ${millis(end.since)} for ${end.why}.` : "It is running, or has deferred a reply.";
+    const note = end.why
+        ? `It has waited ${millis(end.since)} for ${end.why}.`
+        : "It is running, or has deferred a reply.";
     return figure(
         component,
         `${end.module} ${shorten(end.name, 80)} holds up ${count(size - 1)} ${size === 2 ? "other" : "others"}`,
@@ -117,13 +119,17 @@ export class Waiting {
 
     async refresh() {
         const [answers, log] = await Promise.all([queryAll("waits"), readLog()]);
-        const components = componentsOf(gather(answers, (value) => value.waits).filter((wait) => wait.since_ms >= SHOWN_MS));
+        const components = componentsOf(
+            gather(answers, (value) => value.waits).filter((wait) => wait.since_ms >= SHOWN_MS),
+        );
         const omitted = sum(answers.map(({value}) => (value ? value.count - value.waits.length : 0)));
         const notes = [
             components.length === 0
                 ? `No process has been waiting for ${SHOWN_MS} ms or more.`
                 : "An arrow points from a caller to the process that it waits for.",
-            components.length > LIMITS.pictures ? `${count(components.length - LIMITS.pictures)} smaller chains are not shown.` : "",
+            components.length > LIMITS.pictures
+                ? `${count(components.length - LIMITS.pictures)} smaller chains are not shown.`
+                : "",
             omitted > 0 ? `The ${count(omitted)} shortest waits are not counted.` : "",
         ];
         this.replace(

@@ -41,7 +41,7 @@ static void writes(const char *term, const char *json)
 }
 
 /* Asserts the conversion in both directions. */
-static void stands_for(const char *json, const char *term)
+static void round_trips(const char *json, const char *term)
 {
     reads(json, term);
     writes(term, json);
@@ -64,52 +64,52 @@ static void refuses(const char *json, const char *why)
     refuses_bytes(json, strlen(json), MESH_EBADTERM, why);
 }
 
-static void json_stands_for_terms(void **state)
+static void json_maps_to_terms(void **state)
 {
     (void)state;
-    stands_for("null", "nil");
-    stands_for("true", "true");
-    stands_for("[1,-2,9223372036854775807]", "[1, -2, 9223372036854775807]");
-    stands_for("-9223372036854775808", "-9223372036854775808");
-    stands_for("0.1", "0.1");
-    stands_for("-0.0", "-0.0");
-    stands_for("1.0e22", "1.0e22");
-    stands_for("[]", "[]");
-    stands_for("{}", "%{}");
-    stands_for("{\"action\":\":increment\",\"by\":5}", "%{action: :increment, by: 5}");
-    stands_for("{\"\":\":\",\"a b\":\":a b\"}", "%{\"\": :\"\", \"a b\": :\"a b\"}");
-    stands_for("\"a\\\"\\\\\\n\303\274\\u0000\"", "\"a\\\"\\\\\\n\303\274\\0\"");
-    stands_for("\"\"", "\"\"");
+    round_trips("null", "nil");
+    round_trips("true", "true");
+    round_trips("[1,-2,9223372036854775807]", "[1, -2, 9223372036854775807]");
+    round_trips("-9223372036854775808", "-9223372036854775808");
+    round_trips("0.1", "0.1");
+    round_trips("-0.0", "-0.0");
+    round_trips("1.0e22", "1.0e22");
+    round_trips("[]", "[]");
+    round_trips("{}", "%{}");
+    round_trips("{\"action\":\":increment\",\"by\":5}", "%{action: :increment, by: 5}");
+    round_trips("{\"\":\":\",\"a b\":\":a b\"}", "%{\"\": :\"\", \"a b\": :\"a b\"}");
+    round_trips("\"a\\\"\\\\\\n\303\274\\u0000\"", "\"a\\\"\\\\\\n\303\274\\0\"");
+    round_trips("\"\"", "\"\"");
     reads(" \"\\ud83d\\ude00\" ", "\"\360\237\230\200\"");
     reads("1e2", "100.0");
     reads("\":nil\"", "nil");
     reads("{\"nil\":\":true\"}", "%{nil: true}");
 }
 
-static void a_colon_makes_an_atom_and_two_make_one(void **state)
+static void a_colon_marks_an_atom_and_two_escape_it(void **state)
 {
     (void)state;
-    stands_for("\":x\"", ":x");
-    stands_for("\"::x\"", "\":x\"");
-    stands_for("\"::\"", "\":\"");
-    stands_for("\":::x\"", "\"::x\"");
-    stands_for("{\"$term\":\":\\\":x\\\"\"}", ":\":x\"");
+    round_trips("\":x\"", ":x");
+    round_trips("\"::x\"", "\":x\"");
+    round_trips("\"::\"", "\":\"");
+    round_trips("\":::x\"", "\"::x\"");
+    round_trips("{\"$term\":\":\\\":x\\\"\"}", ":\":x\"");
 }
 
 static void bytes_are_base64(void **state)
 {
     (void)state;
-    stands_for("{\"$base64\":\"/w==\"}", "<<255>>");
-    stands_for("{\"$base64\":\"//8=\"}", "<<255, 255>>");
-    stands_for("{\"$base64\":\"//8A\"}", "<<255, 255, 0>>");
-    stands_for("{\"$base64\":\"Ov8=\"}", "<<58, 255>>");
+    round_trips("{\"$base64\":\"/w==\"}", "<<255>>");
+    round_trips("{\"$base64\":\"//8=\"}", "<<255, 255>>");
+    round_trips("{\"$base64\":\"//8A\"}", "<<255, 255, 0>>");
+    round_trips("{\"$base64\":\"Ov8=\"}", "<<58, 255>>");
     reads("{\"$base64\":\"_-8\"}", "<<255, 239>>");
     reads("{\"$base64\":\"\"}", "\"\"");
     refuses("{\"$base64\":\"A\"}", "base64");
     refuses("{\"$ref\":1}", "$$ escapes a literal $");
-    stands_for("{\"$$\":2,\"$$$ref\":3,\"$$ref\":1}", "%{\"$\": 2, \"$$ref\": 3, \"$ref\": 1}");
-    stands_for("{\"$$base64\":\"/w==\",\"$$term\":[{\"$$tuple\":[]}]}",
-               "%{\"$base64\": \"/w==\", \"$term\": [%{\"$tuple\": []}]}");
+    round_trips("{\"$$\":2,\"$$$ref\":3,\"$$ref\":1}", "%{\"$\": 2, \"$$ref\": 3, \"$ref\": 1}");
+    round_trips("{\"$$base64\":\"/w==\",\"$$term\":[{\"$$tuple\":[]}]}",
+                "%{\"$base64\": \"/w==\", \"$term\": [%{\"$tuple\": []}]}");
     writes("%{\"$ref\" => 1}", "{\"$$ref\":1}");
     reads("\xef\xbb\xbf[1]", "[1]"); /* byte order mark */
     refuses("{\"$base64\":\"A===\"}", "base64");
@@ -121,13 +121,13 @@ static void bytes_are_base64(void **state)
 static void other_terms_are_text(void **state)
 {
     (void)state;
-    stands_for("{\"$term\":\"18446744073709551616\"}", "18446744073709551616");
-    stands_for("{\"$term\":\"[1 | 2]\"}", "[1 | 2]");
+    round_trips("{\"$term\":\"18446744073709551616\"}", "18446744073709551616");
+    round_trips("{\"$term\":\"[1 | 2]\"}", "[1 | 2]");
     writes("[1 | [2, 3]]", "[1,2,3]");
-    stands_for("{\"$term\":\"%{1 => 2}\"}", "%{1 => 2}");
-    stands_for("{\"$term\":\"%{:a => 1, \\\"b\\\" => 2}\"}", "%{:a => 1, \"b\" => 2}");
-    stands_for("{\"$term\":\"<<1::size(3)>>\"}", "<<1::size(3)>>");
-    stands_for("[{\"$term\":\"%{<<255>> => 1}\"},2]", "[%{<<255>> => 1}, 2]");
+    round_trips("{\"$term\":\"%{1 => 2}\"}", "%{1 => 2}");
+    round_trips("{\"$term\":\"%{:a => 1, \\\"b\\\" => 2}\"}", "%{:a => 1, \"b\" => 2}");
+    round_trips("{\"$term\":\"<<1::size(3)>>\"}", "<<1::size(3)>>");
+    round_trips("[{\"$term\":\"%{<<255>> => 1}\"},2]", "[%{<<255>> => 1}, 2]");
     refuses("{\"$term\":\"{:ok,\"}", "column 6");
     refuses("{\"$term\":\"#PID<0.1.0>\"}", "column 1");
     refuses("{\"$term\":\"1\",\"a\":1}", "begins with $");
@@ -135,7 +135,7 @@ static void other_terms_are_text(void **state)
     refuses("{\"a\":{\"$\":1}}", "begins with $");
 }
 
-static void two_things_get_lost(void **state)
+static void tuples_and_binary_keys_are_lossy(void **state)
 {
     (void)state;
     writes("{:ok, 1}", "[\":ok\",1]");
@@ -159,7 +159,7 @@ static void pids_are_text(void **state)
     mesh_buf_fini(&term);
 }
 
-static void what_is_no_json_is_refused_with_its_place(void **state)
+static void invalid_json_is_rejected_with_its_position(void **state)
 {
     (void)state;
     refuses("", "line 1, column 0: ");
@@ -179,7 +179,7 @@ static void what_is_no_json_is_refused_with_its_place(void **state)
 }
 
 /* Common mistakes, such as the syntax of other languages, get a specific hint. */
-static void what_is_nearly_json_is_told_apart(void **state)
+static void common_mistakes_get_a_hint(void **state)
 {
     (void)state;
     static const char *const all[][2] = {
@@ -262,7 +262,7 @@ static void looking_ahead_is_bounded(void **state)
 }
 
 /* Encoding, decoding and encoding again gives the same JSON. Without lossy cases, the term is the same too. */
-static void random_terms_come_back(void **state)
+static void random_terms_round_trip(void **state)
 {
     (void)state;
     struct random r = {.state = 1, .text_only = true};
@@ -291,17 +291,17 @@ static void random_terms_come_back(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(json_stands_for_terms),
-        cmocka_unit_test(a_colon_makes_an_atom_and_two_make_one),
+        cmocka_unit_test(json_maps_to_terms),
+        cmocka_unit_test(a_colon_marks_an_atom_and_two_escape_it),
         cmocka_unit_test(bytes_are_base64),
         cmocka_unit_test(other_terms_are_text),
-        cmocka_unit_test(two_things_get_lost),
+        cmocka_unit_test(tuples_and_binary_keys_are_lossy),
         cmocka_unit_test(pids_are_text),
-        cmocka_unit_test(what_is_no_json_is_refused_with_its_place),
-        cmocka_unit_test(what_is_nearly_json_is_told_apart),
+        cmocka_unit_test(invalid_json_is_rejected_with_its_position),
+        cmocka_unit_test(common_mistakes_get_a_hint),
         cmocka_unit_test(bounds_are_checked_first),
         cmocka_unit_test(looking_ahead_is_bounded),
-        cmocka_unit_test(random_terms_come_back),
+        cmocka_unit_test(random_terms_round_trip),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

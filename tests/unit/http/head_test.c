@@ -4,9 +4,9 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "http/admin_route.h"
 #include "http/endpoint.h"
 #include "http/head.h"
-#include "http/question.h"
 
 static struct target target;
 
@@ -31,7 +31,7 @@ static void paths_name_processes(void **state)
     assert_memory_equal(target.id, "\0/\xff+..", 6);
 }
 
-static void other_paths_are_few(void **state)
+static void only_known_paths_match(void **state)
 {
     (void)state;
     parses("/metrics", TARGET_METRICS);
@@ -45,7 +45,7 @@ static void other_paths_are_few(void **state)
         parses(none[i], TARGET_NONE);
 }
 
-static void faults_of_paths_have_names(void **state)
+static void invalid_paths_return_specific_errors(void **state)
 {
     (void)state;
     char path[3 * 5000];
@@ -70,7 +70,7 @@ static void faults_of_paths_have_names(void **state)
     assert_int_equal(target_parse(path, &target), MESH_EBADNAME);
 }
 
-static void time_outs_are_bounded(void **state)
+static void timeouts_are_bounded(void **state)
 {
     (void)state;
     uint32_t ms = 7;
@@ -85,7 +85,7 @@ static void time_outs_are_bounded(void **state)
         assert_false(head_timeout(bad[i], &ms));
 }
 
-static void types_have_parameters(void **state)
+static void content_types_may_have_parameters(void **state)
 {
     (void)state;
     assert_true(head_is_json("application/json"));
@@ -95,7 +95,7 @@ static void types_have_parameters(void **state)
     assert_false(head_is_json("text/plain"));
 }
 
-static void tokens_are_whole(void **state)
+static void tokens_must_match_exactly(void **state)
 {
     (void)state;
     assert_true(head_has_token("Bearer secret", "secret"));
@@ -107,7 +107,7 @@ static void tokens_are_whole(void **state)
     assert_false(head_has_token(NULL, "secret"));
 }
 
-static void names_of_others_are_not_local(void **state)
+static void dns_names_are_not_local(void **state)
 {
     (void)state;
     static const char *const good[] = {"localhost",   "LOCALHOST:8080", "127.0.0.1",
@@ -122,7 +122,7 @@ static void names_of_others_are_not_local(void **state)
     assert_false(head_is_local(NULL));
 }
 
-static void endpoints_are_numbers(void **state)
+static void endpoints_must_be_numeric(void **state)
 {
     (void)state;
     static const struct {
@@ -159,11 +159,11 @@ static void asks(const char *path, const char *function, const char *wanted)
 {
     char text[256];
     mesh_buf args;
-    const struct admin_route *q = question_find(path);
+    const struct admin_route *q = admin_route_find(path);
     assert_non_null(q);
     assert_string_equal(q->function, function);
     mesh_buf_init(&args);
-    assert_int_equal(question_read(q, path, &args), MESH_OK);
+    assert_int_equal(admin_route_parse(q, path, &args), MESH_OK);
     assert_string_equal(mesh_inspect_text(mesh_buf_term(&args), text, sizeof text), wanted);
     mesh_buf_fini(&args);
 }
@@ -172,11 +172,11 @@ static void refuses(const char *path, int error)
 {
     mesh_buf args;
     mesh_buf_init(&args);
-    assert_int_equal(question_read(question_find(path), path, &args), error);
+    assert_int_equal(admin_route_parse(admin_route_find(path), path, &args), error);
     mesh_buf_fini(&args);
 }
 
-static void questions_have_arguments(void **state)
+static void admin_routes_parse_arguments(void **state)
 {
     (void)state;
     asks("/admin/info", "info", "[]");
@@ -186,11 +186,11 @@ static void questions_have_arguments(void **state)
     asks("/admin/ids/game/", "ids", "[\"game\", \"\", nil]");
     asks("/admin/ids/game/ro/Room/room%201", "ids", "[\"game\", \"ro\", {\"Room\", \"room 1\"}]");
     asks("/admin/forget/game/Room/1", "forget", "[\"game\", \"Room\", \"1\", 5000]");
-    assert_true(question_find("/admin/forget/game/Room/1")->changes);
+    assert_true(admin_route_find("/admin/forget/game/Room/1")->mutates);
     static const char *const none[] = {"/admin", "/admin/",     "/admin/drain/a", "/admin/information",
                                        "/info",  "/admin//info"};
     for (size_t i = 0; i < sizeof none / sizeof none[0]; i++)
-        assert_null(question_find(none[i]));
+        assert_null(admin_route_find(none[i]));
     asks("/admin/history/3600", "history", "[3600]");
     static const char *const no_times[] = {"", "0", "3601", "99999999999", "1x", "-1"};
     for (size_t i = 0; i < sizeof no_times / sizeof no_times[0]; i++) {
@@ -211,11 +211,15 @@ static void questions_have_arguments(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(paths_name_processes),          cmocka_unit_test(other_paths_are_few),
-        cmocka_unit_test(faults_of_paths_have_names),    cmocka_unit_test(time_outs_are_bounded),
-        cmocka_unit_test(types_have_parameters),         cmocka_unit_test(tokens_are_whole),
-        cmocka_unit_test(names_of_others_are_not_local), cmocka_unit_test(endpoints_are_numbers),
-        cmocka_unit_test(questions_have_arguments),
+        cmocka_unit_test(paths_name_processes),
+        cmocka_unit_test(only_known_paths_match),
+        cmocka_unit_test(invalid_paths_return_specific_errors),
+        cmocka_unit_test(timeouts_are_bounded),
+        cmocka_unit_test(content_types_may_have_parameters),
+        cmocka_unit_test(tokens_must_match_exactly),
+        cmocka_unit_test(dns_names_are_not_local),
+        cmocka_unit_test(endpoints_must_be_numeric),
+        cmocka_unit_test(admin_routes_parse_arguments),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

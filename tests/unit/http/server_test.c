@@ -235,7 +235,7 @@ static void errors_have_statuses(void **state)
     end(w);
 }
 
-static void what_is_no_call_has_statuses_too(void **state)
+static void invalid_requests_have_statuses(void **state)
 {
     (void)state;
     struct world *w = begin(NULL, 0);
@@ -266,7 +266,7 @@ static void saved_or_not(struct store_save *save, int outcome)
 }
 
 /* With a full disk, the node reports since when its store has been failing. */
-static void a_store_that_does_not_save_is_told(void **state)
+static void a_failing_store_is_reported(void **state)
 {
     static const struct store_id of = {{"c", 1}, {"M", 1}, {"a", 1}};
     struct store_save save = {.of = of, .version = {1, 1}, .done = saved_or_not};
@@ -314,7 +314,7 @@ static int till_restore(mesh_process *self, void *state, mesh_term saved)
     return mesh_match(saved, "~i", (int64_t *)state);
 }
 
-static void a_key_has_the_same_answer(void **state)
+static void an_idempotency_key_repeats_the_reply(void **state)
 {
     static const mesh_module till = {.size = sizeof till,
                                      .name = "Till",
@@ -348,7 +348,7 @@ static void a_key_has_the_same_answer(void **state)
     fake_fini(&fake);
 }
 
-static void tokens_are_asked_for(void **state)
+static void tokens_are_required(void **state)
 {
     (void)state;
     struct world *w = begin("secret", 0);
@@ -365,7 +365,7 @@ static void tokens_are_asked_for(void **state)
 }
 
 /* A proxy forwards the public host name; a monitoring system uses the read-only token. */
-static void names_and_readers_are_let_in(void **state)
+static void named_hosts_and_read_tokens_are_accepted(void **state)
 {
     (void)state;
     static const char *const hosts[] = {"api.example.com"};
@@ -434,7 +434,7 @@ static void the_dashboard_is_guarded(void **state)
 }
 
 /* The third connection gets 503, and connections beyond the spare slots are closed. */
-static void too_many_connections_are_told(void **state)
+static void excess_connections_get_503(void **state)
 {
     (void)state;
     enum { ENOUGH = 2, ALL = ENOUGH + HTTP_SPARE_CONNECTIONS };
@@ -450,7 +450,7 @@ static void too_many_connections_are_told(void **state)
     int last = dial(w);
     assert_true(recv(last, &byte, 1, 0) <= 0);
     close(last);
-    assert_true(http_turned_away(w->http) >= 2);
+    assert_true(http_rejected_connections(w->http) >= 2);
     for (int i = 0; i < ALL; i++)
         close(fds[i]);
     end(w);
@@ -562,7 +562,7 @@ static void large_bodies_are_413(void **state)
 }
 
 /* A client that trickles bytes is disconnected, but a client with a pending call is not. */
-static void slow_clients_are_cut(void **state)
+static void slow_clients_are_disconnected(void **state)
 {
     (void)state;
     struct world *w = begin(NULL, 1);
@@ -592,7 +592,7 @@ static void slow_clients_are_cut(void **state)
 }
 
 /* A call completes normally after its client has disconnected. */
-static void clients_may_leave(void **state)
+static void clients_may_disconnect_during_a_call(void **state)
 {
     (void)state;
     struct world *w = begin(NULL, 0);
@@ -611,7 +611,7 @@ static void clients_may_leave(void **state)
 }
 
 /* Several requests share one connection; the first two are pipelined. */
-static void connections_are_kept(void **state)
+static void connections_are_kept_alive(void **state)
 {
     (void)state;
     struct world *w = begin(NULL, 0);
@@ -627,7 +627,7 @@ static void connections_are_kept(void **state)
     end(w);
 }
 
-static void a_stop_ends_what_waits(void **state)
+static void stopping_fails_pending_calls(void **state)
 {
     (void)state;
     struct world *w = begin(NULL, 0);
@@ -653,7 +653,7 @@ static void a_stop_ends_what_waits(void **state)
 }
 
 /* A restarted server can bind its port again despite connections in TIME_WAIT. */
-static void a_port_serves_again_at_once(void **state)
+static void a_port_is_reusable_at_once(void **state)
 {
     (void)state;
     struct world *w = begin(NULL, 0);
@@ -736,22 +736,22 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(calls_have_replies),
         cmocka_unit_test(errors_have_statuses),
-        cmocka_unit_test(what_is_no_call_has_statuses_too),
-        cmocka_unit_test(a_store_that_does_not_save_is_told),
-        cmocka_unit_test(a_key_has_the_same_answer),
-        cmocka_unit_test(tokens_are_asked_for),
-        cmocka_unit_test(names_and_readers_are_let_in),
+        cmocka_unit_test(invalid_requests_have_statuses),
+        cmocka_unit_test(a_failing_store_is_reported),
+        cmocka_unit_test(an_idempotency_key_repeats_the_reply),
+        cmocka_unit_test(tokens_are_required),
+        cmocka_unit_test(named_hosts_and_read_tokens_are_accepted),
         cmocka_unit_test(a_node_without_a_cluster_has_a_dashboard),
         cmocka_unit_test(the_dashboard_is_guarded),
-        cmocka_unit_test(too_many_connections_are_told),
+        cmocka_unit_test(excess_connections_get_503),
         cmocka_unit_test(busy_processes_are_429),
         cmocka_unit_test(waiting_calls_hold_no_thread),
         cmocka_unit_test(large_bodies_are_413),
-        cmocka_unit_test(slow_clients_are_cut),
-        cmocka_unit_test(clients_may_leave),
-        cmocka_unit_test(connections_are_kept),
-        cmocka_unit_test(a_stop_ends_what_waits),
-        cmocka_unit_test(a_port_serves_again_at_once),
+        cmocka_unit_test(slow_clients_are_disconnected),
+        cmocka_unit_test(clients_may_disconnect_during_a_call),
+        cmocka_unit_test(connections_are_kept_alive),
+        cmocka_unit_test(stopping_fails_pending_calls),
+        cmocka_unit_test(a_port_is_reusable_at_once),
         cmocka_unit_test(metrics_are_prometheus),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

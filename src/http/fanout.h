@@ -1,21 +1,21 @@
 /* Runs one dashboard query: calls mesh_admin on the relevant nodes and encodes their replies as JSON. */
-#ifndef HTTP_SURVEY_WORK_H
-#define HTTP_SURVEY_WORK_H
+#ifndef HTTP_FANOUT_H
+#define HTTP_FANOUT_H
 
-#include "http/question.h"
+#include "http/admin_route.h"
 #include "http/reply.h"
 
 #include <mesh/node.h>
 
-struct survey_work {
+struct fanout_job {
     mesh_node *node;
     char target[MESH_NAME_SIZE]; /* the node to query first; replaced if it is unreachable */
-    const struct admin_route *question;
+    const struct admin_route *route;
     mesh_term args;
 };
 
 /* Appends the JSON described in query_cache.h. Blocks, so it must run on a blocking thread. On failure, out is unusable
  * and refusal describes the error; for a query to a single node, that is the node's own error. */
-int survey_do(struct survey_work *work, mesh_buf *out, struct http_refusal *refusal);
+int fanout_run(struct fanout_job *work, mesh_buf *out, struct http_refusal *refusal);
 
 #endif

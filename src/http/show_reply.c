@@ -1,21 +1,21 @@
-#include "http/shown.h"
+#include "http/show_reply.h"
 
 #include <stdlib.h>
 
 #include <mesh/pattern.h>
 
 /* Appends the term's Elixir notation as a binary. */
-static int shown_put_text(mesh_term term, mesh_buf *out)
+static int show_reply_put_text(mesh_term term, mesh_buf *out)
 {
-    char *text = malloc(SHOWN_MAX_BYTES);
+    char *text = malloc(SHOW_REPLY_MAX_BYTES);
     if (text == NULL)
         return MESH_ENOMEM;
-    const int rc = mesh_put_binary(out, mesh_str(mesh_inspect_text(term, text, SHOWN_MAX_BYTES)));
+    const int rc = mesh_put_binary(out, mesh_str(mesh_inspect_text(term, text, SHOW_REPLY_MAX_BYTES)));
     free(text);
     return rc;
 }
 
-static int shown_put_reminder(mesh_term reminder, mesh_buf *out)
+static int show_reply_put_reminder(mesh_term reminder, mesh_buf *out)
 {
     uint64_t at_ms, every_ms;
     mesh_bytes name;
@@ -26,7 +26,7 @@ static int shown_put_reminder(mesh_term reminder, mesh_buf *out)
         return MESH_EBADTERM;
     mesh_buf_init(&text);
     mesh_buf_init(&item);
-    int rc = shown_put_text(message, &text);
+    int rc = show_reply_put_text(message, &text);
     rc = rc ? rc
             : mesh_build(&item, "%{name: ~b, at_ms: ~u, every_ms: ~u, message: ~t}", name, at_ms, every_ms,
                          mesh_buf_term(&text));
@@ -36,7 +36,7 @@ static int shown_put_reminder(mesh_term reminder, mesh_buf *out)
     return rc;
 }
 
-static int shown_put_reminders(mesh_term reminders, mesh_buf *out)
+static int show_reply_put_reminders(mesh_term reminders, mesh_buf *out)
 {
     uint32_t count;
     mesh_term reminder;
@@ -46,12 +46,12 @@ static int shown_put_reminders(mesh_term reminders, mesh_buf *out)
     int rc = count > 0 ? mesh_put_list(out, count) : MESH_OK;
     for (uint32_t i = 0; i < count && rc == MESH_OK; i++) {
         rc = mesh_read_term(&at, &reminder);
-        rc = rc ? rc : shown_put_reminder(reminder, out);
+        rc = rc ? rc : show_reply_put_reminder(reminder, out);
     }
     return rc ? rc : mesh_put_empty(out);
 }
 
-int shown_put(mesh_term value, mesh_buf *out)
+int show_reply_format(mesh_term value, mesh_buf *out)
 {
     bool alive, busy;
     uint64_t since_ms, saved_ms;
@@ -62,8 +62,8 @@ int shown_put(mesh_term value, mesh_buf *out)
         return MESH_EBADTERM;
     mesh_buf_init(&text);
     mesh_buf_init(&list);
-    int rc = mesh_match(states, "[~t]", &state) == MESH_OK ? shown_put_text(state, &text) : mesh_put_nil(&text);
-    rc = rc ? rc : shown_put_reminders(reminders, &list);
+    int rc = mesh_match(states, "[~t]", &state) == MESH_OK ? show_reply_put_text(state, &text) : mesh_put_nil(&text);
+    rc = rc ? rc : show_reply_put_reminders(reminders, &list);
     rc = rc ? rc
             : mesh_build(out, "%{alive: ~o, busy: ~o, since_ms: ~u, saved_ms: ~u, state: ~t, reminders: ~t}", alive,
                          busy, since_ms, saved_ms, mesh_buf_term(&text), mesh_buf_term(&list));

@@ -1,5 +1,5 @@
 /* Metrics of the operating system process, under the standard names of the Prometheus client libraries. */
-#include "http/numbers.h"
+#include "http/metrics.h"
 
 #include <dirent.h>
 #include <stdlib.h>
@@ -8,13 +8,13 @@
 #include <time.h>
 #include <unistd.h>
 
-static void numbers_put_process(FILE *to, const char *name, const char *help, const char *type, double value)
+static void metrics_put_process(FILE *to, const char *name, const char *help, const char *type, double value)
 {
     fprintf(to, "# HELP process_%s %s\n# TYPE process_%s %s\nprocess_%s %.15g\n", name, help, name, type, name, value);
 }
 
 /* Returns a numeric field of /proc/self/stat, numbered as in proc(5), or 0 if it is missing. field must exceed 2. */
-static double numbers_stat(unsigned field)
+static double metrics_stat(unsigned field)
 {
     char text[1024] = "";
     FILE *file = fopen("/proc/self/stat", "re");
@@ -29,7 +29,7 @@ static double numbers_stat(unsigned field)
     return at != NULL ? strtod(at, NULL) : 0;
 }
 
-static unsigned numbers_open_files(void)
+static unsigned metrics_open_files(void)
 {
     unsigned count = 0;
     DIR *folder = opendir("/proc/self/fd");
@@ -41,7 +41,7 @@ static unsigned numbers_open_files(void)
 }
 
 /* Converts clock ticks since boot to Unix time in seconds. */
-static double numbers_start(double ticks)
+static double metrics_start(double ticks)
 {
     struct timespec now, up;
     clock_gettime(CLOCK_REALTIME, &now);
@@ -50,21 +50,21 @@ static double numbers_start(double ticks)
            ticks / (double)sysconf(_SC_CLK_TCK);
 }
 
-void numbers_write_process(FILE *to)
+void metrics_write_process(FILE *to)
 {
-    enum { NUMBERS_STARTTIME = 22, NUMBERS_VSIZE = 23, NUMBERS_RSS = 24 };
+    enum { METRICS_STARTTIME = 22, METRICS_VSIZE = 23, METRICS_RSS = 24 };
     struct rusage usage;
     struct rlimit files;
     if (getrusage(RUSAGE_SELF, &usage) == 0)
-        numbers_put_process(to, "cpu_seconds_total", "User and system CPU time.", "counter",
+        metrics_put_process(to, "cpu_seconds_total", "User and system CPU time.", "counter",
                             (double)(usage.ru_utime.tv_sec + usage.ru_stime.tv_sec) +
                                 (double)(usage.ru_utime.tv_usec + usage.ru_stime.tv_usec) / 1e6);
-    numbers_put_process(to, "resident_memory_bytes", "Resident memory.", "gauge",
-                        numbers_stat(NUMBERS_RSS) * (double)sysconf(_SC_PAGESIZE));
-    numbers_put_process(to, "virtual_memory_bytes", "Address space in use.", "gauge", numbers_stat(NUMBERS_VSIZE));
-    numbers_put_process(to, "open_fds", "Open files and sockets.", "gauge", numbers_open_files());
+    metrics_put_process(to, "resident_memory_bytes", "Resident memory.", "gauge",
+                        metrics_stat(METRICS_RSS) * (double)sysconf(_SC_PAGESIZE));
+    metrics_put_process(to, "virtual_memory_bytes", "Address space in use.", "gauge", metrics_stat(METRICS_VSIZE));
+    metrics_put_process(to, "open_fds", "Open files and sockets.", "gauge", metrics_open_files());
     if (getrlimit(RLIMIT_NOFILE, &files) == 0)
-        numbers_put_process(to, "max_fds", "Maximum number of open descriptors.", "gauge", (double)files.rlim_cur);
-    numbers_put_process(to, "start_time_seconds", "Unix time at which the program started.", "gauge",
-                        numbers_start(numbers_stat(NUMBERS_STARTTIME)));
+        metrics_put_process(to, "max_fds", "Maximum number of open descriptors.", "gauge", (double)files.rlim_cur);
+    metrics_put_process(to, "start_time_seconds", "Unix time at which the program started.", "gauge",
+                        metrics_start(metrics_stat(METRICS_STARTTIME)));
 }

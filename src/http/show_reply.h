@@ -1,14 +1,14 @@
 /* Formats a reply of mesh_admin:show for the dashboard, by replacing the process's state and reminder messages with
  * their text in Elixir syntax. Thread-safe. */
-#ifndef HTTP_SHOWN_H
-#define HTTP_SHOWN_H
+#ifndef HTTP_SHOW_REPLY_H
+#define HTTP_SHOW_REPLY_H
 
 #include <mesh/term.h>
 
-enum { SHOWN_MAX_BYTES = 1 << 16 }; /* longer texts are truncated */
+enum { SHOW_REPLY_MAX_BYTES = 1 << 16 }; /* longer texts are truncated */
 
 /* Writes %{alive, busy, since_ms, saved_ms, state, reminders: [%{name, at_ms, every_ms, message}]} into the empty
  * buffer. state is nil if the process has none. Returns MESH_EBADTERM if value is not a reply of show. */
-int shown_put(mesh_term value, mesh_buf *out);
+int show_reply_format(mesh_term value, mesh_buf *out);
 
 #endif

@@ -7,21 +7,21 @@
 
 /* Prevents cross-site request forgery, which matters when no token is set. Current browsers send Sec-Fetch-Site. Older
  * ones send cross-site JSON only after a CORS preflight, which this server never approves. */
-void visit_check(struct exchange *x, bool is_get, bool is_post)
+void dashboard_check(struct exchange *x, bool is_get, bool is_post)
 {
     const char *site = exchange_header(x, "Sec-Fetch-Site");
-    const bool changes = x->question != NULL && x->question->changes;
-    if (changes ? !is_post : !is_get)
-        exchange_refuse(x, 405, "HTTP_METHOD", changes ? "expected POST" : "expected GET");
-    else if (x->question == NULL)
+    const bool mutates = x->route != NULL && x->route->mutates;
+    if (mutates ? !is_post : !is_get)
+        exchange_reject(x, 405, "HTTP_METHOD", mutates ? "expected POST" : "expected GET");
+    else if (x->route == NULL)
         return;
     else if (site != NULL && strcmp(site, "same-origin") != 0 && strcmp(site, "none") != 0)
-        exchange_refuse(x, 403, "HTTP_ORIGIN", "cross-site requests are not allowed");
-    else if (changes && x->server->token == NULL && !head_is_json(exchange_header(x, MHD_HTTP_HEADER_CONTENT_TYPE)))
-        exchange_refuse(x, 415, "HTTP_TYPE", "expected Content-Type: application/json");
+        exchange_reject(x, 403, "HTTP_ORIGIN", "cross-site requests are not allowed");
+    else if (mutates && x->server->token == NULL && !head_is_json(exchange_header(x, MHD_HTTP_HEADER_CONTENT_TYPE)))
+        exchange_reject(x, 415, "HTTP_TYPE", "expected Content-Type: application/json");
 }
 
-static enum MHD_Result visit_answer(struct exchange *x, unsigned status, mesh_bytes content, const char *type)
+static enum MHD_Result dashboard_respond(struct exchange *x, unsigned status, mesh_bytes content, const char *type)
 {
     /* No copy is needed: files are constant, and the exchange keeps its result until the response is sent. */
     struct MHD_Response *response =
@@ -35,56 +35,56 @@ static enum MHD_Result visit_answer(struct exchange *x, unsigned status, mesh_by
 }
 
 /* Runs on any thread. */
-static void visit_found(struct survey_guest *guest)
+static void dashboard_on_result(struct query_waiter *waiter)
 {
-    exchange_resume((struct exchange *)((char *)guest - offsetof(struct exchange, asker)));
+    exchange_resume((struct exchange *)((char *)waiter - offsetof(struct exchange, waiter)));
 }
 
 /* Submits the query. Returns false and sets x->refusal if the node is starting or stopping. */
-static bool visit_ask(struct exchange *x, mesh_buf *args)
+static bool dashboard_submit(struct exchange *x, mesh_buf *args)
 {
     struct http_server *server = x->server;
-    x->asker.done = visit_found;
+    x->waiter.done = dashboard_on_result;
     pthread_mutex_lock(&server->lock);
     const enum http_state state = server->state;
     const bool serves = state == HTTP_READY || state == HTTP_DRAINING;
     if (serves)
-        survey_ask(server->survey, x->question, args, &x->asker);
+        query_cache_submit(server->queries, x->route, args, &x->waiter);
     pthread_mutex_unlock(&server->lock);
     if (state == HTTP_STARTING)
-        exchange_refuse(x, 503, "HTTP_STARTING", "the node is starting");
+        exchange_reject(x, 503, "HTTP_STARTING", "the node is starting");
     else if (!serves)
         refusal_set(&x->refusal, MESH_ESTOPPING, NULL);
     return serves;
 }
 
-static enum MHD_Result visit_refuse_path(struct exchange *x, int error)
+static enum MHD_Result dashboard_reject_path(struct exchange *x, int error)
 {
     char expected[160];
-    snprintf(expected, sizeof expected, "expected %s", x->question->path);
+    snprintf(expected, sizeof expected, "expected %s", x->route->path);
     if (error == MESH_ENOMATCH)
-        exchange_refuse(x, 404, "HTTP_PATH", expected);
+        exchange_reject(x, 404, "HTTP_PATH", expected);
     else
         refusal_set(&x->refusal, error,
                     error == MESH_EINVAL ? "the path has a % without two hexadecimal digits" : NULL);
-    return exchange_answer_refusal(x);
+    return exchange_respond_refusal(x);
 }
 
-enum MHD_Result visit_run(struct exchange *x, const char *path)
+enum MHD_Result dashboard_run(struct exchange *x, const char *path)
 {
-    const struct query_result *finding = x->asker.finding;
+    const struct query_result *result = x->waiter.result;
     mesh_buf args;
     if (x->file != NULL)
-        return visit_answer(x, 200, (mesh_bytes){x->file->content->bytes, x->file->content->len}, x->file->type);
-    if (finding != NULL)
-        return visit_answer(x, finding_status(finding), finding_json(finding), "application/json");
+        return dashboard_respond(x, 200, (mesh_bytes){x->file->content->bytes, x->file->content->len}, x->file->type);
+    if (result != NULL)
+        return dashboard_respond(x, query_result_status(result), query_result_json(result), "application/json");
     mesh_buf_init(&args);
-    const int rc = question_read(x->question, path, &args);
+    const int rc = admin_route_parse(x->route, path, &args);
     if (rc == MESH_OK) {
         exchange_suspend(x);
-        if (!visit_ask(x, &args))
+        if (!dashboard_submit(x, &args))
             exchange_resume(x);
     }
     mesh_buf_fini(&args);
-    return rc == MESH_OK ? MHD_YES : visit_refuse_path(x, rc);
+    return rc == MESH_OK ? MHD_YES : dashboard_reject_path(x, rc);
 }

@@ -1,0 +1,145 @@
+#include "http/admin_route.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include <mesh/node.h>
+#include <mesh/pattern.h>
+
+#include "http/head.h"
+
+enum { ADMIN_ROUTE_SEGMENTS_MAX = 4, ADMIN_ROUTE_FORGET_MS = 5000, ADMIN_ROUTE_SECONDS_MAX = 3600 };
+
+static const char admin_route_root[] = "/admin/";
+
+static const struct admin_route admin_routes[] = {
+    {"info", "/admin/info", "", 0, ADMIN_ROUTE_ALL, false},
+    {"stats", "/admin/stats", "", 0, ADMIN_ROUTE_ALL, false},
+    {"busy", "/admin/busy", "", 0, ADMIN_ROUTE_ALL, false},
+    {"waits", "/admin/waits", "", 0, ADMIN_ROUTE_ALL, false},
+    {"moves", "/admin/moves", "", 0, ADMIN_ROUTE_ALL, false},
+    {"history", "/admin/history/SECONDS, 1 to 3600", "s", 1, ADMIN_ROUTE_ALL, false},
+    {"log", "/admin/log/SECONDS, or 0 for all", "u", 1, ADMIN_ROUTE_ALL, false},
+    {"crashing", "/admin/crashing", "", 0, ADMIN_ROUTE_ALL, false},
+    {"find", "/admin/find/PREFIX", "p", 1, ADMIN_ROUTE_WALK, false},
+    {"largest", "/admin/largest/PART, from 0", "u", 1, ADMIN_ROUTE_WALK, false},
+    {"capabilities", "/admin/capabilities", "", 0, ADMIN_ROUTE_ONE, false},
+    {"ring", "/admin/ring/CAPABILITY", "c", 1, ADMIN_ROUTE_ONE, false},
+    {"leave", "/admin/leave/CAPABILITY/NODE", "cn", 2, ADMIN_ROUTE_ONE, false},
+    {"ids", "/admin/ids/CAPABILITY/PREFIX, plus /MODULE/ID of the last result for the next page", "cpmi", 2,
+     ADMIN_ROUTE_SERVING, false},
+    {"show", "/admin/show/CAPABILITY/MODULE/ID", "cmi", 3, ADMIN_ROUTE_HOME, false},
+    {"look", "/admin/look/CAPABILITY/MODULE/ID", "cmi", 3, ADMIN_ROUTE_HOME, false},
+    {"stop", "/admin/stop/CAPABILITY/MODULE/ID", "cmi", 3, ADMIN_ROUTE_HOME, true},
+    {"sleep", "/admin/sleep/CAPABILITY/MODULE/ID", "cmi", 3, ADMIN_ROUTE_HOME, true},
+    {"forget", "/admin/forget/CAPABILITY/MODULE/ID", "cmi", 3, ADMIN_ROUTE_SERVING, true},
+};
+
+/* Returns the path after "/admin/FUNCTION" ("" or "/..."), or NULL if the path has another prefix. */
+static const char *admin_route_rest(const char *path, const char *function)
+{
+    const size_t root = sizeof admin_route_root - 1, len = strlen(function);
+    if (strncmp(path, admin_route_root, root) != 0 || strncmp(path + root, function, len) != 0)
+        return NULL;
+    const char *rest = path + root + len;
+    return *rest == '\0' || *rest == '/' ? rest : NULL;
+}
+
+const struct admin_route *admin_route_find(const char *path)
+{
+    for (size_t i = 0; i < sizeof admin_routes / sizeof admin_routes[0]; i++)
+        if (admin_route_rest(path, admin_routes[i].function) != NULL)
+            return &admin_routes[i];
+    return NULL;
+}
+
+/* ---- Arguments ---- */
+
+/* Parses one to five digits. Returns UINT32_MAX for any other text. */
+static uint32_t admin_route_number(mesh_bytes text)
+{
+    const char *digits = text.data;
+    uint32_t number = 0;
+    for (size_t i = 0; i < text.len; i++) {
+        if (digits[i] < '0' || digits[i] > '9' || i == 5)
+            return UINT32_MAX;
+        number = 10 * number + (uint32_t)(digits[i] - '0');
+    }
+    return text.len > 0 ? number : UINT32_MAX;
+}
+
+static bool admin_route_is_dots(const char *segment)
+{
+    const size_t len = strcspn(segment, "/");
+    return len >= 2 && len <= 3 && memcmp(segment, "=..", len) == 0;
+}
+
+static int admin_route_check(char kind, mesh_bytes segment)
+{
+    const uint32_t number = admin_route_number(segment);
+    if (kind == 's')
+        return number > 0 && number <= ADMIN_ROUTE_SECONDS_MAX ? MESH_OK : MESH_ENOMATCH;
+    if (kind == 'u')
+        return number != UINT32_MAX ? MESH_OK : MESH_ENOMATCH;
+    if (kind == 'i' || kind == 'p')
+        return segment.len <= MESH_ID_MAX && (kind == 'p' || segment.len > 0) ? MESH_OK : MESH_EBADID;
+    const bool good = segment.len > 0 && segment.len < MESH_NAME_SIZE && memchr(segment.data, 0, segment.len) == NULL;
+    return good ? MESH_OK : MESH_EBADNAME;
+}
+
+/* Splits "/a/b" into decoded segments. They point into `bytes`, which must hold strlen(rest) bytes. */
+static int admin_route_split(const struct admin_route *q, const char *rest, uint8_t *bytes, mesh_bytes *segments,
+                             uint32_t *count)
+{
+    const uint32_t max = (uint32_t)strlen(q->segments);
+    for (*count = 0; *rest == '/'; ++*count) {
+        rest += admin_route_is_dots(rest + 1) ? 2 : 1;
+        const size_t len = strcspn(rest, "/");
+        size_t decoded;
+        if (*count == max)
+            return MESH_ENOMATCH;
+        int rc = head_decode(rest, len, bytes, len, &decoded);
+        segments[*count] = (mesh_bytes){bytes, decoded};
+        rc = rc ? rc : admin_route_check(q->segments[*count], segments[*count]);
+        if (rc != MESH_OK)
+            return rc;
+        bytes += decoded;
+        rest += len;
+    }
+    return *count == q->min_segments || *count == max ? MESH_OK : MESH_ENOMATCH;
+}
+
+static int admin_route_put_texts(const mesh_bytes *texts, uint32_t count, mesh_buf *args)
+{
+    int rc = count > 0 ? mesh_put_list(args, count) : MESH_OK;
+    for (uint32_t i = 0; i < count && rc == MESH_OK; i++)
+        rc = mesh_put_binary(args, texts[i]);
+    return rc ? rc : mesh_put_empty(args);
+}
+
+/* Encodes the arguments as mesh_admin expects them (admin/functions.h). */
+static int admin_route_put(const struct admin_route *q, const mesh_bytes *s, uint32_t count, mesh_buf *args)
+{
+    if (strcmp(q->function, "ids") == 0)
+        return count == q->min_segments ? mesh_build(args, "[~b, ~b, nil]", s[0], s[1])
+                                        : mesh_build(args, "[~b, ~b, {~b, ~b}]", s[0], s[1], s[2], s[3]);
+    if (strcmp(q->function, "forget") == 0)
+        return mesh_build(args, "[~b, ~b, ~b, ~u]", s[0], s[1], s[2], (uint32_t)ADMIN_ROUTE_FORGET_MS);
+    if (q->segments[0] == 's' || q->segments[0] == 'u')
+        return mesh_build(args, "[~u]", admin_route_number(s[0]));
+    return admin_route_put_texts(s, count, args);
+}
+
+int admin_route_parse(const struct admin_route *q, const char *path, mesh_buf *args)
+{
+    mesh_bytes segments[ADMIN_ROUTE_SEGMENTS_MAX] = {{NULL, 0}};
+    uint32_t count;
+    const char *rest = admin_route_rest(path, q->function);
+    uint8_t *bytes = malloc(strlen(rest) + 1);
+    if (bytes == NULL)
+        return MESH_ENOMEM;
+    int rc = admin_route_split(q, rest, bytes, segments, &count);
+    rc = rc ? rc : admin_route_put(q, segments, count, args);
+    free(bytes);
+    return rc;
+}
