@@ -41,4 +41,7 @@ int convert_write(mesh_term term, mesh_buf *out);
 /* Appends a JSON string. Returns MESH_EINVAL, with out unchanged, if text is not UTF-8, or MESH_ENOMEM. */
 int convert_text(mesh_bytes text, mesh_buf *out);
 
+/* Appends text verbatim, such as JSON punctuation. Returns the errors of mesh_buf_append. */
+int convert_put_raw(mesh_buf *out, const char *text);
+
 #endif

@@ -16,7 +16,7 @@ struct convert_writer {
     size_t budget; /* remaining look-ahead, in bytes */
 };
 
-static int convert_write_put(mesh_buf *out, const char *text)
+int convert_put_raw(mesh_buf *out, const char *text)
 {
     return mesh_buf_append(out, text, strlen(text));
 }
@@ -40,11 +40,11 @@ int convert_text(mesh_bytes text, mesh_buf *out)
 static int convert_write_put_prefixed(mesh_buf *out, const char *prefix, mesh_bytes text)
 {
     size_t begin = out->len;
-    int rc = convert_write_put(out, "\"");
+    int rc = convert_put_raw(out, "\"");
     if (rc == MESH_OK)
-        rc = convert_write_put(out, prefix);
+        rc = convert_put_raw(out, prefix);
     if (rc != MESH_OK || text.len == 0)
-        return rc == MESH_OK ? convert_write_put(out, "\"") : rc;
+        return rc == MESH_OK ? convert_put_raw(out, "\"") : rc;
     size_t quote = out->len;
     rc = convert_text(text, out);
     if (rc != MESH_OK) {
@@ -61,7 +61,7 @@ static int convert_write_put_base64(mesh_buf *out, mesh_bytes bytes)
 {
     static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
     const uint8_t *at = bytes.data;
-    int rc = convert_write_put(out, "{\"$base64\":\"");
+    int rc = convert_put_raw(out, "{\"$base64\":\"");
     if (rc == MESH_OK)
         rc = mesh_buf_reserve(out, bytes.len / 3 * 4 + 8);
     for (size_t i = 0; i < bytes.len && rc == MESH_OK; i += 3) {
@@ -73,7 +73,7 @@ static int convert_write_put_base64(mesh_buf *out, mesh_bytes bytes)
                               left > 2 ? digits[bits & 63] : '='};
         rc = mesh_buf_append(out, four, sizeof four);
     }
-    return rc == MESH_OK ? convert_write_put(out, "\"}") : rc;
+    return rc == MESH_OK ? convert_put_raw(out, "\"}") : rc;
 }
 
 /* Appends the output of mesh_inspect: as $term, or verbatim if `bare` (numbers, which are valid JSON). */
@@ -85,11 +85,11 @@ static int convert_write_put_inspected(mesh_buf *out, mesh_term term, bool bare)
     if (rc == MESH_OK && bare) {
         rc = mesh_buf_append(out, text.data, text.len);
     } else if (rc == MESH_OK) {
-        rc = convert_write_put(out, "{\"$term\":");
+        rc = convert_put_raw(out, "{\"$term\":");
         if (rc == MESH_OK)
             rc = convert_text(mesh_buf_bytes(&text), out);
         if (rc == MESH_OK)
-            rc = convert_write_put(out, "}");
+            rc = convert_put_raw(out, "}");
     }
     mesh_buf_fini(&text);
     return rc;
@@ -135,7 +135,7 @@ static int convert_write_atom(mesh_buf *out, mesh_reader *r)
         return convert_write_other(out, r, false);
     *r = at;
     if (convert_write_is(name, "nil"))
-        return convert_write_put(out, "null");
+        return convert_put_raw(out, "null");
     if (convert_write_is(name, "true") || convert_write_is(name, "false"))
         return mesh_buf_append(out, name.data, name.len);
     return convert_write_put_prefixed(out, ":", name);
@@ -161,7 +161,7 @@ static int convert_write_values(struct convert_writer *writer, mesh_reader *r, u
     int rc = MESH_OK;
     for (uint32_t i = 0; i < count && rc == MESH_OK; i++) {
         if (i > 0 || !first)
-            rc = convert_write_put(writer->out, ",");
+            rc = convert_put_raw(writer->out, ",");
         if (rc == MESH_OK)
             rc = convert_write_value(writer, r);
     }
@@ -173,10 +173,10 @@ static int convert_write_tuple(struct convert_writer *writer, mesh_reader *r)
     uint32_t arity;
     int rc = mesh_read_tuple(r, &arity);
     if (rc == MESH_OK)
-        rc = convert_write_put(writer->out, "[");
+        rc = convert_put_raw(writer->out, "[");
     if (rc == MESH_OK)
         rc = convert_write_values(writer, r, arity, true);
-    return rc == MESH_OK ? convert_write_put(writer->out, "]") : rc;
+    return rc == MESH_OK ? convert_put_raw(writer->out, "]") : rc;
 }
 
 /* Charges a look-ahead to the budget. Returns false if the budget is exhausted. */
@@ -207,7 +207,7 @@ static int convert_write_list(struct convert_writer *writer, mesh_reader *r)
     uint32_t count;
     if (!convert_write_is_proper(writer, r))
         return convert_write_other(writer->out, r, false);
-    int rc = convert_write_put(writer->out, "[");
+    int rc = convert_put_raw(writer->out, "[");
     for (bool first = true; rc == MESH_OK && mesh_read_type(r) == MESH_TYPE_LIST; first = false) {
         rc = mesh_read_list(r, &count);
         if (rc == MESH_OK)
@@ -215,7 +215,7 @@ static int convert_write_list(struct convert_writer *writer, mesh_reader *r)
     }
     if (rc == MESH_OK)
         rc = mesh_read_empty(r);
-    return rc == MESH_OK ? convert_write_put(writer->out, "]") : rc;
+    return rc == MESH_OK ? convert_put_raw(writer->out, "]") : rc;
 }
 
 static bool convert_write_is_utf8(mesh_bytes text)
@@ -259,20 +259,20 @@ static int convert_write_map(struct convert_writer *writer, mesh_reader *r)
     int rc = mesh_read_map(r, &pairs);
     const bool atoms = mesh_read_type(r) == MESH_TYPE_ATOM;
     if (rc == MESH_OK)
-        rc = convert_write_put(writer->out, "{");
+        rc = convert_put_raw(writer->out, "{");
     for (uint32_t i = 0; i < pairs && rc == MESH_OK; i++) {
         if (i > 0)
-            rc = convert_write_put(writer->out, ",");
+            rc = convert_put_raw(writer->out, ",");
         if (rc == MESH_OK)
             rc = convert_write_read_key(r, atoms, &key);
         if (rc == MESH_OK)
             rc = convert_write_put_prefixed(writer->out, convert_write_starts(key, '$') ? "$" : "", key);
         if (rc == MESH_OK)
-            rc = convert_write_put(writer->out, ":");
+            rc = convert_put_raw(writer->out, ":");
         if (rc == MESH_OK)
             rc = convert_write_value(writer, r);
     }
-    return rc == MESH_OK ? convert_write_put(writer->out, "}") : rc;
+    return rc == MESH_OK ? convert_put_raw(writer->out, "}") : rc;
 }
 
 static int convert_write_value(struct convert_writer *writer, mesh_reader *r)

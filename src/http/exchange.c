@@ -86,7 +86,6 @@ static void exchange_add_keep_alive(const struct exchange *x, struct MHD_Respons
 
 enum MHD_Result exchange_queue(struct exchange *x, unsigned status, struct MHD_Response *response, const char *type)
 {
-    char seconds[8];
     if (response == NULL)
         return MHD_NO;
     MHD_add_response_header(response, MHD_HTTP_HEADER_CONTENT_TYPE, type);
@@ -95,10 +94,8 @@ enum MHD_Result exchange_queue(struct exchange *x, unsigned status, struct MHD_R
         MHD_add_response_header(response, MHD_HTTP_HEADER_WWW_AUTHENTICATE, "Bearer");
     if (status == 405)
         MHD_add_response_header(response, MHD_HTTP_HEADER_ALLOW, exchange_mutates(x) ? "POST" : "GET, HEAD");
-    if (status == 429 || status == 503) {
-        snprintf(seconds, sizeof seconds, "%d", 1);
-        MHD_add_response_header(response, MHD_HTTP_HEADER_RETRY_AFTER, seconds);
-    }
+    if (status == 429 || status == 503)
+        MHD_add_response_header(response, MHD_HTTP_HEADER_RETRY_AFTER, "1");
     if (x->called && x->error == MESH_OK)
         MHD_add_response_header(response, "Mesh-Node", x->pid.node);
     exchange_add_keep_alive(x, response);

@@ -187,14 +187,9 @@ static void fanout_end_round(struct fanout_round *r)
 
 /* ---- JSON ---- */
 
-static int fanout_put(mesh_buf *out, const char *text)
-{
-    return mesh_buf_append(out, text, strlen(text));
-}
-
 static int fanout_put_text(mesh_buf *out, const char *before, const char *text)
 {
-    const int rc = fanout_put(out, before);
+    const int rc = convert_put_raw(out, before);
     return rc ? rc : convert_text(mesh_str(text), out);
 }
 
@@ -203,34 +198,34 @@ static int fanout_put_node(mesh_buf *out, const struct fanout_node *n)
     char at[64];
     int rc = fanout_put_text(out, "{\"node\":", n->name);
     if (n->beam)
-        return rc ? rc : fanout_put(out, ",\"beam\":true}");
+        return rc ? rc : convert_put_raw(out, ",\"beam\":true}");
     if (n->error != MESH_OK) {
         rc = rc ? rc : fanout_put_text(out, ",\"error\":", n->refusal.name);
         rc = rc ? rc : fanout_put_text(out, ",\"message\":", n->refusal.message.text);
-        return rc ? rc : fanout_put(out, "}");
+        return rc ? rc : convert_put_raw(out, "}");
     }
     snprintf(at, sizeof at, ",\"at_ms\":%" PRIu64 ",\"value\":", n->at_ms);
-    rc = rc ? rc : fanout_put(out, at);
+    rc = rc ? rc : convert_put_raw(out, at);
     rc = rc ? rc : convert_write(mesh_buf_term(&n->value), out);
-    return rc ? rc : fanout_put(out, "}");
+    return rc ? rc : convert_put_raw(out, "}");
 }
 
 static int fanout_put_nodes(mesh_buf *out, const struct fanout_round *r)
 {
-    int rc = fanout_put(out, "{\"nodes\":[");
+    int rc = convert_put_raw(out, "{\"nodes\":[");
     for (size_t i = 0; i < r->count && rc == MESH_OK; i++) {
-        rc = i > 0 ? fanout_put(out, ",") : MESH_OK;
+        rc = i > 0 ? convert_put_raw(out, ",") : MESH_OK;
         rc = rc ? rc : fanout_put_node(out, &r->nodes[i]);
     }
-    return rc ? rc : fanout_put(out, "]}\n");
+    return rc ? rc : convert_put_raw(out, "]}\n");
 }
 
 static int fanout_put_one(mesh_buf *out, const char *node, mesh_term value)
 {
     int rc = fanout_put_text(out, "{\"node\":", node);
-    rc = rc ? rc : fanout_put(out, ",\"value\":");
+    rc = rc ? rc : convert_put_raw(out, ",\"value\":");
     rc = rc ? rc : convert_write(value, out);
-    return rc ? rc : fanout_put(out, "}\n");
+    return rc ? rc : convert_put_raw(out, "}\n");
 }
 
 /* ---- One strategy per route scope ---- */

@@ -1,7 +1,6 @@
 #include "http/reply.h"
 
 #include <stdio.h>
-#include <string.h>
 
 #include "http/convert.h"
 
@@ -52,23 +51,18 @@ void refusal_set(struct http_refusal *refusal, int error, const char *message)
              message != NULL && message[0] != '\0' ? message : mesh_strerror(error));
 }
 
-static int http_reply_put(mesh_buf *out, const char *text)
-{
-    return mesh_buf_append(out, text, strlen(text));
-}
-
 int refusal_write(const struct http_refusal *refusal, mesh_term reason, mesh_buf *out)
 {
-    int rc = http_reply_put(out, "{\"error\":");
+    int rc = convert_put_raw(out, "{\"error\":");
     if (rc == MESH_OK)
         rc = convert_text(mesh_str(refusal->name), out);
     if (rc == MESH_OK)
-        rc = http_reply_put(out, ",\"message\":");
+        rc = convert_put_raw(out, ",\"message\":");
     if (rc == MESH_OK)
         rc = convert_text(mesh_str(refusal->message.text), out);
     const size_t end = out->len;
     if (rc == MESH_OK && reason.len > 0 &&
-        (http_reply_put(out, ",\"reason\":") != MESH_OK || convert_write(reason, out) != MESH_OK))
+        (convert_put_raw(out, ",\"reason\":") != MESH_OK || convert_write(reason, out) != MESH_OK))
         out->len = end;
-    return rc == MESH_OK ? http_reply_put(out, "}\n") : rc;
+    return rc == MESH_OK ? convert_put_raw(out, "}\n") : rc;
 }
