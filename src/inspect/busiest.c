@@ -1,9 +1,8 @@
-/* Finding the busiest of millions of processes without a look at the others: see busiest.h.
+/* Finds the busiest processes (actors) of a node without visiting the idle ones, of which there may be millions.
  *
- * A process with something to do is in one of few places: at a worker, where samples find it (samples.h), at a thread
- * of its own, since its handler has lost its worker, suspended in a handler, or in a run queue. All of these are gone
- * through, long run queues by samples too, and give numbers; an idle process is in none and costs nothing. What there
- * is to be said of a process is then looked up by its number, which finds nobody when it has ended meanwhile. */
+ * A process with work is in one of four places: on a worker, where CPU samples find it (samples.h); on its own thread,
+ * because its handler overran; suspended in a handler; or in a run queue. These places are scanned for process numbers,
+ * long run queues by sampling. The details are then looked up by number, which skips processes that have ended. */
 #include "inspect/busiest.h"
 
 #include <stdlib.h>
@@ -21,13 +20,13 @@
 
 enum {
     LONGEST_MAX = MESH_BUSIEST_MAX,
-    LOOKS_MAX = 16384, /* at places of one run queue, … */
-    LOOKS_AT_ONCE = 64 /* … so many under its lock */
+    LOOKS_MAX = 16384, /* entries examined per run queue */
+    LOOKS_AT_ONCE = 64 /* entries examined per acquisition of its lock */
 };
 
-/* What one place says of a process; 0: nothing. */
+/* The findings about one process from one source; 0: none. */
 struct busiest_trace {
-    uint64_t number; /* 0: tasks */
+    uint64_t number; /* 0: all tasks together */
     uint64_t used_ns;
     uint64_t late_since_ns;
 };
@@ -35,13 +34,13 @@ struct busiest_trace {
 struct busiest_traces {
     struct busiest_trace *at;
     size_t count, room;
-    bool failed; /* no memory */
+    bool failed; /* out of memory */
 };
 
 /* The longest mailboxes seen so far. */
 struct busiest_longest {
     struct queued at[LONGEST_MAX];
-    uint32_t count, least; /* least: the place of the shortest, once all places are taken */
+    uint32_t count, least; /* shortest: index of the minimum, once the array is full */
 };
 
 static void busiest_add(struct busiest_traces *t, struct busiest_trace trace)
@@ -70,7 +69,7 @@ static void busiest_note_mailbox(void *context, uint64_t number, uint32_t messag
             l->least = i;
 }
 
-/* Of a queue that is longer than LOOKS_MAX every second, third … place, beginning elsewhere each time. */
+/* Scans a run queue. A queue longer than BUSIEST_SCAN_MAX is sampled at a fixed stride from a varying offset. */
 static void busiest_look_at_queue(struct worker *w, uint64_t now_ns, struct busiest_longest *longest)
 {
     struct queued found[LOOKS_AT_ONCE];
@@ -94,9 +93,9 @@ static int busiest_add_mailboxes(struct runtime *rt, uint64_t now_ns, struct bus
     return rc;
 }
 
-/* ---- Processors ---- */
+/* ---- CPU time ---- */
 
-/* When this returns there are samples of a time that is worth a look. */
+/* Sleeps until the samples cover the minimum period. */
 static void busiest_await_samples(struct runtime *rt)
 {
     uint64_t now_ns = clock_now_ns(), since_ns = samples_want(&rt->samples, now_ns);
@@ -119,7 +118,7 @@ static bool busiest_add_samples(struct runtime *rt, uint64_t now_ns, struct busi
     return true;
 }
 
-/* Handlers that have lost their workers. One that comes back meanwhile may still be listed. */
+/* Adds the overrunning handlers. A handler that returns meanwhile may still be listed. */
 static void busiest_add_late(struct runtime *rt, struct busiest_traces *t)
 {
     spin_lock(&rt->seats_lock);
@@ -127,7 +126,8 @@ static void busiest_add_late(struct runtime *rt, struct busiest_traces *t)
     spin_unlock(&rt->seats_lock);
     for (; seat != NULL; seat = seat->next) {
         if (!atomic_load_explicit(&seat->occupied, memory_order_acquire) ||
-            atomic_load_explicit(&seat->taken, memory_order_acquire) != SEAT_TAKEN) /* pairs with the watchdog's */
+            /* pairs with the watchdog's store */
+            atomic_load_explicit(&seat->taken, memory_order_acquire) != SEAT_TAKEN)
             continue;
         busiest_add(t, (struct busiest_trace){.number = atomic_load_explicit(&seat->late_number, memory_order_relaxed),
                                               .late_since_ns =
@@ -135,7 +135,7 @@ static void busiest_add_late(struct runtime *rt, struct busiest_traces *t)
     }
 }
 
-/* ---- Putting it together ---- */
+/* ---- Ranking ---- */
 
 static int busiest_compare_numbers(const void *a, const void *b)
 {
@@ -143,7 +143,7 @@ static int busiest_compare_numbers(const void *a, const void *b)
     return (x > y) - (x < y);
 }
 
-/* One trace for each number. */
+/* Combines the candidates that have the same process number. */
 static void busiest_merge(struct busiest_traces *t)
 {
     size_t n = 0;
@@ -163,12 +163,12 @@ static void busiest_merge(struct busiest_traces *t)
     t->count = n;
 }
 
-/* Without its id, which is copied when it is known to be listed. */
+/* Fills in *p except for the id's bytes, which are copied only for listed processes. False: the process has ended. */
 static bool busiest_describe(struct runtime *rt, const struct busiest_trace *t, uint64_t since_ns, uint64_t now_ns,
                              mesh_busy_process *p)
 {
     struct look look;
-    uint64_t span_ns = now_ns > since_ns ? now_ns - since_ns : 1; /* another asker may have ended a window */
+    uint64_t span_ns = now_ns > since_ns ? now_ns - since_ns : 1; /* a concurrent query may have ended a window */
     *p = (mesh_busy_process){.core_permille = (uint32_t)(1000 * t->used_ns / span_ns)};
     if (t->late_since_ns != 0 && now_ns > t->late_since_ns)
         p->handler_ms = (now_ns - t->late_since_ns) / 1000000;
@@ -187,7 +187,7 @@ static bool busiest_describe(struct runtime *rt, const struct busiest_trace *t, 
     return true;
 }
 
-/* In thousandths: how much of a processor or of its mailbox. */
+/* The process's share of a core or of its mailbox limit, whichever is higher, in thousandths. */
 static uint64_t busiest_weight_of(const mesh_busy_process *p)
 {
     uint64_t full = p->max_mailbox > 0 ? 1000 * (uint64_t)p->mailbox / p->max_mailbox : 0;
@@ -206,7 +206,7 @@ static int busiest_compare_busy(const void *a, const void *b)
     return (x->pid.number > y->pid.number) - (x->pid.number < y->pid.number);
 }
 
-/* The list with room for the ids behind it; of those that have ended by now there is none. */
+/* Allocates the result, with the ids after the array. Omits processes that have ended meanwhile. */
 static int busiest_write_list(struct runtime *rt, const mesh_busy_process *from, size_t count,
                               mesh_busy_processes **busy)
 {

@@ -1,4 +1,4 @@
-/* Who has most to do: the processes that use the processors, have long mailboxes, or do not return from a handler. */
+/* Report of a node's busiest processes: high CPU use, a long mailbox, or a handler that does not return. */
 #ifndef INSPECT_BUSIEST_H
 #define INSPECT_BUSIEST_H
 
@@ -6,7 +6,7 @@
 
 struct runtime;
 
-/* Lists them in one allocation, to be freed by free. Blocks the thread, as waiting_list does, which has its errors. */
+/* Returns the report in one allocation, which the caller frees. Blocks and fails like waiting_list. */
 int busiest_list(struct runtime *rt, mesh_busy_processes **busy);
 
 #endif

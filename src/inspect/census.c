@@ -1,5 +1,5 @@
-/* A walk along the slots of pids: see census.h. Slots are never given back, and a number that was read is looked up
- * under the lock of its stripe, as that of any pid is; so a process that has ended meanwhile is not found. */
+/* Iterates over a node's processes by scanning the pid table. Slots are never freed, and each number is then looked up
+ * under its stripe's lock like any pid, so a process that has ended meanwhile is skipped. */
 #include "inspect/census.h"
 
 #include <string.h>
@@ -27,7 +27,7 @@ static void census_read_numbers(struct census *c)
         c->slot = PIDS_RESERVED;
     for (; c->slot < used && c->count < CENSUS_AT_ONCE; c->slot++) {
         const struct pid_slot *slot = pids_slot(pids, c->slot);
-        /* Relaxed: only census_look goes on to the process. */
+        /* Relaxed: the pointer is not dereferenced here. */
         if (slot != NULL && atomic_load_explicit(&slot->actor, memory_order_relaxed) != NULL)
             c->numbers[c->count++] =
                 (uint64_t)atomic_load_explicit(&slot->serial, memory_order_relaxed) << 32 | c->slot;
@@ -74,7 +74,7 @@ void census_list_snapshots(struct runtime *rt, mesh_bytes prefix, size_t most, m
             const char *id = k->bytes + snapshots_key_bytes(k) - k->id_len;
             if (k->id_len < prefix.len || memcmp(id, prefix.data, prefix.len) != 0)
                 continue;
-            (void)mesh_buf_append(keys, k, head + snapshots_key_bytes(k)); /* there is room */
+            (void)mesh_buf_append(keys, k, head + snapshots_key_bytes(k)); /* reserved above */
             most--;
         }
         table_unlock(stripe);

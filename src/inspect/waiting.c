@@ -1,9 +1,8 @@
-/* Gathering the suspended coroutines of a node: see waiting.h.
+/* Collects the suspended coroutines from all workers of a node.
  *
- * What a coroutine waits for is written by its worker only, and without locks. So the caller posts a request to every
- * worker; each copies what it knows, between two handlers, into a part of its own. The last one that answers wakes the
- * caller, which joins the parts. Requests and parts are in one block that is counted: a caller whose time is over
- * leaves it to the workers that have not answered. */
+ * Only a coroutine's own worker writes its wait state, without locks. So the caller defers a callback to every worker,
+ * which copies that state into its own part between two handlers. The last worker wakes the caller, which joins the
+ * parts. The query is reference-counted, so a caller that times out leaves it to the remaining workers. */
 #include "inspect/waiting.h"
 
 #include <stdlib.h>
@@ -21,7 +20,7 @@
 
 enum { ON_ID_MAX = 64 };
 
-/* What one worker answers. The bytes of each id, and then of whom it waits for, follow one another in bytes. */
+/* One worker's response. For each record, `bytes` has the process's id and then the id of its callee. */
 struct waiting_part {
     struct post post; /* first */
     struct waiting_gather *gather;
@@ -37,16 +36,16 @@ struct waiting_note {
     const struct class *class;    /* NULL: a task */
     const struct class *on_class; /* NULL: not a call */
     uint64_t since_ns;
-    uint32_t queued; /* messages that wait for the process */
+    uint32_t queued; /* messages in the process's mailbox */
     uint16_t id_len, on_id_len;
     uint8_t wait; /* enum wait_kind */
 };
 
 struct waiting_gather {
-    pthread_mutex_t lock; /* pending, refs */
+    pthread_mutex_t lock; /* guards pending and refs */
     pthread_cond_t answered;
-    uint32_t pending; /* workers that have not answered */
-    uint32_t refs;    /* they and the caller */
+    uint32_t pending; /* workers that have not responded */
+    uint32_t refs;    /* those workers and the caller */
     uint32_t count;
     struct waiting_part part[];
 };
@@ -167,7 +166,7 @@ static const char *waiting_on_text(const struct waiting_note *n)
     }
 }
 
-/* The end of a result under construction: bytes are appended, each piece with a NUL behind it. */
+/* Copies bytes and a NUL to *end and advances it. Returns the copy. */
 static const char *waiting_append(char **end, const void *data, size_t len)
 {
     char *at = *end;
@@ -178,7 +177,7 @@ static const char *waiting_append(char **end, const void *data, size_t len)
     return at;
 }
 
-/* The name of the module, and behind it that of the capability, for which mesh_wait has no field. */
+/* Appends the module's name and then the capability's, for which mesh_wait has no field. */
 static const char *waiting_append_name(char **end, const struct class *class)
 {
     if (class == NULL)
@@ -210,7 +209,7 @@ static size_t waiting_name_size(const struct class *class)
     return class != NULL ? strlen(class->module->ops.name) + 1 + strlen(class->capability->name) + 1 : 0;
 }
 
-/* The size of the result, and how many waits are in it. */
+/* Returns the size of the result in bytes, and sets the number of waits. */
 static size_t waiting_measure(const struct waiting_gather *g, size_t *count)
 {
     size_t size = sizeof(mesh_waits);

@@ -1,4 +1,4 @@
-/* Copies of a supervisor's options: see plan.h. */
+/* Creation and reference counting of supervisor specifications. */
 #include "supervisor/plan.h"
 
 #include <stdlib.h>
@@ -42,7 +42,7 @@ struct plan *plan_create(const mesh_supervisor *options, const struct supervisor
     plan->period_ms = (uint64_t)(options->max_seconds != 0 ? options->max_seconds : 5) * 1000;
     for (; plan->count < options->count; plan->count++)
         if (plan_copy_part(&options->children[plan->count], names, &plan->parts[plan->count]) != MESH_OK) {
-            plan->count++; /* what there is of this part is freed too */
+            plan->count++; /* also frees the partly copied child */
             plan_release(plan);
             return NULL;
         }

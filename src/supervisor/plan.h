@@ -1,5 +1,5 @@
-/* What a supervisor is to supervise: a counted copy of its options. The supervisor holds its plan while it lives. A
- * plan holds those of the supervisors below, which may have to be started again. */
+/* Supervisor specification: an immutable, reference-counted copy of a supervisor's options and child list. It includes
+ * the specifications of nested supervisors, which are needed to restart them. */
 #ifndef SUPERVISOR_PLAN_H
 #define SUPERVISOR_PLAN_H
 
@@ -10,8 +10,8 @@
 struct supervisor_names;
 
 struct part {
-    char *id, *module, *name; /* module NULL: a supervisor; name NULL: none */
-    char *node, *function;    /* of one that another node starts, or NULL */
+    char *id, *module, *name; /* module NULL: a supervisor; name NULL: unregistered */
+    char *node, *function;    /* where and how a remote child starts; NULL for a local one */
     mesh_buf init_arg, global;
     mesh_restart restart;
     uint32_t shutdown_ms;
@@ -28,10 +28,10 @@ struct plan {
     struct part parts[];
 };
 
-/* A copy of options that are checked, with the defaults filled in. NULL: no memory. */
+/* Copies validated options and fills in the defaults. Returns NULL if out of memory. */
 struct plan *plan_create(const mesh_supervisor *options, const struct supervisor_names *names);
 struct plan *plan_hold(struct plan *plan);
-/* NULL is allowed. */
+/* Accepts NULL. */
 void plan_release(struct plan *plan);
 
 #endif

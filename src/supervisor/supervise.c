@@ -1,15 +1,15 @@
-/* The decisions of a supervisor: see supervise.h. The order of events, and what a failed start leaves behind, are those
- * of OTP's supervisor.erl; tests/system/supervisor_beam_test.c compares. */
+/* The supervisor's state machine. The order of events and the handling of failed starts follow OTP's supervisor.erl;
+ * tests/system/supervisor_beam_test.c compares the two. */
 #include "supervisor/supervise.h"
 
 #include <string.h>
 
 enum supervise_state {
-    CHILD_DOWN, /* not running; may be started with others */
+    CHILD_DOWN, /* not running; starts with the next restart that covers it */
     CHILD_RUNNING,
     CHILD_STOPPING,
-    CHILD_RESTARTING, /* its start failed, and is to be tried again */
-    CHILD_GONE,       /* a temporary one that has ended: for good */
+    CHILD_RESTARTING, /* its start failed and will be retried */
+    CHILD_GONE,       /* a temporary child that has exited; never restarted */
 };
 
 enum supervise_event { EVENT_NONE, EVENT_NORMAL, EVENT_CRASH, EVENT_AGAIN };
@@ -31,7 +31,7 @@ void supervise_init(struct supervise *s, mesh_restart_strategy strategy, uint32_
         children[i] = (struct supervise_child){.restart = children[i].restart, .state = CHILD_DOWN};
 }
 
-/* ---- Events that wait ---- */
+/* ---- Event queue ---- */
 
 static void supervise_put_event(struct supervise *s, uint32_t child, enum supervise_event event)
 {
@@ -45,8 +45,7 @@ static void supervise_put_event(struct supervise *s, uint32_t child, enum superv
     s->last_event = child + 1;
 }
 
-/* The oldest event that still means something; EVENT_NONE: there is none. One that is void stays in the list until it
- * is its turn. */
+/* Dequeues the oldest event that still applies, skipping stale ones. Returns EVENT_NONE if there is none. */
 static enum supervise_event supervise_take_event(struct supervise *s, uint32_t *child)
 {
     while (s->first_event != 0) {
@@ -63,7 +62,7 @@ static enum supervise_event supervise_take_event(struct supervise *s, uint32_t *
     return EVENT_NONE;
 }
 
-/* Takes an event out of its turn: a child that is stopped has none any more. */
+/* Removes the child's event from the queue, if it has one. */
 static void supervise_drop_event(struct supervise *s, uint32_t child)
 {
     uint32_t before = 0, at = s->first_event;
@@ -91,7 +90,7 @@ static void supervise_is_down(struct supervise *s, uint32_t child)
 
 /* ---- Decisions ---- */
 
-/* Stops the children from low up to high, the last first, and then starts them again. */
+/* Begins to stop the children in [low, high) in reverse order, and then to restart them. */
 static void supervise_go_through(struct supervise *s, uint32_t low, uint32_t high)
 {
     s->low = low;
@@ -109,12 +108,12 @@ static void supervise_finish(struct supervise *s, enum supervise_end why)
     supervise_go_through(s, 0, s->count);
 }
 
-/* Notes a restart; false: it is one too many within the period. */
+/* Records a restart. Returns false if it exceeds max_restarts within the period. */
 static bool supervise_may_restart(struct supervise *s, uint64_t now_ms)
 {
     if (s->max_restarts == 0)
         return false;
-    s->newest = (s->newest + 1) % s->max_restarts; /* in place of the oldest */
+    s->newest = (s->newest + 1) % s->max_restarts; /* overwrites the oldest */
     if (s->restarts == s->max_restarts && now_ms - s->times[s->newest] <= s->period_ms)
         return false;
     if (s->restarts < s->max_restarts)
@@ -156,7 +155,7 @@ static enum supervise_step supervise_next_stop(struct supervise *s, uint32_t *ch
             c->state = CHILD_STOPPING;
             return SUPERVISE_STOP;
         }
-        if (c->state == CHILD_RUNNING) { /* it has ended by itself */
+        if (c->state == CHILD_RUNNING) { /* the child has already exited */
             supervise_drop_event(s, s->at - 1);
             supervise_is_down(s, s->at - 1);
         } else if (c->state == CHILD_RESTARTING) {
@@ -164,7 +163,7 @@ static enum supervise_step supervise_next_stop(struct supervise *s, uint32_t *ch
         }
     }
     s->phase = s->ending ? PHASE_ENDED : PHASE_STARTING;
-    return SUPERVISE_AGAIN; /* for supervise_next alone: go on */
+    return SUPERVISE_AGAIN; /* internal: supervise_next continues */
 }
 
 static enum supervise_step supervise_next_start(struct supervise *s, uint32_t *child)
@@ -176,7 +175,7 @@ static enum supervise_step supervise_next_start(struct supervise *s, uint32_t *c
         return SUPERVISE_START;
     s->phase = PHASE_IDLE;
     if (s->begun)
-        return SUPERVISE_AGAIN; /* as above */
+        return SUPERVISE_AGAIN; /* internal: supervise_next continues */
     s->begun = true;
     return SUPERVISE_READY;
 }
@@ -205,7 +204,7 @@ enum supervise_step supervise_next(struct supervise *s, uint64_t now_ms, uint32_
     }
 }
 
-/* ---- What happened ---- */
+/* ---- Inputs ---- */
 
 void supervise_started(struct supervise *s, uint32_t child)
 {

@@ -1,8 +1,8 @@
-/* What a supervisor decides: which processes to stop and to start, in which order, and when to give up. A state machine
- * without processes, clock or memory of others; supervisor.c does what it says.
+/* A supervisor's restart logic as a pure state machine: which children to stop and start, in which order, and when to
+ * give up. It uses no processes, clock or allocation; supervisor.c carries out its decisions.
  *
- * Its owner tells it what happened, and then does what supervise_next says until that is to wait. As OTP's supervisor
- * does it one thing at a time: what happens meanwhile waits, and is void if the child was stopped by then. */
+ * The caller reports an event, then executes the steps from supervise_next until it gets SUPERVISE_WAIT. As in OTP,
+ * events are handled one at a time: later ones are queued, and dropped if their child has been stopped meanwhile. */
 #ifndef SUPERVISOR_SUPERVISE_H
 #define SUPERVISOR_SUPERVISE_H
 
@@ -12,58 +12,58 @@
 #include <mesh/supervisor.h>
 
 enum supervise_step {
-    SUPERVISE_WAIT,  /* for something to be told */
-    SUPERVISE_START, /* start the child: supervise_started or supervise_refused is next */
-    SUPERVISE_STOP,  /* stop the child: supervise_exited will follow */
-    SUPERVISE_AGAIN, /* let everything that waits happen, then supervise_again */
-    SUPERVISE_READY, /* all were started for the first time. Once */
-    SUPERVISE_END,   /* nothing runs any more */
+    SUPERVISE_WAIT,  /* nothing to do until the next event */
+    SUPERVISE_START, /* start the child, then call supervise_started or supervise_start_failed */
+    SUPERVISE_STOP,  /* stop the child, and call supervise_exited when it has exited */
+    SUPERVISE_AGAIN, /* handle the queued messages, then call supervise_retry */
+    SUPERVISE_READY, /* the initial start of all children is complete; returned once */
+    SUPERVISE_END,   /* all children have stopped */
 };
 
-/* Why it ends. */
+/* The reason why a supervisor terminates. */
 enum supervise_end {
-    SUPERVISE_STOPPED, /* supervise_stop */
-    SUPERVISE_FAILED,  /* a child refused its first start */
-    SUPERVISE_TOO_MANY /* restarts */
+    SUPERVISE_STOPPED, /* supervise_stop was called */
+    SUPERVISE_FAILED,  /* a child's initial start failed */
+    SUPERVISE_TOO_MANY /* the restart limit was exceeded */
 };
 
 struct supervise_child {
     mesh_restart restart;
     uint8_t state;
-    uint8_t event; /* what waits to be looked at */
-    uint32_t next; /* … after this one: index + 1 */
+    uint8_t event; /* its queued event */
+    uint32_t next; /* the child with the next queued event, as index + 1 */
 };
 
 struct supervise {
     mesh_restart_strategy strategy;
     struct supervise_child *children;
-    uint64_t *times; /* of the last restarts, a ring of max_restarts */
+    uint64_t *times; /* ring of the last max_restarts restart times */
     uint64_t period_ms;
     uint32_t count, max_restarts, restarts, newest;
-    uint32_t first_event, last_event; /* index + 1; 0: none */
-    uint32_t low, high, at;           /* the children that are stopped, then started */
+    uint32_t first_event, last_event; /* event queue, as child index + 1; 0: empty */
+    uint32_t low, high, at;           /* the range of children being restarted, and the position in it */
     uint8_t phase;
-    bool begun; /* the first start is over */
+    bool begun; /* the initial start is complete */
     bool ending;
     enum supervise_end why;
-    uint32_t again; /* index + 1 of whose start is to be tried again */
+    uint32_t again; /* the child whose start is to be retried, as index + 1 */
 };
 
-/* children, with restart set, and times, max_restarts of them, are the caller's and stay while s is used. */
+/* The caller owns `children` (with `restart` set) and `times` (max_restarts elements); both must outlive s. */
 void supervise_init(struct supervise *s, mesh_restart_strategy strategy, uint32_t max_restarts, uint64_t period_ms,
                     struct supervise_child *children, uint32_t count, uint64_t *times);
 
-/* What to do next, and with which child. now_ms: of a clock that does not go back. */
+/* Returns the next step and sets the child that it applies to. now_ms is monotonic. */
 enum supervise_step supervise_next(struct supervise *s, uint64_t now_ms, uint32_t *child);
 
 void supervise_started(struct supervise *s, uint32_t child);
 void supervise_refused(struct supervise *s, uint32_t child);
 
-/* A child has ended. normal: with a reason after which a transient one is not restarted. */
+/* Reports a child's exit. normal: the exit reason does not restart a transient child. */
 void supervise_exited(struct supervise *s, uint32_t child, bool normal);
 void supervise_again(struct supervise *s, uint32_t child);
 
-/* It is to stop everything and end. */
+/* Requests that all children stop and the supervisor terminates. */
 void supervise_stop(struct supervise *s);
 
 #endif

@@ -1,5 +1,5 @@
-/* A supervisor is a process that traps exits. Its handlers tell supervise.c what happened and do what that says. How
- * processes are started: supervisor_start.c; how they are watched and stopped: supervisor_children.c. */
+/* The supervisor process. It traps exits; its handlers feed events to the state machine in supervise.c and execute the
+ * resulting steps through supervisor_children.c. */
 #include "supervisor/supervisor.h"
 
 #include <stdlib.h>
@@ -43,13 +43,13 @@ static int supervisor_finish(struct mesh_process *self, struct supervisor *s)
         rc = payload_set(&self->reason, self->reason_space, mesh_buf_term(&s->reason));
     if (rc != MESH_OK)
         return rc;
-    supervisor_answer(&s->opener, mesh_buf_term(&s->reason)); /* anything but :ok */
+    supervisor_answer(&s->opener, mesh_buf_term(&s->reason)); /* any reply but :ok means failure */
     supervisor_answer(&s->closer, (mesh_term){.data = ok, .len = sizeof ok});
     self->stop = true;
     return MESH_OK;
 }
 
-/* Does what is to be done now. */
+/* Executes steps until the state machine waits or ends. */
 static int supervisor_go_on(struct mesh_process *self, struct supervisor *s)
 {
     static const uint8_t ok[] = {119, 2, 'o', 'k'};
@@ -87,7 +87,7 @@ static int supervisor_init(mesh_process *self, void *state, mesh_term init_arg)
     mesh_reader r = mesh_reader_of(init_arg);
     if (mesh_read_uint(&r, &number) == MESH_OK)
         s->plan = supervisor_take_over(self->runtime, number, &s->parent);
-    if (s->plan == NULL) /* whoever started it has given up */
+    if (s->plan == NULL) /* the starter has given up */
         return MESH_ECRASHED;
     mesh_trap_exits(self, true);
     mesh_buf_init(&s->reason);
@@ -136,7 +136,7 @@ static bool supervisor_is_of(const struct supervisor_running *r, const mesh_pid 
     return r->abroad != NULL ? mesh_pid_equal(r->abroad, pid) : r->number == number && number != 0;
 }
 
-/* A process has ended: one of its children, or its parent; of others it takes no notice. */
+/* Handles the exit of a child or of the parent. Other exits are ignored. */
 static int supervisor_on_end(mesh_process *self, struct supervisor *s, const mesh_pid *pid, mesh_term reason)
 {
     uint64_t number = runtime_number(self->runtime, pid);
@@ -177,7 +177,7 @@ static int supervisor_handle_info(mesh_process *self, void *state, mesh_term mes
     return supervisor_go_on(self, s);
 }
 
-/* However it ends, what it supervises ends too. */
+/* Shuts down the remaining children, for any exit reason. */
 static void supervisor_terminate(mesh_process *self, void *state, mesh_term reason)
 {
     struct supervisor *s = state;
@@ -204,11 +204,11 @@ static const mesh_module supervisor_module = {
     .handle_info = supervisor_handle_info,
     .terminate = supervisor_terminate,
     .idle_timeout_ms = MESH_NEVER,
-    .max_mailbox = UINT32_MAX, /* it is told of ends by signals, which are not refused; its own notes may not be */
+    .max_mailbox = UINT32_MAX, /* its messages to itself must never be refused */
 };
 
-/* Makes the capability that supervised processes are of. It is in no list of what the node has, and its shards ask
- * for a permit that only supervisor_start_process has. */
+/* Creates the hidden capability of supervised processes on first use. Its shards require a start permit, which only
+ * supervisor_start_process has. */
 static int supervisor_make_capability(struct runtime *rt)
 {
     const mesh_module *module = &supervisor_module;

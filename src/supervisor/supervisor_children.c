@@ -1,8 +1,8 @@
-/* What a supervisor does to its processes: supervise.c says what.
+/* Starting and stopping a supervisor's children, local or remote.
  *
- * A process that is stopped is watched too: it may have taken the link back. One of another node is started by a call
- * of a function there, of which the answer is its pid; the supervisor links itself to it then, and knows it by its pid,
- * since a number stands for it only as long as both are tied. */
+ * A child is monitored while it stops, because it may have unlinked itself. A remote child is started by an RPC that
+ * returns its pid. The supervisor then links to it and identifies it by that pid, because a proxy pid is valid only
+ * while the link exists. */
 #include "supervisor/supervisor_children.h"
 
 #include <stdlib.h>
@@ -20,7 +20,7 @@
 #include "supervisor/supervisor.h"
 #include "supervisor/supervisor_start.h"
 
-/* ---- Processes of other nodes ---- */
+/* ---- Remote children ---- */
 
 static const uint8_t supervisor_kill_atom[] = {119, 4, 'k', 'i', 'l', 'l'};
 static const uint8_t supervisor_shutdown_atom[] = {119, 8, 's', 'h', 'u', 't', 'd', 'o', 'w', 'n'};
@@ -28,8 +28,8 @@ static const mesh_term supervisor_kill_reason = {.data = supervisor_kill_atom, .
 static const mesh_term supervisor_shutdown_reason = {.data = supervisor_shutdown_atom,
                                                      .len = sizeof supervisor_shutdown_atom};
 
-/* What the function returned there: MESH_EINIT, and the reason as the value, unless it is {:ok, Pid} or
- * {:ok, Pid, _}. */
+/* Parses the result of a remote start function. For anything but {:ok, Pid} or {:ok, Pid, _}, returns MESH_EINIT with
+ * the reason in result->value. */
 static int supervisor_read_started(mesh_result *result)
 {
     mesh_term reason;
@@ -41,8 +41,8 @@ static int supervisor_read_started(mesh_result *result)
     return MESH_EINIT;
 }
 
-/* By the process `rex`, as rpc does. The group leader is that of the other node: what it prints is seen there. One that
- * cannot be linked to must not live on without anybody who knows it. */
+/* Calls the start function through the peer's `rex` process, as OTP's rpc does. The child gets the peer's group leader,
+ * so its output appears there. If the link fails, the child is killed, so that it does not run unsupervised. */
 static int supervisor_start_abroad(struct mesh_process *self, const struct part *part, mesh_result *result)
 {
     struct runtime *rt = self->runtime;
@@ -73,7 +73,7 @@ static uint64_t supervisor_own_number(const struct mesh_process *self)
     return actor_number(self->actor);
 }
 
-/* The first start has failed: the reason with which this supervisor will end. */
+/* Sets the exit reason that the supervisor uses if this failure is part of its initial start. */
 static void supervisor_note_failure(struct supervisor *s, const char *id, int rc, mesh_term why)
 {
     mesh_buf_clear(&s->reason);
@@ -85,7 +85,7 @@ static void supervisor_note_failure(struct supervisor *s, const char *id, int rc
         mesh_buf_clear(&s->reason);
 }
 
-/* Of a process of this node that its init has refused the runtime has said it. */
+/* Skips a failed `init` of a local process, which the runtime has already logged. */
 static void supervisor_log_failure(struct runtime *rt, const struct part *part, int rc, mesh_term why)
 {
     char reason[512] = "";
@@ -124,7 +124,7 @@ static void supervisor_note_running(struct runtime *rt, struct supervisor_runnin
     *r->abroad = *pid;
 }
 
-/* Its names. Somebody may have taken one meanwhile. */
+/* Registers the child's local and global names. Another process may have taken one since the check. */
 static int supervisor_take_names(struct runtime *rt, const struct supervisor *s, const struct part *part,
                                  const mesh_pid *pid)
 {
@@ -156,7 +156,7 @@ void supervisor_start_child(struct mesh_process *self, struct supervisor *s, uin
         supervisor_note_running(rt, &s->running[child], &result.pid);
         supervise_started(&s->core, child);
         rc = supervisor_take_names(rt, s, part, &result.pid);
-        if (rc != MESH_OK && rc != MESH_ENOPROCESS) /* it ends, which is a crash of its */
+        if (rc != MESH_OK && rc != MESH_ENOPROCESS) /* the kill counts as a crash of the child */
             supervisor_kill_child(rt, s, child);
     } else if (!s->halted) {
         supervisor_log_failure(rt, part, rc, result.value);
@@ -171,7 +171,7 @@ void supervisor_start_child(struct mesh_process *self, struct supervisor *s, uin
 void supervisor_shut_down(struct mesh_process *self, const struct supervisor *s, uint32_t child)
 {
     const struct supervisor_running *r = &s->running[child];
-    bool supervisor = s->plan->parts[child].below != NULL; /* which takes time to stop what it has */
+    bool supervisor = s->plan->parts[child].below != NULL; /* needs time to stop its own children */
     const struct signal signal = {.kind = MESSAGE_EXIT,
                                   .from = supervisor_own_number(self),
                                   .ref = supervisor ? EXIT_PLAIN : EXIT_PARENT,

@@ -1,9 +1,9 @@
-/* How supervised processes start. Each is started by a call that its init answers (call_start), under an id that no
- * other has had, so that nothing that is said of an id (back-off, next lives) is about it. It links itself to the
- * supervisor before it answers.
+/* Starting supervised processes. Each starts through a call that its `init` answers (call_start), and links to the
+ * supervisor before that reply. Its id is unique, so no per-id state such as back-off applies to it.
  *
- * A supervisor begins in two calls: its init takes its plan, and :begin starts the processes, for only a handler can
- * wait for those that have to end again. The plan is not a term: it waits in a list, and the init_arg is its number. */
+ * A supervisor starts in two calls: `init` takes its specification, and :begin starts the children, because only a
+ * handler can wait for children to stop after a failed start. A specification is not a term, so it is passed through a
+ * list in the runtime, and init_arg is its number in that list. */
 #include "supervisor/supervisor_start.h"
 
 #include <stdio.h>
@@ -70,12 +70,12 @@ int supervisor_start_process(struct runtime *rt, const char *id, const char *mod
                                   .capability = SUPERVISED_CAPABILITY,
                                   .init_arg = init_arg,
                                   .timeout_ms = MESH_NEVER};
-    if (runtime_module(rt, module) == NULL) /* in a cluster others may have it, which is no help here */
+    if (runtime_module(rt, module) == NULL) /* another node may have the module, but children run locally */
         return MESH_ENOMODULE;
     return call_start(rt, &request, cap->rows[0].epoch, parent, result);
 }
 
-/* One more step makes it start what it supervises. */
+/* Tells a new supervisor to start its children, and waits for the outcome. */
 static int supervisor_begin(struct runtime *rt, mesh_result *result)
 {
     static const uint8_t message[] = {119, 5, 'b', 'e', 'g', 'i', 'n'};
@@ -86,7 +86,7 @@ static int supervisor_begin(struct runtime *rt, mesh_result *result)
     int rc = call_server_run(rt, &to, MESH_NEVER, result);
     if ((rc == MESH_OK && mesh_match(result->value, ":ok") != MESH_OK) || rc == MESH_ECRASHED || rc == MESH_ENOPROCESS)
         rc = MESH_EINIT;
-    else if (rc != MESH_OK) /* it would go on without anybody who knows it */
+    else if (rc != MESH_OK) /* the caller gets no pid, so nothing could stop the supervisor later */
         signal_send(rt, to.number, &(struct signal){.kind = MESSAGE_EXIT, .ref = EXIT_KILL});
     result->pid = pid;
     return rc;
