@@ -7,7 +7,7 @@
 #include "admin/living.h"
 #include "base/clock.h"
 #include "durable/durable.h"
-#include "inspect/census.h"
+#include "inspect/process_scan.h"
 #include "runtime/actor.h"
 #include "runtime/route.h"
 #include "state/snapshots_shard.h"
@@ -47,9 +47,9 @@ static void search_exact(struct runtime *rt, mesh_bytes id, struct item_list *fo
 
 static void search_living(struct runtime *rt, mesh_bytes prefix, struct item_list *found)
 {
-    struct census census = {.runtime = rt};
-    struct census_process p;
-    while (found->count < FUNCTIONS_FOUND_MAX && census_next(&census, &p)) {
+    struct process_scan scan = {.runtime = rt};
+    struct process_scan_entry p;
+    while (found->count < FUNCTIONS_FOUND_MAX && process_scan_next(&scan, &p)) {
         if (p.look.id_len <= prefix.len || memcmp(p.id, prefix.data, prefix.len) != 0 ||
             p.look.class->capability->supervised)
             continue;
@@ -63,7 +63,7 @@ static void search_sleeping(struct runtime *rt, mesh_bytes prefix, struct item_l
     mesh_buf keys;
     mesh_store_key key;
     mesh_buf_init(&keys);
-    census_list_snapshots(rt, prefix, FUNCTIONS_FOUND_MAX, &keys);
+    process_scan_list_snapshots(rt, prefix, FUNCTIONS_FOUND_MAX, &keys);
     for (size_t at = 0; found->count < FUNCTIONS_FOUND_MAX && snapshots_next_key(&keys, &at, &key);)
         if (key.id.len > prefix.len && living_number(rt, &key) == 0)
             search_add(found, &key, false);
@@ -124,21 +124,21 @@ static void search_rank(struct search_ranking *r, struct search_size size)
 
 /* Measures one batch. Memory that a module allocated shows only in a snapshot, which only the process can make. Returns
  * false at the end of the scan. */
-static bool search_weigh_some(struct census *census, bool ask, struct search_ranking *r)
+static bool search_weigh_some(struct process_scan *scan, bool ask, struct search_ranking *r)
 {
     uint64_t numbers[LIVING_WEIGHED_MAX], own[LIVING_WEIGHED_MAX], snapshots[LIVING_WEIGHED_MAX];
-    struct census_process p;
+    struct process_scan_entry p;
     size_t count = 0;
-    while (count < LIVING_WEIGHED_MAX && census_next(census, &p)) {
+    while (count < LIVING_WEIGHED_MAX && process_scan_next(scan, &p)) {
         r->seen++;
         if (ask && p.look.doing != LOOK_WAITS && p.look.class->module->ops.snapshot != NULL) {
             numbers[count] = p.number;
-            own[count++] = census_bytes(&p);
+            own[count++] = process_scan_memory(&p);
         } else {
-            search_rank(r, (struct search_size){p.number, census_bytes(&p)});
+            search_rank(r, (struct search_size){p.number, process_scan_memory(&p)});
         }
     }
-    living_weigh(census->runtime, numbers, count, snapshots);
+    living_weigh(scan->runtime, numbers, count, snapshots);
     for (size_t i = 0; i < count; i++) {
         r->weighed += snapshots[i] > 0;
         search_rank(r, (struct search_size){numbers[i], own[i] + snapshots[i]});
@@ -148,13 +148,13 @@ static bool search_weigh_some(struct census *census, bool ask, struct search_ran
 
 static int search_put_ranking(struct runtime *rt, const struct search_ranking *r, mesh_buf *result)
 {
-    const uint32_t parts = census_slots(rt) / FUNCTIONS_PART_SLOTS + 1;
-    struct census_process p;
+    const uint32_t parts = process_scan_slots(rt) / FUNCTIONS_PART_SLOTS + 1;
+    struct process_scan_entry p;
     struct item_list largest;
     mesh_term list;
     items_init(&largest);
     for (uint32_t i = 0; i < r->count; i++) {
-        if (!census_look(rt, r->sizes[i].number, &p))
+        if (!process_scan_inspect(rt, r->sizes[i].number, &p))
             continue;
         const mesh_store_key key = search_key(p.look.class, (mesh_bytes){p.id, p.look.id_len});
         ITEMS_ADD(&largest, "%{capability: ~s, module: ~s, id: ~b, bytes: ~u}", key.capability, key.module, key.id,
@@ -175,10 +175,10 @@ static enum spawn_outcome search_do_largest(struct functions *f, mesh_term args,
     uint32_t part;
     if (mesh_match(args, "[~u]", &part) != MESH_OK || part >= UINT32_MAX / FUNCTIONS_PART_SLOTS)
         return outcome_badarg(result);
-    struct census census = {
+    struct process_scan scan = {
         .runtime = rt, .slot = part * FUNCTIONS_PART_SLOTS, .end = (part + 1) * FUNCTIONS_PART_SLOTS};
     const uint64_t until_ns = clock_now_ns() + SEARCH_WEIGHING_NS;
-    while (search_weigh_some(&census, clock_now_ns() < until_ns, &ranking))
+    while (search_weigh_some(&scan, clock_now_ns() < until_ns, &ranking))
         continue;
     return outcome_of(search_put_ranking(rt, &ranking, result), result);
 }

@@ -7,7 +7,7 @@
 #include "admin/view.h"
 #include "base/clock.h"
 #include "base/wait.h"
-#include "inspect/census.h"
+#include "inspect/process_scan.h"
 #include "runtime/actor.h"
 #include "runtime/signals.h"
 
@@ -16,7 +16,7 @@
 
 /* seen is NULL if the process is not alive. */
 typedef enum spawn_outcome (*steer_fn)(struct runtime *rt, const struct process_argument *p,
-                                       const struct census_process *seen, mesh_buf *result);
+                                       const struct process_scan_entry *seen, mesh_buf *result);
 
 static enum spawn_outcome steer_refuse(int error, const char *text, mesh_buf *result)
 {
@@ -32,7 +32,7 @@ static enum spawn_outcome steer_where_served(struct functions *f, mesh_term args
 {
     struct runtime *rt = &f->node->runtime;
     struct process_argument p;
-    struct census_process seen;
+    struct process_scan_entry seen;
     char owner[MESH_NAME_SIZE];
     if (!arguments_process(args, &p))
         return outcome_badarg(result);
@@ -42,13 +42,13 @@ static enum spawn_outcome steer_where_served(struct functions *f, mesh_term args
     if (strcmp(owner, rt->name) != 0)
         return steer_name(owner, result);
     const uint64_t number = living_number(rt, &(mesh_store_key){p.capability.text, p.module.text, p.id});
-    return act(rt, &p, number != 0 && census_look(rt, number, &seen) ? &seen : NULL, result);
+    return act(rt, &p, number != 0 && process_scan_inspect(rt, number, &seen) ? &seen : NULL, result);
 }
 
 /* ---- look ---- */
 
 static enum spawn_outcome steer_look(struct runtime *rt, const struct process_argument *p,
-                                     const struct census_process *seen, mesh_buf *result)
+                                     const struct process_scan_entry *seen, mesh_buf *result)
 {
     static const char *const doings[] = {[LOOK_IDLE] = "idle", [LOOK_RUNS] = "running", [LOOK_WAITS] = "waiting"};
     const char *node = rt->name;
@@ -73,7 +73,7 @@ enum spawn_outcome job_look(void *context, const struct spawn_call *call, mesh_b
 /* ---- stop ---- */
 
 static enum spawn_outcome steer_stop(struct runtime *rt, const struct process_argument *p,
-                                     const struct census_process *seen, mesh_buf *result)
+                                     const struct process_scan_entry *seen, mesh_buf *result)
 {
     static const uint8_t kill[] = {119, 4, 'k', 'i', 'l', 'l'};
     const uint64_t until_ns = clock_now_ns() + STEER_END_NS;
@@ -121,7 +121,7 @@ static bool steer_passivate(struct runtime *rt, uint64_t number)
 }
 
 static enum spawn_outcome steer_sleep(struct runtime *rt, const struct process_argument *p,
-                                      const struct census_process *seen, mesh_buf *result)
+                                      const struct process_scan_entry *seen, mesh_buf *result)
 {
     if (seen == NULL)
         return steer_refuse(MESH_ENOPROCESS, "it is not running", result);

@@ -6,7 +6,7 @@
 #include "admin/jobs.h"
 #include "admin/tools.h"
 
-struct census_process;
+struct process_scan_entry;
 struct feeds;
 struct look;
 
@@ -101,23 +101,23 @@ int tool_put_wall_time(const struct tool_question *q, mesh_buf *out);
 bool tool_may_see(const struct tool_question *q, const struct look *look);
 
 /* Finds a live process by pid, if the peer has the right to see it. */
-bool tool_find_process(const struct tool_question *q, mesh_term pid, struct census_process *p);
+bool tool_find_process(const struct tool_question *q, mesh_term pid, struct process_scan_entry *p);
 
 /* Returns the module's atom name. A capitalized name gets the prefix "Elixir.", so that Elixir prints it unchanged. */
 enum { TOOL_MODULE_SIZE = MESH_NAME_SIZE + 8 };
-mesh_bytes tool_module_of(const struct census_process *p, char text[TOOL_MODULE_SIZE]);
+mesh_bytes tool_module_of(const struct process_scan_entry *p, char text[TOOL_MODULE_SIZE]);
 
 /* Formats a label such as `Counter "c-17"`. */
 enum { TOOL_LABEL_SIZE = 512 };
-void tool_label_of(const struct census_process *p, char text[TOOL_LABEL_SIZE]);
+void tool_label_of(const struct process_scan_entry *p, char text[TOOL_LABEL_SIZE]);
 
 /* A process with a cache of its relations, for queries of several items. */
 struct tool_subject {
-    const struct census_process *process;
+    const struct process_scan_entry *process;
     bool has_bonds;
     mesh_buf bonds; /* its links and monitors; empty if it did not reply */
 };
-void tool_subject_begin(struct tool_subject *s, const struct census_process *process);
+void tool_subject_begin(struct tool_subject *s, const struct process_scan_entry *process);
 void tool_subject_end(struct tool_subject *s);
 
 /* Appends {Item, Value} to the list. Returns false for an unknown item. Blocks. */

@@ -12,7 +12,7 @@
 #include "base/alloc.h"
 #include "base/bytes.h"
 #include "inspect/busiest.h"
-#include "inspect/census.h"
+#include "inspect/process_scan.h"
 #include "otp/system.h"
 #include "runtime/actor.h"
 #include "runtime/route.h"
@@ -178,7 +178,7 @@ static uint8_t dashboard_small(uint8_t letter)
 }
 
 /* Matches the search text against "<pid> module id" in lower case. */
-static bool dashboard_is_meant(const struct dashboard_choice *c, const struct census_process *p)
+static bool dashboard_is_meant(const struct dashboard_choice *c, const struct process_scan_entry *p)
 {
     char text[MESH_NAME_SIZE + 32 + MESH_ID_MAX];
     if (c->search.data == NULL)
@@ -192,11 +192,11 @@ static bool dashboard_is_meant(const struct dashboard_choice *c, const struct ce
     return memmem(text, len, c->search.data, c->search.len) != NULL;
 }
 
-static void dashboard_take(struct dashboard_choice *c, const struct census_process *p)
+static void dashboard_take(struct dashboard_choice *c, const struct process_scan_entry *p)
 {
     if (!tool_may_see(c->q, &p->look) || !dashboard_is_meant(c, p))
         return;
-    uint64_t key = c->by == DASHBOARD_MEMORY     ? census_bytes(p)
+    uint64_t key = c->by == DASHBOARD_MEMORY     ? process_scan_memory(p)
                    : c->by == DASHBOARD_MESSAGES ? p->look.messages
                                                  : dashboard_work_of(c, p->number);
     c->found++;
@@ -209,21 +209,21 @@ static void dashboard_take(struct dashboard_choice *c, const struct census_proce
 static void dashboard_take_by_id(struct dashboard_choice *c, uint32_t from_slot)
 {
     struct runtime *rt = &c->q->node->runtime;
-    struct census_process p;
+    struct process_scan_entry p;
     const uint32_t classes = atomic_load_explicit(&rt->class_count, memory_order_acquire);
     for (uint32_t i = 0; c->search.data != NULL && i < classes; i++) {
         const uint64_t number = route_number(rt, rt->class_by_index[i], c->search);
-        if (number != 0 && (uint32_t)number >= from_slot && census_look(rt, number, &p))
+        if (number != 0 && (uint32_t)number >= from_slot && process_scan_inspect(rt, number, &p))
             dashboard_take(c, &p);
     }
 }
 
 static void dashboard_choose(struct dashboard_choice *c)
 {
-    struct census census = {.runtime = &c->q->node->runtime};
-    struct census_process p;
+    struct process_scan scan = {.runtime = &c->q->node->runtime};
+    struct process_scan_entry p;
     uint32_t looks = 0;
-    while (looks < TOOLS_LOOKS_MAX && census_next(&census, &p)) {
+    while (looks < TOOLS_LOOKS_MAX && process_scan_next(&scan, &p)) {
         dashboard_take(c, &p);
         looks++;
     }
@@ -234,7 +234,7 @@ static void dashboard_choose(struct dashboard_choice *c)
 
 /* ---- the process page -------------------------------------------------------------------------------------------- */
 
-static void dashboard_add_process(const struct dashboard_choice *c, const struct census_process *p,
+static void dashboard_add_process(const struct dashboard_choice *c, const struct process_scan_entry *p,
                                   struct tool_list *list)
 {
     static const char *const doing[] = {[LOOK_IDLE] = "idle", [LOOK_RUNS] = "running", [LOOK_WAITS] = "waiting"};
@@ -246,20 +246,20 @@ static void dashboard_add_process(const struct dashboard_choice *c, const struct
     TOOL_ADD(list,
              "[{:pid, ~p}, {:name_or_initial_call, ~s}, {:reductions_diff, ~u}, {:memory, ~u}, {:reductions, ~u}, "
              "{:message_queue_len, ~u}, {:current_function, {~a, ~a, 0}}]",
-             &pid, (const char *)label, work, census_bytes(p), work, p->look.messages, tool_module_of(p, module),
+             &pid, (const char *)label, work, process_scan_memory(p), work, p->look.messages, tool_module_of(p, module),
              doing[p->look.doing]);
 }
 
 static int dashboard_put_processes(const struct dashboard_choice *c, mesh_buf *result)
 {
     struct runtime *rt = &c->q->node->runtime;
-    struct census_process p;
+    struct process_scan_entry p;
     struct tool_list list;
     mesh_buf rows;
     mesh_buf_init(&rows);
     tool_list_begin(&list);
     for (size_t i = 0; i < c->count; i++)
-        if (census_look(rt, c->rows[i].number, &p))
+        if (process_scan_inspect(rt, c->rows[i].number, &p))
             dashboard_add_process(c, &p, &list);
     int rc = tool_list_end(&list, &rows);
     rc = rc ? rc
@@ -302,7 +302,8 @@ static enum spawn_outcome dashboard_processes(const struct tool_question *q, mes
     ":message_queue_len, :trap_exit, :error_handler, :priority, :total_heap_size, :heap_size, :stack_size, "           \
     ":reductions, :garbage_collection, :suspending, :current_stacktrace]"
 
-static void dashboard_add_items(const struct tool_question *q, const struct census_process *p, struct tool_list *list)
+static void dashboard_add_items(const struct tool_question *q, const struct process_scan_entry *p,
+                                struct tool_list *list)
 {
     struct tool_subject s;
     mesh_buf items;
@@ -323,7 +324,7 @@ static void dashboard_add_items(const struct tool_question *q, const struct cens
 
 static enum spawn_outcome dashboard_process(const struct tool_question *q, mesh_buf *result)
 {
-    struct census_process p;
+    struct process_scan_entry p;
     struct tool_list list;
     mesh_buf info;
     mesh_term pid;

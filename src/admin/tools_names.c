@@ -9,7 +9,7 @@
 
 #include "base/bytes.h"
 #include "base/clock.h"
-#include "inspect/census.h"
+#include "inspect/process_scan.h"
 #include "otp/system.h"
 #include "runtime/registered.h"
 

@@ -7,7 +7,7 @@
 #include "admin/tool.h"
 #include "admin/tools_feed.h"
 #include "base/clock.h"
-#include "inspect/census.h"
+#include "inspect/process_scan.h"
 #include "runtime/signals.h"
 
 /* ---- statistics -------------------------------------------------------------------------------------------------- */
@@ -111,19 +111,19 @@ static void observer_send(const struct tool_question *q, const mesh_pid *to, con
 static int observer_put_processes(const struct tool_question *q, mesh_buf *out, uint32_t *count)
 {
     static const char *const doing[] = {[LOOK_IDLE] = "idle", [LOOK_RUNS] = "running", [LOOK_WAITS] = "waiting"};
-    struct census census = {.runtime = &q->node->runtime};
-    struct census_process p;
+    struct process_scan scan = {.runtime = &q->node->runtime};
+    struct process_scan_entry p;
     struct tool_list list;
     char text[TOOL_MODULE_SIZE];
     mesh_pid pid;
     tool_list_begin(&list);
-    while (list.count < TOOLS_PROCESSES_MAX && census_next(&census, &p)) {
+    while (list.count < TOOLS_PROCESSES_MAX && process_scan_next(&scan, &p)) {
         if (!tool_may_see(q, &p.look))
             continue;
         const mesh_bytes module = tool_module_of(&p, text);
         runtime_pid(&q->node->runtime, p.number, &pid);
-        TOOL_ADD(&list, "{:etop_proc_info, ~p, ~u, 0, {~a, :init, 1}, 0, {~a, ~a, 0}, ~u}", &pid, census_bytes(&p),
-                 module, module, doing[p.look.doing], p.look.messages);
+        TOOL_ADD(&list, "{:etop_proc_info, ~p, ~u, 0, {~a, :init, 1}, 0, {~a, ~a, 0}, ~u}", &pid,
+                 process_scan_memory(&p), module, module, doing[p.look.doing], p.look.messages);
     }
     *count = list.count;
     return tool_list_end(&list, out);

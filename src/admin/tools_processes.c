@@ -12,7 +12,7 @@
 #include "admin/living.h"
 #include "admin/tool.h"
 #include "base/bytes.h"
-#include "inspect/census.h"
+#include "inspect/process_scan.h"
 #include "node/services/rights.h"
 #include "otp/system.h"
 #include "remote/remote.h"
@@ -26,23 +26,23 @@ bool tool_may_see(const struct tool_question *q, const struct look *look)
     return rights_may_call(q->node->rights, q->peer, mesh_str(look->class->capability->name));
 }
 
-bool tool_find_process(const struct tool_question *q, mesh_term term, struct census_process *p)
+bool tool_find_process(const struct tool_question *q, mesh_term term, struct process_scan_entry *p)
 {
     mesh_pid pid;
     if (mesh_match(term, "~p", &pid) != MESH_OK)
         return false;
     const uint64_t number = runtime_number(&q->node->runtime, &pid);
-    return number != 0 && census_look(&q->node->runtime, number, p) && tool_may_see(q, &p->look);
+    return number != 0 && process_scan_inspect(&q->node->runtime, number, p) && tool_may_see(q, &p->look);
 }
 
-mesh_bytes tool_module_of(const struct census_process *p, char text[TOOL_MODULE_SIZE])
+mesh_bytes tool_module_of(const struct process_scan_entry *p, char text[TOOL_MODULE_SIZE])
 {
     const char *name = p->look.class->module->ops.name;
     snprintf(text, TOOL_MODULE_SIZE, "%s%s", name[0] >= 'A' && name[0] <= 'Z' ? "Elixir." : "", name);
     return mesh_str(text);
 }
 
-void tool_label_of(const struct census_process *p, char text[TOOL_LABEL_SIZE])
+void tool_label_of(const struct process_scan_entry *p, char text[TOOL_LABEL_SIZE])
 {
     mesh_buf id;
     int len = snprintf(text, TOOL_LABEL_SIZE, "%s ", p->look.class->module->ops.name);
@@ -154,20 +154,20 @@ static bool tool_put_bonds(const struct tool_question *q, struct tool_subject *s
 
 /* ---- all items --------------------------------------------------------------------------------------------------- */
 
-static const char *tool_doing(const struct census_process *p)
+static const char *tool_doing(const struct process_scan_entry *p)
 {
     static const char *const doing[] = {[LOOK_IDLE] = "idle", [LOOK_RUNS] = "running", [LOOK_WAITS] = "waiting"};
     return doing[p->look.doing];
 }
 
-static int tool_put_name(const struct tool_question *q, const struct census_process *p, mesh_buf *out)
+static int tool_put_name(const struct tool_question *q, const struct process_scan_entry *p, mesh_buf *out)
 {
     struct tool_naming n = {.number = p->number};
     registered_each(&q->node->runtime, tool_take_name, &n);
     return n.len > 0 ? mesh_put_atom(out, (mesh_bytes){n.name, n.len}) : mesh_put_empty(out);
 }
 
-static int tool_put_dictionary(const struct census_process *p, mesh_bytes module, mesh_buf *out)
+static int tool_put_dictionary(const struct process_scan_entry *p, mesh_bytes module, mesh_buf *out)
 {
     const mesh_bytes id = {p->id, p->look.id_len};
     return mesh_build(out, "[{:\"$initial_call\", {~a, :init, 1}}, {:\"$process_label\", ~b}, {:mesh_capability, ~s}]",
@@ -181,15 +181,15 @@ static int tool_put_leader(const struct tool_question *q, mesh_buf *out)
     return mesh_put_pid(out, &pid);
 }
 
-static bool tool_put_own_item(const struct tool_question *q, const struct census_process *p, mesh_term item,
+static bool tool_put_own_item(const struct tool_question *q, const struct process_scan_entry *p, mesh_term item,
                               mesh_buf *out, int *built)
 {
     char text[TOOL_MODULE_SIZE];
     const mesh_bytes module = tool_module_of(p, text);
     if (mesh_match(item, ":memory") == MESH_OK)
-        *built = mesh_put_uint(out, census_bytes(p));
+        *built = mesh_put_uint(out, process_scan_memory(p));
     else if (mesh_match(item, ":heap_size") == MESH_OK || mesh_match(item, ":total_heap_size") == MESH_OK)
-        *built = mesh_put_uint(out, census_bytes(p) / 8);
+        *built = mesh_put_uint(out, process_scan_memory(p) / 8);
     else if (mesh_match(item, ":message_queue_len") == MESH_OK)
         *built = mesh_put_uint(out, p->look.messages);
     else if (mesh_match(item, ":status") == MESH_OK)
@@ -218,7 +218,7 @@ static bool tool_put_own_item(const struct tool_question *q, const struct census
     return true;
 }
 
-void tool_subject_begin(struct tool_subject *s, const struct census_process *process)
+void tool_subject_begin(struct tool_subject *s, const struct process_scan_entry *process)
 {
     s->process = process;
     s->has_bonds = false;
@@ -269,7 +269,7 @@ static bool tool_is_service(const struct tool_question *q, mesh_term term)
 static enum spawn_outcome tool_is_alive(const struct tool_question *q, mesh_buf *result)
 {
     mesh_term pid;
-    struct census_process p;
+    struct process_scan_entry p;
     if (mesh_match(q->args, "[~t]", &pid) != MESH_OK || !tool_is_own(q, pid))
         return outcome_badarg(result);
     return outcome_of(mesh_put_bool(result, tool_is_service(q, pid) || tool_find_process(q, pid, &p)), result);
@@ -277,12 +277,12 @@ static enum spawn_outcome tool_is_alive(const struct tool_question *q, mesh_buf 
 
 static enum spawn_outcome tool_list_processes(const struct tool_question *q, mesh_buf *result)
 {
-    struct census census = {.runtime = &q->node->runtime};
-    struct census_process p;
+    struct process_scan scan = {.runtime = &q->node->runtime};
+    struct process_scan_entry p;
     struct tool_list list;
     mesh_pid pid;
     tool_list_begin(&list);
-    while (list.count < TOOLS_PROCESSES_MAX && census_next(&census, &p))
+    while (list.count < TOOLS_PROCESSES_MAX && process_scan_next(&scan, &p))
         if (tool_may_see(q, &p.look)) {
             runtime_pid(&q->node->runtime, p.number, &pid);
             TOOL_ADD(&list, "~p", &pid);
@@ -298,8 +298,8 @@ static enum spawn_outcome tool_list_processes(const struct tool_question *q, mes
 
 enum { TOOL_ITEMS_MAX = 100 }; /* OTP has fewer */
 
-static enum spawn_outcome tool_put_infos(const struct tool_question *q, const struct census_process *p, mesh_term items,
-                                         mesh_buf *result)
+static enum spawn_outcome tool_put_infos(const struct tool_question *q, const struct process_scan_entry *p,
+                                         mesh_term items, mesh_buf *result)
 {
     mesh_reader r = mesh_reader_of(items);
     struct tool_subject s;
@@ -318,8 +318,8 @@ static enum spawn_outcome tool_put_infos(const struct tool_question *q, const st
 }
 
 /* Returns a single item as a pair, or [] for a missing registered name, as OTP does. */
-static enum spawn_outcome tool_put_info(const struct tool_question *q, const struct census_process *p, mesh_term item,
-                                        mesh_buf *result)
+static enum spawn_outcome tool_put_info(const struct tool_question *q, const struct process_scan_entry *p,
+                                        mesh_term item, mesh_buf *result)
 {
     struct tool_subject s;
     struct tool_list list;
@@ -340,7 +340,7 @@ static enum spawn_outcome tool_put_info(const struct tool_question *q, const str
 /* [Pid], [Pid, Item] or [Pid, [Item]]. The atom `missing` is the result for a dead process. */
 static enum spawn_outcome tool_info(const struct tool_question *q, const char *nobody, mesh_buf *result)
 {
-    struct census_process p;
+    struct process_scan_entry p;
     mesh_buf usual;
     mesh_term pid, items;
     mesh_buf_init(&usual);

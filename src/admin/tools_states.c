@@ -9,7 +9,7 @@
 
 #include "admin/living.h"
 #include "admin/tool.h"
-#include "inspect/census.h"
+#include "inspect/process_scan.h"
 #include "node/capabilities.h"
 #include "node/services/rights.h"
 #include "otp/system.h"
@@ -30,13 +30,13 @@ static bool states_read_whom(const struct tool_question *q, mesh_term *whom, uin
     return mesh_match(q->args, "[~t, ~u]", whom, timeout_ms) == MESH_OK;
 }
 
-static bool states_find_process(const struct tool_question *q, mesh_term whom, struct census_process *p)
+static bool states_find_process(const struct tool_question *q, mesh_term whom, struct process_scan_entry *p)
 {
     mesh_bytes name;
     if (mesh_match(whom, "~a", &name) != MESH_OK)
         return tool_find_process(q, whom, p);
     const uint64_t number = registered_find(&q->node->runtime, name);
-    return number != 0 && census_look(&q->node->runtime, number, p) && tool_may_see(q, &p->look);
+    return number != 0 && process_scan_inspect(&q->node->runtime, number, p) && tool_may_see(q, &p->look);
 }
 
 /* Exits with {Why, {sys, Function, Args}}, as a failed sys call does. */
@@ -49,7 +49,7 @@ static enum spawn_outcome states_exit(const struct tool_question *q, const char 
 
 static enum spawn_outcome states_ask(const struct tool_question *q, const char *function, mesh_buf *result)
 {
-    struct census_process p;
+    struct process_scan_entry p;
     mesh_term whom, state;
     uint32_t timeout_ms;
     mesh_buf request, answer;

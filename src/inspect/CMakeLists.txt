@@ -1,4 +1,4 @@
 mesh_sources(
     busiest.c
-    census.c
+    process_scan.c
     waiting.c)

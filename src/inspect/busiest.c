@@ -19,77 +19,77 @@
 #include "runtime/worker.h"
 
 enum {
-    LONGEST_MAX = MESH_BUSIEST_MAX,
-    LOOKS_MAX = 16384, /* entries examined per run queue */
-    LOOKS_AT_ONCE = 64 /* entries examined per acquisition of its lock */
+    BUSIEST_MAILBOXES_MAX = MESH_BUSIEST_MAX,
+    BUSIEST_SCAN_MAX = 16384, /* entries examined per run queue */
+    BUSIEST_SCAN_BATCH = 64   /* entries examined per acquisition of its lock */
 };
 
 /* The findings about one process from one source; 0: none. */
-struct busiest_trace {
+struct busiest_candidate {
     uint64_t number; /* 0: all tasks together */
     uint64_t used_ns;
     uint64_t late_since_ns;
 };
 
-struct busiest_traces {
-    struct busiest_trace *at;
-    size_t count, room;
+struct busiest_candidates {
+    struct busiest_candidate *at;
+    size_t count, capacity;
     bool failed; /* out of memory */
 };
 
 /* The longest mailboxes seen so far. */
 struct busiest_longest {
-    struct queued at[LONGEST_MAX];
-    uint32_t count, least; /* shortest: index of the minimum, once the array is full */
+    struct queued at[BUSIEST_MAILBOXES_MAX];
+    uint32_t count, shortest; /* shortest: index of the minimum, once the array is full */
 };
 
-static void busiest_add(struct busiest_traces *t, struct busiest_trace trace)
+static void busiest_add(struct busiest_candidates *t, struct busiest_candidate candidate)
 {
-    if (t->count == t->room && !t->failed)
-        t->failed = !ARRAY_GROW(t->at, t->room, 1024);
+    if (t->count == t->capacity && !t->failed)
+        t->failed = !ARRAY_GROW(t->at, t->capacity, 1024);
     if (!t->failed)
-        t->at[t->count++] = trace;
+        t->at[t->count++] = candidate;
 }
 
 /* ---- Mailboxes ---- */
 
-static void busiest_note_mailbox(void *context, uint64_t number, uint32_t messages)
+static void busiest_visit_mailbox(void *context, uint64_t number, uint32_t messages)
 {
     struct busiest_longest *l = context;
-    if (l->count < LONGEST_MAX)
+    if (l->count < BUSIEST_MAILBOXES_MAX)
         l->at[l->count++] = (struct queued){number, messages};
-    else if (messages > l->at[l->least].messages)
-        l->at[l->least] = (struct queued){number, messages};
+    else if (messages > l->at[l->shortest].messages)
+        l->at[l->shortest] = (struct queued){number, messages};
     else
         return;
-    if (l->count < LONGEST_MAX)
+    if (l->count < BUSIEST_MAILBOXES_MAX)
         return;
-    for (uint32_t i = 0; i < LONGEST_MAX; i++)
-        if (l->at[i].messages < l->at[l->least].messages)
-            l->least = i;
+    for (uint32_t i = 0; i < BUSIEST_MAILBOXES_MAX; i++)
+        if (l->at[i].messages < l->at[l->shortest].messages)
+            l->shortest = i;
 }
 
 /* Scans a run queue. A queue longer than BUSIEST_SCAN_MAX is sampled at a fixed stride from a varying offset. */
-static void busiest_look_at_queue(struct worker *w, uint64_t now_ns, struct busiest_longest *longest)
+static void busiest_scan_queue(struct worker *w, uint64_t now_ns, struct busiest_longest *longest)
 {
-    struct queued found[LOOKS_AT_ONCE];
-    uint32_t step = atomic_load_explicit(&w->queue.count, memory_order_relaxed) / LOOKS_MAX + 1;
+    struct queued found[BUSIEST_SCAN_BATCH];
+    uint32_t step = atomic_load_explicit(&w->queue.count, memory_order_relaxed) / BUSIEST_SCAN_MAX + 1;
     uint32_t at = (uint32_t)(now_ns / 1000 % step);
-    for (bool end = false; !end; at += step * LOOKS_AT_ONCE) {
-        uint32_t n = worker_look(w, at, step, found, LOOKS_AT_ONCE, &end);
+    for (bool end = false; !end; at += step * BUSIEST_SCAN_BATCH) {
+        uint32_t n = worker_look(w, at, step, found, BUSIEST_SCAN_BATCH, &end);
         for (uint32_t i = 0; i < n; i++)
-            busiest_note_mailbox(longest, found[i].number, found[i].messages);
+            busiest_visit_mailbox(longest, found[i].number, found[i].messages);
     }
 }
 
-static int busiest_add_mailboxes(struct runtime *rt, uint64_t now_ns, struct busiest_traces *t)
+static int busiest_add_mailboxes(struct runtime *rt, uint64_t now_ns, struct busiest_candidates *t)
 {
     struct busiest_longest longest = {.count = 0};
-    int rc = waiting_mailboxes(rt, busiest_note_mailbox, &longest);
+    int rc = waiting_mailboxes(rt, busiest_visit_mailbox, &longest);
     for (uint32_t i = 0; i < rt->worker_count; i++)
-        busiest_look_at_queue(&rt->workers[i], now_ns, &longest);
+        busiest_scan_queue(&rt->workers[i], now_ns, &longest);
     for (uint32_t i = 0; i < longest.count; i++)
-        busiest_add(t, (struct busiest_trace){.number = longest.at[i].number});
+        busiest_add(t, (struct busiest_candidate){.number = longest.at[i].number});
     return rc;
 }
 
@@ -106,20 +106,20 @@ static void busiest_await_samples(struct runtime *rt)
         continue;
 }
 
-static bool busiest_add_samples(struct runtime *rt, uint64_t now_ns, struct busiest_traces *t, uint64_t *since_ns)
+static bool busiest_add_samples(struct runtime *rt, uint64_t now_ns, struct busiest_candidates *t, uint64_t *since_ns)
 {
     struct sample *samples;
     size_t count;
     if (!samples_read(&rt->samples, now_ns, &samples, &count, since_ns))
         return false;
     for (size_t i = 0; i < count; i++)
-        busiest_add(t, (struct busiest_trace){.number = samples[i].number, .used_ns = samples[i].ns});
+        busiest_add(t, (struct busiest_candidate){.number = samples[i].number, .used_ns = samples[i].ns});
     free(samples);
     return true;
 }
 
 /* Adds the overrunning handlers. A handler that returns meanwhile may still be listed. */
-static void busiest_add_late(struct runtime *rt, struct busiest_traces *t)
+static void busiest_add_overrunning(struct runtime *rt, struct busiest_candidates *t)
 {
     spin_lock(&rt->seats_lock);
     struct seat *seat = rt->seats;
@@ -129,9 +129,9 @@ static void busiest_add_late(struct runtime *rt, struct busiest_traces *t)
             /* pairs with the watchdog's store */
             atomic_load_explicit(&seat->taken, memory_order_acquire) != SEAT_TAKEN)
             continue;
-        busiest_add(t, (struct busiest_trace){.number = atomic_load_explicit(&seat->late_number, memory_order_relaxed),
-                                              .late_since_ns =
-                                                  atomic_load_explicit(&seat->late_since_ns, memory_order_relaxed)});
+        busiest_add(t, (struct busiest_candidate){
+                           .number = atomic_load_explicit(&seat->late_number, memory_order_relaxed),
+                           .late_since_ns = atomic_load_explicit(&seat->late_since_ns, memory_order_relaxed)});
     }
 }
 
@@ -139,23 +139,23 @@ static void busiest_add_late(struct runtime *rt, struct busiest_traces *t)
 
 static int busiest_compare_numbers(const void *a, const void *b)
 {
-    uint64_t x = ((const struct busiest_trace *)a)->number, y = ((const struct busiest_trace *)b)->number;
+    uint64_t x = ((const struct busiest_candidate *)a)->number, y = ((const struct busiest_candidate *)b)->number;
     return (x > y) - (x < y);
 }
 
 /* Combines the candidates that have the same process number. */
-static void busiest_merge(struct busiest_traces *t)
+static void busiest_merge(struct busiest_candidates *t)
 {
     size_t n = 0;
     if (t->count > 1)
         qsort(t->at, t->count, sizeof *t->at, busiest_compare_numbers);
     for (size_t i = 0; i < t->count; i++) {
-        const struct busiest_trace *from = &t->at[i];
+        const struct busiest_candidate *from = &t->at[i];
         if (n == 0 || t->at[n - 1].number != from->number) {
             t->at[n++] = *from;
             continue;
         }
-        struct busiest_trace *to = &t->at[n - 1];
+        struct busiest_candidate *to = &t->at[n - 1];
         to->used_ns += from->used_ns;
         if (to->late_since_ns == 0 || (from->late_since_ns != 0 && from->late_since_ns < to->late_since_ns))
             to->late_since_ns = from->late_since_ns;
@@ -164,7 +164,7 @@ static void busiest_merge(struct busiest_traces *t)
 }
 
 /* Fills in *p except for the id's bytes, which are copied only for listed processes. False: the process has ended. */
-static bool busiest_describe(struct runtime *rt, const struct busiest_trace *t, uint64_t since_ns, uint64_t now_ns,
+static bool busiest_describe(struct runtime *rt, const struct busiest_candidate *t, uint64_t since_ns, uint64_t now_ns,
                              mesh_busy_process *p)
 {
     struct look look;
@@ -232,7 +232,7 @@ static int busiest_write_list(struct runtime *rt, const mesh_busy_process *from,
     return MESH_OK;
 }
 
-static int busiest_rank(struct runtime *rt, struct busiest_traces *t, uint64_t since_ns, uint64_t now_ns,
+static int busiest_rank(struct runtime *rt, struct busiest_candidates *t, uint64_t since_ns, uint64_t now_ns,
                         mesh_busy_processes **busy)
 {
     busiest_merge(t);
@@ -253,16 +253,16 @@ static int busiest_rank(struct runtime *rt, struct busiest_traces *t, uint64_t s
 
 int busiest_list(struct runtime *rt, mesh_busy_processes **busy)
 {
-    struct busiest_traces traces = {.at = NULL};
+    struct busiest_candidates candidates = {.at = NULL};
     uint64_t since_ns;
     busiest_await_samples(rt);
     uint64_t now_ns = clock_now_ns();
-    int rc = busiest_add_samples(rt, now_ns, &traces, &since_ns) ? MESH_OK : MESH_ENOMEM;
+    int rc = busiest_add_samples(rt, now_ns, &candidates, &since_ns) ? MESH_OK : MESH_ENOMEM;
     if (rc == MESH_OK)
-        rc = busiest_add_mailboxes(rt, now_ns, &traces);
-    busiest_add_late(rt, &traces);
+        rc = busiest_add_mailboxes(rt, now_ns, &candidates);
+    busiest_add_overrunning(rt, &candidates);
     if (rc == MESH_OK)
-        rc = traces.failed ? MESH_ENOMEM : busiest_rank(rt, &traces, since_ns, now_ns, busy);
-    free(traces.at);
+        rc = candidates.failed ? MESH_ENOMEM : busiest_rank(rt, &candidates, since_ns, now_ns, busy);
+    free(candidates.at);
     return rc;
 }

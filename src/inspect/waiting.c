@@ -23,15 +23,15 @@ enum { ON_ID_MAX = 64 };
 /* One worker's response. For each record, `bytes` has the process's id and then the id of its callee. */
 struct waiting_part {
     struct post post; /* first */
-    struct waiting_gather *gather;
-    struct waiting_note *notes;
+    struct waiting_query *query;
+    struct waiting_record *records;
     size_t count;
     char *bytes;
     size_t len_bytes;
     bool failed; /* no memory */
 };
 
-struct waiting_note {
+struct waiting_record {
     uint64_t number;
     const struct class *class;    /* NULL: a task */
     const struct class *on_class; /* NULL: not a call */
@@ -41,7 +41,7 @@ struct waiting_note {
     uint8_t wait; /* enum wait_kind */
 };
 
-struct waiting_gather {
+struct waiting_query {
     pthread_mutex_t lock; /* guards pending and refs */
     pthread_cond_t answered;
     uint32_t pending; /* workers that have not responded */
@@ -59,10 +59,10 @@ static size_t waiting_on_id_len(const struct coroutine *c)
     return c->on_route->id.len < ON_ID_MAX ? c->on_route->id.len : ON_ID_MAX;
 }
 
-static void waiting_take_note(struct waiting_part *p, struct waiting_note *n, const struct coroutine *c)
+static void waiting_record_coroutine(struct waiting_part *p, struct waiting_record *n, const struct coroutine *c)
 {
     struct actor *a = c->self.actor;
-    *n = (struct waiting_note){.since_ns = c->since_ns, .wait = c->wait, .on_id_len = (uint16_t)waiting_on_id_len(c)};
+    *n = (struct waiting_record){.since_ns = c->since_ns, .wait = c->wait, .on_id_len = (uint16_t)waiting_on_id_len(c)};
     if (a != NULL) {
         n->number = actor_number(a);
         n->class = a->class;
@@ -88,16 +88,16 @@ static void waiting_fill(struct waiting_part *p, struct worker *w)
     }
     if (count == 0)
         return;
-    p->notes = calloc(count, sizeof *p->notes);
+    p->records = calloc(count, sizeof *p->records);
     p->bytes = malloc(len_bytes + 1);
-    p->failed = p->notes == NULL || p->bytes == NULL;
+    p->failed = p->records == NULL || p->bytes == NULL;
     if (p->failed)
         return;
     for (const struct coroutine *c = w->waiting; c != NULL; c = c->wait_next)
-        waiting_take_note(p, &p->notes[p->count++], c);
+        waiting_record_coroutine(p, &p->records[p->count++], c);
 }
 
-static void waiting_unref(struct waiting_gather *g)
+static void waiting_unref(struct waiting_query *g)
 {
     pthread_mutex_lock(&g->lock);
     bool last = --g->refs == 0;
@@ -105,7 +105,7 @@ static void waiting_unref(struct waiting_gather *g)
     if (!last)
         return;
     for (uint32_t i = 0; i < g->count; i++) {
-        free(g->part[i].notes);
+        free(g->part[i].records);
         free(g->part[i].bytes);
     }
     pthread_mutex_destroy(&g->lock);
@@ -113,10 +113,10 @@ static void waiting_unref(struct waiting_gather *g)
     free(g);
 }
 
-static void waiting_asked(struct worker *w, struct post *p)
+static void waiting_on_query(struct worker *w, struct post *p)
 {
     struct waiting_part *part = (struct waiting_part *)p;
-    struct waiting_gather *g = part->gather;
+    struct waiting_query *g = part->query;
     waiting_fill(part, w);
     pthread_mutex_lock(&g->lock);
     if (--g->pending == 0)
@@ -127,22 +127,22 @@ static void waiting_asked(struct worker *w, struct post *p)
 
 /* ---- The caller ---- */
 
-static struct waiting_gather *waiting_ask(struct runtime *rt)
+static struct waiting_query *waiting_start_query(struct runtime *rt)
 {
-    struct waiting_gather *g = must_calloc(1, sizeof *g + rt->worker_count * sizeof g->part[0]);
+    struct waiting_query *g = must_calloc(1, sizeof *g + rt->worker_count * sizeof g->part[0]);
     wait_init_cond(&g->answered);
     pthread_mutex_init(&g->lock, NULL);
     g->count = g->pending = rt->worker_count;
     g->refs = rt->worker_count + 1;
     for (uint32_t i = 0; i < rt->worker_count; i++) {
-        g->part[i].gather = g;
-        g->part[i].post.deliver = waiting_asked;
+        g->part[i].query = g;
+        g->part[i].post.deliver = waiting_on_query;
         worker_post(&rt->workers[i], &g->part[i].post);
     }
     return g;
 }
 
-static bool waiting_wait_for_all(struct waiting_gather *g)
+static bool waiting_wait_for_all(struct waiting_query *g)
 {
     uint64_t until_ns = clock_now_ns() + (uint64_t)WAITING_TIMEOUT_MS * 1000000;
     int rc = 0;
@@ -154,7 +154,7 @@ static bool waiting_wait_for_all(struct waiting_gather *g)
     return all;
 }
 
-static const char *waiting_on_text(const struct waiting_note *n)
+static const char *waiting_on_text(const struct waiting_record *n)
 {
     switch (n->wait) {
     case WAIT_CALL:
@@ -192,7 +192,7 @@ const char *waiting_capability_of(const char *module)
     return module != NULL ? module + strlen(module) + 1 : NULL;
 }
 
-static void waiting_write_wait(struct runtime *rt, mesh_wait *wait, const struct waiting_note *n, const char *bytes,
+static void waiting_write_wait(struct runtime *rt, mesh_wait *wait, const struct waiting_record *n, const char *bytes,
                                uint64_t now_ns, char **end)
 {
     runtime_pid(rt, n->number, &wait->pid);
@@ -210,7 +210,7 @@ static size_t waiting_name_size(const struct class *class)
 }
 
 /* Returns the size of the result in bytes, and sets the number of waits. */
-static size_t waiting_measure(const struct waiting_gather *g, size_t *count)
+static size_t waiting_measure(const struct waiting_query *g, size_t *count)
 {
     size_t size = sizeof(mesh_waits);
     *count = 0;
@@ -219,13 +219,13 @@ static size_t waiting_measure(const struct waiting_gather *g, size_t *count)
         *count += p->count;
         size += p->len_bytes;
         for (size_t k = 0; k < p->count; k++)
-            size +=
-                sizeof(mesh_wait) + waiting_name_size(p->notes[k].class) + waiting_name_size(p->notes[k].on_class) + 2;
+            size += sizeof(mesh_wait) + waiting_name_size(p->records[k].class) +
+                    waiting_name_size(p->records[k].on_class) + 2;
     }
     return size;
 }
 
-static int waiting_join(struct runtime *rt, const struct waiting_gather *g, mesh_waits **waits)
+static int waiting_join(struct runtime *rt, const struct waiting_query *g, mesh_waits **waits)
 {
     size_t count;
     for (uint32_t i = 0; i < g->count; i++)
@@ -241,7 +241,7 @@ static int waiting_join(struct runtime *rt, const struct waiting_gather *g, mesh
     for (uint32_t i = 0; i < g->count; i++) {
         const char *bytes = g->part[i].bytes;
         for (size_t k = 0; k < g->part[i].count; k++) {
-            const struct waiting_note *n = &g->part[i].notes[k];
+            const struct waiting_record *n = &g->part[i].records[k];
             waiting_write_wait(rt, &all->wait[all->count++], n, bytes, now_ns, &end);
             bytes += n->id_len + n->on_id_len;
         }
@@ -252,23 +252,23 @@ static int waiting_join(struct runtime *rt, const struct waiting_gather *g, mesh
 
 int waiting_list(struct runtime *rt, mesh_waits **waits)
 {
-    struct waiting_gather *g = waiting_ask(rt);
+    struct waiting_query *g = waiting_start_query(rt);
     int rc = waiting_wait_for_all(g) ? waiting_join(rt, g, waits) : MESH_ETIMEOUT;
     waiting_unref(g);
     return rc;
 }
 
-int waiting_mailboxes(struct runtime *rt, void (*tell)(void *context, uint64_t number, uint32_t messages),
+int waiting_mailboxes(struct runtime *rt, void (*visit)(void *context, uint64_t number, uint32_t messages),
                       void *context)
 {
-    struct waiting_gather *g = waiting_ask(rt);
+    struct waiting_query *g = waiting_start_query(rt);
     int rc = waiting_wait_for_all(g) ? MESH_OK : MESH_ETIMEOUT;
     for (uint32_t i = 0; i < g->count && rc == MESH_OK; i++) {
         const struct waiting_part *p = &g->part[i];
         rc = p->failed ? MESH_ENOMEM : MESH_OK;
         for (size_t k = 0; k < p->count && rc == MESH_OK; k++)
-            if (p->notes[k].queued > 0)
-                tell(context, p->notes[k].number, p->notes[k].queued);
+            if (p->records[k].queued > 0)
+                visit(context, p->records[k].number, p->records[k].queued);
     }
     waiting_unref(g);
     return rc;

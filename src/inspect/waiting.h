@@ -18,7 +18,7 @@ int waiting_list(struct runtime *rt, mesh_waits **waits);
 const char *waiting_capability_of(const char *module);
 
 /* Calls `visit` for each suspended process with a non-empty mailbox. Blocks and fails like waiting_list. */
-int waiting_mailboxes(struct runtime *rt, void (*tell)(void *context, uint64_t number, uint32_t messages),
+int waiting_mailboxes(struct runtime *rt, void (*visit)(void *context, uint64_t number, uint32_t messages),
                       void *context);
 
 #endif

@@ -63,7 +63,7 @@ static enum spawn_outcome children_start_child(struct functions *f, mesh_term ar
         return outcome_badarg(result);
     int rc = children_is_taken(node, &a, &holder) ? MESH_EEXISTS : MESH_OK;
     if (rc == MESH_OK)
-        rc = supervisor_start_below(&node->runtime, &a.parent, a.module.text, a.init_arg, &started);
+        rc = supervisor_start_for_remote_parent(&node->runtime, &a.parent, a.module.text, a.init_arg, &started);
     if (rc == MESH_OK) {
         rc = children_give_name(node, &a, &started.pid);
         if (rc != MESH_OK) {

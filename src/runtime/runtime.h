@@ -149,7 +149,7 @@ struct runtime {
     struct registered registered;
     struct capability *_Atomic supervised; /* of processes that supervisors start; NULL before the first */
     pthread_mutex_t supervised_lock;       /* making that, and the next */
-    struct handed *handed;                 /* plans on their way to supervisors that start: supervisor.c */
+    struct pending_spec *pending_specs;    /* for supervisors that are starting: supervisor_start.c */
     struct watchdog watchdog;
     struct samples samples;
     struct crash_left crash;

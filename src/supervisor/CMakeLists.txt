@@ -1,5 +1,5 @@
 mesh_sources(
-    plan.c
+    spec.c
     supervise.c
     supervisor.c
     supervisor_children.c

@@ -12,7 +12,7 @@ enum supervise_state {
     CHILD_GONE,       /* a temporary child that has exited; never restarted */
 };
 
-enum supervise_event { EVENT_NONE, EVENT_NORMAL, EVENT_CRASH, EVENT_AGAIN };
+enum supervise_event { EVENT_NONE, EVENT_NORMAL, EVENT_CRASH, EVENT_RETRY };
 
 enum supervise_phase { PHASE_IDLE, PHASE_STOPPING, PHASE_STARTING, PHASE_ENDED };
 
@@ -33,7 +33,7 @@ void supervise_init(struct supervise *s, mesh_restart_strategy strategy, uint32_
 
 /* ---- Event queue ---- */
 
-static void supervise_put_event(struct supervise *s, uint32_t child, enum supervise_event event)
+static void supervise_enqueue_event(struct supervise *s, uint32_t child, enum supervise_event event)
 {
     struct supervise_child *c = &s->children[child];
     c->event = (uint8_t)event;
@@ -46,7 +46,7 @@ static void supervise_put_event(struct supervise *s, uint32_t child, enum superv
 }
 
 /* Dequeues the oldest event that still applies, skipping stale ones. Returns EVENT_NONE if there is none. */
-static enum supervise_event supervise_take_event(struct supervise *s, uint32_t *child)
+static enum supervise_event supervise_dequeue_event(struct supervise *s, uint32_t *child)
 {
     while (s->first_event != 0) {
         struct supervise_child *c = &s->children[s->first_event - 1];
@@ -56,7 +56,7 @@ static enum supervise_event supervise_take_event(struct supervise *s, uint32_t *
         if (c->next == 0)
             s->last_event = 0;
         c->event = EVENT_NONE;
-        if (event == EVENT_AGAIN ? c->state == CHILD_RESTARTING : c->state == CHILD_RUNNING)
+        if (event == EVENT_RETRY ? c->state == CHILD_RESTARTING : c->state == CHILD_RUNNING)
             return event;
     }
     return EVENT_NONE;
@@ -82,7 +82,7 @@ static void supervise_drop_event(struct supervise *s, uint32_t child)
     s->children[child].event = EVENT_NONE;
 }
 
-static void supervise_is_down(struct supervise *s, uint32_t child)
+static void supervise_set_down(struct supervise *s, uint32_t child)
 {
     struct supervise_child *c = &s->children[child];
     c->state = c->restart == MESH_TEMPORARY ? CHILD_GONE : CHILD_DOWN;
@@ -91,7 +91,7 @@ static void supervise_is_down(struct supervise *s, uint32_t child)
 /* ---- Decisions ---- */
 
 /* Begins to stop the children in [low, high) in reverse order, and then to restart them. */
-static void supervise_go_through(struct supervise *s, uint32_t low, uint32_t high)
+static void supervise_restart_range(struct supervise *s, uint32_t low, uint32_t high)
 {
     s->low = low;
     s->high = s->at = high;
@@ -104,8 +104,8 @@ static void supervise_finish(struct supervise *s, enum supervise_end why)
         return;
     s->ending = true;
     s->why = why;
-    s->again = 0;
-    supervise_go_through(s, 0, s->count);
+    s->retry = 0;
+    supervise_restart_range(s, 0, s->count);
 }
 
 /* Records a restart. Returns false if it exceeds max_restarts within the period. */
@@ -126,20 +126,20 @@ static void supervise_restart(struct supervise *s, uint32_t child, uint64_t now_
 {
     s->children[child].state = CHILD_DOWN;
     if (!supervise_may_restart(s, now_ms))
-        supervise_finish(s, SUPERVISE_TOO_MANY);
+        supervise_finish(s, SUPERVISE_RESTART_LIMIT);
     else if (s->strategy == MESH_ONE_FOR_ONE)
-        supervise_go_through(s, child, child + 1);
+        supervise_restart_range(s, child, child + 1);
     else
-        supervise_go_through(s, s->strategy == MESH_REST_FOR_ONE ? child : 0, s->count);
+        supervise_restart_range(s, s->strategy == MESH_REST_FOR_ONE ? child : 0, s->count);
 }
 
-static void supervise_look_at(struct supervise *s, enum supervise_event event, uint32_t child, uint64_t now_ms)
+static void supervise_handle_event(struct supervise *s, enum supervise_event event, uint32_t child, uint64_t now_ms)
 {
     mesh_restart rule = s->children[child].restart;
-    if (event == EVENT_AGAIN || rule == MESH_PERMANENT || (rule == MESH_TRANSIENT && event == EVENT_CRASH))
+    if (event == EVENT_RETRY || rule == MESH_PERMANENT || (rule == MESH_TRANSIENT && event == EVENT_CRASH))
         supervise_restart(s, child, now_ms);
     else
-        supervise_is_down(s, child);
+        supervise_set_down(s, child);
 }
 
 /* ---- Steps ---- */
@@ -157,13 +157,13 @@ static enum supervise_step supervise_next_stop(struct supervise *s, uint32_t *ch
         }
         if (c->state == CHILD_RUNNING) { /* the child has already exited */
             supervise_drop_event(s, s->at - 1);
-            supervise_is_down(s, s->at - 1);
+            supervise_set_down(s, s->at - 1);
         } else if (c->state == CHILD_RESTARTING) {
             c->state = CHILD_DOWN;
         }
     }
     s->phase = s->ending ? PHASE_ENDED : PHASE_STARTING;
-    return SUPERVISE_AGAIN; /* internal: supervise_next continues */
+    return SUPERVISE_RETRY; /* internal: supervise_next continues */
 }
 
 static enum supervise_step supervise_next_start(struct supervise *s, uint32_t *child)
@@ -174,16 +174,16 @@ static enum supervise_step supervise_next_start(struct supervise *s, uint32_t *c
     if (s->at < s->high)
         return SUPERVISE_START;
     s->phase = PHASE_IDLE;
-    if (s->begun)
-        return SUPERVISE_AGAIN; /* internal: supervise_next continues */
-    s->begun = true;
+    if (s->started)
+        return SUPERVISE_RETRY; /* internal: supervise_next continues */
+    s->started = true;
     return SUPERVISE_READY;
 }
 
 enum supervise_step supervise_next(struct supervise *s, uint64_t now_ms, uint32_t *child)
 {
     for (;;) {
-        enum supervise_step step = SUPERVISE_AGAIN;
+        enum supervise_step step = SUPERVISE_RETRY;
         enum supervise_event event;
         if (s->phase == PHASE_ENDED)
             return SUPERVISE_END;
@@ -191,15 +191,15 @@ enum supervise_step supervise_next(struct supervise *s, uint64_t now_ms, uint32_
             step = supervise_next_stop(s, child);
         else if (s->phase == PHASE_STARTING)
             step = supervise_next_start(s, child);
-        else if (s->again != 0) {
-            *child = s->again - 1;
-            s->again = 0;
-            return SUPERVISE_AGAIN;
-        } else if ((event = supervise_take_event(s, child)) != EVENT_NONE)
-            supervise_look_at(s, event, *child, now_ms);
+        else if (s->retry != 0) {
+            *child = s->retry - 1;
+            s->retry = 0;
+            return SUPERVISE_RETRY;
+        } else if ((event = supervise_dequeue_event(s, child)) != EVENT_NONE)
+            supervise_handle_event(s, event, *child, now_ms);
         else
             return SUPERVISE_WAIT;
-        if (step != SUPERVISE_AGAIN)
+        if (step != SUPERVISE_RETRY)
             return step;
     }
 }
@@ -212,14 +212,14 @@ void supervise_started(struct supervise *s, uint32_t child)
     s->at = child + 1;
 }
 
-void supervise_refused(struct supervise *s, uint32_t child)
+void supervise_start_failed(struct supervise *s, uint32_t child)
 {
-    if (!s->begun) {
+    if (!s->started) {
         supervise_finish(s, SUPERVISE_FAILED);
         return;
     }
     s->children[child].state = CHILD_RESTARTING;
-    s->again = child + 1;
+    s->retry = child + 1;
     s->phase = PHASE_IDLE;
 }
 
@@ -227,16 +227,16 @@ void supervise_exited(struct supervise *s, uint32_t child, bool normal)
 {
     struct supervise_child *c = &s->children[child];
     if (c->state == CHILD_STOPPING)
-        supervise_is_down(s, child);
+        supervise_set_down(s, child);
     else if (c->state == CHILD_RUNNING && c->event == EVENT_NONE)
-        supervise_put_event(s, child, normal ? EVENT_NORMAL : EVENT_CRASH);
+        supervise_enqueue_event(s, child, normal ? EVENT_NORMAL : EVENT_CRASH);
 }
 
-void supervise_again(struct supervise *s, uint32_t child)
+void supervise_retry(struct supervise *s, uint32_t child)
 {
     struct supervise_child *c = &s->children[child];
     if (c->state == CHILD_RESTARTING && c->event == EVENT_NONE)
-        supervise_put_event(s, child, EVENT_AGAIN);
+        supervise_enqueue_event(s, child, EVENT_RETRY);
 }
 
 void supervise_stop(struct supervise *s)

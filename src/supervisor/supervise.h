@@ -15,16 +15,16 @@ enum supervise_step {
     SUPERVISE_WAIT,  /* nothing to do until the next event */
     SUPERVISE_START, /* start the child, then call supervise_started or supervise_start_failed */
     SUPERVISE_STOP,  /* stop the child, and call supervise_exited when it has exited */
-    SUPERVISE_AGAIN, /* handle the queued messages, then call supervise_retry */
+    SUPERVISE_RETRY, /* handle the queued messages, then call supervise_retry */
     SUPERVISE_READY, /* the initial start of all children is complete; returned once */
     SUPERVISE_END,   /* all children have stopped */
 };
 
 /* The reason why a supervisor terminates. */
 enum supervise_end {
-    SUPERVISE_STOPPED, /* supervise_stop was called */
-    SUPERVISE_FAILED,  /* a child's initial start failed */
-    SUPERVISE_TOO_MANY /* the restart limit was exceeded */
+    SUPERVISE_STOPPED,      /* supervise_stop was called */
+    SUPERVISE_FAILED,       /* a child's initial start failed */
+    SUPERVISE_RESTART_LIMIT /* the restart limit was exceeded */
 };
 
 struct supervise_child {
@@ -43,10 +43,10 @@ struct supervise {
     uint32_t first_event, last_event; /* event queue, as child index + 1; 0: empty */
     uint32_t low, high, at;           /* the range of children being restarted, and the position in it */
     uint8_t phase;
-    bool begun; /* the initial start is complete */
+    bool started; /* the initial start is complete */
     bool ending;
     enum supervise_end why;
-    uint32_t again; /* the child whose start is to be retried, as index + 1 */
+    uint32_t retry; /* the child whose start is to be retried, as index + 1 */
 };
 
 /* The caller owns `children` (with `restart` set) and `times` (max_restarts elements); both must outlive s. */
@@ -57,11 +57,11 @@ void supervise_init(struct supervise *s, mesh_restart_strategy strategy, uint32_
 enum supervise_step supervise_next(struct supervise *s, uint64_t now_ms, uint32_t *child);
 
 void supervise_started(struct supervise *s, uint32_t child);
-void supervise_refused(struct supervise *s, uint32_t child);
+void supervise_start_failed(struct supervise *s, uint32_t child);
 
 /* Reports a child's exit. normal: the exit reason does not restart a transient child. */
 void supervise_exited(struct supervise *s, uint32_t child, bool normal);
-void supervise_again(struct supervise *s, uint32_t child);
+void supervise_retry(struct supervise *s, uint32_t child);
 
 /* Requests that all children stop and the supervisor terminates. */
 void supervise_stop(struct supervise *s);

@@ -16,14 +16,14 @@
 #include "runtime/shard.h"
 #include "runtime/signals.h"
 #include "runtime/ticket.h"
-#include "supervisor/plan.h"
+#include "supervisor/spec.h"
 #include "supervisor/supervise.h"
 #include "supervisor/supervisor_children.h"
 #include "supervisor/supervisor_start.h"
 
 enum { SUPERVISED_SHARDS = 64 };
 
-static void supervisor_answer(mesh_from *from, mesh_term value)
+static void supervisor_reply(mesh_from *from, mesh_term value)
 {
     if (from->call != NULL)
         ticket_answer(*from, value);
@@ -33,7 +33,7 @@ static void supervisor_answer(mesh_from *from, mesh_term value)
 static int supervisor_finish(struct mesh_process *self, struct supervisor *s)
 {
     static const uint8_t ok[] = {119, 2, 'o', 'k'};
-    if (s->core.why == SUPERVISE_TOO_MANY) {
+    if (s->core.why == SUPERVISE_RESTART_LIMIT) {
         mesh_buf_clear(&s->reason);
         log_write(&self->runtime->log, MESH_LOG_ERROR, "supervisor shutting down: too many restarts",
                   log_bytes("id", (mesh_bytes){actor_id(self->actor), self->actor->id_len}));
@@ -43,14 +43,14 @@ static int supervisor_finish(struct mesh_process *self, struct supervisor *s)
         rc = payload_set(&self->reason, self->reason_space, mesh_buf_term(&s->reason));
     if (rc != MESH_OK)
         return rc;
-    supervisor_answer(&s->opener, mesh_buf_term(&s->reason)); /* any reply but :ok means failure */
-    supervisor_answer(&s->closer, (mesh_term){.data = ok, .len = sizeof ok});
+    supervisor_reply(&s->start_caller, mesh_buf_term(&s->reason)); /* any reply but :ok means failure */
+    supervisor_reply(&s->stop_caller, (mesh_term){.data = ok, .len = sizeof ok});
     self->stop = true;
     return MESH_OK;
 }
 
 /* Executes steps until the state machine waits or ends. */
-static int supervisor_go_on(struct mesh_process *self, struct supervisor *s)
+static int supervisor_run_steps(struct mesh_process *self, struct supervisor *s)
 {
     static const uint8_t ok[] = {119, 2, 'o', 'k'};
     uint32_t child = 0;
@@ -65,11 +65,11 @@ static int supervisor_go_on(struct mesh_process *self, struct supervisor *s)
         case SUPERVISE_STOP:
             rc = supervisor_stop_child(self, s, child);
             break;
-        case SUPERVISE_AGAIN:
-            rc = supervisor_tell_self(self, 0, "again", child, 0, NULL);
+        case SUPERVISE_RETRY:
+            rc = supervisor_send_self(self, 0, "again", child, 0, NULL);
             break;
         case SUPERVISE_READY:
-            supervisor_answer(&s->opener, (mesh_term){.data = ok, .len = sizeof ok});
+            supervisor_reply(&s->start_caller, (mesh_term){.data = ok, .len = sizeof ok});
             break;
         case SUPERVISE_END:
             return supervisor_finish(self, s);
@@ -86,18 +86,18 @@ static int supervisor_init(mesh_process *self, void *state, mesh_term init_arg)
     uint64_t number = 0;
     mesh_reader r = mesh_reader_of(init_arg);
     if (mesh_read_uint(&r, &number) == MESH_OK)
-        s->plan = supervisor_take_over(self->runtime, number, &s->parent);
-    if (s->plan == NULL) /* the starter has given up */
+        s->spec = supervisor_take_spec(self->runtime, number, &s->parent);
+    if (s->spec == NULL) /* the starter has given up */
         return MESH_ECRASHED;
     mesh_trap_exits(self, true);
     mesh_buf_init(&s->reason);
-    uint32_t count = s->plan->count;
+    uint32_t count = s->spec->count;
     s->children = must_calloc(count + 1, sizeof *s->children);
     s->running = must_calloc(count + 1, sizeof *s->running);
-    s->times = must_calloc(s->plan->max_restarts + 1, sizeof *s->times);
+    s->times = must_calloc(s->spec->max_restarts + 1, sizeof *s->times);
     for (uint32_t i = 0; i < count; i++)
-        s->children[i].restart = s->plan->parts[i].restart;
-    supervise_init(&s->core, s->plan->strategy, s->plan->max_restarts, s->plan->period_ms, s->children, count,
+        s->children[i].restart = s->spec->children[i].restart;
+    supervise_init(&s->core, s->spec->strategy, s->spec->max_restarts, s->spec->period_ms, s->children, count,
                    s->times);
     return MESH_OK;
 }
@@ -105,15 +105,15 @@ static int supervisor_init(mesh_process *self, void *state, mesh_term init_arg)
 static int supervisor_handle_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
     struct supervisor *s = state;
-    if (mesh_match(message, ":begin") == MESH_OK && !s->core.begun && s->opener.call == NULL) {
-        s->opener = from;
-        return supervisor_go_on(self, s);
+    if (mesh_match(message, ":begin") == MESH_OK && !s->core.started && s->start_caller.call == NULL) {
+        s->start_caller = from;
+        return supervisor_run_steps(self, s);
     }
-    if (mesh_match(message, ":stop") != MESH_OK || s->closer.call != NULL) {
+    if (mesh_match(message, ":stop") != MESH_OK || s->stop_caller.call != NULL) {
         ticket_drop(from);
         return MESH_OK;
     }
-    s->closer = from;
+    s->stop_caller = from;
     if (!s->core.ending) {
         mesh_buf_clear(&s->reason);
         int rc = mesh_put_atom(&s->reason, mesh_str("normal"));
@@ -121,7 +121,7 @@ static int supervisor_handle_call(mesh_process *self, void *state, mesh_from fro
             return rc;
     }
     supervise_stop(&s->core);
-    return supervisor_go_on(self, s);
+    return supervisor_run_steps(self, s);
 }
 
 static bool supervisor_is_normal(mesh_term reason)
@@ -131,21 +131,21 @@ static bool supervisor_is_normal(mesh_term reason)
            mesh_match(reason, "{:shutdown, ~t}", &any) == MESH_OK;
 }
 
-static bool supervisor_is_of(const struct supervisor_running *r, const mesh_pid *pid, uint64_t number)
+static bool supervisor_child_matches(const struct supervisor_running *r, const mesh_pid *pid, uint64_t number)
 {
-    return r->abroad != NULL ? mesh_pid_equal(r->abroad, pid) : r->number == number && number != 0;
+    return r->remote != NULL ? mesh_pid_equal(r->remote, pid) : r->number == number && number != 0;
 }
 
 /* Handles the exit of a child or of the parent. Other exits are ignored. */
-static int supervisor_on_end(mesh_process *self, struct supervisor *s, const mesh_pid *pid, mesh_term reason)
+static int supervisor_on_exit(mesh_process *self, struct supervisor *s, const mesh_pid *pid, mesh_term reason)
 {
     uint64_t number = runtime_number(self->runtime, pid);
-    for (uint32_t i = 0; i < s->plan->count; i++) {
-        if (!supervisor_is_of(&s->running[i], pid, number))
+    for (uint32_t i = 0; i < s->spec->count; i++) {
+        if (!supervisor_child_matches(&s->running[i], pid, number))
             continue;
-        supervisor_forget(self->runtime, &s->running[i]);
+        supervisor_clear_child(self->runtime, &s->running[i]);
         supervise_exited(&s->core, i, supervisor_is_normal(reason));
-        return supervisor_go_on(self, s);
+        return supervisor_run_steps(self, s);
     }
     if (number == 0 || number != s->parent)
         return MESH_OK;
@@ -156,7 +156,7 @@ static int supervisor_on_end(mesh_process *self, struct supervisor *s, const mes
             return rc;
     }
     supervise_stop(&s->core);
-    return supervisor_go_on(self, s);
+    return supervisor_run_steps(self, s);
 }
 
 static int supervisor_handle_info(mesh_process *self, void *state, mesh_term message)
@@ -168,13 +168,13 @@ static int supervisor_handle_info(mesh_process *self, void *state, mesh_term mes
     uint64_t child, number;
     if (mesh_match(message, "{:EXIT, ~p, ~t}", &pid, &reason) == MESH_OK ||
         mesh_match(message, "{:DOWN, ~r, :process, ~p, ~t}", &ref, &pid, &reason) == MESH_OK)
-        return supervisor_on_end(self, s, &pid, reason);
-    if (mesh_match(message, "{:late, ~u, ~u}", &child, &number) == MESH_OK && child < s->plan->count &&
+        return supervisor_on_exit(self, s, &pid, reason);
+    if (mesh_match(message, "{:late, ~u, ~u}", &child, &number) == MESH_OK && child < s->spec->count &&
         number == s->running[child].number)
         supervisor_kill_child(self->runtime, s, (uint32_t)child);
-    else if (mesh_match(message, "{:again, ~u, ~u}", &child, &number) == MESH_OK && child < s->plan->count)
-        supervise_again(&s->core, (uint32_t)child);
-    return supervisor_go_on(self, s);
+    else if (mesh_match(message, "{:again, ~u, ~u}", &child, &number) == MESH_OK && child < s->spec->count)
+        supervise_retry(&s->core, (uint32_t)child);
+    return supervisor_run_steps(self, s);
 }
 
 /* Shuts down the remaining children, for any exit reason. */
@@ -182,17 +182,17 @@ static void supervisor_terminate(mesh_process *self, void *state, mesh_term reas
 {
     struct supervisor *s = state;
     (void)reason;
-    for (uint32_t i = s->plan->count; i > 0; i--) {
+    for (uint32_t i = s->spec->count; i > 0; i--) {
         struct supervisor_running *r = &s->running[i - 1];
         if (r->number != 0)
             supervisor_shut_down(self, s, i - 1);
-        supervisor_forget(self->runtime, r);
+        supervisor_clear_child(self->runtime, r);
     }
     mesh_buf_fini(&s->reason);
     free(s->children);
     free(s->running);
     free(s->times);
-    plan_release(s->plan);
+    spec_release(s->spec);
 }
 
 static const mesh_module supervisor_module = {
@@ -209,7 +209,7 @@ static const mesh_module supervisor_module = {
 
 /* Creates the hidden capability of supervised processes on first use. Its shards require a start permit, which only
  * supervisor_start_process has. */
-static int supervisor_make_capability(struct runtime *rt)
+static int supervisor_ensure_capability(struct runtime *rt)
 {
     const mesh_module *module = &supervisor_module;
     struct capability *cap = NULL;
@@ -237,25 +237,25 @@ int supervisor_start(struct runtime *rt, const mesh_supervisor *options, const s
                      mesh_pid *pid)
 {
     mesh_result result = {.held = NULL};
-    int rc = supervisor_make_capability(rt);
+    int rc = supervisor_ensure_capability(rt);
     if (rc != MESH_OK)
         return rc;
-    struct plan *plan = plan_create(options, names);
-    if (plan == NULL)
+    struct spec *spec = spec_create(options, names);
+    if (spec == NULL)
         return MESH_ENOMEM;
-    rc = supervisor_spawn(rt, "supervisor", plan, signal_running(rt), &result);
+    rc = supervisor_spawn(rt, "supervisor", spec, signal_running(rt), &result);
     if (rc == MESH_OK)
         *pid = result.pid;
     mesh_result_release(&result);
-    plan_release(plan);
+    spec_release(spec);
     return rc;
 }
 
-int supervisor_start_below(struct runtime *rt, const mesh_pid *parent, const char *module, mesh_term init_arg,
-                           mesh_result *result)
+int supervisor_start_for_remote_parent(struct runtime *rt, const mesh_pid *parent, const char *module,
+                                       mesh_term init_arg, mesh_result *result)
 {
     mesh_buf term;
-    int rc = supervisor_make_capability(rt);
+    int rc = supervisor_ensure_capability(rt);
     mesh_buf_init(&term);
     if (rc == MESH_OK)
         rc = mesh_put_pid(&term, parent);

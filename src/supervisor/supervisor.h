@@ -14,7 +14,7 @@ struct runtime;
 /* Access to the global name registry, which is in a higher layer: mesh_whereis_global and mesh_register_global. */
 struct supervisor_names {
     int (*find)(mesh_node *node, mesh_term name, mesh_pid *pid);
-    int (*take)(mesh_node *node, mesh_term name, const mesh_pid *pid, uint32_t timeout_ms);
+    int (*add)(mesh_node *node, mesh_term name, const mesh_pid *pid, uint32_t timeout_ms);
 };
 
 /* Starts a supervisor and its children from validated options. `names` must outlive the runtime. Suspends. Returns the
@@ -25,8 +25,8 @@ int supervisor_start(struct runtime *rt, const mesh_supervisor *options, const s
 /* Starts a process as the child of a supervisor on another node. The child is linked to `parent`, whose exit signals
  * end it even if it traps exits. The result has the pid, or the reason after MESH_EINIT. Suspends. Returns the errors
  * of mesh_call. */
-int supervisor_start_below(struct runtime *rt, const mesh_pid *parent, const char *module, mesh_term init_arg,
-                           mesh_result *result);
+int supervisor_start_for_remote_parent(struct runtime *rt, const mesh_pid *parent, const char *module,
+                                       mesh_term init_arg, mesh_result *result);
 
 /* Stops a supervisor and its children. Suspends. Returns the errors of mesh_supervisor_stop. */
 int supervisor_stop(struct runtime *rt, const mesh_pid *pid, uint32_t timeout_ms);

@@ -16,7 +16,7 @@
 #include "runtime/runtime.h"
 #include "runtime/signals.h"
 #include "runtime/timers.h"
-#include "supervisor/plan.h"
+#include "supervisor/spec.h"
 #include "supervisor/supervisor.h"
 #include "supervisor/supervisor_start.h"
 
@@ -30,7 +30,7 @@ static const mesh_term supervisor_shutdown_reason = {.data = supervisor_shutdown
 
 /* Parses the result of a remote start function. For anything but {:ok, Pid} or {:ok, Pid, _}, returns MESH_EINIT with
  * the reason in result->value. */
-static int supervisor_read_started(mesh_result *result)
+static int supervisor_parse_start_result(mesh_result *result)
 {
     mesh_term reason;
     if (mesh_match(result->value, "{:ok, ~p}", &result->pid) == MESH_OK ||
@@ -43,21 +43,21 @@ static int supervisor_read_started(mesh_result *result)
 
 /* Calls the start function through the peer's `rex` process, as OTP's rpc does. The child gets the peer's group leader,
  * so its output appears there. If the link fails, the child is killed, so that it does not run unsupervised. */
-static int supervisor_start_abroad(struct mesh_process *self, const struct part *part, mesh_result *result)
+static int supervisor_start_remote(struct mesh_process *self, const struct child_spec *entry, mesh_result *result)
 {
     struct runtime *rt = self->runtime;
     mesh_buf request;
     mesh_buf_init(&request);
-    mesh_term args = mesh_buf_term(&part->init_arg);
-    int rc = args.len > 0 ? mesh_build(&request, "{:call, ~a, ~a, ~t, :user}", part->module, part->function, args)
-                          : mesh_build(&request, "{:call, ~a, ~a, [], :user}", part->module, part->function);
+    mesh_term args = mesh_buf_term(&entry->init_arg);
+    int rc = args.len > 0 ? mesh_build(&request, "{:call, ~a, ~a, ~t, :user}", entry->module, entry->function, args)
+                          : mesh_build(&request, "{:call, ~a, ~a, [], :user}", entry->module, entry->function);
     const struct call_server rex = {
-        .name = mesh_str("rex"), .node = mesh_str(part->node), .message = mesh_buf_term(&request)};
+        .name = mesh_str("rex"), .node = mesh_str(entry->node), .message = mesh_buf_term(&request)};
     if (rc == MESH_OK)
         rc = call_server_run(rt, &rex, MESH_NEVER, result);
     mesh_buf_fini(&request);
     if (rc == MESH_OK)
-        rc = supervisor_read_started(result);
+        rc = supervisor_parse_start_result(result);
     if (rc != MESH_OK)
         return rc;
     rc = signal_link(self, &result->pid);
@@ -74,7 +74,7 @@ static uint64_t supervisor_own_number(const struct mesh_process *self)
 }
 
 /* Sets the exit reason that the supervisor uses if this failure is part of its initial start. */
-static void supervisor_note_failure(struct supervisor *s, const char *id, int rc, mesh_term why)
+static void supervisor_set_failure_reason(struct supervisor *s, const char *id, int rc, mesh_term why)
 {
     mesh_buf_clear(&s->reason);
     if (rc == MESH_EINIT && why.data != NULL)
@@ -86,61 +86,61 @@ static void supervisor_note_failure(struct supervisor *s, const char *id, int rc
 }
 
 /* Skips a failed `init` of a local process, which the runtime has already logged. */
-static void supervisor_log_failure(struct runtime *rt, const struct part *part, int rc, mesh_term why)
+static void supervisor_log_failure(struct runtime *rt, const struct child_spec *entry, int rc, mesh_term why)
 {
     char reason[512] = "";
-    if (rc == MESH_EINIT && part->function == NULL)
+    if (rc == MESH_EINIT && entry->function == NULL)
         return;
     if (rc == MESH_EINIT)
         mesh_inspect_text(why, reason, sizeof reason);
-    log_write(&rt->log, MESH_LOG_WARN, "supervised child failed to start", log_bytes("child", mesh_str(part->id)),
+    log_write(&rt->log, MESH_LOG_WARN, "supervised child failed to start", log_bytes("child", mesh_str(entry->id)),
               log_name("error", mesh_str(mesh_error_name(rc))), log_bytes("reason", mesh_str(reason)));
 }
 
-static int supervisor_start_part(struct mesh_process *self, const struct supervisor *s, const struct part *part,
-                                 mesh_result *result)
+static int supervisor_launch_child(struct mesh_process *self, const struct supervisor *s,
+                                   const struct child_spec *entry, mesh_result *result)
 {
     struct runtime *rt = self->runtime;
-    const struct supervisor_names *names = s->plan->names;
-    if (part->name != NULL && registered_find(rt, mesh_str(part->name)) != 0)
+    const struct supervisor_names *names = s->spec->names;
+    if (entry->name != NULL && registered_find(rt, mesh_str(entry->name)) != 0)
         return MESH_EEXISTS;
-    if (part->global.len > 0 && names->find(rt->owner, mesh_buf_term(&part->global), &result->pid) == MESH_OK)
+    if (entry->global.len > 0 && names->find(rt->owner, mesh_buf_term(&entry->global), &result->pid) == MESH_OK)
         return MESH_EEXISTS;
-    if (part->below != NULL)
-        return supervisor_spawn(rt, part->id, part->below, supervisor_own_number(self), result);
-    if (part->function != NULL)
-        return supervisor_start_abroad(self, part, result);
-    return supervisor_start_process(rt, part->id, part->module, mesh_buf_term(&part->init_arg),
+    if (entry->nested != NULL)
+        return supervisor_spawn(rt, entry->id, entry->nested, supervisor_own_number(self), result);
+    if (entry->function != NULL)
+        return supervisor_start_remote(self, entry, result);
+    return supervisor_start_process(rt, entry->id, entry->module, mesh_buf_term(&entry->init_arg),
                                     supervisor_own_number(self), (mesh_term){0}, result);
 }
 
-static void supervisor_note_running(struct runtime *rt, struct supervisor_running *r, const mesh_pid *pid)
+static void supervisor_record_child(struct runtime *rt, struct supervisor_running *r, const mesh_pid *pid)
 {
     r->number = runtime_number(rt, pid);
     if (r->number != 0)
         return;
     r->number = runtime_ref(rt);
-    r->abroad = must_calloc(1, sizeof *pid);
-    *r->abroad = *pid;
+    r->remote = must_calloc(1, sizeof *pid);
+    *r->remote = *pid;
 }
 
 /* Registers the child's local and global names. Another process may have taken one since the check. */
-static int supervisor_take_names(struct runtime *rt, const struct supervisor *s, const struct part *part,
-                                 const mesh_pid *pid)
+static int supervisor_register_names(struct runtime *rt, const struct supervisor *s, const struct child_spec *entry,
+                                     const mesh_pid *pid)
 {
     int rc = MESH_OK;
-    if (part->name != NULL)
-        rc = registered_add(rt, mesh_str(part->name), runtime_number(rt, pid));
-    if (rc == MESH_OK && part->global.len > 0)
-        rc = s->plan->names->take(rt->owner, mesh_buf_term(&part->global), pid, MESH_NEVER);
+    if (entry->name != NULL)
+        rc = registered_add(rt, mesh_str(entry->name), runtime_number(rt, pid));
+    if (rc == MESH_OK && entry->global.len > 0)
+        rc = s->spec->names->add(rt->owner, mesh_buf_term(&entry->global), pid, MESH_NEVER);
     return rc;
 }
 
 void supervisor_kill_child(struct runtime *rt, const struct supervisor *s, uint32_t child)
 {
     const struct supervisor_running *r = &s->running[child];
-    if (r->abroad != NULL)
-        signal_exit(rt, r->abroad, supervisor_kill_reason);
+    if (r->remote != NULL)
+        signal_exit(rt, r->remote, supervisor_kill_reason);
     else
         signal_send(rt, r->number, &(struct signal){.kind = MESSAGE_EXIT, .ref = EXIT_KILL});
 }
@@ -148,20 +148,20 @@ void supervisor_kill_child(struct runtime *rt, const struct supervisor *s, uint3
 void supervisor_start_child(struct mesh_process *self, struct supervisor *s, uint32_t child)
 {
     struct runtime *rt = self->runtime;
-    const struct part *part = &s->plan->parts[child];
+    const struct child_spec *entry = &s->spec->children[child];
     mesh_result result = {.held = NULL};
-    int rc = supervisor_start_part(self, s, part, &result);
+    int rc = supervisor_launch_child(self, s, entry, &result);
     s->halted = rc == MESH_ESTOPPING;
     if (rc == MESH_OK) {
-        supervisor_note_running(rt, &s->running[child], &result.pid);
+        supervisor_record_child(rt, &s->running[child], &result.pid);
         supervise_started(&s->core, child);
-        rc = supervisor_take_names(rt, s, part, &result.pid);
+        rc = supervisor_register_names(rt, s, entry, &result.pid);
         if (rc != MESH_OK && rc != MESH_ENOPROCESS) /* the kill counts as a crash of the child */
             supervisor_kill_child(rt, s, child);
     } else if (!s->halted) {
-        supervisor_log_failure(rt, part, rc, result.value);
-        supervisor_note_failure(s, part->id, rc, result.value);
-        supervise_refused(&s->core, child);
+        supervisor_log_failure(rt, entry, rc, result.value);
+        supervisor_set_failure_reason(s, entry->id, rc, result.value);
+        supervise_start_failed(&s->core, child);
     }
     mesh_result_release(&result);
 }
@@ -171,23 +171,23 @@ void supervisor_start_child(struct mesh_process *self, struct supervisor *s, uin
 void supervisor_shut_down(struct mesh_process *self, const struct supervisor *s, uint32_t child)
 {
     const struct supervisor_running *r = &s->running[child];
-    bool supervisor = s->plan->parts[child].below != NULL; /* needs time to stop its own children */
+    bool supervisor = s->spec->children[child].nested != NULL; /* needs time to stop its own children */
     const struct signal signal = {.kind = MESSAGE_EXIT,
                                   .from = supervisor_own_number(self),
                                   .ref = supervisor ? EXIT_PLAIN : EXIT_PARENT,
                                   .term = supervisor_shutdown_reason};
-    if (r->abroad != NULL)
-        signal_exit(self->runtime, r->abroad, supervisor_shutdown_reason);
+    if (r->remote != NULL)
+        signal_exit(self->runtime, r->remote, supervisor_shutdown_reason);
     else
         signal_send(self->runtime, r->number, &signal);
 }
 
-int supervisor_tell_self(struct mesh_process *self, uint32_t delay_ms, const char *what, uint32_t child,
-                         uint64_t number, mesh_timer *timer)
+int supervisor_send_self(struct mesh_process *self, uint32_t delay_ms, const char *tag, uint32_t child, uint64_t number,
+                         mesh_timer *timer)
 {
     mesh_buf term;
     mesh_buf_init(&term);
-    int rc = mesh_build(&term, "{~a, ~u, ~u}", what, (uint64_t)child, number);
+    int rc = mesh_build(&term, "{~a, ~u, ~u}", tag, (uint64_t)child, number);
     if (rc == MESH_OK && timer != NULL)
         rc = timers_send_after(self->runtime, delay_ms, supervisor_own_number(self), mesh_buf_term(&term), timer);
     else if (rc == MESH_OK)
@@ -200,11 +200,11 @@ int supervisor_tell_self(struct mesh_process *self, uint32_t delay_ms, const cha
 int supervisor_stop_child(struct mesh_process *self, struct supervisor *s, uint32_t child)
 {
     struct supervisor_running *r = &s->running[child];
-    uint32_t shutdown_ms = s->plan->parts[child].shutdown_ms;
+    uint32_t shutdown_ms = s->spec->children[child].shutdown_ms;
     mesh_pid pid;
     mesh_ref ref;
-    if (r->abroad != NULL)
-        pid = *r->abroad;
+    if (r->remote != NULL)
+        pid = *r->remote;
     else
         runtime_pid(self->runtime, r->number, &pid);
     int rc = signal_monitor(self, &pid, &ref);
@@ -217,15 +217,15 @@ int supervisor_stop_child(struct mesh_process *self, struct supervisor *s, uint3
     supervisor_shut_down(self, s, child);
     if (shutdown_ms == MESH_NEVER)
         return MESH_OK;
-    rc = supervisor_tell_self(self, shutdown_ms, "late", child, r->number, &r->timer);
-    r->timed = rc == MESH_OK;
+    rc = supervisor_send_self(self, shutdown_ms, "late", child, r->number, &r->timer);
+    r->has_timer = rc == MESH_OK;
     return rc;
 }
 
-void supervisor_forget(struct runtime *rt, struct supervisor_running *r)
+void supervisor_clear_child(struct runtime *rt, struct supervisor_running *r)
 {
-    if (r->timed)
+    if (r->has_timer)
         timers_cancel(rt, r->timer);
-    free(r->abroad);
+    free(r->remote);
     *r = (struct supervisor_running){.number = 0};
 }

@@ -10,26 +10,26 @@
 #include "supervisor/supervise.h"
 
 struct mesh_process;
-struct plan;
+struct spec;
 struct runtime;
 
 struct supervisor_running {
     uint64_t number;  /* the process number, or a unique number for a remote child; 0: not running */
-    mesh_pid *abroad; /* the pid of a remote child; else NULL */
+    mesh_pid *remote; /* the pid of a remote child; else NULL */
     mesh_timer timer;
-    bool timed; /* the shutdown timer is set */
+    bool has_timer; /* the shutdown timer is set */
 };
 
 struct supervisor {
     struct supervise core;
-    struct plan *plan;
+    struct spec *spec;
     struct supervise_child *children;
     uint64_t *times;
     struct supervisor_running *running;
-    uint64_t parent;          /* the process whose exit signal stops the supervisor, or 0 */
-    mesh_from opener, closer; /* the callers that wait for the start and the stop; call NULL: none */
-    mesh_buf reason;          /* the exit reason */
-    bool halted;              /* the node is stopping, or an untrappable exit signal is pending */
+    uint64_t parent;                     /* the process whose exit signal stops the supervisor, or 0 */
+    mesh_from start_caller, stop_caller; /* the callers that wait for the start and the stop; call NULL: none */
+    mesh_buf reason;                     /* the exit reason */
+    bool halted;                         /* the node is stopping, or an untrappable exit signal is pending */
 };
 
 /* Starts the child and reports the outcome to s->core. */
@@ -43,11 +43,11 @@ void supervisor_shut_down(struct mesh_process *self, const struct supervisor *s,
 void supervisor_kill_child(struct runtime *rt, const struct supervisor *s, uint32_t child);
 
 /* Clears the record of a child that has exited. */
-void supervisor_forget(struct runtime *rt, struct supervisor_running *r);
+void supervisor_clear_child(struct runtime *rt, struct supervisor_running *r);
 
 /* Sends {tag, child, number} to the supervisor itself, after delay_ms if `timer` is not NULL. The calling handler must
  * return any error, which crashes the supervisor. */
-int supervisor_tell_self(struct mesh_process *self, uint32_t delay_ms, const char *what, uint32_t child,
-                         uint64_t number, mesh_timer *timer);
+int supervisor_send_self(struct mesh_process *self, uint32_t delay_ms, const char *tag, uint32_t child, uint64_t number,
+                         mesh_timer *timer);
 
 #endif

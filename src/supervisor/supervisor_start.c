@@ -16,34 +16,34 @@
 #include "runtime/message.h"
 #include "runtime/runtime.h"
 #include "runtime/signals.h"
-#include "supervisor/plan.h"
+#include "supervisor/spec.h"
 #include "supervisor/supervisor.h"
 
 enum { ID_BYTES = 300 };
 
-struct handed {
-    struct handed *next;
+struct pending_spec {
+    struct pending_spec *next;
     uint64_t number;
-    struct plan *plan;
+    struct spec *spec;
     uint64_t parent;
 };
 
-static uint64_t supervisor_hand_over(struct runtime *rt, struct plan *plan, uint64_t parent)
+static uint64_t supervisor_offer_spec(struct runtime *rt, struct spec *spec, uint64_t parent)
 {
-    struct handed *h = must_calloc(1, sizeof *h);
+    struct pending_spec *h = must_calloc(1, sizeof *h);
     uint64_t number = runtime_ref(rt);
-    *h = (struct handed){.number = number, .plan = plan_hold(plan), .parent = parent};
+    *h = (struct pending_spec){.number = number, .spec = spec_hold(spec), .parent = parent};
     pthread_mutex_lock(&rt->supervised_lock);
-    h->next = rt->handed;
-    rt->handed = h;
+    h->next = rt->pending_specs;
+    rt->pending_specs = h;
     pthread_mutex_unlock(&rt->supervised_lock);
     return number;
 }
 
-struct plan *supervisor_take_over(struct runtime *rt, uint64_t number, uint64_t *parent)
+struct spec *supervisor_take_spec(struct runtime *rt, uint64_t number, uint64_t *parent)
 {
     pthread_mutex_lock(&rt->supervised_lock);
-    struct handed **at = &rt->handed, *h;
+    struct pending_spec **at = &rt->pending_specs, *h;
     while (*at != NULL && (*at)->number != number)
         at = &(*at)->next;
     h = *at;
@@ -52,21 +52,21 @@ struct plan *supervisor_take_over(struct runtime *rt, uint64_t number, uint64_t 
     pthread_mutex_unlock(&rt->supervised_lock);
     if (h == NULL)
         return NULL;
-    struct plan *plan = h->plan;
+    struct spec *spec = h->spec;
     *parent = h->parent;
     free(h);
-    return plan;
+    return spec;
 }
 
 int supervisor_start_process(struct runtime *rt, const char *id, const char *module, mesh_term init_arg,
-                             uint64_t parent, mesh_term abroad, mesh_result *result)
+                             uint64_t parent, mesh_term remote, mesh_result *result)
 {
     char unique[ID_BYTES];
     int len = snprintf(unique, sizeof unique, "%s/%llu", id, (unsigned long long)runtime_ref(rt));
     struct capability *cap = atomic_load_explicit(&rt->supervised, memory_order_acquire);
     const mesh_request request = {.module = module,
                                   .id = {unique, (size_t)len},
-                                  .payload = abroad,
+                                  .payload = remote,
                                   .capability = SUPERVISED_CAPABILITY,
                                   .init_arg = init_arg,
                                   .timeout_ms = MESH_NEVER};
@@ -92,15 +92,15 @@ static int supervisor_begin(struct runtime *rt, mesh_result *result)
     return rc;
 }
 
-int supervisor_spawn(struct runtime *rt, const char *id, struct plan *plan, uint64_t parent, mesh_result *result)
+int supervisor_spawn(struct runtime *rt, const char *id, struct spec *spec, uint64_t parent, mesh_result *result)
 {
     mesh_buf arg;
     mesh_buf_init(&arg);
-    uint64_t number = supervisor_hand_over(rt, plan, parent), ignored;
+    uint64_t number = supervisor_offer_spec(rt, spec, parent), ignored;
     int rc = mesh_put_uint(&arg, number);
     if (rc == MESH_OK)
         rc = supervisor_start_process(rt, id, SUPERVISOR_MODULE, mesh_buf_term(&arg), parent, (mesh_term){0}, result);
-    plan_release(supervisor_take_over(rt, number, &ignored));
+    spec_release(supervisor_take_spec(rt, number, &ignored));
     mesh_buf_fini(&arg);
     return rc == MESH_OK ? supervisor_begin(rt, result) : rc;
 }

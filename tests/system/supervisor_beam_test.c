@@ -76,7 +76,7 @@ static bool settle(void)
             if (refusals[child] > 0) {
                 refusals[child]--;
                 note('!', child);
-                supervise_refused(&s, child);
+                supervise_start_failed(&s, child);
             } else {
                 note('+', child);
                 supervise_started(&s, child);
@@ -86,8 +86,8 @@ static bool settle(void)
             note('-', child);
             supervise_exited(&s, child, true);
             break;
-        case SUPERVISE_AGAIN:
-            supervise_again(&s, child);
+        case SUPERVISE_RETRY:
+            supervise_retry(&s, child);
             break;
         case SUPERVISE_READY:
             break;

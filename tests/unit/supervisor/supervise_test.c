@@ -23,14 +23,14 @@ static bool take(enum supervise_step step, uint32_t child)
     switch (step) {
     case SUPERVISE_START:
         note((refuse >> child & 1) != 0 ? '!' : '+', child);
-        ((refuse >> child & 1) != 0 ? supervise_refused : supervise_started)(&s, child);
+        ((refuse >> child & 1) != 0 ? supervise_start_failed : supervise_started)(&s, child);
         return true;
     case SUPERVISE_STOP:
         note('-', child);
         if (!slow)
             supervise_exited(&s, child, true);
         return true;
-    case SUPERVISE_AGAIN:
+    case SUPERVISE_RETRY:
         note('?', child);
         return true;
     case SUPERVISE_READY:
@@ -140,7 +140,7 @@ static void test_limit_counts_in_period(void **state)
     now_ms += 5000 - 1; /* two are within it: 5,000 ms ago, and 4,999 */
     supervise_exited(&s, 0, false);
     expect("-1#");
-    assert_int_equal(s.why, SUPERVISE_TOO_MANY);
+    assert_int_equal(s.why, SUPERVISE_RESTART_LIMIT);
 }
 
 static void test_no_restarts(void **state)
@@ -171,13 +171,13 @@ static void test_failed_restarts_count(void **state)
     refuse = 2;
     supervise_exited(&s, 2, false);
     expect("-1-0+0!1?1.");
-    supervise_again(&s, 1);
-    supervise_again(&s, 1); /* one is enough */
+    supervise_retry(&s, 1);
+    supervise_retry(&s, 1); /* one is enough */
     expect("-0+0!1?1.");
     refuse = 0;
-    supervise_again(&s, 1);
+    supervise_retry(&s, 1);
     expect("-0+0+1+2.");
-    supervise_again(&s, 1); /* void */
+    supervise_retry(&s, 1); /* void */
     expect(".");
     supervise_exited(&s, 0, false);
     expect("-2-1#");

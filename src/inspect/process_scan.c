@@ -1,6 +1,6 @@
 /* Iterates over a node's processes by scanning the pid table. Slots are never freed, and each number is then looked up
  * under its stripe's lock like any pid, so a process that has ended meanwhile is skipped. */
-#include "inspect/census.h"
+#include "inspect/process_scan.h"
 
 #include <string.h>
 
@@ -10,7 +10,7 @@
 #include "state/snapshot_entry.h"
 #include "state/state.h"
 
-uint32_t census_slots(struct runtime *rt)
+uint32_t process_scan_slots(struct runtime *rt)
 {
     spin_lock(&rt->pids.lock);
     const uint32_t used = rt->pids.used;
@@ -18,14 +18,14 @@ uint32_t census_slots(struct runtime *rt)
     return used;
 }
 
-static void census_read_numbers(struct census *c)
+static void process_scan_read_numbers(struct process_scan *c)
 {
     struct pids *pids = &c->runtime->pids;
-    const uint32_t slots = census_slots(c->runtime), used = c->end != 0 && c->end < slots ? c->end : slots;
+    const uint32_t slots = process_scan_slots(c->runtime), used = c->end != 0 && c->end < slots ? c->end : slots;
     c->at = c->count = 0;
     if (c->slot < PIDS_RESERVED)
         c->slot = PIDS_RESERVED;
-    for (; c->slot < used && c->count < CENSUS_AT_ONCE; c->slot++) {
+    for (; c->slot < used && c->count < PROCESS_SCAN_BATCH; c->slot++) {
         const struct pid_slot *slot = pids_slot(pids, c->slot);
         /* Relaxed: the pointer is not dereferenced here. */
         if (slot != NULL && atomic_load_explicit(&slot->actor, memory_order_relaxed) != NULL)
@@ -34,48 +34,48 @@ static void census_read_numbers(struct census *c)
     }
 }
 
-bool census_look(struct runtime *rt, uint64_t number, struct census_process *process)
+bool process_scan_inspect(struct runtime *rt, uint64_t number, struct process_scan_entry *process)
 {
     process->number = number;
     return route_look(rt, number, &process->look, process->id);
 }
 
-bool census_next(struct census *c, struct census_process *process)
+bool process_scan_next(struct process_scan *c, struct process_scan_entry *process)
 {
     for (;;) {
         if (c->at == c->count)
-            census_read_numbers(c);
+            process_scan_read_numbers(c);
         if (c->count == 0)
             return false;
         while (c->at < c->count)
-            if (census_look(c->runtime, c->numbers[c->at++], process))
+            if (process_scan_inspect(c->runtime, c->numbers[c->at++], process))
                 return true;
     }
 }
 
-uint64_t census_bytes(const struct census_process *process)
+uint64_t process_scan_memory(const struct process_scan_entry *process)
 {
     return actor_bytes(process->look.class, process->look.id_len) +
            process->look.messages * (uint64_t)sizeof(struct message);
 }
 
-void census_list_snapshots(struct runtime *rt, mesh_bytes prefix, size_t most, mesh_buf *keys)
+void process_scan_list_snapshots(struct runtime *rt, mesh_bytes prefix, size_t max, mesh_buf *keys)
 {
     const size_t head = offsetof(struct snapshot_kept, bytes),
                  longest = head + (size_t)2 * MESH_NAME_SIZE + MESH_ID_MAX;
-    if (snapshots_empty(&rt->state->snapshots) || mesh_buf_reserve(keys, most * longest) != MESH_OK)
+    if (snapshots_empty(&rt->state->snapshots) || mesh_buf_reserve(keys, max * longest) != MESH_OK)
         return;
-    for (size_t i = 0; i < SNAPSHOT_STRIPES && most > 0; i++) {
+    for (size_t i = 0; i < SNAPSHOT_STRIPES && max > 0; i++) {
         struct table_stripe *stripe = &rt->state->snapshots.table.stripes[i];
         uint32_t cursor = 0;
         table_lock(stripe);
-        for (const struct table_entry *e; most > 0 && (e = table_next(stripe, &cursor)) != NULL;) {
+        for (const struct table_entry *e; max > 0 && (e = table_next(stripe, &cursor)) != NULL;) {
             const struct snapshot_kept *k = (const struct snapshot_kept *)e;
             const char *id = k->bytes + snapshots_key_bytes(k) - k->id_len;
             if (k->id_len < prefix.len || memcmp(id, prefix.data, prefix.len) != 0)
                 continue;
             (void)mesh_buf_append(keys, k, head + snapshots_key_bytes(k)); /* reserved above */
-            most--;
+            max--;
         }
         table_unlock(stripe);
     }
