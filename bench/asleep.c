@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "beside.h"
+#include "background_calls.h"
 
 enum {
     HUNDRED_THOUSAND = 100000,
@@ -13,7 +13,7 @@ enum {
     PROBES_MAX = 60000, /* a minute of them */
 };
 
-struct beside {
+struct background_calls {
     mesh_node *node;
     pthread_t thread;
     atomic_bool over; /* set by the benchmark, read by the thread */
@@ -40,7 +40,7 @@ static int64_t call_other(mesh_node *node)
 
 static void *probe_others(void *arg)
 {
-    struct beside *p = arg;
+    struct background_calls *p = arg;
     const int64_t before = call_other(p->node);
     const uint64_t first_ns = bench_now_ns() + 1000000u;
     while (!atomic_load(&p->over) && p->count < PROBES_MAX) {
@@ -53,9 +53,9 @@ static void *probe_others(void *arg)
     return NULL;
 }
 
-struct beside *beside_begin(mesh_node *node)
+struct background_calls *background_calls_start(mesh_node *node)
 {
-    struct beside *p = calloc(1, sizeof *p);
+    struct background_calls *p = calloc(1, sizeof *p);
     if (p == NULL)
         bench_die("no memory for the calls beside the work");
     p->node = node;
@@ -65,7 +65,7 @@ struct beside *beside_begin(mesh_node *node)
     return p;
 }
 
-double beside_end(struct beside *p)
+double background_calls_stop(struct background_calls *p)
 {
     bench_sleep_ms(20);
     atomic_store(&p->over, true);
@@ -78,9 +78,9 @@ double beside_end(struct beside *p)
 /* Runs what is measured; returns the 99th percentile of the calls beside it, in ms. */
 static double probe_beside(mesh_node *node, void (*work)(mesh_node *node, uint32_t count), uint32_t count)
 {
-    struct beside *beside = beside_begin(node);
+    struct background_calls *background_calls = background_calls_start(node);
     work(node, count);
-    return beside_end(beside);
+    return background_calls_stop(background_calls);
 }
 
 static void read_some(mesh_node *node, uint32_t index, void *arg)
@@ -94,7 +94,7 @@ static void read_some(mesh_node *node, uint32_t index, void *arg)
 /* To compare with: as many ordinary calls to the same processes. */
 static void read_all(mesh_node *node, uint32_t count)
 {
-    bench_swarm(node, read_some, &count);
+    bench_run_callers(node, read_some, &count);
 }
 
 static void put_to_sleep(mesh_node *node, uint32_t count)
@@ -185,7 +185,8 @@ static void crowd(uint32_t count, const char *suffix)
     bench_must(mesh_register_capability(node, "bench", NULL), "registering the capability");
     bench_populate(node, count + BENCH_CALLERS);
     uint32_t first = count + BENCH_CALLERS;
-    report("crowded", suffix, (double)NEWCOMERS / ((double)bench_swarm(node, call_newcomers, &first) * 1e-9), "1/s");
+    report("crowded", suffix, (double)NEWCOMERS / ((double)bench_run_callers(node, call_newcomers, &first) * 1e-9),
+           "1/s");
     if (bench_stats(node).refused != 0)
         bench_die("calls were refused although others were idle");
     bench_stop(node);

@@ -225,10 +225,10 @@ static void measure_calls(mesh_node *node, const struct bench_options *options)
     uint32_t each = WARM_UP;
     for (uint32_t i = 0; i < PAIR_TARGETS; i++)
         bench_actor_id(i, targets[i]);
-    uint64_t took_ns = bench_swarm(node, call_targets, &each);
+    uint64_t took_ns = bench_run_callers(node, call_targets, &each);
     each = (uint32_t)(each * run_ns / (took_ns + 1)) + 1;
     uint64_t before = sum_of_counts(node), made = (uint64_t)BENCH_CALLERS * each;
-    took_ns = bench_swarm(node, call_targets, &each);
+    took_ns = bench_run_callers(node, call_targets, &each);
     if (sum_of_counts(node) - before != made)
         bench_die("%llu were sent, but another number was counted", (unsigned long long)made);
     bench_report("c_to_beam", (double)made / ((double)took_ns * 1e-9), "1/s");

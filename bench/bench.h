@@ -50,7 +50,7 @@ void bench_neighbour(const struct bench_options *options);
 void bench_neighbour_spin(const struct bench_options *options);
 void bench_crash_survivors(const struct bench_options *options);
 
-/* ---- of two programs, by file: across.c, join_1m.c; and ring_1000.c, many.c ---- */
+/* ---- of two programs, by file: remote_tcp.c, join_1m.c; and ring_1000.c, many.c ---- */
 
 void bench_remote_call(const struct bench_options *options);
 void bench_remote_cast(const struct bench_options *options);
@@ -123,7 +123,7 @@ mesh_bytes bench_actor_id(uint32_t number, char text[BENCH_ID_BYTES]);
 typedef void (*bench_caller_fn)(mesh_node *node, uint32_t index, void *arg);
 
 /* Runs all callers at once and returns after how many ns the last of them was done. */
-uint64_t bench_swarm(mesh_node *node, bench_caller_fn fn, void *arg);
+uint64_t bench_run_callers(mesh_node *node, bench_caller_fn fn, void *arg);
 
 /* Makes counters actor_0 to actor_<count - 1> by one call to each, from all callers; dies unless each answers 1.
  * count is a multiple of BENCH_CALLERS. Returns how long it took in ns. */
@@ -132,9 +132,9 @@ uint64_t bench_populate(mesh_node *node, uint32_t count);
 /* Reads one set of numbers of the node. */
 mesh_stats bench_stats(mesh_node *node);
 
-/* ---- a node with a store: bank.c ---- */
+/* ---- a node with a store: store_node.c ---- */
 
-struct bench_bank {
+struct bench_store_node {
     char folder[4096], file[4160];
     const mesh_module *module; /* its durable module, the caller's */
     mesh_store *store;
@@ -142,17 +142,17 @@ struct bench_bank {
 };
 
 /* Makes a folder for the file. */
-void bench_bank_make(struct bench_bank *b, const mesh_module *module);
+void bench_store_node_make(struct bench_store_node *b, const mesh_module *module);
 
 /* Opens the store, and starts a node with the module and the capability "bench"; ends both, and deletes the file. */
-void bench_bank_open(struct bench_bank *b);
-void bench_bank_close(struct bench_bank *b);
+void bench_store_node_open(struct bench_store_node *b);
+void bench_store_node_close(struct bench_store_node *b);
 
 /* ---- a server of PostgreSQL for this program: database.c ---- */
 
 /* Makes it, on the disk, and returns its address for a store. */
 const char *bench_start_database(void);
-void bench_end_database(void);
+void bench_stop_database(void);
 
 /* ---- the machine ---- */
 

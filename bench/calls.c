@@ -71,12 +71,12 @@ static double calls_per_second(mesh_node *node, struct round *round, const struc
         counted += (uint64_t)bench_increment(node, mesh_str(round->ids[i]));
 
     round->calls_each = WARM_UP_CALLS;
-    uint64_t warm_up_ns = bench_swarm(node, call_round, round);
+    uint64_t warm_up_ns = bench_run_callers(node, call_round, round);
     uint64_t run_ns = (options->quick ? RUN_MS / 5 : RUN_MS) * 1000000ull;
     uint64_t each = WARM_UP_CALLS * run_ns / (warm_up_ns + 1);
     round->calls_each = each < WARM_UP_CALLS ? WARM_UP_CALLS : each > 1000000 ? 1000000 : (uint32_t)each;
     struct used before = used_now();
-    uint64_t took_ns = bench_swarm(node, call_round, round);
+    uint64_t took_ns = bench_run_callers(node, call_round, round);
     if (options->verbose)
         tell_used(before, (uint64_t)BENCH_CALLERS * round->calls_each);
 
@@ -140,7 +140,7 @@ void bench_activate(const struct bench_options *options)
         bench_actor_id(i, round.ids[i]);
     mesh_node *node = bench_start();
     struct used before = used_now();
-    uint64_t took_ns = bench_swarm(node, call_new, &round);
+    uint64_t took_ns = bench_run_callers(node, call_new, &round);
     if (options->verbose)
         tell_used(before, count);
     mesh_stats stats = bench_stats(node);

@@ -181,7 +181,7 @@ static int run_caller(mesh_node *node, void *arg)
     return (int)caller->index;
 }
 
-uint64_t bench_swarm(mesh_node *node, bench_caller_fn fn, void *arg)
+uint64_t bench_run_callers(mesh_node *node, bench_caller_fn fn, void *arg)
 {
     struct caller callers[BENCH_CALLERS];
     mesh_task *tasks[BENCH_CALLERS];
@@ -213,7 +213,7 @@ static void make_share(mesh_node *node, uint32_t index, void *arg)
 uint64_t bench_populate(mesh_node *node, uint32_t count)
 {
     uint32_t each = count / BENCH_CALLERS;
-    uint64_t took_ns = bench_swarm(node, make_share, &each);
+    uint64_t took_ns = bench_run_callers(node, make_share, &each);
     uint64_t live = bench_stats(node).processes;
     if (live != count)
         bench_die("%u processes were called, but %llu are live", count, (unsigned long long)live);

@@ -85,7 +85,7 @@ double processor_ns()
 double ns_a_call(mesh_node *node, bench_caller_fn fn, std::vector<id_text> &ids)
 {
     const double before = processor_ns();
-    bench_swarm(node, fn, &ids);
+    bench_run_callers(node, fn, &ids);
     return (processor_ns() - before) / (double{BENCH_CALLERS} * calls_each);
 }
 

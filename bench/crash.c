@@ -31,7 +31,7 @@ void bench_crash_survivors(const struct bench_options *options)
 {
     mesh_node *node = bench_start();
     bench_populate(node, LIVE);
-    uint64_t took_ns = bench_swarm(node, crash_share, NULL);
+    uint64_t took_ns = bench_run_callers(node, crash_share, NULL);
     uint64_t kept = 0;
     char text[BENCH_ID_BYTES];
     for (uint32_t i = 0; i < LIVE; i++)

@@ -7,12 +7,12 @@ static struct database bench_database;
 
 const char *bench_start_database(void)
 {
-    if (!database_make(&bench_database, true))
+    if (!database_create(&bench_database, true))
         bench_die("there is no database");
-    return database_address(&bench_database, DATABASE_ITSELF);
+    return database_address(&bench_database, DATABASE_DIRECT);
 }
 
-void bench_end_database(void)
+void bench_stop_database(void)
 {
     database_remove(&bench_database);
 }

@@ -107,28 +107,28 @@ static void read_share(mesh_node *node, uint32_t index, void *arg)
 }
 
 /* Adds up what all have, read after the store was closed and opened again. */
-static void check_accounts(struct bench_bank *b, struct spread *s, uint64_t expected)
+static void check_accounts(struct bench_store_node *b, struct spread *s, uint64_t expected)
 {
     bench_must(mesh_node_stop(b->node), "stopping the node");
     bench_must(mesh_store_close(b->store), "closing the store");
-    bench_bank_open(b);
-    bench_swarm(b->node, read_share, s);
+    bench_store_node_open(b);
+    bench_run_callers(b->node, read_share, s);
     if (sum_of_calls(s) != expected)
         bench_die("%llu calls were answered, but %llu are saved", (unsigned long long)expected,
                   (unsigned long long)sum_of_calls(s));
 }
 
 /* Calls random ones of so many ids for a time, and reports how many calls a second were answered. */
-static void measure_spread(struct bench_bank *b, const char *name, uint32_t ids, uint64_t run_ms)
+static void measure_spread(struct bench_store_node *b, const char *name, uint32_t ids, uint64_t run_ms)
 {
     static struct spread spread;
     spread.ids = ids;
-    bench_bank_open(b);
+    bench_store_node_open(b);
     spread.until_ns = bench_now_ns() + WARM_UP_MS * UINT64_C(1000000);
-    bench_swarm(b->node, call_until, &spread);
+    bench_run_callers(b->node, call_until, &spread);
     const uint64_t before = sum_of_calls(&spread);
     spread.until_ns = bench_now_ns() + run_ms * UINT64_C(1000000);
-    const uint64_t took_ns = bench_swarm(b->node, call_until, &spread);
+    const uint64_t took_ns = bench_run_callers(b->node, call_until, &spread);
     const uint64_t calls = sum_of_calls(&spread) - before;
     check_accounts(b, &spread, before + calls);
     bench_report(name, (double)calls / ((double)took_ns * 1e-9), "1/s");
@@ -136,22 +136,22 @@ static void measure_spread(struct bench_bank *b, const char *name, uint32_t ids,
 
 void bench_durable_call(const struct bench_options *options)
 {
-    struct bench_bank b;
-    bench_bank_make(&b, &counter);
+    struct bench_store_node b;
+    bench_store_node_make(&b, &counter);
     measure_spread(&b, "durable_call", ACCOUNTS, options->quick ? SPREAD_MS / 10 : SPREAD_MS);
-    bench_bank_close(&b);
+    bench_store_node_close(&b);
 }
 
 /* ---- durable_pg ---- */
 
 void bench_durable_pg(const struct bench_options *options)
 {
-    struct bench_bank b = {.module = &counter};
+    struct bench_store_node b = {.module = &counter};
     snprintf(b.file, sizeof b.file, "%s", bench_start_database());
     measure_spread(&b, "durable_pg", PG_ACCOUNTS, options->quick ? PG_MS / 5 : PG_MS);
     bench_must(mesh_node_stop(b.node), "stopping the node");
     bench_must(mesh_store_close(b.store), "closing the store");
-    bench_end_database();
+    bench_stop_database();
 }
 
 /* ---- durable_lone ---- */
@@ -160,9 +160,9 @@ void bench_durable_lone(const struct bench_options *options)
 {
     static uint64_t took[LONE_CALLS];
     const uint32_t count = options->quick ? LONE_CALLS / 5 : LONE_CALLS;
-    struct bench_bank b;
-    bench_bank_make(&b, &counter);
-    bench_bank_open(&b);
+    struct bench_store_node b;
+    bench_store_node_make(&b, &counter);
+    bench_store_node_open(&b);
     for (uint32_t i = 0; i < count; i++) {
         const uint64_t from = bench_now_ns();
         if (bench_increment(b.node, mesh_str("lone")) != (int64_t)i + 1)
@@ -170,7 +170,7 @@ void bench_durable_lone(const struct bench_options *options)
         took[i] = bench_now_ns() - from;
     }
     bench_report("durable_lone", (double)bench_percentile(took, count, 0.5) / 1000, "us");
-    bench_bank_close(&b);
+    bench_store_node_close(&b);
 }
 
 /* ---- restart ---- */
@@ -191,21 +191,21 @@ static void call_each(mesh_node *node, uint32_t index, void *arg)
 }
 
 /* Fills the store, and goes on until it is killed. */
-static void fill_store(struct bench_bank *b, struct fill *f)
+static void fill_store(struct bench_store_node *b, struct fill *f)
 {
-    bench_bank_open(b);
+    bench_store_node_open(b);
     for (;;)
-        bench_swarm(b->node, call_each, f);
+        bench_run_callers(b->node, call_each, f);
 }
 
 void bench_restart(const struct bench_options *options)
 {
     struct fill f = {.each = (options->quick ? KEPT / 10 : KEPT) / BENCH_CALLERS};
-    struct bench_bank b;
+    struct bench_store_node b;
     f.calls = mmap(NULL, sizeof *f.calls, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     if (f.calls == MAP_FAILED)
         bench_die("no shared memory: %s", strerror(errno));
-    bench_bank_make(&b, &counter);
+    bench_store_node_make(&b, &counter);
     const pid_t child = fork();
     if (child < 0)
         bench_die("no second program: %s", strerror(errno));
@@ -220,9 +220,9 @@ void bench_restart(const struct bench_options *options)
     if (kill(child, SIGKILL) != 0 || waitpid(child, &status, 0) != child)
         bench_die("the second program cannot be killed: %s", strerror(errno));
     const uint64_t from = bench_now_ns();
-    bench_bank_open(&b);
+    bench_store_node_open(&b);
     if (bench_read(b.node, mesh_str("actor_1")) < 1)
         bench_die("the first account has lost its count");
     bench_report("restart", (double)(bench_now_ns() - from) / 1e6, "ms");
-    bench_bank_close(&b);
+    bench_store_node_close(&b);
 }

@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <sys/prctl.h>
 
-#include "beside.h"
+#include "background_calls.h"
 #include "pair.h"
 
 enum {
@@ -63,7 +63,7 @@ static bool has_settled(struct pair *p)
     bench_must(mesh_cluster_stats_read(p->node, &here), "reading the numbers of the cluster");
     if (here.claiming + here.leaving > 0 || here.held > MESH_DEFAULT_SHARDS * 3 / 5)
         return false;
-    const struct pair_report there = pair_ask(p, false);
+    const struct pair_report there = pair_query(p, false);
     return there.settled && here.held + there.held == SHARDS;
 }
 
@@ -119,8 +119,8 @@ static void read_share(mesh_node *node, uint32_t index, void *arg)
 static void check(struct pair *p, uint32_t population, uint32_t calls, uint64_t there_least)
 {
     struct tally tally = {.each = population / BENCH_CALLERS};
-    bench_swarm(p->node, read_share, &tally);
-    const uint64_t here = bench_stats(p->node).processes, there = pair_ask(p, false).processes;
+    bench_run_callers(p->node, read_share, &tally);
+    const uint64_t here = bench_stats(p->node).processes, there = pair_query(p, false).processes;
     const uint64_t expected = (uint64_t)population + calls, sum = atomic_load(&tally.sum);
     if (sum != expected)
         bench_die("the counts are %llu, not %llu", (unsigned long long)sum, (unsigned long long)expected);
@@ -152,9 +152,9 @@ void bench_join_1m(const struct bench_options *options)
     bench_populate(p.node, population);
     bench_must(mesh_register_capability(p.node, other, &lone), "registering the other capability");
     prctl(PR_SET_TIMERSLACK, 1ul); /* else every intended time is missed by 50 us */
-    struct beside *beside = beside_begin(p.node);
+    struct background_calls *background_calls = background_calls_start(p.node);
     const uint32_t calls = call_meanwhile(&p, population, &took_ns);
-    const double beside_ms = beside_end(beside);
+    const double beside_ms = background_calls_stop(background_calls);
     bench_must(mesh_unregister_capabilities(p.node, &other, 1), "taking the other capability away");
     for (uint32_t i = 0; i < calls; i++) {
         latencies[i] = shots[i].latency_ns;

@@ -238,7 +238,7 @@ void pair_join(struct pair *p)
     give(p, ORDER_JOIN);
 }
 
-struct pair_report pair_ask(struct pair *p, bool count)
+struct pair_report pair_query(struct pair *p, bool count)
 {
     give(p, count ? ORDER_COUNT : ORDER_REPORT);
     return await_report(p);

@@ -40,7 +40,7 @@ struct pair pair_start_alone(void);
 void pair_join(struct pair *p);
 
 /* Asks the second program; count: whether the counts are to be added up. */
-struct pair_report pair_ask(struct pair *p, bool count);
+struct pair_report pair_query(struct pair *p, bool count);
 
 /* Ends both. */
 void pair_stop(struct pair *p);

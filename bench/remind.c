@@ -75,11 +75,11 @@ static void put_to_sleep(mesh_node *node, uint64_t from_ms)
 }
 
 /* What they have is in the table then, and nothing of it in memory. */
-static void begin_anew(struct bench_bank *b)
+static void begin_anew(struct bench_store_node *b)
 {
     bench_must(mesh_node_stop(b->node), "stopping the node");
     bench_must(mesh_store_close(b->store), "closing the store");
-    bench_bank_open(b);
+    bench_store_node_open(b);
 }
 
 /* Calls one process after the other until all reminders have come. Returns how many calls that were. */
@@ -100,13 +100,13 @@ static uint32_t call_meanwhile(mesh_node *node, uint64_t from_ms, uint64_t took[
 void bench_remind(const struct bench_options *options)
 {
     static uint64_t took[CALLS_MAX];
-    struct bench_bank b;
+    struct bench_store_node b;
     (void)options;
     const mesh_module counters = bench_module();
-    bench_bank_make(&b, &sleeper);
-    bench_bank_open(&b);
+    bench_store_node_make(&b, &sleeper);
+    bench_store_node_open(&b);
     uint64_t from_ms = mesh_now_ms() + SET_MS;
-    bench_swarm(b.node, set_reminders, &from_ms);
+    bench_run_callers(b.node, set_reminders, &from_ms);
     put_to_sleep(b.node, from_ms);
     begin_anew(&b);
     bench_must(mesh_register_module(b.node, &counters), "registering the module");
@@ -117,5 +117,5 @@ void bench_remind(const struct bench_options *options)
     const uint32_t calls = call_meanwhile(b.node, from_ms, took);
     bench_report("remind", (double)(mesh_now_ms() - from_ms), "ms");
     bench_report("remind_p99", (double)bench_percentile(took, calls, 0.99) / 1e6, "ms");
-    bench_bank_close(&b);
+    bench_store_node_close(&b);
 }

@@ -92,10 +92,10 @@ static uint64_t sum_of_counts(const struct world *w)
 static double measure(struct world *w, bench_caller_fn fn, uint32_t increments)
 {
     struct round round = {WARM_UP / increments + 1, NULL};
-    uint64_t warm_up_ns = bench_swarm(w->caller, fn, &round);
+    uint64_t warm_up_ns = bench_run_callers(w->caller, fn, &round);
     uint64_t before = sum_of_counts(w), run_ns = (options.quick ? RUN_MS / 5 : RUN_MS) * 1000000ull;
     round.each = (uint32_t)(round.each * run_ns / (warm_up_ns + 1)) + 1;
-    uint64_t used_ns = cpu_ns(), took_ns = bench_swarm(w->caller, fn, &round);
+    uint64_t used_ns = cpu_ns(), took_ns = bench_run_callers(w->caller, fn, &round);
     used_ns = cpu_ns() - used_ns;
     uint64_t made = (uint64_t)BENCH_CALLERS * round.each * increments;
     if (sum_of_counts(w) - before != made)
@@ -171,7 +171,7 @@ static void remote_activate(void)
     for (uint32_t i = 0; i < count; i++)
         bench_actor_id(i, round.ids[i]);
     struct world w = begin();
-    uint64_t used_ns = cpu_ns(), took_ns = bench_swarm(w.caller, call_new, &round);
+    uint64_t used_ns = cpu_ns(), took_ns = bench_run_callers(w.caller, call_new, &round);
     used_ns = cpu_ns() - used_ns;
     if (options.verbose)
         fprintf(stderr, "%u in %.3f s: %.1f ns of processors each, both sides\n", count, (double)took_ns * 1e-9,

@@ -91,7 +91,7 @@ static int by_value(const void *a, const void *b)
     return (x > y) - (x < y);
 }
 
-void results_settle(struct results *results)
+void results_summarize(struct results *results)
 {
     for (size_t i = 0; i < results->count; i++) {
         struct result *r = &results->list[i];

@@ -243,7 +243,7 @@ int main(int argc, char **argv)
         if (is_wanted(&options, &plan_jobs[i]))
             failed += run_job(&options, &state, &plan_jobs[i], &results);
     progress_clear(&state.bar);
-    results_settle(&results);
+    results_summarize(&results);
     printf("\n");
     unsigned missed = table_print(&results, stdout);
     printf("\n%u %s not met%s%s\n", missed, missed == 1 ? "target" : "targets", failed > 0 ? "; programs FAILED" : "",

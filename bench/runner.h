@@ -102,7 +102,7 @@ struct result {
     char bench[NAME_BYTES], who[NAME_BYTES], unit[NAME_BYTES];
     double samples[MAX_RUNS];
     unsigned runs;
-    double median, min, max; /* set by results_settle */
+    double median, min, max; /* set by results_summarize */
 };
 
 struct results {
@@ -117,7 +117,7 @@ struct results {
 bool results_add(struct results *results, const char *output, const char *who);
 
 /* Computes medians and limits; call it once, after the last add. */
-void results_settle(struct results *results);
+void results_summarize(struct results *results);
 
 /* The result of one bench and contender, NULL if there is none. */
 const struct result *results_find(const struct results *results, const char *bench, const char *who);

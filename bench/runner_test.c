@@ -29,7 +29,7 @@ static void median_covers_all_runs(void **state)
     add("mesh", "{\"bench\":\"a\",\"who\":\"mesh\",\"threads\":2,\"value\":2e1,\"unit\":\"us\"}\n");
     add("caf", "{\"bench\":\"a\",\"who\":\"caf\",\"value\":1,\"unit\":\"us\"}\n");
     add("caf", "{\"bench\":\"a\",\"who\":\"caf\",\"value\":2,\"unit\":\"us\"}\n");
-    results_settle(&results);
+    results_summarize(&results);
     const struct result *mesh = results_find(&results, "a", "mesh");
     const struct result *caf = results_find(&results, "a", "caf");
     assert_int_equal(mesh->runs, 3);
@@ -108,7 +108,7 @@ static void missed_targets_are_counted(void **state)
     add("caf", "{\"bench\":\"call_hot\",\"who\":\"caf\",\"value\":100,\"unit\":\"1/s\"}");
     add("mesh", "{\"bench\":\"idle_bytes\",\"who\":\"mesh\",\"value\":200.5,\"unit\":\"B\"}");
     results.failed |= 1ul << (plan_find("crash_survivors", strlen("crash_survivors")) - plan_jobs);
-    results_settle(&results);
+    results_summarize(&results);
     char *text = NULL;
     size_t size = 0;
     FILE *to = open_memstream(&text, &size);

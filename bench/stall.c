@@ -149,7 +149,7 @@ static void call_others(mesh_node *node, uint32_t index, void *arg)
 static void *run_others(void *arg)
 {
     struct stall *s = arg;
-    bench_swarm(s->node, call_others, s);
+    bench_run_callers(s->node, call_others, s);
     return NULL;
 }
 

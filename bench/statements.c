@@ -77,6 +77,6 @@ int main(int argc, char **argv)
     }
     printf("{\"bench\":\"durable_pg\",\"who\":\"statements\",\"value\":%.3f,\"unit\":\"1/s\"}\n",
            (double)count / ((double)(bench_now_ns() - from) * 1e-9));
-    bench_end_database();
+    bench_stop_database();
     return 0;
 }

@@ -40,7 +40,7 @@ static bool database_find(char programs[64])
     return newest > 0 && access(programs, X_OK) == 0;
 }
 
-bool database_is_possible(void)
+bool database_is_installed(void)
 {
     char programs[64];
     mesh_reason why;
@@ -109,17 +109,17 @@ static bool database_fail(const struct database *d, const char *what)
 
 /* ---- Statements ---- */
 
-static const char *database_name(struct database *d, enum database_way way)
+static const char *database_name(struct database *d, enum database_route way)
 {
     static char address[256];
     static const char *const names[] = {"postgres", "by_session", "by_transaction"};
     snprintf(address, sizeof address, "postgresql://postgres@/%s?host=%s&port=%d", names[way], d->folder,
-             way == DATABASE_ITSELF ? DATABASE_PORT : DATABASE_POOL_PORT);
+             way == DATABASE_DIRECT ? DATABASE_PORT : DATABASE_POOL_PORT);
     return address;
 }
 
 /* NULL: there is no connection; `loud` says why. */
-static PGconn *database_connect(struct database *d, enum database_way way, bool loud)
+static PGconn *database_connect(struct database *d, enum database_route way, bool loud)
 {
     const char *const keys[] = {"dbname", NULL}, *const values[] = {database_name(d, way), NULL};
     PGconn *conn = pq.connectdbParams(keys, values, 1);
@@ -131,9 +131,9 @@ static PGconn *database_connect(struct database *d, enum database_way way, bool 
     return NULL;
 }
 
-const char *database_ask(struct database *d, const char *statements)
+const char *database_query(struct database *d, const char *statements)
 {
-    PGconn *conn = database_connect(d, DATABASE_ITSELF, true);
+    PGconn *conn = database_connect(d, DATABASE_DIRECT, true);
     if (conn == NULL)
         return NULL;
     PGresult *result = pq.exec(conn, statements);
@@ -148,7 +148,7 @@ const char *database_ask(struct database *d, const char *statements)
 }
 
 /* Waits until a program of ours takes connections. */
-static bool database_await(struct database *d, pid_t pid, enum database_way way)
+static bool database_await(struct database *d, pid_t pid, enum database_route way)
 {
     const struct timespec pause = {0, 10000000};
     PGconn *conn;
@@ -163,7 +163,7 @@ static bool database_await(struct database *d, pid_t pid, enum database_way way)
 
 /* ---- The server ---- */
 
-bool database_begin(struct database *d)
+bool database_start(struct database *d)
 {
     char listen[64];
     snprintf(listen, sizeof listen, "listen_addresses=%s", d->host != NULL ? d->host : "");
@@ -180,15 +180,15 @@ bool database_begin(struct database *d)
                                  "shared_buffers=16MB",
                                  NULL};
     d->itself = database_launch_own(d, words);
-    return database_await(d, d->itself, DATABASE_ITSELF);
+    return database_await(d, d->itself, DATABASE_DIRECT);
 }
 
-void database_end(struct database *d, int signal)
+void database_stop(struct database *d, int signal)
 {
     database_kill(&d->itself, signal);
 }
 
-bool database_make(struct database *d, bool synced)
+bool database_create(struct database *d, bool synced)
 {
     const struct passwd *user = database_user();
     const char *const words[] = {"initdb",   "-D",        "data",       "-A", "trust", "-U",
@@ -196,7 +196,7 @@ bool database_make(struct database *d, bool synced)
     *d = (struct database){.synced = synced};
     snprintf(d->folder, sizeof d->folder, "%s/mesh-postgres-XXXXXX", synced ? "/var/tmp" : "/tmp");
     int status = -1;
-    if (!database_is_possible() || !database_find(d->programs)) {
+    if (!database_is_installed() || !database_find(d->programs)) {
         fputs("PostgreSQL is not installed: Debian's packages are postgresql and libpq5\n", stderr);
         return false;
     }
@@ -206,7 +206,7 @@ bool database_make(struct database *d, bool synced)
     }
     if (waitpid(database_launch_own(d, words), &status, 0) < 0 || status != 0)
         return database_fail(d, "initdb fails");
-    return database_begin(d);
+    return database_start(d);
 }
 
 void database_remove(struct database *d)
@@ -243,12 +243,12 @@ static bool database_begin_pool(struct database *d)
         return database_fail(d, "the settings of pgbouncer cannot be written");
     const char *const words[] = {"pgbouncer", path, NULL};
     d->pool = database_launch(d, DATABASE_PGBOUNCER, words);
-    return database_await(d, d->pool, DATABASE_BY_SESSION);
+    return database_await(d, d->pool, DATABASE_SESSION_POOL);
 }
 
-const char *database_address(struct database *d, enum database_way way)
+const char *database_address(struct database *d, enum database_route way)
 {
-    if (way != DATABASE_ITSELF && d->pool == 0 && !database_begin_pool(d))
+    if (way != DATABASE_DIRECT && d->pool == 0 && !database_begin_pool(d))
         return NULL;
     return database_name(d, way);
 }
@@ -266,24 +266,24 @@ const char *database_listen(struct database *d, const char *host)
     fputs("host all all samenet trust\n", rules);
     fclose(rules);
     d->host = host;
-    database_end(d, SIGINT);
+    database_stop(d, SIGINT);
     snprintf(address, sizeof address, "postgresql://postgres@%s:%d/postgres", host, DATABASE_PORT);
-    return database_begin(d) ? address : NULL;
+    return database_start(d) ? address : NULL;
 }
 
-bool database_follow(struct database *d)
+bool database_start_standby(struct database *d)
 {
     const char *const words[] = {"pg_receivewal", "-h", d->folder, "-U", "postgres", "-D", ".", "-n", NULL};
     d->follower = database_launch_own(d, words);
     for (const char *count = "0"; atoi(count) == 0;) {
-        count = database_ask(d, "SELECT count(*) FROM pg_stat_replication WHERE state='streaming'");
+        count = database_query(d, "SELECT count(*) FROM pg_stat_replication WHERE state='streaming'");
         if (count == NULL || waitpid(d->follower, NULL, WNOHANG) != 0)
             return database_fail(d, "nothing follows the server");
     }
     return true;
 }
 
-void database_unfollow(struct database *d)
+void database_stop_standby(struct database *d)
 {
     database_kill(&d->follower, SIGINT);
 }

@@ -7,7 +7,7 @@
 #include <sys/types.h>
 
 /* How its address leads to it. The pools give a connection for as long as a client has one, or for a transaction. */
-enum database_way { DATABASE_ITSELF, DATABASE_BY_SESSION, DATABASE_BY_TRANSACTION };
+enum database_route { DATABASE_DIRECT, DATABASE_SESSION_POOL, DATABASE_TRANSACTION_POOL };
 
 struct database {
     char folder[64], programs[64]; /* where it is, and what it is made of */
@@ -18,34 +18,34 @@ struct database {
 };
 
 /* Whether PostgreSQL, or pgbouncer, is installed. */
-bool database_is_possible(void);
+bool database_is_installed(void);
 bool database_can_pool(void);
 
 /* Makes one and starts it. synced: with the settings that Debian's has, and on a disk; else it is quick, and a power
  * cut would damage it. False: stderr says why; database_remove all the same. */
-bool database_make(struct database *d, bool synced);
+bool database_create(struct database *d, bool synced);
 
 /* Ends what runs, and removes all. */
 void database_remove(struct database *d);
 
 /* Ends the server, by SIGINT (it ends all connections, and then in order) or SIGQUIT (at once, as if it had crashed);
  * and starts it again. False: stderr says why. */
-void database_end(struct database *d, int signal);
-bool database_begin(struct database *d);
+void database_stop(struct database *d, int signal);
+bool database_start(struct database *d);
 
 /* Restarts the server so that it also listens on a TCP address, and trusts every client there: for a network namespace
  * of the program's own. host: not copied. Returns the address of a store there, as database_address does. */
 const char *database_listen(struct database *d, const char *host);
 
-/* Has something follow the server as a standby does, until database_unfollow. */
-bool database_follow(struct database *d);
-void database_unfollow(struct database *d);
+/* Attaches a replication client that acts as a standby, until database_stop_standby. */
+bool database_start_standby(struct database *d);
+void database_stop_standby(struct database *d);
 
 /* The address of a store there; it stays until the next one is asked for. A pool is started when it is needed. NULL:
  * stderr says why. */
-const char *database_address(struct database *d, enum database_way way);
+const char *database_address(struct database *d, enum database_route way);
 
 /* Runs statements; the first value that they give, or "". It stays until the next one. NULL: stderr says why. */
-const char *database_ask(struct database *d, const char *statements);
+const char *database_query(struct database *d, const char *statements);
 
 #endif

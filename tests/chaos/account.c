@@ -7,8 +7,8 @@
  *
  * The reply is {:ok, Value, Activation, Epoch, Node, Token, Previous}. Previous is the token of the last update before
  * the call. Activation is a unique number, made from the program's pid and a counter. A cast is a sequence number. Each
- * start, stop and cast is logged (lives.h), so duplicate activations are detected even if only one is called. The value
- * migrates with the process. kill -9 loses it, except in a durable account (CHAOS_DURABLE), which never loses an
+ * start, stop and cast is logged (lifetimes.h), so duplicate activations are detected even if only one is called. The
+ * value migrates with the process. kill -9 loses it, except in a durable account (CHAOS_DURABLE), which never loses an
  * acknowledged update. */
 #include <fcntl.h>
 #include <pthread.h>
@@ -20,7 +20,7 @@
 
 #include <mesh.h>
 
-#include "lives.h"
+#include "lifetimes.h"
 
 enum { DEFERRED_MS = 200 };
 
@@ -31,13 +31,13 @@ struct account {
 };
 
 static pthread_once_t opened = PTHREAD_ONCE_INIT;
-static int lives = -1;
+static int lifetimes = -1;
 static _Atomic uint32_t activations;
 
 static void open_lives(void)
 {
-    const char *path = getenv(LIVES_VARIABLE);
-    lives = path != NULL ? open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644) : -1;
+    const char *path = getenv(LIFETIMES_VARIABLE);
+    lifetimes = path != NULL ? open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644) : -1;
 }
 
 /* An account that cannot be written down does not start: it would be invisible to the checks. */
@@ -45,7 +45,7 @@ static int record(const mesh_process *self, const struct account *a, uint8_t kin
 {
     struct timespec now;
     const mesh_bytes id = mesh_id(self);
-    struct life_event e = {.activation = a->activation, .epoch = mesh_epoch(self), .number = number};
+    struct lifetime_event e = {.activation = a->activation, .epoch = mesh_epoch(self), .number = number};
     if (id.len > sizeof e.id)
         return MESH_EBADID;
     e.kind = kind;
@@ -53,7 +53,7 @@ static int record(const mesh_process *self, const struct account *a, uint8_t kin
     memcpy(e.id, id.data, id.len);
     clock_gettime(CLOCK_MONOTONIC, &now);
     e.at_ns = (uint64_t)now.tv_sec * 1000000000 + (uint64_t)now.tv_nsec;
-    return write(lives, &e, sizeof e) == (ssize_t)sizeof e ? MESH_OK : MESH_ESYSTEM;
+    return write(lifetimes, &e, sizeof e) == (ssize_t)sizeof e ? MESH_OK : MESH_ESYSTEM;
 }
 
 static int begin(mesh_process *self, struct account *a)
@@ -61,7 +61,7 @@ static int begin(mesh_process *self, struct account *a)
     pthread_once(&opened, open_lives);
     const uint32_t count = atomic_fetch_add_explicit(&activations, 1, memory_order_relaxed) + 1; /* unique, no more */
     a->activation = (uint64_t)getpid() << 32 | count;
-    return record(self, a, LIFE_START, 0);
+    return record(self, a, LIFETIME_START, 0);
 }
 
 static int init(mesh_process *self, void *state, mesh_term init_arg)
@@ -87,7 +87,7 @@ static int snapshot(mesh_process *self, const void *state, mesh_buf *out)
 static void terminate(mesh_process *self, void *state, mesh_term reason)
 {
     (void)reason;
-    (void)record(self, state, LIFE_STOP, 0);
+    (void)record(self, state, LIFETIME_STOP, 0);
 }
 
 static bool is(mesh_bytes operation, const char *name)
@@ -150,7 +150,7 @@ static int handle_call(mesh_process *self, void *state, mesh_from from, mesh_ter
 static int handle_cast(mesh_process *self, void *state, mesh_term message)
 {
     uint32_t number;
-    return mesh_match(message, "~u", &number) == MESH_OK ? record(self, state, LIFE_CAST, number)
+    return mesh_match(message, "~u", &number) == MESH_OK ? record(self, state, LIFETIME_CAST, number)
                                                          : mesh_crash(self, message);
 }
 

@@ -76,7 +76,7 @@ static bool begin(struct run *r)
         done = done && fleet_await(&r->fleet, i, WARM_MS);
     if (!done || !run_load(r, &load) || !load_warm(&r->load, WARM_MS))
         return false;
-    run_pass(r, STEADY_MS); /* shards that are better placed elsewhere have moved */
+    run_wait(r, STEADY_MS); /* shards that are better placed elsewhere have moved */
     load_begin(&r->load);
     return true;
 }
@@ -93,18 +93,18 @@ static bool play(struct run *r)
     bool done = true;
     next_phase(r);
     run_change(r, CHANGE_SPLIT, CALLER);
-    run_pass(r, STEADY_MS);
+    run_wait(r, STEADY_MS);
     next_phase(r);
     run_change_from(r, CHANGE_LOSS, CHAT, fleet_kill(&r->fleet, CHAT));
-    run_pass(r, PHASE_MS);
+    run_wait(r, PHASE_MS);
     next_phase(r);
     run_change(r, CHANGE_LEAVE, PAYMENT);
     done &= fleet_drain(&r->fleet, PAYMENT);
-    run_pass(r, PHASE_MS);
+    run_wait(r, PHASE_MS);
     next_phase(r);
     run_change(r, CHANGE_JOIN, MORE);
     done &= fleet_start(&r->fleet, MORE);
-    run_pass(r, PHASE_MS);
+    run_wait(r, PHASE_MS);
     run_settled(r);
     load_end(&r->load);
     return done;
@@ -196,7 +196,7 @@ static bool tell(struct run *r, bool json)
 {
     struct phase phases[PHASES] = {{0}};
     struct history *h = &r->load.history;
-    if (!fleet_lives(&r->fleet, h) || r->change_count != PHASES)
+    if (!fleet_read_lifetimes(&r->fleet, h) || r->change_count != PHASES)
         return false;
     history_close(h, r->fleet.deaths, r->fleet.death_count);
     for (size_t i = 0; i < PHASES; i++) {

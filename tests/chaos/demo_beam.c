@@ -171,7 +171,7 @@ static void take_line(struct beam *b)
 }
 
 /* Reads what it has said, for timeout_ms at most, or until it says the word, which is true. */
-static bool beam_hear(struct beam *b, const char *word, int timeout_ms)
+static bool beam_read_result(struct beam *b, const char *word, int timeout_ms)
 {
     const uint64_t until_ns = clock_now_ns() + (uint64_t)timeout_ms * 1000000;
     while (b->pid > 0) {
@@ -283,7 +283,7 @@ struct phase {
 static bool beams_hear(struct demo *d, const char *word)
 {
     for (size_t i = 0; i < 2; i++) {
-        if (beam_hear(&d->beams[i], word, READY_MS))
+        if (beam_read_result(&d->beams[i], word, READY_MS))
             continue;
         fprintf(stderr, "demo: %s does not get ready: see %s/%s.log\n", servers[i], d->run.folder, servers[i]);
         return false;
@@ -310,7 +310,7 @@ static bool begin(struct demo *d)
         done = done && fleet_await(f, i, READY_MS);
     done = done && beams_hear(d, "up") && beams_go_on(d) && beams_hear(d, "ready");
     for (uint32_t ms = 0; done && !sees_all(d) && ms < READY_MS; ms += 100)
-        run_pass(&d->run, 100);
+        run_wait(&d->run, 100);
     return done && sees_all(d);
 }
 
@@ -382,9 +382,9 @@ static void pass(struct demo *d, int phase, uint32_t ms, struct tallies *out)
     struct tallies then;
     read_tallies(d, &then);
     do {
-        (void)beam_hear(&d->beams[0], "", 50);
-        (void)beam_hear(&d->beams[1], "", 50);
-        fleet_look(&d->run.fleet);
+        (void)beam_read_result(&d->beams[0], "", 50);
+        (void)beam_read_result(&d->beams[1], "", 50);
+        fleet_poll_exits(&d->run.fleet);
         show(d, phase);
         read_tallies(d, out);
     } while (clock_now_ns() < until_ns || (!all_are_answered(&then, out) && clock_now_ns() < late_ns));

@@ -84,14 +84,14 @@ static void path_of(const struct fleet *f, const struct fleet_node *n, const cha
 struct command {
     const char *words[WORDS_MAX], *environment[5];
     char epmd_port[8], majority[12], workers[12], listen[STAGE_HOST_SIZE], http[24];
-    char lives[PATH_SIZE], clock[PATH_SIZE], preload[PATH_SIZE];
+    char lifetimes[PATH_SIZE], clock[PATH_SIZE], preload[PATH_SIZE];
 };
 
 static void make_environment(const struct fleet *f, const struct fleet_node *n, struct command *c)
 {
     size_t count = 0;
-    snprintf(c->lives, sizeof c->lives, "%s=%s/%s.lives", LIVES_VARIABLE, f->folder, n->alias);
-    c->environment[count++] = c->lives;
+    snprintf(c->lifetimes, sizeof c->lifetimes, "%s=%s/%s.lives", LIFETIMES_VARIABLE, f->folder, n->alias);
+    c->environment[count++] = c->lifetimes;
     c->environment[count++] = "LC_ALL=C.UTF-8";
     if (n->own_clock) {
         snprintf(c->clock, sizeof c->clock, "%s=%s/%s.clock", WALL_CLOCK_VARIABLE, f->folder, n->alias);
@@ -217,14 +217,14 @@ static void pause_ms(long ms)
     nanosleep(&t, NULL);
 }
 
-void fleet_ask(struct fleet *f, size_t node)
+void fleet_request_stop(struct fleet *f, size_t node)
 {
     atomic_store(&f->nodes[node].serves, false);
     if (f->nodes[node].pid > 0)
         kill(f->nodes[node].pid, SIGTERM);
 }
 
-bool fleet_gone(struct fleet *f, size_t node)
+bool fleet_has_exited(struct fleet *f, size_t node)
 {
     struct fleet_node *n = &f->nodes[node];
     int status;
@@ -245,8 +245,8 @@ bool fleet_drain(struct fleet *f, size_t node)
 {
     const size_t faults = f->faults;
     const uint64_t until_ns = clock_now_ns() + (uint64_t)END_MS * 1000000;
-    fleet_ask(f, node);
-    while (!fleet_gone(f, node)) {
+    fleet_request_stop(f, node);
+    while (!fleet_has_exited(f, node)) {
         if (clock_now_ns() > until_ns) {
             fprintf(stderr, "chaos: %s does not end: see %s/%s.log\n", f->nodes[node].name, f->folder,
                     f->nodes[node].alias);
@@ -259,7 +259,7 @@ bool fleet_drain(struct fleet *f, size_t node)
     return f->faults == faults;
 }
 
-int fleet_drain_by_verb(struct fleet *f, size_t node)
+int fleet_drain_by_command(struct fleet *f, size_t node)
 {
     struct fleet_node *n = &f->nodes[node];
     char log[PATH_SIZE], port[8];
@@ -321,7 +321,7 @@ bool fleet_set_clock(struct fleet *f, size_t node, int64_t offset_s)
     return written;
 }
 
-void fleet_look(struct fleet *f)
+void fleet_poll_exits(struct fleet *f)
 {
     for (size_t i = 0; i < f->count; i++) {
         struct fleet_node *n = &f->nodes[i];
@@ -339,19 +339,19 @@ void fleet_look(struct fleet *f)
 
 static bool read_file(const char *path, struct history *h, uint8_t node)
 {
-    struct life_event events[256];
+    struct lifetime_event events[256];
     FILE *in = fopen(path, "rbe");
     size_t got;
     if (in == NULL)
         return errno == ENOENT; /* it has never had a process */
     while ((got = fread(events, sizeof events[0], sizeof events / sizeof events[0], in)) > 0)
-        history_lives(h, node, events, got);
+        history_add_lifetimes(h, node, events, got);
     const bool good = ferror(in) == 0;
     fclose(in);
     return good;
 }
 
-bool fleet_lives(const struct fleet *f, struct history *h)
+bool fleet_read_lifetimes(const struct fleet *f, struct history *h)
 {
     bool good = true;
     for (size_t i = 0; i < f->count; i++) {

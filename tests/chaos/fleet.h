@@ -1,7 +1,8 @@
 /* The serving nodes of a chaos scenario: `mesh run` programs that can be started, drained, paused and killed.
  *
- * Each node has these files in the run's folder: NAME.log (its standard error), NAME.lives (lives.h), and NAME.clock if
- * its clock can be stepped. The kernel kills the nodes when this program exits for any reason. Not thread-safe. */
+ * Each node has these files in the run's folder: NAME.log (its standard error), NAME.lives (lifetimes.h), and
+ * NAME.clock if its clock can be stepped. The kernel kills the nodes when this program exits for any reason. Not
+ * thread-safe. */
 #ifndef CHAOS_FLEET_H
 #define CHAOS_FLEET_H
 
@@ -67,11 +68,11 @@ bool fleet_await(struct fleet *f, size_t node, uint32_t timeout_ms);
 bool fleet_drain(struct fleet *f, size_t node);
 
 /* Asks for a drain by `mesh drain`. Returns its exit code; -1: it could not be run, and stderr says why. */
-int fleet_drain_by_verb(struct fleet *f, size_t node);
+int fleet_drain_by_command(struct fleet *f, size_t node);
 
 /* SIGTERM alone, and whether it has ended since: for those who do something meanwhile. */
-void fleet_ask(struct fleet *f, size_t node);
-bool fleet_gone(struct fleet *f, size_t node);
+void fleet_request_stop(struct fleet *f, size_t node);
+bool fleet_has_exited(struct fleet *f, size_t node);
 
 /* SIGKILL. Returns when it happened (clock_now_ns). */
 uint64_t fleet_kill(struct fleet *f, size_t node);
@@ -84,9 +85,9 @@ void fleet_resume(struct fleet *f, size_t node);
 bool fleet_set_clock(struct fleet *f, size_t node, int64_t offset_s);
 
 /* Notices programs that have ended by themselves: faults grows. */
-void fleet_look(struct fleet *f);
+void fleet_poll_exits(struct fleet *f);
 
 /* Reads what the nodes have written down into a history. False: a file cannot be read. */
-bool fleet_lives(const struct fleet *f, struct history *h);
+bool fleet_read_lifetimes(const struct fleet *f, struct history *h);
 
 #endif

@@ -19,7 +19,7 @@ void history_fini(struct history *h)
 {
     free(h->calls);
     free(h->casts);
-    free(h->lives);
+    free(h->lifetimes);
     free(h->first);
     free(h->by_name);
     *h = (struct history){0};
@@ -63,10 +63,10 @@ static void *make_room(void *array, size_t size, size_t count, size_t *max)
     return more;
 }
 
-static struct life *new_life(struct history *h)
+static struct lifetime *new_life(struct history *h)
 {
-    h->lives = make_room(h->lives, sizeof *h->lives, h->life_count, &h->lives_max);
-    return &h->lives[h->life_count++];
+    h->lifetimes = make_room(h->lifetimes, sizeof *h->lifetimes, h->lifetime_count, &h->lifetimes_max);
+    return &h->lifetimes[h->lifetime_count++];
 }
 
 static struct cast_record *new_cast(struct history *h)
@@ -76,34 +76,34 @@ static struct cast_record *new_cast(struct history *h)
 }
 
 /* A stop is a life without a start until history_close finds it one. */
-void history_lives(struct history *h, uint8_t node, const struct life_event *events, size_t count)
+void history_add_lifetimes(struct history *h, uint8_t node, const struct lifetime_event *events, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
-        const struct life_event *e = &events[i];
-        const uint32_t id = e->id_len <= LIFE_ID_MAX ? history_id(e->id, e->id_len) : UINT32_MAX;
-        if (id >= h->ids || e->kind < LIFE_START || e->kind > LIFE_CAST) {
+        const struct lifetime_event *e = &events[i];
+        const uint32_t id = e->id_len <= LIFETIME_ID_MAX ? history_id(e->id, e->id_len) : UINT32_MAX;
+        if (id >= h->ids || e->kind < LIFETIME_START || e->kind > LIFETIME_CAST) {
             h->broken++;
             continue;
         }
-        if (e->kind == LIFE_CAST) {
+        if (e->kind == LIFETIME_CAST) {
             *new_cast(h) = (struct cast_record){e->at_ns, id, e->number};
             continue;
         }
-        const bool start = e->kind == LIFE_START;
-        *new_life(h) = (struct life){.start_ns = start ? e->at_ns : UINT64_MAX,
-                                     .end_ns = start ? UINT64_MAX : e->at_ns,
-                                     .gone_ns = start ? UINT64_MAX : e->at_ns,
-                                     .activation = e->activation,
-                                     .epoch = e->epoch,
-                                     .id = id,
-                                     .node = node};
+        const bool start = e->kind == LIFETIME_START;
+        *new_life(h) = (struct lifetime){.start_ns = start ? e->at_ns : UINT64_MAX,
+                                         .end_ns = start ? UINT64_MAX : e->at_ns,
+                                         .gone_ns = start ? UINT64_MAX : e->at_ns,
+                                         .activation = e->activation,
+                                         .epoch = e->epoch,
+                                         .id = id,
+                                         .node = node};
     }
 }
 
 /* By activation, a start before its stop. */
 static int compare_activations(const void *a, const void *b)
 {
-    const struct life *l = a, *r = b;
+    const struct lifetime *l = a, *r = b;
     if (l->activation != r->activation)
         return l->activation < r->activation ? -1 : 1;
     return (l->start_ns == UINT64_MAX) - (r->start_ns == UINT64_MAX);
@@ -111,7 +111,7 @@ static int compare_activations(const void *a, const void *b)
 
 static int compare_lives(const void *a, const void *b)
 {
-    const struct life *l = a, *r = b;
+    const struct lifetime *l = a, *r = b;
     if (l->id != r->id)
         return l->id < r->id ? -1 : 1;
     if (l->start_ns != r->start_ns)
@@ -121,31 +121,31 @@ static int compare_lives(const void *a, const void *b)
 
 static int compare_names(const void *a, const void *b)
 {
-    const struct life *const *l = a, *const *r = b;
+    const struct lifetime *const *l = a, *const *r = b;
     return ((*l)->activation > (*r)->activation) - ((*l)->activation < (*r)->activation);
 }
 
 static void pair(struct history *h)
 {
     size_t count = 0;
-    if (h->life_count > 0)
-        qsort(h->lives, h->life_count, sizeof *h->lives, compare_activations);
-    for (size_t i = 0; i < h->life_count; i++) {
-        const struct life l = h->lives[i];
-        struct life *last = count > 0 ? &h->lives[count - 1] : NULL;
+    if (h->lifetime_count > 0)
+        qsort(h->lifetimes, h->lifetime_count, sizeof *h->lifetimes, compare_activations);
+    for (size_t i = 0; i < h->lifetime_count; i++) {
+        const struct lifetime l = h->lifetimes[i];
+        struct lifetime *last = count > 0 ? &h->lifetimes[count - 1] : NULL;
         const bool same = last != NULL && last->activation == l.activation;
         if (l.start_ns != UINT64_MAX && !same) {
-            h->lives[count++] = l;
+            h->lifetimes[count++] = l;
         } else if (l.start_ns == UINT64_MAX && same && last->end_ns == UINT64_MAX) {
             last->end_ns = last->gone_ns = l.end_ns;
         } else {
             h->broken++;
         }
     }
-    h->life_count = count;
+    h->lifetime_count = count;
 }
 
-static void bury(struct life *l, const struct death *deaths, size_t count)
+static void bury(struct lifetime *l, const struct death *deaths, size_t count)
 {
     for (size_t i = 0; i < count && l->end_ns == UINT64_MAX; i++) {
         if (deaths[i].pid != l->activation >> 32)
@@ -160,17 +160,17 @@ static void bury(struct life *l, const struct death *deaths, size_t count)
 void history_close(struct history *h, const struct death *deaths, size_t count)
 {
     pair(h);
-    for (size_t i = 0; i < h->life_count; i++)
-        bury(&h->lives[i], deaths, count);
-    if (h->life_count > 0)
-        qsort(h->lives, h->life_count, sizeof *h->lives, compare_lives);
-    h->by_name = must_calloc(h->life_count + 1, sizeof(struct life *));
-    for (size_t i = 0; i < h->life_count; i++)
-        h->by_name[i] = &h->lives[i];
-    qsort(h->by_name, h->life_count, sizeof *h->by_name, compare_names);
+    for (size_t i = 0; i < h->lifetime_count; i++)
+        bury(&h->lifetimes[i], deaths, count);
+    if (h->lifetime_count > 0)
+        qsort(h->lifetimes, h->lifetime_count, sizeof *h->lifetimes, compare_lives);
+    h->by_name = must_calloc(h->lifetime_count + 1, sizeof(struct lifetime *));
+    for (size_t i = 0; i < h->lifetime_count; i++)
+        h->by_name[i] = &h->lifetimes[i];
+    qsort(h->by_name, h->lifetime_count, sizeof *h->by_name, compare_names);
     size_t at = 0;
     for (uint32_t id = 0; id <= h->ids; id++) {
-        while (at < h->life_count && h->lives[at].id < id)
+        while (at < h->lifetime_count && h->lifetimes[at].id < id)
             at++;
         h->first[id] = at;
     }
@@ -178,10 +178,10 @@ void history_close(struct history *h, const struct death *deaths, size_t count)
 
 /* ---- reading ----------------------------------------------------------------------------------------------------- */
 
-const struct life *history_life(const struct history *h, uint64_t activation)
+const struct lifetime *history_find_lifetime(const struct history *h, uint64_t activation)
 {
-    const struct life key = {.activation = activation}, *key_at = &key;
-    struct life **found = bsearch(&key_at, h->by_name, h->life_count, sizeof *h->by_name, compare_names);
+    const struct lifetime key = {.activation = activation}, *key_at = &key;
+    struct lifetime **found = bsearch(&key_at, h->by_name, h->lifetime_count, sizeof *h->by_name, compare_names);
     return found != NULL ? *found : NULL;
 }
 
@@ -215,7 +215,7 @@ static uint64_t count_doubled(const struct history *h, uint64_t from_ns, uint64_
     for (uint32_t id = 0; id < h->ids; id++) {
         uint64_t others_ns = 0; /* the latest end of those before */
         for (size_t i = h->first[id]; i < h->first[id + 1]; i++) {
-            const struct life *l = &h->lives[i];
+            const struct lifetime *l = &h->lifetimes[i];
             const uint64_t from = l->start_ns > from_ns ? l->start_ns : from_ns;
             const uint64_t until = least_of(least_of(others_ns, l->end_ns), until_ns);
             if (from < until) {
@@ -247,7 +247,7 @@ uint64_t history_stale(const struct history *h, uint64_t from_ns, uint64_t until
     for (uint32_t id = 0; id < h->ids; id++) {
         uint64_t highest = 0;
         for (size_t i = h->first[id]; i < h->first[id + 1]; i++) {
-            const struct life *l = &h->lives[i];
+            const struct lifetime *l = &h->lifetimes[i];
             stale += l->start_ns >= from_ns && l->start_ns < until_ns && l->epoch < highest;
             highest = l->epoch > highest ? l->epoch : highest;
         }
@@ -262,7 +262,7 @@ uint64_t history_contradictions(const struct history *h)
         const struct call_record *r = &h->calls[i];
         if (!call_succeeded(r))
             continue;
-        const struct life *l = history_life(h, r->activation);
+        const struct lifetime *l = history_find_lifetime(h, r->activation);
         count += l == NULL || l->id != r->id || l->node != r->node || l->epoch > r->epoch ||
                  call_end_ns(r) < l->start_ns || r->start_ns > l->gone_ns;
     }
@@ -367,8 +367,8 @@ uint64_t history_disagreements(const struct history *h)
         struct said *s = &said[r->id];
         if (r->kind != CALL_AUDIT || !call_succeeded(r))
             continue;
-        const struct life *other =
-            s->from != r->from && s->activation != r->activation ? history_life(h, s->activation) : NULL;
+        const struct lifetime *other =
+            s->from != r->from && s->activation != r->activation ? history_find_lifetime(h, s->activation) : NULL;
         count += other != NULL && other->gone_ns > call_end_ns(r); /* else it has moved between the audits */
         *s = (struct said){r->activation, r->from};
     }
@@ -379,10 +379,10 @@ uint64_t history_disagreements(const struct history *h)
 /* ---- measuring --------------------------------------------------------------------------------------------------- */
 
 /* The process of an id at a time; NULL: there was none. The latest to start, if there were two. */
-static const struct life *life_at(const struct history *h, uint32_t id, uint64_t at_ns)
+static const struct lifetime *lifetime_at(const struct history *h, uint32_t id, uint64_t at_ns)
 {
     for (size_t i = h->first[id + 1]; i > h->first[id]; i--) {
-        const struct life *l = &h->lives[i - 1];
+        const struct lifetime *l = &h->lifetimes[i - 1];
         if (l->start_ns <= at_ns)
             return l->end_ns >= at_ns ? l : NULL;
     }
@@ -394,8 +394,8 @@ static uint64_t moves_of(const struct history *h, uint32_t id, const struct chan
 {
     uint64_t count = 0;
     for (size_t i = h->first[id] + 1; i < h->first[id + 1]; i++) {
-        const struct life *l = &h->lives[i];
-        count += l->start_ns >= c->from_ns && l->start_ns < c->until_ns && l->node != h->lives[i - 1].node;
+        const struct lifetime *l = &h->lifetimes[i];
+        count += l->start_ns >= c->from_ns && l->start_ns < c->until_ns && l->node != h->lifetimes[i - 1].node;
     }
     return count;
 }
@@ -405,7 +405,7 @@ void history_moves(const struct history *h, const struct change *c, struct moves
     if (c->kind == CHANGE_SPLIT)
         return;
     for (uint32_t id = 0; id < h->ids; id++) {
-        const struct life *l = life_at(h, id, c->kind == CHANGE_JOIN ? c->until_ns : c->from_ns);
+        const struct lifetime *l = lifetime_at(h, id, c->kind == CHANGE_JOIN ? c->until_ns : c->from_ns);
         moves->moved += moves_of(h, id, c);
         moves->least += l != NULL && l->node == c->node;
     }
@@ -413,10 +413,10 @@ void history_moves(const struct history *h, const struct change *c, struct moves
 
 static bool is_affected(const struct history *h, uint32_t id, const struct change *c)
 {
-    const struct life *l;
+    const struct lifetime *l;
     switch (c->kind) {
     case CHANGE_LOSS:
-        l = life_at(h, id, c->from_ns);
+        l = lifetime_at(h, id, c->from_ns);
         return l != NULL && l->node == c->node;
     case CHANGE_SPLIT:
         return true;

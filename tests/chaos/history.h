@@ -15,7 +15,7 @@
 
 #include <mesh/error.h>
 
-#include "lives.h"
+#include "lifetimes.h"
 
 enum { NO_NODE = 255, NO_WATCH = 65535 };
 
@@ -70,7 +70,7 @@ struct cast_record {
 
 /* A process, from its start to its end. One that was killed was certainly there until end_ns, and no more at gone_ns;
  * else both are the same. UINT64_MAX: it still is. */
-struct life {
+struct lifetime {
     uint64_t start_ns, end_ns, gone_ns;
     uint64_t activation, epoch;
     uint32_t id;
@@ -92,12 +92,12 @@ struct history {
     struct cast_record *casts;
     size_t cast_count, casts_max;
 
-    struct life *lives;    /* after history_close by id, then by start */
-    size_t life_count;     /* all of those */
-    size_t lives_max;      /* room */
-    size_t *first;         /* ids + 1: where the lives of each id begin */
-    struct life **by_name; /* the same by activation */
-    size_t broken;         /* records that make no sense: a stop without a start, two starts of one activation */
+    struct lifetime *lifetimes; /* after history_close by id, then by start */
+    size_t lifetime_count;      /* all of those */
+    size_t lifetimes_max;       /* room */
+    size_t *first;              /* ids + 1: where the lives of each id begin */
+    struct lifetime **by_name;  /* the same by activation */
+    size_t broken;              /* records that make no sense: a stop without a start, two starts of one activation */
 };
 
 /* calls_max: more are refused. */
@@ -117,13 +117,13 @@ static inline uint32_t history_token(const struct history *h, const struct call_
 uint32_t history_id(const char *name, size_t len);
 
 /* Adds the records of a node's file. */
-void history_lives(struct history *h, uint8_t node, const struct life_event *events, size_t count);
+void history_add_lifetimes(struct history *h, uint8_t node, const struct lifetime_event *events, size_t count);
 
 /* Completes the lives: from here on the checks can be asked. */
 void history_close(struct history *h, const struct death *deaths, size_t count);
 
 /* The life of an activation, after history_close; NULL: there is none. */
-const struct life *history_life(const struct history *h, uint64_t activation);
+const struct lifetime *history_find_lifetime(const struct history *h, uint64_t activation);
 
 /* ---- the checks -------------------------------------------------------------------------------------------------- */
 

@@ -72,7 +72,7 @@ static uint64_t value_saved(const struct history *h, const struct call_record *r
 
 static uint64_t process_start(const struct history *h, const struct call_record *r)
 {
-    const struct life *l = history_life(h, r->activation);
+    const struct lifetime *l = history_find_lifetime(h, r->activation);
     return l != NULL ? l->start_ns : 0;
 }
 

@@ -15,10 +15,10 @@ enum { IDS = 4, NODE_A = 1, NODE_B = 2, PID_A = 100, PID_B = 200 };
 static void write_event(struct history *h, uint8_t node, uint8_t kind, uint32_t at_ms, uint64_t activation,
                         uint64_t epoch, const char *id)
 {
-    struct life_event e = {.at_ns = MS(at_ms), .activation = activation, .epoch = epoch, .kind = kind};
+    struct lifetime_event e = {.at_ns = MS(at_ms), .activation = activation, .epoch = epoch, .kind = kind};
     e.id_len = (uint8_t)strlen(id);
     memcpy(e.id, id, e.id_len);
-    history_lives(h, node, &e, 1);
+    history_add_lifetimes(h, node, &e, 1);
 }
 
 static uint64_t number(uint64_t pid, uint64_t count)
@@ -30,9 +30,9 @@ static uint64_t number(uint64_t pid, uint64_t count)
 static void live(struct history *h, uint8_t node, uint64_t count, uint64_t epoch, uint32_t from_ms, uint32_t until_ms)
 {
     const uint64_t activation = number(node == NODE_A ? PID_A : PID_B, count);
-    write_event(h, node, LIFE_START, from_ms, activation, epoch, "accounts/0/17");
+    write_event(h, node, LIFETIME_START, from_ms, activation, epoch, "accounts/0/17");
     if (until_ms > 0)
-        write_event(h, node, LIFE_STOP, until_ms, activation, epoch, "accounts/0/17");
+        write_event(h, node, LIFETIME_STOP, until_ms, activation, epoch, "accounts/0/17");
 }
 
 static struct call_record *add_call(struct history *h, uint32_t from_ms, uint32_t until_ms, int error)
@@ -162,11 +162,11 @@ static void inconsistent_records_are_counted(void **state)
     struct history h;
     (void)state;
     history_init(&h, IDS, 8);
-    write_event(&h, NODE_A, LIFE_START, 0, number(PID_A, 1), 10, "accounts/4/0"); /* no such id */
+    write_event(&h, NODE_A, LIFETIME_START, 0, number(PID_A, 1), 10, "accounts/4/0"); /* no such id */
     write_event(&h, NODE_A, 7, 0, number(PID_A, 2), 10, "accounts/0/0");
-    write_event(&h, NODE_A, LIFE_STOP, 0, number(PID_A, 3), 10, "accounts/0/0"); /* it never began */
-    write_event(&h, NODE_A, LIFE_START, 0, number(PID_A, 4), 10, "accounts/0/0");
-    write_event(&h, NODE_A, LIFE_START, 1, number(PID_A, 4), 10, "accounts/0/0"); /* twice */
+    write_event(&h, NODE_A, LIFETIME_STOP, 0, number(PID_A, 3), 10, "accounts/0/0"); /* it never began */
+    write_event(&h, NODE_A, LIFETIME_START, 0, number(PID_A, 4), 10, "accounts/0/0");
+    write_event(&h, NODE_A, LIFETIME_START, 1, number(PID_A, 4), 10, "accounts/0/0"); /* twice */
     history_close(&h, NULL, 0);
     assert_int_equal(history_contradictions(&h), 4);
     history_fini(&h);
@@ -354,9 +354,10 @@ static void rejected_update_that_took_effect_is_detected(void **state)
 
 static void handle_cast(struct history *h, uint8_t node, uint32_t at_ms, const char *id, uint32_t cast)
 {
-    struct life_event e = {.at_ns = MS(at_ms), .number = cast, .kind = LIFE_CAST, .id_len = (uint8_t)strlen(id)};
+    struct lifetime_event e = {
+        .at_ns = MS(at_ms), .number = cast, .kind = LIFETIME_CAST, .id_len = (uint8_t)strlen(id)};
     memcpy(e.id, id, e.id_len);
-    history_lives(h, node, &e, 1);
+    history_add_lifetimes(h, node, &e, 1);
 }
 
 static void reordered_casts_are_detected_across_nodes(void **state)
@@ -385,7 +386,7 @@ static void moves_are_compared_with_the_minimum(void **state)
     live(&h, NODE_A, 1, 10, 0, 60);
     live(&h, NODE_B, 1, 11, 61, 70); /* there and */
     live(&h, NODE_B, 2, 12, 80, 200);
-    write_event(&h, NODE_B, LIFE_START, 0, number(PID_B, 9), 10, "accounts/1/0"); /* stays */
+    write_event(&h, NODE_B, LIFETIME_START, 0, number(PID_B, 9), 10, "accounts/1/0"); /* stays */
     live(&h, NODE_A, 2, 13, 201, 0);
     history_close(&h, NULL, 0);
     history_moves(&h, &leave, &moves);
@@ -408,7 +409,7 @@ static void an_outage_is_the_longest_time_without_an_answer(void **state)
     (void)state;
     history_init(&h, IDS, 16);
     live(&h, NODE_A, 1, 10, 0, 0);
-    write_event(&h, NODE_B, LIFE_START, 0, number(PID_B, 9), 10, "accounts/1/0");
+    write_event(&h, NODE_B, LIFETIME_START, 0, number(PID_B, 9), 10, "accounts/1/0");
     for (size_t i = 0; i < sizeof ends / sizeof ends[0]; i++)
         add_call(&h, ends[i] - 1, ends[i], MESH_OK)->watch = 0;
     add_call(&h, 600, 610, MESH_ELOST)->watch = 0;

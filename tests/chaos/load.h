@@ -23,7 +23,7 @@
 enum { LOAD_NODES_MAX = 2, LOAD_TIMEOUT_MS = 5000, LOAD_WATCHES_MAX = 256 };
 
 struct load_id {
-    char name[LIFE_ID_MAX + 1];
+    char name[LIFETIME_ID_MAX + 1];
     const char *capability;
 };
 

@@ -114,7 +114,7 @@ static void play_once(const struct scenario *s, const struct run_options *option
     struct run *r = must_calloc(1, sizeof *r);
     const bool played = scenario_play(s, options, r);
     report_make(report, s, r, played);
-    report_story(r);
+    report_write_timeline(r);
     run_fini(r);
     free(r);
 }
@@ -136,7 +136,7 @@ static const char *lack_of(const struct scenario *s, const struct run_options *o
 {
     if (!stage_possible(s->network))
         return s->network == STAGE_ROUTED ? "root and /dev/net/tun" : "root, for network namespaces";
-    if (s->store != SCENARIO_IN_MEMORY && !database_is_possible())
+    if (s->store != SCENARIO_IN_MEMORY && !database_is_installed())
         return "PostgreSQL";
     if (s->store == SCENARIO_DURABLE && options->durable == NULL)
         return "--durable";

@@ -22,7 +22,7 @@ static bool reset_in_turn(struct run *r, uint32_t pause_ms)
         run_change(r, CHANGE_SPLIT, 0);
         if (!play_reset_node(r, i))
             return false;
-        run_pass(r, pause_ms);
+        run_wait(r, pause_ms);
     }
     return true;
 }
@@ -50,9 +50,9 @@ bool play_reset_return(struct run *r)
         fleet_drain(&r->fleet, i);
         run_change(r, CHANGE_JOIN, i);
         done = fleet_launch(&r->fleet, i);
-        run_pass(r, SLOW_HANDSHAKE_MS * r->step / r->steps + run_seed() % PLAY_DELAY_MS);
+        run_wait(r, SLOW_HANDSHAKE_MS * r->step / r->steps + run_seed() % PLAY_DELAY_MS);
         done = done && play_reset_node(r, i) && fleet_await(&r->fleet, i, PLAY_READY_MS);
-        run_pass(r, RESET_MS);
+        run_wait(r, RESET_MS);
     }
     play_settle(r);
     run_settled(r);
@@ -83,7 +83,7 @@ static bool split(struct run *r, bool both_ways)
         run_change(r, CHANGE_SPLIT, 0);
         if (!play_cut_sides(r, both_ways))
             return false;
-        play_endure(r);
+        play_sustain_fault(r);
         if (!stage_heal(&r->stage))
             return false;
         play_recover(r);
@@ -109,15 +109,15 @@ bool play_majority(struct run *r)
         run_change(r, CHANGE_SPLIT, 0);
         if (!play_cut_sides(r, true))
             return false;
-        run_calm_begins(r, PLAY_HEALED_MS);
-        play_endure(r);
+        run_begin_stable_period(r, PLAY_HEALED_MS);
+        play_sustain_fault(r);
         if (!stage_heal(&r->stage))
             return false;
         run_settled(r);
-        run_pass(r, PLAY_HEALED_MS);
+        run_wait(r, PLAY_HEALED_MS);
         if (!r->quick)
             play_settle(r);
-        run_calm_ends(r);
+        run_end_stable_period(r);
     }
     return true;
 }
@@ -127,7 +127,7 @@ bool play_isolated(struct run *r)
 {
     const size_t i = play_next_node(r);
     run_change(r, CHANGE_LOSS, i);
-    if (!play_deafen(r, i) || !play_reset_node(r, i))
+    if (!play_drop_inbound(r, i) || !play_reset_node(r, i))
         return false;
     play_watch(r, false);
     if (!stage_heal(&r->stage))
@@ -177,7 +177,7 @@ bool play_partial(struct run *r)
         if (phases[i].watched)
             play_watch(r, r->fleet.majority_of == 0);
         else
-            run_pass(r, RELINK_MS);
+            run_wait(r, RELINK_MS);
     }
     if (!stage_heal(&r->stage))
         return false;

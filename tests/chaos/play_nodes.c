@@ -7,7 +7,7 @@ bool play_kill(struct run *r)
     while (r->step < r->steps && done) {
         const size_t i = play_next_node(r);
         run_change_from(r, CHANGE_LOSS, i, fleet_kill(&r->fleet, i));
-        run_pass(r, PLAY_DOWN_MS);
+        run_wait(r, PLAY_DOWN_MS);
         done = play_start_node(r, i);
     }
     return done;
@@ -18,7 +18,7 @@ bool play_silent(struct run *r)
 {
     while (r->step < r->steps) {
         const size_t i = play_next_node(r);
-        if (!play_deafen(r, i))
+        if (!play_drop_inbound(r, i))
             return false;
         run_change_from(r, CHANGE_LOSS, i, fleet_kill(&r->fleet, i));
         play_watch(r, false);
@@ -33,7 +33,7 @@ bool play_stop(struct run *r)
         const size_t i = play_next_node(r);
         run_change(r, CHANGE_LOSS, i);
         fleet_pause(&r->fleet, i);
-        play_endure(r);
+        play_sustain_fault(r);
         fleet_resume(&r->fleet, i);
         play_recover(r);
     }

@@ -50,11 +50,11 @@ bool play_last(struct run *r)
         r->step++;
         play_drain_node(r, i);
     }
-    if (fleet_drain_by_verb(&r->fleet, first) != 1) {
+    if (fleet_drain_by_command(&r->fleet, first) != 1) {
         fprintf(stderr, "chaos: the last node has not refused to be drained\n");
         return false;
     }
-    run_pass(r, 1000);
+    run_wait(r, 1000);
     return play_join(r);
 }
 
@@ -69,7 +69,7 @@ bool play_late(struct run *r)
             done &= stage_cut(&r->stage, 1u << r->fleet.nodes[i].machine, r->fleet.nodes[other].machine);
         run_change(r, CHANGE_JOIN, i);
         done = done && fleet_launch(&r->fleet, i);
-        run_pass(r, LATE_MS);
+        run_wait(r, LATE_MS);
         done = stage_heal(&r->stage) && done && fleet_await(&r->fleet, i, PLAY_READY_MS);
         play_settle(r);
         run_settled(r);
@@ -86,7 +86,7 @@ bool play_clock(struct run *r)
     bool done = fleet_set_clock(&r->fleet, node, FAST_S);
     play_checkpoint(r);
     done = done && fleet_set_clock(&r->fleet, node, 0);
-    run_pass(r, 1000);
+    run_wait(r, 1000);
     done = done && restart(r, node);
     r->step++;
     done = done && fleet_set_clock(&r->fleet, node, -SLOW_S);

@@ -5,19 +5,19 @@
 
 enum { STORE_AWAY_MS = LOAD_TIMEOUT_MS + 2000, STORE_DELAY_MS = 150 };
 
-/* The server ends, by a signal (database_end), and begins again after a while. */
+/* Stops the server with a signal (database_stop), and restarts it after a while. */
 static bool restart_store(struct run *r, int signal, uint32_t away_ms)
 {
-    database_end(&r->database, signal);
-    run_pass(r, away_ms);
-    return database_begin(&r->database);
+    database_stop(&r->database, signal);
+    run_wait(r, away_ms);
+    return database_start(&r->database);
 }
 
 /* It ends all connections. */
 static bool cut_store(struct run *r)
 {
-    return database_ask(&r->database, "SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity"
-                                      " WHERE pid<>pg_backend_pid() AND backend_type='client backend'") != NULL;
+    return database_query(&r->database, "SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity"
+                                        " WHERE pid<>pg_backend_pid() AND backend_type='client backend'") != NULL;
 }
 
 /* The server ends in order, ends at once, loses all connections, and is away for longer than anybody waits; in turn. */
@@ -45,10 +45,10 @@ bool play_store_storm(struct run *r)
         play_settle(r);
         if (!cut_store(r))
             return false;
-        run_pass(r, PLAY_DOWN_MS);
+        run_wait(r, PLAY_DOWN_MS);
         if (!restart_store(r, SIGQUIT, 0))
             return false;
-        run_pass(r, PLAY_DOWN_MS);
+        run_wait(r, PLAY_DOWN_MS);
         fleet_kill(&r->fleet, i);
         if (!stage_heal(&r->stage) || !fleet_start(&r->fleet, i))
             return false;
@@ -67,11 +67,11 @@ bool play_store_slow(struct run *r)
     if (!play_cut_sides(r, true))
         return false;
     play_settle(r);
-    play_endure(r);
+    play_sustain_fault(r);
     if (!stage_heal(&r->stage))
         return false;
     run_settled(r);
-    run_pass(r, PLAY_HEALED_MS);
+    run_wait(r, PLAY_HEALED_MS);
     return true;
 }
 
@@ -81,7 +81,7 @@ bool play_snapshot_faults(struct run *r)
     play_checkpoint(r);
     const size_t i = play_next_node(r);
     run_change_from(r, CHANGE_LOSS, i, fleet_kill(&r->fleet, i));
-    run_pass(r, PLAY_DOWN_MS);
+    run_wait(r, PLAY_DOWN_MS);
     return fleet_start(&r->fleet, i) && play_partition(r);
 }
 

@@ -30,19 +30,19 @@ size_t play_next_node(struct run *r)
 
 void play_settle(struct run *r)
 {
-    run_pass(r, r->quick ? SETTLE_QUICK_MS : SETTLE_MS);
+    run_wait(r, r->quick ? SETTLE_QUICK_MS : SETTLE_MS);
 }
 
-void play_endure(struct run *r)
+void play_sustain_fault(struct run *r)
 {
-    run_pass(r, r->quick ? FAULT_QUICK_MS : FAULT_MS);
+    run_wait(r, r->quick ? FAULT_QUICK_MS : FAULT_MS);
 }
 
 void play_watch(struct run *r, bool may_double)
 {
-    run_calm_begins(r, PLAY_HEALED_MS)->may_double = may_double;
-    run_pass(r, PLAY_HEALED_MS + (r->quick ? WATCHED_QUICK_MS : WATCHED_MS));
-    run_calm_ends(r);
+    run_begin_stable_period(r, PLAY_HEALED_MS)->may_double = may_double;
+    run_wait(r, PLAY_HEALED_MS + (r->quick ? WATCHED_QUICK_MS : WATCHED_MS));
+    run_end_stable_period(r);
 }
 
 void play_recover(struct run *r)
@@ -75,14 +75,14 @@ void play_checkpoint(struct run *r)
 {
     const struct load *l = &r->load;
     atomic_store(&r->load.checkpoints, true);
-    run_pass(r, l->id_count * 1200 / l->options.rate); /* a round and a fifth */
+    run_wait(r, l->id_count * 1200 / l->options.rate); /* a round and a fifth */
     atomic_store(&r->load.checkpoints, false);
-    run_pass(r, SAVE_MS);
+    run_wait(r, SAVE_MS);
 }
 
 /* ---- the network ------------------------------------------------------------------------------------------------- */
 
-bool play_deafen(struct run *r, size_t node)
+bool play_drop_inbound(struct run *r, size_t node)
 {
     return stage_cut(&r->stage, UINT32_MAX, r->fleet.nodes[node].machine);
 }

@@ -25,7 +25,7 @@ size_t play_next_node(struct run *r);
 void play_settle(struct run *r);
 
 /* Lets a fault last. */
-void play_endure(struct run *r);
+void play_sustain_fault(struct run *r);
 
 /* Lets the cluster settle and then watches it, as one calm time. play_recover does so after a fault has ended. */
 void play_watch(struct run *r, bool may_double);
@@ -36,7 +36,7 @@ void play_drain_node(struct run *r, size_t node);
 bool play_start_node(struct run *r, size_t node);
 
 /* Drops the packets that reach a node from any other. */
-bool play_deafen(struct run *r, size_t node);
+bool play_drop_inbound(struct run *r, size_t node);
 
 bool play_reset_node(struct run *r, size_t node);
 

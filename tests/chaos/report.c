@@ -32,8 +32,8 @@ static void count_calls(struct report *p, const struct run *run)
 static void count_in_calms(struct report *p, const struct run *r)
 {
     const struct history *h = &r->load.history;
-    for (const struct calm *c = r->calms; c < r->calms + r->calm_count; c++) {
-        if (p->scenario->promise.prompt && c->from_ns > c->since_ns) /* after a fault */
+    for (const struct stable_period *c = r->stable_periods; c < r->stable_periods + r->stable_period_count; c++) {
+        if (p->scenario->guarantees.prompt && c->from_ns > c->since_ns) /* after a fault */
             p->stuck += history_stuck(h, c->from_ns, c->until_ns, PROMPT_MS);
         if (c->may_double)
             continue;
@@ -48,13 +48,13 @@ static void count_in_calms(struct report *p, const struct run *r)
 /* The checks that hold in some scenarios only. */
 static void count_promised(struct report *p, struct history *h)
 {
-    const struct promise *promise = &p->scenario->promise;
-    p->missing = promise->none_failed || promise->none_missing ? history_missing(h) : 0;
-    p->unlinearizable = promise->linearizable ? history_unlinearizable(h) : 0;
-    p->overtaken = promise->casts_in_order ? history_overtaken(h) : 0;
-    p->below_saved = promise->checkpoints_stay ? history_below_saved(h) : 0;
-    p->superseded = promise->never_superseded ? history_superseded(h) : 0;
-    p->stuck += promise->prompt ? history_failed_audits(h) : 0;
+    const struct guarantees *guarantees = &p->scenario->guarantees;
+    p->missing = guarantees->none_failed || guarantees->none_missing ? history_missing(h) : 0;
+    p->unlinearizable = guarantees->linearizable ? history_unlinearizable(h) : 0;
+    p->overtaken = guarantees->casts_in_order ? history_overtaken(h) : 0;
+    p->below_saved = guarantees->checkpoints_stay ? history_below_saved(h) : 0;
+    p->superseded = guarantees->never_superseded ? history_superseded(h) : 0;
+    p->stuck += guarantees->prompt ? history_failed_audits(h) : 0;
 }
 
 static int compare_times(const void *a, const void *b)
@@ -73,7 +73,7 @@ static void measure(struct report *p, const struct run *r)
             continue; /* the scenario did not get that far */
         history_moves(h, c, &p->moves);
         /* A node that comes back after a fault is none. */
-        if (c->kind != CHANGE_JOIN || p->scenario->promise.none_failed)
+        if (c->kind != CHANGE_JOIN || p->scenario->guarantees.none_failed)
             p->outages += history_outages(h, c, r->load.watch_ids, r->load.watch_count, outages + p->outages);
     }
     if (p->outages > 0) {
@@ -112,7 +112,7 @@ static double moved_ratio(const struct report *p)
 
 static void judge(struct report *p, bool timed)
 {
-    const struct promise *promise = &p->scenario->promise;
+    const struct guarantees *guarantees = &p->scenario->guarantees;
     if (!p->played)
         break_promise(p, "it was not played to its end");
     expect_none(p, p->unanswered, "calls without an outcome");
@@ -129,20 +129,20 @@ static void judge(struct report *p, bool timed)
     expect_none(p, p->below_saved, "answers behind a checkpoint");
     expect_none(p, p->superseded, "answers of superseded processes");
     expect_none(p, p->stuck, "calls neither served nor refused in time");
-    if (promise->casts_in_order && p->casts == 0)
+    if (guarantees->casts_in_order && p->casts == 0)
         break_promise(p, "no cast was handled");
     if (p->direct == 0)
         break_promise(p, "no direct call was answered");
-    if (promise->none_failed)
+    if (guarantees->none_failed)
         expect_none(p, p->failed_all, "calls failed");
-    if (promise->minority_refuses && p->failed[MESH_ENOQUORUM] == 0)
+    if (guarantees->minority_refuses && p->failed[MESH_ENOQUORUM] == 0)
         break_promise(p, "no call was refused for want of a majority");
     if (!timed)
         return;
     expect_none(p, p->late, "outcomes later than the deadline + 100 ms");
-    if (promise->moved_ratio_max > 0 && moved_ratio(p) > promise->moved_ratio_max)
+    if (guarantees->moved_ratio_max > 0 && moved_ratio(p) > guarantees->moved_ratio_max)
         break_promise(p, "moved %.3f times the least", moved_ratio(p));
-    if (promise->outage_ms_max > 0 && p->outage_ms_p99 > promise->outage_ms_max)
+    if (guarantees->outage_ms_max > 0 && p->outage_ms_p99 > guarantees->outage_ms_max)
         break_promise(p, "served again after %.0f ms", p->outage_ms_p99);
 }
 
@@ -154,7 +154,7 @@ void report_make(struct report *p, const struct scenario *s, struct run *r, bool
         break_promise(p, "it could not be set up");
         return;
     }
-    if (!fleet_lives(&r->fleet, h))
+    if (!fleet_read_lifetimes(&r->fleet, h))
         p->played = false;
     history_close(h, r->fleet.deaths, r->fleet.death_count);
     count_calls(p, r);
@@ -222,7 +222,7 @@ static double since(const struct run *r, uint64_t at_ns)
     return h->call_count > 0 ? ((double)at_ns - (double)h->calls[0].start_ns) / 1e9 : 0;
 }
 
-void report_story(const struct run *r)
+void report_write_timeline(const struct run *r)
 {
     static const char *const kinds[] = {
         [CHANGE_LOSS] = "loss", [CHANGE_LEAVE] = "leave", [CHANGE_JOIN] = "join", [CHANGE_SPLIT] = "split"};

@@ -46,7 +46,7 @@ void report_make(struct report *p, const struct scenario *s, struct run *r, bool
 
 /* For whoever looks for a cause: what was done when, and the first calls that failed, into FOLDER/story.tsv of the run.
  */
-void report_story(const struct run *r);
+void report_write_timeline(const struct run *r);
 
 /* One object on one line. */
 void report_json(const struct report *p, FILE *to);

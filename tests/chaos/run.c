@@ -62,12 +62,12 @@ bool run_init(struct run *r, const struct run_options *options, const char *titl
 bool run_database(struct run *r)
 {
     struct database *d = &r->database;
-    if (!database_make(d, false))
+    if (!database_create(d, false))
         return false;
     if (r->stage.router != NULL)
         r->fleet.store = database_listen(d, STAGE_OWN_HOST);
     else
-        r->fleet.store = database_address(d, database_can_pool() ? DATABASE_BY_TRANSACTION : DATABASE_ITSELF);
+        r->fleet.store = database_address(d, database_can_pool() ? DATABASE_TRANSACTION_POOL : DATABASE_DIRECT);
     return r->fleet.store != NULL;
 }
 
@@ -98,7 +98,7 @@ static void show(struct run *r)
                   atomic_load(&r->load.failed));
 }
 
-void run_pass(struct run *r, uint32_t ms)
+void run_wait(struct run *r, uint32_t ms)
 {
     const uint64_t until_ns = clock_now_ns() + (uint64_t)ms * 1000000;
     for (uint64_t now = clock_now_ns(); now < until_ns; now = clock_now_ns()) {
@@ -106,7 +106,7 @@ void run_pass(struct run *r, uint32_t ms)
         const long turn_ns = left_ns < LOOK_NS ? (long)left_ns : LOOK_NS;
         const struct timespec t = {0, turn_ns};
         nanosleep(&t, NULL);
-        fleet_look(&r->fleet);
+        fleet_poll_exits(&r->fleet);
         show(r);
     }
 }
@@ -133,16 +133,17 @@ void run_settled(struct run *r)
     r->changing = false;
 }
 
-struct calm *run_calm_begins(struct run *r, uint32_t after_ms)
+struct stable_period *run_begin_stable_period(struct run *r, uint32_t after_ms)
 {
-    if (r->calm_count == RUN_CHANGES_MAX)
+    if (r->stable_period_count == RUN_CHANGES_MAX)
         abort();
     const uint64_t now = clock_now_ns();
-    r->calms[r->calm_count] = (struct calm){now, now + (uint64_t)after_ms * 1000000, UINT64_MAX, false};
-    return &r->calms[r->calm_count++];
+    r->stable_periods[r->stable_period_count] =
+        (struct stable_period){now, now + (uint64_t)after_ms * 1000000, UINT64_MAX, false};
+    return &r->stable_periods[r->stable_period_count++];
 }
 
-void run_calm_ends(struct run *r)
+void run_end_stable_period(struct run *r)
 {
-    r->calms[r->calm_count - 1].until_ns = clock_now_ns();
+    r->stable_periods[r->stable_period_count - 1].until_ns = clock_now_ns();
 }

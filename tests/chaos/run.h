@@ -22,7 +22,7 @@ struct run_options {
 };
 
 /* A time in which nothing was done to the cluster, since_ns; from from_ns on it has to have settled. */
-struct calm {
+struct stable_period {
     uint64_t since_ns, from_ns, until_ns;
     bool may_double; /* nodes that cannot reach each other may both serve */
 };
@@ -42,8 +42,8 @@ struct run {
     struct change changes[RUN_CHANGES_MAX];
     size_t change_count;
     bool changing; /* the last one has not been settled */
-    struct calm calms[RUN_CHANGES_MAX];
-    size_t calm_count;
+    struct stable_period stable_periods[RUN_CHANGES_MAX];
+    size_t stable_period_count;
 };
 
 /* MESH_TEST_SEED, or 0. */
@@ -63,7 +63,7 @@ bool run_load(struct run *r, const struct load_options *load);
 void run_fini(struct run *r);
 
 /* Goes on for so long, shows how it goes, and looks after the nodes. */
-void run_pass(struct run *r, uint32_t ms);
+void run_wait(struct run *r, uint32_t ms);
 
 /* Something is done to the cluster from now on, or from_ns; node: to whom. Ends the change before it. */
 void run_change(struct run *r, enum change_kind kind, size_t node);
@@ -72,8 +72,8 @@ void run_change_from(struct run *r, enum change_kind kind, size_t node, uint64_t
 /* The cluster has settled: the last change has ended. */
 void run_settled(struct run *r);
 
-/* The cluster has to have settled from after_ms on, until run_calm_ends. */
-struct calm *run_calm_begins(struct run *r, uint32_t after_ms);
-void run_calm_ends(struct run *r);
+/* The cluster has to have settled from after_ms on, until run_end_stable_period. */
+struct stable_period *run_begin_stable_period(struct run *r, uint32_t after_ms);
+void run_end_stable_period(struct run *r);
 
 #endif

@@ -6,7 +6,7 @@
 
 /* In all of them: every call has an outcome, no update runs twice, no refused update takes effect, no answer
  * contradicts the lives, no program ends by itself, and nothing is doubled from 5 s after a fault on. */
-struct promise {
+struct guarantees {
     bool none_missing;     /* no update that was acknowledged is missing afterwards, whatever has failed */
     bool none_failed;      /* no call fails; and the same */
     bool never_doubled;    /* also in the 5 s after it */
@@ -41,7 +41,7 @@ struct scenario {
     bool majority;    /* the policy is `majority` of all nodes, not `available` */
     size_t callers;   /* nodes that call: 1 or 2 */
     struct extent whole, brief; /* brief without nodes: it is played whole, and only when it is asked for */
-    struct promise promise;
+    struct guarantees guarantees;
     bool (*play)(struct run *r); /* under load. False: stderr says why */
 };
 

@@ -19,7 +19,7 @@ int main(int argc, char **argv)
         fputs("usage: with_database PROGRAM [WORD...]\n", stderr);
         return 2;
     }
-    const char *address = database_make(&database, true) ? database_address(&database, DATABASE_ITSELF) : NULL;
+    const char *address = database_create(&database, true) ? database_address(&database, DATABASE_DIRECT) : NULL;
     const char **words = calloc((size_t)argc + 1, sizeof *words);
     for (int i = 1; words != NULL && i < argc; i++)
         words[i - 1] = argv[i];

@@ -1,4 +1,4 @@
-/* Property test of calls to durable processes, under every fault of branches.h. An acknowledged write is in the store
+/* Property test of calls to durable processes, under every fault of testbed.h. An acknowledged write is in the store
  * once. A rejected call has no effect on the store or on another process. Replies are linearizable: each is a prefix of
  * the final history, and contains every reply received before its call started.
  *
@@ -10,7 +10,7 @@
 #include <mesh.h>
 #include <mesh_test.h>
 
-#include "property/branches.h"
+#include "property/testbed.h"
 
 enum { SEEDS = 30, SEEDS_ENOUGH = 30, /* for one to be refused */ IDS = 3, OPS = 250, STEPS = 160, CALL_MS = 3000 };
 
@@ -51,7 +51,7 @@ static int witness_call(mesh_process *self, void *state, mesh_from from, mesh_te
         op[number].witnessed++;
     *(mesh_from *)state = from;
     mesh_self(self, &me);
-    return mesh_send_after(mesh_process_node(self), 1 + (uint32_t)branches_below(20), &me, message, NULL);
+    return mesh_send_after(mesh_process_node(self), 1 + (uint32_t)testbed_random(20), &me, message, NULL);
 }
 
 static int witness_info(mesh_process *self, void *state, mesh_term message)
@@ -155,10 +155,10 @@ static const mesh_module ledger = {.size = sizeof ledger,
 
 /* ---- A run ---- */
 
-static void while_late(const struct branch *late);
+static void while_late(const struct testbed_node *late);
 
-static struct branches branches = {
-    .module = &ledger, .other = &witness, .capability = "ledgers", .meanwhile = while_late};
+static struct testbed testbed = {
+    .module = &ledger, .other = &witness, .capability = "ledgers", .on_unconfirmed_commit = while_late};
 static uint32_t longest[IDS]; /* of the answers so far */
 static uint64_t fates[FATES]; /* of all seeds */
 
@@ -172,7 +172,7 @@ static void note(void *context, int error, const mesh_result *result)
     assert_int_equal(mesh_match(result->value, "~b", &had), MESH_OK);
     if (had.len < o->least)
         fail_msg("seed %d: the answer to %d (manner %d) is stale: it has %d writes, and an earlier one had %d",
-                 (int)branches.seed, o->number, (int)o->manner, (int)had.len, (int)o->least);
+                 (int)testbed.seed, o->number, (int)o->manner, (int)had.len, (int)o->least);
     o->count = (uint32_t)had.len;
     if (had.len > 0)
         memcpy(o->had, had.data, had.len);
@@ -203,22 +203,22 @@ static void call(mesh_node *node, char id, bool writes, enum manner manner)
 
 static char some_id(void)
 {
-    return (char)('a' + branches_below(IDS));
+    return (char)('a' + testbed_random(IDS));
 }
 
 static void operate(void)
 {
     const char id = some_id();
-    const bool writes = branches_below(2) == 0;
-    const enum manner manner = branches_below(2) == 0 ? AT_ONCE : (enum manner)branches_below(MANNERS);
-    call(branches_some(&branches)->node, id, writes, manner);
+    const bool writes = testbed_random(2) == 0;
+    const enum manner manner = testbed_random(2) == 0 ? AT_ONCE : (enum manner)testbed_random(MANNERS);
+    call(testbed_random_node(&testbed)->node, id, writes, manner);
 }
 
 /* A write through any node, and then a read through the one that waits for its store. */
-static void while_late(const struct branch *late)
+static void while_late(const struct testbed_node *late)
 {
     const char id = some_id();
-    call(branches_some(&branches)->node, id, true, AT_ONCE);
+    call(testbed_random_node(&testbed)->node, id, true, AT_ONCE);
     mesh_test_advance(1);
     if (late->node != NULL)
         call(late->node, id, false, AT_ONCE);
@@ -236,7 +236,7 @@ static void reply_from_outside(void)
 /* history: the writes that the process of o has in the end. */
 static void expect_op(const struct op *o, mesh_bytes history)
 {
-    const int seed = (int)branches.seed;
+    const int seed = (int)testbed.seed;
     uint32_t times = 0;
     for (size_t i = 0; i < history.len; i++)
         times += ((const uint8_t *)history.data)[i] == o->number;
@@ -257,7 +257,7 @@ static void expect_ledger(char id)
 {
     mesh_bytes history = {0};
     mesh_result result;
-    branches_ask(&branches, id, &result);
+    testbed_query(&testbed, id, &result);
     assert_int_equal(mesh_match(result.value, "~b", &history), MESH_OK);
     for (int n = 1; n <= ops; n++)
         if (op[n].id == id)
@@ -269,31 +269,31 @@ static void play(uint64_t seed)
 {
     ops = 0;
     memset(longest, 0, sizeof longest);
-    branches_begin(&branches, seed);
+    testbed_start(&testbed, seed);
     for (int i = 0; i < STEPS; i++) {
-        const size_t what = branches_below(20);
+        const size_t what = testbed_random(20);
         if (what < 11)
             operate();
         else if (what < 12)
             reply_from_outside();
         else if (what < 15)
-            branches_break(&branches);
+            testbed_inject_fault(&testbed);
         else
-            mesh_test_advance(branches_below(6) == 0 ? branches_below(5000) : branches_below(20));
+            mesh_test_advance(testbed_random(6) == 0 ? testbed_random(5000) : testbed_random(20));
     }
     reply_from_outside();
-    branches_heal(&branches, 20000);
+    testbed_heal(&testbed, 20000);
     for (int id = 0; id < IDS; id++)
         expect_ledger((char)('a' + id));
     for (int n = 1; n <= ops; n++)
         fates[op[n].fate]++;
-    branches_end(&branches);
+    testbed_stop(&testbed);
 }
 
 static void replies_are_linearizable_and_rejected_calls_have_no_effect(void **state)
 {
     (void)state;
-    const uint64_t seeds = branches_play(SEEDS, play);
+    const uint64_t seeds = testbed_run_seeds(SEEDS, play);
     print_message("%d done, %d refused, %d unknown\n", (int)fates[FATE_DONE], (int)fates[FATE_REFUSED],
                   (int)fates[FATE_UNKNOWN]);
     assert_true(seeds == 1 || fates[FATE_DONE] > fates[FATE_UNKNOWN]); /* it was not all in vain */

@@ -1,4 +1,4 @@
-/* Property test of idempotency keys. Callers retry with the same key after every fault of branches.h. Each key must be
+/* Property test of idempotency keys. Callers retry with the same key after every fault of testbed.h. Each key must be
  * handled once, and all its replies must be equal. A process records the keys that it has handled and replies with the
  * key's position; some replies are deferred until the next message. */
 #include "unit/check.h"
@@ -9,7 +9,7 @@
 #include <mesh.h>
 #include <mesh_test.h>
 
-#include "property/branches.h"
+#include "property/testbed.h"
 
 enum { SEEDS = 20, IDS = 3, OPS = 120, OWED_MAX = 8, STEPS = 200, CALL_MS = 400 };
 
@@ -90,9 +90,9 @@ struct op {
     int error;      /* of the last call that ended */
 };
 
-static void while_late(const struct branch *late);
+static void while_late(const struct testbed_node *late);
 
-static struct branches branches = {.module = &clerk, .capability = "desk", .meanwhile = while_late};
+static struct testbed testbed = {.module = &clerk, .capability = "desk", .on_unconfirmed_commit = while_late};
 static struct op op[OPS + 1];
 static int ops;
 static uint64_t repeated, unanswered; /* of all seeds */
@@ -109,8 +109,7 @@ static void note(void *context, int error, const mesh_result *result)
     if (o->answers++ == 0)
         o->place = place;
     if (o->place != place)
-        fail_msg("seed %d: key %d is answered with %d and %d", (int)branches.seed, o->number, (int)o->place,
-                 (int)place);
+        fail_msg("seed %d: key %d is answered with %d and %d", (int)testbed.seed, o->number, (int)o->place, (int)place);
 }
 
 /* Calls under the key of an op, from any node. */
@@ -127,7 +126,7 @@ static void call(struct op *o)
                             .payload = mesh_buf_term(&message),
                             .timeout_ms = CALL_MS};
     o->calls++;
-    const int rc = mesh_call_once_async(branches_some(&branches)->node, &r, mesh_str(key), note, o);
+    const int rc = mesh_call_once_async(testbed_random_node(&testbed)->node, &r, mesh_str(key), note, o);
     if (rc != MESH_OK)
         note(o, rc, NULL);
     mesh_buf_fini(&message);
@@ -135,17 +134,17 @@ static void call(struct op *o)
 
 static void call_something(void)
 {
-    if (ops > 0 && (ops == OPS || branches_below(3) > 0)) {
-        call(&op[1 + branches_below((size_t)ops)]);
+    if (ops > 0 && (ops == OPS || testbed_random(3) > 0)) {
+        call(&op[1 + testbed_random((size_t)ops)]);
         return;
     }
     struct op *o = &op[++ops];
-    *o = (struct op){.number = (uint8_t)ops, .late = branches_below(4) == 0};
-    o->id = (char)('a' + branches_below(IDS));
+    *o = (struct op){.number = (uint8_t)ops, .late = testbed_random(4) == 0};
+    o->id = (char)('a' + testbed_random(IDS));
     call(o);
 }
 
-static void while_late(const struct branch *late)
+static void while_late(const struct testbed_node *late)
 {
     (void)late;
     call_something();
@@ -157,7 +156,7 @@ static void read_clerk(char id, uint32_t times[OPS + 1])
 {
     mesh_result result;
     mesh_bytes had;
-    branches_ask(&branches, id, &result);
+    testbed_query(&testbed, id, &result);
     assert_int_equal(mesh_match(result.value, "~b", &had), MESH_OK);
     for (size_t i = 0; i < had.len && times != NULL; i++)
         times[((const uint8_t *)had.data)[i]]++;
@@ -172,7 +171,7 @@ static void expect_refusals_were_true(void)
         read_clerk((char)('a' + i), times);
     for (int n = 1; n <= ops; n++)
         if (op[n].refusals == op[n].calls && times[n] > 0)
-            fail_msg("seed %d: key %d was handled, and got %s", (int)branches.seed, n, mesh_error_name(op[n].error));
+            fail_msg("seed %d: key %d was handled, and got %s", (int)testbed.seed, n, mesh_error_name(op[n].error));
 }
 
 /* Everything is well again, and each caller asks once more. A call that was handled, and whose answer has got lost with
@@ -188,9 +187,9 @@ static void expect_all(void)
         read_clerk(o->id, NULL); /* it comes behind the call */
         mesh_test_advance(CALL_MS);
         if (o->error != MESH_OK && o->error != MESH_ENOREPLY)
-            fail_msg("seed %d: key %d ends with %s", (int)branches.seed, n, mesh_error_name(o->error));
+            fail_msg("seed %d: key %d ends with %s", (int)testbed.seed, n, mesh_error_name(o->error));
         if (o->error != MESH_OK && o->answers > 0)
-            fail_msg("seed %d: key %d was answered, and is no more", (int)branches.seed, n);
+            fail_msg("seed %d: key %d was answered, and is no more", (int)testbed.seed, n);
         unanswered += o->error != MESH_OK;
         repeated += o->answers > 1;
     }
@@ -198,30 +197,30 @@ static void expect_all(void)
         read_clerk((char)('a' + i), times);
     for (int n = 1; n <= ops; n++)
         if (times[n] != 1)
-            fail_msg("seed %d: key %d was handled %d times", (int)branches.seed, n, (int)times[n]);
+            fail_msg("seed %d: key %d was handled %d times", (int)testbed.seed, n, (int)times[n]);
 }
 
 static void play(uint64_t seed)
 {
     ops = 0;
-    branches_begin(&branches, seed);
+    testbed_start(&testbed, seed);
     for (int i = 0; i < STEPS; i++) {
-        if (branches_below(10) < 6)
+        if (testbed_random(10) < 6)
             call_something();
-        else if (branches_below(3) == 0)
-            branches_break(&branches);
+        else if (testbed_random(3) == 0)
+            testbed_inject_fault(&testbed);
         else
-            mesh_test_advance(branches_below(4) == 0 ? branches_below(3000) : branches_below(20));
+            mesh_test_advance(testbed_random(4) == 0 ? testbed_random(3000) : testbed_random(20));
     }
-    branches_heal(&branches, 60000);
+    testbed_heal(&testbed, 60000);
     expect_all();
-    branches_end(&branches);
+    testbed_stop(&testbed);
 }
 
 static void each_key_is_handled_once(void **state)
 {
     (void)state;
-    const uint64_t seeds = branches_play(SEEDS, play);
+    const uint64_t seeds = testbed_run_seeds(SEEDS, play);
     print_message("%d had their answer again, %d never had one\n", (int)repeated, (int)unanswered);
     assert_true(seeds == 1 || repeated > seeds); /* it was not all in vain */
     assert_true(seeds == 1 || unanswered < repeated / 10);

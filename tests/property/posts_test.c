@@ -1,4 +1,4 @@
-/* Property test of exactly-once posts. A ring of accounts pay each other under every fault of branches.h; receivers
+/* Property test of exactly-once posts. A ring of accounts pay each other under every fault of testbed.h; receivers
  * also crash, and accounts are closed. At the end no payment may be missing or duplicated. An account records the
  * payments that it has received, and forwards that record with its balance when it is closed. */
 #include "unit/check.h"
@@ -8,7 +8,7 @@
 #include <mesh.h>
 #include <mesh_test.h>
 
-#include "property/branches.h"
+#include "property/testbed.h"
 
 enum { SEEDS = 10, IDS = 5, OPS = 200, FUNDS = 1000, STEPS = 150, CALL_MS = 3000 };
 
@@ -67,7 +67,7 @@ static int account_cast(mesh_process *self, void *state, mesh_term message)
 {
     (void)self;
     int rc = account_take(state, message);
-    return crash_in != 0 && branches_below(crash_in) == 0 ? MESH_EINVAL : rc;
+    return crash_in != 0 && testbed_random(crash_in) == 0 ? MESH_EINVAL : rc;
 }
 
 static int account_info(mesh_process *self, void *state, mesh_term message)
@@ -104,9 +104,9 @@ static const mesh_module account = {.size = sizeof account,
 
 /* ---- A run ---- */
 
-static void while_late(const struct branch *late);
+static void while_late(const struct testbed_node *late);
 
-static struct branches branches = {.module = &account, .capability = "bank", .meanwhile = while_late};
+static struct testbed testbed = {.module = &account, .capability = "bank", .on_unconfirmed_commit = while_late};
 static enum fate fate[OPS + 1]; /* of each payment */
 static int ops;
 static uint64_t fates[FATES]; /* of all seeds */
@@ -119,25 +119,25 @@ static void note(void *context, int error, const mesh_result *result)
 
 static void pay(void)
 {
-    const char id = (char)('a' + branches_below(IDS));
+    const char id = (char)('a' + testbed_random(IDS));
     mesh_buf message;
     if (ops == OPS)
         return;
     fate[++ops] = FATE_OPEN;
     mesh_buf_init(&message);
-    assert_int_equal(mesh_build(&message, "{:pay, ~i, ~i}", ops, 1 + (int)branches_below(50)), MESH_OK);
+    assert_int_equal(mesh_build(&message, "{:pay, ~i, ~i}", ops, 1 + (int)testbed_random(50)), MESH_OK);
     const mesh_request r = {.module = "Account",
                             .capability = "bank",
                             .id = {&id, 1},
                             .payload = mesh_buf_term(&message),
                             .timeout_ms = CALL_MS};
-    int rc = mesh_call_async(branches_some(&branches)->node, &r, note, &fate[ops]);
+    int rc = mesh_call_async(testbed_random_node(&testbed)->node, &r, note, &fate[ops]);
     if (rc != MESH_OK)
         fate[ops] = fate_of(rc);
     mesh_buf_fini(&message);
 }
 
-static void while_late(const struct branch *late)
+static void while_late(const struct testbed_node *late)
 {
     (void)late;
     pay();
@@ -146,26 +146,27 @@ static void while_late(const struct branch *late)
 
 static void close_one(void)
 {
-    const char id = (char)('a' + branches_below(IDS));
+    const char id = (char)('a' + testbed_random(IDS));
     const mesh_request r = {.module = "Account", .capability = "bank", .id = {&id, 1}};
-    (void)mesh_castf(branches_some(&branches)->node, &r, "nil"); /* its handler refuses it: a crash between others */
+    (void)mesh_castf(testbed_random_node(&testbed)->node, &r,
+                     "nil"); /* its handler refuses it: a crash between others */
     mesh_result result;
     const mesh_request close = {.module = "Account", .capability = "bank", .id = {&id, 1}, .timeout_ms = 1};
-    (void)mesh_callf(branches_some(&branches)->node, &close, &result, ":close");
+    (void)mesh_callf(testbed_random_node(&testbed)->node, &close, &result, ":close");
     mesh_result_release(&result);
 }
 
 static void break_something(void)
 {
-    switch (branches_below(10)) {
+    switch (testbed_random(10)) {
     case 0:
         close_one();
         break;
     case 1:
-        crash_in = (uint32_t)branches_below(4);
+        crash_in = (uint32_t)testbed_random(4);
         break;
     default:
-        branches_break(&branches);
+        testbed_inject_fault(&testbed);
     }
 }
 
@@ -177,7 +178,7 @@ static void expect_all(void)
         mesh_result result;
         int64_t cents;
         mesh_bytes had;
-        branches_ask(&branches, (char)('a' + place), &result);
+        testbed_query(&testbed, (char)('a' + place), &result);
         assert_int_equal(mesh_match(result.value, "{~i, ~b}", &cents, &had), MESH_OK);
         sum += cents;
         for (size_t i = 0; i < had.len; i++)
@@ -186,44 +187,44 @@ static void expect_all(void)
     }
     for (int op = 1; op <= ops; op++)
         if (times[op] > 1 || (times[op] == 0 && fate[op] == FATE_DONE) || (times[op] == 1 && fate[op] == FATE_REFUSED))
-            fail_msg("seed %d: payment %d has arrived %d times, and its fate is %d", (int)branches.seed, op,
+            fail_msg("seed %d: payment %d has arrived %d times, and its fate is %d", (int)testbed.seed, op,
                      (int)times[op], (int)fate[op]);
     if (sum != (int64_t)IDS * FUNDS)
-        fail_msg("seed %d: %d in all accounts, and not %d", (int)branches.seed, (int)sum, IDS * FUNDS);
+        fail_msg("seed %d: %d in all accounts, and not %d", (int)testbed.seed, (int)sum, IDS * FUNDS);
 }
 
 static void play(uint64_t seed)
 {
     ops = 0;
     crash_in = 0;
-    branches_begin(&branches, seed);
+    testbed_start(&testbed, seed);
     for (int place = 0; place < IDS; place++) {
         const char id = (char)('a' + place);
         const mesh_request r = {.module = "Account", .capability = "bank", .id = {&id, 1}};
         mesh_result result;
-        assert_int_equal(mesh_callf(branches.branch[0].node, &r, &result, "{:deposit, ~i}", FUNDS), MESH_OK);
+        assert_int_equal(mesh_callf(testbed.members[0].node, &r, &result, "{:deposit, ~i}", FUNDS), MESH_OK);
         mesh_result_release(&result);
     }
     for (int i = 0; i < STEPS; i++) {
-        if (branches_below(10) < 6)
+        if (testbed_random(10) < 6)
             pay();
-        else if (branches_below(2) == 0)
+        else if (testbed_random(2) == 0)
             break_something();
         else
-            mesh_test_advance(branches_below(3) == 0 ? branches_below(5000) : branches_below(20));
+            mesh_test_advance(testbed_random(3) == 0 ? testbed_random(5000) : testbed_random(20));
     }
     crash_in = 0;
-    branches_heal(&branches, 300000);
+    testbed_heal(&testbed, 300000);
     expect_all();
     for (int op = 1; op <= ops; op++)
         fates[fate[op]]++;
-    branches_end(&branches);
+    testbed_stop(&testbed);
 }
 
 static void no_payment_is_lost_or_duplicated(void **state)
 {
     (void)state;
-    const uint64_t seeds = branches_play(SEEDS, play);
+    const uint64_t seeds = testbed_run_seeds(SEEDS, play);
     print_message("%d paid, %d refused, %d unknown, %d came back\n", (int)fates[FATE_DONE], (int)fates[FATE_REFUSED],
                   (int)fates[FATE_UNKNOWN], returned);
     assert_true(seeds == 1 || fates[FATE_DONE] > fates[FATE_UNKNOWN]); /* it was not all in vain */

@@ -72,7 +72,7 @@ bool beam_runs(const struct node *n)
     return n->beam->runs;
 }
 
-void beam_end(struct node *n)
+void beam_kill_program(struct node *n)
 {
     if (n->beam == NULL)
         return;

@@ -97,7 +97,7 @@ static void mixed_kill(struct sim *sim, uint16_t number)
     struct node *n = &sim->nodes[number];
     n->draining = true; /* what others know of it is no matter here */
     node_crash(sim, number, false);
-    beam_end(n);
+    beam_kill_program(n);
     exchange_end(n);
 }
 
@@ -385,7 +385,7 @@ void mixed_run(struct sim *sim)
 void mixed_end(struct sim *sim)
 {
     for (uint16_t i = 0; i < sim->node_count; i++) {
-        beam_end(&sim->nodes[i]);
+        beam_kill_program(&sim->nodes[i]);
         exchange_end(&sim->nodes[i]);
     }
 }

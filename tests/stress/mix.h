@@ -7,26 +7,26 @@
 
 #include "unit/api/agent.h"
 
-enum { ACTORS = 24, THREADS = 3, TASKS = 4, SENDERS = THREADS + TASKS, ANSWERERS = 2, OWED_MAX = 64 };
+enum { ACTORS = 24, THREADS = 3, TASKS = 4, SENDERS = THREADS + TASKS, ANSWERERS = 2, DEFERRED_REPLIES_MAX = 64 };
 
-enum errand_kind { ADD, NEST, ASK, DROP, LATE, BLOCK, SPIN, CRASH, STOP, TIMER };
+enum job_kind { ADD, NEST, ASK, DROP, LATE, BLOCK, SPIN, CRASH, STOP, TIMER };
 
 /* What a message says, besides the act. It lives in an array of its sender's, which outlives the node's messages. */
-struct errand {
+struct job {
     struct world *world;
     int sender, actor;
     uint32_t number; /* counted from 1 for each sender and actor; 0: of no sender's order */
-    enum errand_kind what;
+    enum job_kind what;
     int other;           /* whom NEST and ASK call */
     bool awaits;         /* an outcome is to come: by a completion */
     atomic_int outcomes; /* … that came */
 };
 
 /* Answers that agents leave to other threads. */
-struct owed {
+struct deferred_replies {
     pthread_mutex_t lock; /* everything below */
     pthread_cond_t changed;
-    mesh_from from[OWED_MAX];
+    mesh_from from[DEFERRED_REPLIES_MAX];
     int count;
     bool closed;
 };
@@ -48,7 +48,7 @@ struct watcher; /* see mix_watcher.c */
 struct world {
     mesh_node *node;
     struct sender sender[SENDERS];
-    struct owed owed;
+    struct deferred_replies deferred_replies;
     pthread_t answerer[ANSWERERS];
     struct watcher *watcher;
     _Atomic uint32_t seen[SENDERS][ACTORS]; /* the highest number that arrived */
@@ -79,7 +79,7 @@ void mix_start_watcher(struct world *w);
 /* Has it watch a process, by a monitor or a link. Any thread or task. */
 void mix_watch(struct world *w, const mesh_pid *pid, bool link);
 /* Nobody lives any more whom it watches: waits until it was told of each. */
-void mix_await_ends(struct world *w);
+void mix_await_exits(struct world *w);
 void mix_free_watcher(struct world *w);
 
 #endif

@@ -29,7 +29,7 @@ void mix_expect(struct world *w, int rc)
 
 static mesh_request request_to(int other, mesh_buf *message, char id[16])
 {
-    static const struct errand plain = {.what = ADD};
+    static const struct job plain = {.what = ADD};
     mix_name(other, id);
     act_message(message, mix_perform, &plain);
     mesh_request r = act_request(id, message);
@@ -37,7 +37,7 @@ static mesh_request request_to(int other, mesh_buf *message, char id[16])
     return r;
 }
 
-static int nest(struct scene *s, const struct errand *e)
+static int nest(struct scene *s, const struct job *e)
 {
     mesh_buf message;
     mesh_result result;
@@ -59,7 +59,7 @@ static void told(void *context, int error, const mesh_result *result)
     atomic_fetch_add(&w->told, 1);
 }
 
-static int ask(struct scene *s, const struct errand *e)
+static int ask(struct scene *s, const struct job *e)
 {
     mesh_buf message;
     char id[16];
@@ -75,10 +75,10 @@ static int ask(struct scene *s, const struct errand *e)
 /* ---- Answers from other threads ---- */
 
 /* False: there is no room, or nobody answers any more. */
-static bool owe(struct owed *o, mesh_from from)
+static bool owe(struct deferred_replies *o, mesh_from from)
 {
     pthread_mutex_lock(&o->lock);
-    bool room = !o->closed && o->count < OWED_MAX;
+    bool room = !o->closed && o->count < DEFERRED_REPLIES_MAX;
     if (room)
         o->from[o->count++] = from;
     pthread_cond_signal(&o->changed);
@@ -86,7 +86,7 @@ static bool owe(struct owed *o, mesh_from from)
     return room;
 }
 
-static bool take_owed(struct owed *o, mesh_from *from)
+static bool take_owed(struct deferred_replies *o, mesh_from *from)
 {
     pthread_mutex_lock(&o->lock);
     while (o->count == 0 && !o->closed)
@@ -103,7 +103,7 @@ static void *answer(void *arg)
 {
     struct world *w = arg;
     mesh_from from;
-    for (unsigned n = 0; take_owed(&w->owed, &from); n++) {
+    for (unsigned n = 0; take_owed(&w->deferred_replies, &from); n++) {
         int rc = n % 4 == 3 ? mesh_from_drop(from) : mesh_reply(from, boom);
         if (rc != MESH_OK && rc != MESH_EREPLIED)
             atomic_fetch_add(&w->unexpected, 1);
@@ -116,26 +116,26 @@ static void *answer(void *arg)
 
 void mix_start_answerers(struct world *w)
 {
-    pthread_mutex_init(&w->owed.lock, NULL);
-    pthread_cond_init(&w->owed.changed, NULL);
+    pthread_mutex_init(&w->deferred_replies.lock, NULL);
+    pthread_cond_init(&w->deferred_replies.changed, NULL);
     for (int i = 0; i < ANSWERERS; i++)
         assert_int_equal(pthread_create(&w->answerer[i], NULL, answer, w), 0);
 }
 
 void mix_stop_answerers(struct world *w)
 {
-    pthread_mutex_lock(&w->owed.lock);
-    w->owed.closed = true;
-    pthread_cond_broadcast(&w->owed.changed);
-    pthread_mutex_unlock(&w->owed.lock);
+    pthread_mutex_lock(&w->deferred_replies.lock);
+    w->deferred_replies.closed = true;
+    pthread_cond_broadcast(&w->deferred_replies.changed);
+    pthread_mutex_unlock(&w->deferred_replies.lock);
     for (int i = 0; i < ANSWERERS; i++)
         assert_int_equal(pthread_join(w->answerer[i], NULL), 0);
 }
 
 void mix_free_answerers(struct world *w)
 {
-    pthread_mutex_destroy(&w->owed.lock);
-    pthread_cond_destroy(&w->owed.changed);
+    pthread_mutex_destroy(&w->deferred_replies.lock);
+    pthread_cond_destroy(&w->deferred_replies.changed);
 }
 
 /* ---- Time ---- */
@@ -147,7 +147,7 @@ static void yield_a_little(void *arg)
         sched_yield();
 }
 
-static int block(struct scene *s, const struct errand *e)
+static int block(struct scene *s, const struct job *e)
 {
     int rc = mesh_blocking(s->node, yield_a_little, NULL);
     mix_expect(e->world, rc);
@@ -155,7 +155,7 @@ static int block(struct scene *s, const struct errand *e)
     return rc == MESH_ESTOPPING ? rc : act_ok(s);
 }
 
-static int spin(struct scene *s, const struct errand *e)
+static int spin(struct scene *s, const struct job *e)
 {
     uint64_t until = clock_now_ns() + SPIN_NS;
     while (clock_now_ns() < until)
@@ -164,7 +164,7 @@ static int spin(struct scene *s, const struct errand *e)
     return act_ok(s);
 }
 
-static int set_timer(struct scene *s, const struct errand *e)
+static int set_timer(struct scene *s, const struct job *e)
 {
     mesh_pid self;
     mesh_self(s->self, &self);
@@ -176,7 +176,7 @@ static int set_timer(struct scene *s, const struct errand *e)
 
 /* ---- The act ---- */
 
-static void note_arrival(const struct errand *e)
+static void note_arrival(const struct job *e)
 {
     if (e->number == 0)
         return;
@@ -189,7 +189,7 @@ static void note_arrival(const struct errand *e)
 
 int mix_perform(struct scene *s)
 {
-    const struct errand *e = s->arg;
+    const struct job *e = s->arg;
     note_arrival(e);
     switch (e->what) {
     case NEST:
@@ -199,7 +199,7 @@ int mix_perform(struct scene *s)
     case DROP:
         return s->from.call != NULL ? mesh_from_drop(s->from) : MESH_OK;
     case LATE:
-        return s->from.call != NULL && owe(&e->world->owed, s->from) ? MESH_OK : act_ok(s);
+        return s->from.call != NULL && owe(&e->world->deferred_replies, s->from) ? MESH_OK : act_ok(s);
     case BLOCK:
         return block(s, e);
     case SPIN:

@@ -16,7 +16,7 @@
 
 enum { TURNS_MAX = 3000 };
 
-static struct errand errands[SENDERS][TURNS_MAX];
+static struct job jobs[SENDERS][TURNS_MAX];
 
 static int mix_turns(void)
 {
@@ -28,10 +28,10 @@ static uint32_t below(struct sender *s, uint32_t n)
     return (uint32_t)random_below(&s->seed, n);
 }
 
-static void choose_errand(struct sender *s, struct errand *e)
+static void choose_errand(struct sender *s, struct job *e)
 {
     static const uint8_t mix[] = {ADD, ADD, ADD, ADD, ADD, ADD, NEST, NEST, NEST, ASK, DROP, LATE, STOP, TIMER};
-    *e = (struct errand){.world = s->world, .sender = s->index, .actor = (int)below(s, ACTORS)};
+    *e = (struct job){.world = s->world, .sender = s->index, .actor = (int)below(s, ACTORS)};
     e->what = mix[below(s, sizeof mix)];
     /* Seldom: an id that keeps crashing is refused for longer and longer, and who spins costs a core. */
     uint32_t rare = below(s, 1400);
@@ -47,7 +47,7 @@ static void choose_errand(struct sender *s, struct errand *e)
 
 static void done(void *context, int error, const mesh_result *result)
 {
-    struct errand *e = context;
+    struct job *e = context;
     (void)result;
     mix_expect(e->world, error);
     atomic_fetch_add(&e->outcomes, 1);
@@ -65,7 +65,7 @@ static void take_completions(struct sender *s)
 
 /* ---- Ways to send ---- */
 
-static int send_call(struct sender *s, const struct errand *e, const mesh_request *r, bool release)
+static int send_call(struct sender *s, const struct job *e, const mesh_request *r, bool release)
 {
     mesh_result result;
     int rc = mesh_call(s->world->node, r, &result);
@@ -79,7 +79,7 @@ static int send_call(struct sender *s, const struct errand *e, const mesh_reques
     return rc;
 }
 
-static int send_queued(struct sender *s, struct errand *e, const mesh_request *r)
+static int send_queued(struct sender *s, struct job *e, const mesh_request *r)
 {
     int rc = mesh_call_queued(s->world->node, r, s->queue, e);
     e->awaits = rc == MESH_OK;
@@ -88,7 +88,7 @@ static int send_queued(struct sender *s, struct errand *e, const mesh_request *r
     return rc;
 }
 
-static int send_async(struct sender *s, struct errand *e, const mesh_request *r)
+static int send_async(struct sender *s, struct job *e, const mesh_request *r)
 {
     e->awaits = true; /* before anybody can see it end */
     int rc = mesh_call_async(s->world->node, r, done, e);
@@ -98,7 +98,7 @@ static int send_async(struct sender *s, struct errand *e, const mesh_request *r)
 }
 
 /* One message. Numbers that were refused are simply missing at the other side. */
-static void send_one(struct sender *s, struct errand *e)
+static void send_one(struct sender *s, struct job *e)
 {
     mesh_buf message;
     char id[16];
@@ -159,7 +159,7 @@ static void disturb(struct sender *s)
 static void run(struct sender *s)
 {
     for (int turn = 0; turn < mix_turns(); turn++) {
-        send_one(s, &errands[s->index][turn]);
+        send_one(s, &jobs[s->index][turn]);
         disturb(s);
     }
 }
@@ -222,7 +222,7 @@ static void finish(struct world *w)
     for (int i = 0; i < THREADS; i++)
         finish_queue(&w->sender[i]);
     assert_int_equal(mesh_unregister_capabilities(w->node, name, 1), MESH_OK);
-    mix_await_ends(w);
+    mix_await_exits(w);
     assert_int_equal(mesh_node_stop(w->node), MESH_OK);
     mix_free_answerers(w);
     mix_free_watcher(w);
@@ -236,7 +236,7 @@ static void check(struct world *w)
         acknowledged += w->sender[i].acknowledged;
         assert_int_equal(w->sender[i].outcomes, w->sender[i].calls);
         for (int turn = 0; turn < mix_turns(); turn++)
-            assert_int_equal(atomic_load(&errands[i][turn].outcomes), errands[i][turn].awaits);
+            assert_int_equal(atomic_load(&jobs[i][turn].outcomes), jobs[i][turn].awaits);
     }
     assert_int_equal(atomic_load(&w->unexpected), 0);
     assert_int_equal(atomic_load(&w->disorder), 0);

@@ -148,7 +148,7 @@ void mix_watch(struct world *w, const mesh_pid *pid, bool link)
 }
 
 /* Casts that were taken are handled in time; each makes at most one watch. */
-void mix_await_ends(struct world *w)
+void mix_await_exits(struct world *w)
 {
     mesh_stats stats = {.size = sizeof stats};
     uint64_t until = now_ms() + PATIENCE_MS;

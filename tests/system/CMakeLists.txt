@@ -62,6 +62,6 @@ mesh_test(system owner_beam owner_beam_test.c distribution/beam.c ../unit/join/n
 mesh_test(system requests_beam requests_beam_test.c distribution/pair.c distribution/beam.c ../unit/join/nodes.c ../unit/api/agent.c RELEASE_ONLY)
 mesh_test(system terms_beam terms_beam_test.c distribution/beam.c ../unit/join/nodes.c ../unit/api/agent.c RELEASE_ONLY)
 mesh_test(system groups_beam groups_beam_test.c distribution/pair.c distribution/beam.c ../unit/join/nodes.c ../unit/api/agent.c RELEASE_ONLY)
-mesh_test(system citizens_beam citizens_beam_test.c distribution/pair.c distribution/beam.c ../unit/join/nodes.c ../unit/api/agent.c RELEASE_ONLY)
-mesh_test(system deaths_beam deaths_beam_test.c distribution/beam.c ../unit/join/nodes.c ../unit/api/agent.c RELEASE_ONLY)
+mesh_test(system otp_tools_beam otp_tools_beam_test.c distribution/pair.c distribution/beam.c ../unit/join/nodes.c ../unit/api/agent.c RELEASE_ONLY)
+mesh_test(system node_failure_beam node_failure_beam_test.c distribution/beam.c ../unit/join/nodes.c ../unit/api/agent.c RELEASE_ONLY)
 mesh_test(system tls_beam tls_beam_test.c distribution/beam.c ../unit/distribution/certificates.c ../unit/join/nodes.c ../unit/api/agent.c RELEASE_ONLY)

@@ -46,7 +46,7 @@ static void beam_calls_the_admin_functions(void **state)
 
     beam_stop(&beam);
     assert_int_equal(mesh_node_stop(a), MESH_OK);
-    beam_end(epmd);
+    beam_kill_program(epmd);
 }
 
 int main(void)

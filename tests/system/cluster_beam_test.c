@@ -228,7 +228,7 @@ static void nodes_join_and_leave_in_any_order(void **state)
     all_works(&c, rounds);
     for (int i = 0; i < ALL; i++)
         stop(&c, i);
-    beam_end(c.epmd);
+    beam_kill_program(c.epmd);
 }
 
 /* Where partitions may overlap, on all nodes, the loss of one connection is no reason to end another: the BEAM node
@@ -263,7 +263,7 @@ static void overlapping_partitions_keep_other_connections(void **state)
     for (int i = 0; i < ALL; i++)
         if (c.up[i])
             stop(&c, i);
-    beam_end(c.epmd);
+    beam_kill_program(c.epmd);
 }
 
 int main(void)

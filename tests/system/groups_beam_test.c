@@ -162,7 +162,7 @@ static void members_of_a_killed_node_are_removed(void **state)
     assert_int_equal(mesh_put_atom(&group, mesh_str("room")), MESH_OK);
     assert_int_equal(mesh_group_members(p->node, NULL, mesh_buf_term(&group), NULL, 0, &count), MESH_OK);
     assert_int_equal(count, 1);
-    beam_tell(&p->beam, "erlang:halt(1, [{flush, false}])");
+    beam_send_input(&p->beam, "erlang:halt(1, [{flush, false}])");
     for (const uint64_t until_ms = beam_now_ms() + BEAM_DEADLINE_MS; count > 0; sched_yield()) {
         assert_true(beam_now_ms() < until_ms);
         assert_int_equal(mesh_group_members(p->node, NULL, mesh_buf_term(&group), NULL, 0, &count), MESH_OK);

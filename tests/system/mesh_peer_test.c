@@ -64,7 +64,7 @@ static int end(void **state)
         stop_node(f, i);
         stop_beam(f, i);
     }
-    beam_end(f->epmd);
+    beam_kill_program(f->epmd);
     return 0;
 }
 
@@ -142,8 +142,8 @@ static void owners_in_elixir(const struct beam *beam, const char *capability, ch
         "Enum.map_join(1..%d, fn i -> Mesh.owner_node(Mesh.shard_for(\"id_#{i}\"), :%s) |> elem(1) |> to_string |> "
         "String.first end)",
         IDS, capability);
-    beam_tell(beam, expressions);
-    beam_hear(beam, line, sizeof line);
+    beam_send_input(beam, expressions);
+    beam_read_result(beam, line, sizeof line);
     assert_int_equal(strlen(line), IDS + 2);
     memcpy(text, line + 1, IDS);
     text[IDS] = '\0';

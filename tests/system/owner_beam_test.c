@@ -138,7 +138,7 @@ static int stop(void **state)
         agent_stop(s->d);
     agent_stop(s->c);
     beam_stop(&s->beam);
-    beam_end(s->epmd);
+    beam_kill_program(s->epmd);
     return 0;
 }
 

@@ -164,7 +164,7 @@ static int stop(void **state)
     agent_stop(s->c);
     agent_stop(s->d);
     beam_stop(&s->beam);
-    beam_end(s->epmd);
+    beam_kill_program(s->epmd);
     return 0;
 }
 

@@ -174,7 +174,7 @@ static int stop(void **state)
     if (*state == NULL)
         return 0;
     beam_stop(*state);
-    beam_end(epmd);
+    beam_kill_program(epmd);
     return 0;
 }
 

@@ -301,8 +301,8 @@ static void round_of(const struct beam *beam, mesh_node *node)
     grow(&t, tree);
     plan(steps, count, &t, steps_text);
     snprintf(expression, sizeof expression, "trees:run(%s,%s)", tree, steps_text);
-    beam_tell(beam, expression);
-    beam_hear(beam, texts, sizeof texts);
+    beam_send_input(beam, expression);
+    beam_read_result(beam, texts, sizeof texts);
 
     char *at = texts;
     memset(journal.refusals, 0, sizeof journal.refusals);

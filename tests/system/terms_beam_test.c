@@ -134,7 +134,7 @@ static void terms_round_trip_and_print_as_in_elixir(void **state)
     print_message("%d terms travelled and were printed\n", terms);
     agent_stop(node);
     beam_stop(&beam);
-    beam_end(epmd);
+    beam_kill_program(epmd);
 }
 
 int main(void)

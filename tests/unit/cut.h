@@ -17,7 +17,7 @@ static inline uint16_t cut_port_of(const struct sockaddr_storage *address)
 }
 
 /* Whether it is a connection, and none of that port. */
-static inline int cut_is_wanted(int fd, uint16_t spared)
+static inline int cut_is_target(int fd, uint16_t spared)
 {
     struct sockaddr_storage here = {.ss_family = AF_UNSPEC}, there = here;
     socklen_t here_len = sizeof here, there_len = sizeof there;
@@ -35,7 +35,7 @@ static inline int cut_connections(uint16_t spared)
     DIR *d = opendir("/proc/self/fd");
     for (const struct dirent *e; d != NULL && (e = readdir(d)) != NULL;) {
         const int fd = atoi(e->d_name);
-        if (cut_is_wanted(fd, spared))
+        if (cut_is_target(fd, spared))
             count += syscall(SYS_connect, fd, &nobody, sizeof nobody) == 0; /* as the kernel does, behind our back */
     }
     if (d != NULL)

@@ -8,9 +8,9 @@
 
 #include "discovery/dns.h"
 #include "discovery/dns_query_io.h"
-#include "system/discovery/cut_dns.h"
 #include "system/discovery/dnsmasq.h"
 #include "system/discovery/stage.h"
+#include "system/discovery/truncating_dns.h"
 
 #define OWN "game@127.0.0.9"
 #define FIRST "game@127.0.0.2"
@@ -370,13 +370,13 @@ static void a_thousand_records_come_by_tcp(void **state)
 
 /* Lists FIRST by a whole answer, then sends the truncated one until the counter has grown. FIRST must stay listed,
  * until a whole answer leaves it out. Returns how many records were read meanwhile. */
-static uint64_t survive_truncation(struct cut_dns_answer truncated, const char *counter)
+static uint64_t survive_truncation(struct truncating_dns_answer truncated, const char *counter)
 {
     struct scene c;
-    struct cut_dns server;
+    struct truncating_dns server;
     open_scene(&c);
-    cut_dns_open(&server, &c.stage.loop);
-    server.answer = (struct cut_dns_answer){.first = INADDR_LOOPBACK + 1, .records = 1};
+    truncating_dns_open(&server, &c.stage.loop);
+    server.answer = (struct truncating_dns_answer){.first = INADDR_LOOPBACK + 1, .records = 1};
     begin(&c, &discovery_dns_poll, OWN,
           &(mesh_dns_poll_options){.query = "game.test",
                                    .node_basename = "game",
@@ -391,10 +391,10 @@ static uint64_t survive_truncation(struct cut_dns_answer truncated, const char *
     assert_int_equal(c.stage.world.all_gone, 0);
     const uint64_t records = count(&c, "records") - before;
     await_seen(&c, 0);
-    server.answer = (struct cut_dns_answer){.first = INADDR_LOOPBACK + 2, .records = 1};
+    server.answer = (struct truncating_dns_answer){.first = INADDR_LOOPBACK + 2, .records = 1};
     await_seen(&c, 1);
     await_gone(&c, 0);
-    cut_dns_close(&server);
+    truncating_dns_close(&server);
     close_scene(&c);
     return records;
 }
@@ -402,15 +402,16 @@ static uint64_t survive_truncation(struct cut_dns_answer truncated, const char *
 static void a_truncated_answer_adds_its_records_and_removes_nothing(void **state)
 {
     (void)state;
-    const struct cut_dns_answer full = {.first = 0x7F010000, .records = CUT_DNS_MAX_RECORDS, .truncated = true};
-    assert_true(survive_truncation(full, "answers_cut") >= 2 * (uint64_t)CUT_DNS_MAX_RECORDS);
+    const struct truncating_dns_answer full = {
+        .first = 0x7F010000, .records = TRUNCATING_DNS_MAX_RECORDS, .truncated = true};
+    assert_true(survive_truncation(full, "answers_cut") >= 2 * (uint64_t)TRUNCATING_DNS_MAX_RECORDS);
 }
 
 static void a_truncated_answer_without_records_removes_nothing(void **state)
 {
     (void)state;
-    survive_truncation((struct cut_dns_answer){.truncated = true}, "questions_failed");
-    survive_truncation((struct cut_dns_answer){.truncated = true, .no_such_name = true}, "questions_failed");
+    survive_truncation((struct truncating_dns_answer){.truncated = true}, "questions_failed");
+    survive_truncation((struct truncating_dns_answer){.truncated = true, .no_such_name = true}, "questions_failed");
 }
 
 int main(void)

@@ -70,7 +70,7 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
     assert_int_equal(l->len, 3);
     assert_memory_equal(l->question, "\0\1n", 3);
     l->len = 0;
-    l->epmd->questions++;
+    l->epmd->requests++;
     if (l->epmd->mode == FAKE_DROPS)
         hang_up(l);
     else if (l->epmd->mode != FAKE_SILENT)

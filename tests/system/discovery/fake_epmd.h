@@ -18,7 +18,7 @@ struct fake_epmd {
     uint16_t port;
     enum fake_epmd_mode mode;
     const char *answer; /* the lines, without the port before them */
-    unsigned questions; /* sound ones that came */
+    unsigned requests;  /* sound ones that came */
     unsigned open;      /* connections not closed yet */
     uint64_t sent;      /* bytes that were taken from it */
 };

@@ -124,7 +124,7 @@ static void watch(struct stage *s)
     world_watch(&s->world, 1, OWN);
 }
 
-static void reports_a_node_until_it_is_connected(struct stage *s, const struct subject *subject)
+static void strategy_reports_a_node_until_it_is_connected(struct stage *s, const struct subject *subject)
 {
     watch(s);
     struct discovery *d = start(s, subject);
@@ -147,7 +147,7 @@ static void reports_a_node_until_it_is_connected(struct stage *s, const struct s
         stage_step(s);
 }
 
-static void stops_before_it_has_begun(struct stage *s, const struct subject *subject)
+static void strategy_can_stop_before_its_first_poll(struct stage *s, const struct subject *subject)
 {
     struct discovery *d = start(s, subject);
     subject->strategy->stop(d, stage_on_stopped, s);
@@ -157,7 +157,7 @@ static void stops_before_it_has_begun(struct stage *s, const struct subject *sub
 }
 
 /* Nothing is called after stop, although there is something to report every few milliseconds. */
-static void is_silent_once_stopped(struct stage *s, const struct subject *subject)
+static void stopped_strategy_reports_nothing(struct stage *s, const struct subject *subject)
 {
     struct discovery *d = start(s, subject);
     while (s->world.all_seen == 0)
@@ -192,7 +192,7 @@ static bool nobody(void *context, const char *node)
 }
 
 /* Most sources have a second node to report by then. */
-static void may_be_stopped_from_its_own_report(struct stage *s, const struct subject *subject)
+static void strategy_can_stop_from_its_callback(struct stage *s, const struct subject *subject)
 {
     struct stopper stopper = {.stage = s, .strategy = subject->strategy};
     struct discovery_env env = {
@@ -203,7 +203,7 @@ static void may_be_stopped_from_its_own_report(struct stage *s, const struct sub
     assert_int_equal(stopper.calls, 1);
 }
 
-static void refuses_a_bad_name_of_our_own(struct stage *s, const struct subject *subject)
+static void strategy_rejects_an_invalid_local_name(struct stage *s, const struct subject *subject)
 {
     struct discovery_env env = stage_env(s, "nohost");
     struct discovery_reason reason = {""};
@@ -238,20 +238,20 @@ static void over_all(void (*test)(struct stage *s, const struct subject *subject
         over_all(test);                                                                                                \
     }
 
-OVER_ALL(reports_a_node_until_it_is_connected)
-OVER_ALL(stops_before_it_has_begun)
-OVER_ALL(is_silent_once_stopped)
-OVER_ALL(may_be_stopped_from_its_own_report)
-OVER_ALL(refuses_a_bad_name_of_our_own)
+OVER_ALL(strategy_reports_a_node_until_it_is_connected)
+OVER_ALL(strategy_can_stop_before_its_first_poll)
+OVER_ALL(stopped_strategy_reports_nothing)
+OVER_ALL(strategy_can_stop_from_its_callback)
+OVER_ALL(strategy_rejects_an_invalid_local_name)
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(reports_a_node_until_it_is_connected_all),
-        cmocka_unit_test(stops_before_it_has_begun_all),
-        cmocka_unit_test(is_silent_once_stopped_all),
-        cmocka_unit_test(may_be_stopped_from_its_own_report_all),
-        cmocka_unit_test(refuses_a_bad_name_of_our_own_all),
+        cmocka_unit_test(strategy_reports_a_node_until_it_is_connected_all),
+        cmocka_unit_test(strategy_can_stop_before_its_first_poll_all),
+        cmocka_unit_test(stopped_strategy_reports_nothing_all),
+        cmocka_unit_test(strategy_can_stop_from_its_callback_all),
+        cmocka_unit_test(strategy_rejects_an_invalid_local_name_all),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -74,7 +74,7 @@ pid_t beam_start_epmd(uint16_t port)
     const uint64_t deadline = beam_now_ms() + BEAM_DEADLINE_MS;
     while (!answers(port)) {
         if (beam_now_ms() > deadline) {
-            beam_end(pid);
+            beam_kill_program(pid);
             fail_msg("epmd does not answer on port %u", (unsigned)port);
         }
         poll(NULL, 0, 5);
@@ -141,7 +141,7 @@ static void begin(struct beam *beam, const char *mode, const char *name, const c
 static void await_ready(const struct beam *beam)
 {
     char line[64];
-    beam_hear(beam, line, sizeof line);
+    beam_read_result(beam, line, sizeof line);
     assert_string_equal(line, "ready");
 }
 
@@ -160,7 +160,7 @@ void beam_start_elixir(struct beam *beams, const char *const *names, size_t coun
         await_ready(&beams[i]);
 }
 
-void beam_tell(const struct beam *beam, const char *expressions)
+void beam_send_input(const struct beam *beam, const char *expressions)
 {
     size_t len = strlen(expressions);
     assert_int_equal(write(beam->in, expressions, len), (ssize_t)len);
@@ -188,7 +188,7 @@ static void read_line(const struct beam *beam, char *line, size_t size)
     }
 }
 
-bool beam_hear_line(const struct beam *beam, char *line, size_t size)
+bool beam_read_line(const struct beam *beam, char *line, size_t size)
 {
     const size_t mark = strlen(BEAM_MARK);
     read_line(beam, line, size);
@@ -200,22 +200,22 @@ bool beam_hear_line(const struct beam *beam, char *line, size_t size)
     return true;
 }
 
-void beam_hear(const struct beam *beam, char *line, size_t size)
+void beam_read_result(const struct beam *beam, char *line, size_t size)
 {
-    while (!beam_hear_line(beam, line, size))
+    while (!beam_read_line(beam, line, size))
         ;
 }
 
 void beam_expect(const struct beam *beam, const char *expressions, const char *wanted)
 {
-    beam_tell(beam, expressions);
+    beam_send_input(beam, expressions);
     beam_expect_result(beam, expressions, wanted);
 }
 
 void beam_expect_result(const struct beam *beam, const char *expressions, const char *wanted)
 {
     char line[4096];
-    beam_hear(beam, line, sizeof line);
+    beam_read_result(beam, line, sizeof line);
     if (strcmp(line, wanted) != 0)
         fail_msg("%s\n  is     %s\n  wanted %s", expressions, line, wanted);
 }
@@ -225,8 +225,8 @@ void beam_await(const struct beam *beam, const char *expressions, const char *wa
     const uint64_t deadline = beam_now_ms() + BEAM_DEADLINE_MS;
     char line[4096];
     for (;; poll(NULL, 0, 5)) {
-        beam_tell(beam, expressions);
-        beam_hear(beam, line, sizeof line);
+        beam_send_input(beam, expressions);
+        beam_read_result(beam, line, sizeof line);
         if (strcmp(line, wanted) == 0)
             return;
         if (beam_now_ms() > deadline)
@@ -237,8 +237,8 @@ void beam_await(const struct beam *beam, const char *expressions, const char *wa
 void beam_module(const struct beam *beam, const char *name, const char *const *forms, size_t count)
 {
     char expression[4096];
-    beam_tell(beam, "put(forms, [])");
-    beam_hear(beam, expression, sizeof expression);
+    beam_send_input(beam, "put(forms, [])");
+    beam_read_result(beam, expression, sizeof expression);
     for (size_t i = 0; i < count; i++) {
         snprintf(expression, sizeof expression,
                  "{ok, T, _} = erl_scan:string(\"%s\"), {ok, F} = erl_parse:parse_form(T), "
@@ -252,7 +252,7 @@ void beam_module(const struct beam *beam, const char *name, const char *const *f
     beam_expect(beam, expression, "module");
 }
 
-void beam_end(pid_t pid)
+void beam_kill_program(pid_t pid)
 {
     kill(pid, SIGKILL);
     while (waitpid(pid, NULL, 0) < 0 && errno == EINTR)
@@ -263,5 +263,5 @@ void beam_stop(struct beam *beam)
 {
     close(beam->in);
     close(beam->out);
-    beam_end(beam->pid);
+    beam_kill_program(beam->pid);
 }

@@ -42,19 +42,19 @@ void beam_start_elixir(struct beam *beams, const char *const *names, size_t coun
                        uint16_t epmd_port);
 
 /* Has expressions evaluated, without waiting for the result. For Elixir they are one line. */
-void beam_tell(const struct beam *beam, const char *expressions);
+void beam_send_input(const struct beam *beam, const char *expressions);
 
 /* The next result, without the end of its line, cut to size - 1 bytes with the mark. Its log is printed. */
-void beam_hear(const struct beam *beam, char *line, size_t size);
+void beam_read_result(const struct beam *beam, char *line, size_t size);
 
 /* The next line; false: it is of the log. */
-bool beam_hear_line(const struct beam *beam, char *line, size_t size);
+bool beam_read_line(const struct beam *beam, char *line, size_t size);
 
 /* Has expressions evaluated, once, and fails unless the result is as wanted: for what holds already, since what was
  * answered before says so. */
 void beam_expect(const struct beam *beam, const char *expressions, const char *wanted);
 
-/* The second half of beam_expect, after beam_tell. */
+/* The second half of beam_expect, after beam_send_input. */
 void beam_expect_result(const struct beam *beam, const char *expressions, const char *wanted);
 
 /* Has expressions evaluated until the result is as wanted: for what the BEAM has yet to notice. That a link is up or
@@ -66,7 +66,7 @@ void beam_await(const struct beam *beam, const char *expressions, const char *wa
 void beam_module(const struct beam *beam, const char *name, const char *const *forms, size_t count);
 
 /* Ends a process that was started here, and waits for it. */
-void beam_end(pid_t pid);
+void beam_kill_program(pid_t pid);
 void beam_stop(struct beam *beam);
 
 #endif

@@ -95,7 +95,7 @@ static int register_game(const struct server *s)
     mesh_buf_init(&request);
     mesh_buf_init(&reply);
     assert_int_equal(epmd_put_register(&request, &game), MESH_OK);
-    int fd = link_ask_epmd(s->port, &request, &reply, 6, true);
+    int fd = link_query_epmd(s->port, &request, &reply, 6, true);
     enum epmd_read read = epmd_read_register(mesh_buf_bytes(&reply), &creation, &why);
     assert_true(read == EPMD_COMPLETE || read == EPMD_DENIED);
     if (read == EPMD_DENIED)
@@ -113,7 +113,7 @@ static uint16_t look_up_game(const struct server *s)
     mesh_buf_init(&request);
     mesh_buf_init(&reply);
     assert_int_equal(epmd_put_lookup(&request, game.name), MESH_OK);
-    link_ask_epmd(s->port, &request, &reply, EPMD_REQUEST_MAX_BYTES, false);
+    link_query_epmd(s->port, &request, &reply, EPMD_REQUEST_MAX_BYTES, false);
     enum epmd_read read = epmd_read_lookup(mesh_buf_bytes(&reply), game.name, &found, &why);
     assert_true(read == EPMD_COMPLETE || read == EPMD_DENIED);
     uint16_t port = read == EPMD_COMPLETE ? found.port : 0;
@@ -129,7 +129,7 @@ static void expect(const struct server *s, const char *bytes, size_t len, const 
     mesh_buf_init(&request);
     mesh_buf_init(&reply);
     assert_int_equal(mesh_buf_append(&request, bytes, len), MESH_OK);
-    link_ask_epmd(s->port, &request, &reply, 1000, false);
+    link_query_epmd(s->port, &request, &reply, 1000, false);
     assert_int_equal(reply.len, strlen(answer));
     if (reply.len > 0)
         assert_memory_equal(reply.data, answer, reply.len);

@@ -5,7 +5,7 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-/* Serves on that port of loopback until the process is ended (beam_end). Returns the process, which listens already. */
+/* Serves on a loopback port until beam_kill_program. Returns the pid of the child, which is already listening. */
 pid_t epmd_loop_start(uint16_t port);
 
 #endif

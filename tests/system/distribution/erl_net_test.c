@@ -79,7 +79,7 @@ static void beam_connects_and_disconnects(void **state)
         net_disconnect(link);
         net_link_release(link);
         party_await(&us, &us.downs, i - 1);
-        beam_tell(&them, "net_kernel:connect_node('" US "')");
+        beam_send_input(&them, "net_kernel:connect_node('" US "')");
         assert_int_equal(net_dial(us.net, THEM), MESH_OK);
         party_await(&us, &us.ups, i);
         beam_expect_result(&them, "connect_node", "true"); /* also when it had not noticed yet that the old one ended */
@@ -129,7 +129,7 @@ static void node_registers_again_after_epmd_restarts(void **state)
     party_start(&us, US, &o);
     struct party again;
     assert_int_equal(party_try(&again, US, &o), MESH_EEXISTS);
-    beam_end(epmd);
+    beam_kill_program(epmd);
     epmd = beam_start_epmd(port);
     party_await(&us, &us.registered_again, 1);
     beam_start(&them, "-name", THEM, "mesh", port);
@@ -138,7 +138,7 @@ static void node_registers_again_after_epmd_restarts(void **state)
     beam_stop(&them);
     party_await(&us, &us.downs, 1);
     party_stop(&us);
-    beam_end(epmd);
+    beam_kill_program(epmd);
 }
 
 int main(void)

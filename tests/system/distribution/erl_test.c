@@ -62,7 +62,7 @@ static void stop(struct cluster *c)
     beam_stop(&c->beam);
     close(c->registration);
     close(c->listener);
-    beam_end(c->epmd);
+    beam_kill_program(c->epmd);
 }
 
 /* Has expressions evaluated in which # stands for this node's name. */
@@ -78,7 +78,7 @@ static void tell(struct cluster *c, const char *expressions)
         len += n;
     }
     text[len] = '\0';
-    beam_tell(&c->beam, text);
+    beam_send_input(&c->beam, text);
 }
 
 static void expect_result(struct cluster *c, const char *wanted)
@@ -96,14 +96,14 @@ static enum handshake_event accept_one(struct cluster *c)
 {
     link_accept(&c->link, c->listener);
     handshake_accept(&c->link.handshake, &c->config, 0x80000001, beam_now_ms());
-    return link_shake(&c->link);
+    return link_run_handshake(&c->link);
 }
 
 static enum handshake_event dial(struct cluster *c)
 {
     link_connect(&c->link, c->beam_port);
     handshake_dial(&c->link.handshake, &c->config, mesh_str(c->them), 0xFFFFFFFF, beam_now_ms());
-    return link_shake(&c->link);
+    return link_run_handshake(&c->link);
 }
 
 /* The next message for a registered name of ours. */

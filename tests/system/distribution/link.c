@@ -53,7 +53,7 @@ static int open_to(uint16_t port)
     return fd;
 }
 
-int link_ask_epmd(uint16_t port, const mesh_buf *request, mesh_buf *reply, size_t enough, bool keep)
+int link_query_epmd(uint16_t port, const mesh_buf *request, mesh_buf *reply, size_t enough, bool keep)
 {
     uint8_t chunk[512];
     size_t n;
@@ -80,7 +80,7 @@ int link_register(uint16_t epmd_port, const char *name, uint16_t port, uint32_t 
     mesh_buf_init(&request);
     mesh_buf_init(&reply);
     assert_int_equal(epmd_put_register(&request, &us), MESH_OK);
-    int registration = link_ask_epmd(epmd_port, &request, &reply, 6, true);
+    int registration = link_query_epmd(epmd_port, &request, &reply, 6, true);
     assert_int_equal(epmd_read_register(mesh_buf_bytes(&reply), creation, &why), EPMD_COMPLETE);
     mesh_buf_fini(&request);
     mesh_buf_fini(&reply);
@@ -95,7 +95,7 @@ uint16_t link_look_up(uint16_t epmd_port, const char *name)
     mesh_buf_init(&request);
     mesh_buf_init(&reply);
     assert_int_equal(epmd_put_lookup(&request, alive_part(name)), MESH_OK);
-    link_ask_epmd(epmd_port, &request, &reply, EPMD_REQUEST_MAX_BYTES, false);
+    link_query_epmd(epmd_port, &request, &reply, EPMD_REQUEST_MAX_BYTES, false);
     const enum epmd_read result = epmd_read_lookup(mesh_buf_bytes(&reply), alive_part(name), &found, &why);
     uint16_t port = result == EPMD_COMPLETE ? found.port : 0;
     mesh_buf_fini(&request);
@@ -156,7 +156,7 @@ static bool refill(struct link *link)
     return n > 0;
 }
 
-enum handshake_event link_shake(struct link *link)
+enum handshake_event link_run_handshake(struct link *link)
 {
     struct handshake *h = &link->handshake;
     enum handshake_event event = HANDSHAKE_MORE;

@@ -23,7 +23,7 @@ struct link {
 
 /* Asks an epmd on loopback: sends the request, and gives what it answers until it closes or `enough` bytes have come.
  * Returns the connection if `keep` is set, else -1. */
-int link_ask_epmd(uint16_t port, const mesh_buf *request, mesh_buf *reply, size_t enough, bool keep);
+int link_query_epmd(uint16_t port, const mesh_buf *request, mesh_buf *reply, size_t enough, bool keep);
 
 /* Registers a node with the epmd on that port; the registration lasts as long as the connection that is returned. */
 int link_register(uint16_t epmd_port, const char *name, uint16_t port, uint32_t *creation);
@@ -40,7 +40,7 @@ void link_accept(struct link *link, int listener);
 
 /* Carries the handshake of link through; an accepting one is answered with ok. Returns HANDSHAKE_DONE or _FAILED; in
  * the latter case it may also be the peer that closed: handshake.why is then REFUSAL_NONE. */
-enum handshake_event link_shake(struct link *link);
+enum handshake_event link_run_handshake(struct link *link);
 
 /* The next message; views until the next call. False when the peer has closed. Ticks are left out. */
 bool link_next(struct link *link, struct control *out);

@@ -244,7 +244,7 @@ void member_dial(struct member *m, const char *peer)
     struct member_link *l = unused(m);
     link_connect(&l->link, port);
     handshake_dial(&l->link.handshake, &m->config, mesh_str(peer), 0x51, beam_now_ms());
-    const enum handshake_event event = link_shake(&l->link);
+    const enum handshake_event event = link_run_handshake(&l->link);
     established(m, l, event);
     if (event != HANDSHAKE_DONE && l->link.handshake.why != REFUSAL_PEER_NOK)
         system_peer_down(&m->system, mesh_str(peer), beam_now_ms());
@@ -255,7 +255,7 @@ void member_disconnect(struct member *m, const char *peer)
     on_disconnect(m, mesh_str(peer));
 }
 
-bool member_has(const struct member *m, const char *peer)
+bool member_is_connected(const struct member *m, const char *peer)
 {
     return find((struct member *)m, mesh_str(peer)) != NULL;
 }
@@ -265,7 +265,7 @@ static void accept_one(struct member *m)
     struct member_link *l = unused(m);
     link_accept(&l->link, m->listener);
     handshake_accept(&l->link.handshake, &m->config, 0x52, beam_now_ms());
-    established(m, l, link_shake(&l->link));
+    established(m, l, link_run_handshake(&l->link));
 }
 
 /* What has come on a connection. */
@@ -347,7 +347,7 @@ void member_expect(struct member **members, size_t count, struct beam *beam, con
 {
     const uint64_t deadline = beam_now_ms() + BEAM_DEADLINE_MS;
     char line[512];
-    beam_tell(beam, expressions);
+    beam_send_input(beam, expressions);
     do {
         while (count > 0 && !has_line(beam)) {
             for (size_t i = 0; i < count; i++)
@@ -355,7 +355,7 @@ void member_expect(struct member **members, size_t count, struct beam *beam, con
             if (beam_now_ms() > deadline)
                 fail_msg("no answer to %s", expressions);
         }
-    } while (!beam_hear_line(beam, line, sizeof line));
+    } while (!beam_read_line(beam, line, sizeof line));
     if (strcmp(line, wanted) != 0)
         fail_msg("%s\n  is     %s\n  wanted %s", expressions, line, wanted);
 }

@@ -42,7 +42,7 @@ void member_stop(struct member *m);
 /* A connection from this side, made before it returns. */
 void member_dial(struct member *m, const char *peer);
 void member_disconnect(struct member *m, const char *peer);
-bool member_has(const struct member *m, const char *peer);
+bool member_is_connected(const struct member *m, const char *peer);
 
 /* Serves for up to wait_ms, until something has happened. */
 void member_serve(struct member *m, int wait_ms, int also);

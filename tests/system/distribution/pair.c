@@ -29,7 +29,7 @@ int pair_stop(void **state)
         return 0;
     agent_stop(p->node);
     beam_stop(&p->beam);
-    beam_end(p->epmd);
+    beam_kill_program(p->epmd);
     return 0;
 }
 

@@ -39,7 +39,7 @@ static void stop(struct cluster *c, bool both)
     beam_stop(&c->greater);
     if (both)
         beam_stop(&c->lower);
-    beam_end(c->epmd);
+    beam_kill_program(c->epmd);
 }
 
 static void expect(struct cluster *c, struct beam *beam, const char *expressions, const char *wanted)

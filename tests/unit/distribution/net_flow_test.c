@@ -76,7 +76,7 @@ static struct net_link *log_in(struct link *raw, struct party *at)
                                            .outstanding = none_outstanding};
     link_connect(raw, net_port(at->net));
     handshake_dial(&raw->handshake, &raw_config, mesh_str(at->name), 0x01020304, party_now_ms());
-    assert_int_equal(link_shake(raw), HANDSHAKE_DONE);
+    assert_int_equal(link_run_handshake(raw), HANDSHAKE_DONE);
     party_await(at, &at->ups, ups);
     return party_link(at, "raw@127.0.0.1");
 }

@@ -144,7 +144,7 @@ static void shake_hands(struct link *raw, int listener, uint32_t creation, uint6
                                            .outstanding = none_outstanding};
     link_accept(raw, listener);
     handshake_accept(&raw->handshake, &raw_config, 0x01020304, party_now_ms());
-    assert_int_equal(link_shake(raw), HANDSHAKE_DONE);
+    assert_int_equal(link_run_handshake(raw), HANDSHAKE_DONE);
 }
 
 /* What a node says first on a connection that it has dialled. */

@@ -325,7 +325,7 @@ static void nodes_survive_an_epmd_restart(void **state)
     party_start(&a, "a@127.0.0.1", &o);
     party_start(&b, "b@127.0.0.1", &o);
     const uint32_t creation = net_creation(a.net);
-    beam_end(epmd);
+    beam_kill_program(epmd);
     epmd = epmd_loop_start(o.epmd_port);
     party_await(&a, &a.registered_again, 1);
     party_await(&b, &b.registered_again, 1);
@@ -333,7 +333,7 @@ static void nodes_survive_an_epmd_restart(void **state)
     party_connect(&a, &b);
     party_stop(&a);
     party_stop(&b);
-    beam_end(epmd);
+    beam_kill_program(epmd);
 }
 
 /* The node that has the epmd goes: another one takes that over, and all find each other as who they were. */
@@ -419,7 +419,7 @@ static void a_node_stops_beside_a_forked_process(void **state)
     party_stop(&b);
     party_start(&a, "a@127.0.0.1", &o); /* and that of epmd */
     party_stop(&a);
-    beam_end(child);
+    beam_kill_program(child);
 }
 
 int main(void)

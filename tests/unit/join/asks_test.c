@@ -83,7 +83,7 @@ static void begin(struct stage *s)
                                           .outstanding = not_outstanding};
     link_connect(&s->link, link_look_up(s->epmd_port, "c"));
     handshake_dial(&s->link.handshake, &s->config, mesh_str("c@127.0.0.1"), 1, beam_now_ms());
-    assert_int_equal(link_shake(&s->link), HANDSHAKE_DONE);
+    assert_int_equal(link_run_handshake(&s->link), HANDSHAKE_DONE);
 }
 
 static void finish(struct stage *s)

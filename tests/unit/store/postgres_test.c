@@ -12,7 +12,7 @@
 
 enum { LONG_MS = 60000 };
 
-static struct store *open_by(enum database_way way)
+static struct store *open_by(enum database_route way)
 {
     struct store *store = NULL;
     mesh_reason why = {""};
@@ -23,7 +23,7 @@ static struct store *open_by(enum database_way way)
 
 static struct store *open_server(void)
 {
-    return open_by(DATABASE_ITSELF);
+    return open_by(DATABASE_DIRECT);
 }
 
 static int clear(void **state)
@@ -38,7 +38,7 @@ static const char *address_of(const char *user, const char *database)
 {
     static char address[512];
     snprintf(address, sizeof address, "postgresql://%s@/%s%s", user, database,
-             strchr(server_address(DATABASE_ITSELF), '?'));
+             strchr(server_address(DATABASE_DIRECT), '?'));
     return address;
 }
 
@@ -104,7 +104,7 @@ static void tables_of_another_role_are_left_alone(void **state)
     server_ask("DROP ROLE IF EXISTS clerk; CREATE ROLE clerk LOGIN;"
                "GRANT ALL ON mesh_store, mesh_states, mesh_rows, mesh_writers, mesh_refused TO clerk");
     char address[512];
-    snprintf(address, sizeof address, "postgresql://clerk@/postgres%s", strchr(server_address(DATABASE_ITSELF), '?'));
+    snprintf(address, sizeof address, "postgresql://clerk@/postgres%s", strchr(server_address(DATABASE_DIRECT), '?'));
     assert_refused(address, MESH_ESYSTEM, "as the role that owns them");
     store_close(open_server(), LONG_MS);
     struct store *store = NULL;
@@ -137,7 +137,7 @@ static void interrupt_each_statement(void)
     for (;; statements++) {
         snprintf(next, sizeof next, "SELECT setval('left_over', %d)", -999 + statements);
         server_ask(next);
-        if (store_open(server_address(DATABASE_ITSELF), &store, &(mesh_reason){""}) == MESH_OK)
+        if (store_open(server_address(DATABASE_DIRECT), &store, &(mesh_reason){""}) == MESH_OK)
             break;
         assert_true(statements < 100);
         assert_string_equal(server_ask(postgres_objects), before);
@@ -325,7 +325,7 @@ static void one_of_several_servers_is_enough(void **state)
     (void)state;
     char address[512];
     snprintf(address, sizeof address, "postgresql://postgres@/postgres?host=/nowhere,%s",
-             strstr(server_address(DATABASE_ITSELF), "host=") + strlen("host="));
+             strstr(server_address(DATABASE_DIRECT), "host=") + strlen("host="));
     struct store *store = NULL;
     mesh_reason why = {""};
     if (store_open(address, &store, &why) != MESH_OK)
@@ -354,7 +354,7 @@ static void a_server_may_be_restarted(void **state)
 
 static struct store *open_by_transaction(void)
 {
-    return open_by(DATABASE_BY_TRANSACTION);
+    return open_by(DATABASE_TRANSACTION_POOL);
 }
 
 /* One that gives a connection for as long as a client has one, and one that gives it for a transaction. */
@@ -364,7 +364,7 @@ static void the_store_works_through_a_pooler(void **state)
                                             common_due_rows_are_listed, common_ids_in_order};
     if (!database_can_pool())
         skip();
-    save_while(open_by(DATABASE_BY_SESSION), cut_connections);
+    save_while(open_by(DATABASE_SESSION_POOL), cut_connections);
     clear(NULL);
     save_while(open_by_transaction(), restart_server);
     common_open = open_by_transaction;
@@ -396,7 +396,7 @@ static void a_lost_response_is_recovered(void **state)
     (void)state;
     struct postgres *p = NULL;
     mesh_reason why;
-    assert_int_equal(postgres_engine.open(server_address(DATABASE_ITSELF), (void **)&p, &why), MESH_OK);
+    assert_int_equal(postgres_engine.open(server_address(DATABASE_DIRECT), (void **)&p, &why), MESH_OK);
     const struct store_row row = {.part = STORE_STATE, .value = mesh_str("ours")};
     struct store_save refused = {
         .of = step_id("b"), .expected = {5, 5}, .version = {6, 1}, .rows = &row, .row_count = 1};
@@ -442,7 +442,7 @@ static void errors_name_their_cause(void **state)
     assert_refused("mysql://host/db", MESH_EINVAL, "mysql: unknown kind of store");
     store_close(open_server(), LONG_MS);
     server_ask("UPDATE mesh_store SET format=3");
-    assert_refused(server_address(DATABASE_ITSELF), MESH_ESYSTEM, "the tables are from a newer version of Mesh");
+    assert_refused(server_address(DATABASE_DIRECT), MESH_ESYSTEM, "the tables are from a newer version of Mesh");
 }
 
 /* Who may not make tables, and who may not use those that are there. */

@@ -9,20 +9,20 @@ static struct database server;
 
 bool server_start(void)
 {
-    if (!database_is_possible())
+    if (!database_is_installed())
         return false;
-    assert_true(database_make(&server, false));
+    assert_true(database_create(&server, false));
     return true;
 }
 
 void server_end(bool at_once)
 {
-    database_end(&server, at_once ? SIGQUIT : SIGINT);
+    database_stop(&server, at_once ? SIGQUIT : SIGINT);
 }
 
 void server_begin(void)
 {
-    assert_true(database_begin(&server));
+    assert_true(database_start(&server));
 }
 
 void server_restart(bool at_once)
@@ -33,12 +33,12 @@ void server_restart(bool at_once)
 
 void server_follow(void)
 {
-    assert_true(database_follow(&server));
+    assert_true(database_start_standby(&server));
 }
 
 void server_unfollow(void)
 {
-    database_unfollow(&server);
+    database_stop_standby(&server);
 }
 
 void server_remove(void)
@@ -46,7 +46,7 @@ void server_remove(void)
     database_remove(&server);
 }
 
-const char *server_address(enum database_way way)
+const char *server_address(enum database_route way)
 {
     const char *address = database_address(&server, way);
     assert_non_null(address);
@@ -55,7 +55,7 @@ const char *server_address(enum database_way way)
 
 const char *server_ask(const char *statements)
 {
-    const char *answer = database_ask(&server, statements);
+    const char *answer = database_query(&server, statements);
     assert_non_null(answer);
     return answer;
 }

@@ -21,7 +21,7 @@ void server_unfollow(void);
 void server_remove(void);
 
 /* Returns the server's store URL. */
-const char *server_address(enum database_way way);
+const char *server_address(enum database_route way);
 
 /* Runs statements, and returns the first value of the result or "", valid until the next call. */
 const char *server_ask(const char *statements);

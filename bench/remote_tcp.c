@@ -37,12 +37,12 @@ static double measure(struct pair *p, const struct bench_options *options, bench
 {
     struct round round = {WARM_UP / increments, NULL};
     const uint64_t run_ns = (options->quick ? RUN_MS / 5 : RUN_MS) * 1000000ull;
-    uint64_t warm_up_ns = bench_swarm(p->node, fn, &round);
+    uint64_t warm_up_ns = bench_run_callers(p->node, fn, &round);
     round.each = (uint32_t)(round.each * run_ns / (warm_up_ns + 1)) + 1;
-    const struct pair_report before = pair_ask(p, true);
+    const struct pair_report before = pair_query(p, true);
     uint64_t used_ns = bench_cpu_ns(), from_ns = bench_now_ns();
-    bench_swarm(p->node, fn, &round);
-    const struct pair_report after = pair_ask(p, true);
+    bench_run_callers(p->node, fn, &round);
+    const struct pair_report after = pair_query(p, true);
     uint64_t took_ns = bench_now_ns() - from_ns;
     used_ns = bench_cpu_ns() - used_ns;
     const uint64_t made = (uint64_t)BENCH_CALLERS * round.each * increments;
@@ -129,8 +129,8 @@ void bench_remote_activate(const struct bench_options *options)
     for (uint32_t i = 0; i < count; i++)
         bench_actor_id(i, round.ids[i]);
     struct pair p = pair_start(PAIR_HALF);
-    uint64_t took_ns = bench_swarm(p.node, call_new, &round);
-    const struct pair_report r = pair_ask(&p, false);
+    uint64_t took_ns = bench_run_callers(p.node, call_new, &round);
+    const struct pair_report r = pair_query(&p, false);
     if (r.activations != count || r.processes != count)
         bench_die("%u ids were called, but %llu processes started", count, (unsigned long long)r.activations);
     bench_report("remote_activate", count / ((double)took_ns * 1e-9), "1/s");
@@ -168,11 +168,11 @@ void bench_remote_sequential(const struct bench_options *options)
     name_targets();
     struct pair p = pair_start(PAIR_DEFAULT);
     run_sequence(&p, PAIR_TARGETS); /* a first call to each */
-    const struct pair_report before = pair_ask(&p, true);
+    const struct pair_report before = pair_query(&p, true);
     uint64_t used_ns = bench_cpu_ns();
     run_sequence(&p, count);
     used_ns = bench_cpu_ns() - used_ns;
-    const struct pair_report after = pair_ask(&p, true);
+    const struct pair_report after = pair_query(&p, true);
     if (after.sum - before.sum != count)
         bench_die("%u calls were answered, but %llu counted", count, (unsigned long long)(after.sum - before.sum));
     used_ns += after.cpu_ns - before.cpu_ns;

@@ -170,12 +170,12 @@ static void sys_request_keeps_mailbox_order(void **state)
 {
     const struct beam *beam = beam_of(state);
     char line[100];
-    beam_tell(beam, "A = " THING("busy") ", gen_server:cast(A, hold), gen_server:cast(A, {add, 2}), "
-                                         "R = gen_server:send_request(A, inc), S = sys:get_state(A), "
-                                         "{S, gen_server:receive_response(R, 60000)}");
+    beam_send_input(beam, "A = " THING("busy") ", gen_server:cast(A, hold), gen_server:cast(A, {add, 2}), "
+                                               "R = gen_server:send_request(A, inc), S = sys:get_state(A), "
+                                               "{S, gen_server:receive_response(R, 60000)}");
     gate_await(&inside, 1);
     gate_add(&go);
-    beam_hear(beam, line, sizeof line);
+    beam_read_result(beam, line, sizeof line);
     assert_string_equal(line, "{#{n => 4},{reply,4}}");
 }
 

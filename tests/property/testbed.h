@@ -3,8 +3,8 @@
  * Connections are cut; nodes are killed between a commit and its confirmation, and replaced; commits fail, or their
  * confirmation is lost or late; the store is unavailable during takeovers; and wall clocks step. Everything runs on the
  * clock of mesh_test.h, and all randomness comes from the seed. */
-#ifndef TESTS_PROPERTY_BRANCHES_H
-#define TESTS_PROPERTY_BRANCHES_H
+#ifndef TESTS_PROPERTY_TESTBED_H
+#define TESTS_PROPERTY_TESTBED_H
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -14,24 +14,24 @@
 
 #include "unit/store/fake.h"
 
-enum { BRANCHES_MAX = 12 }; /* nodes that a run starts, one after the other: three at a time */
+enum { TESTBED_NODES_MAX = 12 }; /* nodes that a run starts, one after the other: three at a time */
 
 /* A node, and its way to the store. */
-struct branch {
+struct testbed_node {
     struct fake fake; /* first */
     struct store *store;
     mesh_node *node; /* NULL: it was killed */
 };
 
-struct branches {
+struct testbed {
     const mesh_module *module; /* set by the test, as the capability that each node has */
     const mesh_module *other;  /* a second one, or NULL */
     const char *capability;
     /* Set by the test: begins some calls while a commit of this node has taken effect and is not confirmed. */
-    void (*meanwhile)(const struct branch *late);
+    void (*on_unconfirmed_commit)(const struct testbed_node *late);
     uint64_t seed;
     struct fake states; /* of all nodes */
-    struct branch branch[BRANCHES_MAX];
+    struct testbed_node members[TESTBED_NODES_MAX];
     int started;
 };
 
@@ -40,37 +40,37 @@ enum fate { FATE_OPEN, FATE_DONE, FATE_REFUSED, FATE_UNKNOWN, FATES };
 enum fate fate_of(int error);
 
 /* Plays the seeds of a test (random_seeds), or the one that SEED of the environment names. Returns how many it were. */
-uint64_t branches_play(uint64_t usual, void (*play)(uint64_t seed));
+uint64_t testbed_run_seeds(uint64_t usual, void (*play)(uint64_t seed));
 
 /* A number from 0 to n - 1, from the seed that is played. */
-size_t branches_below(size_t n);
+size_t testbed_random(size_t n);
 
 /* Three nodes that have found each other; and their end, with that of the store. */
-void branches_begin(struct branches *b, uint64_t seed);
-void branches_end(struct branches *b);
+void testbed_start(struct testbed *b, uint64_t seed);
+void testbed_stop(struct testbed *b);
 
 /* Any node that lives. */
-struct branch *branches_some(struct branches *b);
+struct testbed_node *testbed_random_node(struct testbed *b);
 
 /* Starts a node, if fewer than three live. */
-void branches_replace(struct branches *b);
+void testbed_replace(struct testbed *b);
 
 /* Kills a node, unless it is the last or none could replace it. */
-void branches_kill(struct branches *b, struct branch *some);
+void testbed_kill(struct testbed *b, struct testbed_node *some);
 
 /* Steps the wall clock of a node, to at most an hour from the true time. */
-void branches_step_clock(const struct branch *one);
+void testbed_step_clock(const struct testbed_node *one);
 
 /* No node reaches the store for so long. */
-void branches_lose_store(struct branches *b, uint64_t ms);
+void testbed_lose_store(struct testbed *b, uint64_t ms);
 
 /* One fault, or the end of all that links have. */
-void branches_break(struct branches *b);
+void testbed_inject_fault(struct testbed *b);
 
 /* Ends all faults, and lets time pass. */
-void branches_heal(struct branches *b, uint64_t ms);
+void testbed_heal(struct testbed *b, uint64_t ms);
 
 /* Asks a process with nil, which has to answer. */
-void branches_ask(struct branches *b, char id, mesh_result *answer);
+void testbed_query(struct testbed *b, char id, mesh_result *answer);
 
 #endif

@@ -1,5 +1,5 @@
-/* Fake DNS server that truncates its answers. See cut_dns.h. The message format is in RFC 1035, section 4. */
-#include "system/discovery/cut_dns.h"
+/* Fake DNS server that truncates its answers. See truncating_dns.h. The message format is in RFC 1035, section 4. */
+#include "system/discovery/truncating_dns.h"
 
 #include <arpa/inet.h>
 #include <stdio.h>
@@ -14,15 +14,15 @@ enum { HEADER_BYTES = 12, QUESTION_MAX_BYTES = 512, RECORD_BYTES = 16, LENGTH_BY
 /* A TCP connection, which carries one question. */
 struct client {
     uv_poll_t poll;
-    struct cut_dns *server;
+    struct truncating_dns *server;
 };
 
 /* Turns the question in message into its answer, and returns the answer's length. */
-static size_t make_answer(uint8_t *message, const struct cut_dns_answer *a)
+static size_t make_answer(uint8_t *message, const struct truncating_dns_answer *a)
 {
     static const uint8_t record[] = {0xC0, HEADER_BYTES, 0, 1, 0, 1, 0, 0, 0, 0, 0, 4}; /* the name asked for, A, IN */
     size_t len = HEADER_BYTES + strlen((char *)message + HEADER_BYTES) + 1 + 4;
-    assert_true(a->records <= CUT_DNS_MAX_RECORDS);
+    assert_true(a->records <= TRUNCATING_DNS_MAX_RECORDS);
     message[2] = a->truncated ? 0x87 : 0x85;
     message[3] = a->no_such_name ? 0x83 : 0x80;
     message[6] = (uint8_t)(a->records >> 8);
@@ -59,7 +59,7 @@ static void on_datagram(uv_poll_t *poll, int status, int events)
     socklen_t size = sizeof from;
     if (recvfrom(socket_of(poll), message, sizeof message, 0, (struct sockaddr *)&from, &size) < HEADER_BYTES)
         return;
-    const size_t len = make_answer(message, &(struct cut_dns_answer){.truncated = true});
+    const size_t len = make_answer(message, &(struct truncating_dns_answer){.truncated = true});
     assert_int_equal(sendto(socket_of(poll), message, len, 0, (struct sockaddr *)&from, size), len);
 }
 
@@ -73,7 +73,7 @@ static void on_question(uv_poll_t *poll, int status, int events)
 {
     (void)status;
     (void)events;
-    static uint8_t packet[LENGTH_BYTES + QUESTION_MAX_BYTES + CUT_DNS_MAX_RECORDS * RECORD_BYTES];
+    static uint8_t packet[LENGTH_BYTES + QUESTION_MAX_BYTES + TRUNCATING_DNS_MAX_RECORDS * RECORD_BYTES];
     const struct client *c = poll->data;
     if (read(socket_of(poll), packet, LENGTH_BYTES + QUESTION_MAX_BYTES) < LENGTH_BYTES + HEADER_BYTES) {
         close_socket(poll, on_client_closed);
@@ -107,7 +107,7 @@ static void on_connection(uv_poll_t *poll, int status, int events)
 }
 
 /* Listens on a TCP port that the system chooses. False if its UDP twin is taken. */
-static bool try_port(struct cut_dns *d, uv_loop_t *loop)
+static bool try_port(struct truncating_dns *d, uv_loop_t *loop)
 {
     struct sockaddr_in at = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     socklen_t size = sizeof at;
@@ -126,16 +126,16 @@ static bool try_port(struct cut_dns *d, uv_loop_t *loop)
     return true;
 }
 
-void cut_dns_open(struct cut_dns *d, uv_loop_t *loop)
+void truncating_dns_open(struct truncating_dns *d, uv_loop_t *loop)
 {
-    *d = (struct cut_dns){.answer.records = 0};
+    *d = (struct truncating_dns){.answer.records = 0};
     for (int i = 0; i < 100; i++)
         if (try_port(d, loop))
             return;
     fail_msg("no port is free");
 }
 
-void cut_dns_close(struct cut_dns *d)
+void truncating_dns_close(struct truncating_dns *d)
 {
     close_socket(&d->udp, NULL);
     close_socket(&d->tcp, NULL);

@@ -14,7 +14,7 @@ static void bank_ignore_log(void *context, const mesh_log_event *event)
     (void)event;
 }
 
-void bench_bank_open(struct bench_bank *b)
+void bench_store_node_open(struct bench_store_node *b)
 {
     mesh_reason why = {""};
     if (mesh_store_open(b->file, &b->store, &why) != MESH_OK)
@@ -25,7 +25,7 @@ void bench_bank_open(struct bench_bank *b)
     bench_must(mesh_register_capability(b->node, "bench", NULL), "registering the capability");
 }
 
-void bench_bank_make(struct bench_bank *b, const mesh_module *module)
+void bench_store_node_make(struct bench_store_node *b, const mesh_module *module)
 {
     b->module = module;
     char program[sizeof b->folder - 32];
@@ -39,7 +39,7 @@ void bench_bank_make(struct bench_bank *b, const mesh_module *module)
     snprintf(b->file, sizeof b->file, "%s/bank.db", b->folder);
 }
 
-void bench_bank_close(struct bench_bank *b)
+void bench_store_node_close(struct bench_store_node *b)
 {
     static const char *const rest[] = {"", "-wal", "-shm", ".journal", ".journal-wal", ".journal-shm", "-lock"};
     char name[sizeof b->file + 16];

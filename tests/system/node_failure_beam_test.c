@@ -137,7 +137,7 @@ static void start_c(struct pair *p)
     }
     close(in[0]);
     close(out[1]);
-    beam_hear(&p->c, line, sizeof line);
+    beam_read_result(&p->c, line, sizeof line);
     assert_string_equal(line, "ready");
 }
 
@@ -178,7 +178,7 @@ static int stop(void **state)
         return 0;
     beam_stop(&p->c);
     beam_stop(&p->beam);
-    beam_end(p->epmd);
+    beam_kill_program(p->epmd);
     return 0;
 }
 
@@ -199,8 +199,8 @@ static struct counts counts_of(const struct pair *p)
 {
     struct counts c = {0};
     char line[200];
-    beam_tell(&p->c, "counts");
-    beam_hear(&p->c, line, sizeof line);
+    beam_send_input(&p->c, "counts");
+    beam_read_result(&p->c, line, sizeof line);
     assert_int_equal(sscanf(line, "%u %u %u %u %u %u %zu", &c.calls, &c.relations, &c.proxies, &c.waiting, &c.downs,
                             &c.descriptors, &c.heap),
                      7);
@@ -248,13 +248,13 @@ static void expect_ends(const struct pair *p, const char *wanted)
 static void resources(const struct pair *p, char line[200], double *memory)
 {
     char text[64];
-    beam_tell(&p->beam, "{length(processes()), length(erlang:ports()), length(ets:all()), nodes(), "
-                        "process_info(self(), monitors), process_info(self(), message_queue_len)}");
-    beam_hear(&p->beam, line, 200);
-    beam_tell(&p->beam,
-              "[garbage_collect(P) || P <- processes()], erlang:memory(processes_used) + erlang:memory(ets) - "
-              "element(2, process_info(self(), memory))");
-    beam_hear(&p->beam, text, sizeof text);
+    beam_send_input(&p->beam, "{length(processes()), length(erlang:ports()), length(ets:all()), nodes(), "
+                              "process_info(self(), monitors), process_info(self(), message_queue_len)}");
+    beam_read_result(&p->beam, line, 200);
+    beam_send_input(&p->beam,
+                    "[garbage_collect(P) || P <- processes()], erlang:memory(processes_used) + erlang:memory(ets) - "
+                    "element(2, process_info(self(), memory))");
+    beam_read_result(&p->beam, text, sizeof text);
     *memory = strtod(text, NULL);
 }
 
@@ -307,8 +307,8 @@ static void calls_and_monitors_end_when_a_c_node_is_killed(void **state)
     }
     assert_nothing_leaks(&growth);
     begin_calls(p); /* the next life of the node serves as the first did */
-    beam_tell(&p->c, "pay");
-    beam_hear(&p->c, after, sizeof after);
+    beam_send_input(&p->c, "pay");
+    beam_read_result(&p->c, after, sizeof after);
     expect_ends(p, "[paid]");
     await_counts(p, 0, 0, 0);
 }
@@ -324,8 +324,8 @@ static void calls_and_monitors_end_when_a_c_node_is_paused(void **state)
     assert_int_equal(kill(p->c.pid, SIGCONT), 0);
     /* It finds that its link has gone, and those who called with it: nothing is owed to them. */
     await_counts(p, 0, 0, 0);
-    beam_tell(&p->c, "pay");
-    beam_hear(&p->c, line, sizeof line);
+    beam_send_input(&p->c, "pay");
+    beam_read_result(&p->c, line, sizeof line);
     assert_string_equal(line, "1000");
     link_nodes(p);
     struct counts after = await_counts(p, 0, 0, 0);
@@ -343,8 +343,8 @@ static void expect_left_alone(const struct pair *p, const struct counts *before)
     while (after.downs < before->downs + CALLS && beam_now_ms() < deadline)
         after = counts_of(p); /* the last of them are on their way to handlers */
     assert_int_equal(after.downs, before->downs + CALLS);
-    beam_tell(&p->c, "pay");
-    beam_hear(&p->c, line, sizeof line);
+    beam_send_input(&p->c, "pay");
+    beam_read_result(&p->c, line, sizeof line);
     assert_string_equal(line, "1000");
     await_counts(p, 0, 0, 0);
 }

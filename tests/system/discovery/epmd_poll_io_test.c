@@ -51,14 +51,14 @@ static void expect_count(enum fake_epmd_mode mode, const char *answer, const cha
     struct discovery *d = start(&s, &discovery_local_epmd, &options);
     while (stage_count(&discovery_local_epmd, d, counter) < 3)
         stage_step(&s);
-    assert_true(epmd.questions >= 3);
+    assert_true(epmd.requests >= 3);
     discovery_local_epmd.stop(d, stage_on_stopped, &s);
     while (s.stopped == 0)
         stage_step(&s);
     fake_epmd_close(&epmd);
     stage_close(&s);
     assert_int_equal(epmd.open, 0);
-    assert_true(epmd.sent <= epmd.questions * MOST_SENT_BYTES);
+    assert_true(epmd.sent <= epmd.requests * MOST_SENT_BYTES);
 }
 
 static void epmd_replies_are_validated_and_counted(void **state)
@@ -111,7 +111,7 @@ static void query_to_a_silent_epmd_times_out_and_can_be_cancelled(void **state)
     mesh_local_epmd_options options = {.timeout_ms = 10, .epmd_port = epmd.port};
     struct discovery *first = start(&s, &discovery_local_epmd, &options);
     struct discovery *second = start(&s, &discovery_local_epmd, &options);
-    while (epmd.questions < 2)
+    while (epmd.requests < 2)
         stage_step(&s);
     discovery_local_epmd.stop(second, stage_on_stopped, &s); /* in the middle of its question */
     while (s.stopped == 0)

@@ -1,4 +1,4 @@
-#include "property/branches.h"
+#include "property/testbed.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -16,7 +16,7 @@ enum { LIVING = 3, FOUND_MS = 6000, LATE_ROUNDS = 4, SKEW_MS = 3600000 };
 #define MS UINT64_C(1000000)
 
 static uint64_t chance;
-static struct branches *playing;
+static struct testbed *playing;
 
 enum fate fate_of(int error)
 {
@@ -34,7 +34,7 @@ enum fate fate_of(int error)
     }
 }
 
-uint64_t branches_play(uint64_t usual, void (*play)(uint64_t seed))
+uint64_t testbed_run_seeds(uint64_t usual, void (*play)(uint64_t seed))
 {
     const char *one = getenv("SEED");
     const uint64_t seeds = one != NULL ? 1 : random_seeds(usual);
@@ -43,7 +43,7 @@ uint64_t branches_play(uint64_t usual, void (*play)(uint64_t seed))
     return seeds;
 }
 
-size_t branches_below(size_t n)
+size_t testbed_random(size_t n)
 {
     return random_below(&chance, n);
 }
@@ -57,14 +57,14 @@ static void no_log(void *context, const mesh_log_event *event)
 static void go_on_calling(struct fake *f)
 {
     for (int i = 0; i < LATE_ROUNDS; i++) {
-        playing->meanwhile((const struct branch *)f);
-        mesh_test_advance(branches_below(5));
+        playing->on_unconfirmed_commit((const struct testbed_node *)f);
+        mesh_test_advance(testbed_random(5));
     }
 }
 
-static void start(struct branches *all)
+static void start(struct testbed *all)
 {
-    struct branch *b = &all->branch[all->started++];
+    struct testbed_node *b = &all->members[all->started++];
     char name[32];
     snprintf(name, sizeof name, "n%d@test", all->started);
     const mesh_node_options options = {.size = sizeof options, .name = name, .log = no_log};
@@ -82,7 +82,7 @@ static void start(struct branches *all)
     assert_int_equal(mesh_register_capability(b->node, all->capability, NULL), MESH_OK);
 }
 
-void branches_begin(struct branches *b, uint64_t seed)
+void testbed_start(struct testbed *b, uint64_t seed)
 {
     b->seed = chance = seed;
     b->started = 0;
@@ -94,80 +94,80 @@ void branches_begin(struct branches *b, uint64_t seed)
     mesh_test_advance(FOUND_MS);
 }
 
-void branches_end(struct branches *b)
+void testbed_stop(struct testbed *b)
 {
     mesh_test_end();
     for (int i = 0; i < b->started; i++) {
-        store_close(b->branch[i].store, 0);
-        fake_fini(&b->branch[i].fake);
+        store_close(b->members[i].store, 0);
+        fake_fini(&b->members[i].fake);
     }
     fake_fini(&b->states);
 }
 
-struct branch *branches_some(struct branches *b)
+struct testbed_node *testbed_random_node(struct testbed *b)
 {
-    struct branch *some;
+    struct testbed_node *some;
     do
-        some = &b->branch[branches_below((size_t)b->started)];
+        some = &b->members[testbed_random((size_t)b->started)];
     while (some->node == NULL);
     return some;
 }
 
-static int living(const struct branches *b)
+static int living(const struct testbed *b)
 {
     int n = 0;
     for (int i = 0; i < b->started; i++)
-        n += b->branch[i].node != NULL;
+        n += b->members[i].node != NULL;
     return n;
 }
 
-void branches_replace(struct branches *b)
+void testbed_replace(struct testbed *b)
 {
-    if (living(b) < LIVING && b->started < BRANCHES_MAX)
+    if (living(b) < LIVING && b->started < TESTBED_NODES_MAX)
         start(b);
 }
 
-void branches_kill(struct branches *b, struct branch *some)
+void testbed_kill(struct testbed *b, struct testbed_node *some)
 {
-    if (living(b) == 1 || b->started == BRANCHES_MAX)
+    if (living(b) == 1 || b->started == TESTBED_NODES_MAX)
         return;
     some->fake.dead = true;
     mesh_test_crash(some->node);
     some->node = NULL;
 }
 
-void branches_lose_store(struct branches *b, uint64_t ms)
+void testbed_lose_store(struct testbed *b, uint64_t ms)
 {
     b->states.away_until_ns = clock_now_ns() + ms * MS; /* for nodes that start meanwhile */
     for (int i = 0; i < b->started; i++)
-        b->branch[i].fake.away_until_ns = b->states.away_until_ns;
+        b->members[i].fake.away_until_ns = b->states.away_until_ns;
 }
 
-void branches_step_clock(const struct branch *one)
+void testbed_step_clock(const struct testbed_node *one)
 {
-    world_set_skew(world_here(__func__), one->node, (int64_t)branches_below(2 * (size_t)SKEW_MS) - SKEW_MS);
+    world_set_skew(world_here(__func__), one->node, (int64_t)testbed_random(2 * (size_t)SKEW_MS) - SKEW_MS);
 }
 
 /* A node that hears no other one takes all shards, and shares only the store with them. */
-static void isolate(struct branches *b)
+static void isolate(struct testbed *b)
 {
-    const struct branch *one = branches_some(b);
-    for (const struct branch *other = b->branch; other < b->branch + b->started; other++)
+    const struct testbed_node *one = testbed_random_node(b);
+    for (const struct testbed_node *other = b->members; other < b->members + b->started; other++)
         if (other != one && other->node != NULL)
             mesh_test_cut(one->node, other->node);
     mesh_test_advance(FOUND_MS);
 }
 
-static void break_link(struct branches *b, void (*how)(mesh_node *one, mesh_node *other))
+static void break_link(struct testbed *b, void (*how)(mesh_node *one, mesh_node *other))
 {
-    const struct branch *one = branches_some(b), *other = branches_some(b);
+    const struct testbed_node *one = testbed_random_node(b), *other = testbed_random_node(b);
     if (one != other)
         how(one->node, other->node);
 }
 
-void branches_break(struct branches *b)
+void testbed_inject_fault(struct testbed *b)
 {
-    switch (branches_below(13)) {
+    switch (testbed_random(13)) {
     case 0:
         break_link(b, mesh_test_cut);
         break;
@@ -181,45 +181,45 @@ void branches_break(struct branches *b)
         mesh_test_heal();
         break;
     case 4:
-        branches_some(b)->fake.fail += 1 + (uint32_t)branches_below(6);
+        testbed_random_node(b)->fake.fail += 1 + (uint32_t)testbed_random(6);
         break;
     case 5:
-        branches_some(b)->fake.lose += 1 + (uint32_t)branches_below(2);
+        testbed_random_node(b)->fake.lose += 1 + (uint32_t)testbed_random(2);
         break;
     case 6:
-        if (branches_below(3) == 0)
-            branches_lose_store(b, branches_below(4000));
-        branches_kill(b, branches_some(b));
+        if (testbed_random(3) == 0)
+            testbed_lose_store(b, testbed_random(4000));
+        testbed_kill(b, testbed_random_node(b));
         break;
     case 7:
         isolate(b);
         break;
     case 8:
     case 9:
-        branches_some(b)->fake.late += 1 + (uint32_t)branches_below(2);
+        testbed_random_node(b)->fake.late += 1 + (uint32_t)testbed_random(2);
         break;
     case 10:
-        branches_step_clock(branches_some(b));
+        testbed_step_clock(testbed_random_node(b));
         break;
     default:
-        branches_replace(b);
+        testbed_replace(b);
     }
 }
 
-void branches_heal(struct branches *b, uint64_t ms)
+void testbed_heal(struct testbed *b, uint64_t ms)
 {
     mesh_test_heal();
     for (int i = 0; i < b->started; i++)
-        b->branch[i].fake.fail = b->branch[i].fake.lose = b->branch[i].fake.late = 0;
+        b->members[i].fake.fail = b->members[i].fake.lose = b->members[i].fake.late = 0;
     mesh_test_advance(ms);
 }
 
-void branches_ask(struct branches *b, char id, mesh_result *answer)
+void testbed_query(struct testbed *b, char id, mesh_result *answer)
 {
     const mesh_request r = {.module = b->module->name, .capability = b->capability, .id = {&id, 1}};
-    int rc = mesh_callf(branches_some(b)->node, &r, answer, "nil");
+    int rc = mesh_callf(testbed_random_node(b)->node, &r, answer, "nil");
     if (rc == MESH_ENOTSAVED) /* it was cut off, and begins anew */
-        rc = mesh_callf(branches_some(b)->node, &r, answer, "nil");
+        rc = mesh_callf(testbed_random_node(b)->node, &r, answer, "nil");
     if (rc != MESH_OK)
         fail_msg("seed %d: %c does not answer: %s", (int)b->seed, id, mesh_error_name(rc));
 }
