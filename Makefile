@@ -21,23 +21,23 @@ all: deps build test ## deps, build and test
 dev: build ## Build, and start a session of mesh shell with a node name
 	@build/release/mesh shell --sname dev --cookie mesh
 
-demo: ## Install what is missing, build, and run the demo
+demo: ## Install missing packages, build, and run the word count demo
 	@scripts/demo.sh
 
-demo-cluster: ## The same for a cluster: a node is killed, one is drained, one joins
+demo-cluster: ## Run the cluster demo: a node is killed, one is drained, one joins
 	@scripts/demo-cluster.sh
 
-demo-beam: ## The same for two Elixir and two C nodes: one of each kind is killed
+demo-beam: ## Run the demo with two Elixir and two C nodes: one of each kind is killed
 	@scripts/demo-beam.sh
 
-demo-durable: ## Kill a program with accounts ten times: what it has answered is saved
+demo-durable: ## Kill a bank ten times, and check that no acknowledged deposit is lost
 	@scripts/demo-durable.sh
 
-check: ## What to run before a commit: format, names, new code by clang-tidy, and the unit tests of one preset
+check: ## Run the pre-commit checks: format, names, clang-tidy on new code, unit tests of one preset
 	@scripts/deps.sh test
 	@scripts/check.sh
 
-test: ## Install what is missing, build, and run every test
+test: ## Install missing packages, build, and run every test
 	@scripts/test.sh $(PRESETS)
 
 test-aarch64: ## Build for aarch64 and run the unit tests under qemu
@@ -51,23 +51,23 @@ test-fresh: ## Run the README's commands in a minimal Debian 12 and 13; RELEASES
 	@scripts/test-fresh.sh $(RELEASES)
 
 .PHONY: test-browser
-test-browser: ## Open the dashboard in a browser, and look for what it has to show
+test-browser: ## Test every screen of the dashboard in a browser
 	@scripts/test-browser.sh
 
-chaos: ## Break clusters of real nodes for half an hour, and check what is promised
+chaos: ## Inject faults into real clusters for half an hour, and check the guarantees
 	@scripts/chaos.sh
 	@scripts/seeds.sh
 
-benchmark: ## Install what is missing, build, and measure
+benchmark: ## Install missing packages, build, and run the local benchmarks
 	@scripts/benchmark.sh
 
-benchmark-cluster: ## The same for calls between nodes
+benchmark-cluster: ## Benchmark calls between nodes
 	@scripts/benchmark.sh --suite cluster
 
-benchmark-beam: ## The same between C and a BEAM
+benchmark-beam: ## Benchmark calls between C and a BEAM
 	@scripts/benchmark.sh --suite beam
 
-benchmark-durable: ## The same for answers that wait until their state is saved
+benchmark-durable: ## Benchmark calls to durable processes
 	@scripts/benchmark.sh --suite durable
 
 fuzz: ## Fuzz every decoder for SECONDS=60 seconds each
@@ -83,16 +83,16 @@ lint: ## Check the format, the code (clang-tidy) and the scripts (shellcheck)
 	@scripts/deps.sh test
 	@scripts/lint.sh
 
-exports: ## Write the list of exported symbols anew, after the API has changed
+exports: ## Regenerate the list of exported symbols after an API change
 	@scripts/deps.sh build
 	@TARGET=programs scripts/build.sh release
 	@scripts/exports.sh write build/release/libmesh.so
 
 .PHONY: install uninstall deb
-install: ## Install what build has built, under PREFIX=/usr/local
+install: ## Install the built files under PREFIX=/usr/local
 	@PREFIX="$(PREFIX)" DESTDIR="$(DESTDIR)" scripts/install.sh install build/release
 
-uninstall: ## Remove what install has put under PREFIX
+uninstall: ## Remove the installed files from PREFIX
 	@PREFIX="$(PREFIX)" DESTDIR="$(DESTDIR)" scripts/install.sh uninstall
 
 deb: ## Make the Debian packages libmesh0, libmesh-dev and mesh, in build/deb/
@@ -101,7 +101,7 @@ deb: ## Make the Debian packages libmesh0, libmesh-dev and mesh, in build/deb/
 	@scripts/deb.sh build/release build/deb
 
 .PHONY: docs
-docs: ## Build the site of the documents, with a reference of the library, in build/docs/
+docs: ## Build the documentation site and the API reference in build/docs/
 	@scripts/deps.sh docs
 	@scripts/docs.sh
 

@@ -1,5 +1,5 @@
-# The benchmarks, the floors and contenders they are measured against, and the program that runs them in turn.
-# All of them end up in one folder, which is what scripts/benchmark.sh gives to the runner.
+# The benchmarks, their baselines and contenders, and the runner. All are built into one folder, which
+# scripts/benchmark.sh passes to the runner.
 set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bench)
 
 # What the programs below start.

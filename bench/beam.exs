@@ -1,11 +1,11 @@
-# The BEAM's side of the benchmarks with BEAM nodes: whoever calls C, and all of the contenders.
+# The BEAM side of the interoperability benchmarks: the node that calls C, and the BEAM-to-BEAM contenders.
 #
 #   elixir beam.exs ROW                       a contender: one BEAM node calls another
-#   elixir … beam.exs serve ROW               a node that is called, echo@127.0.0.2, until its input ends
-#   elixir … beam.exs call ROW WHO NODE MS    a node that calls, load@127.0.0.1, for so long, and reports as WHO
+#   elixir … beam.exs serve ROW               the called node, echo@127.0.0.2; runs until its input ends
+#   elixir … beam.exs call ROW WHO NODE MS    the calling node, load@127.0.0.1; calls for MS ms and reports as WHO
 #
-# Callers do the same work whoever they call, and check every answer. Nodes have a loopback address each and one port, so
-# that nobody needs an epmd.
+# Callers do the same work for every target, and check every reply. Each node has its own loopback address and the same
+# port, so no epmd is needed.
 Code.require_file("mesh_peer.exs", __DIR__)
 
 defmodule Counter do

@@ -1,4 +1,5 @@
-# What programs outside of this tree link: mesh_archive is the static library, mesh_headers is for shared objects with modules.
+# Targets for external programs: mesh_archive is the static library, and mesh_headers is for shared objects with
+# modules.
 set(made ${PROJECT_BINARY_DIR}/installed)
 
 # The static library is one object, in which only the public functions are visible: none of its internal names can meet

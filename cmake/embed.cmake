@@ -1,5 +1,5 @@
-# mesh_embed(OUT HEADER NAME=PATH…): writes a C file with the bytes of files, when CMake configures and one has changed:
-# so it is also there for tools that read the sources of a folder that nobody has built. HEADER declares each NAME as a
+# mesh_embed(OUT HEADER NAME=PATH…): generates a C file that embeds the given files. It runs at configure time, so the
+# file also exists for tools that read an unbuilt tree, and again when an input changes. HEADER declares each NAME as a
 # `const struct embedded`.
 function(mesh_embed out header)
     set(text "/* Made by cmake/embed.cmake. */\n#include \"${header}\"\n")

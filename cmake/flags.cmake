@@ -1,4 +1,4 @@
-# Compiler flags of every target, what each preset adds, and what hardens the builds that ship.
+# Compiler flags: those of every target, those of each preset, and the hardening of release builds.
 include(CheckCCompilerFlag)
 include(CheckPIESupported)
 check_pie_supported(LANGUAGES C CXX)

@@ -1,6 +1,5 @@
-# What `make install` puts where, and what a program outside of this tree finds it by: pkg-config's mesh.pc, and a CMake
-# package. Components: runtime (the shared library), development, program, and legal: files that Debian's packages have
-# in a form of their own.
+# Install rules, including pkg-config's mesh.pc and the CMake package. Components: runtime (the shared library),
+# development, program, and legal (files that the Debian packages ship in their own format).
 include(CMakePackageConfigHelpers)
 
 # Debian's folder for libraries under every prefix, as Meson has it (GNUInstallDirs: under /usr only): the compilers,

@@ -1,6 +1,6 @@
-# The Debian packages of `make deb`, made by CPack from the components of install.cmake: libmesh0 (the shared library;
-# the 0 is that of its SONAME), libmesh-dev and mesh. Which packages the programs need is what dpkg-shlibdeps finds.
-# DEBFULLNAME and DEBEMAIL name who answers for the packages, as for Debian's own tools.
+# The Debian packages of `make deb`, built by CPack from the components of install.cmake: libmesh0 (the shared library,
+# named after its SONAME), libmesh-dev and mesh. dpkg-shlibdeps determines their dependencies. DEBFULLNAME and DEBEMAIL
+# name the maintainer, as in Debian's own tools.
 set(revision 1)
 set(maintainer "Mesh developers <root@localhost>")
 if(DEFINED ENV{DEBFULLNAME} AND DEFINED ENV{DEBEMAIL})

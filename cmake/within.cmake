@@ -1,7 +1,7 @@
-# Mesh as a part of another project, by FetchContent or add_subdirectory: the library alone, under the names that it has when it
-# is installed (mesh::mesh, mesh::static, mesh::headers). Nothing is built that the project does not link.
+# Mesh as a subproject (FetchContent or add_subdirectory): only the library, with the same target names as the installed
+# package (mesh::mesh, mesh::static, mesh::headers). Only targets that the parent project links are built.
 #
-# It is optimised however the project is built, and keeps its asserts: as what is installed.
+# Like the installed library, it is optimised and keeps its assertions, regardless of the parent's build type.
 set(MESH_OPTIMISE "-O3;-g1" CACHE STRING "Flags of the compiler for the library")
 mark_as_advanced(MESH_OPTIMISE)
 target_compile_options(mesh_objects PRIVATE ${MESH_OPTIMISE} -UNDEBUG)

@@ -1,5 +1,5 @@
-# The example programs, in build/PRESET/examples/. Like any program of a user they include mesh.h alone; the demo also
-# draws its progress with the code of the `mesh` program.
+# The example programs, built into build/PRESET/examples/. Like user programs they include only mesh.h, except that
+# wordcount uses the progress bar of the `mesh` program.
 function(mesh_example name)
     add_executable(${name} ${ARGN})
     target_link_libraries(${name} PRIVATE mesh_static mesh_flags)
@@ -21,8 +21,8 @@ mesh_example(wordcount
     wordcount/word_counter.c)
 target_link_libraries(wordcount PRIVATE mesh_terminal)
 
-# A shared object with modules, and a program that loads it. The program exports the whole library: what the modules
-# call is found there.
+# A shared object with modules, and a program that loads it. The program exports the whole library, which
+# resolves the modules' calls.
 add_library(greeter MODULE plugin/greeter.c)
 target_include_directories(greeter PRIVATE ${PROJECT_SOURCE_DIR}/include)
 target_link_libraries(greeter PRIVATE mesh_flags)
@@ -40,7 +40,7 @@ target_link_libraries(account PRIVATE mesh_flags)
 set_target_properties(account PROPERTIES PREFIX "" LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/examples)
 add_dependencies(programs account)
 
-# Their tests, written as users would write theirs: with mesh_test.h, and nothing else.
+# The examples' tests. Like users' tests, they need only mesh_test.h.
 if(MESH_TESTS AND NOT MESH_FUZZ)
     foreach(name counter game)
         add_executable(${name}_test ${name}_test.c)

@@ -1,7 +1,7 @@
 #!/bin/sh
-# Measures Mesh beside its contenders: installs what is missing, builds the release preset, runs everything in turn,
-# and leaves build/benchmark/local.jsonl and local.svg, or those of another suite. bench/README.md says what each number
-# means.
+# Benchmarks Mesh against its contenders: installs missing packages, builds the release preset, runs the programs, and
+# writes build/benchmark/local.jsonl and local.svg (or the files of another suite). bench/README.md explains each
+# number.
 set -eu
 cd "$(dirname "$0")/.."
 

@@ -1,7 +1,7 @@
 #!/bin/sh
-# Configures the presets that are named, then builds them one after the other, and says how long each took.
-#   JOBS=n          compilers at a time
-#   TARGET=programs the libraries and programs only: needs none of the packages for tests
+# Configures the named presets, builds them in sequence, and prints the time of each.
+#   JOBS=n          parallel compiler jobs
+#   TARGET=programs only the libraries and programs, which need none of the test packages
 set -eu
 cd "$(dirname "$0")/.."
 mkdir -p build

@@ -1,9 +1,9 @@
 #!/bin/sh
-# Installs what is missing, builds, and plays every scenario with real nodes (CONTRIBUTING.md), or those that are
-# named: scripts/chaos.sh [--brief] [--untimed] [SCENARIO...]
+# Installs missing packages, builds, and runs all chaos scenarios (CONTRIBUTING.md), or the named ones:
+#   scripts/chaos.sh [--brief] [--untimed] [SCENARIO...]
 # MESH_TEST_WORKERS=n gives every node n workers; MESH_TEST_SEED=n picks another assignment of 1, 2, 3, 8 and 32.
-# The scenario `durable` is the bank of examples/, whose program is killed 200 times under load: with its accounts in a
-# file, and as often with them in PostgreSQL. `mixed` has Elixir and C nodes: tests/chaos/mixed/.
+# The scenario `durable` kills examples/bank under load 200 times with a SQLite store, and 200 times with PostgreSQL.
+# `mixed` has Elixir and C nodes: tests/chaos/mixed/.
 set -eu
 cd "$(dirname "$0")/.."
 kills=200 durable="" mixed="" others="" flags=""

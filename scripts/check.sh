@@ -1,6 +1,6 @@
 #!/bin/sh
-# What one runs before each commit: the format, the names and layers, clang-tidy over what changed last, and the unit tests of
-# one preset, in which each file is compiled by itself. make test has the rest.
+# Pre-commit checks: format, names and layers, clang-tidy on the most recently changed files, and the unit tests of one
+# preset that compiles each file separately. `make test` runs the rest.
 set -eu
 cd "$(dirname "$0")/.."
 scripts/format.sh --check

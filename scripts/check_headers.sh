@@ -1,8 +1,8 @@
 #!/bin/sh
-# Every header compiles alone, twice in a row: those of src/ as C11, the public ones also without _GNU_SOURCE, pedantically,
-# and as C++17, as which alone those of C++ (.hpp) do. Clang tells what a header lacks, with each in a file of its own; gcc
-# has the same system headers, so it gets all of them in one file, for its own warnings: a tenth of the time. Prints the
-# compilers' complaints, and fails if there is one.
+# Checks that every header compiles alone when included twice. Headers of src/ are compiled as C11; public headers also
+# pedantically without _GNU_SOURCE, and as C++17; .hpp files only as C++17. Clang compiles each header separately, to
+# find missing includes. gcc has the same system headers, so it compiles all in one file for its own warnings, in a
+# tenth of the time. Prints the diagnostics, and fails if there are any.
 #   check_headers.sh [FLAG…]    flags such as -I for the headers of other libraries
 set -eu
 cd "$(dirname "$0")/.."

@@ -1,9 +1,10 @@
 #!/bin/sh
-# One name, one thing: every function, type, enumerator, macro and variable at file scope of the library and its programs
-# has a name that only it has. So grep, a debugger and a profile find it, and the sources compile as one unit.
-# And the static functions carry their module: their names begin with the file's name, a word of it, or a folder's, in
-# the singular or the plural: pending_take in pending_calls.c, link_read in net_link_io.c, api_check_text in api/check.c.
-# Prints FILE:LINE for each name that breaks a rule, and fails if there is one.
+# Checks two naming rules in the library and its programs:
+# - Every file-scope function, type, enumerator, macro and variable has a unique name, so that grep, a debugger and a
+#   profile find it, and the sources compile as one unit.
+# - A static name begins with a word of its file's or folder's name, in the singular or plural: pending_take in
+#   pending_calls.c, link_read in net_link_io.c, api_check_text in api/check.c.
+# Prints FILE:LINE for each violation, and fails if there is one.
 #   check_names.sh [ROOT]    ROOT holds src/ and include/ (default: this project)
 set -eu
 cd "${1:-$(dirname "$0")/..}"

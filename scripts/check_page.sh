@@ -1,6 +1,6 @@
 #!/bin/sh
-# Checks the dashboard and its tests: the types in their JSDoc by tsc, lint and format by Biome.
-#   check_page.sh [--write]    --write: rewrites them in the project's format first
+# Checks the dashboard and its tests: JSDoc types with tsc, lint and format with Biome.
+#   check_page.sh [--write]    --write: reformats the files first
 set -eu
 cd "$(dirname "$0")/.."
 scripts/npm.sh

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Makes the Debian packages libmesh0, libmesh-dev and mesh of what has been built.
+# Creates the Debian packages libmesh0, libmesh-dev and mesh from an existing build.
 #   deb.sh BUILD-FOLDER OUTPUT-FOLDER
 set -eu
 [ $# = 2 ] || {

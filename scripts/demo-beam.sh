@@ -1,5 +1,5 @@
 #!/bin/sh
-# Installs what is missing, builds, and shows a cluster of two Elixir nodes with Mesh and two C nodes on this machine.
+# Installs missing packages, builds, and runs the demo of two Elixir nodes with Mesh and two C nodes on this machine.
 # Arguments go to the program: scripts/demo-beam.sh --json
 set -eu
 cd "$(dirname "$0")/.."

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Installs what is missing, builds, and shows a cluster of four nodes on this machine.
+# Installs missing packages, builds, and runs the demo of a four-node cluster on this machine.
 # Arguments go to the program: scripts/demo-cluster.sh --json
 # MESH_WORKERS or MESH_TEST_WORKERS sets the number of workers of each node.
 set -eu

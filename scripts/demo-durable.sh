@@ -1,5 +1,5 @@
 #!/bin/sh
-# Installs what is missing, builds, and kills a program with accounts under load ten times, with -9.
+# Installs missing packages, builds, and runs the durability demo: examples/bank is killed with -9 ten times under load.
 # Arguments go to the program: scripts/demo-durable.sh --kills 3
 set -eu
 cd "$(dirname "$0")/.."

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Builds what is missing and runs the word count's demo over the licence texts that Debian installs.
+# Builds if necessary, and runs the wordcount demo on the licence texts that Debian installs.
 # Arguments go to wordcount: scripts/demo.sh --json
 # MESH_WORKERS or MESH_TEST_WORKERS sets the number of workers.
 set -eu

@@ -1,6 +1,6 @@
 #!/bin/sh
-# Installs the Debian packages that a purpose needs; does nothing when they are there.
-# On a system without apt it goes on if the tools and libraries are there, and names what is missing otherwise.
+# Installs the missing Debian packages for a purpose, such as building or testing.
+# On a system without apt it succeeds if the tools and libraries are present, and otherwise lists the missing ones.
 set -eu
 
 # valgrind: by its header the library tells it of stacks; without it all else is the same

@@ -1,8 +1,8 @@
 #!/bin/sh
-# Builds the site of the documents: the README, the pages under docs/, and a reference of the library, made from its
-# headers. The result is build/docs/index.html, which loads nothing from elsewhere.
+# Builds the documentation site from the README, the pages under docs/, and an API reference generated from the headers.
+# The result is build/docs/index.html, which loads no external resources.
 #   docs.sh            the site
-#   docs.sh pages DIR  only its pages, as Markdown, in a folder that is not there yet
+#   docs.sh pages DIR  only its pages, as Markdown; DIR must not exist
 set -eu
 cd "$(dirname "$0")/.."
 

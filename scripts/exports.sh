@@ -1,8 +1,8 @@
 #!/bin/sh
-# The symbols that libmesh.so exports, against the kept list src/exports.txt: each version (src/libmesh.map), and below it
-# its symbols.
+# Compares the symbols that libmesh.so exports with src/exports.txt, which lists each version (src/libmesh.map) followed
+# by its symbols.
 #   exports.sh check LIBRARY   fails when they differ
-#   exports.sh write LIBRARY   writes the list anew (make exports)
+#   exports.sh write LIBRARY   regenerates the list (make exports)
 set -eu
 list="$(dirname "$0")/../src/exports.txt"
 [ $# = 2 ] || {

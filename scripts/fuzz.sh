@@ -1,7 +1,7 @@
 #!/bin/sh
-# Runs every fuzz target of the fuzz preset for the given number of seconds, from the kept inputs in
-# tests/fuzz/corpus/NAME (fuzz_NAME reads NAME, or what is before the first _ of it). New inputs go to build/fuzz/corpus/NAME, and what breaks a target to
-# build/fuzz/crashes/. Fails when any target did; the others still run.
+# Runs every fuzz target for the given number of seconds. fuzz_NAME starts from tests/fuzz/corpus/NAME, or else from the
+# corpus named by NAME's first word. New inputs go to build/fuzz/corpus/NAME, and failing inputs to build/fuzz/crashes/.
+# All targets run; the script fails if any of them failed.
 set -eu
 cd "$(dirname "$0")/.."
 seconds="${1:-60}"

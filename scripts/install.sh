@@ -1,13 +1,12 @@
 #!/bin/sh
-# Installs what has been built, and takes it away again.
+# Installs an existing build, or uninstalls it.
 #   install.sh install BUILD-FOLDER
 #   install.sh uninstall
-# PREFIX (default /usr/local) is where; DESTDIR, if set, is a root of its own for it, as packagers want.
+# PREFIX (default /usr/local) is the destination; DESTDIR, if set, is a staging root for packagers.
 #
-# PREFIX/share/mesh/installed lists the files that were installed and the directories that were made for them, so that
-# exactly these go again, also when this tree has changed or gone. An installation that is there already goes first.
-# Nothing is built, and nothing stays in BUILD-FOLDER, so that root can install what somebody else has built and goes on
-# working with.
+# PREFIX/share/mesh/installed lists the installed files and the created directories, so that uninstall removes exactly
+# these, even if the source tree has changed or is gone. An existing installation is removed first. Nothing is built and
+# nothing is left in BUILD-FOLDER, so root can install a build that another user continues to work in.
 set -eu
 prefix="${PREFIX:-/usr/local}"
 DESTDIR="${DESTDIR:-}"

@@ -1,6 +1,6 @@
-# Checks the links of Markdown documents: awk -f links.awk FILE…, from the root of the repository. A link to a file needs
-# that file; one to a heading needs it, in a document that is given too. Prints a line for each that leads nowhere, and
-# fails if there is one. What is in blocks of code is no link, and the web is not asked.
+# Checks the links in Markdown documents: awk -f links.awk FILE…, from the root of the repository. A linked file must
+# exist, and a linked heading must exist in one of the given documents. Prints each broken link, and fails if there is
+# one. Code blocks and web links are not checked.
 FNR == 1 { code = 0 }
 /^```/ { code = !code; next }
 code || /^    / { next }

@@ -1,5 +1,5 @@
 #!/bin/sh
-# The format, the code, the scripts and the dashboard: all are looked at, and any finding fails.
+# Runs all linters: format, C code, scripts and the dashboard. All of them run, and any finding fails the script.
 set -u
 cd "$(dirname "$0")/.." || exit 1
 failed=""

@@ -1,10 +1,10 @@
 #!/bin/sh
-# Writes the manual pages of the `mesh` program into a folder, compressed: mesh.1, and mesh-COMMAND.1 for each command.
-#   man.sh FOLDER PROGRAM…    PROGRAM: the program, perhaps behind an emulator
+# Writes the compressed manual pages of the `mesh` program into a folder: mesh.1, and mesh-COMMAND.1 for each command.
+#   man.sh FOLDER PROGRAM…    PROGRAM: the program, optionally preceded by an emulator
 #
-# What a command does and its flags are what the program itself says (mesh COMMAND --help), so no page can say something else.
-# docs/man/mesh.mdoc is mesh.1, with the list of commands where it says so; docs/man/mesh-COMMAND.mdoc has examples.
-# SOURCE_DATE_EPOCH is the date of the pages, if it is set.
+# Descriptions and flags come from `mesh COMMAND --help`, so the pages always match the program. docs/man/mesh.mdoc is
+# the template of mesh.1, with a placeholder for the list of commands; docs/man/mesh-COMMAND.mdoc has examples.
+# SOURCE_DATE_EPOCH, if set, is the date of the pages.
 set -eu
 [ $# -ge 2 ] || {
     echo "usage: man.sh FOLDER PROGRAM..." >&2

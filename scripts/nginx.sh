@@ -1,6 +1,6 @@
 #!/bin/sh
-# Brings the program nginx for a test, where there is none, into build/tools. Its package would also start a server on
-# port 80; so that is unpacked, not installed. Without apt, or a network, the test is skipped.
+# Unpacks nginx into build/tools for a test, unless it is installed. The package is not installed, because that would
+# start a server on port 80. Without apt or a network, the test is skipped.
 set -eu
 cd "$(dirname "$0")/.."
 PATH="$PATH:/usr/sbin:$PWD/build/tools/usr/sbin"

@@ -1,6 +1,6 @@
 #!/bin/sh
-# Installs what is missing, builds, and runs the long form of the tests that have a short one in `make test`: those with
-# the label long (tests/rounds.h). Then builds the library within another project, which `make test` only configures.
+# Installs missing packages, builds, and runs the long form of the tests labelled `long` (tests/rounds.h). Then builds
+# the library as a subproject, which `make test` only configures.
 #   TESTS=REGEX    runs only the tests whose names match
 set -eu
 cd "$(dirname "$0")/.."

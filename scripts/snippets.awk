@@ -1,9 +1,9 @@
-# Takes the code out of one Markdown document: writes each ```c and ```cpp block, each ```sh block that is to be run, and
-# what is typed in each ```elixir block with prompts as a file of its own into the folder OUT, and what it should print
-# beside it. Prints one line for each:
+# Extracts the code from one Markdown document into the folder OUT, one file per block with its expected output next to
+# it: each ```c and ```cpp block, each runnable ```sh block, and the input of each ```elixir block with prompts. Prints
+# one line per block:
 #   KIND LINE FILE [EXPECTED]
-# KIND is body, file or program (C and C++), sh, sh-until, background or session (a shell), iex or iex-until (Elixir); or
-# save: a block that is to be a file, whose name is in the place of EXPECTED.
+# KIND is body, file or program (C and C++); sh, sh-until, background or session (shell); iex or iex-until (Elixir); or
+# save, for a block that is saved under the file name given as EXPECTED.
 # The rules are in CONTRIBUTING.md, "Code in the documents".
 BEGIN {
     includes["c"] = "#include <assert.h>\n#include <stdio.h>\n#include <string.h>\n\n#include <mesh_test.h>"

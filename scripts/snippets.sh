@@ -1,9 +1,9 @@
 #!/bin/sh
-# Compiles the C and C++ code of one Markdown document, runs its programs, its commands and its sessions, and compares
-# what they print with the document.
+# Compiles the C and C++ code of one Markdown document, runs its programs, commands and sessions, and compares their
+# output with the document.
 #   snippets.sh DOCUMENT FOLDER [FLAG…]
-# FOLDER receives the extracted code; the flags are the compiler's: where the headers are, and the libraries to link.
-# Complaints name the line of the document. The rules are in CONTRIBUTING.md, "Code in the documents".
+# FOLDER receives the extracted code. The flags go to the compiler: include paths and libraries.
+# Errors name the line of the document. The rules are in CONTRIBUTING.md, "Code in the documents".
 set -eu
 [ $# -ge 2 ] || {
     echo "usage: snippets.sh DOCUMENT FOLDER [FLAG...]" >&2

@@ -1,8 +1,8 @@
 #!/bin/sh
 # Cross-builds for aarch64 with Debian's compiler and runs the unit tests under qemu.
 #
-# The arm64 libraries are unpacked into build/aarch64-sysroot by an apt that has its own lists and its own idea of the
-# architecture, so the system's packages and architectures stay as they are.
+# An apt with private lists and architecture settings unpacks the arm64 libraries into build/aarch64-sysroot, so the
+# system's packages and architectures are not changed.
 set -eu
 cd "$(dirname "$0")/.."
 packages="libuv1 libuv1-dev libssl3 libssl-dev libc-ares2 libc-ares-dev libyaml-0-2 libyaml-dev libcmocka0 libcmocka-dev

@@ -1,8 +1,8 @@
 #!/bin/sh
-# Opens the dashboard of a real cluster in a real browser, Debian's chromium.
-#   test-browser.sh                           clicks through every screen, and checks what it says
-#   test-browser.sh pictures                  makes docs/pictures/dashboard-*.png; five minutes
-#   test-browser.sh cost [NODES PROCESSES]    measures what each screen costs; 3 nodes and 600000 processes
+# Tests the dashboard of a real cluster in Debian's chromium.
+#   test-browser.sh                           clicks through every screen, and checks its text
+#   test-browser.sh pictures                  generates docs/pictures/dashboard-*.png; five minutes
+#   test-browser.sh cost [NODES PROCESSES]    measures the cost of each screen; default 3 nodes, 600000 processes
 # MESH names a program to use instead of building one.
 set -eu
 cd "$(dirname "$0")/.."

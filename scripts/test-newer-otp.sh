@@ -1,13 +1,13 @@
 #!/bin/sh
 # Runs the tests that drive a real BEAM against the Erlang and Elixir of a newer Debian release.
 #
-#   test-newer-otp.sh             of Debian 13
-#   test-newer-otp.sh RELEASE     of another release: its codename
-#   test-newer-otp.sh FOLDER      what is in FOLDER/bin: erl, epmd, escript, elixir
+#   test-newer-otp.sh             uses Debian 13
+#   test-newer-otp.sh RELEASE     uses the release with this codename
+#   test-newer-otp.sh FOLDER      uses erl, epmd, escript and elixir from FOLDER/bin
 #
-# The packages come from MIRROR or apt's mirror, with an apt that has lists and a status of its own, and are unpacked
-# below build/ together with the libraries they need, the C library among them: programs are started by the loader of
-# that release. The system's packages stay as they are.
+# An apt with private lists and status downloads the packages from MIRROR or apt's mirror. They are unpacked below
+# build/ with their libraries, including the C library, and run by that release's loader. The system's packages are not
+# changed.
 set -eu
 cd "$(dirname "$0")/.."
 release="${1:-trixie}"

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Installs what is missing, builds the presets that are named, and runs the tests of all of them in one ctest run.
+# Installs missing packages, builds the presets that are named, and runs the tests of all of them in one ctest run.
 # Then lists the skipped tests and cases, which print a line "skipped: REASON". The exit status is ctest's.
 #   TESTS=REGEX    runs only the tests whose names match
 set -eu

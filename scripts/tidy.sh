@@ -1,11 +1,10 @@
 #!/bin/sh
-# Runs clang-tidy (.clang-tidy, every warning an error) over each C file that the preset debug compiles, and over those
-# that only fuzz compiles: fuzz targets, and what is for sanitizers alone. A file that neither compiles is left out.
-#   tidy.sh              all of them
-#   tidy.sh --recent N   the N that changed last: those not committed, then by the commits. Without git there are none.
-#                        Of these the analyser follows fewer paths: it takes a fifth of the time.
-# JOBS limits how many at a time. Prints only findings. One file a run: with several, clang-tidy 14 carries the state of
-# its va_list checker from one to the next and reports what is not there.
+# Runs clang-tidy (.clang-tidy, warnings as errors) on each C file that the debug or fuzz preset compiles.
+#   tidy.sh              all files
+#   tidy.sh --recent N   the N most recently changed files, uncommitted ones first; none without git.
+#                        The analyser explores fewer paths in this mode, and takes a fifth of the time.
+# JOBS limits the parallel runs. Prints only findings. Each run checks one file, because clang-tidy 14 carries the state
+# of its va_list checker from one file to the next and reports false positives.
 set -eu
 cd "$(dirname "$0")/.."
 scripts/tested.sh clang-tidy || exit 0

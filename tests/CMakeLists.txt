@@ -2,8 +2,8 @@
 #
 # Labels: unit (one module), property (generated input against a model), sim (the cluster logic of many nodes on a
 # logical clock), stress (threads, many turns), system (several nodes or programs, real sockets, a real erl), chaos
-# (clusters of programs that are broken; tests/chaos), fuzz (a fuzz target over its kept inputs), docs (code in README.md
-# and docs/), layers (the sources themselves: includes, headers, exports, format), install (what is installed, packages,
+# (real clusters under injected faults; tests/chaos), fuzz (a fuzz target over its corpus), docs (code in README.md
+# and docs/), layers (the sources themselves: includes, headers, exports, format), install (installed files, packages,
 # manual pages).
 #
 # Tests labelled chaos, docs, layers and install run in the release preset only; mesh_test decides for the others.

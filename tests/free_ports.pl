@@ -1,7 +1,7 @@
 #!/usr/bin/perl
-# Prints ports of 127.0.0.1 that nobody listens on, and that the system gives to nobody else until the test has ended:
-# sockets that do not listen keep them. Servers that set SO_REUSEADDR, as epmd, Erlang and Mesh do, can use them.
-#   free_ports.pl COUNT PID    PID: the test's
+# Reserves free ports of 127.0.0.1 and prints them. Bound sockets that do not listen hold the ports until the test
+# exits. Servers that set SO_REUSEADDR, such as epmd, Erlang and Mesh, can still use them.
+#   free_ports.pl COUNT PID    PID: the test's process
 use strict;
 use warnings;
 use Socket;

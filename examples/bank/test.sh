@@ -1,5 +1,5 @@
 #!/bin/sh
-# test.sh BANK: the program with the accounts is killed five times, and nothing that was answered is missing.
+# test.sh BANK: kills the bank five times, and checks that no acknowledged deposit is missing.
 set -eu
 dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT

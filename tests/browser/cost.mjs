@@ -1,4 +1,4 @@
-/* What each screen costs the nodes of a cluster that is otherwise idle, in processor time, and how soon it is there.
+/* Measures each dashboard screen's load time, and its CPU cost on the nodes of an otherwise idle cluster.
  *   cost.mjs [NODES PROCESSES] */
 import {strict as assert} from "node:assert";
 import {readFileSync} from "node:fs";

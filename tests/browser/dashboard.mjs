@@ -1,5 +1,5 @@
-/* Clicks through every screen of the dashboard while the cluster is called, and checks it by its text.
- *   dashboard.mjs [WORDS]    only the tests with these in their names; some build on earlier ones */
+/* Browser test: clicks through every screen of the dashboard while the cluster is under load, and checks its text.
+ *   dashboard.mjs [WORDS]    only the tests whose names contain WORDS; some depend on earlier tests */
 import {strict as assert} from "node:assert";
 import {
     admin,

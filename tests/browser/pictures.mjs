@@ -1,4 +1,4 @@
-/* A picture of each screen for the README, after the cluster has worked for long enough to have lines.
+/* Takes the README's screenshot of each dashboard screen, once the cluster has run long enough to fill the charts.
  *   pictures.mjs [SECONDS] */
 import {setTimeout as sleep} from "node:timers/promises";
 import {

@@ -1,5 +1,5 @@
-/* Real nodes on this machine, the work and the trouble of their clerks (clerk.c), and a browser. Run by
- * scripts/test-browser.sh from the root of the repository; all that is started here ends with this program. */
+/* Fixture of the browser tests: real local nodes, load and faults from clerk.c, and a browser. Runs from the root of
+ * the repository (scripts/test-browser.sh). Every process that it starts exits with this program. */
 import {execFileSync, spawn} from "node:child_process";
 import {mkdtempSync, openSync, readFileSync, rmSync, writeFileSync} from "node:fs";
 import {createRequire} from "node:module";

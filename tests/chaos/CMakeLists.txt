@@ -1,5 +1,5 @@
-# Real nodes under faults: the program that plays the scenarios, and the module that its nodes load. Also for people
-# (`make chaos`), so that it does not depend on the packages for tests.
+# Chaos tests: the program that runs fault scenarios on real nodes, and the module that the nodes load. Users also run
+# them (`make chaos`), so they do not depend on the test packages.
 foreach(account account durable_account)
     add_library(chaos_${account} MODULE account.c)
     target_include_directories(chaos_${account} PRIVATE ${PROJECT_SOURCE_DIR}/include)

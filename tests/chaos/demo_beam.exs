@@ -1,12 +1,12 @@
-# An Elixir node of the demo with BEAM nodes: demo_beam.c. It runs Mesh, can greet, and calls those who greet in Elixir
-# and those who greet in C.
+# An Elixir node of the mixed cluster demo (demo_beam.c). It runs Mesh, serves greetings, and calls the greeters written
+# in Elixir and in C.
 #
 #   elixir --name elixir_1@127.0.0.1 --cookie COOKIE demo_beam.exs NODE...
 #
-# Prints "up" when Mesh has started. After a line of input it connects to the nodes, and prints "ready" when it sees two
-# of each kind. (A node that is connected to long before its Mesh starts is never told what Elixir nodes can do: they ask
-# for two seconds whether Mesh is there.) After another line it calls, and prints every tenth of a second what it has
-# counted, a line a node: "CAPABILITY NODE CALLS", with "-" for the calls that failed. Ends with its input.
+# Prints "up" when Mesh has started. After one line of input it connects to the nodes, and prints "ready" when it sees
+# two of each kind. (It must not connect earlier: Elixir nodes wait only two seconds for Mesh on a new peer before they
+# give up announcing their capabilities.) After a second line it starts calling, and every 100 ms prints a line per
+# node: "CAPABILITY NODE CALLS", with "-" for failed calls. Exits when its input ends.
 Code.require_file("mesh_peer.exs", __DIR__)
 Logger.configure(level: :none)
 

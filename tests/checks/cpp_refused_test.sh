@@ -1,5 +1,5 @@
 #!/bin/sh
-# What is wrong with mesh.hpp does not compile, and says why, with g++ and clang++; what is right and nearly the same does.
+# Checks that g++ and clang++ reject misuse of mesh.hpp with a helpful message, and accept the corrected code.
 set -eu
 include="$(cd "$(dirname "$0")/../.." && pwd)/include"
 dir=$(mktemp -d)

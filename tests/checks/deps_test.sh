@@ -1,6 +1,6 @@
 #!/bin/sh
-# On a system without apt, what builds names the packages that are missing, and goes on when nothing is.
-# With apt, it installs only the missing ones.
+# Tests scripts/deps.sh. Without apt it lists the missing packages, and succeeds if none is missing. With apt it
+# installs only the missing ones.
 set -eu
 root=$(cd "$(dirname "$0")/../.." && pwd)
 make=$(command -v make)

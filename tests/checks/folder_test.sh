@@ -1,6 +1,6 @@
 #!/bin/sh
-# One build folder for programs and tests: configuring it again, as `make build` does, keeps the tests; asked for none,
-# it has none, and ctest finds nothing that an earlier build has left.
+# Tests that programs and tests can share a build folder. Reconfiguring it, as `make build` does, keeps the tests. With
+# tests disabled, ctest finds none left over from an earlier build.
 set -eu
 root=$(cd "$(dirname "$0")/../.." && pwd)
 folder=$(mktemp -d)

@@ -1,11 +1,11 @@
 #!/bin/sh
-# A guide from its first line to its last, in a folder of its own: what its reader types is typed, what is compared there
-# is compared here.
+# Follows a guide from start to end in a private folder: runs every command that the reader types, and compares the
+# output.
 #   guide_test.sh DOCUMENT FOLDER TREE BUILD [FLAG…]
-# The flags are the compiler's, for code that is no file of the reader's. Some things are not as readers have them: mesh is
-# found where it was built, by PATH, MESH and pkg-config; epmd is one of this test's; and so is PostgreSQL, for a guide
-# that creates a database. A stand-in replaces Elixir Mesh (elixir/mix says how).
-# 77: the guide needs Elixir or PostgreSQL, there is none here, and nothing was tried.
+# The flags go to the compiler, for code blocks that the reader does not save as files. The setup differs from a
+# reader's: PATH, MESH and pkg-config point to the build; epmd is private, as is PostgreSQL for a guide that creates a
+# database; and Elixir Mesh is emulated (see elixir/mix).
+# Exits with 77 (skipped) if the guide needs Elixir or PostgreSQL and it is not installed.
 set -eu
 document="$1" folder="$2" tree="$3" build="$4"
 shift 4

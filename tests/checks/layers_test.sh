@@ -1,5 +1,5 @@
 #!/bin/sh
-# check_layers.sh finds each kind of include that breaks a rule, where it stands, and lets a sound tree pass.
+# Tests that check_layers.sh reports each kind of forbidden include with its location, and accepts a correct tree.
 set -eu
 check="$(cd "$(dirname "$0")/../.." && pwd)/scripts/check_layers.sh"
 tree=$(mktemp -d)

@@ -1,5 +1,6 @@
 #!/bin/sh
-# Links in the documents lead somewhere, the README names every page, and scripts/links.awk finds what does not.
+# Checks that the documents' links resolve, that the README lists every page, and that scripts/links.awk finds broken
+# links.
 set -eu
 export LC_ALL=C # links.awk goes through bytes
 cd "$(dirname "$0")/../.."

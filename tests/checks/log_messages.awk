@@ -1,6 +1,6 @@
-# Takes every text that a node may log out of its sources, one a line: the messages of calls that log, and the reasons in
-# the lists NET_REASONS and REFUSALS. A message is a constant text in the place where it is logged; functions that log
-# what they are given are named here, and their callers are read instead. Fails if there is another one.
+# Extracts every message that a node can log from the sources, one per line: the texts of logging calls, and the reasons
+# in the lists NET_REASONS and REFUSALS. A message must be a string literal at its call. Wrappers that log an argument
+# are listed here, and their callers are read instead. Fails on an unlisted wrapper.
 BEGIN {
     logs = "(^|[^a-z_])(log_(write|text|limited|emit)|process_log|state_report_failure|action_log_snapshot|epmd_io_log_client)\\("
     given["src/base/log.c"] = given["src/base/log.h"] = given["src/node/actions.c"] = 1

@@ -1,5 +1,5 @@
 #!/bin/sh
-# docs/errors.md has every text that a node may log, and none that it does not.
+# Checks that docs/errors.md lists exactly the messages that a node can log.
 set -eu
 cd "$(dirname "$0")/../.."
 dir=$(mktemp -d)

@@ -1,6 +1,6 @@
 #!/bin/sh
-# The reference that is made from the headers has every function that the library exports and every error, and all links
-# of the site lead somewhere. Needs no more than Python: the site itself is built by `make docs`.
+# Checks that the generated API reference has every exported function and every error, and that all links of the site
+# resolve. Needs only Python; `make docs` builds the site itself.
 set -eu
 export LC_ALL=C # links.awk goes through bytes
 cd "$(dirname "$0")/../.."

@@ -1,6 +1,6 @@
 #!/bin/sh
-# snippets.sh compiles, runs and compares what a document shows, names the line of what is wrong, and accepts a document
-# without code. The arguments are the compiler's flags for mesh.h and the library.
+# Tests that snippets.sh compiles, runs and compares a document's code, reports the line of each error, and accepts a
+# document without code. The arguments are the compiler flags for mesh.h and the library.
 set -eu
 snippets="$(cd "$(dirname "$0")/../.." && pwd)/scripts/snippets.sh"
 dir=$(mktemp -d)

@@ -1,5 +1,5 @@
 #!/bin/sh
-# tests/workers.sh covers every number of workers, hands it on, and names it when a test fails.
+# Tests that tests/workers.sh covers every number of workers, passes it to the test, and prints it on failure.
 #   workers_test.sh NAME…    the tests that run under it
 set -eu
 workers="$(dirname "$0")/../workers.sh"

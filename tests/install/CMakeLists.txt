@@ -1,4 +1,4 @@
-# What users get: the installed files, the packages, the manual, completion, and how the binaries are hardened.
+# Tests of the deliverables: installed files, packages, manual pages, shell completion, and binary hardening.
 function(mesh_install_test name)
     mesh_add_test(install ${name} 1800 ${CMAKE_CURRENT_SOURCE_DIR}/${name}_test.sh ${ARGN})
 endfunction()

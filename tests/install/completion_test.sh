@@ -1,5 +1,5 @@
 #!/bin/bash
-# The completion for bash offers every command, every flag of every command, and files where files are meant.
+# Checks that the bash completion offers every command, every flag of every command, and files where a file is expected.
 #   completion_test.sh PROGRAM
 set -u
 program=$(realpath "$1")

@@ -1,11 +1,11 @@
 #!/bin/sh
-# The Debian packages, in a root that has nothing but dpkg, a shell, and the packages that ours say they need: installed,
-# used, and removed again with nothing left.
-#   deb_test.sh BUILD-FOLDER FOLDER    FOLDER is the test's own
+# Installs, uses and removes the Debian packages in a minimal root that has only dpkg, a shell, and their declared
+# dependencies. Removal must leave nothing behind.
+#   deb_test.sh BUILD-FOLDER FOLDER    FOLDER: the test's scratch folder
 #
-# The root is put together from the files of this system's own packages, without the network, in a second or two; what
-# our packages do not name is not in it, so a missing dependency shows. It is entered by chroot: as root, or in a user
-# namespace, where the system allows those. Exit code 77: it has neither.
+# The root is assembled offline from the files of this system's packages, in a second or two. It lacks undeclared
+# packages, so a missing dependency fails the test. chroot enters it as root or in a user namespace; if neither is
+# possible, the test exits with 77 (skipped).
 set -eu
 tests=$(cd "$(dirname "$0")" && pwd)
 build="$1" dir="$2"

@@ -1,7 +1,6 @@
 #!/usr/bin/python3
-"""What is in deploy/: the Kubernetes objects are sound and fit each other, and what they tell the program to do works:
-the settings and arguments of the pod are the program's, its probes ask a running node, preStop drains it. The systemd
-unit is one that systemd takes.
+"""Tests the files in deploy/. The Kubernetes objects must be valid and consistent: the program accepts the pod's
+settings and arguments, the probes reach a running node, and preStop drains it. systemd must accept the unit.
     deploy_test.py MESH MODULE SOURCES    MODULE: a shared object with modules"""
 import os
 import re

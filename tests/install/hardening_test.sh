@@ -1,6 +1,7 @@
 #!/bin/sh
-# The built programs and libraries are hardened as cmake/flags.cmake says: what the linker was told, and what of the
-# compiler's flags shows in them. Names the file and what it lacks. A program built without all of it is found out too.
+# Checks that programs and libraries are hardened as cmake/flags.cmake specifies: the linker options, and the compiler
+# flags that are visible in a binary. Prints each file and its missing protection. Also checks that an unhardened
+# program is detected.
 #   hardening_test.sh FILE…
 set -eu
 LC_ALL=C

@@ -1,8 +1,8 @@
 #!/bin/sh
-# What make install has put into a root of its own serves programs outside of this tree: built with gcc, clang, g++ and
-# clang++ by pkg-config, and by CMake's find_package, linked with the shared and the static library. make uninstall then
-# leaves what was there before, and nothing else.
-#   install_test.sh BUILD-FOLDER FOLDER    FOLDER is the test's own
+# Tests `make install` into a private root. External programs must build with gcc, clang, g++ and clang++, through
+# pkg-config and CMake's find_package, against the shared and the static library. `make uninstall` must then restore the
+# root's previous contents.
+#   install_test.sh BUILD-FOLDER FOLDER    FOLDER: the test's scratch folder
 set -eu
 root=$(cd "$(dirname "$0")/../.." && pwd)
 build="$1" dir="$2"

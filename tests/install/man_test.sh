@@ -1,6 +1,6 @@
 #!/bin/sh
-# The manual pages: one for each command and one for the program, with every flag that --help names and no other, and
-# nothing that mandoc warns of.
+# Checks the manual pages: the program and each command have one, it lists exactly the flags of --help, and mandoc has
+# no warnings.
 #   man_test.sh PROGRAM FOLDER    FOLDER has the pages
 set -eu
 program=$(realpath "$1") pages="$2"

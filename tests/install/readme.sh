@@ -1,5 +1,5 @@
 #!/bin/sh
-# The first program of the README, as a user copies it, and what it prints.
+# Extracts the README's first program and its expected output.
 #   readme.sh FOLDER    writes readme.c and readme.txt there
 set -eu
 awk -v OUT="$1" '

@@ -1,6 +1,6 @@
 #!/bin/sh
 # shellcheck disable=SC1091,SC2154 # lib.sh, which sets program and dir
-# The metrics of real nodes, the alerts and the queries for Grafana, as Prometheus' own tool judges them.
+# Validates the metrics of real nodes, the alert rules and the Grafana queries with Prometheus' promtool.
 #   monitoring_test.sh MESH MODULE    MODULE: greeter.so
 . "$(dirname "$0")/../system/lib.sh"
 module="$2" root="$(cd "$(dirname "$0")/../.." && pwd)"

@@ -1,4 +1,4 @@
-# mesh_test(property NAME FILE…)
+# Property tests: generated input is checked against a model or an invariant.
 mesh_test(property placement_moves moves_test.c ONE_THREAD RELEASE_TOO NOT_UNDER address)
 mesh_test(property placement_phash2 phash2_test.c ONE_THREAD)
 if(TEST ${MESH_PRESET}.property.placement_phash2)

@@ -1,3 +1,4 @@
+/* Starts the nodes of a durable property test and injects its faults. See testbed.h. */
 #include "property/testbed.h"
 
 #include <stdio.h>

@@ -1,4 +1,4 @@
-# Threads and chance. The seeds are fixed; how threads interleave is not.
+# Stress tests with real threads. Seeds are fixed, but the interleaving of threads is not.
 mesh_test(stress mix mix_test.c mix_acts.c mix_watcher.c ../unit/api/agent.c)
 mesh_test(stress cluster cluster_test.c ../unit/node/memnet.c ../unit/api/agent.c)
 mesh_test(stress order order_test.c ../unit/node/memnet.c ../unit/api/agent.c)

@@ -1,4 +1,5 @@
-# Whole programs, run as a user runs them. Each script takes the program's path and exits 0 when all of it holds.
+# System tests of complete programs, run as a user runs them. Each script takes the program's path and exits with 0 on
+# success.
 function(mesh_system_test name program script)
     mesh_add_test(system ${name} 1800 ${CMAKE_CURRENT_SOURCE_DIR}/${script} $<TARGET_FILE:${program}>)
 endfunction()

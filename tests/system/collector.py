@@ -1,4 +1,4 @@
-"""A collector of OTLP/HTTP with JSON for tests. It checks every field of what it gets, and allows no other."""
+"""OTLP/HTTP JSON collector for tests. It validates every field that it receives, and rejects unknown fields."""
 
 import json
 import re

@@ -1,6 +1,6 @@
 #!/bin/sh
 # shellcheck disable=SC1091,SC2154 # lib.sh, which sets program and dir
-# The README's first program: three calls to two processes.
+# Checks the output of the README's first program, which makes three calls to two processes.
 . "$(dirname "$0")/lib.sh"
 
 run 0 "$program"

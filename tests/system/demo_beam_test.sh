@@ -1,6 +1,6 @@
 #!/bin/sh
 # shellcheck disable=SC1091,SC2154 # lib.sh, which sets program and dir
-# The demo with BEAM nodes, as nobody watches it: it ends well, and its table says so.
+# Runs the mixed cluster demo without a terminal, and checks its exit code and its table.
 #   demo_beam_test.sh DEMO MESH MODULE SCRIPT
 . "$(dirname "$0")/lib.sh"
 

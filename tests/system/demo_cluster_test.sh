@@ -1,6 +1,6 @@
 #!/bin/sh
 # shellcheck disable=SC1091,SC2154 # lib.sh, which sets program and dir
-# The cluster's demo, as nobody watches it: it ends well, and its table says so.
+# Runs the cluster demo without a terminal, and checks its exit code and its table.
 #   demo_cluster_test.sh DEMO MESH MODULE
 . "$(dirname "$0")/lib.sh"
 

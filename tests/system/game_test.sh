@@ -1,6 +1,7 @@
 #!/bin/sh
 # shellcheck disable=SC1091,SC2154 # lib.sh, which sets program and dir
-# The game's story: every line of it, and for each player in order. Lines of different players come in any order.
+# Checks the game example's output: every line appears, in order for each player. Lines of different players may
+# interleave.
 . "$(dirname "$0")/lib.sh"
 
 run 0 "$program"

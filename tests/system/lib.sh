@@ -1,8 +1,8 @@
 # shellcheck shell=sh disable=SC2034
-# What the system tests share; sourced by them with the program's path in $1.
+# Shared helpers of the system tests, which source this file with the program's path in $1.
 #
-# Sets $program, and $dir: a directory of its own, removed at the end. run keeps what a command printed in $dir/out and
-# $dir/err, and fail shows the beginning of both.
+# Sets $program, and $dir: a temporary directory that is removed on exit. `run` saves a command's output in $dir/out and
+# $dir/err, and `fail` prints the beginning of both.
 set -eu
 LC_ALL=C
 export LC_ALL

@@ -1,6 +1,6 @@
 #!/bin/sh
 # shellcheck disable=SC1091,SC2154,SC2018,SC2019 # lib.sh sets program, dir and the locale
-# wordcount --counts against tr, sort and uniq: over the licence texts, and over files made to be difficult.
+# Compares `wordcount --counts` with tr, sort and uniq, on the licence texts and on files with edge cases.
 . "$(dirname "$0")/lib.sh"
 
 # The reference. A word ends with its file, hence the newline after each.

@@ -1,6 +1,6 @@
 #!/bin/sh
 # shellcheck disable=SC1091,SC2154,SC2018,SC2019 # lib.sh sets program, dir and the locale
-# The narrated run: it ends well and tells what it is there to tell, with the numbers that tr, sort and uniq give.
+# Checks that `wordcount --demo` succeeds and prints its whole report, with the numbers that tr, sort and uniq give.
 . "$(dirname "$0")/lib.sh"
 
 set --

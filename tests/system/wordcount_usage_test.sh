@@ -1,6 +1,6 @@
 #!/bin/sh
 # shellcheck disable=SC1091,SC2154 # lib.sh, which sets program and dir
-# wordcount's manners: usage, errors, exit codes, and what it does and does not draw.
+# Tests wordcount's command line: usage, errors, exit codes, and when it draws progress.
 . "$(dirname "$0")/lib.sh"
 
 printf 'to be or not to be\n' >"$dir/be"

@@ -1,4 +1,4 @@
-# mesh_refuses(TARGET): a test that has memory refused (refuse.h).
+# mesh_refuses(TARGET): links a test with allocation failure injection (refuse.h).
 function(mesh_refuses target)
     target_sources(${target} PRIVATE ${PROJECT_SOURCE_DIR}/tests/unit/refuse.c)
     target_link_options(${target} PRIVATE -Wl,--wrap=malloc -Wl,--wrap=calloc -Wl,--wrap=realloc -Wl,--wrap=must_calloc

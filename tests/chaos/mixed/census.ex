@@ -1,5 +1,5 @@
 defmodule Mixed.Census do
-  @moduledoc "Calls every id from every node, and finds out how many processes each has."
+  @moduledoc "Calls every id from every node, and counts the processes that serve each id."
   alias Mixed.Fleet
 
   @ids 200

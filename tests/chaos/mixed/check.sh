@@ -1,6 +1,6 @@
 #!/bin/sh
-# The sources of the scenario are formatted, and compile without a warning.
-#   check.sh FOLDER    an absolute path, for what is compiled
+# Checks that the Elixir sources of the mixed scenario are formatted and compile without warnings.
+#   check.sh FOLDER    an absolute path for the compiler's output
 set -eu
 cd "$(dirname "$0")"
 ../../../scripts/tested.sh elixir || exit 0

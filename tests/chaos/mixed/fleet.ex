@@ -1,7 +1,7 @@
 defmodule Mixed.Fleet do
   @moduledoc """
-  Nodes that are programs of their own: `c1` to `c4` in C, `e1` to `e4` in Elixir. Each appends to NAME.log in the
-  working directory. The kernel kills them when this program ends.
+  Starts and stops the scenario's nodes as separate programs: `c1` to `c4` in C, `e1` to `e4` in Elixir. Each logs to
+  NAME.log in the working directory. The kernel kills them when this program exits.
   """
   @patience_ms 100_000
 

@@ -1,7 +1,7 @@
 defmodule Mixed.Member do
   @moduledoc """
-  An Elixir node of the scenario. It runs the packages Mesh and libcluster where ERL_LIBS leads to them, and otherwise
-  the stand-in of the tests and `Node.connect/1`.
+  An Elixir node of the scenario. It runs the packages Mesh and libcluster if ERL_LIBS points to them, and otherwise
+  the emulation in mesh_peer.exs and `Node.connect/1`.
   """
   @compile {:no_warn_undefined, [Mesh.Supervisor, Cluster.Supervisor]}
 

@@ -1,8 +1,9 @@
 #!/bin/sh
-# Plays the scenario with Elixir and C nodes (scenario.ex), on loopback and with an epmd of its own.
+# Runs the chaos scenario with Elixir and C nodes (scenario.ex), on loopback with a private epmd.
 #   run.sh BUILD FOLDER [--seed N] [--seconds N] [--shards N] [--brief] [--untimed]
-# FOLDER gets the logs. --seconds: of changes by chance, 80 unless --brief. --untimed: a look may take thirty tries.
-# The nodes run the packages Mesh and libcluster if ERL_LIBS leads to them, as to _build/dev/lib of an application.
+# FOLDER receives the logs. --seconds: duration of the random changes, 80 unless --brief. --untimed: a check may take
+# thirty attempts. The nodes use the packages Mesh and libcluster if ERL_LIBS points to them, for example to an
+# application's _build/dev/lib.
 set -eu
 here=$(cd "$(dirname "$0")" && pwd)
 build=$(cd "$1" && pwd)

@@ -1,8 +1,8 @@
 defmodule Mixed.Scenario do
   @moduledoc """
-  Up to four Elixir nodes and four C nodes join, register, leave and are killed. Two seconds after the last change every
-  id has to answer from every node, and to have one process. Both kinds have the capability `shared`, C nodes `native`
-  besides. tests/sim/mixed.c plays the same on a logical clock.
+  Chaos scenario in which up to four Elixir nodes and four C nodes join, register, leave and are killed. Two seconds
+  after the last change, every id must be reachable from every node and have exactly one process. All nodes have the
+  capability `shared`; C nodes also have `native`. tests/sim/mixed.c simulates the same scenario on a logical clock.
   """
   alias Mixed.{Census, Fleet}
 

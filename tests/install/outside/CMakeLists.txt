@@ -1,4 +1,4 @@
-# A project outside of this tree, which finds the installed library.
+# An external project that uses the installed library.
 cmake_minimum_required(VERSION 3.20)
 project(outside C)
 set(CMAKE_C_STANDARD 11)

@@ -1,9 +1,9 @@
 #!/usr/bin/env escript
-%% What libcluster's gossip strategy does with its socket, its packets and what it receives, for tests:
+%% Emulates the socket, the packets and the receive logic of libcluster's gossip strategy, for tests:
 %%   gossip.escript NODE PORT GROUP multicast|broadcast SECRET|- MINOR_VERSION
-%% MINOR_VERSION is term_to_binary's: 1 are the atoms of OTP 25 and older, 2 those of later ones.
-%% Prints "ready" when the socket is open, and then "connect NAME" for each packet of another node. As in libcluster, a
-%% malformed term ends the process. It sends more often than libcluster does, so that nobody has to wait.
+%% MINOR_VERSION is term_to_binary's: 1 encodes atoms as OTP 25 and older do, 2 as later releases do.
+%% Prints "ready" when the socket is open, and then "connect NAME" for each packet from another node. As in libcluster,
+%% a malformed term crashes the process. It sends more often than libcluster, to keep tests short.
 -mode(compile).
 
 main([Name, Port, Group, Mode, Secret, MinorVersion]) ->

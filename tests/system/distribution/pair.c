@@ -1,3 +1,4 @@
+/* Starts and stops the fixture of one BEAM node and one C node. See pair.h. */
 #include "system/distribution/pair.h"
 
 static void start_node(struct pair *p, uint16_t epmd_port, const char *name)

@@ -1,12 +1,12 @@
-# A node as another node sees one that runs Mesh 0.1.4: the same calls in the same order, and the same answers, written
-# from what that version does on the wire. It is no library: one file, and only what other nodes can notice. What 0.1.4
-# does after a minute is left out: it looks for processes in the wrong place, and registers again after three failures.
+# Emulation of a node that runs Elixir Mesh 0.1.4, written from that version's wire behaviour: it makes the same calls
+# in the same order, and gives the same replies. It implements only behaviour that other nodes can observe. It omits the
+# work that 0.1.4 does after a minute: looking for misplaced processes, and registering again after three failures.
 #
 #   elixir --name a@127.0.0.1 --cookie mesh mesh_peer.exs
 #
-# Evaluates each line of its input, and prints the result of each as one line that begins with "= "; in iex it leaves that
-# to iex. Mesh starts with the line `Mesh.Supervisor.start()`, as late as a test wants it; before that the node is one
-# without Mesh. A script that requires this file has the modules alone.
+# Evaluates each input line, and prints its result as one line that begins with "= "; under iex, iex does that instead.
+# Mesh is not running until the test sends `Mesh.Supervisor.start()`. A script that requires this file gets only the
+# modules.
 
 defmodule Mesh.Request do
   defstruct [:module, :id, :payload, :capability, init_arg: nil]

@@ -1,4 +1,4 @@
-# The Elixir node of cli_elixir_test.sh. It runs the package Mesh where ERL_LIBS leads to it, else the stand-in.
+# The Elixir node of cli_elixir_test.sh. It runs the package Mesh if ERL_LIBS points to it, and otherwise mesh_peer.exs.
 Code.ensure_loaded?(Mesh) or Code.require_file("mesh_peer.exs", __DIR__)
 Code.require_file("../../chaos/mixed/member.ex", __DIR__)
 

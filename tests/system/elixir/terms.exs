@@ -1,7 +1,7 @@
-# Random terms of every kind, from seeds; and what they have to look like when a node in C has them.
+# Generator of seeded random terms of every type, and of the text that a C node must print for them.
 #
-# Terms.trip/4 sends them to a process in C, which gives each batch back and says how it prints it. What comes back has
-# to be the same term, and the same bytes, which 0.0 and -0.0 are not; the text has to be that of inspect in Elixir 1.14.
+# Terms.trip/4 sends batches to a C process, which returns each batch and its printed form. A returned term must be
+# equal and have the same bytes (which distinguishes 0.0 from -0.0), and the text must match inspect in Elixir 1.14.
 
 defmodule Terms.Random do
   @nodes ["a@127.0.0.1", "b@127.0.0.1", "some-node@far.example.org", "é@höst"]
