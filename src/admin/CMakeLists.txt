@@ -1,15 +1,15 @@
 # One file a line.
 mesh_sources(
     arguments.c
+    diagnostics.c
     functions.c
     items.c
     jobs.c
-    living.c
-    recent.c
+    leave_plan.c
+    live_process.c
+    persistence.c
+    process_control.c
     search.c
-    shares.c
-    steer.c
-    stored.c
     tools.c
     tools_code.c
     tools_dashboard.c
@@ -17,8 +17,8 @@ mesh_sources(
     tools_fixed.c
     tools_machine.c
     tools_names.c
-    tools_numbers.c
     tools_observer.c
     tools_processes.c
     tools_states.c
+    tools_statistics.c
     view.c)

@@ -90,7 +90,7 @@ bool arguments_path(mesh_term args, struct path_argument *path)
     return true;
 }
 
-static bool arguments_in_time(uint32_t ms)
+static bool arguments_is_timeout(uint32_t ms)
 {
     return ms > 0 && ms <= ARGUMENTS_TIMEOUT_MAX_MS;
 }
@@ -99,7 +99,7 @@ bool arguments_process_timeout(mesh_term args, struct process_argument *process,
 {
     mesh_term capability, module, id;
     uint32_t ms;
-    if (mesh_match(args, "[~t, ~t, ~t, ~u]", &capability, &module, &id, &ms) != MESH_OK || !arguments_in_time(ms) ||
+    if (mesh_match(args, "[~t, ~t, ~t, ~u]", &capability, &module, &id, &ms) != MESH_OK || !arguments_is_timeout(ms) ||
         !arguments_read_process(capability, module, id, process))
         return false;
     *timeout_ms = ms;
@@ -109,7 +109,7 @@ bool arguments_process_timeout(mesh_term args, struct process_argument *process,
 bool arguments_timeout(mesh_term args, uint32_t *timeout_ms)
 {
     uint32_t ms;
-    if (mesh_match(args, "[~u]", &ms) != MESH_OK || !arguments_in_time(ms))
+    if (mesh_match(args, "[~u]", &ms) != MESH_OK || !arguments_is_timeout(ms))
         return false;
     *timeout_ms = ms;
     return true;
@@ -118,7 +118,7 @@ bool arguments_timeout(mesh_term args, uint32_t *timeout_ms)
 bool arguments_timeout_forced(mesh_term args, uint32_t *timeout_ms)
 {
     uint32_t ms;
-    if (mesh_match(args, "[~u, :force]", &ms) != MESH_OK || !arguments_in_time(ms))
+    if (mesh_match(args, "[~u, :force]", &ms) != MESH_OK || !arguments_is_timeout(ms))
         return false;
     *timeout_ms = ms;
     return true;
@@ -135,7 +135,7 @@ bool arguments_request(mesh_term args, bool timed, struct request_arguments *out
     if (keyed)
         rc = mesh_match(args, "[~t, ~t, ~t, ~t, ~t, ~u, ~b]", &capability, &module, &id, &r.payload, &r.init_arg,
                         &r.timeout_ms, &r.key);
-    if (rc != MESH_OK || (timed && !arguments_in_time(r.timeout_ms)) ||
+    if (rc != MESH_OK || (timed && !arguments_is_timeout(r.timeout_ms)) ||
         (keyed && (r.key.len == 0 || r.key.len > MESH_KEY_MAX)) || !arguments_read_name(capability, &r.capability) ||
         !arguments_read_name(module, &r.module) || !arguments_read_text(id, &r.id) || !arguments_is_id(r.id))
         return false;

@@ -96,10 +96,10 @@ static int functions_put_capabilities(mesh_buf *result, const mesh_names *names,
     mesh_buf_init(&items);
     mesh_buf_init(&item);
     for (size_t i = 0; i < names->count && rc == MESH_OK; i++) {
-        struct cluster_view sight;
-        if (!view_sight(node, names->name[i], &sight, NULL))
+        struct cluster_view view;
+        if (!view_placement(node, names->name[i], &view, NULL))
             continue;
-        rc = functions_put_capability(&item, names->name[i], &sight);
+        rc = functions_put_capability(&item, names->name[i], &view);
         rc = rc ? rc : mesh_buf_append(&items, item.data, item.len);
         count++;
     }
@@ -344,18 +344,18 @@ static const struct spawn_function functions_all[] = {
     {.function = "crashing", .arity = 0, .run = job_crashing},
     {.function = "find", .arity = 1, .run = job_search},
     {.function = "largest", .arity = 1, .run = job_largest},
-    {.function = "look", .arity = 3, .run = job_look},
+    {.function = "look", .arity = 3, .run = job_inspect},
     {.function = "stop", .arity = 3, .run = job_stop},
     {.function = "sleep", .arity = 3, .run = job_sleep},
 };
 
-_Static_assert(sizeof functions_all / sizeof functions_all[0] == FUNCTIONS_COUNT, "the table of struct functions");
+_Static_assert(sizeof functions_all / sizeof functions_all[0] == FUNCTIONS_COUNT, "FUNCTIONS_COUNT is out of date");
 
 /* Completes a deferred call to an unlocked function. */
-static void functions_on_answer(struct spawn_asker *asker, uint64_t token, enum spawn_outcome outcome, mesh_bytes head,
-                                mesh_term result)
+static void functions_on_answer(struct spawn_requester *requester, uint64_t token, enum spawn_outcome outcome,
+                                mesh_bytes head, mesh_term result)
 {
-    const struct functions *f = (const struct functions *)asker;
+    const struct functions *f = (const struct functions *)requester;
     mesh_buf whole;
     mesh_buf_init(&whole);
     int rc = mesh_buf_append(&whole, head.data, head.len);
@@ -373,7 +373,7 @@ struct functions *functions_create(struct mesh_node *node,
 {
     struct functions *f = must_calloc(1, sizeof *f);
     f->node = node;
-    f->asker = (struct spawn_asker){.answer = functions_on_answer, .most = SPAWN_PER_PEER_MAX};
+    f->requester = (struct spawn_requester){.answer = functions_on_answer, .max_calls = SPAWN_PER_PEER_MAX};
     f->answer = answer;
     f->context = context;
     for (size_t i = 0; i < FUNCTIONS_COUNT; i++) {
@@ -410,9 +410,9 @@ int functions_call_alone(struct mesh_node *node, const char *function, mesh_term
     if (mesh_read_list(&r, &call.arity) != MESH_OK)
         return MESH_EBADTERM;
     for (size_t i = 0; i < FUNCTIONS_COUNT; i++) {
-        const struct spawn_function *row = &functions_all[i];
-        if (row->arity == call.arity && strcmp(row->function, function) == 0 && !functions_needs_cluster(row))
-            return row->run(&f, &call, result) == SPAWN_RETURN ? MESH_OK : MESH_ECRASHED;
+        const struct spawn_function *entry = &functions_all[i];
+        if (entry->arity == call.arity && strcmp(entry->function, function) == 0 && !functions_needs_cluster(entry))
+            return entry->run(&f, &call, result) == SPAWN_RETURN ? MESH_OK : MESH_ECRASHED;
     }
     return MESH_EINVAL;
 }

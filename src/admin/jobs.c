@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "admin/arguments.h"
-#include "admin/shares.h"
+#include "admin/leave_plan.h"
 #include "admin/view.h"
 #include "base/alloc.h"
 #include "base/half_quota.h"
@@ -27,9 +27,9 @@
 struct jobs_job {
     struct functions *f;
     uint64_t token;
-    struct spawn_function free; /* used if work is NULL */
+    struct spawn_function function; /* used if work is NULL */
     job_work_fn work;
-    bool stored; /* counted in f->store_jobs */
+    bool uses_store; /* counted in f->store_jobs */
     enum spawn_outcome outcome;
     mesh_buf result;
     size_t args_len;
@@ -39,7 +39,7 @@ struct jobs_job {
 /* ---- outcomes ---------------------------------------------------------------------------------------------------- */
 
 /* Cannot fail: these short atoms fit the buffer's inline storage. */
-static void jobs_put_only(mesh_buf *result, const char *atom)
+static void jobs_set_atom(mesh_buf *result, const char *atom)
 {
     mesh_buf_clear(result);
     (void)mesh_put_atom(result, mesh_str(atom));
@@ -47,13 +47,13 @@ static void jobs_put_only(mesh_buf *result, const char *atom)
 
 static enum spawn_outcome jobs_limit(mesh_buf *result)
 {
-    jobs_put_only(result, "system_limit");
+    jobs_set_atom(result, "system_limit");
     return SPAWN_ERROR;
 }
 
 enum spawn_outcome outcome_badarg(mesh_buf *result)
 {
-    jobs_put_only(result, "badarg");
+    jobs_set_atom(result, "badarg");
     return SPAWN_ERROR;
 }
 
@@ -84,8 +84,8 @@ static void jobs_end(struct jobs_job *job)
     if (job->outcome != SPAWN_LATER)
         f->answer(f->context, job->token, job->outcome, mesh_buf_term(&job->result));
     mesh_buf_fini(&job->result);
-    if (job->stored)
-        half_quota_release(&f->stored);
+    if (job->uses_store)
+        half_quota_release(&f->store_jobs);
     if (job->work != NULL)
         atomic_fetch_sub_explicit(&f->jobs, 1, memory_order_relaxed);
     free(job);
@@ -131,7 +131,7 @@ static struct jobs_job *jobs_make(struct functions *f, const struct spawn_call *
     job->f = f;
     job->token = call->token;
     job->work = work_fn;
-    job->stored = false;
+    job->uses_store = false;
     mesh_buf_init(&job->result);
     job->args_len = call->args.len;
     memcpy(job->args, call->args.data, call->args.len);
@@ -139,16 +139,16 @@ static struct jobs_job *jobs_make(struct functions *f, const struct spawn_call *
 }
 
 /* Runs task_fn in a task, or a blocking job on a helper thread if task_fn is NULL. */
-static enum spawn_outcome jobs_begin(struct functions *f, struct jobs_job *job, mesh_task_fn run_it, mesh_buf *result)
+static enum spawn_outcome jobs_begin(struct functions *f, struct jobs_job *job, mesh_task_fn task_fn, mesh_buf *result)
 {
     struct runtime *rt = &f->node->runtime;
     /* Sequentially consistent with runtime_stop: either that sees this caller and waits, or this sees `stopping`. */
     atomic_fetch_add_explicit(&rt->callers, 1, memory_order_seq_cst);
     int rc = atomic_load_explicit(&rt->stopping, memory_order_seq_cst) ? MESH_ESTOPPING : MESH_OK;
-    if (rc == MESH_OK && run_it == NULL)
+    if (rc == MESH_OK && task_fn == NULL)
         rc = jobs_run_on_thread(rt, job);
     else if (rc == MESH_OK)
-        task_start(rt, run_it, job);
+        task_start(rt, task_fn, job);
     atomic_fetch_sub_explicit(&rt->callers, 1, memory_order_release);
     if (rc == MESH_OK)
         return SPAWN_LATER;
@@ -156,7 +156,7 @@ static enum spawn_outcome jobs_begin(struct functions *f, struct jobs_job *job, 
     return rc == MESH_ESTOPPING ? jobs_failed(rc, result) : jobs_limit(result);
 }
 
-static enum spawn_outcome jobs_start(struct functions *f, const struct spawn_call *call, bool blocks, bool stored,
+static enum spawn_outcome jobs_start(struct functions *f, const struct spawn_call *call, bool blocks, bool uses_store,
                                      job_work_fn work_fn, mesh_buf *result)
 {
     if (f->answer == NULL)
@@ -165,7 +165,7 @@ static enum spawn_outcome jobs_start(struct functions *f, const struct spawn_cal
     uint32_t jobs = atomic_fetch_add_explicit(&f->jobs, 1, memory_order_relaxed);
     struct jobs_job *job = jobs < FUNCTIONS_JOBS_MAX ? jobs_make(f, call, work_fn) : NULL;
     if (job != NULL)
-        job->stored = stored;
+        job->uses_store = uses_store;
     enum spawn_outcome outcome =
         job != NULL ? jobs_begin(f, job, blocks ? NULL : jobs_run, result) : jobs_limit(result);
     if (outcome != SPAWN_LATER)
@@ -179,14 +179,14 @@ enum spawn_outcome job_start(struct functions *f, const struct spawn_call *call,
     return jobs_start(f, call, blocks, false, work_fn, result);
 }
 
-enum spawn_outcome job_start_stored(struct functions *f, const struct spawn_call *call, job_work_fn work_fn,
-                                    mesh_buf *result)
+enum spawn_outcome job_start_with_store(struct functions *f, const struct spawn_call *call, job_work_fn work_fn,
+                                        mesh_buf *result)
 {
-    if (!half_quota_acquire(&f->stored, FUNCTIONS_JOBS_MAX))
+    if (!half_quota_acquire(&f->store_jobs, FUNCTIONS_JOBS_MAX))
         return jobs_failed(MESH_EBUSY, result);
     const enum spawn_outcome outcome = jobs_start(f, call, true, true, work_fn, result);
     if (outcome != SPAWN_LATER)
-        half_quota_release(&f->stored);
+        half_quota_release(&f->store_jobs);
     return outcome;
 }
 
@@ -211,14 +211,14 @@ static int jobs_call(struct functions *f, const mesh_request *request, mesh_resu
     struct runtime *rt = &f->node->runtime;
     const bool durable = runtime_is_durable(rt, NULL, request->module, request->capability);
     int rc = MESH_ESTOPPING;
-    if (durable && !half_quota_acquire(&f->stored, FUNCTIONS_JOBS_MAX))
+    if (durable && !half_quota_acquire(&f->store_jobs, FUNCTIONS_JOBS_MAX))
         return MESH_EBUSY;
     if (node_enter_rpc(f->node)) {
         rc = call_run(rt, request, answer);
         node_leave_rpc(f->node);
     }
     if (durable)
-        half_quota_release(&f->stored);
+        half_quota_release(&f->store_jobs);
     return rc;
 }
 
@@ -262,17 +262,17 @@ static enum spawn_outcome jobs_do_cast(struct functions *f, mesh_term args, mesh
 
 /* ---- unlocked functions ------------------------------------------------------------------------------------------ */
 
-static int jobs_run_free(mesh_node *node, void *arg)
+static int jobs_run_unlocked(mesh_node *node, void *arg)
 {
     struct jobs_job *job = arg;
-    const struct spawn_call call = {.module = mesh_str(job->free.module),
-                                    .function = mesh_str(job->free.function),
+    const struct spawn_call call = {.module = mesh_str(job->function.module),
+                                    .function = mesh_str(job->function.function),
                                     .args = {.data = job->args, .len = job->args_len},
-                                    .arity = job->free.arity,
+                                    .arity = job->function.arity,
                                     .token = job->token,
-                                    .asker = &job->f->asker};
+                                    .requester = &job->f->requester};
     (void)node;
-    job->outcome = job->free.run(job->free.context, &call, &job->result);
+    job->outcome = job->function.run(job->function.context, &call, &job->result);
     jobs_end(job);
     return MESH_OK;
 }
@@ -284,8 +284,8 @@ enum spawn_outcome job_defer(struct functions *f, const struct spawn_function *f
     struct jobs_job *job = jobs_make(f, call, NULL);
     if (job == NULL)
         return jobs_limit(result);
-    job->free = *function;
-    return jobs_begin(f, job, jobs_run_free, result);
+    job->function = *function;
+    return jobs_begin(f, job, jobs_run_unlocked, result);
 }
 
 enum spawn_outcome job_call(void *context, const struct spawn_call *call, mesh_buf *result)
@@ -322,7 +322,7 @@ static int jobs_append(mesh_buf *out, mesh_buf *item, int built)
     return built == MESH_OK ? mesh_put_term(out, mesh_buf_term(item)) : built;
 }
 
-static int jobs_put_nodes(mesh_buf *out, const struct ring *ring, const struct share *shares)
+static int jobs_put_nodes(mesh_buf *out, const struct ring *ring, const struct leave_share *shares)
 {
     uint32_t count = (uint32_t)ring_nodes(ring);
     mesh_buf item;
@@ -337,7 +337,7 @@ static int jobs_put_nodes(mesh_buf *out, const struct ring *ring, const struct s
     return rc == MESH_OK ? mesh_put_empty(out) : rc;
 }
 
-static enum spawn_outcome jobs_put_ring(const struct ring *ring, const struct cluster_view *sight, mesh_buf *result)
+static enum spawn_outcome jobs_put_ring(const struct ring *ring, const struct cluster_view *view, mesh_buf *result)
 {
     mesh_buf nodes, owners;
     mesh_buf_init(&nodes);
@@ -346,14 +346,14 @@ static enum spawn_outcome jobs_put_ring(const struct ring *ring, const struct cl
     rc = rc ? rc : jobs_put_owners(&owners, ring);
     rc = rc ? rc
             : mesh_build(result, "%{shards: ~u, strategy: ~a, disagree: ~o, nodes: ~t, owners: ~t}", ring_shards(ring),
-                         strategy_of(sight->strategy)->name, sight->disagree, mesh_buf_term(&nodes),
+                         strategy_of(view->strategy)->name, view->disagree, mesh_buf_term(&nodes),
                          mesh_buf_term(&owners));
     mesh_buf_fini(&owners);
     mesh_buf_fini(&nodes);
     return outcome_of(rc, result);
 }
 
-static enum spawn_outcome jobs_put_leave(const struct ring *ring, const struct cluster_view *sight, const char *node,
+static enum spawn_outcome jobs_put_leave(const struct ring *ring, const struct cluster_view *view, const char *node,
                                          mesh_buf *result)
 {
     const mesh_term no_reason = {NULL, 0, NULL};
@@ -364,9 +364,9 @@ static enum spawn_outcome jobs_put_leave(const struct ring *ring, const struct c
         return outcome_failed(MESH_EINVAL, "this node has no shard of it", no_reason, result);
     if (ring_nodes(ring) == 1)
         return outcome_failed(MESH_EINVAL, "no other node has this capability", no_reason, result);
-    struct share *shares = must_calloc(ring_nodes(ring), sizeof *shares);
+    struct leave_share *shares = must_calloc(ring_nodes(ring), sizeof *shares);
     mesh_buf_init(&nodes);
-    int rc = shares_without(ring, sight, leaver, shares, &moved);
+    int rc = leave_plan_compute(ring, view, leaver, shares, &moved);
     rc = rc ? rc : jobs_put_nodes(&nodes, ring, shares);
     rc = rc ? rc
             : mesh_build(result, "%{moved: ~u, least: ~u, nodes: ~t}", moved, shares[leaver].owned,
@@ -377,16 +377,16 @@ static enum spawn_outcome jobs_put_leave(const struct ring *ring, const struct c
 }
 
 /* Returns the capability's ring, which the caller releases, or NULL with an error in result. */
-static struct ring *jobs_ring_of(struct functions *f, const char *capability, struct cluster_view *sight,
+static struct ring *jobs_ring_of(struct functions *f, const char *capability, struct cluster_view *view,
                                  mesh_buf *result)
 {
     struct ring *ring = NULL;
-    if (!view_sight(f->node, capability, sight, &ring))
+    if (!view_placement(f->node, capability, view, &ring))
         jobs_failed(MESH_ENOCAPABILITY, result);
     else if (ring == NULL)
         outcome_failed(MESH_ENOCAPABILITY,
-                       sight->nodes == 0 ? "all nodes are giving this capability up"
-                                         : "this node cannot place it: the strategy is a program's own",
+                       view->nodes == 0 ? "all nodes are giving this capability up"
+                                        : "this node cannot place it: the strategy is a program's own",
                        (mesh_term){NULL, 0, NULL}, result);
     return ring;
 }
@@ -394,13 +394,13 @@ static struct ring *jobs_ring_of(struct functions *f, const char *capability, st
 static enum spawn_outcome jobs_do_ring(struct functions *f, mesh_term args, mesh_buf *result)
 {
     struct name_argument name;
-    struct cluster_view sight;
+    struct cluster_view view;
     if (!arguments_name(args, &name))
         return outcome_badarg(result);
-    struct ring *ring = jobs_ring_of(f, name.text, &sight, result);
+    struct ring *ring = jobs_ring_of(f, name.text, &view, result);
     if (ring == NULL)
         return SPAWN_RETURN;
-    enum spawn_outcome outcome = jobs_put_ring(ring, &sight, result);
+    enum spawn_outcome outcome = jobs_put_ring(ring, &view, result);
     ring_release(ring);
     return outcome;
 }
@@ -408,13 +408,13 @@ static enum spawn_outcome jobs_do_ring(struct functions *f, mesh_term args, mesh
 static enum spawn_outcome jobs_do_leave(struct functions *f, mesh_term args, mesh_buf *result)
 {
     struct name_argument name, node;
-    struct cluster_view sight;
+    struct cluster_view view;
     if (!arguments_name_node(args, &name, &node))
         return outcome_badarg(result);
-    struct ring *ring = jobs_ring_of(f, name.text, &sight, result);
+    struct ring *ring = jobs_ring_of(f, name.text, &view, result);
     if (ring == NULL)
         return SPAWN_RETURN;
-    enum spawn_outcome outcome = jobs_put_leave(ring, &sight, node.text, result);
+    enum spawn_outcome outcome = jobs_put_leave(ring, &view, node.text, result);
     ring_release(ring);
     return outcome;
 }
@@ -546,7 +546,7 @@ enum spawn_outcome job_busy(void *context, const struct spawn_call *call, mesh_b
 /* ---- drain ------------------------------------------------------------------------------------------------------- */
 
 /* Finds a capability that only this node has. Returns false if there is none. */
-static bool jobs_find_last_of(struct functions *f, char capability[MESH_NAME_SIZE])
+static bool jobs_find_sole_capability(struct functions *f, char capability[MESH_NAME_SIZE])
 {
     mesh_names *all = NULL;
     bool last = false;
@@ -573,7 +573,7 @@ static enum spawn_outcome jobs_do_drain(struct functions *f, mesh_term args, mes
     const bool forced = arguments_timeout_forced(args, &timeout_ms);
     if (!forced && !arguments_timeout(args, &timeout_ms))
         return outcome_badarg(result);
-    if (!forced && jobs_find_last_of(f, last)) {
+    if (!forced && jobs_find_sole_capability(f, last)) {
         snprintf(text, sizeof text, "no other node has %s: what its processes hold would be lost", last);
         return outcome_failed(MESH_ENOCAPABILITY, text, (mesh_term){NULL, 0, NULL}, result);
     }

@@ -11,13 +11,13 @@
 enum { FUNCTIONS_COUNT = 28 };
 
 struct functions {
-    struct spawn_asker asker; /* for deferred unlocked functions; must be first */
+    struct spawn_requester requester; /* for deferred unlocked functions; must be first */
     struct mesh_node *node;
     /* If NULL, jobs run on the calling thread, which may block. */
     void (*answer)(void *context, uint64_t token, enum spawn_outcome outcome, mesh_term result);
     void *context;
-    _Atomic uint32_t jobs;   /* jobs in progress */
-    _Atomic uint32_t stored; /* the subset that waits for the store; see base/half_quota.h */
+    _Atomic uint32_t jobs;       /* jobs in progress */
+    _Atomic uint32_t store_jobs; /* the subset that waits for the store, which has a separate quota */
     struct spawn_function table[FUNCTIONS_COUNT];
 };
 
@@ -29,8 +29,8 @@ enum spawn_outcome job_start(struct functions *f, const struct spawn_call *call,
                              mesh_buf *result);
 
 /* Starts a blocking job that uses the store. At most half of the job slots are available for these. */
-enum spawn_outcome job_start_stored(struct functions *f, const struct spawn_call *call, job_work_fn work,
-                                    mesh_buf *result);
+enum spawn_outcome job_start_with_store(struct functions *f, const struct spawn_call *call, job_work_fn work,
+                                        mesh_buf *result);
 
 /* The `run` callbacks of struct spawn_function. context is the struct functions. */
 enum spawn_outcome job_call(void *context, const struct spawn_call *call, mesh_buf *result);
@@ -49,7 +49,7 @@ enum spawn_outcome job_log(void *context, const struct spawn_call *call, mesh_bu
 enum spawn_outcome job_crashing(void *context, const struct spawn_call *call, mesh_buf *result); /* diagnostics.c */
 enum spawn_outcome job_search(void *context, const struct spawn_call *call, mesh_buf *result);   /* search.c */
 enum spawn_outcome job_largest(void *context, const struct spawn_call *call, mesh_buf *result);  /* search.c */
-enum spawn_outcome job_look(void *context, const struct spawn_call *call, mesh_buf *result);     /* process_control.c */
+enum spawn_outcome job_inspect(void *context, const struct spawn_call *call, mesh_buf *result);  /* process_control.c */
 enum spawn_outcome job_stop(void *context, const struct spawn_call *call, mesh_buf *result);     /* process_control.c */
 enum spawn_outcome job_sleep(void *context, const struct spawn_call *call, mesh_buf *result);    /* process_control.c */
 

@@ -4,7 +4,7 @@
 
 #include "admin/items.h"
 #include "admin/jobs.h"
-#include "admin/living.h"
+#include "admin/live_process.h"
 #include "base/clock.h"
 #include "durable/durable.h"
 #include "inspect/process_scan.h"
@@ -45,7 +45,7 @@ static void search_exact(struct runtime *rt, mesh_bytes id, struct item_list *fo
     mesh_buf_fini(&snapshot);
 }
 
-static void search_living(struct runtime *rt, mesh_bytes prefix, struct item_list *found)
+static void search_active(struct runtime *rt, mesh_bytes prefix, struct item_list *found)
 {
     struct process_scan scan = {.runtime = rt};
     struct process_scan_entry p;
@@ -58,14 +58,14 @@ static void search_living(struct runtime *rt, mesh_bytes prefix, struct item_lis
     }
 }
 
-static void search_sleeping(struct runtime *rt, mesh_bytes prefix, struct item_list *found)
+static void search_passivated(struct runtime *rt, mesh_bytes prefix, struct item_list *found)
 {
     mesh_buf keys;
     mesh_store_key key;
     mesh_buf_init(&keys);
     process_scan_list_snapshots(rt, prefix, FUNCTIONS_FOUND_MAX, &keys);
     for (size_t at = 0; found->count < FUNCTIONS_FOUND_MAX && snapshots_next_key(&keys, &at, &key);)
-        if (key.id.len > prefix.len && living_number(rt, &key) == 0)
+        if (key.id.len > prefix.len && live_number(rt, &key) == 0)
             search_add(found, &key, false);
     mesh_buf_fini(&keys);
 }
@@ -80,9 +80,9 @@ static enum spawn_outcome search_do_find(struct functions *f, mesh_term args, me
         return outcome_badarg(result);
     items_init(&found);
     search_exact(rt, prefix, &found);
-    search_living(rt, prefix, &found);
+    search_active(rt, prefix, &found);
     if (found.count < FUNCTIONS_FOUND_MAX)
-        search_sleeping(rt, prefix, &found);
+        search_passivated(rt, prefix, &found);
     int rc = items_list(&found, &list);
     rc = rc ? rc
             : mesh_build(result, "%{processes: ~t, more: ~o, has_store: ~o}", list,
@@ -98,7 +98,7 @@ enum spawn_outcome job_search(void *context, const struct spawn_call *call, mesh
 
 /* ---- largest ---- */
 
-#define SEARCH_WEIGHING_NS UINT64_C(2000000000) /* time limit for snapshot queries in one part */
+#define SEARCH_MEASURE_NS UINT64_C(2000000000) /* time limit for snapshot queries in one part */
 
 struct search_size {
     uint64_t number, bytes;
@@ -107,7 +107,7 @@ struct search_size {
 struct search_ranking {
     struct search_size sizes[FUNCTIONS_LARGEST_MAX]; /* largest first */
     uint32_t count;
-    uint32_t seen, weighed;
+    uint32_t seen, measured;
 };
 
 static void search_rank(struct search_ranking *r, struct search_size size)
@@ -124,26 +124,26 @@ static void search_rank(struct search_ranking *r, struct search_size size)
 
 /* Measures one batch. Memory that a module allocated shows only in a snapshot, which only the process can make. Returns
  * false at the end of the scan. */
-static bool search_weigh_some(struct process_scan *scan, bool ask, struct search_ranking *r)
+static bool search_measure_batch(struct process_scan *scan, bool measure, struct search_ranking *r)
 {
-    uint64_t numbers[LIVING_WEIGHED_MAX], own[LIVING_WEIGHED_MAX], snapshots[LIVING_WEIGHED_MAX];
+    uint64_t numbers[LIVE_MEASURE_MAX], own[LIVE_MEASURE_MAX], snapshots[LIVE_MEASURE_MAX];
     struct process_scan_entry p;
     size_t count = 0;
-    while (count < LIVING_WEIGHED_MAX && process_scan_next(scan, &p)) {
+    while (count < LIVE_MEASURE_MAX && process_scan_next(scan, &p)) {
         r->seen++;
-        if (ask && p.look.doing != LOOK_WAITS && p.look.class->module->ops.snapshot != NULL) {
+        if (measure && p.look.doing != LOOK_WAITS && p.look.class->module->ops.snapshot != NULL) {
             numbers[count] = p.number;
             own[count++] = process_scan_memory(&p);
         } else {
             search_rank(r, (struct search_size){p.number, process_scan_memory(&p)});
         }
     }
-    living_weigh(scan->runtime, numbers, count, snapshots);
+    live_measure(scan->runtime, numbers, count, snapshots);
     for (size_t i = 0; i < count; i++) {
-        r->weighed += snapshots[i] > 0;
+        r->measured += snapshots[i] > 0;
         search_rank(r, (struct search_size){numbers[i], own[i] + snapshots[i]});
     }
-    return count == LIVING_WEIGHED_MAX;
+    return count == LIVE_MEASURE_MAX;
 }
 
 static int search_put_ranking(struct runtime *rt, const struct search_ranking *r, mesh_buf *result)
@@ -161,9 +161,9 @@ static int search_put_ranking(struct runtime *rt, const struct search_ranking *r
                   r->sizes[i].bytes);
     }
     int rc = items_list(&largest, &list);
-    rc =
-        rc ? rc
-           : mesh_build(result, "%{processes: ~t, seen: ~u, weighed: ~u, parts: ~u}", list, r->seen, r->weighed, parts);
+    rc = rc ? rc
+            : mesh_build(result, "%{processes: ~t, seen: ~u, weighed: ~u, parts: ~u}", list, r->seen, r->measured,
+                         parts);
     items_fini(&largest);
     return rc;
 }
@@ -177,8 +177,8 @@ static enum spawn_outcome search_do_largest(struct functions *f, mesh_term args,
         return outcome_badarg(result);
     struct process_scan scan = {
         .runtime = rt, .slot = part * FUNCTIONS_PART_SLOTS, .end = (part + 1) * FUNCTIONS_PART_SLOTS};
-    const uint64_t until_ns = clock_now_ns() + SEARCH_WEIGHING_NS;
-    while (search_weigh_some(&scan, clock_now_ns() < until_ns, &ranking))
+    const uint64_t until_ns = clock_now_ns() + SEARCH_MEASURE_NS;
+    while (search_measure_batch(&scan, clock_now_ns() < until_ns, &ranking))
         continue;
     return outcome_of(search_put_ranking(rt, &ranking, result), result);
 }

@@ -1,6 +1,6 @@
 /* Table and dispatch of the tool functions (tools.h). A function that runs on a helper thread receives its call as
  * bytes: struct tools_job_header, the peer's name and the arguments. */
-#include "admin/tool.h"
+#include "admin/tools_internal.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -25,45 +25,45 @@ struct tools {
     struct spawn_function *rows; /* likewise */
 };
 
-static const struct tool *const tools_tables[] = {tools_fixed,     tools_code,   tools_numbers,   tools_names,
-                                                  tools_processes, tools_states, tools_dashboard, tools_observer};
+static const struct tool *const tools_tables[] = {tools_fixed,     tools_code,   tools_statistics, tools_names,
+                                                  tools_processes, tools_states, tools_dashboard,  tools_observer};
 
 enum { TOOLS_TABLES = sizeof tools_tables / sizeof *tools_tables };
 
 /* ---- running ----------------------------------------------------------------------------------------------------- */
 
-struct tools_parcel {
+struct tools_job_header {
     const struct tools_entry *entry;
     uint64_t self;
     size_t peer_len;
 };
 
-static struct tool_question tools_question_of(struct tools *t, mesh_bytes peer, uint64_t self, mesh_term args)
+static struct tool_call tools_make_call(struct tools *t, mesh_bytes peer, uint64_t self, mesh_term args)
 {
-    return (struct tool_question){.tools = t,
-                                  .node = t->functions->node,
-                                  .sources = &t->sources,
-                                  .feeds = &t->feeds,
-                                  .peer = peer,
-                                  .self = self,
-                                  .args = args};
+    return (struct tool_call){.tools = t,
+                              .node = t->functions->node,
+                              .sources = &t->sources,
+                              .feeds = &t->feeds,
+                              .peer = peer,
+                              .self = self,
+                              .args = args};
 }
 
 static enum spawn_outcome tools_unpack(struct functions *f, mesh_term bytes, mesh_buf *result)
 {
-    struct tools_parcel p;
+    struct tools_job_header p;
     (void)f;
     memcpy(&p, bytes.data, sizeof p);
     const uint8_t *peer = bytes.data + sizeof p, *args = peer + p.peer_len;
-    const struct tool_question q = tools_question_of(p.entry->tools, (mesh_bytes){peer, p.peer_len}, p.self,
-                                                     (mesh_term){args, bytes.len - (size_t)(args - bytes.data), NULL});
+    const struct tool_call q = tools_make_call(p.entry->tools, (mesh_bytes){peer, p.peer_len}, p.self,
+                                               (mesh_term){args, bytes.len - (size_t)(args - bytes.data), NULL});
     return p.entry->tool->blocks(&q, result);
 }
 
-static enum spawn_outcome tools_run_elsewhere(const struct tools_entry *e, uint64_t self, const struct spawn_call *call,
-                                              mesh_buf *result)
+static enum spawn_outcome tools_run_as_job(const struct tools_entry *e, uint64_t self, const struct spawn_call *call,
+                                           mesh_buf *result)
 {
-    const struct tools_parcel p = {e, self, call->peer.len};
+    const struct tools_job_header p = {e, self, call->peer.len};
     struct spawn_call packed = *call;
     mesh_buf bytes;
     mesh_buf_init(&bytes);
@@ -77,7 +77,7 @@ static enum spawn_outcome tools_run_elsewhere(const struct tools_entry *e, uint6
     return outcome;
 }
 
-static enum spawn_outcome tools_give_fixed(const char *text, enum spawn_outcome outcome, mesh_buf *result)
+static enum spawn_outcome tools_return_constant(const char *text, enum spawn_outcome outcome, mesh_buf *result)
 {
     const int rc = mesh_parse(text, strlen(text), result, NULL);
     return rc == MESH_OK ? outcome : outcome_of(rc, result);
@@ -87,27 +87,27 @@ static enum spawn_outcome tools_run(void *context, const struct spawn_call *call
 {
     const struct tools_entry *e = context;
     const struct tool *tool = e->tool;
-    if (tool->is != NULL)
-        return tools_give_fixed(tool->is, SPAWN_RETURN, result);
+    if (tool->constant != NULL)
+        return tools_return_constant(tool->constant, SPAWN_RETURN, result);
     if (tool->fails != NULL)
-        return tools_give_fixed(tool->fails, SPAWN_ERROR, result);
+        return tools_return_constant(tool->fails, SPAWN_ERROR, result);
     const uint64_t self = e->tools->sources.self(e->tools->sources.context);
-    const struct tool_question q = tools_question_of(e->tools, call->peer, self, call->args);
+    const struct tool_call q = tools_make_call(e->tools, call->peer, self, call->args);
     enum spawn_outcome outcome = tool->quick != NULL ? tool->quick(&q, result) : SPAWN_LATER;
     if (outcome != SPAWN_LATER)
         return outcome;
-    outcome = tools_run_elsewhere(e, self, call, result);
+    outcome = tools_run_as_job(e, self, call, result);
     if (outcome != SPAWN_LATER && tool->quick != NULL)
         feed_close(&e->tools->feeds, self);
     return outcome;
 }
 
-void tools_told(struct tools *t, mesh_bytes peer, uint64_t number, mesh_term message)
+void tools_on_message(struct tools *t, mesh_bytes peer, uint64_t number, mesh_term message)
 {
-    const struct tool_question q = tools_question_of(t, peer, number, message);
+    const struct tool_call q = tools_make_call(t, peer, number, message);
     feeds_end(&t->feeds, number, peer);
     if (message.len > 0)
-        tool_answer_appmon(&q, message);
+        tool_handle_appmon(&q, message);
 }
 
 void tools_peer_down(struct tools *t, mesh_bytes peer)
@@ -117,13 +117,13 @@ void tools_peer_down(struct tools *t, mesh_bytes peer)
 
 enum spawn_outcome tools_whereis(struct tools *t, const struct spawn_call *call, mesh_buf *result)
 {
-    const struct tool_question q = tools_question_of(t, call->peer, 0, call->args);
+    const struct tool_call q = tools_make_call(t, call->peer, 0, call->args);
     return tool_process_whereis(&q, result);
 }
 
 /* ---- shared helpers ---------------------------------------------------------------------------------------------- */
 
-bool tool_exists(const struct tool_question *q, mesh_bytes module, mesh_bytes function, uint32_t arity)
+bool tool_exists(const struct tool_call *q, mesh_bytes module, mesh_bytes function, uint32_t arity)
 {
     for (size_t i = 0; i < q->tools->count; i++) {
         const struct tool *t = q->tools->entries[i].tool;
@@ -134,7 +134,7 @@ bool tool_exists(const struct tool_question *q, mesh_bytes module, mesh_bytes fu
     return exports_has(q->node->exports, module, function, arity);
 }
 
-uint64_t tool_since(const struct tool_question *q, enum tool_total which, uint64_t total)
+uint64_t tool_since(const struct tool_call *q, enum tool_total which, uint64_t total)
 {
     const uint64_t last = q->tools->last[which];
     q->tools->last[which] = total;
@@ -171,11 +171,11 @@ int tool_list_end(struct tool_list *list, mesh_buf *out)
 
 /* ---- lifecycle --------------------------------------------------------------------------------------------------- */
 
-static size_t tools_count_rows(void)
+static size_t tools_count_entries(void)
 {
     size_t count = 0;
     for (size_t i = 0; i < TOOLS_TABLES; i++)
-        for (const struct tool *row = tools_tables[i]; row->module != NULL; row++)
+        for (const struct tool *entry = tools_tables[i]; entry->module != NULL; entry++)
             count++;
     return count;
 }
@@ -186,14 +186,14 @@ struct tools *tools_create(struct functions *f, const struct tools_sources *sour
     t->functions = f;
     t->sources = *sources;
     feeds_init(&t->feeds);
-    const size_t count = tools_count_rows();
+    const size_t count = tools_count_entries();
     t->entries = must_calloc(count, sizeof *t->entries);
     t->rows = must_calloc(count, sizeof *t->rows);
     for (size_t i = 0; i < TOOLS_TABLES; i++)
-        for (const struct tool *row = tools_tables[i]; row->module != NULL; row++) {
-            t->entries[t->count] = (struct tools_entry){t, row};
+        for (const struct tool *entry = tools_tables[i]; entry->module != NULL; entry++) {
+            t->entries[t->count] = (struct tools_entry){t, entry};
             t->rows[t->count] =
-                (struct spawn_function){row->module, row->function, row->arity, tools_run, &t->entries[t->count]};
+                (struct spawn_function){entry->module, entry->function, entry->arity, tools_run, &t->entries[t->count]};
             t->count++;
         }
     return t;

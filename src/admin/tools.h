@@ -48,7 +48,7 @@ struct tools *tools_create(struct functions *f, const struct tools_sources *sour
 const struct spawn_function *tools_table(const struct tools *t, size_t *count);
 
 /* Handle a message to a call's pid (empty for an exit signal), and a disconnect. Both require the services' lock. */
-void tools_told(struct tools *t, mesh_bytes peer, uint64_t number, mesh_term message);
+void tools_on_message(struct tools *t, mesh_bytes peer, uint64_t number, mesh_term message);
 void tools_peer_down(struct tools *t, mesh_bytes peer);
 
 /* Elixir's Process.whereis, [Name]: a pid or nil. */

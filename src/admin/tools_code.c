@@ -1,26 +1,26 @@
 /* Emulation of the code server for monitoring tools. The available modules are the tool functions and the application's
  * exports; code cannot be loaded. */
-#include "admin/tool.h"
+#include "admin/tools_internal.h"
 
-static enum spawn_outcome tools_code_word(const char *atom, mesh_buf *result)
+static enum spawn_outcome tools_code_put_atom(const char *atom, mesh_buf *result)
 {
     return outcome_of(mesh_put_atom(result, mesh_str(atom)), result);
 }
 
 /* [Module]. */
-static bool tools_code_has(const struct tool_question *q, mesh_bytes *module)
+static bool tools_code_has(const struct tool_call *q, mesh_bytes *module)
 {
     return mesh_match(q->args, "[~a]", module) == MESH_OK && tool_exists(q, *module, (mesh_bytes){NULL, 0}, 0);
 }
 
-static enum spawn_outcome tools_code_is_loaded(const struct tool_question *q, mesh_buf *result)
+static enum spawn_outcome tools_code_is_loaded(const struct tool_call *q, mesh_buf *result)
 {
     mesh_bytes module;
     return outcome_of(tools_code_has(q, &module) ? mesh_build(result, "{:file, 'mesh'}") : mesh_put_bool(result, false),
                       result);
 }
 
-static enum spawn_outcome tools_code_ensure_loaded(const struct tool_question *q, mesh_buf *result)
+static enum spawn_outcome tools_code_ensure_loaded(const struct tool_call *q, mesh_buf *result)
 {
     mesh_bytes module;
     return outcome_of(tools_code_has(q, &module) ? mesh_build(result, "{:module, ~a}", module)
@@ -28,51 +28,51 @@ static enum spawn_outcome tools_code_ensure_loaded(const struct tool_question *q
                       result);
 }
 
-static enum spawn_outcome tools_code_which(const struct tool_question *q, mesh_buf *result)
+static enum spawn_outcome tools_code_which(const struct tool_call *q, mesh_buf *result)
 {
     mesh_bytes module;
     return outcome_of(tools_code_has(q, &module) ? mesh_build(result, "'mesh'") : mesh_build(result, ":non_existing"),
                       result);
 }
 
-static enum spawn_outcome tools_code_loaded(const struct tool_question *q, mesh_buf *result)
+static enum spawn_outcome tools_code_loaded(const struct tool_call *q, mesh_buf *result)
 {
     mesh_bytes module;
-    return tools_code_word(tools_code_has(q, &module) ? "true" : "false", result);
+    return tools_code_put_atom(tools_code_has(q, &module) ? "true" : "false", result);
 }
 
-static enum spawn_outcome tools_code_function_exported(const struct tool_question *q, mesh_buf *result)
+static enum spawn_outcome tools_code_function_exported(const struct tool_call *q, mesh_buf *result)
 {
     mesh_bytes module, function;
     uint32_t arity;
     if (mesh_match(q->args, "[~a, ~a, ~u]", &module, &function, &arity) != MESH_OK)
         return outcome_badarg(result);
-    return tools_code_word(function.len > 0 && tool_exists(q, module, function, arity) ? "true" : "false", result);
+    return tools_code_put_atom(function.len > 0 && tool_exists(q, module, function, arity) ? "true" : "false", result);
 }
 
 /* ---- the application --------------------------------------------------------------------------------------------- */
 
-static bool tools_code_is_version(const struct tool_question *q)
+static bool tools_code_is_version(const struct tool_call *q)
 {
     return mesh_match(q->args, "[:mesh, :vsn]") == MESH_OK;
 }
 
-static enum spawn_outcome tools_code_get_key(const struct tool_question *q, mesh_buf *result)
+static enum spawn_outcome tools_code_get_key(const struct tool_call *q, mesh_buf *result)
 {
     if (!tools_code_is_version(q))
-        return tools_code_word("undefined", result);
+        return tools_code_put_atom("undefined", result);
     return outcome_of(mesh_build(result, "{:ok, '" MESH_VERSION "'}"), result);
 }
 
-static enum spawn_outcome tools_code_spec(const struct tool_question *q, mesh_buf *result)
+static enum spawn_outcome tools_code_spec(const struct tool_call *q, mesh_buf *result)
 {
     if (!tools_code_is_version(q))
-        return tools_code_word("nil", result);
+        return tools_code_put_atom("nil", result);
     return outcome_of(mesh_build(result, "'" MESH_VERSION "'"), result);
 }
 
 /* There is no application environment, so this returns the default in the third argument. */
-static enum spawn_outcome tools_code_default(const struct tool_question *q, mesh_buf *result)
+static enum spawn_outcome tools_code_default(const struct tool_call *q, mesh_buf *result)
 {
     mesh_term fallback;
     if (mesh_match(q->args, "[_, _, ~t]", &fallback) != MESH_OK)

@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "admin/tool.h"
+#include "admin/tools_internal.h"
 #include "base/alloc.h"
 #include "base/bytes.h"
 #include "inspect/busiest.h"
@@ -17,14 +17,14 @@
 #include "runtime/actor.h"
 #include "runtime/route.h"
 
-enum { TOOLS_LOOKS_MAX = 1 << 20 };
+enum { TOOLS_SCAN_MAX = 1 << 20 };
 
 #define DASHBOARD "Elixir.Phoenix.LiveDashboard.SystemInfo"
 
 /* ---- the home page ----------------------------------------------------------------------------------------------- */
 
 /* Reports which of the applications, modules and processes that the pages require are present: only os_mon. */
-static enum spawn_outcome dashboard_capabilities(const struct tool_question *q, mesh_buf *result)
+static enum spawn_outcome dashboard_capabilities(const struct tool_call *q, mesh_buf *result)
 {
     mesh_term needs, need;
     uint32_t count = 0;
@@ -43,28 +43,28 @@ static enum spawn_outcome dashboard_capabilities(const struct tool_question *q, 
     return outcome_of(rc, result);
 }
 
-static int dashboard_put_usage(const struct tool_question *q, mesh_buf *out)
+static int dashboard_put_usage(const struct tool_call *q, mesh_buf *out)
 {
     struct tool_memory m;
-    uint64_t in = 0, gone = 0;
+    uint64_t in = 0, sent = 0;
     mesh_buf memory;
     mesh_buf_init(&memory);
     tool_read_memory(q->node, &m);
-    q->sources->traffic(q->sources->context, &in, &gone);
+    q->sources->traffic(q->sources->context, &in, &sent);
     int rc = mesh_build(&memory, "%{total: ~u, process: ~u, atom: 0, binary: 0, code: ~u, ets: ~u, other: ~u}", m.total,
-                        m.processes, m.code, m.kept, m.total - m.processes - m.code - m.kept);
+                        m.processes, m.code, m.snapshots, m.total - m.processes - m.code - m.snapshots);
     const uint64_t queued = tool_queued(q->node);
     rc = rc ? rc
             : mesh_build(out,
                          "%{atoms: 0, ports: 0, processes: ~u, io: {~u, ~u}, uptime: ~u, memory: ~t, "
                          "total_run_queue: ~u, cpu_run_queue: ~u}",
-                         runtime_live(&q->node->runtime), in, gone, tool_uptime_ms(q->node), mesh_buf_term(&memory),
+                         runtime_live(&q->node->runtime), in, sent, tool_uptime_ms(q->node), mesh_buf_term(&memory),
                          queued, queued);
     mesh_buf_fini(&memory);
     return rc;
 }
 
-static enum spawn_outcome dashboard_usage(const struct tool_question *q, mesh_buf *result)
+static enum spawn_outcome dashboard_usage(const struct tool_call *q, mesh_buf *result)
 {
     return outcome_of(dashboard_put_usage(q, result), result);
 }
@@ -84,7 +84,7 @@ static int dashboard_put_environment(mesh_term keys, mesh_buf *out)
     return tool_list_end(&list, out);
 }
 
-static int dashboard_put_item(const struct tool_question *q, const char *item, mesh_buf *out)
+static int dashboard_put_item(const struct tool_call *q, const char *item, mesh_buf *out)
 {
     mesh_buf name;
     int built = MESH_OK;
@@ -97,7 +97,7 @@ static int dashboard_put_item(const struct tool_question *q, const char *item, m
 }
 
 /* [EnvironmentKeys, Application]. */
-static enum spawn_outcome dashboard_info(const struct tool_question *q, mesh_buf *result)
+static enum spawn_outcome dashboard_info(const struct tool_call *q, mesh_buf *result)
 {
     mesh_buf usage, environment, version, architecture, limit;
     mesh_term keys;
@@ -137,8 +137,8 @@ struct dashboard_row {
 
 enum dashboard_key { DASHBOARD_MEMORY, DASHBOARD_MESSAGES, DASHBOARD_WORK };
 
-struct dashboard_choice {
-    const struct tool_question *q;
+struct dashboard_selection {
+    const struct tool_call *q;
     enum dashboard_key by;
     bool ascending;
     mesh_bytes search; /* lower case; NULL data matches all */
@@ -150,7 +150,7 @@ struct dashboard_choice {
 };
 
 /* Returns CPU use in thousandths of a core; 0 for all but the busiest processes. */
-static uint32_t dashboard_work_of(const struct dashboard_choice *c, uint64_t number)
+static uint32_t dashboard_work_of(const struct dashboard_selection *c, uint64_t number)
 {
     for (size_t i = 0; c->busy != NULL && i < c->busy->count; i++)
         if (c->busy->process[i].pid.number == number)
@@ -164,7 +164,7 @@ static int dashboard_compare_rows(const void *a, const void *b)
     return x->key != y->key ? (x->key < y->key) - (x->key > y->key) : (x->number > y->number) - (x->number < y->number);
 }
 
-static void dashboard_cut(struct dashboard_choice *c)
+static void dashboard_truncate(struct dashboard_selection *c)
 {
     if (c->count > 1)
         qsort(c->rows, c->count, sizeof *c->rows, dashboard_compare_rows);
@@ -172,13 +172,13 @@ static void dashboard_cut(struct dashboard_choice *c)
         c->count = c->limit;
 }
 
-static uint8_t dashboard_small(uint8_t letter)
+static uint8_t dashboard_to_lower(uint8_t letter)
 {
     return letter >= 'A' && letter <= 'Z' ? (uint8_t)(letter | 0x20) : letter;
 }
 
 /* Matches the search text against "<pid> module id" in lower case. */
-static bool dashboard_is_meant(const struct dashboard_choice *c, const struct process_scan_entry *p)
+static bool dashboard_matches(const struct dashboard_selection *c, const struct process_scan_entry *p)
 {
     char text[MESH_NAME_SIZE + 32 + MESH_ID_MAX];
     if (c->search.data == NULL)
@@ -188,13 +188,13 @@ static bool dashboard_is_meant(const struct dashboard_choice *c, const struct pr
     memcpy(text + len, p->id, p->look.id_len);
     len += p->look.id_len;
     for (size_t i = 0; i < len; i++)
-        text[i] = (char)dashboard_small((uint8_t)text[i]);
+        text[i] = (char)dashboard_to_lower((uint8_t)text[i]);
     return memmem(text, len, c->search.data, c->search.len) != NULL;
 }
 
-static void dashboard_take(struct dashboard_choice *c, const struct process_scan_entry *p)
+static void dashboard_consider(struct dashboard_selection *c, const struct process_scan_entry *p)
 {
-    if (!tool_may_see(c->q, &p->look) || !dashboard_is_meant(c, p))
+    if (!tool_may_see(c->q, &p->look) || !dashboard_matches(c, p))
         return;
     uint64_t key = c->by == DASHBOARD_MEMORY     ? process_scan_memory(p)
                    : c->by == DASHBOARD_MESSAGES ? p->look.messages
@@ -202,11 +202,11 @@ static void dashboard_take(struct dashboard_choice *c, const struct process_scan
     c->found++;
     c->rows[c->count++] = (struct dashboard_row){p->number, c->ascending ? UINT64_MAX - key : key};
     if (c->count == 2 * (size_t)c->limit)
-        dashboard_cut(c);
+        dashboard_truncate(c);
 }
 
 /* Adds the processes beyond the scan limit whose id equals the search text. */
-static void dashboard_take_by_id(struct dashboard_choice *c, uint32_t from_slot)
+static void dashboard_consider_by_id(struct dashboard_selection *c, uint32_t from_slot)
 {
     struct runtime *rt = &c->q->node->runtime;
     struct process_scan_entry p;
@@ -214,27 +214,27 @@ static void dashboard_take_by_id(struct dashboard_choice *c, uint32_t from_slot)
     for (uint32_t i = 0; c->search.data != NULL && i < classes; i++) {
         const uint64_t number = route_number(rt, rt->class_by_index[i], c->search);
         if (number != 0 && (uint32_t)number >= from_slot && process_scan_inspect(rt, number, &p))
-            dashboard_take(c, &p);
+            dashboard_consider(c, &p);
     }
 }
 
-static void dashboard_choose(struct dashboard_choice *c)
+static void dashboard_select(struct dashboard_selection *c)
 {
     struct process_scan scan = {.runtime = &c->q->node->runtime};
     struct process_scan_entry p;
-    uint32_t looks = 0;
-    while (looks < TOOLS_LOOKS_MAX && process_scan_next(&scan, &p)) {
-        dashboard_take(c, &p);
-        looks++;
+    uint32_t scanned = 0;
+    while (scanned < TOOLS_SCAN_MAX && process_scan_next(&scan, &p)) {
+        dashboard_consider(c, &p);
+        scanned++;
     }
-    if (looks == TOOLS_LOOKS_MAX)
-        dashboard_take_by_id(c, (uint32_t)p.number + 1);
-    dashboard_cut(c);
+    if (scanned == TOOLS_SCAN_MAX)
+        dashboard_consider_by_id(c, (uint32_t)p.number + 1);
+    dashboard_truncate(c);
 }
 
 /* ---- the process page -------------------------------------------------------------------------------------------- */
 
-static void dashboard_add_process(const struct dashboard_choice *c, const struct process_scan_entry *p,
+static void dashboard_add_process(const struct dashboard_selection *c, const struct process_scan_entry *p,
                                   struct tool_list *list)
 {
     static const char *const doing[] = {[LOOK_IDLE] = "idle", [LOOK_RUNS] = "running", [LOOK_WAITS] = "waiting"};
@@ -250,7 +250,7 @@ static void dashboard_add_process(const struct dashboard_choice *c, const struct
              doing[p->look.doing]);
 }
 
-static int dashboard_put_processes(const struct dashboard_choice *c, mesh_buf *result)
+static int dashboard_put_processes(const struct dashboard_selection *c, mesh_buf *result)
 {
     struct runtime *rt = &c->q->node->runtime;
     struct process_scan_entry p;
@@ -270,9 +270,9 @@ static int dashboard_put_processes(const struct dashboard_choice *c, mesh_buf *r
 }
 
 /* [Search, SortBy, Direction, Limit, PreviousState]. */
-static enum spawn_outcome dashboard_processes(const struct tool_question *q, mesh_buf *result)
+static enum spawn_outcome dashboard_processes(const struct tool_call *q, mesh_buf *result)
 {
-    struct dashboard_choice c = {.q = q, .by = DASHBOARD_MEMORY};
+    struct dashboard_selection c = {.q = q, .by = DASHBOARD_MEMORY};
     mesh_term search, by;
     mesh_bytes direction;
     if (mesh_match(q->args, "[~t, ~t, ~a, ~u, _]", &search, &by, &direction, &c.limit) != MESH_OK || c.limit == 0)
@@ -288,7 +288,7 @@ static enum spawn_outcome dashboard_processes(const struct tool_question *q, mes
     c.ascending = bytes_equal(direction, mesh_str("asc"));
     (void)busiest_list(&q->node->runtime, &c.busy); /* on failure all appear idle */
     c.rows = must_calloc(2 * (size_t)c.limit, sizeof *c.rows);
-    dashboard_choose(&c);
+    dashboard_select(&c);
     const int rc = dashboard_put_processes(&c, result);
     free(c.rows);
     free(c.busy);
@@ -302,8 +302,7 @@ static enum spawn_outcome dashboard_processes(const struct tool_question *q, mes
     ":message_queue_len, :trap_exit, :error_handler, :priority, :total_heap_size, :heap_size, :stack_size, "           \
     ":reductions, :garbage_collection, :suspending, :current_stacktrace]"
 
-static void dashboard_add_items(const struct tool_question *q, const struct process_scan_entry *p,
-                                struct tool_list *list)
+static void dashboard_add_items(const struct tool_call *q, const struct process_scan_entry *p, struct tool_list *list)
 {
     struct tool_subject s;
     mesh_buf items;
@@ -322,7 +321,7 @@ static void dashboard_add_items(const struct tool_question *q, const struct proc
     tool_subject_end(&s);
 }
 
-static enum spawn_outcome dashboard_process(const struct tool_question *q, mesh_buf *result)
+static enum spawn_outcome dashboard_process(const struct tool_call *q, mesh_buf *result)
 {
     struct process_scan_entry p;
     struct tool_list list;
@@ -349,7 +348,7 @@ static enum spawn_outcome dashboard_process(const struct tool_question *q, mesh_
 /* ---- the other pages --------------------------------------------------------------------------------------------- */
 
 /* [Search, SortBy, Direction, Limit]. */
-static enum spawn_outcome dashboard_applications(const struct tool_question *q, mesh_buf *result)
+static enum spawn_outcome dashboard_applications(const struct tool_call *q, mesh_buf *result)
 {
     static const char about[] = "mesh, virtual actors by capability";
     mesh_bytes search;
@@ -362,7 +361,7 @@ static enum spawn_outcome dashboard_applications(const struct tool_question *q, 
 }
 
 /* [PreviousState]. */
-static enum spawn_outcome dashboard_allocators(const struct tool_question *q, mesh_buf *result)
+static enum spawn_outcome dashboard_allocators(const struct tool_call *q, mesh_buf *result)
 {
     struct tool_memory m;
     tool_read_memory(q->node, &m);
@@ -370,8 +369,8 @@ static enum spawn_outcome dashboard_allocators(const struct tool_question *q, me
                                  "{[%{name: :total, block_size: ~u, carrier_size: ~u, max_carrier_size: ~u}, "
                                  "%{name: :processes, block_size: ~u, carrier_size: ~u, max_carrier_size: ~u}, "
                                  "%{name: :snapshots, block_size: ~u, carrier_size: ~u, max_carrier_size: ~u}], %{}}",
-                                 m.total, m.total, m.total, m.processes, m.processes, m.processes, m.kept, m.kept,
-                                 m.kept),
+                                 m.total, m.total, m.total, m.processes, m.processes, m.processes, m.snapshots,
+                                 m.snapshots, m.snapshots),
                       result);
 }
 
@@ -382,14 +381,14 @@ const struct tool tools_dashboard[] = {
     {DASHBOARD, "processes_callback", 5, .blocks = dashboard_processes},
     {DASHBOARD, "process_info_callback", 1, .blocks = dashboard_process},
     {DASHBOARD, "applications_info_callback", 4, .quick = dashboard_applications},
-    {DASHBOARD, "app_tree_callback", 1, .is = ":error"},
+    {DASHBOARD, "app_tree_callback", 1, .constant = ":error"},
     {DASHBOARD, "memory_allocators_callback", 1, .quick = dashboard_allocators},
     {DASHBOARD, "os_mon_callback", 0, .blocks = tool_os_mon},
-    {DASHBOARD, "ports_callback", 4, .is = "{[], 0}"},
-    {DASHBOARD, "port_info_callback", 1, .is = ":error"},
-    {DASHBOARD, "sockets_callback", 4, .is = "{[], 0}"},
-    {DASHBOARD, "socket_info_callback", 1, .is = ":error"},
-    {DASHBOARD, "ets_callback", 4, .is = "{[], 0}"},
-    {DASHBOARD, "ets_info_callback", 1, .is = ":error"},
+    {DASHBOARD, "ports_callback", 4, .constant = "{[], 0}"},
+    {DASHBOARD, "port_info_callback", 1, .constant = ":error"},
+    {DASHBOARD, "sockets_callback", 4, .constant = "{[], 0}"},
+    {DASHBOARD, "socket_info_callback", 1, .constant = ":error"},
+    {DASHBOARD, "ets_callback", 4, .constant = "{[], 0}"},
+    {DASHBOARD, "ets_info_callback", 1, .constant = ":error"},
     {.module = NULL},
 };

@@ -9,7 +9,7 @@
 #include "base/wait.h"
 #include "runtime/runtime.h"
 
-enum { FEED_LOOK_MS = 100 /* interval of the check for shutdown */ };
+enum { FEED_POLL_MS = 100 /* interval of the check for shutdown */ };
 
 struct feed {
     struct feed *next;
@@ -33,7 +33,7 @@ void feeds_fini(struct feeds *feeds)
 }
 
 /* Returns the link that points to the feed, or the end of the list. Requires the lock. */
-static struct feed **feed_place(struct feeds *feeds, uint64_t number)
+static struct feed **feed_find(struct feeds *feeds, uint64_t number)
 {
     struct feed **at = &feeds->first;
     while (*at != NULL && (*at)->number != number)
@@ -63,24 +63,24 @@ bool feed_open(struct feeds *feeds, uint64_t number, mesh_bytes peer)
 bool feed_wait(struct feeds *feeds, struct runtime *rt, uint64_t number, uint32_t ms)
 {
     const uint64_t until = clock_now_ns() + (uint64_t)ms * 1000000;
-    bool goes_on;
+    bool running;
     pthread_mutex_lock(&feeds->lock);
     for (;;) {
-        const struct feed *f = *feed_place(feeds, number);
-        const uint64_t now = clock_now_ns(), next = now + (uint64_t)FEED_LOOK_MS * 1000000;
-        goes_on = f != NULL && !f->ended && !atomic_load_explicit(&rt->stopping, memory_order_relaxed);
-        if (!goes_on || now >= until)
+        const struct feed *f = *feed_find(feeds, number);
+        const uint64_t now = clock_now_ns(), next = now + (uint64_t)FEED_POLL_MS * 1000000;
+        running = f != NULL && !f->ended && !atomic_load_explicit(&rt->stopping, memory_order_relaxed);
+        if (!running || now >= until)
             break;
         (void)wait_for_change(&feeds->ended, &feeds->lock, next < until ? next : until);
     }
     pthread_mutex_unlock(&feeds->lock);
-    return goes_on;
+    return running;
 }
 
 void feed_close(struct feeds *feeds, uint64_t number)
 {
     pthread_mutex_lock(&feeds->lock);
-    struct feed **at = feed_place(feeds, number), *f = *at;
+    struct feed **at = feed_find(feeds, number), *f = *at;
     if (f != NULL) {
         *at = f->next;
         feeds->count--;

@@ -2,13 +2,13 @@
  * code cannot be loaded, there are no tables or ports, and messages to OTP's logger are dropped. */
 #include <stddef.h>
 
-#include "admin/tool.h"
+#include "admin/tools_internal.h"
 
 #define TOOLS_MESH "{:mesh, 'Mesh, virtual actors by capability', '" MESH_VERSION "'}"
 
 #define TOOLS_IS(module, function, arity, value)                                                                       \
     {                                                                                                                  \
-        module, function, arity, .is = (value)                                                                         \
+        module, function, arity, .constant = (value)                                                                   \
     }
 #define TOOLS_BADARG(module, function, arity)                                                                          \
     {                                                                                                                  \

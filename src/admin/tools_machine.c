@@ -7,7 +7,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#include "admin/tool.h"
+#include "admin/tools_internal.h"
 
 enum { MACHINE_DISKS_MAX = 64, MACHINE_CORES_MAX = 1024 };
 
@@ -38,13 +38,13 @@ static int machine_put_memory(mesh_buf *out)
 /* Adds {MountPoint, KBytes, Percent}. Percent refers to the space available to unprivileged users. */
 static void machine_add_disk(const char *folder, const struct statvfs *s, struct tool_list *list)
 {
-    const uint64_t used = s->f_blocks - s->f_bfree, most = used + s->f_bavail;
+    const uint64_t used = s->f_blocks - s->f_bfree, capacity = used + s->f_bavail;
     mesh_buf name;
     mesh_buf_init(&name);
     int rc = tool_put_chars(folder, &name);
     rc = rc ? rc
             : mesh_build(&list->item, "{~t, ~u, ~u}", mesh_buf_term(&name), s->f_blocks * (s->f_frsize / 512) / 2,
-                         most > 0 ? (100 * used + most - 1) / most : 0);
+                         capacity > 0 ? (100 * used + capacity - 1) / capacity : 0);
     tool_list_add(list, rc);
     mesh_buf_fini(&name);
 }
@@ -85,7 +85,7 @@ static int machine_put_cores(mesh_buf *out)
     return tool_list_end(&list, out);
 }
 
-enum spawn_outcome tool_os_mon(const struct tool_question *q, mesh_buf *result)
+enum spawn_outcome tool_os_mon(const struct tool_call *q, mesh_buf *result)
 {
     double load[3] = {0, 0, 0};
     mesh_buf memory, disks, cores;

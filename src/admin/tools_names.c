@@ -1,6 +1,6 @@
 /* Tool functions for node lists, registered names and the time. Node names and registered names are returned as atoms
  * because their number is bounded; actor ids never are. */
-#include "admin/tool.h"
+#include "admin/tools_internal.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -15,13 +15,13 @@
 
 /* ---- nodes ------------------------------------------------------------------------------------------------------- */
 
-static enum spawn_outcome tools_node(const struct tool_question *q, mesh_buf *result)
+static enum spawn_outcome tools_node(const struct tool_call *q, mesh_buf *result)
 {
     return outcome_of(mesh_put_atom(result, mesh_str(q->node->runtime.name)), result);
 }
 
 /* [Pid | Reference | Port]. */
-static enum spawn_outcome tools_node_of(const struct tool_question *q, mesh_buf *result)
+static enum spawn_outcome tools_node_of(const struct tool_call *q, mesh_buf *result)
 {
     mesh_term term;
     if (mesh_match(q->args, "[~t]", &term) != MESH_OK || service_node(term).len == 0)
@@ -39,7 +39,7 @@ static bool tools_has_name(const mesh_names *names, const char *name)
     return false;
 }
 
-static enum spawn_outcome tools_put_nodes(const struct tool_question *q, unsigned which, mesh_buf *result)
+static enum spawn_outcome tools_put_nodes(const struct tool_call *q, unsigned which, mesh_buf *result)
 {
     mesh_names *all = NULL, *visible = NULL;
     struct tool_list list;
@@ -58,12 +58,12 @@ static enum spawn_outcome tools_put_nodes(const struct tool_question *q, unsigne
     return outcome_of(rc, result);
 }
 
-static enum spawn_outcome tools_nodes(const struct tool_question *q, mesh_buf *result)
+static enum spawn_outcome tools_nodes(const struct tool_call *q, mesh_buf *result)
 {
     return tools_put_nodes(q, TOOLS_VISIBLE, result);
 }
 
-static unsigned tools_nodes_meant(mesh_term by)
+static unsigned tools_parse_node_type(mesh_term by)
 {
     if (mesh_match(by, ":visible") == MESH_OK)
         return TOOLS_VISIBLE;
@@ -77,21 +77,21 @@ static unsigned tools_nodes_meant(mesh_term by)
 }
 
 /* [Type] or [[Type]]. */
-static enum spawn_outcome tools_nodes_by(const struct tool_question *q, mesh_buf *result)
+static enum spawn_outcome tools_nodes_by(const struct tool_call *q, mesh_buf *result)
 {
     mesh_term by, one;
     uint32_t count = 0;
     if (mesh_match(q->args, "[~t]", &by) != MESH_OK)
         return outcome_badarg(result);
-    unsigned which = tools_nodes_meant(by);
+    unsigned which = tools_parse_node_type(by);
     mesh_reader r = mesh_reader_of(by);
     if (which == 0 && mesh_read_list(&r, &count) != MESH_OK)
         return outcome_badarg(result);
     for (uint32_t i = 0; i < count; i++) {
-        const unsigned meant = mesh_read_term(&r, &one) == MESH_OK ? tools_nodes_meant(one) : 0;
-        if (meant == 0)
+        const unsigned type = mesh_read_term(&r, &one) == MESH_OK ? tools_parse_node_type(one) : 0;
+        if (type == 0)
             return outcome_badarg(result);
-        which |= meant;
+        which |= type;
     }
     return tools_put_nodes(q, which, result);
 }
@@ -109,7 +109,7 @@ static const struct {
 enum { TOOLS_SERVICES = sizeof tools_services / sizeof *tools_services };
 
 /* Returns the pid number of a registered name, or 0. */
-static uint64_t tools_find_name(const struct tool_question *q, mesh_bytes name)
+static uint64_t tools_find_name(const struct tool_call *q, mesh_bytes name)
 {
     struct look look;
     for (size_t i = 0; i < TOOLS_SERVICES; i++)
@@ -119,7 +119,7 @@ static uint64_t tools_find_name(const struct tool_question *q, mesh_bytes name)
     return number != 0 && route_look(&q->node->runtime, number, &look, NULL) && tool_may_see(q, &look) ? number : 0;
 }
 
-static enum spawn_outcome tools_put_whereis(const struct tool_question *q, const char *nobody, mesh_buf *result)
+static enum spawn_outcome tools_put_whereis(const struct tool_call *q, const char *missing, mesh_buf *result)
 {
     mesh_bytes name;
     mesh_pid pid;
@@ -127,26 +127,26 @@ static enum spawn_outcome tools_put_whereis(const struct tool_question *q, const
         return outcome_badarg(result);
     const uint64_t number = tools_find_name(q, name);
     runtime_pid(&q->node->runtime, number, &pid);
-    return outcome_of(number != 0 ? mesh_put_pid(result, &pid) : mesh_put_atom(result, mesh_str(nobody)), result);
+    return outcome_of(number != 0 ? mesh_put_pid(result, &pid) : mesh_put_atom(result, mesh_str(missing)), result);
 }
 
-static enum spawn_outcome tools_erlang_whereis(const struct tool_question *q, mesh_buf *result)
+static enum spawn_outcome tools_erlang_whereis(const struct tool_call *q, mesh_buf *result)
 {
     return tools_put_whereis(q, "undefined", result);
 }
 
-enum spawn_outcome tool_process_whereis(const struct tool_question *q, mesh_buf *result)
+enum spawn_outcome tool_process_whereis(const struct tool_call *q, mesh_buf *result)
 {
     return tools_put_whereis(q, "nil", result);
 }
 
 struct tools_registered {
-    const struct tool_question *q;
+    const struct tool_call *q;
     struct tool_list list;
 };
 
 /* Runs under the name table's lock, which is taken before process locks. */
-static void tools_take_name(void *context, mesh_bytes name, uint64_t number)
+static void tools_add_name(void *context, mesh_bytes name, uint64_t number)
 {
     struct tools_registered *r = context;
     struct look look;
@@ -154,13 +154,13 @@ static void tools_take_name(void *context, mesh_bytes name, uint64_t number)
         TOOL_ADD(&r->list, "~a", name);
 }
 
-static enum spawn_outcome tools_registered_names(const struct tool_question *q, mesh_buf *result)
+static enum spawn_outcome tools_registered_names(const struct tool_call *q, mesh_buf *result)
 {
     struct tools_registered r = {.q = q};
     tool_list_begin(&r.list);
     for (size_t i = 0; i < TOOLS_SERVICES; i++)
         TOOL_ADD(&r.list, "~a", tools_services[i].name);
-    registered_each(&q->node->runtime, tools_take_name, &r);
+    registered_each(&q->node->runtime, tools_add_name, &r);
     return outcome_of(tool_list_end(&r.list, result), result);
 }
 
@@ -189,7 +189,7 @@ static uint64_t tools_parts_per_second(mesh_term unit)
 }
 
 /* [], or [Unit]. */
-static enum spawn_outcome tools_put_time(const struct tool_question *q, uint64_t ns, mesh_buf *result)
+static enum spawn_outcome tools_put_time(const struct tool_call *q, uint64_t ns, mesh_buf *result)
 {
     mesh_term unit;
     uint64_t parts = 1000000000;
@@ -200,17 +200,17 @@ static enum spawn_outcome tools_put_time(const struct tool_question *q, uint64_t
     return outcome_of(mesh_put_uint(result, ns / 1000000000 * parts + ns % 1000000000 * parts / 1000000000), result);
 }
 
-static enum spawn_outcome tools_system_time(const struct tool_question *q, mesh_buf *result)
+static enum spawn_outcome tools_system_time(const struct tool_call *q, mesh_buf *result)
 {
     return tools_put_time(q, clock_wall_ns(), result);
 }
 
-static enum spawn_outcome tools_monotonic_time(const struct tool_question *q, mesh_buf *result)
+static enum spawn_outcome tools_monotonic_time(const struct tool_call *q, mesh_buf *result)
 {
     return tools_put_time(q, clock_now_ns(), result);
 }
 
-static enum spawn_outcome tools_timestamp(const struct tool_question *q, mesh_buf *result)
+static enum spawn_outcome tools_timestamp(const struct tool_call *q, mesh_buf *result)
 {
     const uint64_t us = clock_wall_ns() / 1000;
     (void)q;
@@ -218,7 +218,7 @@ static enum spawn_outcome tools_timestamp(const struct tool_question *q, mesh_bu
                       result);
 }
 
-static enum spawn_outcome tools_os_pid(const struct tool_question *q, mesh_buf *result)
+static enum spawn_outcome tools_os_pid(const struct tool_call *q, mesh_buf *result)
 {
     char text[24];
     (void)q;

@@ -4,8 +4,8 @@
 #include <pthread.h>
 #include <string.h>
 
-#include "admin/tool.h"
 #include "admin/tools_feed.h"
+#include "admin/tools_internal.h"
 #include "base/clock.h"
 #include "inspect/process_scan.h"
 #include "runtime/signals.h"
@@ -35,7 +35,7 @@ static const char *const observer_items[] = {"logical_processors",
                                              "ets_count",
                                              "dist_buf_busy_limit"};
 
-static void observer_add_info(const struct tool_question *q, const char *name, struct tool_list *list)
+static void observer_add_info(const struct tool_call *q, const char *name, struct tool_list *list)
 {
     mesh_buf item, value;
     int built = MESH_OK;
@@ -48,21 +48,21 @@ static void observer_add_info(const struct tool_question *q, const char *name, s
     mesh_buf_fini(&item);
 }
 
-static enum spawn_outcome observer_sys_info(const struct tool_question *q, mesh_buf *result)
+static enum spawn_outcome observer_sys_info(const struct tool_call *q, mesh_buf *result)
 {
     struct tool_memory m;
     struct tool_list list;
-    uint64_t in = 0, gone = 0;
+    uint64_t in = 0, sent = 0;
     mesh_buf allocators;
     mesh_buf_init(&allocators);
     const int rc = tool_put_allocators(q->node, &allocators);
     tool_read_memory(q->node, &m);
-    q->sources->traffic(q->sources->context, &in, &gone);
+    q->sources->traffic(q->sources->context, &in, &sent);
     tool_list_begin(&list);
     TOOL_ADD(&list, "{:uptime, ~u}", tool_uptime_ms(q->node));
     TOOL_ADD(&list, "{:run_queue, ~u}", tool_queued(q->node));
     TOOL_ADD(&list, "{:io_input, ~u}", in);
-    TOOL_ADD(&list, "{:io_output, ~u}", gone);
+    TOOL_ADD(&list, "{:io_output, ~u}", sent);
     TOOL_ADD(&list, "{:schedulers_available, ~u}", q->node->runtime.worker_count);
     TOOL_ADD(&list, "{:wordsize_internal, 8}");
     TOOL_ADD(&list, "{:wordsize_external, 8}");
@@ -75,12 +75,12 @@ static enum spawn_outcome observer_sys_info(const struct tool_question *q, mesh_
     TOOL_ADD(&list, "{:atom, 0}");
     TOOL_ADD(&list, "{:binary, 0}");
     TOOL_ADD(&list, "{:code, ~u}", m.code);
-    TOOL_ADD(&list, "{:ets, ~u}", m.kept);
+    TOOL_ADD(&list, "{:ets, ~u}", m.snapshots);
     return outcome_of(tool_list_end(&list, result), result);
 }
 
 /* [ets | mnesia, Options]. */
-static enum spawn_outcome observer_tables(const struct tool_question *q, mesh_buf *result)
+static enum spawn_outcome observer_tables(const struct tool_call *q, mesh_buf *result)
 {
     if (mesh_match(q->args, "[:mnesia, _]") != MESH_OK)
         return outcome_of(mesh_put_empty(result), result);
@@ -91,7 +91,7 @@ static enum spawn_outcome observer_tables(const struct tool_question *q, mesh_bu
 /* ---- messages ---------------------------------------------------------------------------------------------------- */
 
 /* [Pid | _]. */
-static bool observer_reads_collector(const struct tool_question *q, mesh_pid *to)
+static bool observer_parse_collector(const struct tool_call *q, mesh_pid *to)
 {
     mesh_term rest;
     if (mesh_match(q->args, "[~p | ~t]", to, &rest) != MESH_OK)
@@ -101,14 +101,14 @@ static bool observer_reads_collector(const struct tool_question *q, mesh_pid *to
 }
 
 /* Errors are ignored: if the node is gone, no process is waiting. */
-static void observer_send(const struct tool_question *q, const mesh_pid *to, const mesh_buf *message)
+static void observer_send(const struct tool_call *q, const mesh_pid *to, const mesh_buf *message)
 {
     const struct signal signal = {.kind = MESSAGE_INFO, .term = mesh_buf_term(message)};
     (void)signal_push_to_pid(&q->node->runtime, NULL, to, &signal);
 }
 
 /* Appends [#etop_proc_info{pid, mem, reds, name, runtime, cf, mq}] and sets *count. */
-static int observer_put_processes(const struct tool_question *q, mesh_buf *out, uint32_t *count)
+static int observer_put_processes(const struct tool_call *q, mesh_buf *out, uint32_t *count)
 {
     static const char *const doing[] = {[LOOK_IDLE] = "idle", [LOOK_RUNS] = "running", [LOOK_WAITS] = "waiting"};
     struct process_scan scan = {.runtime = &q->node->runtime};
@@ -130,20 +130,20 @@ static int observer_put_processes(const struct tool_question *q, mesh_buf *out, 
 }
 
 /* Returns the pid that the caller associates with this call. */
-static mesh_pid observer_self(const struct tool_question *q)
+static mesh_pid observer_self(const struct tool_call *q)
 {
     mesh_pid self;
     runtime_pid(&q->node->runtime, q->self, &self);
     return self;
 }
 
-static enum spawn_outcome observer_procs_info(const struct tool_question *q, mesh_buf *result)
+static enum spawn_outcome observer_procs_info(const struct tool_call *q, mesh_buf *result)
 {
     const mesh_pid self = observer_self(q);
     mesh_pid to;
     mesh_buf processes, message;
     uint32_t count;
-    if (!observer_reads_collector(q, &to))
+    if (!observer_parse_collector(q, &to))
         return outcome_badarg(result);
     mesh_buf_init(&processes);
     mesh_buf_init(&message);
@@ -156,7 +156,7 @@ static enum spawn_outcome observer_procs_info(const struct tool_question *q, mes
     return outcome_of(rc ? rc : mesh_build(result, ":ok"), result);
 }
 
-static int observer_put_etop(const struct tool_question *q, mesh_buf *out)
+static int observer_put_etop(const struct tool_call *q, mesh_buf *out)
 {
     const mesh_pid self = observer_self(q);
     const uint64_t ms = clock_wall_ms();
@@ -178,11 +178,11 @@ static int observer_put_etop(const struct tool_question *q, mesh_buf *out)
     return rc;
 }
 
-static enum spawn_outcome observer_etop(const struct tool_question *q, mesh_buf *result)
+static enum spawn_outcome observer_etop(const struct tool_call *q, mesh_buf *result)
 {
     mesh_pid to;
     mesh_buf message;
-    if (!observer_reads_collector(q, &to))
+    if (!observer_parse_collector(q, &to))
         return outcome_badarg(result);
     mesh_buf_init(&message);
     const int rc = observer_put_etop(q, &message);
@@ -194,24 +194,24 @@ static enum spawn_outcome observer_etop(const struct tool_question *q, mesh_buf 
 
 /* ---- charts ------------------------------------------------------------------------------------------------------ */
 
-enum { OBSERVER_LEAST_MS = 100, OBSERVER_MOST_MS = 3600000 };
+enum { OBSERVER_MIN_MS = 100, OBSERVER_MAX_MS = 3600000 };
 
 /* [Pid, Ms]. */
-static bool observer_reads_feed(const struct tool_question *q, mesh_pid *to, uint32_t *ms)
+static bool observer_parse_feed(const struct tool_call *q, mesh_pid *to, uint32_t *ms)
 {
-    return mesh_match(q->args, "[~p, ~u]", to, ms) == MESH_OK && *ms >= OBSERVER_LEAST_MS && *ms <= OBSERVER_MOST_MS;
+    return mesh_match(q->args, "[~p, ~u]", to, ms) == MESH_OK && *ms >= OBSERVER_MIN_MS && *ms <= OBSERVER_MAX_MS;
 }
 
-static enum spawn_outcome observer_begin_stats(const struct tool_question *q, mesh_buf *result)
+static enum spawn_outcome observer_begin_stats(const struct tool_call *q, mesh_buf *result)
 {
     mesh_pid to;
     uint32_t ms;
-    if (!observer_reads_feed(q, &to, &ms))
+    if (!observer_parse_feed(q, &to, &ms))
         return outcome_badarg(result);
     return feed_open(q->feeds, q->self, q->peer) ? SPAWN_LATER : outcome_of(MESH_ELIMIT, result);
 }
 
-static int observer_put_stats(const struct tool_question *q, mesh_buf *out)
+static int observer_put_stats(const struct tool_call *q, mesh_buf *out)
 {
     mesh_buf wall, io, memory;
     mesh_buf_init(&wall);
@@ -229,13 +229,13 @@ static int observer_put_stats(const struct tool_question *q, mesh_buf *out)
     return rc;
 }
 
-static enum spawn_outcome observer_stats(const struct tool_question *q, mesh_buf *result)
+static enum spawn_outcome observer_stats(const struct tool_call *q, mesh_buf *result)
 {
     mesh_pid to;
     uint32_t ms;
     mesh_buf message;
     mesh_buf_init(&message);
-    int rc = observer_reads_feed(q, &to, &ms) ? MESH_OK : MESH_EINVAL;
+    int rc = observer_parse_feed(q, &to, &ms) ? MESH_OK : MESH_EINVAL;
     while (rc == MESH_OK && feed_wait(q->feeds, &q->node->runtime, q->self, ms)) {
         rc = observer_put_stats(q, &message);
         if (rc == MESH_OK)
@@ -250,24 +250,24 @@ static enum spawn_outcome observer_stats(const struct tool_question *q, mesh_buf
 
 /* dbg spawns a relay process on each traced node, which reports that it started and lives until the tracer exits.
  * Without that report dbg hangs and is unusable on all nodes. Later attempts to trace a process fail. */
-static enum spawn_outcome observer_begin_relay(const struct tool_question *q, mesh_buf *result)
+static enum spawn_outcome observer_begin_relay(const struct tool_call *q, mesh_buf *result)
 {
     mesh_pid to;
-    if (!observer_reads_collector(q, &to))
+    if (!observer_parse_collector(q, &to))
         return outcome_badarg(result);
     return feed_open(q->feeds, q->self, q->peer) ? SPAWN_LATER : outcome_of(MESH_ELIMIT, result);
 }
 
-static enum spawn_outcome observer_relay(const struct tool_question *q, mesh_buf *result)
+static enum spawn_outcome observer_relay(const struct tool_call *q, mesh_buf *result)
 {
     const mesh_pid self = observer_self(q);
     mesh_pid to;
     mesh_buf message;
     mesh_buf_init(&message);
-    int rc = observer_reads_collector(q, &to) ? mesh_build(&message, "{:started, ~p}", &self) : MESH_EINVAL;
+    int rc = observer_parse_collector(q, &to) ? mesh_build(&message, "{:started, ~p}", &self) : MESH_EINVAL;
     if (rc == MESH_OK)
         observer_send(q, &to, &message);
-    while (rc == MESH_OK && feed_wait(q->feeds, &q->node->runtime, q->self, OBSERVER_MOST_MS))
+    while (rc == MESH_OK && feed_wait(q->feeds, &q->node->runtime, q->self, OBSERVER_MAX_MS))
         continue;
     mesh_buf_fini(&message);
     feed_close(q->feeds, q->self);
@@ -275,15 +275,15 @@ static enum spawn_outcome observer_relay(const struct tool_question *q, mesh_buf
 }
 
 const struct tool tools_observer[] = {
-    {"observer_backend", "vsn", 0, .is = "{:ok, '" MESH_VERSION "'}"},
+    {"observer_backend", "vsn", 0, .constant = "{:ok, '" MESH_VERSION "'}"},
     {"observer_backend", "sys_info", 0, .quick = observer_sys_info},
     {"observer_backend", "procs_info", 1, .blocks = observer_procs_info},
     {"observer_backend", "etop_collect", 1, .blocks = observer_etop},
     {"observer_backend", "fetch_stats", 2, .quick = observer_begin_stats, .blocks = observer_stats},
     {"dbg", "do_relay", 2, .quick = observer_begin_relay, .blocks = observer_relay},
     {"observer_backend", "get_table_list", 2, .quick = observer_tables},
-    {"observer_backend", "get_port_list", 0, .is = "[]"},
-    {"observer_backend", "get_socket_list", 0, .is = "[]"},
-    {"observer_backend", "socket_info", 0, .is = "[]"},
+    {"observer_backend", "get_port_list", 0, .constant = "[]"},
+    {"observer_backend", "get_socket_list", 0, .constant = "[]"},
+    {"observer_backend", "socket_info", 0, .constant = "[]"},
     {.module = NULL},
 };

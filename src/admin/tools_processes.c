@@ -9,8 +9,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "admin/living.h"
-#include "admin/tool.h"
+#include "admin/live_process.h"
+#include "admin/tools_internal.h"
 #include "base/bytes.h"
 #include "inspect/process_scan.h"
 #include "node/services/rights.h"
@@ -21,12 +21,12 @@
 
 /* ---- identity ---------------------------------------------------------------------------------------------------- */
 
-bool tool_may_see(const struct tool_question *q, const struct look *look)
+bool tool_may_see(const struct tool_call *q, const struct look *look)
 {
     return rights_may_call(q->node->rights, q->peer, mesh_str(look->class->capability->name));
 }
 
-bool tool_find_process(const struct tool_question *q, mesh_term term, struct process_scan_entry *p)
+bool tool_find_process(const struct tool_call *q, mesh_term term, struct process_scan_entry *p)
 {
     mesh_pid pid;
     if (mesh_match(term, "~p", &pid) != MESH_OK)
@@ -52,15 +52,15 @@ void tool_label_of(const struct process_scan_entry *p, char text[TOOL_LABEL_SIZE
     mesh_buf_fini(&id);
 }
 
-struct tool_naming {
+struct tool_name_search {
     uint64_t number;
     size_t len;
     char name[MESH_NAME_SIZE * 4]; /* an atom */
 };
 
-static void tool_take_name(void *context, mesh_bytes name, uint64_t number)
+static void tool_match_name(void *context, mesh_bytes name, uint64_t number)
 {
-    struct tool_naming *n = context;
+    struct tool_name_search *n = context;
     if (number != n->number || name.len > sizeof n->name)
         return;
     n->len = name.len;
@@ -70,7 +70,7 @@ static void tool_take_name(void *context, mesh_bytes name, uint64_t number)
 /* ---- constant items ---------------------------------------------------------------------------------------------- */
 
 static const struct {
-    const char *item, *is;
+    const char *item, *constant;
 } tool_process_items[] = {
     {":async_dist", "false"},
     {":backtrace", "\"\""},
@@ -95,24 +95,24 @@ static const struct {
 
 /* ---- links and monitors ------------------------------------------------------------------------------------------ */
 
-enum { TOOL_BONDS_MS = 200 };
+enum { TOOL_RELATIONS_MS = 200 };
 
 /* Queries the process once (runtime/sys.h). A process that does not reply in time shows no relations. */
-static void tool_read_bonds(const struct tool_question *q, struct tool_subject *s)
+static void tool_read_relations(const struct tool_call *q, struct tool_subject *s)
 {
-    static const uint8_t bonds[] = {119, 10, 'm', 'e', 's', 'h', '_', 'b', 'o', 'n', 'd', 's'};
-    if (s->has_bonds)
+    static const uint8_t relations[] = {119, 10, 'm', 'e', 's', 'h', '_', 'b', 'o', 'n', 'd', 's'};
+    if (s->has_relations)
         return;
-    s->has_bonds = true;
-    const int rc = living_ask_number(&q->node->runtime, s->process->number,
-                                     (mesh_term){.data = bonds, .len = sizeof bonds, .owner = MESH_TERM_SOUND},
-                                     TOOL_BONDS_MS, &s->bonds);
+    s->has_relations = true;
+    const int rc = live_send_query(&q->node->runtime, s->process->number,
+                                   (mesh_term){.data = relations, .len = sizeof relations, .owner = MESH_TERM_SOUND},
+                                   TOOL_RELATIONS_MS, &s->relations);
     if (rc != MESH_OK)
-        mesh_buf_clear(&s->bonds);
+        mesh_buf_clear(&s->relations);
 }
 
 /* Appends the pids for a list of numbers, as {process, Pid} if `monitors` is set. */
-static int tool_put_tied(const struct tool_question *q, mesh_term numbers, bool monitors, mesh_buf *out)
+static int tool_put_related(const struct tool_call *q, mesh_term numbers, bool monitors, mesh_buf *out)
 {
     mesh_reader r = mesh_reader_of(numbers);
     struct tool_list list;
@@ -134,8 +134,8 @@ static int tool_put_tied(const struct tool_question *q, mesh_term numbers, bool 
     return tool_list_end(&list, out);
 }
 
-static bool tool_put_bonds(const struct tool_question *q, struct tool_subject *s, mesh_term item, mesh_buf *out,
-                           int *built)
+static bool tool_put_relations(const struct tool_call *q, struct tool_subject *s, mesh_term item, mesh_buf *out,
+                               int *built)
 {
     mesh_term links = {NULL, 0, NULL}, watched = links, watchers = links;
     bool traps = false;
@@ -143,27 +143,27 @@ static bool tool_put_bonds(const struct tool_question *q, struct tool_subject *s
                is_watchers = mesh_match(item, ":monitored_by") == MESH_OK;
     if (!is_links && !is_watched && !is_watchers && mesh_match(item, ":trap_exit") != MESH_OK)
         return false;
-    tool_read_bonds(q, s);
-    (void)mesh_match(mesh_buf_term(&s->bonds), "{:ok, ~o, ~t, ~t, ~t}", &traps, &links, &watched, &watchers);
-    *built = is_links      ? tool_put_tied(q, links, false, out)
-             : is_watched  ? tool_put_tied(q, watched, true, out)
-             : is_watchers ? tool_put_tied(q, watchers, false, out)
+    tool_read_relations(q, s);
+    (void)mesh_match(mesh_buf_term(&s->relations), "{:ok, ~o, ~t, ~t, ~t}", &traps, &links, &watched, &watchers);
+    *built = is_links      ? tool_put_related(q, links, false, out)
+             : is_watched  ? tool_put_related(q, watched, true, out)
+             : is_watchers ? tool_put_related(q, watchers, false, out)
                            : mesh_put_bool(out, traps);
     return true;
 }
 
 /* ---- all items --------------------------------------------------------------------------------------------------- */
 
-static const char *tool_doing(const struct process_scan_entry *p)
+static const char *tool_activity(const struct process_scan_entry *p)
 {
     static const char *const doing[] = {[LOOK_IDLE] = "idle", [LOOK_RUNS] = "running", [LOOK_WAITS] = "waiting"};
     return doing[p->look.doing];
 }
 
-static int tool_put_name(const struct tool_question *q, const struct process_scan_entry *p, mesh_buf *out)
+static int tool_put_name(const struct tool_call *q, const struct process_scan_entry *p, mesh_buf *out)
 {
-    struct tool_naming n = {.number = p->number};
-    registered_each(&q->node->runtime, tool_take_name, &n);
+    struct tool_name_search n = {.number = p->number};
+    registered_each(&q->node->runtime, tool_match_name, &n);
     return n.len > 0 ? mesh_put_atom(out, (mesh_bytes){n.name, n.len}) : mesh_put_empty(out);
 }
 
@@ -174,14 +174,14 @@ static int tool_put_dictionary(const struct process_scan_entry *p, mesh_bytes mo
                       module, id, (const char *)p->look.class->capability->name);
 }
 
-static int tool_put_leader(const struct tool_question *q, mesh_buf *out)
+static int tool_put_leader(const struct tool_call *q, mesh_buf *out)
 {
     mesh_pid pid;
     runtime_pid(&q->node->runtime, PIDS_SERVICES + SYSTEM_LEADER, &pid);
     return mesh_put_pid(out, &pid);
 }
 
-static bool tool_put_own_item(const struct tool_question *q, const struct process_scan_entry *p, mesh_term item,
+static bool tool_put_own_item(const struct tool_call *q, const struct process_scan_entry *p, mesh_term item,
                               mesh_buf *out, int *built)
 {
     char text[TOOL_MODULE_SIZE];
@@ -198,11 +198,11 @@ static bool tool_put_own_item(const struct tool_question *q, const struct proces
              mesh_match(item, "{:dictionary, :\"$initial_call\"}") == MESH_OK)
         *built = mesh_build(out, "{~a, :init, 1}", module);
     else if (mesh_match(item, ":current_function") == MESH_OK)
-        *built = mesh_build(out, "{~a, ~a, 0}", module, tool_doing(p));
+        *built = mesh_build(out, "{~a, ~a, 0}", module, tool_activity(p));
     else if (mesh_match(item, ":current_location") == MESH_OK)
-        *built = mesh_build(out, "{~a, ~a, 0, []}", module, tool_doing(p));
+        *built = mesh_build(out, "{~a, ~a, 0, []}", module, tool_activity(p));
     else if (mesh_match(item, ":current_stacktrace") == MESH_OK)
-        *built = mesh_build(out, "[{~a, ~a, 0, []}]", module, tool_doing(p));
+        *built = mesh_build(out, "[{~a, ~a, 0, []}]", module, tool_activity(p));
     else if (mesh_match(item, ":registered_name") == MESH_OK)
         *built = tool_put_name(q, p, out);
     else if (mesh_match(item, ":dictionary") == MESH_OK)
@@ -221,17 +221,16 @@ static bool tool_put_own_item(const struct tool_question *q, const struct proces
 void tool_subject_begin(struct tool_subject *s, const struct process_scan_entry *process)
 {
     s->process = process;
-    s->has_bonds = false;
-    mesh_buf_init(&s->bonds);
+    s->has_relations = false;
+    mesh_buf_init(&s->relations);
 }
 
 void tool_subject_end(struct tool_subject *s)
 {
-    mesh_buf_fini(&s->bonds);
+    mesh_buf_fini(&s->relations);
 }
 
-bool tool_add_process_info(const struct tool_question *q, struct tool_subject *s, mesh_term item,
-                           struct tool_list *list)
+bool tool_add_process_info(const struct tool_call *q, struct tool_subject *s, mesh_term item, struct tool_list *list)
 {
     mesh_buf value;
     int built = MESH_OK;
@@ -240,10 +239,10 @@ bool tool_add_process_info(const struct tool_question *q, struct tool_subject *s
     for (size_t i = 0; !known && i < sizeof tool_process_items / sizeof *tool_process_items; i++) {
         known = mesh_match_args(item, tool_process_items[i].item, NULL, 0, NULL) == MESH_OK;
         if (known)
-            built = mesh_parse(tool_process_items[i].is, strlen(tool_process_items[i].is), &value, NULL);
+            built = mesh_parse(tool_process_items[i].constant, strlen(tool_process_items[i].constant), &value, NULL);
     }
-    known =
-        known || tool_put_bonds(q, s, item, &value, &built) || tool_put_own_item(q, s->process, item, &value, &built);
+    known = known || tool_put_relations(q, s, item, &value, &built) ||
+            tool_put_own_item(q, s->process, item, &value, &built);
     if (known)
         tool_list_add(list, built ? built : mesh_build(&list->item, "{~t, ~t}", item, mesh_buf_term(&value)));
     mesh_buf_fini(&value);
@@ -253,20 +252,20 @@ bool tool_add_process_info(const struct tool_question *q, struct tool_subject *s
 /* ---- the functions ----------------------------------------------------------------------------------------------- */
 
 /* Returns whether term is a local pid, dead or alive. OTP raises badarg for other terms. */
-static bool tool_is_own(const struct tool_question *q, mesh_term term)
+static bool tool_is_own(const struct tool_call *q, mesh_term term)
 {
     return service_type(term) == MESH_TYPE_PID && bytes_equal(service_node(term), mesh_str(q->node->runtime.name));
 }
 
 /* The services live as long as the node. */
-static bool tool_is_service(const struct tool_question *q, mesh_term term)
+static bool tool_is_service(const struct tool_call *q, mesh_term term)
 {
     mesh_pid pid;
     const uint64_t number = mesh_match(term, "~p", &pid) == MESH_OK ? runtime_number(&q->node->runtime, &pid) : 0;
     return (number >= PIDS_SERVICES && number < PIDS_SERVICES + SYSTEM_PIDS) || number == PIDS_MESH;
 }
 
-static enum spawn_outcome tool_is_alive(const struct tool_question *q, mesh_buf *result)
+static enum spawn_outcome tool_is_alive(const struct tool_call *q, mesh_buf *result)
 {
     mesh_term pid;
     struct process_scan_entry p;
@@ -275,7 +274,7 @@ static enum spawn_outcome tool_is_alive(const struct tool_question *q, mesh_buf 
     return outcome_of(mesh_put_bool(result, tool_is_service(q, pid) || tool_find_process(q, pid, &p)), result);
 }
 
-static enum spawn_outcome tool_list_processes(const struct tool_question *q, mesh_buf *result)
+static enum spawn_outcome tool_list_processes(const struct tool_call *q, mesh_buf *result)
 {
     struct process_scan scan = {.runtime = &q->node->runtime};
     struct process_scan_entry p;
@@ -291,15 +290,15 @@ static enum spawn_outcome tool_list_processes(const struct tool_question *q, mes
 }
 
 /* The items of erlang:process_info/1. */
-#define TOOL_USUAL                                                                                                     \
+#define TOOL_DEFAULT_ITEMS                                                                                             \
     "[:current_function, :initial_call, :status, :message_queue_len, :links, :dictionary, :trap_exit, "                \
     ":error_handler, :priority, :group_leader, :total_heap_size, :heap_size, :stack_size, :reductions, "               \
     ":garbage_collection, :suspending]"
 
 enum { TOOL_ITEMS_MAX = 100 }; /* OTP has fewer */
 
-static enum spawn_outcome tool_put_infos(const struct tool_question *q, const struct process_scan_entry *p,
-                                         mesh_term items, mesh_buf *result)
+static enum spawn_outcome tool_put_infos(const struct tool_call *q, const struct process_scan_entry *p, mesh_term items,
+                                         mesh_buf *result)
 {
     mesh_reader r = mesh_reader_of(items);
     struct tool_subject s;
@@ -318,8 +317,8 @@ static enum spawn_outcome tool_put_infos(const struct tool_question *q, const st
 }
 
 /* Returns a single item as a pair, or [] for a missing registered name, as OTP does. */
-static enum spawn_outcome tool_put_info(const struct tool_question *q, const struct process_scan_entry *p,
-                                        mesh_term item, mesh_buf *result)
+static enum spawn_outcome tool_put_info(const struct tool_call *q, const struct process_scan_entry *p, mesh_term item,
+                                        mesh_buf *result)
 {
     struct tool_subject s;
     struct tool_list list;
@@ -338,7 +337,7 @@ static enum spawn_outcome tool_put_info(const struct tool_question *q, const str
 }
 
 /* [Pid], [Pid, Item] or [Pid, [Item]]. The atom `missing` is the result for a dead process. */
-static enum spawn_outcome tool_info(const struct tool_question *q, const char *nobody, mesh_buf *result)
+static enum spawn_outcome tool_info(const struct tool_call *q, const char *missing, mesh_buf *result)
 {
     struct process_scan_entry p;
     mesh_buf usual;
@@ -346,7 +345,7 @@ static enum spawn_outcome tool_info(const struct tool_question *q, const char *n
     mesh_buf_init(&usual);
     int rc = MESH_OK;
     if (mesh_match(q->args, "[~t]", &pid) == MESH_OK) {
-        rc = mesh_build(&usual, TOOL_USUAL);
+        rc = mesh_build(&usual, TOOL_DEFAULT_ITEMS);
         items = mesh_buf_term(&usual);
     } else if (mesh_match(q->args, "[~t, ~t]", &pid, &items) != MESH_OK) {
         return outcome_badarg(result);
@@ -355,7 +354,7 @@ static enum spawn_outcome tool_info(const struct tool_question *q, const char *n
     if (!tool_is_own(q, pid))
         outcome = outcome_badarg(result);
     else if (rc != MESH_OK || !tool_find_process(q, pid, &p))
-        outcome = outcome_of(rc ? rc : mesh_put_atom(result, mesh_str(nobody)), result);
+        outcome = outcome_of(rc ? rc : mesh_put_atom(result, mesh_str(missing)), result);
     else if (service_type(items) == MESH_TYPE_ATOM || service_type(items) == MESH_TYPE_TUPLE)
         outcome = tool_put_info(q, &p, items, result);
     else
@@ -364,12 +363,12 @@ static enum spawn_outcome tool_info(const struct tool_question *q, const char *n
     return outcome;
 }
 
-static enum spawn_outcome tool_erlang_info(const struct tool_question *q, mesh_buf *result)
+static enum spawn_outcome tool_erlang_info(const struct tool_call *q, mesh_buf *result)
 {
     return tool_info(q, "undefined", result);
 }
 
-static enum spawn_outcome tool_elixir_info(const struct tool_question *q, mesh_buf *result)
+static enum spawn_outcome tool_elixir_info(const struct tool_call *q, mesh_buf *result)
 {
     return tool_info(q, "nil", result);
 }

@@ -7,8 +7,8 @@
  * below it. */
 #include <stdio.h>
 
-#include "admin/living.h"
-#include "admin/tool.h"
+#include "admin/live_process.h"
+#include "admin/tools_internal.h"
 #include "inspect/process_scan.h"
 #include "node/capabilities.h"
 #include "node/services/rights.h"
@@ -22,47 +22,47 @@ enum { STATES_TIMEOUT_MS = 5000 };
 /* ---- sys --------------------------------------------------------------------------------------------------------- */
 
 /* [Pid | Name], optionally followed by a timeout. */
-static bool states_read_whom(const struct tool_question *q, mesh_term *whom, uint32_t *timeout_ms)
+static bool states_read_target(const struct tool_call *q, mesh_term *target, uint32_t *timeout_ms)
 {
     *timeout_ms = STATES_TIMEOUT_MS;
-    if (mesh_match(q->args, "[~t]", whom) == MESH_OK || mesh_match(q->args, "[~t, :infinity]", whom) == MESH_OK)
+    if (mesh_match(q->args, "[~t]", target) == MESH_OK || mesh_match(q->args, "[~t, :infinity]", target) == MESH_OK)
         return true;
-    return mesh_match(q->args, "[~t, ~u]", whom, timeout_ms) == MESH_OK;
+    return mesh_match(q->args, "[~t, ~u]", target, timeout_ms) == MESH_OK;
 }
 
-static bool states_find_process(const struct tool_question *q, mesh_term whom, struct process_scan_entry *p)
+static bool states_find_process(const struct tool_call *q, mesh_term target, struct process_scan_entry *p)
 {
     mesh_bytes name;
-    if (mesh_match(whom, "~a", &name) != MESH_OK)
-        return tool_find_process(q, whom, p);
+    if (mesh_match(target, "~a", &name) != MESH_OK)
+        return tool_find_process(q, target, p);
     const uint64_t number = registered_find(&q->node->runtime, name);
     return number != 0 && process_scan_inspect(&q->node->runtime, number, p) && tool_may_see(q, &p->look);
 }
 
 /* Exits with {Why, {sys, Function, Args}}, as a failed sys call does. */
-static enum spawn_outcome states_exit(const struct tool_question *q, const char *why, const char *function,
+static enum spawn_outcome states_exit(const struct tool_call *q, const char *why, const char *function,
                                       mesh_buf *result)
 {
     const int rc = mesh_build(result, "{~a, {:sys, ~a, ~t}}", why, function, q->args);
     return rc == MESH_OK ? SPAWN_EXIT : outcome_of(rc, result);
 }
 
-static enum spawn_outcome states_ask(const struct tool_question *q, const char *function, mesh_buf *result)
+static enum spawn_outcome states_call_sys(const struct tool_call *q, const char *function, mesh_buf *result)
 {
     struct process_scan_entry p;
-    mesh_term whom, state;
+    mesh_term target, state;
     uint32_t timeout_ms;
     mesh_buf request, answer;
-    if (!states_read_whom(q, &whom, &timeout_ms))
+    if (!states_read_target(q, &target, &timeout_ms))
         return outcome_badarg(result);
-    if (!states_find_process(q, whom, &p))
+    if (!states_find_process(q, target, &p))
         return states_exit(q, "noproc", function, result);
     mesh_buf_init(&request);
     mesh_buf_init(&answer);
     int rc = mesh_put_atom(&request, mesh_str(function));
     rc = rc ? rc
-            : living_ask_number(&q->node->runtime, p.number, mesh_buf_term(&request),
-                                timeout_ms < STATES_TIMEOUT_MS ? timeout_ms : STATES_TIMEOUT_MS, &answer);
+            : live_send_query(&q->node->runtime, p.number, mesh_buf_term(&request),
+                              timeout_ms < STATES_TIMEOUT_MS ? timeout_ms : STATES_TIMEOUT_MS, &answer);
     enum spawn_outcome outcome;
     if (rc == MESH_ENOPROCESS || rc == MESH_ETIMEOUT)
         outcome = states_exit(q, rc == MESH_ETIMEOUT ? "timeout" : "noproc", function, result);
@@ -75,31 +75,31 @@ static enum spawn_outcome states_ask(const struct tool_question *q, const char *
     return outcome;
 }
 
-static enum spawn_outcome states_get_state(const struct tool_question *q, mesh_buf *result)
+static enum spawn_outcome states_get_state(const struct tool_call *q, mesh_buf *result)
 {
-    return states_ask(q, "get_state", result);
+    return states_call_sys(q, "get_state", result);
 }
 
-static enum spawn_outcome states_get_status(const struct tool_question *q, mesh_buf *result)
+static enum spawn_outcome states_get_status(const struct tool_call *q, mesh_buf *result)
 {
-    return states_ask(q, "get_status", result);
+    return states_call_sys(q, "get_status", result);
 }
 
 /* ---- supervisors ------------------------------------------------------------------------------------------------- */
 
 /* Local supervisors cannot be queried remotely, so this exits with noproc. */
-static enum spawn_outcome states_children(const struct tool_question *q, mesh_buf *result)
+static enum spawn_outcome states_children(const struct tool_call *q, mesh_buf *result)
 {
-    mesh_term whom;
-    if (mesh_match(q->args, "[~t]", &whom) != MESH_OK)
+    mesh_term target;
+    if (mesh_match(q->args, "[~t]", &target) != MESH_OK)
         return outcome_badarg(result);
-    const int rc = mesh_build(result, "{:noproc, {:gen_server, :call, [~t, :which_children, :infinity]}}", whom);
+    const int rc = mesh_build(result, "{:noproc, {:gen_server, :call, [~t, :which_children, :infinity]}}", target);
     return rc == MESH_OK ? SPAWN_EXIT : outcome_of(rc, result);
 }
 
 /* ---- applications ------------------------------------------------------------------------------------------------ */
 
-static enum spawn_outcome states_start_appmon(const struct tool_question *q, mesh_buf *result)
+static enum spawn_outcome states_start_appmon(const struct tool_call *q, mesh_buf *result)
 {
     mesh_pid self;
     runtime_pid(&q->node->runtime, q->self, &self);
@@ -107,7 +107,7 @@ static enum spawn_outcome states_start_appmon(const struct tool_question *q, mes
 }
 
 /* {Root, [{Pid, Name}], [{Above, Below}], []}. */
-static int states_put_tree(const struct tool_question *q, const mesh_pid *pid, mesh_buf *out)
+static int states_put_tree(const struct tool_call *q, const mesh_pid *pid, mesh_buf *out)
 {
     struct tool_list boxes, lines;
     mesh_names *names = NULL;
@@ -141,7 +141,7 @@ static int states_put_tree(const struct tool_question *q, const mesh_pid *pid, m
     return rc;
 }
 
-void tool_answer_appmon(const struct tool_question *q, mesh_term message)
+void tool_handle_appmon(const struct tool_call *q, mesh_term message)
 {
     mesh_pid to, self, leader;
     mesh_term about;
@@ -173,8 +173,8 @@ const struct tool tools_states[] = {
     {"sys", "get_state", 2, .blocks = states_get_state},
     {"sys", "get_status", 1, .blocks = states_get_status},
     {"sys", "get_status", 2, .blocks = states_get_status},
-    {"proc_lib", "translate_initial_call", 1, .is = "{:gen_server, :init_it, 6}"},
-    {"gen_server", "module_info", 1, .is = "[]"},
+    {"proc_lib", "translate_initial_call", 1, .constant = "{:gen_server, :init_it, 6}"},
+    {"gen_server", "module_info", 1, .constant = "[]"},
     {"supervisor", "which_children", 1, .quick = states_children},
     {"supervisor", "count_children", 1, .quick = states_children},
     {"appmon_info", "start_link2", 3, .quick = states_start_appmon},

@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#include "admin/living.h"
+#include "admin/live_process.h"
 #include "node/membership.h"
 
 int view_names(struct mesh_node *node, mesh_names **names)
@@ -12,15 +12,15 @@ int view_names(struct mesh_node *node, mesh_names **names)
                                     : capabilities_names(&node->capabilities, names);
 }
 
-bool view_sight(struct mesh_node *node, const char *capability, struct cluster_view *sight, struct ring **ring)
+bool view_placement(struct mesh_node *node, const char *capability, struct cluster_view *view, struct ring **ring)
 {
     if (node->membership != NULL)
-        return membership_placement(node->membership, capability, sight, ring);
+        return membership_placement(node->membership, capability, view, ring);
     enum mesh_strategy strategy;
     struct ring *own = capabilities_ring(&node->capabilities, capability, &strategy);
     if (own == NULL)
         return false;
-    *sight =
+    *view =
         (struct cluster_view){.strategy = strategy, .shards = ring_shards(own), .nodes = 1, .held = ring_shards(own)};
     if (ring != NULL)
         *ring = own;
@@ -43,8 +43,7 @@ int view_owner(struct mesh_node *node, const char *capability, mesh_bytes id, ch
 int view_home(struct mesh_node *node, const struct process_argument *p, char home[MESH_NAME_SIZE])
 {
     const int rc = view_owner(node, p->capability.text, p->id, home);
-    if (rc == MESH_OK &&
-        living_number(&node->runtime, &(mesh_store_key){p->capability.text, p->module.text, p->id}) != 0)
+    if (rc == MESH_OK && live_number(&node->runtime, &(mesh_store_key){p->capability.text, p->module.text, p->id}) != 0)
         snprintf(home, MESH_NAME_SIZE, "%s", node->runtime.name);
     return rc;
 }

@@ -12,7 +12,7 @@ int view_names(struct mesh_node *node, mesh_names **names);
 
 /* Gets a capability's placement; returns false if no node has it. If ring is not NULL, *ring receives a ring that the
  * caller releases, or NULL. */
-bool view_sight(struct mesh_node *node, const char *capability, struct cluster_view *sight, struct ring **ring);
+bool view_placement(struct mesh_node *node, const char *capability, struct cluster_view *view, struct ring **ring);
 
 /* Gets the node that serves an id or, for an empty id, any node with the capability. May return MESH_ENOCAPABILITY. */
 int view_owner(struct mesh_node *node, const char *capability, mesh_bytes id, char owner[MESH_NAME_SIZE]);

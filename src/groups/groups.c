@@ -222,7 +222,7 @@ static void groups_update_member_flag(struct groups *g, struct mesh_process *sel
     bool member = topics_has_subscriber(g->topics, number);
     pthread_mutex_lock(&g->lock);
     for (const struct scope *s = g->scopes; !member && s != NULL; s = s->next)
-        member = pg_knows(s->pg, number);
+        member = pg_is_member(s->pg, number);
     pthread_mutex_unlock(&g->lock);
     if (member)
         atomic_fetch_or_explicit(&self->actor->flags, ACTOR_MEMBER, memory_order_relaxed);
@@ -299,7 +299,7 @@ int groups_members(struct groups *g, const char *scope, mesh_term group, struct 
             return rc;
     }
     pthread_mutex_lock(&g->lock);
-    *view = pg_look(s->pg, group);
+    *view = pg_get_members(s->pg, group);
     pthread_mutex_unlock(&g->lock);
     return *view != NULL ? MESH_OK : MESH_ENOMEM;
 }

@@ -1,14 +1,14 @@
 # One file a line.
 mesh_sources(
-    asks.c
+    actor_owner.c
     children.c
+    discovery.c
     elixir.c
-    finding.c
+    incoming_calls.c
     join.c
     links.c
     names.c
-    owner.c
+    oversized.c
     processes.c
     rpc.c
-    services.c
-    skipped.c)
+    services.c)

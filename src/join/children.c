@@ -6,8 +6,6 @@
  * A BEAM supervisor calls them by rpc as the `start` of a child specification. The calling process becomes the parent,
  * and the link is sent before the reply. Reason is init's error, {already_started, Pid}, or an error name such as
  * nomodule. Malformed arguments raise badarg. */
-#include "join/children.h"
-
 #include "admin/arguments.h"
 #include "admin/jobs.h"
 #include "join/join.h"
@@ -25,7 +23,7 @@ static bool children_is_taken(struct mesh_node *node, const struct child_argumen
     return number != 0;
 }
 
-static int children_give_name(struct mesh_node *node, const struct child_arguments *a, const mesh_pid *pid)
+static int children_register_name(struct mesh_node *node, const struct child_arguments *a, const mesh_pid *pid)
 {
     if (a->global.len > 0)
         return join_register(join_of(node), a->global, pid, MESH_NEVER);
@@ -35,7 +33,7 @@ static int children_give_name(struct mesh_node *node, const struct child_argumen
 }
 
 /* Stops a child whose name registration failed. The reason is normal, so that the linked parent sees no crash. */
-static void children_end_quietly(struct runtime *rt, const mesh_pid *pid)
+static void children_stop_normally(struct runtime *rt, const mesh_pid *pid)
 {
     static const uint8_t normal[] = {119, 6, 'n', 'o', 'r', 'm', 'a', 'l'};
     const struct signal signal = {
@@ -65,9 +63,9 @@ static enum spawn_outcome children_start_child(struct functions *f, mesh_term ar
     if (rc == MESH_OK)
         rc = supervisor_start_for_remote_parent(&node->runtime, &a.parent, a.module.text, a.init_arg, &started);
     if (rc == MESH_OK) {
-        rc = children_give_name(node, &a, &started.pid);
+        rc = children_register_name(node, &a, &started.pid);
         if (rc != MESH_OK) {
-            children_end_quietly(&node->runtime, &started.pid);
+            children_stop_normally(&node->runtime, &started.pid);
             (void)children_is_taken(node, &a, &holder);
         }
     }

@@ -146,7 +146,7 @@ struct join_elixir_moving {
     char name[];
 };
 
-static int join_elixir_forget(mesh_node *node, void *arg)
+static int join_elixir_invalidate(mesh_node *node, void *arg)
 {
     struct join_elixir_moving *moving = arg;
     (void)node;
@@ -168,7 +168,7 @@ static enum spawn_outcome join_elixir_enter(void *context, const struct spawn_ca
         moving->m = j->node->membership;
         moving->len = names.at[i].len;
         memcpy(moving->name, names.at[i].data, names.at[i].len);
-        task_start(&j->node->runtime, join_elixir_forget, moving);
+        task_start(&j->node->runtime, join_elixir_invalidate, moving);
     }
     return join_elixir_put_ok(result);
 }
@@ -303,7 +303,7 @@ static void join_elixir_on_capabilities(void *context, mesh_bytes peer, const st
 
 /* Fills in the view of a local capability and returns 1. Returns 0 if this node does not serve it, for example because
  * its shard count differs or the node is leaving. */
-static size_t join_elixir_look_at(struct join *j, const char *capability, struct elixir_view *view, mesh_names **nodes)
+static size_t join_elixir_get_view(struct join *j, const char *capability, struct elixir_view *view, mesh_names **nodes)
 {
     if (membership_nodes_for(j->node->membership, capability, nodes) != MESH_OK)
         return 0;
@@ -315,7 +315,7 @@ static size_t join_elixir_look_at(struct join *j, const char *capability, struct
     return 0;
 }
 
-static void join_elixir_look(struct join *j)
+static void join_elixir_refresh(struct join *j)
 {
     mesh_names *names;
     size_t count = 0;
@@ -325,7 +325,7 @@ static void join_elixir_look(struct join *j)
     struct elixir_view *views = must_calloc(names->count + 1, sizeof *views);
     mesh_names **nodes = must_calloc(names->count + 1, sizeof(mesh_names *));
     for (size_t i = 0; i < names->count; i++)
-        count += join_elixir_look_at(j, names->name[i], &views[count], &nodes[count]);
+        count += join_elixir_get_view(j, names->name[i], &views[count], &nodes[count]);
     elixir_set_own(j->elixir, views, count, join_elixir_now_ms());
     while (count > 0)
         free(nodes[--count]);
@@ -358,7 +358,7 @@ void elixir_up(struct join_peer *p)
     struct join *j = p->join;
     if (j->elixir == NULL || j->node->membership == NULL)
         return;
-    join_elixir_look(j);
+    join_elixir_refresh(j);
     elixir_peer_up(j->elixir, mesh_str(net_link_peer(p->link)), join_elixir_now_ms());
 }
 
@@ -376,11 +376,11 @@ void elixir_message(struct join *j, uint64_t pid, mesh_term message)
         elixir_handle_reply(j->elixir, (uint32_t)(pid >> 32), ok, value, join_elixir_now_ms());
 }
 
-void elixir_look(struct join *j)
+void elixir_poll(struct join *j)
 {
     if (j->elixir == NULL || !elixir_has_peers(j->elixir))
         return;
-    join_elixir_look(j);
+    join_elixir_refresh(j);
     elixir_tick(j->elixir, join_elixir_now_ms());
 }
 

@@ -21,11 +21,11 @@
 
 enum {
     DIAL_LOGS_PER_SECOND = 2,
-    JOIN_LOOK_MS = 100 /* interval at which waiters check for shutdown */
+    JOIN_POLL_MS = 100 /* interval at which waiters check for shutdown */
 };
 
 /* The arguments of mesh_cluster_join, valid while it waits. */
-struct join_beginning {
+struct join_startup {
     struct join *join;
     const mesh_cluster_options *options;
     mesh_reason *reason;
@@ -36,12 +36,12 @@ struct join_beginning {
 
 int join_wait(struct join *j, uint64_t until_ns)
 {
-    const uint64_t now_ns = clock_now_ns(), look_ns = now_ns + (uint64_t)JOIN_LOOK_MS * 1000000;
+    const uint64_t now_ns = clock_now_ns(), poll_ns = now_ns + (uint64_t)JOIN_POLL_MS * 1000000;
     if (j->stopping || atomic_load_explicit(&j->node->runtime.stopping, memory_order_relaxed))
         return MESH_ESTOPPING;
     if (now_ns >= until_ns)
         return MESH_ETIMEOUT;
-    (void)wait_for_change(&j->changed, &j->lock, look_ns < until_ns ? look_ns : until_ns);
+    (void)wait_for_change(&j->changed, &j->lock, poll_ns < until_ns ? poll_ns : until_ns);
     return MESH_OK;
 }
 
@@ -59,8 +59,8 @@ static void join_on_tick(uv_timer_t *timer)
     const struct join *j = timer->data;
     const uint64_t now_ns = clock_now_ns();
     services_tick(timer->data);
-    finding_tick(timer->data);
-    asks_expire(timer->data, now_ns);
+    join_discovery_tick(timer->data);
+    incoming_expire(timer->data, now_ns);
     stats_history_tick(j->node->history, now_ns);
 }
 
@@ -84,7 +84,7 @@ static void join_run_close(struct worker *w, struct errand *e)
 {
     struct join *j = container_of(e, struct join, close);
     (void)w;
-    finding_stop(j);
+    join_discovery_stop(j);
     uv_close((uv_handle_t *)&j->tick, join_on_tick_closed);
 }
 
@@ -173,11 +173,11 @@ static bool join_is_named(const void *net, mesh_bytes name)
 int join_created(void *context, struct net *net, uint32_t creation)
 {
     struct join *j = context;
-    struct join_beginning *b = j->beginning;
+    struct join_startup *b = j->startup;
     j->net = net;
     rights_set_self(j->node->rights, join_is_named, net);
     join_open_parts(j);
-    b->error = finding_start(j, b->options->discovery, b->options->discovery_count, b->reason);
+    b->error = join_discovery_start(j, b->options->discovery, b->options->discovery_count, b->reason);
     if (b->error != MESH_OK)
         return b->error;
     j->node->runtime.creation = creation; /* no pid exists yet */
@@ -233,7 +233,7 @@ static int join_check_strategies(const mesh_cluster_options *o, mesh_reason *rea
                 "dns_poll, got %.64s",
                 o->discovery[i].strategy);
         else
-            rc = s->check(finding_options(&o->discovery[i]), &why);
+            rc = s->check(join_discovery_options(&o->discovery[i]), &why);
         if (rc == MESH_OK)
             continue;
         snprintf(reason->text, sizeof reason->text, "%s", why.text);
@@ -244,30 +244,30 @@ static int join_check_strategies(const mesh_cluster_options *o, mesh_reason *rea
 
 int join_begin(struct mesh_node *node, const mesh_cluster_options *options, mesh_reason *reason)
 {
-    struct net_error trouble = {""};
+    struct net_error net_error = {""};
     int rc = join_check_strategies(options, reason);
     if (rc != MESH_OK)
         return rc;
     if (!rights_create(options, &node->rights, reason))
         return MESH_EINVAL;
     struct join *j = must_calloc(1, sizeof *j);
-    struct join_beginning b = {.join = j, .options = options, .reason = reason};
+    struct join_startup b = {.join = j, .options = options, .reason = reason};
     const struct net_options net = join_net_options_of(node, options);
     j->node = node;
     j->hidden = options->hidden;
     j->overlapping = options->overlapping_partitions;
-    j->beginning = &b;
+    j->startup = &b;
     j->close.run = join_run_close;
     j->log_elixir = (struct log_limit)LOG_LIMIT(DIAL_LOGS_PER_SECOND);
     j->log_dial = (struct log_limit)LOG_LIMIT(DIAL_LOGS_PER_SECOND);
     mesh_buf_init(&j->to_mesh);
     join_init_lock(j);
-    rc = net_create(&node->runtime, &net, &join_net_ops, j, &j->net, &trouble);
-    j->beginning = NULL;
+    rc = net_create(&node->runtime, &net, &join_net_ops, j, &j->net, &net_error);
+    j->startup = NULL;
     if (rc == MESH_OK)
         return MESH_OK;
     if (b.error == MESH_OK)
-        snprintf(reason->text, sizeof reason->text, "%s", trouble.text);
+        snprintf(reason->text, sizeof reason->text, "%s", net_error.text);
     else
         rc = b.error;
     if (j->parts > 0)
@@ -321,9 +321,9 @@ void join_stats(struct join *j, mesh_cluster_stats *stats)
 {
     struct net_stats n;
     struct membership_stats m = {.links = 0};
-    struct elixir_counts told = {.again = 0};
+    struct elixir_counts counts = {.again = 0};
     net_read_stats(j->net, &n);
-    elixir_read_counts(j, &told);
+    elixir_read_counts(j, &counts);
     if (j->node->membership != NULL)
         membership_read_stats(j->node->membership, &m);
     *stats = (mesh_cluster_stats){.size = sizeof *stats,
@@ -342,8 +342,8 @@ void join_stats(struct join *j, mesh_cluster_stats *stats)
                                   .bytes_in = n.bytes_in,
                                   .bytes_out = n.bytes_out,
                                   .connections = n.ups,
-                                  .unheeded = told.failed,
-                                  .retold = told.again,
+                                  .unheeded = counts.failed,
+                                  .retold = counts.again,
                                   .drained = m.drained ? 2 : m.draining};
     for (size_t i = 0; i < REFUSAL_KINDS; i++)
         stats->refused += n.refusals[i];

@@ -22,7 +22,7 @@
 #include "discovery/strategy.h"
 #include "distribution/flags.h"
 #include "distribution/net.h"
-#include "join/asks.h"
+#include "join/incoming_calls.h"
 #include "node/node.h"
 #include "otp/system.h"
 #include "runtime/worker.h"
@@ -34,7 +34,7 @@ enum { JOIN_TICK_MS = 100, JOIN_STRATEGIES_MAX = 16 };
 struct join;
 struct elixir;
 struct elixir_counts;
-struct join_beginning;
+struct join_startup;
 struct functions;
 struct tools;
 
@@ -49,8 +49,8 @@ struct join_peer {
     bool visible;           /* listed by nodes() on both sides */
     enum cluster_kind kind; /* CLUSTER_HIDDEN: not known to the membership */
 
-    struct node_link *member; /* owned by the link's worker */
-    struct asks asks;         /* the peer's calls to local functions */
+    struct node_link *member;       /* owned by the link's worker */
+    struct incoming_calls incoming; /* the peer's calls to local functions */
 };
 
 /* A thread blocked in join_connect. In join->waiters, under join->lock. */
@@ -60,8 +60,8 @@ struct waiter {
     bool up, failed;
 };
 
-struct rpc_call;    /* an outgoing call: rpc.c */
-struct join_naming; /* a pending change of a global name: names.c */
+struct rpc_call;         /* an outgoing call: rpc.c */
+struct join_name_waiter; /* a pending change of a global name: names.c */
 
 /* A running discovery strategy. */
 struct join_strategy {
@@ -74,23 +74,23 @@ struct join {
     struct mesh_node *node;
     struct net *net;
     bool hidden;
-    bool overlapping;                 /* the option overlapping_partitions */
-    struct join_beginning *beginning; /* set only during join_begin */
-    mesh_buf to_mesh;                 /* the control tuple of all membership messages */
+    bool overlapping;             /* the option overlapping_partitions */
+    struct join_startup *startup; /* set only during join_begin */
+    mesh_buf to_mesh;             /* the control tuple of all membership messages */
 
     pthread_mutex_t lock; /* protects the next eight fields; only the net's lock nests inside */
     pthread_cond_t changed;
     struct join_peer *peers;
     struct waiter *waiters;
     struct rpc_call *calls;
-    struct join_naming *namings;
+    struct join_name_waiter *name_waiters;
     uint32_t last_call;
-    uint64_t last_naming;
+    uint64_t last_name_token;
     bool stopping;
 
     pthread_mutex_t services_lock; /* taken before `lock` and before the node's lock */
     struct system system;
-    uint64_t last_called;
+    uint64_t last_call_pid;
     struct services_guard *guards; /* access checks for some functions; NULL if access is unrestricted */
     struct functions *functions;   /* remotely callable; constant after services_begin */
     struct tools *tools;           /* likewise */
@@ -100,18 +100,18 @@ struct join {
 
     /* Owned by worker 0, except during startup and shutdown. */
     struct join_strategy strategies[JOIN_STRATEGIES_MAX];
-    size_t heard; /* strategies that have reported at least once */
+    size_t ready_count; /* strategies that have reported at least once */
     size_t strategy_count;
-    struct finding_name *names; /* discovery.c */
+    struct discovered_node *names; /* discovery.c */
     uint64_t began_ns;
-    bool found, noted;    /* initial discovery is complete; the wait has been logged */
-    uint32_t whole_ticks; /* consecutive ticks connected to all nodes that the peers know */
+    bool discovered, wait_logged; /* initial discovery is complete; the wait has been logged */
+    uint32_t connected_ticks;     /* consecutive ticks connected to all nodes that the peers know */
     uv_timer_t tick;
     struct errand close;
     uint32_t parts; /* number of open handles: the tick and the strategies */
     bool closed;    /* under lock */
 
-    _Atomic bool limited; /* incoming calls with a deadline may exist */
+    _Atomic bool has_deadlines; /* incoming calls with a deadline may exist */
 
     struct log_limit log_dial, log_elixir;
 };
@@ -150,20 +150,21 @@ enum { SENDER_MEMBERSHIP, SENDER_SERVICES };
 
 /* Sends a control message from any thread. Errors: MESH_ENOPROCESS (the link is down), MESH_ENOMEM, MESH_ETOOBIG, and
  * MESH_EBUSY after wait_ms unless `must` is set. */
-int link_tell(struct net_link *link, const struct control *message, uint64_t sender, bool must, uint32_t wait_ms);
+int link_send_control(struct net_link *link, const struct control *message, uint64_t sender, bool must,
+                      uint32_t wait_ms);
 
 /* Like link_send_control with `must`, for a message in a block, which is not copied. */
-int link_tell_block(struct net_link *link, const struct control *message, struct block *block, uint64_t sender);
+int link_send_block(struct net_link *link, const struct control *message, struct block *block, uint64_t sender);
 
 /* Sends a message that the receiver awaits without a timeout: ignores the queue limit, and closes the link if sending
  * fails. MESH_ENOPROCESS: there is no link. */
-int link_owe(struct join *j, mesh_bytes peer, const struct control *message, uint64_t sender);
+int link_send_or_close(struct join *j, mesh_bytes peer, const struct control *message, uint64_t sender);
 
 /* Returns a counted reference to the membership's link to a peer, or NULL. */
 struct node_link *link_member(struct join *j, mesh_bytes peer);
 
 /* Starts a connection attempt. */
-void link_want(struct join *j, mesh_bytes peer);
+void link_dial(struct join *j, mesh_bytes peer);
 
 /* join.c. The net_ops callback for when the creation is known. Runs on worker 0. */
 int join_created(void *context, struct net *net, uint32_t creation);
@@ -190,6 +191,13 @@ void services_gone(struct join *j, uint64_t number); /* a process with a global 
 /* names.c. Reports the result of a name change. Requires services_lock. */
 void names_done(struct join *j, uint64_t token, bool yes);
 
+/* children.c: fills the table with mesh:start_link/2 and /3, which run as jobs of f. */
+enum { CHILDREN_FUNCTIONS = 2 };
+void children_functions(struct functions *f, struct spawn_function table[CHILDREN_FUNCTIONS]);
+
+/* actor_owner.c: exports the ActorOwner functions of Mesh 0.1.4. Call once, when the node becomes a member. */
+void owner_begin(struct mesh_node *node);
+
 /* processes.c */
 void processes_begin(struct join *j);
 /* Connects the groups and topics of a visible node to the cluster. */
@@ -197,29 +205,29 @@ void processes_become_visible(struct join *j, const char *pubsub);
 /* Delivers a message to a user process by pid or registered name. Returns whether the process exists. */
 bool processes_deliver(struct join *j, mesh_bytes peer, const struct control *message);
 /* Fast path of processes_deliver that needs no lock. Returns false if the services must handle the message. */
-bool processes_take(struct join *j, mesh_bytes peer, const struct control *message);
+bool processes_try_deliver(struct join *j, mesh_bytes peer, const struct control *message);
 
 /* oversized.c: a peer's message was too large, and only its beginning is available (`skipped` in net.h). */
 
 /* Fails the call or reply in a C node's membership message. Returns false for other messages; the link must then close,
  * because the peer assumes that they were delivered. */
-bool skipped_letter(struct join_peer *p, struct worker *w, mesh_term message);
+bool oversized_handle_envelope(struct join_peer *p, struct worker *w, mesh_term message);
 
 /* Notifies a remote caller that its call was too large. Returns true if *instead is to be delivered in place of the
  * message; its terms may point into buf, which must be empty on entry. */
-bool skipped_stand_in(struct join_peer *p, const struct control *c, struct control *instead, mesh_buf *buf);
+bool oversized_replace(struct join_peer *p, const struct control *c, struct control *instead, mesh_buf *buf);
 
 /* discovery.c; runs on worker 0. The strategy names must be valid. On MESH_EINVAL or MESH_ESYSTEM the strategies before
  * the failed one are running and must be stopped. */
-int finding_start(struct join *j, const mesh_discovery *discovery, size_t count, mesh_reason *reason);
-const void *finding_options(const mesh_discovery *d);  /* returns zeroed options if d has none */
-void finding_failed(struct join *j, const char *name); /* a connection attempt failed */
-void finding_tick(struct join *j);                     /* every JOIN_TICK_MS */
-void finding_stop(struct join *j);                     /* calls join_part_closed for each strategy */
+int join_discovery_start(struct join *j, const mesh_discovery *discovery, size_t count, mesh_reason *reason);
+const void *join_discovery_options(const mesh_discovery *d);  /* returns zeroed options if d has none */
+void join_discovery_failed(struct join *j, const char *name); /* a connection attempt failed */
+void join_discovery_tick(struct join *j);                     /* every JOIN_TICK_MS */
+void join_discovery_stop(struct join *j);                     /* calls join_part_closed for each strategy */
 void join_part_closed(void *context);
 
 /* rpc.c. Handle a message to a PIDS_CALLERS pid; fail the pending calls to a peer (NULL: to all peers). */
-void rpc_answered(struct join *j, uint64_t number, mesh_term message);
+void rpc_on_reply(struct join *j, uint64_t number, mesh_term message);
 void rpc_fail(struct join *j, const char *name, int error);
 
 /* Encode a request to rex from a pid whose high half is the tag, and parse its reply. *value is a view of the result if
@@ -234,7 +242,7 @@ const struct spawn_function *elixir_functions(struct join *j, size_t *count);
 void elixir_up(struct join_peer *p);
 void elixir_down(struct join *j, const char *name);
 void elixir_message(struct join *j, uint64_t pid, mesh_term message); /* to a pid of PIDS_ELIXIR */
-void elixir_look(struct join *j);                                     /* every JOIN_TICK_MS */
+void elixir_poll(struct join *j);                                     /* every JOIN_TICK_MS */
 void elixir_log(struct join *j);                                      /* logs failed calls */
 void elixir_read_counts(struct join *j, struct elixir_counts *counts);
 

@@ -45,7 +45,7 @@ static struct worker *join_link_running_worker(void)
     return seat_current()->worker;
 }
 
-static void join_link_tell_waiters(struct join *j, const char *name, bool up)
+static void join_link_notify_waiters(struct join *j, const char *name, bool up)
 {
     for (struct waiter *w = j->waiters; w != NULL; w = w->next) {
         if (strcmp(w->name, name) != 0)
@@ -77,7 +77,7 @@ static void join_link_on_up(void *context, struct net_link *link)
     *p = (struct join_peer){.join = j, .link = net_link_hold(link), .kind = join_link_kind_of(link)};
     p->visible = p->kind != CLUSTER_HIDDEN;
     atomic_init(&p->refs, 1);
-    asks_init(&p->asks);
+    incoming_init(&p->incoming);
     net_link_set_user(link, p);
     log_write(&j->node->runtime.log, p->visible ? MESH_LOG_INFO : MESH_LOG_DEBUG, "connected",
               log_name("peer", mesh_str(net_link_peer(link))));
@@ -93,7 +93,7 @@ static void join_link_on_up(void *context, struct net_link *link)
     pthread_mutex_lock(&j->lock);
     p->next = j->peers;
     j->peers = p;
-    join_link_tell_waiters(j, net_link_peer(link), true);
+    join_link_notify_waiters(j, net_link_peer(link), true);
     pthread_mutex_unlock(&j->lock);
 }
 
@@ -126,8 +126,8 @@ static void join_link_on_message(void *context, struct net_link *link, const str
         return;
     }
     if (p->kind != CLUSTER_C || p->member == NULL || !join_link_is_to_mesh(message)) {
-        if (!asks_take(p, join_link_running_worker(), message) &&
-            !processes_take(p->join, mesh_str(net_link_peer(link)), message))
+        if (!incoming_handle(p, join_link_running_worker(), message) &&
+            !processes_try_deliver(p->join, mesh_str(net_link_peer(link)), message))
             services_message(p, message);
         return;
     }
@@ -152,12 +152,12 @@ static void join_link_on_skipped(void *context, struct net_link *link, const str
     struct control instead;
     mesh_buf buf;
     if (p->kind == CLUSTER_C && p->member != NULL && join_link_is_to_mesh(control)) {
-        if (!skipped_letter(p, join_link_running_worker(), control->message))
+        if (!oversized_handle_envelope(p, join_link_running_worker(), control->message))
             net_disconnect(link);
         return;
     }
     mesh_buf_init(&buf);
-    if (skipped_stand_in(p, control, &instead, &buf))
+    if (oversized_replace(p, control, &instead, &buf))
         join_link_on_message(context, link, &instead, NULL);
     mesh_buf_fini(&buf);
 }
@@ -166,8 +166,8 @@ static void join_link_on_down(void *context, struct net_link *link, const struct
 {
     struct join *j = context;
     struct join_peer *p = net_link_user(link);
-    const bool tells = p->visible && reason->why != NET_STOPPING;
-    log_write(&j->node->runtime.log, tells ? MESH_LOG_INFO : MESH_LOG_DEBUG, "disconnected",
+    const bool notable = p->visible && reason->why != NET_STOPPING;
+    log_write(&j->node->runtime.log, notable ? MESH_LOG_INFO : MESH_LOG_DEBUG, "disconnected",
               log_name("peer", mesh_str(net_link_peer(link))), log_bytes("why", mesh_str(net_reason_text(reason))));
     /* The services come first: their notice of this loss must be sent before local code can see the loss and restart
      * the node. Peers would apply a later notice to the new incarnation. */
@@ -179,7 +179,7 @@ static void join_link_on_down(void *context, struct net_link *link, const struct
     *at = p->next;
     pthread_cond_broadcast(&j->changed);
     pthread_mutex_unlock(&j->lock);
-    asks_close(p);
+    incoming_close(p);
     if (p->member != NULL)
         node_link_down(p->member, join_link_running_worker());
     remote_peer_down(j->node->remote, join_link_running_worker(), mesh_str(net_link_peer(link)));
@@ -194,11 +194,11 @@ static void join_link_on_dial_failed(void *context, const char *name, const stru
     if (reason->why != NET_STOPPING)
         log_limited(&j->node->runtime.log, &j->log_dial, clock_now_ns(), MESH_LOG_WARN, "cannot connect to node",
                     log_name("peer", mesh_str(name)), log_bytes("why", mesh_str(net_reason_text(reason))));
-    finding_failed(j, name);
+    join_discovery_failed(j, name);
     services_down(j, name);
     remote_peer_down(j->node->remote, join_link_running_worker(), mesh_str(name));
     pthread_mutex_lock(&j->lock);
-    join_link_tell_waiters(j, name, false);
+    join_link_notify_waiters(j, name, false);
     pthread_mutex_unlock(&j->lock);
 }
 
@@ -213,7 +213,7 @@ const struct net_ops join_net_ops = {.created = join_created,
 /* ---- sending ----------------------------------------------------------------------------------------------------- */
 
 /* Reports a closed link as MESH_ENOPROCESS. The membership learns of it from node_link_down. */
-static int join_link_known(int error)
+static int join_link_map_error(int error)
 {
     return error == MESH_ESTOPPED ? MESH_ENOPROCESS : error;
 }
@@ -225,7 +225,7 @@ static struct block *join_link_block_of(const struct control *message)
 }
 
 /* Uses net_send_packed on worker w, or net_send if w is NULL. */
-static int join_link_tell(struct net_link *link, struct worker *w, const struct control *message,
+static int join_link_send(struct net_link *link, struct worker *w, const struct control *message,
                           struct outbox_message *m, uint32_t wait_ms)
 {
     mesh_buf control;
@@ -239,29 +239,30 @@ static int join_link_tell(struct net_link *link, struct worker *w, const struct 
     if (rc == MESH_OK && message->kind == CONTROL_SEND_ALIAS)
         net_note_reply_sent(link, message->to);
     if (rc == MESH_OK)
-        rc = join_link_known(w != NULL ? net_send_packed(link, w, m) : net_send(link, m, wait_ms));
+        rc = join_link_map_error(w != NULL ? net_send_packed(link, w, m) : net_send(link, m, wait_ms));
     mesh_buf_fini(&control);
     return rc;
 }
 
-int link_tell(struct net_link *link, const struct control *message, uint64_t sender, bool must, uint32_t wait_ms)
+int link_send_control(struct net_link *link, const struct control *message, uint64_t sender, bool must,
+                      uint32_t wait_ms)
 {
     struct outbox_message m = {.block = join_link_block_of(message), .sender = sender, .force = must};
-    return join_link_tell(link, NULL, message, &m, wait_ms);
+    return join_link_send(link, NULL, message, &m, wait_ms);
 }
 
-int link_tell_block(struct net_link *link, const struct control *message, struct block *block, uint64_t sender)
+int link_send_block(struct net_link *link, const struct control *message, struct block *block, uint64_t sender)
 {
     struct outbox_message m = {.block = block, .sender = sender, .force = true};
-    return join_link_tell(link, NULL, message, &m, 0);
+    return join_link_send(link, NULL, message, &m, 0);
 }
 
-int link_owe(struct join *j, mesh_bytes peer, const struct control *message, uint64_t sender)
+int link_send_or_close(struct join *j, mesh_bytes peer, const struct control *message, uint64_t sender)
 {
     struct net_link *link = net_find(j->net, peer);
     if (link == NULL)
         return MESH_ENOPROCESS;
-    int rc = link_tell(link, message, sender, true, 0);
+    int rc = link_send_control(link, message, sender, true, 0);
     if (rc != MESH_OK && rc != MESH_ENOPROCESS) {
         net_disconnect(link);
         rc = MESH_OK; /* the disconnect notifies the waiter */
@@ -281,7 +282,7 @@ struct node_link *link_member(struct join *j, mesh_bytes peer)
     return member;
 }
 
-void link_want(struct join *j, mesh_bytes peer)
+void link_dial(struct join *j, mesh_bytes peer)
 {
     char name[NAME_MAX_BYTES + 1] = "";
     memcpy(name, peer.data, peer.len);
@@ -297,14 +298,15 @@ static int join_link_transport_send(void *peer, mesh_bytes message, struct block
                                      .sender = opts.order != 0 ? SENDER_REQUESTS | opts.order : SENDER_MEMBERSHIP,
                                      .force = opts.force,
                                      .fence = opts.fence};
-    return join_link_known(opts.batch != NULL ? net_send_packed(p->link, opts.batch, &m) : net_send(p->link, &m, 0));
+    return join_link_map_error(opts.batch != NULL ? net_send_packed(p->link, opts.batch, &m)
+                                                  : net_send(p->link, &m, 0));
 }
 
-static int join_link_transport_tell(void *peer, const struct control *message, struct send_options opts)
+static int join_link_transport_send_control(void *peer, const struct control *message, struct send_options opts)
 {
     struct outbox_message m = {
         .block = join_link_block_of(message), .sender = SENDER_REQUESTS | opts.order, .force = opts.force};
-    return join_link_tell(((struct join_peer *)peer)->link, opts.batch, message, &m, 0);
+    return join_link_send(((struct join_peer *)peer)->link, opts.batch, message, &m, 0);
 }
 
 static bool join_link_transport_has_room(void *peer, size_t bytes)
@@ -327,16 +329,16 @@ static void join_link_transport_release(void *peer)
     peer_release(peer);
 }
 
-static void join_link_transport_waited_long(void *peer)
+static void join_link_transport_on_slow_reply(void *peer)
 {
     net_note_slow_reply(((struct join_peer *)peer)->link);
 }
 
 const struct transport_ops join_transport_ops = {.send = join_link_transport_send,
-                                                 .send_control = join_link_transport_tell,
+                                                 .send_control = join_link_transport_send_control,
                                                  .has_room = join_link_transport_has_room,
                                                  .has_compact = join_link_transport_has_compact,
-                                                 .waited_long = join_link_transport_waited_long,
+                                                 .waited_long = join_link_transport_on_slow_reply,
                                                  .close = join_link_transport_close,
                                                  .release = join_link_transport_release,
                                                  .stop = join_stop,

@@ -9,8 +9,8 @@
 #include "runtime/task.h"
 
 /* Lives on the waiting thread's stack. */
-struct join_naming {
-    struct join_naming *next;
+struct join_name_waiter {
+    struct join_name_waiter *next;
     uint64_t token;
     bool ended, yes;
 };
@@ -21,12 +21,12 @@ static uint64_t join_names_now_ms(void)
 }
 
 /* Requires the lock. */
-static struct join_naming *join_names_take(struct join *j, uint64_t token)
+static struct join_name_waiter *join_names_remove_waiter(struct join *j, uint64_t token)
 {
-    struct join_naming **at = &j->namings;
+    struct join_name_waiter **at = &j->name_waiters;
     while (*at != NULL && (*at)->token != token)
         at = &(*at)->next;
-    struct join_naming *n = *at;
+    struct join_name_waiter *n = *at;
     if (n != NULL)
         *at = n->next;
     return n;
@@ -35,7 +35,7 @@ static struct join_naming *join_names_take(struct join *j, uint64_t token)
 void names_done(struct join *j, uint64_t token, bool yes)
 {
     pthread_mutex_lock(&j->lock);
-    struct join_naming *n = join_names_take(j, token);
+    struct join_name_waiter *n = join_names_remove_waiter(j, token);
     if (n != NULL) {
         n->ended = true;
         n->yes = yes;
@@ -44,29 +44,29 @@ void names_done(struct join *j, uint64_t token, bool yes)
     pthread_mutex_unlock(&j->lock);
 }
 
-static void join_names_enter(struct join *j, struct join_naming *n)
+static void join_names_add_waiter(struct join *j, struct join_name_waiter *n)
 {
     pthread_mutex_lock(&j->lock);
-    n->token = ++j->last_naming;
-    n->next = j->namings;
-    j->namings = n;
+    n->token = ++j->last_name_token;
+    n->next = j->name_waiters;
+    j->name_waiters = n;
     pthread_mutex_unlock(&j->lock);
 }
 
 /* Cancels a pending request and removes its waiter. Returns `why`, or MESH_OK if the change took effect. */
-static int join_names_leave(struct join *j, struct join_naming *n, int why)
+static int join_names_cancel(struct join *j, struct join_name_waiter *n, int why)
 {
     pthread_mutex_lock(&j->services_lock);
-    bool withdrawn = global_withdraw(j->system.global, n->token, join_names_now_ms());
+    bool withdrawn = global_cancel(j->system.global, n->token, join_names_now_ms());
     pthread_mutex_lock(&j->lock);
-    if (join_names_take(j, n->token) != NULL && !withdrawn)
+    if (join_names_remove_waiter(j, n->token) != NULL && !withdrawn)
         n->ended = n->yes = true; /* applied locally and propagating */
     pthread_mutex_unlock(&j->lock);
     pthread_mutex_unlock(&j->services_lock);
     return n->ended ? MESH_OK : why;
 }
 
-static int join_names_await(struct join *j, struct join_naming *n, uint32_t timeout_ms)
+static int join_names_await(struct join *j, struct join_name_waiter *n, uint32_t timeout_ms)
 {
     const uint64_t until_ns = timeout_ms == MESH_NEVER ? UINT64_MAX : clock_now_ns() + (uint64_t)timeout_ms * 1000000;
     int rc = MESH_OK;
@@ -74,7 +74,7 @@ static int join_names_await(struct join *j, struct join_naming *n, uint32_t time
     while (!n->ended && rc == MESH_OK)
         rc = join_wait(j, until_ns);
     pthread_mutex_unlock(&j->lock);
-    return rc == MESH_OK ? MESH_OK : join_names_leave(j, n, rc);
+    return rc == MESH_OK ? MESH_OK : join_names_cancel(j, n, rc);
 }
 
 /* ---- requests ---------------------------------------------------------------------------------------------------- */
@@ -96,14 +96,14 @@ static bool join_names_find(struct join *j, mesh_term name, mesh_pid *pid)
     return false;
 }
 
-struct join_name_wanted {
+struct join_name_change {
     struct join *join;
     mesh_term name, pid; /* an empty pid means unregister */
     uint32_t timeout_ms;
     int rc;
 };
 
-static int join_names_ask(struct join *j, const struct join_name_wanted *w, uint64_t token)
+static int join_names_submit(struct join *j, const struct join_name_change *w, uint64_t token)
 {
     mesh_pid holder;
     int rc;
@@ -119,11 +119,11 @@ static int join_names_ask(struct join *j, const struct join_name_wanted *w, uint
 
 static void join_names_run(void *arg)
 {
-    struct join_name_wanted *w = arg;
+    struct join_name_change *w = arg;
     struct join *j = w->join;
-    struct join_naming n = {.ended = false};
-    join_names_enter(j, &n);
-    w->rc = join_names_ask(j, w, n.token);
+    struct join_name_waiter n = {.ended = false};
+    join_names_add_waiter(j, &n);
+    w->rc = join_names_submit(j, w, n.token);
     if (w->rc == MESH_OK)
         w->rc = join_names_await(j, &n, w->timeout_ms);
     else
@@ -132,7 +132,7 @@ static void join_names_run(void *arg)
         w->rc = MESH_EEXISTS;
 }
 
-static int join_names_wait_for(struct join_name_wanted *w)
+static int join_names_wait_for(struct join_name_change *w)
 {
     if (w->timeout_ms == 0)
         w->timeout_ms = MESH_DEFAULT_TIMEOUT_MS;
@@ -160,7 +160,7 @@ int join_register(struct join *j, mesh_term name, const mesh_pid *pid, uint32_t 
     mesh_buf_init(&term);
     int rc = mesh_put_pid(&term, pid);
     if (rc == MESH_OK) {
-        struct join_name_wanted w = {.join = j, .name = name, .pid = mesh_buf_term(&term), .timeout_ms = timeout_ms};
+        struct join_name_change w = {.join = j, .name = name, .pid = mesh_buf_term(&term), .timeout_ms = timeout_ms};
         rc = join_names_wait_for(&w);
     }
     mesh_buf_fini(&term);
@@ -169,7 +169,7 @@ int join_register(struct join *j, mesh_term name, const mesh_pid *pid, uint32_t 
 
 int join_unregister(struct join *j, mesh_term name, uint32_t timeout_ms)
 {
-    struct join_name_wanted w = {.join = j, .name = name, .timeout_ms = timeout_ms};
+    struct join_name_change w = {.join = j, .name = name, .timeout_ms = timeout_ms};
     mesh_pid pid;
     int rc = join_whereis(j, name, &pid);
     return rc == MESH_OK ? join_names_wait_for(&w) : rc;

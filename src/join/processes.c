@@ -13,12 +13,12 @@
 
 static int processes_on_send(void *context, mesh_bytes peer, const struct control *message, uint64_t sender)
 {
-    return link_owe(context, peer, message, sender != 0 ? sender : SENDER_SERVICES);
+    return link_send_or_close(context, peer, message, sender != 0 ? sender : SENDER_SERVICES);
 }
 
 static void processes_on_connect(void *context, mesh_bytes peer)
 {
-    link_want(context, peer);
+    link_dial(context, peer);
 }
 
 /* Called when a process with a global name exits. */
@@ -56,8 +56,8 @@ static void processes_on_disconnect(void *context, mesh_bytes peer)
 
 void processes_become_visible(struct join *j, const char *pubsub)
 {
-    const struct groups_transport line = {processes_on_send, processes_on_disconnect, j};
-    groups_connect(j->node->groups, &line, pubsub);
+    const struct groups_transport transport = {processes_on_send, processes_on_disconnect, j};
+    groups_connect(j->node->groups, &transport, pubsub);
 }
 
 bool processes_deliver(struct join *j, mesh_bytes peer, const struct control *message)
@@ -69,7 +69,7 @@ bool processes_deliver(struct join *j, mesh_bytes peer, const struct control *me
         return true;
     if (message->kind == CONTROL_SEND && is_own) {
         if ((uint32_t)number == PIDS_CALLERS)
-            rpc_answered(j, number, message->message);
+            rpc_on_reply(j, number, message->message);
         else if ((uint32_t)number == PIDS_ELIXIR)
             elixir_message(j, number, message->message);
         if ((uint32_t)number == PIDS_CALLERS || (uint32_t)number == PIDS_ELIXIR)
@@ -78,7 +78,7 @@ bool processes_deliver(struct join *j, mesh_bytes peer, const struct control *me
     return remote_deliver(j->node->remote, processes_running_worker(), peer, message);
 }
 
-bool processes_take(struct join *j, mesh_bytes peer, const struct control *message)
+bool processes_try_deliver(struct join *j, mesh_bytes peer, const struct control *message)
 {
     uint64_t number;
     return message->kind == CONTROL_SEND && service_is_own(&j->system.service, message->to, &number) &&

@@ -20,7 +20,7 @@ struct rpc_call {
     mesh_buf *value;
 };
 
-static struct rpc_call *rpc_take(struct join *j, uint32_t number)
+static struct rpc_call *rpc_remove(struct join *j, uint32_t number)
 {
     struct rpc_call **at = &j->calls;
     while (*at != NULL && (*at)->number != number)
@@ -50,14 +50,14 @@ bool rpc_read(uint64_t pid, mesh_term message, bool *ok, mesh_term *value)
     return true;
 }
 
-void rpc_answered(struct join *j, uint64_t number, mesh_term message)
+void rpc_on_reply(struct join *j, uint64_t number, mesh_term message)
 {
     mesh_term value;
     bool ok;
     if (!rpc_read(number, message, &ok, &value))
         return;
     pthread_mutex_lock(&j->lock);
-    struct rpc_call *call = rpc_take(j, (uint32_t)(number >> 32));
+    struct rpc_call *call = rpc_remove(j, (uint32_t)(number >> 32));
     if (call != NULL) {
         int rc = mesh_put_term(call->value, value);
         rpc_end(j, call, rc != MESH_OK ? rc : ok ? MESH_OK : MESH_ECRASHED);
@@ -109,7 +109,7 @@ static int rpc_send_call(struct join *j, struct net_link *link, uint32_t number,
     const struct control c = {
         .kind = CONTROL_SEND_NAME, .from = mesh_buf_term(&from), .to = mesh_buf_term(&rex), .message = message};
     if (rc == MESH_OK && link != NULL)
-        rc = link_tell(link, &c, SENDER_SERVICES, false, wait_ms);
+        rc = link_send_control(link, &c, SENDER_SERVICES, false, wait_ms);
     else if (rc == MESH_OK)
         services_own_message(j, &c);
     mesh_buf_fini(&from);
@@ -125,7 +125,7 @@ static int rpc_await(struct join *j, struct rpc_call *call, uint64_t until_ns)
     while (!call->ended && rc == MESH_OK)
         rc = join_wait(j, until_ns);
     if (!call->ended) {
-        rpc_take(j, call->number);
+        rpc_remove(j, call->number);
         rpc_end(j, call, rc);
     }
     pthread_mutex_unlock(&j->lock);
@@ -139,7 +139,7 @@ static uint32_t rpc_left_ms(uint64_t until_ns)
 }
 
 /* Connects to target. *link is a counted reference, or NULL for the local node. */
-static int rpc_reach(struct join *j, const char *target, uint32_t timeout_ms, struct net_link **link)
+static int rpc_connect(struct join *j, const char *target, uint32_t timeout_ms, struct net_link **link)
 {
     *link = NULL;
     if (strcmp(target, j->node->runtime.name) == 0)
@@ -157,7 +157,7 @@ int join_rpc(struct join *j, const char *target, const char *module, const char 
     struct rpc_call call = {.target = target, .value = value};
     struct net_link *link;
     mesh_buf message;
-    int rc = rpc_reach(j, target, timeout_ms, &link);
+    int rc = rpc_connect(j, target, timeout_ms, &link);
     if (rc != MESH_OK)
         return rc;
     pthread_mutex_lock(&j->lock);
@@ -177,7 +177,7 @@ int join_rpc(struct join *j, const char *target, const char *module, const char 
     if (rc == MESH_OK)
         return rpc_await(j, &call, until_ns);
     pthread_mutex_lock(&j->lock);
-    rpc_take(j, call.number);
+    rpc_remove(j, call.number);
     pthread_mutex_unlock(&j->lock);
     return rc;
 }

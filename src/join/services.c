@@ -9,9 +9,7 @@
 #include "base/bytes.h"
 #include "base/clock.h"
 #include "base/random.h"
-#include "join/children.h"
 #include "join/join.h"
-#include "join/owner.h"
 #include "node/services/exports.h"
 #include "node/services/rights.h"
 #include "remote/remote.h"
@@ -30,14 +28,14 @@ static void services_on_send(void *context, mesh_bytes peer, const struct contro
     struct join *j = context;
     uint64_t number;
     if (!bytes_equal(peer, mesh_str(j->node->runtime.name)))
-        (void)link_owe(j, peer, message, SENDER_SERVICES);
+        (void)link_send_or_close(j, peer, message, SENDER_SERVICES);
     else if (service_is_own(&j->system.service, message->to, &number))
-        rpc_answered(j, number, message->message);
+        rpc_on_reply(j, number, message->message);
 }
 
 static void services_on_connect(void *context, mesh_bytes peer)
 {
-    link_want(context, peer);
+    link_dial(context, peer);
 }
 
 static void services_on_disconnect(void *context, mesh_bytes peer)
@@ -57,7 +55,7 @@ static const struct service_actions services_actions = {services_on_send, servic
 static uint64_t services_on_next_pid(void *context)
 {
     struct join *j = context;
-    return ++j->last_called << 32 | PIDS_CALLS;
+    return ++j->last_call_pid << 32 | PIDS_CALLS;
 }
 
 /* A message to a call's pid goes to the tool functions that run until they receive one. */
@@ -67,8 +65,8 @@ static bool services_on_deliver(void *context, mesh_bytes peer, const struct con
     uint64_t number;
     if ((message->kind == CONTROL_SEND || message->kind == CONTROL_EXIT || message->kind == CONTROL_EXIT2) &&
         service_is_own(&j->system.service, message->to, &number) && (uint32_t)number == PIDS_CALLS)
-        tools_told(j->tools, peer, number,
-                   message->kind == CONTROL_SEND ? message->message : (mesh_term){NULL, 0, NULL});
+        tools_on_message(j->tools, peer, number,
+                         message->kind == CONTROL_SEND ? message->message : (mesh_term){NULL, 0, NULL});
     return processes_deliver(j, peer, message);
 }
 
@@ -121,7 +119,7 @@ static void services_on_traffic(void *context, uint64_t *in, uint64_t *out)
 static uint64_t services_on_self(void *context)
 {
     const struct join *j = context;
-    return j->last_called << 32 | PIDS_CALLS;
+    return j->last_call_pid << 32 | PIDS_CALLS;
 }
 
 /* ---- events ------------------------------------------------------------------------------------------------------ */
@@ -195,7 +193,7 @@ void services_begin(struct join *j, uint32_t creation)
                                          .actions = &services_actions,
                                          .functions = table,
                                          .function_count = count,
-                                         .free_table = exports_table(j->node->exports),
+                                         .unlocked_table = exports_table(j->node->exports),
                                          .defer = services_on_defer,
                                          .next_pid = services_on_next_pid,
                                          .deliver = services_on_deliver,
@@ -267,7 +265,7 @@ void services_tick(struct join *j)
 {
     pthread_mutex_lock(&j->services_lock);
     system_tick(&j->system, services_now_ms());
-    elixir_look(j);
+    elixir_poll(j);
     pthread_mutex_unlock(&j->services_lock);
     elixir_log(j);
 }

@@ -2,10 +2,10 @@
 mesh_sources(
     erpc.c
     global.c
-    global_grab.c
     global_locker.c
     global_locks.c
     global_lost.c
+    global_multilock.c
     global_names.c
     global_request.c
     global_session.c

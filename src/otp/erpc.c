@@ -38,7 +38,7 @@ bool erpc_read(const struct control *request, struct erpc_call *out)
     return true;
 }
 
-int erpc_word(mesh_buf *out, mesh_term res, enum spawn_outcome outcome, mesh_term result, mesh_term stack)
+int erpc_encode_outcome(mesh_buf *out, mesh_term res, enum spawn_outcome outcome, mesh_term result, mesh_term stack)
 {
     switch (outcome) {
     case SPAWN_RETURN:

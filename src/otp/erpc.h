@@ -24,6 +24,6 @@ bool erpc_read(const struct control *request, struct erpc_call *out);
 
 /* Appends the exit reason that carries a call's outcome. stack is unused for SPAWN_RETURN, SPAWN_THROW and SPAWN_EXIT.
  * Returns the errors of mesh_buf_reserve. */
-int erpc_word(mesh_buf *out, mesh_term res, enum spawn_outcome outcome, mesh_term result, mesh_term stack);
+int erpc_encode_outcome(mesh_buf *out, mesh_term res, enum spawn_outcome outcome, mesh_term result, mesh_term stack);
 
 #endif

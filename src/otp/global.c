@@ -104,7 +104,8 @@ void global_cast(struct global *g, const struct peer_state *p, int built, mesh_b
 }
 
 /* Sends a gen_call. The reply {Ref, Value} goes to the process `from`. */
-void global_ask(struct global *g, mesh_bytes node, const char *name, uint64_t from, uint64_t ref, mesh_term request)
+void global_send_call(struct global *g, mesh_bytes node, const char *name, uint64_t from, uint64_t ref,
+                      mesh_term request)
 {
     mesh_buf message, pid, tag;
     mesh_buf_init(&message);
@@ -153,7 +154,7 @@ struct peer_state *peer_get(struct global *g, mesh_bytes name)
 static void global_peer_free(struct peer_state *p)
 {
     session_clear(p);
-    names_forget_owed(p);
+    names_clear_signals(p);
     terms_fini(&p->ops);
     terms_fini(&p->res);
     free(p);
@@ -177,7 +178,7 @@ void global_sync_with(struct global *g, mesh_bytes node)
     if (!p)
         return;
     if (!p->up) {
-        p->owes_sync = true;
+        p->sync_pending = true;
         if (!g->closing)
             g->service->actions->connect(g->service->context, node);
         return;
@@ -235,12 +236,12 @@ int global_put_known(const struct global *g, mesh_buf *out, bool versions)
 void global_node_down(struct global *g, struct peer_state *p)
 {
     session_end(g, p);
-    p->known = p->synced = p->owes_sync = false;
+    p->known = p->synced = p->sync_pending = false;
 }
 
 /* ---- events ------------------------------------------------------------------------------------------------------ */
 
-void global_peer_up(struct global *g, mesh_bytes peer, bool kin, uint64_t now_ms)
+void global_peer_up(struct global *g, mesh_bytes peer, bool is_mesh, uint64_t now_ms)
 {
     struct peer_state *p = peer_get(g, peer);
     global_begin(g, now_ms);
@@ -248,11 +249,11 @@ void global_peer_up(struct global *g, mesh_bytes peer, bool kin, uint64_t now_ms
         return;
     p->up = true;
     p->up_ms = now_ms;
-    p->kin = kin;
+    p->is_mesh = is_mesh;
     p->removing = false;
     name_node_up(g, p);
-    if (p->owes_sync) {
-        p->owes_sync = false;
+    if (p->sync_pending) {
+        p->sync_pending = false;
         global_sync_with(g, peer);
     }
     session_start(g, p);
@@ -270,8 +271,8 @@ void global_peer_down(struct global *g, mesh_bytes peer, uint64_t now_ms)
     p->up = false;
     session_node_down(g, peer);
     request_node_down(g, peer);
-    if (lost && !p->kin && lost_prevents(g))
-        lost_tell(g, peer);
+    if (lost && !p->is_mesh && lost_prevents_overlap(g))
+        lost_announce(g, peer);
     global_node_down(g, p);
     global_peer_remove(g, p);
 }
@@ -347,7 +348,7 @@ static void global_on_call(struct global *g, struct peer_state *p, const struct 
 }
 
 /* Handles {Ref, Value}, the reply to a global_send_call. */
-static bool global_on_answer(struct global *g, struct peer_state *p, mesh_term message)
+static bool global_on_reply(struct global *g, struct peer_state *p, mesh_term message)
 {
     mesh_ref ref;
     mesh_term value;
@@ -356,8 +357,8 @@ static bool global_on_answer(struct global *g, struct peer_state *p, mesh_term m
     if (ref.count != 3 || ref.words[2] != g->config.ref_word || strcmp(ref.node, g->service->self) != 0)
         return false;
     const uint64_t number = (uint64_t)ref.words[1] << 32 | ref.words[0];
-    if (!session_answered(g, p, number, value))
-        request_answered(g, mesh_str(p->name), number, value); /* ignores del_lock replies and late replies */
+    if (!session_on_reply(g, p, number, value))
+        request_on_reply(g, mesh_str(p->name), number, value); /* ignores del_lock replies and late replies */
     return true;
 }
 
@@ -383,7 +384,7 @@ void global_message(struct global *g, mesh_bytes peer, mesh_term message, uint64
         lost_remove(g, node);
     else if (mesh_match(message, "{:lost_connection, _, _, _, _}") == MESH_OK)
         lost_connection(g, message);
-    else if (!session_info(g, p, message) && !global_on_answer(g, p, message))
+    else if (!session_info(g, p, message) && !global_on_reply(g, p, message))
         g->counts.dropped++;
 }
 
@@ -400,12 +401,12 @@ void global_monitor_down(struct global *g, mesh_bytes peer, const struct control
         name_monitor_down(g, number);
 }
 
-static bool global_has_rest(const struct global *g)
+static bool global_is_idle(const struct global *g)
 {
     if (g->locking || g->requests || g->lost)
         return false;
     for (const struct peer_state *p = g->peers; p; p = p->next)
-        if (p->my_tag != 0 || p->pending || p->clash_ref != 0 || p->lock_set != SAID_NOTHING)
+        if (p->my_tag != 0 || p->pending || p->clash_ref != 0 || p->lock_set != PEER_LOCK_NONE)
             return false;
     return true;
 }
@@ -413,14 +414,14 @@ static bool global_has_rest(const struct global *g)
 void global_tick(struct global *g, uint64_t now_ms)
 {
     g->now_ms = now_ms;
-    if (g->rests)
+    if (g->idle)
         return;
-    lost_forget(g);
+    lost_expire(g);
     if (g->closing)
         return;
     session_tick(g);
     request_tick(g);
-    g->rests = global_has_rest(g);
+    g->idle = global_is_idle(g);
 }
 
 void global_shutdown(struct global *g)
@@ -444,7 +445,7 @@ struct global *global_create(const struct global_config *config)
 void global_destroy(struct global *g)
 {
     requests_fini(g);
-    grab_fini(&g->locker_grab);
+    multilock_fini(&g->locker_lock);
     locks_fini(g);
     names_fini(g);
     while (g->peers) {
@@ -456,7 +457,7 @@ void global_destroy(struct global *g)
     free(g);
 }
 
-bool global_is_whole(const struct global *g)
+bool global_is_fully_connected(const struct global *g)
 {
     for (const struct peer_state *p = g->peers; p != NULL; p = p->next)
         if (!p->up || !p->known)

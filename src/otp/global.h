@@ -35,7 +35,7 @@
 #define GLOBAL_WHEREIS_MAX 256  /* whereis queries deferred while the names are locked */
 #define GLOBAL_LOST_MAX 1024    /* lost connections remembered */
 #define GLOBAL_LOST_MS UINT64_C(3600000)
-#define GLOBAL_FOR_EVER UINT32_MAX
+#define GLOBAL_FOREVER UINT32_MAX
 
 struct global_config {
     const struct service *service;
@@ -62,7 +62,7 @@ struct global *global_create(const struct global_config *config);
 void global_destroy(struct global *g);
 
 /* Connection events, for visible nodes only. is_mesh: the peer is a C node. peer_down also reports a failed connect. */
-void global_peer_up(struct global *g, mesh_bytes peer, bool kin, uint64_t now_ms);
+void global_peer_up(struct global *g, mesh_bytes peer, bool is_mesh, uint64_t now_ms);
 void global_peer_down(struct global *g, mesh_bytes peer, uint64_t now_ms);
 
 /* Handles a message to the name global_name_server or to one of the three pids. */
@@ -103,7 +103,7 @@ int global_del_lock(struct global *g, mesh_term resource, mesh_term requester, u
 
 /* Cancels a name change that has not been applied; `done` is not called. Returns false if there is no such request, or
  * if the change is already applied locally, in which case `done` follows when all nodes have it. */
-bool global_withdraw(struct global *g, uint64_t token, uint64_t now_ms);
+bool global_cancel(struct global *g, uint64_t token, uint64_t now_ms);
 
 /* Looks up a name. *pid is a view that is valid until the next event. */
 bool global_whereis(const struct global *g, mesh_term name, mesh_term *pid);
@@ -113,13 +113,13 @@ bool global_whereis(const struct global *g, mesh_term name, mesh_term *pid);
 int global_resolve(struct global *g, mesh_term method, mesh_term name, mesh_term a, mesh_term b, mesh_buf *winner);
 
 /* Returns whether there are peers, each has reported its known nodes, and all of those are connected. */
-bool global_is_whole(const struct global *g);
+bool global_is_fully_connected(const struct global *g);
 
 struct global_counts {
     uint32_t peers, known, synced, names, locks, requests;
     uint64_t sessions;  /* completed name exchanges */
     uint64_t restarted; /* sessions restarted after a tag mismatch */
-    uint64_t given_up;  /* steps that timed out */
+    uint64_t timed_out; /* steps that timed out */
     uint64_t refused;   /* rejected by a limit */
     uint64_t dropped;   /* invalid messages */
 };

@@ -13,7 +13,7 @@
 #include "otp/global_state.h"
 
 /* Schedules the next attempt. The delay gives a turn to other lockers, which this node's lock may have blocked. */
-void locker_rest(struct global *g, bool just_synced)
+void locker_schedule(struct global *g, bool just_synced)
 {
     uint64_t known = 0;
     for (const struct peer_state *p = g->peers; p; p = p->next)
@@ -26,8 +26,8 @@ void locker_idle(struct global *g, bool just_synced)
 {
     g->locking = NULL;
     g->locker = LOCKER_IDLE;
-    grab_release(g, &g->locker_grab);
-    locker_rest(g, just_synced);
+    multilock_release(g, &g->locker_lock);
+    locker_schedule(g, just_synced);
 }
 
 static int locker_compare_names(const char *a, const char *b)
@@ -38,7 +38,7 @@ static int locker_compare_names(const char *a, const char *b)
 /* Lists the nodes to lock for the session with p: the known nodes, this node and, on the active side, p. */
 static int locker_prepare(struct global *g, struct peer_state *p, bool active)
 {
-    struct grab *grab = &g->locker_grab;
+    struct multilock *multilock = &g->locker_lock;
     const char *boss = g->service->self;
     mesh_buf buf, requester, global;
     mesh_buf_init(&buf);
@@ -46,24 +46,24 @@ static int locker_prepare(struct global *g, struct peer_state *p, bool active)
     mesh_buf_init(&global);
     int error = service_put_pid(g->service, &buf, g->config.locker);
     const mesh_term own = mesh_buf_term(&buf);
-    const bool own_first = !error && mesh_term_compare(own, p->his_locker) < 0;
+    const bool own_first = !error && mesh_term_compare(own, p->peer_locker) < 0;
     if (!error)
-        error = mesh_build(&requester, "[~t, ~t]", own_first ? own : p->his_locker, own_first ? p->his_locker : own);
+        error = mesh_build(&requester, "[~t, ~t]", own_first ? own : p->peer_locker, own_first ? p->peer_locker : own);
     if (!error)
         error = mesh_build(&global, ":global");
     if (!error)
-        error = grab_start(g, grab, mesh_buf_term(&global), mesh_buf_term(&requester));
-    grab->pid = g->config.locker;
+        error = multilock_start(g, multilock, mesh_buf_term(&global), mesh_buf_term(&requester));
+    multilock->pid = g->config.locker;
     for (const struct peer_state *q = g->peers; q; q = q->next)
         if (q->known && q->up && locker_compare_names(q->name, boss) > 0)
             boss = q->name;
-    grab_add(grab, mesh_str(boss), GRAB_BOSS);
-    grab_add(grab, service_self(g->service), GRAB_PAIR);
+    multilock_add(multilock, mesh_str(boss), MULTILOCK_BOSS);
+    multilock_add(multilock, service_self(g->service), MULTILOCK_PAIR);
     if (active)
-        grab_add(grab, mesh_str(p->name), GRAB_PAIR);
+        multilock_add(multilock, mesh_str(p->name), MULTILOCK_PAIR);
     for (const struct peer_state *q = g->peers; q; q = q->next)
         if (q->known && q->up)
-            grab_add(grab, mesh_str(q->name), GRAB_REST);
+            multilock_add(multilock, mesh_str(q->name), MULTILOCK_REST);
     mesh_buf_fini(&buf);
     mesh_buf_fini(&requester);
     mesh_buf_fini(&global);
@@ -81,31 +81,31 @@ static void locker_send_lock_set(struct global *g, const struct peer_state *p, b
         built = global_put_known(g, &known, false);
     if (!built)
         built = mesh_build(&message, "{:lock_set, ~t, ~o, ~t, ~i}", mesh_buf_term(&pid), set, mesh_buf_term(&known),
-                           p->his_tag);
+                           p->peer_tag);
     global_cast(g, p, built, &message);
     mesh_buf_fini(&pid);
     mesh_buf_fini(&known);
 }
 
 /* Consumes the peer's lock_set in the state WAITS_PEER. */
-static void locker_hear_him(struct global *g, struct peer_state *p)
+static void locker_handle_peer_lock(struct global *g, struct peer_state *p)
 {
-    const enum saying said = p->lock_set;
-    p->lock_set = SAID_NOTHING;
-    if (said == SAID_TRUE)
+    const enum peer_lock state = p->lock_set;
+    p->lock_set = PEER_LOCK_NONE;
+    if (state == PEER_LOCK_SET)
         session_locked(g, p);
-    else if (said == SAID_FALSE)
+    else if (state == PEER_LOCK_FAILED)
         locker_idle(g, false);
 }
 
-static void locker_grabbed(struct global *g, enum grab_result result)
+static void locker_on_lock_result(struct global *g, enum multilock_result result)
 {
     struct peer_state *p = g->locking;
-    if (result == GRAB_WAITS || !p)
+    if (result == MULTILOCK_PENDING || !p)
         return;
     const bool active = g->locker == LOCKER_ACTIVE;
     g->locker_since_ms = g->now_ms;
-    if (result == GRAB_FAILED) {
+    if (result == MULTILOCK_FAILED) {
         if (!active)
             locker_send_lock_set(g, p, false);
         locker_idle(g, false);
@@ -117,7 +117,7 @@ static void locker_grabbed(struct global *g, enum grab_result result)
         return;
     }
     g->locker = LOCKER_WAITS_PEER;
-    locker_hear_him(g, p);
+    locker_handle_peer_lock(g, p);
 }
 
 /* Returns whether all known nodes are connected. A missing connection is in progress and either succeeds or fails. */
@@ -136,20 +136,20 @@ static void locker_begin(struct global *g, struct peer_state *p, bool active)
     g->locker = active ? LOCKER_ACTIVE : LOCKER_PASSIVE;
     g->locker_since_ms = g->now_ms;
     if (!locker_reaches_all(g))
-        locker_grabbed(g, GRAB_FAILED);
+        locker_on_lock_result(g, MULTILOCK_FAILED);
     else if (locker_prepare(g, p, active) != MESH_OK)
         locker_idle(g, false);
     else
-        locker_grabbed(g, grab_run(g, &g->locker_grab));
+        locker_on_lock_result(g, multilock_run(g, &g->locker_lock));
 }
 
 /* Starts the passive side for a peer that has set its lock. */
-void locker_look(struct global *g)
+void locker_poll(struct global *g)
 {
     for (struct peer_state *p = g->peers; p && g->locker == LOCKER_IDLE; p = p->next) {
-        const enum saying said = p->lock_set;
-        p->lock_set = SAID_NOTHING;
-        if (said == SAID_TRUE && p->pending)
+        const enum peer_lock state = p->lock_set;
+        p->lock_set = PEER_LOCK_NONE;
+        if (state == PEER_LOCK_SET && p->pending)
             locker_begin(g, p, false);
     }
 }
@@ -165,44 +165,44 @@ static struct peer_state *locker_pick(struct global *g)
     return picked;
 }
 
-void locker_told(struct global *g, struct peer_state *p, bool set, int64_t tag)
+void locker_on_lock_set(struct global *g, struct peer_state *p, bool set, int64_t tag)
 {
     if (tag != p->my_tag)
         return;
-    p->lock_set = set ? SAID_TRUE : SAID_FALSE;
+    p->lock_set = set ? PEER_LOCK_SET : PEER_LOCK_FAILED;
     if (g->locker == LOCKER_WAITS_PEER && g->locking == p)
-        locker_hear_him(g, p);
-    locker_look(g);
+        locker_handle_peer_lock(g, p);
+    locker_poll(g);
 }
 
-bool locker_answered(struct global *g, mesh_bytes node, uint64_t ref, mesh_term value)
+bool locker_on_reply(struct global *g, mesh_bytes node, uint64_t ref, mesh_term value)
 {
     bool yes = false;
-    if (!g->locking || ref != g->locker_grab.ref)
+    if (!g->locking || ref != g->locker_lock.ref)
         return false;
     mesh_match(value, "~o", &yes);
-    locker_grabbed(g, grab_answered(g, &g->locker_grab, node, yes));
-    locker_look(g);
+    locker_on_lock_result(g, multilock_on_reply(g, &g->locker_lock, node, yes));
+    locker_poll(g);
     return true;
 }
 
 void locker_node_down(struct global *g, mesh_bytes node)
 {
-    const enum grab_result result = grab_node_down(g, &g->locker_grab, node);
+    const enum multilock_result result = multilock_node_down(g, &g->locker_lock, node);
     if (g->locking && g->locker <= LOCKER_PASSIVE)
-        locker_grabbed(g, result);
+        locker_on_lock_result(g, result);
 }
 
 /* Releases the lock when a step times out. If the lock was fully acquired, also disconnects the waiting peer. */
-static void locker_watch(struct global *g)
+static void locker_check_timeout(struct global *g)
 {
     struct peer_state *p = g->locking;
     if (!p || g->now_ms < g->locker_since_ms + GLOBAL_STEP_MS)
         return;
-    g->counts.given_up++;
+    g->counts.timed_out++;
     if (g->locker <= LOCKER_PASSIVE) {
-        grab_release(g, &g->locker_grab);
-        locker_grabbed(g, GRAB_FAILED);
+        multilock_release(g, &g->locker_lock);
+        locker_on_lock_result(g, MULTILOCK_FAILED);
         return;
     }
     g->service->actions->disconnect(g->service->context, mesh_str(p->name));
@@ -211,13 +211,13 @@ static void locker_watch(struct global *g)
 
 void locker_tick(struct global *g)
 {
-    locker_watch(g);
-    locker_look(g);
+    locker_check_timeout(g);
+    locker_poll(g);
     if (g->locker != LOCKER_IDLE || g->now_ms < g->locker_due_ms)
         return;
     struct peer_state *p = locker_reaches_all(g) && !lock_global_is_set(g) ? locker_pick(g) : NULL;
     if (p)
         locker_begin(g, p, true);
     else
-        locker_rest(g, false);
+        locker_schedule(g, false);
 }

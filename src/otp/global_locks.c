@@ -20,8 +20,8 @@ struct global_lock {
 };
 
 /* A whereis query that is deferred while the lock `global` is held, because the names may be about to change. */
-struct lock_whereis_question {
-    struct lock_whereis_question *next;
+struct lock_whereis_query {
+    struct lock_whereis_query *next;
     char peer[NAME_MAX_BYTES + 1];
     mesh_term name, from, tag; /* owned */
 };
@@ -116,10 +116,11 @@ static struct lock_holder **global_locks_find_holder(struct global_lock *lock, m
     return at;
 }
 
-static void global_locks_answer_whereis(struct global *g);
+static void global_locks_flush_whereis(struct global *g);
 
 /* Removes a holder. Returns false if it was the last holder and the lock was freed. */
-static bool global_locks_holder_take(struct global *g, struct global_lock **lock_at, struct lock_holder **at, bool down)
+static bool global_locks_remove_holder(struct global *g, struct global_lock **lock_at, struct lock_holder **at,
+                                       bool down)
 {
     struct global_lock *lock = *lock_at;
     struct lock_holder *holder = *at;
@@ -136,7 +137,7 @@ static bool global_locks_holder_take(struct global *g, struct global_lock **lock
     g->lock_count--;
     if (global) {
         g->lock_down = down;
-        global_locks_answer_whereis(g);
+        global_locks_flush_whereis(g);
     }
     return false;
 }
@@ -148,13 +149,13 @@ static bool global_locks_holder_add(struct global *g, struct global_lock *lock, 
     for (; *at; at = &(*at)->next, count++)
         if (mesh_term_equal((*at)->pid, pid))
             return true;
-    mesh_term kept;
-    if (count >= GLOBAL_HOLDERS_MAX || mesh_term_keep(pid, &kept) != MESH_OK) {
+    mesh_term copy;
+    if (count >= GLOBAL_HOLDERS_MAX || mesh_term_keep(pid, &copy) != MESH_OK) {
         g->counts.refused++;
         return false;
     }
     struct lock_holder *holder = must_calloc(1, sizeof *holder);
-    holder->pid = kept;
+    holder->pid = copy;
     holder->monitor = monitor_put(g, pid);
     *at = holder;
     return true;
@@ -194,21 +195,21 @@ void lock_del(struct global *g, mesh_term id, mesh_term pid)
     struct lock_holder **holder = global_locks_find_holder(*at, pid);
     if (*holder) {
         monitor_drop(g, (*holder)->pid, (*holder)->monitor);
-        global_locks_holder_take(g, at, holder, false);
+        global_locks_remove_holder(g, at, holder, false);
     }
 }
 
 /* Removes the holders that match `gone`, and returns their number. */
-static size_t global_locks_take_if(struct global *g, bool (*gone)(const struct lock_holder *holder, const void *what),
-                                   const void *what)
+static size_t global_locks_remove_if(struct global *g, bool (*gone)(const struct lock_holder *holder, const void *arg),
+                                     const void *arg)
 {
     size_t taken = 0;
     for (struct global_lock **at = &g->locks; *at;) {
         struct lock_holder **holder = &(*at)->holders;
         bool stays = true;
         while (stays && *holder) {
-            if (gone(*holder, what)) {
-                stays = global_locks_holder_take(g, at, holder, true);
+            if (gone(*holder, arg)) {
+                stays = global_locks_remove_holder(g, at, holder, true);
                 taken++;
             } else {
                 holder = &(*holder)->next;
@@ -232,12 +233,12 @@ static bool global_locks_is_of_node(const struct lock_holder *holder, const void
 
 bool lock_monitor_down(struct global *g, uint64_t ref)
 {
-    return ref != 0 && global_locks_take_if(g, global_locks_has_monitor, &ref) > 0;
+    return ref != 0 && global_locks_remove_if(g, global_locks_has_monitor, &ref) > 0;
 }
 
 void lock_node_down(struct global *g, mesh_bytes node)
 {
-    global_locks_take_if(g, global_locks_is_of_node, &node);
+    global_locks_remove_if(g, global_locks_is_of_node, &node);
 }
 
 static const struct global_lock *global_locks_main(const struct global *g)
@@ -277,7 +278,7 @@ static void global_locks_whereis_reply(struct global *g, mesh_bytes peer, mesh_t
     service_reply(g->service, peer, g->config.server, &call, built, &value);
 }
 
-static void global_locks_whereis_free(struct lock_whereis_question *w)
+static void global_locks_whereis_free(struct lock_whereis_query *w)
 {
     mesh_term_release(&w->name);
     mesh_term_release(&w->from);
@@ -285,10 +286,10 @@ static void global_locks_whereis_free(struct lock_whereis_question *w)
     free(w);
 }
 
-static void global_locks_answer_whereis(struct global *g)
+static void global_locks_flush_whereis(struct global *g)
 {
     while (g->whereis) {
-        struct lock_whereis_question *w = g->whereis;
+        struct lock_whereis_query *w = g->whereis;
         g->whereis = w->next;
         g->whereis_count--;
         global_locks_whereis_reply(g, mesh_str(w->peer), w->name, w->from, w->tag);
@@ -302,7 +303,7 @@ void lock_whereis(struct global *g, mesh_bytes peer, mesh_term name, mesh_term f
         global_locks_whereis_reply(g, peer, name, from, tag);
         return;
     }
-    struct lock_whereis_question *w = must_calloc(1, sizeof *w);
+    struct lock_whereis_query *w = must_calloc(1, sizeof *w);
     memcpy(w->peer, peer.data, peer.len);
     if (mesh_term_keep(name, &w->name) != MESH_OK || mesh_term_keep(from, &w->from) != MESH_OK ||
         mesh_term_keep(tag, &w->tag) != MESH_OK) {
@@ -318,7 +319,7 @@ void lock_whereis(struct global *g, mesh_bytes peer, mesh_term name, mesh_term f
 void locks_fini(struct global *g)
 {
     while (g->whereis) {
-        struct lock_whereis_question *w = g->whereis;
+        struct lock_whereis_query *w = g->whereis;
         g->whereis = w->next;
         global_locks_whereis_free(w);
     }

@@ -17,24 +17,24 @@ struct lost {
     char a[NAME_MAX_BYTES + 1], b[NAME_MAX_BYTES + 1];
 };
 
-bool lost_prevents(const struct global *g)
+bool lost_prevents_overlap(const struct global *g)
 {
     return !g->config.overlapping && !g->closing;
 }
 
 /* Sends to all known or pending peers except one. */
-static void lost_multicast(struct global *g, mesh_bytes but, mesh_term message)
+static void lost_multicast(struct global *g, mesh_bytes except, mesh_term message)
 {
     for (struct peer_state *p = g->peers; p; p = p->next) {
         mesh_buf copy;
-        if (!p->up || !(p->known || p->pending) || name_equals(p->name, but))
+        if (!p->up || !(p->known || p->pending) || name_equals(p->name, except))
             continue;
         mesh_buf_init(&copy);
         global_info(g, p, mesh_put_term(&copy, message), &copy);
     }
 }
 
-void lost_tell(struct global *g, mesh_bytes node)
+void lost_announce(struct global *g, mesh_bytes node)
 {
     mesh_buf message;
     mesh_buf_init(&message);
@@ -44,7 +44,7 @@ void lost_tell(struct global *g, mesh_bytes node)
     mesh_buf_fini(&message);
 }
 
-void lost_forget(struct global *g)
+void lost_expire(struct global *g)
 {
     size_t count = 0;
     for (struct lost **at = &g->lost; *at;) {
@@ -76,7 +76,7 @@ static bool lost_is_new(struct global *g, mesh_bytes a, mesh_bytes b, int64_t in
     l->incarnation = incarnation;
     l->op = op;
     l->until_ms = g->now_ms + GLOBAL_LOST_MS;
-    lost_forget(g);
+    lost_expire(g);
     return true;
 }
 
@@ -91,7 +91,7 @@ void lost_connection(struct global *g, mesh_term message)
         return;
     }
     struct peer_state *p = peer_find(g, global_is_self(g, b) ? a : b);
-    if ((p && p->kin) || !lost_prevents(g) || !lost_is_new(g, a, b, incarnation, op))
+    if ((p && p->is_mesh) || !lost_prevents_overlap(g) || !lost_is_new(g, a, b, incarnation, op))
         return;
     lost_multicast(g, a, message);
     if (!p || !(p->known || p->pending))

@@ -43,7 +43,7 @@ static void global_names_release(struct global_name *n)
     free(n);
 }
 
-static void global_names_take(struct global *g, size_t at, bool demonitor)
+static void global_names_remove(struct global *g, size_t at, bool demonitor)
 {
     struct global_name *n = g->names[at];
     if (demonitor)
@@ -65,7 +65,7 @@ static struct global_name *global_name_make(mesh_term name, mesh_term pid, mesh_
 }
 
 /* Monitors the process, or first requests a connection to its node. */
-static void global_names_watch(struct global *g, struct global_name *n)
+static void global_names_monitor(struct global *g, struct global_name *n)
 {
     const mesh_bytes node = service_node(n->pid);
     const struct peer_state *p = peer_find(g, node);
@@ -94,7 +94,7 @@ void name_insert(struct global *g, mesh_term name, mesh_term pid, mesh_term meth
         g->counts.refused++;
         return;
     }
-    global_names_watch(g, n);
+    global_names_monitor(g, n);
     if (g->name_count == g->name_cap)
         ARRAY_MUST_GROW(g->names, g->name_cap, 16); /* at most GLOBAL_NAMES_MAX */
     memmove(&g->names[at + 1], &g->names[at], (g->name_count - at) * sizeof *g->names);
@@ -106,7 +106,7 @@ void name_delete(struct global *g, mesh_term name)
 {
     size_t at;
     if (global_names_search(g, name, &at))
-        global_names_take(g, at, true);
+        global_names_remove(g, at, true);
 }
 
 bool global_whereis(const struct global *g, mesh_term name, mesh_term *pid)
@@ -130,7 +130,7 @@ bool name_monitor_down(struct global *g, uint64_t ref)
 {
     for (size_t i = 0; i < g->name_count; i++)
         if (ref != 0 && g->names[i]->monitor == ref) {
-            global_names_take(g, i, false);
+            global_names_remove(g, i, false);
             return true;
         }
     return false;
@@ -169,12 +169,12 @@ void global_process_gone(struct global *g, uint64_t number)
 /* Applies [{insert, {Name, Pid, Method}}, {delete, Name}, ...], received under the lock of `requester`. */
 void names_apply(struct global *g, mesh_term ops, mesh_term requester)
 {
-    const mesh_term nobody = {NULL, 0, NULL};
+    const mesh_term no_holder = {NULL, 0, NULL};
     mesh_term op, name, pid, method;
     mesh_reader r = terms_open(ops);
     while (terms_next(&r, &op)) {
         if (mesh_match(op, "{:insert, {~t, ~t, ~t}}", &name, &pid, &method) == MESH_OK) {
-            if (lock_still_set(g, nobody, requester))
+            if (lock_still_set(g, no_holder, requester))
                 name_insert(g, name, pid, method);
             else
                 name_delete(g, name);
@@ -229,48 +229,48 @@ mesh_term names_default_method(void)
 }
 
 /* A signal that is queued until the target's node connects. */
-struct global_name_owed {
-    struct global_name_owed *next;
+struct global_queued_signal {
+    struct global_queued_signal *next;
     enum control_kind kind;
     mesh_term pid, message; /* owned */
 };
 
-enum { OWED_MAX = 64 }; /* per node */
+enum { QUEUED_SIGNALS_MAX = 64 }; /* per node */
 
-static void global_names_owed_free(struct global_name_owed *owed)
+static void global_names_free_signal(struct global_queued_signal *queued)
 {
-    mesh_term_release(&owed->pid);
-    mesh_term_release(&owed->message);
-    free(owed);
+    mesh_term_release(&queued->pid);
+    mesh_term_release(&queued->message);
+    free(queued);
 }
 
-void names_forget_owed(struct peer_state *p)
+void names_clear_signals(struct peer_state *p)
 {
-    while (p->owed) {
-        struct global_name_owed *owed = p->owed;
-        p->owed = owed->next;
-        global_names_owed_free(owed);
+    while (p->queued) {
+        struct global_queued_signal *queued = p->queued;
+        p->queued = queued->next;
+        global_names_free_signal(queued);
     }
 }
 
-static void global_names_owe(struct global *g, enum control_kind kind, mesh_term pid, mesh_term message)
+static void global_names_queue_signal(struct global *g, enum control_kind kind, mesh_term pid, mesh_term message)
 {
     struct peer_state *p = peer_get(g, service_node(pid));
     size_t count = 0;
-    for (const struct global_name_owed *owed = p ? p->owed : NULL; owed; owed = owed->next)
+    for (const struct global_queued_signal *queued = p ? p->queued : NULL; queued; queued = queued->next)
         count++;
-    if (!p || count >= OWED_MAX || g->closing) {
+    if (!p || count >= QUEUED_SIGNALS_MAX || g->closing) {
         g->counts.refused++;
         return;
     }
-    struct global_name_owed *owed = must_calloc(1, sizeof *owed);
-    owed->kind = kind;
-    if (mesh_term_keep(pid, &owed->pid) != MESH_OK || mesh_term_keep(message, &owed->message) != MESH_OK) {
-        global_names_owed_free(owed);
+    struct global_queued_signal *queued = must_calloc(1, sizeof *queued);
+    queued->kind = kind;
+    if (mesh_term_keep(pid, &queued->pid) != MESH_OK || mesh_term_keep(message, &queued->message) != MESH_OK) {
+        global_names_free_signal(queued);
         return;
     }
-    owed->next = p->owed;
-    p->owed = owed;
+    queued->next = p->queued;
+    p->queued = queued;
     g->service->actions->connect(g->service->context, mesh_str(p->name));
 }
 
@@ -282,7 +282,7 @@ static void global_names_send_signal(struct global *g, enum control_kind kind, m
     const struct peer_state *p = peer_find(g, node);
     mesh_buf from;
     if (!global_is_self(g, node) && !(p && p->up)) {
-        global_names_owe(g, kind, pid, message);
+        global_names_queue_signal(g, kind, pid, message);
         return;
     }
     mesh_buf_init(&from);
@@ -295,8 +295,8 @@ static void global_names_send_signal(struct global *g, enum control_kind kind, m
     mesh_buf_fini(&from);
 }
 
-static void global_names_tell_process(struct global *g, enum control_kind kind, mesh_term pid, int built,
-                                      mesh_buf *message)
+static void global_names_notify_process(struct global *g, enum control_kind kind, mesh_term pid, int built,
+                                        mesh_buf *message)
 {
     if (built == MESH_OK)
         global_names_send_signal(g, kind, pid, mesh_buf_term(message));
@@ -309,9 +309,9 @@ void name_node_up(struct global *g, struct peer_state *p)
     for (size_t i = 0; i < g->name_count; i++)
         if (g->names[i]->monitor == 0 && global_names_is_of_node(g->names[i], mesh_str(p->name)))
             g->names[i]->monitor = monitor_put(g, g->names[i]->pid);
-    for (const struct global_name_owed *owed = p->owed; owed; owed = owed->next)
-        global_names_send_signal(g, owed->kind, owed->pid, owed->message);
-    names_forget_owed(p);
+    for (const struct global_queued_signal *queued = p->queued; queued; queued = queued->next)
+        global_names_send_signal(g, queued->kind, queued->pid, queued->message);
+    names_clear_signals(p);
 }
 
 int global_resolve(struct global *g, mesh_term method, mesh_term name, mesh_term a, mesh_term b, mesh_buf *winner)
@@ -321,19 +321,19 @@ int global_resolve(struct global *g, mesh_term method, mesh_term name, mesh_term
     mesh_buf message;
     mesh_buf_init(&message);
     if (global_names_is_method(method, global_method_exit, sizeof global_method_exit)) {
-        global_names_tell_process(g, CONTROL_EXIT2, greater, mesh_build(&message, ":kill"), &message);
+        global_names_notify_process(g, CONTROL_EXIT2, greater, mesh_build(&message, ":kill"), &message);
         return mesh_put_term(winner, lower);
     }
     if (global_names_is_method(method, global_method_notify, sizeof global_method_notify)) {
-        global_names_tell_process(g, CONTROL_SEND, greater, mesh_build(&message, "{:global_name_conflict, ~t}", name),
-                                  &message);
+        global_names_notify_process(g, CONTROL_SEND, greater, mesh_build(&message, "{:global_name_conflict, ~t}", name),
+                                    &message);
         return mesh_put_term(winner, lower);
     }
     if (global_names_is_method(method, global_method_all, sizeof global_method_all)) {
-        global_names_tell_process(g, CONTROL_SEND, a, mesh_build(&message, "{:global_name_conflict, ~t, ~t}", name, b),
-                                  &message);
-        global_names_tell_process(g, CONTROL_SEND, b, mesh_build(&message, "{:global_name_conflict, ~t, ~t}", name, a),
-                                  &message);
+        global_names_notify_process(g, CONTROL_SEND, a,
+                                    mesh_build(&message, "{:global_name_conflict, ~t, ~t}", name, b), &message);
+        global_names_notify_process(g, CONTROL_SEND, b,
+                                    mesh_build(&message, "{:global_name_conflict, ~t, ~t}", name, a), &message);
     }
     return mesh_put_atom(winner, mesh_str("none"));
 }
@@ -355,8 +355,8 @@ static void global_names_op_delete(struct terms *list, mesh_term name)
 }
 
 /* Records the operations that follow from a resolved clash between the peer's {name, pid, method} and ours. */
-static void global_names_settle(struct peer_state *p, mesh_term name, mesh_term pid, mesh_term method,
-                                const struct global_name *ours, mesh_term winner)
+static void global_names_record_winner(struct peer_state *p, mesh_term name, mesh_term pid, mesh_term method,
+                                       const struct global_name *ours, mesh_term winner)
 {
     if (mesh_term_equal(winner, pid) || mesh_match(winner, "{:badrpc, _}") == MESH_OK) {
         global_names_op_insert(&p->ops, name, pid, method);
@@ -369,8 +369,8 @@ static void global_names_settle(struct peer_state *p, mesh_term name, mesh_term 
 }
 
 /* Asks the node of our process to resolve a clash. Returns false if no request was sent. */
-static bool global_names_ask_clash(struct global *g, struct peer_state *p, mesh_term name, mesh_term pid,
-                                   const struct global_name *ours)
+static bool global_names_request_resolution(struct global *g, struct peer_state *p, mesh_term name, mesh_term pid,
+                                            const struct global_name *ours)
 {
     const mesh_bytes node = service_node(ours->pid);
     const struct peer_state *owner = peer_find(g, node);
@@ -384,7 +384,7 @@ static bool global_names_ask_clash(struct global *g, struct peer_state *p, mesh_
         p->clash_ref = ++g->last_ref;
         p->clash_ms = g->now_ms;
         memcpy(p->clash_node, owner->name, sizeof owner->name);
-        global_ask(g, node, "rex", g->config.server, p->clash_ref, mesh_buf_term(&request));
+        global_send_call(g, node, "rex", g->config.server, p->clash_ref, mesh_buf_term(&request));
     }
     mesh_buf_fini(&request);
     return built;
@@ -404,15 +404,15 @@ static bool global_names_compare_one(struct global *g, struct peer_state *p, mes
     if (mesh_term_equal(ours->pid, pid) || bytes_compare(service_self(g->service), mesh_str(p->name)) > 0)
         return true; /* no clash, or the peer resolves it */
     if (!global_is_self(g, service_node(ours->pid))) {
-        if (global_names_ask_clash(g, p, name, pid, ours))
+        if (global_names_request_resolution(g, p, name, pid, ours))
             return false;
-        global_names_settle(p, name, pid, method, ours, (mesh_term){badrpc, sizeof badrpc - 1, NULL});
+        global_names_record_winner(p, name, pid, method, ours, (mesh_term){badrpc, sizeof badrpc - 1, NULL});
         return true;
     }
     mesh_buf winner;
     mesh_buf_init(&winner);
     if (global_resolve(g, ours->method, name, pid, ours->pid, &winner) == MESH_OK)
-        global_names_settle(p, name, pid, method, ours, mesh_buf_term(&winner));
+        global_names_record_winner(p, name, pid, method, ours, mesh_buf_term(&winner));
     mesh_buf_fini(&winner);
     return true;
 }
@@ -447,7 +447,7 @@ bool names_compare(struct global *g, struct peer_state *p)
 }
 
 /* Applies a remote clash resolution and continues like names_compare. */
-bool names_clash_answered(struct global *g, struct peer_state *p, mesh_term winner)
+bool names_on_clash_reply(struct global *g, struct peer_state *p, mesh_term winner)
 {
     mesh_term name, pid, method;
     mesh_reader r;
@@ -456,7 +456,7 @@ bool names_clash_answered(struct global *g, struct peer_state *p, mesh_term winn
     if (global_names_current(p, &r, &name, &pid, &method)) {
         p->names_at = (size_t)(r.at - p->names.data);
         if (global_names_search(g, name, &at))
-            global_names_settle(p, name, pid, method, g->names[at], winner);
+            global_names_record_winner(p, name, pid, method, g->names[at], winner);
         else
             global_names_op_insert(&p->ops, name, pid, method); /* our process has exited */
     }

@@ -16,7 +16,7 @@ struct global_request {
     uint64_t wake_ms; /* time of the next retry; 0 while in progress */
     bool ended, yes;
     mesh_term name, pid; /* owned; for a lock: the resource and the requester */
-    struct grab grab;
+    struct multilock multilock;
     bool holds; /* REQUEST_LOCK: acquired; the request remains until global_del_lock */
 };
 
@@ -29,20 +29,20 @@ static void global_request_free(struct global_request *r)
 {
     mesh_term_release(&r->name);
     mesh_term_release(&r->pid);
-    grab_fini(&r->grab);
+    multilock_fini(&r->multilock);
     free(r);
 }
 
 /* Randomized exponential backoff as in OTP: at most 1/8 s at first, doubling up to 8 s. */
 static void global_request_retry(struct global *g, struct global_request *r)
 {
-    const uint64_t most = r->tries >= 6 ? 8000 : (UINT64_C(125) << r->tries);
-    if (r->kind == REQUEST_LOCK && r->retries != GLOBAL_FOR_EVER && r->tries >= r->retries) {
+    const uint64_t max_ms = r->tries >= 6 ? 8000 : (UINT64_C(125) << r->tries);
+    if (r->kind == REQUEST_LOCK && r->retries != GLOBAL_FOREVER && r->tries >= r->retries) {
         r->ended = true;
         return;
     }
     r->tries++;
-    r->wake_ms = g->now_ms + 1 + global_random(g, most);
+    r->wake_ms = g->now_ms + 1 + global_random(g, max_ms);
 }
 
 static bool global_request_known_is_up(const struct global *g)
@@ -55,7 +55,7 @@ static bool global_request_known_is_up(const struct global *g)
 
 /* Returns whether the names of all connected nodes are known. Until then a name could be registered twice, and the
  * merge would kill one of the processes. A silent node is awaited for GLOBAL_STEP_MS only. */
-static bool global_request_has_met_all(const struct global *g)
+static bool global_request_knows_all_names(const struct global *g)
 {
     for (const struct peer_state *p = g->peers; p; p = p->next)
         if (p->up && !p->known && g->now_ms < p->up_ms + GLOBAL_STEP_MS)
@@ -64,10 +64,10 @@ static bool global_request_has_met_all(const struct global *g)
 }
 
 /* Returns whether the lock covers all currently known nodes. */
-static bool global_request_covers(const struct global *g, const struct grab *grab)
+static bool global_request_covers(const struct global *g, const struct multilock *multilock)
 {
     for (const struct peer_state *p = g->peers; p; p = p->next)
-        if (p->known && !grab_has(grab, mesh_str(p->name)))
+        if (p->known && !multilock_has(multilock, mesh_str(p->name)))
             return false;
     return true;
 }
@@ -82,17 +82,18 @@ static int global_request_prepare(struct global *g, struct global_request *r)
     if (!error)
         error = service_put_pid(g->service, &pid, g->config.registrar);
     if (!error)
-        error = global_request_changes_names(r) ? grab_start(g, &r->grab, mesh_buf_term(&global), mesh_buf_term(&pid))
-                                                : grab_start(g, &r->grab, r->name, r->pid);
-    r->grab.pid = g->config.registrar;
+        error = global_request_changes_names(r)
+                    ? multilock_start(g, &r->multilock, mesh_buf_term(&global), mesh_buf_term(&pid))
+                    : multilock_start(g, &r->multilock, r->name, r->pid);
+    r->multilock.pid = g->config.registrar;
     for (const struct peer_state *p = g->peers; p; p = p->next)
         if (p->known && strcmp(p->name, boss) > 0)
             boss = p->name;
-    grab_add(&r->grab, mesh_str(boss), GRAB_BOSS);
-    grab_add(&r->grab, service_self(g->service), GRAB_REST);
+    multilock_add(&r->multilock, mesh_str(boss), MULTILOCK_BOSS);
+    multilock_add(&r->multilock, service_self(g->service), MULTILOCK_REST);
     for (const struct peer_state *p = g->peers; p; p = p->next)
         if (p->known)
-            grab_add(&r->grab, mesh_str(p->name), GRAB_REST);
+            multilock_add(&r->multilock, mesh_str(p->name), MULTILOCK_REST);
     mesh_buf_fini(&global);
     mesh_buf_fini(&pid);
     return error;
@@ -107,7 +108,7 @@ static bool global_request_allowed(const struct global *g, const struct global_r
 
 static void global_request_end_change(struct global *g, struct global_request *r, bool yes)
 {
-    grab_release(g, &r->grab);
+    multilock_release(g, &r->multilock);
     r->ended = true;
     r->yes = yes;
 }
@@ -117,8 +118,8 @@ static void global_request_change(struct global *g, struct global_request *r)
 {
     mesh_buf message;
     int built;
-    if (!global_request_covers(g, &r->grab)) {
-        grab_release(g, &r->grab);
+    if (!global_request_covers(g, &r->multilock)) {
+        multilock_release(g, &r->multilock);
         global_request_retry(g, r);
         return;
     }
@@ -136,18 +137,18 @@ static void global_request_change(struct global *g, struct global_request *r)
     }
     if (built != MESH_OK)
         global_request_end_change(g, r, false);
-    else if (grab_act(g, &r->grab, mesh_buf_term(&message)) == GRAB_DONE)
+    else if (multilock_broadcast(g, &r->multilock, mesh_buf_term(&message)) == MULTILOCK_DONE)
         global_request_end_change(g, r, true);
     mesh_buf_fini(&message);
 }
 
-static void global_request_went_on(struct global *g, struct global_request *r, enum grab_result result)
+static void global_request_advance(struct global *g, struct global_request *r, enum multilock_result result)
 {
-    if (result == GRAB_WAITS)
+    if (result == MULTILOCK_PENDING)
         return;
-    if (result == GRAB_FAILED)
+    if (result == MULTILOCK_FAILED)
         global_request_retry(g, r);
-    else if (r->grab.step == GRAB_ACT)
+    else if (r->multilock.step == MULTILOCK_BROADCAST)
         global_request_end_change(g, r, true);
     else if (global_request_changes_names(r))
         global_request_change(g, r);
@@ -158,12 +159,12 @@ static void global_request_went_on(struct global *g, struct global_request *r, e
 static void global_request_begin(struct global *g, struct global_request *r)
 {
     r->wake_ms = 0;
-    if (global_request_changes_names(r) && !global_request_has_met_all(g))
+    if (global_request_changes_names(r) && !global_request_knows_all_names(g))
         return; /* retried at the next tick */
     if (!global_request_known_is_up(g) || global_request_prepare(g, r) != MESH_OK)
         global_request_retry(g, r);
     else
-        global_request_went_on(g, r, grab_run(g, &r->grab));
+        global_request_advance(g, r, multilock_run(g, &r->multilock));
 }
 
 /* Starts due requests and returns the first completed request that is not yet reported, or NULL. */
@@ -174,7 +175,7 @@ static struct global_request **global_request_next_ended(struct global *g)
         struct global_request *r = *at;
         const bool first = !global_request_changes_names(r) || !changing;
         changing = changing || global_request_changes_names(r);
-        if (!r->ended && first && r->grab.step == GRAB_IDLE && r->wake_ms <= g->now_ms)
+        if (!r->ended && first && r->multilock.step == MULTILOCK_IDLE && r->wake_ms <= g->now_ms)
             global_request_begin(g, r);
         if (r->ended && r->token != 0)
             return at;
@@ -225,12 +226,12 @@ static int global_request_add(struct global *g, enum request_kind kind, mesh_ter
 
 int global_register(struct global *g, mesh_term name, mesh_term pid, bool again, uint64_t token, uint64_t now_ms)
 {
-    return global_request_add(g, again ? REQUEST_MOVE : REQUEST_REGISTER, name, pid, GLOBAL_FOR_EVER, token, now_ms);
+    return global_request_add(g, again ? REQUEST_MOVE : REQUEST_REGISTER, name, pid, GLOBAL_FOREVER, token, now_ms);
 }
 
 int global_unregister(struct global *g, mesh_term name, uint64_t token, uint64_t now_ms)
 {
-    return global_request_add(g, REQUEST_UNREGISTER, name, (mesh_term){NULL, 0, NULL}, GLOBAL_FOR_EVER, token, now_ms);
+    return global_request_add(g, REQUEST_UNREGISTER, name, (mesh_term){NULL, 0, NULL}, GLOBAL_FOREVER, token, now_ms);
 }
 
 int global_set_lock(struct global *g, mesh_term resource, mesh_term requester, uint32_t retries, uint64_t token,
@@ -239,12 +240,12 @@ int global_set_lock(struct global *g, mesh_term resource, mesh_term requester, u
     return global_request_add(g, REQUEST_LOCK, resource, requester, retries, token, now_ms);
 }
 
-static void global_request_give_up(struct global *g, struct global_request **at)
+static void global_request_cancel(struct global *g, struct global_request **at)
 {
     struct global_request *r = *at;
     *at = r->next;
     g->counts.requests--;
-    grab_release(g, &r->grab);
+    multilock_release(g, &r->multilock);
     global_request_free(r);
 }
 
@@ -255,21 +256,21 @@ int global_del_lock(struct global *g, mesh_term resource, mesh_term requester, u
         const struct global_request *r = *at;
         if (r->kind != REQUEST_LOCK || !mesh_term_equal(r->name, resource) || !mesh_term_equal(r->pid, requester))
             continue;
-        global_request_give_up(g, at);
+        global_request_cancel(g, at);
         return MESH_OK;
     }
     return MESH_ENOMATCH;
 }
 
-bool global_withdraw(struct global *g, uint64_t token, uint64_t now_ms)
+bool global_cancel(struct global *g, uint64_t token, uint64_t now_ms)
 {
     global_begin(g, now_ms);
     for (struct global_request **at = &g->requests; *at; at = &(*at)->next) {
         if ((*at)->token != token)
             continue;
-        if ((*at)->grab.step == GRAB_ACT)
+        if ((*at)->multilock.step == MULTILOCK_BROADCAST)
             return false;
-        global_request_give_up(g, at);
+        global_request_cancel(g, at);
         global_request_run(g);
         return true;
     }
@@ -277,13 +278,13 @@ bool global_withdraw(struct global *g, uint64_t token, uint64_t now_ms)
 }
 
 /* Returns whether the reply belonged to a local request. */
-bool request_answered(struct global *g, mesh_bytes node, uint64_t ref, mesh_term value)
+bool request_on_reply(struct global *g, mesh_bytes node, uint64_t ref, mesh_term value)
 {
     bool yes = false;
     for (struct global_request *r = g->requests; r; r = r->next)
-        if (ref != 0 && r->grab.ref == ref && r->grab.step != GRAB_IDLE) {
+        if (ref != 0 && r->multilock.ref == ref && r->multilock.step != MULTILOCK_IDLE) {
             mesh_match(value, "~o", &yes);
-            global_request_went_on(g, r, grab_answered(g, &r->grab, node, yes));
+            global_request_advance(g, r, multilock_on_reply(g, &r->multilock, node, yes));
             global_request_run(g);
             return true;
         }
@@ -293,21 +294,21 @@ bool request_answered(struct global *g, mesh_bytes node, uint64_t ref, mesh_term
 void request_node_down(struct global *g, mesh_bytes node)
 {
     for (struct global_request *r = g->requests; r; r = r->next)
-        global_request_went_on(g, r, grab_node_down(g, &r->grab, node));
+        global_request_advance(g, r, multilock_node_down(g, &r->multilock, node));
     global_request_run(g);
 }
 
 void request_tick(struct global *g)
 {
     for (struct global_request *r = g->requests; r; r = r->next) {
-        const enum grab_step step = r->grab.step;
-        if (step == GRAB_IDLE || step == GRAB_HELD || g->now_ms < r->grab.since_ms + GLOBAL_STEP_MS)
+        const enum multilock_step step = r->multilock.step;
+        if (step == MULTILOCK_IDLE || step == MULTILOCK_HELD || g->now_ms < r->multilock.since_ms + GLOBAL_STEP_MS)
             continue;
-        g->counts.given_up++;
-        if (step == GRAB_ACT) { /* applied on all responsive nodes */
+        g->counts.timed_out++;
+        if (step == MULTILOCK_BROADCAST) { /* applied on all responsive nodes */
             global_request_end_change(g, r, true);
         } else {
-            grab_release(g, &r->grab);
+            multilock_release(g, &r->multilock);
             global_request_retry(g, r);
         }
     }

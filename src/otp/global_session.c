@@ -16,15 +16,15 @@ static mesh_bytes session_self(const struct global *g)
 
 void session_clear(struct peer_state *p)
 {
-    mesh_term_release(&p->his_locker);
+    mesh_term_release(&p->peer_locker);
     mesh_term_release(&p->names);
-    mesh_term_release(&p->his_ops);
-    mesh_term_release(&p->his_known);
+    mesh_term_release(&p->peer_ops);
+    mesh_term_release(&p->peer_known);
     terms_clear(&p->ops);
     terms_clear(&p->res);
-    p->my_tag = p->his_tag = 0;
+    p->my_tag = p->peer_tag = 0;
     p->pending = p->locked = p->comparing = p->ops_ready = false;
-    p->lock_set = SAID_NOTHING;
+    p->lock_set = PEER_LOCK_NONE;
     p->names_at = 0;
     p->clash_ref = 0;
 }
@@ -56,7 +56,7 @@ static void session_send_cancel(struct global *g, const struct peer_state *p, in
 void session_end(struct global *g, struct peer_state *p)
 {
     if (p->pending && p->my_tag != 0 && p->up)
-        session_send_cancel(g, p, p->his_tag);
+        session_send_cancel(g, p, p->peer_tag);
     session_clear(p);
     if (g->locking == p)
         locker_idle(g, false);
@@ -88,10 +88,10 @@ static void session_init_connect(struct global *g, struct peer_state *p, uint32_
     }
     if (p->my_tag == 0)
         return; /* the peer is already known; in_sync informs it */
-    p->his_tag = tag;
+    p->peer_tag = tag;
     p->version = version;
-    mesh_term_release(&p->his_locker);
-    if (mesh_term_keep(locker, &p->his_locker) != MESH_OK) {
+    mesh_term_release(&p->peer_locker);
+    if (mesh_term_keep(locker, &p->peer_locker) != MESH_OK) {
         g->service->actions->disconnect(g->service->context, mesh_str(p->name));
         return;
     }
@@ -100,14 +100,14 @@ static void session_init_connect(struct global *g, struct peer_state *p, uint32_
     global_info(g, p, mesh_build(&message, "{:init_connect_ack, ~a, ~i, ~i}", session_self(g), tag, p->my_tag),
                 &message);
     if (g->locker == LOCKER_IDLE)
-        locker_rest(g, false);
+        locker_schedule(g, false);
 }
 
-static void session_init_connect_ack(struct global *g, struct peer_state *p, int64_t my_tag, int64_t his_tag)
+static void session_init_connect_ack(struct global *g, struct peer_state *p, int64_t my_tag, int64_t peer_tag)
 {
-    if (p->my_tag != 0 && p->my_tag == my_tag && p->his_tag == his_tag)
+    if (p->my_tag != 0 && p->my_tag == my_tag && p->peer_tag == peer_tag)
         return;
-    session_send_cancel(g, p, his_tag);
+    session_send_cancel(g, p, peer_tag);
     p->pending = false; /* cancel_connect is already sent */
     session_restart(g, p);
 }
@@ -115,7 +115,7 @@ static void session_init_connect_ack(struct global *g, struct peer_state *p, int
 /* ---- the names --------------------------------------------------------------------------------------------------- */
 
 /* Ends the sessions with nodes that became known through another peer. */
-static void session_end_those(struct global *g, mesh_term known)
+static void session_end_for_nodes(struct global *g, mesh_term known)
 {
     mesh_term element;
     mesh_bytes node;
@@ -136,7 +136,7 @@ static void session_finish(struct global *g, struct peer_state *p)
 {
     struct global_counts *counts = &g->counts;
     mesh_buf ops, nodes, message, one;
-    mesh_term element, resource, requester = session_none(), his_known = session_none();
+    mesh_term element, resource, requester = session_none(), peer_known = session_none();
     mesh_reader r;
     struct terms all, added;
     terms_init(&all);
@@ -145,23 +145,23 @@ static void session_finish(struct global *g, struct peer_state *p)
     mesh_buf_init(&nodes);
     mesh_buf_init(&message);
     mesh_buf_init(&one);
-    if (mesh_match(g->locker_grab.id, "{~t, ~t}", &resource, &requester) != MESH_OK)
+    if (mesh_match(g->locker_lock.id, "{~t, ~t}", &resource, &requester) != MESH_OK)
         requester = session_none();
 
     mesh_buf_append(&all.buf, p->ops.buf.data, p->ops.buf.len);
     all.count = p->ops.count;
     all.error = p->ops.error;
-    for (r = terms_open(p->his_ops); terms_next(&r, &element);)
+    for (r = terms_open(p->peer_ops); terms_next(&r, &element);)
         terms_add(&all, mesh_put_term(&one, element), &one);
     terms_add(&added, mesh_build(&one, "{~a, ~u}", p->name, p->version), &one);
-    for (r = terms_open(p->his_known); terms_next(&r, &element);)
+    for (r = terms_open(p->peer_known); terms_next(&r, &element);)
         terms_add(&added, mesh_put_term(&one, element), &one);
     int error = terms_put(&all, &ops);
     if (!error)
         error = terms_put(&added, &nodes);
     if (!error)
         error = mesh_build(&message, "{:new_nodes, ~a, ~t, [], ~t, [{:vsn, 8}, {:lock, ~t}]}", session_self(g),
-                           mesh_buf_term(&ops), mesh_buf_term(&nodes), g->locker_grab.id);
+                           mesh_buf_term(&ops), mesh_buf_term(&nodes), g->locker_lock.id);
     if (error) { /* out of memory: disconnect so that the peer does not wait */
         g->service->actions->disconnect(g->service->context, mesh_str(p->name));
     } else {
@@ -169,14 +169,14 @@ static void session_finish(struct global *g, struct peer_state *p)
         for (struct peer_state *q = g->peers; q; q = q->next)
             if (q->known && q->up)
                 global_cast(g, q, mesh_put_term(&one, mesh_buf_term(&message)), &one);
-        session_end_those(g, p->his_known);
-        mesh_term_keep(p->his_known, &his_known);
+        session_end_for_nodes(g, p->peer_known);
+        mesh_term_keep(p->peer_known, &peer_known);
         p->pending = false;
         session_end(g, p);
         p->known = p->synced = true;
-        global_add_known(g, his_known, true);
+        global_add_known(g, peer_known, true);
         counts->sessions++;
-        locker_rest(g, true);
+        locker_schedule(g, true);
     }
     terms_fini(&all);
     terms_fini(&added);
@@ -184,7 +184,7 @@ static void session_finish(struct global *g, struct peer_state *p)
     mesh_buf_fini(&nodes);
     mesh_buf_fini(&message);
     mesh_buf_fini(&one);
-    mesh_term_release(&his_known);
+    mesh_term_release(&peer_known);
 }
 
 /* Sends the result of the name comparison, and finishes if the peer's result has arrived. */
@@ -199,12 +199,12 @@ static void session_compared(struct global *g, struct peer_state *p)
         built = global_put_known(g, &known, true);
     if (!built)
         built = mesh_build(&message, "{:resolved, ~a, ~t, ~t, :unused, [], ~i}", session_self(g), mesh_buf_term(&res),
-                           mesh_buf_term(&known), p->his_tag);
+                           mesh_buf_term(&known), p->peer_tag);
     global_cast(g, p, built, &message);
     mesh_buf_fini(&res);
     mesh_buf_fini(&known);
     p->ops_ready = true;
-    if (p->his_ops.len > 0)
+    if (p->peer_ops.len > 0)
         session_finish(g, p);
 }
 
@@ -215,7 +215,8 @@ void session_locked(struct global *g, struct peer_state *p)
     mesh_buf_init(&message);
     int built = names_put(g, &names);
     if (!built)
-        built = mesh_build(&message, "{:exchange, ~a, ~t, [], ~i}", session_self(g), mesh_buf_term(&names), p->his_tag);
+        built =
+            mesh_build(&message, "{:exchange, ~a, ~t, [], ~i}", session_self(g), mesh_buf_term(&names), p->peer_tag);
     global_cast(g, p, built, &message);
     mesh_buf_fini(&names);
     p->locked = true;
@@ -226,7 +227,7 @@ void session_locked(struct global *g, struct peer_state *p)
 }
 
 /* Saves a term from the peer for later. Returns false for a duplicate or if out of memory. */
-static bool session_keep_once(struct global *g, struct peer_state *p, mesh_term term, mesh_term *where)
+static bool session_save_once(struct global *g, struct peer_state *p, mesh_term term, mesh_term *where)
 {
     if (where->len > 0) {
         g->counts.dropped++;
@@ -240,13 +241,13 @@ static bool session_keep_once(struct global *g, struct peer_state *p, mesh_term 
 
 static void session_exchange(struct global *g, struct peer_state *p, mesh_term names)
 {
-    if (session_keep_once(g, p, names, &p->names) && p->locked && names_compare(g, p))
+    if (session_save_once(g, p, names, &p->names) && p->locked && names_compare(g, p))
         session_compared(g, p);
 }
 
 static void session_resolved(struct global *g, struct peer_state *p, mesh_term ops, mesh_term known)
 {
-    if (session_keep_once(g, p, ops, &p->his_ops) && session_keep_once(g, p, known, &p->his_known) && p->ops_ready)
+    if (session_save_once(g, p, ops, &p->peer_ops) && session_save_once(g, p, known, &p->peer_known) && p->ops_ready)
         session_finish(g, p);
 }
 
@@ -282,7 +283,7 @@ void session_cast(struct global *g, struct peer_state *p, mesh_term message)
         if (service_type(a) == MESH_TYPE_PID && tag != 0)
             session_init_connect(g, p, version, tag, a);
     } else if (mesh_match(message, "{:lock_set, ~t, ~o, _, ~i}", &a, &set, &tag) == MESH_OK) {
-        locker_told(g, p, set, tag);
+        locker_on_lock_set(g, p, set, tag);
     } else if (mesh_match(message, "{:exchange, ~a, ~t, _, ~i}", &node, &a, &tag) == MESH_OK) {
         if (tag == p->my_tag && tag != 0)
             session_exchange(g, p, a);
@@ -297,15 +298,15 @@ void session_cast(struct global *g, struct peer_state *p, mesh_term message)
                mesh_match(message, "{:async_del_lock, _, _}") != MESH_OK) { /* obsolete; monitors replace them */
         g->counts.dropped++;
     }
-    locker_look(g);
+    locker_poll(g);
 }
 
 bool session_info(struct global *g, struct peer_state *p, mesh_term message)
 {
     mesh_bytes node;
-    int64_t my_tag, his_tag;
-    if (mesh_match(message, "{:init_connect_ack, ~a, ~i, ~i}", &node, &my_tag, &his_tag) == MESH_OK) {
-        session_init_connect_ack(g, p, my_tag, his_tag);
+    int64_t my_tag, peer_tag;
+    if (mesh_match(message, "{:init_connect_ack, ~a, ~i, ~i}", &node, &my_tag, &peer_tag) == MESH_OK) {
+        session_init_connect_ack(g, p, my_tag, peer_tag);
     } else if (mesh_match(message, "{:cancel_connect, ~a, ~i}", &node, &my_tag) == MESH_OK) {
         if (my_tag == p->my_tag && my_tag != 0) {
             p->pending = false; /* no cancel_connect in return */
@@ -314,35 +315,35 @@ bool session_info(struct global *g, struct peer_state *p, mesh_term message)
     } else {
         return false;
     }
-    locker_look(g);
+    locker_poll(g);
     return true;
 }
 
 /* Returns whether the reply belonged to the locker or to a name comparison. */
-bool session_answered(struct global *g, struct peer_state *p, uint64_t ref, mesh_term value)
+bool session_on_reply(struct global *g, struct peer_state *p, uint64_t ref, mesh_term value)
 {
     const mesh_bytes node = mesh_str(p->name);
     if (ref == 0)
         return false;
-    if (locker_answered(g, node, ref, value))
+    if (locker_on_reply(g, node, ref, value))
         return true;
     for (struct peer_state *q = g->peers; q; q = q->next)
         if (q->clash_ref == ref && name_equals(q->clash_node, node)) {
-            if (names_clash_answered(g, q, value))
+            if (names_on_clash_reply(g, q, value))
                 session_compared(g, q);
-            locker_look(g);
+            locker_poll(g);
             return true;
         }
     return false;
 }
 
-static void session_clash_unanswered(struct global *g, struct peer_state *p)
+static void session_on_clash_timeout(struct global *g, struct peer_state *p)
 {
     mesh_buf badrpc;
     mesh_buf_init(&badrpc);
     if (mesh_build(&badrpc, "{:badrpc, :nodedown}") != MESH_OK)
         session_end(g, p);
-    else if (names_clash_answered(g, p, mesh_buf_term(&badrpc)))
+    else if (names_on_clash_reply(g, p, mesh_buf_term(&badrpc)))
         session_compared(g, p);
     mesh_buf_fini(&badrpc);
 }
@@ -351,7 +352,7 @@ void session_node_down(struct global *g, mesh_bytes node)
 {
     for (struct peer_state *p = g->peers; p; p = p->next)
         if (p->clash_ref != 0 && name_equals(p->clash_node, node))
-            session_clash_unanswered(g, p);
+            session_on_clash_timeout(g, p);
     locker_node_down(g, node);
 }
 
@@ -359,6 +360,6 @@ void session_tick(struct global *g)
 {
     for (struct peer_state *p = g->peers; p; p = p->next)
         if (p->clash_ref != 0 && g->now_ms >= p->clash_ms + GLOBAL_CLASH_MS)
-            session_clash_unanswered(g, p);
+            session_on_clash_timeout(g, p);
     locker_tick(g);
 }

@@ -33,30 +33,30 @@ bool terms_next(mesh_reader *r, mesh_term *out);
 
 /* ---- peers ------------------------------------------------------------------------------------------------------- */
 
-struct global_name_owed; /* global_names.c */
+struct global_queued_signal; /* global_names.c */
 
-enum saying { SAID_NOTHING, SAID_TRUE, SAID_FALSE };
+enum peer_lock { PEER_LOCK_NONE, PEER_LOCK_SET, PEER_LOCK_FAILED };
 
 struct peer_state {
     struct peer_state *next;
     bool up;
     uint64_t up_ms;
-    bool kin;                      /* a C node: stays connected when a third node loses it */
-    bool known;                    /* this node has the peer's names */
-    bool synced;                   /* the peer has confirmed the synchronization */
-    bool removing;                 /* being disconnected: its nodedown is not announced */
-    bool owes_sync;                /* send in_sync when connected */
-    struct global_name_owed *owed; /* signals to send when connected, newest first */
+    bool is_mesh;                        /* a C node: stays connected when a third node loses it */
+    bool known;                          /* this node has the peer's names */
+    bool synced;                         /* the peer has confirmed the synchronization */
+    bool removing;                       /* being disconnected: its nodedown is not announced */
+    bool sync_pending;                   /* send in_sync when connected */
+    struct global_queued_signal *queued; /* signals to send when connected, newest first */
     uint32_t version;
 
     /* Session state. The tags are 0 if there is no session. */
-    int64_t my_tag, his_tag;
-    bool pending;         /* both sides have sent init_connect */
-    mesh_term his_locker; /* owned */
-    enum saying lock_set; /* unprocessed lock_set from the peer's locker */
-    bool locked;          /* both lockers hold the lock */
-    mesh_term names;      /* the peer's names; owned */
-    size_t names_at;      /* offset of the next name to compare */
+    int64_t my_tag, peer_tag;
+    bool pending;            /* both sides have sent init_connect */
+    mesh_term peer_locker;   /* owned */
+    enum peer_lock lock_set; /* unprocessed lock_set from the peer's locker */
+    bool locked;             /* both lockers hold the lock */
+    mesh_term names;         /* the peer's names; owned */
+    size_t names_at;         /* offset of the next name to compare */
     bool comparing;
     uint64_t clash_ref; /* reference of a pending remote resolution, or 0 */
     uint64_t clash_ms;
@@ -64,42 +64,49 @@ struct peer_state {
     struct terms ops; /* operations to apply locally */
     struct terms res; /* operations for the peer */
     bool ops_ready;
-    mesh_term his_ops, his_known; /* owned */
+    mesh_term peer_ops, peer_known; /* owned */
 
     char name[NAME_MAX_BYTES + 1];
 };
 
 /* ---- a lock on several nodes ------------------------------------------------------------------------------------- */
 
-enum grab_step { GRAB_IDLE, GRAB_BOSS, GRAB_PAIR, GRAB_REST, GRAB_HELD, GRAB_ACT };
-enum grab_answer { GRAB_NEW, GRAB_ASKED, GRAB_YES, GRAB_NO, GRAB_GONE };
+enum multilock_step {
+    MULTILOCK_IDLE,
+    MULTILOCK_BOSS,
+    MULTILOCK_PAIR,
+    MULTILOCK_REST,
+    MULTILOCK_HELD,
+    MULTILOCK_BROADCAST
+};
+enum multilock_reply { MULTILOCK_NEW, MULTILOCK_REQUESTED, MULTILOCK_YES, MULTILOCK_NO, MULTILOCK_GONE };
 
-struct grab_node {
-    enum grab_step step; /* the step that locks this node */
-    enum grab_answer answer;
+struct multilock_node {
+    enum multilock_step step; /* the step that locks this node */
+    enum multilock_reply answer;
     char name[NAME_MAX_BYTES + 1];
 };
 
 /* A local process's lock on several nodes. The boss, the node with the greatest name, is locked first, which serializes
  * contenders. A failed attempt holds no locks. */
-struct grab {
+struct multilock {
     uint64_t pid;
-    enum grab_step step;
+    enum multilock_step step;
     mesh_term id; /* {Resource, Requester}; owned */
     uint64_t ref; /* reference of the request in flight */
     uint64_t since_ms;
-    struct grab_node *nodes;
+    struct multilock_node *nodes;
     size_t count, cap;
 };
 
-enum grab_result { GRAB_WAITS, GRAB_DONE, GRAB_FAILED };
+enum multilock_result { MULTILOCK_PENDING, MULTILOCK_DONE, MULTILOCK_FAILED };
 
 enum locker_step { LOCKER_IDLE, LOCKER_ACTIVE, LOCKER_PASSIVE, LOCKER_WAITS_PEER, LOCKER_WAITS_END };
 
 struct global_lock;    /* global_locks.c */
 struct global_name;    /* global_names.c */
 struct global_request; /* global_request.c */
-struct lock_whereis_question;
+struct lock_whereis_query;
 struct lost;
 
 struct global {
@@ -114,12 +121,12 @@ struct global {
     int64_t last_op; /* sequence number for lost_connection */
     int64_t incarnation;
     bool closing;
-    bool rests; /* no timeouts or sessions are pending, so ticks are skipped */
+    bool idle; /* no timeouts or sessions are pending, so ticks are skipped */
 
     struct global_lock *locks;
     uint32_t lock_count;
     bool lock_down; /* the lock `global` was last released by its holder's death */
-    struct lock_whereis_question *whereis;
+    struct lock_whereis_query *whereis;
     uint32_t whereis_count;
 
     struct global_name **names; /* sorted */
@@ -127,7 +134,7 @@ struct global {
 
     struct peer_state *locking; /* the peer of the locker's session; NULL when idle */
     enum locker_step locker;
-    struct grab locker_grab;
+    struct multilock locker_lock;
     uint64_t locker_since_ms;
     uint64_t locker_due_ms; /* when the locker next picks a peer */
 
@@ -150,7 +157,8 @@ uint64_t global_random(struct global *g, uint64_t below);
 int global_put_ref(struct global *g, mesh_buf *buf, uint64_t ref);
 void global_cast(struct global *g, const struct peer_state *p, int built, mesh_buf *message);
 void global_info(struct global *g, const struct peer_state *p, int built, mesh_buf *message);
-void global_ask(struct global *g, mesh_bytes node, const char *name, uint64_t from, uint64_t ref, mesh_term request);
+void global_send_call(struct global *g, mesh_bytes node, const char *name, uint64_t from, uint64_t ref,
+                      mesh_term request);
 void global_sync_with(struct global *g, mesh_bytes node);
 void global_add_known(struct global *g, mesh_term nodes, bool and_sync);
 int global_put_known(const struct global *g, mesh_buf *out, bool versions);
@@ -161,13 +169,13 @@ void global_node_down(struct global *g, struct peer_state *p);
 static inline void global_begin(struct global *g, uint64_t now_ms)
 {
     g->now_ms = now_ms;
-    g->rests = false;
+    g->idle = false;
 }
 
 /* global_lost.c */
-bool lost_prevents(const struct global *g);
-void lost_tell(struct global *g, mesh_bytes node);
-void lost_forget(struct global *g);
+bool lost_prevents_overlap(const struct global *g);
+void lost_announce(struct global *g, mesh_bytes node);
+void lost_expire(struct global *g);
 void lost_connection(struct global *g, mesh_term message);
 void lost_remove(struct global *g, mesh_bytes node);
 void lost_fini(struct global *g);
@@ -185,16 +193,16 @@ void locks_fini(struct global *g);
 uint64_t monitor_put(struct global *g, mesh_term pid);
 void monitor_drop(struct global *g, mesh_term pid, uint64_t ref);
 
-/* global_grab.c */
-int grab_start(struct global *g, struct grab *grab, mesh_term resource, mesh_term requester);
-void grab_add(struct grab *grab, mesh_bytes node, enum grab_step step);
-enum grab_result grab_run(struct global *g, struct grab *grab);
-enum grab_result grab_act(struct global *g, struct grab *grab, mesh_term request);
-enum grab_result grab_answered(struct global *g, struct grab *grab, mesh_bytes node, bool yes);
-enum grab_result grab_node_down(struct global *g, struct grab *grab, mesh_bytes node);
-bool grab_has(const struct grab *grab, mesh_bytes node);
-void grab_release(struct global *g, struct grab *grab);
-void grab_fini(struct grab *grab);
+/* global_multilock.c */
+int multilock_start(struct global *g, struct multilock *multilock, mesh_term resource, mesh_term requester);
+void multilock_add(struct multilock *multilock, mesh_bytes node, enum multilock_step step);
+enum multilock_result multilock_run(struct global *g, struct multilock *multilock);
+enum multilock_result multilock_broadcast(struct global *g, struct multilock *multilock, mesh_term request);
+enum multilock_result multilock_on_reply(struct global *g, struct multilock *multilock, mesh_bytes node, bool yes);
+enum multilock_result multilock_node_down(struct global *g, struct multilock *multilock, mesh_bytes node);
+bool multilock_has(const struct multilock *multilock, mesh_bytes node);
+void multilock_release(struct global *g, struct multilock *multilock);
+void multilock_fini(struct multilock *multilock);
 
 /* global_names.c */
 void name_insert(struct global *g, mesh_term name, mesh_term pid, mesh_term method);
@@ -206,9 +214,9 @@ void name_node_down(struct global *g, mesh_bytes node);
 void names_apply(struct global *g, mesh_term ops, mesh_term requester);
 int names_put(const struct global *g, mesh_buf *out);
 void names_fini(struct global *g);
-void names_forget_owed(struct peer_state *p);
+void names_clear_signals(struct peer_state *p);
 bool names_compare(struct global *g, struct peer_state *p);
-bool names_clash_answered(struct global *g, struct peer_state *p, mesh_term winner);
+bool names_on_clash_reply(struct global *g, struct peer_state *p, mesh_term winner);
 mesh_term names_default_method(void);
 
 /* global_session.c */
@@ -217,22 +225,22 @@ void session_end(struct global *g, struct peer_state *p);
 void session_clear(struct peer_state *p);
 void session_cast(struct global *g, struct peer_state *p, mesh_term message);
 bool session_info(struct global *g, struct peer_state *p, mesh_term message);
-bool session_answered(struct global *g, struct peer_state *p, uint64_t ref, mesh_term value);
+bool session_on_reply(struct global *g, struct peer_state *p, uint64_t ref, mesh_term value);
 void session_node_down(struct global *g, mesh_bytes node);
 void session_locked(struct global *g, struct peer_state *p);
 void session_tick(struct global *g);
 
 /* global_locker.c */
-void locker_rest(struct global *g, bool just_synced);
+void locker_schedule(struct global *g, bool just_synced);
 void locker_idle(struct global *g, bool just_synced);
-void locker_look(struct global *g);
-void locker_told(struct global *g, struct peer_state *p, bool set, int64_t tag);
-bool locker_answered(struct global *g, mesh_bytes node, uint64_t ref, mesh_term value);
+void locker_poll(struct global *g);
+void locker_on_lock_set(struct global *g, struct peer_state *p, bool set, int64_t tag);
+bool locker_on_reply(struct global *g, mesh_bytes node, uint64_t ref, mesh_term value);
 void locker_node_down(struct global *g, mesh_bytes node);
 void locker_tick(struct global *g);
 
 /* global_request.c */
-bool request_answered(struct global *g, mesh_bytes node, uint64_t ref, mesh_term value);
+bool request_on_reply(struct global *g, mesh_bytes node, uint64_t ref, mesh_term value);
 void request_node_down(struct global *g, mesh_bytes node);
 void request_tick(struct global *g);
 void requests_fini(struct global *g);

@@ -8,7 +8,7 @@
 #include "base/container_of.h"
 
 enum {
-    PG_AT_ONCE = 4096,        /* maximum pids per group in one message */
+    PG_BATCH_MAX = 4096,      /* maximum pids per group in one message */
     PG_SYNC_BYTES = 256 << 10 /* approximate size limit of a sync; the rest follows as joins */
 };
 
@@ -19,7 +19,7 @@ struct pg *pg_create(const struct pg_config *config)
     struct pg *pg = must_calloc(1, sizeof *pg);
     pg->config = *config;
     list_init(&pg->peers);
-    list_init(&pg->self.shares);
+    list_init(&pg->self.sets);
     return pg;
 }
 
@@ -56,7 +56,7 @@ static mesh_pid pg_self(const struct pg *pg)
 }
 
 /* Sends to the peer's scope process: by pid if known, otherwise by name. */
-static void pg_tell(const struct pg *pg, const struct pg_peer *p, int built, const mesh_buf *message)
+static void pg_send(const struct pg *pg, const struct pg_peer *p, int built, const mesh_buf *message)
 {
     const struct service *s = pg->config.service;
     struct control c = {.kind = p->process.number != 0 ? CONTROL_SEND : CONTROL_SEND_NAME};
@@ -80,12 +80,12 @@ static void pg_tell(const struct pg *pg, const struct pg_peer *p, int built, con
 }
 
 /* Sends to all peers that have received a sync. Empties message. */
-static void pg_tell_peers(const struct pg *pg, int built, mesh_buf *message)
+static void pg_broadcast(const struct pg *pg, int built, mesh_buf *message)
 {
     for (struct list *at = pg->peers.next; at != &pg->peers; at = at->next) {
         const struct pg_peer *p = container_of(at, struct pg_peer, in);
-        if (p->told)
-            pg_tell(pg, p, built, message);
+        if (p->sync_sent)
+            pg_send(pg, p, built, message);
     }
     mesh_buf_fini(message);
 }
@@ -96,12 +96,12 @@ static void pg_discover(const struct pg *pg, const struct pg_peer *p)
     mesh_buf message;
     mesh_buf_init(&message);
     const int built = mesh_build(&message, "{:discover, ~p}", &self);
-    pg_tell(pg, p, built, &message);
+    pg_send(pg, p, built, &message);
     mesh_buf_fini(&message);
 }
 
 /* Monitors the peer's scope process, by pid if known, otherwise by name. Returns the reference number. */
-static uint64_t pg_watch(struct pg *pg, const struct pg_peer *p)
+static uint64_t pg_monitor(struct pg *pg, const struct pg_peer *p)
 {
     const struct service *s = pg->config.service;
     const uint64_t number = ++pg->last_ref;
@@ -144,31 +144,31 @@ static int pg_put_numbers(const struct pg *pg, mesh_buf *out, const uint64_t *nu
 }
 
 /* Sends the members of one group as join messages of bounded size. */
-static void pg_tell_late(const struct pg *pg, const struct pg_peer *p, const struct pg_share *s)
+static void pg_send_joins(const struct pg *pg, const struct pg_peer *p, const struct pg_member_set *s)
 {
     const mesh_pid self = pg_self(pg);
-    for (uint32_t at = 0; at < s->numbers.count; at += PG_AT_ONCE) {
-        const uint32_t left = s->numbers.count - at, count = left < PG_AT_ONCE ? left : PG_AT_ONCE;
+    for (uint32_t at = 0; at < s->numbers.count; at += PG_BATCH_MAX) {
+        const uint32_t left = s->numbers.count - at, count = left < PG_BATCH_MAX ? left : PG_BATCH_MAX;
         mesh_buf pids, message;
         mesh_buf_init(&pids);
         mesh_buf_init(&message);
         int built = pg_put_numbers(pg, &pids, s->numbers.numbers + at, count);
         if (built == MESH_OK)
             built = mesh_build(&message, "{:join, ~p, ~t, ~t}", &self, pg_group_term(s->group), mesh_buf_term(&pids));
-        pg_tell(pg, p, built, &message);
+        pg_send(pg, p, built, &message);
         mesh_buf_fini(&pids);
         mesh_buf_fini(&message);
     }
 }
 
 /* Appends {Group, Pids} for each group that fits into the sync, and marks the others as late. */
-static int pg_put_shares(struct pg *pg, mesh_buf *out, uint32_t *count)
+static int pg_put_sets(struct pg *pg, mesh_buf *out, uint32_t *count)
 {
     int rc = MESH_OK;
     *count = 0;
-    for (struct list *at = pg->self.shares.next; rc == MESH_OK && at != &pg->self.shares; at = at->next) {
-        struct pg_share *s = (struct pg_share *)at;
-        s->late = s->numbers.count > PG_AT_ONCE || out->len > PG_SYNC_BYTES;
+    for (struct list *at = pg->self.sets.next; rc == MESH_OK && at != &pg->self.sets; at = at->next) {
+        struct pg_member_set *s = (struct pg_member_set *)at;
+        s->late = s->numbers.count > PG_BATCH_MAX || out->len > PG_SYNC_BYTES;
         if (s->late)
             continue;
         rc = mesh_put_tuple(out, 2);
@@ -188,44 +188,44 @@ static int pg_put_elements(mesh_buf *out, const mesh_buf *elements, uint32_t cou
 }
 
 /* Sends all local memberships. */
-static void pg_tell_all(struct pg *pg, struct pg_peer *p)
+static void pg_send_sync(struct pg *pg, struct pg_peer *p)
 {
     const mesh_pid self = pg_self(pg);
-    mesh_buf shares, list, message;
+    mesh_buf sets, list, message;
     uint32_t count;
-    mesh_buf_init(&shares);
+    mesh_buf_init(&sets);
     mesh_buf_init(&list);
     mesh_buf_init(&message);
-    int built = pg_put_shares(pg, &shares, &count);
-    built = built ? built : pg_put_elements(&list, &shares, count);
+    int built = pg_put_sets(pg, &sets, &count);
+    built = built ? built : pg_put_elements(&list, &sets, count);
     built = built ? built : mesh_build(&message, "{:\"$gen_cast\", {:sync, ~p, ~t}}", &self, mesh_buf_term(&list));
-    pg_tell(pg, p, built, &message);
-    for (struct list *at = pg->self.shares.next; at != &pg->self.shares; at = at->next)
-        if (((struct pg_share *)at)->late)
-            pg_tell_late(pg, p, (struct pg_share *)at);
-    p->told = true;
-    mesh_buf_fini(&shares);
+    pg_send(pg, p, built, &message);
+    for (struct list *at = pg->self.sets.next; at != &pg->self.sets; at = at->next)
+        if (((struct pg_member_set *)at)->late)
+            pg_send_joins(pg, p, (struct pg_member_set *)at);
+    p->sync_sent = true;
+    mesh_buf_fini(&sets);
     mesh_buf_fini(&list);
     mesh_buf_fini(&message);
 }
 
 /* ---- peers ------------------------------------------------------------------------------------------------------- */
 
-void pg_peer_up(struct pg *pg, mesh_bytes peer, bool kin)
+void pg_peer_up(struct pg *pg, mesh_bytes peer, bool is_mesh)
 {
     if (pg_peer_find(pg, peer) != NULL || peer.len > NAME_MAX_BYTES)
         return;
     struct pg_peer *p = must_calloc(1, sizeof *p);
     p->hashed.hash = pg_hash_name(pg, peer);
-    p->kin = kin;
-    list_init(&p->shares);
+    p->is_mesh = is_mesh;
+    list_init(&p->sets);
     memcpy(p->name, peer.data, peer.len);
     if (!hash_table_add(&pg->by_name, &p->hashed)) {
         free(p);
         return;
     }
     list_append(&pg->peers, &p->in);
-    p->asked = pg_watch(pg, p);
+    p->name_monitor = pg_monitor(pg, p);
     pg_discover(pg, p);
 }
 
@@ -241,12 +241,12 @@ void pg_peer_down(struct pg *pg, mesh_bytes peer)
 }
 
 /* Resets the peer's state for a new scope process. */
-static void pg_meet(struct pg *pg, struct pg_peer *p, const mesh_pid *process)
+static void pg_reset_peer(struct pg *pg, struct pg_peer *p, const mesh_pid *process)
 {
     pg_clear(pg, p);
     p->process = *process;
-    p->told = false;
-    p->watched = p->kin ? 0 : pg_watch(pg, p);
+    p->sync_sent = false;
+    p->pid_monitor = p->is_mesh ? 0 : pg_monitor(pg, p);
 }
 
 void pg_down(struct pg *pg, mesh_bytes peer, const struct control *down)
@@ -257,13 +257,13 @@ void pg_down(struct pg *pg, mesh_bytes peer, const struct control *down)
     if (p == NULL || mesh_read_ref(&r, &ref) != MESH_OK || ref.count != 3)
         return;
     const uint64_t number = (uint64_t)ref.words[1] << 18 | ref.words[0];
-    if (number == p->asked)
+    if (number == p->name_monitor)
         p->settled = true;
-    if (number != p->watched || number == 0)
+    if (number != p->pid_monitor || number == 0)
         return;
     pg_clear(pg, p);
-    p->process.number = p->watched = 0;
-    p->told = false;
+    p->process.number = p->pid_monitor = 0;
+    p->sync_sent = false;
 }
 
 /* ---- incoming messages ------------------------------------------------------------------------------------------- */
@@ -284,12 +284,12 @@ static bool pg_read_element(mesh_reader *r, mesh_buf *space, mesh_term *out)
 static void pg_change(struct pg *pg, struct pg_peer *p, mesh_term group, mesh_term pid, bool joins)
 {
     mesh_reader r = mesh_reader_of(pid);
-    mesh_pid who;
-    if (mesh_read_pid(&r, &who) != MESH_OK || strcmp(who.node, p->name) != 0)
+    mesh_pid member;
+    if (mesh_read_pid(&r, &member) != MESH_OK || strcmp(member.node, p->name) != 0)
         pg->counts.dropped++;
     else if (!joins)
-        pg_take(pg, p, group, who.number);
-    else if (pg->counts.members >= PG_MEMBERS_MAX || !pg_add(pg, p, group, who.number))
+        pg_remove(pg, p, group, member.number);
+    else if (pg->counts.members >= PG_MEMBERS_MAX || !pg_add(pg, p, group, member.number))
         pg->counts.refused++;
 }
 
@@ -326,7 +326,7 @@ static void pg_on_sync(struct pg *pg, struct pg_peer *p, const mesh_pid *process
     mesh_term entry, group, pids;
     uint32_t count;
     if (!mesh_pid_equal(&p->process, process))
-        pg_meet(pg, p, process);
+        pg_reset_peer(pg, p, process);
     pg_clear(pg, p);
     p->settled = true;
     if (mesh_read_list(&r, &count) != MESH_OK)
@@ -340,8 +340,8 @@ static void pg_on_discover(struct pg *pg, struct pg_peer *p, const mesh_pid *pro
 {
     const bool known = mesh_pid_equal(&p->process, process);
     if (!known)
-        pg_meet(pg, p, process);
-    pg_tell_all(pg, p);
+        pg_reset_peer(pg, p, process);
+    pg_send_sync(pg, p);
     if (!known)
         pg_discover(pg, p);
 }
@@ -381,11 +381,11 @@ int pg_join(struct pg *pg, mesh_term group, uint64_t number)
 {
     const mesh_pid self = pg_self(pg), pid = service_pid(pg->config.service, number);
     mesh_buf message;
-    const int rc = pg_enter(pg, group, number);
+    const int rc = pg_add_local(pg, group, number);
     if (rc != MESH_OK)
         return rc == MESH_EEXISTS ? MESH_OK : rc;
     mesh_buf_init(&message);
-    pg_tell_peers(pg, mesh_build(&message, "{:join, ~p, ~t, ~p}", &self, group, &pid), &message);
+    pg_broadcast(pg, mesh_build(&message, "{:join, ~p, ~t, ~p}", &self, group, &pid), &message);
     return MESH_OK;
 }
 
@@ -393,14 +393,14 @@ void pg_leave(struct pg *pg, mesh_term group, uint64_t number)
 {
     const mesh_pid self = pg_self(pg), pid = service_pid(pg->config.service, number);
     mesh_buf message;
-    if (!pg_exit(pg, group, number))
+    if (!pg_remove_local(pg, group, number))
         return;
     mesh_buf_init(&message);
-    pg_tell_peers(pg, mesh_build(&message, "{:leave, ~p, ~p, [~t]}", &self, &pid, group), &message);
+    pg_broadcast(pg, mesh_build(&message, "{:leave, ~p, ~p, [~t]}", &self, &pid, group), &message);
 }
 
 /* Removes a process from as many groups as fit into one message, and encodes the list of those groups. */
-static int pg_exit_some(struct pg *pg, uint64_t number, mesh_buf *list)
+static int pg_leave_batch(struct pg *pg, uint64_t number, mesh_buf *list)
 {
     const struct pg_group *g;
     mesh_buf groups;
@@ -409,7 +409,7 @@ static int pg_exit_some(struct pg *pg, uint64_t number, mesh_buf *list)
     mesh_buf_init(&groups);
     while (groups.len < PG_SYNC_BYTES && (g = pg_any_group(pg, number)) != NULL) {
         rc = rc ? rc : mesh_put_term(&groups, pg_group_term(g));
-        (void)pg_exit(pg, pg_group_term(g), number);
+        (void)pg_remove_local(pg, pg_group_term(g), number);
         count++;
     }
     rc = rc ? rc : pg_put_elements(list, &groups, count);
@@ -420,13 +420,13 @@ static int pg_exit_some(struct pg *pg, uint64_t number, mesh_buf *list)
 void pg_gone(struct pg *pg, uint64_t number)
 {
     const mesh_pid self = pg_self(pg), pid = service_pid(pg->config.service, number);
-    while (pg_knows(pg, number)) {
+    while (pg_is_member(pg, number)) {
         mesh_buf list, message;
         mesh_buf_init(&list);
         mesh_buf_init(&message);
-        int built = pg_exit_some(pg, number, &list);
+        int built = pg_leave_batch(pg, number, &list);
         built = built ? built : mesh_build(&message, "{:leave, ~p, ~p, ~t}", &self, &pid, mesh_buf_term(&list));
-        pg_tell_peers(pg, built, &message);
+        pg_broadcast(pg, built, &message);
         mesh_buf_fini(&list);
     }
 }
@@ -450,17 +450,17 @@ bool pg_may_have(const struct pg *pg, mesh_term group, mesh_bytes peer)
 {
     const struct pg_peer *p = pg_peer_find(pg, peer);
     const struct pg_group *g = pg_group_find(pg, group);
-    const struct pg_share *s = g != NULL ? g->shares : NULL;
+    const struct pg_member_set *s = g != NULL ? g->sets : NULL;
     while (s != NULL && s->peer != p)
         s = s->next;
     return s != NULL || p == NULL || !p->settled;
 }
 
-struct pg_view *pg_look(const struct pg *pg, mesh_term group)
+struct pg_view *pg_get_members(const struct pg *pg, mesh_term group)
 {
     const struct pg_group *g = pg_group_find(pg, group);
     size_t parts = 0, numbers = 0;
-    for (const struct pg_share *s = g != NULL ? g->shares : NULL; s != NULL; s = s->next) {
+    for (const struct pg_member_set *s = g != NULL ? g->sets : NULL; s != NULL; s = s->next) {
         parts++;
         numbers += s->numbers.count;
     }
@@ -470,7 +470,7 @@ struct pg_view *pg_look(const struct pg *pg, mesh_term group)
     uint64_t *at = (uint64_t *)(v->parts + parts);
     v->count = (uint32_t)parts;
     struct pg_part *part = v->parts;
-    for (const struct pg_share *s = parts > 0 ? g->shares : NULL; s != NULL; s = s->next, part++) {
+    for (const struct pg_member_set *s = parts > 0 ? g->sets : NULL; s != NULL; s = s->next, part++) {
         *part = (struct pg_part){s->peer != &pg->self ? s->peer->process : pg_self(pg), at, s->numbers.count};
         memcpy(at, s->numbers.numbers, s->numbers.count * sizeof *at);
         at += s->numbers.count;

@@ -39,7 +39,7 @@ void pg_destroy(struct pg *pg);
 /* ---- Events ---- */
 
 /* A visible node has connected. is_mesh: it is a C node. */
-void pg_peer_up(struct pg *pg, mesh_bytes peer, bool kin);
+void pg_peer_up(struct pg *pg, mesh_bytes peer, bool is_mesh);
 void pg_peer_down(struct pg *pg, mesh_bytes peer);
 
 /* Handles a message to the scope. */
@@ -58,7 +58,7 @@ void pg_leave(struct pg *pg, mesh_term group, uint64_t number);
 void pg_gone(struct pg *pg, uint64_t number);
 
 /* Returns whether the process is in any group. */
-bool pg_knows(const struct pg *pg, uint64_t number);
+bool pg_is_member(const struct pg *pg, uint64_t number);
 
 /* ---- Queries ---- */
 
@@ -85,7 +85,7 @@ struct pg_view {
 
 /* Returns a copy of the members in one allocation, which the caller frees, or NULL if out of memory. A remote process
  * appears once for each time it joined. */
-struct pg_view *pg_look(const struct pg *pg, mesh_term group);
+struct pg_view *pg_get_members(const struct pg *pg, mesh_term group);
 
 struct pg_counts {
     uint64_t members; /* remote members */

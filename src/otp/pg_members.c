@@ -28,44 +28,44 @@ static struct pg_group *pg_group_make(struct pg *pg, mesh_term name)
     return NULL;
 }
 
-static struct pg_share *pg_share_find(struct pg_group *g, const struct pg_peer *peer)
+static struct pg_member_set *pg_member_set_find(struct pg_group *g, const struct pg_peer *peer)
 {
-    struct pg_share **at = &g->shares, *s;
+    struct pg_member_set **at = &g->sets, *s;
     while (*at != NULL && (*at)->peer != peer)
         at = &(*at)->next;
     s = *at;
     if (s != NULL) {
         *at = s->next;
-        s->next = g->shares;
-        g->shares = s;
+        s->next = g->sets;
+        g->sets = s;
     }
     return s;
 }
 
-static struct pg_share *pg_share_make(struct pg_group *g, struct pg_peer *peer)
+static struct pg_member_set *pg_member_set_make(struct pg_group *g, struct pg_peer *peer)
 {
-    struct pg_share *s = calloc(1, sizeof *s);
+    struct pg_member_set *s = calloc(1, sizeof *s);
     if (s == NULL)
         return NULL;
     s->group = g;
     s->peer = peer;
-    s->next = g->shares;
-    g->shares = s;
-    list_append(&peer->shares, &s->in);
+    s->next = g->sets;
+    g->sets = s;
+    list_append(&peer->sets, &s->in);
     return s;
 }
 
 /* Frees an empty member set, and its group if no set remains. */
-static void pg_share_trim(struct pg *pg, struct pg_share *s)
+static void pg_member_set_trim(struct pg *pg, struct pg_member_set *s)
 {
     struct pg_group *g = s->group;
     if (s->numbers.count > 0)
         return;
-    (void)pg_share_find(g, s->peer); /* moves s to the front */
-    g->shares = s->next;
+    (void)pg_member_set_find(g, s->peer); /* moves s to the front */
+    g->sets = s->next;
     list_remove(&s->in);
     free(s);
-    if (g->shares != NULL)
+    if (g->sets != NULL)
         return;
     hash_table_remove(&pg->groups, &g->hashed);
     free(g);
@@ -84,40 +84,40 @@ bool pg_add(struct pg *pg, struct pg_peer *peer, mesh_term group, uint64_t numbe
         g = pg_group_make(pg, group);
     if (g == NULL)
         return false;
-    struct pg_share *s = pg_share_find(g, peer);
+    struct pg_member_set *s = pg_member_set_find(g, peer);
     if (s == NULL)
-        s = pg_share_make(g, peer);
+        s = pg_member_set_make(g, peer);
     if (s != NULL && index_set_add(&s->numbers, number)) {
         pg_count_members(pg, peer, 1);
         return true;
     }
     if (s != NULL) {
-        pg_share_trim(pg, s);
-    } else if (g->shares == NULL) {
+        pg_member_set_trim(pg, s);
+    } else if (g->sets == NULL) {
         hash_table_remove(&pg->groups, &g->hashed);
         free(g);
     }
     return false;
 }
 
-void pg_take(struct pg *pg, struct pg_peer *peer, mesh_term group, uint64_t number)
+void pg_remove(struct pg *pg, struct pg_peer *peer, mesh_term group, uint64_t number)
 {
     struct pg_group *g = pg_group_find(pg, group);
-    struct pg_share *s = g != NULL ? pg_share_find(g, peer) : NULL;
+    struct pg_member_set *s = g != NULL ? pg_member_set_find(g, peer) : NULL;
     if (s == NULL || !index_set_remove(&s->numbers, number))
         return;
     pg_count_members(pg, peer, -1);
-    pg_share_trim(pg, s);
+    pg_member_set_trim(pg, s);
 }
 
 void pg_clear(struct pg *pg, struct pg_peer *peer)
 {
-    for (struct list *next, *at = peer->shares.next; at != &peer->shares; at = next) {
-        struct pg_share *s = (struct pg_share *)at;
+    for (struct list *next, *at = peer->sets.next; at != &peer->sets; at = next) {
+        struct pg_member_set *s = (struct pg_member_set *)at;
         next = at->next;
         pg_count_members(pg, peer, -(int64_t)s->numbers.count);
         index_set_fini(&s->numbers);
-        pg_share_trim(pg, s);
+        pg_member_set_trim(pg, s);
     }
 }
 
@@ -152,12 +152,12 @@ static void pg_own_trim(struct pg *pg, struct pg_own *o)
     free(o);
 }
 
-bool pg_knows(const struct pg *pg, uint64_t number)
+bool pg_is_member(const struct pg *pg, uint64_t number)
 {
     return pg_own_find(pg, number) != NULL;
 }
 
-int pg_enter(struct pg *pg, mesh_term group, uint64_t number)
+int pg_add_local(struct pg *pg, mesh_term group, uint64_t number)
 {
     struct pg_own *o = pg_own_find(pg, number);
     struct pg_group *g = pg_group_find(pg, group);
@@ -170,19 +170,19 @@ int pg_enter(struct pg *pg, mesh_term group, uint64_t number)
     if (pg_add(pg, &pg->self, group, number)) {
         if (index_set_add(&o->groups, (uintptr_t)pg_group_find(pg, group)))
             return MESH_OK;
-        pg_take(pg, &pg->self, group, number);
+        pg_remove(pg, &pg->self, group, number);
     }
     pg_own_trim(pg, o);
     return MESH_ENOMEM;
 }
 
-bool pg_exit(struct pg *pg, mesh_term group, uint64_t number)
+bool pg_remove_local(struct pg *pg, mesh_term group, uint64_t number)
 {
     struct pg_own *o = pg_own_find(pg, number);
     const struct pg_group *g = pg_group_find(pg, group);
     if (o == NULL || g == NULL || !index_set_remove(&o->groups, (uintptr_t)g))
         return false;
-    pg_take(pg, &pg->self, group, number);
+    pg_remove(pg, &pg->self, group, number);
     pg_own_trim(pg, o);
     return true;
 }

@@ -11,20 +11,20 @@
 struct pg_peer {
     struct hash_node hashed; /* in pg->by_name; must be first */
     struct list in;          /* in pg->peers */
-    struct list shares;
-    bool kin;
-    bool settled;     /* has sent its members, or lacks the scope */
-    bool told;        /* has been sent the local members */
-    uint64_t asked;   /* monitor on the scope's name; fires if the name is unregistered */
-    uint64_t watched; /* monitor on the scope's pid, or 0 */
-    mesh_pid process; /* the scope process; number is 0 if unknown */
+    struct list sets;
+    bool is_mesh;
+    bool settled;          /* has sent its members, or lacks the scope */
+    bool sync_sent;        /* has been sent the local members */
+    uint64_t name_monitor; /* monitor on the scope's name; fires if the name is unregistered */
+    uint64_t pid_monitor;  /* monitor on the scope's pid, or 0 */
+    mesh_pid process;      /* the scope process; number is 0 if unknown */
     char name[NAME_MAX_BYTES + 1];
 };
 
 /* The nonempty set of one node's members in one group. */
-struct pg_share {
-    struct list in;        /* in peer->sets; must be first */
-    struct pg_share *next; /* in group->sets */
+struct pg_member_set {
+    struct list in;             /* in peer->sets; must be first */
+    struct pg_member_set *next; /* in group->sets */
     struct pg_group *group;
     struct pg_peer *peer;
     struct index_set numbers;
@@ -33,7 +33,7 @@ struct pg_share {
 
 struct pg_group {
     struct hash_node hashed; /* in pg->groups; must be first */
-    struct pg_share *shares;
+    struct pg_member_set *sets;
     size_t len;
     uint8_t bytes[];
 };
@@ -67,14 +67,14 @@ struct pg_group *pg_group_find(const struct pg *pg, mesh_term name);
 bool pg_add(struct pg *pg, struct pg_peer *peer, mesh_term group, uint64_t number);
 
 /* Removes one membership, if present. */
-void pg_take(struct pg *pg, struct pg_peer *peer, mesh_term group, uint64_t number);
+void pg_remove(struct pg *pg, struct pg_peer *peer, mesh_term group, uint64_t number);
 
 /* Removes all members of a node. */
 void pg_clear(struct pg *pg, struct pg_peer *peer);
 
 /* Adds a local process to a group (MESH_EEXISTS, MESH_ENOMEM), or removes it (false if it was not a member). */
-int pg_enter(struct pg *pg, mesh_term group, uint64_t number);
-bool pg_exit(struct pg *pg, mesh_term group, uint64_t number);
+int pg_add_local(struct pg *pg, mesh_term group, uint64_t number);
+bool pg_remove_local(struct pg *pg, mesh_term group, uint64_t number);
 
 /* Returns one of the process's groups, or NULL. */
 const struct pg_group *pg_any_group(const struct pg *pg, uint64_t number);

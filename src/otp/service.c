@@ -146,7 +146,7 @@ static mesh_term service_reply_to(const struct service_call *call)
     return alias.len > 0 ? alias : call->from;
 }
 
-mesh_term service_watch(const struct service_call *call)
+mesh_term service_monitor_ref(const struct service_call *call)
 {
     const mesh_term alias = service_alias_of(call);
     if (alias.len > 0 || service_type(call->tag) == MESH_TYPE_REF)
@@ -167,8 +167,8 @@ void service_reply(const struct service *s, mesh_bytes peer, uint64_t from, cons
 
 /* A large value is not copied: the prefix of {Tag, Value} is passed separately. Local delivery has no packet to carry a
  * prefix, so it always copies. */
-void service_answer(const struct service *s, mesh_bytes peer, uint64_t from, const struct service_call *call,
-                    mesh_term value)
+void service_reply_term(const struct service *s, mesh_bytes peer, uint64_t from, const struct service_call *call,
+                        mesh_term value)
 {
     mesh_buf message;
     mesh_buf_init(&message);
@@ -183,15 +183,15 @@ void service_answer(const struct service *s, mesh_bytes peer, uint64_t from, con
     mesh_buf_fini(&message);
 }
 
-void service_noproc(const struct service *s, mesh_bytes peer, const struct control *asked)
+void service_noproc(const struct service *s, mesh_bytes peer, const struct control *request)
 {
     mesh_buf reason;
     mesh_buf_init(&reason);
     int built = mesh_put_atom(&reason, mesh_str("noproc"));
-    const struct control c = {.kind = asked->kind == CONTROL_MONITOR ? CONTROL_DOWN : CONTROL_EXIT,
-                              .from = asked->to,
-                              .to = asked->from,
-                              .ref = asked->ref,
+    const struct control c = {.kind = request->kind == CONTROL_MONITOR ? CONTROL_DOWN : CONTROL_EXIT,
+                              .from = request->to,
+                              .to = request->from,
+                              .ref = request->ref,
                               .message = mesh_buf_term(&reason)};
     service_emit(s, peer, built, &c);
     mesh_buf_fini(&reason);

@@ -78,7 +78,7 @@ bool service_is_call(mesh_term message, struct service_call *out);
 bool service_is_system(mesh_term message, struct service_call *out);
 
 /* Returns the reference in the tag with which gen monitors the callee, or an empty term. */
-mesh_term service_watch(const struct service_call *call);
+mesh_term service_monitor_ref(const struct service_call *call);
 
 /* Replies with {Tag, Value}. */
 void service_reply(const struct service *s, mesh_bytes peer, uint64_t from, const struct service_call *call, int built,
@@ -86,10 +86,10 @@ void service_reply(const struct service *s, mesh_bytes peer, uint64_t from, cons
 
 /* Like service_reply, but borrows the value. A large value whose owner is its containing block is sent without a
  * copy. */
-void service_answer(const struct service *s, mesh_bytes peer, uint64_t from, const struct service_call *call,
-                    mesh_term value);
+void service_reply_term(const struct service *s, mesh_bytes peer, uint64_t from, const struct service_call *call,
+                        mesh_term value);
 
 /* Replies to a monitor or link on a missing process with DOWN or EXIT and the reason noproc. */
-void service_noproc(const struct service *s, mesh_bytes peer, const struct control *asked);
+void service_noproc(const struct service *s, mesh_bytes peer, const struct control *request);
 
 #endif

@@ -5,10 +5,11 @@
 #include "otp/spawn_job.h"
 #include "term/wire.h"
 
-void spawn_init(struct spawn *spawn, const struct service *service, struct spawn_table *free_table,
+void spawn_init(struct spawn *spawn, const struct service *service, struct spawn_table *unlocked_table,
                 uint64_t (*next_pid)(void *context), void *context)
 {
-    *spawn = (struct spawn){.service = service, .free_table = free_table, .next_pid = next_pid, .context = context};
+    *spawn =
+        (struct spawn){.service = service, .unlocked_table = unlocked_table, .next_pid = next_pid, .context = context};
 }
 
 /* ---- encoding the outcome ---------------------------------------------------------------------------------------- */
@@ -27,7 +28,7 @@ static int spawn_put_error(mesh_buf *out, mesh_term reason, mesh_term stack)
 }
 
 /* Appends the exit reason of a plain spawn. */
-static int spawn_word_process(mesh_buf *out, enum spawn_outcome outcome, mesh_term result, mesh_term stack)
+static int spawn_encode_exit(mesh_buf *out, enum spawn_outcome outcome, mesh_term result, mesh_term stack)
 {
     mesh_buf thrown;
     int error;
@@ -48,7 +49,7 @@ static int spawn_word_process(mesh_buf *out, enum spawn_outcome outcome, mesh_te
     }
 }
 
-static int spawn_word_rex(mesh_buf *out, enum spawn_outcome outcome, mesh_term result, mesh_term stack)
+static int spawn_encode_rex(mesh_buf *out, enum spawn_outcome outcome, mesh_term result, mesh_term stack)
 {
     switch (outcome) {
     case SPAWN_RETURN:
@@ -63,7 +64,7 @@ static int spawn_word_rex(mesh_buf *out, enum spawn_outcome outcome, mesh_term r
 
 /* ---- completing a call ------------------------------------------------------------------------------------------- */
 
-static void spawn_tell_end(const struct spawn *spawn, const struct spawn_job *job, int built, mesh_buf *reason)
+static void spawn_send_exit(const struct spawn *spawn, const struct spawn_job *job, int built, mesh_buf *reason)
 {
     const struct service *s = spawn->service;
     mesh_buf pid;
@@ -91,8 +92,8 @@ static void spawn_job_end(const struct spawn *spawn, const struct spawn_job *job
 {
     static const char undef[] = "undef";
     const struct service_call call = {.from = job->from, .tag = job->tag};
-    mesh_buf words, stack, reason;
-    mesh_buf_init(&words);
+    mesh_buf encoded, stack, reason;
+    mesh_buf_init(&encoded);
     mesh_buf_init(&stack);
     mesh_buf_init(&reason);
     int built = spawn_put_stack(&stack, job, outcome == SPAWN_UNDEF && job->args.len > 0);
@@ -103,22 +104,22 @@ static void spawn_job_end(const struct spawn *spawn, const struct spawn_job *job
     const mesh_term trace = mesh_buf_term(&stack);
     switch (job->form) {
     case FORM_ERPC:
-        built = built ? built : erpc_word(&words, job->res, outcome, result, trace);
-        spawn_tell_end(spawn, job, built, &words);
+        built = built ? built : erpc_encode_outcome(&encoded, job->res, outcome, result, trace);
+        spawn_send_exit(spawn, job, built, &encoded);
         break;
     case FORM_PROCESS:
-        built = built ? built : spawn_word_process(&words, outcome, result, trace);
-        spawn_tell_end(spawn, job, built, &words);
+        built = built ? built : spawn_encode_exit(&encoded, outcome, result, trace);
+        spawn_send_exit(spawn, job, built, &encoded);
         break;
     case FORM_REX_CALL:
     case FORM_REX_INFO: /* its tag is the atom rex: {rex, Reply} */
-        built = built ? built : spawn_word_rex(&words, outcome, result, trace);
-        service_reply(spawn->service, job->peer, job->pid, &call, built, &words);
+        built = built ? built : spawn_encode_rex(&encoded, outcome, result, trace);
+        service_reply(spawn->service, job->peer, job->pid, &call, built, &encoded);
         break;
     case FORM_CAST:
         break;
     }
-    mesh_buf_fini(&words);
+    mesh_buf_fini(&encoded);
     mesh_buf_fini(&stack);
     mesh_buf_fini(&reason);
 }
@@ -128,7 +129,7 @@ bool spawn_answer(struct spawn *spawn, uint64_t token, enum spawn_outcome outcom
     struct spawn_job *job = job_find(spawn, token);
     if (!job)
         return false;
-    job_take(spawn, job);
+    job_remove(spawn, job);
     spawn_job_end(spawn, job, outcome, result);
     job_free(job);
     return true;
@@ -146,8 +147,8 @@ static enum spawn_outcome spawn_run_function(struct spawn *spawn, const struct s
                                  .arity = job->arity,
                                  .token = job->token,
                                  .from = job->from};
-    /* The application's functions take precedence, as on the erpc fast path (join/asks.h). */
-    if (spawn->free_table && spawn_table_find(spawn->free_table, c.module, c.function, c.arity, &f))
+    /* The application's functions take precedence, as on the erpc fast path (join/incoming_calls.h). */
+    if (spawn->unlocked_table && spawn_table_find(spawn->unlocked_table, c.module, c.function, c.arity, &f))
         return spawn->defer(spawn->context, &f, &c, result);
     if (spawn_table_find(&spawn->table, c.module, c.function, c.arity, &f))
         return f.run(f.context, &c, result);
@@ -166,7 +167,7 @@ static void spawn_job_run(struct spawn *spawn, struct spawn_job *job)
     spawn->undefined += outcome == SPAWN_UNDEF;
     if (outcome != SPAWN_LATER)
         spawn_job_end(spawn, job, outcome, outcome == SPAWN_UNDEF ? nothing : mesh_buf_term(&result));
-    else if (!job_keep(spawn, job))
+    else if (!job_save(spawn, job))
         spawn->service->actions->disconnect(spawn->service->context, job->peer);
     mesh_buf_fini(&result);
 }
@@ -174,7 +175,7 @@ static void spawn_job_run(struct spawn *spawn, struct spawn_job *job)
 /* ---- spawn requests ---------------------------------------------------------------------------------------------- */
 
 /* Returns whether option is a spawn_opt tuning option for memory or scheduling, which can be ignored. */
-static bool spawn_is_harmless(mesh_term option)
+static bool spawn_is_tuning_option(mesh_term option)
 {
     static const char *const names[] = {"priority",      "min_heap_size",      "min_bin_vheap_size", "fullsweep_after",
                                         "max_heap_size", "message_queue_data", "async_dist",         "scheduler"};
@@ -201,7 +202,7 @@ static bool spawn_read_options(mesh_term options, uint32_t *flags)
             *flags |= CONTROL_SPAWN_LINKED;
         else if (mesh_match(option, ":monitor") == MESH_OK)
             *flags |= CONTROL_SPAWN_MONITORED;
-        else if (!spawn_is_harmless(option))
+        else if (!spawn_is_tuning_option(option))
             return false;
     }
     return mesh_read_empty(&r) == MESH_OK;
@@ -272,7 +273,7 @@ void spawn_request(struct spawn *spawn, mesh_bytes peer, const struct control *r
         spawn_refuse(spawn, peer, request, "badarg");
         return;
     }
-    if (job_limit(spawn, peer)) {
+    if (job_at_limit(spawn, peer)) {
         spawn_refuse(spawn, peer, request, "system_limit");
         return;
     }
@@ -295,7 +296,7 @@ static bool spawn_read_mfa(mesh_term request, struct spawn_job *job)
 static void spawn_rex_run(struct spawn *spawn, struct spawn_job *job)
 {
     mesh_buf reply;
-    if (!job_limit(spawn, job->peer)) {
+    if (!job_at_limit(spawn, job->peer)) {
         spawn_job_run(spawn, job);
         return;
     }

@@ -36,16 +36,16 @@ enum spawn_outcome {
 };
 
 /* The owner of calls with deferred outcomes. */
-struct spawn_asker {
+struct spawn_requester {
     /* Completes a call. Call once, from any thread, with no lock held; result need only be valid during the call. head,
      * usually empty, is a prefix that forms one term with result, which avoids copying a large trailing value. */
-    void (*answer)(struct spawn_asker *asker, uint64_t token, enum spawn_outcome outcome, mesh_bytes head,
+    void (*answer)(struct spawn_requester *requester, uint64_t token, enum spawn_outcome outcome, mesh_bytes head,
                    mesh_term result);
     /* Sets a deadline at which the call exits with {timeout, {M, F, Arity}}; a later outcome is discarded. Only the
      * called function may use this, before it returns. NULL if the caller handles timeouts. */
-    void (*limit)(struct spawn_asker *asker, uint64_t token, uint64_t due_ns);
-    uint32_t most;            /* maximum number of pending calls */
-    _Atomic uint32_t durable; /* pending calls to durable processes; see base/half_quota.h */
+    void (*limit)(struct spawn_requester *requester, uint64_t token, uint64_t due_ns);
+    uint32_t max_calls;       /* maximum number of pending calls */
+    _Atomic uint32_t durable; /* pending calls to durable processes, which have a separate quota */
 };
 
 struct worker;
@@ -61,8 +61,8 @@ struct spawn_call {
     mesh_term from; /* the caller's pid; not set for unlocked functions */
 
     /* For unlocked functions only. */
-    struct spawn_asker *asker; /* receives a deferred outcome */
-    struct worker *worker;     /* the current worker, already entered; NULL on other threads */
+    struct spawn_requester *requester; /* receives a deferred outcome */
+    struct worker *worker;             /* the current worker, already entered; NULL on other threads */
 };
 
 struct spawn_function {
@@ -80,7 +80,7 @@ struct spawn_peer; /* a peer with deferred calls */
 struct spawn {
     const struct service *service;
     struct spawn_table table;            /* functions that run under the services' lock */
-    struct spawn_table *free_table;      /* unlocked functions, or NULL */
+    struct spawn_table *unlocked_table;  /* unlocked functions, or NULL */
     uint64_t (*next_pid)(void *context); /* returns a fresh local pid number */
     /* Arranges for an unlocked function to run outside the lock. Returns like its run callback. NULL if there are
      * none. */
@@ -96,7 +96,7 @@ struct spawn {
 };
 
 /* Starts with an empty table; fill it with spawn_table_add. The arguments are borrowed and must outlive spawn. */
-void spawn_init(struct spawn *spawn, const struct service *service, struct spawn_table *free_table,
+void spawn_init(struct spawn *spawn, const struct service *service, struct spawn_table *unlocked_table,
                 uint64_t (*next_pid)(void *context), void *context);
 void spawn_fini(struct spawn *spawn);
 

@@ -44,7 +44,7 @@ static struct spawn_peer *spawn_job_peer_find(const struct spawn *spawn, mesh_by
     return NULL;
 }
 
-bool job_limit(const struct spawn *spawn, mesh_bytes name)
+bool job_at_limit(const struct spawn *spawn, mesh_bytes name)
 {
     const struct spawn_peer *p = spawn_job_peer_find(spawn, name);
     return p && p->count >= SPAWN_PER_PEER_MAX;
@@ -71,7 +71,7 @@ void job_free(struct spawn_job *job)
     free(job);
 }
 
-void job_take(struct spawn *spawn, struct spawn_job *job)
+void job_remove(struct spawn *spawn, struct spawn_job *job)
 {
     const uint32_t place = (uint32_t)job->token;
     *job->back = job->next;
@@ -84,15 +84,15 @@ void job_take(struct spawn *spawn, struct spawn_job *job)
 }
 
 /* Replaces a view with a copy. Returns false if out of memory. */
-static bool spawn_job_keep_term(mesh_term *term)
+static bool spawn_job_copy_term(mesh_term *term)
 {
-    mesh_term kept = {NULL, 0, NULL};
-    int error = term->len > 0 ? mesh_term_keep(*term, &kept) : MESH_OK;
-    *term = kept;
+    mesh_term copy = {NULL, 0, NULL};
+    int error = term->len > 0 ? mesh_term_keep(*term, &copy) : MESH_OK;
+    *term = copy;
     return error == MESH_OK;
 }
 
-static void spawn_job_keep_names(struct spawn_job *job)
+static void spawn_job_copy_names(struct spawn_job *job)
 {
     const size_t module = job->module.len, function = job->function.len; /* atoms: at most 1020 bytes each */
     job->names = must_calloc(1, module + function + 1);
@@ -104,28 +104,28 @@ static void spawn_job_keep_names(struct spawn_job *job)
     job->function.data = job->names + module;
 }
 
-bool job_keep(struct spawn *spawn, const struct spawn_job *job)
+bool job_save(struct spawn *spawn, const struct spawn_job *job)
 {
-    struct spawn_job *kept = must_calloc(1, sizeof *kept);
-    *kept = *job;
-    kept->args = (mesh_term){NULL, 0, NULL};
-    spawn_job_keep_names(kept);
-    bool from = spawn_job_keep_term(&kept->from), tag = spawn_job_keep_term(&kept->tag),
-         res = spawn_job_keep_term(&kept->res);
+    struct spawn_job *copy = must_calloc(1, sizeof *copy);
+    *copy = *job;
+    copy->args = (mesh_term){NULL, 0, NULL};
+    spawn_job_copy_names(copy);
+    bool from = spawn_job_copy_term(&copy->from), tag = spawn_job_copy_term(&copy->tag),
+         res = spawn_job_copy_term(&copy->res);
     if (!from || !tag || !res) {
-        job_free(kept);
+        job_free(copy);
         return false;
     }
     struct spawn_peer *owner = spawn_job_peer_make(spawn, job->peer);
-    kept->owner = owner;
-    kept->peer = mesh_str(owner->name);
-    kept->next = owner->jobs;
-    kept->back = &owner->jobs;
-    if (kept->next)
-        kept->next->back = &kept->next;
-    owner->jobs = kept;
+    copy->owner = owner;
+    copy->peer = mesh_str(owner->name);
+    copy->next = owner->jobs;
+    copy->back = &owner->jobs;
+    if (copy->next)
+        copy->next->back = &copy->next;
+    owner->jobs = copy;
     owner->count++;
-    spawn->jobs[(uint32_t)kept->token] = kept;
+    spawn->jobs[(uint32_t)copy->token] = copy;
     return true;
 }
 
@@ -170,7 +170,7 @@ bool spawn_abandon(struct spawn *spawn, mesh_bytes peer, uint64_t pid, mesh_term
     const struct spawn_peer *p = spawn_job_peer_find(spawn, peer);
     for (struct spawn_job *job = p ? p->jobs : NULL; job; job = job->next)
         if (job->flags & CONTROL_SPAWN_MONITORED && job->pid == pid && mesh_term_equal(job->tag, ref)) {
-            job_take(spawn, job);
+            job_remove(spawn, job);
             job_free(job);
             return true;
         }

@@ -38,13 +38,13 @@ uint64_t job_token(struct spawn *spawn);
 struct spawn_job *job_find(const struct spawn *spawn, uint64_t token);
 
 /* Returns whether the peer has SPAWN_PER_PEER_MAX saved jobs. */
-bool job_limit(const struct spawn *spawn, mesh_bytes peer);
+bool job_at_limit(const struct spawn *spawn, mesh_bytes peer);
 
 /* Saves a deep copy of job. Returns false if out of memory. */
-bool job_keep(struct spawn *spawn, const struct spawn_job *job);
+bool job_save(struct spawn *spawn, const struct spawn_job *job);
 
 /* Removes a job from the table. The caller frees it. */
-void job_take(struct spawn *spawn, struct spawn_job *job);
+void job_remove(struct spawn *spawn, struct spawn_job *job);
 void job_free(struct spawn_job *job);
 
 #endif

@@ -50,7 +50,7 @@ void system_init(struct system *sys, const struct system_config *config)
     *sys = (struct system){.config = *config};
     sys->service = (struct service){config->actions, config->context, config->creation, ""};
     memcpy(sys->service.self, config->self.data, config->self.len);
-    spawn_init(&sys->spawn, &sys->service, config->free_table, config->next_pid, config->context);
+    spawn_init(&sys->spawn, &sys->service, config->unlocked_table, config->next_pid, config->context);
     sys->spawn.defer = config->defer;
     int rc = spawn_table_add(&sys->spawn.table, config->functions, config->function_count);
     rc = rc ? rc : spawn_table_add(&sys->spawn.table, &resolve, 1);
@@ -92,7 +92,7 @@ static void system_to_net_kernel(struct system *sys, mesh_bytes peer, mesh_term 
         system_drop(sys);
         return;
     }
-    sys->counts.questions++;
+    sys->counts.queries++;
     mesh_buf_init(&yes);
     const int built = mesh_build(&yes, ":yes");
     service_reply(&sys->service, peer, system_number_of(sys, SYSTEM_NET_KERNEL), &call, built, &yes);
@@ -105,7 +105,7 @@ static void system_to_rex(struct system *sys, mesh_bytes peer, mesh_term message
     mesh_term from, request;
     mesh_buf reply;
     if (mesh_match(message, "{~t, :features_request}", &from) == MESH_OK && service_type(from) == MESH_TYPE_PID) {
-        sys->counts.questions++;
+        sys->counts.queries++;
         mesh_buf_init(&reply);
         const int built = mesh_build(&reply, "{:features_reply, ~a, [:erpc]}", service_self(&sys->service));
         service_send(&sys->service, peer, rex, from, built, &reply);
@@ -204,7 +204,7 @@ static void system_on_demonitor(struct system *sys, mesh_bytes peer, const struc
 }
 
 /* Services live as long as the node, so monitors and links on them need not be tracked. */
-static void system_on_bond(struct system *sys, mesh_bytes peer, const struct control *c, unsigned which)
+static void system_on_relation(struct system *sys, mesh_bytes peer, const struct control *c, unsigned which)
 {
     if (which != SYSTEM_PIDS || system_deliver(sys, peer, c))
         return;
@@ -230,7 +230,7 @@ void system_message(struct system *sys, mesh_bytes peer, const struct control *c
         break;
     case CONTROL_MONITOR:
     case CONTROL_LINK:
-        system_on_bond(sys, peer, c, which);
+        system_on_relation(sys, peer, c, which);
         break;
     case CONTROL_DEMONITOR:
         system_on_demonitor(sys, peer, c);

@@ -29,7 +29,7 @@ struct system_config {
     const struct service_actions *actions;
     const struct spawn_function *functions; /* functions that other nodes may call */
     size_t function_count;
-    struct spawn_table *free_table; /* unlocked functions, which may be added at any time; or NULL */
+    struct spawn_table *unlocked_table; /* unlocked functions, which may be added at any time; or NULL */
 
     /* Returns a fresh local pid number for a call. */
     uint64_t (*next_pid)(void *context);
@@ -53,10 +53,10 @@ struct system_config {
 };
 
 struct system_counts {
-    uint64_t dropped;   /* undeliverable messages */
-    uint64_t noproc;    /* monitors and links on missing processes */
-    uint64_t questions; /* is_auth and features_request */
-    uint64_t output;    /* requests to the group leader */
+    uint64_t dropped; /* undeliverable messages */
+    uint64_t noproc;  /* monitors and links on missing processes */
+    uint64_t queries; /* is_auth and features_request */
+    uint64_t output;  /* requests to the group leader */
 };
 
 struct system {

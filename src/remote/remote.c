@@ -206,7 +206,7 @@ static struct remote_relation *remote_find_monitor(struct remote *f, mesh_bytes 
 
 void remote_attach_monitor(struct remote *f, const struct service_call *call, struct signal *signal)
 {
-    const mesh_term ref = service_watch(call);
+    const mesh_term ref = service_monitor_ref(call);
     if (ref.len == 0)
         return;
     pthread_mutex_lock(&f->lock);
@@ -248,7 +248,7 @@ static void remote_on_demonitor(struct remote *f, struct worker *w, mesh_bytes p
 void remote_reject_call(struct remote *f, struct worker *w, const struct service_call *call)
 {
     const mesh_bytes peer = service_node(call->from);
-    const mesh_term ref = service_watch(call);
+    const mesh_term ref = service_monitor_ref(call);
     if (ref.len == 0)
         return;
     pthread_mutex_lock(&f->lock);

@@ -154,7 +154,7 @@ static void remote_on_process_reply(void *context, int error, const mesh_result 
         if (a->plain_state)
             mesh_match(result->value, "{:ok, ~t}", &answer);
         answer.owner = result->value.owner;
-        service_answer(&a->remote->service, service_node(call.from), a->number, &call, answer);
+        service_reply_term(&a->remote->service, service_node(call.from), a->number, &call, answer);
     } else if (error == MESH_ECYCLE) {
         remote_report_cycle(a, result->value);
     }

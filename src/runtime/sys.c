@@ -3,11 +3,10 @@
  *     get_state            {ok, Snapshot}; {ok, no_snapshot} of a module that has no snapshot function
  *     get_status           {status, Pid, {module, Module}, [[], running, Pid, [], Misc]}, Misc as a gen_server has it
  *     {terminate, Reason}  ok, and the process stops with the reason: GenServer.stop
- *     mesh_look            {ok, Snapshot, Since}: for admin/living.c; when this life began, in ms since 1970; 0 where
- *                          that is not known, as of all that are not durable
- *     mesh_bonds           {ok, Traps, Links, Watched, Watchers}: whether it traps exits, and the numbers of processes
- *                          that it is tied to, as struct bonds has them, at most SYS_BONDS_MAX of a kind
- *     anything else        {error, {unknown_system_msg, Request}}, as of sys
+ *     mesh_look            {ok, Snapshot, Since}: for admin/live_process.c; when this life began, in ms since 1970; 0
+ * where that is not known, as of all that are not durable mesh_bonds           {ok, Traps, Links, Watched, Watchers}:
+ * whether it traps exits, and the numbers of processes that it is tied to, as struct bonds has them, at most
+ * SYS_BONDS_MAX of a kind anything else        {error, {unknown_system_msg, Request}}, as of sys
  *
  * A snapshot that fails is {error, {callback_failed, {Module, snapshot}, {error, Name}}}, the form that sys knows. The
  * state of a process is never changed from outside, nor is a process suspended: what sys has for that is unknown here.

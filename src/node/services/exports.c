@@ -42,7 +42,7 @@ struct exports {
 struct exports_call {
     struct list in; /* in exports->open until the reply */
     struct exports_entry *export;
-    struct spawn_asker *asker;
+    struct spawn_requester *requester;
     uint64_t token;
     mesh_export_fn fn;
     void *context;
@@ -100,10 +100,10 @@ static void exports_on_reply(void *context, const uint64_t tags[2], int error, c
     if (error != MESH_OK)
         exports_put_error(&reason, error);
     if (error == MESH_OK)
-        o->asker->answer(o->asker, o->token, SPAWN_RETURN, no_head, result->value);
+        o->requester->answer(o->requester, o->token, SPAWN_RETURN, no_head, result->value);
     else
-        o->asker->answer(o->asker, o->token, error == MESH_ENOREPLY ? SPAWN_EXIT : SPAWN_ERROR, no_head,
-                         mesh_buf_term(&reason));
+        o->requester->answer(o->requester, o->token, error == MESH_ENOREPLY ? SPAWN_EXIT : SPAWN_ERROR, no_head,
+                             mesh_buf_term(&reason));
     pthread_mutex_lock(&e->lock);
     list_remove(&o->in);
     e->open_count--;
@@ -156,7 +156,8 @@ static struct exports_call *exports_create_call(struct exports_entry *x, const s
     struct exports_call *o = malloc(sizeof *o + call->args.len);
     if (o == NULL)
         return NULL;
-    *o = (struct exports_call){.export = x, .asker = call->asker, .token = call->token, .args_len = call->args.len};
+    *o = (struct exports_call){
+        .export = x, .requester = call->requester, .token = call->token, .args_len = call->args.len};
     atomic_init(&o->refs, 2);
     memcpy(o->args, call->args.data, call->args.len);
     if (served_open(x->exports->runtime, call->worker, exports_on_reply, o, &o->from) == MESH_OK)

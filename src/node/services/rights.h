@@ -3,7 +3,7 @@
  *
  *      request_routing.c   rejects calls and casts from C nodes
  *      events.c            closes the link of a node that announces a capability that it may not serve
- *      join/owner.c        rejects calls from Elixir Mesh
+ *      join/actor_owner.c        rejects calls from Elixir Mesh
  *      remote/             rejects calls to the name `mesh`, and hides the capability's pids
  *      join/services.c     limits mesh_admin to nodes that may call everything
  *

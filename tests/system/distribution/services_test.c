@@ -161,7 +161,7 @@ static void has_global_locks(struct cluster *c)
     mesh_buf resource, requester;
     struct global *g = c->us.system.global;
     const mesh_term what = parsed(&resource, ":res"), who = parsed(&requester, ":me");
-    assert_int_equal(global_set_lock(g, what, who, GLOBAL_FOR_EVER, 21, beam_now_ms()), MESH_OK);
+    assert_int_equal(global_set_lock(g, what, who, GLOBAL_FOREVER, 21, beam_now_ms()), MESH_OK);
     AWAIT(c, c->us.done_token == 21);
     assert_true(c->us.done_yes);
     expect(c, b, "global:set_lock({res, self()}, [node() | nodes()], 0)", "false");
@@ -254,7 +254,7 @@ static void global_names_survive_repeated_joins_and_leaves(void **state)
         AWAIT(c, global_count(c->us.system.global).names == (uint32_t)round + 1);
         AWAIT(c, global_count(c->us.system.global).locks == 0);
     }
-    assert_int_equal(global_count(c->us.system.global).given_up, 0);
+    assert_int_equal(global_count(c->us.system.global).timed_out, 0);
     stop(c, true);
 }
 

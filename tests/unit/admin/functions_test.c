@@ -1,6 +1,6 @@
 /* Tests of the mesh_admin functions on a cluster with an in-memory transport. */
 #include "node/membership.h"
-#include "unit/admin/asked.h"
+#include "unit/admin/client.h"
 #include "unit/node/memnet.h"
 
 enum { SHARDS = 64 };
@@ -9,7 +9,7 @@ enum { SHARDS = 64 };
 struct pair {
     struct memnet *net;
     mesh_node *a, *b;
-    struct asked asked;
+    struct admin_client client;
 };
 
 static bool splits(const struct membership_stats *s, uint64_t linked)
@@ -28,20 +28,20 @@ static void pair_init(struct pair *p)
     memnet_register(p->b, "test", SHARDS);
     memnet_await(p->a, splits, 1);
     memnet_await(p->b, splits, 1);
-    asked_init(&p->asked, p->a);
+    admin_client_init(&p->client, p->a);
 }
 
 static void pair_fini(struct pair *p)
 {
     assert_int_equal(mesh_node_stop(p->b), MESH_OK);
     assert_int_equal(mesh_node_stop(p->a), MESH_OK);
-    asked_fini(&p->asked);
+    admin_client_fini(&p->client);
     memnet_destroy(p->net);
 }
 
 /* ---- what a node tells of itself and of the cluster ---- */
 
-static void info_tells_links_and_capabilities(void **state)
+static void info_reports_links_and_capabilities(void **state)
 {
     struct pair p;
     mesh_bytes name, version, peer;
@@ -50,7 +50,7 @@ static void info_tells_links_and_capabilities(void **state)
     bool draining, drained;
     (void)state;
     pair_init(&p);
-    mesh_term info = ask(&p.asked, "info", "[]");
+    mesh_term info = admin_call(&p.client, "info", "[]");
     assert_int_equal(mesh_match(info,
                                 "%{name: ~b, creation: ~u, version: ~b, uptime_ms: _, workers: ~u, processes: 0, "
                                 "draining: ~o, drained: ~o, capabilities: ~t, links: ~t}",
@@ -70,7 +70,7 @@ static void info_tells_links_and_capabilities(void **state)
     pair_fini(&p);
 }
 
-static void capabilities_are_those_of_the_cluster(void **state)
+static void capabilities_cover_the_cluster(void **state)
 {
     struct pair p;
     uint32_t held;
@@ -78,7 +78,7 @@ static void capabilities_are_those_of_the_cluster(void **state)
     pair_init(&p);
     memnet_register(p.b, "only_b", 16);
     memnet_await_nodes(p.a, "only_b", 1);
-    mesh_term list = ask(&p.asked, "capabilities", "[]");
+    mesh_term list = admin_call(&p.client, "capabilities", "[]");
     assert_int_equal(mesh_match(list,
                                 "[%{name: \"only_b\", shards: 16, strategy: :capped, nodes: 1, held: 0, disagree: "
                                 "false}, %{name: \"test\", shards: 64, strategy: :capped, nodes: 2, held: ~u, "
@@ -89,14 +89,14 @@ static void capabilities_are_those_of_the_cluster(void **state)
     pair_fini(&p);
 }
 
-static void a_ring_is_told_with_the_owner_of_each_shard(void **state)
+static void ring_reports_each_shard_owner(void **state)
 {
     struct pair p;
     mesh_bytes owners;
     uint32_t of_a, of_b;
     (void)state;
     pair_init(&p);
-    mesh_term ring = ask(&p.asked, "ring", "[\"test\"]");
+    mesh_term ring = admin_call(&p.client, "ring", "[\"test\"]");
     assert_int_equal(mesh_match(ring,
                                 "%{shards: 64, strategy: :capped, disagree: false, nodes: [%{name: \"n0@test\", "
                                 "weight: 1, owned: ~u}, %{name: \"n1@test\", weight: 1, owned: ~u}], owners: ~b}",
@@ -111,17 +111,17 @@ static void a_ring_is_told_with_the_owner_of_each_shard(void **state)
         assert_int_equal(index[0], 0);
         assert_int_equal(index[1], strcmp(owner, "n1@test") == 0);
     }
-    ask_refused(&p.asked, "ring", "[\"nowhere\"]", "MESH_ENOCAPABILITY");
+    admin_call_refused(&p.client, "ring", "[\"nowhere\"]", "MESH_ENOCAPABILITY");
     pair_fini(&p);
 }
 
-static void what_would_move_is_told(void **state)
+static void leave_previews_shard_moves(void **state)
 {
     struct pair p;
     uint32_t moved, least, of_a, of_b;
     (void)state;
     pair_init(&p);
-    mesh_term leave = ask(&p.asked, "leave", "[:test, \"n0@test\"]");
+    mesh_term leave = admin_call(&p.client, "leave", "[:test, \"n0@test\"]");
     assert_int_equal(mesh_match(leave,
                                 "%{moved: ~u, least: ~u, nodes: [%{name: \"n0@test\", owned: ~u, after: 0, gains: 0}, "
                                 "%{name: \"n1@test\", owned: ~u, after: 64, gains: _}]}",
@@ -130,26 +130,26 @@ static void what_would_move_is_told(void **state)
     assert_int_equal(moved, of_a);
     assert_int_equal(least, of_a);
     assert_int_equal(of_a + of_b, SHARDS);
-    ask_refused(&p.asked, "leave", "[\"test\", \"n7@test\"]", "MESH_EINVAL");
-    ask_refused(&p.asked, "leave", "[\"nowhere\", \"n0@test\"]", "MESH_ENOCAPABILITY");
+    admin_call_refused(&p.client, "leave", "[\"test\", \"n7@test\"]", "MESH_EINVAL");
+    admin_call_refused(&p.client, "leave", "[\"nowhere\", \"n0@test\"]", "MESH_ENOCAPABILITY");
     memnet_register(p.a, "alone", 8);
     memnet_await_nodes(p.a, "alone", 1);
-    ask_refused(&p.asked, "leave", "[\"alone\", \"n0@test\"]", "MESH_EINVAL");
+    admin_call_refused(&p.client, "leave", "[\"alone\", \"n0@test\"]", "MESH_EINVAL");
     pair_fini(&p);
 }
 
-static void shards_under_way_are_listed(void **state)
+static void moving_shards_are_listed(void **state)
 {
     struct pair p;
     (void)state;
     pair_init(&p);
-    ask_expect(&p.asked, "moves", "[]", "[]");
+    admin_call_expect(&p.client, "moves", "[]", "[]");
     memnet_hold(p.net, true); /* the other does not answer the claim */
     memnet_register(p.a, "new", 8);
     const uint64_t until = now_ms() + PATIENCE_MS;
-    while (mesh_match(ask(&p.asked, "moves", "[]"), "[]") == MESH_OK)
+    while (mesh_match(admin_call(&p.client, "moves", "[]"), "[]") == MESH_OK)
         assert_true(now_ms() < until);
-    ask_expect(&p.asked, "moves", "[]", "[%{capability: \"new\", from: nil, shards: 8, to: \"n0@test\"}]");
+    admin_call_expect(&p.client, "moves", "[]", "[%{capability: \"new\", from: nil, shards: 8, to: \"n0@test\"}]");
     memnet_hold(p.net, false);
     pair_fini(&p);
 }
@@ -173,7 +173,7 @@ static void act_args(mesh_buf *out, const char *id, act_fn fn, const void *arg, 
     mesh_buf_fini(&text);
 }
 
-static void calls_are_made_wherever_the_process_is(void **state)
+static void calls_are_routed_to_the_process(void **state)
 {
     struct pair p;
     (void)state;
@@ -185,7 +185,7 @@ static void calls_are_made_wherever_the_process_is(void **state)
         assert_int_equal(mesh_owner_node(p.a, mesh_phash2(mesh_str(id), SHARDS), "test", owner, sizeof owner), MESH_OK);
         act_args(&args, id, act_add, NULL, ", nil, 60000]");
         snprintf(reply, sizeof reply, "{:ok, %%{node: \"%s\", value: 1}}", owner);
-        ask_expect(&p.asked, "call", (const char *)args.data, reply);
+        admin_call_expect(&p.client, "call", (const char *)args.data, reply);
         mesh_buf_fini(&args);
     }
     pair_fini(&p);
@@ -202,25 +202,25 @@ static int crash_later(struct scene *s)
     return rc;
 }
 
-static void a_call_that_fails_says_how(void **state)
+static void a_failed_call_reports_its_error(void **state)
 {
     struct pair p;
     mesh_buf args;
     static struct parked parked = PARKED_INIT;
     (void)state;
     pair_init(&p);
-    ask_refused(&p.asked, "call", "[\"nowhere\", \"Agent\", \"x\", nil, nil, 60000]", "MESH_ENOCAPABILITY");
-    ask_refused(&p.asked, "call", "[\"test\", \"Nobody\", \"x\", nil, nil, 60000]", "MESH_ENOMODULE");
+    admin_call_refused(&p.client, "call", "[\"nowhere\", \"Agent\", \"x\", nil, nil, 60000]", "MESH_ENOCAPABILITY");
+    admin_call_refused(&p.client, "call", "[\"test\", \"Nobody\", \"x\", nil, nil, 60000]", "MESH_ENOMODULE");
     act_args(&args, "x", crash_later, NULL, ", nil, 60000]");
-    mesh_term reply = ask(&p.asked, "call", (const char *)args.data);
+    mesh_term reply = admin_call(&p.client, "call", (const char *)args.data);
     assert_int_equal(mesh_match(reply, "{:error, %{error: :MESH_ECRASHED, text: _, reason: :told}}"), MESH_OK);
     mesh_buf_fini(&args);
     act_args(&args, "y", act_park, &parked, ", nil, 30]");
-    ask_refused(&p.asked, "call", (const char *)args.data, "MESH_ETIMEOUT");
+    admin_call_refused(&p.client, "call", (const char *)args.data, "MESH_ETIMEOUT");
     mesh_buf_fini(&args);
     /* It may have ended on its way. What is called behind it is answered when it has come, or never will. */
     act_args(&args, "y", act_add, NULL, ", nil, 60000]");
-    ask(&p.asked, "call", (const char *)args.data);
+    admin_call(&p.client, "call", (const char *)args.data);
     if (gate_count(&parked.gate) > 0)
         (void)mesh_from_drop(parked.from[0]);
     mesh_buf_fini(&args);
@@ -241,16 +241,16 @@ static void a_cast_is_sent(void **state)
     (void)state;
     pair_init(&p);
     act_args(&args, "x", count_cast, &came, ", nil]");
-    ask_expect(&p.asked, "cast", (const char *)args.data, ":ok");
+    admin_call_expect(&p.client, "cast", (const char *)args.data, ":ok");
     gate_await(&came, 1);
     mesh_buf_fini(&args);
-    ask_refused(&p.asked, "cast", "[\"nowhere\", \"Agent\", \"x\", nil, nil]", "MESH_ENOCAPABILITY");
+    admin_call_refused(&p.client, "cast", "[\"nowhere\", \"Agent\", \"x\", nil, nil]", "MESH_ENOCAPABILITY");
     pair_fini(&p);
 }
 
 /* ---- numbers ---- */
 
-static void numbers_are_those_of_the_node(void **state)
+static void stats_match_the_node(void **state)
 {
     struct pair p;
     mesh_buf args;
@@ -262,10 +262,10 @@ static void numbers_are_those_of_the_node(void **state)
         char id[16];
         snprintf(id, sizeof id, "id%d", i);
         act_args(&args, id, act_add, NULL, ", nil, 60000]");
-        ask(&p.asked, "call", (const char *)args.data);
+        admin_call(&p.client, "call", (const char *)args.data);
         mesh_buf_fini(&args);
     }
-    mesh_term stats = ask(&p.asked, "stats", "[]");
+    mesh_term stats = admin_call(&p.client, "stats", "[]");
     assert_int_equal(mesh_match(stats, "%{calls: ~u, call_max_ns: _, crashes: 0, cluster: %{links: ~u, held: ~u}}",
                                 &calls, &links, &held),
                      MESH_OK);
@@ -275,10 +275,10 @@ static void numbers_are_those_of_the_node(void **state)
     assert_int_equal(links, 1);
     assert_int_equal(held, here);
     assert_int_equal(mesh_match(stats, "%{call_times: [{_, _} | _]}"), MESH_OK);
-    stats = ask(&p.asked, "stats", "[\"test\"]");
+    stats = admin_call(&p.client, "stats", "[\"test\"]");
     assert_int_equal(mesh_match(stats, "%{calls: ~u}", &calls), MESH_OK);
     assert_int_equal(calls, read.calls);
-    ask_refused(&p.asked, "stats", "[\"nowhere\"]", "MESH_ENOCAPABILITY");
+    admin_call_refused(&p.client, "stats", "[\"nowhere\"]", "MESH_ENOCAPABILITY");
     pair_fini(&p);
 }
 
@@ -309,21 +309,21 @@ static void *call_caller(void *arg)
     return (void *)(intptr_t)rc;
 }
 
-static void who_waits_for_whom_is_listed(void **state)
+static void waits_are_listed(void **state)
 {
     struct memnet *net = memnet_create();
     mesh_node *node = memnet_node(net, 0, "test", SHARDS);
     static struct parked parked = PARKED_INIT;
     struct scene scene = {.node = node, .arg = &parked};
-    struct asked asked;
+    struct admin_client client;
     pthread_t caller;
     void *rc;
     (void)state;
-    asked_init(&asked, node);
+    admin_client_init(&client, node);
     memnet_await_held(node, SHARDS);
     assert_int_equal(pthread_create(&caller, NULL, call_caller, &scene), 0);
     gate_await(&parked.gate, 1);
-    mesh_term waits = ask(&asked, "waits", "[]");
+    mesh_term waits = admin_call(&client, "waits", "[]");
     assert_int_equal(mesh_match(waits, "%{count: 1, waits: [%{module: \"Agent\", id: \"caller\", on: :call, "
                                        "on_module: \"Agent\", on_id: \"callee\", since_ms: _}]}"),
                      MESH_OK);
@@ -333,7 +333,7 @@ static void who_waits_for_whom_is_listed(void **state)
     for (int i = 0; i < MESSAGES; i++)
         assert_int_equal(act_cast(node, "caller", act_add, NULL), MESH_OK);
     assert_int_equal(act_cast(node, "caller", act_add, NULL), MESH_EBUSY);
-    mesh_term busy = ask(&asked, "busy", "[]"), first;
+    mesh_term busy = admin_call(&client, "busy", "[]"), first;
     mesh_reader r = mesh_reader_of(busy);
     uint32_t count;
     assert_int_equal(mesh_read_list(&r, &count), MESH_OK);
@@ -345,36 +345,39 @@ static void who_waits_for_whom_is_listed(void **state)
     pthread_join(caller, &rc);
     assert_int_equal((intptr_t)rc, MESH_OK);
     assert_int_equal(mesh_node_stop(node), MESH_OK);
-    asked_fini(&asked);
+    admin_client_fini(&client);
     memnet_destroy(net);
 }
 
 /* ---- drain ---- */
 
-static void a_drain_answers_when_all_is_handed_over(void **state)
+static void drain_replies_after_the_handover(void **state)
 {
     struct pair p;
     (void)state;
     pair_init(&p);
-    assert_int_equal(mesh_match(ask(&p.asked, "progress", "[]"), "%{draining: false, drained: false}"), MESH_OK);
-    ask_expect(&p.asked, "drain", "[60000]", ":ok");
-    ask_expect(&p.asked, "progress", "[]", "%{claiming: 0, drained: true, draining: true, held: 0, leaving: 0}");
+    assert_int_equal(mesh_match(admin_call(&p.client, "progress", "[]"), "%{draining: false, drained: false}"),
+                     MESH_OK);
+    admin_call_expect(&p.client, "drain", "[60000]", ":ok");
+    admin_call_expect(&p.client, "progress", "[]",
+                      "%{claiming: 0, drained: true, draining: true, held: 0, leaving: 0}");
     memnet_await_held(p.b, SHARDS);
-    ask_expect(&p.asked, "drain", "[60000]", ":ok");
+    admin_call_expect(&p.client, "drain", "[60000]", ":ok");
     pair_fini(&p);
 }
 
-static void a_drained_node_comes_back(void **state)
+static void undrain_restores_a_drained_node(void **state)
 {
     struct pair p;
     (void)state;
     pair_init(&p);
-    ask_expect(&p.asked, "drain", "[60000]", ":ok");
+    admin_call_expect(&p.client, "drain", "[60000]", ":ok");
     memnet_await_held(p.b, SHARDS);
-    ask_expect(&p.asked, "undrain", "[]", ":ok");
+    admin_call_expect(&p.client, "undrain", "[]", ":ok");
     memnet_await(p.a, splits, 1);
     memnet_await(p.b, splits, 1);
-    assert_int_equal(mesh_match(ask(&p.asked, "progress", "[]"), "%{draining: false, drained: false}"), MESH_OK);
+    assert_int_equal(mesh_match(admin_call(&p.client, "progress", "[]"), "%{draining: false, drained: false}"),
+                     MESH_OK);
     pair_fini(&p);
 }
 
@@ -384,44 +387,45 @@ static void the_last_node_is_drained_by_force_only(void **state)
     (void)state;
     pair_init(&p);
     assert_int_equal(mesh_drain(p.b, 60000), MESH_OK);
-    ask_refused(&p.asked, "drain", "[60000]", "MESH_ENOCAPABILITY");
-    assert_int_equal(mesh_match(ask(&p.asked, "progress", "[]"), "%{draining: false, drained: false}"), MESH_OK);
-    ask_expect(&p.asked, "drain", "[60000, :force]", ":ok");
+    admin_call_refused(&p.client, "drain", "[60000]", "MESH_ENOCAPABILITY");
+    assert_int_equal(mesh_match(admin_call(&p.client, "progress", "[]"), "%{draining: false, drained: false}"),
+                     MESH_OK);
+    admin_call_expect(&p.client, "drain", "[60000, :force]", ":ok");
     pair_fini(&p);
 }
 
-static void a_drain_that_takes_too_long_goes_on(void **state)
+static void drain_continues_after_a_timeout(void **state)
 {
     struct pair p;
     (void)state;
     pair_init(&p);
     memnet_hold(p.net, true);
-    ask_refused(&p.asked, "drain", "[20]", "MESH_ETIMEOUT");
-    assert_int_equal(mesh_match(ask(&p.asked, "progress", "[]"), "%{draining: true, drained: false}"), MESH_OK);
+    admin_call_refused(&p.client, "drain", "[20]", "MESH_ETIMEOUT");
+    assert_int_equal(mesh_match(admin_call(&p.client, "progress", "[]"), "%{draining: true, drained: false}"), MESH_OK);
     memnet_hold(p.net, false);
-    ask_expect(&p.asked, "drain", "[60000]", ":ok");
+    admin_call_expect(&p.client, "drain", "[60000]", ":ok");
     pair_fini(&p);
 }
 
 /* ---- stores ---- */
 
-static void a_node_without_a_store_says_so(void **state)
+static void a_missing_store_is_reported(void **state)
 {
     struct memnet *net = memnet_create();
-    struct asked asked;
+    struct admin_client client;
     (void)state;
     mesh_node *node = memnet_node(net, 0, "test", SHARDS);
-    asked_init(&asked, node);
+    admin_client_init(&client, node);
     memnet_await_held(node, SHARDS);
-    ask_refused(&asked, "backup", "[\"/nowhere/copy.db\"]", "MESH_ENOSTORE");
+    admin_call_refused(&client, "backup", "[\"/nowhere/copy.db\"]", "MESH_ENOSTORE");
     assert_int_equal(mesh_node_stop(node), MESH_OK);
-    asked_fini(&asked);
+    admin_client_fini(&client);
     memnet_destroy(net);
 }
 
 /* ---- what does not fit ---- */
 
-static void other_arguments_are_badarg(void **state)
+static void malformed_arguments_are_badarg(void **state)
 {
     static const char *const bad[][2] = {
         {"ring", "[1]"},
@@ -448,65 +452,65 @@ static void other_arguments_are_badarg(void **state)
         {"call", "[\"test\", \"Agent\", \"x\", nil, nil, nil]"},
     };
     struct memnet *net = memnet_create();
-    struct asked asked;
+    struct admin_client client;
     (void)state;
     mesh_node *node = memnet_node(net, 0, "test", SHARDS);
-    asked_init(&asked, node);
+    admin_client_init(&client, node);
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++)
-        ask_refused(&asked, bad[i][0], bad[i][1], "badarg");
+        admin_call_refused(&client, bad[i][0], bad[i][1], "badarg");
     assert_int_equal(mesh_node_stop(node), MESH_OK);
-    asked_fini(&asked);
+    admin_client_fini(&client);
     memnet_destroy(net);
 }
 
-static void as_many_at_a_time_as_may(void **state)
+static void concurrent_jobs_are_bounded(void **state)
 {
     struct memnet *net = memnet_create();
-    struct asked asked;
+    struct admin_client client;
     mesh_buf args;
     static struct parked parked = PARKED_INIT;
     (void)state;
     memnet_drain_ms = 50; /* nobody answers them */
     mesh_node *node = memnet_node(net, 0, "test", SHARDS);
     memnet_drain_ms = PATIENCE_MS;
-    asked_init(&asked, node);
+    admin_client_init(&client, node);
     memnet_await_held(node, SHARDS);
     act_args(&args, "x", act_park, &parked, ", nil, 60000]");
     for (int i = 0; i < FUNCTIONS_JOBS_MAX; i++)
-        assert_true(ask_begin(&asked, "call", (const char *)args.data));
-    ask_refused(&asked, "call", (const char *)args.data, "system_limit");
-    ask_refused(&asked, "waits", "[]", "system_limit");
+        assert_true(admin_call_begin(&client, "call", (const char *)args.data));
+    admin_call_refused(&client, "call", (const char *)args.data, "system_limit");
+    admin_call_refused(&client, "waits", "[]", "system_limit");
     mesh_buf_fini(&args);
     /* A stop answers all of them. */
     int rc;
     while ((rc = mesh_node_stop(node)) == MESH_ESTUCK)
         ; /* its handlers are not through yet */
     assert_int_equal(rc, MESH_OK);
-    gate_await(&asked.answers, FUNCTIONS_JOBS_MAX);
-    asked_fini(&asked);
+    gate_await(&client.answers, FUNCTIONS_JOBS_MAX);
+    admin_client_fini(&client);
     memnet_destroy(net);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(info_tells_links_and_capabilities),
-        cmocka_unit_test(capabilities_are_those_of_the_cluster),
-        cmocka_unit_test(a_ring_is_told_with_the_owner_of_each_shard),
-        cmocka_unit_test(what_would_move_is_told),
-        cmocka_unit_test(shards_under_way_are_listed),
-        cmocka_unit_test(calls_are_made_wherever_the_process_is),
-        cmocka_unit_test(a_call_that_fails_says_how),
+        cmocka_unit_test(info_reports_links_and_capabilities),
+        cmocka_unit_test(capabilities_cover_the_cluster),
+        cmocka_unit_test(ring_reports_each_shard_owner),
+        cmocka_unit_test(leave_previews_shard_moves),
+        cmocka_unit_test(moving_shards_are_listed),
+        cmocka_unit_test(calls_are_routed_to_the_process),
+        cmocka_unit_test(a_failed_call_reports_its_error),
         cmocka_unit_test(a_cast_is_sent),
-        cmocka_unit_test(numbers_are_those_of_the_node),
-        cmocka_unit_test(who_waits_for_whom_is_listed),
-        cmocka_unit_test(a_drain_answers_when_all_is_handed_over),
-        cmocka_unit_test(a_drained_node_comes_back),
+        cmocka_unit_test(stats_match_the_node),
+        cmocka_unit_test(waits_are_listed),
+        cmocka_unit_test(drain_replies_after_the_handover),
+        cmocka_unit_test(undrain_restores_a_drained_node),
         cmocka_unit_test(the_last_node_is_drained_by_force_only),
-        cmocka_unit_test(a_drain_that_takes_too_long_goes_on),
-        cmocka_unit_test(a_node_without_a_store_says_so),
-        cmocka_unit_test(other_arguments_are_badarg),
-        cmocka_unit_test(as_many_at_a_time_as_may),
+        cmocka_unit_test(drain_continues_after_a_timeout),
+        cmocka_unit_test(a_missing_store_is_reported),
+        cmocka_unit_test(malformed_arguments_are_badarg),
+        cmocka_unit_test(concurrent_jobs_are_bounded),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

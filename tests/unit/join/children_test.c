@@ -65,7 +65,7 @@ static void end_with(mesh_node *node, const mesh_pid *pid, const char *reason)
     mesh_buf_fini(&term);
 }
 
-static void is_restarted_and_stopped(void **state)
+static void a_child_is_restarted_and_stopped(void **state)
 {
     (void)state;
     const mesh_pid none = {.number = 0};
@@ -88,7 +88,7 @@ static int act_trap(struct scene *s)
     return MESH_OK;
 }
 
-static void ends_with_its_supervisor(void **state)
+static void a_child_ends_with_its_supervisor(void **state)
 {
     (void)state;
     const mesh_pid none = {.number = 0};
@@ -100,7 +100,7 @@ static void ends_with_its_supervisor(void **state)
     assert_int_equal(script_count(&script.infos), 0);
 }
 
-static void is_refused(void **state)
+static void invalid_starts_are_rejected(void **state)
 {
     (void)state;
     static const char *const wrong[] = {"[\"Nobody\", nil]", "[\"Agent\"]", "[\"Agent\", nil, [:x]]",
@@ -114,7 +114,7 @@ static void is_refused(void **state)
     assert_int_equal(script_count(&script.inits), 1);
 }
 
-static void a_lost_node_is_an_end(void **state)
+static void a_lost_node_counts_as_an_exit(void **state)
 {
     (void)state;
     const struct timespec moment = {0, 2000000}; /* between two looks, as above */
@@ -133,7 +133,7 @@ static void a_lost_node_is_an_end(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {TEST(is_restarted_and_stopped), TEST(ends_with_its_supervisor), TEST(is_refused),
-                                       TEST(a_lost_node_is_an_end)};
+    const struct CMUnitTest tests[] = {TEST(a_child_is_restarted_and_stopped), TEST(a_child_ends_with_its_supervisor),
+                                       TEST(invalid_starts_are_rejected), TEST(a_lost_node_counts_as_an_exit)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -64,7 +64,7 @@ static void refused(const struct two *t, const char *module, const char *functio
     mesh_buf_fini(&list);
 }
 
-static void what_a_node_says(void **state)
+static void queries_return_node_data(void **state)
 {
     const struct two *t = *state;
     expect(t, "Elixir.Process", "whereis", "[Mesh.Nowhere]", "nil");
@@ -81,7 +81,7 @@ static void what_a_node_says(void **state)
     expect(t, "Elixir.Mesh.Actors.ActorOwnerSupervisor", "sync_shards", "[]", ":ok");
 }
 
-static void what_is_refused(void **state)
+static void bad_arguments_are_rejected(void **state)
 {
     const struct two *t = *state;
     refused(t, "Elixir.Process", "whereis", "[\"Mesh\"]");
@@ -135,7 +135,7 @@ static bool stops(const struct two *t, uint32_t first, uint32_t step)
 }
 
 /* They have ended when the answer comes. The next call to one waits until it is clear that nobody takes them. */
-static void actors_of_the_shards_end(void **state)
+static void actors_of_yielded_shards_stop(void **state)
 {
     const struct two *t = *state;
     int odd = 0;
@@ -184,7 +184,7 @@ static uint64_t count_held(mesh_node *node)
 }
 
 /* What runs is waited for, and answers its caller. */
-static void a_handler_that_runs_is_waited_for(void **state)
+static void stop_waits_for_a_running_handler(void **state)
 {
     struct two *t = *state;
     pthread_t stopper, holder;
@@ -210,11 +210,9 @@ static void a_handler_that_runs_is_waited_for(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(what_a_node_says),
-        cmocka_unit_test(what_is_refused),
-        cmocka_unit_test(updates_about_c_nodes_are_ignored),
-        cmocka_unit_test(actors_of_the_shards_end),
-        cmocka_unit_test(a_handler_that_runs_is_waited_for),
+        cmocka_unit_test(queries_return_node_data),          cmocka_unit_test(bad_arguments_are_rejected),
+        cmocka_unit_test(updates_about_c_nodes_are_ignored), cmocka_unit_test(actors_of_yielded_shards_stop),
+        cmocka_unit_test(stop_waits_for_a_running_handler),
     };
     return cmocka_run_group_tests(tests, begin, end);
 }

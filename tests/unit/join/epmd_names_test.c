@@ -11,7 +11,7 @@
 #include "distribution/epmd.h"
 #include "system/distribution/beam.h"
 
-static void names_are_what_has_registered(void **state)
+static void registered_nodes_are_listed(void **state)
 {
     mesh_names *names = NULL;
     mesh_reason reason;
@@ -33,7 +33,7 @@ static void names_are_what_has_registered(void **state)
     assert_int_equal(mesh_node_stop(b), MESH_OK);
 }
 
-static void a_port_that_is_none_is_refused(void **state)
+static void an_invalid_port_is_rejected(void **state)
 {
     mesh_names *names;
     mesh_reason reason;
@@ -65,7 +65,7 @@ static int register_another(uint16_t port)
 }
 
 /* Where a program with the library finds none it starts one, which goes on without it: others are registered there. */
-static void it_goes_on_without_the_node_that_started_it(void **state)
+static void epmd_outlives_the_node_that_started_it(void **state)
 {
     const uint16_t port = free_port();
     const mesh_node_options options = {.size = sizeof options, .name = "a@127.0.0.1", .log_level = MESH_LOG_ERROR};
@@ -89,9 +89,9 @@ static void it_goes_on_without_the_node_that_started_it(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(names_are_what_has_registered),
-        cmocka_unit_test(a_port_that_is_none_is_refused),
-        cmocka_unit_test(it_goes_on_without_the_node_that_started_it),
+        cmocka_unit_test(registered_nodes_are_listed),
+        cmocka_unit_test(an_invalid_port_is_rejected),
+        cmocka_unit_test(epmd_outlives_the_node_that_started_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -32,7 +32,7 @@ static int count_all(mesh_node *node, int64_t expected)
     return here;
 }
 
-static void two_nodes_share(void **state)
+static void two_nodes_share_shards(void **state)
 {
     mesh_node *nodes[2];
     (void)state;
@@ -71,7 +71,7 @@ static void two_nodes_share(void **state)
     agent_stop(nodes[0]);
 }
 
-static void large_messages_cross(void **state)
+static void large_messages_are_delivered(void **state)
 {
     enum { LARGE = 3 << 20 };
     mesh_node *nodes[2];
@@ -127,7 +127,7 @@ static int act_answer_large(struct scene *s)
 }
 
 /* What is too large for one of two nodes is refused there, and told to whoever waits; the link stays. */
-static void what_is_too_large_is_refused_alone(void **state)
+static void an_oversized_message_fails_only_its_call(void **state)
 {
     enum { LARGE = 2 << 20 };
     mesh_node *nodes[2];
@@ -174,7 +174,7 @@ static void what_is_too_large_is_refused_alone(void **state)
     agent_stop(nodes[1]);
 }
 
-static void refusals_leave_the_node_as_it_was(void **state)
+static void a_failed_join_leaves_the_node_unchanged(void **state)
 {
     int rc;
     mesh_reason reason;
@@ -251,7 +251,7 @@ static void a_node_on_loopback_listens_there(void **state)
 }
 
 /* The one too many is refused where it is registered, with all that come with it, and nothing else happens. */
-static void a_node_has_so_many_capabilities(void **state)
+static void capabilities_per_node_are_bounded(void **state)
 {
     enum { MOST = MESH_CLUSTER_CAPABILITIES_MAX };
     static char texts[MOST + 1][8];
@@ -341,7 +341,7 @@ static int ask_in_vain(mesh_node *node, void *arg)
 }
 
 /* A stop does not wait for answers of other nodes, and tells who does. */
-static void a_stop_ends_calls_of_functions(void **state)
+static void stopping_fails_pending_rpcs(void **state)
 {
     struct gate asked = GATE_INIT;
     int rc = MESH_OK;
@@ -356,7 +356,7 @@ static void a_stop_ends_calls_of_functions(void **state)
     agent_stop(b);
 }
 
-static void functions_of_other_nodes(void **state)
+static void remote_functions_are_called(void **state)
 {
     mesh_buf args, value;
     (void)state;
@@ -403,7 +403,7 @@ static void a_cast_to_the_name_mesh_ends_no_link(void **state)
     agent_stop(nodes[1]);
 }
 
-static void discovery_connects_and_connects_again(void **state)
+static void discovery_connects_and_reconnects(void **state)
 {
     static const char *const hosts[] = {"a@127.0.0.1", "b@127.0.0.1", "c@127.0.0.1"};
     const mesh_epmd_list_options list = {.hosts = hosts, .count = 3, .timeout_ms = 50};
@@ -435,17 +435,17 @@ static void discovery_connects_and_connects_again(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(two_nodes_share),
-        cmocka_unit_test(large_messages_cross),
-        cmocka_unit_test(what_is_too_large_is_refused_alone),
-        cmocka_unit_test(refusals_leave_the_node_as_it_was),
+        cmocka_unit_test(two_nodes_share_shards),
+        cmocka_unit_test(large_messages_are_delivered),
+        cmocka_unit_test(an_oversized_message_fails_only_its_call),
+        cmocka_unit_test(a_failed_join_leaves_the_node_unchanged),
         cmocka_unit_test(a_node_on_loopback_listens_there),
-        cmocka_unit_test(a_node_has_so_many_capabilities),
-        cmocka_unit_test(functions_of_other_nodes),
+        cmocka_unit_test(capabilities_per_node_are_bounded),
+        cmocka_unit_test(remote_functions_are_called),
         cmocka_unit_test(a_node_calls_itself),
-        cmocka_unit_test(a_stop_ends_calls_of_functions),
+        cmocka_unit_test(stopping_fails_pending_rpcs),
         cmocka_unit_test(a_cast_to_the_name_mesh_ends_no_link),
-        cmocka_unit_test(discovery_connects_and_connects_again),
+        cmocka_unit_test(discovery_connects_and_reconnects),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

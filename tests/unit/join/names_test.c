@@ -76,7 +76,7 @@ static int stop(void **state)
 
 /* ---- Tests ---- */
 
-static void all_nodes_share_them(void **state)
+static void all_nodes_share_names(void **state)
 {
     (void)state;
     const mesh_term name = mesh_buf_term(&room);
@@ -110,7 +110,7 @@ static void all_nodes_share_them(void **state)
     mesh_buf_fini(&other);
 }
 
-static void supervised_processes_have_them(void **state)
+static void supervised_processes_have_names(void **state)
 {
     (void)state;
     const mesh_term name = mesh_buf_term(&room);
@@ -143,7 +143,7 @@ static int act_register(struct scene *s)
 }
 
 /* The lock that all changes need is held by somebody. */
-static void who_waits_gives_up(void **state)
+static void a_blocked_registration_times_out(void **state)
 {
     (void)state;
     struct join *j = join_of(nodes[0]);
@@ -155,7 +155,7 @@ static void who_waits_gives_up(void **state)
     parsed(&lock, ":global");
     parsed(&me, ":me");
     pthread_mutex_lock(&j->services_lock);
-    assert_int_equal(global_set_lock(j->system.global, mesh_buf_term(&lock), mesh_buf_term(&me), GLOBAL_FOR_EVER,
+    assert_int_equal(global_set_lock(j->system.global, mesh_buf_term(&lock), mesh_buf_term(&me), GLOBAL_FOREVER,
                                      UINT64_MAX, now_ms()),
                      MESH_OK);
     pthread_mutex_unlock(&j->services_lock);
@@ -176,22 +176,22 @@ static void who_waits_gives_up(void **state)
     mesh_buf_fini(&lock);
 }
 
-static void not_for_every_node(void **state)
+static void some_nodes_have_no_global_names(void **state)
 {
     (void)state;
     const mesh_cluster_options hidden = {.size = sizeof hidden, .hidden = true};
     const mesh_term name = mesh_buf_term(&room);
     mesh_pid x = start_agent(nodes[0], "x", (mesh_term){0}), found;
-    mesh_node *alone = agent_node(NULL), *asks = nodes_start("h@127.0.0.1", &hidden, NULL);
+    mesh_node *alone = agent_node(NULL), *hidden_node = nodes_start("h@127.0.0.1", &hidden, NULL);
     assert_int_equal(mesh_register_global(alone, name, &x, 0), MESH_EINVAL);
-    assert_int_equal(mesh_register_global(asks, name, &x, 0), MESH_EINVAL);
+    assert_int_equal(mesh_register_global(hidden_node, name, &x, 0), MESH_EINVAL);
     assert_int_equal(mesh_whereis_global(alone, name, &found), MESH_EINVAL);
     assert_int_equal(mesh_register_global(nodes[0], (mesh_term){0}, &x, 0), MESH_EINVAL);
     assert_int_equal(mesh_register_global(nodes[0], name, NULL, 0), MESH_EINVAL);
     const mesh_child child = {.id = "x", .module = "Agent", .global = name};
     const mesh_supervisor options = {.size = sizeof options, .children = &child, .count = 1};
     assert_int_equal(mesh_supervisor_start(alone, &options, &found), MESH_EINVAL);
-    agent_stop(asks);
+    agent_stop(hidden_node);
     agent_stop(alone);
 }
 
@@ -199,7 +199,7 @@ static void not_for_every_node(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {TEST(all_nodes_share_them), TEST(supervised_processes_have_them),
-                                       TEST(who_waits_gives_up), TEST(not_for_every_node)};
+    const struct CMUnitTest tests[] = {TEST(all_nodes_share_names), TEST(supervised_processes_have_names),
+                                       TEST(a_blocked_registration_times_out), TEST(some_nodes_have_no_global_names)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -60,7 +60,7 @@ static void await_server(mesh_node *node)
     assert_int_equal(count, 1);
 }
 
-static void who_has_no_right_cannot_call(void **state)
+static void unauthorized_peers_cannot_call(void **state)
 {
     mesh_pid pid;
     mesh_result result;
@@ -86,7 +86,7 @@ static void who_has_no_right_cannot_call(void **state)
     assert_int_equal(act_number(nodes[FRIEND], "a", act_add, NULL), 2);
 }
 
-static void who_may_not_serve_is_left_alone(void **state)
+static void unauthorized_servers_are_ignored(void **state)
 {
     (void)state;
     nodes_await(nodes[SERVER], 2);
@@ -97,7 +97,7 @@ static void who_may_not_serve_is_left_alone(void **state)
     assert_int_equal(act_number(nodes[FRIEND], "a", act_add, NULL), 3);
 }
 
-static void rules_without_form_or_tls_are_refused(void **state)
+static void rules_need_valid_syntax_and_tls(void **state)
 {
     static const char *const rules[] = {"test=web"}, *const wrong[] = {"test="};
     struct net_options files;
@@ -116,7 +116,7 @@ static void rules_without_form_or_tls_are_refused(void **state)
 }
 
 /* What a program did not know of when it was built is not looked at. */
-static void options_of_the_first_version_are_taken(void **state)
+static void first_version_options_are_accepted(void **state)
 {
     static const char *const rules[] = {"test=web"};
     int rc;
@@ -129,10 +129,9 @@ static void options_of_the_first_version_are_taken(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(who_has_no_right_cannot_call),
-                                       cmocka_unit_test(who_may_not_serve_is_left_alone),
-                                       cmocka_unit_test(rules_without_form_or_tls_are_refused),
-                                       cmocka_unit_test(options_of_the_first_version_are_taken)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(unauthorized_peers_cannot_call), cmocka_unit_test(unauthorized_servers_are_ignored),
+        cmocka_unit_test(rules_need_valid_syntax_and_tls), cmocka_unit_test(first_version_options_are_accepted)};
     certificates_begin();
     certificates_authority("ca");
     certificates_named("bank", "127.0.0.1", "bank", "ca", -1, 1);

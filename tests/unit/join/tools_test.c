@@ -49,7 +49,7 @@ static void assert_answer(const char *module, const char *function, const char *
     mesh_buf_fini(&list);
 }
 
-static void what_is_true_of_a_node(void **state)
+static void tools_report_node_data(void **state)
 {
     (void)state;
     assert_answer("erlang", "system_info", "[:process_count]", "10");
@@ -106,7 +106,7 @@ static void every_process_is_found(void **state)
 
 /* Whatever the arguments are, each function answers, and the node goes on. Those that would go on for ever end with the
  * link, or with the node. */
-static void odd_arguments_do_no_harm(void **state)
+static void invalid_arguments_are_harmless(void **state)
 {
     static const char *const odd[] = {"nil", "-1", "\"\"", "[]", "[[], 1]", "{:a, %{}}", "18446744073709551616"};
     const struct tools *tools = join_of(a)->tools;
@@ -134,7 +134,7 @@ static void odd_arguments_do_no_harm(void **state)
 }
 
 /* It holds a thread of the node, which stops all the same. */
-static void what_goes_on_ends_with_the_node(void **state)
+static void feeds_end_with_the_node(void **state)
 {
     mesh_result result;
     mesh_buf args, value;
@@ -152,7 +152,7 @@ static void what_goes_on_ends_with_the_node(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(what_is_true_of_a_node), cmocka_unit_test(every_process_is_found),
-        cmocka_unit_test(odd_arguments_do_no_harm), cmocka_unit_test(what_goes_on_ends_with_the_node)};
+        cmocka_unit_test(tools_report_node_data), cmocka_unit_test(every_process_is_found),
+        cmocka_unit_test(invalid_arguments_are_harmless), cmocka_unit_test(feeds_end_with_the_node)};
     return cmocka_run_group_tests(tests, start, stop);
 }

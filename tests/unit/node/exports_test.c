@@ -9,18 +9,18 @@
 
 /* ---- who asks ---- */
 
-struct asker {
-    struct spawn_asker asker; /* first */
+struct requester {
+    struct spawn_requester requester; /* first */
     struct gate gate;
     enum spawn_outcome outcome[64];
     char result[64][64];
 };
 
-static void on_answer(struct spawn_asker *asker, uint64_t token, enum spawn_outcome outcome, mesh_bytes head,
+static void on_answer(struct spawn_requester *requester, uint64_t token, enum spawn_outcome outcome, mesh_bytes head,
                       mesh_term result)
 {
     (void)head;
-    struct asker *a = (struct asker *)asker;
+    struct requester *a = (struct requester *)requester;
     if (token != 0) { /* else it is only counted */
         a->outcome[token % 64] = outcome;
         mesh_inspect_text(result, a->result[token % 64], sizeof a->result[0]);
@@ -37,7 +37,7 @@ static void on_answer(struct spawn_asker *asker, uint64_t token, enum spawn_outc
     }
 
 /* Asks for m:NAME/1. */
-static enum spawn_outcome ask(mesh_node *node, struct asker *a, const char *name, uint64_t token, const char *args)
+static enum spawn_outcome ask(mesh_node *node, struct requester *a, const char *name, uint64_t token, const char *args)
 {
     struct spawn_function f;
     mesh_buf list, result;
@@ -51,7 +51,7 @@ static enum spawn_outcome ask(mesh_node *node, struct asker *a, const char *name
                                     .args = mesh_buf_term(&list),
                                     .arity = 1,
                                     .token = token,
-                                    .asker = &a->asker};
+                                    .requester = &a->requester};
     enum spawn_outcome outcome = f.run(f.context, &call, &result);
     if (outcome != SPAWN_LATER && outcome != SPAWN_UNDEF)
         mesh_inspect_text(mesh_buf_term(&result), a->result[token % 64], sizeof a->result[0]);
@@ -60,7 +60,7 @@ static enum spawn_outcome ask(mesh_node *node, struct asker *a, const char *name
     return outcome;
 }
 
-static void answered(struct asker *a, int count, uint64_t token, enum spawn_outcome outcome, const char *result)
+static void answered(struct requester *a, int count, uint64_t token, enum spawn_outcome outcome, const char *result)
 {
     gate_await(&a->gate, count);
     assert_int_equal(a->outcome[token % 64], outcome);
@@ -191,7 +191,7 @@ static void test_export_limit(void **state)
 
 static void test_call_outcomes(void **state)
 {
-    struct asker a = ASKER_INIT;
+    struct requester a = ASKER_INIT;
     struct place p = {.entered = GATE_INIT, .leave = GATE_INIT};
     mesh_node *node = agent_node(NULL);
     int seven = 7;
@@ -224,7 +224,7 @@ static void test_call_outcomes(void **state)
 
 static void test_unexport_waits_for_running_calls(void **state)
 {
-    struct asker a = ASKER_INIT;
+    struct requester a = ASKER_INIT;
     struct place p = {.entered = GATE_INIT, .leave = GATE_INIT};
     mesh_node *node = agent_node(NULL);
     (void)state;
@@ -244,7 +244,7 @@ static void test_unexport_waits_for_running_calls(void **state)
 
 static void test_shutdown_fails_unanswered_calls(void **state)
 {
-    struct asker a = ASKER_INIT;
+    struct requester a = ASKER_INIT;
     struct place p = {.entered = GATE_INIT, .leave = GATE_INIT};
     mesh_node *node = agent_node(NULL);
     (void)state;
@@ -260,7 +260,7 @@ static void test_shutdown_fails_unanswered_calls(void **state)
 
 struct crowd {
     mesh_node *node;
-    struct asker asker;
+    struct requester requester;
     int one;
     _Atomic int later;
 };
@@ -269,13 +269,13 @@ static void *ask_on(void *arg)
 {
     struct crowd *c = arg;
     for (uint64_t i = 0; i < 500; i++)
-        atomic_fetch_add(&c->later, ask(c->node, &c->asker, "echo", 0, "[1]") == SPAWN_LATER);
+        atomic_fetch_add(&c->later, ask(c->node, &c->requester, "echo", 0, "[1]") == SPAWN_LATER);
     return NULL;
 }
 
 static void test_concurrent_calls_and_changes(void **state)
 {
-    struct crowd c = {.asker = ASKER_INIT, .one = 1};
+    struct crowd c = {.requester = ASKER_INIT, .one = 1};
     pthread_t threads[3];
     (void)state;
     c.node = agent_node(NULL);
@@ -287,9 +287,9 @@ static void test_concurrent_calls_and_changes(void **state)
     }
     for (int i = 0; i < 3; i++)
         pthread_join(threads[i], NULL);
-    gate_await(&c.asker.gate, atomic_load(&c.later));
+    gate_await(&c.requester.gate, atomic_load(&c.later));
     agent_stop(c.node);
-    assert_int_equal(gate_count(&c.asker.gate), atomic_load(&c.later));
+    assert_int_equal(gate_count(&c.requester.gate), atomic_load(&c.later));
 }
 
 int main(void)

@@ -67,7 +67,7 @@ static enum erpc_fate fate(const struct body *b, size_t len)
     "[:res, :\"Elixir.Mesh.Actors.ActorOwner\", :call, [\"sku_1\", %{qty: 3}, :\"Elixir.MyApp.Pricer\", :pricing, "    \
     "nil]]"
 
-static void what_is_usual_is_read(void **state)
+static void usual_requests_are_parsed(void **state)
 {
     static const struct {
         const char *function;
@@ -105,7 +105,7 @@ static void what_is_usual_is_read(void **state)
 }
 
 /* erpc_check compares with what the patterns read, and ends the program where that differs. */
-static void a_cut_or_a_change_is_never_misread(void **state)
+static void corrupt_requests_are_never_misparsed(void **state)
 {
     struct body b;
     size_t read = 0;
@@ -126,9 +126,9 @@ static void word(const char *text, enum spawn_outcome outcome, const char *resul
     mesh_buf res, value, stack, out, printed;
     mesh_buf_init(&out);
     mesh_buf_init(&printed);
-    assert_int_equal(
-        erpc_word(&out, parsed(&res, "{:a, 1}"), outcome, parsed(&value, result), parsed(&stack, "[{:m, :f, 1, []}]")),
-        MESH_OK);
+    assert_int_equal(erpc_encode_outcome(&out, parsed(&res, "{:a, 1}"), outcome, parsed(&value, result),
+                                         parsed(&stack, "[{:m, :f, 1, []}]")),
+                     MESH_OK);
     assert_int_equal(mesh_inspect(mesh_buf_term(&out), &printed), MESH_OK);
     assert_string_equal((const char *)printed.data, text);
     mesh_buf_fini(&res);
@@ -138,7 +138,7 @@ static void word(const char *text, enum spawn_outcome outcome, const char *resul
     mesh_buf_fini(&printed);
 }
 
-static void outcomes_are_worded(void **state)
+static void outcomes_are_encoded(void **state)
 {
     (void)state;
     word("{{:a, 1}, :return, [1]}", SPAWN_RETURN, "[1]");
@@ -150,8 +150,8 @@ static void outcomes_are_worded(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(what_is_usual_is_read),
-                                       cmocka_unit_test(a_cut_or_a_change_is_never_misread),
-                                       cmocka_unit_test(outcomes_are_worded)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(usual_requests_are_parsed),
+                                       cmocka_unit_test(corrupt_requests_are_never_misparsed),
+                                       cmocka_unit_test(outcomes_are_encoded)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

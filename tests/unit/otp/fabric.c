@@ -239,7 +239,7 @@ static void up(struct fabric *f, size_t node, size_t peer)
 {
     struct fabric_node *n = &f->nodes[node];
     if (!n->scripted)
-        system_peer_up(&n->system, mesh_str(f->nodes[peer].name), f->nodes[peer].kin ? SYSTEM_MESH : SYSTEM_BEAM,
+        system_peer_up(&n->system, mesh_str(f->nodes[peer].name), f->nodes[peer].is_mesh ? SYSTEM_MESH : SYSTEM_BEAM,
                        f->now_ms);
 }
 

@@ -62,12 +62,12 @@ static void assert_whole(struct fabric *f, uint32_t alive, uint32_t named)
         assert_int_equal(c.synced, alive - 1);
         assert_int_equal(c.names, named);
         assert_int_equal(c.locks, 0);
-        assert_int_equal(c.given_up, 0);
+        assert_int_equal(c.timed_out, 0);
         assert_int_equal(c.requests, 0);
     }
 }
 
-static void two_nodes_meet(void **state)
+static void two_nodes_synchronize(void **state)
 {
     struct fabric f;
     (void)state;
@@ -117,7 +117,7 @@ static void a_join_makes_a_full_mesh(void **state)
 }
 
 /* All want one name as soon as they are linked: one gets it, and nobody is ended for it later. */
-static void a_name_is_given_once(void **state)
+static void a_name_is_registered_once(void **state)
 {
     (void)state;
     for (uint64_t seed = 0; seed < 50; seed++) {
@@ -188,7 +188,7 @@ static void churn_leaves_no_lock(void **state)
     }
 }
 
-static void of_two_processes_with_a_name_one_stays(void **state)
+static void a_name_clash_has_one_winner(void **state)
 {
     (void)state;
     for (uint64_t seed = 0; seed < 20; seed++) {
@@ -214,7 +214,7 @@ static void of_two_processes_with_a_name_one_stays(void **state)
 }
 
 /* A connection that is lost parts the cluster, so that no two parts overlap. */
-static void a_lost_connection_parts(void **state)
+static void a_lost_node_is_disconnected_everywhere(void **state)
 {
     struct fabric f;
     (void)state;
@@ -256,13 +256,13 @@ static void partitions_may_overlap(void **state)
 
 /* Two C nodes that lose each other keep their links to everybody else, and so does a C node that a BEAM node loses;
  * the BEAM node that it loses is parted with. */
-static void c_nodes_are_not_parted_with(void **state)
+static void c_nodes_stay_connected(void **state)
 {
     struct fabric f;
     (void)state;
     fabric_init(&f, 3);
     for (size_t i = 0; i < 4; i++)
-        f.nodes[fabric_start(&f, names[i], false)].kin = i < 3;
+        f.nodes[fabric_start(&f, names[i], false)].is_mesh = i < 3;
     for (size_t i = 1; i < 4; i++)
         fabric_link(&f, 0, i);
     fabric_pass(&f, 30000);
@@ -280,7 +280,7 @@ static void c_nodes_are_not_parted_with(void **state)
     fabric_fini(&f);
 }
 
-static void a_node_that_leaves_parts_nobody(void **state)
+static void shutdown_disconnects_no_other_nodes(void **state)
 {
     struct fabric f;
     (void)state;
@@ -298,7 +298,7 @@ static void a_node_that_leaves_parts_nobody(void **state)
     fabric_fini(&f);
 }
 
-static void locks_exclude(void **state)
+static void locks_are_exclusive(void **state)
 {
     struct fabric f;
     mesh_buf what, me, you;
@@ -314,7 +314,7 @@ static void locks_exclude(void **state)
     fabric_pass(&f, 100);
     assert_int_equal(f.nodes[0].done_yes, 1);
     assert_int_equal(global_set_lock(global_of(&f, 1), resource, yours, 2, 1, f.now_ms), MESH_OK);
-    assert_int_equal(global_set_lock(global_of(&f, 2), resource, yours, GLOBAL_FOR_EVER, 1, f.now_ms), MESH_OK);
+    assert_int_equal(global_set_lock(global_of(&f, 2), resource, yours, GLOBAL_FOREVER, 1, f.now_ms), MESH_OK);
     fabric_pass(&f, 3000);
     assert_int_equal(f.nodes[1].done, 1); /* tried again, twice */
     assert_int_equal(f.nodes[1].done_yes, 0);
@@ -466,7 +466,7 @@ static void ask(struct pair *p, const char *text, const char *value)
 }
 
 /* The peer begins, exchanges names, and is known. */
-static void the_passive_side(void **state)
+static void passive_locker_completes_a_session(void **state)
 {
     struct pair p;
     mesh_buf m, pid;
@@ -508,7 +508,7 @@ static void heard_lock_set(struct pair *p, const char *set)
 }
 
 /* Whoever is known has to be told who is new. As long as there is no link to it, nobody new is taken in. */
-static void nobody_is_left_out(void **state)
+static void locker_waits_for_all_known_nodes(void **state)
 {
     struct pair p;
     mesh_buf m;
@@ -530,7 +530,7 @@ static void nobody_is_left_out(void **state)
     pair_stop(&p);
 }
 
-static void the_active_side(void **state)
+static void active_locker_completes_a_session(void **state)
 {
     struct pair p;
     (void)state;
@@ -543,13 +543,13 @@ static void the_active_side(void **state)
     fabric_pass(&p.f, GLOBAL_STEP_MS);
     heard(&p, "send_name {:\"$gen_call\", {#PID<"); /* and gives it up: del_lock */
     assert_int_equal(counts(&p.f, p.us).locks, 0);
-    assert_int_equal(counts(&p.f, p.us).given_up, 1);
+    assert_int_equal(counts(&p.f, p.us).timed_out, 1);
     assert_true(p.f.nodes[p.us].linked[p.script]);
     pair_stop(&p);
 }
 
 /* Whoever is silent after the lock has been set loses its connection. */
-static void the_watchdog(void **state)
+static void stalled_steps_time_out(void **state)
 {
     struct pair p;
     (void)state;
@@ -562,11 +562,11 @@ static void the_watchdog(void **state)
     fabric_pass(&p.f, 500);
     assert_false(p.f.nodes[p.us].linked[p.script]);
     assert_int_equal(counts(&p.f, p.us).locks, 0);
-    assert_int_equal(counts(&p.f, p.us).given_up, 1);
+    assert_int_equal(counts(&p.f, p.us).timed_out, 1);
     pair_stop(&p);
 }
 
-static void sessions_out_of_step_restart(void **state)
+static void mismatched_sessions_restart(void **state)
 {
     struct pair p;
     mesh_buf m;
@@ -712,7 +712,7 @@ static void tables_are_bounded(void **state)
 }
 
 /* A process of this node that has ended, or is of an earlier incarnation, gets no name. */
-static void the_dead_have_no_names(void **state)
+static void dead_processes_lose_their_names(void **state)
 {
     struct pair p;
     mesh_buf m, pid;
@@ -733,7 +733,7 @@ static void the_dead_have_no_names(void **state)
 }
 
 /* What resolves a clash of the script's process 3 with the user's of this node, and who is told. */
-static void methods_of_otp_are_known(void **state)
+static void otp_resolve_methods_are_supported(void **state)
 {
     static const struct {
         const char *method;
@@ -780,7 +780,7 @@ static void methods_of_otp_are_known(void **state)
     pair_stop(&p);
 }
 
-static void nonsense_is_dropped(void **state)
+static void invalid_messages_are_dropped(void **state)
 {
     static const char *const messages[] = {
         ":x",
@@ -816,7 +816,7 @@ static void nonsense_is_dropped(void **state)
 }
 
 /* Pids have to be in the order of Erlang, or two lockers would have different locks: serial, id, node, creation. */
-static void pids_are_in_erlangs_order(void **state)
+static void pids_sort_in_erlang_order(void **state)
 {
     static const mesh_pid sorted[] = {
         {.number = 1, .creation = 9, .node = "z@h"},
@@ -846,29 +846,29 @@ static void pids_are_in_erlangs_order(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(two_nodes_meet),
+        cmocka_unit_test(two_nodes_synchronize),
         cmocka_unit_test(a_join_makes_a_full_mesh),
-        cmocka_unit_test(a_name_is_given_once),
+        cmocka_unit_test(a_name_is_registered_once),
         cmocka_unit_test(churn_leaves_no_lock),
-        cmocka_unit_test(of_two_processes_with_a_name_one_stays),
-        cmocka_unit_test(a_lost_connection_parts),
+        cmocka_unit_test(a_name_clash_has_one_winner),
+        cmocka_unit_test(a_lost_node_is_disconnected_everywhere),
         cmocka_unit_test(partitions_may_overlap),
-        cmocka_unit_test(c_nodes_are_not_parted_with),
-        cmocka_unit_test(a_node_that_leaves_parts_nobody),
-        cmocka_unit_test(locks_exclude),
+        cmocka_unit_test(c_nodes_stay_connected),
+        cmocka_unit_test(shutdown_disconnects_no_other_nodes),
+        cmocka_unit_test(locks_are_exclusive),
         cmocka_unit_test(requests_are_bounded),
-        cmocka_unit_test(the_passive_side),
-        cmocka_unit_test(nobody_is_left_out),
-        cmocka_unit_test(the_active_side),
-        cmocka_unit_test(the_watchdog),
-        cmocka_unit_test(sessions_out_of_step_restart),
+        cmocka_unit_test(passive_locker_completes_a_session),
+        cmocka_unit_test(locker_waits_for_all_known_nodes),
+        cmocka_unit_test(active_locker_completes_a_session),
+        cmocka_unit_test(stalled_steps_time_out),
+        cmocka_unit_test(mismatched_sessions_restart),
         cmocka_unit_test(locks_end_with_their_process),
         cmocka_unit_test(whereis_waits_for_the_lock),
         cmocka_unit_test(tables_are_bounded),
-        cmocka_unit_test(the_dead_have_no_names),
-        cmocka_unit_test(methods_of_otp_are_known),
-        cmocka_unit_test(nonsense_is_dropped),
-        cmocka_unit_test(pids_are_in_erlangs_order),
+        cmocka_unit_test(dead_processes_lose_their_names),
+        cmocka_unit_test(otp_resolve_methods_are_supported),
+        cmocka_unit_test(invalid_messages_are_dropped),
+        cmocka_unit_test(pids_sort_in_erlang_order),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

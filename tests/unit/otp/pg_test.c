@@ -123,7 +123,7 @@ static mesh_term term(const char *text)
 static const char *members(const struct node *n, const char *group)
 {
     static char text[256];
-    struct pg_view *v = pg_look(n->pg, term(group));
+    struct pg_view *v = pg_get_members(n->pg, term(group));
     size_t len = 0;
     assert_non_null(v);
     text[0] = '\0';
@@ -146,7 +146,7 @@ static void join(struct node *n, const char *group, uint64_t number)
 
 /* ---- Tests ---- */
 
-static void scopes_that_meet_know_all_members(void **state)
+static void connected_scopes_share_all_members(void **state)
 {
     (void)state;
     start(&nodes[0]);
@@ -177,13 +177,13 @@ static void scopes_that_meet_know_all_members(void **state)
         assert_string_equal(members(&nodes[i], ":g"), "a 1");
         assert_false(pg_has(nodes[i].pg, term("{:h, 1}")));
     }
-    assert_false(pg_knows(nodes[2].pg, 3));
+    assert_false(pg_is_member(nodes[2].pg, 3));
     pg_peer_down(nodes[1].pg, mesh_str("a@test"));
     assert_string_equal(members(&nodes[1], ":g"), "");
 }
 
 /* Too many for one message: they come in several, and nobody twice. */
-static void a_scope_with_many_members_tells_them_all(void **state)
+static void a_large_scope_sends_all_members(void **state)
 {
     enum { MANY = 10000 };
     char group[16];
@@ -224,7 +224,7 @@ static void say(uint64_t scope, const char *pattern)
 }
 
 /* Small integers in a list come as a string. */
-static void groups_are_the_same_however_they_are_written(void **state)
+static void group_names_ignore_their_encoding(void **state)
 {
     static const uint8_t one_two[] = {107, 0, 2, 1, 2};
     const mesh_term string = {one_two, sizeof one_two, NULL};
@@ -246,7 +246,7 @@ static void groups_are_the_same_however_they_are_written(void **state)
     mesh_buf_fini(&message);
 }
 
-static void a_scope_that_begins_again_has_nobody(void **state)
+static void a_restarted_scope_is_empty(void **state)
 {
     (void)state;
     start(&nodes[0]);
@@ -265,7 +265,7 @@ static void a_scope_that_begins_again_has_nobody(void **state)
     assert_string_equal(members(&nodes[0], ":g"), "");
 }
 
-static void what_a_node_may_not_say_is_dropped(void **state)
+static void invalid_messages_are_dropped(void **state)
 {
     (void)state;
     start(&nodes[0]);
@@ -288,11 +288,9 @@ int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
-        TEST(scopes_that_meet_know_all_members),
-        TEST(a_scope_with_many_members_tells_them_all),
-        TEST(groups_are_the_same_however_they_are_written),
-        TEST(a_scope_that_begins_again_has_nobody),
-        TEST(what_a_node_may_not_say_is_dropped),
+        TEST(connected_scopes_share_all_members), TEST(a_large_scope_sends_all_members),
+        TEST(group_names_ignore_their_encoding),  TEST(a_restarted_scope_is_empty),
+        TEST(invalid_messages_are_dropped),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -22,7 +22,7 @@ static bool finds(struct spawn_table *t, const char *module, const char *name, u
     return found;
 }
 
-static void what_is_there_is_found(void **state)
+static void only_added_functions_are_found(void **state)
 {
     struct spawn_table t = {0};
     (void)state;
@@ -64,7 +64,7 @@ static void all_or_none_are_added(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(what_is_there_is_found),
+    const struct CMUnitTest tests[] = {cmocka_unit_test(only_added_functions_are_found),
                                        cmocka_unit_test(all_or_none_are_added)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -100,7 +100,7 @@ static void calls_end_as_erpc_expects(void **state)
 }
 
 /* The stack of a call that names small integers shows them, in whatever form they came. */
-static void arguments_may_be_an_old_string(void **state)
+static void arguments_may_be_a_string_ext(void **state)
 {
     static const uint8_t args[] = "\154\0\0\0\4\167\3res\167\1t\167\4none\153\0\2\1\2\152";
     struct pair p;
@@ -159,7 +159,7 @@ static void bad_requests_are_refused(void **state)
     fabric_fini(&p.f);
 }
 
-static void plain_processes_end_with_what_was_asked_for(void **state)
+static void plain_spawns_send_the_requested_signals(void **state)
 {
     static const struct {
         const char *options, *args, *first, *second;
@@ -198,7 +198,7 @@ static bool answer(struct pair *p, uint64_t token, enum spawn_outcome outcome, c
     return answered;
 }
 
-static void answers_may_come_later(void **state)
+static void outcomes_can_be_deferred(void **state)
 {
     struct pair p;
     (void)state;
@@ -225,7 +225,7 @@ static void answers_may_come_later(void **state)
     fabric_fini(&p.f);
 }
 
-static void what_nobody_waits_for_is_dropped(void **state)
+static void abandoned_calls_are_dropped(void **state)
 {
     struct pair p;
     mesh_buf from, to, ref;
@@ -260,7 +260,7 @@ static void what_nobody_waits_for_is_dropped(void **state)
     fabric_fini(&p.f);
 }
 
-static void waiting_calls_are_bounded(void **state)
+static void deferred_calls_are_bounded(void **state)
 {
     struct pair p;
     (void)state;
@@ -351,10 +351,10 @@ static void rex_answers_with_the_value(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(calls_end_as_erpc_expects), cmocka_unit_test(arguments_may_be_an_old_string),
-        cmocka_unit_test(bad_requests_are_refused),  cmocka_unit_test(plain_processes_end_with_what_was_asked_for),
-        cmocka_unit_test(answers_may_come_later),    cmocka_unit_test(what_nobody_waits_for_is_dropped),
-        cmocka_unit_test(waiting_calls_are_bounded), cmocka_unit_test(rex_answers_with_the_value),
+        cmocka_unit_test(calls_end_as_erpc_expects),  cmocka_unit_test(arguments_may_be_a_string_ext),
+        cmocka_unit_test(bad_requests_are_refused),   cmocka_unit_test(plain_spawns_send_the_requested_signals),
+        cmocka_unit_test(outcomes_can_be_deferred),   cmocka_unit_test(abandoned_calls_are_dropped),
+        cmocka_unit_test(deferred_calls_are_bounded), cmocka_unit_test(rex_answers_with_the_value),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -49,7 +49,7 @@ static void silent(struct fabric_node *node)
     assert_string_equal(fabric_heard(node), "");
 }
 
-static void net_kernel_says_yes(void **state)
+static void net_kernel_accepts_is_auth(void **state)
 {
     struct pair p;
     mesh_buf m, pid, ref;
@@ -72,14 +72,14 @@ static void net_kernel_says_yes(void **state)
     mesh_buf_init(&m);
     fabric_say(&p.f, p.script, p.us, "net_kernel", mesh_build(&m, "{:\"$gen_call\", {~t, ~t}, :other}", from, tag), &m);
     silent(p.peer);
-    assert_int_equal(p.own->system.counts.questions, 3);
+    assert_int_equal(p.own->system.counts.queries, 3);
     assert_int_equal(p.own->system.counts.dropped, 1);
     mesh_buf_fini(&pid);
     mesh_buf_fini(&ref);
     fabric_fini(&p.f);
 }
 
-static void rex_tells_its_features(void **state)
+static void rex_reports_its_features(void **state)
 {
     struct pair p;
     mesh_buf m, pid;
@@ -92,7 +92,7 @@ static void rex_tells_its_features(void **state)
     fabric_fini(&p.f);
 }
 
-static void the_group_leader_takes_output(void **state)
+static void the_group_leader_accepts_output(void **state)
 {
     static const struct {
         const char *request, *reply;
@@ -177,7 +177,7 @@ static void services_can_be_monitored_and_linked(void **state)
     fabric_fini(&p.f);
 }
 
-static void nobody_is_noproc(void **state)
+static void missing_processes_get_noproc(void **state)
 {
     struct pair p;
     (void)state;
@@ -205,7 +205,7 @@ static void nobody_is_noproc(void **state)
     fabric_fini(&p.f);
 }
 
-static void the_rest_is_the_users(void **state)
+static void other_messages_reach_user_processes(void **state)
 {
     static const enum control_kind kinds[] = {CONTROL_SEND, CONTROL_MONITOR, CONTROL_DEMONITOR,
                                               CONTROL_LINK, CONTROL_UNLINK,  CONTROL_UNLINK_ACK,
@@ -289,7 +289,7 @@ static void beam_done(void *context, uint64_t token, bool yes)
     (void)yes;
 }
 
-static void a_recorded_beam_gets_its_answers(void **state)
+static void recorded_beam_traffic_is_answered(void **state)
 {
     static const struct service_actions actions = {beam_send, beam_connect, beam_disconnect};
     struct beam b = {.yes = false};
@@ -338,13 +338,10 @@ static void a_recorded_beam_gets_its_answers(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(net_kernel_says_yes),
-        cmocka_unit_test(rex_tells_its_features),
-        cmocka_unit_test(the_group_leader_takes_output),
-        cmocka_unit_test(services_can_be_monitored_and_linked),
-        cmocka_unit_test(nobody_is_noproc),
-        cmocka_unit_test(the_rest_is_the_users),
-        cmocka_unit_test(a_recorded_beam_gets_its_answers),
+        cmocka_unit_test(net_kernel_accepts_is_auth),        cmocka_unit_test(rex_reports_its_features),
+        cmocka_unit_test(the_group_leader_accepts_output),   cmocka_unit_test(services_can_be_monitored_and_linked),
+        cmocka_unit_test(missing_processes_get_noproc),      cmocka_unit_test(other_messages_reach_user_processes),
+        cmocka_unit_test(recorded_beam_traffic_is_answered),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

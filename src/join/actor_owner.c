@@ -16,8 +16,6 @@
  *    other errors           {error, Name}, the error's name in lower case without MESH_E
  *
  * A rejected cast exits with Name, because {error, _} would crash the caller. */
-#include "join/owner.h"
-
 #include <assert.h>
 #include <ctype.h>
 #include <stdio.h>
@@ -26,6 +24,7 @@
 #include "admin/arguments.h"
 #include "base/clock.h"
 #include "base/half_quota.h"
+#include "join/join.h"
 #include "node/membership_view.h"
 #include "node/node.h"
 #include "node/request_routing.h"
@@ -91,11 +90,11 @@ static int owner_put_ok(mesh_buf *out, const mesh_pid *pid)
 
 static void owner_on_done(void *context, const uint64_t tags[2], int error, const mesh_result *result)
 {
-    struct spawn_asker *asker = context;
+    struct spawn_requester *requester = context;
     const struct message *m = result->held;
     enum spawn_outcome outcome = SPAWN_RETURN;
     if ((tags[1] & OWNER_DURABLE) != 0)
-        half_quota_release(&asker->durable);
+        half_quota_release(&requester->durable);
     mesh_buf value;
     int rc;
     mesh_buf_init(&value);
@@ -114,9 +113,9 @@ static void owner_on_done(void *context, const uint64_t tags[2], int error, cons
         (void)mesh_put_atom(&value, mesh_str("system_limit")); /* fits the buffer's inline storage */
     }
     if (error == MESH_OK && rc == MESH_OK)
-        asker->answer(asker, tags[0], outcome, mesh_buf_bytes(&value), result->value);
+        requester->answer(requester, tags[0], outcome, mesh_buf_bytes(&value), result->value);
     else
-        asker->answer(asker, tags[0], outcome, (mesh_bytes){NULL, 0}, mesh_buf_term(&value));
+        requester->answer(requester, tags[0], outcome, (mesh_bytes){NULL, 0}, mesh_buf_term(&value));
     mesh_buf_fini(&value);
 }
 
@@ -158,26 +157,26 @@ static int owner_serve(struct mesh_node *node, const struct spawn_call *call, co
     if (rc != MESH_OK)
         return rc;
     const bool durable = !cast && s.class->durable;
-    if (durable && !half_quota_acquire(&call->asker->durable, call->asker->most))
+    if (durable && !half_quota_acquire(&call->requester->durable, call->requester->max_calls))
         return stats_note_refused(&node->runtime, w, s.class, MESH_EBUSY);
     if (!cast) {
         s.deadline_ns = now_ns + (uint64_t)CALL_MS * 1000000;
         s.done = owner_on_done;
-        s.context = call->asker;
+        s.context = call->requester;
         s.tags[0] = call->token;
         s.tags[1] = mesh_shard_for(a->id) | (durable ? OWNER_DURABLE : 0);
-        if (call->asker->limit != NULL)
-            call->asker->limit(call->asker, call->token, s.deadline_ns);
+        if (call->requester->limit != NULL)
+            call->requester->limit(call->requester, call->token, s.deadline_ns);
     }
     rc = served_send(&node->runtime, w, &s);
     if (rc != MESH_OK && durable)
-        half_quota_release(&call->asker->durable);
+        half_quota_release(&call->requester->durable);
     return rc;
 }
 
 /* Parses the arguments. On failure sets *outcome and result. Elixir accepts any term as an id, C only binaries. */
-static bool owner_take(const struct spawn_call *call, bool cast, struct owner_arguments *a, mesh_buf *result,
-                       enum spawn_outcome *outcome)
+static bool owner_parse(const struct spawn_call *call, bool cast, struct owner_arguments *a, mesh_buf *result,
+                        enum spawn_outcome *outcome)
 {
     mesh_reader r = mesh_reader_of(call->args);
     mesh_term id;
@@ -202,7 +201,7 @@ static enum spawn_outcome owner_run_call(void *context, const struct spawn_call 
 {
     struct owner_arguments a;
     enum spawn_outcome outcome;
-    if (!owner_take(call, false, &a, result, &outcome))
+    if (!owner_parse(call, false, &a, result, &outcome))
         return outcome;
     int rc = owner_serve(context, call, &a, false);
     if (rc == MESH_OK)
@@ -216,7 +215,7 @@ static enum spawn_outcome owner_run_cast(void *context, const struct spawn_call 
     struct owner_arguments a;
     enum spawn_outcome outcome;
     char name[SERVICE_ERROR_SIZE];
-    if (!owner_take(call, true, &a, result, &outcome))
+    if (!owner_parse(call, true, &a, result, &outcome))
         return outcome;
     int rc = owner_serve(context, call, &a, true);
     (void)mesh_put_atom(result, rc == MESH_OK ? mesh_str("ok") : service_error(rc, name));

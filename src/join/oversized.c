@@ -13,7 +13,7 @@
 #include "node/relay.h"
 #include "node/wire/envelope.h"
 
-bool skipped_letter(struct join_peer *p, struct worker *w, mesh_term message)
+bool oversized_handle_envelope(struct join_peer *p, struct worker *w, mesh_term message)
 {
     struct membership *m = p->join->node->membership;
     struct envelope e;
@@ -30,38 +30,38 @@ bool skipped_letter(struct join_peer *p, struct worker *w, mesh_term message)
 }
 
 /* Sends c to the peer. rc is the result of encoding it. */
-static void skipped_say(struct join_peer *p, const struct control *c, int rc)
+static void oversized_send(struct join_peer *p, const struct control *c, int rc)
 {
     if (rc == MESH_OK)
-        rc = link_tell(p->link, c, SENDER_SERVICES, true, 0);
+        rc = link_send_control(p->link, c, SENDER_SERVICES, true, 0);
     if (rc != MESH_OK && rc != MESH_ENOPROCESS)
         net_disconnect(p->link); /* the disconnect notifies the waiter */
 }
 
-static void skipped_refuse_spawn(struct join_peer *p, const struct control *c)
+static void oversized_refuse_spawn(struct join_peer *p, const struct control *c)
 {
     mesh_buf reason;
     mesh_buf_init(&reason);
     int rc = mesh_put_atom(&reason, mesh_str("system_limit"));
     const struct control reply = {
         .kind = CONTROL_SPAWN_REPLY, .ref = c->ref, .to = c->from, .result = mesh_buf_term(&reason)};
-    skipped_say(p, &reply, rc);
+    oversized_send(p, &reply, rc);
     mesh_buf_fini(&reason);
 }
 
-static void skipped_refuse_call(struct join_peer *p, const struct control *c, const struct service_call *call,
-                                mesh_term toobig)
+static void oversized_refuse_call(struct join_peer *p, const struct control *c, const struct service_call *call,
+                                  mesh_term toobig)
 {
-    const mesh_term watch = service_watch(call);
+    const mesh_term watch = service_monitor_ref(call);
     const struct control down = {
         .kind = CONTROL_DOWN, .from = c->to, .to = call->from, .ref = watch, .message = toobig};
     if (watch.len > 0) /* a caller without a monitor times out */
-        skipped_say(p, &down, MESH_OK);
+        oversized_send(p, &down, MESH_OK);
 }
 
 /* Replaces an oversized reply with a failure. */
-static bool skipped_fail_answer(const struct join_peer *p, const struct control *c, struct control *instead,
-                                mesh_term toobig, mesh_buf *buf)
+static bool oversized_fail_reply(const struct join_peer *p, const struct control *c, struct control *instead,
+                                 mesh_term toobig, mesh_buf *buf)
 {
     mesh_term tag;
     uint64_t number = 0;
@@ -81,23 +81,23 @@ static bool skipped_fail_answer(const struct join_peer *p, const struct control 
     return true;
 }
 
-bool skipped_stand_in(struct join_peer *p, const struct control *c, struct control *instead, mesh_buf *buf)
+bool oversized_replace(struct join_peer *p, const struct control *c, struct control *instead, mesh_buf *buf)
 {
     static const uint8_t atom[] = {119, 6, 't', 'o', 'o', 'b', 'i', 'g'};
     const mesh_term toobig = {atom, sizeof atom, NULL};
     struct service_call call;
     switch (c->kind) {
     case CONTROL_SPAWN:
-        skipped_refuse_spawn(p, c);
+        oversized_refuse_spawn(p, c);
         return false;
     case CONTROL_SEND:
     case CONTROL_SEND_NAME:
     case CONTROL_SEND_ALIAS:
         if (!service_is_call(c->message, &call))
-            return skipped_fail_answer(p, c, instead, toobig, buf);
-        skipped_refuse_call(p, c, &call, toobig);
+            return oversized_fail_reply(p, c, instead, toobig, buf);
+        oversized_refuse_call(p, c, &call, toobig);
         *instead = (struct control){.kind = CONTROL_DEMONITOR, .from = call.from, .to = c->to};
-        instead->ref = service_watch(&call);
+        instead->ref = service_monitor_ref(&call);
         return instead->ref.len > 0;
     default: /* an exit signal: replace its reason */
         *instead = *c;

@@ -7,7 +7,7 @@
 #include "admin/functions.h"
 #include "node/node.h"
 
-struct asked {
+struct admin_client {
     struct functions *functions;
     struct gate answers;
     pthread_mutex_t lock;       /* several may be answered at once */
@@ -16,20 +16,20 @@ struct asked {
     mesh_buf text;
 };
 
-void asked_init(struct asked *a, mesh_node *node);
+void admin_client_init(struct admin_client *a, mesh_node *node);
 /* After the node has stopped. */
-void asked_fini(struct asked *a);
+void admin_client_fini(struct admin_client *a);
 
 /* Calls a function with a list of arguments, written as a term, and waits for its reply. */
-mesh_term ask(struct asked *a, const char *function, const char *args);
-/* The same, begun only: true if the reply comes later. asked_await waits for it. */
-bool ask_begin(struct asked *a, const char *function, const char *args);
-mesh_term ask_end(struct asked *a);
+mesh_term admin_call(struct admin_client *a, const char *function, const char *args);
+/* Starts a call. Returns true if the reply is deferred; admin_call_end waits for it. */
+bool admin_call_begin(struct admin_client *a, const char *function, const char *args);
+mesh_term admin_call_end(struct admin_client *a);
 
 /* Calls it, and expects the reply to be this term. */
-void ask_expect(struct asked *a, const char *function, const char *args, const char *reply);
+void admin_call_expect(struct admin_client *a, const char *function, const char *args, const char *reply);
 
 /* Calls it, and expects {:error, %{error: ...}}, or badarg or the like. */
-void ask_refused(struct asked *a, const char *function, const char *args, const char *error);
+void admin_call_refused(struct admin_client *a, const char *function, const char *args, const char *error);
 
 #endif

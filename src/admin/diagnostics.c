@@ -7,7 +7,7 @@
 #include "node/services/stats_history.h"
 #include "runtime/actor.h"
 
-static enum spawn_outcome recent_finish(struct item_list *items, mesh_buf *result)
+static enum spawn_outcome diagnostics_finish(struct item_list *items, mesh_buf *result)
 {
     mesh_term list;
     int rc = items_list(items, &list);
@@ -18,7 +18,7 @@ static enum spawn_outcome recent_finish(struct item_list *items, mesh_buf *resul
 
 /* ---- history ---- */
 
-static enum spawn_outcome recent_do_history(struct functions *f, mesh_term args, mesh_buf *result)
+static enum spawn_outcome diagnostics_do_history(struct functions *f, mesh_term args, mesh_buf *result)
 {
     uint32_t seconds;
     if (mesh_match(args, "[~u]", &seconds) != MESH_OK || seconds == 0 ||
@@ -30,12 +30,12 @@ static enum spawn_outcome recent_do_history(struct functions *f, mesh_term args,
 
 enum spawn_outcome job_history(void *context, const struct spawn_call *call, mesh_buf *result)
 {
-    return job_start(context, call, true, recent_do_history, result);
+    return job_start(context, call, true, diagnostics_do_history, result);
 }
 
 /* ---- log ---- */
 
-static void recent_add_line(void *context, const struct log_tail_line *line)
+static void diagnostics_add_line(void *context, const struct log_tail_line *line)
 {
     static const char *const levels[] = {
         [MESH_LOG_ERROR] = "error", [MESH_LOG_WARN] = "warn", [MESH_LOG_INFO] = "info", [MESH_LOG_DEBUG] = "debug"};
@@ -44,7 +44,7 @@ static void recent_add_line(void *context, const struct log_tail_line *line)
               levels[line->level], line->message, line->fields);
 }
 
-static enum spawn_outcome recent_do_log(struct functions *f, mesh_term args, mesh_buf *result)
+static enum spawn_outcome diagnostics_do_log(struct functions *f, mesh_term args, mesh_buf *result)
 {
     uint32_t seconds;
     struct item_list lines;
@@ -52,39 +52,39 @@ static enum spawn_outcome recent_do_log(struct functions *f, mesh_term args, mes
         return outcome_badarg(result);
     const uint64_t now_ms = clock_wall_ms(), span_ms = (uint64_t)seconds * 1000;
     items_init(&lines);
-    log_tail_each(f->node->runtime.log.tail, seconds > 0 && span_ms < now_ms ? now_ms - span_ms : 0, recent_add_line,
-                  &lines);
-    return recent_finish(&lines, result);
+    log_tail_each(f->node->runtime.log.tail, seconds > 0 && span_ms < now_ms ? now_ms - span_ms : 0,
+                  diagnostics_add_line, &lines);
+    return diagnostics_finish(&lines, result);
 }
 
 enum spawn_outcome job_log(void *context, const struct spawn_call *call, mesh_buf *result)
 {
-    return job_start(context, call, true, recent_do_log, result);
+    return job_start(context, call, true, diagnostics_do_log, result);
 }
 
 /* ---- crashing ---- */
 
-static enum spawn_outcome recent_do_crashing(struct functions *f, mesh_term args, mesh_buf *result)
+static enum spawn_outcome diagnostics_do_crashing(struct functions *f, mesh_term args, mesh_buf *result)
 {
     struct runtime *rt = &f->node->runtime;
     const uint64_t now_ns = clock_now_ns();
     struct backoff_culprit culprit;
     char id[MESH_ID_MAX];
-    struct item_list culprits;
+    struct item_list crashes;
     (void)args;
-    items_init(&culprits);
+    items_init(&crashes);
     for (size_t i = 0; backoff_culprit_at(&rt->backoff, i, &culprit, id); i++) {
         const struct class *class = rt->class_by_index[culprit.class_index];
         const mesh_bytes name = {id, culprit.id_len};
         const uint64_t ago_ms = now_ns > culprit.last_ns ? (now_ns - culprit.last_ns) / 1000000 : 0;
-        ITEMS_ADD(&culprits, "%{capability: ~s, module: ~s, id: ~b, crashes: ~u, ago_ms: ~u, backs_off: ~o}",
+        ITEMS_ADD(&crashes, "%{capability: ~s, module: ~s, id: ~b, crashes: ~u, ago_ms: ~u, backs_off: ~o}",
                   (const char *)class->capability->name, class->module->ops.name, name, culprit.crashes, ago_ms,
                   backoff_refuses(&rt->backoff, culprit.class_index, name, now_ns));
     }
-    return recent_finish(&culprits, result);
+    return diagnostics_finish(&crashes, result);
 }
 
 enum spawn_outcome job_crashing(void *context, const struct spawn_call *call, mesh_buf *result)
 {
-    return job_start(context, call, true, recent_do_crashing, result);
+    return job_start(context, call, true, diagnostics_do_crashing, result);
 }

@@ -62,7 +62,7 @@ static void play(mesh_node **nodes, struct ring *ring)
     assert_int_equal(answered, ring->count - 1);
 }
 
-static void rings_across_connections(void **state)
+static void call_cycles_across_connections(void **state)
 {
     mesh_node *nodes[NODES];
     (void)state;
@@ -97,7 +97,7 @@ static void rings_across_connections(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(rings_across_connections),
+        cmocka_unit_test(call_cycles_across_connections),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -70,7 +70,7 @@ static int end(void **state)
     return 0;
 }
 
-static void every_size_crosses(void **state)
+static void every_size_is_delivered(void **state)
 {
     mesh_task *task;
     int wrong = -1;
@@ -89,7 +89,7 @@ static uint64_t bytes_in(mesh_node *node)
 }
 
 /* As a term a reply has over 150 bytes. A call goes as one, too, while the cluster is at work. */
-static void short_replies_are_briefs(void **state)
+static void short_replies_use_compact_frames(void **state)
 {
     (void)state;
     assert_true(is_echoed(3, 3));
@@ -101,7 +101,7 @@ static void short_replies_are_briefs(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(every_size_crosses),
-                                       cmocka_unit_test(short_replies_are_briefs)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(every_size_is_delivered),
+                                       cmocka_unit_test(short_replies_use_compact_frames)};
     return cmocka_run_group_tests(tests, begin, end);
 }

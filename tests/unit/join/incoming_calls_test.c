@@ -1,6 +1,6 @@
 /* Tests of incoming erpc calls over a real link, with the test's socket as the peer: replies, their order, and
  * discarded outcomes. */
-#include "join/asks.h"
+#include "join/incoming_calls.h"
 
 #include <stdio.h>
 
@@ -40,7 +40,7 @@ static bool not_outstanding(void *context, uint32_t challenge)
 
 struct shelf {
     struct gate gate;
-    mesh_from from[ASKS_MAX];
+    mesh_from from[INCOMING_CALLS_MAX];
     _Atomic uint32_t count;
 };
 
@@ -259,7 +259,7 @@ static void a_call_begins_and_ends(void **state)
 }
 
 /* A call is told before its end, however many there are, and each has a pid of its own. */
-static void calls_at_once_are_told_apart(void **state)
+static void concurrent_calls_are_distinguished(void **state)
 {
     enum { CALLS = 1000 };
     static struct stage s;
@@ -297,7 +297,7 @@ static void calls_at_once_are_told_apart(void **state)
     finish(&s);
 }
 
-static void who_gives_up_hears_no_more(void **state)
+static void an_abandoned_call_gets_no_reply(void **state)
 {
     static struct stage s;
     (void)state;
@@ -323,7 +323,7 @@ static void who_gives_up_hears_no_more(void **state)
     finish(&s);
 }
 
-static void a_process_that_does_not_answer_is_late(void **state)
+static void an_unanswered_call_times_out(void **state)
 {
     static struct stage s;
     static struct parked parked = PARKED_INIT;
@@ -332,9 +332,9 @@ static void a_process_that_does_not_answer_is_late(void **state)
     assert_int_equal(mesh_register_capability(s.node, "test", NULL), MESH_OK);
     const mesh_pid pid = begun(&s, call_process(&s, "Agent", act_park, &parked));
     gate_await(&parked.gate, 1);
-    asks_expire(join_of(s.node), clock_now_ns());
+    incoming_expire(join_of(s.node), clock_now_ns());
     silence(&s);
-    asks_expire(join_of(s.node), clock_now_ns() + UINT64_C(5000000000));
+    incoming_expire(join_of(s.node), clock_now_ns() + UINT64_C(5000000000));
     ended(&s, 1, &pid, "{:r, :exit, {:timeout, {Mesh.Actors.ActorOwner, :call, 5}}}");
     reply_late(parked.from[0]);
     silence(&s);
@@ -356,7 +356,7 @@ static void answered(struct stage *s, const char *module, const char *outcome)
 }
 
 /* Half of what a peer may ask for at a time may wait for a disk that stands still. */
-static void mesh_calls_that_wait_for_a_disk_leave_room_for_others(void **state)
+static void durable_calls_leave_room_for_other_calls(void **state)
 {
     enum { MOST = 8 };
     static struct stage s;
@@ -372,7 +372,7 @@ static void mesh_calls_that_wait_for_a_disk_leave_room_for_others(void **state)
     assert_int_equal(mesh_register_module(s.node, &keeper), MESH_OK);
     assert_int_equal(mesh_register_capability(s.node, "test", NULL), MESH_OK);
     answered(&s, "Keeper", ", 1}}");
-    join_of(s.node)->peers->asks.asker.most = MOST;
+    join_of(s.node)->peers->incoming.requester.max_calls = MOST;
     fake_hold(&fake, true);
     for (int i = 0; i < MOST / 2; i++)
         begun(&s, call_process(&s, "Keeper", act_add, NULL));
@@ -390,7 +390,7 @@ static void mesh_calls_that_wait_for_a_disk_leave_room_for_others(void **state)
     fake_fini(&fake);
 }
 
-static void a_link_that_ends_leaves_nothing(void **state)
+static void a_closed_link_frees_its_calls(void **state)
 {
     enum { CALLS = 100 };
     static struct stage s;
@@ -405,13 +405,13 @@ static void a_link_that_ends_leaves_nothing(void **state)
     agent_stop(s.node);
 }
 
-static void there_are_so_many_at_most(void **state)
+static void calls_in_flight_are_bounded(void **state)
 {
     static struct stage s;
     struct control c;
     (void)state;
     begin(&s);
-    for (uint32_t i = 0; i < ASKS_MAX; i += 64) {
+    for (uint32_t i = 0; i < INCOMING_CALLS_MAX; i += 64) {
         for (int k = 0; k < 64; k++)
             spawn(&s, false, "[:r, :m, :keep, [1]]");
         for (uint32_t k = 1; k <= 64; k++)
@@ -422,7 +422,7 @@ static void there_are_so_many_at_most(void **state)
     assert_int_equal(c.kind, CONTROL_SPAWN_REPLY);
     assert_int_equal(number_of(c.ref), ref);
     assert_int_equal(mesh_match(c.result, ":system_limit"), MESH_OK);
-    gate_await(&shelf.gate, ASKS_MAX);
+    gate_await(&shelf.gate, INCOMING_CALLS_MAX);
     assert_int_equal(reply_number(shelf.from[0], 1), MESH_OK);
     next(&s, &c);
     assert_int_equal(c.kind, CONTROL_DOWN);
@@ -433,11 +433,11 @@ static void there_are_so_many_at_most(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(a_call_begins_and_ends),
-                                       cmocka_unit_test(calls_at_once_are_told_apart),
-                                       cmocka_unit_test(who_gives_up_hears_no_more),
-                                       cmocka_unit_test(a_process_that_does_not_answer_is_late),
-                                       cmocka_unit_test(a_link_that_ends_leaves_nothing),
-                                       cmocka_unit_test(there_are_so_many_at_most),
-                                       cmocka_unit_test(mesh_calls_that_wait_for_a_disk_leave_room_for_others)};
+                                       cmocka_unit_test(concurrent_calls_are_distinguished),
+                                       cmocka_unit_test(an_abandoned_call_gets_no_reply),
+                                       cmocka_unit_test(an_unanswered_call_times_out),
+                                       cmocka_unit_test(a_closed_link_frees_its_calls),
+                                       cmocka_unit_test(calls_in_flight_are_bounded),
+                                       cmocka_unit_test(durable_calls_leave_room_for_other_calls)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

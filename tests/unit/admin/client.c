@@ -1,9 +1,9 @@
 /* Test client for the mesh_admin functions. */
-#include "unit/admin/asked.h"
+#include "unit/admin/client.h"
 
 static void answer(void *context, uint64_t token, enum spawn_outcome outcome, mesh_term result)
 {
-    struct asked *a = context;
+    struct admin_client *a = context;
     pthread_mutex_lock(&a->lock);
     a->outcome = token == 7 && outcome != SPAWN_LATER ? outcome : SPAWN_UNDEF;
     mesh_buf_clear(&a->result);
@@ -13,22 +13,22 @@ static void answer(void *context, uint64_t token, enum spawn_outcome outcome, me
     gate_add(&a->answers);
 }
 
-void asked_init(struct asked *a, mesh_node *node)
+void admin_client_init(struct admin_client *a, mesh_node *node)
 {
-    *a = (struct asked){.answers = GATE_INIT, .lock = PTHREAD_MUTEX_INITIALIZER};
+    *a = (struct admin_client){.answers = GATE_INIT, .lock = PTHREAD_MUTEX_INITIALIZER};
     mesh_buf_init(&a->result);
     mesh_buf_init(&a->text);
     a->functions = functions_create(node, answer, a);
 }
 
-void asked_fini(struct asked *a)
+void admin_client_fini(struct admin_client *a)
 {
     functions_destroy(a->functions);
     mesh_buf_fini(&a->result);
     mesh_buf_fini(&a->text);
 }
 
-static const struct spawn_function *find(struct asked *a, const char *function, uint32_t arity)
+static const struct spawn_function *find(struct admin_client *a, const char *function, uint32_t arity)
 {
     size_t count;
     const struct spawn_function *table = functions_table(a->functions, &count);
@@ -40,7 +40,7 @@ static const struct spawn_function *find(struct asked *a, const char *function, 
     return NULL;
 }
 
-bool ask_begin(struct asked *a, const char *function, const char *args)
+bool admin_call_begin(struct admin_client *a, const char *function, const char *args)
 {
     mesh_buf list;
     mesh_reader r;
@@ -72,32 +72,32 @@ bool ask_begin(struct asked *a, const char *function, const char *args)
     return outcome == SPAWN_LATER;
 }
 
-mesh_term ask_end(struct asked *a)
+mesh_term admin_call_end(struct admin_client *a)
 {
     gate_await(&a->answers, 1);
     assert_int_equal(mesh_term_check(a->result.data, a->result.len, NULL, NULL), MESH_OK);
     return mesh_buf_term(&a->result);
 }
 
-mesh_term ask(struct asked *a, const char *function, const char *args)
+mesh_term admin_call(struct admin_client *a, const char *function, const char *args)
 {
-    if (ask_begin(a, function, args))
-        return ask_end(a);
+    if (admin_call_begin(a, function, args))
+        return admin_call_end(a);
     assert_int_equal(mesh_term_check(a->result.data, a->result.len, NULL, NULL), MESH_OK);
     return mesh_buf_term(&a->result);
 }
 
-void ask_expect(struct asked *a, const char *function, const char *args, const char *reply)
+void admin_call_expect(struct admin_client *a, const char *function, const char *args, const char *reply)
 {
-    assert_int_equal(mesh_inspect(ask(a, function, args), &a->text), MESH_OK);
+    assert_int_equal(mesh_inspect(admin_call(a, function, args), &a->text), MESH_OK);
     assert_int_equal(a->outcome, SPAWN_RETURN);
     assert_string_equal((const char *)a->text.data, reply);
 }
 
-void ask_refused(struct asked *a, const char *function, const char *args, const char *error)
+void admin_call_refused(struct admin_client *a, const char *function, const char *args, const char *error)
 {
     mesh_bytes name;
-    mesh_term reply = ask(a, function, args);
+    mesh_term reply = admin_call(a, function, args);
     if (a->outcome == SPAWN_RETURN) {
         assert_int_equal(mesh_match(reply, "{:error, %{error: ~a, text: _, reason: _}}", &name), MESH_OK);
     } else {

@@ -1,5 +1,5 @@
 /* Tests of the mesh_admin functions for processes and their saved state, such as show, find, stop and forget. */
-#include "unit/admin/asked.h"
+#include "unit/admin/client.h"
 #include "unit/node/memnet.h"
 #include "unit/store/fake.h"
 
@@ -12,7 +12,7 @@ struct kept {
     struct fake fake;
     struct store *store;
     mesh_node *node;
-    struct asked asked;
+    struct admin_client client;
 };
 
 /* A node with the capability "test", and the module Agent in memory; with a store also the durable Keeper. */
@@ -31,14 +31,14 @@ static void kept_open(struct kept *k, bool with_store)
         assert_int_equal(mesh_register_module(k->node, &keeper), MESH_OK);
     }
     memnet_register(k->node, "test", SHARDS);
-    asked_init(&k->asked, k->node);
+    admin_client_init(&k->client, k->node);
     memnet_await_held(k->node, SHARDS);
 }
 
 static void kept_close(struct kept *k)
 {
     assert_int_equal(mesh_node_stop(k->node), MESH_OK);
-    asked_fini(&k->asked);
+    admin_client_fini(&k->client);
     if (k->store != NULL) {
         store_close(k->store, PATIENCE_MS);
         fake_fini(&k->fake);
@@ -68,25 +68,27 @@ static void a_process_is_shown_and_not_started(void **state)
     struct kept k;
     (void)state;
     kept_open(&k, false);
-    ask_expect(
-        &k.asked, "show", "[\"test\", \"Agent\", \"x\"]",
+    admin_call_expect(
+        &k.client, "show", "[\"test\", \"Agent\", \"x\"]",
         "{:ok, %{alive: false, busy: false, node: \"n0@test\", reminders: [], saved_ms: 0, since_ms: 0, states: []}}");
     assert_int_equal(add(&k, "Agent", "x"), 1);
     assert_int_equal(add(&k, "Agent", "x"), 2);
-    ask_expect(&k.asked, "show", "[\"test\", \"Agent\", \"x\"]",
-               "{:ok, %{alive: true, busy: false, node: \"n0@test\", reminders: [], saved_ms: 0, since_ms: 0, states: "
-               "[%{n: 2}]}}");
+    admin_call_expect(
+        &k.client, "show", "[\"test\", \"Agent\", \"x\"]",
+        "{:ok, %{alive: true, busy: false, node: \"n0@test\", reminders: [], saved_ms: 0, since_ms: 0, states: "
+        "[%{n: 2}]}}");
     agent_passivate(k.node, 1);
-    ask_expect(&k.asked, "show", "[\"test\", \"Agent\", \"x\"]",
-               "{:ok, %{alive: false, busy: false, node: \"n0@test\", reminders: [], saved_ms: 0, since_ms: 0, states: "
-               "[%{n: 2}]}}");
+    admin_call_expect(
+        &k.client, "show", "[\"test\", \"Agent\", \"x\"]",
+        "{:ok, %{alive: false, busy: false, node: \"n0@test\", reminders: [], saved_ms: 0, since_ms: 0, states: "
+        "[%{n: 2}]}}");
     assert_int_equal(script_count(&script.inits), 1);
     assert_int_equal(script_count(&script.restores), 0);
-    ask_refused(&k.asked, "show", "[\"other\", \"Agent\", \"x\"]", "MESH_ENOCAPABILITY");
+    admin_call_refused(&k.client, "show", "[\"other\", \"Agent\", \"x\"]", "MESH_ENOCAPABILITY");
     kept_close(&k);
 }
 
-static void a_durable_process_says_since_when(void **state)
+static void show_reports_times_of_a_durable_process(void **state)
 {
     struct kept k;
     uint64_t since, saved;
@@ -94,14 +96,14 @@ static void a_durable_process_says_since_when(void **state)
     kept_open(&k, true);
     const uint64_t before = clock_wall_ms();
     assert_int_equal(add(&k, "Keeper", "x"), 1);
-    mesh_term seen = ask(&k.asked, "show", "[\"test\", :Keeper, \"x\"]");
+    mesh_term seen = admin_call(&k.client, "show", "[\"test\", :Keeper, \"x\"]");
     assert_int_equal(
         mesh_match(seen, "{:ok, %{alive: true, since_ms: ~u, saved_ms: ~u, states: [%{n: 1}]}}", &since, &saved),
         MESH_OK);
     assert_in_range(since, before, clock_wall_ms());
     assert_in_range(saved, since, clock_wall_ms());
     agent_passivate(k.node, 1);
-    seen = ask(&k.asked, "show", "[\"test\", :Keeper, \"x\"]");
+    seen = admin_call(&k.client, "show", "[\"test\", :Keeper, \"x\"]");
     uint64_t asleep_saved;
     assert_int_equal(
         mesh_match(seen, "{:ok, %{alive: false, since_ms: 0, saved_ms: ~u, states: [%{n: 1}]}}", &asleep_saved),
@@ -129,7 +131,7 @@ static void reminders_are_shown(void **state)
     assert_int_equal(mesh_call(k.node, &r, &result), MESH_OK);
     mesh_result_release(&result);
     mesh_buf_fini(&message);
-    mesh_term seen = ask(&k.asked, "show", "[\"test\", :Keeper, \"x\"]");
+    mesh_term seen = admin_call(&k.client, "show", "[\"test\", :Keeper, \"x\"]");
     assert_int_equal(mesh_match(seen, "{:ok, %{reminders: [%{name: \"rent\", at_ms: 4102444800000, every_ms: 60000, "
                                       "message: nil}]}}"),
                      MESH_OK);
@@ -163,7 +165,7 @@ static void a_busy_process_is_shown_as_it_was_saved(void **state)
     assert_int_equal(mesh_cast(k.node, &r), MESH_OK);
     mesh_buf_fini(&message);
     gate_await(&parked.gate, 1);
-    mesh_term seen = ask(&k.asked, "show", "[\"test\", :Keeper, \"x\"]");
+    mesh_term seen = admin_call(&k.client, "show", "[\"test\", :Keeper, \"x\"]");
     assert_int_equal(mesh_match(seen, "{:ok, %{alive: true, busy: true, states: [%{n: 1}]}}"), MESH_OK);
     assert_int_equal(reply_number(parked.from[0], 0), MESH_OK);
     assert_int_equal(add(&k, "Keeper", "x"), 101);
@@ -172,7 +174,7 @@ static void a_busy_process_is_shown_as_it_was_saved(void **state)
 
 /* ---- ids ---- */
 
-static void what_is_saved_is_listed_by_pages(void **state)
+static void saved_ids_are_paginated(void **state)
 {
     enum { MANY = FUNCTIONS_IDS_MAX + 3 };
     struct kept k;
@@ -182,14 +184,15 @@ static void what_is_saved_is_listed_by_pages(void **state)
     uint32_t count;
     (void)state;
     kept_open(&k, true);
-    ask_expect(&k.asked, "ids", "[\"test\", \"\", nil]", "{:ok, %{ids: [], node: \"n0@test\"}}");
+    admin_call_expect(&k.client, "ids", "[\"test\", \"\", nil]", "{:ok, %{ids: [], node: \"n0@test\"}}");
     for (int i = 0; i < MANY; i++) {
         snprintf(id, sizeof id, "x%04d", i);
         add(&k, "Keeper", id);
     }
     add(&k, "Keeper", "y");
     mesh_term all;
-    assert_int_equal(mesh_match(ask(&k.asked, "ids", "[\"test\", \"\", nil]"), "{:ok, %{ids: ~t}}", &all), MESH_OK);
+    assert_int_equal(mesh_match(admin_call(&k.client, "ids", "[\"test\", \"\", nil]"), "{:ok, %{ids: ~t}}", &all),
+                     MESH_OK);
     r = mesh_reader_of(all);
     assert_int_equal(mesh_read_list(&r, &count), MESH_OK);
     assert_int_equal(count, FUNCTIONS_IDS_MAX);
@@ -198,15 +201,15 @@ static void what_is_saved_is_listed_by_pages(void **state)
         assert_int_equal(mesh_read_term(&r, &item), MESH_OK);
     assert_int_equal(mesh_match(item, "{\"Keeper\", ~b}", &last), MESH_OK);
     snprintf(args, sizeof args, "[\"test\", \"\", {\"Keeper\", \"%.*s\"}]", (int)last.len, (const char *)last.data);
-    ask_expect(&k.asked, "ids", args,
-               "{:ok, %{ids: [{\"Keeper\", \"x1000\"}, {\"Keeper\", \"x1001\"}, {\"Keeper\", \"x1002\"}, "
-               "{\"Keeper\", \"y\"}], node: \"n0@test\"}}");
-    ask_expect(&k.asked, "ids", "[:test, \"x012\", {:Keeper, \"x0127\"}]",
-               "{:ok, %{ids: [{\"Keeper\", \"x0128\"}, {\"Keeper\", \"x0129\"}], node: \"n0@test\"}}");
-    ask_refused(&k.asked, "ids", "[\"other\", \"\", nil]", "MESH_ENOCAPABILITY");
+    admin_call_expect(&k.client, "ids", args,
+                      "{:ok, %{ids: [{\"Keeper\", \"x1000\"}, {\"Keeper\", \"x1001\"}, {\"Keeper\", \"x1002\"}, "
+                      "{\"Keeper\", \"y\"}], node: \"n0@test\"}}");
+    admin_call_expect(&k.client, "ids", "[:test, \"x012\", {:Keeper, \"x0127\"}]",
+                      "{:ok, %{ids: [{\"Keeper\", \"x0128\"}, {\"Keeper\", \"x0129\"}], node: \"n0@test\"}}");
+    admin_call_refused(&k.client, "ids", "[\"other\", \"\", nil]", "MESH_ENOCAPABILITY");
     kept_close(&k);
     kept_open(&k, false);
-    ask_refused(&k.asked, "ids", "[\"test\", \"\", nil]", "MESH_ENOSTORE");
+    admin_call_refused(&k.client, "ids", "[\"test\", \"\", nil]", "MESH_ENOSTORE");
     kept_close(&k);
 }
 
@@ -214,35 +217,36 @@ static void what_is_saved_is_listed_by_pages(void **state)
 
 static const char forget_keeper[] = "[\"test\", \"Keeper\", \"x\", 60000]";
 
-static void what_is_kept_of_a_process_is_forgotten(void **state)
+static void forget_deletes_saved_state(void **state)
 {
     struct kept k;
     (void)state;
     kept_open(&k, true);
-    ask_expect(&k.asked, "forget", forget_keeper, "{:ok, %{node: \"n0@test\"}}"); /* there is nothing */
+    admin_call_expect(&k.client, "forget", forget_keeper, "{:ok, %{node: \"n0@test\"}}"); /* there is nothing */
     for (int i = 0; i < 2; i++) {
         assert_int_equal(add(&k, "Keeper", "x"), 1);
-        ask_expect(&k.asked, "forget", forget_keeper, "{:ok, %{node: \"n0@test\"}}"); /* it lives */
+        admin_call_expect(&k.client, "forget", forget_keeper, "{:ok, %{node: \"n0@test\"}}"); /* it lives */
         assert_int_equal(add(&k, "Keeper", "x"), 1);
         agent_passivate(k.node, 1);
         const int restores = script_count(&script.restores);
-        ask_expect(&k.asked, "forget", forget_keeper, "{:ok, %{node: \"n0@test\"}}"); /* it sleeps, and is not woken */
+        admin_call_expect(&k.client, "forget", forget_keeper,
+                          "{:ok, %{node: \"n0@test\"}}"); /* it sleeps, and is not woken */
         assert_int_equal(script_count(&script.restores), restores);
-        ask_expect(&k.asked, "ids", "[\"test\", \"\", nil]", "{:ok, %{ids: [], node: \"n0@test\"}}");
+        admin_call_expect(&k.client, "ids", "[\"test\", \"\", nil]", "{:ok, %{ids: [], node: \"n0@test\"}}");
     }
     /* In the node's store, too. */
     assert_int_equal(add(&k, "Agent", "x"), 1);
     agent_passivate(k.node, 1);
-    ask_expect(&k.asked, "forget", "[\"test\", \"Agent\", \"x\", 60000]", "{:ok, %{node: \"n0@test\"}}");
+    admin_call_expect(&k.client, "forget", "[\"test\", \"Agent\", \"x\", 60000]", "{:ok, %{node: \"n0@test\"}}");
     assert_int_equal(add(&k, "Agent", "x"), 1);
-    ask_expect(&k.asked, "forget", "[\"test\", \"Agent\", \"x\", 60000]", "{:ok, %{node: \"n0@test\"}}");
+    admin_call_expect(&k.client, "forget", "[\"test\", \"Agent\", \"x\", 60000]", "{:ok, %{node: \"n0@test\"}}");
     assert_int_equal(add(&k, "Agent", "x"), 1);
-    ask_refused(&k.asked, "forget", "[\"test\", \"Nobody\", \"x\", 60000]", "MESH_ENOMODULE");
+    admin_call_refused(&k.client, "forget", "[\"test\", \"Nobody\", \"x\", 60000]", "MESH_ENOMODULE");
     kept_close(&k);
 }
 
 /* Its module refuses what is there, and it has crashed so often that it may not start. */
-static void a_state_that_nobody_can_read_is_forgotten(void **state)
+static void forget_deletes_an_unreadable_state(void **state)
 {
     struct kept k;
     const struct store_id of = {mesh_str("test"), mesh_str("Keeper"), mesh_str("x")};
@@ -261,14 +265,14 @@ static void a_state_that_nobody_can_read_is_forgotten(void **state)
         mesh_result_release(&result);
     assert_int_equal(rc, MESH_EBACKOFF);
     mesh_buf_fini(&message);
-    ask_expect(&k.asked, "forget", forget_keeper, "{:ok, %{node: \"n0@test\"}}");
+    admin_call_expect(&k.client, "forget", forget_keeper, "{:ok, %{node: \"n0@test\"}}");
     assert_int_equal(add(&k, "Keeper", "x"), 1);
     mesh_buf_fini(&bad);
     kept_close(&k);
 }
 
 /* What comes while it is forgotten is handled afterwards, and begins anew. */
-static void what_comes_meanwhile_begins_anew(void **state)
+static void requests_during_forget_get_a_fresh_state(void **state)
 {
     enum { CASTS = 20 };
     struct kept k;
@@ -278,7 +282,7 @@ static void what_comes_meanwhile_begins_anew(void **state)
     for (int i = 1; i <= 5; i++)
         assert_int_equal(add(&k, "Keeper", "x"), i);
     fake_hold(&k.fake, true);
-    assert_true(ask_begin(&k.asked, "forget", forget_keeper));
+    assert_true(admin_call_begin(&k.client, "forget", forget_keeper));
     fake_await(&k.fake, &k.fake.begun, 6);
     act_message(&message, act_add, NULL);
     mesh_request r = act_request("x", &message);
@@ -286,17 +290,17 @@ static void what_comes_meanwhile_begins_anew(void **state)
     for (int i = 0; i < CASTS; i++)
         assert_int_equal(mesh_cast(k.node, &r), MESH_OK);
     mesh_buf_fini(&message);
-    assert_int_equal(gate_count(&k.asked.answers), 0);
+    assert_int_equal(gate_count(&k.client.answers), 0);
     fake_hold(&k.fake, false);
     assert_int_equal(add(&k, "Keeper", "x"), CASTS + 1);
-    assert_int_equal(mesh_match(ask_end(&k.asked), "{:ok, _}"), MESH_OK);
+    assert_int_equal(mesh_match(admin_call_end(&k.client), "{:ok, _}"), MESH_OK);
     kept_close(&k);
 }
 
 /* ---- a disk that stands still ---- */
 
 /* Half of what tools may ask for at a time may wait for it. */
-static void tools_that_wait_for_a_disk_leave_room_for_others(void **state)
+static void store_jobs_leave_room_for_other_jobs(void **state)
 {
     struct kept k;
     mesh_buf act, text;
@@ -311,16 +315,17 @@ static void tools_that_wait_for_a_disk_leave_room_for_others(void **state)
     mesh_buf_fini(&act);
     fake_hold(&k.fake, true);
     for (int i = 0; i < FUNCTIONS_JOBS_MAX / 2; i++)
-        assert_true(ask_begin(&k.asked, "call", call));
-    ask_refused(&k.asked, "call", call, "MESH_EBUSY");
-    ask_refused(&k.asked, "show", "[\"test\", \"Keeper\", \"x\"]", "MESH_EBUSY");
+        assert_true(admin_call_begin(&k.client, "call", call));
+    admin_call_refused(&k.client, "call", call, "MESH_EBUSY");
+    admin_call_refused(&k.client, "show", "[\"test\", \"Keeper\", \"x\"]", "MESH_EBUSY");
     for (int i = 0; i < FUNCTIONS_JOBS_MAX; i++)
-        assert_int_equal(mesh_match(ask(&k.asked, "call", "[\"test\", \"Agent\", \"x\", :a, nil, 60000]"), "{:ok, _}"),
-                         MESH_OK);
-    k.asked.answers.count = 0;
+        assert_int_equal(
+            mesh_match(admin_call(&k.client, "call", "[\"test\", \"Agent\", \"x\", :a, nil, 60000]"), "{:ok, _}"),
+            MESH_OK);
+    k.client.answers.count = 0;
     fake_hold(&k.fake, false);
-    gate_await(&k.asked.answers, FUNCTIONS_JOBS_MAX / 2);
-    assert_int_equal(mesh_match(ask(&k.asked, "call", call), "{:ok, _}"), MESH_OK);
+    gate_await(&k.client.answers, FUNCTIONS_JOBS_MAX / 2);
+    assert_int_equal(mesh_match(admin_call(&k.client, "call", call), "{:ok, _}"), MESH_OK);
     kept_close(&k);
 }
 
@@ -328,7 +333,7 @@ static void tools_that_wait_for_a_disk_leave_room_for_others(void **state)
 
 static void matches(struct kept *k, const char *function, const char *args, const char *pattern)
 {
-    assert_int_equal(mesh_match(ask(&k->asked, function, args), pattern), MESH_OK);
+    assert_int_equal(mesh_match(admin_call(&k->client, function, args), pattern), MESH_OK);
 }
 
 static uint32_t length_of(mesh_term list)
@@ -339,7 +344,7 @@ static uint32_t length_of(mesh_term list)
     return count;
 }
 
-static void processes_are_found_awake_and_asleep(void **state)
+static void active_and_passivated_processes_are_found(void **state)
 {
     static const char ada[] = "[\"test\", \"Agent\", \"ada\"]";
     struct kept k;
@@ -353,15 +358,15 @@ static void processes_are_found_awake_and_asleep(void **state)
     matches(&k, "look", ada, "{:ok, %{doing: nil}}");
     matches(&k, "find", "[\"a\"]", "%{processes: [%{id: \"ada\", alive: false}]}");
     matches(&k, "find", "[\"ada\"]", "%{processes: [%{id: \"ada\", alive: false}]}");
-    ask_refused(&k.asked, "sleep", ada, "MESH_ENOPROCESS");
+    admin_call_refused(&k.client, "sleep", ada, "MESH_ENOPROCESS");
     assert_int_equal(add(&k, "Agent", "ada"), 2);
     matches(&k, "find", "[\"a\"]", "%{processes: [%{id: \"ada\", alive: true}]}");
     matches(&k, "find", "[\"adam\"]", "%{processes: []}");
-    ask_refused(&k.asked, "find", "[1]", "badarg");
+    admin_call_refused(&k.client, "find", "[1]", "badarg");
     kept_close(&k);
 }
 
-static void an_id_is_found_among_many_that_begin_with_it(void **state)
+static void an_exact_id_is_found_among_prefix_matches(void **state)
 {
     struct kept k;
     mesh_term others;
@@ -374,12 +379,12 @@ static void an_id_is_found_among_many_that_begin_with_it(void **state)
     }
     add(&k, "Agent", "u");
     matches(&k, "find", "[\"u\"]", "%{processes: [%{id: \"u\"} | _], more: true}");
-    assert_int_equal(mesh_match(ask(&k.asked, "find", "[\"\"]"), "%{processes: ~t}", &others), MESH_OK);
+    assert_int_equal(mesh_match(admin_call(&k.client, "find", "[\"\"]"), "%{processes: ~t}", &others), MESH_OK);
     assert_int_equal(length_of(others), FUNCTIONS_FOUND_MAX);
     kept_close(&k);
 }
 
-static void a_process_that_waits_is_stopped(void **state)
+static void a_suspended_process_is_stopped(void **state)
 {
     static const char x[] = "[\"test\", \"Keeper\", \"x\"]";
     struct kept k;
@@ -431,7 +436,7 @@ static void crashes_are_listed_and_logged(void **state)
         snprintf(id, sizeof id, "c%d", i);
         crash(&k, id);
     }
-    assert_int_equal(length_of(ask(&k.asked, "crashing", "[]")), BACKOFF_CULPRITS);
+    assert_int_equal(length_of(admin_call(&k.client, "crashing", "[]")), BACKOFF_CULPRITS);
 
     /* A flood of one level pushes out the oldest of that level alone. */
     struct log_tail *tail = k.node->runtime.log.tail;
@@ -471,11 +476,11 @@ static void the_largest_state_comes_first(void **state)
     const uint64_t late_ms = now_ms() + PATIENCE_MS;
     mesh_term largest;
     do /* on a busy machine some may answer too late */
-        largest = ask(&k.asked, "largest", "[0]");
+        largest = admin_call(&k.client, "largest", "[0]");
     while (mesh_match(largest, "%{weighed: 200}") != MESH_OK && now_ms() < late_ms);
     assert_int_equal(mesh_match(largest, "%{processes: [%{id: \"250\"} | _], seen: 200, parts: 1}"), MESH_OK);
     matches(&k, "largest", "[1]", "%{processes: [], seen: 0}");
-    ask_refused(&k.asked, "largest", "[4294967295]", "badarg");
+    admin_call_refused(&k.client, "largest", "[4294967295]", "badarg");
     kept_close(&k);
 }
 
@@ -483,17 +488,17 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_process_is_shown_and_not_started),
-        cmocka_unit_test(a_durable_process_says_since_when),
+        cmocka_unit_test(show_reports_times_of_a_durable_process),
         cmocka_unit_test(reminders_are_shown),
         cmocka_unit_test(a_busy_process_is_shown_as_it_was_saved),
-        cmocka_unit_test(what_is_saved_is_listed_by_pages),
-        cmocka_unit_test(what_is_kept_of_a_process_is_forgotten),
-        cmocka_unit_test(a_state_that_nobody_can_read_is_forgotten),
-        cmocka_unit_test(what_comes_meanwhile_begins_anew),
-        cmocka_unit_test(tools_that_wait_for_a_disk_leave_room_for_others),
-        cmocka_unit_test(processes_are_found_awake_and_asleep),
-        cmocka_unit_test(an_id_is_found_among_many_that_begin_with_it),
-        cmocka_unit_test(a_process_that_waits_is_stopped),
+        cmocka_unit_test(saved_ids_are_paginated),
+        cmocka_unit_test(forget_deletes_saved_state),
+        cmocka_unit_test(forget_deletes_an_unreadable_state),
+        cmocka_unit_test(requests_during_forget_get_a_fresh_state),
+        cmocka_unit_test(store_jobs_leave_room_for_other_jobs),
+        cmocka_unit_test(active_and_passivated_processes_are_found),
+        cmocka_unit_test(an_exact_id_is_found_among_prefix_matches),
+        cmocka_unit_test(a_suspended_process_is_stopped),
         cmocka_unit_test(crashes_are_listed_and_logged),
         cmocka_unit_test(the_largest_state_comes_first),
     };

@@ -15,7 +15,7 @@
 
 #include "runtime/worker.h"
 
-static bool finding_on_connected(void *context, const char *node)
+static bool join_discovery_on_connected(void *context, const char *node)
 {
     struct join *j = context;
     struct net_link *link = net_find(j->net, mesh_str(node));
@@ -27,69 +27,69 @@ static bool finding_on_connected(void *context, const char *node)
 /* ---- initial discovery ---- */
 
 enum {
-    FINDING_WHOLE_TICKS = 2,    /* the second tick lets BEAM nodes announce their capabilities */
-    FINDING_NOTE_MS = 5000,     /* delay before the wait is logged */
-    FINDING_PATIENCE_MS = 30000 /* maximum wait for discovery */
+    JOIN_CONNECTED_TICKS = 2,         /* the second tick lets BEAM nodes announce their capabilities */
+    JOIN_DISCOVERY_LOG_MS = 5000,     /* delay before the wait is logged */
+    JOIN_DISCOVERY_TIMEOUT_MS = 30000 /* maximum wait for discovery */
 };
 
 /* A node reported during initial discovery. */
-struct finding_name {
-    struct finding_name *next;
+struct discovered_node {
+    struct discovered_node *next;
     bool tried; /* the first connection attempt has ended */
     char name[];
 };
 
-static void finding_end_wait(struct join *j)
+static void join_discovery_end_wait(struct join *j)
 {
     while (j->names != NULL) {
-        struct finding_name *next = j->names->next;
+        struct discovered_node *next = j->names->next;
         free(j->names);
         j->names = next;
     }
-    j->found = true;
+    j->discovered = true;
 }
 
-static struct finding_name *finding_name_of(const struct join *j, const char *name)
+static struct discovered_node *join_discovery_find_node(const struct join *j, const char *name)
 {
-    struct finding_name *n = j->names;
+    struct discovered_node *n = j->names;
     while (n != NULL && strcmp(n->name, name) != 0)
         n = n->next;
     return n;
 }
 
-static void finding_note_name(struct join *j, const char *name)
+static void join_discovery_add_node(struct join *j, const char *name)
 {
-    if (j->found || finding_name_of(j, name) != NULL)
+    if (j->discovered || join_discovery_find_node(j, name) != NULL)
         return;
     const size_t size = strlen(name) + 1;
-    struct finding_name *n = must_calloc(1, sizeof *n + size);
+    struct discovered_node *n = must_calloc(1, sizeof *n + size);
     memcpy(n->name, name, size);
     n->next = j->names;
     j->names = n;
 }
 
-static void finding_tell(struct join *j)
+static void join_discovery_check_done(struct join *j)
 {
-    const struct finding_name *n = j->names;
+    const struct discovered_node *n = j->names;
     while (n != NULL && n->tried)
         n = n->next;
-    if (j->found || n != NULL || j->heard < j->strategy_count)
+    if (j->discovered || n != NULL || j->ready_count < j->strategy_count)
         return;
-    finding_end_wait(j);
+    join_discovery_end_wait(j);
     if (j->node->membership != NULL)
         membership_on_discovered(j->node->membership);
 }
 
-void finding_failed(struct join *j, const char *name)
+void join_discovery_failed(struct join *j, const char *name)
 {
-    struct finding_name *n = finding_name_of(j, name);
+    struct discovered_node *n = join_discovery_find_node(j, name);
     if (n == NULL)
         return;
     n->tried = true;
-    finding_tell(j);
+    join_discovery_check_done(j);
 }
 
-static bool finding_has_peers(struct join *j)
+static bool join_discovery_has_peers(struct join *j)
 {
     pthread_mutex_lock(&j->lock);
     const bool any = j->peers != NULL;
@@ -98,41 +98,41 @@ static bool finding_has_peers(struct join *j)
 }
 
 /* Marks connected nodes as tried, whichever side dialled. */
-static void finding_note_links(struct join *j)
+static void join_discovery_mark_connected(struct join *j)
 {
-    for (struct finding_name *n = j->names; n != NULL; n = n->next)
-        n->tried |= finding_on_connected(j, n->name);
+    for (struct discovered_node *n = j->names; n != NULL; n = n->next)
+        n->tried |= join_discovery_on_connected(j, n->name);
 }
 
 /* BEAM nodes announce all their peers through global, including C nodes that discovery has not reported. */
-static void finding_ask_global(struct join *j)
+static void join_discovery_poll_global(struct join *j)
 {
-    if (j->whole_ticks == FINDING_WHOLE_TICKS)
+    if (j->connected_ticks == JOIN_CONNECTED_TICKS)
         return;
     pthread_mutex_lock(&j->services_lock);
-    const bool whole = global_is_whole(j->system.global);
+    const bool whole = global_is_fully_connected(j->system.global);
     pthread_mutex_unlock(&j->services_lock);
-    j->whole_ticks = whole ? j->whole_ticks + 1 : 0;
-    if (j->whole_ticks == FINDING_WHOLE_TICKS)
+    j->connected_ticks = whole ? j->connected_ticks + 1 : 0;
+    if (j->connected_ticks == JOIN_CONNECTED_TICKS)
         membership_introduced(j->node->membership);
 }
 
-void finding_tick(struct join *j)
+void join_discovery_tick(struct join *j)
 {
     const uint64_t waited_ms = (clock_now_ns() - j->began_ns) / 1000000;
     if (j->strategy_count == 0 || j->node->membership == NULL)
         return;
-    finding_note_links(j);
-    finding_tell(j);
-    if (j->found) {
-        finding_ask_global(j);
-    } else if (waited_ms >= FINDING_PATIENCE_MS) {
-        if (!finding_has_peers(j))
+    join_discovery_mark_connected(j);
+    join_discovery_check_done(j);
+    if (j->discovered) {
+        join_discovery_poll_global(j);
+    } else if (waited_ms >= JOIN_DISCOVERY_TIMEOUT_MS) {
+        if (!join_discovery_has_peers(j))
             log_write(&j->node->runtime.log, MESH_LOG_WARN, "discovery timed out; serving without it");
-        finding_end_wait(j);
+        join_discovery_end_wait(j);
         membership_on_discovered(j->node->membership);
-    } else if (waited_ms >= FINDING_NOTE_MS && !j->noted && !finding_has_peers(j)) {
-        j->noted = true;
+    } else if (waited_ms >= JOIN_DISCOVERY_LOG_MS && !j->wait_logged && !join_discovery_has_peers(j)) {
+        j->wait_logged = true;
         log_write(&j->node->runtime.log, MESH_LOG_INFO, "waiting for discovery before serving");
     }
 }
@@ -140,21 +140,21 @@ void finding_tick(struct join *j)
 /* ---- strategies ---- */
 
 /* A repeated report does not start a second connection attempt. */
-static void finding_on_seen(void *context, const char *node)
+static void join_discovery_on_seen(void *context, const char *node)
 {
     struct join *j = context;
-    finding_note_name(j, node);
+    join_discovery_add_node(j, node);
     (void)net_dial(j->net, node); /* fails only while the node stops */
 }
 
-static void finding_on_heard(void *context)
+static void join_discovery_on_ready(void *context)
 {
     struct join *j = context;
-    j->heard++;
-    finding_tell(j);
+    j->ready_count++;
+    join_discovery_check_done(j);
 }
 
-const void *finding_options(const mesh_discovery *d)
+const void *join_discovery_options(const mesh_discovery *d)
 {
     static const union {
         mesh_gossip_options gossip;
@@ -168,7 +168,7 @@ const void *finding_options(const mesh_discovery *d)
     return d->options != NULL ? d->options : &none;
 }
 
-static int finding_start_one(struct join *j, const mesh_discovery *d, mesh_reason *reason)
+static int join_discovery_start_one(struct join *j, const mesh_discovery *d, mesh_reason *reason)
 {
     struct join_strategy *s = &j->strategies[j->strategy_count];
     struct discovery_reason why = {""};
@@ -177,11 +177,11 @@ static int finding_start_one(struct join *j, const mesh_discovery *d, mesh_reaso
                                       .logger = &j->node->runtime.log,
                                       .node = j->node->runtime.name,
                                       .context = j,
-                                      .connected = finding_on_connected,
-                                      .seen = finding_on_seen,
-                                      .ready = finding_on_heard};
+                                      .connected = join_discovery_on_connected,
+                                      .seen = join_discovery_on_seen,
+                                      .ready = join_discovery_on_ready};
     s->ops = discovery_strategy_of(d->strategy);
-    int rc = s->ops->start(&env, finding_options(d), &s->running, &why);
+    int rc = s->ops->start(&env, join_discovery_options(d), &s->running, &why);
     if (rc != MESH_OK) {
         snprintf(reason->text, sizeof reason->text, "%s", why.text);
         return rc == MESH_EINVAL ? MESH_EINVAL : MESH_ESYSTEM;
@@ -191,18 +191,18 @@ static int finding_start_one(struct join *j, const mesh_discovery *d, mesh_reaso
     return MESH_OK;
 }
 
-int finding_start(struct join *j, const mesh_discovery *discovery, size_t count, mesh_reason *reason)
+int join_discovery_start(struct join *j, const mesh_discovery *discovery, size_t count, mesh_reason *reason)
 {
     int rc = MESH_OK;
     j->began_ns = clock_now_ns();
     for (size_t i = 0; i < count && rc == MESH_OK; i++)
-        rc = finding_start_one(j, &discovery[i], reason);
+        rc = join_discovery_start_one(j, &discovery[i], reason);
     return rc;
 }
 
-void finding_stop(struct join *j)
+void join_discovery_stop(struct join *j)
 {
-    finding_end_wait(j);
+    join_discovery_end_wait(j);
     for (size_t i = 0; i < j->strategy_count; i++)
         j->strategies[i].ops->stop(j->strategies[i].running, join_part_closed, j);
 }

@@ -2,7 +2,7 @@
  *
  * Reductions count handled messages. All workers together appear as one scheduler. Items with no equivalent on a C node
  * have the values of an idle BEAM, and unknown items raise badarg, as in OTP. */
-#include "admin/tool.h"
+#include "admin/tools_internal.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -54,18 +54,18 @@ void tool_read_memory(struct mesh_node *node, struct tool_memory *memory)
     tool_read_pages(&left, &code);
     memory->total = left;
     memory->processes = tool_part_of(&left, slab_chunk_bytes(&rt->cells));
-    memory->kept = tool_part_of(&left, atomic_load_explicit(&rt->state->snapshots.bytes, memory_order_relaxed));
+    memory->snapshots = tool_part_of(&left, atomic_load_explicit(&rt->state->snapshots.bytes, memory_order_relaxed));
     memory->code = tool_part_of(&left, code);
 }
 
-int tool_put_memory(const struct tool_question *q, mesh_buf *out)
+int tool_put_memory(const struct tool_call *q, mesh_buf *out)
 {
     struct tool_memory m;
     tool_read_memory(q->node, &m);
     return mesh_build(out,
                       "[{:total, ~u}, {:processes, ~u}, {:processes_used, ~u}, {:system, ~u}, {:atom, 0}, "
                       "{:atom_used, 0}, {:binary, 0}, {:code, ~u}, {:ets, ~u}]",
-                      m.total, m.processes, m.processes, m.total - m.processes, m.code, m.kept);
+                      m.total, m.processes, m.processes, m.total - m.processes, m.code, m.snapshots);
 }
 
 /* Looks up a key in a list of pairs. */
@@ -102,12 +102,12 @@ static bool tool_add_pairs(mesh_term pairs, mesh_term keys, struct tool_list *li
     return true;
 }
 
-static enum spawn_outcome tool_memory_all(const struct tool_question *q, mesh_buf *result)
+static enum spawn_outcome tool_memory_all(const struct tool_call *q, mesh_buf *result)
 {
     return outcome_of(tool_put_memory(q, result), result);
 }
 
-static enum spawn_outcome tool_memory_of(const struct tool_question *q, mesh_buf *result)
+static enum spawn_outcome tool_memory_of(const struct tool_call *q, mesh_buf *result)
 {
     mesh_bytes key;
     mesh_term keys, value;
@@ -151,33 +151,33 @@ static uint64_t tool_cpu_ns(void)
     return clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &t) == 0 ? (uint64_t)t.tv_sec * 1000000000 + (uint64_t)t.tv_nsec : 0;
 }
 
-int tool_put_io(const struct tool_question *q, mesh_buf *out)
+int tool_put_io(const struct tool_call *q, mesh_buf *out)
 {
-    uint64_t in = 0, gone = 0;
-    q->sources->traffic(q->sources->context, &in, &gone);
-    return mesh_build(out, "{{:input, ~u}, {:output, ~u}}", in, gone);
+    uint64_t in = 0, sent = 0;
+    q->sources->traffic(q->sources->context, &in, &sent);
+    return mesh_build(out, "{{:input, ~u}, {:output, ~u}}", in, sent);
 }
 
-int tool_put_wall_time(const struct tool_question *q, mesh_buf *out)
+int tool_put_wall_time(const struct tool_call *q, mesh_buf *out)
 {
     const uint64_t total = clock_now_ns() - q->node->runtime.started_ns;
     const uint64_t active = tool_cpu_ns() / q->node->runtime.worker_count;
     return mesh_build(out, "[{1, ~u, ~u}]", active < total ? active : total, total);
 }
 
-static int tool_put_since(const struct tool_question *q, enum tool_total which, uint64_t total, mesh_buf *out)
+static int tool_put_since(const struct tool_call *q, enum tool_total which, uint64_t total, mesh_buf *out)
 {
     return mesh_build(out, "{~u, ~u}", total, tool_since(q, which, total));
 }
 
-static int tool_put_work(const struct tool_question *q, mesh_buf *out)
+static int tool_put_work(const struct tool_call *q, mesh_buf *out)
 {
     mesh_stats stats;
     const int rc = stats_read(&q->node->runtime, NULL, NULL, &stats);
     return rc ? rc : tool_put_since(q, TOOL_SINCE_WORK, stats.calls + stats.casts + stats.infos, out);
 }
 
-static bool tool_put_statistics(const struct tool_question *q, mesh_term item, mesh_buf *out, int *built)
+static bool tool_put_statistics(const struct tool_call *q, mesh_term item, mesh_buf *out, int *built)
 {
     static const char *const queues[] = {":run_queue", ":total_run_queue_lengths", ":total_run_queue_lengths_all",
                                          ":total_active_tasks", ":total_active_tasks_all"};
@@ -208,7 +208,7 @@ static bool tool_put_statistics(const struct tool_question *q, mesh_term item, m
     return true;
 }
 
-static enum spawn_outcome tool_statistics(const struct tool_question *q, mesh_buf *result)
+static enum spawn_outcome tool_statistics(const struct tool_call *q, mesh_buf *result)
 {
     mesh_term item;
     int built = MESH_OK;
@@ -218,7 +218,7 @@ static enum spawn_outcome tool_statistics(const struct tool_question *q, mesh_bu
 }
 
 /* Accepts only scheduler_wall_time, which is always on, and returns its previous value. */
-static enum spawn_outcome tool_system_flag(const struct tool_question *q, mesh_buf *result)
+static enum spawn_outcome tool_system_flag(const struct tool_call *q, mesh_buf *result)
 {
     if (mesh_match(q->args, "[:scheduler_wall_time, _]") != MESH_OK)
         return outcome_badarg(result);
@@ -229,7 +229,7 @@ static enum spawn_outcome tool_system_flag(const struct tool_question *q, mesh_b
 
 /* Constant items. otp_release is the oldest supported release, because tools use it for feature detection. */
 static const struct {
-    const char *item, *is;
+    const char *item, *constant;
 } tool_system_items[] = {
     {":otp_release", "'25'"},
     {":version", "'" MESH_VERSION "'"},
@@ -269,7 +269,7 @@ int tool_put_chars(const char *text, mesh_buf *out)
     return rc ? rc : mesh_put_empty(out);
 }
 
-static int tool_put_version(const struct tool_question *q, mesh_buf *out)
+static int tool_put_version(const struct tool_call *q, mesh_buf *out)
 {
     char text[128];
     snprintf(text, sizeof text, "Mesh " MESH_VERSION " in C [64-bit] [workers:%u]", q->node->runtime.worker_count);
@@ -291,7 +291,7 @@ int tool_put_allocators(struct mesh_node *node, mesh_buf *out)
     struct tool_memory m;
     tool_read_memory(node, &m);
     const char *const names[] = {"processes", "program"};
-    const uint64_t sizes[] = {m.processes + m.kept + 1, m.total - m.processes - m.kept + 1};
+    const uint64_t sizes[] = {m.processes + m.snapshots + 1, m.total - m.processes - m.snapshots + 1};
     struct tool_list list;
     tool_list_begin(&list);
     for (size_t i = 0; i < 2; i++)
@@ -308,7 +308,7 @@ static uint64_t tool_process_limit(const struct runtime *rt)
     return rt->options.max_processes != 0 ? rt->options.max_processes : pids;
 }
 
-static bool tool_put_own_info(const struct tool_question *q, mesh_term item, mesh_buf *out, int *built)
+static bool tool_put_own_info(const struct tool_call *q, mesh_term item, mesh_buf *out, int *built)
 {
     static const char *const workers[] = {":schedulers", ":schedulers_online", ":logical_processors",
                                           ":logical_processors_online", ":logical_processors_available"};
@@ -337,18 +337,18 @@ static bool tool_put_own_info(const struct tool_question *q, mesh_term item, mes
     return true;
 }
 
-bool tool_put_system_info(const struct tool_question *q, mesh_term item, mesh_buf *out, int *built)
+bool tool_put_system_info(const struct tool_call *q, mesh_term item, mesh_buf *out, int *built)
 {
     for (size_t i = 0; i < sizeof tool_system_items / sizeof *tool_system_items; i++)
         if (mesh_match_args(item, tool_system_items[i].item, NULL, 0, NULL) == MESH_OK) {
-            const char *is = tool_system_items[i].is;
-            *built = mesh_parse(is, strlen(is), out, NULL);
+            const char *constant = tool_system_items[i].constant;
+            *built = mesh_parse(constant, strlen(constant), out, NULL);
             return true;
         }
     return tool_put_own_info(q, item, out, built);
 }
 
-static enum spawn_outcome tool_system_info(const struct tool_question *q, mesh_buf *result)
+static enum spawn_outcome tool_system_info(const struct tool_call *q, mesh_buf *result)
 {
     mesh_term item;
     int built = MESH_OK;
@@ -359,19 +359,19 @@ static enum spawn_outcome tool_system_info(const struct tool_question *q, mesh_b
 
 /* ---- Elixir's System --------------------------------------------------------------------------------------------- */
 
-static enum spawn_outcome tool_schedulers(const struct tool_question *q, mesh_buf *result)
+static enum spawn_outcome tool_schedulers(const struct tool_call *q, mesh_buf *result)
 {
     return outcome_of(mesh_put_uint(result, q->node->runtime.worker_count), result);
 }
 
-const struct tool tools_numbers[] = {
+const struct tool tools_statistics[] = {
     {"erlang", "memory", 0, .quick = tool_memory_all},
     {"erlang", "memory", 1, .quick = tool_memory_of},
     {"erlang", "statistics", 1, .quick = tool_statistics},
     {"erlang", "system_flag", 2, .quick = tool_system_flag},
     {"erlang", "system_info", 1, .quick = tool_system_info},
-    {"Elixir.System", "version", 0, .is = "\"" MESH_VERSION "\""},
-    {"Elixir.System", "otp_release", 0, .is = "\"25\""},
+    {"Elixir.System", "version", 0, .constant = "\"" MESH_VERSION "\""},
+    {"Elixir.System", "otp_release", 0, .constant = "\"25\""},
     {"Elixir.System", "schedulers", 0, .quick = tool_schedulers},
     {"Elixir.System", "schedulers_online", 0, .quick = tool_schedulers},
     {.module = NULL},

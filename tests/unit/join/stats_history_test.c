@@ -33,7 +33,7 @@ static int ask_history(mesh_node *node, const char *of, const char *args, mesh_b
     return rc;
 }
 
-static void an_hour_is_kept(void **state)
+static void history_covers_one_hour(void **state)
 {
     (void)state;
     nodes_begin();
@@ -69,6 +69,6 @@ static void an_hour_is_kept(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(an_hour_is_kept)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(history_covers_one_hour)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

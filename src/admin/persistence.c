@@ -4,7 +4,7 @@
 #include "admin/arguments.h"
 #include "admin/items.h"
 #include "admin/jobs.h"
-#include "admin/living.h"
+#include "admin/live_process.h"
 #include "admin/view.h"
 #include "base/clock.h"
 #include "base/wait.h"
@@ -13,19 +13,19 @@
 #include "state/state.h"
 #include "store/store.h"
 
-static enum spawn_outcome stored_refuse(int error, const char *text, mesh_buf *result)
+static enum spawn_outcome persistence_refuse(int error, const char *text, mesh_buf *result)
 {
     return outcome_failed(error, text, (mesh_term){NULL, 0, NULL}, result);
 }
 
-static enum spawn_outcome stored_refuse_none(mesh_buf *result)
+static enum spawn_outcome persistence_refuse_no_store(mesh_buf *result)
 {
-    return stored_refuse(MESH_ENOSTORE, "this node was started without a store", result);
+    return persistence_refuse(MESH_ENOSTORE, "this node was started without a store", result);
 }
 
 /* ---- backup ---- */
 
-static enum spawn_outcome stored_do_backup(struct functions *f, mesh_term args, mesh_buf *result)
+static enum spawn_outcome persistence_do_backup(struct functions *f, mesh_term args, mesh_buf *result)
 {
     struct store *store = f->node->durable.store;
     struct path_argument to;
@@ -33,19 +33,19 @@ static enum spawn_outcome stored_do_backup(struct functions *f, mesh_term args, 
     if (!arguments_path(args, &to))
         return outcome_badarg(result);
     if (store == NULL)
-        return stored_refuse_none(result);
+        return persistence_refuse_no_store(result);
     const int rc = store_copy(store, to.text, &why);
-    return rc == MESH_OK ? outcome_of(mesh_build(result, ":ok"), result) : stored_refuse(rc, why.text, result);
+    return rc == MESH_OK ? outcome_of(mesh_build(result, ":ok"), result) : persistence_refuse(rc, why.text, result);
 }
 
 enum spawn_outcome job_backup(void *context, const struct spawn_call *call, mesh_buf *result)
 {
-    return job_start_stored(context, call, stored_do_backup, result);
+    return job_start_with_store(context, call, persistence_do_backup, result);
 }
 
 /* ---- show ---- */
 
-struct stored_state {
+struct persistence_state {
     mesh_buf term; /* empty if there is no saved state */
     uint64_t saved_ms;
     mesh_buf reminders, item; /* the encoded list elements; scratch space for one */
@@ -53,7 +53,7 @@ struct stored_state {
     int rc;
 };
 
-static int stored_take_reminder(struct stored_state *s, const struct store_row *row)
+static int persistence_add_reminder(struct persistence_state *s, const struct store_row *row)
 {
     const mesh_term value = {.data = row->value.data, .len = row->value.len}; /* encoded by durable/reminders.c */
     uint64_t every_ms;
@@ -66,13 +66,13 @@ static int stored_take_reminder(struct stored_state *s, const struct store_row *
     return rc ? rc : mesh_buf_append(&s->reminders, s->item.data, s->item.len);
 }
 
-static void stored_take_row(void *context, const struct store_row *row)
+static void persistence_on_row(void *context, const struct store_row *row)
 {
-    struct stored_state *s = context;
+    struct persistence_state *s = context;
     if (s->rc != MESH_OK)
         return;
     if (row->part == STORE_REMINDER)
-        s->rc = stored_take_reminder(s, row);
+        s->rc = persistence_add_reminder(s, row);
     if (row->part != STORE_STATE)
         return;
     s->saved_ms = row->due_ms;
@@ -80,7 +80,7 @@ static void stored_take_row(void *context, const struct store_row *row)
 }
 
 /* Loads a process's saved state from the node's store, or from its in-memory snapshots. */
-static int stored_load(struct runtime *rt, const struct process_argument *p, struct stored_state *s)
+static int persistence_load(struct runtime *rt, const struct process_argument *p, struct persistence_state *s)
 {
     if (rt->durable->store == NULL) {
         const mesh_store_key key = {p->capability.text, p->module.text, p->id};
@@ -89,11 +89,11 @@ static int stored_load(struct runtime *rt, const struct process_argument *p, str
     }
     const struct store_id of = {mesh_str(p->capability.text), mesh_str(p->module.text), p->id};
     struct store_version version;
-    const int rc = store_load(rt->durable->store, &of, &version, stored_take_row, s);
+    const int rc = store_load(rt->durable->store, &of, &version, persistence_on_row, s);
     return rc == MESH_OK ? s->rc : rc;
 }
 
-static int stored_put_items(mesh_buf *out, uint32_t count, const mesh_buf *items)
+static int persistence_put_items(mesh_buf *out, uint32_t count, const mesh_buf *items)
 {
     int rc = mesh_put_list(out, count);
     rc = rc ? rc : mesh_buf_append(out, items->data, items->len);
@@ -101,43 +101,44 @@ static int stored_put_items(mesh_buf *out, uint32_t count, const mesh_buf *items
 }
 
 /* Builds [State], or [] if there is no state. */
-static int stored_put_state(const struct living *living, const struct stored_state *s, mesh_buf *out)
+static int persistence_put_state(const struct live_process *live, const struct persistence_state *s, mesh_buf *out)
 {
-    const mesh_term state = living->state.len > 0 ? mesh_buf_term(&living->state) : mesh_buf_term(&s->term);
+    const mesh_term state = live->state.len > 0 ? mesh_buf_term(&live->state) : mesh_buf_term(&s->term);
     return state.len > 0 ? mesh_build(out, "[~t]", state) : mesh_build(out, "[]");
 }
 
-static int stored_build_show(const char *node, const struct living *living, const struct stored_state *s, mesh_buf *out)
+static int persistence_build_show(const char *node, const struct live_process *live, const struct persistence_state *s,
+                                  mesh_buf *out)
 {
     mesh_buf states, reminders;
     mesh_buf_init(&states);
     mesh_buf_init(&reminders);
-    int rc = stored_put_state(living, s, &states);
-    rc = rc ? rc : stored_put_items(&reminders, s->reminder_count, &s->reminders);
+    int rc = persistence_put_state(live, s, &states);
+    rc = rc ? rc : persistence_put_items(&reminders, s->reminder_count, &s->reminders);
     rc = rc ? rc
             : mesh_build(out,
                          "{:ok, %{node: ~s, alive: ~o, busy: ~o, since_ms: ~u, saved_ms: ~u, states: ~t, reminders: "
                          "~t}}",
-                         node, living->alive, living->busy, living->since_ms, s->saved_ms, mesh_buf_term(&states),
+                         node, live->alive, live->busy, live->since_ms, s->saved_ms, mesh_buf_term(&states),
                          mesh_buf_term(&reminders));
     mesh_buf_fini(&reminders);
     mesh_buf_fini(&states);
     return rc;
 }
 
-static enum spawn_outcome stored_show(struct runtime *rt, const struct process_argument *p, mesh_buf *result)
+static enum spawn_outcome persistence_show(struct runtime *rt, const struct process_argument *p, mesh_buf *result)
 {
-    struct stored_state s = {.rc = MESH_OK};
-    struct living living;
+    struct persistence_state s = {.rc = MESH_OK};
+    struct live_process live;
     mesh_buf_init(&s.term);
     mesh_buf_init(&s.reminders);
     mesh_buf_init(&s.item);
-    living_look(rt, p, &living);
-    const int rc = living.state.len > 0 && rt->durable->store == NULL ? MESH_OK : stored_load(rt, p, &s);
+    live_inspect(rt, p, &live);
+    const int rc = live.state.len > 0 && rt->durable->store == NULL ? MESH_OK : persistence_load(rt, p, &s);
     const enum spawn_outcome outcome = rc == MESH_OK
-                                           ? outcome_of(stored_build_show(rt->name, &living, &s, result), result)
-                                           : stored_refuse(rc, NULL, result);
-    mesh_buf_fini(&living.state);
+                                           ? outcome_of(persistence_build_show(rt->name, &live, &s, result), result)
+                                           : persistence_refuse(rc, NULL, result);
+    mesh_buf_fini(&live.state);
     mesh_buf_fini(&s.item);
     mesh_buf_fini(&s.reminders);
     mesh_buf_fini(&s.term);
@@ -145,7 +146,7 @@ static enum spawn_outcome stored_show(struct runtime *rt, const struct process_a
 }
 
 /* Runs on the node that serves the process; other nodes redirect to it. */
-static enum spawn_outcome stored_do_show(struct functions *f, mesh_term args, mesh_buf *result)
+static enum spawn_outcome persistence_do_show(struct functions *f, mesh_term args, mesh_buf *result)
 {
     struct process_argument p;
     char owner[MESH_NAME_SIZE];
@@ -153,24 +154,24 @@ static enum spawn_outcome stored_do_show(struct functions *f, mesh_term args, me
         return outcome_badarg(result);
     const int rc = view_home(f->node, &p, owner);
     if (rc != MESH_OK)
-        return stored_refuse(rc, NULL, result);
+        return persistence_refuse(rc, NULL, result);
     if (strcmp(owner, f->node->runtime.name) != 0)
         return outcome_of(mesh_build(result, "{:ok, %{node: ~s}}", owner), result);
-    return stored_show(&f->node->runtime, &p, result);
+    return persistence_show(&f->node->runtime, &p, result);
 }
 
 enum spawn_outcome job_show(void *context, const struct spawn_call *call, mesh_buf *result)
 {
-    return job_start_stored(context, call, stored_do_show, result);
+    return job_start_with_store(context, call, persistence_do_show, result);
 }
 
 /* ---- forget ---- */
 
-#define STORED_AGAIN_NS UINT64_C(20000000)
+#define PERSISTENCE_RETRY_NS UINT64_C(20000000)
 
 /* Retries while the shard is moving, because its previous holder may still modify the process. */
-static int stored_forget(struct functions *f, const struct process_argument *p, uint32_t timeout_ms,
-                         char owner[MESH_NAME_SIZE])
+static int persistence_forget(struct functions *f, const struct process_argument *p, uint32_t timeout_ms,
+                              char owner[MESH_NAME_SIZE])
 {
     struct runtime *rt = &f->node->runtime;
     const uint64_t until = clock_now_ns() + (uint64_t)timeout_ms * 1000000;
@@ -185,41 +186,41 @@ static int stored_forget(struct functions *f, const struct process_argument *p, 
                                       .timeout_ms = (uint32_t)((until - now) / 1000000) + 1};
         rc = call_forget(rt, &request);
         if (rc == MESH_OK)
-            living_log_end(rt, p, "forget");
-        if ((rc != MESH_EMOVED && rc != MESH_ENOTSAVED) || now + 2 * STORED_AGAIN_NS > until)
+            live_log_end(rt, p, "forget");
+        if ((rc != MESH_EMOVED && rc != MESH_ENOTSAVED) || now + 2 * PERSISTENCE_RETRY_NS > until)
             return rc;
-        wait_ns(STORED_AGAIN_NS);
+        wait_ns(PERSISTENCE_RETRY_NS);
     }
 }
 
-static enum spawn_outcome stored_do_forget(struct functions *f, mesh_term args, mesh_buf *result)
+static enum spawn_outcome persistence_do_forget(struct functions *f, mesh_term args, mesh_buf *result)
 {
     struct process_argument p;
     char owner[MESH_NAME_SIZE];
     uint32_t timeout_ms;
     if (!arguments_process_timeout(args, &p, &timeout_ms))
         return outcome_badarg(result);
-    const int rc = stored_forget(f, &p, timeout_ms, owner);
+    const int rc = persistence_forget(f, &p, timeout_ms, owner);
     if (rc == MESH_EINVAL)
-        return stored_refuse(rc, "processes of this module keep nothing", result);
+        return persistence_refuse(rc, "processes of this module keep nothing", result);
     return rc == MESH_OK ? outcome_of(mesh_build(result, "{:ok, %{node: ~s}}", owner), result)
-                         : stored_refuse(rc, NULL, result);
+                         : persistence_refuse(rc, NULL, result);
 }
 
 enum spawn_outcome job_forget(void *context, const struct spawn_call *call, mesh_buf *result)
 {
-    return job_start_stored(context, call, stored_do_forget, result);
+    return job_start_with_store(context, call, persistence_do_forget, result);
 }
 
 /* ---- ids ---- */
 
-static void stored_take_id(void *context, const struct store_id *of)
+static void persistence_on_id(void *context, const struct store_id *of)
 {
     struct item_list *ids = context;
     ITEMS_ADD(ids, "{~b, ~b}", of->module, of->id);
 }
 
-static enum spawn_outcome stored_list(struct runtime *rt, const struct ids_argument *a, mesh_buf *result)
+static enum spawn_outcome persistence_list(struct runtime *rt, const struct ids_argument *a, mesh_buf *result)
 {
     const struct store_id like = {.capability = mesh_str(a->capability.text), .id = a->prefix};
     const struct store_id after = {like.capability, mesh_str(a->module.text), a->id};
@@ -227,17 +228,17 @@ static enum spawn_outcome stored_list(struct runtime *rt, const struct ids_argum
     mesh_term list;
     items_init(&ids);
     int rc = store_list_ids(rt->durable->store, &like, after.module.len > 0 ? &after : NULL, FUNCTIONS_IDS_MAX,
-                            stored_take_id, &ids);
+                            persistence_on_id, &ids);
     rc = rc ? rc : items_list(&ids, &list);
     const enum spawn_outcome outcome =
         rc == MESH_OK
             ? outcome_of(mesh_build(result, "{:ok, %{node: ~s, ids: ~t}}", (const char *)rt->name, list), result)
-            : stored_refuse(rc, NULL, result);
+            : persistence_refuse(rc, NULL, result);
     items_fini(&ids);
     return outcome;
 }
 
-static enum spawn_outcome stored_do_ids(struct functions *f, mesh_term args, mesh_buf *result)
+static enum spawn_outcome persistence_do_ids(struct functions *f, mesh_term args, mesh_buf *result)
 {
     struct runtime *rt = &f->node->runtime;
     struct ids_argument a;
@@ -246,13 +247,13 @@ static enum spawn_outcome stored_do_ids(struct functions *f, mesh_term args, mes
         return outcome_badarg(result);
     const int rc = view_owner(f->node, a.capability.text, (mesh_bytes){NULL, 0}, owner);
     if (rc != MESH_OK)
-        return stored_refuse(rc, NULL, result);
+        return persistence_refuse(rc, NULL, result);
     if (strcmp(owner, rt->name) != 0)
         return outcome_of(mesh_build(result, "{:ok, %{node: ~s}}", owner), result);
-    return rt->durable->store != NULL ? stored_list(rt, &a, result) : stored_refuse_none(result);
+    return rt->durable->store != NULL ? persistence_list(rt, &a, result) : persistence_refuse_no_store(result);
 }
 
 enum spawn_outcome job_ids(void *context, const struct spawn_call *call, mesh_buf *result)
 {
-    return job_start_stored(context, call, stored_do_ids, result);
+    return job_start_with_store(context, call, persistence_do_ids, result);
 }
