@@ -361,7 +361,7 @@ static enum spawn_outcome jobs_put_leave(const struct ring *ring, const struct c
     uint32_t moved;
     mesh_buf nodes;
     if (!ring_find(ring, mesh_str(node), &leaver))
-        return outcome_failed(MESH_EINVAL, "this node has no shard of it", no_reason, result);
+        return outcome_failed(MESH_EINVAL, "the node has no shards of this capability", no_reason, result);
     if (ring_nodes(ring) == 1)
         return outcome_failed(MESH_EINVAL, "no other node has this capability", no_reason, result);
     struct leave_share *shares = must_calloc(ring_nodes(ring), sizeof *shares);
@@ -385,8 +385,8 @@ static struct ring *jobs_ring_of(struct functions *f, const char *capability, st
         jobs_failed(MESH_ENOCAPABILITY, result);
     else if (ring == NULL)
         outcome_failed(MESH_ENOCAPABILITY,
-                       view->nodes == 0 ? "all nodes are giving this capability up"
-                                        : "this node cannot place it: the strategy is a program's own",
+                       view->nodes == 0 ? "all nodes are releasing this capability"
+                                        : "this node does not have the capability's custom placement strategy",
                        (mesh_term){NULL, 0, NULL}, result);
     return ring;
 }
@@ -574,7 +574,7 @@ static enum spawn_outcome jobs_do_drain(struct functions *f, mesh_term args, mes
     if (!forced && !arguments_timeout(args, &timeout_ms))
         return outcome_badarg(result);
     if (!forced && jobs_find_sole_capability(f, last)) {
-        snprintf(text, sizeof text, "no other node has %s: what its processes hold would be lost", last);
+        snprintf(text, sizeof text, "no other node has %s: the state of its processes would be lost", last);
         return outcome_failed(MESH_ENOCAPABILITY, text, (mesh_term){NULL, 0, NULL}, result);
     }
     if (membership_drain(f->node->membership, timeout_ms))
@@ -582,7 +582,8 @@ static enum spawn_outcome jobs_do_drain(struct functions *f, mesh_term args, mes
     bool stops = atomic_load_explicit(&f->node->runtime.stopping, memory_order_acquire);
     if (stops)
         return jobs_failed(MESH_ESTOPPING, result);
-    return outcome_failed(MESH_ETIMEOUT, "not all is handed over yet; it goes on", (mesh_term){NULL, 0, NULL}, result);
+    return outcome_failed(MESH_ETIMEOUT, "the handover is not complete; the drain continues",
+                          (mesh_term){NULL, 0, NULL}, result);
 }
 
 enum spawn_outcome job_drain(void *context, const struct spawn_call *call, mesh_buf *result)

@@ -202,7 +202,7 @@ static enum spawn_outcome persistence_do_forget(struct functions *f, mesh_term a
         return outcome_badarg(result);
     const int rc = persistence_forget(f, &p, timeout_ms, owner);
     if (rc == MESH_EINVAL)
-        return persistence_refuse(rc, "processes of this module keep nothing", result);
+        return persistence_refuse(rc, "processes of this module save no state", result);
     return rc == MESH_OK ? outcome_of(mesh_build(result, "{:ok, %{node: ~s}}", owner), result)
                          : persistence_refuse(rc, NULL, result);
 }

@@ -80,7 +80,7 @@ static enum spawn_outcome process_control_stop(struct runtime *rt, const struct 
     const uint64_t until_ns = clock_now_ns() + PROCESS_EXIT_TIMEOUT_NS;
     mesh_pid pid;
     if (seen == NULL)
-        return process_control_refuse(MESH_ENOPROCESS, "it is not running", result);
+        return process_control_refuse(MESH_ENOPROCESS, "the process is not running", result);
     runtime_pid(rt, seen->number, &pid);
     const int rc = signal_exit(rt, &pid, (mesh_term){.data = kill, .len = sizeof kill});
     if (rc != MESH_OK)
@@ -89,7 +89,7 @@ static enum spawn_outcome process_control_stop(struct runtime *rt, const struct 
     while (route_lives(rt, seen->number) && clock_now_ns() < until_ns)
         wait_ns(PROCESS_POLL_NS);
     return route_lives(rt, seen->number)
-               ? process_control_refuse(MESH_ESTUCK, "it has the signal, and stops when its handler returns", result)
+               ? process_control_refuse(MESH_ESTUCK, "the process will stop when its handler returns", result)
                : process_control_reply_node(rt->name, result);
 }
 
@@ -125,12 +125,12 @@ static enum spawn_outcome process_control_sleep(struct runtime *rt, const struct
                                                 const struct process_scan_entry *seen, mesh_buf *result)
 {
     if (seen == NULL)
-        return process_control_refuse(MESH_ENOPROCESS, "it is not running", result);
+        return process_control_refuse(MESH_ENOPROCESS, "the process is not running", result);
     if (seen->look.class->module->ops.snapshot == NULL)
-        return process_control_refuse(MESH_EINVAL, "its module has no snapshot function, so its state would be lost",
+        return process_control_refuse(MESH_EINVAL, "the process has no snapshot function, so its state would be lost",
                                       result);
     if (!process_control_passivate(rt, seen->number))
-        return process_control_refuse(MESH_EBUSY, "it stays awake: it is at work, owes an answer, or is in a group",
+        return process_control_refuse(MESH_EBUSY, "the process is busy, has a deferred reply, or is in a group",
                                       result);
     live_log_end(rt, p, "sleep");
     return process_control_reply_node(rt->name, result);

@@ -84,7 +84,7 @@ static enum spawn_outcome observer_tables(const struct tool_call *q, mesh_buf *r
 {
     if (mesh_match(q->args, "[:mnesia, _]") != MESH_OK)
         return outcome_of(mesh_put_empty(result), result);
-    const int rc = mesh_build(result, "{:error, 'Mnesia is not running on a node in C'}");
+    const int rc = mesh_build(result, "{:error, 'Mnesia is not running on a C node'}");
     return rc == MESH_OK ? SPAWN_THROW : outcome_of(rc, result);
 }
 

@@ -63,7 +63,7 @@ static int owner_put_error(mesh_buf *out, int error, const char *module, mesh_te
 
 static int owner_put_bad_id(mesh_buf *out, mesh_term id, bool cast)
 {
-    static const char rule[] = "a node in C has this id, and there ids are binaries of 1 to 4096 bytes";
+    static const char rule[] = "a C node owns this id, and its ids must be binaries of 1 to 4096 bytes";
     return cast ? mesh_build(out, "{:badid, ~t, ~s}", id, rule)
                 : mesh_build(out, "{:error, {:badid, ~t, ~s}}", id, rule);
 }

@@ -136,7 +136,7 @@ static enum spawn_outcome services_run_guarded(void *context, const struct spawn
     if (rights_may_call(g->join->node->rights, call->peer, (mesh_bytes){NULL, 0}))
         return g->function.run(g->function.context, call, result);
     const int rc = mesh_build(result, "{:error, %{error: :MESH_EDENIED, text: ~s, reason: nil}}",
-                              "the certificate of the node that asks keeps it out of a capability, and so of this");
+                              "this function needs a certificate with access to all capabilities");
     return outcome_of(rc, result);
 }
 

@@ -93,7 +93,7 @@ has_error '^mesh ring: a name must be 1 to 255 bytes of UTF-8'
 run 1 "$program" ring nowhere
 has_error '^mesh ring: MESH_ENOCAPABILITY: no node has this capability$'
 run 1 "$program" ring hall d@127.0.0.1
-has_error '^mesh ring: MESH_EINVAL: this node has no shard of it$'
+has_error '^mesh ring: MESH_EINVAL: the node has no shards of this capability$'
 
 # Calls, through any node.
 for n in a b c; do

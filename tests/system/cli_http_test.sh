@@ -89,7 +89,7 @@ get 404 "$page/admin/ring/halls" -H "Authorization: Bearer $token"
 has 'MESH_ENOCAPABILITY'
 get 405 "$page/admin/forget/hall/Greeter/door" -H "Authorization: Bearer $token"
 get 400 "$page/admin/forget/hall/Greeter/door" -H "Authorization: Bearer $token" -X POST
-has 'processes of this module keep nothing'
+has 'processes of this module save no state'
 get 404 "$page/stats" -H "Authorization: Bearer $token"
 kill -TERM "$dashboard"
 code=0
@@ -101,7 +101,7 @@ run 0 "$program" drain b@127.0.0.1 --cookie mesh
 get 503 "http://$b/health"
 get 200 "http://$b/live"
 run 1 "$program" drain a@127.0.0.1 --cookie mesh
-has_error 'no other node has hall: what its processes hold would be lost'
+has_error 'no other node has hall: the state of its processes would be lost'
 run 0 "$program" drain b@127.0.0.1 --undo --cookie mesh
 has_line 'b@127.0.0.1 accepts shards again'
 get 200 "http://$b/health"
