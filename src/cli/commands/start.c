@@ -10,6 +10,8 @@
 #include <time.h>
 #include <unistd.h>
 
+#include <mesh/admin.h>
+
 #include "cli/config/env.h"
 #include "cli/config/flags.h"
 #include "cli/config/items.h"
