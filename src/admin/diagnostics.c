@@ -7,15 +7,6 @@
 #include "node/services/stats_history.h"
 #include "runtime/actor.h"
 
-static enum spawn_outcome diagnostics_finish(struct item_list *items, mesh_buf *result)
-{
-    mesh_term list;
-    int rc = items_list(items, &list);
-    rc = rc ? rc : mesh_put_term(result, list);
-    items_fini(items);
-    return outcome_of(rc, result);
-}
-
 /* ---- history ---- */
 
 static enum spawn_outcome diagnostics_do_history(struct functions *f, mesh_term args, mesh_buf *result)
@@ -54,7 +45,7 @@ static enum spawn_outcome diagnostics_do_log(struct functions *f, mesh_term args
     items_init(&lines);
     log_tail_each(f->node->runtime.log.tail, seconds > 0 && span_ms < now_ms ? now_ms - span_ms : 0,
                   diagnostics_add_line, &lines);
-    return diagnostics_finish(&lines, result);
+    return outcome_of(items_finish(&lines, result), result);
 }
 
 enum spawn_outcome job_log(void *context, const struct spawn_call *call, mesh_buf *result)
@@ -81,7 +72,7 @@ static enum spawn_outcome diagnostics_do_crashing(struct functions *f, mesh_term
                   (const char *)class->capability->name, class->module->ops.name, name, culprit.crashes, ago_ms,
                   backoff_refuses(&rt->backoff, culprit.class_index, name, now_ns));
     }
-    return diagnostics_finish(&crashes, result);
+    return outcome_of(items_finish(&crashes, result), result);
 }
 
 enum spawn_outcome job_crashing(void *context, const struct spawn_call *call, mesh_buf *result)

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "admin/arguments.h"
+#include "admin/items.h"
 #include "admin/jobs.h"
 #include "admin/view.h"
 #include "base/alloc.h"
@@ -81,34 +82,19 @@ static enum spawn_outcome functions_info(void *context, const struct spawn_call 
 
 /* ---- capabilities ------------------------------------------------------------------------------------------------ */
 
-static int functions_put_capability(mesh_buf *item, const char *name, const struct cluster_view *s)
-{
-    return mesh_build(item, "%{name: ~s, shards: ~u, strategy: ~a, nodes: ~u, held: ~u, disagree: ~o}", name, s->shards,
-                      strategy_of(s->strategy)->name, s->nodes, s->held, s->disagree);
-}
-
-/* Appends the capabilities that still exist. They are buffered because the list header needs their count. */
+/* Appends the capabilities that still exist. */
 static int functions_put_capabilities(mesh_buf *result, const mesh_names *names, struct mesh_node *node)
 {
-    mesh_buf items, item;
-    uint32_t count = 0;
-    int rc = MESH_OK;
-    mesh_buf_init(&items);
-    mesh_buf_init(&item);
-    for (size_t i = 0; i < names->count && rc == MESH_OK; i++) {
-        struct cluster_view view;
-        if (!view_placement(node, names->name[i], &view, NULL))
-            continue;
-        rc = functions_put_capability(&item, names->name[i], &view);
-        rc = rc ? rc : mesh_buf_append(&items, item.data, item.len);
-        count++;
+    struct item_list items;
+    struct cluster_view s;
+    items_init(&items);
+    for (size_t i = 0; i < names->count; i++) {
+        const char *name = names->name[i];
+        if (view_placement(node, name, &s, NULL))
+            ITEMS_ADD(&items, "%{name: ~s, shards: ~u, strategy: ~a, nodes: ~u, held: ~u, disagree: ~o}", name,
+                      s.shards, strategy_of(s.strategy)->name, s.nodes, s.held, s.disagree);
     }
-    rc = rc ? rc : mesh_put_list(result, count);
-    rc = rc ? rc : mesh_buf_append(result, items.data, items.len);
-    rc = rc ? rc : mesh_put_empty(result);
-    mesh_buf_fini(&item);
-    mesh_buf_fini(&items);
-    return rc;
+    return items_finish(&items, result);
 }
 
 static enum spawn_outcome functions_capabilities(void *context, const struct spawn_call *call, mesh_buf *result)

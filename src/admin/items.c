@@ -21,13 +21,25 @@ void items_add_built(struct item_list *items, int built)
     items->count++;
 }
 
+static int items_put(const struct item_list *items, mesh_buf *out)
+{
+    int rc = items->rc ? items->rc : mesh_put_list(out, items->count);
+    rc = rc ? rc : mesh_buf_append(out, items->all.data, items->all.len);
+    return rc ? rc : mesh_put_empty(out);
+}
+
 int items_list(struct item_list *items, mesh_term *list)
 {
     mesh_buf_clear(&items->one);
-    int rc = items->rc ? items->rc : mesh_put_list(&items->one, items->count);
-    rc = rc ? rc : mesh_buf_append(&items->one, items->all.data, items->all.len);
-    rc = rc ? rc : mesh_put_empty(&items->one);
+    const int rc = items_put(items, &items->one);
     if (rc == MESH_OK)
         *list = mesh_buf_term(&items->one);
+    return rc;
+}
+
+int items_finish(struct item_list *items, mesh_buf *out)
+{
+    const int rc = items_put(items, out);
+    items_fini(items);
     return rc;
 }

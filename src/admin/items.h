@@ -5,7 +5,7 @@
 #include <mesh/pattern.h>
 
 struct item_list {
-    mesh_buf all, one;
+    mesh_buf all, one; /* the encoded elements; scratch space for one */
     uint32_t count;
     int rc;
 };
@@ -19,5 +19,8 @@ void items_add_built(struct item_list *items, int built);
 
 /* Returns the list as a view that is valid until the next use of items. Errors: MESH_ENOMEM and those of mesh_build. */
 int items_list(struct item_list *items, mesh_term *list);
+
+/* Appends the list to out and frees the builder. Errors as for items_list. */
+int items_finish(struct item_list *items, mesh_buf *out);
 
 #endif

@@ -141,34 +141,6 @@ uint64_t tool_since(const struct tool_call *q, enum tool_total which, uint64_t t
     return total > last ? total - last : 0;
 }
 
-void tool_list_begin(struct tool_list *list)
-{
-    mesh_buf_init(&list->items);
-    mesh_buf_init(&list->item);
-    list->count = 0;
-    list->error = MESH_OK;
-}
-
-void tool_list_add(struct tool_list *list, int built)
-{
-    if (list->error == MESH_OK)
-        list->error = built;
-    if (list->error == MESH_OK)
-        list->error = mesh_buf_append(&list->items, list->item.data, list->item.len);
-    list->count++;
-}
-
-int tool_list_end(struct tool_list *list, mesh_buf *out)
-{
-    int rc = list->error;
-    rc = rc ? rc : mesh_put_list(out, list->count);
-    rc = rc ? rc : mesh_buf_append(out, list->items.data, list->items.len);
-    rc = rc ? rc : mesh_put_empty(out);
-    mesh_buf_fini(&list->item);
-    mesh_buf_fini(&list->items);
-    return rc;
-}
-
 /* ---- lifecycle --------------------------------------------------------------------------------------------------- */
 
 static size_t tools_count_entries(void)

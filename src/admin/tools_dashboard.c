@@ -73,15 +73,15 @@ static enum spawn_outcome dashboard_usage(const struct tool_call *q, mesh_buf *r
 static int dashboard_put_environment(mesh_term keys, mesh_buf *out)
 {
     mesh_reader r = mesh_reader_of(keys);
-    struct tool_list list;
+    struct item_list list;
     mesh_term key;
     uint32_t count;
     if (mesh_read_list(&r, &count) != MESH_OK)
         return mesh_put_nil(out);
-    tool_list_begin(&list);
+    items_init(&list);
     for (uint32_t i = 0; i < count && mesh_read_term(&r, &key) == MESH_OK; i++)
-        TOOL_ADD(&list, "{~t, nil}", key);
-    return tool_list_end(&list, out);
+        ITEMS_ADD(&list, "{~t, nil}", key);
+    return items_finish(&list, out);
 }
 
 static int dashboard_put_item(const struct tool_call *q, const char *item, mesh_buf *out)
@@ -235,7 +235,7 @@ static void dashboard_select(struct dashboard_selection *c)
 /* ---- the process page -------------------------------------------------------------------------------------------- */
 
 static void dashboard_add_process(const struct dashboard_selection *c, const struct process_scan_entry *p,
-                                  struct tool_list *list)
+                                  struct item_list *list)
 {
     static const char *const doing[] = {[LOOK_IDLE] = "idle", [LOOK_RUNS] = "running", [LOOK_WAITS] = "waiting"};
     char label[TOOL_LABEL_SIZE], module[TOOL_MODULE_SIZE];
@@ -243,25 +243,25 @@ static void dashboard_add_process(const struct dashboard_selection *c, const str
     const uint32_t work = dashboard_work_of(c, p->number);
     tool_label_of(p, label);
     runtime_pid(&c->q->node->runtime, p->number, &pid);
-    TOOL_ADD(list,
-             "[{:pid, ~p}, {:name_or_initial_call, ~s}, {:reductions_diff, ~u}, {:memory, ~u}, {:reductions, ~u}, "
-             "{:message_queue_len, ~u}, {:current_function, {~a, ~a, 0}}]",
-             &pid, (const char *)label, work, process_scan_memory(p), work, p->look.messages, tool_module_of(p, module),
-             doing[p->look.doing]);
+    ITEMS_ADD(list,
+              "[{:pid, ~p}, {:name_or_initial_call, ~s}, {:reductions_diff, ~u}, {:memory, ~u}, {:reductions, ~u}, "
+              "{:message_queue_len, ~u}, {:current_function, {~a, ~a, 0}}]",
+              &pid, (const char *)label, work, process_scan_memory(p), work, p->look.messages,
+              tool_module_of(p, module), doing[p->look.doing]);
 }
 
 static int dashboard_put_processes(const struct dashboard_selection *c, mesh_buf *result)
 {
     struct runtime *rt = &c->q->node->runtime;
     struct process_scan_entry p;
-    struct tool_list list;
+    struct item_list list;
     mesh_buf rows;
     mesh_buf_init(&rows);
-    tool_list_begin(&list);
+    items_init(&list);
     for (size_t i = 0; i < c->count; i++)
         if (process_scan_inspect(rt, c->rows[i].number, &p))
             dashboard_add_process(c, &p, &list);
-    int rc = tool_list_end(&list, &rows);
+    int rc = items_finish(&list, &rows);
     rc = rc ? rc
             : mesh_build(result, "{~t, ~u, %{}}", mesh_buf_term(&rows),
                          c->search.data != NULL ? c->found : runtime_live(rt));
@@ -302,7 +302,7 @@ static enum spawn_outcome dashboard_processes(const struct tool_call *q, mesh_bu
     ":message_queue_len, :trap_exit, :error_handler, :priority, :total_heap_size, :heap_size, :stack_size, "           \
     ":reductions, :garbage_collection, :suspending, :current_stacktrace]"
 
-static void dashboard_add_items(const struct tool_call *q, const struct process_scan_entry *p, struct tool_list *list)
+static void dashboard_add_items(const struct tool_call *q, const struct process_scan_entry *p, struct item_list *list)
 {
     struct tool_subject s;
     mesh_buf items;
@@ -316,7 +316,7 @@ static void dashboard_add_items(const struct tool_call *q, const struct process_
         (void)mesh_read_list(&r, &count);
     for (uint32_t i = 0; i < count && mesh_read_term(&r, &item) == MESH_OK; i++)
         (void)tool_add_process_info(q, &s, item, list);
-    list->error = list->error ? list->error : rc;
+    list->rc = list->rc ? list->rc : rc;
     mesh_buf_fini(&items);
     tool_subject_end(&s);
 }
@@ -324,22 +324,22 @@ static void dashboard_add_items(const struct tool_call *q, const struct process_
 static enum spawn_outcome dashboard_process(const struct tool_call *q, mesh_buf *result)
 {
     struct process_scan_entry p;
-    struct tool_list list;
+    struct item_list list;
     mesh_buf info;
     mesh_term pid;
     mesh_pid leader;
     if (mesh_match(q->args, "[~t]", &pid) != MESH_OK || !tool_find_process(q, pid, &p))
         return outcome_of(mesh_build(result, ":error"), result);
     mesh_buf_init(&info);
-    tool_list_begin(&list);
+    items_init(&list);
     runtime_pid(&q->node->runtime, PIDS_SERVICES + SYSTEM_LEADER, &leader);
     dashboard_add_items(q, &p, &list);
-    TOOL_ADD(&list, "{:ancestors, []}");
-    TOOL_ADD(&list,
-             "{:group_leader, %{__struct__: :\"" DASHBOARD ".ProcessDetails\", pid: ~p, name_or_initial_call: nil, "
-             "initial_call: nil}}",
-             &leader);
-    int rc = tool_list_end(&list, &info);
+    ITEMS_ADD(&list, "{:ancestors, []}");
+    ITEMS_ADD(&list,
+              "{:group_leader, %{__struct__: :\"" DASHBOARD ".ProcessDetails\", pid: ~p, name_or_initial_call: nil, "
+              "initial_call: nil}}",
+              &leader);
+    int rc = items_finish(&list, &info);
     rc = rc ? rc : mesh_build(result, "{:ok, ~t}", mesh_buf_term(&info));
     mesh_buf_fini(&info);
     return outcome_of(rc, result);

@@ -3,6 +3,7 @@
 #ifndef ADMIN_TOOLS_INTERNAL_H
 #define ADMIN_TOOLS_INTERNAL_H
 
+#include "admin/items.h"
 #include "admin/jobs.h"
 #include "admin/tools.h"
 
@@ -42,23 +43,6 @@ bool tool_exists(const struct tool_call *q, mesh_bytes module, mesh_bytes functi
 /* Returns the increase of `total` since the previous call. Requires the services' lock. */
 enum tool_total { TOOL_SINCE_WALL, TOOL_SINCE_CPU, TOOL_SINCE_WORK, TOOL_SINCES };
 uint64_t tool_since(const struct tool_call *q, enum tool_total which, uint64_t total);
-
-/* ---- list builder ---- */
-
-struct tool_list {
-    mesh_buf items, item; /* the encoded elements; scratch space for one */
-    uint32_t count;
-    int error; /* the first error; later elements are ignored */
-};
-
-void tool_list_begin(struct tool_list *list);
-
-/* Appends the term built in `item`. */
-void tool_list_add(struct tool_list *list, int built);
-#define TOOL_ADD(list, ...) tool_list_add(list, mesh_build(&(list)->item, __VA_ARGS__))
-
-/* Appends the list to out and frees the builder. */
-int tool_list_end(struct tool_list *list, mesh_buf *out);
 
 /* Appends text as an Erlang charlist. */
 int tool_put_chars(const char *text, mesh_buf *out);
@@ -121,6 +105,6 @@ void tool_subject_begin(struct tool_subject *s, const struct process_scan_entry 
 void tool_subject_end(struct tool_subject *s);
 
 /* Appends {Item, Value} to the list. Returns false for an unknown item. Blocks. */
-bool tool_add_process_info(const struct tool_call *q, struct tool_subject *s, mesh_term item, struct tool_list *list);
+bool tool_add_process_info(const struct tool_call *q, struct tool_subject *s, mesh_term item, struct item_list *list);
 
 #endif

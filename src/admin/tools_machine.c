@@ -36,16 +36,16 @@ static int machine_put_memory(mesh_buf *out)
 }
 
 /* Adds {MountPoint, KBytes, Percent}. Percent refers to the space available to unprivileged users. */
-static void machine_add_disk(const char *folder, const struct statvfs *s, struct tool_list *list)
+static void machine_add_disk(const char *folder, const struct statvfs *s, struct item_list *list)
 {
     const uint64_t used = s->f_blocks - s->f_bfree, capacity = used + s->f_bavail;
     mesh_buf name;
     mesh_buf_init(&name);
     int rc = tool_put_chars(folder, &name);
     rc = rc ? rc
-            : mesh_build(&list->item, "{~t, ~u, ~u}", mesh_buf_term(&name), s->f_blocks * (s->f_frsize / 512) / 2,
+            : mesh_build(&list->one, "{~t, ~u, ~u}", mesh_buf_term(&name), s->f_blocks * (s->f_frsize / 512) / 2,
                          capacity > 0 ? (100 * used + capacity - 1) / capacity : 0);
-    tool_list_add(list, rc);
+    items_add_built(list, rc);
     mesh_buf_fini(&name);
 }
 
@@ -56,8 +56,8 @@ static int machine_put_disks(mesh_buf *out)
     unsigned long seen[MACHINE_DISKS_MAX] = {0};
     struct mntent entry;
     struct statvfs s;
-    struct tool_list list;
-    tool_list_begin(&list);
+    struct item_list list;
+    items_init(&list);
     FILE *mounts = setmntent("/proc/self/mounts", "re");
     while (mounts != NULL && list.count < MACHINE_DISKS_MAX && getmntent_r(mounts, &entry, text, sizeof text) != NULL) {
         if ((entry.mnt_fsname[0] != '/' && strcmp(entry.mnt_dir, "/") != 0) || statvfs(entry.mnt_dir, &s) != 0 ||
@@ -72,17 +72,17 @@ static int machine_put_disks(mesh_buf *out)
     }
     if (mounts != NULL)
         endmntent(mounts);
-    return tool_list_end(&list, out);
+    return items_finish(&list, out);
 }
 
 static int machine_put_cores(mesh_buf *out)
 {
-    struct tool_list list;
+    struct item_list list;
     const long cores = sysconf(_SC_NPROCESSORS_ONLN);
-    tool_list_begin(&list);
+    items_init(&list);
     for (long i = 0; i < cores && i < MACHINE_CORES_MAX; i++)
-        TOOL_ADD(&list, "{~i, %{}}", i);
-    return tool_list_end(&list, out);
+        ITEMS_ADD(&list, "{~i, %{}}", i);
+    return items_finish(&list, out);
 }
 
 enum spawn_outcome tool_os_mon(const struct tool_call *q, mesh_buf *result)

@@ -42,17 +42,17 @@ static bool tools_has_name(const mesh_names *names, const char *name)
 static enum spawn_outcome tools_put_nodes(const struct tool_call *q, unsigned which, mesh_buf *result)
 {
     mesh_names *all = NULL, *visible = NULL;
-    struct tool_list list;
+    struct item_list list;
     int rc = q->sources->nodes(q->sources->context, true, &all);
     rc = rc ? rc : q->sources->nodes(q->sources->context, false, &visible);
-    tool_list_begin(&list);
+    items_init(&list);
     for (size_t i = 0; rc == MESH_OK && i < all->count; i++)
         if ((which & (tools_has_name(visible, all->name[i]) ? TOOLS_VISIBLE : TOOLS_HIDDEN)) != 0)
-            TOOL_ADD(&list, "~a", all->name[i]);
+            ITEMS_ADD(&list, "~a", all->name[i]);
     if ((which & TOOLS_THIS) != 0)
-        TOOL_ADD(&list, "~a", (const char *)q->node->runtime.name);
-    list.error = rc ? rc : list.error;
-    rc = tool_list_end(&list, result);
+        ITEMS_ADD(&list, "~a", (const char *)q->node->runtime.name);
+    list.rc = rc ? rc : list.rc;
+    rc = items_finish(&list, result);
     mesh_names_free(visible);
     mesh_names_free(all);
     return outcome_of(rc, result);
@@ -142,7 +142,7 @@ enum spawn_outcome tool_process_whereis(const struct tool_call *q, mesh_buf *res
 
 struct tools_registered {
     const struct tool_call *q;
-    struct tool_list list;
+    struct item_list list;
 };
 
 /* Runs under the name table's lock, which is taken before process locks. */
@@ -151,17 +151,17 @@ static void tools_add_name(void *context, mesh_bytes name, uint64_t number)
     struct tools_registered *r = context;
     struct look look;
     if (route_look(&r->q->node->runtime, number, &look, NULL) && tool_may_see(r->q, &look))
-        TOOL_ADD(&r->list, "~a", name);
+        ITEMS_ADD(&r->list, "~a", name);
 }
 
 static enum spawn_outcome tools_registered_names(const struct tool_call *q, mesh_buf *result)
 {
     struct tools_registered r = {.q = q};
-    tool_list_begin(&r.list);
+    items_init(&r.list);
     for (size_t i = 0; i < TOOLS_SERVICES; i++)
-        TOOL_ADD(&r.list, "~a", tools_services[i].name);
+        ITEMS_ADD(&r.list, "~a", tools_services[i].name);
     registered_each(&q->node->runtime, tools_add_name, &r);
-    return outcome_of(tool_list_end(&r.list, result), result);
+    return outcome_of(items_finish(&r.list, result), result);
 }
 
 /* ---- times ------------------------------------------------------------------------------------------------------- */

@@ -35,7 +35,7 @@ static const char *const observer_items[] = {"logical_processors",
                                              "ets_count",
                                              "dist_buf_busy_limit"};
 
-static void observer_add_info(const struct tool_call *q, const char *name, struct tool_list *list)
+static void observer_add_info(const struct tool_call *q, const char *name, struct item_list *list)
 {
     mesh_buf item, value;
     int built = MESH_OK;
@@ -43,7 +43,7 @@ static void observer_add_info(const struct tool_call *q, const char *name, struc
     mesh_buf_init(&value);
     const int rc = mesh_put_atom(&item, mesh_str(name));
     if (rc == MESH_OK && tool_put_system_info(q, mesh_buf_term(&item), &value, &built))
-        tool_list_add(list, built ? built : mesh_build(&list->item, "{~a, ~t}", name, mesh_buf_term(&value)));
+        items_add_built(list, built ? built : mesh_build(&list->one, "{~a, ~t}", name, mesh_buf_term(&value)));
     mesh_buf_fini(&value);
     mesh_buf_fini(&item);
 }
@@ -51,32 +51,32 @@ static void observer_add_info(const struct tool_call *q, const char *name, struc
 static enum spawn_outcome observer_sys_info(const struct tool_call *q, mesh_buf *result)
 {
     struct tool_memory m;
-    struct tool_list list;
+    struct item_list list;
     uint64_t in = 0, sent = 0;
     mesh_buf allocators;
     mesh_buf_init(&allocators);
     const int rc = tool_put_allocators(q->node, &allocators);
     tool_read_memory(q->node, &m);
     q->sources->traffic(q->sources->context, &in, &sent);
-    tool_list_begin(&list);
-    TOOL_ADD(&list, "{:uptime, ~u}", tool_uptime_ms(q->node));
-    TOOL_ADD(&list, "{:run_queue, ~u}", tool_queued(q->node));
-    TOOL_ADD(&list, "{:io_input, ~u}", in);
-    TOOL_ADD(&list, "{:io_output, ~u}", sent);
-    TOOL_ADD(&list, "{:schedulers_available, ~u}", q->node->runtime.worker_count);
-    TOOL_ADD(&list, "{:wordsize_internal, 8}");
-    TOOL_ADD(&list, "{:wordsize_external, 8}");
-    tool_list_add(&list, rc ? rc : mesh_build(&list.item, "{:alloc_info, ~t}", mesh_buf_term(&allocators)));
+    items_init(&list);
+    ITEMS_ADD(&list, "{:uptime, ~u}", tool_uptime_ms(q->node));
+    ITEMS_ADD(&list, "{:run_queue, ~u}", tool_queued(q->node));
+    ITEMS_ADD(&list, "{:io_input, ~u}", in);
+    ITEMS_ADD(&list, "{:io_output, ~u}", sent);
+    ITEMS_ADD(&list, "{:schedulers_available, ~u}", q->node->runtime.worker_count);
+    ITEMS_ADD(&list, "{:wordsize_internal, 8}");
+    ITEMS_ADD(&list, "{:wordsize_external, 8}");
+    items_add_built(&list, rc ? rc : mesh_build(&list.one, "{:alloc_info, ~t}", mesh_buf_term(&allocators)));
     mesh_buf_fini(&allocators);
     for (size_t i = 0; i < sizeof observer_items / sizeof *observer_items; i++)
         observer_add_info(q, observer_items[i], &list);
-    TOOL_ADD(&list, "{:total, ~u}", m.total);
-    TOOL_ADD(&list, "{:processes, ~u}", m.processes);
-    TOOL_ADD(&list, "{:atom, 0}");
-    TOOL_ADD(&list, "{:binary, 0}");
-    TOOL_ADD(&list, "{:code, ~u}", m.code);
-    TOOL_ADD(&list, "{:ets, ~u}", m.snapshots);
-    return outcome_of(tool_list_end(&list, result), result);
+    ITEMS_ADD(&list, "{:total, ~u}", m.total);
+    ITEMS_ADD(&list, "{:processes, ~u}", m.processes);
+    ITEMS_ADD(&list, "{:atom, 0}");
+    ITEMS_ADD(&list, "{:binary, 0}");
+    ITEMS_ADD(&list, "{:code, ~u}", m.code);
+    ITEMS_ADD(&list, "{:ets, ~u}", m.snapshots);
+    return outcome_of(items_finish(&list, result), result);
 }
 
 /* [ets | mnesia, Options]. */
@@ -113,20 +113,20 @@ static int observer_put_processes(const struct tool_call *q, mesh_buf *out, uint
     static const char *const doing[] = {[LOOK_IDLE] = "idle", [LOOK_RUNS] = "running", [LOOK_WAITS] = "waiting"};
     struct process_scan scan = {.runtime = &q->node->runtime};
     struct process_scan_entry p;
-    struct tool_list list;
+    struct item_list list;
     char text[TOOL_MODULE_SIZE];
     mesh_pid pid;
-    tool_list_begin(&list);
+    items_init(&list);
     while (list.count < TOOLS_PROCESSES_MAX && process_scan_next(&scan, &p)) {
         if (!tool_may_see(q, &p.look))
             continue;
         const mesh_bytes module = tool_module_of(&p, text);
         runtime_pid(&q->node->runtime, p.number, &pid);
-        TOOL_ADD(&list, "{:etop_proc_info, ~p, ~u, 0, {~a, :init, 1}, 0, {~a, ~a, 0}, ~u}", &pid,
-                 process_scan_memory(&p), module, module, doing[p.look.doing], p.look.messages);
+        ITEMS_ADD(&list, "{:etop_proc_info, ~p, ~u, 0, {~a, :init, 1}, 0, {~a, ~a, 0}, ~u}", &pid,
+                  process_scan_memory(&p), module, module, doing[p.look.doing], p.look.messages);
     }
     *count = list.count;
-    return tool_list_end(&list, out);
+    return items_finish(&list, out);
 }
 
 /* Returns the pid that the caller associates with this call. */

@@ -115,11 +115,11 @@ static void tool_read_relations(const struct tool_call *q, struct tool_subject *
 static int tool_put_related(const struct tool_call *q, mesh_term numbers, bool monitors, mesh_buf *out)
 {
     mesh_reader r = mesh_reader_of(numbers);
-    struct tool_list list;
+    struct item_list list;
     mesh_pid pid;
     uint64_t number;
     uint32_t count = 0;
-    tool_list_begin(&list);
+    items_init(&list);
     if (numbers.len > 0)
         (void)mesh_read_list(&r, &count);
     for (uint32_t i = 0; i < count && mesh_read_uint(&r, &number) == MESH_OK; i++) {
@@ -128,10 +128,10 @@ static int tool_put_related(const struct tool_call *q, mesh_term numbers, bool m
         else if (!remote_pid_of(q->node->remote, number, &pid))
             continue;
         if (number != 0)
-            tool_list_add(&list, monitors ? mesh_build(&list.item, "{:process, ~p}", &pid)
-                                          : mesh_build(&list.item, "~p", &pid));
+            items_add_built(&list, monitors ? mesh_build(&list.one, "{:process, ~p}", &pid)
+                                            : mesh_build(&list.one, "~p", &pid));
     }
-    return tool_list_end(&list, out);
+    return items_finish(&list, out);
 }
 
 static bool tool_put_relations(const struct tool_call *q, struct tool_subject *s, mesh_term item, mesh_buf *out,
@@ -230,7 +230,7 @@ void tool_subject_end(struct tool_subject *s)
     mesh_buf_fini(&s->relations);
 }
 
-bool tool_add_process_info(const struct tool_call *q, struct tool_subject *s, mesh_term item, struct tool_list *list)
+bool tool_add_process_info(const struct tool_call *q, struct tool_subject *s, mesh_term item, struct item_list *list)
 {
     mesh_buf value;
     int built = MESH_OK;
@@ -244,7 +244,7 @@ bool tool_add_process_info(const struct tool_call *q, struct tool_subject *s, me
     known = known || tool_put_relations(q, s, item, &value, &built) ||
             tool_put_own_item(q, s->process, item, &value, &built);
     if (known)
-        tool_list_add(list, built ? built : mesh_build(&list->item, "{~t, ~t}", item, mesh_buf_term(&value)));
+        items_add_built(list, built ? built : mesh_build(&list->one, "{~t, ~t}", item, mesh_buf_term(&value)));
     mesh_buf_fini(&value);
     return known;
 }
@@ -278,15 +278,15 @@ static enum spawn_outcome tool_list_processes(const struct tool_call *q, mesh_bu
 {
     struct process_scan scan = {.runtime = &q->node->runtime};
     struct process_scan_entry p;
-    struct tool_list list;
+    struct item_list list;
     mesh_pid pid;
-    tool_list_begin(&list);
+    items_init(&list);
     while (list.count < TOOLS_PROCESSES_MAX && process_scan_next(&scan, &p))
         if (tool_may_see(q, &p.look)) {
             runtime_pid(&q->node->runtime, p.number, &pid);
-            TOOL_ADD(&list, "~p", &pid);
+            ITEMS_ADD(&list, "~p", &pid);
         }
-    return outcome_of(tool_list_end(&list, result), result);
+    return outcome_of(items_finish(&list, result), result);
 }
 
 /* The items of erlang:process_info/1. */
@@ -302,16 +302,16 @@ static enum spawn_outcome tool_put_infos(const struct tool_call *q, const struct
 {
     mesh_reader r = mesh_reader_of(items);
     struct tool_subject s;
-    struct tool_list list;
+    struct item_list list;
     uint32_t count;
     bool known = mesh_read_list(&r, &count) == MESH_OK && count <= TOOL_ITEMS_MAX;
     tool_subject_begin(&s, p);
-    tool_list_begin(&list);
+    items_init(&list);
     for (uint32_t i = 0; known && i < count; i++) {
         mesh_term item;
         known = mesh_read_term(&r, &item) == MESH_OK && tool_add_process_info(q, &s, item, &list);
     }
-    const int rc = tool_list_end(&list, result);
+    const int rc = items_finish(&list, result);
     tool_subject_end(&s);
     return known ? outcome_of(rc, result) : outcome_badarg(result);
 }
@@ -321,18 +321,17 @@ static enum spawn_outcome tool_put_info(const struct tool_call *q, const struct 
                                         mesh_buf *result)
 {
     struct tool_subject s;
-    struct tool_list list;
+    struct item_list list;
     tool_subject_begin(&s, p);
-    tool_list_begin(&list);
+    items_init(&list);
     const bool known = tool_add_process_info(q, &s, item, &list);
     tool_subject_end(&s);
-    int rc = list.error;
-    if (rc == MESH_OK && mesh_match(mesh_buf_term(&list.items), "{:registered_name, []}") == MESH_OK)
+    int rc = list.rc;
+    if (rc == MESH_OK && mesh_match(mesh_buf_term(&list.all), "{:registered_name, []}") == MESH_OK)
         rc = mesh_put_empty(result);
     else if (rc == MESH_OK)
-        rc = mesh_buf_append(result, list.items.data, list.items.len);
-    mesh_buf_fini(&list.item);
-    mesh_buf_fini(&list.items);
+        rc = mesh_buf_append(result, list.all.data, list.all.len);
+    items_fini(&list);
     return known ? outcome_of(rc, result) : outcome_badarg(result);
 }
 

@@ -109,16 +109,16 @@ static enum spawn_outcome states_start_appmon(const struct tool_call *q, mesh_bu
 /* {Root, [{Pid, Name}], [{Above, Below}], []}. */
 static int states_put_tree(const struct tool_call *q, const mesh_pid *pid, mesh_buf *out)
 {
-    struct tool_list boxes, lines;
+    struct item_list boxes, lines;
     mesh_names *names = NULL;
     mesh_buf box, all, links;
     mesh_buf_init(&box);
     mesh_buf_init(&all);
     mesh_buf_init(&links);
-    tool_list_begin(&boxes);
-    tool_list_begin(&lines);
+    items_init(&boxes);
+    items_init(&lines);
     int rc = capabilities_names(&q->node->capabilities, &names);
-    TOOL_ADD(&boxes, "{~p, 'mesh'}", pid);
+    ITEMS_ADD(&boxes, "{~p, 'mesh'}", pid);
     for (size_t i = 0; rc == MESH_OK && i < names->count; i++) {
         char text[MESH_NAME_SIZE + 32];
         mesh_stats stats = {.processes = 0};
@@ -128,11 +128,11 @@ static int states_put_tree(const struct tool_call *q, const mesh_pid *pid, mesh_
         snprintf(text, sizeof text, "%s: %llu processes", names->name[i], (unsigned long long)stats.processes);
         mesh_buf_clear(&box);
         rc = tool_put_chars(text, &box);
-        TOOL_ADD(&boxes, "{~p, ~t}", pid, mesh_buf_term(&box));
-        TOOL_ADD(&lines, "{'mesh', ~t}", mesh_buf_term(&box));
+        ITEMS_ADD(&boxes, "{~p, ~t}", pid, mesh_buf_term(&box));
+        ITEMS_ADD(&lines, "{'mesh', ~t}", mesh_buf_term(&box));
     }
     mesh_names_free(names);
-    const int of_boxes = tool_list_end(&boxes, &all), of_lines = tool_list_end(&lines, &links);
+    const int of_boxes = items_finish(&boxes, &all), of_lines = items_finish(&lines, &links);
     rc = rc ? rc : of_boxes ? of_boxes : of_lines;
     rc = rc ? rc : mesh_build(out, "{'mesh', ~t, ~t, []}", mesh_buf_term(&all), mesh_buf_term(&links));
     mesh_buf_fini(&links);

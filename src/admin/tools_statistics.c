@@ -86,7 +86,7 @@ static bool tool_find_pair(mesh_term pairs, mesh_bytes key, mesh_term *value)
 }
 
 /* Adds the pairs for the requested keys, in the order of the keys. */
-static bool tool_add_pairs(mesh_term pairs, mesh_term keys, struct tool_list *list)
+static bool tool_add_pairs(mesh_term pairs, mesh_term keys, struct item_list *list)
 {
     mesh_reader r = mesh_reader_of(keys);
     uint32_t count;
@@ -97,7 +97,7 @@ static bool tool_add_pairs(mesh_term pairs, mesh_term keys, struct tool_list *li
         mesh_term value;
         if (mesh_read_atom(&r, &key) != MESH_OK || !tool_find_pair(pairs, key, &value))
             return false;
-        TOOL_ADD(list, "{~a, ~t}", key, value);
+        ITEMS_ADD(list, "{~a, ~t}", key, value);
     }
     return true;
 }
@@ -112,9 +112,9 @@ static enum spawn_outcome tool_memory_of(const struct tool_call *q, mesh_buf *re
     mesh_bytes key;
     mesh_term keys, value;
     mesh_buf all;
-    struct tool_list list;
+    struct item_list list;
     mesh_buf_init(&all);
-    tool_list_begin(&list);
+    items_init(&list);
     int rc = tool_put_memory(q, &all);
     bool known = true;
     if (mesh_match(q->args, "[~a]", &key) == MESH_OK) {
@@ -122,10 +122,9 @@ static enum spawn_outcome tool_memory_of(const struct tool_call *q, mesh_buf *re
         rc = known && rc == MESH_OK ? mesh_put_term(result, value) : rc;
     } else {
         known = mesh_match(q->args, "[~t]", &keys) == MESH_OK && tool_add_pairs(mesh_buf_term(&all), keys, &list);
-        rc = known && rc == MESH_OK ? tool_list_end(&list, result) : rc;
+        rc = known && rc == MESH_OK ? items_finish(&list, result) : rc;
     }
-    mesh_buf_fini(&list.item);
-    mesh_buf_fini(&list.items);
+    items_fini(&list);
     mesh_buf_fini(&all);
     return known ? outcome_of(rc, result) : outcome_badarg(result);
 }
@@ -292,14 +291,14 @@ int tool_put_allocators(struct mesh_node *node, mesh_buf *out)
     tool_read_memory(node, &m);
     const char *const names[] = {"processes", "program"};
     const uint64_t sizes[] = {m.processes + m.snapshots + 1, m.total - m.processes - m.snapshots + 1};
-    struct tool_list list;
-    tool_list_begin(&list);
+    struct item_list list;
+    items_init(&list);
     for (size_t i = 0; i < 2; i++)
-        TOOL_ADD(&list,
-                 "{~a, [{:instance, 0, [{:mbcs, [{:blocks, [{:mesh, [{:size, ~u, ~u, ~u}]}]}, "
-                 "{:carriers_size, ~u, ~u, ~u}]}]}]}",
-                 names[i], sizes[i], sizes[i], sizes[i], sizes[i], sizes[i], sizes[i]);
-    return tool_list_end(&list, out);
+        ITEMS_ADD(&list,
+                  "{~a, [{:instance, 0, [{:mbcs, [{:blocks, [{:mesh, [{:size, ~u, ~u, ~u}]}]}, "
+                  "{:carriers_size, ~u, ~u, ~u}]}]}]}",
+                  names[i], sizes[i], sizes[i], sizes[i], sizes[i], sizes[i], sizes[i]);
+    return items_finish(&list, out);
 }
 
 static uint64_t tool_process_limit(const struct runtime *rt)
