@@ -18,6 +18,7 @@
 
 #include <mesh/cluster.h>
 
+#include "base/clock.h"
 #include "base/log.h"
 #include "discovery/strategy.h"
 #include "distribution/flags.h"
@@ -137,6 +138,11 @@ int join_unregister(struct join *j, mesh_term name, uint32_t timeout_ms);
 void join_stats(struct join *j, mesh_cluster_stats *stats);
 
 /* ---- internal to this folder ------------------------------------------------------------------------------------- */
+
+static inline uint64_t join_now_ms(void)
+{
+    return clock_now_ns() / 1000000;
+}
 
 /* links.c: callbacks for the net and for the membership. */
 extern const struct net_ops join_net_ops;
