@@ -3,6 +3,7 @@ mesh_sources(
     agenda.c
     durable.c
     gate.c
+    gate_check.c
     held.c
     keys.c
     load.c

@@ -286,6 +286,7 @@ static const struct state_ops durable_ops = {
 void durable_init(struct durable *durable, struct runtime *rt, const mesh_store *store)
 {
     *durable = (struct durable){.store = store_of(store), .log_posts = LOG_LIMIT(10)};
+    list_init(&durable->gates);
     rt->durable = durable;
     rt->kinds.durable = &durable_ops;
 }

@@ -8,6 +8,7 @@
 
 #include <stdatomic.h>
 
+#include "base/list.h"
 #include "base/lock.h"
 #include "base/log.h"
 #include "store/store.h"
@@ -30,11 +31,19 @@ struct durable {
     struct log_limit log_posts;    /* for posts that do not arrive */
     struct durable_loads loads;
     _Atomic int64_t unsaved; /* bytes of output that wait for the store: gate.c */
+
+    /* The gates, for durable_check. Empty outside the test kit. The lock is taken before that of a gate. */
+    struct spin gates_lock;
+    struct list gates;
+    uint32_t gate_count;
 };
 
 /* Attaches the layer to an initialized runtime. store may be NULL. durable_fini follows runtime_fini. */
 void durable_init(struct durable *durable, struct runtime *rt, const mesh_store *store);
 void durable_fini(struct durable *durable);
+
+/* Returns the text of a violated invariant of the gates, or NULL. Call it between two steps of the test kit. */
+const char *durable_check(struct durable *durable);
 
 /* The identity and the display name of the store. Returns 0 if the node has no durable module. Thread-safe. */
 uint64_t durable_store_identity(struct runtime *rt, const char **name);

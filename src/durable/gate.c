@@ -4,6 +4,7 @@
  * what may leave: one post for all of it. */
 #include "durable/gate.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -193,6 +194,7 @@ static struct gate_saving *gate_make_saving(struct gate *g, mesh_bytes state)
 /* What waits is on its way from here on; then gate_put is to be called, without the lock. Lock held. */
 static void gate_start_save(struct gate *g)
 {
+    assert(g->saving == NULL && g->refused == MESH_OK);
     struct gate_saving *s = g->saving = g->waiting;
     g->waiting = NULL;
     gate_move(&g->sent, &g->next);
@@ -229,6 +231,7 @@ static void gate_saved(struct store_save *save, int outcome)
     if (save->rows != &s->row)
         rows_end_save(g->rows);
     spin_lock(&g->lock);
+    assert(g->saving == s);
     g->saving = NULL;
     if (outcome == MESH_OK) {
         gate_move(&g->ready, &g->sent);
@@ -367,6 +370,7 @@ int gate_begin(struct gate *g, struct worker *w)
     spin_lock(&g->lock);
     int refused = g->refused;
     if (refused == MESH_OK) {
+        assert(g->open.first == NULL);
         g->running = true;
         g->step++;
         g->worker = w->index;
@@ -537,6 +541,19 @@ static uint64_t gate_make_life(const struct runtime *rt)
     return siphash13(rt->key, &number, sizeof number);
 }
 
+/* Adds a gate to the list that durable_check visits, or removes it. */
+static OFF_PATH void gate_set_listed(struct gate *g, bool listed)
+{
+    struct durable *durable = g->runtime->durable;
+    spin_lock(&durable->gates_lock);
+    if (listed)
+        list_append(&durable->gates, &g->in_node);
+    else
+        list_unlink(&g->in_node);
+    durable->gate_count += listed ? 1 : UINT32_MAX;
+    spin_unlock(&durable->gates_lock);
+}
+
 int gate_create(struct runtime *rt, const mesh_store_key *key, struct gate **gate)
 {
     const size_t capability = strlen(key->capability), module = strlen(key->module);
@@ -559,6 +576,8 @@ int gate_create(struct runtime *rt, const mesh_store_key *key, struct gate **gat
     g->module_len = (uint8_t)module;
     g->id_len = (uint16_t)key->id.len;
     g->shard = (uint16_t)(phash2_binary(key->id) % STORE_SHARDS);
+    if (rt->simulation != NULL)
+        gate_set_listed(g, true);
     *gate = g;
     return MESH_OK;
 }
@@ -582,6 +601,7 @@ struct rows *gate_rows(struct gate *g)
 
 void gate_loaded(struct gate *g, struct store_version version, mesh_bytes state)
 {
+    assert(g->saving == NULL);
     g->last = version;
     g->version.count = version.count;
     g->hash = state.data != NULL ? gate_hash(g, state) : 0;
@@ -596,6 +616,9 @@ void gate_release(struct gate *g)
 {
     if (atomic_fetch_sub_explicit(&g->refs, 1, memory_order_acq_rel) > 1)
         return;
+    assert(g->saving == NULL && g->open.first == NULL && g->ready.first == NULL && g->failed.first == NULL);
+    if (g->runtime->simulation != NULL)
+        gate_set_listed(g, false);
     rows_free(g->rows);
     posts_free(g->posts);
     keys_free(g->keys);

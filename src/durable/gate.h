@@ -22,6 +22,7 @@
 
 #include <mesh/module.h>
 
+#include "base/list.h"
 #include "base/lock.h"
 #include "runtime/message.h"
 #include "store/store.h"
@@ -92,6 +93,7 @@ struct gate {
     struct rows *rows;            /* beside the state: rows.h says whose they are; NULL: it has none */
     struct posts *posts;          /* that the process sends: posts.h; NULL: none. Run right */
     struct keys *keys;            /* of calls with a key: keys.h; NULL: none. Run right */
+    struct list in_node;          /* in durable->gates, in the test kit */
     char names[];                 /* the capability, the module, the id */
 };
 

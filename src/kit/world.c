@@ -138,11 +138,16 @@ static struct world_member *world_member_at(const struct world *world, uint32_t 
     return m;
 }
 
-static void world_check_stores(const struct world *world)
+/* A frozen node does not change, and a crashed one may have lost its store. */
+static void world_check_invariants(const struct world *world)
 {
     for (const struct world_member *m = world->members; m != NULL; m = m->next) {
-        struct store *store = store_of(&m->runtime->state->store);
-        const char *violated = store != NULL ? store_check(store) : NULL;
+        struct durable *durable = m->runtime->durable;
+        if (m->frozen || durable->store == NULL)
+            continue;
+        const char *violated = store_check(durable->store);
+        if (violated == NULL)
+            violated = durable_check(durable);
         if (violated != NULL)
             world_fail(world, "mesh_test: invariant violated", violated);
     }
@@ -180,7 +185,7 @@ static enum worker_did world_next_turn(struct world *world)
         if (turn == TURN_IDLE)
             continue;
         world_count_step(world);
-        world_check_stores(world);
+        world_check_invariants(world);
         if (turn == TURN_USER)
             world->user_code_ns = world->simulation.now_ns;
         return turn;

@@ -1,0 +1,71 @@
+/* Invariants of the gates (gate.h), which the test kit checks after every step.
+ *
+ * Gates are listed only on a node of the test kit. A check visits a bounded number of them, in rotation. */
+#include "base/container_of.h"
+#include "durable/durable.h"
+#include "durable/gate.h"
+#include "durable/rows.h"
+
+enum { GATE_CHECKS_MAX = 64 };
+
+static bool gate_list_is_valid(const struct gate_list *list)
+{
+    struct post *const *at = &list->first;
+    while (*at != NULL)
+        at = &(*at)->next;
+    return at == list->last && (list->first != NULL || list->bytes == 0);
+}
+
+/* Lock held. */
+static const char *gate_check_one(const struct gate *g, bool shared)
+{
+    const bool refused = g->refused != MESH_OK, saving = g->saving != NULL, waiting = g->waiting != NULL;
+    const bool deleted = g->forgets && g->last.count == 0;
+    if (!gate_list_is_valid(&g->open) || !gate_list_is_valid(&g->next) || !gate_list_is_valid(&g->sent) ||
+        !gate_list_is_valid(&g->ready) || !gate_list_is_valid(&g->failed))
+        return "gate: a list of output has a wrong tail or size";
+    if (waiting && !saving)
+        return "gate: a save is queued, but none is in flight";
+    if ((g->next.first != NULL && !waiting) || (g->sent.first != NULL && !saving))
+        return "gate: output waits for a save that does not exist";
+    if ((g->ready.first != NULL || g->failed.first != NULL) && !g->posted)
+        return "gate: output is ready, but no worker is going to send it";
+    if (refused ? saving : g->failed.first != NULL)
+        return "gate: a save follows a refusal, or output has failed without one";
+    if (atomic_load_explicit(&g->refs, memory_order_relaxed) < (uint32_t)saving + g->posted)
+        return "gate: a save or a deferred callback has no reference";
+    if (g->acted > g->step || (g->forgets && g->empties))
+        return "gate: an effect is ahead of the step, or two kinds of deletion are pending";
+    if (refused)
+        return NULL;
+    if (g->changes ? !waiting : waiting && !shared)
+        return "gate: a change has no queued save, or a file store has a version check";
+    if (g->rows != NULL && g->rows->next.first != NULL && !g->changes)
+        return "gate: changed rows are not part of the next save";
+    if (g->changes ? g->version.count <= g->last.count : g->version.count != g->last.count && !deleted)
+        return "gate: the version does not count the unsaved changes";
+    if (saving && !store_version_same(g->saving->save.version, g->last))
+        return "gate: the save in flight does not have the last version";
+    return NULL;
+}
+
+const char *durable_check(struct durable *durable)
+{
+    const char *violated = NULL;
+    int64_t unsaved = 0;
+    spin_lock(&durable->gates_lock);
+    for (uint32_t i = 0; i < durable->gate_count && i < GATE_CHECKS_MAX && violated == NULL; i++) {
+        struct gate *g = container_of(durable->gates.next, struct gate, in_node);
+        list_unlink(&g->in_node);
+        list_append(&durable->gates, &g->in_node);
+        spin_lock(&g->lock);
+        violated = gate_check_one(g, store_is_shared(durable->store));
+        unsaved += (int64_t)(g->next.bytes + g->sent.bytes + g->ready.bytes + g->failed.bytes);
+        spin_unlock(&g->lock);
+    }
+    const int64_t counted = atomic_load_explicit(&durable->unsaved, memory_order_relaxed);
+    if (violated == NULL && (durable->gate_count <= GATE_CHECKS_MAX ? counted != unsaved : counted < unsaved))
+        violated = "gate: the count of unsaved bytes differs from the pending output";
+    spin_unlock(&durable->gates_lock);
+    return violated;
+}
