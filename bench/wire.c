@@ -19,7 +19,7 @@ enum { BUFFER_BYTES = 16 << 20, PATIENCE_MS = 10000 };
 #define DOWN (UINT32_MAX - 1)
 
 struct end {
-    struct errand errand; /* first */
+    struct poll_callback deferred; /* first */
     mesh_node *node;
     struct end *other;
     struct node_link *link; /* the worker's */
@@ -57,9 +57,9 @@ static void deliver(struct end *e, struct worker *w, uint32_t len, const uint8_t
         bench_must(node_link_message(e->link, w, (mesh_bytes){bytes, len}), "reading a message");
 }
 
-static void read_all(struct worker *w, struct errand *errand)
+static void read_all(struct worker *w, struct poll_callback *deferred)
 {
-    struct end *e = (struct end *)errand;
+    struct end *e = (struct end *)deferred;
     spin_lock(&e->lock);
     uint8_t *bytes = e->full;
     size_t len = e->stopped ? 0 : e->len;
@@ -107,7 +107,7 @@ static int say(struct end *to, uint32_t size, const uint8_t *bytes)
     to->up = to->up && size != DOWN;
     spin_unlock(&to->lock);
     if (ask)
-        worker_errand(&to->node->runtime.workers[0], &to->errand);
+        worker_defer_to_poll(&to->node->runtime.workers[0], &to->deferred);
     return rc;
 }
 
@@ -160,7 +160,7 @@ struct wire *wire_create(mesh_node *a, mesh_node *b)
         struct end *e = &wire->ends[i];
         const struct transport transport = {&ops, e};
         const struct membership_options options = {.quiet_ms = 30};
-        *e = (struct end){.errand.run = read_all, .node = nodes[i], .other = &wire->ends[1 - i]};
+        *e = (struct end){.deferred.run = read_all, .node = nodes[i], .other = &wire->ends[1 - i]};
         e->full = must_calloc(BUFFER_BYTES, 1);
         e->empty = must_calloc(BUFFER_BYTES, 1);
         bench_must(node_join_cluster(nodes[i], &options, &transport), "joining a cluster");
@@ -171,7 +171,7 @@ struct wire *wire_create(mesh_node *a, mesh_node *b)
         (void)put(&wire->ends[i], UP, NULL);
     }
     for (int i = 0; i < 2; i++)
-        worker_errand(&nodes[i]->runtime.workers[0], &wire->ends[i].errand);
+        worker_defer_to_poll(&nodes[i]->runtime.workers[0], &wire->ends[i].deferred);
     return wire;
 }
 

@@ -10,9 +10,9 @@
 #include "base/clock.h"
 #include "base/wait.h"
 #include "runtime/classes.h"
+#include "runtime/incoming.h"
 #include "runtime/route.h"
 #include "runtime/runtime.h"
-#include "runtime/served.h"
 #include "runtime/signals.h"
 
 enum { LIVE_TIMEOUT_MS = 500 };
@@ -72,7 +72,7 @@ int live_send_query(struct runtime *rt, uint64_t number, mesh_term request, uint
     struct live_query *q = live_query_create(0);
     const struct signal signal = {.kind = MESSAGE_SYSTEM, .context = q, .term = request};
     const uint64_t until = clock_now_ns() + (uint64_t)timeout_ms * 1000000;
-    const int rc = served_send_to_pid(rt, NULL, number, &signal, live_on_reply);
+    const int rc = incoming_send_to_pid(rt, NULL, number, &signal, live_on_reply);
     pthread_mutex_lock(&q->lock);
     while (rc == MESH_OK && !q->has_answer && clock_now_ns() < until)
         wait_for_change(&q->answered, &q->lock, until);
@@ -144,7 +144,7 @@ void live_measure(struct runtime *rt, const uint64_t *numbers, size_t count, uin
     for (size_t i = 0; i < count; i++) {
         q->sizes[i].query = q;
         signal.context = &q->sizes[i];
-        unsent += served_send_to_pid(rt, NULL, numbers[i], &signal, live_on_size) != MESH_OK;
+        unsent += incoming_send_to_pid(rt, NULL, numbers[i], &signal, live_on_size) != MESH_OK;
     }
     const uint64_t until = clock_now_ns() + (uint64_t)LIVE_TIMEOUT_MS * 1000000;
     pthread_mutex_lock(&q->lock);

@@ -51,13 +51,14 @@ static enum spawn_outcome process_control_dispatch(struct functions *f, mesh_ter
 static enum spawn_outcome process_control_inspect(struct runtime *rt, const struct process_argument *p,
                                                   const struct process_scan_entry *seen, mesh_buf *result)
 {
-    static const char *const doings[] = {[LOOK_IDLE] = "idle", [LOOK_RUNS] = "running", [LOOK_WAITS] = "waiting"};
+    static const char *const doings[] = {
+        [ACTIVITY_IDLE] = "idle", [ACTIVITY_RUNNING] = "running", [ACTIVITY_SUSPENDED] = "waiting"};
     const char *node = rt->name;
     (void)p;
     if (seen == NULL)
         return outcome_of(mesh_build(result, "{:ok, %{node: ~s, doing: nil}}", node), result);
     return outcome_of(mesh_build(result, "{:ok, %{node: ~s, doing: ~a, mailbox: ~u, max_mailbox: ~u}}", node,
-                                 doings[seen->look.doing], seen->look.messages, seen->look.class->max_mailbox),
+                                 doings[seen->look.activity], seen->look.messages, seen->look.class->max_mailbox),
                       result);
 }
 
@@ -86,9 +87,9 @@ static enum spawn_outcome process_control_stop(struct runtime *rt, const struct 
     if (rc != MESH_OK)
         return process_control_refuse(rc, NULL, result);
     live_log_end(rt, p, "stop");
-    while (route_lives(rt, seen->number) && clock_now_ns() < until_ns)
+    while (route_is_alive(rt, seen->number) && clock_now_ns() < until_ns)
         wait_ns(PROCESS_POLL_NS);
-    return route_lives(rt, seen->number)
+    return route_is_alive(rt, seen->number)
                ? process_control_refuse(MESH_ESTUCK, "the process will stop when its handler returns", result)
                : process_control_reply_node(rt->name, result);
 }
@@ -110,11 +111,11 @@ enum spawn_outcome job_stop(void *context, const struct spawn_call *call, mesh_b
 static bool process_control_passivate(struct runtime *rt, uint64_t number)
 {
     const uint64_t until_ns = clock_now_ns() + PROCESS_EXIT_TIMEOUT_NS;
-    struct look look;
-    while (route_look(rt, number, &look, NULL)) {
+    struct process_info look;
+    while (route_inspect(rt, number, &look, NULL)) {
         if (clock_now_ns() >= until_ns)
             return false;
-        if (look.doing == LOOK_IDLE)
+        if (look.activity == ACTIVITY_IDLE)
             (void)signal_send(rt, number, &(struct signal){.kind = MESSAGE_PASSIVATE, .ref = look.last_use});
         wait_ns(PROCESS_POLL_NS);
     }

@@ -131,7 +131,7 @@ static bool search_measure_batch(struct process_scan *scan, bool measure, struct
     size_t count = 0;
     while (count < LIVE_MEASURE_MAX && process_scan_next(scan, &p)) {
         r->seen++;
-        if (measure && p.look.doing != LOOK_WAITS && p.look.class->module->ops.snapshot != NULL) {
+        if (measure && p.look.activity != ACTIVITY_SUSPENDED && p.look.class->module->ops.snapshot != NULL) {
             numbers[count] = p.number;
             own[count++] = process_scan_memory(&p);
         } else {

@@ -237,7 +237,8 @@ static void dashboard_select(struct dashboard_selection *c)
 static void dashboard_add_process(const struct dashboard_selection *c, const struct process_scan_entry *p,
                                   struct item_list *list)
 {
-    static const char *const doing[] = {[LOOK_IDLE] = "idle", [LOOK_RUNS] = "running", [LOOK_WAITS] = "waiting"};
+    static const char *const activity[] = {
+        [ACTIVITY_IDLE] = "idle", [ACTIVITY_RUNNING] = "running", [ACTIVITY_SUSPENDED] = "waiting"};
     char label[TOOL_LABEL_SIZE], module[TOOL_MODULE_SIZE];
     mesh_pid pid;
     const uint32_t work = dashboard_work_of(c, p->number);
@@ -247,7 +248,7 @@ static void dashboard_add_process(const struct dashboard_selection *c, const str
               "[{:pid, ~p}, {:name_or_initial_call, ~s}, {:reductions_diff, ~u}, {:memory, ~u}, {:reductions, ~u}, "
               "{:message_queue_len, ~u}, {:current_function, {~a, ~a, 0}}]",
               &pid, (const char *)label, work, process_scan_memory(p), work, p->look.messages,
-              tool_module_of(p, module), doing[p->look.doing]);
+              tool_module_of(p, module), activity[p->look.activity]);
 }
 
 static int dashboard_put_processes(const struct dashboard_selection *c, mesh_buf *result)

@@ -9,7 +9,7 @@
 
 struct process_scan_entry;
 struct feeds;
-struct look;
+struct process_info;
 
 /* A call to a tool function. The views are valid until the function returns. */
 struct tool_call {
@@ -82,7 +82,7 @@ int tool_put_wall_time(const struct tool_call *q, mesh_buf *out);
 /* ---- processes (tools_processes.c) ---- */
 
 /* Returns whether the peer has the right to see the process. */
-bool tool_may_see(const struct tool_call *q, const struct look *look);
+bool tool_may_see(const struct tool_call *q, const struct process_info *look);
 
 /* Finds a live process by pid, if the peer has the right to see it. */
 bool tool_find_process(const struct tool_call *q, mesh_term pid, struct process_scan_entry *p);

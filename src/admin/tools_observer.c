@@ -110,7 +110,8 @@ static void observer_send(const struct tool_call *q, const mesh_pid *to, const m
 /* Appends [#etop_proc_info{pid, mem, reds, name, runtime, cf, mq}] and sets *count. */
 static int observer_put_processes(const struct tool_call *q, mesh_buf *out, uint32_t *count)
 {
-    static const char *const doing[] = {[LOOK_IDLE] = "idle", [LOOK_RUNS] = "running", [LOOK_WAITS] = "waiting"};
+    static const char *const activity[] = {
+        [ACTIVITY_IDLE] = "idle", [ACTIVITY_RUNNING] = "running", [ACTIVITY_SUSPENDED] = "waiting"};
     struct process_scan scan = {.runtime = &q->node->runtime};
     struct process_scan_entry p;
     struct item_list list;
@@ -123,7 +124,7 @@ static int observer_put_processes(const struct tool_call *q, mesh_buf *out, uint
         const mesh_bytes module = tool_module_of(&p, text);
         runtime_pid(&q->node->runtime, p.number, &pid);
         ITEMS_ADD(&list, "{:etop_proc_info, ~p, ~u, 0, {~a, :init, 1}, 0, {~a, ~a, 0}, ~u}", &pid,
-                  process_scan_memory(&p), module, module, doing[p.look.doing], p.look.messages);
+                  process_scan_memory(&p), module, module, activity[p.look.activity], p.look.messages);
     }
     *count = list.count;
     return items_finish(&list, out);

@@ -21,7 +21,7 @@
 
 /* ---- identity ---------------------------------------------------------------------------------------------------- */
 
-bool tool_may_see(const struct tool_call *q, const struct look *look)
+bool tool_may_see(const struct tool_call *q, const struct process_info *look)
 {
     return rights_may_call(q->node->rights, q->peer, mesh_str(look->class->capability->name));
 }
@@ -156,8 +156,9 @@ static bool tool_put_relations(const struct tool_call *q, struct tool_subject *s
 
 static const char *tool_activity(const struct process_scan_entry *p)
 {
-    static const char *const doing[] = {[LOOK_IDLE] = "idle", [LOOK_RUNS] = "running", [LOOK_WAITS] = "waiting"};
-    return doing[p->look.doing];
+    static const char *const activity[] = {
+        [ACTIVITY_IDLE] = "idle", [ACTIVITY_RUNNING] = "running", [ACTIVITY_SUSPENDED] = "waiting"};
+    return activity[p->look.activity];
 }
 
 static int tool_put_name(const struct tool_call *q, const struct process_scan_entry *p, mesh_buf *out)
@@ -193,7 +194,7 @@ static bool tool_put_own_item(const struct tool_call *q, const struct process_sc
     else if (mesh_match(item, ":message_queue_len") == MESH_OK)
         *built = mesh_put_uint(out, p->look.messages);
     else if (mesh_match(item, ":status") == MESH_OK)
-        *built = mesh_put_atom(out, mesh_str(p->look.doing == LOOK_RUNS ? "running" : "waiting"));
+        *built = mesh_put_atom(out, mesh_str(p->look.activity == ACTIVITY_RUNNING ? "running" : "waiting"));
     else if (mesh_match(item, ":initial_call") == MESH_OK ||
              mesh_match(item, "{:dictionary, :\"$initial_call\"}") == MESH_OK)
         *built = mesh_build(out, "{~a, :init, 1}", module);

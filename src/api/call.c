@@ -140,7 +140,7 @@ int mesh_reply(mesh_from from, mesh_term value)
     const struct message *m = from.call;
     const bool is_short = m != NULL && value.owner == MESH_TERM_SOUND && value.len - 1 < MESSAGE_INLINE &&
                           value.len <= m->runtime->options.max_message;
-    if (__builtin_expect(is_short && ticket_answer_shortly(from, value.data, value.len) == MESH_OK, 1))
+    if (__builtin_expect(is_short && ticket_answer_fast(from, value.data, value.len) == MESH_OK, 1))
         return MESH_OK;
     return api_call_reply(from, value.data, value.len, value.owner);
 }

@@ -75,7 +75,7 @@ int mesh_cluster_join(mesh_node *node, const mesh_cluster_options *options, mesh
         return api_cluster_reject(why, MESH_ESTOPPED, "the node has been stopped");
     if (node == NULL || !api_cluster_copy_options(options, &all))
         return api_cluster_reject(why, MESH_EINVAL, "expected a node, and options of this version");
-    if (seat_current() != NULL)
+    if (thread_slot_current() != NULL)
         return api_cluster_reject(why, MESH_ECONTEXT, "a handler cannot join a cluster");
     if (node->runtime.simulation != NULL)
         return api_cluster_reject(why, MESH_ECONTEXT, "a node of the test kit has no network: use mesh_test_join");

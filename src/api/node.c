@@ -11,8 +11,8 @@
 #include "node/node.h"
 #include "node/services/name_list.h"
 #include "placement/phash2.h"
-#include "runtime/seat.h"
 #include "runtime/task.h"
+#include "runtime/thread_slot.h"
 #include "runtime/worker.h"
 
 enum { STATE_MAX = 16 << 20, API_NODE_SHARDS_MAX = 65536, API_NODE_WEIGHT_MAX = 100 };
@@ -68,8 +68,8 @@ int mesh_node_stop(mesh_node *node)
         return MESH_OK;
     if (is_stopped(node))
         return MESH_ESTOPPED;
-    struct seat *seat = seat_current();
-    if (seat != NULL && seat->worker->runtime == &node->runtime)
+    struct thread_slot *thread = thread_slot_current();
+    if (thread != NULL && thread->worker->runtime == &node->runtime)
         return MESH_ECONTEXT;
     return node_destroy(node);
 }

@@ -20,8 +20,8 @@ mesh_node *mesh_process_node(const mesh_process *self)
 
 mesh_node *mesh_node_here(void)
 {
-    const struct seat *seat = seat_current();
-    return seat != NULL && seat->running != NULL ? seat->running->worker->runtime->owner : NULL;
+    const struct thread_slot *thread = thread_slot_current();
+    return thread != NULL && thread->running != NULL ? thread->running->worker->runtime->owner : NULL;
 }
 
 void mesh_self(const mesh_process *self, mesh_pid *pid)

@@ -36,7 +36,7 @@ static int api_trace_check(const mesh_node *node, const mesh_trace_options *opti
         return MESH_ESTOPPED;
     if (node == NULL || options == NULL || options->size != sizeof *options)
         return MESH_EINVAL;
-    return node->runtime.simulation != NULL || seat_current() != NULL ? MESH_ECONTEXT : MESH_OK;
+    return node->runtime.simulation != NULL || thread_slot_current() != NULL ? MESH_ECONTEXT : MESH_OK;
 }
 
 int mesh_trace_export(mesh_node *node, const mesh_trace_options *options, mesh_reason *why)

@@ -46,11 +46,11 @@ static inline struct hash_node **hash_table_bucket(const struct hash_table *tabl
     return &table->buckets[hash & (table->size - 1)];
 }
 
-static inline struct hash_node *hash_table_skip_to(struct hash_node *node, uint64_t hash)
+static inline struct hash_node *hash_table_skip_to(struct hash_node *entry, uint64_t hash)
 {
-    while (node != NULL && node->hash != hash)
-        node = node->next;
-    return node;
+    while (entry != NULL && entry->hash != hash)
+        entry = entry->next;
+    return entry;
 }
 
 static inline struct hash_node *hash_table_find(const struct hash_table *table, uint64_t hash)
@@ -58,9 +58,9 @@ static inline struct hash_node *hash_table_find(const struct hash_table *table, 
     return table->count > 0 ? hash_table_skip_to(*hash_table_bucket(table, hash), hash) : NULL;
 }
 
-static inline struct hash_node *hash_table_find_next(const struct hash_node *node)
+static inline struct hash_node *hash_table_find_next(const struct hash_node *entry)
 {
-    return hash_table_skip_to(node->next, node->hash);
+    return hash_table_skip_to(entry->next, entry->hash);
 }
 
 #endif

@@ -14,7 +14,7 @@
 #include "base/descriptors.h"
 #include "base/random.h"
 #include "distribution/flags.h"
-#include "runtime/seat.h"
+#include "runtime/thread_slot.h"
 #include "runtime/worker.h"
 
 enum { LOGS_PER_SECOND = 5, NET_TICKTIME_MIN_MS = 1000, CREATION_MIN = 4 };
@@ -168,7 +168,7 @@ static uint32_t net_random_creation(void)
     return creation < CREATION_MIN ? creation + CREATION_MIN : creation;
 }
 
-static void net_run_start(struct worker *w, struct errand *e)
+static void net_run_start(struct worker *w, struct poll_callback *e)
 {
     struct net *net = container_of(e, struct net, start);
     const struct net_options *o = &net->options;
@@ -204,7 +204,7 @@ static void net_on_timer_closed(uv_handle_t *handle)
     net_note_closed(handle->data);
 }
 
-static void net_run_stop(struct worker *w, struct errand *e)
+static void net_run_stop(struct worker *w, struct poll_callback *e)
 {
     struct net *net = container_of(e, struct net, stop);
     (void)w;
@@ -227,7 +227,7 @@ static void net_continue_stop(struct net *net)
     if (!net_is_stopping(net) || net->open_count > 0 || net->links != NULL)
         return;
     for (uint32_t i = 0; i < net->part_count; i++)
-        worker_errand(net->parts[i].worker, &net->parts[i].close);
+        worker_defer_to_poll(net->parts[i].worker, &net->parts[i].close);
 }
 
 void net_note_closed(struct net *net)
@@ -236,7 +236,7 @@ void net_note_closed(struct net *net)
     net_continue_stop(net);
 }
 
-void net_unlist_link(struct worker *w, struct errand *e)
+void net_unlist_link(struct worker *w, struct poll_callback *e)
 {
     struct net_link *link = container_of(e, struct net_link, unlist);
     struct net *net = link->net;
@@ -389,7 +389,7 @@ int net_create(struct runtime *rt, const struct net_options *options, const stru
     struct credentials *credentials;
     int listener;
     detail->text[0] = '\0';
-    if (seat_current() != NULL)
+    if (thread_slot_current() != NULL)
         return MESH_ECONTEXT;
     int error = net_resolve_options(&filled, detail);
     if (error == MESH_OK)
@@ -404,8 +404,8 @@ int net_create(struct runtime *rt, const struct net_options *options, const stru
     struct net *net = net_make(rt, &filled, ops, context, listener, credentials);
     *out = net;
     for (uint32_t i = 0; i < net->part_count; i++)
-        worker_errand(net->parts[i].worker, &net->parts[i].open);
-    worker_errand(&rt->workers[0], &net->start);
+        worker_defer_to_poll(net->parts[i].worker, &net->parts[i].open);
+    worker_defer_to_poll(&rt->workers[0], &net->start);
     pthread_mutex_lock(&net->lock);
     while (!net->started && net->start_error == 0)
         pthread_cond_wait(&net->changed, &net->lock);
@@ -422,12 +422,12 @@ int net_create(struct runtime *rt, const struct net_options *options, const stru
 
 int net_stop(struct net *net)
 {
-    if (seat_current() != NULL)
+    if (thread_slot_current() != NULL)
         return MESH_ECONTEXT;
     pthread_mutex_lock(&net->lock);
     assert(!net->stopping);
     atomic_store_explicit(&net->stopping, true, memory_order_release);
-    worker_errand(&net->runtime->workers[0], &net->stop); /* runs after every accepted dial */
+    worker_defer_to_poll(&net->runtime->workers[0], &net->stop); /* runs after every accepted dial */
     while (!net->stopped)
         pthread_cond_wait(&net->changed, &net->lock);
     pthread_mutex_unlock(&net->lock);
@@ -474,12 +474,12 @@ uint16_t net_port(const struct net *net)
 
 /* A call of net_dial, deferred to worker 0. */
 struct net_dial_call {
-    struct errand errand;
+    struct poll_callback deferred;
     struct net *net;
     char name[];
 };
 
-static void net_run_dial(struct worker *w, struct errand *e)
+static void net_run_dial(struct worker *w, struct poll_callback *e)
 {
     struct net_dial_call *d = (struct net_dial_call *)e;
     (void)w;
@@ -491,13 +491,13 @@ int net_dial(struct net *net, const char *name)
 {
     const size_t len = strlen(name);
     struct net_dial_call *d = must_calloc(1, sizeof *d + len + 1);
-    d->errand.run = net_run_dial;
+    d->deferred.run = net_run_dial;
     d->net = net;
     memcpy(d->name, name, len);
     pthread_mutex_lock(&net->lock); /* the dial is queued before net_stop's callback, or rejected */
     bool stopping = net_is_stopping(net);
     if (!stopping)
-        worker_errand(&net->runtime->workers[0], &d->errand);
+        worker_defer_to_poll(&net->runtime->workers[0], &d->deferred);
     pthread_mutex_unlock(&net->lock);
     if (!stopping)
         return MESH_OK;

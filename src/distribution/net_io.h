@@ -42,7 +42,7 @@ struct net_worker {
     uv_timer_t tick;
     uv_timer_t pause;    /* resumes reading on all paused links */
     uint64_t checked_ms; /* last run of the tick timer */
-    struct errand open, close;
+    struct poll_callback open, close;
     struct buffer_pool pool;
     uint8_t *buffer; /* scratch space for input being handled and output being encoded */
 };
@@ -114,7 +114,7 @@ struct net {
     _Atomic bool stopping;  /* written under the lock; read without it by net_is_stopping */
 
     /* Worker 0 only. */
-    struct errand start, stop;
+    struct poll_callback start, stop;
     int listener; /* -1 once the acceptor owns it */
     struct acceptor acceptor;
     struct epmd_registration *registration;
@@ -139,7 +139,7 @@ struct net {
 /* Messages that one worker has sent on another worker's link, and not yet moved into the outbox. */
 struct net_pack {
     _Alignas(64) struct outbox_pack pack;
-    struct errand errand; /* moves them */
+    struct poll_callback deferred; /* moves them */
     struct net_link *link;
     bool queued;
 };
@@ -191,7 +191,7 @@ struct net_link {
     void *user;
     struct net_link *part_prev, *part_next;
     uv_poll_t *poll; /* NULL while there is no connection */
-    struct stream stream;
+    struct reply_stream stream;
     struct channel channel;
     X509 *certificate; /* the peer's, from the first connection; NULL without TLS */
     int polled;        /* the events being polled */
@@ -214,7 +214,7 @@ struct net_link {
     mesh_buf early;                     /* packets received with the end of the handshake */
     mesh_buf expected;                  /* see net_link_expect */
 
-    struct errand start, flush, end, unlist;
+    struct poll_callback start, flush, end, unlist;
 };
 
 static inline void net_count(_Atomic uint64_t *n, uint64_t by)
@@ -267,7 +267,7 @@ void link_close_outbox(struct net_link *link);
 void link_schedule_flush(struct net_link *link);
 
 /* The deferred callback of a net_pack. */
-void link_run_pack(struct worker *w, struct errand *e);
+void link_run_pack(struct worker *w, struct poll_callback *e);
 
 /* ---- net_worker_io.c ---- */
 
@@ -353,6 +353,6 @@ void net_start_deadline_timer(struct net *net);
 
 /* Decrements open_count, and continues stopping when it reaches zero. */
 void net_note_closed(struct net *net);
-void net_unlist_link(struct worker *w, struct errand *e);
+void net_unlist_link(struct worker *w, struct poll_callback *e);
 
 #endif

@@ -28,10 +28,10 @@ enum {
 
 /* ---- creation and accessors -------------------------------------------------------------------------------------- */
 
-static void net_link_read_stream(struct stream *s);
-static void net_link_start(struct worker *w, struct errand *e);
-static void net_link_run_flush(struct worker *w, struct errand *e);
-static void net_link_run_end(struct worker *w, struct errand *e);
+static void net_link_read_stream(struct reply_stream *s);
+static void net_link_start(struct worker *w, struct poll_callback *e);
+static void net_link_run_flush(struct worker *w, struct poll_callback *e);
+static void net_link_run_end(struct worker *w, struct poll_callback *e);
 static void net_link_on_ready(uv_poll_t *poll, int status, int events);
 
 struct net_link *link_create(struct net *net, struct channel channel, const struct handshake *h, uint64_t conn,
@@ -72,7 +72,7 @@ struct net_link *link_create(struct net *net, struct channel channel, const stru
         link->out_of_memory = true;
     link->packs = must_align(_Alignof(struct net_pack), net->part_count * sizeof *link->packs);
     for (uint32_t i = 0; i < net->part_count; i++) {
-        link->packs[i].errand.run = link_run_pack;
+        link->packs[i].deferred.run = link_run_pack;
         link->packs[i].link = link;
     }
     link->stream.read = net_link_read_stream;
@@ -85,7 +85,7 @@ struct net_link *link_create(struct net *net, struct channel channel, const stru
 
 void link_start(struct net_link *link)
 {
-    worker_errand(link->part->worker, &link->start);
+    worker_defer_to_poll(link->part->worker, &link->start);
 }
 
 struct net_link *net_link_hold(struct net_link *link)
@@ -165,7 +165,7 @@ static bool net_link_connect(struct net_link *link)
     poll->data = net_link_hold(link);
     link->poll = poll;
     link->polled = 0;
-    worker_read_on(w, &link->stream);
+    worker_add_stream(w, &link->stream);
     return true;
 }
 
@@ -173,7 +173,7 @@ static void net_link_close_channel(struct net_link *link)
 {
     if (link->poll != NULL) {
         if (!link->paused)
-            worker_read_no_more(link->part->worker, &link->stream);
+            worker_remove_stream(link->part->worker, &link->stream);
         uv_close((uv_handle_t *)link->poll, net_link_on_poll_closed);
     }
     channel_close(&link->channel);
@@ -219,7 +219,7 @@ void link_end(struct net_link *link, enum net_why why, enum refusal refusal)
     link->atoms = NULL;
     net_count(&net->downs, 1);
     net->ops->down(net->context, link, &reason);
-    worker_errand(&net->runtime->workers[0], &link->unlist);
+    worker_defer_to_poll(&net->runtime->workers[0], &link->unlist);
 }
 
 /* Handles a lost connection. A resumable link survives, unless this node is stopping or the peer has been silent for
@@ -242,7 +242,7 @@ void link_schedule_end(struct net_link *link, enum net_why why)
         return;
     link->end_why = why; /* only the first requester writes; the deferred callback publishes it */
     net_link_hold(link);
-    worker_errand(link->part->worker, &link->end);
+    worker_defer_to_poll(link->part->worker, &link->end);
 }
 
 void net_disconnect(struct net_link *link)
@@ -320,7 +320,7 @@ void link_flush(struct net_link *link)
     net_link_set_polled(link, UV_READABLE | UV_WRITABLE);
 }
 
-static void net_link_run_flush(struct worker *w, struct errand *e)
+static void net_link_run_flush(struct worker *w, struct poll_callback *e)
 {
     struct net_link *link = container_of(e, struct net_link, flush);
     (void)w;
@@ -352,7 +352,7 @@ static void net_link_linger(struct net_link *link)
     link->closing_ms = uv_now(&link->part->worker->loop);
 }
 
-static void net_link_run_end(struct worker *w, struct errand *e)
+static void net_link_run_end(struct worker *w, struct poll_callback *e)
 {
     struct net_link *link = container_of(e, struct net_link, end);
     (void)w;
@@ -480,7 +480,7 @@ static void net_link_feed(struct net_link *link, mesh_bytes in)
     }
     link->read_delay.messages += (uint32_t)messages;
     if (messages > 0) {
-        worker_stir(link->part->worker);
+        worker_expect_more(link->part->worker);
         net_count(&link->net->messages_in, messages);
     }
     if (why != REFUSAL_NONE) {
@@ -510,7 +510,7 @@ static void net_link_on_pause_over(uv_timer_t *timer)
         if (!link->paused)
             continue;
         link->paused = false;
-        worker_read_on(part->worker, &link->stream);
+        worker_add_stream(part->worker, &link->stream);
         net_link_set_polled(link, link->polled | UV_READABLE);
     }
 }
@@ -520,7 +520,7 @@ static void net_link_pause_reading(struct net_link *link)
 {
     struct net_worker *part = link->part;
     link->paused = true;
-    worker_read_no_more(part->worker, &link->stream);
+    worker_remove_stream(part->worker, &link->stream);
     net_link_set_polled(link, link->polled);
     if (!uv_is_active((uv_handle_t *)&part->pause))
         uv_timer_start(&part->pause, net_link_on_pause_over, READ_DELAY_MS, 0);
@@ -557,7 +557,7 @@ static void net_link_read(struct net_link *link)
         net_link_pause_reading(link);
 }
 
-static void net_link_read_stream(struct stream *s)
+static void net_link_read_stream(struct reply_stream *s)
 {
     struct net_link *link = container_of(s, struct net_link, stream);
     net_link_read(link);
@@ -582,7 +582,7 @@ static void net_link_on_ready(uv_poll_t *poll, int status, int events)
 /* ---- starting ---------------------------------------------------------------------------------------------------- */
 
 /* Calls `up`, then starts reading, beginning with the input that followed the handshake. */
-static void net_link_start(struct worker *w, struct errand *e)
+static void net_link_start(struct worker *w, struct poll_callback *e)
 {
     struct net_link *link = container_of(e, struct net_link, start);
     struct net *net = link->net;
@@ -607,7 +607,7 @@ static void net_link_start(struct worker *w, struct errand *e)
 
 /* A new connection, passed from worker 0 to the link's worker. */
 struct net_link_resumption {
-    struct errand errand;
+    struct poll_callback deferred;
     struct net_link *link; /* a counted reference */
     struct channel channel;
     uint64_t conn;
@@ -649,7 +649,7 @@ static void net_link_switch_channel(struct net_link *link, const struct net_link
         net_link_feed(link, mesh_buf_bytes(&c->early));
 }
 
-static void net_link_run_resume(struct worker *w, struct errand *e)
+static void net_link_run_resume(struct worker *w, struct poll_callback *e)
 {
     struct net_link_resumption *c = (struct net_link_resumption *)e;
     struct net_link *link = c->link;
@@ -667,7 +667,7 @@ void link_resume(struct net_link *link, struct channel channel, uint64_t conn, b
                  mesh_bytes early)
 {
     struct net_link_resumption *c = must_calloc(1, sizeof *c);
-    *c = (struct net_link_resumption){.errand.run = net_link_run_resume,
+    *c = (struct net_link_resumption){.deferred.run = net_link_run_resume,
                                       .link = net_link_hold(link),
                                       .channel = channel,
                                       .conn = conn,
@@ -678,5 +678,5 @@ void link_resume(struct net_link *link, struct channel channel, uint64_t conn, b
         shutdown(channel.fd, SHUT_RDWR); /* force another reconnection */
     link->assigned_conn = conn;
     link->broken = false;
-    worker_errand(link->part->worker, &c->errand);
+    worker_defer_to_poll(link->part->worker, &c->deferred);
 }

@@ -21,7 +21,7 @@ enum {
 
 /* Notice of a broken connection, from the link's worker to worker 0. */
 struct resume_notice {
-    struct errand errand;
+    struct poll_callback deferred;
     struct net_link *link; /* a counted reference */
     uint64_t connection, received;
     enum net_why why;
@@ -122,7 +122,7 @@ bool resume_redial_due(struct net *net, uint64_t now_ms)
     return any;
 }
 
-static void resume_on_notice(struct worker *w, struct errand *e)
+static void resume_on_notice(struct worker *w, struct poll_callback *e)
 {
     struct resume_notice *notice = (struct resume_notice *)e;
     struct net_link *link = notice->link;
@@ -143,10 +143,10 @@ static void resume_on_notice(struct worker *w, struct errand *e)
 void resume_notify_broken(struct net_link *link, enum net_why why)
 {
     struct resume_notice *notice = must_calloc(1, sizeof *notice);
-    notice->errand.run = resume_on_notice;
+    notice->deferred.run = resume_on_notice;
     notice->link = net_link_hold(link);
     notice->connection = link->connection;
     notice->received = link->reader.received;
     notice->why = why;
-    worker_errand(&link->net->runtime->workers[0], &notice->errand);
+    worker_defer_to_poll(&link->net->runtime->workers[0], &notice->deferred);
 }

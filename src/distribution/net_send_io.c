@@ -37,7 +37,7 @@ void link_close_outbox(struct net_link *link)
 static void net_link_queue_flush(struct net_link *link)
 {
     net_link_hold(link);
-    worker_errand(link->part->worker, &link->flush);
+    worker_defer_to_poll(link->part->worker, &link->flush);
 }
 
 void link_schedule_flush(struct net_link *link)
@@ -82,9 +82,9 @@ static void net_link_put_pack(struct net_link *link, struct outbox_pack *pack)
         net_link_queue_flush(link);
 }
 
-void link_run_pack(struct worker *w, struct errand *e)
+void link_run_pack(struct worker *w, struct poll_callback *e)
 {
-    struct net_pack *p = container_of(e, struct net_pack, errand);
+    struct net_pack *p = container_of(e, struct net_pack, deferred);
     struct net_link *link = p->link;
     (void)w;
     p->queued = false;
@@ -109,7 +109,7 @@ int net_send_packed(struct net_link *link, struct worker *w, const struct outbox
     if (!p->queued) {
         p->queued = true;
         net_link_hold(link);
-        worker_errand(w, &p->errand);
+        worker_defer_to_poll(w, &p->deferred);
     }
     return MESH_OK;
 }

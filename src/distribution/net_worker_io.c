@@ -119,7 +119,7 @@ void net_worker_remove_link(struct net_link *link)
         uv_timer_stop(&part->tick);
 }
 
-static void net_worker_open(struct worker *w, struct errand *e)
+static void net_worker_open(struct worker *w, struct poll_callback *e)
 {
     struct net_worker *part = container_of(e, struct net_worker, open);
     uv_timer_init(&w->loop, &part->tick);
@@ -146,7 +146,7 @@ static void net_worker_on_pause_closed(uv_handle_t *handle)
     uv_close((uv_handle_t *)&part->tick, net_worker_on_closed);
 }
 
-static void net_worker_close(struct worker *w, struct errand *e)
+static void net_worker_close(struct worker *w, struct poll_callback *e)
 {
     struct net_worker *part = container_of(e, struct net_worker, close);
     (void)w;

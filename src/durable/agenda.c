@@ -16,8 +16,8 @@
 #include "durable/durable.h"
 #include "runtime/actor.h"
 #include "runtime/classes.h"
+#include "runtime/incoming.h"
 #include "runtime/runtime.h"
-#include "runtime/served.h"
 #include "runtime/sweep.h"
 #include "runtime/task.h"
 #include "runtime/worker.h"
@@ -46,7 +46,7 @@ struct agenda_item {
 struct agenda {
     struct runtime *runtime; /* constant */
     struct deadline alarm;   /* worker 0's */
-    struct post nudge;       /* has it set */
+    struct deferred nudge;   /* has it set */
     struct sweep_job job;    /* wakes those that are due */
     int64_t offset_ms;       /* of the wall clock from the monotonic one, as of its last step; worker 0's */
 
@@ -132,7 +132,7 @@ static void agenda_rings(struct worker *w, struct deadline *d)
     agenda_turn(w, container_of(d, struct agenda, alarm));
 }
 
-static void agenda_nudged(struct worker *w, struct post *p)
+static void agenda_nudged(struct worker *w, struct deferred *p)
 {
     struct agenda *a = container_of(p, struct agenda, nudge);
     spin_lock(&a->lock);
@@ -143,7 +143,7 @@ static void agenda_nudged(struct worker *w, struct post *p)
 
 static void agenda_tell(struct agenda *a)
 {
-    worker_post(&a->runtime->workers[0], &a->nudge);
+    worker_defer(&a->runtime->workers[0], &a->nudge);
 }
 
 static struct agenda *agenda_create(struct runtime *rt)
@@ -284,8 +284,8 @@ void agenda_check_clock(struct runtime *rt)
 
 static void agenda_wake(struct runtime *rt, struct class *class, mesh_bytes id)
 {
-    const struct served s = {.class = class, .id = id, .signal = MESSAGE_DUE, .permit = 1};
-    const int rc = served_send(rt, NULL, &s);
+    const struct incoming_request s = {.class = class, .id = id, .signal = MESSAGE_DUE, .permit = 1};
+    const int rc = incoming_send_to_id(rt, NULL, &s);
     if (rc != MESH_OK && rc != MESH_EMOVED && rc != MESH_ESTOPPING)
         agenda_add(rt, class, id, clock_wall_ms() + AGENDA_LATER_MS);
 }
@@ -370,7 +370,7 @@ static bool agenda_shards(const struct capability *cap, uint64_t held[STORE_SHAR
     bool any = false;
     memset(held, 0, STORE_SHARD_WORDS * sizeof *held);
     for (uint32_t i = 0; i < count; i++) {
-        struct row *row = &cap->rows[i % cap->shards];
+        struct local_shard *row = &cap->local_shards[i % cap->shards];
         spin_lock(&row->lock);
         const bool is = row->held;
         spin_unlock(&row->lock);

@@ -12,9 +12,9 @@
 #include "durable/posts.h"
 #include "durable/reminders.h"
 #include "durable/rows.h"
-#include "runtime/bonds.h"
 #include "runtime/process.h"
-#include "runtime/process_life.h"
+#include "runtime/process_activation.h"
+#include "runtime/relations.h"
 #include "runtime/runtime.h"
 #include "runtime/tracing.h"
 #include "state/merge.h"
@@ -27,21 +27,21 @@
  * refused. */
 static int durable_begin(struct worker *w, struct coroutine *c, struct actor *a, struct message *m)
 {
-    struct bonds *bonds = bonds_of(a);
+    struct relations *relations = relations_of(a);
     int rc = MESH_OK;
-    if (bonds->gate == NULL) {
+    if (relations->gate == NULL) {
         const mesh_store_key key = state_key_of(a);
-        rc = gate_create(w->runtime, &key, &bonds->gate);
+        rc = gate_create(w->runtime, &key, &relations->gate);
         if (rc == MESH_OK)
-            bonds->gate->class = a->class;
-        bonds->since_ms = clock_wall_ms();
+            relations->gate->class = a->class;
+        relations->since_ms = clock_wall_ms();
     }
     if (rc == MESH_OK)
-        rc = gate_begin(bonds->gate, w);
+        rc = gate_begin(relations->gate, w);
     if (rc != MESH_OK)
         return rc;
-    gate_hold(bonds->gate);
-    c->gate = bonds->gate;
+    gate_hold(relations->gate);
+    c->gate = relations->gate;
     if (m->kind == MESSAGE_CALL)
         gate_note_call(c->gate, m);
     return MESH_OK;
@@ -135,7 +135,7 @@ static bool durable_step(struct coroutine *c, struct actor *a, struct message *m
     if (m->kind <= MESSAGE_CAST && m->once != MESSAGE_ONCE_POST && gate_is_full(rt)) {
         tracing_fail(c, MESH_EBUSY, (mesh_term){0});
         process_refuse(rt, w, a->class, m, MESH_EBUSY, (mesh_term){0});
-        return process_stays(rt, w, a);
+        return process_keep_or_remove(rt, w, a);
     }
     int rc = durable_begin(w, c, a, m);
     if (rc == MESH_ENOTSAVED || rc == MESH_ELOST)
@@ -209,7 +209,7 @@ static void durable_forget(struct coroutine *c, struct actor *a, struct message 
 
 static bool durable_is_busy(const struct actor *a)
 {
-    struct gate *g = a->bonds != NULL ? a->bonds->gate : NULL;
+    struct gate *g = a->relations != NULL ? a->relations->gate : NULL;
     return g != NULL && (gate_is_busy(g) || posts_are_sent(g->posts));
 }
 
@@ -222,17 +222,17 @@ static void durable_flush(struct coroutine *c, struct actor *a)
         process_log(c->self.runtime, MESH_LOG_ERROR, "cannot save snapshot", a, reason);
         durable_finish_abort(durable_abort(c, MESH_ECRASHED, reason), c->worker);
     }
-    if (a->bonds == NULL || a->bonds->gate == NULL)
+    if (a->relations == NULL || a->relations->gate == NULL)
         return;
-    gate_wait(a->bonds->gate, c->worker, c);
-    reminders_leave(c->self.runtime, a, a->bonds->gate);
+    gate_wait(a->relations->gate, c->worker, c);
+    reminders_leave(c->self.runtime, a, a->relations->gate);
 }
 
 static void durable_on_dropped(struct runtime *rt, struct actor *a, const struct message *failed,
                                const struct message *refused)
 {
     while (refused != NULL && refused->kind != MESSAGE_DUE)
-        refused = (const struct message *)refused->post.next;
+        refused = (const struct message *)refused->item.next;
     if (refused != NULL || (failed != NULL && failed->kind == MESSAGE_DUE))
         reminders_missed(rt, a);
 }

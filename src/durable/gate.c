@@ -38,7 +38,7 @@ static void gate_list_init(struct gate_list *list)
     *list = (struct gate_list){.last = &list->first};
 }
 
-static void gate_append(struct gate_list *list, struct post *p, size_t bytes)
+static void gate_append(struct gate_list *list, struct deferred *p, size_t bytes)
 {
     p->next = NULL;
     *list->last = p;
@@ -83,13 +83,13 @@ static void gate_count_unsaved(struct gate *g, int64_t bytes)
 
 /* ---- Leaving ---- */
 
-static void gate_answer_leaves(struct worker *w, struct post *p)
+static void gate_answer_leaves(struct worker *w, struct deferred *p)
 {
-    struct message *m = message_of_post(p);
+    struct message *m = message_of_item(p);
     ticket_deliver(m->runtime, w, m);
 }
 
-static void gate_held_leaves(struct worker *w, struct post *p)
+static void gate_held_leaves(struct worker *w, struct deferred *p)
 {
     struct held *h = (struct held *)p;
     h->leave(w, h, MESH_OK);
@@ -111,11 +111,11 @@ static int gate_error_for(const struct message *m, int refused, uint64_t acted)
 /* Discards the output of steps that will never be saved. refused MESH_OK: the answers have their errors already. */
 static void gate_let_fail(struct gate *g, struct worker *w, struct gate_list *list, int refused, uint64_t acted)
 {
-    struct post *next;
-    for (struct post *p = list->first; p != NULL; p = next) {
+    struct deferred *next;
+    for (struct deferred *p = list->first; p != NULL; p = next) {
         next = p->next;
         if (p->deliver == gate_answer_leaves) {
-            struct message *m = message_of_post(p);
+            struct message *m = message_of_item(p);
             const int error = refused != MESH_OK ? gate_error_for(m, refused, acted) : MESH_OK;
             if (error == MESH_ENOTSAVED && w != NULL && again_try(g, w, m))
                 continue;
@@ -132,8 +132,8 @@ static void gate_let_fail(struct gate *g, struct worker *w, struct gate_list *li
 
 static void gate_let_out(struct worker *w, struct gate_list *list)
 {
-    struct post *next;
-    for (struct post *p = list->first; p != NULL; p = next) {
+    struct deferred *next;
+    for (struct deferred *p = list->first; p != NULL; p = next) {
         next = p->next;
         p->deliver(w, p);
     }
@@ -165,7 +165,7 @@ static void gate_let_all_out(struct gate *g, struct worker *w, bool by_post)
 }
 
 /* The post has a share in the gate. */
-static void gate_opens(struct worker *w, struct post *p)
+static void gate_opens(struct worker *w, struct deferred *p)
 {
     struct gate *g = container_of(p, struct gate, post);
     path_fetch_lines(g, 5);
@@ -253,7 +253,7 @@ static void gate_saved(struct store_save *save, int outcome)
     if (again)
         gate_put(g);
     if (post)
-        worker_post(w, &g->post); /* with the share of the save */
+        worker_defer(w, &g->post); /* with the share of the save */
     else
         gate_release(g);
 }
@@ -341,9 +341,9 @@ int gate_save(struct gate *g, struct worker *w, const struct gate_step *step)
 void gate_undo(struct gate *g, int error, mesh_term reason)
 {
     spin_lock(&g->lock);
-    for (struct post *p = g->open.first; p != NULL; p = p->next)
+    for (struct deferred *p = g->open.first; p != NULL; p = p->next)
         if (p->deliver == gate_answer_leaves) {
-            struct message *m = message_of_post(p);
+            struct message *m = message_of_item(p);
             gate_spoil(m, error);
             (void)payload_set(&m->reply, m->inline_reply, reason); /* without memory it is nil */
         }
@@ -391,12 +391,12 @@ void gate_note_call(struct gate *g, struct message *m)
 void gate_answer(struct runtime *rt, struct worker *w, struct message *m)
 {
     struct gate *g = m->gate;
-    const struct seat *seat = seat_current();
-    const bool own = seat != NULL && seat->running != NULL && seat->running->gate == g;
+    const struct thread_slot *thread = thread_slot_current();
+    const bool own = thread != NULL && thread->running != NULL && thread->running->gate == g;
     m->gated = false;
-    m->post.deliver = gate_answer_leaves;
+    m->item.deliver = gate_answer_leaves;
     spin_lock(&g->lock);
-    const bool under_key = m->once == MESSAGE_ONCE_OWED && m->error == MESH_OK;
+    const bool under_key = m->once == MESSAGE_ONCE_DEFERRED && m->error == MESH_OK;
     if (under_key || !g->running || m->gate_step != g->step)
         m->gate_step = 0; /* deferred: the step that has handled it may be saved */
     if (under_key && !own) {
@@ -410,7 +410,7 @@ void gate_answer(struct runtime *rt, struct worker *w, struct message *m)
     struct gate_list *behind = refused == MESH_OK ? gate_behind_all(g) : NULL;
     struct gate_list *list = g->running && (own || m->gate_step != 0) ? &g->open : behind;
     if (list != NULL)
-        gate_append(list, &m->post, gate_answer_bytes(m));
+        gate_append(list, &m->item, gate_answer_bytes(m));
     if (list != NULL && list != &g->open)
         gate_count_unsaved(g, (int64_t)gate_answer_bytes(m));
     spin_unlock(&g->lock);
@@ -427,11 +427,11 @@ void gate_answer(struct runtime *rt, struct worker *w, struct message *m)
 bool gate_has_answer(struct gate *g, struct message *m)
 {
     spin_lock(&g->lock);
-    const struct post *p = g->open.first;
-    while (p != NULL && p != &m->post)
+    const struct deferred *p = g->open.first;
+    while (p != NULL && p != &m->item)
         p = p->next;
     if (p == NULL)
-        m->once = MESSAGE_ONCE_OWED;
+        m->once = MESSAGE_ONCE_DEFERRED;
     spin_unlock(&g->lock);
     return p != NULL;
 }
@@ -439,7 +439,7 @@ bool gate_has_answer(struct gate *g, struct message *m)
 void gate_take_answer(struct gate *g, struct message *m)
 {
     spin_lock(&g->lock);
-    gate_append(&g->open, &m->post, gate_answer_bytes(m));
+    gate_append(&g->open, &m->item, gate_answer_bytes(m));
     spin_unlock(&g->lock);
 }
 
@@ -475,7 +475,7 @@ struct gate_waiter {
     struct worker *home;
 };
 
-static void gate_waiter_posted(struct worker *w, struct post *p)
+static void gate_waiter_posted(struct worker *w, struct deferred *p)
 {
     coroutine_resume(w, ((struct gate_waiter *)p)->coroutine, MESH_OK);
 }
@@ -489,7 +489,7 @@ static void gate_waiter_leaves(struct worker *w, struct held *h, int outcome)
         return;
     }
     h->post.deliver = gate_waiter_posted;
-    worker_post(waiter->home, &h->post);
+    worker_defer(waiter->home, &h->post);
 }
 
 /* There is no other coroutine for the worker to go on with: its thread waits, and is replaced if that takes long. */

@@ -38,7 +38,7 @@ struct worker;
 
 /* What waits, the oldest first. An answer is the message of its call; all else is a struct held. */
 struct gate_list {
-    struct post *first, **last;
+    struct deferred *first, **last;
     size_t bytes; /* that they take */
 };
 
@@ -47,7 +47,7 @@ struct gate_list {
  * the struct is its own again.
  */
 struct held {
-    struct post post; /* first */
+    struct deferred post; /* first */
     void (*leave)(struct worker *w, struct held *h, int outcome);
 };
 
@@ -72,7 +72,7 @@ struct gate {
     struct gate_list failed; /* … or never will, since `refused` */
     uint64_t step;           /* counts handlers, from 1; one that is saved in parts keeps its number */
     uint64_t acted;          /* the last one with an effect that a refused save cannot undo: again.h */
-    struct post post;
+    struct deferred post;
     int refused;                        /* why nothing of this life can be saved any more; MESH_OK: it can */
     uint32_t worker;                    /* where the process ran last */
     bool running;                       /* a step has begun */

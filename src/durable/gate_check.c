@@ -10,7 +10,7 @@ enum { GATE_CHECKS_MAX = 64 };
 
 static bool gate_list_is_valid(const struct gate_list *list)
 {
-    struct post *const *at = &list->first;
+    struct deferred *const *at = &list->first;
     while (*at != NULL)
         at = &(*at)->next;
     return at == list->last && (list->first != NULL || list->bytes == 0);

@@ -89,8 +89,8 @@ static void held_server_leaves(struct worker *w, struct held *h, int outcome)
     uint64_t number;
     if (outcome == MESH_OK && s->to.number != 0)
         (void)signal_push(rt, w, s->to.number, &cast);
-    else if (outcome == MESH_OK && rt->abroad.ask != NULL)
-        (void)rt->abroad.ask(rt->abroad.context, w, &s->to, s->from, NULL, &number);
+    else if (outcome == MESH_OK && rt->remote.call != NULL)
+        (void)rt->remote.call(rt->remote.context, w, &s->to, s->from, NULL, &number);
     free(s);
 }
 

@@ -20,10 +20,10 @@
 #include "runtime/actor.h"
 #include "runtime/classes.h"
 #include "runtime/coroutine.h"
+#include "runtime/incoming.h"
 #include "runtime/process.h"
-#include "runtime/process_life.h"
+#include "runtime/process_activation.h"
 #include "runtime/runtime.h"
-#include "runtime/served.h"
 #include "runtime/signals.h"
 #include "runtime/timers.h"
 #include "runtime/tracing.h"
@@ -143,13 +143,13 @@ static int posts_send_view(struct worker *w, struct actor *a, uint64_t number, c
 {
     char module[MESH_NAME_SIZE], capability[MESH_NAME_SIZE];
     struct runtime *rt = w->runtime;
-    struct served s = {.id = v->id,
-                       .once = MESSAGE_ONCE_POST,
-                       .trace = v->trace,
-                       .done = posts_answered,
-                       .context = rt,
-                       .deadline_ns = worker_clock(w) + POSTS_ANSWER_NS,
-                       .tags = {actor_number(a), number}};
+    struct incoming_request s = {.id = v->id,
+                                 .once = MESSAGE_ONCE_POST,
+                                 .trace = v->trace,
+                                 .done = posts_answered,
+                                 .context = rt,
+                                 .deadline_ns = worker_clock(w) + POSTS_ANSWER_NS,
+                                 .tags = {actor_number(a), number}};
     mesh_buf payload;
     int rc = posts_copy_name(module, v->module);
     if (rc == MESH_OK)
@@ -165,7 +165,7 @@ static int posts_send_view(struct worker *w, struct actor *a, uint64_t number, c
     if (mesh_match(v->init_arg, "nil") != MESH_OK)
         s.init_arg = v->init_arg;
     if (rc == MESH_OK)
-        rc = served_send(rt, w, &s);
+        rc = incoming_send_to_id(rt, w, &s);
     mesh_buf_fini(&payload);
     return rc;
 }

@@ -13,7 +13,7 @@
 #include "runtime/coroutine.h"
 #include "runtime/message.h"
 #include "runtime/process.h"
-#include "runtime/process_life.h"
+#include "runtime/process_activation.h"
 #include "runtime/runtime.h"
 #include "runtime/ticket.h"
 #include "runtime/tracing.h"

@@ -15,7 +15,7 @@
 #include "runtime/actor.h"
 #include "runtime/coroutine.h"
 #include "runtime/process.h"
-#include "runtime/process_life.h"
+#include "runtime/process_activation.h"
 #include "runtime/runtime.h"
 #include "runtime/signals.h"
 #include "runtime/worker.h"
@@ -163,7 +163,7 @@ static bool reminders_fire(struct runtime *rt, struct coroutine *c, struct actor
 static bool reminders_was_for_nothing(const struct actor *a, const struct gate *g)
 {
     return atomic_load_explicit(&a->last_use, memory_order_relaxed) == 0 && rows_count(g->rows, STORE_POST) == 0 &&
-           !process_is_waiting(a);
+           !process_has_messages(a);
 }
 
 bool reminders_go_on(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m)

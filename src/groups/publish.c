@@ -237,8 +237,8 @@ static int publish_defer(struct groups *g, struct coroutine *c, mesh_bytes topic
 
 int groups_publish(struct groups *g, mesh_bytes topic, mesh_term message)
 {
-    const struct seat *seat = seat_current();
-    struct coroutine *c = seat != NULL ? seat->running : NULL;
+    const struct thread_slot *thread = thread_slot_current();
+    struct coroutine *c = thread != NULL ? thread->running : NULL;
     publish_start(g);
     if (c != NULL && c->gate != NULL && c->self.runtime == g->rt)
         return publish_defer(g, c, topic, message);

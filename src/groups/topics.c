@@ -11,8 +11,8 @@
 #include "base/hash_table.h"
 #include "base/index_set.h"
 #include "base/log.h"
+#include "runtime/fanout.h"
 #include "runtime/runtime.h"
-#include "runtime/spread.h"
 #include "runtime/task.h"
 
 enum { TOPICS_STRIPES = 64, TOPICS_FEW = 64 };
@@ -288,7 +288,7 @@ int topics_send(struct topics *t, mesh_bytes topic, mesh_term message)
     uint64_t *to = topics_copy(t, topic, few, &count);
     if (to == NULL)
         return MESH_ENOMEM;
-    const int rc = count > 0 ? spread_send(t->rt, to, count, message) : MESH_OK;
+    const int rc = count > 0 ? fanout_send(t->rt, to, count, message) : MESH_OK;
     if (to != few)
         free(to);
     return rc;
@@ -316,7 +316,7 @@ static int topics_run_fanout(mesh_node *node, void *arg)
     struct topics *t = arg;
     (void)node;
     for (struct fanout *l; (l = topics_dequeue(t)) != NULL;) {
-        (void)spread_send(t->rt, l->to, l->count, (mesh_term){l->message, l->len, MESH_TERM_SOUND});
+        (void)fanout_send(t->rt, l->to, l->count, (mesh_term){l->message, l->len, MESH_TERM_SOUND});
         free(l->to);
         free(l);
     }
@@ -366,7 +366,7 @@ void topics_deliver(struct topics *t, struct worker *w, mesh_bytes topic, mesh_t
     if (to == NULL || count == 0)
         return;
     if (count <= TOPICS_INLINE_MAX && !topics_is_fanout_running(t)) {
-        (void)spread_push(t->rt, w, to, count, message);
+        (void)fanout_push(t->rt, w, to, count, message);
         if (to != few)
             free(to);
         return;

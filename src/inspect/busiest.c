@@ -15,7 +15,7 @@
 #include "runtime/route_pid.h"
 #include "runtime/runtime.h"
 #include "runtime/samples.h"
-#include "runtime/seat.h"
+#include "runtime/thread_slot.h"
 #include "runtime/worker.h"
 
 enum {
@@ -39,7 +39,7 @@ struct busiest_candidates {
 
 /* The longest mailboxes seen so far. */
 struct busiest_longest {
-    struct queued at[BUSIEST_MAILBOXES_MAX];
+    struct queued_process at[BUSIEST_MAILBOXES_MAX];
     uint32_t count, shortest; /* shortest: index of the minimum, once the array is full */
 };
 
@@ -57,9 +57,9 @@ static void busiest_visit_mailbox(void *context, uint64_t number, uint32_t messa
 {
     struct busiest_longest *l = context;
     if (l->count < BUSIEST_MAILBOXES_MAX)
-        l->at[l->count++] = (struct queued){number, messages};
+        l->at[l->count++] = (struct queued_process){number, messages};
     else if (messages > l->at[l->shortest].messages)
-        l->at[l->shortest] = (struct queued){number, messages};
+        l->at[l->shortest] = (struct queued_process){number, messages};
     else
         return;
     if (l->count < BUSIEST_MAILBOXES_MAX)
@@ -72,11 +72,11 @@ static void busiest_visit_mailbox(void *context, uint64_t number, uint32_t messa
 /* Scans a run queue. A queue longer than BUSIEST_SCAN_MAX is sampled at a fixed stride from a varying offset. */
 static void busiest_scan_queue(struct worker *w, uint64_t now_ns, struct busiest_longest *longest)
 {
-    struct queued found[BUSIEST_SCAN_BATCH];
+    struct queued_process found[BUSIEST_SCAN_BATCH];
     uint32_t step = atomic_load_explicit(&w->queue.count, memory_order_relaxed) / BUSIEST_SCAN_MAX + 1;
     uint32_t at = (uint32_t)(now_ns / 1000 % step);
     for (bool end = false; !end; at += step * BUSIEST_SCAN_BATCH) {
-        uint32_t n = worker_look(w, at, step, found, BUSIEST_SCAN_BATCH, &end);
+        uint32_t n = worker_inspect_queue(w, at, step, found, BUSIEST_SCAN_BATCH, &end);
         for (uint32_t i = 0; i < n; i++)
             busiest_visit_mailbox(longest, found[i].number, found[i].messages);
     }
@@ -98,10 +98,10 @@ static int busiest_add_mailboxes(struct runtime *rt, uint64_t now_ns, struct bus
 /* Sleeps until the samples cover the minimum period. */
 static void busiest_await_samples(struct runtime *rt)
 {
-    uint64_t now_ns = clock_now_ns(), since_ns = samples_want(&rt->samples, now_ns);
-    if (now_ns - since_ns >= SAMPLES_LEAST_NS)
+    uint64_t now_ns = clock_now_ns(), since_ns = samples_request(&rt->samples, now_ns);
+    if (now_ns - since_ns >= SAMPLES_MIN_NS)
         return;
-    struct timespec left = {.tv_nsec = (long)(SAMPLES_LEAST_NS - (now_ns - since_ns))};
+    struct timespec left = {.tv_nsec = (long)(SAMPLES_MIN_NS - (now_ns - since_ns))};
     while (nanosleep(&left, &left) != 0)
         continue;
 }
@@ -121,17 +121,17 @@ static bool busiest_add_samples(struct runtime *rt, uint64_t now_ns, struct busi
 /* Adds the overrunning handlers. A handler that returns meanwhile may still be listed. */
 static void busiest_add_overrunning(struct runtime *rt, struct busiest_candidates *t)
 {
-    spin_lock(&rt->seats_lock);
-    struct seat *seat = rt->seats;
-    spin_unlock(&rt->seats_lock);
-    for (; seat != NULL; seat = seat->next) {
-        if (!atomic_load_explicit(&seat->occupied, memory_order_acquire) ||
+    spin_lock(&rt->thread_slots_lock);
+    struct thread_slot *thread = rt->thread_slots;
+    spin_unlock(&rt->thread_slots_lock);
+    for (; thread != NULL; thread = thread->next) {
+        if (!atomic_load_explicit(&thread->occupied, memory_order_acquire) ||
             /* pairs with the watchdog's store */
-            atomic_load_explicit(&seat->taken, memory_order_acquire) != SEAT_TAKEN)
+            atomic_load_explicit(&thread->taken, memory_order_acquire) != SLOT_TAKEN)
             continue;
         busiest_add(t, (struct busiest_candidate){
-                           .number = atomic_load_explicit(&seat->late_number, memory_order_relaxed),
-                           .late_since_ns = atomic_load_explicit(&seat->late_since_ns, memory_order_relaxed)});
+                           .number = atomic_load_explicit(&thread->late_number, memory_order_relaxed),
+                           .late_since_ns = atomic_load_explicit(&thread->late_since_ns, memory_order_relaxed)});
     }
 }
 
@@ -167,7 +167,7 @@ static void busiest_merge(struct busiest_candidates *t)
 static bool busiest_describe(struct runtime *rt, const struct busiest_candidate *t, uint64_t since_ns, uint64_t now_ns,
                              mesh_busy_process *p)
 {
-    struct look look;
+    struct process_info look;
     uint64_t span_ns = now_ns > since_ns ? now_ns - since_ns : 1; /* a concurrent query may have ended a window */
     *p = (mesh_busy_process){.core_permille = (uint32_t)(1000 * t->used_ns / span_ns)};
     if (t->late_since_ns != 0 && now_ns > t->late_since_ns)
@@ -175,7 +175,7 @@ static bool busiest_describe(struct runtime *rt, const struct busiest_candidate 
     p->stuck = p->handler_ms >= rt->options.stuck_ms;
     if (t->number == 0)
         return true;
-    if (!route_look(rt, t->number, &look, NULL))
+    if (!route_inspect(rt, t->number, &look, NULL))
         return false;
     runtime_pid(rt, t->number, &p->pid);
     p->capability = look.class->capability->name;
@@ -220,8 +220,8 @@ static int busiest_write_list(struct runtime *rt, const mesh_busy_process *from,
     list->process = (mesh_busy_process *)(list + 1);
     char *id = (char *)&list->process[count];
     for (size_t i = 0; i < count; i++) {
-        struct look look;
-        if (from[i].pid.number != 0 && !route_look(rt, from[i].pid.number, &look, id))
+        struct process_info look;
+        if (from[i].pid.number != 0 && !route_inspect(rt, from[i].pid.number, &look, id))
             continue;
         mesh_busy_process *to = &list->process[list->count++];
         *to = from[i];

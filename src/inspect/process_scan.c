@@ -37,7 +37,7 @@ static void process_scan_read_numbers(struct process_scan *c)
 bool process_scan_inspect(struct runtime *rt, uint64_t number, struct process_scan_entry *process)
 {
     process->number = number;
-    return route_look(rt, number, &process->look, process->id);
+    return route_inspect(rt, number, &process->look, process->id);
 }
 
 bool process_scan_next(struct process_scan *c, struct process_scan_entry *process)

@@ -22,7 +22,7 @@ enum { ON_ID_MAX = 64 };
 
 /* One worker's response. For each record, `bytes` has the process's id and then the id of its callee. */
 struct waiting_part {
-    struct post post; /* first */
+    struct deferred deferred; /* first */
     struct waiting_query *query;
     struct waiting_record *records;
     size_t count;
@@ -113,7 +113,7 @@ static void waiting_unref(struct waiting_query *g)
     free(g);
 }
 
-static void waiting_on_query(struct worker *w, struct post *p)
+static void waiting_on_query(struct worker *w, struct deferred *p)
 {
     struct waiting_part *part = (struct waiting_part *)p;
     struct waiting_query *g = part->query;
@@ -136,8 +136,8 @@ static struct waiting_query *waiting_start_query(struct runtime *rt)
     g->refs = rt->worker_count + 1;
     for (uint32_t i = 0; i < rt->worker_count; i++) {
         g->part[i].query = g;
-        g->part[i].post.deliver = waiting_on_query;
-        worker_post(&rt->workers[i], &g->part[i].post);
+        g->part[i].deferred.deliver = waiting_on_query;
+        worker_defer(&rt->workers[i], &g->part[i].deferred);
     }
     return g;
 }

@@ -32,7 +32,7 @@
 #include "node/services/rights.h"
 #include "otp/spawn.h"
 #include "runtime/actor.h"
-#include "runtime/served.h"
+#include "runtime/incoming.h"
 #include "runtime/stats.h"
 #include "runtime/worker.h"
 
@@ -147,10 +147,10 @@ static int owner_serve(struct mesh_node *node, const struct spawn_call *call, co
         return MESH_EDENIED;
     struct worker *w = call->worker;
     const uint64_t now_ns = w != NULL ? worker_clock(w) : clock_now_ns();
-    struct served s = {.id = a->id,
-                       .payload = a->payload,
-                       .init_arg = a->init_arg,
-                       .ask = request_needs_cluster(node->membership, now_ns)};
+    struct incoming_request s = {.id = a->id,
+                                 .payload = a->payload,
+                                 .init_arg = a->init_arg,
+                                 .via_routing = request_needs_cluster(node->membership, now_ns)};
     if (owner_is_nil(s.init_arg))
         s.init_arg = (mesh_term){NULL, 0, NULL};
     int rc = owner_find_class(node, w, a, &s.class);
@@ -168,7 +168,7 @@ static int owner_serve(struct mesh_node *node, const struct spawn_call *call, co
         if (call->requester->limit != NULL)
             call->requester->limit(call->requester, call->token, s.deadline_ns);
     }
-    rc = served_send(&node->runtime, w, &s);
+    rc = incoming_send_to_id(&node->runtime, w, &s);
     if (rc != MESH_OK && durable)
         half_quota_release(&call->requester->durable);
     return rc;

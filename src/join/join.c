@@ -80,7 +80,7 @@ static void join_on_tick_closed(uv_handle_t *handle)
     join_part_closed(handle->data);
 }
 
-static void join_run_close(struct worker *w, struct errand *e)
+static void join_run_close(struct worker *w, struct poll_callback *e)
 {
     struct join *j = container_of(e, struct join, close);
     (void)w;
@@ -101,7 +101,7 @@ static void join_open_parts(struct join *j)
 /* Call after join_open_parts, from a thread that is not a worker. */
 static void join_close_parts(struct join *j)
 {
-    worker_errand(&j->node->runtime.workers[0], &j->close);
+    worker_defer_to_poll(&j->node->runtime.workers[0], &j->close);
     pthread_mutex_lock(&j->lock);
     while (!j->closed)
         pthread_cond_wait(&j->changed, &j->lock);

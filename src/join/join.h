@@ -108,7 +108,7 @@ struct join {
     bool discovered, wait_logged; /* initial discovery is complete; the wait has been logged */
     uint32_t connected_ticks;     /* consecutive ticks connected to all nodes that the peers know */
     uv_timer_t tick;
-    struct errand close;
+    struct poll_callback close;
     uint32_t parts; /* number of open handles: the tick and the strategies */
     bool closed;    /* under lock */
 

@@ -11,7 +11,7 @@
 #include "node/services/name_list.h"
 #include "node/services/rights.h"
 #include "remote/remote.h"
-#include "runtime/seat.h"
+#include "runtime/thread_slot.h"
 #include "runtime/worker.h"
 
 /* ---- peers ------------------------------------------------------------------------------------------------------- */
@@ -42,7 +42,7 @@ static enum cluster_kind join_link_kind_of(const struct net_link *link)
 
 static struct worker *join_link_running_worker(void)
 {
-    return seat_current()->worker;
+    return thread_slot_current()->worker;
 }
 
 static void join_link_notify_waiters(struct join *j, const char *name, bool up)

@@ -8,7 +8,7 @@
 #include "join/join.h"
 #include "node/services/rights.h"
 #include "remote/remote.h"
-#include "runtime/seat.h"
+#include "runtime/thread_slot.h"
 #include "runtime/worker.h"
 
 static int processes_on_send(void *context, mesh_bytes peer, const struct control *message, uint64_t sender)
@@ -44,7 +44,7 @@ void processes_begin(struct join *j)
 
 static struct worker *processes_running_worker(void)
 {
-    return seat_current()->worker;
+    return thread_slot_current()->worker;
 }
 
 static void processes_on_disconnect(void *context, mesh_bytes peer)

@@ -12,7 +12,7 @@
 #include "node/services/exports.h"
 #include "node/services/rights.h"
 #include "remote/remote.h"
-#include "runtime/seat.h"
+#include "runtime/thread_slot.h"
 
 /* ---- actions: called under the lock; must not reenter the services ----------------------------------------------- */
 
@@ -68,8 +68,8 @@ static bool services_on_deliver(void *context, mesh_bytes peer, const struct con
 static bool services_on_alive(void *context, uint64_t number)
 {
     const struct join *j = context;
-    const struct seat *seat = seat_current();
-    return remote_watch(j->node->remote, seat != NULL ? seat->worker : NULL, number);
+    const struct thread_slot *thread = thread_slot_current();
+    return remote_watch(j->node->remote, thread != NULL ? thread->worker : NULL, number);
 }
 
 static void services_on_done(void *context, uint64_t token, bool yes)

@@ -10,9 +10,9 @@
 static struct actor *mailbox_find(const struct class *class, mesh_bytes id)
 {
     const struct capability *cap = class->capability;
-    const struct row *row = &cap->rows[phash2_range(id, cap->shards)];
-    for (uint32_t i = 0; i < row->count; i++) {
-        struct actor *a = row->actors[i];
+    const struct local_shard *local = &cap->local_shards[phash2_range(id, cap->shards)];
+    for (uint32_t i = 0; i < local->count; i++) {
+        struct actor *a = local->actors[i];
         if (a->class == class && a->id_len == id.len && memcmp(actor_id(a), id.data, id.len) == 0)
             return a;
     }
@@ -38,10 +38,10 @@ static size_t mailbox_append(const struct message *chain, bool newest_first, siz
 {
     mesh_test_kind kind;
     size_t end = at;
-    for (const struct message *m = chain; m != NULL; m = (const struct message *)m->post.next)
+    for (const struct message *m = chain; m != NULL; m = (const struct message *)m->item.next)
         end += mailbox_read_kind(m, &kind);
     size_t next = newest_first ? end : at;
-    for (const struct message *m = chain; m != NULL; m = (const struct message *)m->post.next) {
+    for (const struct message *m = chain; m != NULL; m = (const struct message *)m->item.next) {
         if (!mailbox_read_kind(m, &kind))
             continue;
         const size_t index = newest_first ? --next : next++;

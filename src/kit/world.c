@@ -11,7 +11,7 @@
 #include "inspect/waiting.h"
 #include "kit/wires.h"
 #include "node/node.h"
-#include "runtime/seat.h"
+#include "runtime/thread_slot.h"
 #include "runtime/worker.h"
 #include "store/store.h"
 
@@ -109,7 +109,7 @@ struct world *world_anywhere(const char *function)
 struct world *world_here(const char *function)
 {
     struct world *world = world_anywhere(function);
-    if (seat_current() != NULL)
+    if (thread_slot_current() != NULL)
         world_fail(world, function, "called in a handler; only the test itself may call it");
     return world;
 }
@@ -160,7 +160,7 @@ static void world_count_step(struct world *world)
         world_fail_with_waits(world, "livelock: 10,000,000 steps have run without the clock advancing");
 }
 
-static enum worker_did world_take_turn(struct world *world, uint32_t source, uint64_t choice)
+static enum worker_turn_result world_take_turn(struct world *world, uint32_t source, uint64_t choice)
 {
     if (source == 0)
         return world_run_job(world) ? TURN_USER : TURN_IDLE;
@@ -172,7 +172,7 @@ static enum worker_did world_take_turn(struct world *world, uint32_t source, uin
 }
 
 /* Runs one event, which may be internal to the runtime. */
-static enum worker_did world_next_turn(struct world *world)
+static enum worker_turn_result world_next_turn(struct world *world)
 {
     const uint32_t count = world->member_count + 2;
     const int64_t own_skew_ms = world->simulation.skew_ms;
@@ -180,7 +180,7 @@ static enum worker_did world_next_turn(struct world *world)
     if (choice != 0)
         world->source = (uint32_t)(choice >> 32);
     for (uint32_t i = 0; i < count; i++) {
-        const enum worker_did turn = world_take_turn(world, world->source++ % count, choice);
+        const enum worker_turn_result turn = world_take_turn(world, world->source++ % count, choice);
         world->simulation.skew_ms = own_skew_ms;
         if (turn == TURN_IDLE)
             continue;
@@ -195,7 +195,7 @@ static enum worker_did world_next_turn(struct world *world)
 
 bool world_step(struct world *world)
 {
-    enum worker_did turn;
+    enum worker_turn_result turn;
     do
         turn = world_next_turn(world);
     while (turn == TURN_INNER);
@@ -226,7 +226,7 @@ static void world_move_clock(struct world *world, uint64_t to_ns)
 static void world_wait_turn(struct simulation *s, uint64_t until_ns)
 {
     struct world *world = (struct world *)s;
-    if (seat_current() != NULL)
+    if (thread_slot_current() != NULL)
         world_fail(world, "mesh_test", "a handler blocks its thread, for example by awaiting a task of another node");
     if (world_next_turn(world) != TURN_IDLE)
         return;
@@ -272,7 +272,7 @@ static void world_end(struct simulation *s, void *runtime)
 
 void world_create(uint64_t seed)
 {
-    if (simulation_here() != NULL || seat_current() != NULL)
+    if (simulation_here() != NULL || thread_slot_current() != NULL)
         world_fail(NULL, "mesh_test_begin", "called before mesh_test_end, or in a handler");
     struct world *world = must_calloc(1, sizeof *world);
     *world = (struct world){.seed = seed, .stepped_ns = BEGIN_NS, .user_code_ns = BEGIN_NS};

@@ -136,7 +136,7 @@ static void action_hold(struct membership *m, const struct cluster_action *a)
     struct capability *cap = action_capability(m, a->capability);
     if (cap == NULL || a->shard >= cap->shards)
         return; /* the nodes disagree about the shard count, which is already logged */
-    shard_ask(cap, a->shard, true);
+    shard_set_guarded(cap, a->shard, true);
     shard_hold(cap, a->shard, a->epoch);
     action_add_guarded(m, cap, a->shard);
 }
@@ -156,7 +156,7 @@ static void action_update_partition(struct membership *m)
     if (apart_ms == m->actions.apart_ms)
         return;
     m->actions.apart_ms = apart_ms;
-    atomic_store_explicit(&m->runtime->apart, apart_ms != 0 ? tick_now() + 1 : 0, memory_order_relaxed);
+    atomic_store_explicit(&m->runtime->partition_tick, apart_ms != 0 ? tick_now() + 1 : 0, memory_order_relaxed);
 }
 
 static void action_unguard_shards(struct membership *m)
@@ -167,7 +167,7 @@ static void action_unguard_shards(struct membership *m)
         if (cluster_needs_routing(m->cluster, mesh_str(at->capability->name), at->shard)) {
             m->actions.guarded[remaining++] = *at;
         } else {
-            shard_ask(at->capability, at->shard, false);
+            shard_set_guarded(at->capability, at->shard, false);
             awake_start(m->runtime, at->capability, at->shard);
         }
     }
@@ -241,7 +241,7 @@ static bool action_needs_merge(struct membership *m, const struct cluster_action
     if (cap == NULL || a->shard >= cap->shards ||
         runtime_class_here(m->runtime, key->module, key->capability, &class) != MESH_OK)
         return false;
-    return shard_lives(cap, a->shard, key) || merge_needs_process(m->runtime, class, key, saved);
+    return shard_has_process(cap, a->shard, key) || merge_needs_process(m->runtime, class, key, saved);
 }
 
 static void action_conflict(struct membership *m, const struct cluster_action *a, mesh_bytes peer)
@@ -321,9 +321,9 @@ static void action_absent(struct membership *m, const struct cluster_action *a)
     struct capability *cap = action_capability(m, a->capability);
     if (cap == NULL || a->shard >= cap->shards || !action_store_key(&a->key, &names, &key))
         return;
-    shard_ask(cap, a->shard, true);
+    shard_set_guarded(cap, a->shard, true);
     action_add_guarded(m, cap, a->shard);
-    if (!shard_lives(cap, a->shard, &key))
+    if (!shard_has_process(cap, a->shard, &key))
         return;
     shard_pause(cap, a->shard);
     pthread_mutex_lock(&m->lock);

@@ -73,7 +73,7 @@ struct block *link_place_of(const struct node_link *link, const mesh_pid *pid)
         return NULL;
     if (link_is_of_peer(link, pid))
         return link->place != NULL ? block_hold(link->place) : NULL;
-    return result_place(mesh_str(pid->node), pid->creation);
+    return result_encode_node(mesh_str(pid->node), pid->creation);
 }
 
 /* ---- up and down ---- */
@@ -87,7 +87,7 @@ void node_link_up(struct mesh_node *node, mesh_bytes name, uint32_t creation, en
     up->peer = peer;
     up->kind = kind;
     up->compact = kind == CLUSTER_C && m->transport.ops->has_compact != NULL && m->transport.ops->has_compact(peer);
-    up->place = result_place(name, creation);
+    up->place = result_encode_node(name, creation);
     up->self.creation = creation;
     memcpy(up->self.node, name.data, name.len < MESH_NAME_SIZE ? name.len : MESH_NAME_SIZE - 1);
     atomic_init(&up->refs, 1);

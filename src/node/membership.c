@@ -115,13 +115,13 @@ struct membership *membership_create(struct mesh_node *node, const struct member
     m->cluster = cluster_create(&config, clock_boot_ms(), epochs_ms_at(rt, clock_now_ns()));
     node->membership = m;
     node->state.requeue = action_on_unmerged;
-    rt->elsewhere = (struct elsewhere){.context = m,
-                                       .take = request_route_message,
-                                       .ask = probes_send,
-                                       .ask_server = probes_send_to_server,
-                                       .has_waiting = request_has_waiting,
-                                       .reopened = request_on_reopened,
-                                       .hash = m->self_hash};
+    rt->routing = (struct routing_hooks){.context = m,
+                                         .take = request_route_message,
+                                         .send_probe = probes_send,
+                                         .send_server_probe = probes_send_to_server,
+                                         .has_waiting = request_has_waiting,
+                                         .reopened = request_on_reopened,
+                                         .hash = m->self_hash};
     pthread_mutex_lock(&m->lock);
     runner_wake(m);
     pthread_mutex_unlock(&m->lock);
@@ -362,10 +362,10 @@ static bool membership_holds_any(struct membership *m, const char *name)
     struct capability *cap = runtime_capability(m->runtime, name);
     bool held = m->actions.releasing > 0;
     for (uint32_t s = 0; cap != NULL && s < cap->shards && !held; s++) {
-        struct row *row = &cap->rows[s];
-        spin_lock(&row->lock);
-        held = row->held;
-        spin_unlock(&row->lock);
+        struct local_shard *local = &cap->local_shards[s];
+        spin_lock(&local->lock);
+        held = local->held;
+        spin_unlock(&local->lock);
     }
     return held;
 }

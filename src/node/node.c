@@ -14,7 +14,7 @@
 #include "node/services/rights.h"
 #include "node/services/stats_history.h"
 #include "remote/remote.h"
-#include "runtime/seat.h"
+#include "runtime/thread_slot.h"
 #include "runtime/worker.h"
 #include "term/pattern.h"
 #include "trace/exporter.h"
@@ -42,9 +42,9 @@ static void node_free(struct mesh_node *node)
 static void node_log_pattern_error(const char *pattern, size_t column)
 {
     struct logger other;
-    const struct seat *seat = seat_current();
-    struct logger *log = seat != NULL ? &seat->worker->runtime->log : &other;
-    if (seat == NULL)
+    const struct thread_slot *thread = thread_slot_current();
+    struct logger *log = thread != NULL ? &thread->worker->runtime->log : &other;
+    if (thread == NULL)
         log_init(&other, MESH_LOG_WARN, NULL, NULL);
     log_write(log, MESH_LOG_WARN, "invalid pattern or mismatched arguments", log_bytes("pattern", mesh_str(pattern)),
               log_number("column", (int64_t)column));

@@ -59,7 +59,7 @@ static void probes_transmit(struct node_link *to, const struct probe_message *me
 }
 
 void probes_send(void *context, struct worker *w, const struct class *class, mesh_bytes id,
-                 const struct deadlock_question *q)
+                 const struct deadlock_probe *q)
 {
     struct membership *m = context;
     (void)w;
@@ -91,19 +91,19 @@ static struct node_link *probes_find_node(struct membership *m, const char *name
     return link;
 }
 
-void probes_send_to_server(void *context, const struct route *r, const struct deadlock_question *q)
+void probes_send_to_server(void *context, const struct route *r, const struct deadlock_probe *q)
 {
     struct membership *m = context;
-    const struct abroad_hooks *remote = &m->runtime->abroad;
+    const struct remote_hooks *remote = &m->runtime->remote;
     const mesh_pid *pid = r->server->pid;
-    struct node_link *to = pid != NULL && remote->put_asked != NULL ? probes_find_node(m, pid->node) : NULL;
+    struct node_link *to = pid != NULL && remote->put_call_id != NULL ? probes_find_node(m, pid->node) : NULL;
     if (to == NULL)
         return;
     struct probe_message message = {.server = pid->number};
     mesh_buf call_id;
     mesh_buf_init(&call_id);
     message.probe = *q;
-    if (remote->put_asked(remote->context, r->asked, &call_id) == MESH_OK) {
+    if (remote->put_call_id(remote->context, r->remote_call, &call_id) == MESH_OK) {
         message.call_id = mesh_buf_term(&call_id);
         probes_transmit(to, &message);
     }
@@ -113,11 +113,11 @@ void probes_send_to_server(void *context, const struct route *r, const struct de
 
 static void probes_follow_to_server(struct runtime *rt, const struct probe_message *message)
 {
-    const struct abroad_hooks *remote = &rt->abroad;
+    const struct remote_hooks *remote = &rt->remote;
     uint64_t from = 0, ref = 0;
-    if (remote->find_asked == NULL || !remote->find_asked(remote->context, message->call_id, &from, &ref))
+    if (remote->find_call_monitor == NULL || !remote->find_call_monitor(remote->context, message->call_id, &from, &ref))
         return;
-    struct deadlock_question *q = must_calloc(1, sizeof *q);
+    struct deadlock_probe *q = must_calloc(1, sizeof *q);
     *q = message->probe;
     q->from = from;
     q->ref = ref;
@@ -132,7 +132,7 @@ static void probes_follow(struct runtime *rt, struct worker *w, const struct pro
     bytes_to_text(capability, message->capability);
     if (runtime_class_here(rt, module, capability, &class) != MESH_OK)
         return;
-    struct deadlock_question *q = must_calloc(1, sizeof *q);
+    struct deadlock_probe *q = must_calloc(1, sizeof *q);
     *q = message->probe;
     deadlock_follow(rt, w, class, message->id, q);
 }

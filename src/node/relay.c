@@ -396,7 +396,7 @@ static ON_PATH void relay_end_local(struct membership *m, struct node_link *from
                                     struct message *message, const struct envelope *e)
 {
     if (e->error == MESH_OK && from->place != NULL && link_is_of_peer(from, &e->pid) &&
-        ticket_end_shortly(m->runtime, w, message, e->value, e->pid.number, from->place))
+        ticket_end_fast(m->runtime, w, message, e->value, e->pid.number, from->place))
         return;
     struct block *place = link_place_of(from, &e->pid);
     ticket_end(m->runtime, w, message, relay_known_error(e->error), e->value, place != NULL ? e->pid.number : 0, place);

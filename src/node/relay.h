@@ -82,11 +82,11 @@ void relay_send_envelope(struct membership *m, struct node_link *to, struct enve
 
 /* Copies a call chain between a local message and an envelope, in either direction. On the wire each `call` is XORed
  * with its node's hash, so this restores local call numbers and makes other nodes' numbers match none here. */
-static inline void relay_copy_chain(uint64_t self_hash, const struct link_of_chain *from, uint32_t count,
-                                    struct link_of_chain *to)
+static inline void relay_copy_chain(uint64_t self_hash, const struct chain_entry *from, uint32_t count,
+                                    struct chain_entry *to)
 {
     for (uint32_t i = 0; i < count; i++)
-        to[i] = (struct link_of_chain){from[i].pid, from[i].call ^ self_hash};
+        to[i] = (struct chain_entry){from[i].pid, from[i].call ^ self_hash};
 }
 
 #endif

@@ -9,10 +9,10 @@
 #include "node/relay.h"
 #include "node/requests.h"
 #include "node/wire/compact.h"
+#include "runtime/incoming.h"
 #include "runtime/result.h"
 #include "runtime/route_table.h"
 #include "runtime/runtime.h"
-#include "runtime/served.h"
 #include "runtime/stats.h"
 
 /* ---- replying ---- */
@@ -120,7 +120,7 @@ static OFF_PATH bool relay_reply_compact(struct node_link *to, uint64_t number, 
 {
     struct membership *m = to->m;
     uint8_t frame[COMPACT_MAX_BYTES];
-    if (!to->compact || !result_is_from_here(result))
+    if (!to->compact || !result_is_local(result))
         return false;
     const size_t len = compact_put_reply(frame, number, membership_clock(m), result->pid.number,
                                          (mesh_bytes){result->value.data, result->value.len});
@@ -154,10 +154,10 @@ struct relay_sender {
 };
 
 /* Completes s with the chain, given in wire form, and the reply callback, then delivers it. */
-static ON_PATH int relay_serve_message(struct membership *m, struct worker *w, struct served *s,
-                                       const struct relay_sender *sender, const struct link_of_chain *chain)
+static ON_PATH int relay_serve_message(struct membership *m, struct worker *w, struct incoming_request *s,
+                                       const struct relay_sender *sender, const struct chain_entry *chain)
 {
-    struct link_of_chain own[MESSAGE_CHAIN_MAX];
+    struct chain_entry own[MESSAGE_CHAIN_MAX];
     const bool durable = s->class->durable && sender->number != 0;
     if (durable && !half_quota_acquire(&sender->from->durable, m->max_requests))
         return stats_note_refused(m->runtime, w, s->class, MESH_EBUSY);
@@ -169,7 +169,7 @@ static ON_PATH int relay_serve_message(struct membership *m, struct worker *w, s
         s->tags[0] = sender->number;
         s->tags[1] = sender->trace;
     }
-    int rc = served_send(m->runtime, w, s);
+    int rc = incoming_send_to_id(m->runtime, w, s);
     if (rc != MESH_OK && durable)
         half_quota_release(&sender->from->durable);
     if (rc != MESH_OK && sender->number != 0)
@@ -188,14 +188,14 @@ static OFF_PATH int relay_find_class(struct membership *m, mesh_bytes module, me
 
 int relay_serve(struct membership *m, struct worker *w, struct request *q, uint64_t permit)
 {
-    struct served s = {.id = q->id,
-                       .payload = q->payload,
-                       .init_arg = q->init_arg,
-                       .deadline_ns = q->cast ? 0 : q->deadline_ns,
-                       .permit = permit,
-                       .once = q->once,
-                       .trace = q->traceparent,
-                       .chain_count = q->chain_count};
+    struct incoming_request s = {.id = q->id,
+                                 .payload = q->payload,
+                                 .init_arg = q->init_arg,
+                                 .deadline_ns = q->cast ? 0 : q->deadline_ns,
+                                 .permit = permit,
+                                 .once = q->once,
+                                 .trace = q->traceparent,
+                                 .chain_count = q->chain_count};
     const struct relay_sender sender = {q->from, q->from_number, q->trace};
     int rc = relay_find_class(m, q->module, q->capability, &s.class);
     return rc == MESH_OK ? relay_serve_message(m, w, &s, &sender, q->chain) : rc;
@@ -225,14 +225,14 @@ static ON_PATH int relay_find_cached_class(struct node_link *from, const struct 
 ON_PATH int relay_serve_envelope(struct node_link *from, struct worker *w, const struct envelope *e,
                                  uint64_t deadline_ns)
 {
-    struct served s = {.id = e->id,
-                       .payload = e->payload,
-                       .init_arg = e->init_arg,
-                       .deadline_ns = deadline_ns,
-                       .permit = 1,
-                       .once = e->once,
-                       .trace = e->traceparent,
-                       .chain_count = e->chain_count};
+    struct incoming_request s = {.id = e->id,
+                                 .payload = e->payload,
+                                 .init_arg = e->init_arg,
+                                 .deadline_ns = deadline_ns,
+                                 .permit = 1,
+                                 .once = e->once,
+                                 .trace = e->traceparent,
+                                 .chain_count = e->chain_count};
     const struct relay_sender sender = {from, e->op == ENVELOPE_CALL ? e->number : 0, e->trace};
     /* If this node lacks the class, the cluster routes the request. */
     if (relay_find_cached_class(from, e, &s.class) != MESH_OK)

@@ -54,9 +54,9 @@ static void reply_batch_deliver(struct reply_batch *batch, struct worker *w, boo
     atomic_store_explicit(&batch->delivering, false, memory_order_release);
 }
 
-static void reply_batch_on_post(struct worker *w, struct post *p)
+static void reply_batch_on_post(struct worker *w, struct deferred *p)
 {
-    reply_batch_deliver(container_of(p, struct reply_batch, post), w, true);
+    reply_batch_deliver(container_of(p, struct reply_batch, deferred), w, true);
 }
 
 void reply_batches_init(struct reply_batches *replies, uint32_t workers)
@@ -66,7 +66,7 @@ void reply_batches_init(struct reply_batches *replies, uint32_t workers)
     for (uint32_t i = 0; i < workers; i++) {
         replies->batch[i].in = must_calloc(1, REPLY_BATCH_BYTES);
         replies->batch[i].out = must_calloc(1, REPLY_BATCH_BYTES);
-        replies->batch[i].post.deliver = reply_batch_on_post;
+        replies->batch[i].deferred.deliver = reply_batch_on_post;
     }
 }
 
@@ -103,7 +103,7 @@ bool reply_batches_add(struct node_link *link, const struct worker *w, uint64_t 
     batch->posted |= notify;
     spin_unlock(&batch->lock);
     if (notify)
-        worker_post(&w->runtime->workers[to - 1], &batch->post);
+        worker_defer(&w->runtime->workers[to - 1], &batch->deferred);
     return batched;
 }
 

@@ -21,10 +21,10 @@ struct reply_batch {
     _Alignas(64) struct spin lock; /* leaf lock */
     uint8_t *in;                   /* the buffer being filled, up to `len` */
     size_t len;
-    uint8_t *out;            /* the buffer being delivered */
-    _Atomic bool delivering; /* a thread is delivering, and owns `out`; set under the lock */
-    bool posted;             /* the deferred callback is in flight */
-    struct post post;        /* makes the worker deliver the batch */
+    uint8_t *out;             /* the buffer being delivered */
+    _Atomic bool delivering;  /* a thread is delivering, and owns `out`; set under the lock */
+    bool posted;              /* the deferred callback is in flight */
+    struct deferred deferred; /* makes the worker deliver the batch */
 };
 
 struct reply_batches {

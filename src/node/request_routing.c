@@ -315,7 +315,7 @@ static bool request_serve_at_once(struct node_link *from, struct worker *w, cons
     uint64_t now_ns = w != NULL ? w->now_ns : clock_now_ns(); /* when the bytes were read */
     if (calls == NULL || request_needs_cluster(m, now_ns))
         return false;
-    if (elsewhere_has_any(&m->runtime->elsewhere) && request_any_waiting(m, phash2_binary(e->id)))
+    if (routing_has_waiting(&m->runtime->routing) && request_any_waiting(m, phash2_binary(e->id)))
         return false;
     int rc = relay_serve_envelope(from, w, e, e->op == ENVELOPE_CAST ? 0 : request_deadline_ns(e, now_ns));
     if (rc == MESH_EMOVED)

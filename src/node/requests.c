@@ -135,7 +135,7 @@ struct request *request_from_peer(struct node_link *from, mesh_bytes bytes, cons
     q->hash = phash2_binary(q->id);
     q->chain_count = e->chain_count;
     memcpy(q->space, e->chain, e->chain_count * sizeof *e->chain);
-    q->chain = (const struct link_of_chain *)q->space;
+    q->chain = (const struct chain_entry *)q->space;
     return q;
 }
 
@@ -189,7 +189,7 @@ void request_count_waiting(struct membership *m, uint32_t key, bool waits)
 {
     const uint32_t change = waits ? 1 : UINT32_MAX;
     atomic_fetch_add_explicit(&m->requests.waiting[key % REQUEST_CELLS], change, memory_order_release);
-    atomic_fetch_add_explicit(&m->runtime->elsewhere.waiting, change, memory_order_release);
+    atomic_fetch_add_explicit(&m->runtime->routing.waiting, change, memory_order_release);
 }
 
 bool request_any_waiting(struct membership *m, uint32_t key)

@@ -87,8 +87,8 @@ struct request {
     uint64_t callee; /* number of the pid that it was sent to, or 0 */
 
     uint32_t chain_count;
-    const struct link_of_chain *chain; /* the message's or, in wire form, a copy in `space` */
-    _Alignas(struct link_of_chain) uint8_t space[];
+    const struct chain_entry *chain; /* the message's or, in wire form, a copy in `space` */
+    _Alignas(struct chain_entry) uint8_t space[];
 };
 
 /* The queued and parked requests. Guarded by membership->lock. */

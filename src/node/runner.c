@@ -220,9 +220,9 @@ void runner_wake_for_cluster(struct membership *m)
 
 /* ---- the tick ---- */
 
-static void runner_on_post(struct worker *w, struct post *p)
+static void runner_on_post(struct worker *w, struct deferred *p)
 {
-    struct membership *m = container_of(p, struct membership, runner.post);
+    struct membership *m = container_of(p, struct membership, runner.deferred);
     pthread_mutex_lock(&m->lock);
     m->runner.posted = false;
     if (!m->closed)
@@ -248,7 +248,7 @@ void runner_wake_at(struct membership *m, uint64_t at_ns)
     if (m->runner.posted)
         return;
     m->runner.posted = true;
-    worker_post(&m->runtime->workers[0], &m->runner.post);
+    worker_defer(&m->runtime->workers[0], &m->runner.deferred);
 }
 
 void runner_schedule(struct membership *m, uint64_t at_ns)
@@ -264,6 +264,6 @@ void runner_init(struct runner *runner)
 {
     list_init(&runner->queue);
     runner->tick_ns = UINT64_MAX;
-    runner->post.deliver = runner_on_post;
+    runner->deferred.deliver = runner_on_post;
     runner->tick.expired = runner_on_tick;
 }

@@ -26,12 +26,12 @@ struct runner_item {
 /* Guarded by membership->lock. */
 struct runner {
     bool running;
-    bool needs_run;    /* the cluster has new input, and needs cluster_run */
-    bool changed;      /* the cluster may have changed since the route cache last opened */
-    struct list queue; /* of struct runner_item */
-    uint64_t tick_ns;  /* UINT64_MAX if the tick is not set */
-    bool posted;       /* the deferred callback is in flight */
-    struct post post;  /* sets the tick, which only worker 0 can do */
+    bool needs_run;           /* the cluster has new input, and needs cluster_run */
+    bool changed;             /* the cluster may have changed since the route cache last opened */
+    struct list queue;        /* of struct runner_item */
+    uint64_t tick_ns;         /* UINT64_MAX if the tick is not set */
+    bool posted;              /* the deferred callback is in flight */
+    struct deferred deferred; /* sets the tick, which only worker 0 can do */
     struct deadline tick;
 };
 

@@ -51,7 +51,7 @@ void remote_destroy(struct remote *f)
 {
     if (f == NULL)
         return;
-    f->runtime->abroad = (struct abroad_hooks){0};
+    f->runtime->remote = (struct remote_hooks){0};
     remote_client_fini(f);
     remote_relations_fini(f);
     pthread_mutex_destroy(&f->lock);
@@ -118,7 +118,7 @@ static void remote_push_by_link(struct remote *f, struct worker *w, const struct
     const struct signal signal = {
         .kind = kind, .from = s->number, .by_link = kind == MESSAGE_EXIT, .who = s->pid, .term = reason};
     s->refs++;
-    if (signal_push_surely(f->runtime, w, rel->local, signal) != MESH_OK)
+    if (signal_push_reliably(f->runtime, w, rel->local, signal) != MESH_OK)
         remote_proxy_release(f, s); /* not the last reference: the relation has one */
 }
 
@@ -126,7 +126,7 @@ static void remote_push_down(struct remote *f, struct worker *w, const struct re
 {
     const struct signal signal = {
         .kind = MESSAGE_DOWN, .from = rel->proxy->number, .ref = rel->ref, .who = rel->proxy->pid, .term = reason};
-    signal_push_surely(f->runtime, w, rel->local, signal);
+    signal_push_reliably(f->runtime, w, rel->local, signal);
 }
 
 static int remote_add_monitor(struct remote *f, struct worker *w, struct proxy *s, uint64_t local, mesh_term ref,
@@ -326,7 +326,7 @@ static bool remote_on_exit_signal(struct remote *f, struct worker *w, const stru
         signal.ref = EXIT_KILL;
     if (c->from.len > 0)
         signal.who = block_of_term(c->from);
-    int rc = signal_push_surely(f->runtime, w, number, signal);
+    int rc = signal_push_reliably(f->runtime, w, number, signal);
     if (signal.who != NULL)
         block_release(signal.who);
     return rc == MESH_OK || number == PIDS_MESH;
@@ -363,13 +363,13 @@ static bool remote_is_denied(struct remote *f, mesh_bytes peer, const struct con
 {
     const bool is_signal = c->kind == CONTROL_SEND || c->kind == CONTROL_SEND_NAME || c->kind == CONTROL_EXIT2 ||
                            c->kind == CONTROL_MONITOR || c->kind == CONTROL_LINK;
-    struct look look;
+    struct process_info look;
     if (!is_signal || f->ops.may_call == NULL || f->ops.may_call(f->context, peer, (mesh_bytes){NULL, 0}))
         return false;
     uint64_t number = c->kind != CONTROL_SEND_NAME ? remote_local_number(f, c->to) : 0;
     if (number == 0)
         number = remote_named_number(f, c->to);
-    return number != 0 && route_look(f->runtime, number, &look, NULL) &&
+    return number != 0 && route_inspect(f->runtime, number, &look, NULL) &&
            !f->ops.may_call(f->context, peer, mesh_str(look.class->capability->name));
 }
 
@@ -467,7 +467,7 @@ void remote_peer_down(struct remote *f, struct worker *w, mesh_bytes peer)
 
 bool remote_is_alive(struct remote *f, uint64_t number)
 {
-    return route_lives(f->runtime, number);
+    return route_is_alive(f->runtime, number);
 }
 
 bool remote_watch(struct remote *f, struct worker *w, uint64_t number)

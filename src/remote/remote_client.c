@@ -94,7 +94,7 @@ static struct block *remote_call_place(const struct outgoing_call *a, uint64_t *
     if (mesh_read_pid(&r, &pid) != MESH_OK)
         return NULL;
     *number = pid.number;
-    return result_place(mesh_str(pid.node), pid.creation);
+    return result_encode_node(mesh_str(pid.node), pid.creation);
 }
 
 static void remote_client_complete(struct remote *f, struct worker *w, struct outgoing_call *a, int error,
@@ -359,10 +359,10 @@ static int remote_hook_put_call_id(void *context, uint64_t number, mesh_buf *out
 
 void remote_client_init(struct remote *f)
 {
-    f->runtime->abroad.put_asked = remote_hook_put_call_id;
-    f->runtime->abroad.find_asked = remote_find_call_monitor;
-    f->runtime->abroad.ask = remote_hook_call;
-    f->runtime->abroad.leave = remote_hook_abandon;
+    f->runtime->remote.put_call_id = remote_hook_put_call_id;
+    f->runtime->remote.find_call_monitor = remote_find_call_monitor;
+    f->runtime->remote.call = remote_hook_call;
+    f->runtime->remote.abandon = remote_hook_abandon;
 }
 
 void remote_client_fini(struct remote *f)

@@ -389,10 +389,10 @@ static void remote_hook_settled(void *context, uint64_t number)
 
 void remote_send_init(struct remote *f)
 {
-    f->runtime->abroad = (struct abroad_hooks){.context = f,
+    f->runtime->remote = (struct remote_hooks){.context = f,
                                                .send = remote_hook_send,
                                                .find = remote_hook_find,
-                                               .tie = remote_hook_relate,
+                                               .relate = remote_hook_relate,
                                                .signal = remote_hook_signal,
                                                .settled = remote_hook_settled};
     remote_client_init(f);

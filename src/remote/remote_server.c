@@ -18,8 +18,8 @@
 #include "runtime/call.h"
 #include "runtime/call_async.h"
 #include "runtime/classes.h"
+#include "runtime/incoming.h"
 #include "runtime/route_pid.h"
-#include "runtime/served.h"
 #include "runtime/signals.h"
 #include "runtime/worker.h"
 
@@ -163,8 +163,8 @@ static void remote_on_process_reply(void *context, int error, const mesh_result 
 
 static bool remote_server_is_durable(struct remote *f, uint64_t number)
 {
-    struct look look;
-    return f->runtime->durable->store != NULL && route_look(f->runtime, number, &look, NULL) && look.class->durable;
+    struct process_info look;
+    return f->runtime->durable->store != NULL && route_inspect(f->runtime, number, &look, NULL) && look.class->durable;
 }
 
 static int remote_call_process(struct remote *f, struct worker *w, uint64_t number, enum message_kind kind,
@@ -179,7 +179,7 @@ static int remote_call_process(struct remote *f, struct worker *w, uint64_t numb
     a->plain_state = kind == MESSAGE_SYSTEM && remote_expects_plain_state(call);
     struct signal signal = {.kind = kind, .context = a, .term = call->request, .trace = trace};
     remote_attach_monitor(f, call, &signal);
-    int rc = served_send_to_pid(f->runtime, w, number, &signal, remote_on_process_reply);
+    int rc = incoming_send_to_pid(f->runtime, w, number, &signal, remote_on_process_reply);
     if (rc != MESH_OK)
         remote_free_incoming(a);
     return rc;

@@ -1,45 +1,45 @@
 mesh_sources(
-    bonds.c
     call.c
     call_async.c
+    call_batch.c
     call_thread.c
-    chase.c
     classes.c
     coroutine.c
     crash.c
     crash_drain.c
     deadlock.c
-    debts.c
+    deferred_reply.c
     dispatch.c
     epochs.c
-    idlest.c
+    fanout.c
+    incoming.c
     lease.c
+    lru.c
     message.c
+    probe.c
     process.c
-    process_life.c
+    process_activation.c
     process_signals.c
     queue.c
     registered.c
+    relations.c
     result.c
     route.c
     route_pid.c
     route_start.c
     runtime.c
     samples.c
-    seat.c
-    sending.c
-    served.c
     shard.c
     signals.c
-    spread.c
     stats.c
     sweep.c
     sys.c
     task.c
+    thread_slot.c
     ticket.c
     timers.c
     tracing.c
     wait_group.c
     watchdog.c
     worker.c
-    worker_work.c)
+    worker_queue.c)

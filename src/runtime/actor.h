@@ -34,10 +34,10 @@ struct module {
 };
 
 /* One shard of a capability on this node. */
-struct row {
+struct local_shard {
     struct spin lock; /* everything below; taken inside a stripe's lock */
     bool held;        /* this node holds the shard: processes may start, … */
-    bool asks;        /* … but only after elsewhere.take was asked: some may still run where the shard was before */
+    bool guarded;     /* … but only after elsewhere.take was asked: some may still run where the shard was before */
     bool paused;      /* some processes are */
     bool stalls;      /* some processes may have ACTOR_STALLED */
     uint32_t count;   /* live processes. Written atomically, as is actors, for route_fetch */
@@ -52,8 +52,8 @@ struct capability {
     char *name;
     uint32_t index;
     uint32_t shards;
-    struct row *rows; /* shards of them */
-    bool supervised;  /* only supervisors start its processes, which have no passivation, snapshots or next life */
+    struct local_shard *local_shards; /* shards of them */
+    bool supervised; /* only supervisors start its processes, which have no passivation, snapshots or next life */
     struct capability *next;
 };
 
@@ -80,12 +80,12 @@ enum actor_flags {
     ACTOR_FRESH = 1,         /* init has not run in this life */
     ACTOR_ENDING = 2,        /* an exit signal that is not trapped is in the inbox: calls return MESH_ESTOPPING */
     ACTOR_TRAPS = 4,         /* exit signals become infos */
-    ACTOR_REBORN = 8,        /* fresh, but not for the first time: it is asked again whether it may start */
+    ACTOR_RESTARTED = 8,     /* fresh, but not for the first time: it is asked again whether it may start */
     ACTOR_ENDED = 16,        /* others have been told of its end */
     ACTOR_PAUSED = 32,       /* requests for its id go to elsewhere.take first: shard_pause */
     ACTOR_DURABLE = 64,      /* each message is a step: state_ops.step */
     ACTOR_SAVED = 128,       /* this life has saved a snapshot */
-    ACTOR_LEAVING = 256,     /* it was asked to leave for another, and counted out: idlest.h */
+    ACTOR_EVICTING = 256,    /* it was asked to leave for another, and counted out: idlest.h */
     ACTOR_COMPARES = 512,    /* before its next message, it looks for a later state in the store: state_ops.compare */
     ACTOR_MEMBER = 1024,     /* the layer above has it in lists (registered.h): it is not passivated */
     ACTOR_CLOSED = 2048,     /* a release is in its mailbox, so requests to its id wait outside: route_admit */
@@ -94,7 +94,7 @@ enum actor_flags {
     ACTOR_SUPERSEDED = 16384 /* another node may run its id, so it runs no more handlers: lease.h */
 };
 
-struct bonds;
+struct relations;
 
 struct actor {
     struct table_entry entry; /* first */
@@ -102,16 +102,16 @@ struct actor {
     _Atomic uint16_t flags;
     struct class *class;
     _Atomic(struct message *) inbox;
-    struct message *pending;   /* taken from the inbox, the oldest first; run right */
-    _Atomic uint32_t queued;   /* messages in inbox and pending */
-    uint32_t slot;             /* where the pid table has it */
-    _Atomic uint32_t serial;   /* of this life; the pid's number is serial << 32 | slot */
-    uint32_t place;            /* in row->actors; row lock */
-    _Atomic uint32_t last_use; /* when it ran last, in ticks (TICK_SHIFT) */
-    _Atomic uint32_t waiting;  /* where its handler is suspended, as waiting_at says (coroutine.h); 0: it is not */
-    _Atomic uint32_t owed;     /* how many calls it owes an answer: debts.h */
+    struct message *pending;    /* taken from the inbox, the oldest first; run right */
+    _Atomic uint32_t queued;    /* messages in inbox and pending */
+    uint32_t slot;              /* where the pid table has it */
+    _Atomic uint32_t serial;    /* of this life; the pid's number is serial << 32 | slot */
+    uint32_t place;             /* in row->actors; row lock */
+    _Atomic uint32_t last_use;  /* when it ran last, in ticks (TICK_SHIFT) */
+    _Atomic uint32_t waiting;   /* where its handler is suspended, as waiting_at says (coroutine.h); 0: it is not */
+    _Atomic uint32_t unreplied; /* how many calls it owes an answer: debts.h */
     uint16_t id_len;
-    struct bonds *bonds; /* monitors, links, debts; NULL: none, as for most. run right */
+    struct relations *relations; /* monitors, links, debts; NULL: none, as for most. run right */
 };
 
 _Static_assert(sizeof(struct actor) == 72, "what an idle process takes: docs/performance.md");
@@ -159,9 +159,9 @@ static inline uint64_t actor_number(const struct actor *a)
     return (uint64_t)atomic_load_explicit(&a->serial, memory_order_relaxed) << 32 | a->slot;
 }
 
-static inline struct row *actor_row(const struct actor *a)
+static inline struct local_shard *actor_shard(const struct actor *a)
 {
-    return &a->class->capability->rows[a->shard];
+    return &a->class->capability->local_shards[a->shard];
 }
 
 /* Takes the run right of an idle actor. Acquire: pairs with the release in actor_rest, so that what the last handler
@@ -179,7 +179,7 @@ static inline bool actor_push(struct actor *a, struct message *m)
 {
     struct message *head = atomic_load_explicit(&a->inbox, memory_order_relaxed);
     do {
-        m->post.next = inbox_is_empty(head) ? NULL : (struct post *)head;
+        m->item.next = inbox_is_empty(head) ? NULL : (struct deferred *)head;
     } while (!atomic_compare_exchange_weak_explicit(&a->inbox, &head, m, memory_order_acq_rel, memory_order_relaxed));
     perturb();
     atomic_fetch_add_explicit(&a->queued, 1, memory_order_relaxed);
@@ -195,8 +195,8 @@ static inline bool actor_take(struct actor *a)
     struct message *m = atomic_exchange_explicit(&a->inbox, INBOX_RUNNING, memory_order_acq_rel);
     struct message *list = NULL;
     while (m != NULL) {
-        struct message *older = (struct message *)m->post.next;
-        m->post.next = (struct post *)list;
+        struct message *older = (struct message *)m->item.next;
+        m->item.next = (struct deferred *)list;
         list = m;
         m = older;
     }
@@ -210,7 +210,7 @@ static inline struct message *actor_next(struct actor *a)
     if (a->pending == NULL && !actor_take(a))
         return NULL;
     struct message *m = a->pending;
-    a->pending = (struct message *)m->post.next;
+    a->pending = (struct message *)m->item.next;
     atomic_fetch_sub_explicit(&a->queued, 1, memory_order_relaxed);
     return m;
 }

@@ -17,6 +17,7 @@
 #include "base/hot_path.h"
 #include "containers/backoff.h"
 #include "runtime/actor.h"
+#include "runtime/call_batch.h"
 #include "runtime/call_thread.h"
 #include "runtime/coroutine.h"
 #include "runtime/deadlock.h"
@@ -25,7 +26,6 @@
 #include "runtime/result.h"
 #include "runtime/route.h"
 #include "runtime/runtime.h"
-#include "runtime/sending.h"
 #include "runtime/signals.h"
 #include "runtime/stats.h"
 #include "runtime/task.h"
@@ -42,14 +42,14 @@ static int call_set_chain(struct coroutine *c, struct message *m, uint64_t numbe
     /* Whoever has been answered waits for nothing here any more, though it may not have gone on yet. */
     const bool waits = current != NULL && current->kind == MESSAGE_CALL && ticket_is_open(current);
     uint32_t above = waits ? current->chain_count : 0;
-    m->first = (struct link_of_chain){.pid = actor_number(c->self.actor), .call = number};
+    m->first = (struct chain_entry){.pid = actor_number(c->self.actor), .call = number};
     m->chain = &m->first;
     m->chain_count = 1;
     if (above == 0)
         return MESH_OK;
     if (above == MESSAGE_CHAIN_MAX)
         above--; /* the oldest is forgotten: a longer cycle ends at the deadline */
-    struct link_of_chain *chain = malloc((above + 1) * sizeof *chain);
+    struct chain_entry *chain = malloc((above + 1) * sizeof *chain);
     if (chain == NULL)
         return MESH_ENOMEM;
     chain[0] = m->first;
@@ -79,7 +79,7 @@ static int call_announce(struct worker *w, struct coroutine *c, struct message *
 static ON_PATH void call_announce_task(struct worker *w, struct coroutine *c, struct message *m)
 {
     uint64_t number = coroutine_next_number(w);
-    m->first = (struct link_of_chain){.pid = DEADLOCK_TASK, .call = number};
+    m->first = (struct chain_entry){.pid = DEADLOCK_TASK, .call = number};
     m->chain = &m->first;
     m->chain_count = 1;
     atomic_store_explicit(&c->call_number, number, memory_order_release);
@@ -169,14 +169,14 @@ static OFF_PATH void call_end_unanswered(struct coroutine *c, const struct route
     struct worker *w = c->worker;
     struct runtime *rt = w->runtime;
     if (c->route != NULL) {
-        sending_take_back(w, c);
+        call_batch_cancel(w, c);
         message_put(&rt->messages, worker_messages(w), r->message);
         stats_note_refused(rt, w, r->class, rc);
     }
     call_leave(c, r);
     if (rc == MESH_ETIMEOUT)
         call_note_timeout(rt, w, c->self.actor, r);
-    dispatch_leave(rt, w, r);
+    dispatch_abandon(rt, w, r);
 }
 
 static ON_PATH int call_end_answered(struct coroutine *c, const struct route *r, mesh_result *result)
@@ -189,7 +189,7 @@ static ON_PATH int call_end_answered(struct coroutine *c, const struct route *r,
     if (r->class != NULL)
         stats_count_call(w, m);
     result_read(w->runtime, m, result);
-    result_hold(c, m);
+    result_track(c, m);
     return m->error;
 }
 
@@ -221,7 +221,7 @@ static ON_PATH int call_in_coroutine(struct runtime *rt, struct worker *w, struc
         return call_fail(w, result, rc);
     rc = call_begin_wait(w, c, r.message);
     if (__builtin_expect(rc == MESH_OK, 1)) {
-        sending_add(w, c);
+        call_batch_add(w, c);
         c = coroutine_suspend(w, c, WAIT_CALL);
         rc = c->outcome;
     }
@@ -258,7 +258,7 @@ __attribute__((noinline)) static int call_other_node(struct runtime *rt, struct 
         return MESH_ESTOPPING;
     int rc = task_block(w, c, call_on_helper, &call);
     if (result->held != NULL)
-        result_hold(c, result->held);
+        result_track(c, result->held);
     return rc == MESH_OK ? call.rc : rc;
 }
 
@@ -287,12 +287,12 @@ OFF_PATH int call_run(struct runtime *rt, const mesh_request *request, mesh_resu
 /* As call_wait, but compiled for the usual case alone. */
 ON_PATH int call_run_inline(struct runtime *rt, const mesh_request *request, mesh_result *result)
 {
-    struct seat *seat = seat_current();
-    struct coroutine *c = seat != NULL ? seat->running : NULL;
+    struct thread_slot *thread = thread_slot_current();
+    struct coroutine *c = thread != NULL ? thread->running : NULL;
     if (__builtin_expect(c == NULL || c->self.runtime != rt, 0))
         return call_run(rt, request, result);
     const struct dispatch d = {.request = request, .timeout_ms = request->timeout_ms};
-    return call_in_coroutine(rt, user_end_at(seat, c), c, &d, result);
+    return call_in_coroutine(rt, user_end_at(thread, c), c, &d, result);
 }
 
 int call_start(struct runtime *rt, const mesh_request *request, uint64_t permit, uint64_t parent, mesh_result *result)
@@ -349,7 +349,7 @@ int call_cast_on(struct runtime *rt, struct worker *w, const mesh_request *reque
 }
 
 /* Whether what c casts waits until its state is saved. c may be NULL. */
-static bool call_is_held(const struct runtime *rt, const struct coroutine *c)
+static bool call_is_gated(const struct runtime *rt, const struct coroutine *c)
 {
     return __builtin_expect(c != NULL && c->gate != NULL, 0) && c->self.runtime == rt;
 }
@@ -357,22 +357,22 @@ static bool call_is_held(const struct runtime *rt, const struct coroutine *c)
 int call_cast(struct runtime *rt, const mesh_request *request)
 {
     struct worker *w = worker_enter();
-    struct worker *mine = w != NULL && w->runtime == rt ? w : NULL;
+    struct worker *own = w != NULL && w->runtime == rt ? w : NULL;
     struct coroutine *c = w != NULL ? worker_running(w) : coroutine_here();
-    int rc = call_is_held(rt, c) ? coroutine_step_ops(c)->cast(rt, mine, c, request)
-                                 : call_cast_traced(rt, mine, request, c != NULL ? tracing_of(c) : tracing_here());
+    int rc = call_is_gated(rt, c) ? coroutine_step_ops(c)->cast(rt, own, c, request)
+                                  : call_cast_traced(rt, own, request, c != NULL ? tracing_of(c) : tracing_here());
     if (w != NULL)
         worker_leave(w);
     return rc;
 }
 
 /* In the name of the process whose handler this is. */
-static int call_cast_abroad(struct runtime *rt, struct worker *w, const struct call_server *to)
+static int call_cast_remote(struct runtime *rt, struct worker *w, const struct call_server *to)
 {
     uint64_t from = signal_running(rt), number;
-    if (rt->abroad.ask == NULL)
+    if (rt->remote.call == NULL)
         return MESH_ENOPROCESS;
-    return rt->abroad.ask(rt->abroad.context, w, to, from, NULL, &number);
+    return rt->remote.call(rt->remote.context, w, to, from, NULL, &number);
 }
 
 int call_server_cast(struct runtime *rt, const struct call_server *to)
@@ -381,11 +381,11 @@ int call_server_cast(struct runtime *rt, const struct call_server *to)
     if (atomic_load_explicit(&rt->stopping, memory_order_relaxed))
         return MESH_ESTOPPING;
     struct worker *w = worker_enter();
-    struct worker *mine = w != NULL && w->runtime == rt ? w : NULL;
+    struct worker *own = w != NULL && w->runtime == rt ? w : NULL;
     struct coroutine *c = coroutine_here();
-    int rc = call_is_held(rt, c) ? coroutine_step_ops(c)->cast_to_server(c, to)
-             : to->number != 0   ? signal_push(rt, mine, to->number, &signal)
-                                 : call_cast_abroad(rt, mine, to);
+    int rc = call_is_gated(rt, c) ? coroutine_step_ops(c)->cast_to_server(c, to)
+             : to->number != 0    ? signal_push(rt, own, to->number, &signal)
+                                  : call_cast_remote(rt, own, to);
     if (w != NULL)
         worker_leave(w);
     return rc;

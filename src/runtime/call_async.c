@@ -26,9 +26,9 @@
 static void call_async_queue(struct worker *w, struct message *m)
 {
     m->completing = true;
-    m->held_next = NULL;
+    m->list_next = NULL;
     *w->completions_tail = m;
-    w->completions_tail = &m->held_next;
+    w->completions_tail = &m->list_next;
 }
 
 void call_async_answered(struct worker *w, struct message *m)
@@ -60,7 +60,7 @@ static void call_async_arm(struct worker *w, struct message *m)
         wheel_add(&w->deadlines, &m->deadline.timer, m->deadline_ns);
 }
 
-static void call_async_arm_posted(struct worker *w, struct post *p)
+static void call_async_on_arm(struct worker *w, struct deferred *p)
 {
     struct message *m = container_of(p, struct message, arm);
     call_async_arm(w, m);
@@ -99,8 +99,8 @@ int call_async_on(struct runtime *rt, struct worker *w, const mesh_request *requ
         call_async_arm(w, m);
     rc = route_to_id(rt, w, &r);
     if (rc == MESH_OK && w == NULL) {
-        m->arm.deliver = call_async_arm_posted;
-        worker_post(m->home, &m->arm);
+        m->arm.deliver = call_async_on_arm;
+        worker_defer(m->home, &m->arm);
     } else if (rc != MESH_OK) {
         if (w != NULL)
             wheel_remove(&w->deadlines, &m->deadline.timer);
@@ -126,7 +126,7 @@ int call_async(struct runtime *rt, const mesh_request *request, mesh_done_fn don
 static struct message *call_async_next(struct worker *w)
 {
     struct message *m = w->completions;
-    w->completions = m->held_next;
+    w->completions = m->list_next;
     if (w->completions == NULL)
         w->completions_tail = &w->completions;
     return m;
@@ -157,7 +157,7 @@ void call_async_complete(struct worker *w, struct coroutine *c)
     struct message *m = call_async_next(w);
     mesh_result result;
     int error = call_async_outcome(w, m, &result);
-    w->turns += TURNS_MOST;
+    w->turns += TURNS_MAX;
     c->callback = true;
     tracing_set(c, tracing_of_message(m));
     user_begin(w);

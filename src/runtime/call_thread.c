@@ -23,14 +23,14 @@
 #include "runtime/tracing.h"
 
 /* message->thread. It is 0 in a new message. */
-enum { CALL_THREAD_LOOKS, CALL_THREAD_SLEEPS, CALL_THREAD_ANSWERED, CALL_THREAD_LEFT };
+enum { CALL_THREAD_SPINS, CALL_THREAD_SLEEPS, CALL_THREAD_ANSWERED, CALL_THREAD_GAVE_UP };
 
 void call_thread_wake(struct runtime *rt, struct worker *w, struct message *m)
 {
     /* Release: the answer is written. After the exchange the message may be in use again; a wake too many is
      * harmless, since a futex wait may always end early. */
     uint32_t before = atomic_exchange_explicit(&m->thread, CALL_THREAD_ANSWERED, memory_order_acq_rel);
-    if (before == CALL_THREAD_LEFT)
+    if (before == CALL_THREAD_GAVE_UP)
         message_unref(rt, w, m);
     else if (before == CALL_THREAD_SLEEPS)
         syscall(SYS_futex, &m->thread, FUTEX_WAKE_PRIVATE, 1, NULL, NULL, 0);
@@ -50,9 +50,9 @@ static bool call_thread_answered_soon(struct message *m)
 
 /* Waits for the answer. False: the deadline passed first, and m is not the thread's any more. looks: it polls before it
  * sleeps. */
-static bool call_thread_wait(struct runtime *rt, struct message *m, bool looks)
+static bool call_thread_wait(struct runtime *rt, struct message *m, bool spins)
 {
-    uint64_t look_until = looks ? clock_now_ns() + (uint64_t)rt->options.spin_us * 1000 : 0;
+    uint64_t spin_until = spins ? clock_now_ns() + (uint64_t)rt->options.spin_us * 1000 : 0;
     uint32_t state;
     for (;;) {
         /* Acquire: pairs with call_thread_wake, so that the answer is visible. */
@@ -62,9 +62,10 @@ static bool call_thread_wait(struct runtime *rt, struct message *m, bool looks)
         uint64_t now = clock_now_ns();
         if (m->deadline_ns != 0 && now >= m->deadline_ns) {
             perturb();
-            return atomic_exchange_explicit(&m->thread, CALL_THREAD_LEFT, memory_order_acq_rel) == CALL_THREAD_ANSWERED;
+            return atomic_exchange_explicit(&m->thread, CALL_THREAD_GAVE_UP, memory_order_acq_rel) ==
+                   CALL_THREAD_ANSWERED;
         }
-        if (now < look_until) {
+        if (now < spin_until) {
             if (!call_thread_answered_soon(m))
                 sched_yield();
         } else if (state == CALL_THREAD_SLEEPS) {
@@ -77,15 +78,15 @@ static bool call_thread_wait(struct runtime *rt, struct message *m, bool looks)
 }
 
 /* Waits for the outcome of a call that was sent. */
-static int call_thread_finish(struct runtime *rt, const struct route *r, bool looks, mesh_result *result)
+static int call_thread_finish(struct runtime *rt, const struct route *r, bool spins, mesh_result *result)
 {
     struct message *m = r->message;
-    bool answered = call_thread_wait(rt, m, looks);
+    bool answered = call_thread_wait(rt, m, spins);
     int rc = answered ? m->error : MESH_ETIMEOUT; /* a process may be the first to see that the time is over */
     if (rc == MESH_ETIMEOUT && r->class != NULL)
         stats_note(rt, NULL, r->class->index, COUNT_TIMEOUTS);
     if (!answered) {
-        dispatch_leave(rt, NULL, r);
+        dispatch_abandon(rt, NULL, r);
         return rc;
     }
     if (r->class != NULL)
@@ -111,13 +112,13 @@ static int call_thread_run(struct runtime *rt, const struct dispatch *d, uint64_
     atomic_store_explicit(&m->refs, 2, memory_order_relaxed);
     ticket_open(m);
     /* A worker that has to be woken wants the core that this thread would look on: that would delay the answer. */
-    bool looks = atomic_load_explicit(&rt->sleepers, memory_order_relaxed) < rt->worker_count;
+    bool spins = atomic_load_explicit(&rt->sleepers, memory_order_relaxed) < rt->worker_count;
     rc = dispatch_send(rt, NULL, NULL, &r);
     if (rc != MESH_OK) {
         message_put(&rt->messages, NULL, m);
         return stats_note_refused(rt, NULL, r.class, rc);
     }
-    return call_thread_finish(rt, &r, looks, result);
+    return call_thread_finish(rt, &r, spins, result);
 }
 
 /* The node does not end while a thread is in here: the answer that a stop gives it is in the node's memory. */

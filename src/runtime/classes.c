@@ -99,13 +99,13 @@ int runtime_add_modules(struct runtime *rt, const mesh_module *const *modules, s
 
 int runtime_add_capability(struct runtime *rt, const char *name, uint32_t shards, struct capability **capability)
 {
-    struct row *rows = calloc(shards, sizeof *rows);
-    if (rows == NULL)
+    struct local_shard *local_shards = calloc(shards, sizeof *local_shards);
+    if (local_shards == NULL)
         return MESH_ENOMEM;
     struct capability *c = must_calloc(1, sizeof *c);
     c->name = must_strdup(name);
     c->shards = shards;
-    c->rows = rows;
+    c->local_shards = local_shards;
     pthread_mutex_lock(&rt->lock);
     c->index = rt->capability_count++;
     c->next = rt->capabilities;
@@ -275,7 +275,7 @@ static int class_find_or_make(struct runtime *rt, uint64_t hash, const char *mod
     }
     int rc = class_make(rt, hash, module, capability, class);
     bool lacks = rc == MESH_ENOMODULE || rc == MESH_ENOCAPABILITY;
-    if (!lacks || rt->elsewhere.take == NULL || !class_may_be_name(module) || !class_may_be_name(capability))
+    if (!lacks || rt->routing.take == NULL || !class_may_be_name(module) || !class_may_be_name(capability))
         return rc;
     *class = class_make_absent(rt, hash, module, capability, known);
     return *class != NULL ? MESH_OK : MESH_ELIMIT;
@@ -342,8 +342,9 @@ static void class_free_capabilities(struct runtime *rt, struct capability *c)
     while (c != NULL) {
         struct capability *next = c->next;
         for (uint32_t i = 0; i < c->shards; i++)
-            slab_array_put(&rt->arrays, c->rows[i].actors, c->rows[i].capacity * sizeof *c->rows[i].actors);
-        free(c->rows);
+            slab_array_put(&rt->arrays, c->local_shards[i].actors,
+                           c->local_shards[i].capacity * sizeof *c->local_shards[i].actors);
+        free(c->local_shards);
         free(c->name);
         free(c);
         c = next;

@@ -12,14 +12,14 @@
 #include "containers/wheel.h"
 #include "runtime/actor.h"
 #include "runtime/call_async.h"
+#include "runtime/call_batch.h"
 #include "runtime/deadlock.h"
 #include "runtime/message.h"
 #include "runtime/process.h"
 #include "runtime/runtime.h"
 #include "runtime/samples.h"
-#include "runtime/seat.h"
-#include "runtime/sending.h"
 #include "runtime/task.h"
+#include "runtime/thread_slot.h"
 #include "runtime/worker.h"
 
 static void coroutine_main(void *arg, void *data);
@@ -51,7 +51,7 @@ static void coroutine_give_struct(struct runtime *rt, struct coroutine *c)
     spin_unlock(&rt->coroutines_lock);
 }
 
-static OFF_PATH struct coroutine *coroutine_make(struct worker *w)
+static OFF_PATH struct coroutine *coroutine_create(struct worker *w)
 {
     struct runtime *rt = w->runtime;
     struct coroutine *c = coroutine_take_struct(rt);
@@ -70,7 +70,7 @@ static OFF_PATH struct coroutine *coroutine_make(struct worker *w)
     return c;
 }
 
-static void coroutine_unmake(struct worker *w, struct coroutine *c)
+static void coroutine_destroy(struct worker *w, struct coroutine *c)
 {
     context_fini(&c->context);
     stack_pool_put(&w->runtime->stacks, c->stack);
@@ -82,7 +82,7 @@ ON_PATH struct coroutine *coroutine_get(struct worker *w)
 {
     struct coroutine *c = w->cache;
     if (c == NULL)
-        return coroutine_make(w);
+        return coroutine_create(w);
     w->cache = c->next;
     w->cached--;
     return c;
@@ -92,7 +92,7 @@ ON_PATH bool coroutine_reserve(struct worker *w)
 {
     if (w->cache != NULL)
         return true;
-    struct coroutine *c = coroutine_make(w);
+    struct coroutine *c = coroutine_create(w);
     if (c == NULL)
         return false;
     coroutine_put(w, c);
@@ -110,23 +110,23 @@ void coroutine_cache_trim(struct worker *w, uint32_t keep)
 {
     coroutine_arm_waits(w); /* so that none is noted */
     while (w->cached > keep)
-        coroutine_unmake(w, coroutine_get(w));
+        coroutine_destroy(w, coroutine_get(w));
 }
 
 /* ---- Switching ---- */
 
 /* From the running coroutine to another, or (NULL) to the thread's own stack. */
-__attribute__((always_inline)) static inline void coroutine_go(struct worker *w, struct coroutine *from,
-                                                               struct coroutine *to)
+__attribute__((always_inline)) static inline void coroutine_switch(struct worker *w, struct coroutine *from,
+                                                                   struct coroutine *to)
 {
-    struct seat *seat = atomic_load_explicit(&w->seat, memory_order_relaxed);
-    __atomic_store_n(&seat->running, to, __ATOMIC_RELAXED);
-    context_switch(&from->context, to != NULL ? &to->context : &seat->base, NULL);
+    struct thread_slot *thread = atomic_load_explicit(&w->thread, memory_order_relaxed);
+    __atomic_store_n(&thread->running, to, __ATOMIC_RELAXED);
+    context_switch(&from->context, to != NULL ? &to->context : &thread->base, NULL);
 }
 
 /* Asks for what a coroutine will touch when it goes on, and for the one after it. While it waited, hundreds of others
  * may have pushed that out of the cache. */
-static OFF_PATH void coroutine_fetch(const struct coroutine *c)
+static OFF_PATH void coroutine_prefetch(const struct coroutine *c)
 {
     path_fetch_lines(c->context.point.sp, 8);
     if (c->call != NULL)
@@ -144,7 +144,7 @@ ON_PATH struct coroutine *coroutine_take_ready(struct worker *w)
     if (w->ready == NULL)
         w->ready_tail = &w->ready;
     else if (c->queued) /* it has waited behind others, and so has the next */
-        coroutine_fetch(w->ready);
+        coroutine_prefetch(w->ready);
     return c;
 }
 
@@ -166,7 +166,8 @@ static void coroutine_run_work(struct worker *w, struct coroutine *self, struct 
 /* Calls that were made are sent when there are enough of them, or nobody else may go on before them. */
 static bool coroutine_must_send(struct worker *w)
 {
-    return sending_is_full(&w->sending) || (w->sending.count > 0 && (w->ready == NULL || w->turns >= POLL_TURNS));
+    return call_batch_is_full(&w->call_batch) ||
+           (w->call_batch.count > 0 && (w->ready == NULL || w->turns >= POLL_TURNS));
 }
 
 static void coroutine_main(void *arg, void *data)
@@ -174,27 +175,27 @@ static void coroutine_main(void *arg, void *data)
     (void)arg;
     (void)data;
     for (;;) {
-        struct coroutine *self = seat_current()->running; /* not kept across a switch: as in coroutine_suspend */
+        struct coroutine *self = thread_slot_current()->running; /* not kept across a switch: as in coroutine_suspend */
         struct worker *w = self->worker;
         struct work work;
         struct coroutine *next;
         if (coroutine_must_send(w)) {
-            sending_go_on(w, self);
+            call_batch_send_next(w, self);
         } else if (w->turns >= POLL_TURNS) { // NOLINT(bugprone-branch-clone): the order of the branches matters
             coroutine_put(w, self);
-            coroutine_go(w, self, NULL);
+            coroutine_switch(w, self, NULL);
         } else if (w->completions != NULL) {
             call_async_complete(w, self);
         } else if (!coroutine_others_wait(w) && (next = coroutine_take_ready(w)) != NULL) {
             coroutine_put(w, self);
-            coroutine_go(w, self, next);
+            coroutine_switch(w, self, next);
         } else if (atomic_load_explicit(&w->inbound, memory_order_relaxed) != NULL) {
             worker_deliver(w);
         } else if (worker_take(w, &work)) {
             coroutine_run_work(w, self, work);
         } else if (w->ready == NULL) {
             coroutine_put(w, self);
-            coroutine_go(w, self, NULL);
+            coroutine_switch(w, self, NULL);
         } else {
             w->streak = 0; /* the run queue was stolen empty */
         }
@@ -250,7 +251,7 @@ void coroutine_set_deadline(struct worker *w, struct coroutine *c, uint64_t dead
 /* errno of the thread that runs a worker now: it goes on with another thread when its own is late. */
 static int *coroutine_errno_of(const struct worker *w)
 {
-    return atomic_load_explicit(&w->seat, memory_order_relaxed)->errno_at;
+    return atomic_load_explicit(&w->thread, memory_order_relaxed)->errno_at;
 }
 
 ON_PATH struct coroutine *coroutine_suspend(struct worker *w, struct coroutine *c, enum wait_kind wait)
@@ -261,20 +262,20 @@ ON_PATH struct coroutine *coroutine_suspend(struct worker *w, struct coroutine *
     coroutine_note_wait(w, c);
     coroutine_count_suspended(w, 1);
     struct coroutine *next = NULL;
-    if (!sending_is_full(&w->sending) && w->turns < POLL_TURNS && !coroutine_others_wait(w) &&
+    if (!call_batch_is_full(&w->call_batch) && w->turns < POLL_TURNS && !coroutine_others_wait(w) &&
         (next = coroutine_take_ready(w)) != NULL)
         w->streak++;
     /* Without a coroutine (only a wait that could not reserve one) the thread's own stack goes on. */
-    if (next == NULL && (w->sending.count > 0 || w->turns < POLL_TURNS))
+    if (next == NULL && (w->call_batch.count > 0 || w->turns < POLL_TURNS))
         next = coroutine_get(w);
-    coroutine_go(w, c, next);
-    const struct seat *seat = seat_current();
-    c = seat->running;
+    coroutine_switch(w, c, next);
+    const struct thread_slot *thread = thread_slot_current();
+    c = thread->running;
     if (__builtin_expect(c->armed, 0))
-        coroutine_unlink_waiting(seat->worker, c);
-    coroutine_count_suspended(seat->worker, UINT32_MAX);
+        coroutine_unlink_waiting(thread->worker, c);
+    coroutine_count_suspended(thread->worker, UINT32_MAX);
     c->wait = WAIT_NOT;
-    *seat->errno_at = saved;
+    *thread->errno_at = saved;
     return c;
 }
 
@@ -331,17 +332,17 @@ void coroutine_resume_next(struct worker *w, struct coroutine *c)
 
 /* Sets the timer of a suspended coroutine: to its deadline or, if that comes first, to the time when it is to ask about
  * a ring of calls. */
-static void coroutine_set_timer(struct worker *w, struct coroutine *c, uint64_t ask_ns)
+static void coroutine_set_timer(struct worker *w, struct coroutine *c, uint64_t probe_ns)
 {
     const uint64_t deadline_ns = c->wait_deadline_ns != 0 ? c->wait_deadline_ns : UINT64_MAX;
-    const uint64_t at_ns = ask_ns < deadline_ns ? ask_ns : deadline_ns;
+    const uint64_t at_ns = probe_ns < deadline_ns ? probe_ns : deadline_ns;
     if (at_ns != UINT64_MAX)
         wheel_add(&w->deadlines, &c->deadline.timer, at_ns);
 }
 
 void coroutine_arm_waits(struct worker *w)
 {
-    sending_time(w);
+    call_batch_stamp(w);
     for (struct coroutine *c = w->noted; c != NULL; c = c->noted_next) {
         c->noted = false;
         if (c->wait == WAIT_NOT)
@@ -352,7 +353,7 @@ void coroutine_arm_waits(struct worker *w)
         }
         coroutine_link_waiting(w, c);
         c->armed = true;
-        c->looks = 0;
+        c->probes_sent = 0;
         if (!c->ready)
             coroutine_set_timer(w, c, deadlock_first_ns(c));
     }
@@ -364,7 +365,7 @@ static void coroutine_wait_expired(struct worker *w, struct deadline *d)
 {
     struct coroutine *c = container_of(d, struct coroutine, deadline);
     if (c->wait_deadline_ns == 0 || d->timer.deadline_ns < c->wait_deadline_ns) {
-        coroutine_set_timer(w, c, deadlock_ask(w, c));
+        coroutine_set_timer(w, c, deadlock_start_probe(w, c));
         return;
     }
     if (c->call != NULL)
@@ -389,9 +390,9 @@ void coroutine_interrupt_all(struct worker *w)
         coroutine_stop_waiting(w, c);
 }
 
-static void coroutine_interrupt_delivered(struct worker *w, struct post *p)
+static void coroutine_interrupt_delivered(struct worker *w, struct deferred *p)
 {
-    struct message *m = message_of_post(p);
+    struct message *m = message_of_item(p);
     coroutine_arm_waits(w);
     struct coroutine *c = w->waiting;
     while (c != NULL && c != m->coroutine) /* it may belong to another worker by now: then it is not found */
@@ -411,34 +412,34 @@ void coroutine_interrupt(struct runtime *rt, uint32_t waiting, uint64_t number)
         return; /* the handler then learns of it when its call ends */
     m->coroutine = rt->coroutines[waiting_coroutine(waiting)];
     m->pid = number;
-    m->post.deliver = coroutine_interrupt_delivered;
-    worker_post(&rt->workers[waiting >> WAITING_BITS], &m->post);
+    m->item.deliver = coroutine_interrupt_delivered;
+    worker_defer(&rt->workers[waiting >> WAITING_BITS], &m->item);
 }
 
 /* ---- Late handlers ---- */
 
 struct worker *coroutine_return(struct coroutine *c)
 {
-    struct seat *seat = seat_current();
-    int saved = *seat->errno_at;
-    seat->returned = c;
-    __atomic_store_n(&seat->running, NULL, __ATOMIC_RELAXED);
-    context_switch(&c->context, &seat->base, NULL);
+    struct thread_slot *thread = thread_slot_current();
+    int saved = *thread->errno_at;
+    thread->returned = c;
+    __atomic_store_n(&thread->running, NULL, __ATOMIC_RELAXED);
+    context_switch(&c->context, &thread->base, NULL);
     *coroutine_errno_of(c->worker) = saved;
     return c->worker;
 }
 
 OFF_PATH struct worker *user_end_slow(struct coroutine *c)
 {
-    struct seat *seat = seat_current();
-    samples_answer(seat, c->self.actor);
-    return seat_enter_slow(seat) ? seat->worker : coroutine_return(c);
+    struct thread_slot *thread = thread_slot_current();
+    samples_report(thread, c->self.actor);
+    return thread_slot_enter_slow(thread) ? thread->worker : coroutine_return(c);
 }
 
 ON_PATH struct worker *coroutine_enter(void)
 {
-    struct seat *seat = seat_current();
-    if (seat == NULL || seat->running == NULL)
+    struct thread_slot *thread = thread_slot_current();
+    if (thread == NULL || thread->running == NULL)
         return NULL;
-    return user_end_at(seat, seat->running);
+    return user_end_at(thread, thread->running);
 }

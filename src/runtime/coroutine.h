@@ -14,7 +14,7 @@
 #include "containers/context.h"
 #include "runtime/actor.h"
 #include "runtime/message.h"
-#include "runtime/seat.h"
+#include "runtime/thread_slot.h"
 #include "runtime/worker.h"
 
 struct actor;
@@ -55,7 +55,7 @@ struct coroutine {
     struct worker *worker;
     struct message *current; /* that is handled; NULL: none */
     uint64_t deadline_ns;    /* of current, and of the calls that its handler makes. 0: none */
-    struct message *held;    /* results that the handler has not released: result.h */
+    struct message *results; /* results that the handler has not released: result.h */
     struct gate *gate;       /* of the durable process whose handler runs; NULL: of none */
     uint32_t index;
     int outcome; /* why it goes on: MESH_OK, MESH_ETIMEOUT, MESH_ESTOPPING, or why its call was refused */
@@ -71,9 +71,9 @@ struct coroutine {
     bool queued;                  /* … behind the others */
     bool noted;                   /* it is in worker->noted */
     bool armed;                   /* coroutine_arm_waits has seen it; only then: */
-    uint8_t looks;                /* how often it has asked about a ring of calls: deadlock.h */
+    uint8_t probes_sent;          /* how often it has asked about a ring of calls: deadlock.h */
     bool callback;                /* it runs something that may not suspend */
-    bool told;                    /* mesh_await has returned MESH_ESTOPPING to this handler */
+    bool interrupted;             /* mesh_await has returned MESH_ESTOPPING to this handler */
     bool traced;                  /* what runs has a current `trace`; false while nothing runs */
 
     bool load_failed;       /* the last start failed because the store could not be read */
@@ -85,7 +85,7 @@ struct coroutine {
     struct mesh_task *on_task;               /* WAIT_TASK: which */
     struct stack *stack;
     struct deadline deadline;
-    struct post back;             /* carries a late coroutine back to its worker */
+    struct deferred back;         /* carries a late coroutine back to its worker */
     _Atomic uint64_t call_number; /* of the call or task it waits for; 0: none. Any thread reads it, to find cycles */
 
     /* See tracing.h. */
@@ -194,31 +194,31 @@ struct worker *coroutine_enter(void);
  */
 static inline struct coroutine *coroutine_here(void)
 {
-    const struct seat *seat = seat_current();
-    return seat != NULL ? seat->running : NULL;
+    const struct thread_slot *thread = thread_slot_current();
+    return thread != NULL ? thread->running : NULL;
 }
 
 /* Begins a stretch of user code on the running coroutine. */
 static ON_PATH void user_begin(struct worker *w)
 {
-    struct seat *seat = atomic_load_explicit(&w->seat, memory_order_relaxed);
-    atomic_store_explicit(&seat->turn, atomic_load_explicit(&seat->turn, memory_order_relaxed) + 1,
+    struct thread_slot *thread = atomic_load_explicit(&w->thread, memory_order_relaxed);
+    atomic_store_explicit(&thread->turn, atomic_load_explicit(&thread->turn, memory_order_relaxed) + 1,
                           memory_order_relaxed);
-    seat_go_out(seat);
+    thread_slot_leave_runtime(thread);
 }
 
 /* For user_end, when the thread was asked something, or has lost its worker. */
 struct worker *user_end_slow(struct coroutine *c);
 
 /* Ends it: returns the worker, to which a late handler is handed back first. seat: of the thread. */
-static ON_PATH struct worker *user_end_at(struct seat *seat, struct coroutine *c)
+static ON_PATH struct worker *user_end_at(struct thread_slot *thread, struct coroutine *c)
 {
-    return seat_go_in(seat) ? seat->worker : user_end_slow(c);
+    return thread_slot_enter_runtime(thread) ? thread->worker : user_end_slow(c);
 }
 
 static ON_PATH struct worker *user_end(struct coroutine *c)
 {
-    return user_end_at(seat_current(), c);
+    return user_end_at(thread_slot_current(), c);
 }
 
 #endif

@@ -25,7 +25,7 @@
 #include "runtime/coroutine.h"
 #include "runtime/crash_drain.h"
 #include "runtime/runtime.h"
-#include "runtime/seat.h"
+#include "runtime/thread_slot.h"
 
 enum { TRACE_IDLE, TRACE_WANTED, TRACE_WRITING, TRACE_DONE };
 enum { CRASH_SIGNALS = 5, HANDLER_FRAMES = 2 }; /* our handler, and what the kernel returns through */
@@ -122,13 +122,13 @@ static void crash_put_actor(struct crash_line *line, struct actor *a)
 /* What this thread was running, and whether address is the guard of a coroutine's stack. */
 static void crash_put_thread(struct crash_line *line, const void *address)
 {
-    struct seat *seat = seat_current();
-    if (seat == NULL) {
+    struct thread_slot *thread = thread_slot_current();
+    if (thread == NULL) {
         crash_put(line, " in a thread that is not the node's");
         return;
     }
-    struct runtime *rt = seat->worker->runtime;
-    struct coroutine *c = seat->running;
+    struct runtime *rt = thread->worker->runtime;
+    struct coroutine *c = thread->running;
     if (c != NULL && c->self.actor != NULL)
         crash_put_actor(line, c->self.actor);
     else if (c != NULL)
@@ -169,10 +169,10 @@ static void crash_on_signal(int number, siginfo_t *info, void *context)
     crash_report(number, index, info);
     /* A handler's own code holds nothing of the runtime: the others can go on without it for a while. Once, whatever
      * crashes meanwhile: the second ends the program at once. */
-    struct seat *seat = seat_current();
-    if (!atomic_exchange_explicit(&crash_installed.crashed, true, memory_order_relaxed) && seat != NULL &&
-        seat->running != NULL && atomic_load_explicit(&seat->inside, memory_order_relaxed) == SEAT_HANDLER)
-        crash_leave_to_others(seat, crash_signals[index].name);
+    struct thread_slot *thread = thread_slot_current();
+    if (!atomic_exchange_explicit(&crash_installed.crashed, true, memory_order_relaxed) && thread != NULL &&
+        thread->running != NULL && atomic_load_explicit(&thread->inside, memory_order_relaxed) == SLOT_IN_HANDLER)
+        crash_await_drain(thread, crash_signals[index].name);
     sigaction(number, &crash_installed.before[index], NULL);
     /* A fault happens again when its instruction is tried again, with the address where the next handler or the core
      * dump wants it. What somebody sent has to be sent again; it is blocked until we return. */
@@ -189,16 +189,16 @@ static void crash_on_trace(int number, siginfo_t *info, void *context)
     (void)info;
     (void)context;
     int saved = errno;
-    struct seat *seat = seat_current();
-    struct crash_trace *trace = seat != NULL ? &seat->trace : NULL;
+    struct thread_slot *thread = thread_slot_current();
+    struct crash_trace *trace = thread != NULL ? &thread->trace : NULL;
     uint32_t wanted = TRACE_WANTED;
     /* A late handler that is handed back clears running before its thread changes stacks: between two there is nothing
      * to walk. Acquire and release: the frames belong to whoever moved the state last. */
-    if (trace != NULL && seat->running != NULL &&
-        atomic_load_explicit(&seat->taken, memory_order_relaxed) == SEAT_TAKEN &&
+    if (trace != NULL && thread->running != NULL &&
+        atomic_load_explicit(&thread->taken, memory_order_relaxed) == SLOT_TAKEN &&
         atomic_compare_exchange_strong_explicit(&trace->state, &wanted, TRACE_WRITING, memory_order_acquire,
                                                 memory_order_relaxed)) {
-        trace->turn = atomic_load_explicit(&seat->turn, memory_order_relaxed);
+        trace->turn = atomic_load_explicit(&thread->turn, memory_order_relaxed);
         trace->count = backtrace(trace->frame, CRASH_FRAMES);
         atomic_store_explicit(&trace->state, TRACE_DONE, memory_order_release);
         syscall(SYS_futex, &trace->state, FUTEX_WAKE_PRIVATE, 1, NULL, NULL, 0);
@@ -208,15 +208,15 @@ static void crash_on_trace(int number, siginfo_t *info, void *context)
 
 /* Asks for a trace and waits for it. False: there is none. While a thread still writes one that came too late, nobody
  * gets another from its seat. */
-static bool crash_get_trace(struct seat *seat)
+static bool crash_get_trace(struct thread_slot *thread)
 {
-    struct crash_trace *trace = &seat->trace;
+    struct crash_trace *trace = &thread->trace;
     uint32_t state = atomic_load_explicit(&trace->state, memory_order_acquire);
     if (state == TRACE_WRITING || !crash_installed.traces)
         return false;
     atomic_store_explicit(&trace->state, TRACE_WANTED, memory_order_release);
     /* The thread may have left, and another have its number: it then finds no seat, or one that nobody asked. */
-    long tid = atomic_load_explicit(&seat->tid, memory_order_relaxed);
+    long tid = atomic_load_explicit(&thread->tid, memory_order_relaxed);
     uint64_t until = clock_now_ns() + (uint64_t)CRASH_TRACE_MS * 1000000;
     bool sent = tid != 0 && syscall(SYS_tgkill, getpid(), tid, CRASH_TRACE_SIGNAL) == 0;
     while (sent && clock_now_ns() < until) {
@@ -249,14 +249,14 @@ static size_t crash_frame_text(const void *frame, char *text, size_t size)
     return n > 0 ? (size_t)n : 0;
 }
 
-size_t crash_trace_text(struct seat *seat, uint32_t turn, char *text, size_t size)
+size_t crash_trace_text(struct thread_slot *thread, uint32_t turn, char *text, size_t size)
 {
     size_t len = 0;
-    if (!crash_get_trace(seat) || seat->trace.turn != turn)
+    if (!crash_get_trace(thread) || thread->trace.turn != turn)
         return 0;
-    for (int i = HANDLER_FRAMES; i < seat->trace.count; i++) {
+    for (int i = HANDLER_FRAMES; i < thread->trace.count; i++) {
         char frame[256];
-        size_t n = crash_frame_text(seat->trace.frame[i], frame, sizeof frame);
+        size_t n = crash_frame_text(thread->trace.frame[i], frame, sizeof frame);
         size_t between = len > 0 ? 3 : 0;
         if (n >= sizeof frame || len + between + n > size)
             break;
@@ -322,9 +322,9 @@ void crash_uninstall(void)
 
 /* ---- Threads ---- */
 
-void crash_enter(struct seat *seat)
+void crash_enter(struct thread_slot *thread)
 {
-    struct crash_stack *stack = &seat->crash;
+    struct crash_stack *stack = &thread->crash;
     if (stack->memory == NULL) {
         void *memory = mmap(NULL, CRASH_STACK_BYTES, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
         if (memory == MAP_FAILED)
@@ -339,17 +339,17 @@ void crash_enter(struct seat *seat)
     pthread_sigmask(SIG_UNBLOCK, &trace, &stack->masked);
 }
 
-void crash_leave(struct seat *seat)
+void crash_leave(struct thread_slot *thread)
 {
-    struct crash_stack *stack = &seat->crash;
+    struct crash_stack *stack = &thread->crash;
     if (stack->memory == NULL)
         return;
     pthread_sigmask(SIG_SETMASK, &stack->masked, NULL);
     sigaltstack(&stack->before, NULL);
 }
 
-void crash_seat_fini(struct seat *seat)
+void crash_thread_fini(struct thread_slot *thread)
 {
-    if (seat->crash.memory != NULL)
-        munmap(seat->crash.memory, CRASH_STACK_BYTES);
+    if (thread->crash.memory != NULL)
+        munmap(thread->crash.memory, CRASH_STACK_BYTES);
 }

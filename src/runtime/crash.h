@@ -26,7 +26,7 @@
 
 enum { CRASH_FRAMES = 32, CRASH_STACK_BYTES = 64 * 1024, CRASH_TRACE_MS = 100 };
 
-struct seat;
+struct thread_slot;
 
 /* A place for one stack, in each seat. */
 struct crash_trace {
@@ -50,14 +50,14 @@ void crash_uninstall(void);
 
 /* The calling thread takes its seat, or leaves it: only of nodes with crash_reports. Without memory for its stack it
  * goes without reports of overflows and without traces. */
-void crash_enter(struct seat *seat);
-void crash_leave(struct seat *seat);
+void crash_enter(struct thread_slot *thread);
+void crash_leave(struct thread_slot *thread);
 /* Frees what a seat keeps. */
-void crash_seat_fini(struct seat *seat);
+void crash_thread_fini(struct thread_slot *thread);
 
 /* Writes the stack of the handler that has run on a seat's thread since a turn, innermost function first, as
  * "name+0x12 < name+0x34"; its length, or 0 when the thread did not answer in CRASH_TRACE_MS or does something else by
  * now. One caller at a time: the watchdog. */
-size_t crash_trace_text(struct seat *seat, uint32_t turn, char *text, size_t size);
+size_t crash_trace_text(struct thread_slot *thread, uint32_t turn, char *text, size_t size);
 
 #endif

@@ -20,9 +20,9 @@
 #include "runtime/actor.h"
 #include "runtime/coroutine.h"
 #include "runtime/message.h"
-#include "runtime/process_life.h"
+#include "runtime/process_activation.h"
 #include "runtime/runtime.h"
-#include "runtime/seat.h"
+#include "runtime/thread_slot.h"
 #include "runtime/ticket.h"
 #include "runtime/worker.h"
 
@@ -31,39 +31,39 @@ static uint32_t crash_drain_ms(const struct runtime *rt)
     return rt->options.drain_ms < CRASH_DRAIN_MS ? rt->options.drain_ms : CRASH_DRAIN_MS;
 }
 
-void crash_leave_to_others(struct seat *seat, const char *signal)
+void crash_await_drain(struct thread_slot *thread, const char *signal)
 {
-    struct runtime *rt = seat->worker->runtime;
-    struct crash_left *left = &rt->crash;
+    struct runtime *rt = thread->worker->runtime;
+    struct crash_state *crash = &rt->crash;
     uint64_t until = clock_now_ns() + (uint64_t)(crash_drain_ms(rt) + CRASH_GRACE_MS) * 1000000;
-    left->signal = signal;
+    crash->signal = signal;
     /* Release: pairs with crash_notice; all that this thread wrote is the others' to read. */
-    atomic_store_explicit(&left->seat, seat, memory_order_release);
+    atomic_store_explicit(&crash->thread, thread, memory_order_release);
     for (uint64_t now; (now = clock_now_ns()) < until;) {
-        if (atomic_load_explicit(&left->drained, memory_order_acquire) != 0)
+        if (atomic_load_explicit(&crash->drained, memory_order_acquire) != 0)
             return;
         uint64_t wait = until - now;
-        const struct timespec most = {.tv_sec = (time_t)(wait / 1000000000), .tv_nsec = (long)(wait % 1000000000)};
-        syscall(SYS_futex, &left->drained, FUTEX_WAIT_PRIVATE, 0, &most, NULL, 0);
+        const struct timespec max = {.tv_sec = (time_t)(wait / 1000000000), .tv_nsec = (long)(wait % 1000000000)};
+        syscall(SYS_futex, &crash->drained, FUTEX_WAIT_PRIVATE, 0, &max, NULL, 0);
     }
 }
 
 /* The worker goes on without the thread that crashed. No barrier is needed, as when a worker is taken from a thread
  * that runs: this one does not look any more. */
-static void crash_drain_replace_thread(struct runtime *rt, struct seat *seat)
+static void crash_drain_replace_thread(struct runtime *rt, struct thread_slot *thread)
 {
-    seat->watched_reported = true; /* as stuck it is not of interest */
-    if (atomic_load_explicit(&seat->taken, memory_order_acquire) == SEAT_TAKEN)
+    thread->watched_reported = true; /* as stuck it is not of interest */
+    if (atomic_load_explicit(&thread->taken, memory_order_acquire) == SLOT_TAKEN)
         return; /* it was late already */
-    atomic_store_explicit(&seat->taken, SEAT_TAKEN, memory_order_release);
-    if (threads_run(&rt->threads, worker_run, seat->worker) != MESH_OK)
+    atomic_store_explicit(&thread->taken, SLOT_TAKEN, memory_order_release);
+    if (threads_run(&rt->threads, worker_run, thread->worker) != MESH_OK)
         log_text(&rt->log, MESH_LOG_ERROR, "cannot replace worker thread after handler crash");
 }
 
-static void crash_drain_log_crash(struct runtime *rt, const struct crash_left *left, struct actor *a)
+static void crash_drain_log_crash(struct runtime *rt, const struct crash_state *crash, struct actor *a)
 {
     log_write(&rt->log, MESH_LOG_ERROR, "handler crashed; draining node and exiting",
-              log_name("signal", mesh_str(left->signal)),
+              log_name("signal", mesh_str(crash->signal)),
               log_name("module", mesh_str(a != NULL ? a->class->module->ops.name : "(task)")),
               log_bytes("id", a != NULL ? (mesh_bytes){actor_id(a), a->id_len} : (mesh_bytes){NULL, 0}));
 }
@@ -72,35 +72,35 @@ static void crash_drain_log_crash(struct runtime *rt, const struct crash_left *l
 static void crash_drain(void *arg)
 {
     struct runtime *rt = arg;
-    struct crash_left *left = &rt->crash;
-    struct coroutine *c = atomic_load_explicit(&left->seat, memory_order_acquire)->running;
+    struct crash_state *crash = &rt->crash;
+    struct coroutine *c = atomic_load_explicit(&crash->thread, memory_order_acquire)->running;
     uint8_t space[MESSAGE_INLINE];
-    process_lost(rt, c, process_atom_term(left->signal, space));
-    crash_drain_log_crash(rt, left, c->self.actor);
-    runtime_drain_but(rt, c, crash_drain_ms(rt));
-    atomic_store_explicit(&left->drained, 1, memory_order_release);
-    syscall(SYS_futex, &left->drained, FUTEX_WAKE_PRIVATE, 1, NULL, NULL, 0);
+    process_lost(rt, c, process_atom_term(crash->signal, space));
+    crash_drain_log_crash(rt, crash, c->self.actor);
+    runtime_drain_except(rt, c, crash_drain_ms(rt));
+    atomic_store_explicit(&crash->drained, 1, memory_order_release);
+    syscall(SYS_futex, &crash->drained, FUTEX_WAKE_PRIVATE, 1, NULL, NULL, 0);
 }
 
 void crash_notice(struct runtime *rt)
 {
-    struct crash_left *left = &rt->crash;
-    struct seat *seat = atomic_load_explicit(&left->seat, memory_order_acquire);
-    if (seat == NULL || left->noticed)
+    struct crash_state *crash = &rt->crash;
+    struct thread_slot *thread = atomic_load_explicit(&crash->thread, memory_order_acquire);
+    if (thread == NULL || crash->noticed)
         return;
     uint8_t space[MESSAGE_INLINE];
-    struct message *m = seat->running->current;
-    left->noticed = true;
+    struct message *m = thread->running->current;
+    crash->noticed = true;
     atomic_store_explicit(&rt->stopping, true, memory_order_seq_cst);
     if (m != NULL)
-        ticket_fail(rt, NULL, m, MESH_ECRASHED, process_atom_term(left->signal, space));
-    crash_drain_replace_thread(rt, seat);
+        ticket_fail(rt, NULL, m, MESH_ECRASHED, process_atom_term(crash->signal, space));
+    crash_drain_replace_thread(rt, thread);
     if (threads_run(&rt->threads, crash_drain, rt) != MESH_OK)
         crash_drain(rt);
 }
 
 void crash_await_end(struct runtime *rt)
 {
-    while (atomic_load_explicit(&rt->crash.seat, memory_order_acquire) != NULL)
+    while (atomic_load_explicit(&rt->crash.thread, memory_order_acquire) != NULL)
         pause();
 }

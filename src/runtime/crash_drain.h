@@ -7,23 +7,23 @@
 #include <stdint.h>
 
 struct runtime;
-struct seat;
+struct thread_slot;
 
 /* The program ends after CRASH_DRAIN_MS at the latest, even if drain_ms is longer, and CRASH_GRACE_MS: time for other
  * threads to notice and to answer. */
 enum { CRASH_DRAIN_MS = 5000, CRASH_GRACE_MS = 250 };
 
 /* What a thread whose handler crashed leaves to others, and waits for. One a node; it is used once. */
-struct crash_left {
-    _Atomic(struct seat *) seat; /* of that thread, which sets it last. NULL: no handler has crashed */
-    const char *signal;          /* its name */
-    _Atomic uint32_t drained;    /* 1 when the others are done: a futex word, which that thread waits for */
-    bool noticed;                /* the watchdog's */
+struct crash_state {
+    _Atomic(struct thread_slot *) thread; /* of that thread, which sets it last. NULL: no handler has crashed */
+    const char *signal;                   /* its name */
+    _Atomic uint32_t drained;             /* 1 when the others are done: a futex word, which that thread waits for */
+    bool noticed;                         /* the watchdog's */
 };
 
 /* In the signal handler of a thread whose handler crashed: leaves the rest to others, and returns when they are done or
  * their time is over. */
-void crash_leave_to_others(struct seat *seat, const char *signal);
+void crash_await_drain(struct thread_slot *thread, const char *signal);
 
 /* Looks whether a handler has crashed, and if so sees to it that the node drains. Called by the watchdog. */
 void crash_notice(struct runtime *rt);

@@ -29,10 +29,10 @@ static bool deadlock_waits(const struct coroutine *c)
     return c->wait == WAIT_TASK || (c->wait == WAIT_CALL && c->route == NULL);
 }
 
-static struct chase_wait deadlock_wait_of(const struct runtime *rt, const struct coroutine *c)
+static struct probe_wait deadlock_wait_of(const struct runtime *rt, const struct coroutine *c)
 {
-    return (struct chase_wait){.pid = c->self.actor != NULL ? actor_number(c->self.actor) : DEADLOCK_TASK,
-                               .call = atomic_load_explicit(&c->call_number, memory_order_relaxed) ^ rt->elsewhere.hash,
+    return (struct probe_wait){.pid = c->self.actor != NULL ? actor_number(c->self.actor) : DEADLOCK_TASK,
+                               .call = atomic_load_explicit(&c->call_number, memory_order_relaxed) ^ rt->routing.hash,
                                .since_us = (c->since_ns + rt->wall_ns) / 1000};
 }
 
@@ -42,24 +42,23 @@ static uint64_t deadlock_age_us(const struct worker *w, const struct coroutine *
 }
 
 /* Whether m is the call that the question follows, and not answered. */
-static bool deadlock_is_call(const struct runtime *rt, struct message *m, const struct deadlock_question *q)
+static bool deadlock_is_call(const struct runtime *rt, struct message *m, const struct deadlock_probe *q)
 {
-    const struct chase_wait *at = &q->chase.at;
+    const struct probe_wait *at = &q->probe.at;
     if (m == NULL || m->kind != MESSAGE_CALL || !ticket_is_open(m))
         return false;
     if (q->ref != 0)
-        return m->waiter == WAITER_NOW && m->from == q->from && m->ref == q->ref;
-    return m->chain_count > 0 && m->chain[0].pid == at->pid && (m->chain[0].call ^ rt->elsewhere.hash) == at->call;
+        return m->waiter == WAITER_PID_CALL && m->from == q->from && m->ref == q->ref;
+    return m->chain_count > 0 && m->chain[0].pid == at->pid && (m->chain[0].call ^ rt->routing.hash) == at->call;
 }
 
 /* The call in the mailbox of a process whose handler is suspended on the running worker: nobody else takes anything out
  * of it, and what others put in stands before the rest. */
-static struct message *deadlock_find_queued(const struct runtime *rt, struct actor *a,
-                                            const struct deadlock_question *q)
+static struct message *deadlock_find_queued(const struct runtime *rt, struct actor *a, const struct deadlock_probe *q)
 {
     struct message *m = a->pending;
     while (m != NULL && !deadlock_is_call(rt, m, q))
-        m = (struct message *)m->post.next;
+        m = (struct message *)m->item.next;
     if (m != NULL)
         return m;
     /* Acquire: pairs with the release in actor_push. */
@@ -67,48 +66,48 @@ static struct message *deadlock_find_queued(const struct runtime *rt, struct act
     if (inbox_is_empty(m))
         return NULL;
     while (m != NULL && !deadlock_is_call(rt, m, q))
-        m = (struct message *)m->post.next;
+        m = (struct message *)m->item.next;
     return m;
 }
 
 /* What has become of the call that the question follows. *queued: it, if it stands in the mailbox. */
-static enum chase_call deadlock_find_call(const struct runtime *rt, const struct coroutine *c,
-                                          const struct deadlock_question *q, struct message **queued)
+static enum probe_call deadlock_find_call(const struct runtime *rt, const struct coroutine *c,
+                                          const struct deadlock_probe *q, struct message **queued)
 {
     if (q->task != NULL)
-        return task_is_awaited(q->task, q->chase.at.call ^ rt->elsewhere.hash) ? CHASE_BEGUN : CHASE_GONE;
+        return task_is_awaited(q->task, q->probe.at.call ^ rt->routing.hash) ? PROBE_BEGUN : PROBE_GONE;
     if (deadlock_is_call(rt, c->current, q))
-        return CHASE_BEGUN;
+        return PROBE_BEGUN;
     *queued = deadlock_find_queued(rt, c->self.actor, q);
-    return *queued != NULL ? CHASE_QUEUED : CHASE_GONE;
+    return *queued != NULL ? PROBE_QUEUED : PROBE_GONE;
 }
 
-static struct chase_sight deadlock_look_at(struct worker *w, const struct coroutine *c,
-                                           const struct deadlock_question *q, struct message **queued)
+static struct probe_observation deadlock_observe(struct worker *w, const struct coroutine *c,
+                                                 const struct deadlock_probe *q, struct message **queued)
 {
     const struct runtime *rt = w->runtime;
-    struct chase_sight sight = {.waits = deadlock_waits(c)};
-    if (!sight.waits)
-        return sight;
-    sight.wait = deadlock_wait_of(rt, c);
-    sight.node = rt->elsewhere.hash;
-    sight.age_us = deadlock_age_us(w, c);
-    if (q->chase.stage != CHASE_SEARCH)
-        sight.call = deadlock_find_call(rt, c, q, queued);
-    return sight;
+    struct probe_observation seen = {.waits = deadlock_waits(c)};
+    if (!seen.waits)
+        return seen;
+    seen.wait = deadlock_wait_of(rt, c);
+    seen.node = rt->routing.hash;
+    seen.age_us = deadlock_age_us(w, c);
+    if (q->probe.stage != PROBE_SEARCH)
+        seen.call = deadlock_find_call(rt, c, q, queued);
+    return seen;
 }
 
 /* ---- The ring in words ---- */
 
 /* Names a process of the ring, if there is room: module and id as they are, the id cut. A task has no id. */
-static void deadlock_name(struct deadlock_question *q, struct actor *a)
+static void deadlock_name(struct deadlock_probe *q, struct actor *a)
 {
     mesh_buf buf;
     mesh_buf_init(&buf);
     const char *module = a != NULL ? a->class->module->ops.name : "task";
     const size_t len = a == NULL ? 0 : a->id_len < DEADLOCK_ID_MAX ? a->id_len : DEADLOCK_ID_MAX;
     int rc = mesh_build(&buf, "{~s, ~b}", module, ((mesh_bytes){a != NULL ? actor_id(a) : "", len}));
-    if (rc == MESH_OK && q->named + 1 == q->chase.steps && buf.len <= sizeof q->names - q->names_len) {
+    if (rc == MESH_OK && q->named + 1 == q->probe.steps && buf.len <= sizeof q->names - q->names_len) {
         memcpy(q->names + q->names_len, buf.data, buf.len);
         q->names_len += (uint32_t)buf.len;
         q->named++;
@@ -117,9 +116,9 @@ static void deadlock_name(struct deadlock_question *q, struct actor *a)
 }
 
 /* [{Module, Id}]; where not all could be named, the last element is how many more there are. */
-static int deadlock_write_ring(const struct deadlock_question *q, mesh_buf *out)
+static int deadlock_encode_cycle(const struct deadlock_probe *q, mesh_buf *out)
 {
-    const uint32_t others = q->chase.span - q->named;
+    const uint32_t others = q->probe.span - q->named;
     int rc = mesh_put_list(out, q->named + (others > 0));
     for (uint32_t at = 0; rc == MESH_OK && at < q->names_len;) {
         const mesh_term rest = {.data = q->names + at, .len = q->names_len - at};
@@ -135,7 +134,7 @@ static int deadlock_write_ring(const struct deadlock_question *q, mesh_buf *out)
 }
 
 /* For the log: who waits for whom. The last one waits for the first. */
-static void deadlock_print_ring(mesh_term ring, char *text, size_t size)
+static void deadlock_print_cycle(mesh_term ring, char *text, size_t size)
 {
     mesh_reader r = mesh_reader_of(ring);
     uint32_t count = 0;
@@ -155,37 +154,37 @@ static void deadlock_print_ring(mesh_term ring, char *text, size_t size)
 
 /* Takes m out of the mailbox of a process whose handler is suspended on the running worker, which has its run right.
  * The answer of a call travels in its message, whose link to the next one it needs. */
-static void deadlock_take_out(struct actor *a, const struct message *m)
+static void deadlock_dequeue(struct actor *a, const struct message *m)
 {
-    struct post *first = (struct post *)a->pending, **at = &first;
+    struct deferred *first = (struct deferred *)a->pending, **at = &first;
     a->pending = NULL;
     actor_take(a);
     while (*at != NULL)
         at = &(*at)->next;
-    *at = (struct post *)a->pending; /* what came last stands last */
-    for (at = &first; *at != NULL && *at != &m->post;)
+    *at = (struct deferred *)a->pending; /* what came last stands last */
+    for (at = &first; *at != NULL && *at != &m->item;)
         at = &(*at)->next;
     if (*at != NULL) /* it stands there */
-        *at = m->post.next;
+        *at = m->item.next;
     a->pending = (struct message *)first;
     atomic_fetch_sub_explicit(&a->queued, 1, memory_order_relaxed);
 }
 
 /* The call m, which stands in the mailbox of a, closes a ring: MESH_ECYCLE, with the ring as its reason. */
-static void deadlock_open(struct worker *w, struct actor *a, struct message *m, const struct deadlock_question *q)
+static void deadlock_break_cycle(struct worker *w, struct actor *a, struct message *m, const struct deadlock_probe *q)
 {
     struct runtime *rt = w->runtime;
     char text[512];
     mesh_buf ring;
     mesh_buf_init(&ring);
-    if (deadlock_write_ring(q, &ring) != MESH_OK)
+    if (deadlock_encode_cycle(q, &ring) != MESH_OK)
         mesh_buf_clear(&ring);
     const mesh_term reason = ring.len > 0 ? mesh_buf_term(&ring) : (mesh_term){0};
-    deadlock_print_ring(reason, text, sizeof text);
-    log_limited(&rt->log, &rt->log_rings, w->now_ns, MESH_LOG_WARN, "deadlock detected",
-                log_number("calls", q->chase.span), log_bytes("ring", mesh_str(text)));
+    deadlock_print_cycle(reason, text, sizeof text);
+    log_limited(&rt->log, &rt->log_cycles, w->now_ns, MESH_LOG_WARN, "deadlock detected",
+                log_number("calls", q->probe.span), log_bytes("ring", mesh_str(text)));
     stats_note_refused(rt, w, a->class, MESH_ECYCLE);
-    deadlock_take_out(a, m);
+    deadlock_dequeue(a, m);
     ticket_fail(rt, w, m, MESH_ECYCLE, reason);
     message_unref(rt, w, m); /* the share of the mailbox */
     mesh_buf_fini(&ring);
@@ -193,9 +192,9 @@ static void deadlock_open(struct worker *w, struct actor *a, struct message *m, 
 
 /* ---- On their way ---- */
 
-static void deadlock_arrive(struct worker *w, struct post *p);
+static void deadlock_arrive(struct worker *w, struct deferred *p);
 
-static void deadlock_end(struct deadlock_question *q)
+static void deadlock_end(struct deadlock_probe *q)
 {
     if (q->task != NULL)
         task_drop(q->task);
@@ -203,82 +202,82 @@ static void deadlock_end(struct deadlock_question *q)
 }
 
 /* To the worker on which it is to look next; where: as waiting_at says, 0: nowhere. */
-static void deadlock_post(struct runtime *rt, uint32_t where, struct deadlock_question *q)
+static void deadlock_send(struct runtime *rt, uint32_t where, struct deadlock_probe *q)
 {
-    if (where == 0 || atomic_load_explicit(&rt->questions, memory_order_relaxed) >= DEADLOCK_QUESTIONS_MAX) {
+    if (where == 0 || atomic_load_explicit(&rt->probes, memory_order_relaxed) >= DEADLOCK_PROBES_MAX) {
         deadlock_end(q);
         return;
     }
-    atomic_fetch_add_explicit(&rt->questions, 1, memory_order_relaxed);
+    atomic_fetch_add_explicit(&rt->probes, 1, memory_order_relaxed);
     q->hops = 0;
-    q->post.deliver = deadlock_arrive;
-    worker_post(&rt->workers[where >> WAITING_BITS], &q->post);
+    q->item.deliver = deadlock_arrive;
+    worker_defer(&rt->workers[where >> WAITING_BITS], &q->item);
 }
 
-void deadlock_follow_to(struct runtime *rt, uint64_t number, struct deadlock_question *q)
+void deadlock_follow_to(struct runtime *rt, uint64_t number, struct deadlock_probe *q)
 {
     q->number = number;
-    deadlock_post(rt, route_waiting(rt, number), q);
+    deadlock_send(rt, route_waiting(rt, number), q);
 }
 
 void deadlock_follow(struct runtime *rt, struct worker *w, const struct class *class, mesh_bytes id,
-                     struct deadlock_question *q)
+                     struct deadlock_probe *q)
 {
     const uint64_t number = route_number(rt, class, id);
     if (number != 0) {
         deadlock_follow_to(rt, number, q);
         return;
     }
-    if (rt->elsewhere.ask != NULL)
-        rt->elsewhere.ask(rt->elsewhere.context, w, class, id, q);
+    if (rt->routing.send_probe != NULL)
+        rt->routing.send_probe(rt->routing.context, w, class, id, q);
     free(q);
 }
 
 /* To what c waits for. */
-static void deadlock_go_on(struct worker *w, const struct coroutine *c, struct deadlock_question *q)
+static void deadlock_forward(struct worker *w, const struct coroutine *c, struct deadlock_probe *q)
 {
     if (c->wait == WAIT_TASK) {
         task_hold(c->on_task);
         q->task = c->on_task;
-        deadlock_post(w->runtime, task_where(q->task), q);
+        deadlock_send(w->runtime, task_where(q->task), q);
     } else if (c->on_route->class != NULL) {
         deadlock_follow(w->runtime, w, c->on_route->class, c->on_route->id, q);
     } else if (c->on_route->server->number != 0) {
         deadlock_follow_to(w->runtime, c->on_route->server->number, q);
     } else {
-        if (w->runtime->elsewhere.ask_server != NULL)
-            w->runtime->elsewhere.ask_server(w->runtime->elsewhere.context, c->on_route, q);
+        if (w->runtime->routing.send_server_probe != NULL)
+            w->runtime->routing.send_server_probe(w->runtime->routing.context, c->on_route, q);
         deadlock_end(q);
     }
 }
 
 /* On the worker that it was posted to, c being what it is to look at there. */
-static void deadlock_step(struct worker *w, const struct coroutine *c, struct deadlock_question *q)
+static void deadlock_step(struct worker *w, const struct coroutine *c, struct deadlock_probe *q)
 {
     struct message *queued = NULL;
-    const struct chase_sight sight = deadlock_look_at(w, c, q, &queued);
-    const enum chase_next next = chase_step(&q->chase, &sight);
-    if (next == CHASE_TAKE_BACK && queued != NULL) /* which it is: only a call can be taken back */
-        deadlock_open(w, c->self.actor, queued, q);
-    if (next != CHASE_GO_ON) {
+    const struct probe_observation seen = deadlock_observe(w, c, q, &queued);
+    const enum probe_next next = probe_step(&q->probe, &seen);
+    if (next == PROBE_BREAK_CYCLE && queued != NULL) /* which it is: only a call can be taken back */
+        deadlock_break_cycle(w, c->self.actor, queued, q);
+    if (next != PROBE_FORWARD) {
         deadlock_end(q);
         return;
     }
-    if (chase_names(&q->chase))
+    if (probe_is_in_cycle(&q->probe))
         deadlock_name(q, c->self.actor);
     if (q->task != NULL)
         task_drop(q->task);
     q->task = NULL;
     q->from = q->ref = 0;
-    deadlock_go_on(w, c, q);
+    deadlock_forward(w, c, q);
 }
 
-static void deadlock_arrive(struct worker *w, struct post *p)
+static void deadlock_arrive(struct worker *w, struct deferred *p)
 {
-    struct deadlock_question *q = (struct deadlock_question *)p;
+    struct deadlock_probe *q = (struct deadlock_probe *)p;
     struct runtime *rt = w->runtime;
     const uint32_t where = q->task != NULL ? task_where(q->task) : route_waiting(rt, q->number);
-    atomic_fetch_sub_explicit(&rt->questions, 1, memory_order_relaxed);
+    atomic_fetch_sub_explicit(&rt->probes, 1, memory_order_relaxed);
     coroutine_arm_waits(w); /* only then does a wait say since when */
     /* It was set on this worker, which runs nothing else now: so the coroutine is this worker's, and stays as it is. */
     if (where != 0 && where >> WAITING_BITS == w->index)
@@ -296,20 +295,20 @@ static uint64_t deadlock_ms(uint64_t ms)
 
 uint64_t deadlock_first_ns(const struct coroutine *c)
 {
-    const bool asks = (c->wait == WAIT_CALL || c->wait == WAIT_TASK) && (c->self.actor != NULL || c->task != NULL);
-    return asks ? c->since_ns + deadlock_ms(DEADLOCK_LOOK_MS) : UINT64_MAX;
+    const bool probes = (c->wait == WAIT_CALL || c->wait == WAIT_TASK) && (c->self.actor != NULL || c->task != NULL);
+    return probes ? c->since_ns + deadlock_ms(DEADLOCK_PROBE_MS) : UINT64_MAX;
 }
 
-uint64_t deadlock_ask(struct worker *w, struct coroutine *c)
+uint64_t deadlock_start_probe(struct worker *w, struct coroutine *c)
 {
     struct runtime *rt = w->runtime;
-    if (atomic_load_explicit(&rt->questions, memory_order_relaxed) >= DEADLOCK_QUESTIONS_MAX)
+    if (atomic_load_explicit(&rt->probes, memory_order_relaxed) >= DEADLOCK_PROBES_MAX)
         return w->now_ns + deadlock_ms(DEADLOCK_BUSY_MS);
-    struct deadlock_question *q = must_calloc(1, sizeof *q);
-    const struct chase_wait wait = deadlock_wait_of(rt, c);
-    chase_begin(&q->chase, &wait, rt->elsewhere.hash, deadlock_age_us(w, c));
-    deadlock_go_on(w, c, q);
-    if (c->looks < DEADLOCK_LOOKS_MAX)
-        c->looks++;
-    return w->now_ns + (deadlock_ms(DEADLOCK_LOOK_MS) << c->looks);
+    struct deadlock_probe *q = must_calloc(1, sizeof *q);
+    const struct probe_wait wait = deadlock_wait_of(rt, c);
+    probe_begin(&q->probe, &wait, rt->routing.hash, deadlock_age_us(w, c));
+    deadlock_forward(w, c, q);
+    if (c->probes_sent < DEADLOCK_DOUBLINGS_MAX)
+        c->probes_sent++;
+    return w->now_ns + (deadlock_ms(DEADLOCK_PROBE_MS) << c->probes_sent);
 }

@@ -16,8 +16,8 @@
 
 #include <mesh/bytes.h>
 
-#include "runtime/chase.h"
 #include "runtime/message.h"
+#include "runtime/probe.h"
 
 struct class;
 struct coroutine;
@@ -26,23 +26,23 @@ struct runtime;
 struct worker;
 
 enum {
-    DEADLOCK_LOOK_MS = 100,
-    DEADLOCK_LOOKS_MAX = 24,       /* so often the time until the next look is doubled */
-    DEADLOCK_BUSY_MS = 10,         /* … and this is it while as many questions as there may be are under way */
-    DEADLOCK_QUESTIONS_MAX = 4096, /* that wait for a worker of this node */
-    DEADLOCK_NAMES_BYTES = 1024,   /* of the processes of a ring: those beyond it are only counted */
-    DEADLOCK_ID_MAX = 64,          /* bytes of an id among them */
+    DEADLOCK_PROBE_MS = 100,
+    DEADLOCK_DOUBLINGS_MAX = 24, /* so often the time until the next look is doubled */
+    DEADLOCK_BUSY_MS = 10,       /* … and this is it while as many questions as there may be are under way */
+    DEADLOCK_PROBES_MAX = 4096,  /* that wait for a worker of this node */
+    DEADLOCK_NAMES_BYTES = 1024, /* of the processes of a ring: those beyond it are only counted */
+    DEADLOCK_ID_MAX = 64,        /* bytes of an id among them */
 };
 
 #define DEADLOCK_TASK UINT64_MAX /* in the place of a process's number: a task */
 
-struct deadlock_question {
-    struct post post;       /* first. This and the next four are the runtime's own */
+struct deadlock_probe {
+    struct deferred item;   /* first. This and the next four are the runtime's own */
     uint64_t number;        /* the process that is looked at next, … */
     struct mesh_task *task; /* … or the task, held; else NULL */
     uint64_t from, ref;     /* the call that it follows has come from another node under this monitor; ref 0: not so */
 
-    struct chase chase;
+    struct probe probe;
     uint32_t hops;  /* from node to node, since it has found a process */
     uint32_t named; /* processes in names, each {Module, Id} as in a term */
     uint32_t names_len;
@@ -54,14 +54,14 @@ uint64_t deadlock_first_ns(const struct coroutine *c);
 
 /* That time has come: asks, and returns when it is to ask again. w: its worker, which runs this, between two handlers.
  */
-uint64_t deadlock_ask(struct worker *w, struct coroutine *c);
+uint64_t deadlock_start_probe(struct worker *w, struct coroutine *c);
 
 /* A question goes on to the process that was called: here, or by elsewhere.ask. It is the callee's, and to be freed by
  * free. w: the running worker, entered, or NULL. */
 void deadlock_follow(struct runtime *rt, struct worker *w, const struct class *class, mesh_bytes id,
-                     struct deadlock_question *q);
+                     struct deadlock_probe *q);
 
 /* The same to a process of this node that was called by its number. */
-void deadlock_follow_to(struct runtime *rt, uint64_t number, struct deadlock_question *q);
+void deadlock_follow_to(struct runtime *rt, uint64_t number, struct deadlock_probe *q);
 
 #endif

@@ -76,16 +76,16 @@ ON_PATH int dispatch_send(struct runtime *rt, struct worker *w, const struct act
         return route_to_id(rt, w, r);
     if (r->server->number != 0)
         return route_to_pid(rt, w, r->server->number, r->message);
-    if (rt->abroad.ask == NULL)
+    if (rt->remote.call == NULL)
         return MESH_ELOST;
-    return rt->abroad.ask(rt->abroad.context, w, r->server, from != NULL ? actor_number(from) : 0, r->message,
-                          &r->asked);
+    return rt->remote.call(rt->remote.context, w, r->server, from != NULL ? actor_number(from) : 0, r->message,
+                           &r->remote_call);
 }
 
-void dispatch_leave(struct runtime *rt, struct worker *w, const struct route *r)
+void dispatch_abandon(struct runtime *rt, struct worker *w, const struct route *r)
 {
-    if (r->asked != 0)
-        rt->abroad.leave(rt->abroad.context, w, r->asked);
+    if (r->remote_call != 0)
+        rt->remote.abandon(rt->remote.context, w, r->remote_call);
 }
 
 uint64_t dispatch_deadline_ns(uint64_t now_ns, uint32_t timeout_ms, uint64_t latest_ns)

@@ -42,7 +42,7 @@ int dispatch_make_request(struct runtime *rt, struct worker *w, const mesh_reque
 int dispatch_send(struct runtime *rt, struct worker *w, const struct actor *from, struct route *r);
 
 /* Whoever waited has given up: a server of another node then need not answer. */
-void dispatch_leave(struct runtime *rt, struct worker *w, const struct route *r);
+void dispatch_abandon(struct runtime *rt, struct worker *w, const struct route *r);
 
 /* When a call that is made now ends without an answer; 0: never. timeout_ms: as in a request. latest_ns: the latest
  * time for it, or 0. */

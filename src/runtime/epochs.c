@@ -13,11 +13,11 @@
 enum { EPOCHS_LOGGED_MS = 1000 };
 
 /* Returns the previous value. */
-static uint64_t epochs_raise(_Atomic uint64_t *word, uint64_t least)
+static uint64_t epochs_raise(_Atomic uint64_t *word, uint64_t min)
 {
     uint64_t before = atomic_load_explicit(word, memory_order_relaxed);
-    while (before < least &&
-           !atomic_compare_exchange_weak_explicit(word, &before, least, memory_order_relaxed, memory_order_relaxed))
+    while (before < min &&
+           !atomic_compare_exchange_weak_explicit(word, &before, min, memory_order_relaxed, memory_order_relaxed))
         ;
     return before;
 }
@@ -64,7 +64,7 @@ void epochs_observe_stored(struct runtime *rt, uint64_t epoch)
     const uint64_t jump_ms = epochs_observe(rt, epoch);
     if (jump_ms < EPOCHS_LOGGED_MS)
         return;
-    epochs_raise(&rt->least_token, epoch);
+    epochs_raise(&rt->min_token, epoch);
     log_write(&rt->log, MESH_LOG_WARN, "clock is behind the store; continuing from the stored epoch",
               log_number("ahead_ms", (int64_t)jump_ms));
 }
@@ -73,32 +73,32 @@ void epochs_observe_stored(struct runtime *rt, uint64_t epoch)
 
 uint64_t epochs_token(const struct runtime *rt, const struct actor *a)
 {
-    struct row *row = actor_row(a);
-    spin_lock(&row->lock);
-    const uint64_t token = row->token > row->epoch ? row->token : row->epoch;
-    spin_unlock(&row->lock);
-    const uint64_t least = atomic_load_explicit(&rt->least_token, memory_order_relaxed);
-    return token > least ? token : least;
+    struct local_shard *local = actor_shard(a);
+    spin_lock(&local->lock);
+    const uint64_t token = local->token > local->epoch ? local->token : local->epoch;
+    spin_unlock(&local->lock);
+    const uint64_t min = atomic_load_explicit(&rt->min_token, memory_order_relaxed);
+    return token > min ? token : min;
 }
 
 void epochs_raise_token(struct runtime *rt, const struct actor *a, uint64_t token)
 {
     assert(token < EPOCH_LIMIT);
-    struct row *row = actor_row(a);
+    struct local_shard *local = actor_shard(a);
     epochs_observe(rt, token); /* so that the next hold of the shard exceeds it */
-    spin_lock(&row->lock);
-    if (row->token < token)
-        row->token = token;
-    spin_unlock(&row->lock);
+    spin_lock(&local->lock);
+    if (local->token < token)
+        local->token = token;
+    spin_unlock(&local->lock);
 }
 
 void epochs_renew_tokens(struct capability *cap, uint64_t token)
 {
     for (uint32_t shard = 0; shard < cap->shards; shard++) {
-        struct row *row = &cap->rows[shard];
-        spin_lock(&row->lock);
-        if (row->held && !row->paused && row->token < token)
-            row->token = token;
-        spin_unlock(&row->lock);
+        struct local_shard *local = &cap->local_shards[shard];
+        spin_lock(&local->lock);
+        if (local->held && !local->paused && local->token < token)
+            local->token = token;
+        spin_unlock(&local->lock);
     }
 }

@@ -19,18 +19,18 @@ bool lease_has_lapsed(struct lease *lease, uint64_t since_ns, uint64_t now_ns)
 
 bool lease_stall(struct runtime *rt, struct actor *a, uint64_t now_ns)
 {
-    struct row *row = actor_row(a);
-    spin_lock(&row->lock);
+    struct local_shard *local = actor_shard(a);
+    spin_lock(&local->lock);
     /* Sequentially consistent, like lease_renew: either this sees the new deadline, or that sees `stalls`. */
     atomic_store_explicit(&rt->lease.stalls, true, memory_order_seq_cst);
     const uint16_t flags = atomic_load_explicit(&a->flags, memory_order_relaxed);
     const bool stalls = now_ns > atomic_load_explicit(&rt->lease.until_ns, memory_order_seq_cst) &&
-                        (flags & ACTOR_SUPERSEDED) == 0 && (row->held || (flags & ACTOR_FRESH) == 0);
+                        (flags & ACTOR_SUPERSEDED) == 0 && (local->held || (flags & ACTOR_FRESH) == 0);
     if (stalls) {
         atomic_fetch_or_explicit(&a->flags, ACTOR_STALLED, memory_order_relaxed);
-        row->stalls = true;
+        local->stalls = true;
     }
-    spin_unlock(&row->lock);
+    spin_unlock(&local->lock);
     return stalls;
 }
 
@@ -42,7 +42,7 @@ static void lease_put_conflicts_first(struct actor *a)
     for (struct message *m; (m = actor_next(a)) != NULL; count++) {
         struct message ***last = m->conflict ? &last_conflict : &last_other;
         **last = m;
-        *last = (struct message **)&m->post.next;
+        *last = (struct message **)&m->item.next;
     }
     *last_other = NULL;
     *last_conflict = others;
@@ -51,16 +51,16 @@ static void lease_put_conflicts_first(struct actor *a)
 }
 
 /* With the row's lock. */
-static void lease_resume_row(struct runtime *rt, struct row *row)
+static void lease_resume_shard(struct runtime *rt, struct local_shard *local)
 {
-    for (uint32_t i = 0; row->stalls && i < row->count; i++) {
-        struct actor *a = row->actors[i];
+    for (uint32_t i = 0; local->stalls && i < local->count; i++) {
+        struct actor *a = local->actors[i];
         if ((atomic_fetch_and_explicit(&a->flags, (uint16_t)~ACTOR_STALLED, memory_order_relaxed) & ACTOR_STALLED) == 0)
             continue;
         lease_put_conflicts_first(a);
         worker_queue(rt, NULL, (struct work){.actor = a});
     }
-    row->stalls = false;
+    local->stalls = false;
 }
 
 void lease_renew(struct runtime *rt, uint64_t until_ns)
@@ -75,10 +75,10 @@ void lease_renew(struct runtime *rt, uint64_t until_ns)
     pthread_mutex_unlock(&rt->lock);
     for (; cap != NULL; cap = cap->next)
         for (uint32_t shard = 0; shard < cap->shards; shard++) {
-            struct row *row = &cap->rows[shard];
-            spin_lock(&row->lock);
-            lease_resume_row(rt, row);
-            spin_unlock(&row->lock);
+            struct local_shard *local = &cap->local_shards[shard];
+            spin_lock(&local->lock);
+            lease_resume_shard(rt, local);
+            spin_unlock(&local->lock);
         }
 }
 
@@ -90,16 +90,16 @@ void lease_revoke(struct runtime *rt)
     atomic_store_explicit(&rt->lease.until_ns, LEASE_REVOKED, memory_order_relaxed);
 }
 
-void lease_supersede(struct runtime *rt, struct row *row)
+void lease_supersede(struct runtime *rt, struct local_shard *local)
 {
-    assert(!row->held);
-    for (uint32_t i = 0; i < row->count; i++) {
+    assert(!local->held);
+    for (uint32_t i = 0; i < local->count; i++) {
         /* Only a running process is sure to get a release, which ends it and so clears the flag. */
-        uint16_t flags = atomic_load_explicit(&row->actors[i]->flags, memory_order_relaxed);
+        uint16_t flags = atomic_load_explicit(&local->actors[i]->flags, memory_order_relaxed);
         while ((flags & ACTOR_FRESH) == 0 &&
-               !atomic_compare_exchange_weak_explicit(&row->actors[i]->flags, &flags, flags | ACTOR_SUPERSEDED,
+               !atomic_compare_exchange_weak_explicit(&local->actors[i]->flags, &flags, flags | ACTOR_SUPERSEDED,
                                                       memory_order_relaxed, memory_order_relaxed))
             ;
     }
-    lease_resume_row(rt, row);
+    lease_resume_shard(rt, local);
 }

@@ -18,7 +18,7 @@
 #include <stdint.h>
 
 struct actor;
-struct row;
+struct local_shard;
 struct runtime;
 
 #define LEASE_REVOKED UINT64_C(0)
@@ -49,6 +49,6 @@ void lease_revoke(struct runtime *rt);
 bool lease_stall(struct runtime *rt, struct actor *a, uint64_t now_ns);
 
 /* Supersedes the running processes of a shard that is not held. With the row's lock. */
-void lease_supersede(struct runtime *rt, struct row *row);
+void lease_supersede(struct runtime *rt, struct local_shard *local);
 
 #endif

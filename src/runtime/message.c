@@ -13,10 +13,10 @@
 #include "base/hot_path.h"
 #include "runtime/coroutine.h"
 #include "runtime/runtime.h"
-#include "runtime/seat.h"
+#include "runtime/thread_slot.h"
 #include "runtime/worker.h"
 
-enum { MESSAGE_BATCH = 64, CACHE_MAX = 4 * MESSAGE_BATCH, SHARED_LEAST_BYTES = 16384 };
+enum { MESSAGE_BATCH = 64, CACHE_MAX = 4 * MESSAGE_BATCH, SHARED_MIN_BYTES = 16384 };
 
 _Static_assert(offsetof(struct message, body) == 64 && offsetof(struct message, inline_body) == 128 &&
                    offsetof(struct message, init_arg) == 256,
@@ -49,8 +49,8 @@ static struct message *message_take_batch(struct message_pool *pool)
 {
     struct message *batch = pool->batches;
     if (batch != NULL) {
-        pool->batches = batch->held_next;
-        batch->held_next = NULL;
+        pool->batches = batch->list_next;
+        batch->list_next = NULL;
         return batch;
     }
     struct message_slab *slab = aligned_alloc(_Alignof(struct message_slab), sizeof *slab);
@@ -61,7 +61,7 @@ static struct message *message_take_batch(struct message_pool *pool)
     pool->slabs = slab;
     for (size_t i = 0; i < MESSAGE_BATCH; i++) {
         slab->message[i].runtime = pool->runtime;
-        slab->message[i].post.next = i + 1 < MESSAGE_BATCH ? &slab->message[i + 1].post : NULL;
+        slab->message[i].item.next = i + 1 < MESSAGE_BATCH ? &slab->message[i + 1].item : NULL;
     }
     return &slab->message[0];
 }
@@ -69,7 +69,7 @@ static struct message *message_take_batch(struct message_pool *pool)
 static struct message *message_pop(struct message_cache *cache)
 {
     struct message *m = cache->free;
-    cache->free = (struct message *)m->post.next;
+    cache->free = (struct message *)m->item.next;
     cache->count--;
     return m;
 }
@@ -83,7 +83,7 @@ static bool message_refill(struct message_pool *pool, struct message_cache *cach
 
 static ON_PATH void message_keep(struct message_cache *cache, struct message *m)
 {
-    m->post.next = (struct post *)cache->free;
+    m->item.next = (struct deferred *)cache->free;
     cache->free = m;
     cache->count++;
 }
@@ -95,14 +95,14 @@ static void message_push(struct message_pool *pool, struct message_cache *cache,
         return;
     struct message *last = m;
     for (uint32_t i = 1; i < MESSAGE_BATCH; i++)
-        last = (struct message *)last->post.next;
-    cache->free = (struct message *)last->post.next;
+        last = (struct message *)last->item.next;
+    cache->free = (struct message *)last->item.next;
     cache->count -= MESSAGE_BATCH;
-    last->post.next = NULL;
+    last->item.next = NULL;
     bool shared = cache == &pool->loose;
     if (!shared)
         spin_lock(&pool->lock);
-    m->held_next = pool->batches;
+    m->list_next = pool->batches;
     pool->batches = m;
     if (!shared)
         spin_unlock(&pool->lock);
@@ -123,7 +123,7 @@ static ON_PATH void message_reset(struct message *m)
     m->coroutine = NULL;
     atomic_store_explicit(&m->thread, 0, memory_order_relaxed);
     m->done_context = NULL;
-    m->held_next = NULL;
+    m->list_next = NULL;
     m->pid = 0;
     atomic_store_explicit(&m->refs, 1, memory_order_relaxed);
 }
@@ -164,7 +164,7 @@ static void message_drop_payloads(struct message *m)
     payload_drop(&m->reply);
 }
 
-static OFF_PATH void message_put_any(struct message_pool *pool, struct message_cache *cache, struct message *m)
+static OFF_PATH void message_put_slow(struct message_pool *pool, struct message_cache *cache, struct message *m)
 {
     if (message_has_blocks(m))
         message_drop_payloads(m);
@@ -184,7 +184,7 @@ void message_put(struct message_pool *pool, struct message_cache *cache, struct 
 {
     if (__builtin_expect(cache == NULL || cache->count + 1 >= CACHE_MAX || m->chain_count > 1 || message_has_blocks(m),
                          0)) {
-        message_put_any(pool, cache, m);
+        message_put_slow(pool, cache, m);
         return;
     }
     m->chain_count = 0;
@@ -220,11 +220,11 @@ void message_cache_flush(struct message_pool *pool, struct message_cache *cache)
 static struct block *message_block_around(mesh_term term)
 {
     struct block *block = term.owner != MESH_TERM_SOUND ? term.owner : NULL;
-    if (term.len < SHARED_LEAST_BYTES)
+    if (term.len < SHARED_MIN_BYTES)
         return NULL;
     if (block == NULL) {
-        const struct seat *seat = seat_current();
-        const struct coroutine *c = seat != NULL ? seat->running : NULL;
+        const struct thread_slot *thread = thread_slot_current();
+        const struct coroutine *c = thread != NULL ? thread->running : NULL;
         block = c != NULL && c->current != NULL ? c->current->body.block : NULL;
     }
     const uintptr_t at = (uintptr_t)term.data, begin = block != NULL ? (uintptr_t)block->bytes : 0;

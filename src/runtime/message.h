@@ -32,9 +32,9 @@ struct runtime;
 struct worker;
 
 /* Something that another thread hands to a worker; deliver runs on that worker, between handlers. */
-struct post {
-    struct post *next;
-    void (*deliver)(struct worker *w, struct post *p);
+struct deferred {
+    struct deferred *next;
+    void (*deliver)(struct worker *w, struct deferred *p);
 };
 
 /* A timer in the wheel of a worker's deadlines, and what that worker does when the time has come. */
@@ -53,26 +53,26 @@ enum message_kind {
     MESSAGE_DEMONITOR, /* … no longer */
     MESSAGE_LINK,
     MESSAGE_UNLINK,
-    MESSAGE_PASSIVATE, /* the process is to end if nothing else waits for it */
-    MESSAGE_DEBTS,     /* a call that the process owes an answer may be late by now: debts.h */
-    MESSAGE_RELEASE,   /* the process is to end, and its snapshot goes to whoever releases the shard */
-    MESSAGE_SHUTDOWN,  /* it is to end with :shutdown: the node stops or the capability goes */
-    MESSAGE_SYSTEM,    /* a call of OTP's sys: see sys.c */
-    MESSAGE_START,     /* a call that only starts a process, and links it to `from` */
-    MESSAGE_WAKE,      /* nothing but a start: awake.h */
-    MESSAGE_FORGET,    /* nothing of the id is to stay: process_end_forgotten */
-    MESSAGE_ANSWER,    /* an answer that is owed under a key has come: done_context is its call (keys.h) */
-    MESSAGE_POSTS,     /* from says what there is about posts that the process has sent: posts.c */
-    MESSAGE_DUE,       /* something of the process is due: agenda.h */
-    MESSAGE_ANSWERED,  /* was a call, which another node has answered: init_arg notes that node (result_place) */
+    MESSAGE_PASSIVATE,      /* the process is to end if nothing else waits for it */
+    MESSAGE_EXPIRE_REPLIES, /* a call that the process owes an answer may be late by now: debts.h */
+    MESSAGE_RELEASE,        /* the process is to end, and its snapshot goes to whoever releases the shard */
+    MESSAGE_SHUTDOWN,       /* it is to end with :shutdown: the node stops or the capability goes */
+    MESSAGE_SYSTEM,         /* a call of OTP's sys: see sys.c */
+    MESSAGE_START,          /* a call that only starts a process, and links it to `from` */
+    MESSAGE_WAKE,           /* nothing but a start: awake.h */
+    MESSAGE_FORGET,         /* nothing of the id is to stay: process_end_forgotten */
+    MESSAGE_ANSWER,         /* an answer that is owed under a key has come: done_context is its call (keys.h) */
+    MESSAGE_POSTS,          /* from says what there is about posts that the process has sent: posts.c */
+    MESSAGE_DUE,            /* something of the process is due: agenda.h */
+    MESSAGE_ANSWERED,       /* was a call, which another node has answered: init_arg notes that node (result_place) */
 };
 
 /* What a call is that is handled once, however often it comes. */
 enum message_once {
     MESSAGE_ONCE_NOT,
-    MESSAGE_ONCE_POST, /* posts.h */
-    MESSAGE_ONCE_KEY,  /* keys.h */
-    MESSAGE_ONCE_OWED, /* likewise: its handler has returned, and its answer is to come */
+    MESSAGE_ONCE_POST,     /* posts.h */
+    MESSAGE_ONCE_KEY,      /* keys.h */
+    MESSAGE_ONCE_DEFERRED, /* likewise: its handler has returned, and its answer is to come */
 
     MESSAGE_ONCE_AGAIN, /* an ordinary call that is handled a second time: again.h */
 };
@@ -90,9 +90,9 @@ enum message_waiter {
     WAITER_DONE,      /* a function, run by the home worker */
 
     /* From here on a function of the layer above, run at once by whoever answers: see served.h. */
-    WAITER_PEER, /* of a call of another node to an id */
-    WAITER_NOW,  /* … to a pid */
-    WAITER_OPEN, /* of a call that no process takes */
+    WAITER_PEER,     /* of a call of another node to an id */
+    WAITER_PID_CALL, /* … to a pid */
+    WAITER_OPEN,     /* of a call that no process takes */
 };
 
 /* Tells the layer above the outcome of a call: context and tags are those of its struct served. Runs on any thread,
@@ -111,7 +111,7 @@ enum {
 };
 
 /* A suspended call that led to this one: a process that calls itself by others is found by them. */
-struct link_of_chain {
+struct chain_entry {
     uint64_t pid;  /* the number of the process that waits in it */
     uint64_t call; /* coroutine->call_number there */
 };
@@ -126,14 +126,14 @@ struct payload {
 struct message {
     /* What a call touches stands together in four cache lines, since half of the time its two sides are on two cores.
      * The first line: */
-    _Alignas(64) struct post post; /* first. next links mailboxes, inbound lists, caches */
-    struct runtime *runtime;       /* constant: a late answer looks at it, whatever the message is used for by then */
+    _Alignas(64) struct deferred item; /* first. next links mailboxes, inbound lists, caches */
+    struct runtime *runtime; /* constant: a late answer looks at it, whatever the message is used for by then */
 
     /* Written by the sender before the push, read by the receiver. */
     uint8_t kind;
     uint8_t waiter; /* of a call */
     uint8_t chain_count;
-    uint8_t debt_lock;    /* of a debt: see debts.h */
+    uint8_t reply_lock;   /* of a debt: see debts.h */
     uint32_t class_index; /* for statistics */
 
     /* All false at first: together, so that one store does it. */
@@ -182,18 +182,18 @@ struct message {
         };
         uint64_t tags[2]; /* WAITER_PEER, WAITER_OPEN */
     };
-    struct link_of_chain *chain; /* chain_count of them: &first, or allocated */
-    struct link_of_chain first;
+    struct chain_entry *chain; /* chain_count of them: &first, or allocated */
+    struct chain_entry first;
     struct deadline deadline;  /* WAITER_DONE: on the home worker. Of a timer: in its worker's timers */
-    struct post arm;           /* WAITER_DONE: has the home worker set that deadline */
-    struct message *held_next; /* links results that a handler has not released, and completions */
+    struct deferred arm;       /* WAITER_DONE: has the home worker set that deadline */
+    struct message *list_next; /* links results that a handler has not released, and completions */
 
     struct gate *gate;  /* of gated: see gate.h */
     uint64_t gate_step; /* … and the step that has handled it */
 
     /* A debt: the handler has returned without an answer. Under runtime->debts[debt_lock]. */
-    struct actor *debtor; /* NULL: no process owes it, or none does any more */
-    struct message *debt_prev, *debt_next;
+    struct actor *replier; /* NULL: no process owes it, or none does any more */
+    struct message *reply_prev, *reply_next;
 
     bool finished; /* of expired: the function has been called, and the answer is still to come */
 
@@ -271,7 +271,7 @@ static inline void payload_drop(struct payload *p)
     *p = (struct payload){0};
 }
 
-static inline struct message *message_of_post(struct post *p)
+static inline struct message *message_of_item(struct deferred *p)
 {
     return (struct message *)p;
 }

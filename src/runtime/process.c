@@ -3,15 +3,15 @@
 
 #include "base/hot_path.h"
 #include "runtime/actor.h"
+#include "runtime/call_batch.h"
 #include "runtime/coroutine.h"
-#include "runtime/debts.h"
+#include "runtime/deferred_reply.h"
 #include "runtime/message.h"
-#include "runtime/process_life.h"
+#include "runtime/process_activation.h"
 #include "runtime/process_signals.h"
 #include "runtime/route.h"
 #include "runtime/route_start.h"
 #include "runtime/runtime.h"
-#include "runtime/sending.h"
 #include "runtime/shard.h"
 #include "runtime/stats.h"
 #include "runtime/ticket.h"
@@ -32,7 +32,7 @@ static ON_PATH int process_end_handler(struct coroutine *c, struct actor *a, str
     struct worker *w = process_after_user(c);
     c->current = NULL;
     const uint64_t now_ns = worker_clock(w), took_ns = now_ns - began_ns, turns = 1 + took_ns / TURNS_EACH_NS;
-    w->turns += turns < TURNS_MOST ? (uint32_t)turns : TURNS_MOST;
+    w->turns += turns < TURNS_MAX ? (uint32_t)turns : TURNS_MAX;
     histogram_add(&stats->handler_ns, took_ns); /* the worker is the same, whichever thread has it */
     const bool is_long = __builtin_expect(took_ns >> TICK_SHIFT != 0, 0);
     const uint64_t used_ns = is_long ? process_changed_ns(w->runtime, began_ns, now_ns) : now_ns;
@@ -49,7 +49,7 @@ static ON_PATH int process_run_call(struct worker *w, struct coroutine *c, struc
     const uint64_t began_ns = w->now_ns;
     const mesh_from from = {m, atomic_load_explicit(&m->ticket, memory_order_relaxed)};
     void *state = actor_state(a);
-    c->told = false;
+    c->interrupted = false;
     c->current = m;
     c->deadline_ns = m->deadline_ns;
     stats_count(stats, COUNT_CALLS);
@@ -70,7 +70,7 @@ int process_run_handler(struct worker *w, struct coroutine *c, struct actor *a, 
     struct class_stats *stats = worker_stats(w, a->class->index);
     const uint64_t began_ns = w->now_ns;
     int (*handle)(mesh_process *, void *, mesh_term) = ops->conflict;
-    c->told = false;
+    c->interrupted = false;
     c->current = m;
     c->deadline_ns = 0;
     if (__builtin_expect(!m->conflict, 1)) {
@@ -115,34 +115,34 @@ ON_PATH bool process_after_handler(struct runtime *rt, struct coroutine *c, stru
     struct worker *w = c->worker;
     if (__builtin_expect(rc != MESH_OK, 0) && !process_is_no_crash(a, rc))
         return !process_crash(rt, w, c, a, m, rc);
-    debts_note(rt, w, a, m);
+    deferred_reply_on_return(rt, w, a, m);
     return __builtin_expect(!c->self.checkpoint && !c->self.stop, 1) || process_checkpoint_or_stop(rt, c, a);
 }
 
-__attribute__((noinline)) bool process_stays(struct runtime *rt, struct worker *w, struct actor *a)
+__attribute__((noinline)) bool process_keep_or_remove(struct runtime *rt, struct worker *w, struct actor *a)
 {
-    return (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_FRESH) == 0 || process_is_waiting(a) ||
+    return (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_FRESH) == 0 || process_has_messages(a) ||
            !route_remove(rt, w, a);
 }
 
 /* The message was sent to a life that has ended. */
-__attribute__((noinline)) static bool process_too_late_for_life(struct runtime *rt, struct worker *w, struct actor *a,
-                                                                struct message *m)
+__attribute__((noinline)) static bool process_reject_stale_pid(struct runtime *rt, struct worker *w, struct actor *a,
+                                                               struct message *m)
 {
     uint8_t space[MESSAGE_INLINE];
     tracing_fail(worker_running(w), MESH_ENOPROCESS, (mesh_term){0});
     process_refuse(rt, w, a->class, m, MESH_ENOPROCESS, process_atom_term("noproc", space));
-    return process_stays(rt, w, a);
+    return process_keep_or_remove(rt, w, a);
 }
 
 /* The caller has gone: do not start what nobody awaits. */
-__attribute__((noinline)) static bool process_too_late_for_caller(struct runtime *rt, struct worker *w, struct actor *a,
-                                                                  struct message *m)
+__attribute__((noinline)) static bool process_reject_expired(struct runtime *rt, struct worker *w, struct actor *a,
+                                                             struct message *m)
 {
     tracing_fail(worker_running(w), MESH_ETIMEOUT, (mesh_term){0});
     ticket_fail(rt, w, m, MESH_ETIMEOUT, (mesh_term){0});
     message_unref(rt, w, m);
-    return process_stays(rt, w, a);
+    return process_keep_or_remove(rt, w, a);
 }
 
 static bool process_is_routable(const struct message *m)
@@ -154,8 +154,8 @@ static bool process_is_routable(const struct message *m)
 static void process_reroute(struct runtime *rt, struct worker *w, struct actor *a, struct message *m)
 {
     const struct route r = {.class = a->class, .id = {actor_id(a), a->id_len}, .message = m};
-    tracing_put_off(worker_running(w));
-    int error = rt->elsewhere.take(rt->elsewhere.context, w, &r);
+    tracing_postpone(worker_running(w));
+    int error = rt->routing.take(rt->routing.context, w, &r);
     if (error != MESH_OK)
         process_refuse(rt, w, a->class, m, error, term_nil());
 }
@@ -163,10 +163,10 @@ static void process_reroute(struct runtime *rt, struct worker *w, struct actor *
 /* The shard waits for states of another node, maybe for one of this very process. False: the message is handled even
  * so.
  */
-__attribute__((noinline, cold)) static bool process_holds_back(struct runtime *rt, struct worker *w, struct actor *a,
-                                                               struct message *m)
+__attribute__((noinline, cold)) static bool process_divert_paused(struct runtime *rt, struct worker *w, struct actor *a,
+                                                                  struct message *m)
 {
-    if (!process_is_routable(m) || m->allowed || rt->elsewhere.take == NULL)
+    if (!process_is_routable(m) || m->allowed || rt->routing.take == NULL)
         return false;
     process_reroute(rt, w, a, m);
     return true;
@@ -174,8 +174,8 @@ __attribute__((noinline, cold)) static bool process_holds_back(struct runtime *r
 
 void process_put_back(struct coroutine *c, struct actor *a, struct message *m)
 {
-    tracing_put_off(c);
-    m->post.next = (struct post *)a->pending;
+    tracing_postpone(c);
+    m->item.next = (struct deferred *)a->pending;
     a->pending = m;
     atomic_fetch_add_explicit(&a->queued, 1, memory_order_relaxed);
 }
@@ -200,24 +200,24 @@ static OFF_PATH bool process_handle_unleased(struct worker *w, struct coroutine 
         return !lease_stall(rt, a, w->now_ns);
     }
     if (!process_is_routable(m))
-        return process_too_late_for_life(rt, w, a, m);
+        return process_reject_stale_pid(rt, w, a, m);
     process_reroute(rt, w, a, m);
-    return process_stays(rt, w, a);
+    return process_keep_or_remove(rt, w, a);
 }
 
 /* With one of these flags there is more to do than to run a handler. */
 enum { PROCESS_UNUSUAL = ACTOR_FRESH | ACTOR_PAUSED | ACTOR_DURABLE | ACTOR_COMPARES | ACTOR_SUPERSEDED };
 
-static ON_PATH bool process_is_too_late(const struct worker *w, const struct message *call)
+static ON_PATH bool process_call_has_expired(const struct worker *w, const struct message *call)
 {
     return w->now_ns > call->deadline_ns && call->deadline_ns != 0;
 }
 
 /* It has not run since this node lost another one. */
-static ON_PATH bool process_needs_mark(struct runtime *rt, struct actor *a)
+static ON_PATH bool process_needs_baseline(struct runtime *rt, struct actor *a)
 {
     return atomic_load_explicit(&a->last_use, memory_order_relaxed) <
-           atomic_load_explicit(&rt->apart, memory_order_relaxed);
+           atomic_load_explicit(&rt->partition_tick, memory_order_relaxed);
 }
 
 static ON_PATH void process_accept_call(struct worker *w, struct actor *a, struct message *m)
@@ -231,16 +231,16 @@ bool process_handle(struct worker *w, struct coroutine *c, struct actor *a, stru
 {
     struct runtime *rt = w->runtime;
     if (__builtin_expect(m->by_pid && m->pid != actor_number(a), 0))
-        return process_too_late_for_life(rt, w, a, m);
-    if (__builtin_expect(m->kind == MESSAGE_CALL && process_is_too_late(w, m), 0))
-        return process_too_late_for_caller(rt, w, a, m);
+        return process_reject_stale_pid(rt, w, a, m);
+    if (__builtin_expect(m->kind == MESSAGE_CALL && process_call_has_expired(w, m), 0))
+        return process_reject_expired(rt, w, a, m);
     const uint16_t flags = atomic_load_explicit(&a->flags, memory_order_relaxed);
     if (__builtin_expect((flags & ACTOR_SUPERSEDED) != 0 || lease_has_expired(&rt->lease, w->now_ns), 0) &&
         process_needs_lease(c, a, m))
         return process_handle_unleased(w, c, a, m);
     if (__builtin_expect((flags & PROCESS_UNUSUAL) != 0, 0)) {
-        if ((flags & ACTOR_PAUSED) != 0 && c->gate == NULL && process_holds_back(rt, w, a, m))
-            return process_stays(rt, w, a);
+        if ((flags & ACTOR_PAUSED) != 0 && c->gate == NULL && process_divert_paused(rt, w, a, m))
+            return process_keep_or_remove(rt, w, a);
         if ((flags & ACTOR_COMPARES) != 0)
             return a->class->state_ops->compare(c, a, m);
         if (a->class->durable && c->gate == NULL)
@@ -258,7 +258,7 @@ bool process_handle(struct worker *w, struct coroutine *c, struct actor *a, stru
         process_accept_call(w, a, m);
     else if (__builtin_expect(m->conflict, 0))
         return a->class->state_ops->merge(c, a, m);
-    if (__builtin_expect(process_needs_mark(rt, a), 0) && a->class->state_ops->mark != NULL) {
+    if (__builtin_expect(process_needs_baseline(rt, a), 0) && a->class->state_ops->mark != NULL) {
         a->class->state_ops->mark(c, a);
         w = c->worker;
     }
@@ -279,9 +279,9 @@ __attribute__((noinline)) static bool process_handle_traced(struct worker *w, st
 /* Whether it is a call for which process_handle would only run the handler. */
 static ON_PATH bool process_is_plain_call(struct worker *w, struct actor *a, const struct message *m)
 {
-    return m->kind == MESSAGE_CALL && !m->by_pid && !m->traced && !process_is_too_late(w, m) &&
+    return m->kind == MESSAGE_CALL && !m->by_pid && !m->traced && !process_call_has_expired(w, m) &&
            (atomic_load_explicit(&a->flags, memory_order_relaxed) & PROCESS_UNUSUAL) == 0 &&
-           !process_needs_mark(w->runtime, a) && !lease_has_expired(&w->runtime->lease, w->now_ns);
+           !process_needs_baseline(w->runtime, a) && !lease_has_expired(&w->runtime->lease, w->now_ns);
 }
 
 /* Handles a message in its trace. That ends here, and so does one that the handler has set. */
@@ -302,7 +302,7 @@ static ON_PATH bool process_take(struct worker *w, struct coroutine *c, struct a
 /* Where a process that many wait for goes on: at the worker of those who called last. Their calls are made and their
  * answers read there, so that in between they need not leave that core's cache; and while it works through the calls of
  * one worker, the callers of the others make their next. pending is empty. Run right: it keeps the message. */
-static struct worker *process_where_callers_are(struct worker *w, struct actor *a)
+static struct worker *process_callers_worker(struct worker *w, struct actor *a)
 {
     /* Acquire: pairs with the release in actor_push. */
     const struct message *newest = atomic_load_explicit(&a->inbox, memory_order_acquire);
@@ -314,13 +314,13 @@ static struct worker *process_where_callers_are(struct worker *w, struct actor *
 
 /* Gives the run right of a process that has handled count messages since began_ns to a run queue, if others are to have
  * a turn now, or its callers are on another worker. Messages wait for it. */
-static OFF_PATH bool process_moves_on(struct worker *w, struct actor *a, uint32_t count, uint64_t began_ns)
+static OFF_PATH bool process_yield(struct worker *w, struct actor *a, uint32_t count, uint64_t began_ns)
 {
     if (count >= w->batch && w->now_ns - began_ns >= w->batch_ns) {
         worker_queue(w->runtime, w, (struct work){.actor = a});
         return true;
     }
-    struct worker *to = a->pending == NULL ? process_where_callers_are(w, a) : w;
+    struct worker *to = a->pending == NULL ? process_callers_worker(w, a) : w;
     if (to != w)
         worker_queue_at(to, (struct work){.actor = a});
     return to != w;
@@ -330,11 +330,11 @@ static OFF_PATH bool process_moves_on(struct worker *w, struct actor *a, uint32_
 static ON_PATH struct message *process_next(struct worker *w, struct actor *a, uint32_t count, uint64_t began_ns)
 {
     for (;;) {
-        const bool waits = process_is_waiting(a);
+        const bool waits = process_has_messages(a);
         /* Only after a message: whoever stole it from a busy worker does not give it straight back. */
-        if (waits && count > 0 && process_moves_on(w, a, count, began_ns))
+        if (waits && count > 0 && process_yield(w, a, count, began_ns))
             return NULL;
-        struct message *m = waits ? actor_next(a) : sending_take_for(w, a);
+        struct message *m = waits ? actor_next(a) : call_batch_take_for(w, a);
         if (m != NULL || actor_rest(a))
             return m;
     }

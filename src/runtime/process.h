@@ -24,7 +24,7 @@ bool process_handle(struct worker *w, struct coroutine *c, struct actor *a, stru
 void process_put_back(struct coroutine *c, struct actor *a, struct message *m);
 
 /* After a message was dropped: removes an actor that has not started and has no other message. False: it is gone. */
-bool process_stays(struct runtime *rt, struct worker *w, struct actor *a);
+bool process_keep_or_remove(struct runtime *rt, struct worker *w, struct actor *a);
 
 /* Runs the handler of a call, a cast or an info with `term`; or `conflict`, with the state that is given up. Returns
  * what it has returned. */
@@ -34,7 +34,7 @@ int process_run_handler(struct worker *w, struct coroutine *c, struct actor *a, 
 bool process_after_handler(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m, int rc);
 
 /* Whether messages wait behind the one that is handled. */
-static inline bool process_is_waiting(const struct actor *a)
+static inline bool process_has_messages(const struct actor *a)
 {
     return a->pending != NULL || atomic_load_explicit(&a->inbox, memory_order_relaxed) != INBOX_RUNNING;
 }
@@ -43,8 +43,8 @@ static inline bool process_is_waiting(const struct actor *a)
 static inline struct worker *process_after_user(struct coroutine *c)
 {
     struct worker *w = user_end(c);
-    if (c->held != NULL)
-        result_release_held(w, c);
+    if (c->results != NULL)
+        result_release_tracked(w, c);
     return w;
 }
 

@@ -5,13 +5,13 @@
 #include <string.h>
 
 #include "runtime/actor.h"
-#include "runtime/bonds.h"
 #include "runtime/coroutine.h"
-#include "runtime/debts.h"
-#include "runtime/idlest.h"
+#include "runtime/deferred_reply.h"
+#include "runtime/lru.h"
 #include "runtime/message.h"
 #include "runtime/process.h"
-#include "runtime/process_life.h"
+#include "runtime/process_activation.h"
+#include "runtime/relations.h"
 #include "runtime/route.h"
 #include "runtime/route_pid.h"
 #include "runtime/runtime.h"
@@ -31,10 +31,11 @@ static bool process_passivate(struct runtime *rt, struct worker *w, struct corou
     const struct state_ops *kind = a->class->state_ops;
     bool used = atomic_load_explicit(&a->last_use, memory_order_relaxed) != (uint32_t)m->ref;
     message_unref(rt, w, m);
-    if (used || process_is_waiting(a) || actor_is_member(a) ||
-        atomic_load_explicit(&a->owed, memory_order_acquire) > 0 || (kind->is_busy != NULL && kind->is_busy(a))) {
-        if ((atomic_fetch_and_explicit(&a->flags, (uint16_t)~ACTOR_LEAVING, memory_order_relaxed) & ACTOR_LEAVING) != 0)
-            idlest_stays(rt);
+    if (used || process_has_messages(a) || actor_is_member(a) ||
+        atomic_load_explicit(&a->unreplied, memory_order_acquire) > 0 || (kind->is_busy != NULL && kind->is_busy(a))) {
+        if ((atomic_fetch_and_explicit(&a->flags, (uint16_t)~ACTOR_EVICTING, memory_order_relaxed) & ACTOR_EVICTING) !=
+            0)
+            lru_cancel_eviction(rt);
         wait_group_done(d, false);
         return true;
     }
@@ -53,12 +54,12 @@ static bool process_postpones_release(struct runtime *rt, struct worker *w, stru
 {
     if ((atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_SUPERSEDED) != 0)
         return false; /* no handler will send them */
-    if (debts_await(rt, a, m)) {
+    if (deferred_reply_delay_release(rt, a, m)) {
         route_reopen(rt, a);
         return true;
     }
     /* The last reply may have sent m again just before the mailbox was opened: requests may be behind it then. */
-    return rt->elsewhere.reopened != NULL &&
+    return rt->routing.reopened != NULL &&
            (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_CLOSED) == 0 &&
            route_to_pid(rt, w, actor_number(a), m) == MESH_OK;
 }
@@ -84,7 +85,7 @@ __attribute__((noinline)) static bool process_release(struct runtime *rt, struct
 /* Whether a signal is of the process of another node that supervises this one. It is obeyed, as a GenServer does. */
 static bool process_is_of_parent(const struct actor *a, const struct message *m)
 {
-    const struct block *parent = a->bonds != NULL ? a->bonds->parent : NULL;
+    const struct block *parent = a->relations != NULL ? a->relations->parent : NULL;
     return parent != NULL && m->init_arg.data != NULL &&
            mesh_term_equal(payload_term(&m->init_arg), (mesh_term){parent->bytes, parent->len, NULL});
 }
@@ -94,7 +95,7 @@ static bool process_exit_signal(struct runtime *rt, struct worker *w, struct cor
                                 struct message *m, bool *info)
 {
     uint16_t flags = atomic_load_explicit(&a->flags, memory_order_relaxed);
-    bool linked = !m->by_link || (a->bonds != NULL && bond_remove(&a->bonds->links, m->from, 0));
+    bool linked = !m->by_link || (a->relations != NULL && relation_remove(&a->relations->links, m->from, 0));
     bool traps = linked && (flags & ACTOR_TRAPS) != 0, obeys = traps && process_is_of_parent(a, m);
     *info = traps && !obeys && m->ref != EXIT_KILL && m->ref != EXIT_PARENT;
     bool ends = linked && !*info && (obeys || m->ref != EXIT_NORMAL);
@@ -117,7 +118,7 @@ static bool process_exit_signal(struct runtime *rt, struct worker *w, struct cor
 /* ---- What becomes an info ---- */
 
 /* The process that a DOWN or EXIT is about. */
-static void process_read_who(struct runtime *rt, const struct message *m, mesh_pid *pid)
+static void process_read_subject(struct runtime *rt, const struct message *m, mesh_pid *pid)
 {
     mesh_reader r = mesh_reader_of(payload_term(&m->init_arg));
     if (m->init_arg.data == NULL || mesh_read_pid(&r, pid) != MESH_OK)
@@ -129,7 +130,7 @@ static int process_build_info(struct runtime *rt, const struct message *m, mesh_
 {
     mesh_pid from;
     mesh_ref ref;
-    process_read_who(rt, m, &from);
+    process_read_subject(rt, m, &from);
     if (m->kind == MESSAGE_EXIT)
         return mesh_build(out, "{:EXIT, ~p, ~t}", &from, reason);
     runtime_make_ref(rt, m->ref, &ref);
@@ -138,7 +139,7 @@ static int process_build_info(struct runtime *rt, const struct message *m, mesh_
 
 static int process_run_info(struct worker *w, struct coroutine *c, struct actor *a, struct message *m)
 {
-    if (m->kind == MESSAGE_DOWN && (a->bonds == NULL || !bond_remove(&a->bonds->watching, 0, m->ref)))
+    if (m->kind == MESSAGE_DOWN && (a->relations == NULL || !relation_remove(&a->relations->watching, 0, m->ref)))
         return MESH_OK; /* the monitor was taken back */
     mesh_buf info;
     mesh_buf_init(&info);
@@ -153,28 +154,28 @@ static int process_run_info(struct worker *w, struct coroutine *c, struct actor 
 
 /* ---- Bonds and questions ---- */
 
-static void process_note_bond(struct actor *a, const struct message *m)
+static void process_update_relation(struct actor *a, const struct message *m)
 {
-    struct bonds *bonds = bonds_of(a);
+    struct relations *relations = relations_of(a);
     switch (m->kind) {
     case MESSAGE_MONITOR:
-        bond_add(&bonds->watchers, m->from, m->ref);
+        relation_add(&relations->watchers, m->from, m->ref);
         break;
     case MESSAGE_DEMONITOR:
-        bond_remove(&bonds->watchers, m->from, m->ref);
+        relation_remove(&relations->watchers, m->from, m->ref);
         break;
     case MESSAGE_LINK:
-        if (!bond_has(&bonds->links, m->from, 0))
-            bond_add(&bonds->links, m->from, 0);
+        if (!relation_has(&relations->links, m->from, 0))
+            relation_add(&relations->links, m->from, 0);
         break;
     default:
-        bond_remove(&bonds->links, m->from, 0);
+        relation_remove(&relations->links, m->from, 0);
         break;
     }
 }
 
 /* The supervisor is of another node: m has its pid. */
-static int process_link_abroad(struct coroutine *c, struct actor *a, const struct message *m)
+static int process_link_remote_parent(struct coroutine *c, struct actor *a, const struct message *m)
 {
     const mesh_term term = payload_term(&m->body);
     mesh_reader r = mesh_reader_of(term);
@@ -183,7 +184,7 @@ static int process_link_abroad(struct coroutine *c, struct actor *a, const struc
     if (block == NULL)
         return MESH_ENOMEM;
     memcpy(block->bytes, term.data, term.len);
-    bonds_of(a)->parent = block;
+    relations_of(a)->parent = block;
     return signal_link(&c->self, &parent);
 }
 
@@ -191,7 +192,7 @@ static int process_link_to_parent(struct runtime *rt, struct coroutine *c, struc
 {
     mesh_pid parent;
     if (m->body.data != NULL)
-        return process_link_abroad(c, a, m);
+        return process_link_remote_parent(c, a, m);
     if (m->from == 0)
         return MESH_OK;
     runtime_pid(rt, m->from, &parent);
@@ -225,7 +226,7 @@ static bool process_run_system(struct runtime *rt, struct worker *w, struct coro
     c->deadline_ns = 0;
     c->callback = true;
     user_begin(w);
-    system_handle(&c->self, actor_state(a), from, payload_term(&m->body));
+    sys_handle(&c->self, actor_state(a), from, payload_term(&m->body));
     process_after_user(c);
     c->callback = false;
     return process_after_handler(rt, c, a, m, MESH_OK);
@@ -239,8 +240,8 @@ __attribute__((noinline)) bool process_handle_signal(struct runtime *rt, struct 
     switch (m->kind) {
     case MESSAGE_PASSIVATE:
         return process_passivate(rt, w, c, a, m);
-    case MESSAGE_DEBTS:
-        debts_end_late(rt, w, a);
+    case MESSAGE_EXPIRE_REPLIES:
+        deferred_reply_expire(rt, w, a);
         message_unref(rt, w, m);
         return true;
     case MESSAGE_RELEASE:
@@ -266,9 +267,9 @@ __attribute__((noinline)) bool process_handle_signal(struct runtime *rt, struct 
         message_unref(rt, w, m);
         return true;
     default:
-        process_note_bond(a, m);
+        process_update_relation(a, m);
         if (m->kind == MESSAGE_DEMONITOR)
-            debts_end_to(rt, w, a, m->from, m->ref);
+            deferred_reply_on_demonitor(rt, w, a, m->from, m->ref);
         message_unref(rt, w, m);
         return true;
     }

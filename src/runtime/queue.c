@@ -71,7 +71,7 @@ void queue_destroy(struct mesh_queue *q)
     struct runtime *rt = q->runtime;
     queue_unref_locked(q);
     while (left != NULL) {
-        struct message *next = left->held_next;
+        struct message *next = left->list_next;
         message_put(&rt->messages, NULL, left);
         left = next;
     }
@@ -105,7 +105,7 @@ bool queue_take(struct mesh_queue *q, mesh_completion *completion)
     pthread_mutex_lock(&q->lock);
     struct message *m = q->oldest;
     if (m != NULL) {
-        q->oldest = m->held_next;
+        q->oldest = m->list_next;
         q->waiting--;
         if (q->oldest == NULL) {
             q->newest = &q->oldest;
@@ -122,7 +122,7 @@ bool queue_take(struct mesh_queue *q, mesh_completion *completion)
     completion->result.fault_at = 0;
     completion->result.fault_in_init_arg = false;
     if (m->init_arg.block != NULL)
-        result_pid_elsewhere(m, &completion->result.pid);
+        result_remote_pid(m, &completion->result.pid);
     else
         runtime_pid(q->runtime, m->pid, &completion->result.pid);
     if (m->pid == 0)
@@ -140,15 +140,15 @@ static void queue_arrived(void *context, int error, const mesh_result *result)
     m->error = error;
     m->pid = result->pid.number;
     if (m->pid != 0 && runtime_number(q->runtime, &result->pid) == 0) {
-        struct block *place = result_place(mesh_str(result->pid.node), result->pid.creation);
+        struct block *place = result_encode_node(mesh_str(result->pid.node), result->pid.creation);
         if (place != NULL)
-            result_note_place(m, place);
+            result_set_node(m, place);
         else
             m->pid = 0;
     }
     if (payload_set(&m->reply, m->inline_reply, result->value) != MESH_OK && error == MESH_OK)
         m->error = MESH_ENOREPLY; /* the call was handled. After an error only the reason is missing */
-    m->held_next = NULL;
+    m->list_next = NULL;
     struct runtime *rt = q->runtime;
     pthread_mutex_lock(&q->lock);
     bool discarded = q->destroyed;
@@ -156,7 +156,7 @@ static void queue_arrived(void *context, int error, const mesh_result *result)
         if (q->oldest == NULL)
             queue_set_readable(q);
         *q->newest = m;
-        q->newest = &m->held_next;
+        q->newest = &m->list_next;
     }
     queue_unref_locked(q);
     if (discarded)

@@ -55,7 +55,7 @@ static void registered_forget_dead(struct runtime *rt)
 {
     for (struct hash_node *next, *n = hash_table_iterate(&rt->registered.table, NULL); n != NULL; n = next) {
         next = hash_table_iterate(&rt->registered.table, n);
-        if (!route_lives(rt, ((struct registered_name *)n)->number))
+        if (!route_is_alive(rt, ((struct registered_name *)n)->number))
             registered_delete(rt, (struct registered_name *)n);
     }
 }
@@ -64,11 +64,11 @@ static void registered_forget_dead(struct runtime *rt)
 static int registered_put(struct runtime *rt, mesh_bytes name, uint64_t number)
 {
     struct registered_name *old = registered_lookup(rt, name);
-    if (old != NULL && route_lives(rt, old->number))
+    if (old != NULL && route_is_alive(rt, old->number))
         return MESH_EEXISTS;
     if (old != NULL)
         registered_delete(rt, old);
-    if (!route_lives(rt, number))
+    if (!route_is_alive(rt, number))
         return MESH_ENOPROCESS;
     if (rt->registered.table.count == REGISTERED_MAX)
         registered_forget_dead(rt);
@@ -95,7 +95,7 @@ int registered_remove(struct runtime *rt, mesh_bytes name)
 {
     pthread_mutex_lock(&rt->registered.lock);
     struct registered_name *old = registered_lookup(rt, name);
-    bool lives = old != NULL && route_lives(rt, old->number);
+    bool lives = old != NULL && route_is_alive(rt, old->number);
     if (old != NULL)
         registered_delete(rt, old);
     pthread_mutex_unlock(&rt->registered.lock);
@@ -106,17 +106,17 @@ uint64_t registered_find(struct runtime *rt, mesh_bytes name)
 {
     pthread_mutex_lock(&rt->registered.lock);
     const struct registered_name *n = registered_lookup(rt, name);
-    uint64_t number = n != NULL && route_lives(rt, n->number) ? n->number : 0;
+    uint64_t number = n != NULL && route_is_alive(rt, n->number) ? n->number : 0;
     pthread_mutex_unlock(&rt->registered.lock);
     return number;
 }
 
-void registered_each(struct runtime *rt, void (*tell)(void *context, mesh_bytes name, uint64_t number), void *context)
+void registered_each(struct runtime *rt, void (*visit)(void *context, mesh_bytes name, uint64_t number), void *context)
 {
     pthread_mutex_lock(&rt->registered.lock);
     for (const struct hash_node *at = NULL; (at = hash_table_iterate(&rt->registered.table, at)) != NULL;) {
         const struct registered_name *n = (const struct registered_name *)at;
-        tell(context, (mesh_bytes){n->text, n->len}, n->number);
+        visit(context, (mesh_bytes){n->text, n->len}, n->number);
     }
     pthread_mutex_unlock(&rt->registered.lock);
 }

@@ -42,6 +42,6 @@ uint64_t registered_find(struct runtime *rt, mesh_bytes name);
 
 /* Calls tell for each registered name, including those of processes that have ended, with the lock of the names held.
  * Any thread. */
-void registered_each(struct runtime *rt, void (*tell)(void *context, mesh_bytes name, uint64_t number), void *context);
+void registered_each(struct runtime *rt, void (*visit)(void *context, mesh_bytes name, uint64_t number), void *context);
 
 #endif

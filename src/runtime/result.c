@@ -12,7 +12,7 @@
 /* ---- Processes of other nodes ---- */
 
 /* The note has the creation, then the name with its NUL. */
-struct block *result_place(mesh_bytes node, uint32_t creation)
+struct block *result_encode_node(mesh_bytes node, uint32_t creation)
 {
     mesh_pid pid;
     size_t len = node.len < sizeof pid.node ? node.len : sizeof pid.node - 1;
@@ -25,7 +25,7 @@ struct block *result_place(mesh_bytes node, uint32_t creation)
     return place;
 }
 
-void result_note_place(struct message *m, struct block *place)
+void result_set_node(struct message *m, struct block *place)
 {
     payload_drop(&m->init_arg);
     m->init_arg = (struct payload){.data = place->bytes, .len = place->len, .block = place};
@@ -38,12 +38,12 @@ ON_PATH void result_pid_at(mesh_bytes place, uint64_t number, mesh_pid *pid)
     copy_bytes(pid->node, (const uint8_t *)place.data + sizeof pid->creation, place.len - sizeof pid->creation);
 }
 
-void result_pid_elsewhere(const struct message *m, mesh_pid *pid)
+void result_remote_pid(const struct message *m, mesh_pid *pid)
 {
     result_pid_at(payload_bytes(&m->init_arg), m->pid, pid);
 }
 
-bool result_is_from_here(const mesh_result *result)
+bool result_is_local(const mesh_result *result)
 {
     return ((const struct message *)result->held)->kind != MESSAGE_ANSWERED;
 }
@@ -55,7 +55,7 @@ ON_PATH void result_read(struct runtime *rt, struct message *m, mesh_result *res
     result->value = payload_term(&m->reply);
     result->held = m;
     if (__builtin_expect(m->kind == MESSAGE_ANSWERED, 0))
-        result_pid_elsewhere(m, &result->pid);
+        result_remote_pid(m, &result->pid);
     else
         runtime_pid(rt, m->error == MESH_OK ? m->pid : 0, &result->pid);
 }
@@ -71,37 +71,37 @@ void result_clear(mesh_result *result)
 
 /* ---- Releasing ---- */
 
-void result_hold(struct coroutine *c, struct message *m)
+void result_track(struct coroutine *c, struct message *m)
 {
-    m->held_next = c->held;
-    c->held = m;
+    m->list_next = c->results;
+    c->results = m;
 }
 
-void result_release_held(struct worker *w, struct coroutine *c)
+void result_release_tracked(struct worker *w, struct coroutine *c)
 {
-    while (c->held != NULL) {
-        struct message *m = c->held;
-        c->held = m->held_next;
+    while (c->results != NULL) {
+        struct message *m = c->results;
+        c->results = m->list_next;
         message_unref(m->runtime, m->runtime == w->runtime ? w : NULL, m);
     }
 }
 
 /* Takes m from what the handler on c has left; whether it was there. */
-static bool result_unhold(struct coroutine *c, const struct message *m)
+static bool result_untrack(struct coroutine *c, const struct message *m)
 {
-    for (struct message **at = &c->held; *at != NULL; at = &(*at)->held_next)
+    for (struct message **at = &c->results; *at != NULL; at = &(*at)->list_next)
         if (*at == m) {
-            *at = m->held_next;
+            *at = m->list_next;
             return true;
         }
     return false;
 }
 
-static OFF_PATH void result_release_any(struct message *m)
+static OFF_PATH void result_release_slow(struct message *m)
 {
     struct worker *w = coroutine_enter();
-    bool mine = w != NULL && result_unhold(worker_running(w), m);
-    if (mine || m->waiter != WAITER_COROUTINE) /* else it is another handler's, which releases it when it returns */
+    bool own = w != NULL && result_untrack(worker_running(w), m);
+    if (own || m->waiter != WAITER_COROUTINE) /* else it is another handler's, which releases it when it returns */
         message_unref(m->runtime, w != NULL && w->runtime == m->runtime ? w : NULL, m);
     if (w != NULL)
         user_begin(w);
@@ -115,15 +115,15 @@ ON_PATH void result_release(mesh_result *result)
     result->value = term_nil();
     if (m == NULL)
         return;
-    struct seat *seat = seat_current();
-    struct coroutine *c = seat != NULL ? seat->running : NULL;
-    if (__builtin_expect(c == NULL || c->held != m || m->runtime != c->self.runtime, 0)) {
-        result_release_any(m);
+    struct thread_slot *thread = thread_slot_current();
+    struct coroutine *c = thread != NULL ? thread->running : NULL;
+    if (__builtin_expect(c == NULL || c->results != m || m->runtime != c->self.runtime, 0)) {
+        result_release_slow(m);
         return;
     }
-    struct worker *w = user_end_at(seat, c);
+    struct worker *w = user_end_at(thread, c);
     PATH_ASSUME(w != NULL);
-    c->held = m->held_next;
+    c->results = m->list_next;
     message_unref(m->runtime, w, m);
     user_begin(w);
 }

@@ -26,27 +26,27 @@ void result_read(struct runtime *rt, struct message *m, mesh_result *result);
 void result_clear(mesh_result *result);
 
 /* Has m released when the handler on c returns. Its worker, in the runtime. */
-void result_hold(struct coroutine *c, struct message *m);
+void result_track(struct coroutine *c, struct message *m);
 
 /* Releases what the handler on c has left. */
-void result_release_held(struct worker *w, struct coroutine *c);
+void result_release_tracked(struct worker *w, struct coroutine *c);
 
 /* mesh_result_release: in user code of any thread. */
 void result_release(mesh_result *result);
 
 /* A counted note of a node, for ticket_end. NULL: no memory. */
-struct block *result_place(mesh_bytes node, uint32_t creation);
+struct block *result_encode_node(mesh_bytes node, uint32_t creation);
 
 /* Gives m a count of such a note, in the place of its init_arg. */
-void result_note_place(struct message *m, struct block *place);
+void result_set_node(struct message *m, struct block *place);
 
 /* The pid of a number on the node of a note, by the bytes of that. */
 void result_pid_at(mesh_bytes place, uint64_t number, mesh_pid *pid);
 
 /* The process that answered m, whose init_arg is such a note. */
-void result_pid_elsewhere(const struct message *m, mesh_pid *pid);
+void result_remote_pid(const struct message *m, mesh_pid *pid);
 
 /* Whether the outcome that result_read has read is not that of another node. */
-bool result_is_from_here(const mesh_result *result);
+bool result_is_local(const mesh_result *result);
 
 #endif

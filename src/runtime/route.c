@@ -35,7 +35,7 @@ static ON_PATH bool route_acquire_known(struct runtime *rt, struct worker *w, co
 /* Gives a message to an actor that was idle, and its run right to the run queue. */
 static void route_queue_with(struct runtime *rt, struct worker *w, struct actor *a, struct message *m)
 {
-    m->post.next = NULL;
+    m->item.next = NULL;
     a->pending = m;
     atomic_fetch_add_explicit(&a->queued, 1, memory_order_relaxed);
     worker_queue(rt, w, (struct work){.actor = a});
@@ -60,7 +60,7 @@ static bool route_is_cycle(struct runtime *rt, struct actor *a, const struct mes
  * So it stays outside. The call of a suspended handler may enter: its sender sends nothing more before the reply, and
  * a ring of calls is found only in mailboxes (deadlock.h). The flags are set and read in one step, so that route_reopen
  * either comes first or sees ACTOR_AWAITED. */
-static OFF_PATH bool route_is_shut_out(struct actor *a, const struct message *m)
+static OFF_PATH bool route_is_closed_to(struct actor *a, const struct message *m)
 {
     if (m->kind > MESSAGE_CAST || m->by_pid || m->conflict || m->chain_count > 0)
         return false;
@@ -71,21 +71,21 @@ void route_reopen(struct runtime *rt, struct actor *a)
 {
     const uint16_t keep = (uint16_t) ~(ACTOR_CLOSED | ACTOR_AWAITED);
     if ((atomic_fetch_and_explicit(&a->flags, keep, memory_order_relaxed) & ACTOR_AWAITED) != 0)
-        rt->elsewhere.reopened(rt->elsewhere.context, a->class, a->shard);
+        rt->routing.reopened(rt->routing.context, a->class, a->shard);
 }
 
 int route_admit(struct runtime *rt, struct actor *a, const struct message *m)
 {
     if (m->chain_count > 0 && route_is_cycle(rt, a, m))
         return MESH_ECYCLE;
-    if ((atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_CLOSED) != 0 && route_is_shut_out(a, m))
+    if ((atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_CLOSED) != 0 && route_is_closed_to(a, m))
         return MESH_EMOVED;
     if (m->kind <= MESSAGE_INFO && atomic_load_explicit(&a->queued, memory_order_relaxed) >= a->class->max_mailbox)
         return MESH_EBUSY;
     return MESH_OK;
 }
 
-int route_hand_over(struct runtime *rt, struct actor *a, struct route *r, bool *queue)
+int route_deliver(struct runtime *rt, struct actor *a, struct route *r, bool *queue)
 {
     if (r->direct && actor_acquire(a)) {
         r->actor = a;
@@ -110,7 +110,7 @@ ON_PATH void route_prepare(struct runtime *rt, struct worker *w, struct route *r
 {
     r->actor = r->known = NULL;
     r->hash = 0;
-    r->row = NULL;
+    r->local = NULL;
     if (r->class->absent)
         return;
     if (w != NULL) {
@@ -120,7 +120,7 @@ ON_PATH void route_prepare(struct runtime *rt, struct worker *w, struct route *r
     if (r->known == NULL) {
         route_prepare_lookup(rt, r);
         if (w != NULL && w->starts)
-            path_fetch(route_row(r));
+            path_fetch(route_shard(r));
     } else if (r->known != w->fetched) { /* else this would take it away from whoever runs it now */
         w->fetched = r->known;
         path_fetch(r->known);
@@ -135,21 +135,22 @@ ON_PATH void route_fetch(struct runtime *rt, struct route *r)
     if (r->hash == 0)
         return;
     table_prefetch(table_stripe_of(&rt->table, r->hash), r->hash);
-    if (r->row != NULL) {
-        const uintptr_t actors = (uintptr_t)__atomic_load_n(&r->row->actors, __ATOMIC_RELAXED);
-        path_fetch((const void *)(actors + sizeof(struct actor *) * __atomic_load_n(&r->row->count, __ATOMIC_RELAXED)));
+    if (r->local != NULL) {
+        const uintptr_t actors = (uintptr_t)__atomic_load_n(&r->local->actors, __ATOMIC_RELAXED);
+        path_fetch(
+            (const void *)(actors + sizeof(struct actor *) * __atomic_load_n(&r->local->count, __ATOMIC_RELAXED)));
     }
 }
 
 /* Whoever knows other nodes takes the message, or says why not. */
-int route_elsewhere(struct runtime *rt, struct worker *w, struct route *r)
+int route_to_cluster(struct runtime *rt, struct worker *w, struct route *r)
 {
     int rc = MESH_OK;
-    if (rt->elsewhere.take == NULL || r->permit != 0)
+    if (rt->routing.take == NULL || r->permit != 0)
         return MESH_EMOVED;
     if (r->init_arg.data != NULL && r->message->init_arg.data == NULL)
         rc = payload_set_slow(&r->message->init_arg, r->init_arg);
-    return rc == MESH_OK ? rt->elsewhere.take(rt->elsewhere.context, w, r) : rc;
+    return rc == MESH_OK ? rt->routing.take(rt->routing.context, w, r) : rc;
 }
 
 /* By the table: of a process that no hint leads to, that is at work, or that does not live yet. */
@@ -159,7 +160,7 @@ __attribute__((noinline)) static int route_by_table(struct runtime *rt, struct w
     bool queue = false;
     table_lock(stripe);
     struct actor *a = route_find(stripe, r->hash, r->class, r->id);
-    int rc = a != NULL ? route_hand_over(rt, a, r, &queue) : MESH_OK;
+    int rc = a != NULL ? route_deliver(rt, a, r, &queue) : MESH_OK;
     table_unlock(stripe);
     if (w != NULL)
         w->starts = a == NULL;
@@ -169,24 +170,24 @@ __attribute__((noinline)) static int route_by_table(struct runtime *rt, struct w
         route_hint_note(w, r, a);
     if (queue)
         worker_queue(rt, w, (struct work){.actor = a});
-    return rc == MESH_EMOVED ? route_elsewhere(rt, w, r) : rc;
+    return rc == MESH_EMOVED ? route_to_cluster(rt, w, r) : rc;
 }
 
 /* Whether a request that begins here would overtake earlier ones if it went straight to its process. */
 static OFF_PATH bool route_would_overtake(struct runtime *rt, const struct route *r)
 {
     return r->permit == 0 && r->message->kind <= MESSAGE_CAST && !r->class->absent &&
-           !r->class->capability->supervised && rt->elsewhere.has_waiting(rt->elsewhere.context, r->class, r->id);
+           !r->class->capability->supervised && rt->routing.has_waiting(rt->routing.context, r->class, r->id);
 }
 
 ON_PATH int route_to_id(struct runtime *rt, struct worker *w, struct route *r)
 {
-    if (elsewhere_has_any(&rt->elsewhere) && route_would_overtake(rt, r))
-        return route_elsewhere(rt, w, r);
+    if (routing_has_waiting(&rt->routing) && route_would_overtake(rt, r))
+        return route_to_cluster(rt, w, r);
     if (r->known == NULL) {
         if (!r->class->absent)
             return route_by_table(rt, w, r);
-        return atomic_load_explicit(&rt->stopping, memory_order_relaxed) ? MESH_ESTOPPING : route_elsewhere(rt, w, r);
+        return atomic_load_explicit(&rt->stopping, memory_order_relaxed) ? MESH_ESTOPPING : route_to_cluster(rt, w, r);
     }
     /* A message that waits may find a new life of the process, and needs a copy of its init_arg. */
     if ((r->direct || r->init_arg.data == NULL) && route_acquire_known(rt, w, r)) {

@@ -12,7 +12,7 @@ struct actor;
 struct call_server;
 struct class;
 struct message;
-struct row;
+struct local_shard;
 struct runtime;
 struct worker;
 
@@ -29,12 +29,12 @@ struct route {
     struct actor *actor; /* out: whose run right was taken; the message was not pushed then */
 
     /* Set by route_prepare. */
-    uint64_t hash, hint; /* hash: 0 while the table is not needed */
-    struct actor *known; /* where a hint leads, or NULL */
-    struct row *row;     /* of its shard, once route_row has found that; else NULL */
+    uint64_t hash, hint;       /* hash: 0 while the table is not needed */
+    struct actor *known;       /* where a hint leads, or NULL */
+    struct local_shard *local; /* of its shard, once route_row has found that; else NULL */
 
     const struct call_server *server; /* not NULL: it goes there, and the class is NULL */
-    uint64_t asked;                   /* what abroad.ask gave; 0: it has not gone abroad */
+    uint64_t remote_call;             /* what abroad.call gave; 0: it has not gone abroad */
 };
 
 /* A route that is not direct, before route_prepare. For the path of a call: it clears no more than it must. */
@@ -47,7 +47,7 @@ static inline void route_init(struct route *r, struct class *class, mesh_bytes i
     r->direct = false;
     r->permit = permit;
     r->server = NULL;
-    r->asked = 0;
+    r->remote_call = 0;
 }
 
 /* Computes the hash of class and id, and asks for the memory that it leads to. Before route_to_id. w: the running
@@ -62,7 +62,7 @@ void route_fetch(struct runtime *rt, struct route *r);
 int route_to_id(struct runtime *rt, struct worker *w, struct route *r);
 
 /* The same without a look at what is here: elsewhere.take gets the message. MESH_EMOVED: there is no other node. */
-int route_elsewhere(struct runtime *rt, struct worker *w, struct route *r);
+int route_to_cluster(struct runtime *rt, struct worker *w, struct route *r);
 
 /* The number of the process of an id, if it lives here; else 0. Any thread. */
 uint64_t route_number(struct runtime *rt, const struct class *class, mesh_bytes id);
@@ -77,6 +77,6 @@ int route_admit(struct runtime *rt, struct actor *a, const struct message *m);
 
 /* Hands the message to a found actor: takes its run right, or pushes. *queue: the caller is to queue the actor, without
  * the lock. Errors as above. Stripe lock. */
-int route_hand_over(struct runtime *rt, struct actor *a, struct route *r, bool *queue);
+int route_deliver(struct runtime *rt, struct actor *a, struct route *r, bool *queue);
 
 #endif

@@ -52,10 +52,10 @@ static ON_PATH struct actor *route_hint_find(struct worker *w, uint64_t hash)
 {
     const uint64_t *set = route_hint_set(w, hash), tag = route_hint_tag(hash);
     /* The way with this tag leaves the least: no branch depends on which one it is. */
-    uint64_t least = set[0] ^ tag;
+    uint64_t min = set[0] ^ tag;
     for (int way = 1; way < HINT_WAYS; way++)
-        least = (set[way] ^ tag) < least ? set[way] ^ tag : least;
-    return least >> TABLE_POINTER_BITS == 0 ? (struct actor *)(uintptr_t)least : NULL;
+        min = (set[way] ^ tag) < min ? set[way] ^ tag : min;
+    return min >> TABLE_POINTER_BITS == 0 ? (struct actor *)(uintptr_t)min : NULL;
 }
 
 /* Notes where a route has led; a may be gone already. Only of small actors: the memory of others may become something

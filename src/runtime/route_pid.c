@@ -32,7 +32,7 @@ static inline struct actor *route_lock_actor(struct runtime *rt, uint64_t number
     return NULL;
 }
 
-bool route_lives(struct runtime *rt, uint64_t number)
+bool route_is_alive(struct runtime *rt, uint64_t number)
 {
     struct table_stripe *stripe;
     const struct actor *a = route_lock_actor(rt, number, &stripe);
@@ -43,18 +43,18 @@ bool route_lives(struct runtime *rt, uint64_t number)
     return !ended;
 }
 
-bool route_look(struct runtime *rt, uint64_t number, struct look *look, char *id)
+bool route_inspect(struct runtime *rt, uint64_t number, struct process_info *info, char *id)
 {
     struct table_stripe *stripe;
     struct actor *a = route_lock_actor(rt, number, &stripe);
     if (a == NULL)
         return false;
-    *look = (struct look){a->class, atomic_load_explicit(&a->queued, memory_order_relaxed), a->id_len, LOOK_IDLE,
-                          atomic_load_explicit(&a->last_use, memory_order_relaxed)};
+    *info = (struct process_info){a->class, atomic_load_explicit(&a->queued, memory_order_relaxed), a->id_len,
+                                  ACTIVITY_IDLE, atomic_load_explicit(&a->last_use, memory_order_relaxed)};
     if (atomic_load_explicit(&a->waiting, memory_order_relaxed) != 0)
-        look->doing = LOOK_WAITS;
+        info->activity = ACTIVITY_SUSPENDED;
     else if (atomic_load_explicit(&a->inbox, memory_order_relaxed) != INBOX_IDLE)
-        look->doing = LOOK_RUNS;
+        info->activity = ACTIVITY_RUNNING;
     if (id != NULL)
         memcpy(id, actor_id(a), a->id_len);
     table_unlock(stripe);
@@ -101,7 +101,7 @@ int route_to_pid(struct runtime *rt, struct worker *w, uint64_t number, struct m
     m->class_index = a->class->index;
     int rc = route_admit(rt, a, m);
     if (rc == MESH_OK) {
-        if (m->kind == MESSAGE_RELEASE && rt->elsewhere.reopened != NULL)
+        if (m->kind == MESSAGE_RELEASE && rt->routing.reopened != NULL)
             atomic_fetch_or_explicit(&a->flags, ACTOR_CLOSED, memory_order_relaxed);
         route_interrupt_if_ending(rt, a, m);
         queue = actor_push(a, m);

@@ -15,26 +15,26 @@ struct worker;
 int route_to_pid(struct runtime *rt, struct worker *w, uint64_t number, struct message *m);
 
 /* Whether a process has that number and lives; whoever has been told of its end finds it dead. Any thread. */
-bool route_lives(struct runtime *rt, uint64_t number);
+bool route_is_alive(struct runtime *rt, uint64_t number);
 
 /* What a process does. */
-enum look_doing {
-    LOOK_IDLE,
-    LOOK_RUNS,  /* a handler runs, or is about to */
-    LOOK_WAITS, /* a handler is suspended: in a call, for example */
+enum process_activity {
+    ACTIVITY_IDLE,
+    ACTIVITY_RUNNING,   /* a handler runs, or is about to */
+    ACTIVITY_SUSPENDED, /* a handler is suspended: in a call, for example */
 };
 
 /* What can be seen of a process. */
-struct look {
+struct process_info {
     const struct class *class;
     uint32_t messages; /* that wait for it */
     uint16_t id_len;
-    enum look_doing doing;
+    enum process_activity activity;
     uint32_t last_use; /* in ticks, as a MESSAGE_PASSIVATE names it */
 };
 
 /* Looks at the process of a number. id: gets its id, of id_len bytes, or NULL. False: it has ended. Any thread. */
-bool route_look(struct runtime *rt, uint64_t number, struct look *look, char *id);
+bool route_inspect(struct runtime *rt, uint64_t number, struct process_info *info, char *id);
 
 /* Where the handler of the process of a number is suspended, as actor->waiting has it; 0: nowhere, or the process has
  * ended. Any thread; on the worker that it names, between two handlers, it holds until the next. */

@@ -10,7 +10,7 @@
 #include "containers/pids.h"
 #include "containers/slab.h"
 #include "runtime/actor.h"
-#include "runtime/idlest.h"
+#include "runtime/lru.h"
 #include "runtime/message.h"
 #include "runtime/route.h"
 #include "runtime/route_table.h"
@@ -54,75 +54,75 @@ static void route_discard(struct runtime *rt, struct worker *w, struct actor *a)
 /* ---- The row of a shard ---- */
 
 /* The capacities are those of cells: 4, 6, 8, 12 … Row lock held. */
-static int route_row_grow(struct runtime *rt, struct row *row)
+static int route_shard_grow(struct runtime *rt, struct local_shard *local)
 {
-    uint32_t now = row->capacity, capacity = now == 0 ? 4 : (now & (now - 1)) == 0 ? now / 2 * 3 : now / 3 * 4;
+    uint32_t now = local->capacity, capacity = now == 0 ? 4 : (now & (now - 1)) == 0 ? now / 2 * 3 : now / 3 * 4;
     struct actor **actors = slab_array_get(&rt->arrays, capacity * sizeof *actors);
     if (actors == NULL)
         return MESH_ENOMEM;
     if (now > 0)
-        memcpy(actors, row->actors, now * sizeof *actors);
-    slab_array_put(&rt->arrays, row->actors, now * sizeof *actors);
-    __atomic_store_n(&row->actors, actors, __ATOMIC_RELAXED);
-    row->capacity = capacity;
+        memcpy(actors, local->actors, now * sizeof *actors);
+    slab_array_put(&rt->arrays, local->actors, now * sizeof *actors);
+    __atomic_store_n(&local->actors, actors, __ATOMIC_RELAXED);
+    local->capacity = capacity;
     return MESH_OK;
 }
 
 /* Row lock inside. */
-static int route_row_add(struct runtime *rt, struct actor *a, uint64_t permit)
+static int route_shard_add(struct runtime *rt, struct actor *a, uint64_t permit)
 {
-    struct row *row = actor_row(a);
+    struct local_shard *local = actor_shard(a);
     int rc = MESH_OK;
-    spin_lock(&row->lock);
-    if (!row->held || (row->asks && row->epoch != permit))
+    spin_lock(&local->lock);
+    if (!local->held || (local->guarded && local->epoch != permit))
         rc = MESH_EMOVED;
-    else if (row->count >= rt->options.max_shard)
+    else if (local->count >= rt->options.max_shard)
         rc = MESH_ELIMIT;
-    else if (row->count == row->capacity) {
-        rc = route_row_grow(rt, row);
+    else if (local->count == local->capacity) {
+        rc = route_shard_grow(rt, local);
     }
     if (rc == MESH_OK) {
-        a->place = row->count;
-        row->actors[a->place] = a;
-        __atomic_store_n(&row->count, a->place + 1, __ATOMIC_RELAXED);
+        a->place = local->count;
+        local->actors[a->place] = a;
+        __atomic_store_n(&local->count, a->place + 1, __ATOMIC_RELAXED);
     }
-    spin_unlock(&row->lock);
+    spin_unlock(&local->lock);
     return rc;
 }
 
-static void route_row_remove(struct runtime *rt, struct actor *a)
+static void route_shard_remove(struct runtime *rt, struct actor *a)
 {
-    struct row *row = actor_row(a);
-    spin_lock(&row->lock);
-    __atomic_store_n(&row->count, row->count - 1, __ATOMIC_RELAXED);
-    struct actor *last = row->actors[row->count];
-    row->actors[a->place] = last;
+    struct local_shard *local = actor_shard(a);
+    spin_lock(&local->lock);
+    __atomic_store_n(&local->count, local->count - 1, __ATOMIC_RELAXED);
+    struct actor *last = local->actors[local->count];
+    local->actors[a->place] = last;
     last->place = a->place;
-    if (row->count == 0) {
-        slab_array_put(&rt->arrays, row->actors, row->capacity * sizeof *row->actors);
-        __atomic_store_n(&row->actors, NULL, __ATOMIC_RELAXED);
-        row->capacity = 0;
+    if (local->count == 0) {
+        slab_array_put(&rt->arrays, local->actors, local->capacity * sizeof *local->actors);
+        __atomic_store_n(&local->actors, NULL, __ATOMIC_RELAXED);
+        local->capacity = 0;
     }
-    spin_unlock(&row->lock);
+    spin_unlock(&local->lock);
 }
 
 /* ---- How many live ---- */
 
 /* Whether one more process may live; then it is counted, if there is a limit. Under the lock of its stripe, when the
  * process is known not to be there: the limit then counts processes, and not attempts to start one. */
-static bool route_may_live(struct runtime *rt)
+static bool route_reserve_capacity(struct runtime *rt)
 {
-    uint64_t most = rt->options.max_processes, now = atomic_load_explicit(&rt->limited, memory_order_relaxed);
-    if (most == 0)
+    uint64_t max = rt->options.max_processes, now = atomic_load_explicit(&rt->limited, memory_order_relaxed);
+    if (max == 0)
         return true;
-    while (now < most)
+    while (now < max)
         if (atomic_compare_exchange_weak_explicit(&rt->limited, &now, now + 1, memory_order_relaxed,
                                                   memory_order_relaxed))
             return true;
     return false;
 }
 
-static void route_lives_no_more(struct runtime *rt)
+static void route_return_capacity(struct runtime *rt)
 {
     if (rt->options.max_processes != 0)
         atomic_fetch_sub_explicit(&rt->limited, 1, memory_order_relaxed);
@@ -162,17 +162,17 @@ uint64_t runtime_live(struct runtime *rt)
 static int route_enter(struct runtime *rt, struct worker *w, struct table_stripe *stripe, struct actor *a,
                        struct route *r, bool *full)
 {
-    *full = !route_may_live(rt);
+    *full = !route_reserve_capacity(rt);
     if (*full)
         return MESH_ELIMIT;
-    int rc = route_row_add(rt, a, r->permit);
+    int rc = route_shard_add(rt, a, r->permit);
     if (rc == MESH_OK) {
         rc = table_insert(&rt->table, stripe, r->hash, &a->entry);
         if (rc != MESH_OK)
-            route_row_remove(rt, a);
+            route_shard_remove(rt, a);
     }
     if (rc != MESH_OK) {
-        route_lives_no_more(rt);
+        route_return_capacity(rt);
         return rc;
     }
     route_count_started(rt, w);
@@ -181,12 +181,12 @@ static int route_enter(struct runtime *rt, struct worker *w, struct table_stripe
     atomic_store_explicit(&slot->actor, a, memory_order_relaxed);
     atomic_store_explicit(&slot->stripe, (uint32_t)(stripe - rt->table.stripes), memory_order_release);
     if (rt->options.max_processes != 0)
-        idlest_add(&rt->idlest, a, w != NULL ? w->now_ns : clock_now_ns());
+        lru_add(&rt->lru, a, w != NULL ? w->now_ns : clock_now_ns());
     if (r->direct) {
         atomic_store_explicit(&a->inbox, INBOX_RUNNING, memory_order_release);
         r->actor = a;
     } else {
-        r->message->post.next = NULL;
+        r->message->item.next = NULL;
         atomic_store_explicit(&a->queued, 1, memory_order_relaxed);
         atomic_store_explicit(&a->inbox, r->message, memory_order_release);
     }
@@ -197,14 +197,14 @@ static int route_enter(struct runtime *rt, struct worker *w, struct table_stripe
  * every message for another node would make a process first. */
 static bool route_may_start_here(struct runtime *rt, struct route *r)
 {
-    if (rt->elsewhere.take == NULL)
+    if (rt->routing.take == NULL)
         return true;
     if (r->permit == 0 && atomic_load_explicit(&rt->lease.until_ns, memory_order_relaxed) == LEASE_REVOKED)
         return false;
-    struct row *row = route_row(r);
-    spin_lock(&row->lock);
-    bool may = row->held && (!row->asks || row->epoch == r->permit);
-    spin_unlock(&row->lock);
+    struct local_shard *local = route_shard(r);
+    spin_lock(&local->lock);
+    bool may = local->held && (!local->guarded || local->epoch == r->permit);
+    spin_unlock(&local->lock);
     return may;
 }
 
@@ -222,7 +222,7 @@ static int route_try_to_activate(struct runtime *rt, struct worker *w, struct ro
         rc = payload_set_slow(&r->message->init_arg, r->init_arg);
     struct actor *a = NULL;
     if (rc == MESH_OK) {
-        const uint32_t shard = (uint32_t)(route_row(r) - r->class->capability->rows);
+        const uint32_t shard = (uint32_t)(route_shard(r) - r->class->capability->local_shards);
         a = route_create(rt, w, r->class, r->id, shard);
         rc = a == NULL ? MESH_ENOMEM : pids_take(&rt->pids, w != NULL ? &w->slots : NULL, &a->slot);
     }
@@ -236,7 +236,7 @@ static int route_try_to_activate(struct runtime *rt, struct worker *w, struct ro
     table_lock(stripe);
     struct actor *other = route_find(stripe, r->hash, r->class, r->id);
     if (other != NULL) {
-        rc = route_hand_over(rt, other, r, &queue);
+        rc = route_deliver(rt, other, r, &queue);
     } else {
         rc = route_enter(rt, w, stripe, a, r, full);
         used = rc == MESH_OK;
@@ -258,7 +258,7 @@ int route_activate(struct runtime *rt, struct worker *w, struct route *r)
     for (;;) {
         bool full = false;
         int rc = route_try_to_activate(rt, w, r, &full);
-        if (!full || !idlest_make_room(rt, w))
+        if (!full || !lru_evict(rt, w))
             return rc;
         r->direct = false;
     }
@@ -267,7 +267,7 @@ int route_activate(struct runtime *rt, struct worker *w, struct route *r)
 /* ---- Out ---- */
 
 /* The life of an actor ends: its pid finds nobody any more. Stripe lock held. */
-static void route_end_life(struct runtime *rt, struct actor *a)
+static void route_retire_pid(struct runtime *rt, struct actor *a)
 {
     struct pid_slot *slot = pids_slot(&rt->pids, a->slot);
     uint32_t serial = atomic_load_explicit(&a->serial, memory_order_relaxed) + 1;
@@ -280,21 +280,21 @@ bool route_remove(struct runtime *rt, struct worker *w, struct actor *a)
     uint64_t hash = route_hash_of(rt, a->class, (mesh_bytes){actor_id(a), a->id_len});
     struct table_stripe *stripe = table_stripe_of(&rt->table, hash);
     table_lock(stripe);
-    route_end_life(rt, a);
+    route_retire_pid(rt, a);
     const uint16_t closed = atomic_load_explicit(&a->flags, memory_order_relaxed) & (ACTOR_CLOSED | ACTOR_AWAITED);
     if (a->pending != NULL || atomic_load_explicit(&a->inbox, memory_order_relaxed) != INBOX_RUNNING) {
         /* Pairs with idlest_make_room. */
-        const uint16_t flags =
-            atomic_exchange_explicit(&a->flags, (uint16_t)(ACTOR_FRESH | ACTOR_REBORN | closed), memory_order_acq_rel);
+        const uint16_t flags = atomic_exchange_explicit(&a->flags, (uint16_t)(ACTOR_FRESH | ACTOR_RESTARTED | closed),
+                                                        memory_order_acq_rel);
         table_unlock(stripe);
-        if ((flags & ACTOR_LEAVING) != 0)
-            idlest_stays(rt);
+        if ((flags & ACTOR_EVICTING) != 0)
+            lru_cancel_eviction(rt);
         memset(actor_state(a), 0, a->class->module->ops.state_size);
         return false;
     }
     table_remove(&rt->table, stripe, hash, &a->entry);
-    route_row_remove(rt, a);
-    const bool counted_out = rt->options.max_processes != 0 && idlest_remove(&rt->idlest, a);
+    route_shard_remove(rt, a);
+    const bool counted_out = rt->options.max_processes != 0 && lru_remove(&rt->lru, a);
     struct pid_slot *slot = pids_slot(&rt->pids, a->slot);
     atomic_store_explicit(&slot->actor, NULL, memory_order_relaxed);
     table_unlock(stripe);
@@ -303,7 +303,7 @@ bool route_remove(struct runtime *rt, struct worker *w, struct actor *a)
     pids_give(&rt->pids, a->slot);
     route_discard(rt, w, a);
     if (!counted_out)
-        route_lives_no_more(rt);
+        route_return_capacity(rt);
     route_count_ended(w);
     return true;
 }

@@ -55,11 +55,11 @@ static inline uint64_t route_hash_of(const struct runtime *rt, const struct clas
 }
 
 /* The row of the shard that a route leads to. */
-static inline struct row *route_row(struct route *r)
+static inline struct local_shard *route_shard(struct route *r)
 {
-    if (r->row == NULL)
-        r->row = &r->class->capability->rows[phash2_range(r->id, r->class->capability->shards)];
-    return r->row;
+    if (r->local == NULL)
+        r->local = &r->class->capability->local_shards[phash2_range(r->id, r->class->capability->shards)];
+    return r->local;
 }
 
 /* The process of an id, or NULL. Stripe lock. */

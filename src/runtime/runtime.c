@@ -24,14 +24,14 @@
 #include "runtime/coroutine.h"
 #include "runtime/crash.h"
 #include "runtime/crash_drain.h"
-#include "runtime/idlest.h"
+#include "runtime/lru.h"
 #include "runtime/message.h"
 #include "runtime/registered.h"
 #include "runtime/samples.h"
-#include "runtime/seat.h"
 #include "runtime/shard.h"
 #include "runtime/stats.h"
 #include "runtime/sweep.h"
+#include "runtime/thread_slot.h"
 #include "runtime/timers.h"
 #include "runtime/tracing.h"
 #include "runtime/watchdog.h"
@@ -91,12 +91,12 @@ static void runtime_set_default(uint32_t *value, uint32_t fallback)
 static uint32_t runtime_fitting_workers(struct logger *log)
 {
     const uint32_t cores = cpus_usable() < 256 ? cpus_usable() : 256, limit = descriptors_limit();
-    const uint32_t room = limit / 2 / DESCRIPTORS_PER_LOOP, most = room > 0 ? room : 1;
-    if (cores <= most)
+    const uint32_t room = limit / 2 / DESCRIPTORS_PER_LOOP, max = room > 0 ? room : 1;
+    if (cores <= max)
         return cores;
     log_write(log, MESH_LOG_WARN, "open file limit allows fewer workers than cores", log_number("limit", limit),
-              log_number("workers", most), log_number("cores", cores));
-    return most;
+              log_number("workers", max), log_number("cores", cores));
+    return max;
 }
 
 /* MESH_WORKERS lets an operator size a program that has no setting for it. An invalid value is logged and ignored. */
@@ -186,7 +186,7 @@ int runtime_init(struct runtime *rt, const mesh_node_options *options)
     rt->log.tail = log_tail_create();
     rt->log.trace = tracing_here;
     rt->log_unanswered = (struct log_limit)LOG_LIMIT(10);
-    rt->log_rings = (struct log_limit)LOG_LIMIT(10);
+    rt->log_cycles = (struct log_limit)LOG_LIMIT(10);
     pthread_mutex_init(&rt->lock, NULL);
     samples_init(&rt->samples);
     unsigned char key[SIPHASH_KEY_BYTES];
@@ -207,7 +207,7 @@ int runtime_init(struct runtime *rt, const mesh_node_options *options)
     if (rc == MESH_OK)
         rc = table_init(&rt->table, 0, &rt->arrays);
     if (rc == MESH_OK)
-        rc = idlest_init(&rt->idlest, rt->options.max_processes, clock_now_ns());
+        rc = lru_init(&rt->lru, rt->options.max_processes, clock_now_ns());
     if (rc == MESH_OK)
         rc = runtime_init_coroutines(rt);
     if (rc == MESH_OK)
@@ -232,10 +232,10 @@ int runtime_start(struct runtime *rt)
 
 /* ---- Stop ---- */
 
-static void runtime_interrupt_delivered(struct worker *w, struct post *p)
+static void runtime_interrupt_delivered(struct worker *w, struct deferred *p)
 {
     coroutine_interrupt_all(w);
-    message_unref(w->runtime, w, message_of_post(p));
+    message_unref(w->runtime, w, message_of_item(p));
 }
 
 static void runtime_interrupt_everything(struct runtime *rt)
@@ -244,8 +244,8 @@ static void runtime_interrupt_everything(struct runtime *rt)
         struct message *m = message_get(&rt->messages, NULL);
         if (m == NULL)
             return;
-        m->post.deliver = runtime_interrupt_delivered;
-        worker_post(&rt->workers[i], &m->post);
+        m->item.deliver = runtime_interrupt_delivered;
+        worker_defer(&rt->workers[i], &m->item);
     }
 }
 
@@ -260,11 +260,11 @@ static void runtime_close_everything(struct runtime *rt)
 }
 
 /* What may be left of each, when something crashed. */
-struct runtime_rest {
+struct runtime_remainder {
     uint64_t live, tasks, async;
 };
 
-static bool runtime_is_quiet(struct runtime *rt, const struct runtime_rest *rest)
+static bool runtime_is_quiet(struct runtime *rt, const struct runtime_remainder *rest)
 {
     return runtime_live(rt) <= rest->live && !sweep_has_jobs(&rt->workers[0].sweep) &&
            atomic_load_explicit(&rt->tasks, memory_order_acquire) <= rest->tasks &&
@@ -275,7 +275,7 @@ static bool runtime_is_quiet(struct runtime *rt, const struct runtime_rest *rest
 
 /* Waits until nothing runs. Processes that were being started while the first round went by, and handlers that began
  * to wait after it, are asked again. */
-static bool runtime_drain(struct runtime *rt, uint32_t timeout_ms, const struct runtime_rest *rest)
+static bool runtime_drain(struct runtime *rt, uint32_t timeout_ms, const struct runtime_remainder *rest)
 {
     uint64_t until = clock_now_ns() + (uint64_t)timeout_ms * 1000000;
     for (uint64_t turn = 0; !runtime_is_quiet(rt, rest); turn++) {
@@ -300,7 +300,7 @@ int runtime_stop(struct runtime *rt)
 {
     atomic_store_explicit(&rt->stopping, true, memory_order_seq_cst);
     runtime_close_everything(rt);
-    const struct runtime_rest nothing = {0, 0, 0};
+    const struct runtime_remainder nothing = {0, 0, 0};
     uint64_t live;
     bool quiet;
     do { /* as long as processes end */
@@ -315,9 +315,9 @@ int runtime_stop(struct runtime *rt)
     return MESH_OK;
 }
 
-void runtime_drain_but(struct runtime *rt, const struct coroutine *c, uint32_t timeout_ms)
+void runtime_drain_except(struct runtime *rt, const struct coroutine *c, uint32_t timeout_ms)
 {
-    struct runtime_rest rest = {.live = c->self.actor != NULL, .async = c->callback};
+    struct runtime_remainder rest = {.live = c->self.actor != NULL, .async = c->callback};
     rest.tasks = c->self.actor == NULL && !c->callback;
     runtime_close_everything(rt);
     runtime_drain(rt, timeout_ms, &rest);
@@ -353,13 +353,13 @@ void runtime_fini(struct runtime *rt)
         worker_fini(&rt->workers[i]);
     }
     free(rt->workers);
-    seats_fini(rt);
+    thread_slots_fini(rt);
     samples_fini(&rt->samples);
     runtime_free_coroutines(rt);
     if (rt->stacks.chunks != NULL)
         stack_pool_fini(&rt->stacks);
     message_pool_fini(&rt->messages);
-    idlest_fini(&rt->idlest);
+    lru_fini(&rt->lru);
     registered_fini(&rt->registered);
     pthread_mutex_destroy(&rt->supervised_lock);
     backoff_fini(&rt->backoff);

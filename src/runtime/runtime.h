@@ -25,9 +25,9 @@
 #include "containers/table.h"
 #include "runtime/classes.h"
 #include "runtime/crash_drain.h"
-#include "runtime/debts.h"
-#include "runtime/idlest.h"
+#include "runtime/deferred_reply.h"
 #include "runtime/lease.h"
+#include "runtime/lru.h"
 #include "runtime/message.h"
 #include "runtime/registered.h"
 #include "runtime/samples.h"
@@ -36,10 +36,10 @@
 
 struct call_server;
 struct coroutine;
-struct deadlock_question;
+struct deadlock_probe;
 struct durable;
 struct route;
-struct seat;
+struct thread_slot;
 struct signal;
 struct simulation;
 struct spans;
@@ -52,15 +52,15 @@ struct worker;
  * take is called without a lock. w: the running worker, entered, or NULL. After MESH_OK r->message is the taker's,
  * which gives it to route_to_id or ticket_end, or drops it by message_unref; after an error it is still the caller's.
  * So are r and what it points to in any case. */
-struct elsewhere {
+struct routing_hooks {
     void *context;
     int (*take)(void *context, struct worker *w, const struct route *r);
     /* Sends a copy of a question about a ring of calls (deadlock.h) to the node that has the process of an id, or does
      * nothing. The question stays the caller's. NULL: there is no other node. */
-    void (*ask)(void *context, struct worker *w, const struct class *class, mesh_bytes id,
-                const struct deadlock_question *q);
+    void (*send_probe)(void *context, struct worker *w, const struct class *class, mesh_bytes id,
+                       const struct deadlock_probe *q);
     /* The same to the node of a server that was called by pid, by this route. */
-    void (*ask_server)(void *context, const struct route *r, const struct deadlock_question *q);
+    void (*send_server_probe)(void *context, const struct route *r, const struct deadlock_probe *q);
     /* Whether earlier requests for an id may wait with `take`, so that a new one has to follow them there. Asked only
      * while `waiting` is not 0. */
     bool (*has_waiting)(void *context, const struct class *class, mesh_bytes id);
@@ -72,7 +72,7 @@ struct elsewhere {
 };
 
 /* Whether has_waiting could be true for any id. Any thread. */
-static inline bool elsewhere_has_any(struct elsewhere *e)
+static inline bool routing_has_waiting(struct routing_hooks *e)
 {
     return __builtin_expect(atomic_load_explicit(&e->waiting, memory_order_acquire) != 0, 0);
 }
@@ -85,7 +85,7 @@ static inline bool elsewhere_has_any(struct elsewhere *e)
  * process afterwards. What comes from such a process is an ordinary signal.
  *
  * All functions are called without a lock, in any place, and do not suspend. */
-struct abroad_hooks {
+struct remote_hooks {
     void *context;
     /* Sends an info, or an exit signal that is not from a link. signal->from: the sending process, or 0. MESH_EBUSY:
      * too much waits for the link to that node; MESH_EINVAL: pid cannot be a process's; MESH_ENOMEM. */
@@ -94,7 +94,7 @@ struct abroad_hooks {
     uint64_t (*find)(void *context, const mesh_pid *pid);
     /* Monitors or links: signal is a MESSAGE_MONITOR or a MESSAGE_LINK, and *number stands for the process from here
      * on. Errors as above, and MESH_ELIMIT: too many are tied. Nothing has happened then. */
-    int (*tie)(void *context, const mesh_pid *pid, const struct signal *signal, uint64_t *number);
+    int (*relate)(void *context, const mesh_pid *pid, const struct signal *signal, uint64_t *number);
     /* Any other signal to a process that a number stands for: DEMONITOR, UNLINK; DOWN and EXIT when a process of this
      * node has ended. MESH_OK, also if nothing is left to be told. */
     int (*signal)(void *context, uint64_t number, const struct signal *signal);
@@ -104,15 +104,15 @@ struct abroad_hooks {
     /* Calls a server, in the name of a process (from; 0: of none). m is the call, and the taker's as with struct
      * elsewhere; NULL: it is a cast. w: likewise. *number: what `leave` takes. Errors of `send`, MESH_ESTOPPING, and
      * MESH_EBUSY: too many calls wait for answers. */
-    int (*ask)(void *context, struct worker *w, const struct call_server *to, uint64_t from, struct message *m,
-               uint64_t *number);
+    int (*call)(void *context, struct worker *w, const struct call_server *to, uint64_t from, struct message *m,
+                uint64_t *number);
     /* Writes what tells such a call from all others: a term for find_asked, on the node of the server. MESH_ENOPROCESS:
      * it has ended; MESH_ENOMEM. */
-    int (*put_asked)(void *context, uint64_t number, mesh_buf *out);
+    int (*put_call_id)(void *context, uint64_t number, mesh_buf *out);
     /* Under which monitor a call has come from another node: `from` and `ref` of its message. False: there is none. */
-    bool (*find_asked)(void *context, mesh_term asked, uint64_t *from, uint64_t *ref);
+    bool (*find_call_monitor)(void *context, mesh_term call_id, uint64_t *from, uint64_t *ref);
     /* The caller of such a server has given up. */
-    void (*leave)(void *context, struct worker *w, uint64_t number);
+    void (*abandon)(void *context, struct worker *w, uint64_t number);
 };
 
 struct runtime {
@@ -131,12 +131,12 @@ struct runtime {
     uint64_t wall_ns;              /* the time since 1970 when clock_now_ns was 0, as it was taken at the start */
     void *owner;                   /* the mesh_node */
     struct simulation *simulation; /* runs the workers, one turn after the other; NULL: threads do */
-    struct elsewhere elsewhere;
-    struct abroad_hooks abroad;
+    struct routing_hooks routing;
+    struct remote_hooks remote;
 
     struct logger log;
     struct log_limit log_unanswered; /* of calls that handlers have made */
-    struct log_limit log_rings;      /* of rings of calls */
+    struct log_limit log_cycles;     /* of rings of calls */
     struct table table;              /* of processes, by class and id */
     struct pids pids;
     struct slab_pool cells;  /* of actors */
@@ -145,15 +145,15 @@ struct runtime {
     struct stack_pool stacks;
     struct threads threads; /* run workers, and what blocks */
     struct backoff backoff;
-    struct idlest idlest;
+    struct lru lru;
     struct registered registered;
     struct capability *_Atomic supervised; /* of processes that supervisors start; NULL before the first */
     pthread_mutex_t supervised_lock;       /* making that, and the next */
     struct pending_spec *pending_specs;    /* for supervisors that are starting: supervisor_start.c */
     struct watchdog watchdog;
     struct samples samples;
-    struct crash_left crash;
-    struct spin debts[DEBT_LOCKS]; /* see debts.h */
+    struct crash_state crash;
+    struct spin deferred_replies[DEFERRED_REPLY_LOCKS]; /* see debts.h */
 
     /* Modules, capabilities and classes: see classes.h. Written under the lock, and only added to, so that the buckets
      * are read without it. */
@@ -173,7 +173,7 @@ struct runtime {
     _Atomic bool stopping; /* new calls are refused */
     struct lease lease;
     _Atomic bool ending;                         /* threads leave their workers */
-    _Atomic uint32_t apart;                      /* since this tick others may change what is here; 0: nobody does */
+    _Atomic uint32_t partition_tick;             /* since this tick others may change what is here; 0: nobody does */
     _Atomic bool passivates;                     /* some class has an idle timeout */
     _Atomic uint64_t round_ns;                   /* how often the passivation hand goes round */
     _Atomic(struct class_stats *) *shared_stats; /* CLASSES_MAX; see stats.h */
@@ -184,26 +184,26 @@ struct runtime {
     uint32_t coroutine_count, coroutine_max;
     struct coroutine *coroutines_free;
 
-    struct spin seats_lock;
-    struct seat *seats; /* all there are: seats are only added */
+    struct spin thread_slots_lock;
+    struct thread_slot *thread_slots; /* all there are: seats are only added */
 
-    _Atomic uint64_t started;     /* processes that ordinary threads have started; workers count their own */
-    _Atomic uint64_t limited;     /* live processes, if there is a limit (max_processes) */
-    _Atomic uint64_t tasks;       /* that have not ended */
-    _Atomic uint64_t async;       /* asynchronous calls that are not complete */
-    _Atomic uint64_t blocking;    /* functions that block a helper thread */
-    _Atomic uint64_t callers;     /* ordinary threads that are in a call */
-    _Atomic uint32_t on_durable;  /* coroutines that wait for durable processes to answer, or to start */
-    _Atomic uint32_t questions;   /* about rings of calls, that wait for a worker: deadlock.h */
-    _Atomic uint32_t polling;     /* index + 1 of the worker that polls; 0: none */
-    _Atomic uint32_t sleepers;    /* workers that sleep until they are woken, … */
-    _Atomic uint32_t resters;     /* … and those that sleep for REST_NS */
-    _Atomic uint32_t next;        /* counts what comes from ordinary threads, to give it to each worker in turn */
-    _Atomic uint64_t refs;        /* how many references and timers there were */
-    _Atomic uint64_t epoch;       /* the latest that was returned or observed: epochs.h */
-    _Atomic uint64_t ahead_us;    /* the sum of the epoch clock's jumps */
-    _Atomic uint64_t least_token; /* of all shards */
-    _Atomic uint64_t stuck;       /* handlers that were reported as stuck */
+    _Atomic uint64_t started;    /* processes that ordinary threads have started; workers count their own */
+    _Atomic uint64_t limited;    /* live processes, if there is a limit (max_processes) */
+    _Atomic uint64_t tasks;      /* that have not ended */
+    _Atomic uint64_t async;      /* asynchronous calls that are not complete */
+    _Atomic uint64_t blocking;   /* functions that block a helper thread */
+    _Atomic uint64_t callers;    /* ordinary threads that are in a call */
+    _Atomic uint32_t on_durable; /* coroutines that wait for durable processes to answer, or to start */
+    _Atomic uint32_t probes;     /* about rings of calls, that wait for a worker: deadlock.h */
+    _Atomic uint32_t polling;    /* index + 1 of the worker that polls; 0: none */
+    _Atomic uint32_t sleepers;   /* workers that sleep until they are woken, … */
+    _Atomic uint32_t nappers;    /* … and those that sleep for REST_NS */
+    _Atomic uint32_t next;       /* counts what comes from ordinary threads, to give it to each worker in turn */
+    _Atomic uint64_t refs;       /* how many references and timers there were */
+    _Atomic uint64_t epoch;      /* the latest that was returned or observed: epochs.h */
+    _Atomic uint64_t ahead_us;   /* the sum of the epoch clock's jumps */
+    _Atomic uint64_t min_token;  /* of all shards */
+    _Atomic uint64_t stuck;      /* handlers that were reported as stuck */
 };
 
 /* Prepares a runtime in the caller's memory; options->name is its name. After an error runtime_fini frees what there
@@ -218,7 +218,7 @@ int runtime_start(struct runtime *rt);
 int runtime_stop(struct runtime *rt);
 
 /* The same without the handler that runs on c, which never returns, and for timeout_ms. */
-void runtime_drain_but(struct runtime *rt, const struct coroutine *c, uint32_t timeout_ms);
+void runtime_drain_except(struct runtime *rt, const struct coroutine *c, uint32_t timeout_ms);
 
 /* Ends the threads of a runtime that has stopped. Once. */
 void runtime_end_threads(struct runtime *rt);

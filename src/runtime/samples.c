@@ -7,7 +7,7 @@
 
 #include "base/alloc.h"
 #include "runtime/actor.h"
-#include "runtime/seat.h"
+#include "runtime/thread_slot.h"
 
 void samples_init(struct samples *s)
 {
@@ -23,7 +23,7 @@ void samples_fini(struct samples *s)
 
 /* ---- The windows; under the lock ---- */
 
-static void samples_begin(struct window *w, uint64_t now_ns)
+static void samples_begin(struct sample_window *w, uint64_t now_ns)
 {
     if (w->sample == NULL)
         w->sample = must_calloc(SAMPLES_MAX, sizeof *w->sample);
@@ -35,7 +35,7 @@ static void samples_end_if_due(struct samples *s, uint64_t now_ns)
 {
     if (s->now.count < SAMPLES_MAX && now_ns - s->now.began_ns < SAMPLES_WINDOW_NS)
         return;
-    struct window last = s->last;
+    struct sample_window last = s->last;
     s->last = s->now;
     s->now = last;
     samples_begin(&s->now, now_ns);
@@ -51,10 +51,10 @@ static void samples_add(struct samples *s, uint64_t number, uint64_t ns, uint64_
 
 /* ---- Who wants to know ---- */
 
-uint64_t samples_want(struct samples *s, uint64_t now_ns)
+uint64_t samples_request(struct samples *s, uint64_t now_ns)
 {
     pthread_mutex_lock(&s->lock);
-    if (!samples_wanted(s, now_ns)) {
+    if (!samples_are_requested(s, now_ns)) {
         samples_begin(&s->last, now_ns);
         samples_begin(&s->now, now_ns);
     }
@@ -83,65 +83,65 @@ bool samples_read(struct samples *s, uint64_t now_ns, struct sample **samples, s
 /* ---- The watchdog ---- */
 
 /* The processor time of a late handler's thread since the last look. */
-static uint64_t samples_used_ns(struct seat *seat, uint64_t passed_ns)
+static uint64_t samples_used_ns(struct thread_slot *thread, uint64_t passed_ns)
 {
     struct timespec t;
-    if (clock_gettime(atomic_load_explicit(&seat->cpu_clock, memory_order_relaxed), &t) != 0)
+    if (clock_gettime(atomic_load_explicit(&thread->cpu_clock, memory_order_relaxed), &t) != 0)
         return 0; /* the thread has ended */
-    uint64_t now = (uint64_t)t.tv_sec * 1000000000 + (uint64_t)t.tv_nsec, before = seat->cpu_ns;
-    seat->cpu_ns = now;
+    uint64_t now = (uint64_t)t.tv_sec * 1000000000 + (uint64_t)t.tv_nsec, before = thread->cpu_ns;
+    thread->cpu_ns = now;
     if (before == 0 || now < before)
         return 0;
     return now - before < passed_ns ? now - before : passed_ns;
 }
 
-static void samples_look_at_late(struct samples *s, struct seat *seat, uint64_t now_ns, uint64_t passed_ns)
+static void samples_take_overrunning(struct samples *s, struct thread_slot *thread, uint64_t now_ns, uint64_t passed_ns)
 {
-    uint64_t ns = seat->asked_ns + samples_used_ns(seat, passed_ns);
-    seat->asked_ns = 0;
+    uint64_t ns = thread->sampled_ns + samples_used_ns(thread, passed_ns);
+    thread->sampled_ns = 0;
     if (ns > 0)
-        samples_add(s, atomic_load_explicit(&seat->late_number, memory_order_relaxed), ns, now_ns);
+        samples_add(s, atomic_load_explicit(&thread->late_number, memory_order_relaxed), ns, now_ns);
 }
 
-void samples_look(struct samples *s, struct seat *seat, uint64_t now_ns, uint64_t passed_ns)
+void samples_take(struct samples *s, struct thread_slot *thread, uint64_t now_ns, uint64_t passed_ns)
 {
-    if (!atomic_load_explicit(&seat->occupied, memory_order_acquire)) {
-        seat->asked_ns = 0;
+    if (!atomic_load_explicit(&thread->occupied, memory_order_acquire)) {
+        thread->sampled_ns = 0;
         return;
     }
     /* Acquire: pairs with the release in samples_answer. */
-    uint32_t taken = atomic_load_explicit(&seat->taken, memory_order_acquire), mine = SEAT_MINE;
-    if (taken == SEAT_TAKEN) {
-        samples_look_at_late(s, seat, now_ns, passed_ns);
+    uint32_t taken = atomic_load_explicit(&thread->taken, memory_order_acquire), own = SLOT_OWNED;
+    if (taken == SLOT_TAKEN) {
+        samples_take_overrunning(s, thread, now_ns, passed_ns);
         return;
     }
-    seat->cpu_ns = 0;
-    bool works = __atomic_load_n(&seat->running, __ATOMIC_RELAXED) != NULL;
-    if (taken == SEAT_ASKED) { /* the same code still runs; or what ran was over, and nothing came after it */
-        seat->asked_ns = works ? seat->asked_ns + passed_ns : 0;
+    thread->cpu_ns = 0;
+    bool works = __atomic_load_n(&thread->running, __ATOMIC_RELAXED) != NULL;
+    if (taken == SLOT_SAMPLING) { /* the same code still runs; or what ran was over, and nothing came after it */
+        thread->sampled_ns = works ? thread->sampled_ns + passed_ns : 0;
         return;
     }
-    uint64_t found = atomic_load_explicit(&seat->found, memory_order_relaxed);
-    if (found != 0 && seat->asked_ns > 0) {
-        samples_add(s, found - 1, seat->asked_ns, now_ns);
-        seat->asked_ns = 0;
+    uint64_t found = atomic_load_explicit(&thread->found, memory_order_relaxed);
+    if (found != 0 && thread->sampled_ns > 0) {
+        samples_add(s, found - 1, thread->sampled_ns, now_ns);
+        thread->sampled_ns = 0;
     }
     if (!works)
         return;
-    seat->asked_ns += passed_ns;
-    atomic_store_explicit(&seat->found, 0, memory_order_relaxed);
+    thread->sampled_ns += passed_ns;
+    atomic_store_explicit(&thread->found, 0, memory_order_relaxed);
     /* Release: pairs with the acquire in samples_answer. */
-    atomic_compare_exchange_strong_explicit(&seat->taken, &mine, SEAT_ASKED, memory_order_release,
+    atomic_compare_exchange_strong_explicit(&thread->taken, &own, SLOT_SAMPLING, memory_order_release,
                                             memory_order_relaxed);
 }
 
-void samples_answer(struct seat *seat, const struct actor *a)
+void samples_report(struct thread_slot *thread, const struct actor *a)
 {
-    uint32_t asked = SEAT_ASKED;
-    if (atomic_load_explicit(&seat->taken, memory_order_acquire) != SEAT_ASKED)
+    uint32_t expected = SLOT_SAMPLING;
+    if (atomic_load_explicit(&thread->taken, memory_order_acquire) != SLOT_SAMPLING)
         return;
-    atomic_store_explicit(&seat->found, 1 + (a != NULL ? actor_number(a) : 0), memory_order_relaxed);
+    atomic_store_explicit(&thread->found, 1 + (a != NULL ? actor_number(a) : 0), memory_order_relaxed);
     /* It fails when the watchdog wants the worker itself now. */
-    atomic_compare_exchange_strong_explicit(&seat->taken, &asked, SEAT_MINE, memory_order_release,
+    atomic_compare_exchange_strong_explicit(&thread->taken, &expected, SLOT_OWNED, memory_order_release,
                                             memory_order_relaxed);
 }

@@ -17,10 +17,10 @@
 #include <stdint.h>
 
 struct actor;
-struct seat;
+struct thread_slot;
 
 #define SAMPLES_WINDOW_NS UINT64_C(1000000000)
-#define SAMPLES_LEAST_NS UINT64_C(250000000)  /* samples of a shorter time say too little */
+#define SAMPLES_MIN_NS UINT64_C(250000000)    /* samples of a shorter time say too little */
 #define SAMPLES_KEPT_NS UINT64_C(10000000000) /* for so long they are taken after somebody has wanted them */
 
 enum { SAMPLES_MAX = 8192 }; /* of a window */
@@ -30,7 +30,7 @@ struct sample {
     uint64_t ns;
 };
 
-struct window {
+struct sample_window {
     uint64_t began_ns;
     uint32_t count;
     struct sample *sample; /* SAMPLES_MAX, made when somebody asks first */
@@ -39,7 +39,7 @@ struct window {
 struct samples {
     _Atomic uint64_t until_ns; /* relaxed: a time, it orders nothing */
     pthread_mutex_t lock;      /* the windows */
-    struct window last, now;
+    struct sample_window last, now;
 };
 
 void samples_init(struct samples *s);
@@ -47,24 +47,24 @@ void samples_fini(struct samples *s);
 
 /* Has samples taken from now on. Returns since when there are some: whoever reads them waits until that is
  * SAMPLES_LEAST_NS ago. */
-uint64_t samples_want(struct samples *s, uint64_t now_ns);
+uint64_t samples_request(struct samples *s, uint64_t now_ns);
 
 /* All samples, to be freed, and since when they were taken. False: no memory. */
 bool samples_read(struct samples *s, uint64_t now_ns, struct sample **samples, size_t *count, uint64_t *since_ns);
 
 /* ---- For the watchdog ---- */
 
-static inline bool samples_wanted(const struct samples *s, uint64_t now_ns)
+static inline bool samples_are_requested(const struct samples *s, uint64_t now_ns)
 {
     return now_ns < atomic_load_explicit(&s->until_ns, memory_order_relaxed);
 }
 
 /* Looks at a seat, passed_ns after the last time. */
-void samples_look(struct samples *s, struct seat *seat, uint64_t now_ns, uint64_t passed_ns);
+void samples_take(struct samples *s, struct thread_slot *thread, uint64_t now_ns, uint64_t passed_ns);
 
 /* ---- For the thread of a seat that was asked ---- */
 
 /* a: whose code has just run; NULL: no process's. */
-void samples_answer(struct seat *seat, const struct actor *a);
+void samples_report(struct thread_slot *thread, const struct actor *a);
 
 #endif

@@ -13,113 +13,113 @@ enum { SHARD_CHUNK = 8 };
 
 /* Up to SHARD_CHUNK processes of a row from place on. The row may change between two chunks: a process that ends moves
  * the last one to its place, so that whoever needs all of them goes from the end to the beginning. */
-static uint32_t shard_look(struct row *row, uint32_t *place, struct shard_member *seen)
+static uint32_t shard_read_members(struct local_shard *local, uint32_t *place, struct shard_member *seen)
 {
     uint32_t n = 0;
-    spin_lock(&row->lock);
-    if (*place > row->count)
-        *place = row->count;
+    spin_lock(&local->lock);
+    if (*place > local->count)
+        *place = local->count;
     for (; *place > 0 && n < SHARD_CHUNK; n++) {
-        struct actor *a = row->actors[--*place];
+        struct actor *a = local->actors[--*place];
         seen[n].number = actor_number(a);
         seen[n].last_use = atomic_load_explicit(&a->last_use, memory_order_relaxed);
         seen[n].busy = atomic_load_explicit(&a->inbox, memory_order_relaxed) != INBOX_IDLE;
-        seen[n].owes = atomic_load_explicit(&a->owed, memory_order_relaxed) > 0;
+        seen[n].has_deferred = atomic_load_explicit(&a->unreplied, memory_order_relaxed) > 0;
     }
-    spin_unlock(&row->lock);
+    spin_unlock(&local->lock);
     return n;
 }
 
 void shard_hold(struct capability *cap, uint32_t shard, uint64_t epoch)
 {
-    struct row *row = &cap->rows[shard];
-    spin_lock(&row->lock);
-    row->held = true;
-    row->epoch = epoch;
-    for (uint32_t i = 0; row->paused && i < row->count; i++) /* another node has held it, too */
-        if (row->actors[i]->class->state_ops->compare != NULL)
-            atomic_fetch_or_explicit(&row->actors[i]->flags, ACTOR_COMPARES, memory_order_relaxed);
-    spin_unlock(&row->lock);
+    struct local_shard *local = &cap->local_shards[shard];
+    spin_lock(&local->lock);
+    local->held = true;
+    local->epoch = epoch;
+    for (uint32_t i = 0; local->paused && i < local->count; i++) /* another node has held it, too */
+        if (local->actors[i]->class->state_ops->compare != NULL)
+            atomic_fetch_or_explicit(&local->actors[i]->flags, ACTOR_COMPARES, memory_order_relaxed);
+    spin_unlock(&local->lock);
 }
 
-void shard_ask(struct capability *cap, uint32_t shard, bool asks)
+void shard_set_guarded(struct capability *cap, uint32_t shard, bool guarded)
 {
-    struct row *row = &cap->rows[shard];
-    spin_lock(&row->lock);
-    row->asks = asks;
-    for (uint32_t i = 0; !asks && row->paused && i < row->count; i++)
-        atomic_fetch_and_explicit(&row->actors[i]->flags, (uint16_t)~ACTOR_PAUSED, memory_order_relaxed);
-    row->paused = row->paused && asks;
-    spin_unlock(&row->lock);
+    struct local_shard *local = &cap->local_shards[shard];
+    spin_lock(&local->lock);
+    local->guarded = guarded;
+    for (uint32_t i = 0; !guarded && local->paused && i < local->count; i++)
+        atomic_fetch_and_explicit(&local->actors[i]->flags, (uint16_t)~ACTOR_PAUSED, memory_order_relaxed);
+    local->paused = local->paused && guarded;
+    spin_unlock(&local->lock);
 }
 
 void shard_pause(struct capability *cap, uint32_t shard)
 {
-    struct row *row = &cap->rows[shard];
-    spin_lock(&row->lock);
-    row->asks = row->paused = true;
-    for (uint32_t i = 0; i < row->count; i++)
-        atomic_fetch_or_explicit(&row->actors[i]->flags, ACTOR_PAUSED, memory_order_relaxed);
-    spin_unlock(&row->lock);
+    struct local_shard *local = &cap->local_shards[shard];
+    spin_lock(&local->lock);
+    local->guarded = local->paused = true;
+    for (uint32_t i = 0; i < local->count; i++)
+        atomic_fetch_or_explicit(&local->actors[i]->flags, ACTOR_PAUSED, memory_order_relaxed);
+    spin_unlock(&local->lock);
 }
 
 uint32_t shard_count(struct capability *cap, uint32_t shard)
 {
-    struct row *row = &cap->rows[shard];
-    spin_lock(&row->lock);
-    uint32_t count = row->count;
-    spin_unlock(&row->lock);
+    struct local_shard *local = &cap->local_shards[shard];
+    spin_lock(&local->lock);
+    uint32_t count = local->count;
+    spin_unlock(&local->lock);
     return count;
 }
 
 bool shard_is_held(struct capability *cap, uint32_t shard)
 {
-    struct row *row = &cap->rows[shard];
-    spin_lock(&row->lock);
-    const bool held = row->held;
-    spin_unlock(&row->lock);
+    struct local_shard *local = &cap->local_shards[shard];
+    spin_lock(&local->lock);
+    const bool held = local->held;
+    spin_unlock(&local->lock);
     return held;
 }
 
-bool shard_lives(struct capability *cap, uint32_t shard, const mesh_store_key *key)
+bool shard_has_process(struct capability *cap, uint32_t shard, const mesh_store_key *key)
 {
-    struct row *row = &cap->rows[shard];
+    struct local_shard *local = &cap->local_shards[shard];
     bool found = false;
-    spin_lock(&row->lock);
-    for (uint32_t i = 0; i < row->count && !found; i++) {
-        struct actor *a = row->actors[i];
+    spin_lock(&local->lock);
+    for (uint32_t i = 0; i < local->count && !found; i++) {
+        struct actor *a = local->actors[i];
         found = a->id_len == key->id.len && memcmp(actor_id(a), key->id.data, a->id_len) == 0 &&
                 strcmp(a->class->module->ops.name, key->module) == 0;
     }
-    spin_unlock(&row->lock);
+    spin_unlock(&local->lock);
     return found;
 }
 
 uint64_t shard_end_hold(struct runtime *rt, struct capability *cap, uint32_t shard)
 {
-    struct row *row = &cap->rows[shard];
-    spin_lock(&row->lock);
-    row->held = false;
-    if (row->count > 0 && lease_has_expired(&rt->lease, clock_now_ns()))
-        lease_supersede(rt, row);
-    const uint64_t epoch = row->epoch;
-    spin_unlock(&row->lock);
+    struct local_shard *local = &cap->local_shards[shard];
+    spin_lock(&local->lock);
+    local->held = false;
+    if (local->count > 0 && lease_has_expired(&rt->lease, clock_now_ns()))
+        lease_supersede(rt, local);
+    const uint64_t epoch = local->epoch;
+    spin_unlock(&local->lock);
     return epoch;
 }
 
 void shard_supersede(struct runtime *rt, struct capability *cap, uint32_t shard)
 {
-    struct row *row = &cap->rows[shard];
+    struct local_shard *local = &cap->local_shards[shard];
     struct shard_member seen[SHARD_CHUNK];
-    spin_lock(&row->lock);
-    const bool held = row->held;
+    spin_lock(&local->lock);
+    const bool held = local->held;
     if (!held)
-        lease_supersede(rt, row);
-    spin_unlock(&row->lock);
-    for (uint32_t place = UINT32_MAX, n; !held && (n = shard_look(row, &place, seen)) > 0;)
+        lease_supersede(rt, local);
+    spin_unlock(&local->lock);
+    for (uint32_t place = UINT32_MAX, n; !held && (n = shard_read_members(local, &place, seen)) > 0;)
         for (uint32_t i = 0; i < n; i++)
-            if (seen[i].owes) /* its release waits for deferred replies, which it will not send any more */
-                (void)signal_send(rt, seen[i].number, &(struct signal){.kind = MESSAGE_DEBTS});
+            if (seen[i].has_deferred) /* its release waits for deferred replies, which it will not send any more */
+                (void)signal_send(rt, seen[i].number, &(struct signal){.kind = MESSAGE_EXPIRE_REPLIES});
 }
 
 /* ---- Scans ---- */
@@ -128,7 +128,7 @@ static bool shard_scan_step(struct runtime *rt, struct worker *w, struct sweep_j
 {
     struct shard_scan *scan = (struct shard_scan *)job;
     struct shard_member members[SHARD_CHUNK];
-    const uint32_t n = shard_look(&scan->capability->rows[scan->shard], &scan->place, members);
+    const uint32_t n = shard_read_members(&scan->capability->local_shards[scan->shard], &scan->place, members);
     for (uint32_t i = 0; i < n; i++)
         scan->visit(rt, w, scan, &members[i]);
     if (n == SHARD_CHUNK)

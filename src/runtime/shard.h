@@ -31,7 +31,7 @@ void shard_passivate(struct runtime *rt, struct capability *cap, uint32_t shard,
 void shard_supersede(struct runtime *rt, struct capability *cap, uint32_t shard);
 
 /* Sets whether a start in a held shard must go through runtime->elsewhere.take first. False also ends a pause. */
-void shard_ask(struct capability *cap, uint32_t shard, bool asks);
+void shard_set_guarded(struct capability *cap, uint32_t shard, bool guarded);
 
 /* Diverts the requests for running processes to elsewhere.take, too. Running handlers continue. */
 void shard_pause(struct capability *cap, uint32_t shard);
@@ -43,7 +43,7 @@ bool shard_is_held(struct capability *cap, uint32_t shard);
 uint32_t shard_count(struct capability *cap, uint32_t shard);
 
 /* Whether a process with this module and id runs in the shard. */
-bool shard_lives(struct capability *cap, uint32_t shard, const mesh_store_key *key);
+bool shard_has_process(struct capability *cap, uint32_t shard, const mesh_store_key *key);
 
 /* ---- Scans ---- */
 
@@ -51,8 +51,8 @@ bool shard_lives(struct capability *cap, uint32_t shard, const mesh_store_key *k
 struct shard_member {
     uint64_t number;
     uint32_t last_use;
-    bool busy; /* it is in a handler, or has messages */
-    bool owes; /* it has deferred replies */
+    bool busy;         /* it is in a handler, or has messages */
+    bool has_deferred; /* it has deferred replies */
 };
 
 /* A visit to every process of a shard, a few at a time (sweep.h). */

@@ -9,12 +9,12 @@
 
 #include "containers/pids.h"
 #include "runtime/actor.h"
-#include "runtime/bonds.h"
 #include "runtime/coroutine.h"
 #include "runtime/message.h"
+#include "runtime/relations.h"
 #include "runtime/route_pid.h"
 #include "runtime/runtime.h"
-#include "runtime/seat.h"
+#include "runtime/thread_slot.h"
 #include "runtime/tracing.h"
 #include "runtime/worker.h"
 
@@ -30,7 +30,7 @@ static bool signal_is_atom(mesh_term term, const char *name)
 int signal_push(struct runtime *rt, struct worker *w, uint64_t to, const struct signal *signal)
 {
     if (__builtin_expect(pids_is_remote(to), 0))
-        return rt->abroad.signal(rt->abroad.context, to, signal);
+        return rt->remote.signal(rt->remote.context, to, signal);
     struct message_cache *cache = w != NULL ? &w->messages : NULL;
     struct message *m = message_get(&rt->messages, cache);
     if (m == NULL)
@@ -63,7 +63,7 @@ int signal_send(struct runtime *rt, uint64_t to, const struct signal *signal)
     return rc;
 }
 
-int signal_push_surely(struct runtime *rt, struct worker *w, uint64_t to, struct signal signal)
+int signal_push_reliably(struct runtime *rt, struct worker *w, uint64_t to, struct signal signal)
 {
     int rc = signal_push(rt, w, to, &signal);
     if (rc != MESH_ENOMEM)
@@ -75,37 +75,37 @@ int signal_push_surely(struct runtime *rt, struct worker *w, uint64_t to, struct
 void signal_settled(struct runtime *rt, const struct message *m)
 {
     if (pids_is_remote(m->from) && (m->kind == MESSAGE_UNLINK || (m->kind == MESSAGE_EXIT && m->by_link)))
-        rt->abroad.settled(rt->abroad.context, m->from);
+        rt->remote.settled(rt->remote.context, m->from);
 }
 
-static bool signal_is_of_other_node(const struct runtime *rt, const mesh_pid *pid)
+static bool signal_is_remote(const struct runtime *rt, const mesh_pid *pid)
 {
     return strcmp(pid->node, rt->name) != 0;
 }
 
 uint64_t signal_running(struct runtime *rt)
 {
-    const struct seat *seat = seat_current();
-    const struct coroutine *c = seat != NULL ? seat->running : NULL;
+    const struct thread_slot *thread = thread_slot_current();
+    const struct coroutine *c = thread != NULL ? thread->running : NULL;
     bool ours = c != NULL && c->self.actor != NULL && c->self.runtime == rt;
     return ours ? actor_number(c->self.actor) : 0;
 }
 
 int signal_push_to_pid(struct runtime *rt, struct worker *w, const mesh_pid *pid, const struct signal *signal)
 {
-    if (!signal_is_of_other_node(rt, pid))
+    if (!signal_is_remote(rt, pid))
         return signal_push(rt, w, runtime_number(rt, pid), signal);
-    return rt->abroad.send != NULL ? rt->abroad.send(rt->abroad.context, pid, signal) : MESH_ENOPROCESS;
+    return rt->remote.send != NULL ? rt->remote.send(rt->remote.context, pid, signal) : MESH_ENOPROCESS;
 }
 
 /* What the handler of a durable process gives out waits until its state is saved. *rc: the result, if it does. */
-static bool signal_is_held(struct runtime *rt, const mesh_pid *pid, const struct signal *signal, int *rc)
+static bool signal_try_gate(struct runtime *rt, const mesh_pid *pid, const struct signal *signal, int *rc)
 {
-    const struct seat *seat = seat_current();
-    struct coroutine *c = seat != NULL ? seat->running : NULL;
+    const struct thread_slot *thread = thread_slot_current();
+    struct coroutine *c = thread != NULL ? thread->running : NULL;
     if (__builtin_expect(c == NULL || c->gate == NULL || c->self.runtime != rt, 1))
         return false;
-    if (!signal_is_of_other_node(rt, pid) && !route_lives(rt, runtime_number(rt, pid)))
+    if (!signal_is_remote(rt, pid) && !route_is_alive(rt, runtime_number(rt, pid)))
         return false;
     *rc = coroutine_step_ops(c)->signal(c, pid, signal);
     return true;
@@ -115,14 +115,14 @@ static bool signal_is_held(struct runtime *rt, const mesh_pid *pid, const struct
 static int signal_send_to_pid(struct runtime *rt, const mesh_pid *pid, struct signal *signal)
 {
     int rc;
-    if (signal_is_held(rt, pid, signal, &rc))
+    if (signal_try_gate(rt, pid, signal, &rc))
         return rc;
-    if (!signal_is_of_other_node(rt, pid))
+    if (!signal_is_remote(rt, pid))
         return signal_send(rt, runtime_number(rt, pid), signal);
-    if (rt->abroad.send == NULL)
+    if (rt->remote.send == NULL)
         return MESH_ENOPROCESS;
     signal->from = signal_running(rt);
-    return rt->abroad.send(rt->abroad.context, pid, signal);
+    return rt->remote.send(rt->remote.context, pid, signal);
 }
 
 int signal_info(struct runtime *rt, const mesh_pid *pid, mesh_term message)
@@ -143,9 +143,9 @@ int signal_exit(struct runtime *rt, const mesh_pid *pid, mesh_term reason)
 static int signal_answer_self(struct mesh_process *self, const mesh_pid *pid, struct signal signal)
 {
     struct runtime *rt = self->runtime;
-    bool abroad = signal_is_of_other_node(rt, pid);
-    signal.term.data = abroad ? signal_noconnection : signal_noproc;
-    signal.term.len = abroad ? sizeof signal_noconnection : sizeof signal_noproc;
+    bool remote = signal_is_remote(rt, pid);
+    signal.term.data = remote ? signal_noconnection : signal_noproc;
+    signal.term.len = remote ? sizeof signal_noconnection : sizeof signal_noproc;
     mesh_buf who;
     mesh_buf_init(&who);
     int rc = mesh_put_pid(&who, pid);
@@ -162,10 +162,10 @@ static int signal_answer_self(struct mesh_process *self, const mesh_pid *pid, st
 }
 
 /* Begins a monitor or a link. *number: of the other process, or 0. MESH_ENOPROCESS: it is not there. */
-static int signal_tie(struct runtime *rt, const mesh_pid *pid, const struct signal *signal, uint64_t *number)
+static int signal_relate(struct runtime *rt, const mesh_pid *pid, const struct signal *signal, uint64_t *number)
 {
-    if (signal_is_of_other_node(rt, pid))
-        return rt->abroad.tie != NULL ? rt->abroad.tie(rt->abroad.context, pid, signal, number) : MESH_ENOPROCESS;
+    if (signal_is_remote(rt, pid))
+        return rt->remote.relate != NULL ? rt->remote.relate(rt->remote.context, pid, signal, number) : MESH_ENOPROCESS;
     *number = runtime_number(rt, pid);
     return *number != 0 ? signal_send(rt, *number, signal) : MESH_ENOPROCESS;
 }
@@ -175,25 +175,26 @@ int signal_monitor(struct mesh_process *self, const mesh_pid *pid, mesh_ref *ref
     struct runtime *rt = self->runtime;
     uint64_t number = 0;
     const struct signal signal = {.kind = MESSAGE_MONITOR, .from = actor_number(self->actor), .ref = runtime_ref(rt)};
-    int rc = signal_tie(rt, pid, &signal, &number);
+    int rc = signal_relate(rt, pid, &signal, &number);
     if (rc == MESH_ENOPROCESS)
         rc = signal_answer_self(self, pid, (struct signal){.kind = MESSAGE_DOWN, .from = number, .ref = signal.ref});
     if (rc != MESH_OK)
         return rc;
-    bond_add(&bonds_of(self->actor)->watching, number, signal.ref);
+    relation_add(&relations_of(self->actor)->watching, number, signal.ref);
     runtime_make_ref(rt, signal.ref, ref);
     return MESH_OK;
 }
 
 int signal_demonitor(struct mesh_process *self, const mesh_ref *ref)
 {
-    struct bonds *bonds = self->actor->bonds;
+    struct relations *relations = self->actor->relations;
     const uint64_t number = runtime_ref_number(self->runtime, ref);
-    const struct bond *found = bonds != NULL && number != 0 ? bond_find(&bonds->watching, 0, number) : NULL;
+    const struct relation *found =
+        relations != NULL && number != 0 ? relation_find(&relations->watching, 0, number) : NULL;
     if (found == NULL)
         return MESH_OK;
-    const struct bond watched = *found;
-    bond_remove(&bonds->watching, watched.pid, watched.ref);
+    const struct relation watched = *found;
+    relation_remove(&relations->watching, watched.pid, watched.ref);
     const struct signal signal = {.kind = MESSAGE_DEMONITOR, .from = actor_number(self->actor), .ref = watched.ref};
     if (watched.pid != 0)
         signal_send(self->runtime, watched.pid, &signal);
@@ -203,9 +204,9 @@ int signal_demonitor(struct mesh_process *self, const mesh_ref *ref)
 /* The number that a link to a process would have in the bonds, or 0. */
 static uint64_t signal_number_of(struct runtime *rt, const mesh_pid *pid)
 {
-    if (!signal_is_of_other_node(rt, pid))
+    if (!signal_is_remote(rt, pid))
         return runtime_number(rt, pid);
-    return rt->abroad.find != NULL ? rt->abroad.find(rt->abroad.context, pid) : 0;
+    return rt->remote.find != NULL ? rt->remote.find(rt->remote.context, pid) : 0;
 }
 
 int signal_link(struct mesh_process *self, const mesh_pid *pid)
@@ -214,23 +215,23 @@ int signal_link(struct mesh_process *self, const mesh_pid *pid)
     uint64_t number = signal_number_of(rt, pid), me = actor_number(self->actor);
     if (number == me)
         return MESH_OK;
-    if (number != 0 && bond_has(&bonds_of(self->actor)->links, number, 0))
+    if (number != 0 && relation_has(&relations_of(self->actor)->links, number, 0))
         return MESH_OK;
     const struct signal signal = {.kind = MESSAGE_LINK, .from = me};
-    int rc = signal_tie(rt, pid, &signal, &number);
+    int rc = signal_relate(rt, pid, &signal, &number);
     if (rc == MESH_ENOPROCESS)
         rc = signal_answer_self(self, pid,
                                 (struct signal){.kind = MESSAGE_EXIT, .from = number, .by_link = number != 0});
     if (rc == MESH_OK && number != 0)
-        bond_add(&bonds_of(self->actor)->links, number, 0);
+        relation_add(&relations_of(self->actor)->links, number, 0);
     return rc;
 }
 
 int signal_unlink(struct mesh_process *self, const mesh_pid *pid)
 {
     uint64_t number = signal_number_of(self->runtime, pid);
-    struct bonds *bonds = self->actor->bonds;
-    if (number == 0 || bonds == NULL || !bond_remove(&bonds->links, number, 0))
+    struct relations *relations = self->actor->relations;
+    if (number == 0 || relations == NULL || !relation_remove(&relations->links, number, 0))
         return MESH_OK;
     const struct signal signal = {.kind = MESSAGE_UNLINK, .from = actor_number(self->actor)};
     signal_send(self->runtime, number, &signal);

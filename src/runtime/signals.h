@@ -33,7 +33,7 @@ int signal_send(struct runtime *rt, uint64_t to, const struct signal *signal);
 int signal_push_to_pid(struct runtime *rt, struct worker *w, const mesh_pid *pid, const struct signal *signal);
 
 /* signal_push for what must arrive: where there is no memory for the term, it is nil. */
-int signal_push_surely(struct runtime *rt, struct worker *w, uint64_t to, struct signal signal);
+int signal_push_reliably(struct runtime *rt, struct worker *w, uint64_t to, struct signal signal);
 
 /* A signal that came to a process has been handled, or will not be. */
 void signal_settled(struct runtime *rt, const struct message *m);

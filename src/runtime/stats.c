@@ -106,25 +106,25 @@ static void stats_write_latencies(const struct stats_sums *sums, mesh_stats *out
 
 /* ---- Now ---- */
 
-static uint64_t stats_count_of_module(const struct row *row, const struct module *module)
+static uint64_t stats_count_of_module(const struct local_shard *local, const struct module *module)
 {
     uint64_t count = 0;
-    for (uint32_t i = 0; i < row->count; i++)
-        count += row->actors[i]->class->module == module;
+    for (uint32_t i = 0; i < local->count; i++)
+        count += local->actors[i]->class->module == module;
     return count;
 }
 
 static void stats_add_capability(struct capability *cap, const struct module *module, mesh_stats *out)
 {
     for (uint32_t shard = 0; shard < cap->shards; shard++) {
-        struct row *row = &cap->rows[shard];
-        spin_lock(&row->lock);
+        struct local_shard *local = &cap->local_shards[shard];
+        spin_lock(&local->lock);
         if (module != NULL)
-            out->processes += stats_count_of_module(row, module);
+            out->processes += stats_count_of_module(local, module);
         else
-            out->processes += row->count;
-        out->shards += module == NULL && row->count > 0;
-        spin_unlock(&row->lock);
+            out->processes += local->count;
+        out->shards += module == NULL && local->count > 0;
+        spin_unlock(&local->lock);
     }
 }
 
@@ -143,12 +143,12 @@ static void stats_read_now(struct runtime *rt, struct capability *only, const st
 }
 
 /* Which classes are asked for. */
-struct stats_question {
+struct stats_filter {
     struct capability *cap;
     const struct module *mod;
 };
 
-static int stats_ask(struct runtime *rt, const char *capability, const char *module, struct stats_question *q)
+static int stats_resolve_filter(struct runtime *rt, const char *capability, const char *module, struct stats_filter *q)
 {
     q->cap = capability != NULL ? runtime_capability(rt, capability) : NULL;
     q->mod = module != NULL ? runtime_module(rt, module) : NULL;
@@ -158,7 +158,7 @@ static int stats_ask(struct runtime *rt, const char *capability, const char *mod
 }
 
 /* What was counted since the start; the caller's to free: 4 KiB are too much for the stack of a handler. */
-static struct stats_sums *stats_sum(struct runtime *rt, const struct stats_question *q)
+static struct stats_sums *stats_sum(struct runtime *rt, const struct stats_filter *q)
 {
     struct stats_sums *sums = must_calloc(1, sizeof *sums);
     uint32_t classes = atomic_load_explicit(&rt->class_count, memory_order_acquire);
@@ -172,7 +172,7 @@ static struct stats_sums *stats_sum(struct runtime *rt, const struct stats_quest
 
 struct stats_histograms *stats_read_histograms(struct runtime *rt)
 {
-    struct stats_sums *sums = stats_sum(rt, &(struct stats_question){.cap = NULL});
+    struct stats_sums *sums = stats_sum(rt, &(struct stats_filter){.cap = NULL});
     struct stats_histograms *h = must_calloc(1, sizeof *h);
     h->handlers = sums->handler_ns;
     h->calls = sums->call_ns;
@@ -207,8 +207,8 @@ static void stats_write_times(const struct histogram_snapshot *s, mesh_times *ou
 int stats_read_times(struct runtime *rt, const char *capability, const char *module, mesh_times *handlers,
                      mesh_times *calls)
 {
-    struct stats_question q;
-    const int rc = stats_ask(rt, capability, module, &q);
+    struct stats_filter q;
+    const int rc = stats_resolve_filter(rt, capability, module, &q);
     struct stats_sums *sums = rc == MESH_OK ? stats_sum(rt, &q) : NULL;
     if (rc == MESH_ENOCAPABILITY && module == NULL)
         sums = stats_sum_absent(rt, capability);
@@ -222,8 +222,8 @@ int stats_read_times(struct runtime *rt, const char *capability, const char *mod
 
 int stats_read(struct runtime *rt, const char *capability, const char *module, mesh_stats *stats)
 {
-    struct stats_question q;
-    const int rc = stats_ask(rt, capability, module, &q);
+    struct stats_filter q;
+    const int rc = stats_resolve_filter(rt, capability, module, &q);
     if (rc != MESH_OK)
         return rc;
     struct stats_sums *sums = stats_sum(rt, &q);

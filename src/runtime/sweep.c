@@ -13,10 +13,10 @@
 #include "runtime/worker.h"
 
 enum {
-    SWEEP_ROWS = 512, /* a turn of the hand */
-    SWEEP_ASKED = 8,  /* at once */
-    SWEEP_STEPS = 64, /* of jobs in a turn */
-    SWEEP_AHEAD = 4,  /* what may wait for each worker before more are asked */
+    SWEEP_SHARDS = 512, /* a turn of the hand */
+    SWEEP_CHUNK = 8,    /* at once */
+    SWEEP_STEPS = 64,   /* of jobs in a turn */
+    SWEEP_AHEAD = 4,    /* what may wait for each worker before more are asked */
 };
 
 #define TURN_NS UINT64_C(10000000)        /* between two turns of one round */
@@ -39,14 +39,14 @@ static bool sweep_has_room(struct runtime *rt)
 static bool sweep_has_room_here(struct worker *w)
 {
     return atomic_load_explicit(&w->queue.count, memory_order_relaxed) < SWEEP_AHEAD * w->runtime->worker_count ||
-           runq_has_passed(&w->queue, w->sweep.asked);
+           runq_has_passed(&w->queue, w->sweep.queue_mark);
 }
 
-static void sweep_begin(struct worker *w, struct errand *e)
+static void sweep_begin(struct worker *w, struct poll_callback *e)
 {
     (void)e;
     spin_lock(&w->sweep.lock);
-    w->sweep.told = false;
+    w->sweep.wake_pending = false;
     spin_unlock(&w->sweep.lock);
     w->sweep_ns = sweep_turn(w);
 }
@@ -58,14 +58,14 @@ void sweep_init(struct sweep *s)
 }
 
 /* Has worker 0 poll again at once. */
-static void sweep_tell(struct worker *w)
+static void sweep_wake(struct worker *w)
 {
     spin_lock(&w->sweep.lock);
-    bool tell = !w->sweep.told;
-    w->sweep.told = true;
+    bool notify = !w->sweep.wake_pending;
+    w->sweep.wake_pending = true;
     spin_unlock(&w->sweep.lock);
-    if (tell)
-        worker_errand(w, &w->sweep.begin);
+    if (notify)
+        worker_defer_to_poll(w, &w->sweep.begin);
 }
 
 bool sweep_has_jobs(struct sweep *s)
@@ -99,7 +99,7 @@ void sweep_start(struct runtime *rt, struct sweep_job *job)
             if (job->step(rt, NULL, job))
                 return;
     sweep_put(&w->sweep, job, job->urgent);
-    sweep_tell(w);
+    sweep_wake(w);
 }
 
 static struct sweep_job *sweep_take(struct sweep *s)
@@ -126,7 +126,7 @@ static bool sweep_step(struct worker *w)
         sweep_put(&w->sweep, job, true);
     if (may) {
         w->sweep.forced_ns = w->now_ns + SWEEP_FORCED_NS;
-        w->sweep.asked = runq_mark(&w->queue);
+        w->sweep.queue_mark = runq_mark(&w->queue);
     }
     return may;
 }
@@ -141,7 +141,7 @@ static uint64_t sweep_jobs(struct worker *w)
         return UINT64_MAX;
     /* Also when it is this worker's own queue that is full: a pause in its loop would take a whole millisecond. */
     if (steps > 0 || atomic_load_explicit(&w->queue.count, memory_order_relaxed) > 0)
-        sweep_tell(w);
+        sweep_wake(w);
     return w->now_ns + SWEEP_PAUSE_NS;
 }
 
@@ -153,12 +153,13 @@ struct sweep_candidate {
 };
 
 /* Notes processes of a row that have been idle for their timeout, from place on. */
-static uint32_t sweep_collect(struct row *row, uint32_t *place, uint32_t now_tick, struct sweep_candidate *found)
+static uint32_t sweep_collect(struct local_shard *local, uint32_t *place, uint32_t now_tick,
+                              struct sweep_candidate *found)
 {
     uint32_t n = 0;
-    spin_lock(&row->lock);
-    for (; *place < row->count && n < SWEEP_ASKED; (*place)++) {
-        struct actor *a = row->actors[*place];
+    spin_lock(&local->lock);
+    for (; *place < local->count && n < SWEEP_CHUNK; (*place)++) {
+        struct actor *a = local->actors[*place];
         uint32_t used = atomic_load_explicit(&a->last_use, memory_order_relaxed);
         uint32_t idle = a->class->idle_timeout_ms;
         uint32_t limit = now_tick - (uint32_t)((uint64_t)idle * 1000000 >> TICK_SHIFT);
@@ -167,26 +168,26 @@ static uint32_t sweep_collect(struct row *row, uint32_t *place, uint32_t now_tic
         if (atomic_load_explicit(&a->inbox, memory_order_relaxed) == INBOX_IDLE && (int32_t)(limit - used) > 0)
             found[n++] = (struct sweep_candidate){actor_number(a), used};
     }
-    spin_unlock(&row->lock);
+    spin_unlock(&local->lock);
     return n;
 }
 
 /* False: too many wait, and the hand stays in this row. */
-static bool sweep_row(struct runtime *rt, struct worker *w, struct row *row, uint32_t now_tick)
+static bool sweep_shard(struct runtime *rt, struct worker *w, struct local_shard *local, uint32_t now_tick)
 {
-    struct sweep_candidate found[SWEEP_ASKED];
+    struct sweep_candidate found[SWEEP_CHUNK];
     uint32_t n;
     do {
         if (!sweep_has_room_here(w))
             return false;
-        n = sweep_collect(row, &w->sweep.place, now_tick, found);
+        n = sweep_collect(local, &w->sweep.place, now_tick, found);
         for (uint32_t i = 0; i < n; i++) {
             struct signal signal = {.kind = MESSAGE_PASSIVATE, .ref = found[i].last_use};
             signal_push(rt, w, found[i].number, &signal);
         }
         if (n > 0)
-            w->sweep.asked = runq_mark(&w->queue);
-    } while (n == SWEEP_ASKED);
+            w->sweep.queue_mark = runq_mark(&w->queue);
+    } while (n == SWEEP_CHUNK);
     return true;
 }
 
@@ -206,7 +207,7 @@ static void sweep_go_to(struct worker *w, struct capability *cap, uint32_t shard
     w->sweep.place = 0;
 }
 
-static uint64_t sweep_hand(struct worker *w)
+static uint64_t sweep_advance_cursor(struct worker *w)
 {
     struct runtime *rt = w->runtime;
     if (!atomic_load_explicit(&rt->passivates, memory_order_relaxed))
@@ -214,7 +215,7 @@ static uint64_t sweep_hand(struct worker *w)
     uint32_t now_tick = (uint32_t)(w->now_ns >> TICK_SHIFT);
     if (w->sweep.capability == NULL)
         sweep_go_to(w, sweep_next_capability(rt, NULL), 0);
-    for (int rows = 0; rows < SWEEP_ROWS; rows++) {
+    for (int local_shards = 0; local_shards < SWEEP_SHARDS; local_shards++) {
         struct capability *cap = w->sweep.capability;
         if (cap == NULL)
             return w->now_ns + ROUND_NS;
@@ -224,8 +225,8 @@ static uint64_t sweep_hand(struct worker *w)
                 return w->now_ns + atomic_load_explicit(&rt->round_ns, memory_order_relaxed);
             continue;
         }
-        if (!sweep_row(rt, w, &cap->rows[w->sweep.shard], now_tick)) {
-            sweep_tell(w);
+        if (!sweep_shard(rt, w, &cap->local_shards[w->sweep.shard], now_tick)) {
+            sweep_wake(w);
             return w->now_ns;
         }
         sweep_go_to(w, cap, w->sweep.shard + 1);
@@ -236,9 +237,9 @@ static uint64_t sweep_hand(struct worker *w)
 uint64_t sweep_turn(struct worker *w)
 {
     uint64_t jobs_ns = sweep_jobs(w);
-    if (w->now_ns >= w->sweep.hand_ns)
-        w->sweep.hand_ns = sweep_hand(w);
-    return jobs_ns < w->sweep.hand_ns ? jobs_ns : w->sweep.hand_ns;
+    if (w->now_ns >= w->sweep.cursor_ns)
+        w->sweep.cursor_ns = sweep_advance_cursor(w);
+    return jobs_ns < w->sweep.cursor_ns ? jobs_ns : w->sweep.cursor_ns;
 }
 
 bool sweep_is_needed(struct worker *w)

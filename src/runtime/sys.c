@@ -14,9 +14,9 @@
 #include "runtime/sys.h"
 
 #include "runtime/actor.h"
-#include "runtime/bonds.h"
 #include "runtime/coroutine.h"
 #include "runtime/message.h"
+#include "runtime/relations.h"
 #include "runtime/runtime.h"
 #include "runtime/ticket.h"
 
@@ -47,39 +47,39 @@ static int sys_build_status(const struct mesh_process *self, mesh_term state, me
                       &pid, sys_module_of(self), &pid, &pid, state);
 }
 
-static int sys_build_look(const struct mesh_process *self, mesh_term state, mesh_buf *out)
+static int sys_build_inspection(const struct mesh_process *self, mesh_term state, mesh_buf *out)
 {
-    const struct bonds *bonds = self->actor->bonds;
-    return mesh_build(out, "{:ok, ~t, ~u}", state, bonds != NULL ? bonds->since_ms : 0);
+    const struct relations *relations = self->actor->relations;
+    return mesh_build(out, "{:ok, ~t, ~u}", state, relations != NULL ? relations->since_ms : 0);
 }
 
-enum { SYS_BONDS_MAX = 1000 };
+enum { SYS_RELATIONS_MAX = 1000 };
 
-static int sys_put_bonds(const struct bond_list *list, mesh_buf *out)
+static int sys_put_relations(const struct relation_list *list, mesh_buf *out)
 {
-    const uint32_t count = list->count < SYS_BONDS_MAX ? list->count : SYS_BONDS_MAX;
+    const uint32_t count = list->count < SYS_RELATIONS_MAX ? list->count : SYS_RELATIONS_MAX;
     int rc = mesh_put_list(out, count);
     for (uint32_t i = 0; i < count && rc == MESH_OK; i++)
-        rc = mesh_put_uint(out, list->bond[i].pid);
+        rc = mesh_put_uint(out, list->relation[i].pid);
     return rc ? rc : mesh_put_empty(out);
 }
 
-static int sys_build_bonds(const struct mesh_process *self, mesh_buf *out)
+static int sys_build_relations(const struct mesh_process *self, mesh_buf *out)
 {
-    static const struct bonds none;
-    const struct bonds *bonds = self->actor->bonds != NULL ? self->actor->bonds : &none;
+    static const struct relations none;
+    const struct relations *relations = self->actor->relations != NULL ? self->actor->relations : &none;
     int rc = mesh_put_tuple(out, 5);
     rc = rc ? rc : mesh_put_atom(out, mesh_str("ok"));
     rc = rc ? rc
             : mesh_put_bool(out, (atomic_load_explicit(&self->actor->flags, memory_order_relaxed) & ACTOR_TRAPS) != 0);
-    rc = rc ? rc : sys_put_bonds(&bonds->links, out);
-    rc = rc ? rc : sys_put_bonds(&bonds->watching, out);
-    return rc ? rc : sys_put_bonds(&bonds->watchers, out);
+    rc = rc ? rc : sys_put_relations(&relations->links, out);
+    rc = rc ? rc : sys_put_relations(&relations->watching, out);
+    return rc ? rc : sys_put_relations(&relations->watchers, out);
 }
 
-enum sys_question { SYS_STATE, SYS_STATUS, SYS_LOOK };
+enum sys_query { SYS_STATE, SYS_STATUS, SYS_INSPECT };
 
-static int sys_build_state(struct mesh_process *self, const void *state, enum sys_question question, mesh_buf *out)
+static int sys_build_state(struct mesh_process *self, const void *state, enum sys_query query, mesh_buf *out)
 {
     mesh_buf seen;
     mesh_buf_init(&seen);
@@ -87,10 +87,10 @@ static int sys_build_state(struct mesh_process *self, const void *state, enum sy
     if (rc != MESH_OK)
         rc = mesh_build(out, "{:error, {:callback_failed, {~a, :snapshot}, {:error, ~a}}}", sys_module_of(self),
                         mesh_error_name(rc));
-    else if (question == SYS_STATUS)
+    else if (query == SYS_STATUS)
         rc = sys_build_status(self, mesh_buf_term(&seen), out);
-    else if (question == SYS_LOOK)
-        rc = sys_build_look(self, mesh_buf_term(&seen), out);
+    else if (query == SYS_INSPECT)
+        rc = sys_build_inspection(self, mesh_buf_term(&seen), out);
     else
         rc = mesh_build(out, "{:ok, ~t}", mesh_buf_term(&seen));
     mesh_buf_fini(&seen);
@@ -105,7 +105,7 @@ static int sys_stop_with(struct mesh_process *self, mesh_term reason)
     return rc;
 }
 
-void system_handle(struct mesh_process *self, const void *state, mesh_from from, mesh_term request)
+void sys_handle(struct mesh_process *self, const void *state, mesh_from from, mesh_term request)
 {
     mesh_term reason;
     mesh_buf reply;
@@ -116,9 +116,9 @@ void system_handle(struct mesh_process *self, const void *state, mesh_from from,
     } else if (mesh_match(request, ":get_status") == MESH_OK) {
         rc = sys_build_state(self, state, SYS_STATUS, &reply);
     } else if (mesh_match(request, ":mesh_look") == MESH_OK) {
-        rc = sys_build_state(self, state, SYS_LOOK, &reply);
+        rc = sys_build_state(self, state, SYS_INSPECT, &reply);
     } else if (mesh_match(request, ":mesh_bonds") == MESH_OK) {
-        rc = sys_build_bonds(self, &reply);
+        rc = sys_build_relations(self, &reply);
     } else if (mesh_match(request, "{:terminate, ~t}", &reason) == MESH_OK) {
         rc = sys_stop_with(self, reason);
         if (rc == MESH_OK)

@@ -5,6 +5,6 @@
 #include <mesh/module.h>
 
 /* Answers a request in place of one of the process's handlers: it runs as they do, but may not suspend. */
-void system_handle(struct mesh_process *self, const void *state, mesh_from from, mesh_term request);
+void sys_handle(struct mesh_process *self, const void *state, mesh_from from, mesh_term request);
 
 #endif

@@ -33,7 +33,7 @@ struct mesh_task {
     _Atomic uint32_t refs;
     struct spin lock;          /* waiter, and setting state to TASK_DONE */
     struct coroutine *waiter;  /* a handler or task that awaits */
-    struct post post;          /* tells waiter's worker; sent only if waiter is set when the task ends */
+    struct deferred item;      /* tells waiter's worker; sent only if waiter is set when the task ends */
     struct tracing_copy trace; /* of whoever has spawned it */
 };
 
@@ -85,9 +85,9 @@ void task_start(struct runtime *rt, mesh_task_fn fn, void *arg)
     task_start_on(rt, NULL, fn, arg);
 }
 
-static void task_awaited(struct worker *w, struct post *p)
+static void task_awaited(struct worker *w, struct deferred *p)
 {
-    struct mesh_task *task = container_of(p, struct mesh_task, post);
+    struct mesh_task *task = container_of(p, struct mesh_task, item);
     coroutine_resume(w, task->waiter, MESH_OK);
 }
 
@@ -95,7 +95,7 @@ void task_run(struct worker *w, struct coroutine *c, struct mesh_task *task)
 {
     struct runtime *rt = w->runtime;
     c->current = NULL;
-    c->told = false;
+    c->interrupted = false;
     c->deadline_ns = 0;
     c->task = task->of_handler ? task : NULL;
     atomic_store_explicit(&task->where, waiting_at(w, c), memory_order_release);
@@ -103,18 +103,18 @@ void task_run(struct worker *w, struct coroutine *c, struct mesh_task *task)
     user_begin(w);
     task->value = task->fn(rt->owner, task->arg);
     w = user_end(c);
-    result_release_held(w, c);
+    result_release_tracked(w, c);
     c->task = NULL;
     tracing_set(c, NULL);
-    w->turns += TURNS_MOST;
+    w->turns += TURNS_MAX;
     worker_clock(w);
     spin_lock(&task->lock);
     struct worker *home = task->waiter != NULL ? task->waiter->worker : NULL;
     uint32_t before = atomic_exchange_explicit(&task->state, TASK_DONE, memory_order_acq_rel);
     spin_unlock(&task->lock);
     if (home != NULL) {
-        task->post.deliver = task_awaited;
-        worker_post(home, &task->post); /* the waiter cannot go on, and the task not end, before this is delivered */
+        task->item.deliver = task_awaited;
+        worker_defer(home, &task->item); /* the waiter cannot go on, and the task not end, before this is delivered */
     } else if (before == TASK_HAS_SLEEPER) {
         syscall(SYS_futex, &task->state, FUTEX_WAKE_PRIVATE, 1, NULL, NULL, 0);
     }
@@ -206,12 +206,12 @@ static int task_await_in_coroutine(struct worker *w, struct coroutine *c, struct
     c->on_task = task;
     coroutine_set_deadline(w, c, deadline_ns);
     int rc = MESH_ESTOPPING;
-    if (!task_announce_wait(w, c) || c->told) {
+    if (!task_announce_wait(w, c) || c->interrupted) {
         /* A handler that was told that it is to end and awaits again does so because it must. */
-        coroutine_suspend(w, c, c->told ? WAIT_BLOCKING : WAIT_TASK);
+        coroutine_suspend(w, c, c->interrupted ? WAIT_BLOCKING : WAIT_TASK);
         rc = c->outcome;
     }
-    c->told = c->told || rc == MESH_ESTOPPING;
+    c->interrupted = c->interrupted || rc == MESH_ESTOPPING;
     if (rc != MESH_OK && task_set_waiter(task, NULL)) {
         /* It ended just now: its post is under way and must arrive before the task can be freed. */
         c->wait_deadline_ns = 0;
@@ -249,14 +249,14 @@ int task_await(struct mesh_task *task, uint32_t timeout_ms, int *value)
 /* ---- Functions that block ---- */
 
 struct task_job {
-    struct post post;
+    struct deferred item;
     struct coroutine *coroutine;
     struct worker *worker;
     void (*fn)(void *arg);
     void *arg;
 };
 
-static void task_job_done(struct worker *w, struct post *p)
+static void task_job_done(struct worker *w, struct deferred *p)
 {
     struct task_job *job = (struct task_job *)p;
     atomic_fetch_sub_explicit(&w->runtime->blocking, 1, memory_order_release);
@@ -265,7 +265,7 @@ static void task_job_done(struct worker *w, struct post *p)
 
 void task_end(struct task_job *job)
 {
-    worker_post(job->worker, &job->post); /* job is gone after this */
+    worker_defer(job->worker, &job->item); /* job is gone after this */
 }
 
 static void task_job_run(void *arg)
@@ -287,7 +287,7 @@ static int task_job_init(struct task_job *job, struct worker *w, struct coroutin
         coroutine_step_ops(c)->on_suspend(w, c, false);
     if (!coroutine_reserve(w))
         return MESH_ESUSPENDED;
-    *job = (struct task_job){.post.deliver = task_job_done, .coroutine = c, .worker = w};
+    *job = (struct task_job){.item.deliver = task_job_done, .coroutine = c, .worker = w};
     coroutine_set_deadline(w, c, 0);
     atomic_fetch_add_explicit(&w->runtime->blocking, 1, memory_order_relaxed);
     return MESH_OK;

@@ -9,11 +9,11 @@
 #include "runtime/call_async.h"
 #include "runtime/call_thread.h"
 #include "runtime/coroutine.h"
-#include "runtime/debts.h"
+#include "runtime/deferred_reply.h"
+#include "runtime/incoming.h"
 #include "runtime/message.h"
 #include "runtime/result.h"
 #include "runtime/runtime.h"
-#include "runtime/served.h"
 #include "runtime/stats.h"
 #include "runtime/worker.h"
 
@@ -32,22 +32,22 @@ static ON_PATH void ticket_deliver_home(struct worker *w, struct message *m)
         coroutine_resume(w, m->coroutine, MESH_OK);
 }
 
-static void ticket_posted(struct worker *w, struct post *p)
+static void ticket_on_deferred(struct worker *w, struct deferred *p)
 {
-    ticket_deliver_home(w, message_of_post(p));
+    ticket_deliver_home(w, message_of_item(p));
 }
 
 ON_PATH void ticket_deliver(struct runtime *rt, struct worker *w, struct message *m)
 {
     if (m->waiter >= WAITER_PEER) {
-        served_answered(rt, w, m);
+        incoming_on_reply(rt, w, m);
     } else if (m->home == NULL) {
         call_thread_wake(rt, w, m);
     } else if (m->home == w) {
         ticket_deliver_home(w, m);
     } else {
-        m->post.deliver = ticket_posted;
-        worker_post(m->home, &m->post);
+        m->item.deliver = ticket_on_deferred;
+        worker_defer(m->home, &m->item);
     }
 }
 
@@ -55,13 +55,13 @@ ON_PATH void ticket_deliver(struct runtime *rt, struct worker *w, struct message
 
 /* The ticket of m is closed, and the answer ours to write. owed: so is the share of the handler, which has returned. */
 static ON_PATH void ticket_write(struct runtime *rt, struct worker *w, struct message *m, int error,
-                                 const struct payload *value, bool owed)
+                                 const struct payload *value, bool deferred)
 {
     perturb();
     /* An answer under a key comes to the process before it may leave. */
-    const bool pays_late = owed && __builtin_expect(m->once == MESSAGE_ONCE_OWED, 0);
-    if (owed && !pays_late)
-        debts_paid(rt, w, m);
+    const bool unlists_late = deferred && __builtin_expect(m->once == MESSAGE_ONCE_DEFERRED, 0);
+    if (deferred && !unlists_late)
+        deferred_reply_on_sent(rt, w, m);
     m->error = error;
     m->reply = *value;
     if (value->data != NULL && value->block == NULL) {
@@ -72,9 +72,9 @@ static ON_PATH void ticket_write(struct runtime *rt, struct worker *w, struct me
         rt->kinds.durable->reply(rt, w, m);
     else
         ticket_deliver(rt, w, m);
-    if (pays_late)
-        debts_paid(rt, w, m);
-    if (owed)
+    if (unlists_late)
+        deferred_reply_on_sent(rt, w, m);
+    if (deferred)
         message_unref(rt, w, m);
 }
 
@@ -93,16 +93,16 @@ int ticket_answer(mesh_from from, mesh_term term)
     if (term.len > MESSAGE_INLINE && payload_set_slow(&value, term) != MESH_OK)
         return MESH_ENOMEM;
     struct worker *w = worker_enter();
-    bool owed = false;
-    bool closed = ticket_close(m, from.ticket, &owed);
+    bool deferred = false;
+    bool closed = ticket_close(m, from.ticket, &deferred);
     if (closed) {
         struct runtime *rt = m->runtime;
-        struct worker *mine = w != NULL && w->runtime == rt ? w : NULL;
+        struct worker *own = w != NULL && w->runtime == rt ? w : NULL;
         if (m->waiter != WAITER_OPEN)
-            stats_note(rt, mine, m->class_index, COUNT_REPLIES);
-        if (__builtin_expect(owed, 0))
+            stats_note(rt, own, m->class_index, COUNT_REPLIES);
+        if (__builtin_expect(deferred, 0))
             ticket_note_deferred_reply(m);
-        ticket_write(rt, mine, m, MESH_OK, &value, owed);
+        ticket_write(rt, own, m, MESH_OK, &value, deferred);
     } else if (value.block != NULL) {
         block_release(value.block);
     }
@@ -122,17 +122,19 @@ static OFF_PATH int ticket_deliver_and_leave(struct worker *w, struct message *m
     return MESH_OK;
 }
 
-ON_PATH int ticket_answer_shortly(mesh_from from, const uint8_t *data, size_t len)
+ON_PATH int ticket_answer_fast(mesh_from from, const uint8_t *data, size_t len)
 {
     struct message *m = from.call;
-    struct seat *seat = seat_current();
-    if (__builtin_expect(seat == NULL || seat->running == NULL || seat->running->current != m || !seat_go_in(seat), 0))
+    struct thread_slot *thread = thread_slot_current();
+    if (__builtin_expect(thread == NULL || thread->running == NULL || thread->running->current != m ||
+                             !thread_slot_enter_runtime(thread),
+                         0))
         return MESH_EMOVED;
-    struct worker *w = seat->worker;
+    struct worker *w = thread->worker;
     struct class_stats *stats = atomic_load_explicit(&w->stats[m->class_index], memory_order_relaxed);
-    bool owed; /* it is not: its handler runs */
-    if (__builtin_expect(stats == NULL || !ticket_close(m, from.ticket, &owed), 0)) {
-        seat_go_out(seat);
+    bool deferred; /* it is not: its handler runs */
+    if (__builtin_expect(stats == NULL || !ticket_close(m, from.ticket, &deferred), 0)) {
+        thread_slot_leave_runtime(thread);
         return MESH_EMOVED;
     }
     perturb();
@@ -143,7 +145,7 @@ ON_PATH int ticket_answer_shortly(mesh_from from, const uint8_t *data, size_t le
     if (m->gated || m->waiter != WAITER_COROUTINE || m->home != w || !m->handed || m->coroutine == NULL ||
         !coroutine_resume_at_once(w, m->coroutine))
         return ticket_deliver_and_leave(w, m);
-    seat_go_out(seat);
+    thread_slot_leave_runtime(thread);
     return MESH_OK;
 }
 
@@ -151,25 +153,25 @@ void ticket_answer_on(struct runtime *rt, struct worker *w, mesh_from from, mesh
 {
     struct message *m = from.call;
     struct payload value = {.data = term.data, .len = term.len};
-    bool owed = false;
+    bool deferred = false;
     int error = MESH_OK;
-    if (!ticket_close(m, from.ticket, &owed))
+    if (!ticket_close(m, from.ticket, &deferred))
         return;
     if (term.len > MESSAGE_INLINE && payload_set_slow(&value, term) != MESH_OK)
         error = MESH_ENOREPLY; /* MESH_ENOMEM would say that the call was not handled */
     stats_note(rt, w, m->class_index, COUNT_REPLIES);
-    ticket_write(rt, w, m, error, &value, owed);
+    ticket_write(rt, w, m, error, &value, deferred);
 }
 
 int ticket_drop(mesh_from from)
 {
     struct message *m = from.call;
     struct worker *w = worker_enter();
-    bool owed = false;
-    bool closed = ticket_close(m, from.ticket, &owed);
+    bool deferred = false;
+    bool closed = ticket_close(m, from.ticket, &deferred);
     if (closed) {
         struct runtime *rt = m->runtime;
-        ticket_write(rt, w != NULL && w->runtime == rt ? w : NULL, m, MESH_ENOREPLY, &(struct payload){0}, owed);
+        ticket_write(rt, w != NULL && w->runtime == rt ? w : NULL, m, MESH_ENOREPLY, &(struct payload){0}, deferred);
     }
     if (w != NULL)
         worker_leave(w);
@@ -178,15 +180,15 @@ int ticket_drop(mesh_from from)
 
 void ticket_fail(struct runtime *rt, struct worker *w, struct message *m, int error, mesh_term reason)
 {
-    bool owed = false;
-    if (!ticket_close(m, ticket_value(m), &owed))
+    bool deferred = false;
+    if (!ticket_close(m, ticket_value(m), &deferred))
         return;
     struct payload value = {0};
     if (error == MESH_ECRASHED || error == MESH_EINIT || error == MESH_ECYCLE)
         value = (struct payload){.data = reason.data, .len = reason.len};
     if (value.len > MESSAGE_INLINE)
         payload_set_slow(&value, reason); /* without memory the reason is nil */
-    ticket_write(rt, w, m, error, &value, owed);
+    ticket_write(rt, w, m, error, &value, deferred);
 }
 
 void ticket_refuse(struct runtime *rt, struct worker *w, struct message *m, int error)
@@ -197,8 +199,8 @@ void ticket_refuse(struct runtime *rt, struct worker *w, struct message *m, int 
 void ticket_end(struct runtime *rt, struct worker *w, struct message *m, int error, mesh_term value, uint64_t number,
                 struct block *place)
 {
-    bool owed = false;
-    if (m->kind != MESSAGE_CALL || !ticket_close(m, ticket_value(m), &owed)) {
+    bool deferred = false;
+    if (m->kind != MESSAGE_CALL || !ticket_close(m, ticket_value(m), &deferred)) {
         if (place != NULL)
             block_release(place);
         message_unref(rt, w, m);
@@ -208,26 +210,26 @@ void ticket_end(struct runtime *rt, struct worker *w, struct message *m, int err
     if (value.len > MESSAGE_INLINE && payload_set_slow(&reply, value) != MESH_OK && error == MESH_OK)
         error = MESH_ENOREPLY; /* MESH_ENOMEM would say that the call was not handled */
     if (place != NULL) {
-        result_note_place(m, place);
+        result_set_node(m, place);
         m->kind = MESSAGE_ANSWERED;
         m->pid = error == MESH_OK ? number : 0;
     }
-    ticket_write(rt, w, m, error, &reply, owed);
+    ticket_write(rt, w, m, error, &reply, deferred);
     message_unref(rt, w, m);
 }
 
-ON_PATH bool ticket_end_shortly(struct runtime *rt, struct worker *w, struct message *m, mesh_term value,
-                                uint64_t number, const struct block *place)
+ON_PATH bool ticket_end_fast(struct runtime *rt, struct worker *w, struct message *m, mesh_term value, uint64_t number,
+                             const struct block *place)
 {
-    bool owed;
+    bool deferred;
     if (m->waiter != WAITER_COROUTINE || m->home != w || m->gated || m->init_arg.block != NULL || number == 0 ||
-        value.len > MESSAGE_INLINE || place->len > MESSAGE_INLINE || !ticket_close(m, ticket_value(m), &owed))
+        value.len > MESSAGE_INLINE || place->len > MESSAGE_INLINE || !ticket_close(m, ticket_value(m), &deferred))
         return false;
     copy_few(m->inline_body, place->bytes, place->len); /* the message has been sent for the last time */
     m->init_arg = (struct payload){.data = m->inline_body, .len = place->len};
     m->kind = MESSAGE_ANSWERED;
     m->pid = number;
-    ticket_write(rt, w, m, MESH_OK, &(struct payload){.data = value.data, .len = value.len}, owed);
+    ticket_write(rt, w, m, MESH_OK, &(struct payload){.data = value.data, .len = value.len}, deferred);
     message_unref(rt, w, m);
     return true;
 }

@@ -47,7 +47,7 @@ static inline bool ticket_is_open(struct message *m)
 
 /* Closes the ticket if it still is this one, and open. Then the answer is the caller's to write. *owed: the handler has
  * returned before. Acquire: pairs with ticket_return, so that whoever sees RETURNED also sees the debt. */
-static inline bool ticket_close(struct message *m, uint64_t ticket, bool *owed)
+static inline bool ticket_close(struct message *m, uint64_t ticket, bool *deferred)
 {
     uint64_t now = atomic_load_explicit(&m->ticket, memory_order_relaxed);
     perturb();
@@ -56,7 +56,7 @@ static inline bool ticket_close(struct message *m, uint64_t ticket, bool *owed)
             return false;
     } while (!atomic_compare_exchange_weak_explicit(&m->ticket, &now, now & ~(uint64_t)3, memory_order_acq_rel,
                                                     memory_order_relaxed));
-    *owed = (now & TICKET_RETURNED) != 0;
+    *deferred = (now & TICKET_RETURNED) != 0;
     return true;
 }
 
@@ -76,7 +76,7 @@ int ticket_drop(mesh_from from);
 
 /* ticket_answer as it nearly always is: a handler gives 1 to MESSAGE_INLINE bytes to the call that it is handling.
  * MESH_EMOVED: it is not so, and nothing has happened. */
-int ticket_answer_shortly(mesh_from from, const uint8_t *data, size_t len);
+int ticket_answer_fast(mesh_from from, const uint8_t *data, size_t len);
 
 /* The first from inside the runtime, for a call that may be over. w: the running worker or NULL. */
 void ticket_answer_on(struct runtime *rt, struct worker *w, mesh_from from, mesh_term term);
@@ -97,8 +97,8 @@ void ticket_end(struct runtime *rt, struct worker *w, struct message *m, int err
 
 /* The same for the usual reply, a short one to a handler or task on w, without a count of the note: that would be
  * written by every worker. False: it is not such a one, and nothing has happened. */
-bool ticket_end_shortly(struct runtime *rt, struct worker *w, struct message *m, mesh_term value, uint64_t number,
-                        const struct block *place);
+bool ticket_end_fast(struct runtime *rt, struct worker *w, struct message *m, mesh_term value, uint64_t number,
+                     const struct block *place);
 
 /* Hands a message whose answer is written to whoever waits for it. w: the running worker or NULL. */
 void ticket_deliver(struct runtime *rt, struct worker *w, struct message *m);

@@ -24,9 +24,9 @@ static void timers_close_ticket(struct message *m)
                           memory_order_relaxed);
 }
 
-static void timers_nothing_delivered(struct worker *w, struct post *p)
+static void timers_nothing_delivered(struct worker *w, struct deferred *p)
 {
-    message_unref(w->runtime, w, message_of_post(p));
+    message_unref(w->runtime, w, message_of_item(p));
 }
 
 /* A sleeping worker learns that it has to wake earlier. */
@@ -35,8 +35,8 @@ static void timers_nudge(struct runtime *rt, struct worker *w)
     struct message *m = message_get(&rt->messages, NULL);
     if (m == NULL)
         return;
-    m->post.deliver = timers_nothing_delivered;
-    worker_post(w, &m->post);
+    m->item.deliver = timers_nothing_delivered;
+    worker_defer(w, &m->item);
 }
 
 /* Puts m on its way to a process. w: the running worker of this runtime, or NULL. timer may be NULL. */
@@ -65,13 +65,13 @@ int timers_send_after(struct runtime *rt, uint64_t delay_ms, uint64_t number, me
         return MESH_ESTOPPING;
     struct worker *w = worker_enter();
     coroutine_note_effect(coroutine_here());
-    struct worker *mine = w != NULL && w->runtime == rt ? w : NULL;
-    struct message_cache *cache = mine != NULL ? &mine->messages : NULL;
+    struct worker *own = w != NULL && w->runtime == rt ? w : NULL;
+    struct message_cache *cache = own != NULL ? &own->messages : NULL;
     struct message *m = message_get(&rt->messages, cache);
     int rc = m == NULL ? MESH_ENOMEM : payload_set(&m->body, m->inline_body, term);
     if (rc == MESH_OK) {
         m->kind = MESSAGE_INFO;
-        timers_start(rt, mine, number, m, clock_now_ns() + delay_ms * 1000000, timer);
+        timers_start(rt, own, number, m, clock_now_ns() + delay_ms * 1000000, timer);
     } else if (m != NULL) {
         message_put(&rt->messages, cache, m);
     }

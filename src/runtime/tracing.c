@@ -6,26 +6,26 @@
 #include "base/clock.h"
 #include "runtime/actor.h"
 #include "runtime/runtime.h"
-#include "runtime/seat.h"
+#include "runtime/thread_slot.h"
 
 /* Only threads without a seat use it, and these never go on as another thread. */
 static _Thread_local struct tracing_copy tracing_of_thread;
 
 const mesh_trace *tracing_here(void)
 {
-    const struct seat *seat = seat_current();
-    if (seat == NULL)
+    const struct thread_slot *thread = thread_slot_current();
+    if (thread == NULL)
         return tracing_kept(&tracing_of_thread);
-    return seat->running != NULL ? tracing_of(seat->running) : NULL;
+    return thread->running != NULL ? tracing_of(thread->running) : NULL;
 }
 
 void tracing_set_here(const mesh_trace *trace)
 {
-    const struct seat *seat = seat_current();
-    if (seat == NULL)
+    const struct thread_slot *thread = thread_slot_current();
+    if (thread == NULL)
         tracing_of_thread = tracing_keep(trace);
-    else if (seat->running != NULL)
-        tracing_set(seat->running, trace);
+    else if (thread->running != NULL)
+        tracing_set(thread->running, trace);
 }
 
 __attribute__((noinline)) void tracing_attach_slow(struct message *m, const mesh_trace *trace)

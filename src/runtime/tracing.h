@@ -83,7 +83,7 @@ static inline void tracing_note_repeat(struct coroutine *c)
 }
 
 /* The message will be handled later, or elsewhere, and has its span then. */
-static inline void tracing_put_off(struct coroutine *c)
+static inline void tracing_postpone(struct coroutine *c)
 {
     c->span = NULL;
     c->traced = false;

@@ -15,8 +15,8 @@
 #include "runtime/crash_drain.h"
 #include "runtime/runtime.h"
 #include "runtime/samples.h"
-#include "runtime/seat.h"
 #include "runtime/stats.h"
+#include "runtime/thread_slot.h"
 #include "runtime/worker.h"
 
 enum { STACK_TEXT = 1024 };
@@ -28,52 +28,52 @@ static bool watchdog_barrier_everywhere(void)
 }
 
 /* What is reported later is copied now: the handler cannot end while its thread waits for our decision. */
-static void watchdog_note_handler(struct seat *seat)
+static void watchdog_note_handler(struct thread_slot *thread)
 {
-    struct coroutine *c = seat->running;
+    struct coroutine *c = thread->running;
     struct actor *a = c != NULL ? c->self.actor : NULL;
-    atomic_store_explicit(&seat->late_number, a != NULL ? actor_number(a) : 0, memory_order_relaxed);
-    atomic_store_explicit(&seat->late_since_ns, seat->watched_since_ns, memory_order_relaxed);
-    seat->stuck_module = a != NULL ? a->class->module->ops.name : NULL;
-    seat->stuck_class = a != NULL ? a->class->index : 0;
-    seat->stuck_id_len = 0;
+    atomic_store_explicit(&thread->late_number, a != NULL ? actor_number(a) : 0, memory_order_relaxed);
+    atomic_store_explicit(&thread->late_since_ns, thread->watched_since_ns, memory_order_relaxed);
+    thread->stuck_module = a != NULL ? a->class->module->ops.name : NULL;
+    thread->stuck_class = a != NULL ? a->class->index : 0;
+    thread->stuck_id_len = 0;
     if (a != NULL) {
-        seat->stuck_id_len = (uint8_t)(a->id_len < sizeof seat->stuck_id ? a->id_len : sizeof seat->stuck_id);
-        memcpy(seat->stuck_id, actor_id(a), seat->stuck_id_len);
+        thread->stuck_id_len = (uint8_t)(a->id_len < sizeof thread->stuck_id ? a->id_len : sizeof thread->stuck_id);
+        memcpy(thread->stuck_id, actor_id(a), thread->stuck_id_len);
     }
 }
 
 /* Gives the worker of a seat to another thread, if its thread is still in the same stretch of user code. */
-static void watchdog_take(struct runtime *rt, struct seat *seat)
+static void watchdog_take(struct runtime *rt, struct thread_slot *thread)
 {
-    struct worker *w = seat->worker;
-    atomic_store_explicit(&seat->taken, SEAT_WANTED, memory_order_seq_cst);
+    struct worker *w = thread->worker;
+    atomic_store_explicit(&thread->taken, SLOT_CONTENDED, memory_order_seq_cst);
     perturb();
     bool sure = watchdog_barrier_everywhere() &&
                 /* Acquire: pairs with the release in user_begin; what the thread wrote before is ours to read. */
-                atomic_load_explicit(&seat->inside, memory_order_acquire) == SEAT_HANDLER &&
-                atomic_load_explicit(&seat->turn, memory_order_relaxed) == seat->watched_turn;
+                atomic_load_explicit(&thread->inside, memory_order_acquire) == SLOT_IN_HANDLER &&
+                atomic_load_explicit(&thread->turn, memory_order_relaxed) == thread->watched_turn;
     if (sure)
-        watchdog_note_handler(seat);
+        watchdog_note_handler(thread);
     if (sure && threads_run(&rt->threads, worker_run, w) == MESH_OK)
-        atomic_store_explicit(&seat->taken, SEAT_TAKEN, memory_order_release);
+        atomic_store_explicit(&thread->taken, SLOT_TAKEN, memory_order_release);
     else
-        atomic_store_explicit(&seat->taken, SEAT_MINE, memory_order_release);
+        atomic_store_explicit(&thread->taken, SLOT_OWNED, memory_order_release);
 }
 
-static void watchdog_report(struct runtime *rt, struct seat *seat, uint64_t now_ns)
+static void watchdog_report(struct runtime *rt, struct thread_slot *thread, uint64_t now_ns)
 {
-    seat->watched_reported = true;
+    thread->watched_reported = true;
     atomic_fetch_add_explicit(&rt->stuck, 1, memory_order_relaxed);
-    if (seat->stuck_module != NULL)
-        stats_note(rt, NULL, seat->stuck_class, COUNT_STUCK);
+    if (thread->stuck_module != NULL)
+        stats_note(rt, NULL, thread->stuck_class, COUNT_STUCK);
     const char *nameless = rt->watchdog.only_reports ? "(unknown)" : "(task)";
     char stack[STACK_TEXT];
-    size_t len = rt->options.crash_reports ? crash_trace_text(seat, seat->watched_turn, stack, sizeof stack) : 0;
+    size_t len = rt->options.crash_reports ? crash_trace_text(thread, thread->watched_turn, stack, sizeof stack) : 0;
     const mesh_log_field fields[] = {
-        log_name("module", mesh_str(seat->stuck_module != NULL ? seat->stuck_module : nameless)),
-        log_bytes("id", (mesh_bytes){seat->stuck_id, seat->stuck_id_len}),
-        log_number("running_ms", (int64_t)((now_ns - seat->watched_since_ns) / 1000000)),
+        log_name("module", mesh_str(thread->stuck_module != NULL ? thread->stuck_module : nameless)),
+        log_bytes("id", (mesh_bytes){thread->stuck_id, thread->stuck_id_len}),
+        log_number("running_ms", (int64_t)((now_ns - thread->watched_since_ns) / 1000000)),
         log_bytes("stack", (mesh_bytes){stack, len}),
     };
     size_t count = sizeof fields / sizeof fields[0];
@@ -81,59 +81,59 @@ static void watchdog_report(struct runtime *rt, struct seat *seat, uint64_t now_
         log_emit(&rt->log, MESH_LOG_WARN, "handler is stuck", fields, len > 0 ? count : count - 1);
 }
 
-static void watchdog_report_if_due(struct runtime *rt, struct seat *seat, uint64_t now_ns)
+static void watchdog_report_if_due(struct runtime *rt, struct thread_slot *thread, uint64_t now_ns)
 {
-    if (!seat->watched_reported && now_ns - seat->watched_since_ns >= (uint64_t)rt->options.stuck_ms * 1000000)
-        watchdog_report(rt, seat, now_ns);
+    if (!thread->watched_reported && now_ns - thread->watched_since_ns >= (uint64_t)rt->options.stuck_ms * 1000000)
+        watchdog_report(rt, thread, now_ns);
 }
 
 /* Looks at one seat. True: a handler runs there. */
-static bool watchdog_watch(struct runtime *rt, struct seat *seat, uint64_t now_ns)
+static bool watchdog_watch(struct runtime *rt, struct thread_slot *thread, uint64_t now_ns)
 {
-    if (!atomic_load_explicit(&seat->occupied, memory_order_acquire))
+    if (!atomic_load_explicit(&thread->occupied, memory_order_acquire))
         return false;
-    uint32_t taken = atomic_load_explicit(&seat->taken, memory_order_acquire);
-    if (taken == SEAT_TAKEN) {
-        watchdog_report_if_due(rt, seat, now_ns);
+    uint32_t taken = atomic_load_explicit(&thread->taken, memory_order_acquire);
+    if (taken == SLOT_TAKEN) {
+        watchdog_report_if_due(rt, thread, now_ns);
         return true;
     }
-    if (atomic_load_explicit(&seat->inside, memory_order_relaxed) != SEAT_HANDLER)
+    if (atomic_load_explicit(&thread->inside, memory_order_relaxed) != SLOT_IN_HANDLER)
         return false;
-    uint32_t turn = atomic_load_explicit(&seat->turn, memory_order_relaxed);
-    if (turn != seat->watched_turn || seat->watched_since_ns == 0) {
-        seat->watched_turn = turn;
-        seat->watched_since_ns = now_ns;
-        seat->watched_reported = false;
-    } else if (now_ns - seat->watched_since_ns >= WATCHDOG_TAKE_NS) {
+    uint32_t turn = atomic_load_explicit(&thread->turn, memory_order_relaxed);
+    if (turn != thread->watched_turn || thread->watched_since_ns == 0) {
+        thread->watched_turn = turn;
+        thread->watched_since_ns = now_ns;
+        thread->watched_reported = false;
+    } else if (now_ns - thread->watched_since_ns >= WATCHDOG_TAKE_NS) {
         if (!rt->watchdog.only_reports)
-            watchdog_take(rt, seat);
-        watchdog_report_if_due(rt, seat, now_ns); /* also when there was no thread to give the worker to */
+            watchdog_take(rt, thread);
+        watchdog_report_if_due(rt, thread, now_ns); /* also when there was no thread to give the worker to */
     }
     return true;
 }
 
 /* A turn that comes far too late means that the whole program was throttled or stopped. Handlers did not run then. */
-static void watchdog_excuse(struct seat *seat, uint64_t passed_ns)
+static void watchdog_discount_pause(struct thread_slot *thread, uint64_t passed_ns)
 {
-    if (passed_ns >= WATCHDOG_PAUSED_NS && seat->watched_since_ns != 0)
-        seat->watched_since_ns += passed_ns - WATCHDOG_TURN_NS;
+    if (passed_ns >= WATCHDOG_PAUSED_NS && thread->watched_since_ns != 0)
+        thread->watched_since_ns += passed_ns - WATCHDOG_TURN_NS;
 }
 
 static bool watchdog_watch_all(struct runtime *rt)
 {
     uint64_t now_ns = clock_now_ns();
     uint64_t passed_ns = now_ns - rt->watchdog.turn_ns;
-    bool sampled = samples_wanted(&rt->samples, now_ns);
+    bool sampled = samples_are_requested(&rt->samples, now_ns);
     bool busy = atomic_load_explicit(&rt->sleepers, memory_order_relaxed) < rt->worker_count;
     rt->watchdog.turn_ns = now_ns;
-    spin_lock(&rt->seats_lock);
-    struct seat *seat = rt->seats;
-    spin_unlock(&rt->seats_lock);
-    for (; seat != NULL; seat = seat->next) {
-        watchdog_excuse(seat, passed_ns);
-        busy = watchdog_watch(rt, seat, now_ns) || busy;
+    spin_lock(&rt->thread_slots_lock);
+    struct thread_slot *thread = rt->thread_slots;
+    spin_unlock(&rt->thread_slots_lock);
+    for (; thread != NULL; thread = thread->next) {
+        watchdog_discount_pause(thread, passed_ns);
+        busy = watchdog_watch(rt, thread, now_ns) || busy;
         if (sampled)
-            samples_look(&rt->samples, seat, now_ns, passed_ns);
+            samples_take(&rt->samples, thread, now_ns, passed_ns);
     }
     return busy;
 }

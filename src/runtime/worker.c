@@ -29,24 +29,24 @@
 #include "runtime/coroutine.h"
 #include "runtime/message.h"
 #include "runtime/runtime.h"
-#include "runtime/seat.h"
 #include "runtime/stats.h"
 #include "runtime/sweep.h"
+#include "runtime/thread_slot.h"
 #include "runtime/timers.h"
 #include "runtime/watchdog.h"
 #include "runtime/worker_work.h"
 
 enum { CACHE_KEPT = 32 };
 
-static bool worker_something_to_do(struct worker *w)
+static bool worker_has_work(struct worker *w)
 {
-    return w->ready != NULL || w->sending.count > 0 || w->completions != NULL || w->errands != NULL ||
+    return w->ready != NULL || w->call_batch.count > 0 || w->completions != NULL || w->poll_callbacks != NULL ||
            atomic_load_explicit(&w->inbound, memory_order_seq_cst) != NULL || runq_count(&w->queue) > 0 ||
            worker_others_have_work(w, true) || atomic_load_explicit(&w->runtime->ending, memory_order_seq_cst);
 }
 
 /* … that a handler or a task can go on with at once; the rest is for the poll. */
-static bool worker_something_to_run(struct worker *w)
+static bool worker_has_runnable(struct worker *w)
 {
     return w->ready != NULL || w->completions != NULL || runq_count(&w->queue) > 0;
 }
@@ -106,7 +106,7 @@ static void worker_poll_once(struct worker *w)
     w->turns = 0;
     w->polls = true;
     if (atomic_load_explicit(&w->inbound, memory_order_relaxed) != NULL) {
-        worker_stir(w);
+        worker_expect_more(w);
         worker_deliver(w);
     }
     if (w->now_ns >= w->arm_ns || w->runtime->simulation != NULL) {
@@ -118,7 +118,7 @@ static void worker_poll_once(struct worker *w)
         timers_fire(w);
     if (w->index == 0 && w->now_ns >= w->sweep_ns)
         w->sweep_ns = sweep_turn(w);
-    worker_run_errands(w);
+    worker_run_poll_callbacks(w);
     worker_poll_loop(w);
     w->polls = false;
     worker_keep_work(w);
@@ -126,16 +126,16 @@ static void worker_poll_once(struct worker *w)
 
 /* ---- Connections on which others answer ---- */
 
-void worker_read_on(struct worker *w, struct stream *s)
+void worker_add_stream(struct worker *w, struct reply_stream *s)
 {
     s->next = w->streams;
     w->streams = s;
     atomic_fetch_add_explicit(&w->stream_count, 1, memory_order_relaxed);
 }
 
-void worker_read_no_more(struct worker *w, struct stream *s)
+void worker_remove_stream(struct worker *w, struct reply_stream *s)
 {
-    struct stream **at = &w->streams;
+    struct reply_stream **at = &w->streams;
     while (*at != s)
         at = &(*at)->next;
     *at = s->next;
@@ -144,14 +144,14 @@ void worker_read_no_more(struct worker *w, struct stream *s)
 
 /* A few connections are read on the chance that something has come: asking the loop first takes longer than that, and
  * the answer that a single caller waits for is one of these. */
-static void worker_look_around(struct worker *w)
+static void worker_poll_streams(struct worker *w)
 {
     const uint32_t count = atomic_load_explicit(&w->stream_count, memory_order_relaxed);
     if (count == 0 || count > STREAMS_TRIED) {
         worker_poll_loop(w);
         return;
     }
-    for (struct stream *s = w->streams, *next; s != NULL; s = next) {
+    for (struct reply_stream *s = w->streams, *next; s != NULL; s = next) {
         next = s->next;
         s->read(s);
     }
@@ -163,19 +163,19 @@ static void worker_look_around(struct worker *w)
 static void worker_spin_for_work(struct worker *w)
 {
     struct runtime *rt = w->runtime;
-    uint32_t nobody = 0;
-    if (rt->options.spin_us == 0 || !w->stirred)
+    uint32_t none = 0;
+    if (rt->options.spin_us == 0 || !w->expects_more)
         return;
-    w->stirred = false;
-    bool alone = atomic_compare_exchange_strong_explicit(&rt->polling, &nobody, w->index + 1, memory_order_seq_cst,
+    w->expects_more = false;
+    bool alone = atomic_compare_exchange_strong_explicit(&rt->polling, &none, w->index + 1, memory_order_seq_cst,
                                                          memory_order_relaxed);
     if (!alone && w->streams == NULL)
         return;
     uint64_t until = worker_clock(w) + (uint64_t)rt->options.spin_us * 1000;
     w->polls = true;
-    while (!worker_something_to_do(w) && worker_clock(w) < until) {
+    while (!worker_has_work(w) && worker_clock(w) < until) {
         sched_yield();
-        worker_look_around(w);
+        worker_poll_streams(w);
     }
     w->polls = false;
     if (alone)
@@ -198,11 +198,11 @@ static uint64_t worker_next_event_ns(struct worker *w)
 /* When a worker that is about to block has to wake: 0 if it has work, UINT64_MAX if nothing is scheduled. */
 static uint64_t worker_wake_ns(struct worker *w)
 {
-    if (worker_something_to_do(w))
+    if (worker_has_work(w))
         return 0;
-    const uint64_t next = worker_next_event_ns(w), rested = w->now_ns + REST_NS;
-    const bool rests = atomic_load_explicit(&w->rests, memory_order_relaxed) || worker_others_have_work(w, false);
-    return rests && rested < next ? rested : next;
+    const uint64_t next = worker_next_event_ns(w), nap_end_ns = w->now_ns + NAP_NS;
+    const bool naps = atomic_load_explicit(&w->naps, memory_order_relaxed) || worker_others_have_work(w, false);
+    return naps && nap_end_ns < next ? nap_end_ns : next;
 }
 
 static void worker_sleep_on_futex(struct worker *w)
@@ -214,7 +214,7 @@ static void worker_sleep_on_futex(struct worker *w)
                 until_ns != UINT64_MAX ? &until : NULL, NULL, FUTEX_BITSET_MATCH_ANY);
 }
 
-static void worker_alarm_rings(uv_timer_t *alarm)
+static void worker_on_alarm(uv_timer_t *alarm)
 {
     (void)alarm;
 }
@@ -229,7 +229,7 @@ static void worker_set_alarm(uv_prepare_t *prepare)
         uv_stop(&w->loop);
     } else if (until_ns != UINT64_MAX) {
         uv_update_time(&w->loop);
-        uv_timer_start(&w->alarm, worker_alarm_rings, (until_ns - now_ns + 999999) / 1000000, 0);
+        uv_timer_start(&w->alarm, worker_on_alarm, (until_ns - now_ns + 999999) / 1000000, 0);
     }
 }
 
@@ -245,9 +245,9 @@ static void worker_block(struct worker *w)
 {
     struct runtime *rt = w->runtime;
     coroutine_cache_trim(w, worker_cache_share(rt));
-    const bool rests = worker_others_have_work(w, false), in_loop = uv_loop_alive(&w->loop);
-    _Atomic uint32_t *sleepers = rests ? &rt->resters : &rt->sleepers;
-    atomic_store_explicit(&w->rests, rests, memory_order_relaxed);
+    const bool naps = worker_others_have_work(w, false), in_loop = uv_loop_alive(&w->loop);
+    _Atomic uint32_t *sleepers = naps ? &rt->nappers : &rt->sleepers;
+    atomic_store_explicit(&w->naps, naps, memory_order_relaxed);
     atomic_fetch_add_explicit(sleepers, 1, memory_order_seq_cst);
     atomic_store_explicit(&w->sleeping, in_loop ? WORKER_IN_LOOP : WORKER_ON_FUTEX, memory_order_seq_cst);
     perturb();
@@ -261,7 +261,7 @@ static void worker_block(struct worker *w)
 
 /* ---- The loop ---- */
 
-static void worker_hand_back(struct worker *w, struct post *p)
+static void worker_hand_back(struct worker *w, struct deferred *p)
 {
     struct coroutine *c = container_of(p, struct coroutine, back);
     c->next = NULL;
@@ -270,7 +270,7 @@ static void worker_hand_back(struct worker *w, struct post *p)
 }
 
 /* Runs coroutines until they have nothing left or it is time to poll. False: the worker was taken from this thread. */
-static bool worker_run_coroutines(struct worker *w, struct seat *seat)
+static bool worker_run_coroutines(struct worker *w, struct thread_slot *thread)
 {
     struct coroutine *c = coroutine_take_ready(w);
     if (c == NULL)
@@ -280,14 +280,14 @@ static bool worker_run_coroutines(struct worker *w, struct seat *seat)
         return true;
     }
     watchdog_notice(&w->runtime->watchdog);
-    __atomic_store_n(&seat->running, c, __ATOMIC_RELAXED);
-    context_switch(&seat->base, &c->context, NULL);
-    struct coroutine *late = seat->returned;
+    __atomic_store_n(&thread->running, c, __ATOMIC_RELAXED);
+    context_switch(&thread->base, &c->context, NULL);
+    struct coroutine *late = thread->returned;
     if (late == NULL)
         return true;
-    seat->returned = NULL;
+    thread->returned = NULL;
     late->back.deliver = worker_hand_back;
-    worker_post(w, &late->back);
+    worker_defer(w, &late->back);
     return false;
 }
 
@@ -295,45 +295,45 @@ void worker_run(void *arg)
 {
     struct worker *w = arg;
     struct runtime *rt = w->runtime;
-    struct seat *seat = seat_occupy(rt, w);
-    bool mine = true;
-    while (mine && !atomic_load_explicit(&rt->ending, memory_order_acquire)) {
+    struct thread_slot *thread = thread_slot_acquire(rt, w);
+    bool own = true;
+    while (own && !atomic_load_explicit(&rt->ending, memory_order_acquire)) {
         worker_poll_once(w);
-        if (!worker_something_to_do(w)) {
+        if (!worker_has_work(w)) {
             worker_spin_for_work(w);
-            if (!worker_something_to_do(w))
+            if (!worker_has_work(w))
                 worker_block(w);
-            if (!worker_something_to_run(w))
+            if (!worker_has_runnable(w))
                 continue;
             worker_keep_work(w); /* it has found it at once: no need to poll again */
         }
-        worker_stir(w);
-        mine = worker_run_coroutines(w, seat);
+        worker_expect_more(w);
+        own = worker_run_coroutines(w, thread);
     }
-    seat_leave(seat);
+    thread_slot_release(thread);
 }
 
 /* ---- In a simulation ---- */
 
-enum worker_did worker_turn(struct worker *w, uint64_t any)
+enum worker_turn_result worker_turn(struct worker *w, uint64_t any)
 {
-    struct seat *seat = seat_occupy(w->runtime, w);
-    const uint32_t before = atomic_load_explicit(&seat->turn, memory_order_relaxed);
-    bool busy = worker_something_to_do(w);
+    struct thread_slot *thread = thread_slot_acquire(w->runtime, w);
+    const uint32_t before = atomic_load_explicit(&thread->turn, memory_order_relaxed);
+    bool busy = worker_has_work(w);
     worker_poll_once(w);
     /* To the nanosecond, and not to the slot: tests say when. */
     wheel_advance_exactly(&w->deadlines, w->now_ns);
     wheel_advance_exactly(&w->timers, w->now_ns);
     worker_fire_deadlines(w);
     timers_fire(w);
-    if (worker_something_to_do(w)) {
+    if (worker_has_work(w)) {
         busy = true;
         runq_choose_next(&w->queue, any);
         w->turns = POLL_TURNS - 1;
-        worker_run_coroutines(w, seat);
+        worker_run_coroutines(w, thread);
     }
-    bool user = atomic_load_explicit(&seat->turn, memory_order_relaxed) != before;
-    seat_leave(seat);
+    bool user = atomic_load_explicit(&thread->turn, memory_order_relaxed) != before;
+    thread_slot_release(thread);
     return user ? TURN_USER : busy ? TURN_INNER : TURN_IDLE;
 }
 
@@ -387,11 +387,11 @@ int worker_init(struct worker *w, struct runtime *rt, uint32_t index)
     w->index = index;
     w->ready_tail = &w->ready;
     w->completions_tail = &w->completions;
-    w->errands_tail = &w->errands;
+    w->poll_callbacks_tail = &w->poll_callbacks;
     w->stats = must_calloc(CLASSES_MAX, sizeof *w->stats);
     w->batch = simulation_here() == NULL ? ACTOR_BATCH : 1;
     w->batch_ns = simulation_here() == NULL ? ACTOR_BATCH_NS : 0;
-    sending_init(&w->sending);
+    call_batch_init(&w->call_batch);
     cycles_init(&w->clock);
     worker_clock(w);
     wheel_init(&w->deadlines, w->now_ns);
@@ -422,7 +422,7 @@ void worker_fini(struct worker *w)
         return;
     }
     worker_deliver(w); /* late answers: nobody waits for them, but they hold memory */
-    worker_run_errands(w);
+    worker_run_poll_callbacks(w);
     coroutine_cache_trim(w, 0);
     message_cache_flush(&w->runtime->messages, &w->messages);
     slab_cache_flush(&w->runtime->cells, &w->cells);

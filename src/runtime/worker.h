@@ -26,10 +26,10 @@
 #include "containers/runq.h"
 #include "containers/slab.h"
 #include "containers/wheel.h"
+#include "runtime/call_batch.h"
 #include "runtime/classes.h"
 #include "runtime/message.h"
-#include "runtime/seat.h"
-#include "runtime/sending.h"
+#include "runtime/thread_slot.h"
 
 struct actor;
 struct capability;
@@ -40,10 +40,10 @@ struct runtime;
 enum {
     POLL_TURNS = 256,        /* between two polls. A handler takes one, … */
     TURNS_EACH_NS = 256,     /* … and one more for each such time that it runs, … */
-    TURNS_MOST = 4,          /* … up to so many: a poll writes to sockets, which takes as long as 50 short handlers */
+    TURNS_MAX = 4,           /* … up to so many: a poll writes to sockets, which takes as long as 50 short handlers */
     POLL_NS = 1000000,       /* how long a poll may take before others take the worker's work, … */
     STEAL_NS = 100000,       /* … and how long after it they leave it alone */
-    REST_NS = 250000,        /* how long a worker sleeps that has found only work that it leaves to others */
+    NAP_NS = 250000,         /* how long a worker sleeps that has found only work that it leaves to others */
     ARM_NS = 20000000,       /* see coroutine_arm_waits */
     STREAMS_TRIED = 2,       /* so many connections are read on the chance that something has come */
     STREAK_MAX = 32,         /* callers and callees that run next in a row, while others wait in the run queue */
@@ -63,39 +63,39 @@ static inline uint32_t tick_now(void)
 /* Something that a worker is to do between two handlers, on the thread's own stack: there, and only there, handles of
  * its loop are opened, used and closed. The memory is the caller's, and must stay until run is called; only then may
  * the same errand be given again. */
-struct errand {
-    struct post post; /* first */
-    void (*run)(struct worker *w, struct errand *e);
-    struct errand *next;
+struct poll_callback {
+    struct deferred item; /* first */
+    void (*run)(struct worker *w, struct poll_callback *e);
+    struct poll_callback *next;
 };
 
 /* What worker 0 does to many processes, a little at a time: sweep.h. */
 struct sweep {
     struct spin lock; /* the jobs that wait */
     struct sweep_job *first, **last;
-    bool told; /* begin is on its way */
-    struct errand begin;
+    bool wake_pending; /* begin is on its way */
+    struct poll_callback begin;
     /* Its thread alone: */
     uint64_t forced_ns;            /* when a job goes on although others wait */
-    uint32_t asked;                /* where in its run queue those end that were asked last: runq_mark */
+    uint32_t queue_mark;           /* where in its run queue those end that were asked last: runq_mark */
     struct capability *capability; /* where the hand of passivation is, … */
     uint32_t shard, place;
-    uint64_t hand_ns; /* … and when to move it */
+    uint64_t cursor_ns; /* … and when to move it */
 };
 
 /* worker->sleeping. One whose loop has nothing to watch sleeps on that word itself: it wakes quicker than a loop. */
 enum { WORKER_AWAKE, WORKER_ON_FUTEX, WORKER_IN_LOOP };
 
 /* A connection that is read as soon as something comes: worker_read_on. */
-struct stream {
-    struct stream *next;
-    void (*read)(struct stream *s); /* reads what is there, without waiting; it may call worker_read_no_more */
+struct reply_stream {
+    struct reply_stream *next;
+    void (*read)(struct reply_stream *s); /* reads what is there, without waiting; it may call worker_read_no_more */
 };
 
 struct worker {
     /* Written by its thread only. Aligned, so that two workers share no cache line. */
     _Alignas(64) struct runtime *runtime;
-    _Atomic(struct seat *) seat; /* … but this: a thread that takes the worker over writes it */
+    _Atomic(struct thread_slot *) thread; /* … but this: a thread that takes the worker over writes it */
     uint32_t index;
     _Atomic uint32_t suspended; /* how many coroutines are; others read this and the next two */
     _Atomic uint64_t started;   /* processes that have started here, … */
@@ -110,7 +110,7 @@ struct worker {
     uint32_t streak;                                 /* see STREAK_MAX */
     uint32_t burst;                                  /* callers that went on before others: coroutine_resume_next */
     uint32_t turns;                                  /* since the last poll: POLL_TURNS */
-    struct sending sending;
+    struct call_batch call_batch;
     const struct actor *fetched; /* whose memory was asked for last: route_prepare */
     bool starts;                 /* the table lacked the process that was looked up last: it may lack the next, too */
     struct cycles clock;
@@ -126,20 +126,20 @@ struct worker {
     _Atomic(struct class_stats *) *stats;         /* CLASSES_MAX, by class index; entries appear and stay */
     struct sweep sweep;                           /* worker 0 */
     uint64_t sweep_ns;                            /* when sweep_turn is to be called */
-    struct stream *streams;                       /* see worker_read_on */
+    struct reply_stream *streams;                 /* see worker_read_on */
     _Atomic uint32_t stream_count;                /* read by others */
     bool polls;                                   /* it looks for work, and will run what it finds next */
-    bool stirred; /* something came after which more may come at once: see worker_stir */
-    struct errand *errands, **errands_tail;
+    bool expects_more; /* something came after which more may come at once: see worker_stir */
+    struct poll_callback *poll_callbacks, **poll_callbacks_tail;
     uint32_t batch; /* ACTOR_BATCH and ACTOR_BATCH_NS, but in a simulation one message */
     uint64_t batch_ns;
     bool ready_to_fini; /* worker_init has come that far */
 
     /* Written by others too: on lines of their own, since what is above is read with each call. */
     _Alignas(64) struct runq queue;
-    _Atomic(struct post *) inbound; /* the newest first */
+    _Atomic(struct deferred *) inbound; /* the newest first */
     _Atomic uint32_t sleeping;
-    _Atomic bool rests;       /* it sleeps for REST_NS at most: nobody needs to wake it for work that can be stolen */
+    _Atomic bool naps;        /* it sleeps for REST_NS at most: nobody needs to wake it for work that can be stolen */
     _Atomic uint64_t busy_ns; /* when others may take its work */
 
     struct spin timers_lock;      /* timers; no other lock is taken with it */
@@ -158,20 +158,21 @@ struct worker {
  * also is whose worker was given to another one. After a worker, worker_leave or a switch of stacks must follow. */
 static ON_PATH struct worker *worker_enter(void)
 {
-    struct seat *seat = seat_current();
-    return seat != NULL && (seat_go_in(seat) || seat_enter_slow(seat)) ? seat->worker : NULL;
+    struct thread_slot *thread = thread_slot_current();
+    return thread != NULL && (thread_slot_enter_runtime(thread) || thread_slot_enter_slow(thread)) ? thread->worker
+                                                                                                   : NULL;
 }
 
 /* Goes back to user code. */
 static inline void worker_leave(struct worker *w)
 {
-    seat_go_out(atomic_load_explicit(&w->seat, memory_order_relaxed));
+    thread_slot_leave_runtime(atomic_load_explicit(&w->thread, memory_order_relaxed));
 }
 
 /* The coroutine that the calling thread of w is on; NULL: on its own stack. */
 static inline struct coroutine *worker_running(struct worker *w)
 {
-    return atomic_load_explicit(&w->seat, memory_order_relaxed)->running;
+    return atomic_load_explicit(&w->thread, memory_order_relaxed)->running;
 }
 
 /* Prepares a worker in the caller's memory, which must be zero. MESH_ESYSTEM; worker_fini is for a worker whose init
@@ -183,7 +184,7 @@ void worker_fini(struct worker *w);
 void worker_run(void *arg);
 
 /* What a worker has done in a turn. */
-enum worker_did {
+enum worker_turn_result {
     TURN_IDLE,  /* there was nothing to do */
     TURN_INNER, /* something for the worker itself */
     TURN_USER,  /* a handler, a task or a completion */
@@ -192,32 +193,33 @@ enum worker_did {
 /* For a thread that simulates (base/simulation.h) and is not in a handler: polls, and runs one handler, or the next
  * stretch of one that was suspended. any: a number that chooses among the processes that have messages; 0: the one that
  * has waited longest. */
-enum worker_did worker_turn(struct worker *w, uint64_t any);
+enum worker_turn_result worker_turn(struct worker *w, uint64_t any);
 
 /* When a simulated worker that had nothing to do has to turn again; UINT64_MAX: not before something comes. */
 uint64_t worker_next_ns(struct worker *w);
 
 /* Hands something to a worker, which delivers it between two handlers. Any thread. */
-void worker_post(struct worker *w, struct post *p);
+void worker_defer(struct worker *w, struct deferred *p);
 
 /* Has an errand run at the worker's next poll, after those given before: within POLL_TURNS, or at once when it has
  * nothing to do. What is given while the runtime ends is run by worker_fini at the latest. Any thread. */
-void worker_errand(struct worker *w, struct errand *e);
+void worker_defer_to_poll(struct worker *w, struct poll_callback *e);
 
 /* Registers a connection on which replies arrive: before the worker sleeps it reads there for a while, even if another
  * worker polls. Only in errands and in callbacks of the loop. */
-void worker_read_on(struct worker *w, struct stream *s);
-void worker_read_no_more(struct worker *w, struct stream *s);
+void worker_add_stream(struct worker *w, struct reply_stream *s);
+void worker_remove_stream(struct worker *w, struct reply_stream *s);
 
 /* A process that waits in a run queue, and how many messages wait for it. */
-struct queued {
+struct queued_process {
     uint64_t number;
     uint32_t messages;
 };
 
 /* Looks at up to max places of a run queue: at, at + step, at + 2 * step, … Writes the processes that it finds there,
  * and returns how many. *end: the queue is not that long. Any thread. */
-uint32_t worker_look(struct worker *w, uint32_t at, uint32_t step, struct queued *found, uint32_t max, bool *end);
+uint32_t worker_inspect_queue(struct worker *w, uint32_t at, uint32_t step, struct queued_process *found, uint32_t max,
+                              bool *end);
 
 /* Queues work, and sees to it that a worker runs it. from: the calling worker or NULL. */
 void worker_queue(struct runtime *rt, struct worker *from, struct work work);
@@ -245,9 +247,9 @@ static ON_PATH uint64_t worker_clock(struct worker *w)
 
 /* Something has come that may be a part of more, such as an answer: the worker polls for a while before it sleeps. A
  * sign of life of another node is nothing like that. The worker itself. */
-static inline void worker_stir(struct worker *w)
+static inline void worker_expect_more(struct worker *w)
 {
-    w->stirred = true;
+    w->expects_more = true;
 }
 
 /* The cache for message_get and message_put: of the running worker, or with w NULL none. */

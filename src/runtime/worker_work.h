@@ -7,7 +7,7 @@
 struct worker;
 
 /* Runs the errands that have been delivered. Its thread, on its own stack. */
-void worker_run_errands(struct worker *w);
+void worker_run_poll_callbacks(struct worker *w);
 
 /* Whether another worker has work; late: … that it does not get to. */
 bool worker_others_have_work(struct worker *w, bool late);

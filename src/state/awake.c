@@ -10,8 +10,8 @@
 
 #include "base/alloc.h"
 #include "runtime/actor.h"
+#include "runtime/incoming.h"
 #include "runtime/runtime.h"
-#include "runtime/served.h"
 #include "runtime/sweep.h"
 #include "state/snapshots.h"
 #include "state/snapshots_shard.h"
@@ -28,10 +28,10 @@ struct awake_job {
 /* Has it start, by a message that asks for nothing else. A shard that is not held any more has taken the mark along. */
 static void awake_start_one(struct runtime *rt, const mesh_store_key *key)
 {
-    struct served s = {.id = key->id, .signal = MESSAGE_WAKE, .permit = 1};
+    struct incoming_request s = {.id = key->id, .signal = MESSAGE_WAKE, .permit = 1};
     int rc = runtime_class_here(rt, key->module, key->capability, &s.class);
     if (rc == MESH_OK)
-        rc = served_send(rt, NULL, &s);
+        rc = incoming_send_to_id(rt, NULL, &s);
     if (rc == MESH_EMOVED)
         return;
     const bool stays = rc != MESH_OK || (s.class->module->ops.restore != NULL && s.class->state_ops->in_memory);
@@ -56,12 +56,12 @@ static bool awake_step(struct runtime *rt, struct worker *w, struct sweep_job *a
 
 void awake_start(struct runtime *rt, struct capability *cap, uint32_t shard)
 {
-    struct row *row = &cap->rows[shard];
+    struct local_shard *local = &cap->local_shards[shard];
     if (atomic_load_explicit(&rt->state->snapshots.awake, memory_order_acquire) == 0)
         return;
-    spin_lock(&row->lock);
-    const bool ready = row->held && !row->asks;
-    spin_unlock(&row->lock);
+    spin_lock(&local->lock);
+    const bool ready = local->held && !local->guarded;
+    spin_unlock(&local->lock);
     if (!ready)
         return;
     struct awake_job *job = must_calloc(1, sizeof *job);

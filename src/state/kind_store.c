@@ -9,7 +9,7 @@
 #include "base/clock.h"
 #include "runtime/epochs.h"
 #include "runtime/process.h"
-#include "runtime/process_life.h"
+#include "runtime/process_activation.h"
 #include "runtime/runtime.h"
 #include "runtime/tracing.h"
 #include "state/merge.h"
@@ -90,7 +90,7 @@ static int kind_load(struct runtime *rt, struct actor *a, mesh_buf *out, uint32_
     const mesh_store_key key = state_key_of(a);
     const int rc = state_read(rt, &key, out);
     const uint64_t epoch = rc == MESH_OK ? kind_stored_epoch(rt, &key) : 0;
-    const bool partitioned = atomic_load_explicit(&rt->apart, memory_order_relaxed) != 0;
+    const bool partitioned = atomic_load_explicit(&rt->partition_tick, memory_order_relaxed) != 0;
     kind_set_ancestor(rt, a, rc == MESH_OK ? mesh_buf_term(out) : (mesh_term){0}, epoch);
     *changed = partitioned ? state_changed_of_epoch(rt, epoch) : STATE_LONG_AGO;
     return rc;

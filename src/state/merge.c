@@ -9,11 +9,11 @@
 
 #include "base/clock.h"
 #include "placement/phash2.h"
-#include "runtime/bonds.h"
+#include "runtime/incoming.h"
 #include "runtime/process.h"
-#include "runtime/process_life.h"
+#include "runtime/process_activation.h"
+#include "runtime/relations.h"
 #include "runtime/runtime.h"
-#include "runtime/served.h"
 #include "state/snapshots_shard.h"
 #include "state/state.h"
 
@@ -26,9 +26,11 @@ uint64_t merge_hash(const struct runtime *rt, mesh_term snapshot)
 
 struct saved_state merge_describe(const struct runtime *rt, const struct actor *a, mesh_term snapshot)
 {
-    const struct bonds *bonds = a->bonds;
-    const bool only_read = bonds != NULL && bonds->mark != 0 && bonds->mark == merge_hash(rt, snapshot);
-    const uint32_t changed = only_read ? bonds->unchanged : atomic_load_explicit(&a->last_use, memory_order_relaxed);
+    const struct relations *relations = a->relations;
+    const bool only_read =
+        relations != NULL && relations->baseline_hash != 0 && relations->baseline_hash == merge_hash(rt, snapshot);
+    const uint32_t changed =
+        only_read ? relations->baseline_changed : atomic_load_explicit(&a->last_use, memory_order_relaxed);
     return (struct saved_state){.version.changed = changed, .snapshot = snapshot};
 }
 
@@ -38,20 +40,20 @@ void merge_mark(struct coroutine *c, struct actor *a)
     mesh_buf_init(&now);
     if (a->class->module->ops.snapshot != NULL && state_take_snapshot(c, a, &now) == MESH_OK) {
         const struct saved_state own = merge_describe(c->self.runtime, a, mesh_buf_term(&now));
-        struct bonds *bonds = bonds_of(a);
-        bonds->unchanged = own.version.changed;
-        bonds->mark = merge_hash(c->self.runtime, own.snapshot);
+        struct relations *relations = relations_of(a);
+        relations->baseline_changed = own.version.changed;
+        relations->baseline_hash = merge_hash(c->self.runtime, own.snapshot);
     }
     mesh_buf_fini(&now);
 }
 
 void merge_outdate(struct runtime *rt, struct capability *cap, uint32_t shard)
 {
-    struct row *row = &cap->rows[shard];
-    spin_lock(&row->lock);
-    for (uint32_t i = 0; i < row->count; i++)
-        atomic_store_explicit(&row->actors[i]->last_use, STATE_LONG_AGO, memory_order_relaxed);
-    spin_unlock(&row->lock);
+    struct local_shard *local = &cap->local_shards[shard];
+    spin_lock(&local->lock);
+    for (uint32_t i = 0; i < local->count; i++)
+        atomic_store_explicit(&local->actors[i]->last_use, STATE_LONG_AGO, memory_order_relaxed);
+    spin_unlock(&local->lock);
     snapshots_set_changed(&rt->state->snapshots, cap->name, shard, cap->shards, STATE_LONG_AGO);
 }
 
@@ -76,17 +78,17 @@ bool merge_is_required(struct runtime *rt, const mesh_store_key *key, const stru
 /* The shard may be waiting for this very state, so the message is permitted to start the process. */
 static uint64_t merge_permit(const struct class *class, mesh_bytes id)
 {
-    struct row *row = &class->capability->rows[phash2_range(id, class->capability->shards)];
-    spin_lock(&row->lock);
-    const uint64_t epoch = row->held ? row->epoch : 0;
-    spin_unlock(&row->lock);
+    struct local_shard *local = &class->capability->local_shards[phash2_range(id, class->capability->shards)];
+    spin_lock(&local->lock);
+    const uint64_t epoch = local->held ? local->epoch : 0;
+    spin_unlock(&local->lock);
     return epoch != 0 ? epoch : 1;
 }
 
 int merge_send(struct runtime *rt, const mesh_store_key *key, const struct saved_state *state, mesh_bytes peer)
 {
     const struct state_version *v = &state->version;
-    struct served s = {.id = key->id, .conflict = true};
+    struct incoming_request s = {.id = key->id, .conflict = true};
     mesh_buf payload;
     int rc = runtime_class_here(rt, key->module, key->capability, &s.class);
     if (rc != MESH_OK)
@@ -96,7 +98,7 @@ int merge_send(struct runtime *rt, const mesh_store_key *key, const struct saved
     if (rc == MESH_OK) {
         s.payload = mesh_buf_term(&payload);
         s.permit = merge_permit(s.class, key->id);
-        rc = served_send(rt, NULL, &s);
+        rc = incoming_send_to_id(rt, NULL, &s);
     }
     mesh_buf_fini(&payload);
     return rc;
@@ -117,7 +119,7 @@ void merge_requeue(struct runtime *rt, const struct class *class, mesh_bytes id,
 {
     struct merge merge;
     if (merge_decode(m, &merge) == MESH_OK)
-        rt->state->requeue(rt->elsewhere.context, class, id, &merge.incoming);
+        rt->state->requeue(rt->routing.context, class, id, &merge.incoming);
 }
 
 /* ---- The merge ---- */

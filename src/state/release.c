@@ -9,7 +9,7 @@
 #include "base/alloc.h"
 #include "base/container_of.h"
 #include "runtime/process.h"
-#include "runtime/process_life.h"
+#include "runtime/process_activation.h"
 #include "runtime/route_pid.h"
 #include "runtime/runtime.h"
 #include "runtime/shard.h"
@@ -58,7 +58,7 @@ static void release_emit(const struct release *r, const struct class *class, mes
     r->ops->snapshot(r->context, &key, &winner);
     if (two && loser.version.changed != STATE_UNCHANGED && !saved_snapshots_equal(&winner, &loser) &&
         rt->state->requeue != NULL)
-        rt->state->requeue(rt->elsewhere.context, class, id, &loser);
+        rt->state->requeue(rt->routing.context, class, id, &loser);
     snapshots_free(&rt->state->snapshots, entry);
 }
 
@@ -113,13 +113,13 @@ static void release_visit(struct runtime *rt, struct worker *w, const struct sha
 {
     const struct release *r = scan->group->context;
     char id[MESH_ID_MAX];
-    struct look look;
-    if (!route_look(rt, p->number, &look, id))
+    struct process_info look;
+    if (!route_inspect(rt, p->number, &look, id))
         return;
     const mesh_store_key key = {
         .capability = r->capability->name, .module = look.class->module->ops.name, .id = {id, look.id_len}};
     const struct signal request = {.kind = MESSAGE_RELEASE, .term = {.data = (const uint8_t *)id, .len = key.id.len}};
-    const bool busy = p->busy || p->owes;
+    const bool busy = p->busy || p->has_deferred;
     if (busy)
         r->ops->busy(r->context, &key);
     if (!shard_request_end(rt, w, p->number, request, busy ? scan->group : scan->second) && busy)
@@ -130,7 +130,7 @@ static void release_visit(struct runtime *rt, struct worker *w, const struct sha
 static bool release_is_passivated(void *context, const mesh_store_key *key)
 {
     const struct release *r = context;
-    return !shard_lives(r->capability, r->shard, key);
+    return !shard_has_process(r->capability, r->shard, key);
 }
 
 static void release_emit_passivated(void *context, const mesh_store_key *key, const struct saved_state *state)

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "runtime/process.h"
-#include "runtime/process_life.h"
+#include "runtime/process_activation.h"
 #include "runtime/runtime.h"
 #include "runtime/stats.h"
 #include "state/merge.h"
@@ -72,10 +72,10 @@ mesh_store_key state_key_of(struct actor *a)
 
 uint64_t state_hold_epoch(const struct actor *a)
 {
-    struct row *row = actor_row(a);
-    spin_lock(&row->lock);
-    const uint64_t epoch = row->epoch;
-    spin_unlock(&row->lock);
+    struct local_shard *local = actor_shard(a);
+    spin_lock(&local->lock);
+    const uint64_t epoch = local->epoch;
+    spin_unlock(&local->lock);
     return epoch;
 }
 

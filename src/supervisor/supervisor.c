@@ -222,7 +222,7 @@ static int supervisor_ensure_capability(struct runtime *rt)
         if (rc == MESH_OK) {
             uint64_t epoch = epochs_next(rt);
             for (uint32_t i = 0; i < SUPERVISED_SHARDS; i++) {
-                shard_ask(cap, i, true);
+                shard_set_guarded(cap, i, true);
                 shard_hold(cap, i, epoch);
             }
             cap->supervised = true;

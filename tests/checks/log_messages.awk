@@ -4,7 +4,7 @@
 BEGIN {
     logs = "(^|[^a-z_])(log_(write|text|limited|emit)|process_log|state_report_failure|action_log_snapshot|epmd_io_log_client)\\("
     given["src/base/log.c"] = given["src/base/log.h"] = given["src/node/actions.c"] = 1
-    given["src/runtime/process_life.c"] = given["src/state/state.c"] = 1
+    given["src/runtime/process_activation.c"] = given["src/state/state.c"] = 1
     given["src/distribution/epmd_server_io.c"] = 1
 }
 

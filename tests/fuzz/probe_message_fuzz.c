@@ -12,14 +12,14 @@ static void must(bool ok)
         abort();
 }
 
-static bool same_wait(const struct chase_wait *a, const struct chase_wait *b)
+static bool same_wait(const struct probe_wait *a, const struct probe_wait *b)
 {
     return a->pid == b->pid && a->call == b->call && a->since_us == b->since_us;
 }
 
-static void must_be_same(const struct deadlock_question *a, const struct deadlock_question *b)
+static void must_be_same(const struct deadlock_probe *a, const struct deadlock_probe *b)
 {
-    const struct chase *x = &a->chase, *y = &b->chase;
+    const struct probe *x = &a->probe, *y = &b->probe;
     must(x->stage == y->stage && x->left == y->left && x->steps == y->steps && x->span == y->span);
     must(x->node == y->node && x->age_us == y->age_us && x->sum == y->sum && x->counted_sum == y->counted_sum);
     must(same_wait(&x->at, &y->at) && same_wait(&x->mark, &y->mark) && same_wait(&x->victim, &y->victim) &&
@@ -29,14 +29,14 @@ static void must_be_same(const struct deadlock_question *a, const struct deadloc
 }
 
 /* The processes that it comes by all wait for each other, so that it goes on for as long as it may. */
-static void walk(struct chase q)
+static void walk(struct probe q)
 {
-    enum chase_next next = CHASE_GO_ON;
-    for (uint32_t i = 0; next == CHASE_GO_ON; i++) {
-        const struct chase_sight sight = {
-            .waits = true, .wait = {.pid = i % 7 + 1, .call = i % 7 + 1}, .age_us = UINT64_MAX, .call = CHASE_QUEUED};
-        must(i < 16 * CHASE_RING_MAX);
-        next = chase_step(&q, &sight);
+    enum probe_next next = PROBE_FORWARD;
+    for (uint32_t i = 0; next == PROBE_FORWARD; i++) {
+        const struct probe_observation sight = {
+            .waits = true, .wait = {.pid = i % 7 + 1, .call = i % 7 + 1}, .age_us = UINT64_MAX, .call = PROBE_QUEUED};
+        must(i < 16 * PROBE_CYCLE_MAX);
+        next = probe_step(&q, &sight);
     }
 }
 
@@ -51,6 +51,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     must(probe_message_read(mesh_buf_bytes(&out), &again) == MESH_OK);
     must_be_same(&message.probe, &again.probe);
     mesh_buf_fini(&out);
-    walk(message.probe.chase);
+    walk(message.probe.probe);
     return 0;
 }

@@ -5,11 +5,11 @@
 #include <mesh.h>
 
 #include "base/clock.h"
-#include "runtime/sending.h"
+#include "runtime/call_batch.h"
 #include "unit/check.h"
 #include "workers.h"
 
-enum { WORKERS = 2, CALLERS = WORKERS * (SENDING_MAX + 6), CALLS = 40, LIFE = 97 };
+enum { WORKERS = 2, CALLERS = WORKERS * (CALL_BATCH_MAX + 6), CALLS = 40, LIFE = 97 };
 
 /* Of the two capabilities. Plain numbers: the handlers of a process must not overlap. */
 static int handled[2];
@@ -90,7 +90,7 @@ static void each_call_is_handled_once_by_its_process(void **state)
 
 /* ---- Deadlines on a worker that never rests ---- */
 
-enum { BUSY = 2 * SENDING_USUAL, THINK_NS = 3000000 };
+enum { BUSY = 2 * CALL_BATCH_USUAL, THINK_NS = 3000000 };
 
 static atomic_bool done;
 
@@ -127,7 +127,7 @@ static int wait_in_vain(mesh_node *node, void *arg)
     int wrong = 0;
     (void)arg;
     for (size_t i = 0; i < sizeof timeouts_ms / sizeof *timeouts_ms; i++) {
-        for (int k = 0; k < SENDING_WARY; k++)
+        for (int k = 0; k < CALL_BATCH_EAGER; k++)
             wrong += call_moody(node, 1, MESH_NEVER) != MESH_OK;
         const uint64_t from_ns = clock_now_ns() + THINK_NS;
         while (clock_now_ns() < from_ns)

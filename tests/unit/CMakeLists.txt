@@ -35,7 +35,7 @@ target_link_options(unit_runtime_pages PRIVATE
 mesh_test(unit base_descriptors base/descriptors_test.c STATIC RELEASE_ONLY) # sanitizers open files themselves
 target_link_options(unit_base_descriptors PRIVATE
     -Wl,--wrap=sched_getaffinity -Wl,--wrap=uv_loop_init -Wl,--wrap=uv_run)
-mesh_test(unit runtime_errand runtime/errand_test.c api/agent.c)
+mesh_test(unit runtime_poll_callback runtime/poll_callback_test.c api/agent.c)
 mesh_test(unit runtime_caches runtime/caches_test.c api/agent.c)
 mesh_test(unit runtime_throttled runtime/throttled_test.c api/agent.c RELEASE_ONLY)
 mesh_test(unit durable_steps durable/durable_test.c api/agent.c store/fake.c)
@@ -49,7 +49,7 @@ mesh_test(unit durable_posts durable/posts_test.c store/fake.c NOT_UNDER thread)
 mesh_test(unit durable_reminders durable/reminders_test.c store/fake.c NOT_UNDER thread)
 mesh_test(unit durable_keys durable/keys_test.c api/agent.c store/fake.c)
 mesh_test(unit containers_backoff containers/backoff_test.c)
-mesh_test(unit runtime_bonds runtime/bonds_test.c ONE_THREAD)
+mesh_test(unit runtime_relations runtime/relations_test.c ONE_THREAD)
 mesh_test(unit supervisor_supervise supervisor/supervise_test.c ONE_THREAD)
 mesh_test(unit runtime_watchdog runtime/watchdog_test.c)
 mesh_test(unit state_snapshots state/snapshots_test.c)

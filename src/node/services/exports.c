@@ -10,8 +10,8 @@
 #include "base/list.h"
 #include "base/wait.h"
 #include "otp/spawn.h"
+#include "runtime/incoming.h"
 #include "runtime/runtime.h"
-#include "runtime/served.h"
 #include "runtime/task.h"
 #include "runtime/ticket.h"
 
@@ -124,7 +124,7 @@ static int exports_run_task(mesh_node *node, void *arg)
 {
     struct exports_call *o = arg;
     int rc = o->fn(o->context, node, o->from, (mesh_term){o->args, o->args_len, MESH_TERM_SOUND});
-    served_returned(o->from, rc);
+    incoming_returned(o->from, rc);
     exports_count_returned(o->export);
     exports_release_call(o);
     return MESH_OK;
@@ -160,7 +160,7 @@ static struct exports_call *exports_create_call(struct exports_entry *x, const s
         .export = x, .requester = call->requester, .token = call->token, .args_len = call->args.len};
     atomic_init(&o->refs, 2);
     memcpy(o->args, call->args.data, call->args.len);
-    if (served_open(x->exports->runtime, call->worker, exports_on_reply, o, &o->from) == MESH_OK)
+    if (incoming_open(x->exports->runtime, call->worker, exports_on_reply, o, &o->from) == MESH_OK)
         return o;
     free(o);
     return NULL;
@@ -175,7 +175,7 @@ static enum spawn_outcome exports_start(struct exports_entry *x, const struct sp
     if (outcome == SPAWN_LATER) {
         task_start_on(x->exports->runtime, call->worker, exports_run_task, o);
     } else {
-        served_unopen(x->exports->runtime, call->worker, o->from);
+        incoming_cancel(x->exports->runtime, call->worker, o->from);
         free(o);
     }
     return outcome;

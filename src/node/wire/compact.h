@@ -35,7 +35,7 @@ struct compact_request {
     uint64_t clock, left_ms;
     mesh_bytes capability, module, id;
     mesh_bytes payload, init_arg; /* empty for nil */
-    const struct link_of_chain *chain;
+    const struct chain_entry *chain;
     uint32_t chain_count;
     uint64_t chain_hash; /* XORed into each element's `call` when encoding */
 };

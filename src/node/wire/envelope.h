@@ -58,7 +58,7 @@ struct envelope {
     mesh_term payload, init_arg;   /* NULL data for nil */
     const mesh_trace *traceparent; /* may be NULL */
     uint32_t chain_count;
-    struct link_of_chain chain[MESSAGE_CHAIN_MAX]; /* each `call` is XORed with its node's hash */
+    struct chain_entry chain[MESSAGE_CHAIN_MAX]; /* each `call` is XORed with its node's hash */
 
     /* reply */
     int error;       /* if MESH_OK, `value` is the reply */

@@ -5,7 +5,7 @@
 
 /* ---- encoding ---- */
 
-static int probe_message_put_wait(mesh_buf *out, const struct chase_wait *wait)
+static int probe_message_put_wait(mesh_buf *out, const struct probe_wait *wait)
 {
     int rc = mesh_put_tuple(out, 3);
     rc = rc == MESH_OK ? mesh_put_uint(out, wait->pid) : rc;
@@ -13,16 +13,16 @@ static int probe_message_put_wait(mesh_buf *out, const struct chase_wait *wait)
     return rc == MESH_OK ? mesh_put_uint(out, wait->since_us) : rc;
 }
 
-static int probe_message_put_waits(mesh_buf *out, const struct chase *c)
+static int probe_message_put_waits(mesh_buf *out, const struct probe *c)
 {
-    const struct chase_wait *waits[] = {&c->at, &c->mark, &c->victim, &c->asker};
+    const struct probe_wait *waits[] = {&c->at, &c->mark, &c->victim, &c->initiator};
     int rc = mesh_put_tuple(out, 4);
     for (int i = 0; i < 4 && rc == MESH_OK; i++)
         rc = probe_message_put_wait(out, waits[i]);
     return rc;
 }
 
-static int probe_message_put_ring(mesh_buf *out, const struct deadlock_question *q)
+static int probe_message_put_ring(mesh_buf *out, const struct deadlock_probe *q)
 {
     int rc = q->named > 0 ? mesh_put_list(out, q->named) : MESH_OK;
     for (uint32_t at = 0; rc == MESH_OK && at < q->names_len;) {
@@ -44,8 +44,8 @@ static int probe_message_put_to(mesh_buf *out, const struct probe_message *messa
 
 int probe_message_write(const struct probe_message *message, mesh_buf *out)
 {
-    const struct deadlock_question *q = &message->probe;
-    const struct chase *c = &q->chase;
+    const struct deadlock_probe *q = &message->probe;
+    const struct probe *c = &q->probe;
     mesh_buf to, waits, ring;
     mesh_buf_init(&to);
     mesh_buf_init(&waits);
@@ -72,15 +72,15 @@ static bool probe_message_is_name(mesh_bytes name)
     return name.len > 0 && name.len < MESH_NAME_SIZE && memchr(name.data, 0, name.len) == NULL;
 }
 
-static bool probe_message_read_waits(mesh_term term, struct chase *c)
+static bool probe_message_read_waits(mesh_term term, struct probe *c)
 {
     return mesh_match(term, "{{~u, ~u, ~u}, {~u, ~u, ~u}, {~u, ~u, ~u}, {~u, ~u, ~u}}", &c->at.pid, &c->at.call,
                       &c->at.since_us, &c->mark.pid, &c->mark.call, &c->mark.since_us, &c->victim.pid, &c->victim.call,
-                      &c->victim.since_us, &c->asker.pid, &c->asker.call, &c->asker.since_us) == MESH_OK;
+                      &c->victim.since_us, &c->initiator.pid, &c->initiator.call, &c->initiator.since_us) == MESH_OK;
 }
 
 /* Copies the cycle's {Module, Id} terms verbatim, for the error reason. Fails if they are too long or malformed. */
-static bool probe_message_read_ring(mesh_term ring, struct deadlock_question *q)
+static bool probe_message_read_ring(mesh_term ring, struct deadlock_probe *q)
 {
     mesh_reader r = mesh_reader_of(ring);
     uint32_t count = 0;
@@ -109,8 +109,8 @@ static bool probe_message_read_to(mesh_term to, struct probe_message *message)
 
 static bool probe_message_read_all(mesh_term term, struct probe_message *message)
 {
-    struct deadlock_question *q = &message->probe;
-    struct chase *c = &q->chase;
+    struct deadlock_probe *q = &message->probe;
+    struct probe *c = &q->probe;
     uint32_t stage = 0;
     mesh_term to, waits, ring;
     if (mesh_match(term,
@@ -119,8 +119,8 @@ static bool probe_message_read_all(mesh_term term, struct probe_message *message
                    &to, &q->hops, &stage, &c->left, &c->steps, &c->span, &c->node, &c->age_us, &c->sum, &c->counted_sum,
                    &waits, &ring) != MESH_OK)
         return false;
-    c->stage = (enum chase_stage)stage;
-    return stage <= CHASE_CONFIRM && c->left <= 4 * CHASE_RING_MAX && probe_message_read_to(to, message) &&
+    c->stage = (enum probe_stage)stage;
+    return stage <= PROBE_CONFIRM && c->left <= 4 * PROBE_CYCLE_MAX && probe_message_read_to(to, message) &&
            probe_message_read_waits(waits, c) && probe_message_read_ring(ring, q);
 }
 

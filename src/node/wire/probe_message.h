@@ -13,7 +13,7 @@ struct probe_message {
     mesh_bytes capability, module, id; /* if the callee was called by id */
     uint64_t server;                   /* its pid's number, if called by pid */
     mesh_term call_id;                 /* with `server`: the {Pid, Tag} that identifies the call */
-    struct deadlock_question probe;    /* only the fields that are on the wire */
+    struct deadlock_probe probe;       /* only the fields that are on the wire */
 };
 
 /* Replaces the content of `out` with the encoded message. Errors: MESH_ENOMEM. */

@@ -11,7 +11,7 @@
 #include <string.h>
 
 #include "property/random.h"
-#include "runtime/chase.h"
+#include "runtime/probe.h"
 #include "unit/check.h"
 
 enum {
@@ -59,7 +59,7 @@ struct world {
     bool wild;
     struct process process[PROCESSES_MAX];
     struct call call[CALLS_MAX];
-    struct chase question[QUESTIONS_MAX];
+    struct probe question[QUESTIONS_MAX];
     int taken_back, false_ones;
 };
 
@@ -216,10 +216,10 @@ static void turn_of_call(struct world *w)
 
 /* ---- Questions ---- */
 
-static struct chase_wait wait_of(const struct world *w, int p)
+static struct probe_wait wait_of(const struct world *w, int p)
 {
     const int call = w->process[p].waits;
-    return (struct chase_wait){.pid = (uint64_t)p + 1,
+    return (struct probe_wait){.pid = (uint64_t)p + 1,
                                .call = w->without == RULE_NUMBERS ? 1 : (uint64_t)call,
                                .since_us = (uint64_t)w->call[call].since};
 }
@@ -238,27 +238,27 @@ static void ask(struct world *w, int p)
     if (age < (int64_t)ASK_AFTER << a->asked)
         return;
     a->asked += a->asked < 8;
-    const struct chase_wait wait = wait_of(w, p);
-    chase_begin(&w->question[w->question_count++], &wait, node_of(p), (uint64_t)age);
+    const struct probe_wait wait = wait_of(w, p);
+    probe_begin(&w->question[w->question_count++], &wait, node_of(p), (uint64_t)age);
 }
 
-static enum chase_call call_seen(const struct world *w, const struct chase *q)
+static enum probe_call call_seen(const struct world *w, const struct probe *q)
 {
     const int from = (int)q->at.pid - 1, call = w->process[from].waits;
     if (w->without == RULE_CALL_IS_THERE)
-        return CHASE_QUEUED;
+        return PROBE_QUEUED;
     if (w->without != RULE_NUMBERS && w->call[q->at.call].state == CALL_QUEUED)
-        return CHASE_QUEUED;
+        return PROBE_QUEUED;
     if (w->without != RULE_NUMBERS)
-        return w->call[q->at.call].state == CALL_BEGUN ? CHASE_BEGUN : CHASE_GONE;
+        return w->call[q->at.call].state == CALL_BEGUN ? PROBE_BEGUN : PROBE_GONE;
     if (call == NOBODY)
-        return CHASE_GONE;
-    return w->call[call].state == CALL_QUEUED  ? CHASE_QUEUED
-           : w->call[call].state == CALL_BEGUN ? CHASE_BEGUN
-                                               : CHASE_GONE;
+        return PROBE_GONE;
+    return w->call[call].state == CALL_QUEUED  ? PROBE_QUEUED
+           : w->call[call].state == CALL_BEGUN ? PROBE_BEGUN
+                                               : PROBE_GONE;
 }
 
-static void take_back(struct world *w, const struct chase_wait *victim)
+static void take_back(struct world *w, const struct probe_wait *victim)
 {
     const int from = (int)victim->pid - 1,
               call = w->without == RULE_NUMBERS ? w->process[from].waits : (int)victim->call;
@@ -278,23 +278,23 @@ static void turn_of_question(struct world *w)
     if (w->question_count == 0)
         return;
     const size_t at = random_below(&w->random, (size_t)w->question_count);
-    struct chase *q = &w->question[at];
+    struct probe *q = &w->question[at];
     const int to = w->without == RULE_NUMBERS ? whom(w, (int)q->at.pid - 1) : w->call[q->at.call].to;
-    struct chase_sight sight = {.waits = to >= 0 && w->process[to].waits != NOBODY};
+    struct probe_observation sight = {.waits = to >= 0 && w->process[to].waits != NOBODY};
     if (sight.waits) {
         sight.wait = wait_of(w, to);
         sight.node = node_of(to);
         sight.age_us = (uint64_t)(w->now - w->call[w->process[to].waits].since);
         sight.call = call_seen(w, q);
     }
-    enum chase_next next = chase_step(q, &sight);
-    if (next == CHASE_TAKE_BACK)
+    enum probe_next next = probe_step(q, &sight);
+    if (next == PROBE_BREAK_CYCLE)
         take_back(w, &q->at);
-    if (w->without == RULE_CONFIRM && next == CHASE_GO_ON && q->stage == CHASE_CONFIRM) {
+    if (w->without == RULE_CONFIRM && next == PROBE_FORWARD && q->stage == PROBE_CONFIRM) {
         take_back(w, &q->victim);
-        next = CHASE_END;
+        next = PROBE_END;
     }
-    if (next != CHASE_GO_ON)
+    if (next != PROBE_FORWARD)
         *q = w->question[--w->question_count];
 }
 

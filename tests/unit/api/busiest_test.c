@@ -217,10 +217,10 @@ static void processes_start_and_end_while_sampled(void **state)
 /* Looks at a run queue of `count` actors, of which the i-th has i + 1 messages, by parts. */
 static void check_queue(struct worker *w, uint32_t count, uint32_t step, uint32_t max)
 {
-    struct queued found[8];
+    struct queued_process found[8];
     uint32_t seen = 0, at = 0;
     for (bool end = false; !end; at += step * max) {
-        uint32_t n = worker_look(w, at, step, found, max, &end);
+        uint32_t n = worker_inspect_queue(w, at, step, found, max, &end);
         assert_true(n <= max);
         for (uint32_t i = 0; i < n; i++, seen++)
             assert_int_equal(found[i].messages, seen * step + 1);

@@ -153,13 +153,13 @@ static void a_link_with_read_delay_delivers_everything(void **state)
 
 /* A worker of a, which sends numbers between its other work. */
 struct packer {
-    struct errand errand;
+    struct poll_callback deferred;
     struct net_link *link;
     int64_t sender, sent;
     _Atomic int *left; /* of those that have not sent all */
 };
 
-static void pack_numbers(struct worker *w, struct errand *e)
+static void pack_numbers(struct worker *w, struct poll_callback *e)
 {
     enum { AT_ONCE = 500 };
     struct packer *p = (struct packer *)e;
@@ -171,7 +171,7 @@ static void pack_numbers(struct worker *w, struct errand *e)
         p->sent++;
     }
     if (p->sent < NUMBERS)
-        worker_errand(w, e);
+        worker_defer_to_poll(w, e);
     else
         atomic_fetch_sub(p->left, 1);
 }
@@ -188,8 +188,8 @@ static void workers_batch_their_messages(void **state)
     struct net_link *link = party_link(&a, b.name);
     left = (int)count;
     for (uint32_t i = 0; i < count; i++) {
-        packers[i] = (struct packer){.errand.run = pack_numbers, .link = link, .sender = i, .left = &left};
-        worker_errand(&rt->workers[i], &packers[i].errand);
+        packers[i] = (struct packer){.deferred.run = pack_numbers, .link = link, .sender = i, .left = &left};
+        worker_defer_to_poll(&rt->workers[i], &packers[i].deferred);
     }
     party_await_messages(&b, (uint64_t)count * NUMBERS);
     while (left > 0)

@@ -6,7 +6,7 @@
 
 #include "base/wait.h"
 #include "node/node.h"
-#include "runtime/seat.h"
+#include "runtime/thread_slot.h"
 #include "unit/runtime/hold.h"
 #include "unit/store/fake.h"
 
@@ -564,7 +564,7 @@ static void a_step_that_crashes_has_not_happened(void **state)
 
 static int lose_the_worker_and_crash(struct scene *s)
 {
-    for (int ms = 0; ms < PATIENCE_MS && atomic_load(&seat_current()->taken) != SEAT_TAKEN; ms++)
+    for (int ms = 0; ms < PATIENCE_MS && atomic_load(&thread_slot_current()->taken) != SLOT_TAKEN; ms++)
         wait_ns(1000000);
     return add_and_crash(s);
 }

@@ -346,7 +346,7 @@ static void test_the_owner_first_then_the_process(void **state)
 enum { TASKS = 8 };
 
 struct last_words {
-    struct errand errand;
+    struct poll_callback deferred;
     const struct said *sent[TASKS], *monitor;
 };
 
@@ -364,7 +364,7 @@ static int call_from_task(mesh_node *at, void *arg)
 }
 
 /* All the link brings at once: the replies of a process, and its end. */
-static void say_all(struct worker *w, struct errand *e)
+static void say_all(struct worker *w, struct poll_callback *e)
 {
     const struct last_words *last = (struct last_words *)e;
     reader = w;
@@ -378,12 +378,12 @@ static void end_while_called(struct worker *w)
 {
     static struct last_words last;
     mesh_task *tasks[TASKS];
-    last = (struct last_words){.errand.run = say_all, .monitor = get_known("x", 5)};
+    last = (struct last_words){.deferred.run = say_all, .monitor = get_known("x", 5)};
     for (int i = 0; i < TASKS; i++)
         assert_int_equal(mesh_spawn(node, call_from_task, NULL, &tasks[i]), MESH_OK);
     for (int i = 0; i < TASKS; i++)
         last.sent[i] = expect(CONTROL_SEND);
-    worker_errand(w, &last.errand);
+    worker_defer_to_poll(w, &last.deferred);
     for (int i = 0; i < TASKS; i++) {
         int value = 0;
         assert_int_equal(mesh_await(tasks[i], PATIENCE_MS, &value), MESH_OK);

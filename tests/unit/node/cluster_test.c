@@ -1122,7 +1122,7 @@ static void test_call_after_drain_is_rerouted(void **state)
     gate_await(&chore.begun, 1);
     assert_int_equal(pthread_create(&stopper, NULL, run_stop, nodes[1]), 0);
     assert_int_equal(membership_await(nodes[1]->membership, MEMNET_NODES, PATIENCE_MS), MESH_ESTOPPING);
-    client->runtime.elsewhere.take = take_late;
+    client->runtime.routing.take = take_late;
     for (int i = 0; i < IDS; i++) {
         char id[16];
         name_id(id, i);

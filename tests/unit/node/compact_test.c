@@ -10,7 +10,7 @@
 
 #define BYTES(text) ((mesh_bytes){text, sizeof(text) - 1})
 
-static const struct link_of_chain a_chain[] = {{1, 2}};
+static const struct chain_entry a_chain[] = {{1, 2}};
 
 /* As docs/wire.md says. */
 static const char a_call[] = "\1\4\4\1"

@@ -46,7 +46,7 @@ static struct envelope a_call(mesh_term payload, mesh_term init_arg)
                          .traceparent = &a_trace,
                          .chain_count = MESSAGE_CHAIN_MAX};
     for (uint64_t i = 0; i < MESSAGE_CHAIN_MAX; i++)
-        e.chain[i] = (struct link_of_chain){i << 32, UINT64_MAX - i};
+        e.chain[i] = (struct chain_entry){i << 32, UINT64_MAX - i};
     return e;
 }
 

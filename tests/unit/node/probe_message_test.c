@@ -8,16 +8,16 @@
 static struct probe_message example(void)
 {
     struct probe_message m = {.capability = mesh_str("game"), .module = mesh_str("Room"), .id = mesh_str("lobby")};
-    struct deadlock_question *q = &m.probe;
-    chase_begin(&q->chase, &(const struct chase_wait){UINT64_C(1) << 40, UINT64_MAX, 1789000000000000}, 77, 100000);
-    q->chase.stage = CHASE_CONFIRM;
-    q->chase.victim = (struct chase_wait){5, 6, 7};
-    q->chase.sum = UINT64_MAX - 1;
+    struct deadlock_probe *q = &m.probe;
+    probe_begin(&q->probe, &(const struct probe_wait){UINT64_C(1) << 40, UINT64_MAX, 1789000000000000}, 77, 100000);
+    q->probe.stage = PROBE_CONFIRM;
+    q->probe.victim = (struct probe_wait){5, 6, 7};
+    q->probe.sum = UINT64_MAX - 1;
     q->hops = 1;
     return m;
 }
 
-static void name(struct deadlock_question *q, const char *id)
+static void name(struct deadlock_probe *q, const char *id)
 {
     mesh_buf buf;
     mesh_buf_init(&buf);
@@ -40,9 +40,9 @@ static void test_round_trip(void **state)
         assert_int_equal(probe_message_read(mesh_buf_bytes(&out), &read), MESH_OK);
         assert_int_equal(read.id.len, 5);
         assert_memory_equal(read.id.data, "lobby", 5);
-        assert_int_equal(read.probe.chase.stage, CHASE_CONFIRM);
-        assert_true(read.probe.chase.at.call == UINT64_MAX && read.probe.chase.victim.since_us == 7);
-        assert_true(read.probe.chase.sum == UINT64_MAX - 1 && read.probe.chase.age_us == 100000);
+        assert_int_equal(read.probe.probe.stage, PROBE_CONFIRM);
+        assert_true(read.probe.probe.at.call == UINT64_MAX && read.probe.probe.victim.since_us == 7);
+        assert_true(read.probe.probe.sum == UINT64_MAX - 1 && read.probe.probe.age_us == 100000);
         assert_int_equal(read.probe.named, named);
         assert_int_equal(read.probe.names_len, m.probe.names_len);
         assert_memory_equal(read.probe.names, m.probe.names, m.probe.names_len);

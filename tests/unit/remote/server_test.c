@@ -520,13 +520,13 @@ static void test_mesh_is_a_process(void **state)
 /* ---- On a worker ---- */
 
 struct on_worker {
-    struct errand errand;
+    struct poll_callback errand;
     mesh_pid to;
     struct gate done;
     bool there[3];
 };
 
-static void deliver_here(struct worker *w, struct errand *e)
+static void deliver_here(struct worker *w, struct poll_callback *e)
 {
     struct on_worker *o = (struct on_worker *)e;
     const mesh_pid b = beam(1);
@@ -558,7 +558,7 @@ static void test_on_a_worker(void **state)
     (void)state;
     caller();
     struct on_worker o = {.errand.run = deliver_here, .to = pid_of("x"), .done = GATE_INIT};
-    worker_errand(&node->runtime.workers[0], &o.errand);
+    worker_defer_to_poll(&node->runtime.workers[0], &o.errand);
     gate_await(&o.done, 1);
     for (int i = 0; i < 3; i++)
         assert_true(o.there[i]);

@@ -8,7 +8,7 @@
 #include "runtime/coroutine.h"
 
 struct burst {
-    struct errand errand; /* first */
+    struct poll_callback deferred; /* first */
     uint32_t size;
     bool stays_busy;
     atomic_bool over;
@@ -16,17 +16,17 @@ struct burst {
 };
 
 /* A worker with an errand to run does not sleep. */
-static void burst_stay_busy(struct worker *w, struct errand *e)
+static void burst_stay_busy(struct worker *w, struct poll_callback *e)
 {
     struct burst *b = (struct burst *)e;
     if (b->stays_busy && !b->over)
-        worker_errand(w, e);
+        worker_defer_to_poll(w, e);
     else
         gate_add(&b->ended);
 }
 
 /* Leaves the cache as after a time in which that many handlers have waited, or as many as the limit has allowed. */
-static void burst_run(struct worker *w, struct errand *e)
+static void burst_run(struct worker *w, struct poll_callback *e)
 {
     struct burst *b = (struct burst *)e;
     struct coroutine *taken = NULL, *c;
@@ -40,7 +40,7 @@ static void burst_run(struct worker *w, struct errand *e)
     }
     gate_add(&b->done);
     e->run = burst_stay_busy;
-    worker_errand(w, e);
+    worker_defer_to_poll(w, e);
 }
 
 static void await_room_for_max_suspended(struct runtime *rt)
@@ -61,8 +61,8 @@ static void sleeping_workers_leave_room(void **state)
     mesh_node *node = agent_node(&(mesh_node_options){.workers = WORKERS, .max_suspended = 100});
     (void)state;
     for (int i = 0; i < WORKERS; i++) {
-        bursts[i] = (struct burst){.errand.run = burst_run, .size = 40, .done = GATE_INIT, .ended = GATE_INIT};
-        worker_errand(&node->runtime.workers[i], &bursts[i].errand);
+        bursts[i] = (struct burst){.deferred.run = burst_run, .size = 40, .done = GATE_INIT, .ended = GATE_INIT};
+        worker_defer_to_poll(&node->runtime.workers[i], &bursts[i].deferred);
         gate_await(&bursts[i].ended, 1);
     }
     await_room_for_max_suspended(&node->runtime);
@@ -72,10 +72,10 @@ static void sleeping_workers_leave_room(void **state)
 static void a_busy_worker_returns_its_surplus(void **state)
 {
     static struct burst burst = {
-        .errand.run = burst_run, .size = 200, .stays_busy = true, .done = GATE_INIT, .ended = GATE_INIT};
+        .deferred.run = burst_run, .size = 200, .stays_busy = true, .done = GATE_INIT, .ended = GATE_INIT};
     mesh_node *node = agent_node(&(mesh_node_options){.workers = 2, .max_suspended = 200, .max_threads = 8});
     (void)state;
-    worker_errand(&node->runtime.workers[1], &burst.errand);
+    worker_defer_to_poll(&node->runtime.workers[1], &burst.deferred);
     gate_await(&burst.done, 1);
     await_room_for_max_suspended(&node->runtime);
     burst.over = true;

@@ -7,7 +7,7 @@
 #include "runtime/worker.h"
 
 struct hold {
-    struct errand errand; /* first */
+    struct poll_callback deferred; /* first */
     struct gate begun, over, ended;
 };
 
@@ -16,7 +16,7 @@ struct hold {
         .begun = GATE_INIT, .over = GATE_INIT, .ended = GATE_INIT                                                      \
     }
 
-static inline void hold_run(struct worker *w, struct errand *e)
+static inline void hold_run(struct worker *w, struct poll_callback *e)
 {
     struct hold *h = (struct hold *)e;
     (void)w;
@@ -28,8 +28,8 @@ static inline void hold_run(struct worker *w, struct errand *e)
 /* Returns when the worker is held. */
 static inline void hold_begin(struct hold *h, struct worker *w)
 {
-    h->errand.run = hold_run;
-    worker_errand(w, &h->errand);
+    h->deferred.run = hold_run;
+    worker_defer_to_poll(w, &h->deferred);
     gate_await(&h->begun, gate_count(&h->ended) + 1);
 }
 

@@ -190,7 +190,7 @@ static void begin(const struct table_row *row)
         call(":read");
     mesh_test_advance(ANCESTOR_AGE - LOCAL_AGE);
     if (row->history & PARTITIONED)
-        atomic_store(&f.rt->apart, tick_at_age(0) + 1);
+        atomic_store(&f.rt->partition_tick, tick_at_age(0) + 1);
     if (row->history & CHANGES)
         assert_int_equal(call("20"), LOCAL);
     if (row->history & CHECKPOINTS)
@@ -287,7 +287,7 @@ static int64_t meet_through_store(struct table_column remote)
     (void)fake_save(NULL, &key, epoch_at_age(remote.epoch_age), state_of(REMOTE, remote).snapshot);
     shard_pause(f.cap, 0);
     shard_hold(f.cap, 0, epochs_next(f.rt));
-    shard_ask(f.cap, 0, false);
+    shard_set_guarded(f.cap, 0, false);
     const int64_t value = call(":read");
     assert_int_equal(f.stored == REMOTE, value == REMOTE);
     return value;

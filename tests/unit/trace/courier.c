@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-struct errand {
+struct poll_callback {
     mesh_node *node;
     char capability[32], module[32], id[32];
     mesh_request request;
@@ -23,16 +23,16 @@ static const char *copy(char to[32], mesh_bytes bytes)
 
 static int cast_in_task(mesh_node *node, void *arg)
 {
-    return mesh_cast(node, &((struct errand *)arg)->request);
+    return mesh_cast(node, &((struct poll_callback *)arg)->request);
 }
 
 static void cast_in_thread(void *arg)
 {
-    struct errand *e = arg;
+    struct poll_callback *e = arg;
     (void)mesh_cast(e->node, &e->request);
 }
 
-static int pass_on(mesh_process *self, mesh_bytes how, struct errand *e)
+static int pass_on(mesh_process *self, mesh_bytes how, struct poll_callback *e)
 {
     const mesh_server server = {.name = e->id, .node = e->capability};
     mesh_result result; /* released with the handler */
@@ -64,7 +64,7 @@ static int take_name(mesh_process *self)
 
 static int courier_cast(mesh_process *self, void *state, mesh_term message)
 {
-    struct errand e = {.node = mesh_process_node(self), .request.timeout_ms = 100000};
+    struct poll_callback e = {.node = mesh_process_node(self), .request.timeout_ms = 100000};
     mesh_bytes how, capability, module, id;
     (void)state;
     if (mesh_match(message, ":crash") == MESH_OK)

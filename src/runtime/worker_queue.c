@@ -27,14 +27,14 @@ void worker_wake(struct worker *w)
         uv_async_send(&w->async);
 }
 
-static void worker_wake_one(struct runtime *rt, struct worker *but)
+static void worker_wake_one(struct runtime *rt, struct worker *except)
 {
     if (atomic_load_explicit(&rt->sleepers, memory_order_seq_cst) == 0 ||
         atomic_load_explicit(&rt->polling, memory_order_seq_cst) != 0)
         return;
     for (uint32_t i = 0; i < rt->worker_count; i++) {
         struct worker *w = &rt->workers[i];
-        if (w != but && !atomic_load_explicit(&w->rests, memory_order_relaxed) &&
+        if (w != except && !atomic_load_explicit(&w->naps, memory_order_relaxed) &&
             atomic_load_explicit(&w->sleeping, memory_order_seq_cst)) {
             worker_wake(w);
             return;
@@ -44,9 +44,9 @@ static void worker_wake_one(struct runtime *rt, struct worker *but)
 
 /* ---- Posts and errands ---- */
 
-void worker_post(struct worker *w, struct post *p)
+void worker_defer(struct worker *w, struct deferred *p)
 {
-    struct post *head = atomic_load_explicit(&w->inbound, memory_order_relaxed);
+    struct deferred *head = atomic_load_explicit(&w->inbound, memory_order_relaxed);
     do {
         p->next = head;
     } while (!atomic_compare_exchange_weak_explicit(&w->inbound, &head, p, memory_order_seq_cst, memory_order_relaxed));
@@ -55,27 +55,27 @@ void worker_post(struct worker *w, struct post *p)
 }
 
 /* Runs wherever posts are delivered, maybe on a coroutine: the errand itself waits for the poll. */
-static void worker_queue_errand(struct worker *w, struct post *p)
+static void worker_queue_poll_callback(struct worker *w, struct deferred *p)
 {
-    struct errand *e = (struct errand *)p;
+    struct poll_callback *e = (struct poll_callback *)p;
     e->next = NULL;
-    *w->errands_tail = e;
-    w->errands_tail = &e->next;
+    *w->poll_callbacks_tail = e;
+    w->poll_callbacks_tail = &e->next;
 }
 
-void worker_errand(struct worker *w, struct errand *e)
+void worker_defer_to_poll(struct worker *w, struct poll_callback *e)
 {
-    e->post.deliver = worker_queue_errand;
-    worker_post(w, &e->post);
+    e->item.deliver = worker_queue_poll_callback;
+    worker_defer(w, &e->item);
 }
 
-void worker_run_errands(struct worker *w)
+void worker_run_poll_callbacks(struct worker *w)
 {
-    struct errand *e = w->errands;
-    w->errands = NULL;
-    w->errands_tail = &w->errands;
+    struct poll_callback *e = w->poll_callbacks;
+    w->poll_callbacks = NULL;
+    w->poll_callbacks_tail = &w->poll_callbacks;
     while (e != NULL) {
-        struct errand *next = e->next;
+        struct poll_callback *next = e->next;
         e->run(w, e);
         e = next;
     }
@@ -84,16 +84,16 @@ void worker_run_errands(struct worker *w)
 void worker_deliver(struct worker *w)
 {
     /* Acquire: pairs with the release in worker_post. */
-    struct post *p = atomic_exchange_explicit(&w->inbound, NULL, memory_order_acquire);
-    struct post *list = NULL;
+    struct deferred *p = atomic_exchange_explicit(&w->inbound, NULL, memory_order_acquire);
+    struct deferred *list = NULL;
     while (p != NULL) {
-        struct post *older = p->next;
+        struct deferred *older = p->next;
         p->next = list;
         list = p;
         p = older;
     }
     while (list != NULL) {
-        struct post *next = list->next;
+        struct deferred *next = list->next;
         list->deliver(w, list);
         list = next;
     }
@@ -127,7 +127,7 @@ static struct worker *worker_choose(struct runtime *rt, struct work work)
     if (work.actor != NULL && polling != 0)
         return &rt->workers[polling - 1];
     if (work.actor != NULL && (atomic_load_explicit(&rt->sleepers, memory_order_relaxed) > 0 ||
-                               atomic_load_explicit(&rt->resters, memory_order_relaxed) > 0))
+                               atomic_load_explicit(&rt->nappers, memory_order_relaxed) > 0))
         for (uint32_t i = 0; i < rt->worker_count; i++)
             if (atomic_load_explicit(&rt->workers[i].sleeping, memory_order_relaxed))
                 return &rt->workers[i];
@@ -166,14 +166,15 @@ static bool worker_is_late(struct worker *w, uint64_t now_ns)
 static bool worker_steal(struct worker *w, struct work *work)
 {
     struct runtime *rt = w->runtime;
-    enum { WORKER_MOST = 32 };
+    enum { WORKER_STEAL_MAX = 32 };
     for (uint32_t i = 1; i < rt->worker_count; i++) {
         struct worker *from = &rt->workers[(w->index + i) % rt->worker_count];
         if (!worker_is_late(from, worker_clock(w)))
             continue;
         uint32_t count = runq_count(&from->queue);
-        struct work taken[WORKER_MOST];
-        uint32_t n = runq_take(&from->queue, taken, count / 2 + 1 < WORKER_MOST ? count / 2 + 1 : WORKER_MOST);
+        struct work taken[WORKER_STEAL_MAX];
+        uint32_t n =
+            runq_take(&from->queue, taken, count / 2 + 1 < WORKER_STEAL_MAX ? count / 2 + 1 : WORKER_STEAL_MAX);
         if (n == 0)
             continue;
         for (uint32_t k = 1; k < n; k++)
@@ -203,7 +204,8 @@ bool worker_others_have_work(struct worker *w, bool late)
     return false;
 }
 
-uint32_t worker_look(struct worker *w, uint32_t at, uint32_t step, struct queued *found, uint32_t max, bool *end)
+uint32_t worker_inspect_queue(struct worker *w, uint32_t at, uint32_t step, struct queued_process *found, uint32_t max,
+                              bool *end)
 {
     struct runq *q = &w->queue;
     uint32_t n = 0;
@@ -212,7 +214,8 @@ uint32_t worker_look(struct worker *w, uint32_t at, uint32_t step, struct queued
     for (uint32_t looked = 0; looked < max && at < count; looked++, at += step) {
         struct actor *a = q->ring[(q->head + at) & q->mask].actor;
         if (a != NULL) /* nobody else can run it, and so it cannot leave */
-            found[n++] = (struct queued){actor_number(a), atomic_load_explicit(&a->queued, memory_order_relaxed)};
+            found[n++] =
+                (struct queued_process){actor_number(a), atomic_load_explicit(&a->queued, memory_order_relaxed)};
     }
     *end = at >= count;
     spin_unlock(&q->lock);

@@ -3,7 +3,7 @@
  * A process that ends while messages wait for its id is not taken out of the table: the same entry begins a new life,
  * with a new pid, at the next message. So the order of one sender's messages holds across a stop, and no message to
  * an id is lost because it came a moment too late. What was sent to the old pid dies with it. */
-#include "runtime/process_life.h"
+#include "runtime/process_activation.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -11,10 +11,10 @@
 #include "base/alloc.h"
 #include "containers/backoff.h"
 #include "runtime/actor.h"
-#include "runtime/bonds.h"
 #include "runtime/coroutine.h"
-#include "runtime/debts.h"
+#include "runtime/deferred_reply.h"
 #include "runtime/process.h"
+#include "runtime/relations.h"
 #include "runtime/route.h"
 #include "runtime/route_start.h"
 #include "runtime/runtime.h"
@@ -50,16 +50,16 @@ void process_log(struct runtime *rt, mesh_log_level level, const char *text, str
 /* A new life of an old entry asks again what the entry was asked when it was made. */
 static int process_may_start(struct runtime *rt, struct worker *w, struct actor *a)
 {
-    if ((atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_REBORN) == 0)
+    if ((atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_RESTARTED) == 0)
         return MESH_OK;
     if (atomic_load_explicit(&rt->stopping, memory_order_relaxed))
         return MESH_ESTOPPING;
     if (a->class->capability->supervised)
         return MESH_ENOPROCESS;
-    struct row *row = actor_row(a);
-    spin_lock(&row->lock);
-    const bool free_to_start = row->held && !row->asks;
-    spin_unlock(&row->lock);
+    struct local_shard *local = actor_shard(a);
+    spin_lock(&local->lock);
+    const bool free_to_start = local->held && !local->guarded;
+    spin_unlock(&local->lock);
     if (!free_to_start)
         return MESH_EMOVED;
     if (a->class->state_ops->may_start != NULL && !a->class->state_ops->may_start(rt))
@@ -77,7 +77,7 @@ __attribute__((noinline)) int process_start(struct runtime *rt, struct worker *w
     int rc = process_may_start(rt, w, a);
     if (rc != MESH_OK)
         return rc;
-    const uint16_t closed_before = ACTOR_CLOSED | ACTOR_REBORN; /* for the release of an earlier life */
+    const uint16_t closed_before = ACTOR_CLOSED | ACTOR_RESTARTED; /* for the release of an earlier life */
     if ((atomic_load_explicit(&a->flags, memory_order_relaxed) & closed_before) == closed_before)
         route_reopen(rt, a);
     c->refused = MESH_EINIT;
@@ -86,7 +86,7 @@ __attribute__((noinline)) int process_start(struct runtime *rt, struct worker *w
         rc = kind->restore != NULL ? kind->restore(c, a, true) : MESH_OK;
         return rc == MESH_ENOPROCESS ? MESH_OK : rc;
     }
-    atomic_fetch_and_explicit(&a->flags, (uint16_t) ~(ACTOR_FRESH | ACTOR_REBORN), memory_order_relaxed);
+    atomic_fetch_and_explicit(&a->flags, (uint16_t) ~(ACTOR_FRESH | ACTOR_RESTARTED), memory_order_relaxed);
     c->current = m;
     c->deadline_ns = m->kind == MESSAGE_CALL ? m->deadline_ns : 0;
     rc = kind->restore != NULL ? kind->restore(c, a, false) : MESH_ENOPROCESS;
@@ -118,12 +118,12 @@ __attribute__((noinline)) void process_refuse(struct runtime *rt, struct worker 
         ticket_fail(rt, w, m, error, reason);
         break;
     case MESSAGE_MONITOR:
-        signal_push_surely(rt, w, m->from,
-                           (struct signal){.kind = MESSAGE_DOWN, .from = m->pid, .ref = m->ref, .term = reason});
+        signal_push_reliably(rt, w, m->from,
+                             (struct signal){.kind = MESSAGE_DOWN, .from = m->pid, .ref = m->ref, .term = reason});
         break;
     case MESSAGE_LINK:
-        signal_push_surely(rt, w, m->from,
-                           (struct signal){.kind = MESSAGE_EXIT, .from = m->pid, .by_link = true, .term = reason});
+        signal_push_reliably(rt, w, m->from,
+                             (struct signal){.kind = MESSAGE_EXIT, .from = m->pid, .by_link = true, .term = reason});
         break;
     case MESSAGE_CAST:
     case MESSAGE_INFO:
@@ -167,7 +167,7 @@ __attribute__((noinline)) static void process_refuse_or_pass_on(struct runtime *
     }
     if (id.data != NULL && e->error == MESH_EMOVED && wanted && !m->by_pid) {
         const struct route r = {.class = (struct class *)class, .id = id, .message = m};
-        error = rt->elsewhere.take(rt->elsewhere.context, w, &r);
+        error = rt->routing.take(rt->routing.context, w, &r);
         if (error == MESH_OK)
             return;
     }
@@ -175,34 +175,34 @@ __attribute__((noinline)) static void process_refuse_or_pass_on(struct runtime *
 }
 
 /* Tells everyone who is bound to a process that it ended. */
-static void process_tell(struct runtime *rt, struct worker *w, struct actor *a, mesh_term reason)
+static void process_notify_exit(struct runtime *rt, struct worker *w, struct actor *a, mesh_term reason)
 {
-    struct bonds *bonds = a->bonds;
+    struct relations *relations = a->relations;
     if (__builtin_expect(actor_is_member(a), 0)) {
         atomic_fetch_and_explicit(&a->flags, (uint16_t)~ACTOR_MEMBER, memory_order_relaxed);
         rt->registered.watcher.gone(rt->registered.watcher.context, w, actor_number(a));
     }
-    if (bonds == NULL)
+    if (relations == NULL)
         return;
     struct signal signal = {.kind = MESSAGE_DOWN, .from = actor_number(a), .term = reason};
-    for (uint32_t i = 0; i < bonds->watchers.count; i++) {
-        signal.ref = bonds->watchers.bond[i].ref;
-        signal_push_surely(rt, w, bonds->watchers.bond[i].pid, signal);
+    for (uint32_t i = 0; i < relations->watchers.count; i++) {
+        signal.ref = relations->watchers.relation[i].ref;
+        signal_push_reliably(rt, w, relations->watchers.relation[i].pid, signal);
     }
     signal.kind = MESSAGE_DEMONITOR;
-    for (uint32_t i = 0; i < bonds->watching.count; i++) {
-        signal.ref = bonds->watching.bond[i].ref;
-        signal_push_surely(rt, w, bonds->watching.bond[i].pid, signal);
+    for (uint32_t i = 0; i < relations->watching.count; i++) {
+        signal.ref = relations->watching.relation[i].ref;
+        signal_push_reliably(rt, w, relations->watching.relation[i].pid, signal);
     }
     signal.kind = MESSAGE_EXIT;
     signal.ref = EXIT_PLAIN;
     signal.by_link = true;
-    for (uint32_t i = 0; i < bonds->links.count; i++)
-        signal_push_surely(rt, w, bonds->links.bond[i].pid, signal);
-    a->bonds = NULL;
-    if (bonds->gate != NULL)
-        a->class->state_ops->release_gate(bonds->gate);
-    bonds_free(bonds);
+    for (uint32_t i = 0; i < relations->links.count; i++)
+        signal_push_reliably(rt, w, relations->links.relation[i].pid, signal);
+    a->relations = NULL;
+    if (relations->gate != NULL)
+        a->class->state_ops->release_gate(relations->gate);
+    relations_free(relations);
 }
 
 /* ---- Ending ---- */
@@ -213,7 +213,7 @@ static struct message *process_take_mailbox(struct actor *a)
     struct message *list = NULL, **tail = &list;
     for (struct message *m; (m = actor_next(a)) != NULL;) {
         *tail = m;
-        tail = (struct message **)&m->post.next;
+        tail = (struct message **)&m->item.next;
     }
     *tail = NULL;
     return list;
@@ -226,12 +226,12 @@ void process_lost(struct runtime *rt, struct coroutine *c, mesh_term reason)
         return;
     if (c->gate != NULL)
         coroutine_step_ops(c)->finish_abort(coroutine_step_ops(c)->abort(c, MESH_ECRASHED, reason), NULL);
-    debts_end_all(rt, NULL, a);
+    deferred_reply_fail_all(rt, NULL, a);
     for (struct message *next, *m = process_take_mailbox(a); m != NULL; m = next) {
-        next = (struct message *)m->post.next;
+        next = (struct message *)m->item.next;
         process_refuse(rt, NULL, a->class, m, process_error_behind(m, MESH_ECRASHED), reason);
     }
-    process_tell(rt, NULL, a, reason);
+    process_notify_exit(rt, NULL, a, reason);
 }
 
 __attribute__((noinline)) bool process_end(struct runtime *rt, struct worker *w, struct coroutine *c, struct actor *a,
@@ -256,21 +256,21 @@ __attribute__((noinline)) bool process_end(struct runtime *rt, struct worker *w,
     struct message *refused = e->error != MESH_OK ? process_take_mailbox(a) : NULL;
     if (kind->on_dropped != NULL)
         kind->on_dropped(rt, a, e->failed, refused);
-    debts_end_all(rt, w, a);
+    deferred_reply_fail_all(rt, w, a);
     atomic_fetch_or_explicit(&a->flags, ACTOR_ENDED, memory_order_relaxed);
-    process_tell(rt, w, a, e->reason);
+    process_notify_exit(rt, w, a, e->reason);
     stats_count(worker_stats(w, class->index), e->counter);
     if (e->before_removal != NULL)
         e->before_removal(e);
     mesh_bytes id = {NULL, a->id_len};
-    if ((refused != NULL || e->failed != NULL) && rt->elsewhere.take != NULL)
+    if ((refused != NULL || e->failed != NULL) && rt->routing.take != NULL)
         id.data = must_copy(actor_id(a), a->id_len); /* a is gone when it is needed */
     bool gone = route_remove(rt, w, a);
     if (e->failed != NULL)
         process_refuse_or_pass_on(rt, w, class, e->failed, e, id);
     while (refused != NULL) {
         struct message *m = refused;
-        refused = (struct message *)m->post.next;
+        refused = (struct message *)m->item.next;
         process_refuse_or_pass_on(rt, w, class, m, e, id);
     }
     free((void *)id.data);
@@ -355,7 +355,7 @@ __attribute__((noinline, cold)) bool process_fail_start(struct runtime *rt, stru
         process_note_failed_start(rt, w, c, a, e.reason);
     }
     if (rc == MESH_EMOVED)
-        tracing_put_off(c);
+        tracing_postpone(c);
     else
         tracing_fail(c, rc, rc == MESH_EINIT ? e.reason : (mesh_term){0});
     e.failed = m;

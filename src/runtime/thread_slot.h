@@ -10,8 +10,8 @@
  * reads the second, both plainly. The watchdog writes the second, makes every thread run a memory barrier (membarrier),
  * and reads the first. Either the watchdog sees that the thread is in the runtime, and gives up; or the thread, on its
  * way into the runtime, sees that its worker is wanted, and waits for the decision. */
-#ifndef RUNTIME_SEAT_H
-#define RUNTIME_SEAT_H
+#ifndef RUNTIME_THREAD_SLOT_H
+#define RUNTIME_THREAD_SLOT_H
 
 #include <stdatomic.h>
 #include <stdbool.h>
@@ -28,14 +28,14 @@ struct runtime;
 struct worker;
 
 /* seat->inside: where the thread is. */
-enum { SEAT_RUNTIME, SEAT_HANDLER };
+enum { SLOT_IN_RUNTIME, SLOT_IN_HANDLER };
 
 /* seat->taken, which the watchdog writes. SEAT_ASKED asks the thread whose code it runs: the thread answers, and writes
  * SEAT_MINE (samples.h). */
-enum { SEAT_MINE, SEAT_WANTED, SEAT_TAKEN, SEAT_ASKED };
+enum { SLOT_OWNED, SLOT_CONTENDED, SLOT_TAKEN, SLOT_SAMPLING };
 
 /* A thread's place at a worker. Its memory lives as long as the runtime, and is used by one thread after the other. */
-struct seat {
+struct thread_slot {
     struct worker *worker; /* constant while a thread has the seat */
     struct context base;   /* the thread's own stack */
     int *errno_at;         /* where the thread has its errno: compilers keep that address across a switch of threads */
@@ -52,8 +52,8 @@ struct seat {
     uint32_t watched_turn; /* which stretch of user code it saw last, since when, and whether it has reported it */
     uint64_t watched_since_ns;
     bool watched_reported;
-    uint64_t asked_ns; /* how long it has asked: the time is put down to the process that is found */
-    uint64_t cpu_ns;   /* what cpu_clock said last, while the handler is late; else 0 */
+    uint64_t sampled_ns; /* how long it has asked: the time is put down to the process that is found */
+    uint64_t cpu_ns;     /* what cpu_clock said last, while the handler is late; else 0 */
 
     /* The handler that lost its worker: written before SEAT_TAKEN. */
     _Atomic uint64_t late_number, late_since_ns; /* number 0: a task */
@@ -62,7 +62,7 @@ struct seat {
     char stuck_id[64];
     uint8_t stuck_id_len;
 
-    struct seat *next; /* in the list of all */
+    struct thread_slot *next; /* in the list of all */
     struct crash_stack crash;
     struct crash_trace trace;
     _Atomic bool occupied;
@@ -72,42 +72,42 @@ struct seat {
  * coroutine that asks again may be on another thread by then: so it is assembly, or a function that is never inlined.
  * The first takes the library's few thread-local bytes from the block that glibc keeps for that, also under dlopen. */
 #if defined(__x86_64__) && defined(__GLIBC__)
-#define SEAT_INLINE 1
-static inline struct seat *seat_current(void)
+#define THREAD_SLOT_INLINE 1
+static inline struct thread_slot *thread_slot_current(void)
 {
-    struct seat *seat;
-    __asm__ volatile("movq seat_of_thread@gottpoff(%%rip), %0\n\tmovq %%fs:(%0), %0" : "=r"(seat));
-    return seat;
+    struct thread_slot *thread;
+    __asm__ volatile("movq thread_slot_tls@gottpoff(%%rip), %0\n\tmovq %%fs:(%0), %0" : "=r"(thread));
+    return thread;
 }
 #else
-#define SEAT_INLINE 0
-struct seat *seat_current(void);
+#define THREAD_SLOT_INLINE 0
+struct thread_slot *thread_slot_current(void);
 #endif
 
 /* The calling thread takes a seat at w, which no thread runs; and leaves it. */
-struct seat *seat_occupy(struct runtime *rt, struct worker *w);
-void seat_leave(struct seat *seat);
+struct thread_slot *thread_slot_acquire(struct runtime *rt, struct worker *w);
+void thread_slot_release(struct thread_slot *thread);
 
 /* Frees all seats, when no thread has one. */
-void seats_fini(struct runtime *rt);
+void thread_slots_fini(struct runtime *rt);
 
 /* For a thread on its way into the runtime that has read another seat->taken than SEAT_MINE: whether the seat still has
  * its worker. Waits for a watchdog that is about to decide. */
-bool seat_enter_slow(struct seat *seat);
+bool thread_slot_enter_slow(struct thread_slot *thread);
 
 /* Goes back to user code. Release: what the runtime wrote is visible to the thread that may take the worker. */
-static ON_PATH void seat_go_out(struct seat *seat)
+static ON_PATH void thread_slot_leave_runtime(struct thread_slot *thread)
 {
-    atomic_store_explicit(&seat->inside, SEAT_HANDLER, memory_order_release);
+    atomic_store_explicit(&thread->inside, SLOT_IN_HANDLER, memory_order_release);
 }
 
 /* Goes into the runtime from user code. False: the watchdog has written seat->taken; seat_enter_slow is next. */
-static ON_PATH bool seat_go_in(struct seat *seat)
+static ON_PATH bool thread_slot_enter_runtime(struct thread_slot *thread)
 {
-    atomic_store_explicit(&seat->inside, SEAT_RUNTIME, memory_order_relaxed);
+    atomic_store_explicit(&thread->inside, SLOT_IN_RUNTIME, memory_order_relaxed);
     atomic_signal_fence(memory_order_seq_cst);
     perturb();
-    return __builtin_expect(atomic_load_explicit(&seat->taken, memory_order_acquire) == SEAT_MINE, 1);
+    return __builtin_expect(atomic_load_explicit(&thread->taken, memory_order_acquire) == SLOT_OWNED, 1);
 }
 
 #endif

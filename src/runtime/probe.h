@@ -20,72 +20,72 @@
  *
  * Here is what a question does at one process: a function of what is seen there, without a thread, a clock or a lock.
  * deadlock.h looks, and carries it on. */
-#ifndef RUNTIME_CHASE_H
-#define RUNTIME_CHASE_H
+#ifndef RUNTIME_PROBE_H
+#define RUNTIME_PROBE_H
 
 #include <stdbool.h>
 #include <stdint.h>
 
 enum {
-    CHASE_RING_MAX = 16384, /* calls in a ring that is found */
-    CHASE_SPAN = 64,        /* steps after which the first mark is moved */
+    PROBE_CYCLE_MAX = 16384, /* calls in a ring that is found */
+    PROBE_SPAN = 64,         /* steps after which the first mark is moved */
 };
 
 /* A handler that is suspended in a call. */
-struct chase_wait {
+struct probe_wait {
     uint64_t pid;      /* the number of its process */
     uint64_t call;     /* that of the call, with its node in it: as in the chain of an envelope */
     uint64_t since_us; /* when it was made, since 1970 by the clock that its node had at the start */
 };
 
-enum chase_stage { CHASE_SEARCH, CHASE_COUNT, CHASE_CONFIRM };
+enum probe_stage { PROBE_SEARCH, PROBE_COUNT, PROBE_CONFIRM };
 
-struct chase {
-    enum chase_stage stage;
-    uint32_t left;             /* steps that it may still take */
-    uint32_t steps;            /* since the mark; in CONFIRM: since the victim, 0 before it */
-    uint32_t span;             /* SEARCH: after so many the mark is moved; CONFIRM: the length of the ring */
-    struct chase_wait asker;   /* who asks, … */
-    uint64_t node;             /* … on this node, … */
-    uint64_t age_us;           /* … having waited for so long */
-    struct chase_wait at;      /* followed now: the process that was called by it is looked at next */
-    struct chase_wait mark;    /* where the round began */
-    struct chase_wait victim;  /* from COUNT on: the youngest call that no handler has begun; pid 0: none */
-    uint64_t sum, counted_sum; /* of the waits of this round, and of the one in COUNT */
+struct probe {
+    enum probe_stage stage;
+    uint32_t left;               /* steps that it may still take */
+    uint32_t steps;              /* since the mark; in CONFIRM: since the victim, 0 before it */
+    uint32_t span;               /* SEARCH: after so many the mark is moved; CONFIRM: the length of the ring */
+    struct probe_wait initiator; /* who asks, … */
+    uint64_t node;               /* … on this node, … */
+    uint64_t age_us;             /* … having waited for so long */
+    struct probe_wait at;        /* followed now: the process that was called by it is looked at next */
+    struct probe_wait mark;      /* where the round began */
+    struct probe_wait victim;    /* from COUNT on: the youngest call that no handler has begun; pid 0: none */
+    uint64_t sum, counted_sum;   /* of the waits of this round, and of the one in COUNT */
 };
 
 /* What has become of a call, as it is seen at the process that was called. */
-enum chase_call {
-    CHASE_GONE,   /* it is not there: answered, or under way, or owed by a handler that has returned */
-    CHASE_BEGUN,  /* the handler that waits here handles it */
-    CHASE_QUEUED, /* it stands in the mailbox */
+enum probe_call {
+    PROBE_GONE,   /* it is not there: answered, or under way, or owed by a handler that has returned */
+    PROBE_BEGUN,  /* the handler that waits here handles it */
+    PROBE_QUEUED, /* it stands in the mailbox */
 };
 
-struct chase_sight {
+struct probe_observation {
     bool waits;             /* the handler of the process is suspended in a call, … */
-    struct chase_wait wait; /* … this one, … */
+    struct probe_wait wait; /* … this one, … */
     uint64_t node;          /* … on this node, … */
     uint64_t age_us;        /* … for so long */
-    enum chase_call call;   /* what has become of chase->at; not looked at in SEARCH */
+    enum probe_call call;   /* what has become of chase->at; not looked at in SEARCH */
 };
 
-enum chase_next {
-    CHASE_END,       /* there is no ring, or another question will find it */
-    CHASE_GO_ON,     /* to the process that was called by chase->at */
-    CHASE_TAKE_BACK, /* chase->at, which stands in this mailbox, closes a ring of chase->span calls */
+enum probe_next {
+    PROBE_END,         /* there is no ring, or another question will find it */
+    PROBE_FORWARD,     /* to the process that was called by chase->at */
+    PROBE_BREAK_CYCLE, /* chase->at, which stands in this mailbox, closes a ring of chase->span calls */
 };
 
 /* Begins a question, by a handler that has waited for age_us. node: a number that stands for its node. */
-void chase_begin(struct chase *q, const struct chase_wait *wait, uint64_t node, uint64_t age_us);
+void probe_begin(struct probe *q, const struct probe_wait *wait, uint64_t node, uint64_t age_us);
 
 /* What becomes of a question at a process. */
-enum chase_next chase_step(struct chase *q, const struct chase_sight *sight);
+enum probe_next probe_step(struct probe *q, const struct probe_observation *seen);
 
 /* Whether the process that was looked at last belongs to the ring that is being confirmed, so that it is to be named.
  */
-static inline bool chase_names(const struct chase *q)
+static inline bool probe_is_in_cycle(const struct probe *q)
 {
-    return q->stage == CHASE_CONFIRM && q->steps > 0;
+    return q->stage == PROBE_CONFIRM && q->steps > 0;
 }
 
 #endif

@@ -1,6 +1,6 @@
 /* See spread.h. A message of a few bytes is copied into each struct message, which has room for it; a longer one is in
  * a block that all of them share. */
-#include "runtime/spread.h"
+#include "runtime/fanout.h"
 
 #include <string.h>
 
@@ -10,10 +10,10 @@
 #include "runtime/stats.h"
 #include "runtime/worker.h"
 
-enum { SPREAD_AT_ONCE = 64 }; /* in user code, before the worker may be taken by another thread */
+enum { FANOUT_AT_ONCE = 64 }; /* in user code, before the worker may be taken by another thread */
 
 /* The block of a message that needs one. False: there is no memory. */
-static bool spread_begin(mesh_term message, struct block **block)
+static bool fanout_begin(mesh_term message, struct block **block)
 {
     *block = message.len > MESSAGE_INLINE ? block_create(message.len) : NULL;
     if (*block != NULL)
@@ -21,7 +21,7 @@ static bool spread_begin(mesh_term message, struct block **block)
     return *block != NULL || message.len <= MESSAGE_INLINE;
 }
 
-static int spread_one(struct runtime *rt, struct worker *w, uint64_t to, mesh_term message, struct block *block)
+static int fanout_one(struct runtime *rt, struct worker *w, uint64_t to, mesh_term message, struct block *block)
 {
     struct message_cache *cache = w != NULL ? &w->messages : NULL;
     struct message *m = message_get(&rt->messages, cache);
@@ -40,36 +40,36 @@ static int spread_one(struct runtime *rt, struct worker *w, uint64_t to, mesh_te
     return MESH_OK;
 }
 
-static int spread_some(struct runtime *rt, struct worker *w, const uint64_t *to, uint32_t count, mesh_term message,
+static int fanout_some(struct runtime *rt, struct worker *w, const uint64_t *to, uint32_t count, mesh_term message,
                        struct block *block)
 {
     int rc = MESH_OK;
     for (uint32_t i = 0; rc == MESH_OK && i < count; i++)
-        rc = spread_one(rt, w, to[i], message, block);
+        rc = fanout_one(rt, w, to[i], message, block);
     return rc;
 }
 
-int spread_push(struct runtime *rt, struct worker *w, const uint64_t *to, uint32_t count, mesh_term message)
+int fanout_push(struct runtime *rt, struct worker *w, const uint64_t *to, uint32_t count, mesh_term message)
 {
     struct block *block;
-    if (!spread_begin(message, &block))
+    if (!fanout_begin(message, &block))
         return MESH_ENOMEM;
-    const int rc = spread_some(rt, w, to, count, message, block);
+    const int rc = fanout_some(rt, w, to, count, message, block);
     if (block != NULL)
         block_release(block);
     return rc;
 }
 
-int spread_send(struct runtime *rt, const uint64_t *to, uint32_t count, mesh_term message)
+int fanout_send(struct runtime *rt, const uint64_t *to, uint32_t count, mesh_term message)
 {
     struct block *block;
     int rc = MESH_OK;
-    if (!spread_begin(message, &block))
+    if (!fanout_begin(message, &block))
         return MESH_ENOMEM;
-    for (uint32_t i = 0; rc == MESH_OK && i < count; i += SPREAD_AT_ONCE) {
+    for (uint32_t i = 0; rc == MESH_OK && i < count; i += FANOUT_AT_ONCE) {
         struct worker *w = worker_enter();
-        const uint32_t left = count - i, some = left < SPREAD_AT_ONCE ? left : SPREAD_AT_ONCE;
-        rc = spread_some(rt, w != NULL && w->runtime == rt ? w : NULL, to + i, some, message, block);
+        const uint32_t left = count - i, some = left < FANOUT_AT_ONCE ? left : FANOUT_AT_ONCE;
+        rc = fanout_some(rt, w != NULL && w->runtime == rt ? w : NULL, to + i, some, message, block);
         if (w != NULL)
             worker_leave(w);
     }

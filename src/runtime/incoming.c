@@ -3,7 +3,7 @@
  * Three kinds of waiters, by how much a call has to do with processes. WAITER_PEER: a call to an id, as one of this
  * node, and counted as one. WAITER_NOW: a call to a pid by a BEAM node; the end of the process, which that node may be
  * told of next, must not overtake the answer. WAITER_OPEN: no process takes it. */
-#include "runtime/served.h"
+#include "runtime/incoming.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -23,7 +23,7 @@
 
 /* ---- Answers ---- */
 
-static void served_answer_peer(struct runtime *rt, struct worker *w, struct message *m)
+static void incoming_reply_to_id_call(struct runtime *rt, struct worker *w, struct message *m)
 {
     mesh_result result;
     if (w != NULL)
@@ -36,7 +36,7 @@ static void served_answer_peer(struct runtime *rt, struct worker *w, struct mess
 }
 
 /* The value may be sent on: its owner says which block it is in. */
-static void served_answer_now(struct runtime *rt, struct worker *w, struct message *m)
+static void incoming_reply_to_pid_call(struct runtime *rt, struct worker *w, struct message *m)
 {
     mesh_result result = {0};
     result_read(rt, m, &result);
@@ -48,7 +48,7 @@ static void served_answer_now(struct runtime *rt, struct worker *w, struct messa
     atomic_fetch_sub_explicit(&rt->async, 1, memory_order_release);
 }
 
-static void served_answer_opener(struct runtime *rt, struct worker *w, struct message *m)
+static void incoming_reply_to_open_call(struct runtime *rt, struct worker *w, struct message *m)
 {
     mesh_result result = {0};
     result_read(rt, m, &result);
@@ -57,19 +57,19 @@ static void served_answer_opener(struct runtime *rt, struct worker *w, struct me
 }
 
 /* Out of line: the results would make the frame of every answer larger. */
-__attribute__((noinline)) void served_answered(struct runtime *rt, struct worker *w, struct message *m)
+__attribute__((noinline)) void incoming_on_reply(struct runtime *rt, struct worker *w, struct message *m)
 {
     if (m->waiter == WAITER_PEER)
-        served_answer_peer(rt, w, m);
-    else if (m->waiter == WAITER_NOW)
-        served_answer_now(rt, w, m);
+        incoming_reply_to_id_call(rt, w, m);
+    else if (m->waiter == WAITER_PID_CALL)
+        incoming_reply_to_pid_call(rt, w, m);
     else
-        served_answer_opener(rt, w, m);
+        incoming_reply_to_open_call(rt, w, m);
 }
 
 /* ---- Messages to an id ---- */
 
-static int served_fill(struct message *m, const struct served *s)
+static int incoming_fill(struct message *m, const struct incoming_request *s)
 {
     m->class_index = s->class->index;
     m->deadline_ns = s->deadline_ns;
@@ -91,7 +91,7 @@ static int served_fill(struct message *m, const struct served *s)
 }
 
 /* The other node waits for an answer. */
-static void served_await(struct worker *w, struct message *m, const struct served *s)
+static void incoming_expect_reply(struct worker *w, struct message *m, const struct incoming_request *s)
 {
     m->waiter = WAITER_PEER;
     m->peer_done = s->done;
@@ -102,7 +102,7 @@ static void served_await(struct worker *w, struct message *m, const struct serve
     ticket_open(m);
 }
 
-int served_send(struct runtime *rt, struct worker *w, const struct served *s)
+int incoming_send_to_id(struct runtime *rt, struct worker *w, const struct incoming_request *s)
 {
     if (atomic_load_explicit(&rt->stopping, memory_order_relaxed))
         return MESH_ESTOPPING;
@@ -115,11 +115,11 @@ int served_send(struct runtime *rt, struct worker *w, const struct served *s)
     if (m == NULL)
         return MESH_ENOMEM;
     m->kind = s->done != NULL ? MESSAGE_CALL : s->signal != 0 ? s->signal : MESSAGE_CAST;
-    int rc = served_fill(m, s);
+    int rc = incoming_fill(m, s);
     if (rc == MESH_OK && s->done != NULL)
-        served_await(w, m, s);
+        incoming_expect_reply(w, m, s);
     if (rc == MESH_OK)
-        rc = s->ask ? route_elsewhere(rt, w, &r) : route_to_id(rt, w, &r);
+        rc = s->via_routing ? route_to_cluster(rt, w, &r) : route_to_id(rt, w, &r);
     if (rc == MESH_OK)
         return MESH_OK;
     if (rc != MESH_EMOVED)
@@ -130,8 +130,8 @@ int served_send(struct runtime *rt, struct worker *w, const struct served *s)
 
 /* ---- Calls to a pid ---- */
 
-int served_send_to_pid(struct runtime *rt, struct worker *w, uint64_t number, const struct signal *call,
-                       mesh_done_fn done)
+int incoming_send_to_pid(struct runtime *rt, struct worker *w, uint64_t number, const struct signal *call,
+                         mesh_done_fn done)
 {
     if (atomic_load_explicit(&rt->stopping, memory_order_relaxed))
         return MESH_ESTOPPING;
@@ -142,7 +142,7 @@ int served_send_to_pid(struct runtime *rt, struct worker *w, uint64_t number, co
     m->from = call->from;
     m->ref = call->ref;
     tracing_attach(m, call->trace);
-    m->waiter = WAITER_NOW;
+    m->waiter = WAITER_PID_CALL;
     m->done = done;
     m->done_context = call->context;
     m->since_ns = w != NULL ? w->now_ns : clock_now_ns();
@@ -164,7 +164,7 @@ int served_send_to_pid(struct runtime *rt, struct worker *w, uint64_t number, co
 
 /* ---- Calls that no process takes ---- */
 
-int served_open(struct runtime *rt, struct worker *w, peer_done_fn done, void *context, mesh_from *from)
+int incoming_open(struct runtime *rt, struct worker *w, peer_done_fn done, void *context, mesh_from *from)
 {
     struct message *m = message_get(&rt->messages, worker_messages(w));
     if (m == NULL)
@@ -179,12 +179,12 @@ int served_open(struct runtime *rt, struct worker *w, peer_done_fn done, void *c
     return MESH_OK;
 }
 
-void served_unopen(struct runtime *rt, struct worker *w, mesh_from from)
+void incoming_cancel(struct runtime *rt, struct worker *w, mesh_from from)
 {
     message_put(&rt->messages, worker_messages(w), from.call);
 }
 
-void served_returned(mesh_from from, int error)
+void incoming_returned(mesh_from from, int error)
 {
     struct message *m = from.call;
     struct runtime *rt = m->runtime;

@@ -10,8 +10,8 @@
  * once. When callers are found to take their time, it is read for each of the next calls, and they are not waited for.
  *
  * The thread of the worker. */
-#ifndef RUNTIME_SENDING_H
-#define RUNTIME_SENDING_H
+#ifndef RUNTIME_CALL_BATCH_H
+#define RUNTIME_CALL_BATCH_H
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -22,47 +22,47 @@ struct message;
 struct worker;
 
 enum {
-    SENDING_USUAL = 4,  /* calls that are made before the first is sent, … */
-    SENDING_MAX = 64,   /* … or up to so many, while their process is busy, … */
-    SENDING_NS = 10000, /* … unless they take longer than this; … */
-    SENDING_WARY = 64,  /* … then so many calls are timed one by one */
+    CALL_BATCH_USUAL = 4,  /* calls that are made before the first is sent, … */
+    CALL_BATCH_MAX = 64,   /* … or up to so many, while their process is busy, … */
+    CALL_BATCH_NS = 10000, /* … unless they take longer than this; … */
+    CALL_BATCH_EAGER = 64, /* … then so many calls are timed one by one */
 };
 
-struct sending {
+struct call_batch {
     uint32_t first, count; /* in the ring */
-    uint32_t enough;       /* with so many they are sent; 0: they are being sent */
+    uint32_t threshold;    /* with so many they are sent; 0: they are being sent */
     uint32_t usual;        /* SENDING_USUAL, but less in a simulation, which shows handlers one at a time */
     uint32_t untimed;      /* the newest calls, whose time has not begun */
-    uint32_t wary;         /* how many more are timed at once */
-    bool last_lacks;       /* no hint leads to the process of the newest call */
+    uint32_t eager;        /* how many more are timed at once */
+    bool last_unhinted;    /* no hint leads to the process of the newest call */
     uint64_t until_ns;     /* a call that is made after this time is the last one */
-    struct coroutine *ring[SENDING_MAX];
+    struct coroutine *ring[CALL_BATCH_MAX];
 };
 
-void sending_init(struct sending *s);
+void call_batch_init(struct call_batch *s);
 
 /* Whether no further caller may go on before calls have been sent. */
-static inline bool sending_is_full(const struct sending *s)
+static inline bool call_batch_is_full(const struct call_batch *s)
 {
-    return s->count >= s->enough;
+    return s->count >= s->threshold;
 }
 
 /* Adds the call of the running coroutine, which suspends next. c->route says where it goes, and is NULL once it has
  * been sent. If it is refused, c goes on with the error. */
-void sending_add(struct worker *w, struct coroutine *c);
+void call_batch_add(struct worker *w, struct coroutine *c);
 
 /* Reads the clock, if there are calls whose time has not begun, and gives them their deadlines. */
-void sending_time(struct worker *w);
+void call_batch_stamp(struct worker *w);
 
 /* The call of c was not sent, and will not be: it was refused, or came to its end before its turn. */
-void sending_take_back(struct worker *w, struct coroutine *c);
+void call_batch_cancel(struct worker *w, struct coroutine *c);
 
 /* Sends the oldest call, and runs its process on self if that is idle; or decides that more are to be made first. There
  * must be one. */
-void sending_go_on(struct worker *w, struct coroutine *self);
+void call_batch_send_next(struct worker *w, struct coroutine *self);
 
 /* For whoever has the run right of an actor for which nothing waits: the call that is to be sent next, if it is for
  * that actor. It counts as sent. */
-struct message *sending_take_for(struct worker *w, struct actor *a);
+struct message *call_batch_take_for(struct worker *w, struct actor *a);
 
 #endif

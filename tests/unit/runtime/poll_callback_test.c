@@ -12,7 +12,7 @@
 enum { ERRANDS = 1000 };
 
 struct note {
-    struct errand errand;
+    struct poll_callback deferred;
     struct gate *done;
     int number;
     int *last;
@@ -21,13 +21,14 @@ struct note {
     struct worker *ran_by;
 };
 
-static void run_note(struct worker *w, struct errand *e)
+static void run_note(struct worker *w, struct poll_callback *e)
 {
     struct note *n = (struct note *)e;
     n->disorder = n->number != *n->last + 1;
     *n->last = n->number;
-    struct seat *seat = seat_current();
-    n->inside_handler = seat == NULL || atomic_load_explicit(&seat->inside, memory_order_relaxed) != SEAT_RUNTIME;
+    struct thread_slot *thread = thread_slot_current();
+    n->inside_handler =
+        thread == NULL || atomic_load_explicit(&thread->inside, memory_order_relaxed) != SLOT_IN_RUNTIME;
     n->ran_by = w;
     gate_add(n->done);
 }
@@ -53,8 +54,8 @@ static void errands_run_in_order(void **state)
             for (int i = 0; i < 4; i++)
                 keep_busy(node, &done);
         for (int i = 0; i < ERRANDS; i++) {
-            notes[i] = (struct note){.errand.run = run_note, .done = &done, .number = i + 1, .last = &last};
-            worker_errand(w, &notes[i].errand);
+            notes[i] = (struct note){.deferred.run = run_note, .done = &done, .number = i + 1, .last = &last};
+            worker_defer_to_poll(w, &notes[i].deferred);
         }
         gate_await(&done, ERRANDS);
         for (int i = 0; i < ERRANDS; i++) {
@@ -69,7 +70,7 @@ static void errands_run_in_order(void **state)
 /* ---- a handle on the loop ---- */
 
 struct bell {
-    struct errand errand;
+    struct poll_callback deferred;
     uv_timer_t timer;
     struct gate rung;
     struct gate closed;
@@ -89,7 +90,7 @@ static void on_ring(uv_timer_t *timer)
         uv_close((uv_handle_t *)timer, on_closed);
 }
 
-static void hang_up(struct worker *w, struct errand *e)
+static void hang_up(struct worker *w, struct poll_callback *e)
 {
     struct bell *b = (struct bell *)e;
     uv_timer_init(&w->loop, &b->timer);
@@ -101,9 +102,9 @@ static void hang_up(struct worker *w, struct errand *e)
 static void a_timer_on_an_otherwise_empty_loop_fires(void **state)
 {
     (void)state;
-    static struct bell bell = {.errand.run = hang_up, .rung = GATE_INIT, .closed = GATE_INIT};
+    static struct bell bell = {.deferred.run = hang_up, .rung = GATE_INIT, .closed = GATE_INIT};
     mesh_node *node = agent_node(NULL);
-    worker_errand(&node->runtime.workers[0], &bell.errand);
+    worker_defer_to_poll(&node->runtime.workers[0], &bell.deferred);
     gate_await(&bell.closed, 1);
     assert_int_equal(gate_count(&bell.rung), 3);
     agent_stop(node);
@@ -113,7 +114,7 @@ static void a_timer_on_an_otherwise_empty_loop_fires(void **state)
 
 /* Its check handle runs at the end of the worker's last poll, and keeps the loop alive without waking it. */
 struct sleeper {
-    struct errand errand; /* first */
+    struct poll_callback deferred; /* first */
     struct worker *worker;
     bool by_timer; /* the deadline is set by a timer of the loop that is due when the sleep begins */
     bool checked;
@@ -157,7 +158,7 @@ static void sleeper_check(uv_check_t *check)
         sleeper_set_deadline(&s->timer);
 }
 
-static void sleeper_begin(struct worker *w, struct errand *e)
+static void sleeper_begin(struct worker *w, struct poll_callback *e)
 {
     struct sleeper *s = (struct sleeper *)e;
     s->worker = w;
@@ -170,9 +171,9 @@ static void sleeper_begin(struct worker *w, struct errand *e)
 
 static void check_sleeper(bool by_timer)
 {
-    struct sleeper s = {.errand.run = sleeper_begin, .by_timer = by_timer, .closed = GATE_INIT};
+    struct sleeper s = {.deferred.run = sleeper_begin, .by_timer = by_timer, .closed = GATE_INIT};
     mesh_node *node = agent_node(&(mesh_node_options){.no_spin = true});
-    worker_errand(&node->runtime.workers[1], &s.errand);
+    worker_defer_to_poll(&node->runtime.workers[1], &s.deferred);
     gate_await(&s.closed, 2);
     agent_stop(node);
 }
@@ -192,27 +193,27 @@ static void a_deadline_from_a_timer_of_the_loop_ends_the_sleep(void **state)
 /* ---- a connection on which others answer ---- */
 
 struct line {
-    struct errand begin, end;
-    struct stream stream;
+    struct poll_callback begin, end;
+    struct reply_stream stream;
     struct gate begun, ended, read;
 };
 
-static void read_line(struct stream *s)
+static void read_line(struct reply_stream *s)
 {
     gate_add(&((struct line *)((char *)s - offsetof(struct line, stream)))->read);
 }
 
-static void begin_line(struct worker *w, struct errand *e)
+static void begin_line(struct worker *w, struct poll_callback *e)
 {
     struct line *line = (struct line *)((char *)e - offsetof(struct line, begin));
-    worker_read_on(w, &line->stream);
+    worker_add_stream(w, &line->stream);
     gate_add(&line->begun);
 }
 
-static void end_line(struct worker *w, struct errand *e)
+static void end_line(struct worker *w, struct poll_callback *e)
 {
     struct line *line = (struct line *)((char *)e - offsetof(struct line, end));
-    worker_read_no_more(w, &line->stream);
+    worker_remove_stream(w, &line->stream);
     gate_add(&line->ended);
 }
 
@@ -235,7 +236,7 @@ static void a_lone_task_goes_to_where_others_answer(void **state)
                                .read = GATE_INIT};
     mesh_node *node = agent_node(NULL);
     struct worker *w = &node->runtime.workers[1];
-    worker_errand(w, &line.begin);
+    worker_defer_to_poll(w, &line.begin);
     gate_await(&line.begun, 1);
     for (int i = 0; i < 8; i++) {
         static struct hold holds[2] = {HOLD_INIT, HOLD_INIT};
@@ -251,7 +252,7 @@ static void a_lone_task_goes_to_where_others_answer(void **state)
         assert_int_equal(mesh_await(task, PATIENCE_MS, NULL), MESH_OK);
     }
     gate_await(&line.read, 1); /* it looks there before it sleeps */
-    worker_errand(w, &line.end);
+    worker_defer_to_poll(w, &line.end);
     gate_await(&line.ended, 1);
     agent_stop(node);
 }

@@ -2,8 +2,8 @@
  *
  * Unless something else is said: called in the runtime, on c, the coroutine that runs the process a; w is its worker,
  * and may be another one afterwards (c->worker). */
-#ifndef RUNTIME_PROCESS_LIFE_H
-#define RUNTIME_PROCESS_LIFE_H
+#ifndef RUNTIME_PROCESS_ACTIVATION_H
+#define RUNTIME_PROCESS_ACTIVATION_H
 
 #include <stdbool.h>
 #include <stdint.h>

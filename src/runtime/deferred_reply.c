@@ -1,0 +1,235 @@
+/* The list of calls that a process owes an answer: see debts.h.
+ *
+ * Whoever closes the ticket of a call that is listed takes it off the list. A call that is answered while its handler
+ * returns may be listed first: then the handler's thread finds the ticket closed, and takes it off itself.
+ *
+ * A process that looks for callers that have given up does so DEBTS_LOOK_NS after a deadline, so that whoever watches
+ * the time of a call itself comes first, and at most ten times a second. */
+#include "runtime/deferred_reply.h"
+
+#include "base/hot_path.h"
+#include "runtime/actor.h"
+#include "runtime/message.h"
+#include "runtime/process_activation.h"
+#include "runtime/relations.h"
+#include "runtime/route_pid.h"
+#include "runtime/runtime.h"
+#include "runtime/ticket.h"
+#include "runtime/timers.h"
+#include "runtime/worker.h"
+
+#define DEFERRED_CHECK_NS UINT64_C(100000000) /* after a deadline, and between two looks */
+#define DEFERRED_KEY_NS UINT64_C(10000000000) /* longer under a key: the caller may call again for the same answer */
+
+static struct spin *deferred_reply_lock(struct runtime *rt, const struct actor *a)
+{
+    return &rt->deferred_replies[(uintptr_t)a / 64 % DEFERRED_REPLY_LOCKS];
+}
+
+/* Takes m off the list, under its lock. If that was the last, returns the requests of releases that have waited for it:
+ * the caller then passes them to debts_let_leave, without the lock. */
+static struct message *deferred_reply_unlink(struct actor *a, struct message *m)
+{
+    if (m->reply_prev != NULL)
+        m->reply_prev->reply_next = m->reply_next;
+    else
+        a->relations->deferred_replies = m->reply_next;
+    if (m->reply_next != NULL)
+        m->reply_next->reply_prev = m->reply_prev;
+    m->replier = NULL;
+    atomic_fetch_sub_explicit(&a->unreplied, 1, memory_order_release);
+    struct message *releases = a->relations->deferred_replies == NULL ? a->relations->releases : NULL;
+    if (releases != NULL)
+        a->relations->releases = NULL;
+    return releases;
+}
+
+/* The process of this number owes nothing any more: it gets the requests again, unless it has ended. leaving may be
+ * NULL. */
+static void deferred_resend_releases(struct runtime *rt, struct worker *w, const struct class *class, uint64_t number,
+                                     struct message *releases)
+{
+    while (releases != NULL) {
+        struct message *m = releases;
+        releases = m->reply_next;
+        if (route_to_pid(rt, w, number, m) != MESH_OK)
+            process_refuse(rt, w, class, m, MESH_EMOVED, (mesh_term){0});
+    }
+}
+
+bool deferred_reply_delay_release(struct runtime *rt, struct actor *a, struct message *releases)
+{
+    if (a->relations == NULL)
+        return false;
+    struct spin *lock = deferred_reply_lock(rt, a);
+    spin_lock(lock);
+    bool has_deferred = a->relations->deferred_replies != NULL;
+    if (has_deferred) { /* a shard may have come back, and be released again, before the process could leave */
+        releases->reply_next = a->relations->releases;
+        a->relations->releases = releases;
+    }
+    spin_unlock(lock);
+    return has_deferred;
+}
+
+/* When the caller of m has given up for good. */
+static uint64_t deferred_expiry_ns(const struct message *m)
+{
+    return m->deadline_ns + DEFERRED_CHECK_NS + (m->once == MESSAGE_ONCE_DEFERRED ? DEFERRED_KEY_NS : 0);
+}
+
+/* ---- Owing and paying ---- */
+
+/* Lists m, whose ticket was open a moment ago. The handler's share of it becomes the debt's. */
+static void deferred_reply_add(struct runtime *rt, struct worker *w, struct actor *a, struct message *m)
+{
+    struct relations *relations = relations_of(a);
+    struct spin *lock = deferred_reply_lock(rt, a);
+    m->reply_lock = (uint8_t)(lock - rt->deferred_replies);
+    if (m->local) /* from here on any thread may answer */
+        m->local = false;
+    m->replier = a;
+    m->reply_prev = NULL;
+    uint64_t ticket = ticket_value(m);
+    spin_lock(lock);
+    m->reply_next = relations->deferred_replies;
+    if (relations->deferred_replies != NULL)
+        relations->deferred_replies->reply_prev = m;
+    relations->deferred_replies = m;
+    atomic_fetch_add_explicit(&a->unreplied, 1, memory_order_relaxed);
+    bool deferred = ticket_return(m, ticket);
+    struct message *releases = NULL;
+    if (!deferred) /* answered meanwhile */
+        releases = deferred_reply_unlink(a, m);
+    uint64_t late_ns = deferred && m->deadline_ns != 0 ? deferred_expiry_ns(m) : 0;
+    spin_unlock(lock);
+    if (late_ns != 0 && !relations->check_pending)
+        relations->check_pending = timers_signal_at(w, late_ns, actor_number(a), MESSAGE_EXPIRE_REPLIES);
+    deferred_resend_releases(rt, w, a->class, actor_number(a), releases);
+    if (!deferred)
+        message_unref(rt, w, m);
+}
+
+ON_PATH void deferred_reply_on_return(struct runtime *rt, struct worker *w, struct actor *a, struct message *m)
+{
+    if (m->kind == MESSAGE_CALL && ticket_is_open(m))
+        deferred_reply_add(rt, w, a, m);
+    else
+        message_unref(rt, w, m);
+}
+
+void deferred_reply_on_sent(struct runtime *rt, struct worker *w, struct message *m)
+{
+    struct spin *lock = &rt->deferred_replies[m->reply_lock];
+    struct message *releases = NULL;
+    const struct class *class = NULL;
+    uint64_t number = 0;
+    spin_lock(lock);
+    if (m->replier != NULL) { /* else the process has ended */
+        class = m->replier->class;
+        number = actor_number(m->replier);
+        releases = deferred_reply_unlink(m->replier, m);
+    }
+    spin_unlock(lock);
+    deferred_resend_releases(rt, w, class, number, releases);
+}
+
+/* ---- Ending ---- */
+
+/* Refuses calls whose tickets are closed, linked by debt_next, and ends the debts' shares of them. */
+static void deferred_reply_refuse(struct runtime *rt, struct worker *w, struct message *calls, int error)
+{
+    while (calls != NULL) {
+        struct message *m = calls;
+        calls = m->reply_next;
+        ticket_refuse(rt, w, m, error);
+        message_unref(rt, w, m);
+    }
+}
+
+void deferred_reply_fail_all(struct runtime *rt, struct worker *w, struct actor *a)
+{
+    if (a->relations == NULL)
+        return;
+    struct message *ended = NULL;
+    struct spin *lock = deferred_reply_lock(rt, a);
+    spin_lock(lock);
+    struct message *releases = a->relations->releases;
+    a->relations->releases = NULL;
+    while (a->relations->deferred_replies != NULL) {
+        struct message *m = a->relations->deferred_replies;
+        bool deferred;
+        (void)deferred_reply_unlink(a, m);
+        if (ticket_close(m, ticket_value(m), &deferred)) { /* else it is being answered */
+            m->reply_next = ended;
+            ended = m;
+        }
+    }
+    spin_unlock(lock);
+    while (releases != NULL) {
+        struct message *m = releases;
+        releases = m->reply_next;
+        process_refuse(rt, w, a->class, m, MESH_EMOVED, (mesh_term){0});
+    }
+    deferred_reply_refuse(rt, w, ended, MESH_ENOREPLY);
+}
+
+/* Which callers have given up. */
+struct deferred_filter {
+    uint64_t now_ns;    /* those for whom it is late by now */
+    uint64_t next_ns;   /* out: when that will be true of the next one */
+    uint64_t from, ref; /* … or, if from is not 0, those of this monitor alone */
+    bool all;           /* … or every one, because the process is superseded */
+};
+
+static bool deferred_is_abandoned(const struct message *m, struct deferred_filter *search)
+{
+    if (search->all)
+        return true;
+    if (m->waiter == WAITER_PID_CALL)
+        return search->from != 0 && m->from == search->from && m->ref == search->ref;
+    if (m->deadline_ns == 0)
+        return false;
+    const uint64_t late_ns = deferred_expiry_ns(m);
+    if (late_ns > search->now_ns && late_ns < search->next_ns)
+        search->next_ns = late_ns;
+    return late_ns <= search->now_ns;
+}
+
+static void deferred_fail_abandoned(struct runtime *rt, struct worker *w, struct actor *a,
+                                    struct deferred_filter *search)
+{
+    struct message *ended = NULL, *releases = NULL;
+    struct spin *lock = deferred_reply_lock(rt, a);
+    spin_lock(lock);
+    for (struct message *m = a->relations->deferred_replies, *next; m != NULL; m = next) {
+        bool deferred;
+        next = m->reply_next;
+        if (!deferred_is_abandoned(m, search) ||
+            !ticket_close(m, ticket_value(m), &deferred)) /* or it is being answered */
+            continue;
+        releases = deferred_reply_unlink(a, m);
+        m->reply_next = ended;
+        ended = m;
+    }
+    spin_unlock(lock);
+    deferred_resend_releases(rt, w, a->class, actor_number(a), releases);
+    deferred_reply_refuse(rt, w, ended, search->all ? MESH_ENOREPLY : MESH_ETIMEOUT);
+}
+
+void deferred_reply_expire(struct runtime *rt, struct worker *w, struct actor *a)
+{
+    struct deferred_filter late = {.now_ns = w->now_ns, .next_ns = UINT64_MAX};
+    late.all = (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_SUPERSEDED) != 0;
+    deferred_fail_abandoned(rt, w, a, &late);
+    if (late.next_ns < late.now_ns + DEFERRED_CHECK_NS)
+        late.next_ns = late.now_ns + DEFERRED_CHECK_NS;
+    a->relations->check_pending =
+        late.next_ns != UINT64_MAX && timers_signal_at(w, late.next_ns, actor_number(a), MESSAGE_EXPIRE_REPLIES);
+}
+
+void deferred_reply_on_demonitor(struct runtime *rt, struct worker *w, struct actor *a, uint64_t from, uint64_t ref)
+{
+    if (atomic_load_explicit(&a->unreplied, memory_order_relaxed) > 0)
+        deferred_fail_abandoned(rt, w, a, &(struct deferred_filter){.next_ns = UINT64_MAX, .from = from, .ref = ref});
+}
