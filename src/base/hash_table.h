@@ -41,9 +41,9 @@ struct hash_node **hash_table_rehash(struct hash_table *table, struct hash_node 
 void hash_table_fini(struct hash_table *table, void (*destroy)(struct hash_node *node));
 
 /* The table's size must not be 0. */
-static inline struct hash_node **hash_table_bucket(const struct hash_table *ht, uint64_t hash)
+static inline struct hash_node **hash_table_bucket(const struct hash_table *table, uint64_t hash)
 {
-    return &ht->buckets[hash & (ht->size - 1)];
+    return &table->buckets[hash & (table->size - 1)];
 }
 
 static inline struct hash_node *hash_table_skip_to(struct hash_node *entry, uint64_t hash)
@@ -53,9 +53,9 @@ static inline struct hash_node *hash_table_skip_to(struct hash_node *entry, uint
     return entry;
 }
 
-static inline struct hash_node *hash_table_find(const struct hash_table *ht, uint64_t hash)
+static inline struct hash_node *hash_table_find(const struct hash_table *table, uint64_t hash)
 {
-    return ht->count > 0 ? hash_table_skip_to(*hash_table_bucket(ht, hash), hash) : NULL;
+    return table->count > 0 ? hash_table_skip_to(*hash_table_bucket(table, hash), hash) : NULL;
 }
 
 static inline struct hash_node *hash_table_find_next(const struct hash_node *entry)
