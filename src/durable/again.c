@@ -1,6 +1,6 @@
-/* Calls that are handled a second time: see again.h.
+/* Retry of calls whose durable step was discarded after a refused save.
  *
- * A call notes the step that handles it in message->gate_step. gate_answer sets that to 0 for a deferred reply. */
+ * message->gate_step is the step that handled a call. gate_reply sets it to 0 for a deferred reply. */
 #include "durable/again.h"
 
 #include "base/clock.h"
@@ -40,7 +40,7 @@ bool again_try(struct gate *g, struct worker *w, struct message *m)
     m->error = MESH_OK;
     m->pid = 0;
     m->local = false;
-    atomic_fetch_add_explicit(&m->refs, 1, memory_order_relaxed); /* for who handles it */
+    atomic_fetch_add_explicit(&m->refs, 1, memory_order_relaxed); /* the handling process's reference */
     ticket_open(m);
     struct route r = {.class = g->class, .id = gate_id(g).id, .message = m};
     route_prepare(rt, w, &r);

@@ -1,10 +1,10 @@
-/* Calls whose step was discarded, since another node has changed the process.
+/* Retry of calls to a durable process whose step was discarded, because another node has changed the process.
  *
- * Such a call has had no effect if the discarded step both handled and answered it, and no handler since has done
- * anything that does not wait for a save, such as a call. It is then handled once more, by the next life of the
- * process, which begins with the other node's state. If that is not possible, its caller gets MESH_ENOTSAVED.
+ * Such a call has had no effect if the discarded step both handled it and replied, and no handler has since done
+ * anything that bypasses the gate, such as a call. It is then retried once, by the next activation, which starts from
+ * the other node's state. If it cannot be retried, its caller gets MESH_ENOTSAVED.
  *
- * Any other call gets MESH_ELOST. The step before a deferred reply may be saved, and so may the first part of a handler
+ * Any other call gets MESH_ELOST: the step before a deferred reply may be saved, and so may the first part of a handler
  * that casts and then calls (durable.h). */
 #ifndef DURABLE_AGAIN_H
 #define DURABLE_AGAIN_H
@@ -17,15 +17,14 @@ struct gate;
 struct message;
 struct worker;
 
-/* The handler on c does something that others see at once, whatever becomes of its step. */
+/* Records that the handler on c causes an effect that a refused save cannot undo. */
 void again_never(const struct coroutine *c);
 
-/* Whether m, whose answer was discarded with its step, has had no effect. acted: the last step that again_never was
- * told of. */
+/* Whether the call m, whose reply was discarded, has had no effect. effect_step: the last step with retry_forbid. */
 bool again_is_harmless(const struct message *m, uint64_t acted);
 
-/* Sends such a call to its process again, once and within its deadline. False: it was not sent, and is still the
- * caller's to deliver. w: the running worker. */
+/* Sends such a call to its process again, at most once and within its deadline. Returns false if it was not sent; the
+ * caller must then deliver m. w: the running worker. */
 bool again_try(struct gate *g, struct worker *w, struct message *m);
 
 #endif

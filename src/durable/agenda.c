@@ -1,7 +1,7 @@
-/* Waking processes whose time has come: see agenda.h.
+/* The scheduler of due work: a timer wheel of processes to wake, refilled by polling the store.
  *
- * Worker 0 has an alarm for the next item, or for the next look at the store. Whoever adds something earlier has it set
- * anew, by a post. */
+ * Worker 0 has an alarm for the next item or the next poll. A thread that adds an earlier time rearms the alarm through
+ * a deferred callback. */
 #include "durable/agenda.h"
 
 #include <stdlib.h>
@@ -24,12 +24,12 @@
 #include "store/store.h"
 
 enum {
-    AGENDA_CHUNK = 64,      /* woken in one step */
-    AGENDA_SOON_MS = 20,    /* shards come many at a time */
-    AGENDA_LATER_MS = 1000, /* for a process that cannot start now */
+    AGENDA_CHUNK = 64,      /* processes woken per sweep step */
+    AGENDA_SOON_MS = 20,    /* collects the shards that arrive together into one poll */
+    AGENDA_LATER_MS = 1000, /* delay for a process that cannot start now */
     AGENDA_PATIENCE_MS = 3000,
-    AGENDA_RETRY_MS = 500,  /* after a look that has failed */
-    AGENDA_CHECK_MS = 1000, /* between two comparisons of the clocks */
+    AGENDA_RETRY_MS = 500,  /* delay after a failed poll */
+    AGENDA_CHECK_MS = 1000, /* interval between comparisons of the two clocks */
     AGENDA_STEP_MS = 1000,  /* a smaller step of the wall clock is ignored */
 };
 
@@ -45,22 +45,22 @@ struct agenda_item {
 
 struct agenda {
     struct runtime *runtime; /* constant */
-    struct deadline alarm;   /* worker 0's */
-    struct deferred nudge;   /* has it set */
-    struct sweep_job job;    /* wakes those that are due */
-    int64_t offset_ms;       /* of the wall clock from the monotonic one, as of its last step; worker 0's */
+    struct deadline alarm;   /* used only by worker 0 */
+    struct deferred nudge;   /* makes worker 0 rearm the alarm */
+    struct sweep_job job;    /* wakes the processes that are due */
+    int64_t offset_ms;       /* wall clock minus monotonic clock; used only by worker 0 */
 
-    struct spin lock; /* all below */
+    struct spin lock; /* guards all fields below */
     struct wheel wheel;
     struct hash_table items;
     uint64_t alarm_ns, look_ns; /* UINT64_MAX: never */
-    uint64_t patient_ns; /* until then a look waits while many are woken: it would find them again; 0: none waits */
+    uint64_t patient_ns;        /* polls are postponed until then while processes are being woken; 0: not set */
     bool nudged, waking, looking;
-    bool wants_posts, seeks_posts;   /* agenda_seek_posts is to run; it runs */
-    uint64_t seek_ns, seek_pause_ms; /* it does not begin before; the pause after its last run */
+    bool wants_posts, seeks_posts;   /* due_scan_posts is needed; is running */
+    uint64_t seek_ns, seek_pause_ms; /* earliest start of the next scan; its current back-off */
 };
 
-/* ---- Items; with the lock ---- */
+/* ---- Items; lock held ---- */
 
 /* Returns the item with the same class and id, or NULL. */
 static struct agenda_item *agenda_find(const struct agenda *a, const struct agenda_item *like)
@@ -81,7 +81,7 @@ static struct agenda_item *agenda_pop(struct agenda *a)
     return item;
 }
 
-/* Whether worker 0 has to be told of something at this time; then the caller does. */
+/* Whether the alarm must be rearmed for this time. If so, the caller must call due_request_rearm. */
 static bool agenda_is_earlier(struct agenda *a, uint64_t at_ns)
 {
     const bool earlier = at_ns < a->alarm_ns && !a->nudged;
@@ -89,7 +89,7 @@ static bool agenda_is_earlier(struct agenda *a, uint64_t at_ns)
     return earlier;
 }
 
-/* Whether no look is to be now, though it is time. */
+/* Whether to postpone a poll, which would only list the processes that are being woken again. */
 static bool agenda_is_patient(struct agenda *a, uint64_t now_ns)
 {
     if (!a->waking)
@@ -101,7 +101,7 @@ static bool agenda_is_patient(struct agenda *a, uint64_t now_ns)
 
 /* ---- The wall clock ---- */
 
-/* Sets *offset_ms, unless the thread was interrupted between the two clocks. */
+/* Sets *offset_ms, unless the thread was preempted between reading the two clocks. */
 static void agenda_read_offset(int64_t *offset_ms)
 {
     const uint64_t before_ms = clock_now_ns() / AGENDA_MS, wall_ms = clock_wall_ms();
@@ -109,7 +109,7 @@ static void agenda_read_offset(int64_t *offset_ms)
         *offset_ms = (int64_t)wall_ms - (int64_t)before_ms;
 }
 
-/* Whether the wall clock has stepped since the last time that this said so. Worker 0. */
+/* Whether the wall clock has stepped since this last returned true. Runs on worker 0. */
 static bool agenda_clock_stepped(struct agenda *a)
 {
     int64_t offset_ms = a->offset_ms;
@@ -158,10 +158,10 @@ static struct agenda *agenda_create(struct runtime *rt)
     return a;
 }
 
-/* NULL: the node has no store. */
+/* Returns the node's scheduler, created on first use, or NULL if the node has no store. */
 static struct agenda *agenda_of(struct runtime *rt)
 {
-    /* Acquire: pairs with the exchange, for what is in it. */
+    /* Acquire: pairs with the exchange below, which publishes the scheduler. */
     struct agenda *a = atomic_load_explicit(&rt->durable->agenda, memory_order_acquire), *made;
     if (a != NULL || rt->durable->store == NULL)
         return a;
@@ -197,8 +197,8 @@ static struct agenda_item *agenda_make_item(struct runtime *rt, struct class *cl
     return item;
 }
 
-/* Puts an item in; one that is there before stays, with the earlier of both times. With the lock. Returns the one that
- * is of no use. */
+/* Inserts an item and returns NULL. If its process already has one, that keeps the earlier of both times, and `item` is
+ * returned for the caller to free. Lock held. */
 static struct agenda_item *agenda_insert(struct agenda *a, struct agenda_item *item, uint64_t at_ns)
 {
     struct agenda_item *there = agenda_find(a, item);
@@ -216,7 +216,7 @@ static void agenda_put(struct agenda *a, struct class *class, mesh_bytes id, uin
 {
     struct agenda_item *item = agenda_make_item(a->runtime, class, id);
     if (item == NULL)
-        return; /* the next look at the store finds it */
+        return; /* the next poll finds the work */
     spin_lock(&a->lock);
     const uint32_t size = a->items.count >= a->items.size ? 2 * a->items.size : 0;
     spin_unlock(&a->lock);
@@ -234,7 +234,7 @@ static void agenda_put(struct agenda *a, struct class *class, mesh_bytes id, uin
         agenda_tell(a);
 }
 
-/* The store is asked at this time at the latest. */
+/* Schedules a poll of the store for at_ns at the latest. */
 static void agenda_look_by(struct agenda *a, uint64_t at_ns)
 {
     spin_lock(&a->lock);
@@ -270,7 +270,7 @@ void agenda_look(struct runtime *rt)
 
 void agenda_check_clock(struct runtime *rt)
 {
-    struct agenda *a = atomic_load_explicit(&rt->durable->agenda, memory_order_acquire); /* as in agenda_of */
+    struct agenda *a = atomic_load_explicit(&rt->durable->agenda, memory_order_acquire); /* as in due_scheduler_of */
     if (a == NULL)
         return;
     spin_lock(&a->lock);
@@ -303,7 +303,7 @@ static bool agenda_step(struct runtime *rt, struct worker *w, struct sweep_job *
             item = agenda_pop(a);
         }
         a->waking = item != NULL;
-        const bool tell = item == NULL && !a->nudged; /* the alarm was not set for others meanwhile */
+        const bool tell = item == NULL && !a->nudged; /* the alarm ignored the items while this job ran */
         a->nudged = a->nudged || tell;
         spin_unlock(&a->lock);
         if (tell)
@@ -316,15 +316,15 @@ static bool agenda_step(struct runtime *rt, struct worker *w, struct sweep_job *
     return false;
 }
 
-/* ---- Asking the store ---- */
+/* ---- Polling the store ---- */
 
 struct agenda_question {
     struct agenda *agenda;
     struct capability *capability;
-    struct store_due last; /* that was heard, with its bytes in `names` */
+    struct store_due last; /* the last result, as the cursor; its bytes are in `names` */
     uint32_t heard;
-    bool at_once;      /* the times in the store do not count */
-    uint64_t later_ms; /* when something is due that is not near yet; 0: nothing */
+    bool at_once;      /* ignore the stored times */
+    uint64_t later_ms; /* the earliest time beyond the horizon; 0: none */
     mesh_buf names;
 };
 
@@ -333,7 +333,7 @@ static void agenda_keep_last(struct agenda_question *q, const struct store_due *
     mesh_buf_clear(&q->names);
     if (mesh_buf_append(&q->names, due->of.module.data, due->of.module.len) != MESH_OK ||
         mesh_buf_append(&q->names, due->of.id.data, due->of.id.len) != MESH_OK)
-        return; /* then it is heard again */
+        return; /* the result will be listed again */
     q->last = (struct store_due){.of = {mesh_str(q->capability->name),
                                         {q->names.data, due->of.module.len},
                                         {q->names.data + due->of.module.len, due->of.id.len}},
@@ -362,11 +362,12 @@ static void agenda_hear_later(void *context, const struct store_due *due)
     q->later_ms = q->later_ms == 0 || due->due_ms < q->later_ms ? due->due_ms : q->later_ms;
 }
 
-/* The shards of a capability that this node holds, as the store counts them. False: none. */
+/* Sets a bitmap of the store's shards that match the capability's shards held here. Returns false if none is held. */
 static bool agenda_shards(const struct capability *cap, uint64_t held[STORE_SHARD_WORDS])
 {
     const uint32_t count = cap->shards > STORE_SHARDS ? cap->shards : STORE_SHARDS;
-    const bool same = count % cap->shards == 0 && count % STORE_SHARDS == 0; /* else any may be meant */
+    /* else the two numberings do not map to each other */
+    const bool same = count % cap->shards == 0 && count % STORE_SHARDS == 0;
     bool any = false;
     memset(held, 0, STORE_SHARD_WORDS * sizeof *held);
     for (uint32_t i = 0; i < count; i++) {
@@ -390,7 +391,7 @@ static bool agenda_puts_off(struct agenda *a)
     return puts_off;
 }
 
-/* The capability after cap (NULL: the first) that may have durable processes, or NULL. */
+/* Returns the next capability after cap (NULL: the first) that may have durable processes, or NULL. */
 static struct capability *agenda_next_capability(struct runtime *rt, struct capability *cap)
 {
     pthread_mutex_lock(&rt->lock);
@@ -401,11 +402,11 @@ static struct capability *agenda_next_capability(struct runtime *rt, struct capa
     return cap;
 }
 
-/* One look at the store, over all capabilities. */
+/* One poll of the store, over all capabilities. */
 struct agenda_outlook {
-    uint64_t until_ms; /* work that is due by then is scheduled */
+    uint64_t until_ms; /* the horizon: work that is due by then is scheduled */
     uint64_t next_ms;  /* the earliest time of any other work; UINT64_MAX: there is none */
-    bool put_off;      /* the look was cut short, since many are being woken */
+    bool put_off;      /* the poll was cut short, because processes are being woken */
     bool failed;
 };
 
@@ -435,19 +436,19 @@ static void agenda_ask(struct agenda *a, struct capability *cap, struct agenda_o
         o->next_ms = q.later_ms;
 }
 
-/* When the store is to be asked again, after a look that began at began_ms. UINT64_MAX: there is no need. */
+/* Returns the time of the next poll after one that began at began_ms, or UINT64_MAX if none is needed. */
 static uint64_t agenda_next_look_ns(const struct agenda_outlook *o, uint64_t began_ms)
 {
     const uint64_t now_ns = clock_now_ns();
     if (o->put_off || o->next_ms <= began_ms + AGENDA_EVERY_MS)
-        return now_ns; /* agenda_turn waits until there is time for it */
+        return now_ns; /* due_run postpones it if necessary */
     if (o->failed)
         return now_ns + AGENDA_RETRY_MS * AGENDA_MS;
     const uint64_t left_ms = o->next_ms - began_ms - AGENDA_EVERY_MS;
     return left_ms < UINT64_MAX / AGENDA_MS / 2 ? now_ns + left_ms * AGENDA_MS : UINT64_MAX;
 }
 
-/* Wakes the senders of posts that an older version has saved under the time of its clock. */
+/* Wakes the senders of posts that an older release saved with a wall-clock time instead of STORE_DUE_AT_ONCE. */
 static int agenda_ask_for_posts(struct agenda *a, struct capability *cap)
 {
     struct agenda_question q = {.agenda = a, .capability = cap, .at_once = true};
@@ -466,8 +467,9 @@ static int agenda_ask_for_posts(struct agenda *a, struct capability *cap)
     return rc;
 }
 
-/* Does that for all capabilities, if shards have come since it was last done. It is slow in a large store, so looks do
- * not wait for it. If it keeps failing, as under a statement timeout, the pauses double up to AGENDA_EVERY_MS. */
+/* Runs due_wake_dated_posts for all capabilities, if shards have arrived since the last scan. The scan is slow in a
+ * large store, so polls do not wait for it. After failures, such as a statement timeout, it backs off up to
+ * DUE_POLL_MS. */
 static void agenda_seek_posts(struct agenda *a)
 {
     spin_lock(&a->lock);
@@ -518,8 +520,8 @@ static int agenda_ask_as_task(mesh_node *node, void *arg)
     return task_blocking(a->runtime, agenda_ask_all, a);
 }
 
-/* Has the store asked, unless the node stops. The task is counted before that is looked at, and who stops the node
- * looks in the other order: so none begins after it has waited for all. */
+/* Starts a poll as a task, unless the node is stopping. This counts the task before it reads `stopping`, and shutdown
+ * uses the opposite order, so no poll starts after shutdown has waited for the tasks. */
 static void agenda_begin_look(struct worker *w, struct agenda *a)
 {
     struct runtime *rt = w->runtime;
@@ -529,7 +531,7 @@ static void agenda_begin_look(struct worker *w, struct agenda *a)
     atomic_fetch_sub_explicit(&rt->tasks, 1, memory_order_release);
 }
 
-/* Does what there is to do now, and sets the alarm for the next. */
+/* Starts the waking job and the poll if they are due, and rearms the alarm. Runs on worker 0. */
 static void agenda_turn(struct worker *w, struct agenda *a)
 {
     const uint64_t now_ns = worker_clock(w);
@@ -544,7 +546,7 @@ static void agenda_turn(struct worker *w, struct agenda *a)
     const bool later = time_to_look && agenda_is_patient(a, now_ns), look = time_to_look && !later;
     a->looking = a->looking || look;
     if (wake)
-        item_ns = UINT64_MAX; /* agenda_step has the alarm set again */
+        item_ns = UINT64_MAX; /* due_wake_batch rearms the alarm */
     if (look)
         a->look_ns = UINT64_MAX;
     const uint64_t look_ns = a->looking ? UINT64_MAX : later ? a->patient_ns : a->look_ns;

@@ -1,16 +1,16 @@
-/* What durable processes have to do at a time, also while they sleep: their reminders, and posts that are still to be
- * sent. Each gets a MESSAGE_DUE when its time has come, which starts it if it does not run.
+/* Scheduler of due work: wakes a durable process, even a passivated one, when it has a reminder to fire, a post to send
+ * or an idempotency key to expire. It sends a MESSAGE_DUE, which reminders_handle_due handles.
  *
- * The store has the times. The agenda has those of the next minute: it asks when shards have come to this node, when a
- * time in the store comes near, and every AGENDA_EVERY_MS if other nodes write to the store, too. It always asks from
- * the beginning, since what is saved later may be due sooner. What a process of this node plans it adds itself. A
- * message too many does no harm: the process looks what is due. A look that fails is repeated until the store answers.
+ * The store has all due times, and the scheduler caches those of the next minute. It polls when shards arrive, when a
+ * stored time comes near, and every DUE_POLL_MS if the store is shared. Each poll starts from the beginning, because a
+ * later save may be due earlier. A failed poll is retried. Local processes add their own times directly. A spurious
+ * message is harmless: the process checks what is due.
  *
- * Times in the store are of the wall clock, and the agenda's timers are monotonic. It compares the two clocks every
- * second while anything is scheduled, and asks the store again when the wall clock has stepped.
+ * Stored times are wall-clock times, but the timers are monotonic. While anything is scheduled, the two clocks are
+ * compared every second, and a step of the wall clock triggers a poll.
  *
- * Many processes are woken as shards are moved: a few at a time (sweep.h), so that calls are served meanwhile. So long
- * the store is not asked, since it would name them again; but no longer than for seconds. */
+ * Processes are woken in small batches (sweep.h), so that calls are served in between. Polls are postponed meanwhile,
+ * for a few seconds at most, because they would list the same processes again. */
 #ifndef DURABLE_AGENDA_H
 #define DURABLE_AGENDA_H
 
@@ -24,16 +24,16 @@ struct runtime;
 
 enum { AGENDA_EVERY_MS = 30000, AGENDA_AHEAD_MS = 60000 };
 
-/* Any thread, like the next; takes a lock of its own. at_ms: since 1970; 0: now. */
+/* Schedules a wake-up of a process. at_ms: Unix time; 0: now. Thread-safe. */
 void agenda_add(struct runtime *rt, struct class *class, mesh_bytes id, uint64_t at_ms);
 
-/* Shards or modules have come: asks the store soon. Without a store nothing happens. */
+/* Schedules a poll, because shards or modules were added. Does nothing without a store. Thread-safe. */
 void agenda_look(struct runtime *rt);
 
-/* Compares the clocks now. For the test kit, where an agenda does not poll: tests let months pass. */
+/* Compares the clocks now. The test kit needs this: it skips the periodic comparison, since tests let months pass. */
 void agenda_check_clock(struct runtime *rt);
 
-/* When no thread uses it any more. NULL is allowed. */
+/* No thread may still use the scheduler. Accepts NULL. */
 void agenda_free(struct agenda *agenda);
 
 #endif

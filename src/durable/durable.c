@@ -54,7 +54,7 @@ static int durable_commit(struct coroutine *c, const struct gate_step *step)
     return gate_save(c->gate, c->worker, step);
 }
 
-/* The step takes the reminders with the state, and not what is under way to others, or tells repeats apart. */
+/* Saves a step that called mesh_forget: deletes the state and the reminders, but keeps posts, marks and keys. */
 static int durable_save_nothing(struct coroutine *c)
 {
     struct rows *rows = c->gate->rows;
@@ -67,7 +67,7 @@ static int durable_save_nothing(struct coroutine *c)
     return rc == MESH_OK ? durable_commit(c, &(struct gate_step){.forgets = true}) : rc;
 }
 
-/* again: the handler goes on. */
+/* partial: the handler continues after this save. */
 static int durable_save(struct coroutine *c, struct actor *a, bool again)
 {
     mesh_buf state;

@@ -16,7 +16,7 @@
 struct coroutine;
 struct runtime;
 
-/* Coroutines that load a process, or wait for their turn to: load.c. */
+/* The loads in progress, and the queue of coroutines that wait to start one: load.c. */
 struct durable_loads {
     struct spin lock;
     uint32_t count; /* loads in progress, each of which may block a thread */
@@ -28,7 +28,7 @@ struct durable {
     struct store *store;           /* from mesh_store_open; NULL: the node cannot have durable processes. Constant */
     int64_t unsaved_max;           /* a limit for `unsaved` in tests; 0: GATE_UNSAVED_MAX */
     struct agenda *_Atomic agenda; /* NULL until it is first needed */
-    struct log_limit log_posts;    /* for posts that do not arrive */
+    struct log_limit log_posts;    /* for undeliverable posts */
     struct durable_loads loads;
     _Atomic int64_t unsaved; /* bytes of output that wait for the store: gate.c */
 

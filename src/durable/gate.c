@@ -1,7 +1,7 @@
-/* What waits for a save, and the one save of a process that is under way: see gate.h.
+/* The output gate of a durable process: its lists of pending output, and its one save in flight.
  *
- * A save ends on the store's thread (gate_saved), which begins the next one, and has a worker of the process let out
- * what may leave: one post for all of it. */
+ * A save completes on the store's thread (gate_on_saved), which starts the next save and defers one callback to the
+ * process's worker to emit all output that is ready. */
 #include "durable/gate.h"
 
 #include <assert.h>
@@ -25,7 +25,7 @@
 #include "runtime/ticket.h"
 #include "runtime/worker.h"
 
-/* Which state it is. A key of the node's own enters: nobody can choose two that look the same. */
+/* Identifies a state; never 0. The hash has the node's secret key, so that collisions cannot be crafted. */
 static uint64_t gate_hash(const struct gate *g, mesh_bytes state)
 {
     return siphash13(g->runtime->key, state.data, state.len) | 1;
@@ -46,7 +46,7 @@ static void gate_append(struct gate_list *list, struct deferred *p, size_t bytes
     list->bytes += bytes;
 }
 
-/* Moves all of `from` behind `to`. */
+/* Appends all of `from` to `to`, and empties `from`. */
 static void gate_move(struct gate_list *to, struct gate_list *from)
 {
     if (from->first == NULL)
@@ -62,10 +62,10 @@ static size_t gate_answer_bytes(const struct message *m)
     return sizeof *m + m->body.len + m->reply.len;
 }
 
-/* ---- How much waits ----
+/* ---- The limit on unsaved output ----
  *
- * Counted from when a step has ended until what it gave out leaves. A read of a state that is saved is never counted.
- * Relaxed: a number and nothing else. */
+ * Output counts from the end of its step until it is emitted. The reply to a read of a saved state never counts.
+ * Relaxed: the counter orders no other data. */
 
 enum { GATE_UNSAVED_MAX = 1 << 30 };
 
@@ -81,7 +81,7 @@ static void gate_count_unsaved(struct gate *g, int64_t bytes)
         atomic_fetch_add_explicit(&g->runtime->durable->unsaved, bytes, memory_order_relaxed);
 }
 
-/* ---- Leaving ---- */
+/* ---- Emitting output ---- */
 
 static void gate_answer_leaves(struct worker *w, struct deferred *p)
 {
@@ -95,20 +95,19 @@ static void gate_held_leaves(struct worker *w, struct deferred *p)
     h->leave(w, h, MESH_OK);
 }
 
-/* An answer that was given for nothing: its caller gets this instead. */
 static void gate_spoil(struct message *m, int error)
 {
     payload_drop(&m->reply);
     m->error = error;
 }
 
-/* The error for a call whose answer is void, since a save has ended with `refused`. */
+/* The error for a call whose reply is discarded because a save has failed with `refused`. */
 static int gate_error_for(const struct message *m, int refused, uint64_t acted)
 {
     return refused == MESH_ENOTSAVED && again_is_harmless(m, acted) ? MESH_ENOTSAVED : MESH_ELOST;
 }
 
-/* Discards the output of steps that will never be saved. refused MESH_OK: the answers have their errors already. */
+/* Discards the output of steps that will never be saved. refused MESH_OK: the replies already have their errors. */
 static void gate_let_fail(struct gate *g, struct worker *w, struct gate_list *list, int refused, uint64_t acted)
 {
     struct deferred *next;
@@ -140,7 +139,8 @@ static void gate_let_out(struct worker *w, struct gate_list *list)
     gate_list_init(list);
 }
 
-/* Lets out what may leave, and what comes meanwhile behind it. by_post: there is no other post under way then. */
+/* Emits the ready output and discards the failed output, including any that is added meanwhile. from_callback: the
+ * caller is the gate's deferred callback, which may then be scheduled again. */
 static void gate_let_all_out(struct gate *g, struct worker *w, bool by_post)
 {
     struct gate_list ready, failed;
@@ -164,7 +164,7 @@ static void gate_let_all_out(struct gate *g, struct worker *w, bool by_post)
     }
 }
 
-/* The post has a share in the gate. */
+/* The gate's deferred callback, which owns a reference to the gate. */
 static void gate_opens(struct worker *w, struct deferred *p)
 {
     struct gate *g = container_of(p, struct gate, post);
@@ -177,7 +177,7 @@ static void gate_opens(struct worker *w, struct deferred *p)
 
 static void gate_saved(struct store_save *save, int outcome);
 
-/* Copies a state; data NULL: there is none to save. NULL: there is no memory. */
+/* Allocates a save with a copy of the state (data NULL: none). Returns NULL if out of memory. */
 static struct gate_saving *gate_make_saving(struct gate *g, mesh_bytes state)
 {
     struct gate_saving *s = malloc(sizeof *s + state.len);
@@ -191,7 +191,7 @@ static struct gate_saving *gate_make_saving(struct gate *g, mesh_bytes state)
     return s;
 }
 
-/* What waits is on its way from here on; then gate_put is to be called, without the lock. Lock held. */
+/* Makes the queued save the one in flight. Lock held; the caller must call gate_submit after unlocking. */
 static void gate_start_save(struct gate *g)
 {
     assert(g->saving == NULL && g->refused == MESH_OK);
@@ -206,10 +206,10 @@ static void gate_start_save(struct gate *g)
     if (g->changes)
         g->last = g->forgets ? (struct store_version){0} : g->version;
     s->save.version = g->last;
-    s->save.rows = g->rows != NULL && !g->forgets ? NULL : &s->row; /* gate_put has the others listed */
-    /* Without a row it only asks whether that is the newest, or all goes. */
+    s->save.rows = g->rows != NULL && !g->forgets ? NULL : &s->row; /* NULL: gate_submit lists the rows */
+    /* A save without rows is a version check or a deletion. */
     s->save.row_count = g->changes && !g->forgets && (s->row.value.data != NULL || g->empties);
-    s->row.due_ms = clock_wall_ms(); /* when it was saved */
+    s->row.due_ms = clock_wall_ms(); /* for a state row, the time of the save */
     g->changes = false;
     gate_hold(g);
 }
@@ -222,7 +222,7 @@ static void gate_put(struct gate *g)
     store_put(g->runtime->durable->store, save);
 }
 
-/* On the store's thread. */
+/* Completes the save in flight. Runs on the store's thread. */
 static void gate_saved(struct store_save *save, int outcome)
 {
     struct gate_saving *s = container_of(save, struct gate_saving, save), *lost = NULL;
@@ -253,19 +253,19 @@ static void gate_saved(struct store_save *save, int outcome)
     if (again)
         gate_put(g);
     if (post)
-        worker_defer(w, &g->post); /* with the share of the save */
+        worker_defer(w, &g->post); /* passes on the save's reference */
     else
         gate_release(g);
 }
 
-/* Where something goes that is to leave after all that waits now; NULL: nothing does. Lock held. */
+/* Returns the list that is emitted after all output of finished steps, or NULL if none is pending. Lock held. */
 static struct gate_list *gate_behind_all(struct gate *g)
 {
     return g->waiting != NULL ? &g->next : g->saving != NULL ? &g->sent : g->posted ? &g->ready : NULL;
 }
 
-/* s is to be saved next, with all that waits already. newer: its state counts, and not what may wait. Returns the one
- * of the two that is not needed, or NULL. Lock held. */
+/* Queues s as the next save. If one is already queued, s replaces it only if `newer`. Returns the unused one for the
+ * caller to free, or NULL. Lock held. */
 static struct gate_saving *gate_let_wait(struct gate *g, struct gate_saving *s, bool newer)
 {
     struct gate_saving *older = g->waiting;
@@ -275,8 +275,8 @@ static struct gate_saving *gate_let_wait(struct gate *g, struct gate_saving *s, 
     return older;
 }
 
-/* The step that runs has changed something: s has what it has come to, or no state if that is as before. Lock held.
- * Returns as gate_let_wait. */
+/* Queues the changes of the running step under a new version. s has the new state, or none if only rows have changed.
+ * Returns like gate_queue_save. Lock held. */
 static struct gate_saving *gate_take_step(struct gate *g, struct gate_saving *s, uint64_t hash, bool forgets)
 {
     const bool newer = s->row.value.data != NULL || forgets;
@@ -306,7 +306,7 @@ int gate_save(struct gate *g, struct worker *w, const struct gate_step *step)
     const uint64_t hash = step->state.data != NULL && !step->forgets ? gate_hash(g, step->state) : 0;
     const bool differs = hash != 0 && hash != g->hash;
     const bool changes = differs || step->forgets || rows_are_changed(g->rows);
-    struct gate_saving *s = NULL; /* made without the lock, also if it will not be needed */
+    struct gate_saving *s = NULL; /* allocated before locking, although it may be unused */
     if (changes || store_is_shared(g->runtime->durable->store)) {
         s = gate_make_saving(g, differs ? step->state : (mesh_bytes){0});
         if (s == NULL)
@@ -345,7 +345,7 @@ void gate_undo(struct gate *g, int error, mesh_term reason)
         if (p->deliver == gate_answer_leaves) {
             struct message *m = message_of_item(p);
             gate_spoil(m, error);
-            (void)payload_set(&m->reply, m->inline_reply, reason); /* without memory it is nil */
+            (void)payload_set(&m->reply, m->inline_reply, reason); /* nil if out of memory */
         }
     g->running = false;
     spin_unlock(&g->lock);
@@ -385,7 +385,7 @@ void gate_note_call(struct gate *g, struct message *m)
     g->called = true;
     m->gated = true;
     m->gate = g;
-    m->gate_step = g->step; /* written by whoever has the run right */
+    m->gate_step = g->step; /* only the process's owner writes `step` */
 }
 
 void gate_answer(struct runtime *rt, struct worker *w, struct message *m)
@@ -398,14 +398,14 @@ void gate_answer(struct runtime *rt, struct worker *w, struct message *m)
     spin_lock(&g->lock);
     const bool under_key = m->once == MESSAGE_ONCE_DEFERRED && m->error == MESH_OK;
     if (under_key || !g->running || m->gate_step != g->step)
-        m->gate_step = 0; /* deferred: the step that has handled it may be saved */
+        m->gate_step = 0; /* deferred: the step that handled the call may be saved */
     if (under_key && !own) {
         spin_unlock(&g->lock);
         keys_send(rt, w, m);
         gate_release(g);
         return;
     }
-    /* One that was owed since an earlier step waits for what that has changed, and not for the handler that runs. */
+    /* A deferred reply from another thread waits for the finished steps, but not for the running handler. */
     const int refused = g->refused;
     struct gate_list *behind = refused == MESH_OK ? gate_behind_all(g) : NULL;
     struct gate_list *list = g->running && (own || m->gate_step != 0) ? &g->open : behind;
@@ -492,7 +492,7 @@ static void gate_waiter_leaves(struct worker *w, struct held *h, int outcome)
     worker_defer(waiter->home, &h->post);
 }
 
-/* There is no other coroutine for the worker to go on with: its thread waits, and is replaced if that takes long. */
+/* Blocks the thread, for a worker that has no spare coroutine. The watchdog replaces the thread if this takes long. */
 static void gate_wait_in_thread(struct gate *g, struct worker *w, struct coroutine *c)
 {
     const struct timespec moment = {.tv_nsec = 1000000};
@@ -531,12 +531,12 @@ void gate_wait(struct gate *g, struct worker *w, struct coroutine *c)
     coroutine_suspend(w, c, WAIT_BLOCKING);
 }
 
-/* ---- Life ---- */
+/* ---- Creation and references ---- */
 
-/* The key is random, and no other program's: so is what it makes of a count. */
+/* Returns a random activation id: a counter, hashed with the node's random key. */
 static uint64_t gate_make_life(const struct runtime *rt)
 {
-    static _Atomic uint64_t lives; /* relaxed: a count and nothing else */
+    static _Atomic uint64_t lives; /* relaxed: orders no other data */
     const uint64_t number = atomic_fetch_add_explicit(&lives, 1, memory_order_relaxed);
     return siphash13(rt->key, &number, sizeof number);
 }

@@ -1,17 +1,16 @@
-/* The gate of a durable process: what its handlers give out leaves when the state behind it is saved.
+/* The output gate of a durable process: delays its replies, casts and messages until the state behind them is saved.
  *
- * What a handler does is one step. Meanwhile its answers, casts and messages wait here; when it has ended, its state is
- * given to the store together with them, and they leave when that is saved. The process goes on with its next message
- * at once. Of each process one save is under way; what later steps change and give out waits for the next, which has
- * the newest state of them all. A step that changes nothing saves nothing: what it gives out waits for the state that
- * it has seen, if that is not saved yet.
+ * Each handler is one step, whose output collects in the gate. When the step ends, its state goes to the store, and the
+ * output is emitted once that save is committed. The process continues with its next message at once. It has at most
+ * one save in flight; later steps share one queued save, which has the newest state. A read-only step saves nothing,
+ * but its output waits until the state that it has read is saved.
  *
  * With a shared store, a read-only step waits for a version check: a save without rows. The check must begin after the
  * step, so the save in flight does not count: the store may have committed it before another node's write. All steps
  * behind that save share the next one. This makes reads linearizable.
  *
- * If the store has another version, a node that this one cannot hear has changed the process, and this life of it is
- * void. The unsaved steps are discarded with their output. again.h decides whether a caller gets a retry,
+ * If the store has another version, another node has changed the process. The save is refused, this activation is
+ * stale, and its unsaved steps are discarded with their output. retry.h decides whether a caller gets a retry,
  * MESH_ENOTSAVED (the call has had no effect) or MESH_ELOST (an effect may remain). */
 #ifndef DURABLE_GATE_H
 #define DURABLE_GATE_H
@@ -36,125 +35,123 @@ struct rows;
 struct runtime;
 struct worker;
 
-/* What waits, the oldest first. An answer is the message of its call; all else is a struct held. */
+/* Pending output, oldest first. A reply is its call's message; anything else is a struct pending_output. */
 struct gate_list {
     struct deferred *first, **last;
-    size_t bytes; /* that they take */
+    size_t bytes; /* memory used by the entries */
 };
 
-/* Something that a handler gives out, and that is no answer. leave is called when the state behind it is saved, on a
- * worker, entered; or with another outcome than MESH_OK, and maybe without a worker, when it never will be; either way
- * the struct is its own again.
- */
+/* Output of a step other than a reply. `emit` is called exactly once and takes back ownership of the struct: with
+ * MESH_OK on an entered worker when the step is saved, or with an error, and possibly w NULL, when it is discarded. */
 struct held {
     struct deferred post; /* first */
     void (*leave)(struct worker *w, struct held *h, int outcome);
 };
 
-/* What goes to the store, in one piece of memory, which is there until the store has it: processes that have nothing to
- * do keep no second state. */
+/* A save with its copy of the state, in one allocation. It is freed when the save completes, so an idle process keeps
+ * no second copy. */
 struct gate_saving {
     struct gate *gate;
     struct store_save save;
-    struct store_row row; /* the state; value.data NULL: that stays as it is, or goes */
+    struct store_row row; /* the state; value.data NULL: unchanged or deleted */
     char bytes[];
 };
 
 struct gate {
-    _Atomic uint32_t refs;   /* the process, each call that it handles, a save that is under way */
-    struct spin lock;        /* what is below, up to `waiting` */
+    _Atomic uint32_t refs;   /* the process, each call that it handles, and the save in flight */
+    struct spin lock;        /* guards the fields up to queued_save, except as noted */
     struct runtime *runtime; /* constant */
-    struct class *class;     /* constant: of the process */
-    struct gate_list open;   /* of the step that runs, */
-    struct gate_list next;   /* … of those whose state waits for the save that is under way, */
-    struct gate_list sent;   /* … of those whose state is in it, */
-    struct gate_list ready;  /* … and what may leave */
-    struct gate_list failed; /* … or never will, since `refused` */
-    uint64_t step;           /* counts handlers, from 1; one that is saved in parts keeps its number */
-    uint64_t acted;          /* the last one with an effect that a refused save cannot undo: again.h */
+    struct class *class;     /* constant */
+    struct gate_list open;   /* output of the running step */
+    struct gate_list next;   /* output that waits for queued_save */
+    struct gate_list sent;   /* output that waits for active_save */
+    struct gate_list ready;  /* output that is saved, but not yet emitted */
+    struct gate_list failed; /* output to discard after a refused save */
+    uint64_t step;           /* the handler's number, from 1; partial saves do not advance it */
+    uint64_t acted;          /* the last step with an effect that cannot be undone: retry.h */
     struct deferred post;
-    int refused;                        /* why nothing of this life can be saved any more; MESH_OK: it can */
-    uint32_t worker;                    /* where the process ran last */
-    bool running;                       /* a step has begun */
-    bool posted;                        /* `post` is on its way to a worker */
-    bool forgets, empties;              /* what waits is the end of it; or of its state, and other rows stay */
-    bool changes;                       /* what waits is another version, and not only a question */
-    bool called;                        /* the step handles a call. Run right */
-    bool loads;                         /* it is suspended to read the store. Run right */
-    bool reminds;                       /* the step has set a reminder. Run right */
-    bool whole;                         /* it uses something up that comes once, and is saved in one. Run right */
-    uint8_t capability_len, module_len; /* constant, as all of `names` */
+    int refused;                        /* the error that made this activation stale, or MESH_OK */
+    uint32_t worker;                    /* where the process last ran */
+    bool running;                       /* a step is in progress */
+    bool posted;                        /* the deferred callback is pending on a worker */
+    bool forgets, empties;              /* the queued save deletes the whole process; only its state */
+    bool changes;                       /* the queued save is a new version, not a version check */
+    bool called;                        /* the step handles a call. Owner only */
+    bool loads;                         /* the step is suspended in a load. Owner only */
+    bool reminds;                       /* check the reminders after this step. Owner only */
+    bool whole;                         /* no partial save: it consumes a post, reminder or key. Owner only */
+    uint8_t capability_len, module_len; /* constant, like `names` */
     uint16_t id_len, shard;
-    struct store_version version; /* of the newest state, saved or not, */
-    uint64_t hash;                /* … and which it is; 0: none */
-    struct store_version last;    /* that the store has, or will have with what is under way */
-    struct gate_saving *saving;   /* is under way; or NULL */
-    struct gate_saving *waiting;  /* for the end of that; or NULL */
-    struct rows *rows;            /* beside the state: rows.h says whose they are; NULL: it has none */
-    struct posts *posts;          /* that the process sends: posts.h; NULL: none. Run right */
-    struct keys *keys;            /* of calls with a key: keys.h; NULL: none. Run right */
+    struct store_version version; /* of the newest state, saved or not */
+    uint64_t hash;                /* of that state; 0: none */
+    struct store_version last;    /* in the store, once the save in flight commits */
+    struct gate_saving *saving;   /* in flight, or NULL */
+    struct gate_saving *waiting;  /* follows active_save, or NULL */
+    struct rows *rows;            /* NULL: none. rows.h has their locking rules */
+    struct posts *posts;          /* outgoing posts, or NULL. Owner only */
+    struct keys *keys;            /* idempotency keys, or NULL. Owner only */
     struct list in_node;          /* in durable->gates, in the test kit */
-    char names[];                 /* the capability, the module, the id */
+    char names[];                 /* capability, module and id */
 };
 
-/* What a step has come to. */
+/* The result of a step. */
 struct gate_step {
-    mesh_bytes state; /* data NULL: as before */
-    bool forgets;     /* the state goes, and with it the process if it has no other rows */
-    bool again;       /* the handler goes on, and the rest of it is saved later */
+    mesh_bytes state; /* data NULL: unchanged */
+    bool forgets;     /* delete the state, and the whole process if it has no other rows */
+    bool again;       /* the handler continues, and its remainder is saved later */
 };
 
-/* The gate of a process that starts. MESH_ENOMEM. */
+/* Creates the gate of a starting process, with one reference. Errors: MESH_ENOMEM. */
 int gate_create(struct runtime *rt, const mesh_store_key *key, struct gate **gate);
 
-/* Which process it is of. Valid as long as the gate. */
+/* The process's id in the store. The views are valid as long as the gate. */
 struct store_id gate_id(const struct gate *g);
 
-/* The store has this version of it, with this state; data NULL: it has none. */
+/* Records the version and the state (data NULL: none) that were loaded from the store. */
 void gate_loaded(struct gate *g, struct store_version version, mesh_bytes state);
 void gate_hold(struct gate *g);
 void gate_release(struct gate *g);
 
-/* A handler begins. Returns why this life of the process is void, if it is: then none has begun. Run right. */
+/* Begins a step. If the activation is stale, returns g->refused instead. Needs ownership of the process. */
 int gate_begin(struct gate *g, struct worker *w);
 
-/* The rows of the process beside its state, for the step that runs. */
+/* Returns the process's rows for the running step, and creates their table if necessary. */
 struct rows *gate_rows(struct gate *g);
 
-/* It ends here, with the changes of its rows; what it gave out waits until that is saved. w: the running worker.
- * MESH_ENOMEM: nothing has been done. */
+/* Ends the running step and saves its state and rows; its output is emitted after the commit. w: the running worker.
+ * MESH_ENOMEM: nothing was done. */
 int gate_save(struct gate *g, struct worker *w, const struct gate_step *step);
 
-/* It has failed, and nothing of it has happened: whoever was answered is to get this error and reason instead, by
- * gate_tell_undone. w: the running worker or NULL. */
+/* Aborts the running step: its replies become this error and reason. gate_finish_abort then sends them and discards the
+ * other output. w: the running worker or NULL. */
 void gate_undo(struct gate *g, int error, mesh_term reason);
 void gate_tell_undone(struct gate *g, struct worker *w);
 
-/* Whether the step that runs has given something out. */
+/* Whether the running step has output. */
 bool gate_has_given(struct gate *g);
 
-/* Notes that the process handles m, a call: its answer will come through the gate. */
+/* Records that the running step handles the call m, so that its reply passes through the gate. */
 void gate_note_call(struct gate *g, struct message *m);
 
-/* The answer to such a call is written. w: the running worker, or NULL. */
+/* Sends the reply in m, or queues it until its state is saved. w: the running worker or NULL. */
 void gate_answer(struct runtime *rt, struct worker *w, struct message *m);
 
-/* Whether the call m of the step that runs has its answer; if not, that is owed from here on, and keys.h has it. */
+/* Whether the running step has replied to m, a call with a key. If not, marks the reply as deferred (keys.h). */
 bool gate_has_answer(struct gate *g, struct message *m);
 
-/* That answer is there: it leaves with the step that runs. */
+/* Adds such a deferred reply to the output of the running step. */
 void gate_take_answer(struct gate *g, struct message *m);
 
-/* Holds something that the running handler gives out, and that takes so many bytes. */
+/* Adds output to the running step. bytes: its size, for gate_is_full. */
 void gate_give(struct gate *g, struct held *h, size_t bytes);
 
-/* Whether what waits for the store takes as much as it may: then nothing more begins that would add to it. */
+/* Whether the node's unsaved output has reached its limit. New calls and casts are then refused. */
 bool gate_is_full(const struct runtime *rt);
 
-/* Suspends the running coroutine until everything that waits has left, or never will. */
+/* Suspends the running coroutine until all output of finished steps is emitted or discarded. */
 void gate_wait(struct gate *g, struct worker *w, struct coroutine *c);
 
-/* Whether something waits, or is under way. */
+/* Whether a save is in flight, or output is about to be emitted. */
 bool gate_is_busy(struct gate *g);
 
 #endif

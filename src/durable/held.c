@@ -1,4 +1,4 @@
-/* What waits at a gate and is no answer: see held.h. Each copy is one block of memory, which ends with what it says. */
+/* Copies of a durable step's casts and signals. Each is one allocation that ends with its variable-length data. */
 #include "durable/held.h"
 
 #include <stdlib.h>
@@ -13,7 +13,7 @@
 #include "runtime/signals.h"
 #include "runtime/tracing.h"
 
-/* Copies bytes to *at, which moves behind them. */
+/* Copies bytes to *at and advances it. Returns the copy, or NULL if data is NULL. */
 static const void *held_put(char **at, const void *data, size_t len)
 {
     char *copy = *at;
@@ -40,7 +40,7 @@ struct held_cast_copy {
 static void held_cast_leaves(struct worker *w, struct held *h, int outcome)
 {
     struct held_cast_copy *cast = (struct held_cast_copy *)h;
-    if (outcome == MESH_OK) /* an error is counted there */
+    if (outcome == MESH_OK) /* the callee counts any error */
         (void)call_cast_traced(w->runtime, w, &cast->request, tracing_kept(&cast->trace));
     free(cast);
 }

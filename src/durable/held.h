@@ -1,5 +1,7 @@
-/* Casts and messages that the handler of a durable process gives out: copied, and sent when its gate lets them out.
- * All are called by that handler, late or not, with c->gate set. Nobody is told if the receiver has gone by then. */
+/* Pending output of a durable process: its casts and signals are copied into its gate (gate.h), and sent when their
+ * step is saved. They are dropped silently if the receiver is gone by then.
+ *
+ * The process's handler calls these functions, with c->gate set. It may be an overrunning handler. */
 #ifndef DURABLE_HELD_H
 #define DURABLE_HELD_H
 
@@ -11,13 +13,13 @@ struct runtime;
 struct signal;
 struct worker;
 
-/* mesh_cast. w: the running worker or NULL. Errors of runtime_class, and MESH_ENOMEM. */
+/* Implements mesh_cast. w: the running worker or NULL. Errors: those of runtime_class, and MESH_ENOMEM. */
 int held_cast(struct runtime *rt, struct worker *w, struct coroutine *c, const mesh_request *request);
 
-/* A cast to a server. MESH_ENOMEM. */
+/* Implements a cast to a server. Errors: MESH_ENOMEM. */
 int held_server_cast(struct coroutine *c, const struct call_server *to);
 
-/* mesh_send and mesh_exit, to a process of any node. MESH_ENOMEM. */
+/* Implements mesh_send and mesh_exit, to a local or remote pid. Errors: MESH_ENOMEM. */
 int held_signal(struct coroutine *c, const mesh_pid *pid, const struct signal *signal);
 
 #endif

@@ -1,4 +1,4 @@
-/* What a process does with calls that have a key: see keys.h. */
+/* Idempotency keys: detecting repeated calls, storing their replies, and expiring the keys. */
 #include "durable/keys.h"
 
 #include <stdlib.h>
@@ -21,11 +21,11 @@
 
 enum {
     KEYS_HASH_BYTES = 8,
-    KEYS_DUE_STEPS = 16,              /* keys of one time are forgotten together, a part of that time late … */
-    KEYS_DUE_MAX_MS = 60 * 60 * 1000, /* … and not more than this */
+    KEYS_DUE_STEPS = 16,              /* expiry is rounded up by 1/16 of the lifetime, to batch it */
+    KEYS_DUE_MAX_MS = 60 * 60 * 1000, /* the maximum of that rounding */
 };
 
-/* A call that is owed its answer, or a repeat that waits for the same. */
+/* A call that waits for a deferred reply: the first call with its key, or a repeat. */
 struct keys_owed {
     uint64_t name; /* a hash of the key */
     mesh_from from;
@@ -34,7 +34,7 @@ struct keys_owed {
 
 struct keys {
     uint64_t kept_ms;
-    uint64_t bytes; /* of all rows, as KEYS_BYTES_MAX counts */
+    uint64_t bytes; /* size of all key rows, for KEYS_BYTES_MAX */
     struct keys_owed *owed;
     uint32_t count, room;
 };
@@ -51,7 +51,7 @@ static uint64_t keys_cost(const struct store_row *row)
     return row != NULL ? KEYS_ROW_BYTES + row->name.len + row->value.len : 0;
 }
 
-/* Made with the first call that has a key. */
+/* Returns the process's keys, created by its first call with a key. */
 static struct keys *keys_of(struct gate *g, const struct actor *a)
 {
     if (g->keys != NULL)
@@ -80,7 +80,7 @@ int keys_make_request(const mesh_request *request, mesh_bytes key, struct keys_r
 struct keys_asked {
     mesh_bytes key;
     mesh_term payload;
-    uint64_t hash; /* of the payload: the same on every node */
+    uint64_t hash; /* of the payload; the same on every node */
 };
 
 static bool keys_read(const struct message *m, struct keys_asked *asked)
@@ -92,7 +92,7 @@ static bool keys_read(const struct message *m, struct keys_asked *asked)
     return true;
 }
 
-/* ---- Who is owed an answer ---- */
+/* ---- Calls that wait for a deferred reply ---- */
 
 static uint64_t keys_name(const struct gate *g, mesh_bytes key)
 {
@@ -107,7 +107,7 @@ static bool keys_is_open(const struct keys_owed *owed)
 static void keys_note_owed(struct keys *keys, uint64_t name, struct message *m, bool first)
 {
     uint32_t left = 0;
-    for (uint32_t i = 0; i < keys->count; i++) /* callers may have given up */
+    for (uint32_t i = 0; i < keys->count; i++) /* drop the callers that have timed out */
         if (keys_is_open(&keys->owed[i]))
             keys->owed[left++] = keys->owed[i];
     keys->count = left;
@@ -116,7 +116,7 @@ static void keys_note_owed(struct keys *keys, uint64_t name, struct message *m, 
     keys->owed[keys->count++] = (struct keys_owed){name, {m, ticket_value(m)}, first};
 }
 
-/* Whether the first call of this key may still be answered. */
+/* Whether the first call with this key can still get a reply. */
 static bool keys_is_owed(const struct keys *keys, uint64_t name)
 {
     for (uint32_t i = 0; i < keys->count; i++)
@@ -125,7 +125,7 @@ static bool keys_is_owed(const struct keys *keys, uint64_t name)
     return false;
 }
 
-/* The repeats of a key get the answer of the first call. */
+/* Sends the first call's reply to the waiting repeats. */
 static void keys_answer_repeats(struct runtime *rt, struct worker *w, struct keys *keys, uint64_t name,
                                 mesh_term answer)
 {
@@ -149,7 +149,7 @@ static uint64_t keys_due_ms(const struct keys *keys)
     return (clock_wall_ms() + keys->kept_ms + step - 1) / step * step;
 }
 
-/* answer: data NULL: there is none yet. */
+/* Writes a key's row. reply.data NULL: there is no reply yet. */
 static int keys_put(struct gate *g, const struct keys_asked *asked, mesh_term answer)
 {
     struct keys *keys = g->keys;
@@ -179,7 +179,7 @@ void keys_drop_due(struct gate *g)
         next = rows_next(g->rows, STORE_KEY, row);
         const uint64_t cost = keys_cost(row);
         if (row->due_ms <= now_ms && rows_drop(g->rows, STORE_KEY, row->name) == MESH_OK && g->keys != NULL)
-            g->keys->bytes -= cost; /* without memory it stays for the next time */
+            g->keys->bytes -= cost; /* if out of memory, the key expires next time */
     }
 }
 
@@ -192,7 +192,7 @@ static bool keys_have_room(struct gate *g)
 
 /* ---- Calls ---- */
 
-/* m has the key of a call that was handled. */
+/* Handles m, a repeat of the call that `row` records. */
 static void keys_repeat(struct gate *g, struct worker *w, struct message *m, const struct keys_asked *asked,
                         const struct store_row *row)
 {
@@ -210,7 +210,7 @@ static void keys_repeat(struct gate *g, struct worker *w, struct message *m, con
         ticket_fail(g->runtime, w, m, MESH_ENOREPLY, (mesh_term){0});
 }
 
-/* Whether the handler is to have m, and then with this payload. Else m has its answer, or is owed it. */
+/* Returns true and the payload if the handler must run. Otherwise m has been answered, or waits for the first call. */
 static bool keys_begin(struct worker *w, struct coroutine *c, struct actor *a, struct message *m, mesh_term *payload)
 {
     struct gate *g = c->gate;
@@ -235,7 +235,7 @@ static bool keys_begin(struct worker *w, struct coroutine *c, struct actor *a, s
     return true;
 }
 
-/* The handler of m has returned: notes what it has answered, or that it owes an answer. */
+/* Records the key of m after its handler has returned, with the reply unless that is deferred. */
 static int keys_end(struct coroutine *c, struct message *m)
 {
     struct gate *g = c->gate;
@@ -260,7 +260,7 @@ bool keys_receive(struct runtime *rt, struct coroutine *c, struct actor *a, stru
     return process_after_handler(rt, c, a, m, rc != MESH_OK ? rc : noted);
 }
 
-/* ---- Answers that come later ---- */
+/* ---- Deferred replies ---- */
 
 void keys_answered(struct gate *g, struct worker *w, struct message *m)
 {
@@ -271,7 +271,7 @@ void keys_answered(struct gate *g, struct worker *w, struct message *m)
         return;
     }
     payload_drop(&m->reply);
-    m->error = MESH_ENOREPLY; /* what cannot be kept cannot be said twice */
+    m->error = MESH_ENOREPLY; /* a reply that is not stored could not be repeated */
 }
 
 bool keys_go_on(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m)

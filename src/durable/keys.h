@@ -1,17 +1,17 @@
-/* Calls with a key: a process handles each once, and answers it the same again.
+/* Idempotency keys: a durable process handles a call with a given key once, and gives repeats the same reply.
  *
- * The body of such a call is {Key, Payload}, and its message says MESSAGE_ONCE_KEY. What became of it is a row of the
- * process (rows.h), saved with the step that handled it:
+ * Such a call is marked MESSAGE_ONCE_KEY, and its body is {Key, Payload}. Its outcome is a row of the process (rows.h),
+ * saved with the step that handled it:
  *
- *    name   the key
- *    value  8 bytes: a hash of the payload, the lowest first; then the answer, a term, or nothing while there is none
- *    due    when it may be forgotten
+ *     name   the key
+ *     value  a hash of the payload (8 bytes, little-endian), then the reply as a term, if there is one
+ *     due    the expiry time
  *
- * A handler may answer later. Then the row has no answer at first, and repeats wait for it as the first caller does.
- * That answer is a step of its own, whoever gives it, and leaves when the row that has it is saved. A call that is
- * never answered has had its turn even so: repeats get MESH_ENOREPLY.
+ * If the handler defers its reply, the row has none at first, and repeats wait with the first caller. The deferred
+ * reply is written to the row in a later step, and sent when that is saved. If it never comes, the key is still used
+ * up, and repeats get MESH_ENOREPLY.
  *
- * All functions run in a step of the process, on its coroutine, unless they say otherwise. */
+ * All functions run in a step, on the process's coroutine, unless noted. */
 #ifndef DURABLE_KEYS_H
 #define DURABLE_KEYS_H
 
@@ -28,42 +28,44 @@ struct runtime;
 struct worker;
 
 enum {
-    KEYS_DEFAULT_MS = 24 * 60 * 60 * 1000, /* a key is kept for so long, unless the module says otherwise */
-    KEYS_BYTES_MAX = 32 << 20,             /* of a process: keys with their answers, and with each … */
+    KEYS_DEFAULT_MS = 24 * 60 * 60 * 1000, /* lifetime of a key, unless the module sets key_ms */
+    KEYS_BYTES_MAX = 32 << 20,             /* per process: keys, replies, and KEYS_ROW_BYTES for each */
     KEYS_ROW_BYTES = 128,
 };
 
-/* The request that is made in the place of one with a key. */
+/* A request whose payload is wrapped with its key. */
 struct keys_request {
     mesh_request request;
-    mesh_buf body; /* what it points to */
+    mesh_buf body; /* owns the wrapped payload */
 };
 
-/* Any thread. keyed->body is to be freed in any case. MESH_ENOMEM. */
+/* Wraps a request. The caller frees keyed->body, even after an error. Thread-safe. Errors: MESH_ENOMEM. */
 int keys_make_request(const mesh_request *request, mesh_bytes key, struct keys_request *keyed);
 
-/* What a process knows of its keys beside their rows: who waits for an answer. */
+/* The in-memory part of a process's keys: their total size, and the calls that wait for a reply. */
 struct keys;
 
-/* NULL is allowed. Any thread, when nobody else has them. */
+/* Accepts NULL. Any thread may call it after the last use. */
 void keys_free(struct keys *keys);
 
-/* Handles m, a call with a key, or gives it the answer that is there. False: the actor is gone. */
+/* Handles m, a call with a key: runs the handler or repeats the stored reply. Returns false if the process has
+ * ended. */
 bool keys_receive(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m);
 
-/* Handles m, a MESSAGE_ANSWER, likewise. */
+/* Handles m, a MESSAGE_ANSWER from keys_forward_reply. Returns true. */
 bool keys_go_on(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m);
 
-/* The answer to m is written, whose handler has returned without it; it leaves with the step that runs. */
+/* Stores the deferred reply in m with its key, as part of the running step, and answers the waiting repeats. */
 void keys_answered(struct gate *g, struct worker *w, struct message *m);
 
-/* The same for any other thread: has the process take the answer. w: the running worker or NULL. */
+/* Passes a deferred reply from outside the process to the process, which stores it. w: the running worker or NULL. */
 void keys_send(struct runtime *rt, struct worker *w, struct message *m);
 
-/* That process has ended: the caller of m learns that there is no answer. w: as above. */
+/* Fails the call m with MESH_ENOREPLY, because its process has ended. w: the running worker or NULL. */
 void keys_refuse(struct runtime *rt, struct worker *w, struct message *m);
 
-/* Forgets the keys whose time is over: what the agenda starts a process for, so that none stays in the store. */
+/* This is where a key expires: deletes the rows of all keys past their time, which keys_begin already ignores. Runs
+ * when the scheduler of due work wakes the process, and when its keys reach KEYS_BYTES_MAX. */
 void keys_drop_due(struct gate *g);
 
 #endif

@@ -9,18 +9,18 @@
 #include "runtime/task.h"
 #include "runtime/worker.h"
 
-/* ---- Turns ---- */
+/* ---- Load slots ---- */
 
-/* A store that stands still holds up a thread for each process that is loaded. So that it never has them all, the rest
- * wait for their turn, which takes no more than a stack. */
+/* A coroutine that waits for a load slot. Each load can block a thread while the store is stalled, so their number is
+ * limited. A waiter costs only its stack. */
 struct durable_turn {
     struct durable_turn *next;
     struct runtime *runtime;
     struct task_job *job;
 };
 
-/* A file answers within microseconds, so that few threads are late unless it stands still; and each of those has held
- * up its worker for 5 ms. Lock held. */
+/* Whether another load may start. The file store has a lower limit: its loads need extra threads only when it stalls,
+ * and each of those has first blocked a worker for 5 ms. Lock held. */
 static bool durable_has_turn(const struct runtime *rt)
 {
     enum { DURABLE_FILE_THREADS = 16 };
@@ -73,7 +73,7 @@ static void durable_take_turn(struct coroutine *c)
     atomic_fetch_sub_explicit(&rt->on_durable, 1, memory_order_relaxed);
     if (rc == MESH_OK)
         return;
-    spin_lock(&rt->durable->loads.lock); /* it cannot wait */
+    spin_lock(&rt->durable->loads.lock); /* cannot suspend, so exceed the limit */
     rt->durable->loads.count++;
     spin_unlock(&rt->durable->loads.lock);
 }
@@ -96,8 +96,8 @@ static void durable_end_turn(struct runtime *rt)
 struct durable_question {
     struct gate *gate;
     struct store_id of;
-    enum store_part part; /* of durable_find */
-    mesh_bytes name;      /* likewise */
+    enum store_part part; /* only for durable_find */
+    mesh_bytes name;      /* only for durable_find */
     struct store_version version;
     mesh_buf *state;
     int rc;
@@ -130,8 +130,8 @@ static void durable_ask_row(void *arg)
         q->rc = rc;
 }
 
-/* A file answers mostly from memory, and within microseconds. If it takes longer, the worker gets another thread. A
- * database is asked by a thread of its own, while the worker goes on. */
+/* Runs a query. The file store usually responds from memory, so it is queried in place; if it is slow, the worker gets
+ * a new thread. A database is queried on another thread while the worker continues. */
 static int durable_ask_store(struct coroutine *c, void (*ask)(void *arg), struct durable_question *q)
 {
     c->gate->loads = true;

@@ -1,9 +1,8 @@
-/* Sending posts: see posts.h. What a receiver does with them is in posts_receive.c.
+/* The sending side of posts (exactly-once casts between durable processes). posts_receive.c is the receiving side.
  *
- * A post is a row: {Capability, Module, Id, Crashes, Payload, InitArg}, under its number; one that is part of a trace
- * has the bytes of its mesh_trace as a seventh element. In memory there is an item for each, in the lane of its
- * receiver, the lowest number first; only the first of a lane is under way. A lane that cannot go on pauses, longer
- * each time. */
+ * A post is a row, named by its number, with the value {Capability, Module, Id, Crashes, Payload, InitArg}. A traced
+ * post has its mesh_trace as a seventh element. In memory, posts are queued per receiver in the order of their numbers,
+ * and only the head of a queue is in flight. After a failure the queue backs off exponentially. */
 #include "durable/posts.h"
 
 #include <stdlib.h>
@@ -31,22 +30,23 @@
 #include "trace/traceparent.h"
 
 enum {
-    POSTS_SENT_MAX = 256,      /* of one process, to as many receivers */
-    POSTS_DOUBLINGS = 9,       /* of the first pause */
-    POSTS_DOUBLINGS_SHORT = 6, /* while the store may be the cause, so that posts resume soon after it */
+    POSTS_SENT_MAX = 256, /* per process, each to a different receiver */
+    POSTS_DOUBLINGS = 9,  /* maximum doublings of the back-off */
+    /* the maximum if the store may be the cause, so that posts resume soon after an outage */
+    POSTS_DOUBLINGS_SHORT = 6,
 };
 
-#define POSTS_ANSWER_NS UINT64_C(30000000000) /* after which a post is sent again */
+#define POSTS_ANSWER_NS UINT64_C(30000000000) /* an unacknowledged post is then resent */
 #define POSTS_PAUSE_NS UINT64_C(10000000)
 
-/* What a MESSAGE_POSTS says: its `from`. `ref` is the number of a post, or of a step. */
+/* The event in the `from` field of a MESSAGE_POSTS. Its `ref` is the number of a post or a step. */
 enum posts_news {
-    POSTS_AGAIN, /* a pause is over. 0, as timers_signal_at has it */
+    POSTS_AGAIN, /* a back-off has ended; must be 0, which timers_signal_at sends */
     POSTS_SAVED,
-    POSTS_REFUSED, /* the receiver will never take it */
+    POSTS_REFUSED, /* the receiver has refused the post permanently */
     POSTS_NEWS_END,
 };
-#define POSTS_ANSWERED ((uint64_t)POSTS_NEWS_END) /* + the error */
+#define POSTS_ANSWERED ((uint64_t)POSTS_NEWS_END) /* plus the error code */
 
 /* ---- Rows ---- */
 
@@ -119,17 +119,17 @@ static struct posts_lane *posts_lane_of(struct runtime *rt, struct posts *p, con
 static void posts_tell(struct runtime *rt, struct worker *w, uint64_t process, uint64_t news, uint64_t ref)
 {
     const struct signal signal = {.kind = MESSAGE_POSTS, .from = news, .ref = ref};
-    (void)signal_push(rt, w, process, &signal); /* a process that has ended does not want to know */
+    (void)signal_push(rt, w, process, &signal); /* fails only if no process needs the event */
 }
 
-/* tags: the process, and the number of the post. */
+/* Completion callback of a post's call. tags: the sender's process number and the post's number. */
 static void posts_answered(void *context, const uint64_t tags[2], int error, const mesh_result *result)
 {
     const bool refused = error == MESH_OK && mesh_match(result->value, ":refused") == MESH_OK;
     posts_tell(context, NULL, tags[0], refused ? POSTS_REFUSED : POSTS_ANSWERED + (uint64_t)error, tags[1]);
 }
 
-/* Writes a name that a row has; it may be one that no module or capability can have. */
+/* Copies a name from a stored row, which may be too long for a module or capability. */
 static int posts_copy_name(char to[MESH_NAME_SIZE], mesh_bytes name)
 {
     if (name.len >= MESH_NAME_SIZE)
@@ -197,7 +197,7 @@ static void posts_flow(struct coroutine *c)
     }
 }
 
-/* The lane goes on, if it can. */
+/* Sends the head of the queue if its step is saved and the queue is idle. Frees an empty queue. */
 static void posts_try(struct coroutine *c, struct posts_lane *lane)
 {
     struct posts *p = c->gate->posts;
@@ -310,7 +310,7 @@ int posts_add(struct coroutine *c, const mesh_request *request)
     if (rc == MESH_OK)
         rc = posts_write(rows, number, &v);
     if (rc != MESH_OK)
-        return rc; /* an empty lane stays until the next post, or the end of the process */
+        return rc; /* an empty queue stays until the next post or the end of the process */
     posts_await_step(p, posts_append(p, lane, number));
     return MESH_OK;
 }
@@ -330,7 +330,7 @@ void posts_resume(struct worker *w, struct coroutine *c)
     uint64_t *numbers = count > 0 ? calloc(count, sizeof *numbers) : NULL;
     uint32_t n = 0;
     if (numbers == NULL)
-        return; /* without memory the agenda has it tried again */
+        return; /* out of memory: the scheduler of due work retries */
     for (const struct store_row *row = NULL; (row = rows_next(rows, STORE_POST, row)) != NULL;)
         numbers[n++] = posts_number_of(row->name);
     qsort(numbers, count, sizeof *numbers, posts_compare);
@@ -348,7 +348,7 @@ void posts_resume(struct worker *w, struct coroutine *c)
     free(numbers);
 }
 
-/* ---- Answers ---- */
+/* ---- Acknowledgements and failures ---- */
 
 /* Whether no later attempt can succeed. */
 static bool posts_is_final(uint64_t news)
@@ -365,7 +365,7 @@ static int posts_build_return(uint64_t news, const struct posts_view *v, mesh_bu
     return mesh_build(info, "{:returned, ~a, {~b, ~b, ~b}, ~t}", reason, v->capability, v->module, v->id, v->payload);
 }
 
-/* The sender gets the first post of a lane back, as an info. */
+/* Returns the head of the queue to the sender's handler, as a {:returned, ...} info message. */
 static bool posts_return(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m,
                          struct posts_lane *lane, const struct posts_view *v)
 {
@@ -389,7 +389,7 @@ static bool posts_return(struct runtime *rt, struct coroutine *c, struct actor *
     return process_after_handler(rt, c, a, m, MESH_OK);
 }
 
-/* It has been tried for some seconds. */
+/* Logs a post that has been failing for several seconds. */
 static void posts_log_late(struct runtime *rt, const struct posts_view *v, uint64_t news)
 {
     log_limited(&rt->log, &rt->durable->log_posts, clock_now_ns(), MESH_LOG_WARN, "cannot deliver post; retrying",
@@ -397,14 +397,14 @@ static void posts_log_late(struct runtime *rt, const struct posts_view *v, uint6
                 log_name("error", mesh_str(mesh_error_name((int)(news - POSTS_ANSWERED)))));
 }
 
-/* It has not arrived, or nobody knows. */
+/* Backs off after an attempt that failed or has an unknown outcome. */
 static void posts_fail(struct coroutine *c, struct posts_lane *lane, uint64_t news, struct posts_view *v)
 {
     if (lane->failures == POSTS_DOUBLINGS - 1)
         posts_log_late(c->self.runtime, v, news);
     if (news == POSTS_ANSWERED + MESH_ECRASHED && v->crashes < POSTS_CRASHES) {
         v->crashes++;
-        (void)posts_write(c->gate->rows, lane->first->number, v); /* without memory it counts as none */
+        (void)posts_write(c->gate->rows, lane->first->number, v); /* if out of memory, the crash is not counted */
     }
     posts_pause(c, lane, news);
 }

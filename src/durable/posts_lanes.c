@@ -1,4 +1,4 @@
-/* Lanes of posts: see posts_lanes.h. */
+/* Per-receiver queues of a process's unacknowledged posts. */
 #include "durable/posts_lanes.h"
 
 #include <stdlib.h>
@@ -8,8 +8,6 @@
 #include "base/bytes.h"
 #include "base/container_of.h"
 #include "durable/posts.h"
-
-/* ---- Lanes ---- */
 
 struct posts_lane *posts_lane_to(struct posts *p, struct siphash_key hash_key, mesh_bytes key)
 {
@@ -44,7 +42,6 @@ struct posts_item *posts_append(struct posts *p, struct posts_lane *lane, uint64
     return item;
 }
 
-/* The first post of a lane is done. */
 void posts_shift(struct posts *p, struct posts_lane *lane)
 {
     struct posts_item *item = lane->first;

@@ -1,4 +1,4 @@
-/* Numbers of posts as bytes: see posts_marks.h. */
+/* Encoding of post numbers and marks in a process's rows. */
 #include "durable/posts_marks.h"
 
 #include <string.h>
@@ -20,7 +20,7 @@ size_t posts_key(char key[POSTS_KEY_BYTES], mesh_bytes capability, mesh_bytes mo
     return len;
 }
 
-/* The highest byte first: so a store that sorts them has the oldest in front. */
+/* Big-endian, so that a store that sorts by name has the oldest post first. */
 mesh_bytes posts_number_name(uint64_t number, uint8_t name[POSTS_NUMBER_BYTES])
 {
     for (int i = 0; i < POSTS_NUMBER_BYTES; i++)

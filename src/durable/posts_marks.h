@@ -1,4 +1,5 @@
-/* Numbers of posts, and the rows in which both sides keep the highest: see posts.h. */
+/* Sequence numbers of posts (exactly-once casts), and marks: the rows that record the highest number that a process has
+ * sent, or has received from each sender. */
 #ifndef DURABLE_POSTS_MARKS_H
 #define DURABLE_POSTS_MARKS_H
 
@@ -13,23 +14,22 @@ struct rows;
 
 enum { POSTS_NUMBER_BYTES = 8, POSTS_KEY_BYTES = 2 * 256 + 4096 };
 
-/* Writes what names a process among all: capability and module, each with a NUL behind it, and the id, which has at
- * most 4,096 bytes. Returns how much. */
+/* Encodes a process's identity as capability, NUL, module, NUL and id (4,096 bytes at most). Returns the length. */
 size_t posts_key(char key[POSTS_KEY_BYTES], mesh_bytes capability, mesh_bytes module, mesh_bytes id);
 
-/* The name of the row of a post, in `name`, and the number again: 0 for what is no such name. */
+/* Convert a post's number to its row name, written to `name`, and back. An invalid name gives 0. */
 mesh_bytes posts_number_name(uint64_t number, uint8_t name[POSTS_NUMBER_BYTES]);
 uint64_t posts_number_of(mesh_bytes name);
 
-/* The highest number that came from a sender, or of the process's own posts (sender empty). */
+/* The highest number received from a sender. With an empty sender, the highest number sent. */
 struct posts_mark {
     uint64_t number; /* 0: none */
-    bool refused;    /* that post was not handled, and never will be */
+    bool refused;    /* that post was refused, and will never be handled */
 };
 
 /* rows may be NULL. */
 struct posts_mark posts_mark_of(const struct rows *rows, mesh_bytes sender);
-/* MESH_ENOMEM. */
+/* Errors: MESH_ENOMEM. */
 int posts_put_mark(struct rows *rows, mesh_bytes sender, struct posts_mark mark);
 
 #endif

@@ -1,9 +1,8 @@
-/* What a durable process does with a post that has come: see posts.h.
+/* The receiving side of posts (exactly-once casts between durable processes): drops duplicates and acknowledges.
  *
- * The message is a call, so that it finds its process and brings an answer back like any other. Its payload is
- * {Capability, Module, Id, Number, Back, Payload}: the sender, the number, and whether the sender wants it back. The
- * handler sees a cast. The answer leaves when the step is saved; it is :refused for a post that was not handled and
- * never will be, else nil. */
+ * A post travels as a call, to reuse routing and replies, but the handler sees a cast. The payload is {Capability,
+ * Module, Id, Number, Withdrawn, Payload}: the sender, the post's number, and whether the sender is taking it back. The
+ * acknowledgement is sent when the step is saved. It is :refused if the post will never be handled, else nil. */
 #include "durable/posts.h"
 
 #include "durable/durable.h"
@@ -39,7 +38,7 @@ static int posts_read_coming(mesh_term term, char key[POSTS_KEY_BYTES], struct p
     return MESH_OK;
 }
 
-/* Runs the handler, which sees a cast and no caller. */
+/* Runs the handler with the post as a cast. */
 static int posts_run(struct coroutine *c, struct actor *a, struct message *m, mesh_term payload)
 {
     c->gate->whole = true;
@@ -58,7 +57,7 @@ static void posts_answer(struct coroutine *c, struct message *m, bool refused)
     (void)user_end(c);
 }
 
-/* Handles a post that is new, or notes that it is refused. */
+/* Handles a new post, or refuses a withdrawn one, and advances the sender's mark. */
 static int posts_take(struct coroutine *c, struct actor *a, struct message *m, const struct posts_coming *post)
 {
     int rc = post->back ? MESH_OK : posts_run(c, a, m, post->payload);
@@ -67,12 +66,12 @@ static int posts_take(struct coroutine *c, struct actor *a, struct message *m, c
     return rc;
 }
 
-/* The last number that came from a sender. A process with many senders has not all of these in memory. */
+/* Gets a sender's mark, from the store if it was evicted from memory. */
 static int posts_find_mark(struct coroutine *c, mesh_bytes sender, struct posts_mark *mark)
 {
     struct rows *rows = c->gate->rows;
     int rc = MESH_OK;
-    /* A post adds one at most, so that each number of them is seen. */
+    /* A post adds at most one mark, so the count cannot skip a multiple of the limit. */
     if (rows != NULL && rows_count(rows, STORE_MARK) % posts_marks_kept == 0 &&
         store_can_find(c->gate->runtime->durable->store))
         rows_thin(rows, STORE_MARK);
@@ -90,7 +89,7 @@ bool posts_receive(struct runtime *rt, struct coroutine *c, struct actor *a, str
     int rc = posts_read_coming(payload_term(&m->body), key, &post);
     if (rc == MESH_OK)
         rc = posts_find_mark(c, post.sender, &mark);
-    if (rc != MESH_OK) { /* nothing has been done with it: it comes again */
+    if (rc != MESH_OK) { /* not handled; the sender retries */
         tracing_fail(c, rc, (mesh_term){0});
         ticket_fail(rt, c->worker, m, rc, (mesh_term){0});
         return process_after_handler(rt, c, a, m, MESH_OK);

@@ -1,4 +1,4 @@
-/* Reminders of a process: see reminders.h. The value of a row is {Every, Message}; its time is when the row is due. */
+/* Setting and firing reminders. A reminder's row has the value {Every, Message}, and is due at the reminder's time. */
 #include "durable/reminders.h"
 
 #include <stdlib.h>
@@ -20,7 +20,7 @@
 #include "runtime/signals.h"
 #include "runtime/worker.h"
 
-enum { REMINDERS_AGAIN_MS = 1000 }; /* a process that has ended before its due work is woken so long after */
+enum { REMINDERS_AGAIN_MS = 1000 }; /* delay before a process that ended with work due is woken */
 
 /* ---- Rows ---- */
 
@@ -39,7 +39,7 @@ static int reminders_put(struct rows *rows, mesh_bytes name, uint64_t at_ms, uin
     return rc;
 }
 
-/* The one that is due first, or NULL. */
+/* Returns the earliest reminder, or NULL. */
 static const struct store_row *reminders_next(const struct rows *rows)
 {
     const struct store_row *next = NULL;
@@ -75,7 +75,7 @@ static void reminders_step_leaves(struct worker *w, struct held *h, int outcome)
     const struct reminders_step *step = (struct reminders_step *)h;
     const struct signal due = {.kind = MESSAGE_DUE};
     if (outcome == MESH_OK)
-        (void)signal_push(w->runtime, w, step->process, &due); /* if it has ended, reminders_leave saw to it */
+        (void)signal_push(w->runtime, w, step->process, &due); /* if the process has ended, see reminders_on_exit */
     free(h);
 }
 
@@ -89,10 +89,10 @@ void reminders_end_step(struct coroutine *c)
     gate_give(c->gate, &step->held, sizeof *step);
 }
 
-/* ---- When this life is void ----
+/* ---- Stale activations ----
  *
- * If another node has run the process meanwhile, the store refuses this life's next save or version check. No message
- * may follow that would start the next life, so the agenda is asked to. */
+ * If another node has run the process meanwhile, the store refuses this activation's next save or version check. There
+ * may be no further message to start the next activation, so the scheduler of due work is made to wake it. */
 
 struct reminders_watch {
     struct held held; /* first */
@@ -117,15 +117,15 @@ static void reminders_watch_step(struct runtime *rt, struct coroutine *c, struct
 {
     struct reminders_watch *watch = store_is_shared(rt->durable->store) ? malloc(sizeof *watch + a->id_len) : NULL;
     if (watch == NULL)
-        return; /* without memory, the agenda's next look finds it */
+        return; /* if out of memory, the scheduler's next poll finds the work */
     *watch = (struct reminders_watch){{.leave = reminders_watch_leaves}, rt, a->class, a->id_len};
     memcpy(watch->id, actor_id(a), a->id_len);
     gate_give(c->gate, &watch->held, sizeof *watch);
 }
 
-/* ---- When one is due ---- */
+/* ---- Firing ---- */
 
-/* Writes the info, and lets the row go, or gives it its next time. */
+/* Builds the reminder's info message, and deletes its row or advances it to its next time. */
 static int reminders_take(struct rows *rows, const struct store_row *row, uint64_t now_ms, mesh_buf *info)
 {
     const mesh_term value = {.data = row->value.data, .len = row->value.len};
@@ -152,14 +152,14 @@ static bool reminders_fire(struct runtime *rt, struct coroutine *c, struct actor
     c->gate->whole = true;
     if (rc == MESH_OK)
         rc = process_run_handler(c->worker, c, a, m, mesh_buf_term(&info));
-    c->gate->reminds = rows_count(c->gate->rows, STORE_REMINDER) > 0; /* the next one comes when this is saved */
+    c->gate->reminds = rows_count(c->gate->rows, STORE_REMINDER) > 0; /* the next one fires after this save */
     if (rc == MESH_OK)
         reminders_watch_step(rt, c, a);
     mesh_buf_fini(&info);
     return process_after_handler(rt, c, a, m, rc);
 }
 
-/* Whether a life has begun only to see what is due, and that was nothing for its handlers. */
+/* Whether the process was started only to check for due work, and has had none for its handlers. */
 static bool reminders_was_for_nothing(const struct actor *a, const struct gate *g)
 {
     return atomic_load_explicit(&a->last_use, memory_order_relaxed) == 0 && rows_count(g->rows, STORE_POST) == 0 &&
@@ -173,7 +173,7 @@ bool reminders_go_on(struct runtime *rt, struct coroutine *c, struct actor *a, s
     if (next != NULL && next->due_ms <= now_ms)
         return reminders_fire(rt, c, a, m, next, now_ms);
     keys_drop_due(c->gate);
-    if (!m->by_pid && store_is_shared(rt->durable->store)) { /* the agenda knows of work that this life does not */
+    if (!m->by_pid && store_is_shared(rt->durable->store)) { /* the store may have work that this activation lacks */
         reminders_watch_step(rt, c, a);
         (void)gate_save(c->gate, c->worker, &(struct gate_step){.again = true});
     }
@@ -194,7 +194,7 @@ void reminders_leave(struct runtime *rt, struct actor *a, const struct gate *g)
         return;
     const struct store_row *next = reminders_next(g->rows);
     uint64_t at_ms = next != NULL ? next->due_ms : UINT64_MAX;
-    /* After a step that has failed the rows are not those that the store has: the next life looks. */
+    /* After an aborted step the rows differ from the store's, so the next activation must check. */
     if (rows_are_changed(g->rows) || rows_count(g->rows, STORE_POST) > 0)
         at_ms = clock_wall_ms() + REMINDERS_AGAIN_MS;
     if (at_ms != UINT64_MAX)

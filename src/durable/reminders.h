@@ -1,8 +1,8 @@
-/* Reminders: messages of a durable process to itself, at a time of the calendar, whether it runs then or not.
+/* Reminders: persistent timers that send a durable process a message at a wall-clock time, even if it is passivated.
  *
- * Each is a row of its process, due at its time. The agenda (agenda.h) sends the process a MESSAGE_DUE when the next
- * one is; that handles one of them, in a step in which the row goes or has its next time. The one after it comes when
- * that is saved. All are called by the process, on c. */
+ * Each reminder is a row of its process. The scheduler (due.h) sends a MESSAGE_DUE when the earliest is due. One
+ * reminder fires per step, in reminders_fire, and the next only after that step is saved. All functions need ownership
+ * of the process. */
 #ifndef DURABLE_REMINDERS_H
 #define DURABLE_REMINDERS_H
 
@@ -18,22 +18,23 @@ struct gate;
 struct message;
 struct runtime;
 
-enum { REMINDERS_MAX = 1000 }; /* of one process */
+enum { REMINDERS_MAX = 1000 }; /* per process */
 
-/* mesh_remind and mesh_cancel_reminder, with checked arguments. MESH_ELIMIT, MESH_ENOMEM. */
+/* Implement mesh_remind and mesh_cancel_reminder with validated arguments. Errors: MESH_ELIMIT, MESH_ENOMEM. */
 int reminders_set(struct coroutine *c, mesh_bytes name, uint64_t at_ms, uint64_t every_ms, mesh_term message);
 int reminders_cancel(struct coroutine *c, mesh_bytes name);
 
-/* A step ends: if it has set one, the process looks for the next when that is saved. Before gate_save. */
+/* If the running step has set or fired a reminder, arranges a MESSAGE_DUE after its save. Call it before gate_save. */
 void reminders_end_step(struct coroutine *c);
 
-/* Handles a MESSAGE_DUE. m is consumed. False: the process is gone. */
+/* Handles and consumes a MESSAGE_DUE: fires a due reminder, or else expires keys and schedules the next wake-up.
+ * Returns false if the process has ended. */
 bool reminders_go_on(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m);
 
-/* A life of the process ends: sees to it that it is started when it has something to do. */
+/* Schedules a wake-up for the remaining reminders and posts of an activation that is ending. */
 void reminders_leave(struct runtime *rt, struct actor *a, const struct gate *g);
 
-/* A MESSAGE_DUE is dropped with a life that ends or fails to start: has the agenda send another. */
+/* Schedules another MESSAGE_DUE, because one was dropped by an activation that ended or failed to start. */
 void reminders_missed(struct runtime *rt, struct actor *a);
 
 #endif

@@ -1,4 +1,4 @@
-/* Rows beside the state: see rows.h. */
+/* The in-memory table of a durable process's rows, and its lists of unsaved changes. */
 #include "durable/rows.h"
 
 #include <stdatomic.h>
@@ -11,12 +11,12 @@
 #include "base/container_of.h"
 
 struct kept_row {
-    struct store_row row;  /* first. value.data NULL: this says that it goes */
-    _Atomic uint32_t refs; /* the table, and a list of changes */
-    uint32_t order;        /* in its save */
+    struct store_row row;  /* first member. value.data NULL: a deletion */
+    _Atomic uint32_t refs; /* the table and a list of changes */
+    uint32_t order;        /* position in its save */
     struct hash_node hashed;
     struct kept_row *in_changes;
-    uint8_t bytes[]; /* name, value, and a byte more: an empty value has data, too */
+    uint8_t bytes[]; /* name, value and one more byte, so that an empty value has a valid pointer */
 };
 
 /* ---- Rows ---- */
@@ -74,7 +74,7 @@ static void rows_remove(struct rows *rows, struct kept_row *k)
     rows_release(k);
 }
 
-/* Adds a copy of a row, in front of one that has its name. NULL: there is no memory. */
+/* Adds a copy of a row, even if its name exists. Returns NULL if out of memory. */
 static struct kept_row *rows_add(struct rows *rows, const struct store_row *row)
 {
     struct kept_row *k = rows_copy(rows, row);
@@ -229,7 +229,7 @@ const struct store_row *rows_list(struct rows *rows, const struct store_row *sta
         qsort(sorted, changes, sizeof(struct kept_row *), rows_compare);
     if (state != NULL)
         rows->list[end++] = *state;
-    for (uint32_t i = 0; i < changes; i++) /* the last one of a name counts */
+    for (uint32_t i = 0; i < changes; i++) /* the last change of a name wins */
         if (i + 1 == changes || rows_compare_names(sorted[i], sorted[i + 1]) != 0)
             rows->list[end++] = sorted[i]->row;
     free((void *)sorted);
@@ -244,7 +244,7 @@ void rows_end_save(struct rows *rows)
     rows->list = NULL;
 }
 
-/* ---- Life ---- */
+/* ---- Creation ---- */
 
 struct rows *rows_create(struct siphash_key key)
 {

@@ -1,7 +1,7 @@
-/* Starting processes that were alive elsewhere: see awake.h.
+/* Restarts the processes of `.awake` modules on their shard's new holder.
  *
- * What such a process has left says so, in the node's memory: `awake` of struct remains. With a store of the program it
- * is there for this alone, until the process has started. If the shard goes on before, the mark goes with it. */
+ * The marker is the `awake` flag of the process's in-memory snapshot. With a mesh_store, that entry exists only as a
+ * marker, until the process has started. If the shard moves on first, the marker moves with it. */
 #include "state/awake.h"
 
 #include <stdlib.h>
@@ -21,11 +21,11 @@ enum { AWAKE_CHUNK = 8 };
 
 struct awake_job {
     struct sweep_job job; /* first */
-    mesh_buf keys;        /* of snapshots_list_awake */
+    mesh_buf keys;        /* from snapshots_list_awake */
     size_t at;
 };
 
-/* Has it start, by a message that asks for nothing else. A shard that is not held any more has taken the mark along. */
+/* Starts one process with a MESSAGE_WAKE. MESH_EMOVED: the shard has moved on, and so has the marker. */
 static void awake_start_one(struct runtime *rt, const mesh_store_key *key)
 {
     struct incoming_request s = {.id = key->id, .signal = MESSAGE_WAKE, .permit = 1};

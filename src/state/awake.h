@@ -1,4 +1,4 @@
-/* Processes that lived when their shard moved, of modules that ask for it: they are started where it has gone. */
+/* The module option `.awake`: processes that were running when their shard moved restart at once on its new holder. */
 #ifndef STATE_AWAKE_H
 #define STATE_AWAKE_H
 
@@ -7,8 +7,8 @@
 struct capability;
 struct runtime;
 
-/* Starts those of a shard that have come, a few at a time (sweep.h), if it is held here and no start has to be asked
- * for; else it is called again when that is so. Any thread, without a lock. */
+/* Starts a shard's marked processes in small batches (sweep.h). Does nothing unless the shard is held here and starts
+ * need no permit; it is called again when that is so. Thread-safe; the caller must hold no lock. */
 void awake_start(struct runtime *rt, struct capability *cap, uint32_t shard);
 
 #endif

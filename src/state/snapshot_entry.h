@@ -1,4 +1,4 @@
-/* How a snapshot lies in the node's memory: for snapshots.c, and snapshots_shard.c, which goes through all. */
+/* The layout of an entry in the in-memory snapshot store (snapshots.h). */
 #ifndef STATE_SNAPSHOT_ENTRY_H
 #define STATE_SNAPSHOT_ENTRY_H
 
@@ -8,22 +8,22 @@
 
 #include "containers/table.h"
 
-/* Of the table, and so of the shards: the upper bits of a hash are those of the id's phash2, modulo the stripes. */
+/* The upper bits of an entry's hash select its stripe: the id's phash2 modulo the stripes, like its shard. */
 enum { SNAPSHOT_STRIPES = 4096, SNAPSHOT_STRIPE_BITS = 12 };
 
 struct snapshot_kept {
     struct table_entry entry; /* first */
     uint32_t phash2;          /* of the id, all 32 bits */
     uint64_t epoch;
-    uint32_t changed; /* as in struct remains */
+    uint32_t changed; /* as in struct state_version */
     uint32_t len;
     uint16_t id_len;
     uint8_t capability_len, module_len;  /* without their NULs */
-    bool awake : 1, exact : 1, came : 1; /* as in struct remains */
+    bool awake : 1, exact : 1, came : 1; /* as in struct saved_state */
     char bytes[];                        /* capability, module (both with a NUL), id; then the term */
 };
 
-/* The length of what names it. */
+/* The length of the entry's key. */
 static inline size_t snapshots_key_bytes(const struct snapshot_kept *k)
 {
     return (size_t)k->capability_len + 1 + k->module_len + 1 + k->id_len;

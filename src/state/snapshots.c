@@ -1,4 +1,4 @@
-/* Snapshots in memory: see snapshots.h. */
+/* The in-memory snapshot store: its table, its eviction list, and the operations on one shard's snapshots. */
 #include "state/snapshots.h"
 
 #include <stdlib.h>
@@ -12,12 +12,12 @@
 
 enum { SNAPSHOT_TOLD_S = 60 };
 
-/* Before the entry, if there is a limit. */
+/* Links of the eviction list. They precede the entry, only if there is a limit. */
 struct snapshot_order {
     struct snapshot_kept *older, *newer;
 };
 
-/* Capability, module and id as one string of bytes: names hold no NUL. */
+/* Capability, module and id as one byte string. It is unambiguous, because names contain no NUL. */
 struct flat_key {
     char bytes[2 * 256 + 4096];
     size_t capability_len, module_len, id_len, len;
@@ -37,7 +37,7 @@ static struct snapshot_order *snapshots_order_of(struct snapshot_kept *k)
     return (struct snapshot_order *)(void *)k - 1;
 }
 
-/* What an entry takes, with its part of the table. */
+/* The size of an entry's allocation. snapshots_cost adds its share of the table. */
 static size_t snapshots_bytes(const struct snapshots *s, size_t key_len, size_t len)
 {
     return snapshots_before(s) + offsetof(struct snapshot_kept, bytes) + key_len + len;
@@ -48,7 +48,7 @@ static size_t snapshots_cost(const struct snapshots *s, const struct snapshot_ke
     return snapshots_bytes(s, snapshots_key_bytes(k), k->len) + 2 * sizeof(uint64_t);
 }
 
-/* The upper bits choose the stripe: the one of the shard. The rest is keyed. */
+/* The upper bits select the shard's stripe, and the rest is a keyed hash. */
 static uint64_t snapshots_hash(const struct snapshots *s, uint32_t phash2, const char *key, size_t len)
 {
     return (uint64_t)(phash2 % SNAPSHOT_STRIPES) << (64 - SNAPSHOT_STRIPE_BITS) |
@@ -139,7 +139,7 @@ void snapshots_limit(struct snapshots *s, uint64_t max_bytes, struct logger *log
     s->log = log;
 }
 
-/* Makes the table, which a node without snapshots does not need. */
+/* Creates the table on first use. */
 static int snapshots_begin(struct snapshots *s)
 {
     /* Acquire: pairs with the release below. */
@@ -162,13 +162,13 @@ static bool snapshots_is_wanted(const struct table_entry *entry, const void *key
     return snapshots_key_bytes(k) == want->len && memcmp(k->bytes, want->bytes, want->len) == 0;
 }
 
-/* Stripe lock. */
+/* Stripe lock held. */
 static struct snapshot_kept *snapshots_find(const struct table_stripe *stripe, const struct flat_key *flat)
 {
     return (struct snapshot_kept *)table_find(stripe, flat->hash, snapshots_is_wanted, flat);
 }
 
-/* ---- The order in which they go; stripe lock, and with it the lock of the order ---- */
+/* ---- The eviction list; stripe lock and list lock held ---- */
 
 static void snapshots_unlink(struct snapshots *s, struct snapshot_kept *k)
 {
@@ -186,7 +186,7 @@ static void snapshots_link(struct snapshots *s, struct snapshot_kept *k, bool fi
     *(at->newer != NULL ? &snapshots_order_of(at->newer)->older : &s->newest) = k;
 }
 
-/* ---- In and out of the table; stripe lock ---- */
+/* ---- Insertion and removal; stripe lock held ---- */
 
 static int snapshots_add(struct snapshots *s, struct table_stripe *stripe, uint64_t hash, struct snapshot_kept *k)
 {
@@ -231,10 +231,10 @@ static void snapshots_remove(struct snapshots *s, struct table_stripe *stripe, u
     snapshots_count_out(s, k);
 }
 
-/* ---- The limit ---- */
+/* ---- Eviction ---- */
 
-/* The next to go, out of table and list; NULL: there is none. The locks are taken the other way round than elsewhere,
- * the second one only if it is free. */
+/* Removes the next entry to evict from the table and the list, or returns NULL. This reverses the lock order, so the
+ * stripe lock is only tried. */
 static struct snapshot_kept *snapshots_take_oldest(struct snapshots *s)
 {
     for (;;) {
@@ -258,7 +258,7 @@ static struct snapshot_kept *snapshots_take_oldest(struct snapshots *s)
     }
 }
 
-/* Says that snapshots go for the limit: the first time, and then once a minute while more do. */
+/* Logs evictions, at most once a minute. */
 static void snapshots_tell_dropped(struct snapshots *s)
 {
     uint64_t now = clock_now_ns(), told = atomic_load_explicit(&s->told_ns, memory_order_relaxed);
@@ -291,8 +291,8 @@ static bool snapshots_same(const struct snapshot_kept *kept, const struct saved_
            memcmp(kept->bytes + snapshots_key_bytes(kept), left->snapshot.data, kept->len) == 0;
 }
 
-/* What has ended here (both NULL) replaces one of the same epoch or an older one; what came from elsewhere, one that
- * was changed before it. */
+/* Whether `state` replaces `old`. A local save (conflict NULL) needs at least the same epoch; an adopted state must win
+ * the comparison of versions. */
 static bool snapshots_gives_way(const struct snapshot_kept *old, const struct saved_state *left, bool *both)
 {
     if (both == NULL)
@@ -343,9 +343,9 @@ int snapshots_adopt(struct snapshots *s, const mesh_store_key *key, const struct
     return snapshots_put(s, key, left, both);
 }
 
-/* ---- Looking ---- */
+/* ---- Lookup ---- */
 
-/* The stripe of a key, locked, and its snapshot; NULL, with nothing locked: there is none. */
+/* Returns the key's entry with its stripe locked, or NULL with nothing locked. */
 static struct snapshot_kept *snapshots_lock(struct snapshots *s, const mesh_store_key *key, struct flat_key *flat,
                                             struct table_stripe **stripe)
 {
@@ -369,7 +369,7 @@ int snapshots_load(struct snapshots *s, const mesh_store_key *key, mesh_buf *out
         struct snapshot_kept *k = snapshots_lock(s, key, &flat, &stripe);
         if (k == NULL)
             return MESH_ENOPROCESS;
-        bool fits = k->len <= room; /* memory is found without the lock */
+        bool fits = k->len <= room; /* else allocate without the lock, and retry */
         room = k->len;
         if (fits) {
             mesh_buf_clear(out);
@@ -427,7 +427,7 @@ void snapshots_restored(struct snapshots *s, const mesh_store_key *key)
     table_unlock(stripe);
 }
 
-/* ---- Taking out ---- */
+/* ---- Removal ---- */
 
 struct snapshot_kept *snapshots_take(struct snapshots *s, const mesh_store_key *key, struct saved_state *left)
 {

@@ -1,13 +1,13 @@
-/* The default store: snapshots in the node's memory, gone with the node.
+/* The default snapshot store, in the node's memory. Its contents are lost when the node stops. Thread-safe.
  *
- * A process that has started from its snapshot leaves it here: what was saved last is what the next process of the id
- * begins with, however this one ends. Only a process that asks for its own end has it forgotten.
+ * A snapshot stays here after a process has started from it, so the next activation starts from the last saved one,
+ * however this one ends. Only a process that stops itself deletes its snapshot.
  *
- * A table (table.h) of its own, whose stripes are those of the shards: what a shard that moves has left is found by a
- * look at one stripe, and an entry needs no links. It is the key and the term behind a header of 28 bytes.
+ * The table's stripes follow the shards, so a moving shard's snapshots are found without per-shard links. An entry is a
+ * 28-byte header, the key and the term.
  *
- * With a limit, entries are also in a list, by the time when they were saved, and the oldest go first; before them
- * those of processes that live, which will save another one. */
+ * With a memory limit, entries are also on an eviction list. Those of running processes, which will save a new one, are
+ * evicted first, then the oldest. */
 #ifndef STATE_SNAPSHOTS_H
 #define STATE_SNAPSHOTS_H
 
@@ -27,27 +27,27 @@ struct logger;
 struct snapshot_kept;
 
 struct snapshots {
-    struct siphash_key key; /* this and the next two: constant from the first snapshot on */
+    struct siphash_key key; /* this and the next two are constant after the first save */
     uint64_t max_bytes;     /* 0: no limit */
     struct logger *log;
-    _Atomic uint64_t count, bytes; /* what there is */
-    _Atomic uint64_t awake;        /* of these, with that mark */
-    _Atomic uint64_t dropped;      /* for the limit, since the start */
-    _Atomic uint64_t told_ns;      /* when the log was told of that */
+    _Atomic uint64_t count, bytes;
+    _Atomic uint64_t awake;   /* entries with the awake marker */
+    _Atomic uint64_t dropped; /* total number of evictions */
+    _Atomic uint64_t told_ns; /* when evictions were last logged */
 
-    struct slab_pool cells, arrays; /* of entries, and of the table */
-    struct table table;             /* made with the first snapshot */
+    struct slab_pool cells, arrays; /* memory for the entries and for the table */
+    struct table table;             /* created by the first save */
     struct spin making;
-    _Atomic bool made; /* written under making */
+    _Atomic bool made; /* written under create_lock */
 
-    struct spin order; /* inside a stripe: the list */
+    struct spin order; /* guards the eviction list; taken after a stripe lock */
     struct snapshot_kept *oldest, *newest;
 };
 
 void snapshots_init(struct snapshots *s, struct siphash_key key);
 void snapshots_fini(struct snapshots *s);
 
-/* Before the first snapshot: all together take so many bytes at most; 0: no limit. log: is told of what is dropped. */
+/* Sets the memory limit (0: none) and the log for evictions. Call it before the first save. */
 void snapshots_limit(struct snapshots *s, uint64_t max_bytes, struct logger *log);
 
 /* A process has started from its snapshot, which is therefore the first to be evicted. */
@@ -56,34 +56,33 @@ void snapshots_restored(struct snapshots *s, const mesh_store_key *key);
 /* Deletes a snapshot. MESH_EMOVED: it has a higher epoch, and stays. */
 int snapshots_forget(struct snapshots *s, const mesh_store_key *key, uint64_t epoch);
 
-/* save of a process that has ended here: it replaces what an older one has left. MESH_EMOVED: there is one of a later
- * epoch. MESH_ETOOBIG: larger than the limit for all. MESH_ENOMEM, MESH_ELIMIT: as table_insert. */
+/* Saves a local process's snapshot. MESH_EMOVED: the saved one has a higher epoch. MESH_ETOOBIG: it alone exceeds the
+ * limit. MESH_ENOMEM, MESH_ELIMIT: as for table_insert. */
 int snapshots_keep(struct snapshots *s, const mesh_store_key *key, const struct saved_state *left);
 
-/* Keeps what was left at another node, unless there is a snapshot that was changed later: MESH_EMOVED. *both: two
- * different ones have met, both changed, and one of them is gone. Other errors as above. */
+/* Saves a snapshot from another node, unless the saved one wins (MESH_EMOVED). *conflict: the two differ and both have
+ * changes, so one change is lost. Other errors as for snapshots_save. */
 int snapshots_adopt(struct snapshots *s, const mesh_store_key *key, const struct saved_state *left, bool *both);
 
-/* load for a process that starts from it, with the time of the last change. */
+/* Copies a snapshot and the time of its last change, for a starting process. MESH_ENOPROCESS: there is none. */
 int snapshots_load(struct snapshots *s, const mesh_store_key *key, mesh_buf *out, uint32_t *changed);
 
-/* Whether there is a snapshot of the key, and not this very one, which a node sends again when its link has broken. */
+/* Whether the key has a snapshot other than `state`, which a peer may send again after a broken link. */
 bool snapshots_has_other(struct snapshots *s, const mesh_store_key *key, const struct saved_state *left);
 
-/* The epoch of the snapshot of a key, if it is this term; else 0. */
+/* Returns the epoch of the key's snapshot if it equals this term, else 0. */
 uint64_t snapshots_epoch_of(struct snapshots *s, const mesh_store_key *key, mesh_term snapshot);
 
-/* Takes the snapshot of a key out; *left is a view of it until snapshots_free. NULL: there is none. */
+/* Removes and returns the key's entry, or NULL. *state is a view of it until snapshots_free. */
 struct snapshot_kept *snapshots_take(struct snapshots *s, const mesh_store_key *key, struct saved_state *left);
 void snapshots_free(struct snapshots *s, struct snapshot_kept *taken);
 
-/* A process that was marked as awake has been started, or cannot be: takes the mark away, and if it was kept for that
- * alone (not stays) the snapshot, too. */
+/* Clears the awake marker after an attempt to start the process. Unless `keep`, a marked entry is also deleted. */
 void snapshots_started(struct snapshots *s, const mesh_store_key *key, bool stays);
 
 static inline bool snapshots_empty(const struct snapshots *s)
 {
-    /* Acquire: pairs with the release in snapshots_count_in, so that the table is there. */
+    /* Acquire: pairs with the release in snapshots_add, so that the table is visible. */
     return atomic_load_explicit(&s->count, memory_order_acquire) == 0;
 }
 

@@ -7,7 +7,8 @@
 #include "state/snapshot_entry.h"
 #include "state/snapshots.h"
 
-/* Adds the keys of what a stripe has of a shard, one behind the other: the header of the entry, then the key. */
+/* Appends the keys of a shard's entries in one stripe, each as the entry's header and key. The stripe is locked only
+ * while they are copied. */
 static void snapshots_list(struct table_stripe *stripe, const char *capability, uint32_t shard, uint32_t shards,
                            bool awake, mesh_buf *keys)
 {
@@ -18,7 +19,7 @@ static void snapshots_list(struct table_stripe *stripe, const char *capability, 
         need = 0;
         keys->len = before;
         if (mesh_buf_reserve(keys, room) != MESH_OK)
-            return; /* what is not listed stays */
+            return; /* unlisted entries stay in the table */
         uint32_t cursor = 0;
         table_lock(stripe);
         for (struct table_entry *e; (e = table_next(stripe, &cursor)) != NULL;) {

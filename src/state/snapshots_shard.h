@@ -11,23 +11,23 @@
 struct saved_state;
 struct snapshots;
 
-/* Who takes the snapshots of a shard. Both are called without a lock. */
+/* The callbacks of snapshots_take_shard. Both are called without a lock. */
 struct snapshots_taker {
     bool (*wants)(void *context, const mesh_store_key *key);
     void (*take)(void *context, const mesh_store_key *key, const struct saved_state *left);
     void *context;
 };
 
-/* Takes out every snapshot that is wanted, of one shard of a capability that counts `shards` of them. Each is out when
- * it is given to the taker, who may save it again at once. What is saved meanwhile may be taken or not. */
+/* Removes each snapshot of a shard that `filter` accepts, and then passes it to `take`, which may save it again.
+ * `shards` is the capability's shard count. Snapshots that are saved concurrently may be missed. */
 void snapshots_take_shard(struct snapshots *s, const char *capability, uint32_t shard, uint32_t shards,
                           const struct snapshots_taker *taker);
 
-/* Those of a shard that were changed at all count as changed at this tick. */
+/* Sets the time of the last change of all changed snapshots of a shard. */
 void snapshots_set_changed(struct snapshots *s, const char *capability, uint32_t shard, uint32_t shards, uint32_t tick);
 
-/* Writes down the keys of those of a shard that are marked as awake, for snapshots_next_key: *at is 0 at first, and the
- * key a view. False: that was the last. */
+/* Appends the keys of a shard's snapshots that have the awake marker. snapshots_next_key iterates over them: *at starts
+ * at 0, the key is a view, and false marks the end. */
 void snapshots_list_awake(struct snapshots *s, const char *capability, uint32_t shard, uint32_t shards, mesh_buf *keys);
 bool snapshots_next_key(const mesh_buf *keys, size_t *at, mesh_store_key *key);
 

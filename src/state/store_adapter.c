@@ -22,16 +22,16 @@ enum { ADAPTER_SAVE_MS = 5000 };
 
 /* ---- Saving ---- */
 
-/* A snapshot on its way. The process that ends is suspended until it is there. An ordinary thread waits for a while;
- * then the save goes on alone, and the last one frees it. */
+/* A save in flight. A process suspends until it completes. A plain thread waits with a timeout, after which the save is
+ * detached and frees itself. */
 struct adapter_saving {
     struct store_save save; /* first */
     struct store_row row;
-    uint8_t *bytes;       /* what they point to */
+    uint8_t *bytes;       /* backs the views in `save` and `row` */
     struct store *store;  /* constant */
-    struct task_job *job; /* ends when it is saved; NULL: a thread waits */
+    struct task_job *job; /* resumes the process; NULL: a thread waits */
 
-    pthread_mutex_t lock; /* everything below; a leaf */
+    pthread_mutex_t lock; /* guards the fields below; a leaf lock */
     pthread_cond_t ended;
     bool has_ended, is_alone;
     int outcome;
@@ -45,7 +45,7 @@ static void adapter_saving_free(struct adapter_saving *s)
     free(s);
 }
 
-/* On the store's thread. */
+/* Runs on the store's thread. */
 static void adapter_saving_end(struct store_save *save, int outcome)
 {
     struct adapter_saving *s = (struct adapter_saving *)save;
@@ -64,7 +64,7 @@ static void adapter_saving_end(struct store_save *save, int outcome)
         adapter_saving_free(s);
 }
 
-/* snapshot: data NULL if the one that is there goes. NULL: there is no memory. */
+/* snapshot.data NULL: a deletion. Returns NULL if out of memory. */
 static struct adapter_saving *adapter_saving_create(const struct store_id *of, mesh_term snapshot)
 {
     const size_t len = of->capability.len + of->module.len + of->id.len + snapshot.len;
@@ -106,7 +106,7 @@ static int adapter_saving_wait(struct adapter_saving *s)
     return outcome;
 }
 
-/* Gives it to the store, and waits. MESH_ETIMEOUT: it will be saved when the store can. */
+/* Submits the save, waits for it and frees it. MESH_ETIMEOUT: it is still pending, and commits when the store can. */
 static int adapter_saving_run(struct adapter_saving *s)
 {
     const int outcome = task_suspend(adapter_saving_begin, s) == MESH_OK ? s->outcome : adapter_saving_wait(s);
@@ -115,7 +115,7 @@ static int adapter_saving_run(struct adapter_saving *s)
     return outcome;
 }
 
-/* ---- The functions of the struct ---- */
+/* ---- The mesh_store callbacks ---- */
 
 struct adapter_question {
     struct store *store;
@@ -132,7 +132,7 @@ static void adapter_skip(void *context, const struct store_row *row)
     (void)row;
 }
 
-/* The version that is there. */
+/* Loads only the stored version. */
 static void adapter_run_look(void *arg)
 {
     struct adapter_question *q = arg;
@@ -158,8 +158,8 @@ static void adapter_run_load(void *arg)
         q->rc = rc;
 }
 
-/* A file answers mostly from memory. A database is asked by a thread, while the process is suspended; without one to
- * spare its worker waits. */
+/* Runs a query. The file store usually responds from memory, so it is queried in place. A database is queried on
+ * another thread while the process is suspended, or in place if no thread is available. */
 static int adapter_ask(struct adapter_question *q, void (*run)(void *arg))
 {
     if (!store_is_shared(q->store) || task_blocking(NULL, run, q) != MESH_OK)
@@ -189,16 +189,16 @@ static int adapter_save(void *context, const mesh_store_key *key, uint64_t epoch
         s->store = q.store;
         s->save.expected = q.version;
         if (snapshot.data != NULL)
-            s->save.version = next; /* else nothing is left of it */
+            s->save.version = next; /* a deletion leaves no version */
         rc = adapter_saving_run(s);
-    } while (rc == MESH_ENOTSAVED); /* somebody else has saved it meanwhile */
+    } while (rc == MESH_ENOTSAVED); /* a concurrent save has changed the version */
     return rc;
 }
 
-/* What a thread has loaded last: when that was changed is asked next, and a database need not be asked again. The two
- * functions are not inlined: a question may go on in another thread, and no address of this one may be kept over it. */
+/* The version that this thread loaded last, which saves a query in the epoch_of that follows a load. Its accessors are
+ * not inlined: a coroutine may resume on another thread, so the variable's address must not be cached. */
 static _Thread_local struct adapter_loaded {
-    const struct store *store; /* NULL: nothing */
+    const struct store *store; /* NULL: empty */
     uint64_t of;
     struct store_version version;
 } adapter_last;
@@ -216,7 +216,7 @@ __attribute__((noinline)) static void adapter_note(const struct adapter_question
     adapter_last = (struct adapter_loaded){q->store, adapter_hash(&q->of), q->version};
 }
 
-/* Once: it may be saved before it is asked for again. */
+/* Consumes the cached version, because a save may outdate it. */
 __attribute__((noinline)) static bool adapter_has_noted(struct adapter_question *q)
 {
     const struct adapter_loaded last = adapter_last;
